@@ -22,8 +22,8 @@ func (c *Chain) LSN() queend.LSN { return c.Newest().LSN }
 
 // DeltaBytes is the size of all but the base.
 func (c *Chain) DeltaBytes() (n int64) {
-	for i := range c.Files[1:] {
-		n += c.Files[1+i].Size
+	for _, f := range c.Files[1:] {
+		n += f.Size
 	}
 	return n
 }

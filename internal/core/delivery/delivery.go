@@ -36,7 +36,7 @@ type Dispatcher struct {
 func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
 		Engine: e, scopedLabels: map[*state.Label]bool{},
-		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{},
+		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)

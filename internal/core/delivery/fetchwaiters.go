@@ -12,14 +12,11 @@ type FetchKey struct {
 // unlike a pop, takes nothing from the others.
 type fetchWaiters map[FetchKey]map[*Waiter]bool
 
-func (l *fetchWaiters) Add(at FetchKey, w *Waiter) {
-	if *l == nil {
-		*l = fetchWaiters{}
+func (l fetchWaiters) Add(at FetchKey, w *Waiter) {
+	if l[at] == nil {
+		l[at] = map[*Waiter]bool{}
 	}
-	if (*l)[at] == nil {
-		(*l)[at] = map[*Waiter]bool{}
-	}
-	(*l)[at][w] = true
+	l[at][w] = true
 }
 
 func (l fetchWaiters) Remove(at FetchKey, w *Waiter) {

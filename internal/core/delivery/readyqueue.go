@@ -12,17 +12,15 @@ type ReadyQueue struct {
 }
 
 // add appends p, unless it is queued already.
-func (r *ReadyQueue) add(p *state.Partition) bool {
+func (r *ReadyQueue) add(p *state.Partition) {
 	word, bit := int(p.Ordinal/64), uint64(1)<<(p.Ordinal%64)
 	for word >= len(r.in) {
 		r.in = append(r.in, make([]uint64, word+1-len(r.in))...)
 	}
-	if r.in[word]&bit != 0 {
-		return false
+	if r.in[word]&bit == 0 {
+		r.in[word] |= bit
+		r.items = append(r.items, p)
 	}
-	r.in[word] |= bit
-	r.items = append(r.items, p)
-	return true
 }
 
 // has reports whether p is queued.

@@ -1,6 +1,9 @@
 package delivery
 
-import "iter"
+import (
+	"maps"
+	"slices"
+)
 
 // recentEntries is how many entries a recent map is sure to keep. It keeps at most twice as many.
 const recentEntries = 10_000
@@ -35,15 +38,7 @@ func (r *recent[K, V]) use(key K) *V {
 	return v
 }
 
-// all yields every entry. The map must not change meanwhile.
-func (r *recent[K, V]) all() iter.Seq2[K, *V] {
-	return func(yield func(K, *V) bool) {
-		for _, generation := range []map[K]*V{r.newer, r.older} {
-			for key, v := range generation {
-				if !yield(key, v) {
-					return
-				}
-			}
-		}
-	}
+// values returns the value of every entry.
+func (r *recent[K, V]) values() []*V {
+	return slices.AppendSeq(slices.Collect(maps.Values(r.newer)), maps.Values(r.older))
 }

@@ -122,12 +122,7 @@ func (d *Dispatcher) Holder(cur *state.Cursor) Caller {
 }
 
 // Workers returns the workers that have popped most recently. Their groups may have been deleted.
-func (d *Dispatcher) Workers() (all []*Worker) {
-	for _, w := range d.workers.all() {
-		all = append(all, w)
-	}
-	return all
-}
+func (d *Dispatcher) Workers() []*Worker { return d.workers.values() }
 
 // WaitingWorkers yields the worker of each long poll. As with any Go map, polls may come and go
 // meanwhile, so the caller may release the lock between two of them.

@@ -8,6 +8,7 @@ package loss
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"queend"
@@ -128,13 +129,10 @@ func (c *Counter) GroupRemoving(g *state.Group) {
 
 // forgetDeleted drops the accounts of deleted queues, once more queues have accounts than exist.
 func (c *Counter) forgetDeleted() {
-	if len(c.accounts) <= len(c.State.Queues) {
-		return
-	}
-	for id := range c.accounts {
-		if c.State.Queues[id] == nil {
-			delete(c.accounts, id)
-		}
+	if len(c.accounts) > len(c.State.Queues) {
+		maps.DeleteFunc(c.accounts, func(id queend.QueueID, _ map[accountKey]*account) bool {
+			return c.State.Queues[id] == nil
+		})
 	}
 }
 

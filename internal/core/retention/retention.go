@@ -150,9 +150,7 @@ func (svc *Service) Run() {
 	var due, idle []*state.Partition
 	var queues []*state.Queue
 	svc.Locked(func() {
-		for q := range svc.groups {
-			queues = append(queues, q)
-		}
+		queues = slices.Collect(maps.Keys(svc.groups))
 		clear(svc.groups)
 		if pending, _ := svc.State.SpoolPartitions(); pending != nil {
 			svc.Watch(pending) // the drain moves its start, which sets no timer for the ids
@@ -184,17 +182,14 @@ func (svc *Service) Run() {
 
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
-	for i, more := 0, true; more; {
+	for from, more := 0, true; more; from += retainStep {
 		svc.Locked(func() {
-			for range retainStep {
-				if more = i < len(q.Order); !more {
-					return
-				}
-				if p := svc.State.Partitions.Get(q.Order[i]); p != nil && p.RetentionBlocked {
+			for _, p := range svc.State.PartitionsAt(q, from, from+retainStep) {
+				if p.RetentionBlocked {
 					svc.listDue(p)
 				}
-				i++
 			}
+			more = from+retainStep < len(q.Order)
 		})
 	}
 }

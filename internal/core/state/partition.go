@@ -79,8 +79,7 @@ func (p *Partition) setRuns(runs index.Runs) {
 	case 1:
 		p.one[0] = runs[0]
 	default:
-		many := runs
-		p.many = &many
+		p.many = new(runs)
 	}
 }
 

@@ -204,8 +204,7 @@ func (s *State) shortenTail(p *Partition, to queend.Offset) {
 	old := p.CurrentTail()
 	p.Tail = nil
 	if to > p.End || max(to, old.From) < old.End {
-		rest := old.rest(to)
-		p.Tail = &rest
+		p.Tail = new(old.rest(to))
 	}
 	s.TailBytes.Add(p.CurrentTail().Bytes - old.Bytes)
 }

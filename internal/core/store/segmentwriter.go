@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"os"
 
@@ -55,11 +56,7 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 		return out, err
 	}
 	defer func() {
-		cerr := f.Close()
-		if err == nil {
-			err = cerr
-		}
-		if err != nil {
+		if err = cmp.Or(err, f.Close()); err != nil {
 			s.discard(out)
 		}
 	}()

@@ -2,6 +2,7 @@ package config
 
 import (
 	"log/slog"
+	"slices"
 	"time"
 
 	"queend/api"
@@ -56,12 +57,7 @@ var jwtSettings = []Setting{
 }
 
 func setSkipPaths(c *Config, text string) error {
-	c.JWT.skip = nil
-	for _, path := range listItems(text) {
-		if path != "" {
-			c.JWT.skip = append(c.JWT.skip, path)
-		}
-	}
+	c.JWT.skip = slices.DeleteFunc(listItems(text), func(path string) bool { return path == "" })
 	return nil
 }
 

@@ -216,12 +216,8 @@ func (c *Config) resolve() error {
 			c.Broker.DiskLowPct = 0
 		}
 	}
-	if c.Broker.PopMaxBytes == 0 {
-		c.Broker.PopMaxBytes = c.MaxBodyBytes
-	}
-	if c.Broker.AdmitBytes == 0 {
-		c.Broker.AdmitBytes = -1
-	}
+	c.Broker.PopMaxBytes = cmp.Or(c.Broker.PopMaxBytes, c.MaxBodyBytes)
+	c.Broker.AdmitBytes = cmp.Or(c.Broker.AdmitBytes, -1)
 	if !c.dedupOn {
 		c.Broker.DedupCacheBytes = 1
 	}

@@ -143,7 +143,7 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.E
 		next.Normalize()
 	}
 	if x.req.DeadLetter {
-		x.result.DeadLetter = x.svc.deadLetters.File(rec, g, p, entry)
+		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
 	}
 	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: next})
 	x.svc.Commit(rec)

@@ -110,14 +110,10 @@ func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn q
 
 // failFlush turns a log failure into item errors (S4). A timeout still fails the whole call.
 func failFlush(results []AckResult, err error) ([]AckResult, error) {
-	var refusal *engine.Refusal
-	if errors.As(err, &refusal) {
+	if _, refused := errors.AsType[*engine.Refusal](err); refused {
 		return nil, err
 	}
-	for i := range results {
-		results[i] = AckResult{Error: errFlush}
-	}
-	return results, nil
+	return refuseAll(len(results), errFlush), nil
 }
 
 // ackError is the first error text of a call (R30).
@@ -252,11 +248,7 @@ func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries [
 }
 
 func refuseAll(n int, text string) []AckResult {
-	results := make([]AckResult, n)
-	for i := range results {
-		results[i].Error = text
-	}
-	return results
+	return slices.Repeat([]AckResult{{Error: text}}, n)
 }
 
 // repeat gives a retransmitted ack the results of the original, which completed the batch and

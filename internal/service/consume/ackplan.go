@@ -112,7 +112,7 @@ func (a *ackPlan) emit(target *ackTarget) {
 		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
 	}
 	for i := range target.deadLetters {
-		a.svc.deadLetters.File(a.rec, target.Group, target.Partition, &target.deadLetters[i])
+		a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
 	}
 }
 

@@ -1,6 +1,8 @@
 package consume
 
 import (
+	"cmp"
+
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
@@ -134,9 +136,7 @@ func (c *candidate) overDelivered(first queend.Offset) bool {
 func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outcome {
 	visible := p.svc.Now()
 	if delay := c.partition.Queue.Options.DelayedProcessing * state.Second; delay > 0 {
-		if c.asOf == 0 {
-			c.asOf = visible
-		}
+		c.asOf = cmp.Or(c.asOf, visible)
 		visible = c.asOf - delay
 	}
 	from, limit, reserved := next, c.max, c.partition.Reservations()

@@ -127,15 +127,8 @@ func (c *candidate) atMost() int {
 }
 
 func (p *popPlan) needsDisk() bool {
-	if p.lookup.Pending() || p.heads.Pending() {
-		return true
-	}
-	for _, c := range p.picked {
-		if c.view != nil && c.loaded == nil {
-			return true
-		}
-	}
-	return false
+	unread := func(c *candidate) bool { return c.view != nil && c.loaded == nil }
+	return p.lookup.Pending() || p.heads.Pending() || slices.ContainsFunc(p.picked, unread)
 }
 
 // countReads makes the reads of a pop with autoAck known to others. It will leave no lease, so the
@@ -264,8 +257,7 @@ func (p *popPlan) claim() bool {
 			for i := range c.msgs {
 				bytes -= int64(len(c.msgs[i].Payload))
 			}
-		}
-		if v == outcomeNone {
+		case outcomeNone:
 			c.release()
 		}
 	}
@@ -442,7 +434,7 @@ func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoa
 			return false
 		}
 		if found {
-			svc.deadLetters.File(rec, g, p, &deadletter.Entry{Message: m, Failure: deadletter.Failure{
+			svc.deadLetters.File(rec, g.Name, p, &deadletter.Entry{Message: m, Failure: deadletter.Failure{
 				At: head, Text: deliveryLimit, LastError: cur.LastError(head),
 				Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
 			}})

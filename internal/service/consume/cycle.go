@@ -128,8 +128,7 @@ func (x *cyclePlan) attempt() error {
 		x.source, x.out.Queue = p, new(p.Queue.Name)
 	}
 	status, err := x.plan()
-	var refused *engine.Rollback
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*engine.Rollback](err); ok {
 		status, x.out.Error, err = CycleRefused, refused.Text, nil
 	}
 	if err != nil || !a.ready {

@@ -303,11 +303,10 @@ func (p *popPlan) take() outcome {
 		fresh := !p.reading
 		if fresh {
 			p.collect()
-		}
-		p.reading = false
-		if !fresh {
+		} else {
 			p.requestMoreReads()
 		}
+		p.reading = false
 		if !p.needsDisk() && p.claim() {
 			return outcomeReady
 		}

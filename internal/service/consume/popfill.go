@@ -41,27 +41,21 @@ func visibleEnd(p *state.Partition, at int64) queend.Offset {
 // estimate counts messages that look ready to this pop.
 func (p *popPlan) estimate() int64 {
 	var n int64
-	count := func(part *state.Partition) {
-		if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
-			end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-			n += int64(max(end-pos.Next, 0))
-		}
-	}
-	if p.req.Pinned {
-		if p.pinned != nil {
-			if status, _ := p.svc.delivery.ReadinessOf(p.pinned, p.group, p.svc.Now()); status == delivery.Ready {
-				count(p.pinned)
+	seen := 0
+	count := func(part *state.Partition) (more bool) {
+		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
+			seen++
+			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
+				end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
+				n += int64(max(end-pos.Next, 0))
 			}
 		}
-		return n
-	}
-	seen := 0
-	delivery.Of(p.group).Ready.Each(func(part *state.Partition) bool {
-		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
-			count(part)
-			seen++
-		}
 		return seen < p.limits.partitions && n < int64(p.limits.batch)
-	})
+	}
+	if !p.req.Pinned {
+		delivery.Of(p.group).Ready.Each(count)
+	} else if p.pinned != nil {
+		count(p.pinned)
+	}
 	return n
 }

@@ -39,7 +39,7 @@ func (x *transaction) planRiders() (reason, text string, err error) {
 			x.ready, err = rider.Plan(x.rec)
 		}
 	}
-	if rollback := (*engine.Rollback)(nil); errors.As(err, &rollback) {
+	if rollback, ok := errors.AsType[*engine.Rollback](err); ok {
 		x.ready = true
 		return rollback.Reason, rollback.Text, nil
 	}

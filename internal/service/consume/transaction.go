@@ -3,7 +3,6 @@ package consume
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -172,9 +171,8 @@ func (x *transaction) checkShape() (reason, text string) {
 		if it == nil {
 			continue
 		}
-		var refusal *engine.Refusal
-		if err := engine.CheckNames(it.Queue, it.Partition, ""); errors.As(err, &refusal) {
-			return reasonNameTooLong, refusal.Text
+		if err := engine.CheckNames(it.Queue, it.Partition, ""); err != nil {
+			return reasonNameTooLong, err.Error()
 		}
 		if len(it.TxnID) > produce.MaxTxnBytes {
 			return reasonBadRequest, "transactionId is longer than 65535 bytes"

@@ -34,14 +34,9 @@ func (svc *Service) nextDeadLetterSlot(rec *state.Record, q *state.Queue) *state
 	return slot
 }
 
-// File adds the events that make a message a dead letter of g (R30), and returns its id. The caller
-// moves the cursor in the same record.
-func (svc *Service) File(rec *state.Record, g *state.Group, p *state.Partition, f *Entry) queend.ID {
-	return svc.FileAs(rec, g.Name, p, f)
-}
-
-// FileAs is File for the name of a group, which need not be registered.
-func (svc *Service) FileAs(rec *state.Record, group string, p *state.Partition, f *Entry) queend.ID {
+// File adds the events that make a message a dead letter of a group, which need not be registered (R30),
+// and returns its id. The caller moves the group's cursor in the same record.
+func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f *Entry) queend.ID {
 	m := f.Message
 	m.ID = svc.MintID(rec.Timestamp)
 	svc.Add(rec, p, group, f.Message.Offset, &m, &Body{

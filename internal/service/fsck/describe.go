@@ -32,9 +32,7 @@ type Field struct {
 // nil pointers. A dump tag overrides a field's name, and may end in ",omitzero".
 func describe(v reflect.Value) []Field {
 	var out []Field
-	t := v.Type()
-	for i := range t.NumField() {
-		f, value := t.Field(i), v.Field(i)
+	for f, value := range v.Fields() {
 		name, omitZero := strings.CutSuffix(f.Tag.Get("dump"), ",omitzero")
 		if f.Anonymous && value.Kind() == reflect.Struct {
 			out = append(out, describe(value)...)
@@ -44,8 +42,6 @@ func describe(v reflect.Value) []Field {
 	}
 	return out
 }
-
-var idType = reflect.TypeFor[queend.ID]()
 
 // plainValue converts v to a Field value, or to nil if it is omitted.
 func plainValue(v reflect.Value) any {
@@ -66,21 +62,13 @@ func plainValue(v reflect.Value) any {
 	case reflect.Struct:
 		return describe(v)
 	case reflect.Array:
-		if v.Type() == idType && !v.IsZero() {
-			return idText(v)
+		if id, ok := reflect.TypeAssert[queend.ID](v); ok && !id.IsZero() {
+			return id.String()
 		}
 	case reflect.Slice:
 		return plainSlice(v)
 	}
 	return nil
-}
-
-func idText(v reflect.Value) string {
-	var id queend.ID
-	for i := range id {
-		id[i] = byte(v.Index(i).Uint())
-	}
-	return id.String()
 }
 
 func plainSlice(v reflect.Value) any {

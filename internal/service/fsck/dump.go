@@ -16,6 +16,7 @@ import (
 	"queend/internal/base/raftlog"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 	"queend/log"
 	"queend/segment"
 )
@@ -83,7 +84,7 @@ func (d *dumper) item(at int64, kind string, fields []Field) error {
 
 // damage turns a corruption error into an item, and returns any other error.
 func (d *dumper) damage(err error) error {
-	if !errors.Is(err, datadir.ErrDamaged) && !errors.Is(err, segment.ErrDamaged) && !errors.Is(err, codec.ErrDamagedRecord) {
+	if !store.IsDamage(err) && !errors.Is(err, codec.ErrDamagedRecord) {
 		return err
 	}
 	return d.item(max(errorOffset(err), 0), damageKind, []Field{{"text", err.Error()}})

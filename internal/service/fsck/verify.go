@@ -90,12 +90,10 @@ func (v *verifier) reportDamage(path string, err error) error {
 
 // errorOffset returns the file position of an error, or -1.
 func errorOffset(err error) int64 {
-	var p *datadir.OffsetError
-	var d *segment.Damage
-	switch {
-	case errors.As(err, &p):
+	if p, ok := errors.AsType[*datadir.OffsetError](err); ok {
 		return p.At
-	case errors.As(err, &d):
+	}
+	if d, ok := errors.AsType[*segment.Damage](err); ok {
 		return int64(d.Pos)
 	}
 	return -1

@@ -12,6 +12,7 @@ import (
 	"queend"
 	"queend/internal/base/encryption"
 	"queend/internal/core/engine"
+	"queend/internal/core/scan"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -131,10 +132,8 @@ func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 
 // oldestBound bounds the oldest timestamp of a nonempty partition from above, without a read.
 func oldestBound(p *state.Partition) int64 {
-	if p.InTail(p.Start) {
-		return p.Tail.TimeAt(p.Start)
-	}
-	return p.Runs()[p.Runs().At(p.Start)].LastTime
+	_, latest := scan.TimestampBounds(p, p.Start)
+	return latest
 }
 
 // describeMessageAt names a message for an operator.

@@ -60,7 +60,7 @@ func (svc *Service) NewCall(tenant queend.ID, ops []Op, inTransaction bool) (*Ca
 
 // InOperation adds the place of an operation to the detail of a rejection.
 func InOperation(index int, err error) error {
-	if r := (*engine.Rejection)(nil); errors.As(err, &r) {
+	if r, ok := errors.AsType[*engine.Rejection](err); ok {
 		return engine.Reject(r.Code, r.Reason, "operation %d: %s", index, r.Detail)
 	}
 	return err

@@ -165,8 +165,7 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 	tenant, last := all[0].Tenant, all[len(all)-1]
 	var producer *string
 	if first := all[0]; first.Message.HasProducer {
-		sub := string(first.Message.Producer)
-		producer = &sub
+		producer = new(string(first.Message.Producer))
 	}
 	for {
 		items := make([]PushItem, len(all))

@@ -176,8 +176,7 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 	if v.Pending > 0 && ready {
 		var at int64
 		at, ready = lookup.TimeAt(p, v.slowest.Next)
-		lag := max(now-at, 0)
-		row.Lag = &lag
+		row.Lag = new(max(now-at, 0))
 	}
 	return row, ready
 }

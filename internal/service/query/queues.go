@@ -136,8 +136,7 @@ func (svc *Service) partitionRow(lookup *store.IDLookup, p *state.Partition, v *
 	if p.Empty() {
 		return row, true
 	}
-	newest := p.LastPush
 	oldest, ready := lookup.TimeAt(p, p.Start)
-	row.Oldest, row.Newest = &oldest, &newest
+	row.Oldest, row.Newest = &oldest, new(p.LastPush)
 	return row, ready
 }

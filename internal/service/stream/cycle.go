@@ -148,7 +148,7 @@ func (p *rowPlan) Plan(rec *state.Record) (err error) {
 	w.Reserve(len(p.Ops), p.bytes)
 	p.write(w)
 	err = w.Check()
-	if full := (*engine.Rejection)(nil); errors.As(err, &full) {
+	if full, ok := errors.AsType[*engine.Rejection](err); ok {
 		err = &engine.Rollback{Text: full.Detail}
 	}
 	return err

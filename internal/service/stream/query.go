@@ -85,7 +85,7 @@ func (svc *Service) Register(ctx context.Context, tenant queend.ID, req Registra
 		return out, err
 	}
 	svc.Locked(func() { out, err = svc.register(ctx, tenant, req) })
-	if full := (*engine.Rejection)(nil); errors.As(err, &full) {
+	if full, ok := errors.AsType[*engine.Rejection](err); ok {
 		return out, engine.Refuse(engine.CodeStorageFull, full.Detail)
 	}
 	return out, cmp.Or(err, svc.AwaitAll(ctx))

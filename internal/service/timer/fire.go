@@ -237,7 +237,7 @@ func (svc *Service) fileDeadLetter(f *firing, failure deadletter.Failure) {
 		}
 	}
 	rec := svc.Begin()
-	svc.deadLetters.FileAs(rec, DeadLetterGroup, p, &deadletter.Entry{Failure: failure, Message: m})
+	svc.deadLetters.File(rec, DeadLetterGroup, p, &deadletter.Entry{Failure: failure, Message: m})
 	svc.end(rec, f)
 	svc.Commit(rec)
 	svc.counters.DeadLetters++
