@@ -1,4 +1,4 @@
 package broker
 
-// MergesByDefault reports whether a configure request that names no mode is to set Configure.Merge.
+// MergesByDefault reports whether Configure.Merge should be set for a request that names no mode.
 func (b *Broker) MergesByDefault() bool { return b.engine.Config.APIDefaults >= 2 }

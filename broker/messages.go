@@ -58,13 +58,13 @@ func (b *Broker) PushMany(ctx context.Context, tenant queend.ID, producer *strin
 // SetAside is a record of the spool that could not be pushed.
 type SetAside = produce.SetAside
 
-// ListSetAside returns up to limit such records that follow the id after, or with "" the oldest. The
-// result is empty only at the end.
+// ListSetAside returns up to limit set-aside records that follow the id after, or the oldest if
+// after is "". The result is empty only at the end.
 func (b *Broker) ListSetAside(ctx context.Context, after string, limit int) ([]SetAside, error) {
 	return b.producer.ListSetAside(ctx, after, limit)
 }
 
-// ClearSetAside deletes such records up to and including the id through, and returns their number.
+// ClearSetAside deletes the set-aside records up to and including the id through, and returns their number.
 func (b *Broker) ClearSetAside(ctx context.Context, through string) (int64, error) {
 	return b.producer.ClearSetAside(ctx, through)
 }

@@ -68,7 +68,7 @@ func (b *Broker) restore() {
 	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })
 }
 
-// startPlanning does the part of a start that may write, which a follower leaves until it leads.
+// startPlanning does the steps of a start that may write records. A follower does them when it leads.
 func (b *Broker) startPlanning() {
 	b.engine.NoteClockStep()
 	b.streams.Start()

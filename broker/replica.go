@@ -25,7 +25,7 @@ type ReplicatedLog = engine.ReplicatedLog
 // Calls of these methods must not overlap.
 type Replica struct {
 	*Broker
-	step  int64 // by how much Serve moves the clock
+	step  int64 // how far Serve moves the clock forward, in microseconds
 	moved bool  // TakeOver has found leases or permits to move
 }
 
@@ -111,7 +111,7 @@ func (r *Replica) SetSuccessorReady(ready bool) { r.engine.Replica.SuccessorRead
 // any time.
 func (r *Replica) Damage() string { return cmp.Or(r.store.Files.Damaged()...) }
 
-// NoteDamage adds damage that was found in another way than by a read. It may be called at any time.
+// NoteDamage records damage that this replica's own reads did not find. It may be called at any time.
 func (r *Replica) NoteDamage(text string) { r.store.Files.NoteDamage(text) }
 
 // PeriodicDigest is a Digest at an LSN at which all members of a cluster take one.
@@ -120,7 +120,7 @@ type PeriodicDigest = store.PeriodicDigest
 // PeriodicDigest returns the latest one, or the zero value. It may be called at any time.
 func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDigest() }
 
-// SetPeerDiskFull refuses or allows pushes for another member's sake. It may be called at any time.
+// SetPeerDiskFull refuses pushes while another member's disk is nearly full. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
 
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that
@@ -147,7 +147,7 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 // Serve completes TakeOver. The Broker may be given requests when it returns.
 func (r *Replica) Serve() {
 	r.engine.Locked(func() {
-		// Until the log has a timestamp after the step, the next leader would move the leases by it again.
+		// Log a timestamp after the step, or the next leader would move the leases by the same step again.
 		r.engine.StepClock(r.step)
 		r.engine.NoteDowntime()
 		if r.moved {

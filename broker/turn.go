@@ -68,7 +68,7 @@ func (t *Turn) KV(_ context.Context, tenant queend.ID, ops []KVOp) (KVOutcome, e
 }
 
 // Pop begins a pop. onWake is called when a turn should call Next again. It may run on any
-// goroutine and with locks held, so it must only take note of that.
+// goroutine and with locks held, so it must only record that the poll is ready.
 func (t *Turn) Pop(req *PopRequest, onWake func()) (*Poll, error) {
 	return t.b.consumer.BeginPoll(req, onWake)
 }

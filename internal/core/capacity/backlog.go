@@ -11,8 +11,8 @@ import (
 type backlog struct {
 	Size
 	queue  *state.Queue
-	shares map[queend.PartitionID]*share // none is empty
-	oldest shareHeap                     // the same shares
+	shares map[queend.PartitionID]*share // by partition; a partition without a backlog has no share
+	oldest shareHeap                     // the same shares, as a heap by the time of their first message
 	stale  bool                          // the groups have changed, so every share may be wrong
 	listed bool                          // it is in Service.overfull
 
@@ -27,7 +27,7 @@ type share struct {
 	from      queend.Offset
 	time      int64 // a lower bound of the timestamp at from
 	exact     bool  // time is that timestamp
-	index     int   // in the heap
+	index     int   // the position in backlog.oldest
 }
 
 // set records that the backlog of a partition begins at an offset.

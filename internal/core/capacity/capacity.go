@@ -25,10 +25,10 @@ type Service struct {
 	losses *loss.Counter
 
 	backlogs   map[*state.Queue]*backlog
-	readFailed bool             // in the last Run; damage must not stop the dropping, so estimated positions will do
-	changing   *state.Partition // its last change has not been counted yet
-	detached   *backlog         // between QueueChanging and QueueChanged
-	overfull   []*backlog       // may have to drop messages
+	readFailed bool             // a read failed in the last Run, so dropping uses estimated positions
+	changing   *state.Partition // the partition whose last change has not been counted yet, or nil
+	detached   *backlog         // the backlog of a queue between QueueChanging and QueueChanged
+	overfull   []*backlog       // the backlogs that may have to drop messages
 
 	// Signal receives when Run has work.
 	Signal chan struct{}

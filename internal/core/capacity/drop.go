@@ -31,7 +31,7 @@ func (svc *Service) MakeRoom() {
 // Wake has Run called soon.
 func (svc *Service) Wake() { engine.Notify(svc.Signal) }
 
-// lookupRounds is how many reads Run keeps in memory.
+// lookupRounds is after how many rounds Run drops what its lookup has read, to bound its memory.
 const lookupRounds = 256
 
 // Run drops all overflow, in short holds of the lock.

@@ -2,7 +2,7 @@ package capacity
 
 import "queend/internal/core/state"
 
-// refusalMemory is how long a refused push stands for the size of the next one.
+// refusalMemory is for how long Full assumes that the next push is as large as the last refused one.
 const refusalMemory = state.Minute
 
 // Reached describes a limit that leaves no room for another push.

@@ -24,12 +24,12 @@ type Dispatcher struct {
 	workers  recent[workerKey, Worker]
 	failures recent[failureKey, Failure]
 
-	scopedLabels map[*state.Label]bool // those whose key does not follow from a queue's namespace and task
+	scopedLabels map[*state.Label]bool // the labels with a scope, which cannot be found by namespace and task
 
-	readinessTimer uint8 // A: ordinal of a partition, B: group
-	deadlineTimer  uint8 // A: arrival of a waiter whose time is over
-	wakeTimer      uint8 // A: arrival of a waiter that must try again
-	pauseTimer     uint8 // A: a group whose pause may be over
+	readinessTimer uint8 // examines a partition; Key.A is its ordinal, and Key.B the group
+	deadlineTimer  uint8 // ends a wait; Key.A is the waiter's arrival number
+	wakeTimer      uint8 // makes a waiter try again; Key.A is its arrival number
+	pauseTimer     uint8 // checks whether a pause is over; Key.A is the group
 }
 
 // New returns a Dispatcher. Call Restore after recovery.
@@ -47,9 +47,9 @@ func New(e *engine.Engine) *Dispatcher {
 // Group is the delivery state of one group.
 type Group struct {
 	Ready    ReadyQueue
-	AutoAcks Reads // of pops with autoAck
+	AutoAcks Reads // the running disk reads of pops with autoAck
 	Alarms   alarms
-	Hints    map[queend.PartitionID]Hint // see Hint
+	Hints    map[queend.PartitionID]Hint // what pops have read from disk about partitions
 	Waiters  WaitList                    // pops of the whole queue
 	Pinned   map[string]*WaitList
 	labels   []*state.Label

@@ -14,13 +14,13 @@ type Failure struct {
 	Text   string // the ack's error, shortened
 	Count  int64  // failures in a row of the message at Offset
 	Caller Caller // who held the lease
-	Hasty  bool   // it is retried without a delay
+	Hasty  bool   // the message is retried without a delay
 }
 
 // Exhausted counts messages that have used up their retries.
 type Exhausted struct {
-	Messages int64 // since the last pause of ExhaustedMemory
-	Last     int64 // when the last of them did
+	Messages int64 // how many; the count restarts after ExhaustedMemory without one
+	Last     int64 // when the last of them used up its retries
 }
 
 // ExhaustedMemory is for how long a message that has used up its retries is worth mentioning.

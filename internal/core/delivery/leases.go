@@ -18,7 +18,7 @@ type GroupPartition struct {
 type lease struct {
 	held    []GroupPartition
 	holder  *Worker // nil if the lease is from before the last start
-	expired bool    // its expiry has been charged to the holder
+	expired bool    // the expiry has been counted in the holder's Expired
 }
 
 // maybeLeased returns a superset of the partitions on which a group has a lease. It searches the

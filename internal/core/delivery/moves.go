@@ -10,13 +10,13 @@ import (
 // worker gets through a few messages each time. The zero value stands for no such move.
 type Move struct {
 	At int64
-	// Unfailed is how many earlier deliveries of the batch did not fail. The message at which the
-	// cursor stopped is not to blame for them.
+	// Unfailed is how many earlier deliveries of the batch did not fail. They do not count against
+	// the message at which the cursor stopped.
 	Unfailed int64
 }
 
-// moveWorthNoting is the age of a lease from which a move within a first delivery is noted. Most acks
-// come sooner, and then cost nothing here.
+// moveWorthNoting is how old the lease of a first delivery must be for a move to be recorded. Most
+// acks come sooner, and then cost nothing here.
 const moveWorthNoting = 10 * state.Second
 
 // noteMove updates the Move of a partition after cur has replaced old. Either may be nil.

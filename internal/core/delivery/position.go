@@ -10,7 +10,7 @@ import (
 // that the broker shows are derived from it, so that they cannot disagree.
 type Position struct {
 	Cursor    *state.Cursor // nil if the position is implied by the group's start time
-	Committed queend.Offset // of the cursor, stored or implied
+	Committed queend.Offset // the last offset that is done, by the stored or implied cursor
 	// Next is the first retained message after Committed that is not reserved for another group. A
 	// claim begins there. It may lie past the end of the partition (X13).
 	Next queend.Offset

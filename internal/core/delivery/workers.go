@@ -26,18 +26,18 @@ func (c Caller) Identity() Caller {
 // Worker is what the broker has observed of one worker in one group, or in one discovery label.
 // None of it is logged, so a restart forgets it.
 type Worker struct {
-	Caller                  // of its last pop
+	Caller                  // the sender of its last pop
 	Group    queend.GroupID // 0 if Label is set
 	Label    *state.Label
 	LastPoll int64
 
 	Expired     int64 // leases that it has let expire
-	Lately      int64 // those since it last ended forgivenAfter leases in a row in time
+	Lately      int64 // recent expiries; reset once it ends forgivenAfter leases in a row in time
 	LastExpired int64
 	inTime      int64 // leases that it has ended since LastExpired
 }
 
-// forgivenAfter is how many leases in a row a worker must end in time to count as well again.
+// forgivenAfter is how many leases in a row a worker must end in time to count as healthy again.
 const forgivenAfter = 10
 
 type workerKey struct {

@@ -20,19 +20,19 @@ type timekeeper struct {
 	read int64        // the last value of Config.Now
 	lead atomic.Int64 // steady time minus Config.Now
 
-	down       state.Span   // before this broker began to plan; zero once a step has recorded it
-	longDown   state.Span   // an earlier and longer one since the last step, or zero
-	unfollowed atomic.Int64 // see ClockStatus
+	down       state.Span   // the downtime before this broker began to plan; zero once a step has recorded it
+	longDown   state.Span   // an earlier and longer downtime since the last step, or zero
+	unfollowed atomic.Int64 // see ClockStatus.Unfollowed
 }
 
-// set makes the steady time for one value of Config.Now.
+// set defines the steady time that corresponds to the value read of Config.Now.
 func (c *timekeeper) set(read, steady int64) {
 	c.now, c.read = 0, read
 	c.lead.Store(steady - read)
 }
 
-// takeDowntime returns the downtime that a step at a time records, and forgets both. That is the one
-// which covers more of the time that the system clock is to show again.
+// takeDowntime returns the downtime to record with a step, and clears down and longDown. Of the two
+// it chooses the one that overlaps more of the time which the system clock will repeat.
 func (c *timekeeper) takeDowntime(at, step int64) state.Span {
 	covered := func(s state.Span) int64 { return max(s.End-max(s.Start, at+step), 0) }
 	down := c.down
@@ -109,8 +109,8 @@ func (e *Engine) StartClock(dir *datadir.Dir) {
 	}
 }
 
-// NoteDowntime records that no broker has run since the last record. The caller holds the lock, or is
-// alone.
+// NoteDowntime records that no broker has run since the last record. The caller holds the lock,
+// unless the broker is still starting.
 func (e *Engine) NoteDowntime() {
 	if last, now := e.State.LastTimestamp, e.Now(); last > 0 {
 		e.clock.down = state.Span{Start: last, End: now}
@@ -195,9 +195,9 @@ func isSmall(step int64) bool { return -StepTolerance < step && step < StepToler
 // ClockStatus describes how the broker's clocks relate to the system clock. Its unit is the microsecond.
 type ClockStatus struct {
 	Offset     int64 // the system clock minus the steady clock
-	Unfollowed int64 // the part of Offset that instants do not reflect, in a cluster below version 3
-	LastStep   int64 // its size; negative if the clock was set back
-	LastStepAt int64 // in wall time; 0 if there has been none
+	Unfollowed int64 // the part of Offset that a cluster below version 3 cannot log, and so ignores
+	LastStep   int64 // the size of the last step; negative if the clock was set back
+	LastStepAt int64 // the wall time of the last step; 0 if there has been none
 }
 
 // ClockStatus needs no lock.

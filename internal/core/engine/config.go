@@ -20,8 +20,8 @@ type Config struct {
 	Rand *rand.Rand   // for ids and jitter; used only under the state lock; nil: seeded randomly
 	Log  *slog.Logger // nil: discards
 
-	// Wall returns the time of the system clock, which may step. Instants then follow it, while spans are
-	// measured with Now. If it is nil, Now serves for both.
+	// Wall returns the time of the system clock, which may step. Points in time then follow it,
+	// while durations are measured with Now. If it is nil, Now serves for both.
 	Wall func() int64
 	// BootID names this boot of the machine, and BootedAt is the value that Now had at it. With them, a
 	// step of the system clock during a restart does not count as downtime. They are optional.
@@ -56,8 +56,8 @@ type Config struct {
 	OldEncryptionKeys  [][]byte // 32 bytes each; they only decrypt
 	EncryptionRequired bool
 	IV                 io.Reader // randomness of encryption; nil: crypto/rand
-	DiskHighPct        int64     // 0: 85, and only with less than 5 GiB free
-	DiskLowPct         int64     // 0: 80; with both at 0, 6 GiB free are enough too
+	DiskHighPct        int64     // pushes stop at this disk usage; 0: 85, if under 5 GiB are free
+	DiskLowPct         int64     // they resume below this; 0: 80, or at 6 GiB free if both are 0
 	AdmitBytes         int64     // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
 	AdmitHoldMS        int64     // 0: 15000
 	LogSegmentBytes    int       // size of a log file, 0: 4 MiB

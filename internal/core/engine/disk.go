@@ -15,13 +15,13 @@ const (
 	defaultHighPct = 85
 	defaultLowPct  = 80
 	reserveBytes   = 5 << 30 // the gate closes only with less free space than this
-	reopenBytes    = 6 << 30 // and opens again with this much
+	reopenBytes    = 6 << 30 // the gate opens again with this much free space
 )
 
 // diskGate refuses pushes while the disk is nearly full.
 type diskGate struct {
 	full  atomic.Bool
-	used  atomic.Int64  // percent
+	used  atomic.Int64  // how much of the disk is used, in percent
 	free  atomic.Uint64 // bytes
 	floor atomic.Uint64 // the free bytes at which the gate closes; 0 until the disk is measured
 }

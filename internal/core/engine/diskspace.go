@@ -8,8 +8,8 @@ import (
 
 // DiskSpace is what a job that copies data may still write, in bytes.
 type DiskSpace struct {
-	Free int64 // until the disk is full
-	Room int64 // until the disk gate closes; negative beyond that point
+	Free int64 // the bytes that fit until the disk is full
+	Room int64 // the bytes that fit until the disk gate closes; negative beyond that point
 }
 
 // MeasureDisk measures the disk of c.Dir now. The space is unlimited after an error, and on a file

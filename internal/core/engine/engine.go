@@ -39,7 +39,7 @@ type Engine struct {
 	State     *state.State
 	clock     timekeeper
 	Wheel     *sched.Wheel
-	timers    []func(now int64, k sched.Key) // by kind, from 1
+	timers    []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
 	nextTimer int64                          // the timer loop wakes at this time or earlier
 	sweeps    sweeps
 

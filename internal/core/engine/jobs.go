@@ -37,7 +37,7 @@ var jobNames = [jobCount]string{
 type JobStatus struct {
 	Name     string
 	Failures uint64 // failed attempts since the start
-	Error    string // of the last attempt; "" when it succeeded
+	Error    string // the error of the last attempt; "" if it succeeded
 }
 
 // jobTable holds the status of every job. Its lock is never held while another

@@ -20,9 +20,9 @@ type Replica struct {
 	IDWindowSeconds atomic.Int64
 	// MaxFormat is the latest data format that every member can read (CL25). It only rises.
 	MaxFormat atomic.Int32
-	// PeerDiskFull closes the disk gate for the sake of another member.
+	// PeerDiskFull refuses pushes because another member's disk is nearly full.
 	PeerDiskFull atomic.Bool
-	// SuccessorReady keeps the gate of the own disk open for half of its reserve.
+	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
 	SuccessorReady atomic.Bool
 	// Wall replaces Config.Wall, because the clocks of the majority count (CL15). nil: unknown.
 	Wall atomic.Pointer[WallRange]
@@ -79,7 +79,7 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 // DigestPeriod is how often the members of a cluster compare their states.
 const DigestPeriod = 5 * state.Minute
 
-// notePeriod follows a replicated record. before is the timestamp of the previous one.
+// notePeriod calls OnPeriod if the last record has begun a new period. before is the previous timestamp.
 func (e *Engine) notePeriod(before int64) {
 	if r := e.Replica; r != nil && r.OnPeriod != nil && before/DigestPeriod != e.State.LastTimestamp/DigestPeriod {
 		r.OnPeriod()

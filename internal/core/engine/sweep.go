@@ -20,8 +20,8 @@ const SweepStep = 8192
 type sweeps struct {
 	pending []*sweep // the oldest first; may contain finished ones
 	byOwner map[any]*sweep
-	// spent is how many partitions the record being applied has visited. at is the timestamp of
-	// the record before it, which tells when a new record begins.
+	// spent is how many partitions were visited while applying the current record. at is the
+	// timestamp of the record before it; when that changes, spent starts again at 0.
 	spent int
 	at    int64
 }

@@ -9,7 +9,7 @@ import (
 // the lease ends without completing them. Otherwise a full queue with a busy worker would report a
 // loss for nearly every message that the worker handles.
 type leasedRemoval struct {
-	end      queend.Offset // after the last of them
+	end      queend.Offset // the offset after the last of these messages
 	messages int64
 	reason   Reason
 }

@@ -21,7 +21,7 @@ import (
 // Reason names the setting of a queue that has removed messages. Programs depend on these names.
 type Reason string
 
-// The reasons. completedRetentionSeconds is none, because it waits for every group.
+// The reasons. completedRetentionSeconds is not among them, because it waits for every group.
 const (
 	Retention           Reason = "retentionSeconds"
 	MaxWaitTime         Reason = "maxWaitTimeSeconds"
@@ -39,11 +39,11 @@ type Loss struct {
 	Last     int64 // when the last of them was counted
 }
 
-// account is a Loss, and how much of it the log has shown.
+// account is a Loss with the number of its messages that no log line has reported yet.
 type account struct {
 	Loss
 	unlogged int64
-	nextLine int64 // the earliest time for another line
+	nextLine int64 // the earliest time for the next log line
 }
 
 type accountKey struct {
@@ -55,7 +55,7 @@ type accountKey struct {
 type Counter struct {
 	*engine.Engine
 	accounts map[queend.QueueID]map[accountKey]*account
-	unlogged []*account // those with unlogged messages
+	unlogged []*account // the accounts that need a log line
 	leased   map[cursorKey]leasedRemoval
 }
 
@@ -96,7 +96,7 @@ func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start 
 func (c *Counter) NoteExpiry(l *state.DeadLetter, now int64) {
 	group := l.Group
 	if l.Queue.Groups[group] == nil {
-		group = "" // nothing would ever remove the account of a deleted group
+		group = "" // an account under a deleted group's name would never be removed
 	}
 	c.add(l.Queue, group, DeadLetterRetention, 1, now)
 }

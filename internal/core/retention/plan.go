@@ -23,7 +23,7 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 // tryStep is one attempt of retainStep. A follower only forgets ids, and leaves the removal of
 // messages to the leader (CL7).
 func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
-	now := int64(0) // of the first round, so that every round asks about the same instants
+	now := int64(0) // the time of the first round, which all rounds use so that their reads match
 	return svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
 		local := rec // a single node logs both kinds of events together

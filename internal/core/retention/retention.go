@@ -28,14 +28,14 @@ type Service struct {
 
 	running sync.Mutex // held during a round
 
-	Due         []*state.Partition    // may have expired messages
-	idle        []*state.Partition    // may have been idle for long enough
-	groups      map[*state.Queue]bool // a group has changed, so blocked partitions may be free
-	deadLetters map[*state.Queue]bool // dead letters were added or removed
-	expiring    map[*state.Queue]bool // may have dead letters with a time limit
+	Due         []*state.Partition    // partitions that may have expired messages
+	idle        []*state.Partition    // partitions that may have been idle for long enough to be removed
+	groups      map[*state.Queue]bool // queues with a changed group, which may no longer hold back retention
+	deadLetters map[*state.Queue]bool // queues whose dead letters were added or removed
+	expiring    map[*state.Queue]bool // queues that may have dead letters with a time limit
 
-	expiryTimer  uint8 // A: a partition for due
-	cleanupTimer uint8 // A: a partition for idle (R94)
+	expiryTimer  uint8 // adds the partition in Key.A to Due
+	cleanupTimer uint8 // adds the partition in Key.A to idle (R94)
 }
 
 // New returns a Service.

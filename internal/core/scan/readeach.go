@@ -7,7 +7,7 @@ import (
 // Bounds of what ReadEach holds in memory at a time.
 const (
 	ReadChunk      = 256      // messages
-	ReadChunkBytes = 16 << 20 // loaded from the disk; a single message may exceed it
+	ReadChunkBytes = 16 << 20 // bytes loaded from disk; a single message may exceed it
 )
 
 // ReadEach reads one value for each key, and passes the values to visit in order and without the

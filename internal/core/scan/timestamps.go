@@ -5,8 +5,8 @@ import (
 	"queend/internal/core/state"
 )
 
-// Memory has the timestamp of every message in a tail, but of a run only the last. These functions
-// say what follows from that for a retained message, so that a listing need not read every partition.
+// Memory has the timestamp of every message in a tail, but of a run only the last. These functions bound and
+// estimate the timestamp of a retained message from that, so that a listing need not read every partition.
 
 // TimestampBounds returns the earliest and the latest timestamp that a message can have. They are
 // equal if memory has it.

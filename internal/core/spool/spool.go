@@ -35,8 +35,8 @@ const (
 	Mark     = "SPRC"
 	Suffix   = ".spool"
 	headSize = 12
-	maxItems = 10000    // per file
-	maxBytes = 64 << 20 // per file, unless the last group exceeds it
+	maxItems = 10000    // a file is closed once it has this many records
+	maxBytes = 64 << 20 // a file is closed once it has this many bytes
 )
 
 var crcTable = crc32.MakeTable(crc32.Castagnoli)
@@ -52,11 +52,11 @@ type Spool struct {
 	mu   sync.Mutex // guards next
 	next *Group
 
-	writing sync.Mutex // held while writing; guards file to size
+	writing sync.Mutex // held while writing; guards the next four fields
 	file    *os.File   // nil: the next write begins a new one
 	number  uint64     // the highest file number so far
-	items   int        // in file
-	size    int64      // of file
+	items   int        // records in file
+	size    int64      // bytes in file
 
 	failing sync.Mutex // held while the files under failed/ change
 

@@ -23,9 +23,9 @@ import (
 //
 // Only events change a Clock, but it may be read without the state lock.
 type Clock struct {
-	steps    atomic.Pointer[[]Step] // the oldest first; replaced, never changed
-	floors   sync.Map               // a partition's UUID to its []Floor, likewise
-	lastBack int64                  // At of the last step backwards; under the state lock
+	steps    atomic.Pointer[[]Step] // the oldest first; the slice is replaced, never modified
+	floors   sync.Map               // maps a partition's UUID to its []Floor, which is never modified
+	lastBack int64                  // the time of the last step backwards; under the state lock
 }
 
 // Step is a step of the system clock. An offset is wall time minus steady time.
@@ -34,8 +34,8 @@ type Step struct {
 	From int64 `dump:"from"` // the offset until At
 	To   int64 `dump:"to"`   // the offset from At on
 
-	// Down is a time since the previous step during which no broker ran. If the machine has started with
-	// a fast clock, this step is its correction and Down covers the error.
+	// Down is a period since the previous step in which no broker ran. If the machine started with a fast
+	// clock, this step corrects that, and Down includes the time that the clock had wrongly skipped.
 	Down Span `dump:"down,omitzero"`
 }
 
@@ -193,8 +193,8 @@ func (v *ClockStepped) apply(s *State, _ int64) {
 	s.Observer.ClockStepped()
 }
 
-// Floor keeps the createdAt of a partition's messages from falling after a step backwards. From a
-// steady time on, none is below a wall time.
+// Floor keeps the createdAt of a partition's messages from falling after a step backwards. No
+// message from the steady time From on shows a wall time below Wall.
 type Floor struct {
 	From int64 `dump:"from"`
 	Wall int64 `dump:"wall"`

@@ -8,7 +8,7 @@ import "queend"
 type Cursor struct {
 	Group        queend.GroupID `dump:"group"`
 	Committed    queend.Offset  `dump:"committed"`    // every message at or below it is done
-	LastDelivery int64          `dump:"lastDelivery"` // for the windowBuffer option
+	LastDelivery int64          `dump:"lastDelivery"` // the time of the last claim, for windowBuffer
 	Settled      queend.ID      `dump:"settled"`      // the last lease whose whole batch was acked (R34)
 	SettledFrom  queend.Offset  `dump:"settledFrom"`  // that batch was (SettledFrom, SettledTo]
 	SettledTo    queend.Offset  `dump:"settledTo"`

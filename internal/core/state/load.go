@@ -162,7 +162,7 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.Maintenance = d.Bool()
 	s.PopMaintenance = d.Bool()
 	s.Switches = Switches{}  // an entry follows if any is set
-	s.Clock.steps.Store(nil) // likewise
+	s.Clock.steps.Store(nil) // the steps follow as entries too
 	s.Totals = Totals{}
 	s.Totals.decode(d)
 }

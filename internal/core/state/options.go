@@ -26,10 +26,10 @@ type Options struct {
 	MaxSize                   int64
 	RetryDelay                int64
 	TTL                       int64
-	RedeliveryDelayMS         int64 // A2
-	RedeliveryDelayMaxMS      int64 // A2
-	MaxDeliveries             int64 // A3
-	RequireLease              bool  // A7
+	RedeliveryDelayMS         int64 // the delay before a retry (A2)
+	RedeliveryDelayMaxMS      int64 // the limit up to which that delay doubles (A2)
+	MaxDeliveries             int64 // deliveries without an ack after which a message is given up (A3)
+	RequireLease              bool  // acks must name their lease (A7)
 
 	// The output of queend dump has later options only when they are set.
 	RetryPerMessage            bool  `dump:",omitzero"` // retryScope is "message"
@@ -37,7 +37,7 @@ type Options struct {
 	MaxBytes                   int64 `dump:",omitzero"`
 	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
 	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
-	RedeliveryJitterPercent    int64 `dump:",omitzero"` // A2
+	RedeliveryJitterPercent    int64 `dump:",omitzero"` // the most that is added to a retry delay at random (A2)
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

@@ -22,7 +22,7 @@ type Partition struct {
 	Name    string
 	Cursors CursorList
 	Tail    *Tail       // nil if empty
-	many    *index.Runs // see Runs
+	many    *index.Runs // the runs, if there are several; see Runs
 	*PartitionMeta
 }
 
@@ -50,7 +50,7 @@ type PartitionMeta struct {
 	Oldest           int64 // a lower bound of the first retained timestamp
 	RetentionAt      int64 // when its next retention timer fires, or 0
 
-	one [1]index.Run // see Runs
+	one [1]index.Run // the run, if there is only one; see Runs
 }
 
 // Empty reports whether nothing is retained.

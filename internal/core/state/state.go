@@ -47,7 +47,7 @@ type State struct {
 	LastQueue     queend.QueueID
 	LastPartition queend.PartitionID
 	LastGroup     queend.GroupID
-	LastVersion   int64 // of a row
+	LastVersion   int64 // the highest version of a row
 	LastTimestamp int64 // of the last applied record; timestamps only rise
 
 	Catalog       index.Catalog
@@ -58,8 +58,8 @@ type State struct {
 	DeadLetterIndex DeadLetterIndex
 	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
-	delayed, named  firingOrder                  // of Timers, by Timer.Named
-	seed            maphash.Seed                 // of publicIDs and queue.ByName; it affects no result
+	delayed, named  firingOrder                  // the timers in firing order, without and with Timer.Named
+	seed            maphash.Seed                 // the hash seed of publicIDs and Queue.ByName; it affects no result
 	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
 	unindexed       []*Partition                 // partitions with ids that are not in TailIDs yet, see IndexStep
 	TailBytes       atomic.Int64                 // size of all tails; may be read without the lock

@@ -25,15 +25,15 @@ type Table[T any] struct {
 	View[T]
 	Bytes int64 // of all items, with an estimate for the tree
 
-	changed tableChanges          // since the last cut
-	held    []tableChanges        // up to earlier cuts, until a checkpoint has saved them
+	changed tableChanges          // the changes since the last checkpoint began
+	held    []tableChanges        // earlier changes, kept until a checkpoint has saved them
 	atCut   *btree.BTreeG[packed] // the content of the checkpoint in progress
 }
 
 // tableChanges lists the keys that a checkpoint must look at.
 type tableChanges struct {
-	set     *btree.BTreeG[packed] // an item for each key, so that a busy key takes no more room than another
-	deleted []packed              // without fields. A list is faster, and a burst of timers deletes many
+	set     *btree.BTreeG[packed] // the keys that were set, each once however often it was written
+	deleted []packed              // the deleted keys; a list, because a burst of timers deletes many
 }
 
 func noChanges() tableChanges { return tableChanges{set: newTree(byKey)} }

@@ -24,8 +24,8 @@ type Timer struct {
 	LastError string `dump:"lastError,omitzero"`
 }
 
-// LooksNamed reports whether a due time is a whole millisecond. Format 4 does not store Timer.Named, so
-// this stands for it: users name such times, while a delay seldom ends on one.
+// LooksNamed reports whether a due time is a whole millisecond. Format 4 does not store Timer.Named
+// and infers it from this: users name whole milliseconds, while a delay seldom ends on one.
 func LooksNamed(due int64) bool { return due%Millisecond == 0 }
 
 // marked reports whether only format 5 can hold the timer.
@@ -67,7 +67,7 @@ func unpackTimer(p packed) Timer {
 
 func (t *Timer) encodeFields(e *codec.Encoder) {
 	e.Int(t.Due)
-	e.Int(t.Due - t.Created) // shorter than a time
+	e.Int(t.Due - t.Created) // the difference takes fewer bytes than Created
 	e.Uint(uint64(t.Body.Partition))
 	e.Offset(t.Body.Offset)
 	e.Int(t.BodyBytes)

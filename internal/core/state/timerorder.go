@@ -14,8 +14,8 @@ import (
 //
 // Invariant: heads holds the first item of each queue in all.
 type firingOrder struct {
-	all   *btree.BTreeG[packed] // by queue, and then byFiring
-	heads *btree.BTreeG[packed] // byFiring
+	all   *btree.BTreeG[packed] // all timers, ordered by queue and then by time of firing
+	heads *btree.BTreeG[packed] // the first timer of each queue, ordered by time of firing
 }
 
 func newFiringOrder() firingOrder { return firingOrder{newTree(byQueueAndFiring), newTree(byFiring)} }

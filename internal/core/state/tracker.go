@@ -18,8 +18,8 @@ type dirtyTracker struct {
 	epoch   uint32        // the current epoch
 	cutting bool          // a checkpoint is in progress, and not all is saved
 	entries codec.Encoder // saved, but not yet written to the checkpoint file
-	changed changes       // since the last cut
-	held    changes       // up to the cut of the checkpoint in progress
+	changed changes       // the entities that changed since the last cut
+	held    changes       // those that changed before it, which the checkpoint in progress saves
 
 	// groupsGone are the groups that were deleted after that cut. Their cursors still belong to the
 	// checkpoint, although deleting a group touches none of its partitions.

@@ -10,9 +10,9 @@ import (
 // MaxWorkerErrors is how many errors a cursor keeps. Every claim logs them again.
 const MaxWorkerErrors = 4
 
-// WorkerErrors are the last errors that workers have reported for messages that are not done, so that
-// a dead letter can have them whatever files it. The newest comes first. They are never modified, and
-// nil means none.
+// WorkerErrors are the last errors that workers have reported for messages that are not done, so
+// that a dead letter gets them however the message becomes one. The newest comes first. They are
+// never modified, and nil means none.
 type WorkerErrors struct {
 	List []WorkerError `dump:"list"`
 }

@@ -22,10 +22,10 @@ type checkpoints struct {
 	obsolete []string // files of older chains that are still to be deleted, in this order
 	serial   uint64   // the highest number used
 	cutBytes uint64   // how many bytes the log had written at the last checkpoint
-	cutAt    int64    // when that was
+	cutAt    int64    // when the last checkpoint began
 	seenLSN  queend.LSN
 	seenAt   int64 // since when the log has been idle at seenLSN
-	ended    bool  // see EndJobs
+	ended    bool  // no further checkpoint may begin; see EndJobs
 }
 
 // checkpointsMade holds the metrics of checkpoints.
@@ -37,8 +37,8 @@ type checkpointsMade struct {
 const (
 	// idleAfter is how long the log must be idle before checkpoints are written to empty it.
 	idleAfter = 10 * state.Second
-	// An idle broker with a base up to smallBase writes checkpoints at once. With a larger base,
-	// it waits until the log is a quarter of that size, or for idleInterval.
+	// An idle broker with a base up to smallBase writes checkpoints at once. With a larger base, it
+	// waits until the log is a quarter of the base's size, or for idleInterval.
 	smallBase    = 4 << 20
 	idleInterval = 10 * state.Minute
 	// RetryAfter is the time between a failed checkpoint or dedup index and the next attempt.

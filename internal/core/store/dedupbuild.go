@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// indexAfter is how many run searches between two calls of IndexIfDue are worth an index. They
-	// take about a millisecond.
+	// indexAfter is how many run searches between two calls of IndexIfDue justify building an
+	// index. Together they take about a millisecond.
 	indexAfter = 1000
 	// indexBatch is how many ids of stored messages are added to the index at once.
 	indexBatch = 256 << 10
@@ -181,7 +181,7 @@ type indexBuilder struct {
 	queues map[*state.Queue]*indexedQueue
 	batch  dedup.Batch
 	txn    []byte
-	err    error // ends the whole build, unlike a read error
+	err    error // an error that ends the whole build; a read error skips only its queue
 }
 
 var errNoRoomForIndex = errors.New("the disk is too full to build the dedup index")

@@ -36,7 +36,7 @@ type indexedQueue struct {
 	window   int64 // how long after its push an id is kept; never changes
 	began    int64
 	used     int64 // when a lookup last needed it
-	complete bool  // the ids that were flushed before it began have been added too
+	complete bool  // the ids that were flushed before began have been added too
 }
 
 // indexed returns the entry of a queue, or nil. The caller holds the lock.
@@ -48,7 +48,7 @@ func (s *Store) indexed(q *state.Queue) *indexedQueue {
 }
 
 // covers reports whether the index has all flushed ids of the queue that were pushed at or after a
-// time. It has not if the window was widened.
+// time. That is false if the queue's window has been widened.
 func (q *indexedQueue) covers(since int64) bool {
 	return q != nil && q.complete && since+q.window >= q.index.horizon
 }
@@ -71,7 +71,7 @@ func newFlushBatch(spans []tailSpan) *dedup.Batch {
 	return b
 }
 
-// indexFlushed adds the ids of a flush to the index. A failure costs the index and not the flush.
+// indexFlushed adds the ids of a flush to the index. A failure discards the index, but does not fail the flush.
 func (s *Store) indexFlushed(b *dedup.Batch) {
 	var x *dedupIndex
 	s.Locked(func() { x = s.index })

@@ -23,7 +23,7 @@ type segmentFiles struct {
 	limit int
 
 	opening sync.Mutex // guards this block; never taken under the state lock
-	ended   bool       // see Store.EndJobs
+	ended   bool       // no further file may be opened; see Store.EndJobs
 	open    map[queend.FileID]*openFile
 	recent  list.List // of *openFile, the most recently used first
 

@@ -26,7 +26,7 @@ const (
 	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
 	snapshotStep = 1000
 	writeTries   = 3
-	// shortTail is the size below which a merge encodes a run again, where it would copy a longer one.
+	// shortTail is the size below which a merge encodes a run again. It copies a longer run as it is.
 	shortTail = 12 << 10
 )
 

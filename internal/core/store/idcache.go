@@ -38,7 +38,7 @@ type idKey struct {
 // again.
 type idCache struct {
 	filters, chunks *dedup.Cache[idKey, any]
-	eighth          int // of the memory, in bytes
+	eighth          int // an eighth of the cache's memory, in bytes
 
 	mu      sync.Mutex
 	reading map[idKey]*reading

@@ -129,8 +129,8 @@ type wanted struct {
 	txn   []byte
 	hash  uint64
 	since int64
-	// few is the number of ids below which a run's ids are compared directly. That takes one read,
-	// where filters and ids take several.
+	// A run with fewer than few ids in the range is searched by comparing them directly. That takes
+	// one read, while asking the filter first takes several.
 	few queend.Offset
 	// searches counts the runs that had to be searched, in memory and on disk.
 	searches int
@@ -150,7 +150,7 @@ func (w *wanted) excludedBy(r *index.Run) bool {
 	return w.hasSortKey && segment.Range{Low: r.Low, High: r.High}.Excludes(w.sortKey)
 }
 
-// fewIDs is the number of ids that take less memory than their filter.
+// fewIDs is the number of ids up to which they take less memory than their filter.
 const fewIDs = 16
 
 // search looks in the runs, through the dedup index if q is not nil, and then in the tail.

@@ -9,8 +9,8 @@ import (
 // indexRead is a lookup of one hash in the files of the dedup index.
 type indexRead struct {
 	queue *indexedQueue
-	// below is where the partition's tail began when the read was noted. The result may lack what
-	// has been flushed since.
+	// below is the first offset of the partition's tail when the read was noted. The result may
+	// lack ids from there on, which were flushed later.
 	below      queend.Offset
 	candidates []dedup.Candidate
 	done       bool

@@ -127,7 +127,7 @@ func (s *Store) fitOneMerge(files []*index.File, room int64) (ids []queend.FileI
 		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}
-		if f.LiveBytes() <= room { // MergedBytes counts on payloads that compress
+		if f.LiveBytes() <= room { // MergedBytes could be too low, because it assumes compression
 			sum, room = sum+f.MergedBytes(), room-f.LiveBytes()
 			ids = append(ids, f.ID)
 		}
@@ -149,7 +149,7 @@ type mergePart struct {
 	// Ids older than cutoff may be dropped. It is 0 unless the first source is the partition's
 	// oldest run, because runs must stay contiguous.
 	cutoff int64
-	leased queend.Offset // ids from this offset on are kept whatever their age
+	leased queend.Offset // ids from this offset on are leased, and kept whatever their age
 	bytes  int64         // estimated size after the merge
 }
 

@@ -14,8 +14,8 @@ import (
 const (
 	// maxRest is the longest rest, as a multiple of the time worked.
 	maxRest = 3
-	// longStep is the most time that counts as work between two rests. A longer step was held up
-	// by the disk or a suspension, and is late already.
+	// longStep is the most time that counts as work between two rests. A longer step was held up by
+	// the disk or a suspension, and a long rest would delay the job further.
 	longStep = state.Second / 10
 	// paceBytes is the highest rate of a merge in bytes per second, which leaves a slow disk free
 	// for commits half of the time. It is above the sustained rate of flushes, so merges keep up.

@@ -28,7 +28,7 @@ type Recovery struct {
 	Dir    *datadir.Dir
 	Logger *slog.Logger
 
-	highestFile queend.FileID // in the catalog, on disk or in quarantine; set by CheckFiles
+	highestFile queend.FileID // the highest file number in the catalog, on disk or in quarantine; set by CheckFiles
 }
 
 // Recover loads the newest checkpoint, replays the log after it and opens the log for

@@ -56,7 +56,7 @@ type Store struct {
 	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
 	smallMergedAt int64              // when old small files were last merged
 	index         *dedupIndex        // nil until a queue needs it, and after a failure
-	failedIndex   *dedupIndex        // waits to be closed
+	failedIndex   *dedupIndex        // an index that has failed and is yet to be closed
 	indexDemand   indexDemand
 	indexRetryAt  int64 // no index is built before this time
 }

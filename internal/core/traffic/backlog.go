@@ -32,9 +32,9 @@ func KnownBacklog(q *state.Queue) (messages int64, current bool) {
 	return d.backlog - 1, d.backlog > 0 && d.sampled == d.Changes
 }
 
-// WantsBacklog reports whether the history lacks the backlog of a queue: it has changed since the
-// last sample, or has new traffic without one. An idle queue wants none, so it costs no work and
-// takes no space in the history.
+// WantsBacklog reports whether a queue's backlog should be sampled: the queue has changed since the
+// last sample, or has new traffic without a sample. An idle queue therefore costs no work and takes
+// no space in the history.
 func WantsBacklog(q *state.Queue, now int64) bool {
 	d := Of(q)
 	active := d.activeBucket(now)

@@ -32,12 +32,12 @@ type Queue struct {
 
 	Pushed, Consumed Tally
 
-	Changes    uint64 // see NoteChange
+	Changes    uint64 // counts the calls of NoteChange
 	NextSample int64  // the backlog is not sampled again before this time
 	sampled    uint64 // Changes at the last sample
-	backlog    int64  // the last sample, as in TrafficPoint
+	backlog    int64  // the last sampled backlog plus one, or 0 without a sample
 	measured   uint64 // Changes at the last measurement for a report
-	reported   int64  // the backlog of that measurement, as in TrafficPoint
+	reported   int64  // the backlog of that measurement plus one, or 0 without one
 }
 
 // Of returns the counters of a queue.
@@ -50,7 +50,7 @@ func Of(q *state.Queue) *Queue {
 
 // Record counts traffic of a queue.
 func (r *Recorder) Record(q *state.Queue, now int64, t *Traffic) {
-	if q.IsInternal() || !r.Plans() { // a new leader reads what the last one has saved
+	if q.IsInternal() || !r.Plans() { // a follower counts nothing; a new leader loads the history
 		return
 	}
 	minute := now - now%state.Minute

@@ -23,9 +23,9 @@ type Traffic struct {
 	Conflated          int64 // positions that conflated acks skipped (R72)
 	PartitionsCreated  int64
 	PartitionsDeleted  int64
-	RetentionMessages  int64 // removed by R90
-	CompletedMessages  int64 // removed by R91
-	EvictedMessages    int64 // removed by R92
+	RetentionMessages  int64 // removed by retentionSeconds (R90)
+	CompletedMessages  int64 // removed by completedRetentionSeconds (R91)
+	EvictedMessages    int64 // removed by maxWaitTimeSeconds (R92)
 	LagCount, LagTotal int64 // ages of messages when delivered, microseconds
 	LagMax             int64
 	PopRequests        int64 // pops that took messages of the queue
@@ -60,7 +60,7 @@ func (t *Traffic) Add(o *Traffic) {
 type TrafficPoint struct {
 	At int64 // start of the bucket, microseconds
 	Traffic
-	backlog int64 // see Backlog; one more than the messages, or 0 without a sample
+	backlog int64 // the sampled backlog plus one, or 0 without a sample; see Backlog
 }
 
 // BucketAt returns the newest bucket, after appending one if at is later. At 2*keep buckets it

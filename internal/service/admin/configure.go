@@ -20,7 +20,7 @@ type Configure struct {
 	Queue    string
 	Merge    bool // keep the options that are not sent
 	Settings []state.Setting
-	DryRun   bool // only say what the result would be
+	DryRun   bool // return the result without changing anything
 }
 
 // Configured is the result of Configure.

@@ -99,7 +99,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 			rec.Add(g.Event(func(ev *state.GroupSet) {
 				ev.Start = at
 				if !ev.Popped {
-					ev.Seed = at // it has no cursor that this could move
+					ev.Seed = at // the group has not popped, so no implied cursor moves
 				}
 			}))
 		}

@@ -25,8 +25,8 @@ type Import struct {
 // ImportGroup is a group with its cursors.
 type ImportGroup struct {
 	Name       string
-	Mode       string // as listings show it
-	Start      int64  // start time where it has no cursor, microseconds; negative: the beginning
+	Mode       string // the subscription mode, as listings show it
+	Start      int64  // start time in partitions without a cursor; negative: their beginning
 	Conflation bool
 	Cursors    []ImportCursor
 }
@@ -59,7 +59,7 @@ type ImportLetter struct {
 type Imported struct {
 	Groups, Cursors, Letters, Known int
 
-	Missed int64 // messages ahead of the new cursors that retention had removed already
+	Missed int64 // messages that the new cursors had yet to read, but retention had removed
 }
 
 // Import atomically creates groups, cursors, dead letters and missing partitions. Existing
@@ -146,8 +146,8 @@ type importPlan struct {
 	svc         *Service
 	rec         *state.Record
 	queue       *state.Queue
-	partitions  map[string]*state.Partition // created by rec
-	deadLetters map[queend.ID]bool          // filed by rec
+	partitions  map[string]*state.Partition // the partitions that rec creates, by name
+	deadLetters map[queend.ID]bool          // the ids of the dead letters that rec files
 	out         Imported
 }
 

@@ -14,7 +14,7 @@ type MaintenanceStatus struct {
 	PopMaintenance bool // pops are empty
 	Buffered       int64
 	Healthy        bool  // the last spool write or drain succeeded
-	FailedFiles    int64 // records that could not be drained, one per file on a single node
+	FailedFiles    int64 // records that could not be drained; a single node keeps each in its own file
 	FailedBytes    int64
 }
 

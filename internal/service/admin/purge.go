@@ -22,8 +22,8 @@ type PurgeRequest struct {
 // PurgeResult counts what a purge removed, or would remove.
 type PurgeResult struct {
 	Messages   int64
-	Partitions int // that had such messages
-	// Before is set by a dry run. A purge with this value spares what was pushed after the count.
+	Partitions int // partitions that had at least one of these messages
+	// Before is set by a dry run. A purge with this value keeps the messages pushed after the dry run.
 	Before int64
 }
 
@@ -50,7 +50,7 @@ type purger struct {
 	svc     *Service
 	req     PurgeRequest
 	queue   *state.Queue // nil before the first step
-	next    int          // index in queue.Order
+	next    int          // the index in queue.Order at which the next step begins
 	done    bool
 	refused error
 	result  PurgeResult

@@ -19,7 +19,7 @@ type SeekTarget struct {
 	ToEnd       bool
 	At          int64
 	ToBeginning bool
-	Offset      *queend.Offset // the next to deliver; only for one partition and a registered group
+	Offset      *queend.Offset // the next offset to deliver; needs a partition and a registered group
 }
 
 // SeekRequest moves a group on a queue, or on one partition of it.
@@ -65,11 +65,11 @@ type seeker struct {
 	svc     *Service
 	req     SeekRequest
 	queue   *state.Queue // nil before the first step
-	next    int          // index in queue.Order
+	next    int          // the index in queue.Order at which the next step begins
 	done    bool
 	refused error
-	// damaged is set once a read has met damage. A seek is the way past that, so it then goes on
-	// without the reads that only its counts need.
+	// damaged is set once a read has met damage. An operator seeks to get past damage, so the seek
+	// continues without the reads that only serve to count messages.
 	damaged bool
 	result  SeekResult
 	lsn     queend.LSN
@@ -123,7 +123,7 @@ func (s *seeker) checkOffset(p *state.Partition) error {
 	case *off < p.Start || *off > p.End:
 		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("offset %d is outside partition %q, which takes %d to %d", *off, p.Name, p.Start, p.End))
 	}
-	_, err := s.svc.findGroup(s.req.Tenant, s.req.Queue, s.req.Group) // it would have no start on other partitions
+	_, err := s.svc.findGroup(s.req.Tenant, s.req.Queue, s.req.Group) // an offset gives a new group no start time
 	return err
 }
 
@@ -162,7 +162,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		rec.Add(registration)
 	}
 	ready = true
-	var ev state.CursorSet // here, so that it is allocated once
+	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
 		ready = s.count(lookup, p, off, sum) && known && ready

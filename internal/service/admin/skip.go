@@ -21,7 +21,7 @@ type SkipRequest struct {
 	Partition  string
 	Offset     *queend.Offset // if set, the request is refused unless that message is the first
 	DeadLetter bool           // keep the message as a dead letter of the group
-	DryRun     bool           // only say which message it is
+	DryRun     bool           // describe the message without skipping it
 }
 
 // Skipped describes the message that was skipped, or would be.
@@ -103,8 +103,8 @@ func (x *skipper) plan() (done bool, refused error) {
 	return true, nil
 }
 
-// nextDelivery returns the message that a group is occupied with, given the first that it has not
-// consumed. A conflating group is given only the newest, which stands for those before it (R71).
+// nextDelivery returns the message that a group is processing or will get next, given its first
+// unconsumed one. A conflating group is given only the newest, which stands for those before it (R71).
 func nextDelivery(g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
 	if !g.Conflation {
 		return first
@@ -139,7 +139,7 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.E
 		inflight := old.Clone().Inflight
 		next.LastDelivery, entry.Retries, entry.Attempts = old.LastDelivery, inflight.Retry, inflight.Attempts
 		entry.LastError = old.LastError(entry.At)
-		next.Inflight = &state.Inflight{Errors: inflight.Errors} // the next message may be skipped too
+		next.Inflight = &state.Inflight{Errors: inflight.Errors} // later messages keep their errors
 		next.Normalize()
 	}
 	if x.req.DeadLetter {

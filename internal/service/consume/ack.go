@@ -93,7 +93,7 @@ func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, 
 // ackPartKey is the same for items that must be in the same part.
 type ackPartKey struct {
 	partition queend.ID
-	alone     int // spreads the items that name no partition
+	alone     int // for items without a valid partition: the number of their part
 }
 
 // try plans and commits the items. The results are nil if load must run first. The caller holds
@@ -170,7 +170,7 @@ func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
 	}
 	var calls []*ackCall
 	found := map[key]*ackCall{}
-	var last *ackCall // of the previous item, or nil
+	var last *ackCall // the call of the previous item, or nil
 	for i := range items {
 		if last != nil && items[i].Refused == "" && items[i].Partition == items[i-1].Partition && items[i].Lease == last.lease {
 			last.at = append(last.at, i)

@@ -36,12 +36,12 @@ type ackPlan struct {
 // ackTarget is a cursor and the changes planned for it.
 type ackTarget struct {
 	delivery.GroupPartition
-	cursor      *state.Cursor // as planned so far
-	before      *state.Cursor // stored or implied
+	cursor      *state.Cursor // the cursor with the changes planned so far
+	before      *state.Cursor // the stored or implied cursor before the request
 	batch       *batchIDs     // ids of the leased batch; nil: not cached
 	deadLetters []deadletter.Entry
-	retried     *deadletter.Failure // see settlement
-	exhausted   int64               // likewise
+	retried     *deadletter.Failure // the last message that failed and will be redelivered, or nil
+	exhausted   int64               // messages that have used up their retries
 	done        int64               // accepted items
 	traffic     traffic.Traffic
 }
@@ -121,10 +121,10 @@ func (a *ackPlan) commitWhole() queend.LSN {
 	for _, target := range a.order {
 		a.account(target)
 	}
-	return a.svc.CommitWithTime(a.rec) // riders that only read leave it empty
+	return a.svc.CommitWithTime(a.rec) // the record is empty if it has only riders that read
 }
 
-// account updates what is not logged, once it is certain that the acks of a target will commit.
+// account updates the caches and metrics for a target, once it is certain that its acks will commit.
 func (a *ackPlan) account(target *ackTarget) {
 	if target.batch != nil && !target.cursor.Leased(a.rec.Timestamp) {
 		a.svc.Batches.Drop(cursorKey{target.Partition.ID, target.Group.ID})

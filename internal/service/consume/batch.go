@@ -70,8 +70,8 @@ func (svc *Service) CanDelay(batch *Batch) (can bool) {
 	return can
 }
 
-// needsItsConsumer reports whether a message may have to wait until the consumer that has
-// acked pops again: the partition has more messages, or no other pop is parked for it.
+// needsItsConsumer reports whether a late response to an ack could delay a message. That is so if
+// the partition has more messages, or if no other pop is parked for it.
 func needsItsConsumer(at delivery.GroupPartition) bool {
 	cur := at.Partition.Cursors.Find(at.Group.ID)
 	return cur == nil || cur.Committed+1 < at.Partition.End || delivery.WaiterFor(at.Group, at.Partition) == nil

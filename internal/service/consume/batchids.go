@@ -9,8 +9,8 @@ import (
 // again. The id at an offset never changes, so an entry stays correct whatever happens to the
 // lease.
 type batchIDs struct {
-	from   queend.Offset // of the first id
-	oldest int64         // its timestamp; timestamps rise with offsets
+	from   queend.Offset // the offset of the first message
+	oldest int64         // the timestamp of the first message, which is the oldest
 	text   []byte        // all ids, concatenated
 	ends   []uint32      // where each id ends in text
 	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower

@@ -17,18 +17,18 @@ type candidate struct {
 	partition   *state.Partition
 	group       *state.Group
 	max         int  // the most messages to claim
-	counted     bool // in the group's AutoAcks
+	counted     bool // its read is counted in the group's AutoAcks
 	loadedFor   *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
 	skipTrimmed bool          // nothing is retained for the group: move the cursor to the end (R9)
 	atLimit     bool          // the first message has reached the delivery limit (A3)
-	headAt      queend.Offset // its offset
+	headAt      queend.Offset // the offset of that message
 	msgs        []segment.Message
-	view        *store.View // reads into loaded, starting at from
+	view        *store.View // the pending or finished read from disk, which starts at from and fills loaded
 	loaded      []segment.Message
 	want        int   // messages requested from view
-	asOf        int64 // time of the first attempt, so that all attempts agree on visibility
+	asOf        int64 // the time of the first attempt, by which all attempts judge delayedProcessing
 	// damage is set if its messages are damaged on disk.
 	damage error
 }
@@ -52,7 +52,7 @@ func markDamaged(g *state.Group, p *state.Partition, err error) {
 		delivery.Of(g).Damaged = map[queend.PartitionID]error{}
 	}
 	if delivery.Of(g).Damaged[p.ID] == nil {
-		traffic.NoteChange(g.Queue) // no event says that its gauges are out of date
+		traffic.NoteChange(g.Queue) // the queue's gauges change, although no event is logged
 	}
 	delivery.Of(g).Damaged[p.ID] = err
 }

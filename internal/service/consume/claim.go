@@ -26,7 +26,7 @@ type claimed struct {
 	partition *state.Partition
 	group     *state.Group
 	before    *state.Cursor
-	messages  int // its share of PopResult.Messages
+	messages  int // how many of PopResult.Messages are from this partition
 }
 
 // collect takes candidates from the ready queues, oldest first, until they could fill the pop.
@@ -131,9 +131,9 @@ func (p *popPlan) needsDisk() bool {
 	return p.lookup.Pending() || p.heads.Pending() || slices.ContainsFunc(p.picked, unread)
 }
 
-// countReads makes the reads of a pop with autoAck known to others. It will leave no lease, so the
-// messages behind its batch can be delivered at every moment, and no pop may miss them (R12). A pop
-// that will lease a partition may hide it already.
+// countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
+// lease, so the messages behind its batch stay deliverable, and no other pop may report that there
+// are none (R12). A pop with a lease would withhold the partition anyway.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
 		if p.req.AutoAck && !p.req.Pinned && !c.counted {
@@ -146,7 +146,7 @@ func (p *popPlan) countReads() {
 // nextOtherRead returns a channel that is closed when a counted read of the pop's groups ends, or nil if
 // there is none. Waiting for it, unlike reading the same messages, cannot starve the pop that began first.
 func (p *popPlan) nextOtherRead() <-chan struct{} {
-	if p.req.Pinned { // it does not use the ready queue
+	if p.req.Pinned { // a pinned pop does not use the ready queue, so it misses nothing
 		return nil
 	}
 	for _, g := range p.groups() {

@@ -22,10 +22,10 @@ type Service struct {
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 
-	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the ids of leased batches, for their acks
+	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the transaction ids of leased batches, for their acks
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
 
-	errorForm func(string, *state.Options) string // storedError, bound once so that an ack allocates nothing for it
+	errorForm func(string, *state.Options) string // storedError, kept here so that no ack allocates it
 }
 
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
@@ -103,7 +103,7 @@ type PopResult struct {
 	LeaseID    queend.ID // zero with autoAck or when empty
 	Group      string
 	Messages   []Delivered
-	Claimed    int // partitions
+	Claimed    int // the number of partitions that the messages are from
 	Empty      EmptyReason
 	Conflation bool // conflation applies to this group
 	Conflict   bool // conflation was requested, but the group has it off

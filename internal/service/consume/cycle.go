@@ -17,7 +17,7 @@ import (
 type Cycle struct {
 	Tenant    queend.ID
 	Producer  *string   // subject of the caller's token, or nil
-	Partition queend.ID // of the source; it need not exist unless there is an ack
+	Partition queend.ID // the source partition; it must exist only if there is an ack
 	Group     string    // "" is QueueMode
 	Pushes    []produce.PushItem
 	Ack       *CycleAck // nil: none
@@ -34,7 +34,7 @@ type CycleRows interface {
 	// Yields reports whether a cycle without an ack must be skipped (ST57). leased means that a worker
 	// is processing the source partition. It is called at most once.
 	Yields(leased bool) bool
-	// Acked reports that a cycle has committed with the ack of a lease that began at a time.
+	// Acked is called when a cycle with an ack has committed. claimed is when the acked lease began.
 	Acked(claimed int64)
 }
 
@@ -45,7 +45,7 @@ type CycleStatus uint8
 const (
 	_              CycleStatus = iota
 	CycleCommitted             // all its parts are durable
-	CycleRefused               // one of its parts is at fault (ST44)
+	CycleRefused               // a state operation, a push or the ack was rejected (ST44)
 	CycleSkipped               // an idle flush that races with another cycle (ST57)
 	CycleRepeated              // its ack keeps the lease, and was applied before (ST45)
 )
@@ -54,7 +54,7 @@ const (
 type CycleOutcome struct {
 	Status CycleStatus
 	Error  string      // why it was refused
-	Queue  *string     // owner of the source partition; nil if there is none
+	Queue  *string     // the queue of the source partition; nil if that partition does not exist
 	Pushes []CyclePush // one for each item, if it committed
 }
 
@@ -137,7 +137,7 @@ func (x *cyclePlan) attempt() error {
 	x.out.Status = status
 	if status != CycleCommitted {
 		x.out.Pushes = nil
-		x.lsn = a.svc.CommitWithTime(state.NewRecord(a.rec.Timestamp)) // the reason may be a lease
+		x.lsn = a.svc.CommitWithTime(state.NewRecord(a.rec.Timestamp)) // an expired lease may be the reason
 	}
 	return nil
 }

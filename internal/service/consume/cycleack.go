@@ -16,9 +16,9 @@ import (
 type CycleAck struct {
 	TxnID      []byte
 	Lease      string // as sent; "": not checked
-	KeepLease  bool   // ST39; ignored with DeadLetter
-	DeadLetter bool   // ST40
-	Error      string // of the dead letter
+	KeepLease  bool   // the lease continues after the ack (ST39); ignored with DeadLetter
+	DeadLetter bool   // make the message a dead letter (ST40)
+	Error      string // the error text of that dead letter
 	Count      int64  // messages consumed, for the metrics only
 	Refused    string // if set, the cycle is refused with this error
 }
@@ -165,9 +165,9 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	return nil
 }
 
-// cursorAfter returns the cursor after a cycle has acked an offset (ST37 to ST39). The rest of
-// the batch then counts as never delivered, so a gate that leaves it for later does not bring it
-// closer to a delivery limit.
+// cursorAfter returns the cursor after a cycle has acked an offset (ST37 to ST39). The rest of the
+// batch then counts as never delivered, so a processor that postpones those messages does not bring
+// them closer to a delivery limit.
 func (x *cyclePlan) cursorAfter(before *state.Cursor, at queend.Offset, keepLease bool) *state.Cursor {
 	cur := before.Clone()
 	inflight := cur.Inflight

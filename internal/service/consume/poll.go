@@ -12,13 +12,13 @@ import (
 type Poll struct {
 	plan *popPlan
 	disk atomic.Uint32 // diskIdle, diskReads or diskLeft
-	err  error         // of the last read
-	once bool          // see Once
+	err  error         // the error of the last read
+	once bool          // the poll makes only one attempt; see Once
 }
 
-// Once limits the poll to one attempt. If that would have to read or park, it fails with ErrMustWait
-// and holds nothing back. Leave cannot do that, because a read keeps its partitions from other pops
-// until it ends, also from the one that repeats this poll.
+// Once limits the poll to one attempt. If that would have to read or park, it fails with
+// ErrMustWait and frees its partitions. Calling Leave instead would not do: a running read keeps
+// its partitions from all other pops, including the one that repeats this poll.
 func (poll *Poll) Once() { poll.once = true }
 
 func (poll *Poll) read() {
@@ -52,7 +52,7 @@ func (poll *Poll) end() {
 const (
 	diskIdle uint32 = iota // not running
 	diskReads
-	diskLeft // running after Leave, so it must end the poll
+	diskLeft // Leave was called during the read, so the goroutine must end the poll
 )
 
 // BeginPoll begins a pop that commit batches carry out.

@@ -35,15 +35,15 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
-	otherRead <-chan struct{} // see nextOtherRead
-	yielded   bool            // has waited for such a read
+	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
+	yielded   bool            // the pop has waited for such a read
 
 	worker      *delivery.Worker
 	waiter      *delivery.Waiter
-	deadline    int64 // the deadline, in microseconds
-	startedAt   int64 // for minPopWaitTime
-	slept       bool  // was parked on an empty queue, so skips the fill wait (R52)
-	filling     bool  // has begun to wait for a full batch
+	deadline    int64 // when the pop stops waiting, in microseconds
+	startedAt   int64 // when the pop began; minPopWaitTime counts from then
+	slept       bool  // the pop has waited for messages, so it does not also wait for a full batch (R52)
+	filling     bool  // the pop has begun to wait for a full batch
 	fillEnd     int64 // when that wait ends
 	group       *state.Group
 	pinned      *state.Partition
@@ -51,12 +51,12 @@ type popPlan struct {
 	limits      popLimits
 	picked      []*candidate
 	spare       *candidate   // an unused candidate, for reuse
-	unswept     *state.Group // its ready queue is still being filled
-	reading     bool         // candidates wait for the disk
-	rounds      int          // see maxRounds
+	unswept     *state.Group // a group whose ready queue a sweep is still filling, or nil
+	reading     bool         // some of picked wait for a read from disk
+	rounds      int          // calls of requestMoreReads so far, up to maxRounds
 	failed      error        // a rejection, or the result of damageError
 	cursorMoved bool         // a cursor moved without a delivery: try again
-	examined    int          // see MaxExamined
+	examined    int          // ready queue entries that this attempt has examined, up to MaxExamined
 	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn         queend.LSN
 	result      PopResult

@@ -23,7 +23,7 @@ type positionPlan struct {
 	groups     map[nameInQueue]queend.GroupID
 
 	activated map[queend.GroupID]bool
-	metadata  map[cursorKey]string // as planned so far
+	metadata  map[cursorKey]string // the metadata that the record has set so far
 }
 
 // nameInQueue identifies a partition or a group.

@@ -26,8 +26,8 @@ var nackResults = []AckResult{
 	{LeaseReleased: true, Error: errDelayRange},
 }
 
-// maxNackRuns bounds the runs of equal results that are kept, because the following claims log them
-// again.
+// maxNackRuns bounds the runs of equal results that are kept, because every later claim logs them
+// again with the cursor.
 const maxNackRuns = 1024
 
 // rememberNack keeps the results of entries if a nack among them has just ended their lease.

@@ -61,14 +61,14 @@ type settlement struct {
 	filed     []deadletter.Failure
 	results   []AckResult         // one per item
 	retried   *deadletter.Failure // the message that failed and will be redelivered, or nil
-	exhausted int64               // messages that have failed after at least one retry, and get no more
+	exhausted int64               // messages that were retried at least once, and have now failed for good
 }
 
 // verdict merges the items that name one offset (R22).
 type verdict struct {
 	at     queend.Offset
 	signal Signal
-	text   string // preferably from an item with that signal
+	text   string // the error text, preferably of an item with that signal
 	delay  int64  // longest delayMs of its failed and retry items, -1: none
 }
 
@@ -76,9 +76,9 @@ type verdict struct {
 type advance struct {
 	cursor    queend.Offset
 	highest   queend.Offset // highest completed offset, NoOffset when none
-	terminal  []*verdict    // filed or dropped, by offset
+	terminal  []*verdict    // the messages that are filed or dropped, in the order of their offsets
 	redeliver *verdict      // the first message to redeliver, or nil
-	rejected  *verdict      // could not be filed (R31), or nil
+	rejected  *verdict      // the message that retention removed before it could be filed (R31), or nil
 }
 
 // settle moves the cursor, and decides retries and dead letters (R22-R31, R72).

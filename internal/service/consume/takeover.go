@@ -11,8 +11,8 @@ import (
 // moveStep is how many cursors MoveLeases examines in one hold of the lock.
 const moveStep = 1024
 
-// MoveLeases makes every lease that ends after a time end later. A new leader calls it before it
-// serves requests, because its clock cannot tell how much of these leases is left (CL15).
+// MoveLeases extends every lease that is live at the time after by the given microseconds. A new leader calls
+// it before it serves requests, because its clock cannot tell how much of these leases is left (CL15).
 func (svc *Service) MoveLeases(after, microseconds int64) {
 	var all []delivery.GroupPartition
 	svc.Locked(func() {

@@ -61,7 +61,7 @@ type transaction struct {
 	producer  *string
 	ops       []TxnOp
 	riders    Riders
-	required  map[queend.ID]bool // the zero id stands for malformed ones
+	required  map[queend.ID]bool // the required leases; a malformed one is stored as the zero id
 	pushes    int
 	envelopes produce.Envelopes
 
@@ -306,7 +306,7 @@ func (x *transaction) planPushes(p *produce.PushPlan) (reason, text string) {
 type TxnOp struct {
 	Push  *produce.PushItem
 	Ack   *AckItem
-	Group string // of the ack; "" is QueueMode
+	Group string // the group of the ack; "" is QueueMode
 }
 
 // TxnResult is the result of one operation.

@@ -70,6 +70,6 @@ type Failure struct {
 	Text     string // errorMessage (R30)
 	Retries  int64  // the failure count when it was filed
 	Attempts int64  // the delivery attempt of its batch
-	// LastError is the result of Cursor.LastError, unless Text is what a worker said about this message.
+	// LastError is an earlier error from Cursor.LastError. It is empty if Text is a worker's error for this message.
 	LastError string
 }

@@ -15,7 +15,7 @@ type DeadLetterQuery struct {
 	Tenant        queend.ID
 	Queue         *string // nil: every queue; "" is a name
 	Group         string
-	Partition     string // name
+	Partition     string // the name of the partition
 	ErrorContains string
 	From, To      int64 // time of failure in microseconds, To excluded; 0: unbounded
 	Limit, Offset int   // Limit 0 or less gives an empty page
@@ -24,15 +24,15 @@ type DeadLetterQuery struct {
 // DeadLetter is one dead letter as a client sees it (S6, A5).
 type DeadLetter struct {
 	ID            queend.ID
-	MessageID     queend.ID // the original's
+	MessageID     queend.ID // the id of the original message
 	TxnID         []byte
 	Queue         string
 	Partition     string
 	PartitionUUID queend.ID
-	Offset        queend.Offset // the original's
+	Offset        queend.Offset // the offset of the original message
 	Group         string
 	Error         string
-	LastError     string // the worker's, if Error is not (A5)
+	LastError     string // the last error that a worker reported, if Error is not from a worker (A5)
 	RetryCount    int64
 	Attempts      int64
 	FailedAt      int64 // microseconds

@@ -43,13 +43,13 @@ type replay struct {
 	tenant     queend.ID
 	producer   *string
 	to         ReplayTarget
-	freshTxnID bool // use the new message id, not dlq:<id>
+	freshTxnID bool // the transaction id is the new message id instead of dlq:<id>
 	find       func(lookup *store.IDLookup) (dl *state.DeadLetter, ready bool)
 
 	lookup        *store.IDLookup
 	messages      *store.MessageLoader
-	chosen        *state.DeadLetter // the source of item
-	byBroker      bool              // the broker encrypted its payload
+	chosen        *state.DeadLetter // the dead letter from which item was made
+	byBroker      bool              // the broker, not a client, has encrypted that dead letter's payload
 	item          produce.PushItem
 	releaseBudget func()
 	out           Replayed

@@ -106,7 +106,7 @@ func (r *Repair) planFormat() error {
 		if err := r.dir.MoveToQuarantine(name); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		return r.dir.RaiseFormat(datadir.FormatVersion) // the latest can hold whatever is there
+		return r.dir.RaiseFormat(datadir.FormatVersion) // the latest format covers any data
 	})
 	return nil
 }
@@ -119,12 +119,12 @@ type restorePoint struct {
 	after      queend.LSN // the chain's LSN
 	last       queend.LSN // the last record replayed
 	highest    queend.LSN // the highest record known to have existed
-	stranded   int64      // readable records after a gap
-	logBytes   int64      // of the replayed records
+	stranded   int64      // records after a gap in the log, which can be read but not replayed
+	logBytes   int64      // the size of the replayed records
 	report     log.Report
 	lost       []partitionLoss
 	lostTimers []state.Timer
-	record     []byte // drops the damaged runs and lostTimers; nil if there are none
+	record     []byte // the record that drops the damaged runs and lostTimers; nil if there are none
 	missing    []queend.FileID
 }
 

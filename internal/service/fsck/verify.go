@@ -70,7 +70,7 @@ type verifier struct {
 	found     checkpoint.Found
 	recovered *store.Recovery // the newest chain plus the log after it
 	after     queend.LSN
-	proven    queend.LSN // durable according to the checkpoints
+	proven    queend.LSN // the last record that the checkpoints prove to be durable
 	last      queend.LSN // the last record that was replayed
 	replayErr error
 }
@@ -125,7 +125,7 @@ func (v *verifier) log() error {
 			if lsn != next || v.replayErr != nil {
 				continue
 			}
-			v.replayErr = v.recovered.Replay(lsn, slices.Clone(raw)) // the tail keeps it
+			v.replayErr = v.recovered.Replay(lsn, slices.Clone(raw)) // the state keeps these bytes
 			next++
 		}
 		return nil

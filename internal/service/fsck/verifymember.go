@@ -65,7 +65,7 @@ type memberVerifier struct {
 	commit    uint64
 	lastTerm  uint64
 
-	locals []localRecord // after the checkpoint, and not replayed yet
+	locals []localRecord // the journal's records after the checkpoint that are not replayed yet
 }
 
 // localRecord is a record of the storage journal.

@@ -49,8 +49,8 @@ type BacklogReport struct {
 type Flow struct {
 	Partitions, DeadLetters         int
 	Backlog, StoredBytes            int64
-	OldestAge                       int64 // if Backlog > 0
-	Pushed, Consumed                int64 // since the process started
+	OldestAge                       int64 // the age of the oldest waiting message; set only if Backlog > 0
+	Pushed, Consumed                int64 // messages since the process started
 	PushPerSecond, ConsumePerSecond float64
 	DrainSeconds                    float64 // infinite if a backlog is not shrinking
 }
@@ -73,7 +73,7 @@ type QueueBacklog struct {
 	Queue    string
 	Status   Status
 	Retained int64
-	Measured int64 // the last time at which the measured figures were exact; 0 if there are none yet
+	Measured int64 // when the measured figures were last exact; 0 if the queue was never measured
 	Groups   []GroupBacklog
 	Losses   []loss.Loss // the latest first
 }
@@ -112,7 +112,7 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 				report.NeedAttention++
 			}
 			if kept := page.offer(&row); kept != nil {
-				kept.Groups = slices.Clone(row.Groups) // the next queue reuses them
+				kept.Groups = slices.Clone(row.Groups) // the next queue reuses row.Groups
 				kept.Losses = svc.losses.Of(q)
 			}
 			pace.step(1 + len(row.Groups))
@@ -226,8 +226,8 @@ func worstGroupFirst(x, y GroupBacklog) int {
 		cmp.Compare(y.DeadLetters, x.DeadLetters), strings.Compare(x.Group, y.Group))
 }
 
-// unlessFlowing ignores an order by backlog among rows with which nothing is wrong. Their backlogs
-// change all the time, and a list that is refreshed would keep shuffling them.
+// unlessFlowing returns order, or 0 for healthy rows, which are not sorted by their backlog. Their
+// backlogs change all the time, and a list that is refreshed would keep shuffling them.
 func unlessFlowing(s Status, order int) int {
 	if s == StatusFlowing {
 		return 0
@@ -236,5 +236,5 @@ func unlessFlowing(s Status, order int) int {
 }
 
 // compareAges compares whole seconds, which is what a report shows. Finer ages would hardly ever be
-// equal, and the keys after them would never count.
+// equal, so the later sort keys would never apply.
 func compareAges(x, y int64) int { return cmp.Compare(x/state.Second, y/state.Second) }

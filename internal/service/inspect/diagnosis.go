@@ -59,7 +59,7 @@ type Finding struct {
 
 	Partition    *string
 	Offset       *queend.Offset
-	TxnID        string // of the message at Offset, if that is the head
+	TxnID        string // the id of the message at Offset, if that is the first unconsumed one
 	Error        string
 	Worker       delivery.Caller
 	Lease        queend.ID
@@ -75,7 +75,7 @@ type Diagnosis struct {
 	Healthy       bool // no finding is a problem
 	NeverConsumed bool // the group has received no message of a partition that still exists
 	Lag           int64
-	OldestAge     int64     // if Lag > 0
+	OldestAge     int64     // the age of the oldest waiting message; set only if Lag > 0
 	Findings      []Finding // at least one; problems first
 }
 
@@ -95,11 +95,11 @@ type evidence struct {
 	full                            capacity.Reached
 	demand                          delivery.Demand
 	hasty                           delivery.Exhausted
-	losses                          []loss.Loss     // of all groups of the queue
-	expiring                        delivery.Worker // the one with the most expired leases lately
+	losses                          []loss.Loss     // the losses of all groups of the queue
+	expiring                        delivery.Worker // the worker that has let the most leases expire lately
 	othersExpiring                  int
-	oldestHolder                    delivery.Caller            // of the lease of leased.example
-	rows                            map[*tally]*GroupPartition // details of the examples that findings quote
+	oldestHolder                    delivery.Caller            // the worker that holds the lease of leased.example
+	rows                            map[*tally]*GroupPartition // the details of each tally's example
 }
 
 // Diagnose explains why the messages of a queue do or do not reach a group.

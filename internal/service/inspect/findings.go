@@ -11,13 +11,13 @@ import (
 
 // The thresholds of the findings. docs/operate/stuck-queues.md states them.
 const (
-	repeatedFailures = 2 // of a message; a single one is a notice
-	repeatedExpiries = 2 // of a worker's leases
+	repeatedFailures = 2 // failures of one message that are a problem; a single one is a notice
+	repeatedExpiries = 2 // expired leases of one worker that are a problem
 	expiryMemory     = 15 * state.Minute
-	longLease        = 30 * state.Second // a notice; from blockedLease on it is a problem
-	silence          = 10 * state.Second // without a pop, after which the workers count as gone
+	longLease        = 30 * state.Second // a lease held this long is a notice, and from blockedLease on a problem
+	silence          = 10 * state.Second // after this long without a pop, the workers count as gone
 	lateAfter        = state.Minute      // the age at which a message that could be delivered is late
-	hotBacklog       = 100               // messages, below which no partition counts as hot
+	hotBacklog       = 100               // a partition with fewer waiting messages never counts as hot
 )
 
 // findings applies every rule. A rule returns nil if it has nothing to say, and may look at what the

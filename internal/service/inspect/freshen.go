@@ -14,10 +14,10 @@ import (
 // rationed for the whole broker, however many queues change and however many consoles ask.
 const (
 	firstMeasurements = 500 * state.Millisecond // how long a report waits for queues without a measurement
-	visitsPerMicro    = 10                      // to guess what fits into that time
-	smallQueue        = 50_000                  // visits; a larger queue is measured in the background
-	earnVisitEvery    = 20                      // microseconds, which is at most half a percent of a core
-	savedVisits       = 200_000                 // the most that an allowance saves up
+	visitsPerMicro    = 10                      // visits per microsecond, to estimate what fits into that time
+	smallQueue        = 50_000                  // a queue that takes more visits is measured in the background
+	earnVisitEvery    = 20                      // microseconds to earn one visit: at most 0.5% of a core
+	savedVisits       = 200_000                 // the most visits that an allowance saves up
 )
 
 // allowance is a token bucket of visits. It may go into debt, so that a queue of any size has its turn.
@@ -26,7 +26,7 @@ type allowance struct {
 	at    int64
 }
 
-// earn pays off what the time since the last call has earned.
+// earn reduces spent by the visits that the time since the last call has earned.
 func (a *allowance) earn(now int64) {
 	a.spent, a.at = max(a.spent-max(now-a.at, 0)/earnVisitEvery, 0), now
 }
@@ -34,7 +34,7 @@ func (a *allowance) earn(now int64) {
 // ration decides which queues the reports of Backlog measure.
 type ration struct {
 	mu           sync.Mutex // taken before the state lock
-	small, large allowance  // separate, so that a huge queue does not make the small ones stale
+	small, large allowance  // one for small queues and one for large ones, which must not starve the small
 	background   []*state.Queue
 	running      bool // the queues in background are being measured
 }

@@ -27,7 +27,7 @@ type QueueGauges struct {
 type GroupGauges struct {
 	Group           string
 	Lag, OldestAge  int64
-	Leased, Blocked int // partitions
+	Leased, Blocked int // partitions that are leased, and that are blocked
 	DeadLetters     int
 	Paused          bool
 }
@@ -35,9 +35,9 @@ type GroupGauges struct {
 // The cost of a measurement is counted in visits. A visit judges one partition for one group, which
 // takes less than a tenth of a microsecond.
 const (
-	visitsPerGroup = 50      // the overhead of a walk
-	visitsPerRead  = 500     // reading a timestamp from disk
-	scrapeVisits   = 200_000 // what one scrape may spend
+	visitsPerGroup = 50      // the fixed cost of walking over a queue for one group
+	visitsPerRead  = 500     // the cost of reading a timestamp from disk
+	scrapeVisits   = 200_000 // the most that one scrape of the metrics may spend
 	// restPerVisit is how many microseconds a queue rests for each visit before it is measured in
 	// the background again. That keeps the work below about one percent of a core.
 	restPerVisit = 10
@@ -48,12 +48,12 @@ type measurement struct {
 	QueueGauges
 	at      int64
 	version version
-	until   int64 // from this time on it is out of date, because a lease, a delay or a pause ends
+	until   int64 // the measurement is valid until this time, when a lease, delay or pause ends
 	visits  int64
 
 	retained int64
-	oldest   int64         // of the retained messages; an estimate, and only for a queue without groups
-	details  []groupDetail // for each of Groups
+	oldest   int64         // the estimated time of the oldest retained message; only without groups
+	details  []groupDetail // one for each element of Groups
 }
 
 // version differs whenever a queue has changed in a way that its gauges may show.
@@ -122,8 +122,8 @@ func (svc *Service) measureInBackground(q *state.Queue) {
 type outdatedQueue struct {
 	queue  *state.Queue
 	last   *measurement // may be nil
-	visits int64        // what that will cost, without reads
-	rested bool         // see restPerVisit
+	visits int64        // the cost of measuring the queue, without disk reads
+	rested bool         // enough time has passed since the last measurement; see restPerVisit
 }
 
 func outdatedAt(q *state.Queue, last *measurement, now int64) outdatedQueue {
@@ -220,7 +220,7 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 		m.details, backlog = append(m.details, detailOf(g, v, delay, m.at)), max(backlog, v.lag)
 	}
 	svc.Locked(func() {
-		if last := svc.measured[q.ID]; last == nil || last.at <= m.at { // another may have overtaken this one
+		if last := svc.measured[q.ID]; last == nil || last.at <= m.at { // a newer measurement may have finished first
 			svc.measured[q.ID] = m
 			traffic.NoteMeasured(q, m.version.changes, backlog)
 		}

@@ -18,7 +18,7 @@ type WorkQuery struct {
 	After        string  // nextAfter of the previous page, or ""
 	Limit        int
 
-	scope queend.Scope // that of the request's context
+	scope queend.Scope // the scope of the request's context
 }
 
 func (q *WorkQuery) covers(g *state.Group) bool {

@@ -28,8 +28,8 @@ func newFirstRows[T any](limit int, less func(x, y *T) bool) *firstRows[T] {
 }
 
 // offer returns the stored row that equals row, after storing a copy if there was none. It returns
-// nil if the row is not on the page. A row that was left out once is never accepted later, so the
-// caller can add up a row from several offers.
+// nil if the row is not on the page. A row that was left out once is never accepted later, so a
+// stored row has seen every offer for it, and the caller can sum into it.
 func (f *firstRows[T]) offer(row *T) *T {
 	if f.after != nil && !f.less(f.after, row) {
 		return nil

@@ -38,17 +38,17 @@ type GroupPartition struct {
 	Partition   string
 	PartitionID queend.ID
 	Lag         int64
-	OldestAge   int64 // of the head, if Lag > 0
+	OldestAge   int64 // the age of the first unconsumed message, if Lag > 0
 	State       PartitionState
 	Until       int64        // when State ends by itself, or 0
 	Head        *HeadMessage // nil if Lag is 0 or the message cannot be read
 	RetryCount  int64
 	Attempts    int64            // deliveries of the outstanding batch
-	Failure     delivery.Failure // without a failure that is remembered, it has at most the Text of the cursor
-	Holder      delivery.Caller  // of the live lease
+	Failure     delivery.Failure // if memory has no failure, only Text is set, from the cursor
+	Holder      delivery.Caller  // the worker that holds the live lease
 
 	Start, Next, End queend.Offset // the first retained message, the first that is not done, and the next push
-	LeasedMessages   int64         // from Next on
+	LeasedMessages   int64         // how many messages from Next on are leased
 }
 
 // HeadMessage identifies the first message of a partition that a group has not completed.
@@ -202,8 +202,8 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 	return row, err
 }
 
-// nextDelivered returns the message that a group is occupied with: the head, or for a conflating
-// group the one that it was given last.
+// nextDelivered returns the message that a group is processing or will get next: the head, or for a
+// conflating group the one that it was given last.
 func nextDelivered(s *standing, g *state.Group) queend.Offset {
 	if g.Conflation {
 		return max(s.head, s.inflight().SpanEnd())

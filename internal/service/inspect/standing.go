@@ -34,16 +34,16 @@ type standing struct {
 	exact     bool
 	state     PartitionState
 	until     int64 // when the state ends by itself, or 0
-	damaged   bool  // set whatever the state, as is failing
+	damaged   bool  // the head is unreadable; this and failing do not depend on state
 	failing   bool  // a message that is not done has been acked as failed
-	failures  int64 // of that message, or if that is forgotten of the partition
+	failures  int64 // the failures of that message, or if they are unknown those of the partition
 	move      delivery.Move
 }
 
 // inflight returns the lease and the retry counts, which are zero if there are none.
 func (s *standing) inflight() *state.Inflight { return s.cursor.InflightOrZero() }
 
-// When a partition counts as blocked. Both count from the last move of its cursor.
+// The thresholds at which a partition counts as blocked. Both count from the last move of its cursor.
 const (
 	blockedAttempts = 3                // deliveries that neither completed nor failed
 	blockedLease    = 5 * state.Minute // how long a lease has been held
@@ -95,7 +95,7 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 	if s.lag > 0 {
 		s.oldest, s.exact = scan.EstimateTimestamp(p, s.head)
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
-			sure = svc.readOldest(s, lookup) && sure // the timestamp decides whether it is held back
+			sure = svc.readOldest(s, lookup) && sure // the exact timestamp decides whether the head is held back
 		}
 		s.damaged, s.move = delivery.Of(g).Damaged[p.ID] != nil, delivery.Of(g).Moves[p.ID]
 		if s.inflight().Retry > 0 && pos.Redelivers() {

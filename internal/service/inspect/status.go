@@ -30,7 +30,7 @@ func (s Status) String() string {
 type groupDetail struct {
 	group      queend.GroupID // not a pointer, which would keep a deleted queue in memory
 	unattended bool           // see survey.unattended
-	due        int64          // since when the oldest message that is not held back is deliverable, or state.Never
+	due        int64          // when the oldest deliverable message became deliverable, or state.Never
 }
 
 // detailOf extracts the details from a survey. delay is how long the queue holds messages back.

@@ -11,8 +11,8 @@ import (
 type survey struct {
 	lag       int64
 	oldest    int64 // timestamp of the oldest message that is not done, if lag > 0
-	oldestDue int64 // the same among the ready and leased partitions, but perhaps an estimate; or state.Never
-	blocked   int   // partitions; see standing.blocked
+	oldestDue int64 // like oldest, for ready and leased partitions only; may be an estimate, or state.Never
+	blocked   int   // the number of blocked partitions; see standing.blocked
 	changes   int64 // when a lease or delay next ends or a lease becomes too old, or state.Never
 	reads     int   // partitions that were read from disk
 
@@ -20,13 +20,13 @@ type survey struct {
 	backlog    tally // the largest lag
 	ready      tally // the oldest head
 	leased     tally // the lease under which the cursor has been still for longest
-	retryDelay tally // the first to end, as for delayed and window
+	retryDelay tally // the delay that ends first; the same for delayed and window
 	delayed    tally
 	window     tally
 	damaged    tally // the largest lag
 	failing    tally // a blocked one with the most failures
 	unsettled  tally // the most deliveries
-	passed     tally // the most messages from before the group's start, which are what it counts
+	passed     tally // the most messages from before the group's start; this tally counts those messages
 
 	delivered bool // the group has received a message of a partition that still exists
 }

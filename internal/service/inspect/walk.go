@@ -20,7 +20,7 @@ const maxUnsure = 256
 func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, visit func(s *standing, now int64)) (reads int, err error) {
 	var s standing
 	var unsure []*state.Partition
-	var now int64 // read once in each hold, because that costs as much as judging a partition
+	var now int64 // read once per hold of the lock, because the clock costs as much as judging a partition
 	err = svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
 		if !strings.HasPrefix(p.Name, prefix) {
 			return true

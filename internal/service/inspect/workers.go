@@ -88,7 +88,7 @@ func (l *workerList) addPolls(pace *pacer) {
 			delete(waiting, w)
 		}
 	}
-	for w, polls := range waiting { // so many others have popped since that these were forgotten
+	for w, polls := range waiting { // these still wait, but newer workers have pushed them out of the list
 		l.add(w, polls, pace)
 	}
 }

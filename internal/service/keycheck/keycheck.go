@@ -25,9 +25,9 @@ import (
 // Bounds of a sample. Encrypted and other queues are sampled separately.
 const (
 	SamplePartitions   = 256
-	sampleMessages     = 1024 // in total
+	sampleMessages     = 1024 // messages in the whole sample
 	samplePerPartition = 32
-	sampleBytes        = 64 << 20 // of payloads
+	sampleBytes        = 64 << 20 // bytes of payload in the whole sample
 )
 
 type checker struct {
@@ -105,7 +105,7 @@ func (c *checker) sampleQueues(encrypting bool) (where string) {
 func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 	var all []*state.Partition
 	var oldest, newest *state.Partition
-	_, setAside := c.State.SpoolPartitions() // often set aside because of their key
+	_, setAside := c.State.SpoolPartitions() // these often failed because of their key, so they are left out
 	for p := range c.State.Partitions.All() {
 		if p.Empty() || p == setAside || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()) != encrypting {
 			continue

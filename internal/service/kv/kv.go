@@ -59,7 +59,7 @@ type Batch struct {
 // the write budget is used up, it returns ErrMustWait and changes nothing. The caller makes the batch
 // durable.
 func (svc *Service) RunInBatch(batch *Batch, tenant queend.ID, ops []Op) (Outcome, error) {
-	limited := svc.Config.KVReadRate.PerSecond+svc.Config.KVWriteRate.PerSecond > 0 // a repeat would count twice
+	limited := svc.Config.KVReadRate.PerSecond+svc.Config.KVWriteRate.PerSecond > 0 // a retry would count twice
 	if len(ops) != 1 || ops[0].Kind.readsMany() || limited {
 		return Outcome{}, engine.ErrMustWait
 	}
@@ -88,8 +88,8 @@ func (svc *Service) CheckEnabled() error {
 
 // Stats describe the store of all tenants. The counters begin at zero when the process starts.
 type Stats struct {
-	Rows            int   // with those of locks and streams, and expired ones that are not removed yet
-	Bytes, MaxBytes int64 // what the rows take in memory, and the bound of that
+	Rows            int   // including the rows of locks and streams, and expired rows not yet removed
+	Bytes, MaxBytes int64 // the memory that the rows take, and its limit
 	Reads, Writes   uint64
 	Lost            uint64 // writes and checks that were not applied
 	Expired         uint64 // rows that Sweep has removed

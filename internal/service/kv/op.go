@@ -56,10 +56,10 @@ type Op struct {
 
 // Result is the result of one operation.
 type Result struct {
-	OK     bool   // Get has found the row, or another operation on one key was applied
+	OK     bool   // for Get, the row exists; for the other operations on one key, it was applied
 	Reason string // why it was not applied
 	// Row is the row that was read, written or deleted, or the one that made the operation fail. Its
-	// Version is 0 if there is none. Only then, and for a Check that holds, its Value may be empty.
+	// Version is 0 if there is none. Its Value is empty only then, or for a Check that has passed.
 	Row state.Row
 
 	Page             // of GetMany and GetPrefix

@@ -4,8 +4,8 @@ import "queend/internal/core/state"
 
 const (
 	sweepStep = 512 // rows that one hold of the lock examines
-	// sweepSteps is how many steps a call of Sweep makes, not counting those in which a tenth of the
-	// rows had expired. So it keeps up with any rate of expiry, and costs little otherwise.
+	// sweepSteps is how many steps one Sweep makes. A step in which a tenth of the rows had expired
+	// is not counted, so Sweep keeps up with any rate of expiry and costs little otherwise.
 	sweepSteps = 64
 )
 

@@ -45,8 +45,8 @@ type Writer struct {
 	svc     *Service
 	rec     *state.Record
 	changed map[state.Key]state.Row // a deleted row has version 0
-	growth  int64                   // of State.Rows.Bytes
-	// SawExpired reports that Live has passed over a row, so the answer rests on the time.
+	growth  int64                   // how much the record adds to State.Rows.Bytes
+	// SawExpired means that Live has ignored an expired row, so the response depends on the clock.
 	SawExpired bool
 }
 
@@ -95,7 +95,7 @@ func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 	return row
 }
 
-// Extend is Set for a row that exists and grows by a few bytes at most. It fits into a full store too.
+// Extend is Set for a row that exists and grows by a few bytes at most. It succeeds even if the store is full.
 func (w *Writer) Extend(k state.Key, value Sealed, expires int64) state.Row {
 	defer func(growth int64) { w.growth = growth }(w.growth)
 	return w.Set(k, value, expires)

@@ -41,7 +41,7 @@ type Result struct {
 	Token   int64
 	Holders []Holder // of Get, and of an operation that has failed
 
-	expires int64 // of a permit that was granted, or 0
+	expires int64 // when the granted permit expires, or 0
 }
 
 // Holder describes a live permit.
@@ -57,10 +57,10 @@ type Holder struct {
 // Limits of one call.
 const (
 	MaxOps        = 64
-	maxSlots      = 1024 // of one lock
+	maxSlots      = 1024 // the most permits of one lock
 	maxSlotsNamed = 4096
-	slotsOfGet    = 1000 // what Get counts towards maxSlotsNamed
-	maxNameBytes  = 256  // also of an owner
+	slotsOfGet    = 1000 // how many slots a Get counts as, towards maxSlotsNamed
+	maxNameBytes  = 256  // the longest name of a lock or an owner
 )
 
 // Invalid returns the rejection of a call that has the wrong shape.

@@ -21,7 +21,7 @@ type plan struct {
 type permit struct {
 	Holder
 	row    state.Row
-	object string // its value; "" if that is no object, too large or unreadable
+	object string // the row's value; "" if that is not a JSON object, is too large or cannot be decrypted
 }
 
 // maxPermitBytes bounds the stored values that are decoded, because that happens under the lock. Only
@@ -105,8 +105,8 @@ func (p *plan) acquire(op *Op) (res Result, err error) {
 	return Result{OK: true, Slot: free, Token: row.Version, expires: row.Expires}, nil
 }
 
-// renew keeps the value of a permit, and adds the time of the acquire to it (L6). Other users of the
-// store cannot make that fail by filling it.
+// renew keeps the value of a permit, and adds the time of the acquire to it (L6). It succeeds even
+// if the store is full.
 func (p *plan) renew(op *Op, held *permit) (res Result, err error) {
 	value := kv.Sealed{Value: held.row.Value, Encrypted: held.row.Encrypted}
 	if members := map[string]json.RawMessage{}; json.Unmarshal([]byte(held.object), &members) == nil {

@@ -72,7 +72,7 @@ func (svc *Service) drainFrom(source drainSource) (done bool, err error) {
 type drain struct {
 	svc       *Service
 	source    drainSource
-	lookahead *spooledItem // already read, belongs to the next batch
+	lookahead *spooledItem // a record that was read already, but belongs to the next batch
 }
 
 // spooledItem is a spool record and the item that it is pushed as.

@@ -57,7 +57,7 @@ type queueSource struct {
 	svc             *Service
 	pending, failed *state.Partition
 	messages        []segment.Message
-	read            int // how many of them next has passed
+	read            int // how many of the messages next has read
 	isSetAside      map[queend.Offset]bool
 }
 
@@ -102,7 +102,7 @@ func (q *queueSource) advance(rec *state.Record, end int64) {
 	}
 }
 
-func (q *queueSource) pushed(int) {} // the partition counts for itself
+func (q *queueSource) pushed(int) {} // the partition's length is the count
 
 // finish removes the messages that were set aside after the last push.
 func (q *queueSource) finish() error {

@@ -13,7 +13,7 @@ import (
 // items are never split: if they exceed a part, they are staged (stage.go).
 const (
 	PartItems = 4000    // items planned in one hold of the lock
-	partBytes = 8 << 20 // their size
+	partBytes = 8 << 20 // bytes planned in one hold of the lock
 	// PartWork bounds a record's partitions times their groups. Updating the readiness of one such
 	// pair takes some tens of nanoseconds.
 	PartWork = 50_000
@@ -29,8 +29,8 @@ type PushReceipts struct {
 
 // receipt is a PushResult without the fields that its item has.
 type receipt struct {
-	id     queend.ID     // if the item failed: the source of a generated transaction id
-	offset queend.Offset // if the item was scheduled: its DeliverAt
+	id     queend.ID     // the message id; for a failed item, its generated transaction id
+	offset queend.Offset // the offset; for a scheduled item, its DeliverAt
 	status PushStatus
 	error  int32 // index in errors
 }
@@ -86,7 +86,7 @@ type largePush struct {
 	svc      *Service
 	tenant   queend.ID
 	producer *string
-	counted  bool       // the request is in the totals
+	counted  bool       // an earlier part has counted the request in the totals
 	spooling bool       // the last part went to the spool
 	lsn      queend.LSN // of the last record
 
@@ -103,7 +103,7 @@ func (it *PushItem) partWeight() int {
 // partKey is equal for the items that must be stored together.
 type partKey struct {
 	queue, partition string
-	batch            int // of delayed items, from 1
+	batch            int // for delayed items, the number of their batch from 1; otherwise 0
 }
 
 // partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are

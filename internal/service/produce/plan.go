@@ -22,12 +22,12 @@ type PushPlan struct {
 	tenant      queend.ID
 	producer    []byte
 	hasProducer bool
-	queues      map[string]*plannedQueue // all but firstQueue; usually nil
+	queues      map[string]*plannedQueue // the destination queues besides firstQueue; usually nil
 	firstQueue  *plannedQueue
 	targets     targetSet
-	tooLarge    bool      // true of at least one target
+	tooLarge    bool      // at least one target exceeds the size limit
 	refused     error     // why the first delayed item cannot become a timer, if any
-	last        *target   // of the previous item: most requests name one partition
+	last        *target   // the target of the previous item, because most requests name one partition
 	Size        int       // the expected number of items
 	Envelopes   Envelopes // see EncryptAhead
 	texts       []byte    // buffer for transaction ids made from message ids

@@ -32,7 +32,7 @@ type Service struct {
 	DelayedItems uint64
 
 	spareTargets targetSet // memory for the next plan; the state lock guards it
-	forgetAfter  string    // where ForgetDeletions continues; likewise
+	forgetAfter  string    // where ForgetDeletions continues; the state lock guards it
 
 	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
 	// rise in spool order. It is taken before the state lock.
@@ -58,7 +58,7 @@ type PushItem struct {
 	Delay        *Delay    // nil: none
 	id           queend.ID // the message id; zero: a new one is minted
 	encrypted    bool      // Payload is already encrypted
-	byClient     bool      // with encrypted: by the client, not the broker
+	byClient     bool      // the client, not the broker, has encrypted Payload
 	confidential bool      // see MarkConfidential
 }
 
@@ -66,8 +66,8 @@ type PushItem struct {
 // client encrypted it.
 func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
 
-// MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue
-// again, it is encrypted even where NoteDeletion has left no row, as an earlier version did not (T27).
+// MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue again,
+// the queue is encrypted even without a row from NoteDeletion, which earlier versions did not write (T27).
 func MarkConfidential(it *PushItem) { it.confidential = true }
 
 // SetID makes a push store an item under a message id that was promised earlier.

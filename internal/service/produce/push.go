@@ -101,7 +101,7 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 
 // pushSource says where the items of a plan come from. The zero value is a whole request.
 type pushSource struct {
-	drained    func(*state.Record) // from the spool; adds the events that remove the items from it
+	drained    func(*state.Record) // set for items from the spool; adds the events that remove them there
 	part       bool                // part of a large request, which was checked for room as a whole
 	onlyTimers bool                // all items are delayed, so none is spooled
 	counted    bool                // an earlier part has counted the request in the totals

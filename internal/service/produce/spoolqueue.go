@@ -80,7 +80,7 @@ func addMessages(rec *state.Record, p *state.Partition, messages []segment.Messa
 type SpoolCounts struct {
 	Pending     int64 // messages that wait for the drain
 	Failed      int64 // records that it has set aside
-	FailedBytes int64 // their size; too low after an error
+	FailedBytes int64 // the size of those records; too low if reading them failed
 }
 
 // failedSize is the size of the records in the failed partition. The state has only their compressed
@@ -88,7 +88,7 @@ type SpoolCounts struct {
 type failedSize struct {
 	mu         sync.Mutex // taken before the state lock
 	start, end queend.Offset
-	bytes      int64 // of the records between them
+	bytes      int64 // the size of the records from start up to end
 }
 
 // CountSpoolQueue returns the sizes of a cluster's spool. The caller must not hold the lock.

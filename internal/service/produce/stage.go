@@ -34,8 +34,8 @@ type staging struct {
 
 // stagingBasis is the state that a staged push depends on.
 type stagingBasis struct {
-	queue       *state.Queue     // nil: new
-	partition   *state.Partition // nil: new
+	queue       *state.Queue     // nil if the push creates the queue
+	partition   *state.Partition // nil if the push creates the partition
 	opts        state.Options
 	end         queend.Offset
 	maintenance bool

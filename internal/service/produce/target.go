@@ -18,13 +18,13 @@ type targetKey struct {
 type target struct {
 	targetKey
 	id       queend.PartitionID
-	live     *state.Partition // nil: new
-	first    queend.Offset    // of the first item
+	live     *state.Partition // nil if the push creates the partition
+	first    queend.Offset    // the offset of the first item
 	maxKey   uint64           // the highest id sort key in the dedup window
 	minted   queend.ID        // its last minted message id
 	items    []plannedItem
 	one      [1]plannedItem // initial storage for items
-	delayed  []plannedItem  // they take no offset
+	delayed  []plannedItem  // the items that become timers, which take no offset
 	bytes    int
 	tooLarge bool // the items exceed the size limit, so none is stored
 
@@ -99,7 +99,7 @@ func (tg *target) repeated(item *plannedItem) (int, bool) {
 
 // targetSet holds the targets of one plan. The zero value is empty.
 type targetSet struct {
-	all    []*target             // its spare capacity holds reusable targets, or nil
+	all    []*target             // the elements beyond its length are nil, or targets to reuse
 	byName map[targetKey]*target // all but the first fewTargets
 }
 

@@ -66,8 +66,8 @@ type pendingFetch struct {
 	svc    *Service
 	req    *FetchRequest
 	out    []Fetched
-	views  []*store.View // by entry; nil: nothing to read
-	bytes  int64         // of payload read
+	views  []*store.View // one for each entry; nil if it has nothing to read
+	bytes  int64         // bytes of payload read so far
 	full   bool          // req.MaxBytes has cut the result short, so waiting would add nothing
 	failed bool          // an entry has an error
 	due    int64

@@ -33,7 +33,7 @@ type GroupRow struct {
 	MaxTimeLag        int64 // age of the oldest pending message in microseconds, or 0
 	State             GroupState
 	Mode              string // of the subscription
-	Since             int64  // start time on new partitions, microseconds; negative: their beginning
+	Since             int64  // start time in new partitions, in microseconds; negative: their beginning
 	Created           int64  // registration, microseconds
 	Conflation        bool
 	Consumers         int // waiting pops
@@ -120,7 +120,7 @@ type oldestSearch struct {
 	group      *state.Group
 	best       int64 // the lowest upper bound so far
 	found      bool
-	candidates []candidate // need a read from disk
+	candidates []candidate // partitions whose timestamp must be read from disk
 	latest     []candidate // candidates from the current hold of the lock
 }
 

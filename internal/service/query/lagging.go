@@ -19,9 +19,9 @@ type LagRow struct {
 	Worker                  queend.ID // live lease; zero: none
 	Consumed                int64     // messages at or below the cursor, removed ones too; 0 before the first delivery
 	Lag                     int64     // messages
-	ForOthers               int64     // messages after the first of those that are reserved for other groups
+	ForOthers               int64     // messages that are reserved for other groups, after the first pending one
 	TimeLag                 *int64    // age of the oldest pending message, microseconds; nil when caught up
-	OldestUnconsumed        *int64    // its timestamp
+	OldestUnconsumed        *int64    // the timestamp of that message
 }
 
 // lagEntry is a LagRow in a quarter of the memory. Names never change, so row needs no lock.
@@ -93,7 +93,7 @@ type lagSearch struct {
 	svc    *Service
 	minAge int64
 	total  int
-	found  []lagEntry // in the current hold of the lock
+	found  []lagEntry // the rows found in the current hold of the lock
 	oldest top[lagEntry]
 }
 

@@ -37,7 +37,7 @@ type Message struct {
 	Namespace, Task string
 	Status          MessageStatus
 	QueueStatus     MessageStatus // for the default group; "" if that has not popped
-	ConsumedBy      int           // named groups past the message
+	ConsumedBy      int           // named groups that have consumed the message
 	TotalGroups     int           // named groups that read the queue
 	LeaseExpires    *int64        // microseconds; nil without a live lease on it
 	Segment         queend.FileID // 0: in memory only
@@ -191,7 +191,7 @@ type MessageDetail struct {
 	Message
 	Dead      bool
 	Error     string // of its newest dead letter, "" without one
-	LastError string // of that dead letter too
+	LastError string // the LastError of that dead letter
 	Retries   int64  // of its newest dead letter, 0 without one
 	Groups    []GroupStanding
 	Mode      MessageMode

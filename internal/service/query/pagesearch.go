@@ -43,7 +43,7 @@ type messageRef struct {
 type head struct {
 	partition *state.Partition
 	off       queend.Offset
-	time      int64 // an upper bound unless exact
+	time      int64 // the message's timestamp if exact is set, otherwise an upper bound of it
 	// Until located, off is unknown and the head is the newest message at or before time.
 	exact, located bool
 }

@@ -83,7 +83,7 @@ func covered(spans []offsetRange) (n int64) {
 type partitionSummary struct {
 	MessageCounts
 
-	slowest   progress // unread if there is no group
+	slowest   progress // the slowest group's progress, or the result of unread if there is no group
 	claimable bool     // some group is ready, judging from memory
 }
 

@@ -56,7 +56,7 @@ func describeQueue(q *state.Queue) QueueRow {
 // of Scanner.Partitions.
 func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*store.IDLookup, *state.Partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
 	var row QueueRow
-	var v partitionSummary // here, so that it is allocated once
+	var v partitionSummary // declared outside the callback, so that it is allocated once
 	svc.Locked(func() { row = describeQueue(q) })
 	err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 		v, ready = svc.summarize(lookup, p, svc.Now())

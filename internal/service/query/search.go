@@ -106,15 +106,15 @@ type search struct {
 	page  SearchPage
 	room  scan.PageBudget
 	full  bool            // the page takes no more messages
-	bytes int             // examined so far
+	bytes int             // bytes of payloads and headers examined so far
 	at    position        // how far the search has come
-	late  <-chan struct{} // closed when it should end; may be nil
+	late  <-chan struct{} // closed half-way to the deadline; nil without a deadline
 }
 
 func (s *search) stopped() bool {
 	select {
 	case <-s.late:
-		return s.page.Scanned > 0 // every page must get further
+		return s.page.Scanned > 0 // every page must make progress
 	default:
 		return s.full || s.page.Scanned >= s.Budget || s.bytes >= maxSearchBytes
 	}

@@ -20,7 +20,7 @@ import (
 // The limits of a cycle, which is planned in one hold of the lock. They are generous because a
 // runner closes all ripe windows of a partition in one cycle, and cannot split it.
 const (
-	MaxItems      = 100_000 // state operations, and pushes; the decoder enforces it
+	MaxItems      = 100_000 // the most state operations, and the most pushes; the decoder enforces it
 	MaxKeyBytes   = 8 << 10
 	maxCycleBytes = 64 << 20
 )
@@ -108,9 +108,9 @@ type rowPlan struct {
 	scope     queend.Scope
 	tenant    queend.ID
 	partition queend.ID
-	fault     string      // found before the lock was taken; it refuses the cycle
+	fault     string      // an error found before the lock was taken, which refuses the cycle
 	values    []kv.Sealed // one for each operation
-	bytes     int64       // of the upserts
+	bytes     int64       // the size of the keys and values that are written
 
 	// What the last call of Plan has found.
 	query             *Query
@@ -179,7 +179,7 @@ func (p *rowPlan) write(w *kv.Writer) {
 // isWindow reports whether a key is one under which the SDKs keep a window or a session (ST52).
 func isWindow(key string) bool { return strings.Contains(key, "\x1f") }
 
-// Yields applies ST57.
+// Yields reports whether a flush must be skipped, because it may be stale or race with another cycle (ST57).
 func (p *rowPlan) Yields(leased bool) bool {
 	mayBeStale := false
 	if p.flush.changed != 0 || p.deletesMissingRow {
@@ -188,7 +188,7 @@ func (p *rowPlan) Yields(leased bool) bool {
 	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
 }
 
-// Acked forgets the read that the cycle has followed from.
+// Acked forgets the state read that the main loop made for this cycle.
 func (p *rowPlan) Acked(claimed int64) {
 	s := source{p.query.ID, p.partition}
 	p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(claimed))

@@ -27,7 +27,7 @@ import (
 // seconds. It must stay well below the five minutes after which they stop flushing an idle partition.
 const maxFlushDelay = 150 * state.Second
 
-// flush is what the rules need to know of one.
+// flush has the facts about a flush that the two rules need.
 type flush struct {
 	changed int64  // the timestamp of the last write to a row that it deletes
 	content uint64 // a hash of its operations and pushes; not 0
@@ -39,8 +39,8 @@ type read struct {
 	saw      int64  // the timestamp of the last record in its snapshot
 	time     int64  // when it was made
 	closing  bool   // it returned a window or session that had ended, so a flush is likely to follow
-	filtered bool   // by ripeness, which the main loop never does
-	answer   uint64 // the content of the flush that counts as following from it, or 0
+	filtered bool   // it asked only for ripe rows, which the main loop never does
+	answer   uint64 // the content hash of the flush that is taken to follow from this read, or 0
 }
 
 func (r *read) freshFor(f flush) bool { return r.saw >= f.changed }
@@ -146,11 +146,11 @@ const forgetAfter = state.Hour
 // readLog has the reads of all queries. They are not logged, so a broker that starts or takes over knows
 // only that there may have been some. The state lock guards it.
 type readLog struct {
-	current, previous map[source]reads // those used since the last rotation, and in the period before
+	current, previous map[source]reads // the reads used since the last rotation, and in the period before
 	rotatedAt         int64
 
 	startedAt   int64 // when this broker began to serve
-	lastForeign int64 // the timestamp of the last record from before that
+	lastForeign int64 // the timestamp of the last record that an earlier broker wrote
 }
 
 func (l *readLog) get(s source) reads {

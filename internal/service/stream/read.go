@@ -20,7 +20,7 @@ type Read struct {
 	Address
 	Keys   []string // empty: any
 	Prefix string
-	RipeAt *float64 // the latest windowEnd; nil: any row, even one without it
+	RipeAt *float64 // only rows whose windowEnd is at most this; nil: any row, even one without it
 }
 
 // Row is a state row.

@@ -66,7 +66,7 @@ func (svc *Service) Start() {
 type Stats struct {
 	Committed uint64
 	Refused   uint64 // answered with success:false
-	Skipped   uint64 // succeeded without effect, so as not to double their output (ST45, ST57)
+	Skipped   uint64 // reported as successful but not applied, to avoid duplicate output (ST45, ST57)
 }
 
 func (svc *Service) Stats() Stats {

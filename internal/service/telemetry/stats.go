@@ -69,7 +69,7 @@ type QueueStats struct {
 	Namespace, Task string
 	Partitions      int
 	Parked          int // waiting pops
-	Ready           int // as in Stats
+	Ready           int // entries in ready queues, stale ones included
 	DeadLetters     int
 	// Last is the newest completed minute, or else the current one; nil after maxIdle.
 	Last *traffic.TrafficPoint

@@ -19,15 +19,15 @@ type stored struct {
 	state.Timer
 	body  produce.TimerBody
 	err   error // why the body is unknown
-	retry bool  // err is from the disk and no damage, so that a later read may succeed
+	retry bool  // err is an I/O error and not damage, so a later read may succeed
 }
 
 // errBodyGone means that the timer has ended since, or that a repair has dropped its body.
 var errBodyGone = errors.New("it is no longer stored")
 
 // readBodies returns each timer with its body or an error. It reads them in the order of their
-// addresses, so that each block is decompressed once. It logs the first read that fails, because
-// that may cost no timer its body. The caller must not hold the lock.
+// addresses, so that each block is decompressed once. It logs the first failed read, because a
+// repeated read may succeed and hide the error. The caller must not hold the lock.
 func (svc *Service) readBodies(timers []state.Timer) []stored {
 	all, left := make([]stored, len(timers)), make([]*stored, len(timers))
 	for i := range timers {

@@ -26,11 +26,11 @@ type Call struct {
 	results       []Result
 	rollback      error // a transaction reports a name that is too long as a rollback (X9)
 
-	schedules []schedule // by operation; nil until prepare has run
-	size      int        // bounds their bytes in the record
+	schedules []schedule // one for each operation; nil until prepare has run
+	size      int        // an upper bound of the bytes that the schedules add to the record
 
-	loaded  map[state.Address]cancelled // of the timers to cancel, by body; empty if that is unreadable
-	missing []state.Timer               // to cancel, and not loaded yet
+	loaded  map[state.Address]cancelled // read from the bodies of timers to cancel; zero if unreadable
+	missing []state.Timer               // timers to cancel whose bodies are not loaded yet
 }
 
 // cancelled is what the result of a cancel takes from the timer's body.

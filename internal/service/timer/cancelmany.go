@@ -19,15 +19,15 @@ type Selection struct {
 
 // Cancellation is the result of cancelling a Selection.
 type Cancellation struct {
-	Cancelled int // or, in a dry run, would be
+	Cancelled int // timers that were cancelled, or in a dry run would be
 	Remaining int // the other timers of the queue
-	// Before is set by a dry run. A Selection with this value spares the timers created after the count.
+	// Before is set by a dry run. A Selection with this value keeps the timers created after the dry run.
 	Before int64
 }
 
 const (
 	cancelStep = 256 // timers in one record and one hold of the lock
-	// cancelAhead is how many steps may wait for the log, whose buffer would otherwise grow with their number.
+	// cancelAhead is how many steps are made before waiting for the log, which bounds the log's buffer.
 	cancelAhead = 64
 )
 

@@ -16,10 +16,10 @@ import (
 
 const (
 	compactInterval = 5 * state.Second
-	// minWaste is the waste that any partition may have.
+	// minWaste is how many bytes of unused bodies a partition may have without being compacted.
 	minWaste = 4 << 10
-	// wastePerTimer is the waste that all partitions together may have for each pending timer. It pays for
-	// the walk over all timers, since no index leads from a body to its timer.
+	// wastePerTimer is how many unused bytes for each pending timer make a compaction worthwhile.
+	// It must walk over all timers, because no index leads from a body to its timer.
 	wastePerTimer = 8
 )
 

@@ -36,12 +36,12 @@ type hold struct {
 // BacklogChanging lets the timers of a full queue try again. The caller holds the lock.
 func (svc *Service) BacklogChanging(q *state.Queue) {
 	if len(svc.full) > 0 && svc.full[q.QueueKey].until != 0 {
-		svc.full[q.QueueKey] = hold{} // the entry stays until the next round, or later timers would overtake
+		svc.full[q.QueueKey] = hold{} // keep the key until the next round, so that later timers cannot fire first
 		svc.Wake()
 	}
 }
 
-// Added makes sure that Fire runs at a time. The caller holds the lock.
+// Added makes sure that Fire runs no later than firesAt. The caller holds the lock.
 //
 // An entry of the wheel cannot be cancelled, so none is more than a minute away. Otherwise each near
 // timer would leave another entry for a distant one behind.

@@ -21,8 +21,8 @@ type firing struct {
 	*stored
 	item   produce.PushItem
 	recurs bool
-	next   int64 // if it recurs: its next slot
-	idle   bool  // it only moves there; see slots.current
+	next   int64 // the next slot of a recurring timer
+	idle   bool  // the timer moves to next without pushing a message; see slots.current
 }
 
 // prepare does the work that needs no lock. A recurring timer fires for the latest slot until now, and
@@ -86,8 +86,8 @@ var errQueueFull = errors.New("the queue is full")
 // stores only one of such items, but between timers only the queue's window decides that (T8).
 var errRepeat = errors.New("two timers of a step have the same transaction id")
 
-// fireStep fires timers in one record. If that is refused, it tries each half, so that only the timers
-// that cause a refusal bear it.
+// fireStep fires timers in one record. If that is refused, it tries each half, so that only the
+// timers that cause the refusal fail.
 func (svc *Service) fireStep(step []firing) {
 	err := step[0].err
 	if err == nil {

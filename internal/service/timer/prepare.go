@@ -16,7 +16,7 @@ type schedule struct {
 
 	recurrence *recurrence // nil: it fires once
 	firstSlot  int64       // in wall time
-	slotsAfter int64       // the time after which firstSlot is the first
+	slotsAfter int64       // the wall time from which firstSlot was searched
 }
 
 // estimate bounds the bytes that the operations add to a record. It is 0 if all are cancels.

@@ -12,7 +12,7 @@ type slots struct {
 	*recurrence
 	clock   *state.Clock
 	created int64        // in steady time
-	shown   []state.Span // by the system clock since the timer was created; see state.Clock.Shown
+	shown   []state.Span // the wall times that have passed since the timer was created; see state.Clock.Shown
 }
 
 func (svc *Service) slotsOf(r *recurrence, created int64) slots {
@@ -95,7 +95,7 @@ func (svc *Service) rewind() (more bool) {
 		}
 		more = svc.rewindFrom != nil
 	})
-	failed := stepped && svc.rewindAt != 0 // in an earlier step, so that the pause follows the last one
+	failed := stepped && svc.rewindAt != 0 // an earlier step failed, so the pause restarts after this one
 	for t := range svc.withBodies(candidates) {
 		if slot, earlier := svc.earlierSlot(t, now); earlier {
 			svc.Locked(func() { svc.moveTo(t, slot) })

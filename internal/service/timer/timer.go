@@ -23,13 +23,13 @@ type Service struct {
 
 	firing    sync.Mutex // held during Fire, and taken before the state lock
 	cleanupAt int64      // when Fire next looks for unused partitions; firing guards it
-	rewindAt  int64      // when a rewind that could not read a body is repeated, or 0; likewise
+	rewindAt  int64      // when to repeat a rewind that could not read a body, or 0; firing guards it
 	wheelKind uint8
 
 	compacting sync.Mutex                    // held during Compact, and taken before firing
-	compactAt  int64                         // when its next round may begin; compacting guards it
-	vacated    cuts                          // by its last round; likewise
-	unmovable  map[queend.PartitionID]stored // one whose body cannot be read; likewise
+	compactAt  int64                         // when Compact may next run; compacting guards this and the next two
+	vacated    cuts                          // what the last round emptied, and the next one removes
+	unmovable  map[queend.PartitionID]stored // a timer whose unreadable body blocks the partition
 
 	// The state lock guards the rest.
 	armedAt  int64                   // when the wheel sends the next Signal, or Never
