@@ -25,8 +25,12 @@ func (h *testServer) connect() *rawConn {
 	return &rawConn{h, c, bufio.NewReader(c)}
 }
 
+// send also renews the connection's deadline, because the test may have worked on other connections since the dial.
 func (c *rawConn) send(text string) {
 	c.h.t.Helper()
+	if err := c.conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
+		c.h.t.Fatal(err)
+	}
 	if _, err := io.WriteString(c.conn, text); err != nil {
 		c.h.t.Fatal(err)
 	}
