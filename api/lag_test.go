@@ -10,7 +10,7 @@ import (
 	"queend/broker"
 )
 
-// lagRig has the groups billing and mail on the queue q, which has one partition.
+// lagRig has the groups billing and mail on the queue q, of which one partition at a time has a lag.
 type lagRig struct {
 	*testServer
 	clock atomic.Int64
@@ -48,6 +48,14 @@ func member(rows any, key, name, number string) int {
 	return 0
 }
 
+// sum adds up a number of all rows.
+func sum(rows any, number string) (total int) {
+	for _, row := range rows.([]any) {
+		total += int(row.(map[string]any)[number].(float64))
+	}
+	return total
+}
+
 // lagsOf returns the lag of a group according to each source that has it.
 func (h *lagRig) lagsOf(group string) map[string]int {
 	h.t.Helper()
@@ -61,7 +69,7 @@ func (h *lagRig) lagsOf(group string) map[string]int {
 	seek := h.ask(200, "POST", "/api/v1"+onQueue+"/seek", `{"toEnd":true,"dryRun":true}`)
 	return map[string]int{
 		"groups":     member(get("/consumer-groups"), "name", group, "totalLag"),
-		"group":      h.number("/consumer-groups/"+group, "q", "partitions", 0, "offsetLag"),
+		"group":      sum(at(h.t, get("/consumer-groups/"+group), "q", "partitions"), "offsetLag"),
 		"lagging":    member(get("/consumer-groups/lagging?minLagSeconds=0"), "consumer_group", group, "offset_lag"),
 		"depth":      h.number("/resources/queues/q/depth?group="+group, "pending"),
 		"partitions": h.number(onQueue+"/partitions", "partitions", 0, "lag"),
@@ -85,6 +93,9 @@ func (h *lagRig) backlogs() map[string]int {
 		"queue partitions": h.number("/resources/queues/q/partitions", "partitions", 0, "backlog"),
 		"depth":            h.number("/resources/queues/q/depth", "pending"),
 		"queues":           h.number("/resources/queues", "queues", 0, "messages", "pending"),
+		"queue":            h.number("/resources/queues/q", "totals", "pending"),
+		"broker status":    h.number("/status", "messages", "pending"),
+		"queue statuses":   h.number("/status/queues", "queues", 0, "messages", "pending"),
 		"overview":         h.number("/resources/overview", "messages", "pending"),
 		"overview lag":     h.number("/resources/overview", "lag", "offset", "max"),
 		"busy partitions":  h.number("/resources/partitions", "partitions", 0, "pending"),
@@ -132,6 +143,10 @@ func TestEveryRouteShowsTheSameLag(t *testing.T) {
 		h.replayToBilling()
 		h.push("q", "c")
 		h.consume("billing", 4)
+	})
+	f("a partition for which no group has a cursor", 2, 2, func(h *lagRig) {
+		const item = `{"queue":"q","partition":"A","payload":1}`
+		h.ask(201, "POST", "/api/v1/push", `{"items":[`+item+`,`+item+`]}`)
 	})
 	f("a purge", 1, 1, func(h *lagRig) {
 		h.push("q", "a", "b")
