@@ -68,7 +68,9 @@ func (svc *Service) admitItems(ctx context.Context, items []PushItem) (size int6
 func checkItems(items []PushItem) (size int64, err error) {
 	for i := range items {
 		it := &items[i]
-		it.Partition = cmp.Or(it.Partition, state.DefaultPartition)
+		if it.Partition == "" {
+			it.Partition = state.DefaultPartition
+		}
 		if err := engine.CheckNames(it.Queue, it.Partition, ""); err != nil {
 			return 0, err
 		}
