@@ -120,7 +120,8 @@ type PeriodicDigest = store.PeriodicDigest
 // PeriodicDigest returns the latest one, or the zero value. It may be called at any time.
 func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDigest() }
 
-// SetPeerDiskFull refuses pushes while another member's disk is nearly full. It may be called at any time.
+// SetPeerDiskFull refuses pushes, or allows them again. A leader sets it while no entry can commit
+// without a member whose disk is nearly full. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
 
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that

@@ -25,7 +25,7 @@ type Service struct {
 	losses *loss.Counter
 
 	backlogs   map[*state.Queue]*backlog
-	readFailed bool             // a read failed in the last Run, so dropping uses estimated positions
+	readFailed bool             // a read failed in the last Run; damage must not stop the dropping, so it estimates
 	changing   *state.Partition // the partition whose last change has not been counted yet, or nil
 	detached   *backlog         // the backlog of a queue between QueueChanging and QueueChanged
 	overfull   []*backlog       // the backlogs that may have to drop messages

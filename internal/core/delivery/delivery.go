@@ -49,7 +49,7 @@ type Group struct {
 	Ready    ReadyQueue
 	AutoAcks Reads // the running disk reads of pops with autoAck
 	Alarms   alarms
-	Hints    map[queend.PartitionID]Hint // what pops have read from disk about partitions
+	Hints    map[queend.PartitionID]Hint // what has been read from disk about partitions
 	Waiters  WaitList                    // pops of the whole queue
 	Pinned   map[string]*WaitList
 	labels   []*state.Label

@@ -20,7 +20,7 @@ type Replica struct {
 	IDWindowSeconds atomic.Int64
 	// MaxFormat is the latest data format that every member can read (CL25). It only rises.
 	MaxFormat atomic.Int32
-	// PeerDiskFull refuses pushes because another member's disk is nearly full.
+	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
 	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
 	SuccessorReady atomic.Bool

@@ -33,7 +33,7 @@ type Table[T any] struct {
 // tableChanges lists the keys that a checkpoint must look at.
 type tableChanges struct {
 	set     *btree.BTreeG[packed] // the keys that were set, each once however often it was written
-	deleted []packed              // the deleted keys; a list, because a burst of timers deletes many
+	deleted []packed              // the deleted keys, without fields; a list, because a burst of timers deletes many
 }
 
 func noChanges() tableChanges { return tableChanges{set: newTree(byKey)} }

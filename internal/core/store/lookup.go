@@ -129,7 +129,7 @@ type wanted struct {
 	txn   []byte
 	hash  uint64
 	since int64
-	// A run with fewer than few ids in the range is searched by comparing them directly. That takes
+	// A run with at most few ids in the range is searched by comparing them directly. That takes
 	// one read, while asking the filter first takes several.
 	few queend.Offset
 	// searches counts the runs that had to be searched, in memory and on disk.

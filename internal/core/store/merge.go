@@ -149,7 +149,7 @@ type mergePart struct {
 	// Ids older than cutoff may be dropped. It is 0 unless the first source is the partition's
 	// oldest run, because runs must stay contiguous.
 	cutoff int64
-	leased queend.Offset // ids from this offset on are leased, and kept whatever their age
+	leased queend.Offset // the lowest leased offset, or End; ids from there on are kept whatever their age
 	bytes  int64         // estimated size after the merge
 }
 

@@ -26,7 +26,7 @@ type Import struct {
 type ImportGroup struct {
 	Name       string
 	Mode       string // the subscription mode, as listings show it
-	Start      int64  // start time in partitions without a cursor; negative: their beginning
+	Start      int64  // start time in partitions without a cursor, in microseconds; negative: their beginning
 	Conflation bool
 	Cursors    []ImportCursor
 }

@@ -13,7 +13,7 @@ import (
 
 // Call is a list of operations that has passed all checks which need no state. It is an engine.Rider.
 type Call struct {
-	Bytes int64 // the most bytes that the call adds to the store; 0 if it only reads and deletes
+	Bytes int64 // an estimate of the bytes that the call adds to the store; 0 if it only reads and deletes
 
 	svc    *Service
 	tenant queend.ID

@@ -37,7 +37,7 @@ type Message struct {
 	Namespace, Task string
 	Status          MessageStatus
 	QueueStatus     MessageStatus // for the default group; "" if that has not popped
-	ConsumedBy      int           // named groups that have consumed the message
+	ConsumedBy      int           // named groups whose position is past the message
 	TotalGroups     int           // named groups that read the queue
 	LeaseExpires    *int64        // microseconds; nil without a live lease on it
 	Segment         queend.FileID // 0: in memory only

@@ -18,8 +18,8 @@ const (
 	compactInterval = 5 * state.Second
 	// minWaste is how many bytes of unused bodies a partition may have without being compacted.
 	minWaste = 4 << 10
-	// wastePerTimer is how many unused bytes for each pending timer make a compaction worthwhile.
-	// It must walk over all timers, because no index leads from a body to its timer.
+	// wastePerTimer is how many unused bytes all partitions together may have for each pending timer.
+	// A compaction must walk over all timers, because no index leads from a body to its timer.
 	wastePerTimer = 8
 )
 
