@@ -221,9 +221,11 @@ func (h *history) persist(calls func() error) {
 	h.must(err)
 }
 
+// awaitPushes waits until some new pushes are acknowledged. Those already under way do not count,
+// because they may have been committed before the latest fault.
 func (h *history) awaitPushes() {
-	goal := h.ledger.acknowledged() + 5
-	h.await("pushes to be acknowledged", func() bool { return h.ledger.acknowledged() >= goal })
+	first := h.ledger.nextNumber()
+	h.await("pushes to be acknowledged", func() bool { return h.ledger.acknowledgedFrom(first) >= 5 })
 }
 
 // judgeRequest reports the error of a request as a violation, unless a fault explains it.

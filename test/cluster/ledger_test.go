@@ -60,6 +60,24 @@ func (l *ledger) acknowledged() (n int) {
 	return n
 }
 
+// nextNumber returns the number that the next new message will get.
+func (l *ledger) nextNumber() (n int) {
+	l.locked(func() { n = len(l.messages) })
+	return n
+}
+
+// acknowledgedFrom counts the acknowledged messages whose number is at least first.
+func (l *ledger) acknowledgedFrom(first int) (n int) {
+	l.locked(func() {
+		for _, m := range l.messages[first:] {
+			if m.Offset >= 0 {
+				n++
+			}
+		}
+	})
+	return n
+}
+
 func (l *ledger) end(part int) (n int) {
 	l.locked(func() { n = l.ends[part] })
 	return n

@@ -138,8 +138,10 @@ func (m *member) rejoin(command string) {
 }
 
 type raftStatus struct {
-	Self, Term uint64
-	Role       string
+	Self, Term           uint64
+	LastLogIndex, Commit uint64
+	Role                 string
+	LeaderID             *uint64
 }
 
 func (m *member) status(limit time.Duration) (s raftStatus, err error) {

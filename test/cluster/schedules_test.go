@@ -104,7 +104,7 @@ var scripts = []fault{
 // schedules are all that a history can begin with.
 var schedules = slices.Concat(scripts, mixable, memberChanges)
 
-// awaitSuccessor waits until another member leads, and has had time to acknowledge writes.
+// awaitSuccessor waits until another member leads, and has acknowledged writes.
 func (h *history) awaitSuccessor(old *member) {
 	h.await("a successor of "+old.String(), func() bool {
 		return slices.ContainsFunc(h.except(old), func(m *member) bool {
@@ -112,7 +112,7 @@ func (h *history) awaitSuccessor(old *member) {
 			return err == nil && s.Role == "leader"
 		})
 	})
-	h.sleep(500 * time.Millisecond)
+	h.awaitPushes()
 }
 
 // deposedLeader wakes a leader that cannot know of its successor. It has no write pending, which
@@ -122,16 +122,20 @@ func deposedLeader(h *history) {
 	for _, m := range h.members {
 		m.admit(false)
 	}
-	h.sleep(400 * time.Millisecond)
+	h.sleep(400 * time.Millisecond) // for the requests that the clients have already sent
+	h.await("the last writes to commit", func() bool {
+		s, err := leader.status(time.Second)
+		return err == nil && s.Commit == s.LastLogIndex
+	})
 	leader.pause(true)
 	h.isolate(leader)
 	for _, m := range h.except(leader) {
 		m.admit(true)
 	}
 	h.awaitSuccessor(leader)
-	h.sleep(500 * time.Millisecond)
+	h.sleep(500 * time.Millisecond) // reads that must see the new writes queue up at the old leader
 	leader.pause(false)
-	h.sleep(200 * time.Millisecond)
+	h.sleep(200 * time.Millisecond) // it gets only reads at first
 	leader.admit(true)
 }
 
@@ -141,7 +145,7 @@ func majorityOfLaggards(h *history) {
 	others := h.except(leader)
 	laggards, rebooted := others[:h.majority()-1], others[h.majority()-1]
 	h.isolate(laggards...)
-	h.sleep(time.Second)
+	h.awaitPushes()
 	h.cutPower(rebooted)
 	for _, m := range append([]*member{leader}, others[h.majority():]...) {
 		m.pause(true)
@@ -156,7 +160,11 @@ func damageThenElect(h *history, kind string) {
 	leader := h.leader()
 	m := h.except(leader)[0]
 	m.damage(kind)
-	h.sleep(700 * time.Millisecond)
+	// The wait may end in vain, because some damage could keep a running member from following.
+	eventually(6*time.Second, func() bool {
+		s, err := m.status(time.Second)
+		return !m.Running() || err == nil && s.LeaderID != nil
+	})
 	h.transfer(m)
 	leader.kill()
 }
