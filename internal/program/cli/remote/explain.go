@@ -23,9 +23,7 @@ const (
 // missing returns a message if the queue does not exist, or if the given partition has
 // never had a message. Otherwise it returns "".
 func (r *Remote) missing(queue, partition string) string {
-	ctx, cancel := r.Context(0)
-	defer cancel()
-	found, err := r.FindOffsets(ctx, []client.Moment{{Queue: queue, Partition: partition, Time: endOfTime}})
+	found, err := Request(r, r.FindOffsets, []client.Moment{{Queue: queue, Partition: partition, Time: endOfTime}})
 	switch {
 	case err != nil:
 		return ""

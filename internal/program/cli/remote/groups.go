@@ -33,9 +33,7 @@ func GroupsCommand(c *console.Console, name string) *cli.Command {
 	r.StringFlag(&queue, "queue", "list only the groups of this queue")
 	r.StringFlag(&group, "group", "list only this group")
 	return r.Action(0, 0, func() int {
-		ctx, cancel := r.Context(0)
-		defer cancel()
-		all, err := r.Groups(ctx)
+		all, err := Read(r, r.Groups)
 		if err != nil {
 			return r.Failed(err)
 		}

@@ -41,9 +41,7 @@ func QueuesCommand(c *console.Console, name string) *cli.Command {
 		if len(r.Args) == 1 {
 			return r.partitions(r.Arg(0))
 		}
-		ctx, cancel := r.Context(0)
-		defer cancel()
-		all, err := r.Queues(ctx)
+		all, err := Read(r, r.Queues)
 		if err != nil {
 			return r.Failed(err)
 		}
@@ -72,9 +70,7 @@ func QueuesCommand(c *console.Console, name string) *cli.Command {
 }
 
 func (r *Remote) partitions(queue string) int {
-	ctx, cancel := r.Context(0)
-	defer cancel()
-	q, err := r.Queue(ctx, queue)
+	q, err := Request(r, r.Queue, queue)
 	if err != nil {
 		return r.QueueFailed(queue, err)
 	}

@@ -105,9 +105,7 @@ func (r *Remote) chooseTenant() int {
 	if _, err := queend.ParseID(r.Tenant); err != nil {
 		return r.UsageError(fmt.Errorf("-tenant: %q is %w", r.Tenant, err))
 	}
-	ctx, cancel := r.Context(0)
-	defer cancel()
-	switch has, err := r.HasTenants(ctx); {
+	switch has, err := Read(r, r.HasTenants); {
 	case err != nil:
 		return r.Failed(err)
 	case !has:
