@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
 	"math"
 	"net"
@@ -124,7 +125,8 @@ func (h *fuzzServer) send(t *testing.T, text string) *fasthttp.Response {
 // FuzzQuery sends arbitrary query strings to every route that reads parameters.
 func FuzzQuery(f *testing.F) {
 	h := newFuzzServer(f, nil)
-	paths := []string{}
+	var names []string
+	paths := map[string]string{}
 	for _, r := range routes() {
 		path := r.Pattern
 		for name, value := range map[string]string{
@@ -133,29 +135,32 @@ func FuzzQuery(f *testing.F) {
 			path = strings.ReplaceAll(path, name, value)
 		}
 		if r.Pattern != "/internal/backup" {
-			paths = append(paths, r.Method+" "+path)
+			names, paths[r.Name()] = append(names, r.Name()), r.Method+" "+path
 		}
 	}
-	for i := range paths {
-		f.Add(uint8(i), "")
-		f.Add(uint8(i), "limit=1&offset=1&from=2023-11-14T22:13:20Z&to=1700000000000&queue=q&group=g&namespace=&interval=minute&groupBy=queue")
+	for _, name := range names {
+		f.Add(name, "")
+		f.Add(name, "limit=1&offset=1&from=2023-11-14T22:13:20Z&to=1700000000000&queue=q&group=g&namespace=&interval=minute&groupBy=queue")
 	}
 	for _, query := range []string{
 		"batch=5&partitions=2&wait=true&timeout=60000&autoAck=true&leaseSeconds=9&consumerGroup=x&subscriptionMode=all&conflation=true",
 		"subscriptionMode=timestamp&subscriptionFrom=2023-11-14T22:13:20.5%2B02:00&commitOnDelivery=1&autopilot=true", "batch=-9223372036854775808",
 		"limit=9223372036854775807&offset=9223372036854775807", "from=%ff&to=%00", "a&&=&%=%zz;;", "minLagSeconds=-1&includePartitions=yes&deleteMetadata=no",
 	} {
-		for i, path := range paths {
-			if strings.HasPrefix(path, "GET /api/v1/pop") {
-				f.Add(uint8(i), query)
+		for _, name := range names {
+			if strings.HasPrefix(name, "GET /api/v1/pop") {
+				f.Add(name, query)
 			}
 		}
 	}
-	f.Fuzz(func(t *testing.T, route uint8, query string) {
+	f.Fuzz(func(t *testing.T, route, query string) {
+		if paths[route] == "" { // the corpus names its routes; the fuzzer's variations of a name choose any
+			route = names[crc32.ChecksumIEEE([]byte(route))%uint32(len(names))]
+		}
 		if strings.ContainsAny(query, "\r\n #") {
 			query = url.QueryEscape(query)
 		}
-		h.send(t, paths[int(route)%len(paths)]+"?"+query+" HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}")
+		h.send(t, paths[route]+"?"+query+" HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\n{}")
 	})
 }
 
