@@ -1,6 +1,6 @@
 // Package data handles the routes that carry messages: push, pop, ack, leases, transactions and reads by
 // offset. Push, pop, ack and transactions are the hot path, so they decode in place and append their responses
-// without reflection. FastPath runs the push, pop and ack handlers on an event loop.
+// without reflection, except for a transaction's positions. FastPath runs push, pop and ack on an event loop.
 package data
 
 import (

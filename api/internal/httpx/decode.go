@@ -32,6 +32,8 @@ type Field struct {
 	Value jsonscan.Value
 	Inner Place // of the objects in Value
 	Max   int   // of the elements of a List; 0 means MaxItems
+
+	strict bool // unknown members of the objects in Value are refused
 }
 
 // Decoder is a type that decodes itself. Its errors name the member.
@@ -87,7 +89,7 @@ func (p Place) Decode(object []byte, into any, strict bool) error {
 		}
 		m := &members[i]
 		sent |= 1 << i
-		return Field{m.key, v, p.In(m.key), m.max}.store(target.FieldByIndex(m.index))
+		return Field{m.key, v, p.In(m.key), m.max, strict}.store(target.FieldByIndex(m.index))
 	})
 	if err == nil {
 		err = s.End()

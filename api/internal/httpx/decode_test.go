@@ -46,9 +46,20 @@ func TestABodyIsDecodedAsItsTagsSay(t *testing.T) {
 	f(false, `{"prefix":""}`, "prefix is empty; leave it out to choose all")
 	f(false, `{"dryRun":null}`, "dryRun is not true or false")
 	f(false, `{"list":{}}`, "list must be an array")
+	f(true, `{"list":[{"n":1,"m":1}]}`, "list[0]: m is not known to this route")
 	f(false, `{"list":[7]}`, "list[0]: must be an object")
 	f(false, `{"list":[{"n":1},{"n":null}]}`, "list[1]: n is required")
 	f(false, `{"list":[{"n":-1}]}`, "list[0]: n is negative")
 	f(false, `{"list":[{"n":1},{"n":2},{"n":3}]}`, "list has more than 2 elements")
 	f(false, `{} x`, "text after the value at byte 3")
+}
+
+func TestAListReservesNoMemoryForElementsThatAreNoObjects(t *testing.T) {
+	var body struct {
+		List List[testElement, int64] `json:"list"`
+	}
+	err := Place{}.Decode([]byte(`{"list":[0,0,0,0]}`), &body, false)
+	if err == nil || cap(body.List) > 0 {
+		t.Errorf("room for %d elements, and the error %v", cap(body.List), err)
+	}
 }

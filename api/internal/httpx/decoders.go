@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"bytes"
 	"fmt"
 
 	"queend/api/jsonscan"
@@ -49,12 +50,12 @@ func (l *List[E, T]) Decode(f Field) error {
 	if f.Max > 0 {
 		most, tooMany = f.Max, fmt.Errorf("%s has more than %d elements", f.Key, f.Max)
 	}
-	*l = make([]T, 0, min(CountElements(s), most))
+	*l = make([]T, 0, min(CountElements(s), most, bytes.Count(f.Value.Raw, []byte("{")))) // as ReserveItems counts
 	var element, empty E
 	return ReadArray(&s, most, tooMany, func(i int, v jsonscan.Value) error {
 		element = empty
 		var checked T
-		err := f.Inner.Decode(v.Raw, &element, false)
+		err := f.Inner.Decode(v.Raw, &element, f.strict)
 		if err == nil {
 			checked, err = element.Check()
 		}

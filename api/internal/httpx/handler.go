@@ -40,34 +40,40 @@ func Answer[T any](operation string, answer func(context.Context, *Request) (T, 
 				return
 			}
 		}
-		ctx, cancel := r.StatementContext()
-		defer cancel()
-		response, err := answer(ctx, r)
-		if err != nil {
-			r.Refuse(err, operation)
-			return
-		}
-		status := r.Ctx.Response.StatusCode() // 200 unless the function has set another
-		switch write := any(response).(type) {
-		case Appended:
-			r.WriteJSON(status, write)
-		case Streamed:
-			r.Stream(operation, write)
-		default:
-			r.Respond(status, response)
-		}
+		respond(r, operation, answer)
 	}}
 }
 
-// AnswerBody is Answer for a function that takes the decoded body (see Request.Decode).
+// AnswerBody is Answer for a function that takes the decoded body (see Request.Decode). The time for decoding does
+// not count against the timeout.
 func AnswerBody[B, T any](operation string, answer func(context.Context, *Request, *B) (T, error)) Handler {
-	return Answer(operation, func(ctx context.Context, r *Request) (none T, err error) {
+	return Handler{Body: *new(B), Response: *new(T), Serve: func(r *Request) {
 		body := new(B)
 		if err := r.Decode(body); err != nil {
-			return none, err
+			r.Refuse(err, operation)
+			return
 		}
-		return answer(ctx, r, body)
-	}).Reading(*new(B))
+		respond(r, operation, func(ctx context.Context, r *Request) (T, error) { return answer(ctx, r, body) })
+	}}
+}
+
+func respond[T any](r *Request, operation string, answer func(context.Context, *Request) (T, error)) {
+	ctx, cancel := r.StatementContext()
+	defer cancel()
+	response, err := answer(ctx, r)
+	if err != nil {
+		r.Refuse(err, operation)
+		return
+	}
+	status := r.Ctx.Response.StatusCode() // 200 unless the function has set another
+	switch write := any(response).(type) {
+	case Appended:
+		r.WriteJSON(status, write)
+	case Streamed:
+		r.Stream(operation, write)
+	default:
+		r.Respond(status, response)
+	}
 }
 
 // Reading declares the type of the body for a handler that decodes it itself.

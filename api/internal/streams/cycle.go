@@ -11,7 +11,7 @@ import (
 var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, httpx.Answer("cycle", runCycle),
 	httpx.Awaits|httpx.ManyItems)
 
-func runCycle(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
+func runCycle(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	c, err := decodeCycle(r.JSONBody(), r.Top())
 	if err != nil {
 		return nil, httpx.Invalid(err.Error())
@@ -19,6 +19,8 @@ func runCycle(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	if !mayCycle(r, c) {
 		return nil, httpx.ErrResponded
 	}
+	ctx, cancel := r.StatementContext() // a large body takes long to decode, which must not count
+	defer cancel()
 	out, err := r.Broker.StreamCycle(ctx, r.Tenant, r.Producer, c)
 	if err != nil {
 		return nil, err
