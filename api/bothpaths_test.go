@@ -114,6 +114,7 @@ func TestALongPollAfterALargeResponseIsServed(t *testing.T) {
 		c.send(request11("GET", "/api/v1/pop/queue/large", "") + request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=9000", "") +
 			request11("GET", "/health", ""))
 		c.expect(200, `"large"`)
+		h.awaitLongPoll()
 		h.push("q", "awaited")
 		c.expect(200, `"awaited"`)
 		c.expect(200, `"healthy"`)
@@ -123,9 +124,7 @@ func TestALongPollAfterALargeResponseIsServed(t *testing.T) {
 func TestAClientThatClosesItsSideDuringALongPollGetsAllAnswers(t *testing.T) {
 	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", "") + pushOf("behind", 1))
-		h.until("the poll parks", func() bool {
-			return strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`)
-		})
+		h.awaitLongPoll()
 		c.closeWrite()
 		if got := c.expect(204); got.header.Get(data.EmptyHeader) == "" {
 			t.Errorf("%v", got.header)

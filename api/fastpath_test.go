@@ -36,6 +36,14 @@ func (c *rawConn) send(text string) {
 	}
 }
 
+// awaitLongPoll returns when one pop is parked on the queue q.
+func (h *testServer) awaitLongPoll() {
+	h.t.Helper()
+	h.until("the poll parks", func() bool {
+		return strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`)
+	})
+}
+
 // expect reads a response with the status that has all of these texts.
 func (c *rawConn) expect(status int, texts ...string) response {
 	c.h.t.Helper()
@@ -180,6 +188,7 @@ func TestALongPollOnTheLoopGetsWhatIsPushed(t *testing.T) {
 	c := h.fast()
 	h.pop("q", "batch=10&autoAck=true")
 	c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=9000&autoAck=true", "") + pushOf("behind", 1))
+	h.awaitLongPoll()
 	h.push("q", "awaited")
 	c.expect(200, `"awaited"`)
 	c.expect(201, `"behind"`)
@@ -190,11 +199,7 @@ func TestShutdownEndsLongPollsOnTheFastPath(t *testing.T) {
 	c := h.fast()
 	h.pop("q", "batch=10&autoAck=true")
 	c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", ""))
-	for end := time.Now().Add(testTimeout); !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`); {
-		if time.Now().After(end) {
-			t.Fatal("the poll does not park")
-		}
-	}
+	h.awaitLongPoll()
 	if err := h.shutdown(); err != nil {
 		t.Error(err)
 	}
