@@ -74,7 +74,11 @@ func ClusterReplaceCommand(c *console.Console) *cli.Command {
 		if err != nil {
 			return s.failed(err)
 		}
-		s.report(r.Dir, id, true, "which will ask "+id.Peer+" for the place of the member "+id.Replaces)
+		replaced := id.Replaces // an id or an address
+		if strings.Contains(replaced, ":") {
+			replaced = "at " + replaced
+		}
+		s.report(r.Dir, id, true, "which will ask "+id.Peer+" for the place of the member "+replaced)
 		return exit.OK
 	})
 }
