@@ -64,7 +64,7 @@ func startNginx(t *testing.T, a, b [3]string) nginx {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test's context has killed it, which Wait reports.
+	t.Cleanup(func() { _ = cmd.Wait() }) //nolint:errcheck // the end of the test's context has killed it
 	for _, port := range []string{"8080", "8081"} {
 		await(t, "nginx to listen", func() bool {
 			conn, err := net.Dial("tcp", addresses[port])

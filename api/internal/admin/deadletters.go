@@ -17,8 +17,8 @@ import (
 
 // The filters of dead letters, as the parameters of a route and as the details of an audit entry.
 const (
-	deadLetterParams  httpx.Params = "queue consumerGroup partition errorContains from:time to:time"
-	deadLetterDetails              = "queue consumerGroup partition errorContains from to dryRun"
+	deadLetterParams  = httpx.Params("queue consumerGroup partition errorContains from:time to:time")
+	deadLetterDetails = "queue consumerGroup partition errorContains from to dryRun"
 )
 
 // readDeadLetterFilters reads the filters of a listing or a purge (docs/rules/rules.md, S6, A4).
