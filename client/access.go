@@ -19,9 +19,7 @@ type Identity struct {
 
 // WhoAmI returns the rights of the client's token.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
-	var out Identity
-	err := c.Get(ctx, api("whoami"), nil, &out)
-	return out, err
+	return get[Identity](ctx, c, api("whoami"), nil)
 }
 
 // checkNewMembers fails for a broker that is older than searches, dry runs of configure and
@@ -75,7 +73,5 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery) (AuditPage, error) {
 		"action": q.Action, "subject": q.Subject, "queue": q.Queue, "consumerGroup": q.Group,
 		"from": timeText(q.From), "to": timeText(q.To), "after": q.After, "limit": numberText(q.Limit),
 	})
-	var out AuditPage
-	err := c.Get(ctx, api("audit"), query, &out)
-	return out, err
+	return get[AuditPage](ctx, c, api("audit"), query)
 }

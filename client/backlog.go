@@ -50,7 +50,5 @@ type GroupBacklog struct {
 // Backlog reports the condition of queues and their groups.
 func (c *Client) Backlog(ctx context.Context, q BacklogQuery) (BacklogPage, error) {
 	query := queryOf(map[string]string{"queue": q.Queue, "sort": q.Sort, "limit": numberText(q.Limit), "offset": numberText(q.Offset)})
-	var out BacklogPage
-	err := c.Get(ctx, api("backlog"), query, &out)
-	return out, err
+	return get[BacklogPage](ctx, c, api("backlog"), query)
 }

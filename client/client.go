@@ -215,6 +215,18 @@ func (c *Client) exchange(ctx context.Context, repeatable bool, method, path str
 	return reply.decode(method, path, out)
 }
 
+// get is Get that returns the response as a T.
+func get[T any](ctx context.Context, c *Client, path string, query url.Values) (out T, err error) {
+	err = c.Get(ctx, path, query, &out)
+	return out, err
+}
+
+// post is exchange for a POST request. It returns the response as a T.
+func post[T any](ctx context.Context, c *Client, repeatable bool, path string, body any) (out T, err error) {
+	err = c.exchange(ctx, repeatable, http.MethodPost, path, body, &out)
+	return out, err
+}
+
 // once makes one attempt. wait is the delay after which the broker asks for a retry, or
 // 0 if it does not.
 func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait time.Duration, err error) {

@@ -53,8 +53,7 @@ type ClusterMember struct {
 
 // Cluster returns the members of the broker's cluster. It needs no leader.
 func (c *Client) Cluster(ctx context.Context) (view Cluster, err error) {
-	err = c.Get(ctx, api("raft", "members"), nil, &view)
-	return view, err
+	return get[Cluster](ctx, c, api("raft", "members"), nil)
 }
 
 // Membership is the result of a change of a cluster. All changes need the role admin.

@@ -60,16 +60,12 @@ func (c *Client) Pause(ctx context.Context, s Subscription, d time.Duration) (Pa
 	if d > 0 {
 		body["seconds"] = wholeSeconds(d)
 	}
-	var out PauseState
-	err := c.exchange(ctx, true, http.MethodPost, s.path("pause"), body, &out)
-	return out, err
+	return post[PauseState](ctx, c, true, s.path("pause"), body)
 }
 
 // Resume ends a pause. Resuming a group that is not paused is not an error.
 func (c *Client) Resume(ctx context.Context, s Subscription) (PauseState, error) {
-	var out PauseState
-	err := c.exchange(ctx, true, http.MethodPost, s.path("resume"), struct{}{}, &out)
-	return out, err
+	return post[PauseState](ctx, c, true, s.path("resume"), struct{}{})
 }
 
 // Skip is a request to move a group past the next message of one partition.
@@ -94,7 +90,5 @@ type Skipped struct {
 
 // Skip moves a group past one message.
 func (c *Client) Skip(ctx context.Context, s Skip) (Skipped, error) {
-	var out Skipped
-	err := c.exchange(ctx, s.DryRun, http.MethodPost, s.path("partitions", s.Partition, "skip"), s, &out)
-	return out, err
+	return post[Skipped](ctx, c, s.DryRun, s.path("partitions", s.Partition, "skip"), s)
 }

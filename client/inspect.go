@@ -51,9 +51,7 @@ type PartitionPage struct {
 // GroupPartitions lists the partitions of a queue with their state for one group.
 func (c *Client) GroupPartitions(ctx context.Context, q PartitionQuery) (PartitionPage, error) {
 	query := queryOf(map[string]string{"state": q.State, "prefix": q.Prefix, "sort": q.Sort, "after": q.After, "limit": numberText(q.Limit)})
-	var out PartitionPage
-	err := c.Get(ctx, q.path("partitions"), query, &out)
-	return out, err
+	return get[PartitionPage](ctx, c, q.path("partitions"), query)
 }
 
 // Diagnosis explains why the messages of a queue do or do not reach a group.
@@ -89,7 +87,5 @@ type Finding struct {
 
 // Diagnose asks the broker what holds a group up.
 func (c *Client) Diagnose(ctx context.Context, s Subscription) (Diagnosis, error) {
-	var out Diagnosis
-	err := c.Get(ctx, s.path("diagnosis"), nil, &out)
-	return out, err
+	return get[Diagnosis](ctx, c, s.path("diagnosis"), nil)
 }

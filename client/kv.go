@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 )
 
@@ -97,9 +96,7 @@ func (c *Client) KVGet(ctx context.Context, namespace, key string) (KVResult, er
 	if namespace == "" || key == "" { // the path would select no route
 		return KVResult{}, fmt.Errorf("%w: the namespace or the key is empty", ErrBadRequest)
 	}
-	var out KVResult
-	err := c.Get(ctx, api("kv", namespace, key), nil, &out)
-	return out, err
+	return get[KVResult](ctx, c, api("kv", namespace, key), nil)
 }
 
 func checkKV(ops []KVOp) error {
@@ -120,8 +117,7 @@ type KVNamespace struct {
 
 // KVNamespaces lists the namespaces that have rows.
 func (c *Client) KVNamespaces(ctx context.Context) ([]KVNamespace, error) {
-	var out struct{ Namespaces []KVNamespace }
-	err := c.Get(ctx, api("resources", "kv", "namespaces"), nil, &out)
+	out, err := get[struct{ Namespaces []KVNamespace }](ctx, c, api("resources", "kv", "namespaces"), nil)
 	return out.Namespaces, err
 }
 
@@ -139,7 +135,5 @@ func (c *Client) KVList(ctx context.Context, q KVQuery) (KVPage, error) {
 	if err := checkUTF8(q.Prefix, q.After); err != nil {
 		return KVPage{}, err
 	}
-	var out KVPage
-	err := c.exchange(ctx, true, http.MethodPost, api("resources", "kv", "list"), q, &out)
-	return out, err
+	return post[KVPage](ctx, c, true, api("resources", "kv", "list"), q)
 }

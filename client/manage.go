@@ -38,9 +38,7 @@ func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured,
 	if config.DryRun {
 		body["dryRun"] = true
 	}
-	var out Configured
-	err := c.exchange(ctx, true, http.MethodPost, api("configure"), body, &out)
-	return out, err
+	return post[Configured](ctx, c, true, api("configure"), body)
 }
 
 // Seek is a request to move the cursors of a group. It needs exactly one of Time, ToEnd,

@@ -77,7 +77,5 @@ func (c *Client) PurgeQueue(ctx context.Context, p QueuePurge) (Purged, error) {
 		DryRun    bool   `json:"dryRun"`
 		Timers    bool   `json:"timers,omitempty"`
 	}{p.Partition, timeText(p.Before), p.DryRun, p.Timers}
-	var out Purged
-	err := c.exchange(ctx, p.DryRun, http.MethodPost, api("resources", "queues", p.Queue, "purge"), body, &out)
-	return out, err
+	return post[Purged](ctx, c, p.DryRun, api("resources", "queues", p.Queue, "purge"), body)
 }

@@ -52,16 +52,13 @@ type Partition struct {
 
 // Queues lists all queues.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
-	var out struct{ Queues []Queue }
-	err := c.Get(ctx, api("resources", "queues"), nil, &out)
+	out, err := get[struct{ Queues []Queue }](ctx, c, api("resources", "queues"), nil)
 	return out.Queues, err
 }
 
 // Queue reads one queue.
 func (c *Client) Queue(ctx context.Context, name string) (QueueDetail, error) {
-	var out QueueDetail
-	err := c.Get(ctx, api("resources", "queues", name), nil, &out)
-	return out, err
+	return get[QueueDetail](ctx, c, api("resources", "queues", name), nil)
 }
 
 // Group is a consumer group on a queue.
@@ -90,9 +87,7 @@ type GroupOnQueue struct {
 
 // Groups lists all groups.
 func (c *Client) Groups(ctx context.Context) ([]Group, error) {
-	var out []Group
-	err := c.Get(ctx, api("consumer-groups"), nil, &out)
-	return out, err
+	return get[[]Group](ctx, c, api("consumer-groups"), nil)
 }
 
 // Group returns the progress of a group, by queue name.
@@ -101,9 +96,7 @@ func (c *Client) Group(ctx context.Context, name string) (map[string]GroupOnQueu
 	if name == "lagging" { // the escape tells this group from the report of that name
 		path = api("consumer-groups") + "/%6Cagging"
 	}
-	var out map[string]GroupOnQueue
-	err := c.Get(ctx, path, nil, &out)
-	return out, err
+	return get[map[string]GroupOnQueue](ctx, c, path, nil)
 }
 
 // DeadLetter is a message that a group has given up on, with the details of the
@@ -159,9 +152,7 @@ func (c *Client) DeadLetters(ctx context.Context, f Filter, limit, offset int) (
 	q := f.query()
 	q.Set("limit", strconv.Itoa(limit))
 	q.Set("offset", strconv.Itoa(offset))
-	var out DeadLetters
-	err := c.Get(ctx, api("dlq"), q, &out)
-	return out, err
+	return get[DeadLetters](ctx, c, api("dlq"), q)
 }
 
 // Replay is the outcome of a bulk replay.
@@ -336,9 +327,7 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 	if err := c.checkNewMembers(ctx, anyDelayed(items)); err != nil {
 		return nil, err
 	}
-	var out []Pushed
-	err := c.exchange(ctx, true, http.MethodPost, api("push"), map[string]any{"items": items}, &out)
-	return out, err
+	return post[[]Pushed](ctx, c, true, api("push"), map[string]any{"items": items})
 }
 
 // Message is a message as Pop and Messages return it.
@@ -361,15 +350,10 @@ type Message struct {
 // Messages lists the newest messages of a queue, newest first. partition and
 // status may be empty.
 func (c *Client) Messages(ctx context.Context, queue, partition, status string, limit int) ([]Message, error) {
-	q := url.Values{"queue": {queue}, "from": {"1970-01-01"}, "limit": {strconv.Itoa(limit)}}
-	if partition != "" {
-		q.Set("partition", partition)
-	}
-	if status != "" {
-		q.Set("status", status)
-	}
-	var out struct{ Messages []Message }
-	err := c.Get(ctx, api("messages"), q, &out)
+	q := queryOf(map[string]string{"partition": partition, "status": status, "from": "1970-01-01"})
+	q.Set("queue", queue)
+	q.Set("limit", strconv.Itoa(limit))
+	out, err := get[struct{ Messages []Message }](ctx, c, api("messages"), q)
 	return out.Messages, err
 }
 
@@ -456,8 +440,7 @@ func (c *Client) Fetch(ctx context.Context, from []Position, wait time.Duration)
 	if wait > 0 {
 		body["maxWaitMs"], body["minBytes"] = wait.Milliseconds(), 1
 	}
-	var out struct{ Entries []Fetched }
-	err := c.exchange(ctx, true, http.MethodPost, api("fetch"), body, &out)
+	out, err := post[struct{ Entries []Fetched }](ctx, c, true, api("fetch"), body)
 	return out.Entries, err
 }
 
@@ -495,9 +478,7 @@ type Maintenance struct {
 
 // Maintenance reads the switches. It needs the role admin.
 func (c *Client) Maintenance(ctx context.Context) (Maintenance, error) {
-	var out Maintenance
-	err := c.Get(ctx, api("system", "maintenance"), nil, &out)
-	return out, err
+	return get[Maintenance](ctx, c, api("system", "maintenance"), nil)
 }
 
 // HasTenants reports whether the broker separates tenants by the header that
@@ -530,9 +511,7 @@ type Overview struct {
 
 // Overview returns the totals of the broker.
 func (c *Client) Overview(ctx context.Context) (Overview, error) {
-	var out Overview
-	err := c.Get(ctx, api("resources", "overview"), nil, &out)
-	return out, err
+	return get[Overview](ctx, c, api("resources", "overview"), nil)
 }
 
 // Work counts the messages pushed to and popped from a queue in a period.

@@ -39,7 +39,5 @@ func (c *Client) Search(ctx context.Context, s Search) (SearchPage, error) {
 		"limit": numberText(s.Limit), "scanLimit": cmp.Or(numberText(s.ScanLimit), "100000"), // which makes any request a search
 	})
 	query.Set("queue", s.Queue)
-	var out SearchPage
-	err := c.Get(ctx, api("messages"), query, &out)
-	return out, err
+	return get[SearchPage](ctx, c, api("messages"), query)
 }

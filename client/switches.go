@@ -1,9 +1,6 @@
 package client
 
-import (
-	"context"
-	"net/http"
-)
+import "context"
 
 // Switches says which parts of the key-value store and of timers are enabled.
 type Switches struct {
@@ -21,11 +18,9 @@ type SwitchChange struct {
 
 // SetSwitches makes a change and returns all switches. An empty change only reads them. It
 // needs the role admin.
-func (c *Client) SetSwitches(ctx context.Context, change SwitchChange) (out Switches, err error) {
+func (c *Client) SetSwitches(ctx context.Context, change SwitchChange) (Switches, error) {
 	if change == (SwitchChange{}) {
-		err = c.Get(ctx, api("system", "kv-timers"), nil, &out)
-	} else {
-		err = c.exchange(ctx, true, http.MethodPost, api("system", "kv-timers"), change, &out)
+		return get[Switches](ctx, c, api("system", "kv-timers"), nil)
 	}
-	return out, err
+	return post[Switches](ctx, c, true, api("system", "kv-timers"), change)
 }

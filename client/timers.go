@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"time"
@@ -130,7 +129,6 @@ type TimerPage struct {
 
 // Timers lists pending timers without their payloads.
 func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
-	var out TimerPage
 	path := api("timers", q.Queue) // which older brokers have too
 	params := map[string]string{"after": q.After, "limit": numberText(q.Limit), "prefix": q.Prefix, "contains": q.Contains}
 	if q.ByDue {
@@ -139,8 +137,7 @@ func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
 	if q.ByDue || q.Prefix != "" || q.Contains != "" {
 		path = api("resources", "timers", q.Queue)
 	}
-	err := c.Get(ctx, path, queryOf(params), &out)
-	return out, err
+	return get[TimerPage](ctx, c, path, queryOf(params))
 }
 
 // TimerQueue sums up the pending timers of a queue, which need not exist yet.
@@ -154,8 +151,7 @@ type TimerQueue struct {
 
 // TimerQueues lists the queues that have pending timers.
 func (c *Client) TimerQueues(ctx context.Context) ([]TimerQueue, error) {
-	var out struct{ Queues []TimerQueue }
-	err := c.Get(ctx, api("resources", "timers"), nil, &out)
+	out, err := get[struct{ Queues []TimerQueue }](ctx, c, api("resources", "timers"), nil)
 	return out.Queues, err
 }
 
@@ -180,27 +176,24 @@ type TimersCancelled struct {
 // CancelTimers cancels many timers. After an error some may be left, and the call can be made again. It
 // needs the role admin.
 func (c *Client) CancelTimers(ctx context.Context, s TimerSelection) (TimersCancelled, error) {
-	var out TimersCancelled
 	if err := checkUTF8(s.Prefix); err != nil {
-		return out, err
+		return TimersCancelled{}, err
 	}
 	body := struct {
 		Prefix string `json:"prefix,omitempty"`
 		Before string `json:"before,omitempty"`
 		DryRun bool   `json:"dryRun"`
 	}{s.Prefix, timeText(s.Before), s.DryRun}
-	err := c.exchange(ctx, s.DryRun, http.MethodPost, api("resources", "timers", s.Queue, "cancel"), body, &out)
-	return out, err
+	return post[TimersCancelled](ctx, c, s.DryRun, api("resources", "timers", s.Queue, "cancel"), body)
 }
 
 // FireTimer pushes the message of a timer now. A recurring timer keeps its schedule, and any other ends.
 // If the timer is not pending, the error matches [ErrNotFound]. The call is not repeated, because a
 // recurring timer would send a second message.
 func (c *Client) FireTimer(ctx context.Context, queue, key string) (TimerResult, error) {
-	var out TimerResult
 	if err := checkUTF8(key); err != nil {
-		return out, err
+		return TimerResult{}, err
 	}
-	err := c.exchange(ctx, false, http.MethodPost, api("resources", "timers", queue, "fire"), map[string]string{"timerKey": key}, &out)
-	return out, err
+	body := map[string]string{"timerKey": key}
+	return post[TimerResult](ctx, c, false, api("resources", "timers", queue, "fire"), body)
 }

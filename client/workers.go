@@ -38,9 +38,7 @@ type LeasePage struct {
 
 // Leases lists who holds which partition.
 func (c *Client) Leases(ctx context.Context, q WorkQuery) (LeasePage, error) {
-	var out LeasePage
-	err := c.Get(ctx, api("leases"), q.values(), &out)
-	return out, err
+	return get[LeasePage](ctx, c, api("leases"), q.values())
 }
 
 // Worker is one worker of one group on one queue.
@@ -63,7 +61,5 @@ type WorkerPage struct {
 
 // Workers lists the workers that wait, hold leases or have popped recently.
 func (c *Client) Workers(ctx context.Context, q WorkQuery) (WorkerPage, error) {
-	var out WorkerPage
-	err := c.Get(ctx, api("workers"), q.values(), &out)
-	return out, err
+	return get[WorkerPage](ctx, c, api("workers"), q.values())
 }
