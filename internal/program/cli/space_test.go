@@ -143,9 +143,10 @@ func TestReplaceSaysWhenItsEstimateIsIncomplete(t *testing.T) {
 			assert.NilError(t, os.RemoveAll(found[0]))
 			assert.NilError(t, os.WriteFile(found[0], nil, 0o600))
 		}
-		code, _, said = start(t, nil, "cluster", "replace", "-peer", "127.0.0.1:7402", "-data", dir)
+		code, out, said := start(t, nil, "cluster", "replace", "-peer", "127.0.0.1:7402", "-data", dir)
 		assert.Equal(t, code, exit.OK, said)
 		assert.Equal(t, strings.Contains(said, "is incomplete"), unreadable != "", said)
+		assert.Assert(t, strings.Contains(out, "for the place of the member at 127.0.0.1:"), out)
 	}
 	f("")
 	f("raft")

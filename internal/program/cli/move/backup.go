@@ -86,7 +86,8 @@ is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
 			return c.Fail("backup", err)
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
+			console.PrintJSON(c.Stdout,
+				map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
 			return exit.OK
 		}
 		again := ""

@@ -121,7 +121,8 @@ func (m *importer) report() {
 		console.Count(m.created.Groups, "group"), console.Count(m.created.Cursors, "cursor"), console.Count(m.created.DeadLetters, "dead letter"), m.created.Known)
 	if m.scheduled+m.keys+m.knownKeys+m.expiredKeys > 0 {
 		m.Printf("%s, %s, %s known already, %d expired\n",
-			console.Count(m.scheduled, "timer"), console.Count(m.keys, "key"), console.Count(m.knownKeys, "key"), m.expiredKeys)
+			console.Count(m.scheduled, "timer"), console.Count(m.keys, "key"),
+			console.Count(m.knownKeys, "key"), m.expiredKeys)
 	}
 }
 

@@ -92,7 +92,8 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 	if !created {
 		verb = "was already"
 	}
-	s.Printf("%s %s member %d at %s, %s\n", console.Escape(dir), verb, id.Member, console.Escape(id.Address), console.Escape(what))
+	s.Printf("%s %s member %d at %s, %s\n",
+		console.Escape(dir), verb, id.Member, console.Escape(id.Address), console.Escape(what))
 	s.Note("start it with: QUEEN_RAFT_TOKEN=SECRET queend -data %s", console.ShellQuote(dir))
 }
 

@@ -106,7 +106,8 @@ func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bo
 }
 
 func ClusterRecoverCommand(c *console.Console) *cli.Command {
-	s := newMemberSetup(c, "cluster recover", "found a new cluster on one survivor, by force", clusterRecoverDescription)
+	s := newMemberSetup(c, "cluster recover", "found a new cluster on one survivor, by force",
+		clusterRecoverDescription)
 	var yes bool
 	s.BoolFlag(&yes, "yes", "do it without asking")
 	return s.Action(0, 0, func() int {
@@ -140,7 +141,8 @@ func (s *memberSetup) printSurvivor(survivor *cluster.Survivor) {
 			"lastLogTerm": survivor.LastTerm, "lastLogIndex": survivor.LastIndex, "uncommitted": survivor.Uncommitted, "lsn": survivor.LSN,
 		})
 	} else {
-		s.Printf("member %d at %s, of cluster %s\n", survivor.Member, console.Escape(survivor.Address), survivor.Cluster)
+		s.Printf("member %d at %s, of cluster %s\n",
+			survivor.Member, console.Escape(survivor.Address), survivor.Cluster)
 		s.Printf("its log ends at term %d, index %d, record %d\n", survivor.LastTerm, survivor.LastIndex, survivor.LSN)
 		s.Printf("entries that it does not know to be committed, and would keep: %d\n", survivor.Uncommitted)
 	}

@@ -36,7 +36,8 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 			return c.Fail("repair", err)
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, map[string]any{"steps": r.Steps, "losses": r.Losses, "bytes": r.Bytes, "done": write})
+			console.PrintJSON(c.Stdout,
+				map[string]any{"steps": r.Steps, "losses": r.Losses, "bytes": r.Bytes, "done": write})
 		} else {
 			printRepair(c.Stdout, r, write)
 		}

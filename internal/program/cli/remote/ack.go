@@ -144,7 +144,8 @@ func (a *ackOptions) report(results []client.Acked) int {
 		}
 	}
 	if !a.JSON {
-		a.Printf("%d acknowledged, %d rejected, %s\n", len(results)-rejected, rejected, console.Count(deadLetters, "dead letter"))
+		a.Printf("%d acknowledged, %d rejected, %s\n",
+			len(results)-rejected, rejected, console.Count(deadLetters, "dead letter"))
 	}
 	if rejected > 0 {
 		return exit.Failure

@@ -9,7 +9,6 @@ import (
 	"queend/client"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
-	"queend/internal/program/exit"
 )
 
 var auditColumns = console.Columns{
@@ -44,14 +43,7 @@ func AuditCommand(c *console.Console) *cli.Command {
 			page, err := Request(r, r.Audit, q)
 			return page.Entries, page.NextAfter, err
 		})
-		if err != nil {
-			return r.Failed(err)
-		}
-		if len(entries) == 0 {
-			r.Note("no matching changes")
-			return exit.Empty
-		}
-		printRows(r, auditColumns, entries, func(e *client.AuditEntry) []any {
+		return printList(r, "matching changes", auditColumns, entries, err, func(e *client.AuditEntry) []any {
 			action := console.Cyan.Cell(e.Action)
 			if e.Uncertain {
 				action = console.Yellow.Cell(e.Action + " (uncertain)")
@@ -61,6 +53,5 @@ func AuditCommand(c *console.Console) *cli.Command {
 				console.Excerpt(console.Compact(e.Details)),
 			}
 		})
-		return exit.OK
 	})
 }

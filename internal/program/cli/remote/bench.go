@@ -97,7 +97,8 @@ func (b *benchOptions) run() int {
 	}
 	printRows(b.Remote, benchColumns, phases, func(p *benchPhase) []any {
 		ms := func(n float64) string { return fmt.Sprintf("%.1fms", n) }
-		return []any{p.Name, p.Messages, console.Bold.Cell(fmt.Sprintf("%.0f", p.Rate)), ms(p.P50), ms(p.P99), ms(p.Max)}
+		return []any{p.Name, p.Messages, console.Bold.Cell(fmt.Sprintf("%.0f", p.Rate)),
+			ms(p.P50), ms(p.P99), ms(p.Max)}
 	})
 	if err != nil {
 		return b.Failed(err)

@@ -58,7 +58,8 @@ a voter is down and its vote would raise the majority.`)
 		if err != nil {
 			return r.Failed(err)
 		}
-		return r.Result(result, "member %d is a voter; the cluster has %s", id, console.Count(len(result.Voters), "voter"))
+		return r.Result(result, "member %d is a voter; the cluster has %s",
+			id, console.Count(len(result.Voters), "voter"))
 	})
 }
 

@@ -69,13 +69,15 @@ func printCluster(c *console.Console, view *client.Cluster) {
 			t.Row(id, m.Address, role, console.Red.Cell("no"), "-", "-", "-", "-")
 			continue
 		}
-		t.Row(id, m.Address, role, console.Green.Cell("yes"), int64(m.Lag), console.Detail(fmt.Sprintf("%+dms", m.ClockOffsetMS)),
-			console.Detail(int64(m.MaxVersion)), memberNote(&m, view.Self))
+		t.Row(id, m.Address, role, console.Green.Cell("yes"), int64(m.Lag),
+			console.Detail(fmt.Sprintf("%+dms", m.ClockOffsetMS)), console.Detail(int64(m.MaxVersion)),
+			memberNote(&m, view.Self))
 	}
 	t.Flush()
 	for _, m := range view.Members {
 		if m.Problem != "" {
-			c.Printf("%s\n", console.Paragraph(c.Width, "", fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)))
+			problem := fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)
+			c.Printf("%s\n", console.Paragraph(c.Width, "", problem))
 		}
 	}
 	for _, d := range view.DifferingSettings {

@@ -141,8 +141,9 @@ func (l *dlqOptions) list() int {
 			if d.LastError != "" {
 				failure += ": " + d.LastError
 			}
-			t.Row(console.Detail(d.FailedAt), d.Partition, d.ConsumerGroup, console.Detail(d.RetryCount), d.TransactionID,
-				console.Excerpt(console.Red.Cell(console.Truncate(failure, 60))), console.Excerpt(console.PayloadText(d.Data)))
+			t.Row(console.Detail(d.FailedAt), d.Partition, d.ConsumerGroup, console.Detail(d.RetryCount),
+				d.TransactionID, console.Excerpt(console.Red.Cell(console.Truncate(failure, 60))),
+				console.Excerpt(console.PayloadText(d.Data)))
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)

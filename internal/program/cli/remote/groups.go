@@ -70,8 +70,9 @@ func (r *Remote) printGroups(groups []client.Group) {
 	for _, g := range groups {
 		state := map[string]console.Style{"Lagging": console.Yellow, "Dead": console.Red}[g.State].Cell(g.State)
 		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
-		t.Row(g.Name, g.QueueName, console.Detail(g.PartitionCursors), console.Detail(g.PartitionsWithLag), console.Highlight(console.Yellow, g.TotalLag),
-			fmt.Sprintf("%.0fs", g.MaxTimeLag), console.Detail(g.Consumers), console.Detail(state), console.Detail(g.SubscriptionMode),
+		t.Row(g.Name, g.QueueName, console.Detail(g.PartitionCursors), console.Detail(g.PartitionsWithLag),
+			console.Highlight(console.Yellow, g.TotalLag), fmt.Sprintf("%.0fs", g.MaxTimeLag),
+			console.Detail(g.Consumers), console.Detail(state), console.Detail(g.SubscriptionMode),
 			statusStyles[status].Cell(status))
 	}
 	t.Flush()

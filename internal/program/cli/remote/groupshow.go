@@ -85,7 +85,9 @@ func (r *Remote) showGroupQueues() int {
 }
 
 func groupPartitionCells(p *client.GroupPartition) []any {
-	colour := map[string]console.Style{"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red}
+	colour := map[string]console.Style{
+		"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red,
+	}
 	state := console.Yellow.Cell(p.State)
 	if s, known := colour[p.State]; known {
 		state = s.Cell(p.State)
@@ -102,7 +104,8 @@ func groupPartitionCells(p *client.GroupPartition) []any {
 		failure = console.Plain.Cell("-")
 	}
 	return []any{
-		p.Partition, console.Highlight(console.Yellow, p.Lag), age, state, console.Detail(console.TimeUntil(p.Until)), console.Detail(offset), console.Detail(id),
-		console.Detail(p.RetryCount), console.Detail(cmp.Or(p.Worker, p.Address, "-")), console.Excerpt(failure),
+		p.Partition, console.Highlight(console.Yellow, p.Lag), age, state, console.Detail(console.TimeUntil(p.Until)),
+		console.Detail(offset), console.Detail(id), console.Detail(p.RetryCount),
+		console.Detail(cmp.Or(p.Worker, p.Address, "-")), console.Excerpt(failure),
 	}
 }

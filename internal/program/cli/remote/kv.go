@@ -141,7 +141,8 @@ func kvListCommand(c *console.Console) *cli.Command {
 		rows, err := collect(r, n, r.KeyPages(r.Arg(0), prefix))
 		r.noteEncryptedRows(rows...)
 		return printList(r, fmt.Sprintf("matching keys in namespace %q", r.Arg(0)), rowColumns, rows, err, func(row *client.KVRow) []any {
-			return []any{row.Key, row.Version, console.TimeUntil(row.ExpiresAt), console.Excerpt(console.PayloadText(row.Value))}
+			return []any{row.Key, row.Version, console.TimeUntil(row.ExpiresAt),
+				console.Excerpt(console.PayloadText(row.Value))}
 		})
 	})
 }

@@ -1,16 +1,13 @@
 package remote
 
 import (
-	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"github.com/urfave/cli/v3"
 
 	"queend"
 	"queend/client"
-	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
 )
 
@@ -49,8 +46,9 @@ func LeasesCommand(c *console.Console) *cli.Command {
 		return page.Leases, page.NextAfter, err
 	}
 	return listWork(r, "leases", leaseColumns, page, func(l *client.Lease) []any {
-		return []any{l.Queue, l.Group, l.Partition, console.Cyan.Cell(console.OrDash(l.Worker)), console.Detail(console.OrDash(l.Address)),
-			console.Detail(console.OrDash(l.Subject)), console.Detail(l.Messages), console.Detail(console.TimeSince(l.Since)), console.TimeUntil(l.Until), l.ID}
+		return []any{l.Queue, l.Group, l.Partition, console.Cyan.Cell(console.OrDash(l.Worker)),
+			console.Detail(console.OrDash(l.Address)), console.Detail(console.OrDash(l.Subject)),
+			console.Detail(l.Messages), console.Detail(console.TimeSince(l.Since)), console.TimeUntil(l.Until), l.ID}
 	})
 }
 
@@ -63,19 +61,19 @@ func WorkersCommand(c *console.Console) *cli.Command {
 		return page.Workers, page.NextAfter, err
 	}
 	return listWork(r, "workers", workerColumns, page, func(w *client.Worker) []any {
-		return []any{w.Queue, w.Group, console.Cyan.Cell(console.OrDash(w.Worker)), console.Detail(console.OrDash(w.Address)),
-			console.Detail(console.OrDash(w.Subject)), console.TimeSince(w.LastPollAt), console.Detail(w.Waiting), w.Leases, console.Highlight(console.Red, w.ExpiredLeases)}
+		return []any{w.Queue, w.Group, console.Cyan.Cell(console.OrDash(w.Worker)),
+			console.Detail(console.OrDash(w.Address)), console.Detail(console.OrDash(w.Subject)),
+			console.TimeSince(w.LastPollAt), console.Detail(w.Waiting), w.Leases,
+			console.Highlight(console.Red, w.ExpiredLeases)}
 	})
 }
 
 // listWork completes the definition of a command that lists leases or workers.
 func listWork[T any](r *Remote, things string, cols console.Columns, page func(client.WorkQuery) ([]T, string, error), cells func(*T) []any) *cli.Command {
 	var q client.WorkQuery
-	n := 100
 	r.StringFlag(&q.Group, "group", "list only those of this group")
-	r.IntFlag(&n, "n", "maximum number of lines")
-	return r.Action(0, 1, func() int {
-		if err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), r.NotEmpty("group")); err != nil {
+	return r.listAction(1, func(n int) int {
+		if err := r.NotEmpty("group"); err != nil {
 			return r.UsageError(err)
 		}
 		q.Queue = r.Arg(0)
@@ -106,6 +104,7 @@ once, and an ack of its holder is rejected. queend leases prints the ids. Exits 
 		case n == 0:
 			return r.Failed(fmt.Errorf("lease %s does not exist, or has ended", r.Arg(0)))
 		}
-		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n}, "released %s", console.Count(n, "partition"))
+		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n},
+			"released %s", console.Count(n, "partition"))
 	})
 }

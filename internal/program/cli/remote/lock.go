@@ -29,7 +29,8 @@ var permitColumns = console.Columns{
 }
 
 func permitCells(h *client.LockHolder) []any {
-	return []any{h.Name, h.Slot, console.Cyan.Cell(console.OrDash(h.Owner)), h.Token, console.TimeSince(h.Since), console.TimeUntil(h.ExpiresAt)}
+	return []any{h.Name, h.Slot, console.Cyan.Cell(console.OrDash(h.Owner)), h.Token,
+		console.TimeSince(h.Since), console.TimeUntil(h.ExpiresAt)}
 }
 
 // maxSlots is the largest number of permits of a semaphore.
@@ -106,7 +107,8 @@ stays as it is.`)
 	r.StringFlag(&lock.Owner, "owner", "name of the holder; give each holder its own")
 	r.IntFlag(&lock.Limit, "limit", "number of permits, for a semaphore")
 	return r.Action(1, 1, func() int {
-		if err := cmp.Or(checkTTL(), r.NotEmpty("owner"), command.InRange("limit", lock.Limit, 1, maxSlots)); err != nil {
+		err := cmp.Or(checkTTL(), r.NotEmpty("owner"), command.InRange("limit", lock.Limit, 1, maxSlots))
+		if err != nil {
 			return r.UsageError(err)
 		}
 		lock.Name = r.Arg(0)

@@ -38,7 +38,8 @@ cursor. Exits with 6 if there are no messages.`+peekColumns.Help("Columns"))
 	r.StringFlag(&status, "status", "show only this status: pending, processing, completed or dead_letter")
 	r.IntFlag(&n, "n", "number of messages, at most 1000")
 	return r.Action(1, 1, func() int {
-		if err := cmp.Or(command.InRange("n", n, 1, 1000), command.OneOf("status", status, messageStatuses...)); err != nil {
+		err := cmp.Or(command.InRange("n", n, 1, 1000), command.OneOf("status", status, messageStatuses...))
+		if err != nil {
 			return r.UsageError(err)
 		}
 		ctx, cancel := r.Context(0)
@@ -55,7 +56,10 @@ cursor. Exits with 6 if there are no messages.`+peekColumns.Help("Columns"))
 }
 
 func statusCell(m *client.Message) any {
-	return map[string]console.Style{"pending": console.Yellow, "completed": console.Green, "dead_letter": console.Red}[m.Status].Cell(m.Status)
+	colour := map[string]console.Style{
+		"pending": console.Yellow, "completed": console.Green, "dead_letter": console.Red,
+	}
+	return colour[m.Status].Cell(m.Status)
 }
 
 // printMessages prints a table of messageColumns. cell fills the caller's column.
@@ -64,7 +68,8 @@ func (r *Remote) printMessages(messages []client.Message, cols console.Columns, 
 		return exit.Empty
 	}
 	printRows(r, cols, messages, func(m *client.Message) []any {
-		return []any{console.Detail(m.CreatedAt), m.Partition, m.Offset, cell(m), m.TransactionID, console.Excerpt(console.PayloadText(m.Data))}
+		return []any{console.Detail(m.CreatedAt), m.Partition, m.Offset, cell(m), m.TransactionID,
+			console.Excerpt(console.PayloadText(m.Data))}
 	})
 	return exit.OK
 }

@@ -15,8 +15,9 @@ import (
 )
 
 func QueueCommand(c *console.Console) *cli.Command {
-	return command.NewParent(c, "queue", "list, show, configure, purge or delete queues", "Lists the queues, or works on one.",
-		QueuesCommand(c, "queue list"), queueShowCommand(c), queueConfigureCommand(c), queuePurgeCommand(c), queueDeleteCommand(c))
+	return command.NewParent(c, "queue", "list, show, configure, purge or delete queues",
+		"Lists the queues, or works on one.", QueuesCommand(c, "queue list"), queueShowCommand(c),
+		queueConfigureCommand(c), queuePurgeCommand(c), queueDeleteCommand(c))
 }
 
 // findQueue reads a queue, and returns an error that names it if it does not exist.
@@ -129,8 +130,9 @@ an encrypted queue comes back encrypted.`+ConfirmHelp)
 		if missing && (!withTimers || !found) {
 			return r.Failed(err)
 		}
-		plan := fmt.Sprintf("delete queue %q with %s (%d pending) and %s",
-			name, console.Count(q.Totals.Total, "message"), q.Totals.Pending, console.Count(q.Totals.DeadLetter, "dead letter"))
+		plan := fmt.Sprintf("delete queue %q with %s (%d pending) and %s", name,
+			console.Count(q.Totals.Total, "message"),
+			q.Totals.Pending, console.Count(q.Totals.DeadLetter, "dead letter"))
 		report := map[string]any{
 			"queue": name, "dryRun": g.dryRun, "messages": q.Totals.Total, "pending": q.Totals.Pending, "deadLetters": q.Totals.DeadLetter,
 		}

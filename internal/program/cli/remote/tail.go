@@ -60,13 +60,14 @@ arrive, until interrupted. Claims nothing and moves no cursor.`)
 }
 
 func (t *tailer) run() int {
-	if err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32)); err != nil {
+	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32))
+	if err != nil {
 		return t.UsageError(err)
 	}
 	t.queue = t.Arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := t.follow(ctx)
+	err = t.follow(ctx)
 	if err != nil && ctx.Err() == nil {
 		return t.QueueFailed(t.queue, err)
 	}
@@ -305,7 +306,8 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 				*client.Record
 			}{f.Queue, f.Partition, rec})
 		} else {
-			t.Printf("%s\n", console.Escape(fmt.Sprintf("%s %s/%d %s %s", rec.Time, f.Partition, rec.Offset, rec.TransactionID, console.Compact(rec.Payload))))
+			t.Printf("%s\n", console.Escape(fmt.Sprintf("%s %s/%d %s %s",
+				rec.Time, f.Partition, rec.Offset, rec.TransactionID, console.Compact(rec.Payload))))
 		}
 		n++
 		if t.count > 0 {

@@ -143,7 +143,8 @@ func printTimer(c *console.Console, timer *client.Timer) {
 		t.Row("header", name+"="+timer.Headers[name])
 	}
 	if timer.LastError != "" {
-		t.Row("error", console.Red.Cell(fmt.Sprintf("%s, after %s", timer.LastError, console.Count(timer.Attempts, "attempt"))))
+		t.Row("error", console.Red.Cell(fmt.Sprintf("%s, after %s",
+			timer.LastError, console.Count(timer.Attempts, "attempt"))))
 	}
 	if payload := JSONPayload(timer.Payload); payload != nil {
 		t.Row("payload", console.Compact(payload))

@@ -50,7 +50,8 @@ the display until interrupted.`+topColumns.Help("Columns"))
 }
 
 func (t *topOptions) run() int {
-	if err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("lines", t.lines, 1, math.MaxInt32)); err != nil {
+	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("lines", t.lines, 1, math.MaxInt32))
+	if err != nil {
 		return t.UsageError(err)
 	}
 	if t.interval <= 0 {
@@ -58,7 +59,7 @@ func (t *topOptions) run() int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := t.loop(ctx)
+	err = t.loop(ctx)
 	if err != nil && !errors.Is(err, context.Canceled) {
 		return t.Failed(err)
 	}
@@ -162,8 +163,9 @@ func (t *topOptions) print(w io.Writer, before, now *sample, queues []client.Que
 	rows := t.NewTable(topColumns)
 	for _, q := range queues[:min(len(queues), t.lines)] {
 		in, out := rates(before, now, q.Name)
-		rows.Row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out), console.Highlight(console.Yellow, q.Messages.Pending),
-			console.Detail(q.Messages.Processing), console.Detail(q.Messages.Total), console.Detail(console.FormatBytes(q.RetainedBytes)))
+		rows.Row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out),
+			console.Highlight(console.Yellow, q.Messages.Pending), console.Detail(q.Messages.Processing),
+			console.Detail(q.Messages.Total), console.Detail(console.FormatBytes(q.RetainedBytes)))
 	}
 	rows.Flush()
 }

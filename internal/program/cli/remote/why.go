@@ -147,14 +147,17 @@ func (r *Remote) printDiagnosis(d diagnosis) {
 	}
 	title := console.Paragraph(r.Width, "", fmt.Sprintf("%s: %s left", heading, console.Count(d.Lag, "message")))
 	r.Printf("%s\n", r.PaintFirst(title, console.Bold, heading))
+	colours := map[string]console.Style{"problem": console.Red, "ok": console.Green}
 	for _, f := range d.Findings {
-		colour := cmp.Or(map[string]console.Style{"problem": console.Red, "ok": console.Green}[f.Severity], console.Yellow)
-		r.Printf("\n%s\n", r.PaintFirst(console.Paragraph(r.Width, "  ", f.Severity+": "+f.Summary), colour, f.Severity+":"))
+		colour := cmp.Or(colours[f.Severity], console.Yellow)
+		summary := console.Paragraph(r.Width, "  ", f.Severity+": "+f.Summary)
+		r.Printf("\n%s\n", r.PaintFirst(summary, colour, f.Severity+":"))
 		if f.Severity != "ok" {
 			r.Printf("%s\n", console.Paragraph(r.Width, "  ", f.Remedy))
 		}
 		for _, s := range f.Commands {
-			r.Printf("%s\n%s\n", console.Paragraph(r.Width, "  ", s.Purpose+":"), r.Pasteable(r.Width, "    ", s.Command))
+			r.Printf("%s\n%s\n", console.Paragraph(r.Width, "  ", s.Purpose+":"),
+				r.Pasteable(r.Width, "    ", s.Command))
 		}
 	}
 }
