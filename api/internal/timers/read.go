@@ -33,7 +33,7 @@ func peek(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	}, nil
 }
 
-// appendTimer appends the members that Peek and List share, without a leading comma.
+// appendTimer appends the members that peek and list share, without a leading comma.
 func appendTimer(dst []byte, t *broker.Timer) []byte {
 	dst = httpx.AppendString(append(dst, `"queue":`...), t.Queue)
 	dst = httpx.AppendText(dst, "timerKey", t.Key)
