@@ -177,7 +177,7 @@ golden: ## rewrite the golden files, api/openapi.json and the tables of settings
 	$(GO) test ./internal/core/state -run 'NeverChange' -update
 	$(GO) test ./internal/service/fsck ./broker -run 'NeverChange' -update
 	$(GO) test ./internal/program/cli -run Golden -update
-	$(GO) test ./api -run OpenAPI -update
+	$(GO) test ./api -run OpenAPIDocumentMatches -update
 	$(GO) test ./docs -run 'Test(Configuration|Options)Lists' -update
 
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)

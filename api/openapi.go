@@ -9,7 +9,7 @@ import (
 	"queend/api/internal/spelling"
 )
 
-// openAPIDocument describes every route. "go test ./api -run OpenAPI -update" generates it
+// openAPIDocument describes every route. "make golden" generates it
 // from the routes, their types, routeCases in the tests and docs/reference/api.md.
 //
 //go:embed openapi.json

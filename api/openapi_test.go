@@ -23,7 +23,7 @@ func TestOpenAPIDocumentMatchesTheRoutes(t *testing.T) {
 		return
 	}
 	if !bytes.Equal(openAPIDocument, want) {
-		t.Error("openapi.json is not what the routes and types say; run go test ./api -run OpenAPI -update")
+		t.Error("openapi.json is not what the routes and types say; run make golden")
 	}
 }
 
