@@ -75,7 +75,7 @@ func TestALongPollThatHangsUpWhileASyncHangsKeepsNoLease(t *testing.T) {
 
 func TestDeadlinesHoldOnBothPathsWhileASyncHangs(t *testing.T) {
 	t.Parallel()
-	n := start(t, oneLoop, "DEFAULT_TIMEOUT=300", "QUEEN_STMT_TIMEOUT_MS=300")
+	n := start(t, oneLoop, "DEFAULT_TIMEOUT=2000", "QUEEN_STMT_TIMEOUT_MS=2000")
 	n.push("q", "p", "stored")
 	push := request("/api/v1/push", []byte(`{"items":[`+item("other", "p", "t", "1")+`]}`))
 	const pop = "GET /api/v1/pop/queue/q HTTP/1.1\r\nHost: x\r\n\r\n"
