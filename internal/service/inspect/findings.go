@@ -14,7 +14,7 @@ const (
 	repeatedFailures = 2 // failures of one message that are a problem; a single one is a notice
 	repeatedExpiries = 2 // expired leases of one worker that are a problem
 	expiryMemory     = 15 * state.Minute
-	longLease        = 30 * state.Second // a leased cursor that is still this long is a notice; see also blockedLease
+	longLease        = 30 * state.Second // a leased cursor that has not moved for this long is a notice; see blockedLease
 	silence          = 10 * state.Second // after this long without a pop, the workers count as gone
 	lateAfter        = state.Minute      // the age at which a message that could be delivered is late
 	hotBacklog       = 100               // a partition with fewer waiting messages never counts as hot

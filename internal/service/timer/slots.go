@@ -12,7 +12,7 @@ type slots struct {
 	*recurrence
 	clock   *state.Clock
 	created int64        // in steady time
-	shown   []state.Span // the wall times that a running broker saw from created to the last step; see state.Clock.Shown
+	shown   []state.Span // the wall times that a running broker saw between the timer's creation and the clock's last step
 }
 
 func (svc *Service) slotsOf(r *recurrence, created int64) slots {

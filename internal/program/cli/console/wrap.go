@@ -76,7 +76,7 @@ func Reflow(text string, width int) string {
 // quotedWord matches one result of ShellQuote.
 var quotedWord = regexp.MustCompile(`(?:'[^']*'|\\.|[^ '\\])+`)
 
-// Pasteable is paragraph for a result of commandLine, which it paints. A shell joins the lines again.
+// Pasteable is Paragraph for a command line for the user to paste, which it paints. A shell joins the lines again.
 func (c *Console) Pasteable(width int, indent, command string) string {
 	const continued, deeper = ` \`, "  "
 	lines := []string{command}
