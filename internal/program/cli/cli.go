@@ -1,5 +1,5 @@
 // Package cli is the command line of queend. It assembles the command tree, and has serve, demo, config,
-// key, token, version and the commands for help and completion. The packages below it have the rest:
+// key, token, version, man and the commands for help and completion. The packages below it have the rest:
 //
 //	remote   the commands that call a running broker
 //	move     export, import, backup and restore
