@@ -172,8 +172,9 @@ func TestAParkedPopMovesToTheNextLeader(t *testing.T) {
 	onLoop := old.fast()
 	onLoop.send(request11("GET", "/api/v1/pop/queue/q?autoAck=true", ""))
 	onLoop.expect(200)
-	onLoop.send(request11("GET", longPoll+"&autoAck=true", ""))
-	forwarded := follower.begin(request11("GET", longPoll+"&autoAck=true", ""))
+	popOne := request11("GET", longPoll+"&autoAck=true&batch=1", "") // or the first could take both messages
+	onLoop.send(popOne)
+	forwarded := follower.begin(popOne)
 	old.awaitParked(2)
 	old.depose()
 	follower.lead()
