@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -58,12 +59,12 @@ func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *s
 	})
 }
 
-// namesTarget reports whether a valid body has a member other than dryRun, even a null one.
+// namesTarget reports whether a body may have a member other than dryRun, even a null one.
 func namesTarget(body []byte) bool {
 	var members map[string]json.RawMessage
-	_ = json.Unmarshal(body, &members) //nolint:errcheck // only an empty body fails, and it has no members
+	err := json.Unmarshal(body, &members)
 	delete(members, "dryRun")
-	return len(members) > 0
+	return len(members) > 0 || err != nil && len(bytes.TrimSpace(body)) > 0
 }
 
 // SeekEffect is the part that both responses to a seek have.
