@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"testing"
+	"time"
 )
 
 // filling starts a long poll for ten messages on q, and returns once it is parked or done.
@@ -62,6 +63,19 @@ func TestR52_TheFillWaitDoesNotCountDelayedMessages(t *testing.T) {
 	r.pass(1001 * Millisecond) // timestamps are a little ahead of the clock
 	if res := <-done; len(res.Messages) != 2 {
 		t.Errorf("%d messages", len(res.Messages))
+	}
+}
+
+func TestR52_APopDoesNotBeginToWaitForAFullBatchDuringAShutdown(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.MinPopWaitTime = 1000 })
+	r.push("a")
+	r.b.StopWaiting()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // the broker's clock stands still
+	defer cancel()
+	res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, Wait: true, TimeoutMS: 60000})
+	if err != nil || len(res.Messages) != 1 {
+		t.Errorf("%+v, %v", res, err)
 	}
 }
 

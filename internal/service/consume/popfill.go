@@ -9,7 +9,7 @@ import (
 // fillWaits reports whether the pop should wait for its batch to fill (R52). A pop that was woken
 // from an empty queue is served at once.
 func (p *popPlan) fillWaits() bool {
-	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.Expired {
+	if !p.req.Wait || p.group == nil || p.limits.batch <= 1 || p.slept || p.waiter.Expired || p.svc.delivery.Closing {
 		return false
 	}
 	m := p.group.Queue.Options.MinPopWaitTime * state.Millisecond
