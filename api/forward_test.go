@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/api/internal/data"
 	"queend/internal/cluster"
 )
 
@@ -201,7 +202,43 @@ func TestAFollowersShutdownEndsItsLongPolls(t *testing.T) {
 	if err := follower.shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	pop.expect(204)
+	if got := pop.expect(204).header.Get(data.EmptyHeader); got != "timeout" || follower.dials.Load() != 1 {
+		t.Errorf("the reason is %q, after %d dials", got, follower.dials.Load())
+	}
+}
+
+// The leader sees the shutdown as a hang-up, and delivers nothing to a client that has hung up.
+func TestAFollowersShutdownDoesNotHideMessagesFromALongPoll(t *testing.T) {
+	leader, follower := leaderAndFollower(t)
+	leader.ask(200, "POST", "/api/v1/configure", `{"queue":"q","options":{"minPopWaitTime":60000}}`)
+	leader.push("q", "a")
+	pop := follower.begin(request11("GET", longPoll+"&batch=2", ""))
+	leader.awaitParked(1)
+	if err := follower.shutdown(); err != nil {
+		t.Fatal(err)
+	}
+	pop.expect(200, `"transactionId":"a"`)
+}
+
+func TestAStoppingFollowerRepeatsALongPollThatTheLeaderHasAbandoned(t *testing.T) {
+	m, arrived := newMember(t), make(chan struct{})
+	scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
+		if req.Header.Get("X-Queen-Wait-Left") == "" {
+			reply(t, c, "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nmessages")
+			return
+		}
+		close(arrived)
+		if _, err := io.Copy(io.Discard, c); err != nil { // until the hang-up
+			t.Error(err)
+		}
+		reply(t, c, "HTTP/1.1 204 No Content\r\nX-Queen-Empty: empty\r\n\r\n")
+	})
+	pop := m.begin(request11("GET", longPoll, ""))
+	<-arrived
+	if err := m.shutdown(); err != nil {
+		t.Fatal(err)
+	}
+	pop.expect(200, "messages")
 }
 
 func TestLongResponsesAreStreamedThroughAFollower(t *testing.T) {

@@ -89,7 +89,7 @@ func (c *Cell) do(h *httpClient, o *op, leave time.Duration) error {
 	o.call = c.now()
 	err := c.send(h, o, leave)
 	o.ret = c.now()
-	o.ended = o.ret
+	o.ended, o.closed = o.ret, err == nil && h.net == nil
 	if errors.Is(err, errUnsent) {
 		return err
 	}

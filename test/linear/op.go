@@ -86,6 +86,7 @@ type op struct {
 	seconds           int64 // of the lease or the extension
 	patient           bool  // a long poll
 	hungUp            bool  // the client disconnected, so its claim may be undone
+	closed            bool  // the response closed the connection, as a member does that is stopping
 	lease             int32 // of an extend or a release
 	pushes            []msgRef
 	required          []int32

@@ -77,6 +77,7 @@ func replicated(ops []*op, takeovers []int64) (all []*op) {
 
 // hiddenAttempts returns how often a member may have repeated a pop after an unknown outcome. It does
 // so only for pops that take a lease, under a new leader or after a silence of an election timeout.
+// A member that stops also repeats a long poll, whose claim the leader may have made and undone (R11).
 func (o *op) hiddenAttempts(takeovers []int64) (n int) {
 	const silence = 900_000
 	if o.kind != opPop || o.auto {
@@ -87,7 +88,7 @@ func (o *op) hiddenAttempts(takeovers []int64) (n int) {
 			n++
 		}
 	}
-	if o.ended-o.call >= silence {
+	if o.ended-o.call >= silence || o.patient && o.closed {
 		return max(n, 1)
 	}
 	return n

@@ -48,7 +48,7 @@ func popTraits(r *httpx.Request) httpx.Traits {
 	asked := time.Duration(popTimeoutMS(&q)) * time.Millisecond
 	t := httpx.Traits{Timeout: asked + r.Server.PushTimeout + popMargin, Leases: !autoAck(&q), Refuse: popFailed}
 	if q.Bool("wait", false) {
-		t.Wait, t.Abandon = cmp.Or(asked, r.Server.PushTimeout), abandonPoll
+		t.Wait, t.Abandon, t.Abandoned = cmp.Or(asked, r.Server.PushTimeout), abandonPoll, answeredAsAbandoned
 	}
 	return t
 }
@@ -137,6 +137,10 @@ func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.W
 // abandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
 func abandonPoll(r *httpx.Request) { r.NoContent(EmptyHeader, string(broker.EmptyNothing)) }
 
+func answeredAsAbandoned(r *httpx.Request) bool {
+	return string(r.Ctx.Response.Header.Peek(EmptyHeader)) == string(broker.EmptyNothing)
+}
+
 func popTimeoutMS(q *httpx.Query) int64 { return min(max(q.Int("timeout", 0), 0), 60000) }
 
 func autoAck(q *httpx.Query) bool {
@@ -206,12 +210,16 @@ func popFailed(r *httpx.Request, err error) {
 // popEmpty responds 204 with the reason (A8), or 200 with the body that conflation requires
 // (docs/rules/rules.md, S4 and S20).
 func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
+	reason := cmp.Or(res.Empty, broker.EmptyNothing)
+	if res.Empty == "" && r.Forwarded { // a hang-up has ended the wait, and the follower need not ask again
+		reason = broker.EmptyTimeout
+	}
 	switch {
 	case res.Empty == broker.EmptyPaused && req.Conflation:
-		r.SetHeader(EmptyHeader, string(res.Empty))
+		r.SetHeader(EmptyHeader, string(reason))
 		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
 	case res.Empty != broker.EmptyPaused && (res.Conflation || res.Conflict):
-		r.SetHeader(EmptyHeader, string(res.Empty))
+		r.SetHeader(EmptyHeader, string(reason))
 		r.WriteJSON(200, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true`...)
 			dst = httpx.AppendText(dst, "queue", req.Queue)
@@ -221,10 +229,6 @@ func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 			return append(appendConflation(dst, res), '}')
 		})
 	default:
-		reason := res.Empty
-		if reason == "" {
-			reason = broker.EmptyNothing
-		}
 		r.NoContent(EmptyHeader, string(reason))
 	}
 }

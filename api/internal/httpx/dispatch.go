@@ -34,8 +34,9 @@ type Traits struct {
 	// outcome.
 	Leases bool
 
-	// Abandon, if set, responds to a long poll whose client has hung up.
-	Abandon func(r *Request)
+	// Abandon, if set, responds to a long poll whose client has hung up. Abandoned recognizes that response.
+	Abandon   func(r *Request)
+	Abandoned func(r *Request) bool
 
 	// Refuse, if set, writes an error response in the route's own shape.
 	Refuse func(r *Request, err error)
@@ -58,13 +59,13 @@ func (r *Request) dispatch(m *Member, handler func(*Request)) {
 		d.Traits = r.Route.Traits(r)
 	}
 	left, waitLeft := cmp.Or(d.Timeout, r.Server.StatementTimeout), d.Wait
-	if r.forwarded {
+	if r.Forwarded {
 		left, waitLeft = r.origin.TimeLeft, r.origin.WaitLeft
 	}
 	now := time.Now()
 	r.deadline, r.waitEnd = now.Add(left), now.Add(waitLeft)
 	r.RequestedWait = d.Wait.Microseconds()
-	if r.forwarded {
+	if r.Forwarded {
 		d.serveForwarded()
 	} else {
 		d.serveClient()
@@ -219,6 +220,11 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 		d.Server.Metrics.CountForwarded()
 	} else {
 		d.giveUp = x.DialBy // the time spent on connecting counts as waiting for a leader
+	}
+	// The leader takes this member's shutdown for a hang-up, and then withholds messages that are ready.
+	// The next attempt does not wait, so it is not interrupted.
+	if err == nil && x.Stopping != nil && d.Server.Closing.Load() && d.Abandoned != nil && d.Abandoned(d.Request) {
+		d.Code = string(broker.CodeNoLeader)
 	}
 	return err
 }

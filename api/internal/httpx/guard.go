@@ -149,7 +149,7 @@ func (r *Request) tokenCheck() forward.TokenCheck {
 // adoptToken applies the claims of a token that only the forwarding member has verified. An older member
 // does not say whether it has, so the queues claim applies then, which can only restrict the request.
 func (r *Request) adoptToken() {
-	if !r.forwarded || r.origin.Token == forward.TokenUnread {
+	if !r.Forwarded || r.origin.Token == forward.TokenUnread {
 		return
 	}
 	claimed := auth.Unverified(r.header("Authorization"))

@@ -55,7 +55,7 @@ func isSafeID(id []byte) bool {
 // For a forwarded request, the member that the client has called does all but the first.
 func (r *Request) Finish() {
 	r.warn()
-	if r.forwarded {
+	if r.Forwarded {
 		if r.Code != "" {
 			r.SetHeader(forward.CodeHeader, r.Code)
 		}

@@ -9,7 +9,7 @@ import (
 // is not known. It ignores headers such as X-Forwarded-For, which any client can send. For a
 // forwarded request it is the address that the other member has seen.
 func (r *Request) PeerAddress() netip.Addr {
-	if r.forwarded {
+	if r.Forwarded {
 		return r.origin.Client
 	}
 	if r.LoopConn != nil {

@@ -50,7 +50,7 @@ type Request struct {
 	origin    forward.Origin // what the member that has passed it on says about it
 	deadline  time.Time      // of all attempts together; zero for any other request
 	waitEnd   time.Time      // when a long poll stops waiting for messages
-	forwarded bool           // another member has passed it on
+	Forwarded bool           // another member has passed it on
 	changed   bool           // this attempt has changed something, whatever its response says
 	uncertain bool           // an earlier attempt may have changed something
 

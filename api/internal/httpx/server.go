@@ -157,7 +157,7 @@ func (s *Server) EndShutdown() {
 func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
 	if c := transport.Underlying(ctx.Conn()); c != nil && c.Forwarded() {
-		r.forwarded, r.origin = true, forward.OriginOf(&ctx.Request.Header)
+		r.Forwarded, r.origin = true, forward.OriginOf(&ctx.Request.Header)
 	}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()

@@ -173,6 +173,9 @@ func (p *popPlan) wait() error {
 	case <-p.hangup:
 	case <-p.ctx.Done():
 	}
+	if !p.slept { // it has waited for a full batch, and leaves messages behind
+		p.result.Empty = EmptyNothing
+	}
 	return errClientGone
 }
 
