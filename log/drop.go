@@ -46,7 +46,10 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 		l.mu.Unlock()
 		// Sync before dropping the next, or a crash could leave a gap in the log. A failure is
 		// final, because a repeated sync proves nothing about the first.
-		if err := l.files.syncDir(l.c.Dir); err != nil {
+		l.naming.Lock()
+		err := l.files.syncDir(l.c.Dir)
+		l.naming.Unlock()
+		if err != nil {
 			l.dropErr = fmt.Errorf("log: drop generation %d: %w; the log grows until the next start", g.number, err)
 			return l.dropErr
 		}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -127,6 +128,35 @@ func TestAfterAFailedSyncOfTheDirectoryNothingMoreIsDropped(t *testing.T) {
 	if _, rec := d.open(t); rec.First != 2 || rec.Last != 4 {
 		t.Fatalf("recovered %+v", rec)
 	}
+}
+
+// If the sync of the drop failed, the new name could be lost although its own sync succeeds.
+func TestNoDropComesBetweenTheNameOfAGenerationAndItsSync(t *testing.T) {
+	l, _ := newDisk(t).open(t)
+	add(t, l, 1)
+	rolled(t, l, 2)
+	add(t, l, 1)
+	var begun atomic.Bool
+	dropped := make(chan struct{})
+	l.files.hook = func(step, path string) error {
+		if step != "syncdir" || path != l.c.Dir || begun.Swap(true) {
+			return nil
+		}
+		go func() {
+			defer close(dropped)
+			if err := l.DropThrough(1); err != nil {
+				t.Error(err)
+			}
+		}()
+		select {
+		case <-dropped:
+			t.Error("the drop has not waited")
+		case <-time.After(100 * time.Millisecond):
+		}
+		return nil
+	}
+	l.Roll()
+	<-dropped
 }
 
 func TestDropThroughDeletesOnlyWholeGenerations(t *testing.T) {

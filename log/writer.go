@@ -145,6 +145,8 @@ func (l *Log) createGeneration(number uint64, first, durable queend.LSN, fill fu
 	} else {
 		w.segmentWriter = &tidwallWriter{files: &l.files, segmentBytes: int64(l.c.SegmentBytes)}
 	}
+	l.naming.Lock()
+	defer l.naming.Unlock()
 	if err := w.create(l.files, l.c.Dir, first, durable, fill); err != nil {
 		w.abandon()
 		return nil, err

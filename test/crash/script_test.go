@@ -4,6 +4,7 @@ package crash
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 
@@ -108,6 +109,23 @@ var modes = []struct {
 	sync log.SyncMode
 }{{"always", log.SyncAlways}, {"interval", log.SyncInterval}, {"never", log.SyncNever}}
 
+// checkNamesAreSyncedAtOnce checks the directories that several jobs change. A name that waited for its
+// sync while the file is written could be lost in the failed sync of another job.
+func checkNamesAreSyncedAtOnce(t *testing.T, d *fusedisk.Disk) {
+	unsynced := map[string]string{} // by directory
+	for _, step := range d.Ops {
+		dir, suffix := path.Dir(step.Path), path.Ext(step.Path)
+		switch {
+		case step.Kind == fusedisk.OpLink && (suffix == ".seg" || suffix == ".spool"):
+			unsynced[dir] = step.Path
+		case step.Kind == fusedisk.OpSync:
+			delete(unsynced, step.Path)
+		case step.Kind == fusedisk.OpWrite && unsynced[dir] == step.Path:
+			t.Fatalf("%s is written before its name is synced", step.Path)
+		}
+	}
+}
+
 func cutEverywhere(t *testing.T, m *fusedisk.Mount, sync log.SyncMode, writer log.Writer) {
 	d := fusedisk.New(fusedisk.EmptyDir())
 	s := &session{t: t, d: d, h: &history{}, sync: sync, writer: writer}
@@ -118,6 +136,7 @@ func cutEverywhere(t *testing.T, m *fusedisk.Mount, sync log.SyncMode, writer lo
 	s.c.kill()
 	d.Cut()
 	logSteps(t, d)
+	checkNamesAreSyncedAtOnce(t, d)
 	total.add(countRounds, "script, "+t.Name(), 1)
 	total.calls(s.h)
 

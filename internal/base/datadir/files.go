@@ -28,12 +28,13 @@ func MakeDir(path string) error {
 	if err != nil {
 		return err
 	}
+	defer lockDir(parent).Unlock()
 	err = os.Mkdir(path, 0o700)
 	created := err == nil
 	if !created && !errors.Is(err, os.ErrExist) {
 		return err
 	}
-	if err = SyncDir(parent); err == nil || errors.Is(err, os.ErrPermission) {
+	if err = platform.SyncDir(parent); err == nil || errors.Is(err, os.ErrPermission) {
 		return nil
 	}
 	if created {
@@ -91,9 +92,6 @@ func RemoveIfThere(path string) error {
 	return nil
 }
 
-// SyncDir makes the names in a directory durable.
-func SyncDir(path string) error { return platform.SyncDir(path) }
-
 // WriteFile writes a small file atomically and durably.
 func WriteFile(path string, data []byte) error {
 	temp := path + ".tmp"
@@ -107,12 +105,12 @@ func WriteFile(path string, data []byte) error {
 	}
 	err = cmp.Or(err, f.Close())
 	if err == nil {
-		err = os.Rename(temp, path)
+		err = ChangeDir(filepath.Dir(path), func() error { return os.Rename(temp, path) })
 	}
 	if err != nil {
 		return errors.Join(err, RemoveIfThere(temp))
 	}
-	return SyncDir(filepath.Dir(path))
+	return nil
 }
 
 // Numbered returns the files named <20 digits><suffix> by number, and the other names in rest.

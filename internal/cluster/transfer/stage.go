@@ -11,6 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"queend/internal/base/datadir"
 	"queend/internal/base/platform"
 )
 
@@ -147,11 +148,11 @@ func (s *stage) seal() error {
 				}
 			}
 		}
-		if err := platform.SyncDir(filepath.Join(s.root.Name(), dir)); err != nil {
+		if err := datadir.SyncDir(filepath.Join(s.root.Name(), dir)); err != nil {
 			return err
 		}
 	}
-	return platform.SyncDir(filepath.Join(s.root.Name(), ".."))
+	return datadir.SyncDir(filepath.Join(s.root.Name(), ".."))
 }
 
 // syncingWriter syncs its file after every syncBytes.

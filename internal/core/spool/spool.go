@@ -108,7 +108,7 @@ func (s *Spool) newestFile() uint64 {
 
 // Remove deletes a file that has been drained.
 func (s *Spool) Remove(n uint64) error {
-	return errors.Join(os.Remove(s.Path(n)), datadir.SyncDir(s.dir))
+	return datadir.ChangeDir(s.dir, func() error { return os.Remove(s.Path(n)) })
 }
 
 // Group collects records that share one write and one sync.
@@ -180,13 +180,13 @@ func (s *Spool) createFile() error {
 		return err
 	}
 	s.number++
-	f, err := os.OpenFile(s.Path(s.number), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
+	s.items, s.size = 0, int64(len(Magic))
+	err := datadir.ChangeDir(s.dir, func() (err error) {
+		s.file, err = os.OpenFile(s.Path(s.number), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		return err
-	}
-	s.file, s.items, s.size = f, 0, int64(len(Magic))
-	if _, err = f.WriteString(Magic); err == nil && s.sync {
-		err = datadir.SyncDir(s.dir)
+	})
+	if err == nil {
+		_, err = s.file.WriteString(Magic)
 	}
 	if err != nil {
 		return errors.Join(err, s.closeFile())

@@ -8,7 +8,6 @@ import (
 	"queend"
 	"queend/dedup"
 	"queend/internal/base/codec"
-	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
@@ -165,7 +164,7 @@ func (s *Store) dropTailIDs(generations []uint64) {
 	}
 }
 
-// writeSpans writes the files of a flush and syncs them and their directory.
+// writeSpans durably writes the files of a flush.
 func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []writtenFile, err error) {
 	var files []writtenFile
 	defer func() {
@@ -201,7 +200,7 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 	if err := write(shared); err != nil {
 		return nil, err
 	}
-	return files, datadir.SyncDir(s.dir.Segments())
+	return files, nil
 }
 
 // addSpans writes tails as runs, and collects their ids for the dedup index.

@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/index"
-	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
@@ -261,8 +260,7 @@ func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
 	return m
 }
 
-// writeMerged writes the files of a merge and syncs them and their directory.
-// With an error it returns the files that were complete by then.
+// writeMerged durably writes the files of a merge. With an error it returns the files that were complete by then.
 func (s *Store) writeMerged(parts []mergePart) ([]writtenFile, error) {
 	p := s.pacer()
 	var files []writtenFile
@@ -291,10 +289,8 @@ func (s *Store) writeMerged(parts []mergePart) ([]writtenFile, error) {
 			return files, err
 		}
 	}
-	if err := write(shared); err != nil {
-		return files, err
-	}
-	return files, datadir.SyncDir(s.dir.Segments())
+	err := write(shared)
+	return files, err
 }
 
 // copyPart copies the runs of a partition, and joins adjacent ones.

@@ -20,9 +20,9 @@ type writtenFile struct {
 	runs  []state.PartitionRun
 }
 
-// writeSegment writes and syncs one segment file, and calls pace after every write. The caller
-// syncs the directory. After a failure it starts again with a new file, because the contents of a
-// file are unknown after a failed sync. It reports all attempts but the last as failures of j.
+// writeSegment durably writes one segment file, and calls pace after every write. After a failure it
+// starts again with a new file, because the contents of a file are unknown after a failed sync. It
+// reports all attempts but the last as failures of j.
 func (s *Store) writeSegment(j engine.Job, pace func(int), fill func(*segment.Writer) error) (writtenFile, error) {
 	for try := 1; ; try++ {
 		f, err := s.trySegment(pace, fill)
@@ -50,16 +50,21 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 		s.nextFile++
 		out.id = s.nextFile
 	})
-	path := s.dir.Segment(out.id)
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	var f *os.File
+	err = datadir.ChangeDir(s.dir.Segments(), func() (err error) {
+		f, err = os.OpenFile(s.dir.Segment(out.id), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		return err
+	})
+	if f != nil {
+		defer func() {
+			if err = cmp.Or(err, f.Close()); err != nil {
+				s.discard(out)
+			}
+		}()
+	}
 	if err != nil {
 		return out, err
 	}
-	defer func() {
-		if err = cmp.Or(err, f.Close()); err != nil {
-			s.discard(out)
-		}
-	}()
 	back := datadir.NewBackWriter(f, pace)
 	w := segment.NewWriter(back, out.id, segment.Config{Level: s.Config.ZstdLevel})
 	if err := fill(w); err != nil {
