@@ -343,6 +343,23 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 	r.pop(10).want("")
 }
 
+// The first partition uses up the bytes of the pop, so that it returns the second unclaimed.
+func TestR12_APopThatReadsSeveralPartitionsHidesNoneThatItLeaves(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+	r.pushTo("q", "p", "a")
+	r.pushTo("q", "other", "b")
+	r.flushed()
+	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 2, Partitions: 2, Mode: "all"}
+	first, second := r.newPoll(req), r.newPoll(req)
+	for i, q := range []*polled{first, second} {
+		if res, done, err := q.next(); done || err != nil {
+			t.Fatalf("pop %d did not wait for the disk: %+v, %v", i, res, err)
+		}
+	}
+	first.finish().want("a")
+	second.finish().want("b")
+}
+
 // A pop that names its partition does not use the ready queue, so its read hides nothing from other
 // pops, and their reads hide nothing from it.
 func TestR12_APinnedPopNeitherWaitsForOtherReadsNorMakesOthersWait(t *testing.T) {

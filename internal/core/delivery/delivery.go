@@ -47,7 +47,7 @@ func New(e *engine.Engine) *Dispatcher {
 // Group is the delivery state of one group.
 type Group struct {
 	Ready    ReadyQueue
-	AutoAcks Reads // the running disk reads of pops with autoAck
+	Reads    Reads // the running disk reads of pops that may leave messages deliverable
 	Alarms   alarms
 	Hints    map[queend.PartitionID]Hint // what has been read from disk about partitions
 	Waiters  WaitList                    // pops of the whole queue

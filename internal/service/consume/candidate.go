@@ -17,7 +17,7 @@ type candidate struct {
 	partition   *state.Partition
 	group       *state.Group
 	max         int  // the most messages to claim
-	counted     bool // its read is counted in the group's AutoAcks
+	counted     bool // its read is counted in the group's Reads
 	loadedFor   *state.Cursor
 	pos         delivery.Position
 	from        queend.Offset // first message of the claim
@@ -241,7 +241,7 @@ func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes in
 func (c *candidate) release() {
 	if c.counted {
 		c.counted = false
-		delivery.Of(c.group).AutoAcks.End()
+		delivery.Of(c.group).Reads.End()
 	}
 	if c.view != nil {
 		c.view.Release()

@@ -133,12 +133,12 @@ func (p *popPlan) needsDisk() bool {
 
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
 // lease, so the messages behind its batch stay deliverable, and no other pop may report that there
-// are none (R12). A pop with a lease would withhold the partition anyway.
+// are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
-		if p.req.AutoAck && !p.req.Pinned && !c.counted {
+		if (p.req.AutoAck || len(p.picked) > 1) && !p.req.Pinned && !c.counted {
 			c.counted = true
-			delivery.Of(c.group).AutoAcks.Begin()
+			delivery.Of(c.group).Reads.Begin()
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 		return nil
 	}
 	for _, g := range p.groups() {
-		if ended := delivery.Of(g).AutoAcks.NextEnd(); ended != nil {
+		if ended := delivery.Of(g).Reads.NextEnd(); ended != nil {
 			return ended
 		}
 	}
