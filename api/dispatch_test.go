@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -177,6 +178,9 @@ func TestAParkedPopMovesToTheNextLeader(t *testing.T) {
 	forwarded := follower.begin(popOne)
 	old.awaitParked(2)
 	old.depose()
+	eventually(t, "the follower has the refusal, for which a new leader would wait only briefly", func() bool {
+		return !slices.Contains(follower.scraped(), "queend_raft_forwarded_requests_total 0")
+	})
 	follower.lead()
 	old.follow(follower)
 	follower.awaitParked(2)

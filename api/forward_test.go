@@ -221,10 +221,18 @@ func TestAFollowersShutdownDoesNotHideMessagesFromALongPoll(t *testing.T) {
 }
 
 func TestAStoppingFollowerRepeatsALongPollThatTheLeaderHasAbandoned(t *testing.T) {
+	pollWhileStopping(t, "200 OK\r\nContent-Length: 8\r\n\r\nmessages").expect(200, "messages")
+	// The first attempt may have left a lease, if the leader was lost before it had undone its claim.
+	pollWhileStopping(t, "503 Service Unavailable\r\nX-Queen-Code: no_leader\r\nContent-Length: 0\r\n\r\n").expect(503, "outcome_unknown")
+}
+
+// pollWhileStopping stops a follower during a long poll. Its leader abandons that, and gives a response to
+// every attempt without a wait.
+func pollWhileStopping(t *testing.T, response string) *rawConn {
 	m, arrived := newMember(t), make(chan struct{})
 	scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
 		if req.Header.Get("X-Queen-Wait-Left") == "" {
-			reply(t, c, "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\nmessages")
+			reply(t, c, "HTTP/1.1 "+response)
 			return
 		}
 		close(arrived)
@@ -238,7 +246,7 @@ func TestAStoppingFollowerRepeatsALongPollThatTheLeaderHasAbandoned(t *testing.T
 	if err := m.shutdown(); err != nil {
 		t.Fatal(err)
 	}
-	pop.expect(200, "messages")
+	return pop
 }
 
 func TestLongResponsesAreStreamedThroughAFollower(t *testing.T) {

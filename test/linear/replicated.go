@@ -88,8 +88,11 @@ func (o *op) hiddenAttempts(takeovers []int64) (n int) {
 			n++
 		}
 	}
-	if o.ended-o.call >= silence || o.patient && o.closed {
-		return max(n, 1)
+	if o.ended-o.call >= silence {
+		n = max(n, 1)
+	}
+	if o.patient && o.closed && len(o.runs) > 0 { // its own claim must not excuse an empty one
+		n++
 	}
 	return n
 }

@@ -25,6 +25,9 @@ func TestOnlyAnElectionOrALostCallExcusesACluster(t *testing.T) {
 	f("no: a lost push is seen and then gone", one().lose().add(soon, op{kind: opRead, log: number("", 1)}).add(soon, op{kind: opRead}), after)
 	f("ok: a pop is repeated across an election", one().pop(soon, 0, 0, 0), inFirstPop)
 	f("no: a pop is empty without one", one().pop(soon, 0, 0, 0), after)
+	stopping := one().pop(soon, 0, 0, 0)
+	stopping.ops[1].patient, stopping.ops[1].closed = true, true
+	f("no: a long poll is empty because its member stops", stopping, after)
 }
 
 // Each lost ack has made its message a dead letter, or its twin has completed it. Only the last call tells

@@ -223,8 +223,9 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	}
 	// The leader takes this member's shutdown for a hang-up, and then withholds messages that are ready.
 	// The next attempt does not wait, so it is not interrupted.
-	if err == nil && x.Stopping != nil && d.Server.Closing.Load() && d.Abandoned != nil && d.Abandoned(d.Request) {
-		d.Code = string(broker.CodeNoLeader)
+	interrupted := err == nil && x.Stopping != nil && d.Server.Closing.Load()
+	if interrupted && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
+		d.Code, d.uncertain = string(broker.CodeNoLeader), d.uncertain || d.Leases
 	}
 	return err
 }
