@@ -3,6 +3,8 @@ package cluster
 import (
 	"net"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // forwardedListener passes the connections on which other members forward requests to the HTTP server.
@@ -11,15 +13,24 @@ type forwardedListener struct {
 	conns   chan net.Conn
 	closed  chan struct{}
 	once    sync.Once
+	heard   sync.Map // of *atomic.Pointer[time.Time] by member id: its last report or connection
 }
 
 func newForwardedListener(address net.Addr) *forwardedListener {
 	return &forwardedListener{address: address, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-func (l *forwardedListener) offer(conn net.Conn) {
+// hear notes a sign of life of a member.
+func (l *forwardedListener) hear(member uint64) *atomic.Pointer[time.Time] {
+	entry, _ := l.heard.LoadOrStore(member, new(atomic.Pointer[time.Time]))
+	heard := entry.(*atomic.Pointer[time.Time])
+	heard.Store(new(time.Now()))
+	return heard
+}
+
+func (l *forwardedListener) offer(from uint64, conn net.Conn) {
 	select {
-	case l.conns <- conn:
+	case l.conns <- &ForwardedConn{conn, l.hear(from)}:
 	case <-l.closed:
 		closeConn(conn)
 	}
@@ -40,3 +51,16 @@ func (l *forwardedListener) Close() error {
 }
 
 func (l *forwardedListener) Addr() net.Addr { return l.address }
+
+// ForwardedConn is a connection on which another member forwards requests.
+type ForwardedConn struct {
+	net.Conn
+	heard *atomic.Pointer[time.Time]
+}
+
+// NetConn returns the wrapped connection, as tls.Conn does.
+func (c *ForwardedConn) NetConn() net.Conn { return c.Conn }
+
+// Silent reports whether the member has sent no report for SilenceLimit. A member that is frozen or cut
+// off leaves its connections open. It takes no lock, so a pop may call it under the state lock.
+func (c *ForwardedConn) Silent() bool { return time.Since(*c.heard.Load()) >= SilenceLimit }

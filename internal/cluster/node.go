@@ -202,7 +202,12 @@ func (h *nodeHost) sendSnapshot(address string, m *raftpb.Message, from *broker.
 	n.spawn(func() { n.core.sender.sent(m, n.transferSnapshot(address, m, from)) })
 }
 
-func (h *nodeHost) forget(id uint64) { (*Node)(h).spawn(func() { h.transport.Forget(id) }) }
+func (h *nodeHost) forget(id uint64) {
+	(*Node)(h).spawn(func() {
+		h.transport.Forget(id)
+		h.forwarded.heard.Delete(id)
+	})
+}
 
 func (h *nodeHost) start(_ jobKind, work func()) { (*Node)(h).spawn(work) }
 
@@ -223,6 +228,7 @@ var errStopping = errors.New("this member is stopping")
 func (h *peerHandler) Step(from peer.Hello, m *raftpb.Message) { h.core.step(from.Address, m) }
 
 func (h *peerHandler) Report(from peer.Hello, report []byte) {
+	h.forwarded.hear(from.From)
 	h.core.receiveReport(from.From, from.Address, report)
 }
 
@@ -238,7 +244,7 @@ func (h *peerHandler) Serve(from peer.Hello, conn net.Conn) {
 	serve := n.answerJoin
 	switch from.Kind {
 	case peer.KindForward:
-		n.forwarded.offer(conn)
+		n.forwarded.offer(from.From, conn)
 		return
 	case peer.KindSnapshot:
 		serve = n.acceptSnapshot

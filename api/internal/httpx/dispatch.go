@@ -221,10 +221,9 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	} else {
 		d.giveUp = x.DialBy // the time spent on connecting counts as waiting for a leader
 	}
-	// The leader takes this member's shutdown for a hang-up, and then withholds messages that are ready.
-	// The next attempt does not wait, so it is not interrupted.
-	interrupted := err == nil && x.Stopping != nil && d.Server.Closing.Load()
-	if interrupted && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
+	// The leader takes this member's shutdown or silence for a hang-up, and then withholds messages that are
+	// ready. During a shutdown the next attempt does not wait, so it is not interrupted.
+	if err == nil && x.WaitLeft > 0 && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
 		d.Code, d.uncertain = string(broker.CodeNoLeader), d.uncertain || d.Leases
 	}
 	return err

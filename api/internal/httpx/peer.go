@@ -3,6 +3,10 @@ package httpx
 import (
 	"net"
 	"net/netip"
+	"time"
+
+	"queend/api/internal/transport"
+	"queend/internal/cluster"
 )
 
 // PeerAddress returns the IP address at the other end of the connection, or the zero address if it
@@ -19,4 +23,13 @@ func (r *Request) PeerAddress() netip.Addr {
 		return address.AddrPort().Addr().Unmap().WithZone("")
 	}
 	return netip.Addr{}
+}
+
+// forwarderSilent reports whether the member that has forwarded a long poll has fallen silent since (CL33).
+func (r *Request) forwarderSilent() bool {
+	if r.origin.WaitLeft == 0 || time.Since(r.Ctx.Time()) < cluster.SilenceLimit {
+		return false
+	}
+	from, ok := transport.Underlying(r.Ctx.Conn()).Conn.(*cluster.ForwardedConn)
+	return ok && from.Silent()
 }

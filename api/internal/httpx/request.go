@@ -111,7 +111,7 @@ func (r *Request) overTLS() bool {
 		return false
 	}
 	_, is := c.Conn.(*tls.Conn)
-	return is
+	return is || r.Forwarded
 }
 
 // WriteJSON sets a JSON response, whose body write appends to dst.
@@ -153,7 +153,7 @@ func (r *Request) ClientGone() bool {
 	if r.LoopConn != nil {
 		return r.LoopConn.HungUp()
 	}
-	return transport.HungUp(r.Ctx.Conn())
+	return transport.HungUp(r.Ctx.Conn()) || r.forwarderSilent()
 }
 
 // Respond sets a response that encoding/json marshals from value. Do not use it for message

@@ -74,7 +74,7 @@ stays 0 as long as a write through it could commit.`)
 		if disk, ok := reply["disk"].(map[string]any); ok && disk["full"] == true {
 			effect := "pushes are refused with 507"
 			if reply["raft"] != nil {
-				effect = "this member cannot take pushes"
+				effect = "this member has no room for messages"
 			}
 			cmd.Note("%s: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", effect, disk["usedPct"])
 		}
