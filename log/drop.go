@@ -32,31 +32,38 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 		return nil
 	}
 	for _, g := range old {
-		path := filepath.Join(l.c.Dir, numberName(g.number))
-		if l.spans != nil {
-			l.spans.drop(g.number)
-		}
-		// Rename first, so that a crash cannot leave a partly deleted generation in the log.
-		if err := l.files.rename(path, path+droppedSuffix); err != nil {
-			return fmt.Errorf("log: drop generation %d: %w", g.number, err)
-		}
-		l.dropped = append(l.dropped, path+droppedSuffix)
-		l.mu.Lock()
-		l.gens = l.gens[1:]
-		l.mu.Unlock()
-		// Sync before dropping the next, or a crash could leave a gap in the log. A failure is
-		// final, because a repeated sync proves nothing about the first.
-		l.naming.Lock()
-		err := l.files.syncDir(l.c.Dir)
-		l.naming.Unlock()
-		if err != nil {
-			l.dropErr = fmt.Errorf("log: drop generation %d: %w; the log grows until the next start", g.number, err)
-			return l.dropErr
+		if err := l.dropOldest(g); err != nil {
+			return err
 		}
 	}
 	if err := l.spares.collect(l.dropped); err != nil {
 		return fmt.Errorf("log: drop through LSN %d: %w", lsn, err)
 	}
 	l.dropped = nil
+	return nil
+}
+
+// dropOldest durably takes the oldest generation out of the log. The caller holds dropping.
+func (l *Log) dropOldest(g generationInfo) error {
+	l.naming.Lock()
+	defer l.naming.Unlock()
+	path := filepath.Join(l.c.Dir, numberName(g.number))
+	if l.spans != nil {
+		l.spans.drop(g.number)
+	}
+	// Rename first, so that a crash cannot leave a partly deleted generation in the log.
+	if err := l.files.rename(path, path+droppedSuffix); err != nil {
+		return fmt.Errorf("log: drop generation %d: %w", g.number, err)
+	}
+	l.dropped = append(l.dropped, path+droppedSuffix)
+	l.mu.Lock()
+	l.gens = l.gens[1:]
+	l.mu.Unlock()
+	// Sync before dropping the next, or a crash could leave a gap in the log. A failure is
+	// final, because a repeated sync proves nothing about the first.
+	if err := l.files.syncDir(l.c.Dir); err != nil {
+		l.dropErr = fmt.Errorf("log: drop generation %d: %w; the log grows until the next start", g.number, err)
+		return l.dropErr
+	}
 	return nil
 }

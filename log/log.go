@@ -149,8 +149,8 @@ type Log struct {
 	dropErr  error      // the failed sync that disabled dropping; under dropping
 	dropped  []string   // renamed generations awaiting deletion; under dropping
 
-	// naming keeps DropThrough from syncing c.Dir while a generation is created. If that sync failed, the new
-	// name could be lost although its own sync succeeds.
+	// naming is held while a generation is created or dropped, and taken before mu. Otherwise the failed sync
+	// of one could lose the rename of the other, whose own sync succeeds.
 	naming sync.Mutex
 
 	committing sync.Mutex        // held during a commit, taken before mu
