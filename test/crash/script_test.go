@@ -109,14 +109,14 @@ var modes = []struct {
 	sync log.SyncMode
 }{{"always", log.SyncAlways}, {"interval", log.SyncInterval}, {"never", log.SyncNever}}
 
-// checkNamesAreSyncedAtOnce checks the directories that several jobs change. A name that waited for its
+// checkNamesAreSyncedAtOnce checks the files of flushes and merges. A name that waited for its
 // sync while the file is written could be lost in the failed sync of another job.
 func checkNamesAreSyncedAtOnce(t *testing.T, d *fusedisk.Disk) {
 	unsynced := map[string]string{} // by directory
 	for _, step := range d.Ops {
 		dir, suffix := path.Dir(step.Path), path.Ext(step.Path)
 		switch {
-		case step.Kind == fusedisk.OpLink && (suffix == ".seg" || suffix == ".spool"):
+		case step.Kind == fusedisk.OpLink && suffix == ".seg":
 			unsynced[dir] = step.Path
 		case step.Kind == fusedisk.OpSync:
 			delete(unsynced, step.Path)

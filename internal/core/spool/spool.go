@@ -183,11 +183,11 @@ func (s *Spool) createFile() error {
 	s.items, s.size = 0, int64(len(Magic))
 	err := datadir.ChangeDir(s.dir, func() (err error) {
 		s.file, err = os.OpenFile(s.Path(s.number), os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		if err == nil {
+			_, err = s.file.WriteString(Magic)
+		}
 		return err
 	})
-	if err == nil {
-		_, err = s.file.WriteString(Magic)
-	}
 	if err != nil {
 		return errors.Join(err, s.closeFile())
 	}
