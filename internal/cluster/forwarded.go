@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"crypto/tls"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -30,7 +31,7 @@ func (l *forwardedListener) hear(member uint64) *atomic.Pointer[time.Time] {
 
 func (l *forwardedListener) offer(from uint64, conn net.Conn) {
 	select {
-	case l.conns <- &ForwardedConn{conn, l.hear(from)}:
+	case l.conns <- &ForwardedConn{conn.(*tls.Conn), l.hear(from)}:
 	case <-l.closed:
 		closeConn(conn)
 	}
@@ -54,12 +55,9 @@ func (l *forwardedListener) Addr() net.Addr { return l.address }
 
 // ForwardedConn is a connection on which another member forwards requests.
 type ForwardedConn struct {
-	net.Conn
-	heard *atomic.Pointer[time.Time]
+	*tls.Conn // not a net.Conn, which would hide CloseWrite and the socket from the server
+	heard     *atomic.Pointer[time.Time]
 }
-
-// NetConn returns the wrapped connection, as tls.Conn does.
-func (c *ForwardedConn) NetConn() net.Conn { return c.Conn }
 
 // Silent reports whether the member has sent no report for SilenceLimit. A member that is frozen or cut
 // off leaves its connections open. It takes no lock, so a pop may call it under the state lock.

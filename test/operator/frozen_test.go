@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -19,7 +20,7 @@ func TestCL33_TheLongPollsOfAFrozenFollowerGetNoMessages(t *testing.T) {
 	c := startCluster(t)
 	leader, follower := c.find(c.Leader), c.find(c.Follower)
 	poll := func(b *harness.Broker) string {
-		resp, err := http.Get(b.URL + "/api/v1/pop/queue/jobs?wait=true&timeout=20000")
+		resp, err := http.Get(b.URL + "/api/v1/pop/queue/jobs?wait=true&timeout=40000")
 		if !assert.Check(t, err) {
 			return ""
 		}
@@ -35,7 +36,7 @@ func TestCL33_TheLongPollsOfAFrozenFollowerGetNoMessages(t *testing.T) {
 		return strings.Contains(page.String(), `queen_parked_long_polls{queue="jobs"} 1`)
 	})
 	c.must(follower.Signal(syscall.SIGSTOP))
-	c.await("the leader misses the follower", func() bool { return strings.Contains(leader.Log(), "i/o timeout") })
+	time.Sleep(3 * time.Second) // the rule is about the time without a report
 	c.run(leader, exit.OK, "", "push", "-partition", "a", "jobs", `"first"`)
 	assert.Check(t, strings.Contains(poll(leader), `"first"`), "the frozen poll has taken the message")
 

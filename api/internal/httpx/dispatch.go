@@ -223,7 +223,8 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	}
 	// The leader takes this member's shutdown or silence for a hang-up, and then withholds messages that are
 	// ready. During a shutdown the next attempt does not wait, so it is not interrupted.
-	if err == nil && x.WaitLeft > 0 && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
+	hasTime := time.Until(d.holdEnd(time.Now())) > retryPause
+	if err == nil && x.WaitLeft > 0 && hasTime && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
 		d.Code, d.uncertain = string(broker.CodeNoLeader), d.uncertain || d.Leases
 	}
 	return err
