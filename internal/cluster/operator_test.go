@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -348,6 +349,18 @@ func TestAFullDiskKeepsNoLogForAnAbsentMember(t *testing.T) {
 	absent.start()
 	c.awaitEqualDigests()
 	assert.Equal(t, absent.Status().Counters.SnapshotsReceived, uint64(1))
+}
+
+func TestTheLogOfAFullMemberSaysWhenPushesGoOn(t *testing.T) {
+	t.Parallel()
+	m, logged := newTestMember(t), make(lineWriter, 16)
+	_, _, err := Init(m.config.Broker, m.address)
+	assert.NilError(t, err)
+	m.config.Broker.StatDisk = func(string) (uint64, uint64, error) { return 99 << 30, 100 << 30, nil }
+	m.config.Broker.Log = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelError}))
+	m.start()
+	line := <-logged
+	assert.Assert(t, strings.Contains(line, "pushes are refused unless the members with room are a majority"), line)
 }
 
 func TestAConvertedNodeCanBeReplacedBeforeItHasStarted(t *testing.T) {

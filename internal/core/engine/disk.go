@@ -49,13 +49,18 @@ func (e *Engine) CheckDisk() {
 	g.floor.Store(diskFloor(&e.Config, total))
 	closes := pct >= high && (e.Config.DiskHighPct != 0 || free < reserveBytes)
 	opens := pct < low || e.Config.DiskHighPct == 0 && e.Config.DiskLowPct == 0 && free >= reopenBytes
+	refused, taken := "pushes are refused", "pushes are taken"
+	if e.Replica != nil {
+		const majority = " the members with room are a majority"
+		refused, taken = refused+" unless"+majority, taken+" if"+majority
+	}
 	switch was := g.full.Load(); {
 	case !was && closes:
 		g.full.Store(true)
-		e.Config.Log.Error("disk is nearly full: pushes are refused", "percent", pct, "freeBytes", free)
+		e.Config.Log.Error("disk is nearly full: "+refused, "percent", pct, "freeBytes", free)
 	case was && opens:
 		g.full.Store(false)
-		e.Config.Log.Info("disk has room again: pushes are taken", "percent", pct, "freeBytes", free)
+		e.Config.Log.Info("disk has room again: "+taken, "percent", pct, "freeBytes", free)
 	}
 	e.Admission.Changed()
 }
