@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"queend/api/internal/data"
 	"queend/internal/cluster"
@@ -226,6 +227,23 @@ func TestAStoppingFollowerRepeatsALongPollThatTheLeaderHasAbandoned(t *testing.T
 	pollWhileStopping(t, "503 Service Unavailable\r\nX-Queen-Code: no_leader\r\nContent-Length: 0\r\n\r\n").expect(503, "outcome_unknown")
 }
 
+// A follower that was frozen reads the response late.
+func TestAnAbandonedLongPollIsNotRepeatedAfterItsDeadline(t *testing.T) {
+	t.Parallel()
+	m := newMember(t, impatient)
+	scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
+		left, err := time.ParseDuration(req.Header.Get("X-Queen-Time-Left") + "ms")
+		if err != nil {
+			t.Error(err)
+		}
+		time.Sleep(left)
+		reply(t, c, abandonedPoll)
+	})
+	m.begin(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=100", "")).expect(204)
+}
+
+const abandonedPoll = "HTTP/1.1 204 No Content\r\nX-Queen-Empty: empty\r\n\r\n"
+
 // pollWhileStopping stops a follower during a long poll. Its leader abandons that, and gives a response to
 // every attempt without a wait.
 func pollWhileStopping(t *testing.T, response string) *rawConn {
@@ -239,7 +257,7 @@ func pollWhileStopping(t *testing.T, response string) *rawConn {
 		if _, err := io.Copy(io.Discard, c); err != nil { // until the hang-up
 			t.Error(err)
 		}
-		reply(t, c, "HTTP/1.1 204 No Content\r\nX-Queen-Empty: empty\r\n\r\n")
+		reply(t, c, abandonedPoll)
 	})
 	pop := m.begin(request11("GET", longPoll, ""))
 	<-arrived

@@ -153,6 +153,9 @@ func TestNoDropComesBetweenTheNameOfAGenerationAndItsSync(t *testing.T) {
 			t.Error("the drop has not waited")
 		case <-time.After(100 * time.Millisecond):
 		}
+		if _, err := os.Stat(filepath.Join(path, numberName(1))); err != nil {
+			t.Errorf("this sync could lose the rename of the drop: %v", err)
+		}
 		return nil
 	}
 	l.Roll()

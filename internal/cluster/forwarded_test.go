@@ -1,0 +1,30 @@
+package cluster
+
+import (
+	"io"
+	"net"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// The HTTP server closes its sending side after an early refusal, and looks at the socket for a hang-up.
+func TestAForwardedConnectionCanBeHalfClosedAndShowsItsSocket(t *testing.T) {
+	c := startCluster(t, nil)
+	leader, _ := c.leader()
+	dialed, err := c.follower().DialLeader(t.Context(), Route{Leader: leader.Status().Self, Address: leader.address})
+	assert.NilError(t, err)
+	defer closeConn(dialed)
+	accepted, err := leader.Forwarded().Accept()
+	assert.NilError(t, err)
+	defer closeConn(accepted)
+
+	layer, ok := accepted.(interface {
+		CloseWrite() error
+		NetConn() net.Conn
+	})
+	assert.Assert(t, ok)
+	assert.NilError(t, layer.CloseWrite())
+	_, err = dialed.Read(make([]byte, 1))
+	assert.ErrorIs(t, err, io.EOF)
+}
