@@ -3,7 +3,9 @@ package cluster
 import (
 	"io"
 	"net"
+	"syscall"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 )
@@ -24,7 +26,10 @@ func TestAForwardedConnectionCanBeHalfClosedAndShowsItsSocket(t *testing.T) {
 		NetConn() net.Conn
 	})
 	assert.Assert(t, ok)
+	_, ok = layer.NetConn().(syscall.Conn)
+	assert.Assert(t, ok, "%T is no socket", layer.NetConn())
 	assert.NilError(t, layer.CloseWrite())
+	assert.NilError(t, dialed.SetDeadline(time.Now().Add(time.Minute)))
 	_, err = dialed.Read(make([]byte, 1))
 	assert.ErrorIs(t, err, io.EOF)
 }

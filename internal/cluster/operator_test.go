@@ -359,6 +359,7 @@ func TestTheLogOfAFullMemberSaysWhenPushesGoOn(t *testing.T) {
 	m.config.Broker.StatDisk = func(string) (uint64, uint64, error) { return 99 << 30, 100 << 30, nil }
 	m.config.Broker.Log = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelError}))
 	m.start()
+	eventually(t, "an error is logged", func() bool { return len(logged) > 0 })
 	line := <-logged
 	assert.Assert(t, strings.Contains(line, "pushes are refused unless the members with room are a majority"), line)
 }

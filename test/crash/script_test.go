@@ -127,7 +127,7 @@ func checkNamesAreSyncedAtOnce(t *testing.T, d *fusedisk.Disk) {
 }
 
 // checkSpoolFilesBeginAtOnce checks that a failed sync of its name cannot leave a spool file without its
-// header, which the drain would report as damage.
+// header, which "queend verify" would report as damage.
 func checkSpoolFilesBeginAtOnce(t *testing.T, d *fusedisk.Disk) {
 	files := 0
 	for i, step := range d.Ops {
