@@ -27,7 +27,7 @@ func ClusterStatusCommand(c *console.Console) *cli.Command {
 	r := New(c, "cluster status", "", "show the members of a cluster",
 		`Shows the cluster as the member at -url sees it, and names the problems of members
 and the settings that differ between them. Exits with 1 if a write through that
-member could not commit at the moment.`+memberColumns.Help("Columns"))
+member could not commit at the moment, or its own disk hangs or is nearly full.`+memberColumns.Help("Columns"))
 	return r.Action(0, 0, func() int {
 		view, err := Read(r, r.Cluster)
 		if err != nil {

@@ -26,7 +26,7 @@ func HealthCommand(c *console.Console) *cli.Command {
 QUEEN_BIND_ADDR and QUEEN_TLS_CERT describe. Exits with 1 if the broker does not
 respond, is still starting, or cannot write. A member of a cluster also names
 every member that is dead or sick. It then counts as degraded, and the exit code
-stays 0 as long as a write through it could commit.`)
+stays 0 as long as its own disk is fit and a write through it could commit.`)
 	url, asJSON, timeout := "", false, 5*time.Second
 	cmd.StringFlag(&url, "url", "`URL` of the broker")
 	cmd.BoolFlag(&asJSON, "json", "print the whole response as JSON")

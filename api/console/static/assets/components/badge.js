@@ -31,7 +31,7 @@ const STATUSES = {
   healthy: ['Healthy', 'ok', 'The broker can write.'],
   degraded: ['Degraded', 'notice', 'Background work on the disk is failing, or a member of the cluster is dead or sick.'],
   unhealthy: ['Unhealthy', 'problem', 'The broker cannot write.'],
-  settling: ['Not ready', 'problem', 'A write through this member of the cluster could not commit.'],
+  settling: ['Not ready', 'problem', 'This member could not commit a write, or its disk hangs or is nearly full.'],
 
   leader: ['Leader', 'busy', 'It carries out all requests.'],
   follower: ['Follower', 'ok', 'It has a vote and a copy of the data.'],
