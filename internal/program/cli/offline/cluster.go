@@ -98,9 +98,9 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 }
 
 // noteCopy says what space a new member needs. Only the leader knows the number.
-func (s *memberSetup) noteCopy(dir string) {
-	if free, known := platform.FreeSpace(dir); known && !s.json {
-		s.Note("it needs as much disk space as the data of another member takes, and waits if it has less; %d bytes are free", free)
+func (s *memberSetup) noteCopy() {
+	if !s.json {
+		s.Note("it needs as much disk space as the data of another member takes, and waits if it has less")
 	}
 }
 
@@ -167,7 +167,7 @@ func ClusterJoinCommand(c *console.Console) *cli.Command {
 		}
 		s.report(cfg.Broker.Dir, id, created, what)
 		if created {
-			s.noteCopy(cfg.Broker.Dir)
+			s.noteCopy()
 		}
 		return exit.OK
 	})

@@ -69,7 +69,7 @@ func ClusterReplaceCommand(c *console.Console) *cli.Command {
 		case kept != "":
 			s.Note("the old files are in %s; the new member may wait for room until you move them to another disk", kept)
 		case err == nil:
-			s.noteCopy(r.Dir)
+			s.noteCopy()
 		}
 		if err != nil {
 			return s.failed(err)
