@@ -17,7 +17,7 @@ type Cluster struct {
 	Term       uint64          `json:"term"`
 	Voters     int             `json:"voters"`
 	SingleNode bool            `json:"singleNode"`
-	Ready      bool            `json:"ready"`            // the disk of Self is fit, and a write through it could commit
+	Ready      bool            `json:"ready"`            // Self should get requests, and a write through it could commit
 	Reason     string          `json:"reason,omitempty"` // why it could not
 	Spare      int             `json:"spare"`            // voters that may still fail; negative without a majority
 	Version    int             `json:"clusterVersion"`   // 0 on a single node

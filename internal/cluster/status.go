@@ -39,7 +39,7 @@ type Status struct {
 	Leader  uint64 // 0 if none is known
 	Term    uint64
 
-	// Ready means that this member's disk is fit and a write through it could commit. Otherwise NotReady says why.
+	// Ready means that this member should get requests (see whyNotReady). Otherwise NotReady says why.
 	Ready    bool
 	NotReady string
 	// Loaded is false while the member loads its state, or waits for its first snapshot.

@@ -13,7 +13,7 @@ import (
 var (
 	raftIsLeader  = gauge("queend_raft_is_leader", "1 while this member leads the cluster.")
 	raftHasLeader = gauge("queend_raft_has_leader", "1 while this member knows a leader.")
-	raftReady     = gauge("queend_raft_ready", "1 while this member's disk is fit and a write through it could commit.")
+	raftReady     = gauge("queend_raft_ready", "1 while this member is ready for requests.")
 	raftTerm      = gauge("queend_raft_term", "The current Raft term.")
 	raftCommit    = gauge("queend_raft_commit_index", "Index of the last entry that this member knows to be committed.")
 	raftApplied   = gauge("queend_raft_applied_index", "Index of the last entry that this member has applied.")

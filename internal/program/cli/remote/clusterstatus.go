@@ -26,8 +26,8 @@ var memberColumns = console.Columns{
 func ClusterStatusCommand(c *console.Console) *cli.Command {
 	r := New(c, "cluster status", "", "show the members of a cluster",
 		`Shows the cluster as the member at -url sees it, and names the problems of members
-and the settings that differ between them. Exits with 1 if a write through that
-member could not commit at the moment, or its own disk hangs or is nearly full.`+memberColumns.Help("Columns"))
+and the settings that differ between them. Exits with 1 if that member is not
+ready, as when a write through it could not commit.`+memberColumns.Help("Columns"))
 	return r.Action(0, 0, func() int {
 		view, err := Read(r, r.Cluster)
 		if err != nil {
