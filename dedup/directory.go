@@ -107,17 +107,17 @@ func (d *directory) expect(entries int) {
 	d.bytes = 8 * d.count
 }
 
-// prefetch reads the home slots of the entries. The loads are independent, so their cache misses
+// prefetch reads the home slots of some hashes. The loads are independent, so their cache misses
 // overlap. The sum is returned only so that the compiler keeps the loads.
 //
 //go:noinline
-func (d *directory) prefetch(entries []slot) (sum uint64) {
+func (d *directory) prefetch(hashes []uint64) (sum uint64) {
 	if d.pages == nil {
 		return 0
 	}
-	for _, e := range entries {
-		if p := d.pages[d.index(e.hash)]; p != nil {
-			sum += p.slots[e.hash&uint64(len(p.slots)-1)].hash
+	for _, hash := range hashes {
+		if p := d.pages[d.index(hash)]; p != nil {
+			sum += p.slots[hash&uint64(len(p.slots)-1)].hash
 		}
 	}
 	return sum

@@ -10,6 +10,7 @@ package dedup
 import (
 	"errors"
 	"io"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -90,6 +91,20 @@ func (x *Index) MayHold(hash uint64) bool {
 		}
 	}
 	return false
+}
+
+// Prefetch loads into the processor's cache what MayHold reads for some hashes. Their cache misses
+// then overlap.
+func (x *Index) Prefetch(hashes []uint64) {
+	var sum uint64
+	for _, g := range x.list() {
+		if blocks := g.filter.Load().blocks; len(blocks) > 0 {
+			for _, hash := range hashes {
+				sum += blocks[scale(x.scramble(hash), len(blocks))][0]
+			}
+		}
+	}
+	runtime.KeepAlive(sum) // or the compiler would remove the loads
 }
 
 // Find appends the candidates under a hash to dst, in no order. They may include expired entries.

@@ -132,6 +132,7 @@ func TestAnIndexAgreesWithAPlainListAtEveryMemorySize(t *testing.T) {
 			if used := r.Stats().FilterBytes; used > maxBytes || len(r.disk.files) != len(r.list()) {
 				t.Fatalf("%d of %d bytes, %d files for %d generations", used, maxBytes, len(r.disk.files), len(r.list()))
 			}
+			r.Prefetch([]uint64{0, 7, math.MaxUint64}) // must work with filters of any size
 			for hash, all := range model {
 				got := r.find(hash)
 				for _, s := range all {

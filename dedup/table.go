@@ -22,8 +22,9 @@ type Table struct {
 
 	// New entries are buffered until the buffer is full or a lookup needs them, because inserting
 	// a batch costs a third as much (see prefetch).
-	pending    [32]slot
-	pendingLen int // entries in pending
+	pendingHashes  [32]uint64
+	pendingOffsets [32]queend.Offset
+	pendingLen     int
 }
 
 type generation struct {
@@ -34,8 +35,8 @@ type generation struct {
 // Add records that the id with this hash may be at off. It keeps existing entries with the same
 // hash. Each entry causes at most one page to be moved, which takes tens of microseconds.
 func (t *Table) Add(off queend.Offset, hash uint64) {
-	t.pending[t.pendingLen] = slot{hash, off}
-	if t.pendingLen++; t.pendingLen == len(t.pending) {
+	t.pendingHashes[t.pendingLen], t.pendingOffsets[t.pendingLen] = hash, off
+	if t.pendingLen++; t.pendingLen == len(t.pendingHashes) {
 		t.flush()
 	}
 }
@@ -45,10 +46,10 @@ func (t *Table) flush() {
 	if t.pendingLen == 0 {
 		return
 	}
-	d, entries := t.filling(), t.pending[:t.pendingLen]
-	d.prefetch(entries)
-	for _, e := range entries {
-		d.add(e.hash, e.off)
+	d, hashes := t.filling(), t.pendingHashes[:t.pendingLen]
+	d.prefetch(hashes)
+	for i, hash := range hashes {
+		d.add(hash, t.pendingOffsets[i])
 	}
 	t.pendingLen = 0
 }
@@ -75,6 +76,13 @@ func (t *Table) Lookup(hash uint64, yield func(off queend.Offset) bool) {
 		if !t.generations[i].dir.find(hash, yield) {
 			return
 		}
+	}
+}
+
+// Prefetch is Index.Prefetch for Lookup.
+func (t *Table) Prefetch(hashes []uint64) {
+	for i := range t.generations {
+		t.generations[i].dir.prefetch(hashes)
 	}
 }
 

@@ -43,6 +43,7 @@ func compareWithMaps(t *testing.T, seed uint64) {
 		if model[gen] == nil {
 			model[gen] = map[uint64][]queend.Offset{}
 		}
+		table.Prefetch([]uint64{hash}) // must work at every stage of growth
 		table.Add(queend.Offset(i), hash)
 		model[gen][hash] = append(model[gen][hash], queend.Offset(i))
 		if rnd.IntN(7_000) == 0 {

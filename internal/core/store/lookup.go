@@ -124,6 +124,14 @@ func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since in
 	return m, ready
 }
 
+// PrefetchIDs speeds up FindNew for the ids with these values of dedup.Hash. The caller holds the lock.
+func (s *Store) PrefetchIDs(hashes []uint64) {
+	s.State.TailIDs.Prefetch(hashes)
+	if s.index != nil {
+		s.index.Prefetch(hashes)
+	}
+}
+
 // wanted is an id that is being searched for.
 type wanted struct {
 	txn   []byte

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/dedup"
 	"queend/internal/base/codec"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -43,6 +44,13 @@ type plannedQueue struct {
 	opts     *state.Options
 }
 
+// encryptFor makes a new queue an encrypted one if an item needs that (see MarkConfidential).
+func (q *plannedQueue) encryptFor(it *PushItem) {
+	if it.confidential && q.creation != nil {
+		q.creation.Options.EncryptionEnabled = true
+	}
+}
+
 // pushOutcome is a result, and whether its id occurred earlier in the same request.
 type pushOutcome struct {
 	PushResult
@@ -60,18 +68,22 @@ func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenan
 // Add plans one item. ready is false if the duplicate check needs the disk. That check comes
 // first, so a duplicate takes no offset (R80).
 func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
-	tg := p.target(it)
+	return p.add(p.target(it), it, segment.Hash(it.TxnID))
+}
+
+// add is Add, given the item's target and the hash of its TxnID.
+func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, ready bool) {
+	tg.queue.encryptFor(it)
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
-	item := plannedItem{PushItem: it, txn: it.TxnID, id: it.id, payload: it.Payload, encrypted: it.encrypted}
+	item := plannedItem{PushItem: it, txn: it.TxnID, hash: hash, id: it.id, payload: it.Payload, encrypted: it.encrypted}
 	if item.id.IsZero() {
 		tg.minted = p.svc.NextMessageID(tg.minted, p.rec.Timestamp)
 		item.id = tg.minted
 	}
 	if len(item.txn) == 0 {
 		item.txn = p.textOf(item.id)
-	}
-	item.hash = segment.Hash(item.txn)
-	if len(it.TxnID) > 0 {
+		item.hash = segment.Hash(item.txn)
+	} else {
 		if i, known := tg.repeated(&item); known {
 			out.PushResult = PushResult{
 				Status: PushDuplicate, ID: tg.items[i].id, TxnID: item.txn, Queue: it.Queue, Offset: tg.first + queend.Offset(i),
@@ -108,13 +120,27 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	return out, true
 }
 
-// addAll calls Add for every item and fills in the results.
+// addAll is Add for every item, and fills in the results. It takes a few items at a time, so that the
+// cache misses of their duplicate checks overlap.
 func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 	p.Size, ready = len(items), true
-	for i := range items {
-		out, ok := p.Add(&items[i])
-		ready = ready && ok
-		results[i] = out.PushResult
+	const step = 32
+	for some := range slices.Chunk(items, step) {
+		var targets [step]*target
+		var hashes [step]uint64
+		wanted := make([]uint64, 0, step)
+		for i := range some {
+			targets[i], hashes[i] = p.target(&some[i]), segment.Hash(some[i].TxnID)
+			if targets[i].mayHave(some[i].TxnID) {
+				wanted = append(wanted, dedup.Hash(targets[i].id, hashes[i]))
+			}
+		}
+		p.svc.store.PrefetchIDs(wanted)
+		for i := range some {
+			out, ok := p.add(targets[i], &some[i], hashes[i])
+			results[i], ready = out.PushResult, ready && ok
+		}
+		results = results[len(some):]
 	}
 	return ready
 }
@@ -156,10 +182,7 @@ const MessageOverhead = 64
 
 // inWindow looks an id up in the dedup window of its partition (R80-R83).
 func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
-	if tg.live == nil || tg.queue.opts.DedupWindowSeconds <= 0 {
-		return false, true
-	}
-	if sortKey, ok := segment.Place(item.txn); ok && sortKey > tg.maxKey {
+	if !tg.mayHave(item.txn) {
 		return false, true
 	}
 	m, ready := p.lookup.FindNew(tg.live, item.txn, item.hash, p.windowStart(tg), 0, tg.live.End-1)
@@ -181,11 +204,6 @@ func (p *PushPlan) windowStart(tg *target) int64 {
 // target finds or adds the target of an item.
 func (p *PushPlan) target(it *PushItem) *target {
 	name := cmp.Or(it.Partition, state.DefaultPartition)
-	if it.confidential {
-		if creation := p.queue(it.Queue).creation; creation != nil {
-			creation.Options.EncryptionEnabled = true
-		}
-	}
 	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
 		return tg
 	}

@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/core/state"
+	"queend/segment"
 )
 
 type targetKey struct {
@@ -76,6 +77,15 @@ func (tg *target) index(i int) {
 func (tg *target) slot(hash uint64) int {
 	slot, _ := bits.Mul64(hash*tg.factor, uint64(len(tg.seen)))
 	return int(slot)
+}
+
+// mayHave reports whether a transaction id must be looked up in the dedup window.
+func (tg *target) mayHave(txn []byte) bool {
+	if len(txn) == 0 || tg.live == nil || tg.queue.opts.DedupWindowSeconds <= 0 {
+		return false
+	}
+	sortKey, ok := segment.Place(txn)
+	return !ok || sortKey <= tg.maxKey
 }
 
 // repeated returns the index of an earlier item with the same transaction id.
