@@ -33,6 +33,7 @@ type FastPath struct {
 	ctx      fasthttp.RequestCtx
 	request  httpx.Request // the request being served
 	head     bytes.Reader  // of the request being read
+	out      bytes.Buffer  // appends to the output of its connection
 	reader   *bufio.Reader
 	writer   *bufio.Writer
 	pending  []pendingResponse // responses of this batch
@@ -195,7 +196,8 @@ func (e *FastPath) read(head []byte) *httpx.Request {
 	if header.Read(e.reader) != nil || e.reader.Buffered()+e.head.Len() > 0 {
 		return nil
 	}
-	if !header.IsHTTP11() || header.ConnectionClose() || len(header.Peek("Expect"))+len(header.Peek("Content-Encoding")) > 0 {
+	expect, encoding := header.PeekCanonical([]byte("Expect")), header.PeekCanonical([]byte("Content-Encoding"))
+	if !header.IsHTTP11() || header.ConnectionClose() || len(expect)+len(encoding) > 0 {
 		return nil
 	}
 	if length := header.ContentLength(); length == transport.ChunkedLength || length > e.maxBytes {
@@ -230,13 +232,14 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 		a.Path = path
 	}
 	r.LoopConn.Append(func(dst []byte) []byte {
-		out := appender{slices.Grow(dst, headBytes+len(e.ctx.Response.Body()))}
-		e.writer.Reset(&out)
-		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // appender never fails
+		e.out = *bytes.NewBuffer(slices.Grow(dst, headBytes+len(e.ctx.Response.Body())))
+		e.writer.Reset(&e.out)
+		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // a bytes.Buffer never fails
 		_ = e.writer.Flush()               //nolint:errcheck // likewise
-		a.size = len(out.bytes) - len(dst)
-		return out.bytes
+		a.size = e.out.Len() - len(dst)
+		return e.out.Bytes()
 	})
+	e.out = bytes.Buffer{} // a large response must not stay in memory
 	e.pending = append(e.pending, a)
 	a.client.served++
 	return next
@@ -254,15 +257,6 @@ func commitTimeout(r *httpx.Request) time.Duration {
 		return r.Server.PushTimeout
 	}
 	return r.Server.StatementTimeout
-}
-
-// appender is an io.Writer that appends to a slice.
-type appender struct{ bytes []byte }
-
-// Write never fails.
-func (a *appender) Write(b []byte) (int, error) {
-	a.bytes = append(a.bytes, b...)
-	return len(b), nil
 }
 
 // Resume retries a parked long poll.

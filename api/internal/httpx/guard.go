@@ -228,7 +228,7 @@ func (r *Request) tenantHeader() string {
 	if !r.Server.Tenancy {
 		return ""
 	}
-	return r.header("x-queen-tenant")
+	return r.header("X-Queen-Tenant")
 }
 
 // NamedTenant returns Tenant if the request names it, even if it is the default one. It returns nil
@@ -267,11 +267,10 @@ func (r *Request) readTenant() bool {
 
 // readCoding parses Content-Encoding. It returns false if it has written an error response.
 func (r *Request) readCoding() bool {
-	header := &r.Ctx.Request.Header
-	if len(header.Peek("Content-Encoding")) == 0 {
+	if r.header("Content-Encoding") == "" {
 		return true
 	}
-	sent := string(bytes.Join(header.PeekAll("Content-Encoding"), []byte(", ")))
+	sent := string(bytes.Join(r.Ctx.Request.Header.PeekAll("Content-Encoding"), []byte(", ")))
 	for name := range strings.SplitSeq(strings.ToLower(sent), ",") {
 		switch name = strings.TrimSpace(name); {
 		case name == "" || name == "identity":

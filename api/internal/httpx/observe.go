@@ -32,10 +32,10 @@ const MaxRequestID = 128
 // ID returns the request id: the client's if it is safe to log, otherwise a generated one.
 func (r *Request) ID() string {
 	if r.RequestID == "" {
-		if sent := r.Ctx.Request.Header.Peek(requestIDHeader); isSafeID(sent) {
+		if sent := r.Ctx.Request.Header.PeekCanonical([]byte(requestIDHeader)); isSafeID(sent) {
 			r.RequestID = string(sent)
 		} else {
-			r.RequestID = r.Server.idPrefix + strconv.FormatUint(r.Server.lastID.Add(1), 16)
+			r.RequestID = r.Server.idPrefix + string(strconv.AppendUint(make([]byte, 0, 16), r.Server.lastID.Add(1), 16))
 		}
 	}
 	return r.RequestID
@@ -108,10 +108,11 @@ func (r *Request) Timing(began int64) Timing {
 // LoggedPath returns the path as the log may show it. The name of a trace is replaced by its
 // placeholder, because it is encrypted on disk if its queue requires that.
 func (r *Request) LoggedPath() string {
-	if r.Route != nil && strings.HasSuffix(r.Route.Pattern, "/:name") {
-		return r.Route.Pattern
+	path := r.Ctx.URI().PathOriginal()
+	if r.Route != nil && (strings.HasSuffix(r.Route.Pattern, "/:name") || r.Route.Pattern == string(path)) {
+		return r.Route.Pattern // for an equal path, this saves a copy
 	}
-	return string(r.Ctx.URI().PathOriginal())
+	return string(path)
 }
 
 // countError counts the response by operation and reason if it is an error.

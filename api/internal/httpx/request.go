@@ -97,8 +97,11 @@ func (r *Request) Rest() string {
 // must outlive that.
 func (r *Request) Body() []byte { return r.Ctx.PostBody() }
 
-// header returns a header of the request, "" when it is absent.
-func (r *Request) header(name string) string { return string(r.Ctx.Request.Header.Peek(name)) }
+// header returns a header of the request, "" when it is absent. name must be in canonical form, such as
+// X-Queen-Tenant, because converting it costs five times as much as the lookup.
+func (r *Request) header(name string) string {
+	return string(r.Ctx.Request.Header.PeekCanonical([]byte(name)))
+}
 
 // Port returns the port of the API, also for a request that was forwarded to the peer port.
 func (r *Request) Port() int { return int(r.Server.Port.Load()) }

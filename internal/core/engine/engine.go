@@ -99,9 +99,7 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Empty() {
 		return e.Log.Last()
 	}
-	if rec.Totals != (state.Totals{}) {
-		rec.Add(&state.Counted{Totals: rec.Totals})
-	}
+	rec.AddTotals()
 	return e.append(rec)
 }
 

@@ -138,13 +138,15 @@ func TestEveryKindOfEventHasAnExample(t *testing.T) {
 func TestEventsDecodeToWhatWasEncoded(t *testing.T) {
 	for _, ev := range exampleEvents() {
 		raw := append(make([]byte, 8), encodeEvent(ev)...)
-		var got []Event
-		if _, err := DecodeRecord(raw, func(ev Event) { got = append(got, ev) }); err != nil {
-			t.Errorf("%T: %v", ev, err)
-			continue
-		}
-		if len(got) != 1 || !reflect.DeepEqual(got[0], ev) {
-			t.Errorf("%T decodes to %+v, not %+v", ev, got, ev)
+		events := 0
+		_, err := DecodeRecord(raw, func(got Event) {
+			events++
+			if !reflect.DeepEqual(got, ev) {
+				t.Errorf("%T decodes to %+v, not %+v", ev, got, ev)
+			}
+		})
+		if err != nil || events != 1 {
+			t.Errorf("%T: %d events, error %v", ev, events, err)
 		}
 	}
 }

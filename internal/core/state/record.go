@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"sync"
 
 	"queend"
 	"queend/internal/base/codec"
@@ -38,6 +39,13 @@ func (r *Record) Add(ev Event) {
 	r.Format = max(r.Format, formatOf(r.Encoder.Buf[start], ev))
 }
 
+// AddTotals encodes Totals into the record, unless they are zero.
+func (r *Record) AddTotals() {
+	if r.Totals != (Totals{}) {
+		(&Counted{r.Totals}).encode(&r.Encoder) // Add would allocate the event
+	}
+}
+
 // Empty reports whether the record has no events.
 func (r *Record) Empty() bool { return len(r.Encoder.Buf) == 8 }
 
@@ -64,19 +72,42 @@ func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
 	return decodeRecord(raw, func(_ byte, ev Event) { visit(ev) })
 }
 
+// recordDecoder has the memory for the events of a push, so that decoding one allocates nothing.
+type recordDecoder struct {
+	codec.Decoder
+	pushed  Pushed
+	counted Counted
+}
+
+var recordDecoders = sync.Pool{New: func() any { return new(recordDecoder) }}
+
+// event is newEvent, but the result is valid only until the next call.
+func (d *recordDecoder) event(kind byte) Event {
+	switch kind {
+	case kindPushed:
+		return &d.pushed
+	case kindCounted:
+		d.counted = Counted{} // a record may have fewer totals
+		return &d.counted
+	}
+	return newEvent(kind)
+}
+
 func decodeRecord(raw []byte, visit func(kind byte, ev Event)) (int64, error) {
-	d := codec.Decoder{Buf: raw}
+	d := recordDecoders.Get().(*recordDecoder)
+	defer func() {
+		*d = recordDecoder{} // the pool must not keep raw in memory
+		recordDecoders.Put(d)
+	}()
+	d.Buf = raw
 	timestamp := int64(d.Fixed64())
-	var ev Event
 	for d.Err == nil && len(d.Buf) > 0 {
 		kind := d.Byte()
-		if _, again := ev.(*Pushed); !again || kind != kindPushed { // a wide push has thousands; reuse one
-			ev = newEvent(kind)
-		}
+		ev := d.event(kind)
 		if ev == nil {
 			return timestamp, fmt.Errorf("%w: unknown event kind %d", codec.ErrDamagedRecord, kind)
 		}
-		ev.decode(&d)
+		ev.decode(&d.Decoder)
 		if d.Err == nil {
 			visit(kind, ev)
 		}
