@@ -98,16 +98,6 @@ func (n *Node) openOnceUnlocked(c Config, limit time.Duration) (*core, error) {
 	}
 }
 
-// sleep reports whether the time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // spawn starts a goroutine that Close waits for. It reports false if the node is closing.
 func (n *Node) spawn(work func()) bool {
 	n.mu.Lock()
@@ -164,7 +154,7 @@ func (n *Node) Digest(ctx context.Context) (lsn queend.LSN, digest string, err e
 // elected again. It returns when that is done, when no other member could lead, or when ctx ends.
 func (n *Node) HandOver(ctx context.Context) {
 	n.core.handover.leave()
-	for n.core.handover.poll() && sleep(ctx, pollInterval) {
+	for n.core.handover.poll() && peer.Sleep(ctx, pollInterval) {
 	}
 }
 

@@ -68,7 +68,7 @@ func (n *Node) joinCluster() {
 			return
 		}
 		address = cmp.Or(reply.Leader, seed)
-		if !sleep(n.ctx, joinPause) {
+		if !peer.Sleep(n.ctx, joinPause) {
 			return
 		}
 	}

@@ -66,7 +66,7 @@ func (n *Node) change(ctx context.Context, goal change) error {
 		if done, err := n.core.changes.pursue(began.Term, goal); done || err != nil {
 			return err
 		}
-		if !sleep(ctx, pollInterval) {
+		if !peer.Sleep(ctx, pollInterval) {
 			return refuse(CodeTimeout, "the change is not complete yet, and may still happen")
 		}
 	}

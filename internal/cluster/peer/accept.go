@@ -37,7 +37,7 @@ func (t *Transport) accept() {
 			return
 		}
 		t.failures.failed(subject{}, "cannot accept connections of peers", err)
-		sleep(t.ctx, maxBackoff) // The process may be out of file descriptors for a while.
+		Sleep(t.ctx, maxBackoff) // The process may be out of file descriptors for a while.
 	}
 }
 
@@ -129,7 +129,7 @@ func (t *Transport) receive(conn *tls.Conn, from Hello) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
 	t.goroutines.Go(func() {
-		for first := true; sleep(ctx, t.timing.keepAlive); first = false {
+		for first := true; Sleep(ctx, t.timing.keepAlive); first = false {
 			if _, err := conn.Write([]byte{0}); err != nil {
 				return // The read fails too, at the latest when the dialer misses the keep-alives.
 			}

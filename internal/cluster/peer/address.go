@@ -31,7 +31,7 @@ func CheckAddress(address string) error {
 	if host == "" || ip.WithZone("").Unmap().IsUnspecified() {
 		return fmt.Errorf("address %q names no machine: give a host name or an IP address that the other members can reach", address)
 	}
-	if printable(host) != host || err != nil && strings.ContainsFunc(host, notInHostName) {
+	if Printable(host) != host || err != nil && strings.ContainsFunc(host, notInHostName) {
 		return fmt.Errorf("the host of address %q is neither a host name nor an IP address", address)
 	}
 	return nil

@@ -158,7 +158,7 @@ func explainHandshake(err error) error {
 	case !isAlert(err) && (errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
 		return fmt.Errorf("TLS handshake: %w", err)
 	}
-	return fmt.Errorf("%w (%s)", ErrCredentials, printable(err.Error()))
+	return fmt.Errorf("%w (%s)", ErrCredentials, Printable(err.Error()))
 }
 
 // isAlert reports whether err is a TLS alert from the peer. Package tls exports no type for it.

@@ -42,7 +42,7 @@ type failureLog struct {
 
 func (f *failureLog) failed(s subject, message string, err error) {
 	if f.remember(s, causeOf(err)) {
-		f.log.Warn(message, append(s.attributes(), "error", printable(err.Error()))...)
+		f.log.Warn(message, append(s.attributes(), "error", Printable(err.Error()))...)
 	}
 }
 

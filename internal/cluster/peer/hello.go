@@ -138,7 +138,7 @@ func parseHello(version uint16, body []byte) (Hello, error) {
 		return Hello{}, fmt.Errorf("connections of %s are not known", h.Kind)
 	case h.Kind.isStream() && h.From == 0:
 		return Hello{}, fmt.Errorf("a %s connection needs a member id", h.Kind)
-	case printable(h.Address) != h.Address:
+	case Printable(h.Address) != h.Address:
 		return Hello{}, errors.New("the dialer's address is not printable text")
 	}
 	return h, nil
@@ -158,13 +158,13 @@ func readReply(r io.Reader) (string, error) {
 	case len(body) > 0 && body[0] == replyAdmitted:
 		return string(body[1:]), nil
 	case len(body) > 0 && body[0] == replyRefused:
-		return "", Refused{printable(string(body[1:]))}
+		return "", Refused{Printable(string(body[1:]))}
 	}
 	return "", errNotPeer
 }
 
-// printable replaces whatever in a peer's text could control a terminal or forge a log line.
-func printable(s string) string {
+// Printable replaces whatever in a peer's text could control a terminal or forge a log line.
+func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r

@@ -72,7 +72,7 @@ func (l *link) run(ctx context.Context) {
 		}
 		_, _ = l.queue.clear() //nolint:errcheck // err is the reason for all that is dropped
 		l.unreachable("cannot reach a peer", err)
-		sleep(ctx, backoff)
+		Sleep(ctx, backoff)
 	}
 }
 

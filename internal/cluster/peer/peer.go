@@ -172,8 +172,8 @@ func abort(conn net.Conn) {
 	_ = conn.Close() //nolint:errcheck // delivery is best effort, and it may be closed already
 }
 
-// sleep waits for d, or until ctx ends. It reports whether ctx is still live.
-func sleep(ctx context.Context, d time.Duration) bool {
+// Sleep waits for d, or until ctx ends. It reports whether ctx is still live.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():

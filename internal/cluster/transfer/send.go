@@ -12,6 +12,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 	"golang.org/x/time/rate"
+
+	"queend/internal/cluster/peer"
 )
 
 var (
@@ -102,7 +104,7 @@ func (s *Sender) listen(ready chan<- struct{}) error {
 		case typ == frameAccepted && !listing:
 			return errAccepted
 		case typ == frameFailed:
-			return fmt.Errorf("the receiver ended the transfer: %s", printable(string(payload)))
+			return fmt.Errorf("the receiver ended the transfer: %s", peer.Printable(string(payload)))
 		default:
 			return unexpected(typ)
 		}

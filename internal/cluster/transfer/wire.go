@@ -33,7 +33,8 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
+
+	"queend/internal/cluster/peer"
 )
 
 // A frame, little endian:
@@ -238,20 +239,10 @@ func checkName(name string) error {
 	switch {
 	case len(name) > maxName:
 		return fmt.Errorf("a file name is %d bytes long, and the limit is %d", len(name), maxName)
-	case name == "." || !fs.ValidPath(name) || !filepath.IsLocal(name) || strings.Contains(name, `\`) || printable(name) != name:
+	case name == "." || !fs.ValidPath(name) || !filepath.IsLocal(name) || strings.Contains(name, `\`) || peer.Printable(name) != name:
 		return fmt.Errorf("file name %q is not a clean, relative, slash-separated path", name)
 	case first == partialName:
 		return fmt.Errorf("file name %q is reserved", name)
 	}
 	return nil
-}
-
-// printable replaces whatever in a peer's text could control a terminal or forge a log line.
-func printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
 }
