@@ -40,6 +40,19 @@ func NewCache[K comparable, V any](maxBytes int) *Cache[K, V] {
 func (c *Cache[K, V]) Get(k K) (V, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.get(k)
+}
+
+// Take removes and returns the value under k, so that the caller is its only owner.
+func (c *Cache[K, V]) Take(k K) (V, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	v, ok := c.get(k)
+	c.drop(k)
+	return v, ok
+}
+
+func (c *Cache[K, V]) get(k K) (V, bool) {
 	i, ok := c.where[k]
 	if !ok {
 		c.misses++
@@ -49,22 +62,6 @@ func (c *Cache[K, V]) Get(k K) (V, bool) {
 	c.hits++
 	c.entries[i].used = true
 	return c.entries[i].val, true
-}
-
-// Take removes and returns the value under k, so that the caller is its only owner.
-func (c *Cache[K, V]) Take(k K) (V, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	i, ok := c.where[k]
-	if !ok {
-		c.misses++
-		var none V
-		return none, false
-	}
-	c.hits++
-	v := c.entries[i].val
-	c.drop(k)
-	return v, true
 }
 
 // Put offers a value of size bytes (counted as at least 1) and replaces any value under k. The
