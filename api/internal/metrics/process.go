@@ -83,7 +83,7 @@ func (h *ProcessHistory) sample(now int64) {
 	}
 	user, system := CPUTime()
 	share := func(used int64) Samples { return sampleOf(float64(used) * 10_000 / float64(now-h.at)) }
-	h.minutes = addPoint(h.minutes, ProcessPoint{minute, share(user - h.user), share(system - h.system), sampleOf(float64(ResidentMemory()))})
+	h.minutes = addPoint(h.minutes, ProcessPoint{minute, share(user - h.user), share(system - h.system), sampleOf(float64(platform.ResidentMemory()))})
 	h.minutes = h.minutes[slices.IndexFunc(h.minutes, func(p ProcessPoint) bool { return p.At > now-samplesKept }):]
 	h.at, h.user, h.system = now, user, system
 }
@@ -120,6 +120,3 @@ func CPUTime() (user, system int64) {
 	u, s := platform.CPUTime()
 	return u.Microseconds(), s.Microseconds()
 }
-
-// ResidentMemory returns the resident set size in bytes, or 0 if it cannot be read.
-func ResidentMemory() int64 { return platform.ResidentMemory() }

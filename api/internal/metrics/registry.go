@@ -17,6 +17,7 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/base/platform"
 	"queend/internal/cluster"
 )
 
@@ -92,7 +93,7 @@ func (m *Registry) Describe(to chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector. It leaves the series that name a queue to queueCollector.
 func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- uptimeSeconds.sample(m.Uptime().Seconds())
-	to <- residentBytes.sample(float64(ResidentMemory()))
+	to <- residentBytes.sample(float64(platform.ResidentMemory()))
 	to <- bodyBytes.sample(float64(m.bodyBytes()))
 	for _, metric := range m.raftMetrics() {
 		to <- metric

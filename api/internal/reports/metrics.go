@@ -8,6 +8,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/internal/base/platform"
 )
 
 // metered is a count with its mean rate per second since the start.
@@ -45,7 +46,7 @@ func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	}
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = metrics.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
+	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = platform.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
 	page.CPU.User, page.CPU.System = metrics.CPUTime()
 	page.CPU.Cores = runtime.NumCPU()
 	return &page, nil

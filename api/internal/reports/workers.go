@@ -8,6 +8,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
 	"queend/broker"
+	"queend/internal/base/platform"
 )
 
 // Queen MQ's dashboard expects a cluster of replicas and workers. These routes present the single
@@ -24,7 +25,7 @@ type worker struct {
 
 func currentWorker(r *httpx.Request) worker {
 	s := r.Server
-	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), metrics.ResidentMemory(), wallNow(r)}
+	return worker{0, s.Hostname, int64(s.Metrics.Uptime() / time.Second), platform.ResidentMemory(), wallNow(r)}
 }
 
 // SystemUsage is the resource use of the process in one bucket.
@@ -75,7 +76,7 @@ func systemMetrics(_ context.Context, r *httpx.Request) (*systemPage, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	usage := SystemUsage{Resident: metrics.ResidentMemory(), Uptime: int64(r.Server.Metrics.Uptime() / time.Second)}
+	usage := SystemUsage{Resident: platform.ResidentMemory(), Uptime: int64(r.Server.Metrics.Uptime() / time.Second)}
 	usage.UserTotal, usage.SystemTotal = metrics.CPUTime()
 	series := []systemSample{}
 	for _, p := range processIn(r.Server, &w) {
