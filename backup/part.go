@@ -50,7 +50,7 @@ func Parts(f *os.File) ([]Part, error) {
 // readError returns err if the file could not be read, and nil if its contents
 // merely end.
 func readError(err error) error {
-	if unread := (*os.PathError)(nil); errors.As(err, &unread) {
+	if _, ok := errors.AsType[*os.PathError](err); ok {
 		return err
 	}
 	return nil

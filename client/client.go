@@ -313,9 +313,7 @@ func parseError(status int, body []byte) *Error {
 	if said.Detail != "" && said.Code == "" { // the shape of the key-value, lock and timer routes
 		e.Text, e.Code, e.Reason = said.Detail, said.Error, said.Reason
 	}
-	if e.Text == "" {
-		e.Text = http.StatusText(status)
-	}
+	e.Text = cmp.Or(e.Text, http.StatusText(status))
 	if len(said.RequiredRoles) > 0 {
 		e.Text += ": the token needs the role " + strings.Join(said.RequiredRoles, " or ")
 	}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -177,10 +179,7 @@ func (c *Client) settle(consuming context.Context, o ConsumeOptions, lease *held
 	for failures := 1; ackErr != nil && transient(ackErr) && c.sleep(ctx, backoff(failures)); failures++ {
 		_, ackErr = c.AckBatch(ctx, result.completed)
 	}
-	var nacks []Ack
-	for _, nack := range result.failed {
-		nacks = append(nacks, nack)
-	}
+	nacks := slices.Collect(maps.Values(result.failed))
 	_, nackErr := c.AckBatch(ctx, nacks)
 	var releaseErr error
 	if !result.finished || ackErr != nil || nackErr != nil {

@@ -190,8 +190,7 @@ func Open(c Config, after queend.LSN, replay func(lsn queend.LSN, rec []byte) er
 		return nil, Recovery{}, fmt.Errorf("log: %w", err)
 	}
 	l, rec, err := open(c, after, replay)
-	var d *Damage
-	if errors.As(err, &d) {
+	if errors.As(err, new(*Damage)) {
 		return nil, rec, fmt.Errorf("log: %w; nothing was changed, look at it with \"queend verify\"", err)
 	}
 	if err != nil {

@@ -157,8 +157,7 @@ func (w *walker) resync() (bool, error) {
 			w.pos = len(w.data)
 			return false, nil
 		}
-		var d *Damage
-		if err := w.open(w.seg + 1); err != nil && !errors.As(err, &d) {
+		if err := w.open(w.seg + 1); err != nil && !errors.As(err, new(*Damage)) {
 			return false, err
 		}
 		w.entry = 0

@@ -2,8 +2,10 @@ package httpx
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -176,8 +178,7 @@ func (r *Request) unauthorized(err error) {
 		return
 	}
 	status := fasthttp.StatusUnauthorized
-	var refused *auth.Error
-	if errors.As(err, &refused) && refused.Ours {
+	if refused, ok := errors.AsType[*auth.Error](err); ok && refused.Ours {
 		status = fasthttp.StatusInternalServerError
 		r.Server.Log.Error("tokens cannot be checked", "request", r.ID(), "error", err)
 	} else {
@@ -188,20 +189,13 @@ func (r *Request) unauthorized(err error) {
 
 // pathOf returns the path exactly as it was sent, as the router sees it.
 func pathOf(ctx *fasthttp.RequestCtx) string {
-	path := string(ctx.URI().PathOriginal())
-	if path == "" {
-		return "/"
-	}
-	return path
+	return cmp.Or(string(ctx.URI().PathOriginal()), "/")
 }
 
 func (a *AuthPolicy) skips(path string) bool {
-	for _, entry := range a.SkipPaths {
-		if path == entry || len(entry) > 1 && strings.HasSuffix(entry, "/") && strings.HasPrefix(path, entry) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(a.SkipPaths, func(entry string) bool {
+		return path == entry || len(entry) > 1 && strings.HasSuffix(entry, "/") && strings.HasPrefix(path, entry)
+	})
 }
 
 // NoSuchRoute responds 404, but only to a caller who is authorized for that part of the API.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/hex"
 	"errors"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -120,10 +121,5 @@ func unescape(raw []byte) (segment []byte, ok bool) {
 }
 
 func hasControl(text []byte) bool {
-	for _, c := range text {
-		if c < 0x20 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(text, func(c byte) bool { return c < 0x20 })
 }

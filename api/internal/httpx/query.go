@@ -91,8 +91,7 @@ func (q *Query) Optional(name string) *string {
 	if !q.Has(name) {
 		return nil
 	}
-	value := q.Text(name, "")
-	return &value
+	return new(q.Text(name, ""))
 }
 
 // PageParams are the parameters that Page and OptionalPage read. The text can be appended to other Params.

@@ -41,7 +41,7 @@ func RejectionStatus(code broker.ErrorCode) int {
 // Reject writes the error response for err in the shape of the route's Family. Refusals that any route
 // may get, such as that of a full disk, keep the standard shape.
 func (r *Request) Reject(err error) {
-	if rejected := (*broker.Rejection)(nil); errors.As(err, &rejected) {
+	if rejected, ok := errors.AsType[*broker.Rejection](err); ok {
 		r.Code = string(rejected.Code)
 		r.reject(RejectionStatus(rejected.Code), r.Code, rejected.Reason, rejected.Detail)
 		return

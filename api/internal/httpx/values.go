@@ -1,6 +1,7 @@
 package httpx
 
 import (
+	"cmp"
 	"fmt"
 	"math/big"
 	"regexp"
@@ -50,10 +51,7 @@ const NotATime = "not an ISO-8601 time with a zone"
 // TimeBound converts a time that a client sent into a bound of a broker query, in which
 // 0 means "not sent". The start of 1970 therefore moves one microsecond back.
 func TimeBound(at int64) int64 {
-	if at == 0 {
-		return -1
-	}
-	return at
+	return cmp.Or(at, -1)
 }
 
 // ReadText stores a member that must be a valid name. Its error, like those of the other Read

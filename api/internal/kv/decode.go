@@ -125,8 +125,7 @@ func readExpiry(m *members, op *broker.KVOp) *broker.Rejection {
 
 func readCondition(m *members, op *broker.KVOp) *broker.Rejection {
 	if m.has("expect") {
-		expect := m.wholeOr("expect", -1)
-		op.Expect = &expect
+		op.Expect = new(m.wholeOr("expect", -1))
 	}
 	var ok bool
 	if op.Required, ok = m.flag("required"); !ok {

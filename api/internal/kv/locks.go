@@ -53,8 +53,7 @@ func readLockOperation(m *members) (broker.LockOp, *broker.Rejection) {
 		TTLSeconds: m.wholeOr("ttlSeconds", -1), Token: m.wholeOr("token", -1), Limit: m.wholeOr("limit", 1), Slot: m.wholeOr("slot", 0),
 	}
 	if m.set("owner") {
-		owner := text(m.get("owner"))
-		op.Owner = &owner
+		op.Owner = new(text(m.get("owner")))
 	}
 	switch renews := op.Kind == broker.LockRenew; {
 	case m.namesTenant():

@@ -35,12 +35,7 @@ type place struct {
 
 // HasParameter reports whether the route has a query parameter.
 func (v *Vocabulary) HasParameter(name []byte) bool {
-	for _, known := range v.parameters {
-		if known == string(name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.parameters, func(known string) bool { return known == string(name) })
 }
 
 // HasBody reports whether the route reads a body.

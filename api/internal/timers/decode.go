@@ -56,8 +56,7 @@ func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]broker.T
 			return err
 		}
 		d := opDecoder{at: at}
-		var rejection *broker.Rejection
-		if errors.As(orReject(d.decode(v), broker.ReasonBadTimerOp), &rejection) {
+		if rejection, ok := errors.AsType[*broker.Rejection](orReject(d.decode(v), broker.ReasonBadTimerOp)); ok {
 			return reject(rejection.Reason, "timer %d: %s", i, rejection.Detail)
 		}
 		ops = append(ops, d.TimerOp)

@@ -130,7 +130,7 @@ func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(int(s.Format.Load
 // checkpoints and none is usable, because the log before them has been deleted.
 func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
 	if len(found.Chains) == 0 {
-		if unread := (*os.PathError)(nil); errors.As(errors.Join(found.Why...), &unread) {
+		if unread, ok := errors.AsType[*os.PathError](errors.Join(found.Why...)); ok {
 			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // an I/O error is not damage
 		}
 		if len(found.Bad) > 0 {

@@ -502,8 +502,7 @@ func (s spans) translate(source int64) *int64 {
 	if i < 0 || source >= s[i].source+s[i].count {
 		return nil
 	}
-	at := s[i].target + source - s[i].source
-	return &at
+	return new(s[i].target + source - s[i].source)
 }
 
 // translateCursor returns the new offset for a cursor at source: the one after the

@@ -33,9 +33,7 @@ func (l *dlqOptions) replay() int {
 		}
 		if first {
 			sum.Matched = page.Matched
-			if goal == 0 {
-				goal = page.Matched
-			}
+			goal = cmp.Or(goal, page.Matched)
 		}
 		sum.Replayed += page.Replayed
 		sum.Duplicates, sum.Failed, sum.Remaining = page.Duplicates, page.Failed, page.Remaining
