@@ -125,7 +125,11 @@ func (d *Data) summary(b *strings.Builder) {
 
 // markdown writes the row with its metrics.
 func (l *RowLine) markdown(b *strings.Builder, dir string) {
-	fmt.Fprintf(b, "### Row %s: %s\n\n`%s`: medians of %d rounds", l.Row, l.Title, l.Command, l.Rounds)
+	rounds := "one round"
+	if l.Rounds != 1 {
+		rounds = fmt.Sprintf("medians of %d rounds", l.Rounds)
+	}
+	fmt.Fprintf(b, "### Row %s: %s\n\n`%s`: %s", l.Row, l.Title, l.Command, rounds)
 	if l.Seconds > 0 {
 		fmt.Fprintf(b, " of %g s", l.Seconds)
 	}
