@@ -101,7 +101,7 @@ func (l *Log) commitNext(due bool) (more bool, err error) {
 	}
 	if err != nil {
 		l.stop(err)
-		l.signal() // makes run exit if this is another goroutine
+		notify(l.wake) // makes run exit if this is another goroutine
 		if err != ErrClosed && l.c.OnFail != nil {
 			go l.c.OnFail(err)
 		}

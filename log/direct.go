@@ -46,7 +46,7 @@ func (w *directWriter) append(group []byte) error {
 		return err
 	}
 	if w.index++; w.index-w.first == manyGroups {
-		w.spares.more()
+		notify(w.spares.wake)
 	}
 	w.used += entrySize(group)
 	w.size = max(w.size, end)

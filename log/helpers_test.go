@@ -133,7 +133,7 @@ func addGroup(t *testing.T, l *Log, n int) {
 	}
 	last := l.last
 	l.mu.Unlock()
-	l.signal()
+	notify(l.wake)
 	if err := l.Wait(context.Background(), last); err != nil {
 		t.Fatal(err)
 	}

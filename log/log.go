@@ -301,7 +301,7 @@ func (l *Log) Append(rec []byte) queend.LSN {
 	l.mu.Unlock()
 	// EndTurn decrements turns before it reads the queue, so it cannot miss this record.
 	if l.turns.Load() == 0 {
-		l.signal()
+		notify(l.wake)
 	}
 	return lsn
 }
@@ -324,10 +324,10 @@ func (l *Log) push(g *group) *group {
 	return g
 }
 
-// signal wakes the committer without blocking.
-func (l *Log) signal() {
+// notify wakes the goroutine that waits on wake, without blocking.
+func notify(wake chan<- struct{}) {
 	select {
-	case l.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }
@@ -418,7 +418,7 @@ func (l *Log) Roll() {
 		return
 	}
 	l.push(&group{first: l.last + 1, roll: true})
-	l.signal()
+	notify(l.wake)
 }
 
 // Close commits the queued records, syncs them in every mode, and writes the clean-shutdown mark.
@@ -427,7 +427,7 @@ func (l *Log) Close() error {
 	l.mu.Lock()
 	l.closing = true
 	l.mu.Unlock()
-	l.signal()
+	notify(l.wake)
 	<-l.stopped
 	l.filling.Wait()
 	l.mu.Lock()

@@ -85,14 +85,6 @@ func (s *spares) take(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_WRONLY, 0)
 }
 
-// more wakes fill.
-func (s *spares) more() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
-
 // fill tops up the pool whenever it is woken, until quit is closed. It passes each round's result
 // to report, which may be nil, and retries after a failure.
 func (s *spares) fill(quit <-chan struct{}, report func(error)) {

@@ -25,7 +25,7 @@ func (d *disk) withSpares(t *testing.T) *Log {
 // fillSpares waits until the pool of spares is full.
 func (l *Log) fillSpares(t testing.TB) {
 	t.Helper()
-	l.spares.more()
+	notify(l.spares.wake)
 	for l.spares.count() < l.spares.ahead {
 		runtime.Gosched() // a file is being written
 	}
@@ -227,12 +227,12 @@ func TestASpareThatCannotBeMadeIsReported(t *testing.T) {
 	d.c.OnSpare = func(err error) { outcomes <- err }
 	l, _ := d.open(t)
 	must(t, os.Remove(l.spares.dir))
-	l.spares.more()
+	notify(l.spares.wake)
 	if err := <-outcomes; !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("without its directory: %v", err)
 	}
 	must(t, os.Mkdir(l.spares.dir, dirPerm))
-	l.spares.more()
+	notify(l.spares.wake)
 	must(t, <-outcomes)
 }
 
