@@ -55,20 +55,21 @@ func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 func (o observers) Reserved(p *state.Partition) { o.b.delivery.UpdateAllGroups(p) }
 
 func (o observers) GroupChanged(g *state.Group, isNew bool) {
-	traffic.NoteChange(g.Queue)
-	o.b.retention.GroupsChanged(g.Queue)
-	o.b.capacity.GroupsChanged(g.Queue)
-	o.b.timers.BacklogChanging(g.Queue)
+	o.groupsChanged(g.Queue)
 	o.b.delivery.GroupChanged(g, isNew)
 }
 
 func (o observers) GroupRemoving(g *state.Group) {
-	traffic.NoteChange(g.Queue)
-	o.b.retention.GroupsChanged(g.Queue)
-	o.b.capacity.GroupsChanged(g.Queue)
-	o.b.timers.BacklogChanging(g.Queue)
+	o.groupsChanged(g.Queue)
 	o.b.delivery.GroupRemoving(g)
 	o.b.losses.GroupRemoving(g)
+}
+
+func (o observers) groupsChanged(q *state.Queue) {
+	traffic.NoteChange(q)
+	o.b.retention.GroupsChanged(q)
+	o.b.capacity.GroupsChanged(q)
+	o.b.timers.BacklogChanging(q)
 }
 
 func (o observers) LabelAdded(l *state.Label) { o.b.delivery.LabelAdded(l) }
