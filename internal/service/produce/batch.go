@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/store"
 )
 
 // Batch sums up the pushes of one commit batch (see broker.Turn).
 type Batch struct {
 	Requests, messages uint64
-	bytes              int64 // counted against the write budget until the batch ends
+	bytes              int64           // counted against the write budget until the batch ends
+	lookup             *store.IDLookup // reused by its pushes
 }
 
 // PushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
@@ -22,8 +24,13 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 	if len(items) > PartItems {
 		return nil, engine.ErrMustWait
 	}
-	results := make([]PushResult, len(items))
-	c := svc.newPushCall(tenant, producer, items, results, pushSource{})
+	if batch.lookup == nil {
+		batch.lookup = svc.store.NewLookup()
+	}
+	c := pushCall{
+		svc: svc, lookup: batch.lookup, tenant: tenant, producer: producer,
+		items: items, envelopes: svc.EncryptItems(tenant, items), results: make([]PushResult, len(items)),
+	}
 	defer c.lookup.Release()
 	var step pushStep
 	svc.Locked(func() {
@@ -38,8 +45,8 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 		return nil, c.refused
 	}
 	batch.bytes += size
-	batch.add(results)
-	return results, nil
+	batch.add(c.results)
+	return c.results, nil
 }
 
 func (batch *Batch) add(results []PushResult) {

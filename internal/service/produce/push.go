@@ -111,7 +111,10 @@ type pushSource struct {
 
 // planPush is storePush without the wait for lsn.
 func (svc *Service) planPush(tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource) (lsn queend.LSN, spool bool, err error) {
-	c := svc.newPushCall(tenant, producer, items, results, from)
+	c := pushCall{
+		pushSource: from, svc: svc, lookup: svc.store.NewLookup(), tenant: tenant, producer: producer,
+		items: items, envelopes: svc.EncryptItems(tenant, items), results: results,
+	}
 	defer c.lookup.Release()
 	var step pushStep
 	err = svc.Plan(func() bool {
@@ -137,15 +140,6 @@ type pushCall struct {
 	results []PushResult
 	lsn     queend.LSN
 	refused error
-}
-
-func (svc *Service) newPushCall(
-	tenant queend.ID, producer *string, items []PushItem, results []PushResult, from pushSource,
-) pushCall {
-	return pushCall{
-		pushSource: from, svc: svc, lookup: svc.store.NewLookup(), tenant: tenant, producer: producer,
-		items: items, envelopes: svc.EncryptItems(tenant, items), results: results,
-	}
 }
 
 // pushStep is the result of one attempt.
