@@ -18,7 +18,7 @@ type Cluster struct {
 	Voters     int             `json:"voters"`
 	SingleNode bool            `json:"singleNode"`
 	Ready      bool            `json:"ready"`            // Self should get requests, and a write through it could commit
-	Reason     string          `json:"reason,omitempty"` // why it could not
+	Reason     string          `json:"reason,omitempty"` // why Self is not ready
 	Spare      int             `json:"spare"`            // voters that may still fail; negative without a majority
 	Version    int             `json:"clusterVersion"`   // 0 on a single node
 	Members    []ClusterMember `json:"members"`
