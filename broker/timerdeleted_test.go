@@ -84,6 +84,20 @@ func TestT27_AnEncryptedPayloadCreatesAnEncryptedQueue(t *testing.T) {
 	r.wantEncryption(true)
 }
 
+func TestT27_AnEncryptedDeadLetterCreatesAnEncryptedQueue(t *testing.T) {
+	r := encryptedRig(t)
+	r.applyTimers(bulkyTimer("k", Minute))
+	r.setEncryption(false)
+	r.deleteQueue("q")
+	r.cfg.EntryMaxBytes = 1 << 10
+	r.reopen()
+	for range 5 {
+		r.fireAfter(Minute)
+	}
+	assert.Equal(t, r.b.TimerStats().DeadLetters, uint64(1))
+	r.wantEncryption(true)
+}
+
 // populateEncryptedName deletes an encrypted queue that has a timer.
 func (r *rig) populateEncryptedName(queue string) {
 	op := timerOp("outlives", 80*Day)
