@@ -30,7 +30,7 @@ var _ = Routes.Add("POST /api/v1/lease/:leaseId/extend", httpx.ReadWrite, httpx.
 	httpx.Answer("renew", extendLease).Reading(extendBody{}), httpx.Awaits|httpx.OptionalBody)
 
 // extendLease follows docs/rules/rules.md, S4.
-func extendLease(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
+func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 	id := r.Param("leaseId")
 	body := extendBody{Seconds: 60}
 	if !bytes.Contains(r.JSONBody(), []byte("seconds")) { // any such body will do, since SDKs send {}, [] or nothing
@@ -38,6 +38,8 @@ func extendLease(ctx context.Context, r *httpx.Request) (httpx.Appended, error) 
 	} else if err := r.Decode(&body); err != nil {
 		return nil, err
 	}
+	ctx, cancel := r.StatementContext() // the time for decoding does not count
+	defer cancel()
 	renewed, earliest, err := r.Broker.Extend(ctx, r.Tenant, id, int64(body.Seconds))
 	if err != nil {
 		return nil, err

@@ -326,6 +326,8 @@ func partitionLiveness(ctx context.Context, r *httpx.Request) (*livenessPage, er
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := r.StatementContext() // a long history must not use up the time for the listing
+	defer cancel()
 	byName, err := queuesByName(ctx, r)
 	if err != nil {
 		return nil, err

@@ -130,6 +130,8 @@ func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) 
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := r.StatementContext() // a long history must not use up the time for the listing
+	defer cancel()
 	rows, err := queuesByName(ctx, r)
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ type queryBody struct {
 var _ = Routes.Add("POST /streams/v1/queries", httpx.ReadWrite, httpx.ByHandler,
 	httpx.Answer("register query", register).Reading(queryBody{}), httpx.Awaits)
 
-func register(ctx context.Context, r *httpx.Request) (*queryRegistered, error) {
+func register(_ context.Context, r *httpx.Request) (*queryRegistered, error) {
 	req, err := decodeRegistration(r.JSONBody(), r.Top())
 	if err != nil {
 		return nil, httpx.Invalid(err.Error())
@@ -50,6 +50,8 @@ func register(ctx context.Context, r *httpx.Request) (*queryRegistered, error) {
 	if !r.MayUse(req.Source) || req.Sink != "" && !r.MayUse(req.Sink) {
 		return nil, httpx.ErrResponded
 	}
+	ctx, cancel := r.StatementContext() // the time for decoding does not count
+	defer cancel()
 	out, err := r.Broker.RegisterStream(ctx, r.Tenant, req)
 	switch {
 	case err != nil:

@@ -22,7 +22,7 @@ var _ = Routes.Add("POST /streams/v1/state/get", httpx.ReadOnly, httpx.ByHandler
 	httpx.Answer("read state", readState).Reading(streamStateBody{}), httpx.Awaits)
 
 // readState streams its response, which has no size limit.
-func readState(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
+func readState(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	req, err := decodeRead(r.JSONBody(), r.Top())
 	if err != nil {
 		return nil, httpx.Invalid(err.Error())
@@ -30,6 +30,8 @@ func readState(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	if !r.MayUsePartition(req.Partition, true) {
 		return nil, httpx.ErrResponded
 	}
+	ctx, cancel := r.StatementContext() // the time for decoding does not count
+	defer cancel()
 	snapshot, err := r.Broker.StreamState(ctx, r.Tenant, req)
 	if err != nil {
 		return nil, err
