@@ -68,7 +68,7 @@ func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenan
 // Add plans one item. ready is false if the duplicate check needs the disk. That check comes
 // first, so a duplicate takes no offset (R80).
 func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
-	return p.add(p.target(it), it, segment.Hash(it.TxnID))
+	return p.add(p.findTarget(it), it, segment.Hash(it.TxnID))
 }
 
 // add is Add, given the item's target and the hash of its TxnID.
@@ -130,7 +130,7 @@ func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 		var hashes [step]uint64
 		wanted := make([]uint64, 0, step)
 		for i := range some {
-			targets[i], hashes[i] = p.target(&some[i]), segment.Hash(some[i].TxnID)
+			targets[i], hashes[i] = p.findTarget(&some[i]), segment.Hash(some[i].TxnID)
 			if targets[i].mayHave(some[i].TxnID) {
 				wanted = append(wanted, dedup.Hash(targets[i].id, hashes[i]))
 			}
@@ -201,8 +201,15 @@ func (p *PushPlan) windowStart(tg *target) int64 {
 	return p.rec.Timestamp - tg.queue.opts.DedupWindowSeconds*state.Second
 }
 
-// target finds or adds the target of an item.
+// target is findTarget, and also prepares the queue for the item.
 func (p *PushPlan) target(it *PushItem) *target {
+	tg := p.findTarget(it)
+	tg.queue.encryptFor(it)
+	return tg
+}
+
+// findTarget finds or adds the target of an item.
+func (p *PushPlan) findTarget(it *PushItem) *target {
 	name := cmp.Or(it.Partition, state.DefaultPartition)
 	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
 		return tg

@@ -34,7 +34,6 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 func (svc *Service) EnsurePartition(tenant queend.ID, it *PushItem) *state.Partition {
 	p := svc.NewPushPlan(svc.Begin(), nil, tenant, nil)
 	tg := p.target(it)
-	tg.queue.encryptFor(it)
 	p.create(tg)
 	svc.Commit(p.rec)
 	return svc.State.Partitions.Get(tg.id)
