@@ -94,7 +94,8 @@ func (ps *peers) caughtUp() bool {
 func (ps *peers) quorumAge() time.Duration {
 	var ages []time.Duration
 	for _, id := range ps.members.voters() {
-		if p := ps.of(id); id == ps.self {
+		p := ps.of(id)
+		if id == ps.self {
 			ages = append(ages, 0)
 		} else if p.reported {
 			ages = append(ages, ps.since(p.reportedAt))

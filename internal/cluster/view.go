@@ -58,7 +58,8 @@ func (c *core) status() Status {
 		s.LSN = c.tenure.stream.Durable()
 	}
 	head := c.applied
-	if p := c.peers.of(c.leader); c.leads() {
+	p := c.peers.of(c.leader)
+	if c.leads() {
 		s.Role, s.QuorumAge = RoleLeader, own.QuorumAge
 	} else if p.Leads && p.QuorumAge >= 0 {
 		head, s.QuorumAge = max(head, p.Stable), p.QuorumAge+c.since(p.reportedAt)
@@ -89,7 +90,8 @@ func (c *core) status() Status {
 func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus {
 	s := MemberStatus{ID: m.ID, Address: m.Address, Voter: m.Voter, Leader: m.ID == c.leader, Local: m.ID == c.self, Reachable: true}
 	r := own
-	if p := c.peers.of(m.ID); !s.Local {
+	p := c.peers.of(m.ID)
+	if !s.Local {
 		r, s.Reachable, s.ClockOffset, s.Silence = &p.report, c.peers.reachable(p), p.offset, -1
 		if p.reported {
 			s.Silence = c.since(p.reportedAt)

@@ -266,7 +266,8 @@ func (r *Request) readCoding() bool {
 	}
 	sent := string(bytes.Join(r.Ctx.Request.Header.PeekAll("Content-Encoding"), []byte(", ")))
 	for name := range strings.SplitSeq(strings.ToLower(sent), ",") {
-		switch name = strings.TrimSpace(name); {
+		name = strings.TrimSpace(name)
+		switch {
 		case name == "" || name == "identity":
 		case r.coding == nil && (name == "gzip" || name == "x-gzip"):
 			r.coding = transport.GzipCoding

@@ -180,7 +180,8 @@ func decodeListing(body []byte, top httpx.Place) (broker.KVListing, error) {
 	q, rejected := readListing(m)
 	q.Namespace = text(m.get("namespace"))
 	var ok bool
-	switch q.IncludeExpired, ok = m.flag("includeExpired"); {
+	q.IncludeExpired, ok = m.flag("includeExpired")
+	switch {
 	case rejected != nil:
 		return q, rejected
 	case m.namesTenant():

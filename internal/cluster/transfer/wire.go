@@ -148,7 +148,8 @@ func (w *wire) readBytes(length int) ([]byte, error) {
 			return nil, err
 		}
 		n, err := w.conn.Read(rest)
-		switch rest = rest[n:]; {
+		rest = rest[n:]
+		switch {
 		case err == nil || len(rest) == 0:
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return nil, fmt.Errorf("the peer was silent for %v: %w", silenceLimit, err)

@@ -89,7 +89,8 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 			stored.Holder, stored.Messages = svc.delivery.Holder(cur), int64(f.BatchEnd-row.First+1)
 		}
 	})
-	if last := page.last; page.more {
+	if page.more {
+		last := page.last
 		nextAfter = bookmark{"leases", last.Since, []string{last.Queue, last.Group, last.Partition}}.String()
 	}
 	return page.rows(), nextAfter, svc.AwaitAll(ctx)

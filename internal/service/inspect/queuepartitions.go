@@ -59,7 +59,8 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		if !strings.HasPrefix(p.Name, query.Prefix) {
 			return
 		}
-		switch key = (ranked{name: p.Name, partition: p}); order {
+		key = ranked{name: p.Name, partition: p}
+		switch order {
 		case ByBacklog:
 			backlog, _ := backlogOf(nil, p, groups)
 			key.rank = -backlog

@@ -53,7 +53,8 @@ func (svc *Service) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, n
 			row.OldestLease = min(cmp.Or(row.OldestLease, state.Never), cur.Inflight.Claimed)
 		}
 	})
-	if last := list.page.last; list.page.more {
+	if list.page.more {
+		last := list.page.last
 		nextAfter = bookmark{"workers", 0, []string{last.Queue, last.Group, last.Worker, last.Address.String()}}.String()
 	}
 	return list.page.rows(), nextAfter, svc.AwaitAll(ctx)

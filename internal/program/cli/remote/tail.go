@@ -156,7 +156,8 @@ func (t *tailer) seek(ctx context.Context, names []string, lastOnly bool) error 
 		}
 		var left []string
 		for i, f := range found {
-			if at := t.positions[inside[i]]; len(f.Records) > 0 {
+			at := t.positions[inside[i]]
+			if len(f.Records) > 0 {
 				at.advance(&f.Records[0])
 			} else if f.Error == "" && f.HighWatermark > at.next {
 				left = append(left, inside[i])
