@@ -10,7 +10,7 @@ import (
 // When the pause ends, a sweep wakes the pops that are still parked. A pause therefore needs one
 // timer, however many partitions the queue has.
 
-// Paused reports whether a group is paused now. It reads the clock only for a group that has ever been paused.
+// Paused reports whether a group is paused now. It reads the clock only if the group was paused and not resumed.
 func (d *Dispatcher) Paused(g *state.Group) bool { return g.PausedUntil > 0 && g.Paused(d.Now()) }
 
 // armPause sets the timer for the end of a group's pause, if it has one.
