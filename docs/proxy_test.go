@@ -228,3 +228,29 @@ func TestNginxRepeatsAPopButNoPushAfterALostResponse(t *testing.T) {
 		t.Errorf("the pop was sent %d times", count)
 	}
 }
+
+// A rolling restart makes every member fail within the ten seconds for which nginx avoids one.
+func TestNginxStillServesAfterEveryMemberHasFailed(t *testing.T) {
+	t.Parallel()
+	needTools(t, "nginx")
+	var recovered atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if !recovered.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		fmt.Fprint(w, "served")
+	}))
+	defer server.Close()
+	member := server.Listener.Addr().String()
+	members := [3]string{member, member, member}
+	n := startNginx(t, members, members)
+
+	for url, tenant := range map[string]string{n.prefixed: tenantOnA, n.tenants: tenantOnB} {
+		recovered.Store(false)
+		for range 2 * len(members) {
+			expect(t, 502, "nginx", url+"/api/v1/push", pushTo("q", "x"), "x-queen-tenant", tenant)
+		}
+		recovered.Store(true)
+		expect(t, 200, "served", url+"/api/v1/push", pushTo("q", "x"), "x-queen-tenant", tenant)
+	}
+}
