@@ -65,6 +65,9 @@ func (r Runs) Insert(run Run) Runs {
 	if n := len(r); n > 0 && r[n-1].Last >= run.First {
 		return r
 	}
+	if len(r) == cap(r) { // append would double the capacity, and runs can be most of the heap
+		r = append(slices.Grow(Runs(nil), len(r)+len(r)/4+1), r...)
+	}
 	return append(r, run)
 }
 
@@ -75,5 +78,5 @@ func (r Runs) Replace(gone []queend.FileID, run Run) Runs {
 		return x.First <= run.Last && slices.Contains(gone, x.File)
 	})
 	i := sort.Search(len(kept), func(i int) bool { return kept[i].First >= run.First })
-	return slices.Insert(kept, i, run)
+	return slices.Concat(kept[:i], Runs{run}, kept[i:]) // without the capacity of the replaced runs
 }

@@ -190,6 +190,9 @@ func (w *Writer) End() error {
 	return nil
 }
 
+// Size returns the size that the file would have with the runs that have ended.
+func (w *Writer) Size() int64 { return int64(w.pos) + int64(len(w.footer)) + trailSize }
+
 // appendRunFilter appends the crc and the filter of a run.
 func appendRunFilter(dst []byte, hashes []uint64) []byte {
 	at := len(dst)

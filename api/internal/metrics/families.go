@@ -169,6 +169,7 @@ var (
 	segmentFiles    = gauge("queend_segment_files", "Segment files.")
 	segmentBytes    = gauge("queend_segment_bytes", "Their size.")
 	segmentDead     = gauge("queend_segment_dead_bytes", "Bytes of them that are needed no more.")
+	segmentRuns     = gauge("queend_segment_runs", "Runs of messages in segment files; each takes 80 bytes of memory.")
 	tailBytes       = gauge("queend_tail_bytes", "Messages in memory that are in no segment yet.")
 	dedupIndexBytes = gauge("queend_dedup_index_bytes", "Size of the files of the dedup index.")
 	identifierBytes = gauge("queend_dedup_memory_bytes", "Memory of transaction ids, by where they are from.", "kind")

@@ -150,6 +150,7 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 		fsyncSeconds.histogramOf(&l.SyncTimes, l.Syncs, l.SyncTotal.Seconds(), 1e-6), groupRecords.histogramOf(&l.Sizes, l.Groups, float64(l.Records), 1),
 		fsyncMax.sample(l.SyncMax.Seconds()), logDisk.sample(float64(l.DiskBytes)), logSpare.sample(float64(l.SpareBytes)),
 		segmentFiles.sample(float64(s.Storage.SegmentFiles)), segmentBytes.sample(float64(s.Storage.SegmentBytes)),
+		segmentRuns.sample(float64(s.Storage.SegmentRuns)),
 		segmentDead.sample(float64(s.Storage.DeadBytes)), tailBytes.sample(float64(s.Storage.TailBytes)),
 		identifierBytes.sample(float64(s.Storage.FreshBytes), "tail"), identifierBytes.sample(float64(s.Storage.IDCacheBytes), "segments"),
 		queuesTotal.sample(float64(s.Queues)), partitionsTotal.sample(float64(s.Partitions)), leasesTotal.sample(float64(s.Leases)), groupsTotal.sample(float64(s.Groups)), readyTotal.sample(float64(s.Ready)),

@@ -38,6 +38,7 @@ type openFile struct {
 	id    queend.FileID
 	f     *os.File
 	r     *segment.Reader
+	size  int64
 	users int
 	place *list.Element // nil once evicted; the last user then closes the file
 }
@@ -62,6 +63,11 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 		defer s.release(f)
 		err = fn(f.r)
 	}
+	return s.noted(id, err)
+}
+
+// noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
+func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
 		s.NoteDamage(err.Error())
@@ -137,7 +143,7 @@ func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
 		var r *segment.Reader
 		if r, err = segment.NewReader(f, st.Size()); err == nil {
 			if r.File() == id {
-				return &openFile{id: id, f: f, r: r}, nil
+				return &openFile{id: id, f: f, r: r, size: st.Size()}, nil
 			}
 			err = fmt.Errorf("%w: it is segment file %d", datadir.ErrDamaged, r.File())
 		}

@@ -22,7 +22,7 @@ const (
 	// installStep is how many runs one record installs, so that applying it holds the lock for a
 	// millisecond or less.
 	installStep = 500
-	// snapshotStep is how many partitions a flush or merge examines in one hold of the lock.
+	// snapshotStep is how many partitions a flush examines in one hold of the lock.
 	snapshotStep = 1000
 	writeTries   = 3
 	// shortTail is the size below which a merge encodes a run again. It copies a longer run as it is.
@@ -94,7 +94,7 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	p.flushed()
 	s.step("segments written")
 	for i := range files {
-		lsn = s.install(&files[i], nil, nil)
+		lsn = s.install(&files[i], nil)
 	}
 	s.Locked(func() { s.dropTailIDs(drop) })
 	s.lastFlush = lsn

@@ -16,7 +16,7 @@ import (
 
 // A merge rewrites several segment files as fewer, and leaves out expired payloads and unused
 // runs. Files are grouped in tiers by size, and merged when a tier is full or half of a file is
-// dead.
+// dead. Files that are too large for any tier are merged by a join (see join.go).
 //
 // The old files stay until the new ones are complete, so a merge needs space. It takes at most half
 // of what there is, because the log and flushes go on writing: half of the room until the disk gate
@@ -42,32 +42,62 @@ func (s *Store) MergeIfDue() (err error) {
 		err = cmp.Or(err, s.SyncLocal()) // also for the records of retention, which does not wait
 		s.Report(engine.JobMerge, err)
 	}()
-	for range mergesPerRound {
-		var files []queend.FileID
+	for round := range mergesPerRound {
 		space, unknown := engine.MeasureDisk(&s.Config)
 		if unknown != nil {
 			s.Report(engine.JobDiskCheck, unknown)
 		}
+		var files []queend.FileID
 		s.Locked(func() {
 			s.dropUnused()
+			s.planJoin(space)
 			files = s.chooseMerge(space)
-			for _, id := range files {
-				s.Files.Pin(id)
-			}
 		})
-		if len(files) == 0 {
+		switch {
+		case s.join.merge != nil && (len(files) == 0 || round == 0): // other merges delay a join, but cannot stop it
+			err = s.continueJoin()
+		case len(files) > 0:
+			err = s.mergeAll(files)
+		default:
 			return nil
 		}
-		err := s.merge(files)
-		for _, id := range files {
-			s.Files.Unpin(id)
-		}
 		if err != nil {
-			return fmt.Errorf("merge of segment files %v: %w", files, err)
+			return err
 		}
 		s.step("merged")
 	}
 	return nil
+}
+
+// mergeAll runs a merge of some files to its end.
+func (s *Store) mergeAll(files []queend.FileID) error {
+	partitions, err := s.partitionsIn(files)
+	m := &merge{files: files, partitions: partitions}
+	for done := false; err == nil && !done; {
+		done, err = s.advance(m)
+	}
+	if err != nil {
+		return fmt.Errorf("merge of segment files %v: %w", files, err)
+	}
+	return nil
+}
+
+// partitionsIn returns the partitions that the footers of some files name, in ascending order.
+func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
+	var ids []queend.PartitionID
+	for _, id := range files {
+		err := s.Files.use(id, func(r *segment.Reader) error {
+			return r.Entries(func(e segment.Entry) error {
+				ids = append(ids, e.Partition)
+				return nil
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
 }
 
 // dropUnused retires the files whose runs no partition uses.
@@ -88,6 +118,7 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	tiers := map[int][]*index.File{}
 	for _, f := range s.State.Catalog.Files {
 		switch {
+		case s.join.merge.reads(f.ID):
 		case 2*f.Dead >= f.Bytes:
 			dead = append(dead, f)
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
@@ -132,207 +163,6 @@ func (s *Store) fitOneMerge(files []*index.File, room int64) (ids []queend.FileI
 		}
 	}
 	return ids
-}
-
-// source is a run that a merge reads.
-type source struct {
-	file  queend.FileID
-	entry segment.Entry
-}
-
-// mergePart is the share of one partition in a merge.
-type mergePart struct {
-	id      queend.PartitionID
-	sources []source // runs that are still in use, by offset
-	start   queend.Offset
-	// Ids older than cutoff may be dropped. It is 0 unless the first source is the partition's
-	// oldest run, because runs must stay contiguous.
-	cutoff int64
-	leased queend.Offset // the lowest leased offset, or End; ids from there on are kept whatever their age
-	bytes  int64         // estimated size after the merge
-}
-
-// merge rewrites the used runs of some pinned files, and replaces these files with the new ones.
-func (s *Store) merge(files []queend.FileID) error {
-	parts, err := s.mergeParts(files)
-	if err != nil {
-		return err
-	}
-	alive := map[queend.FileID]int{}
-	for i := range parts {
-		for _, src := range parts[i].sources {
-			alive[src.file]++
-		}
-	}
-	written, err := s.writeMerged(parts)
-	if err == nil {
-		s.step("merge written")
-		err = s.installMerge(files, written, alive)
-	}
-	if err != nil {
-		for i := range written {
-			s.Files.closeFile(written[i].id)
-		}
-		s.discard(written...)
-	}
-	return err
-}
-
-// installMerge logs a merge. It fails if partitions use more runs of the old files than the merge
-// has copied, because retiring the files would then lose messages.
-func (s *Store) installMerge(files []queend.FileID, written []writtenFile, alive map[queend.FileID]int) error {
-	var err error
-	s.Locked(func() {
-		for _, id := range files {
-			if f := s.State.Catalog.Files[id]; f == nil || f.Runs > alive[id] {
-				err = fmt.Errorf("segment file %d has more runs in use than the merge has copied", id)
-			}
-		}
-	})
-	if err != nil {
-		return err
-	}
-	if len(written) == 0 {
-		s.Locked(func() {
-			rec := s.BeginLocal()
-			for _, id := range files {
-				rec.Add(&state.FileGone{ID: id})
-			}
-			s.CommitLocal(rec)
-		})
-	}
-	for i := range written {
-		var gone []queend.FileID
-		if i == len(written)-1 {
-			gone = files
-		}
-		s.install(&written[i], files, gone)
-	}
-	return nil
-}
-
-// mergeParts lists the runs in the files that partitions still use.
-func (s *Store) mergeParts(files []queend.FileID) ([]mergePart, error) {
-	byID := map[queend.PartitionID][]source{}
-	for _, id := range files {
-		err := s.Files.use(id, func(r *segment.Reader) error {
-			return r.Entries(func(e segment.Entry) error {
-				byID[e.Partition] = append(byID[e.Partition], source{id, e})
-				return nil
-			})
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	var parts []mergePart
-	for step := range slices.Chunk(slices.Sorted(maps.Keys(byID)), snapshotStep) {
-		s.Locked(func() {
-			for _, id := range step {
-				if p := s.State.Partitions.Get(id); p != nil {
-					if m := s.mergePart(p, byID[id]); len(m.sources) > 0 {
-						parts = append(parts, m)
-					}
-				}
-			}
-		})
-	}
-	return parts, nil
-}
-
-func (s *Store) mergePart(p *state.Partition, all []source) mergePart {
-	m := mergePart{id: p.ID, start: p.Start}
-	m.leased, _ = p.LeasedIDs(s.LoggedNow())
-	for _, src := range all {
-		i := p.Runs().At(src.entry.First)
-		if i == len(p.Runs()) || p.Runs()[i].File != src.file || p.Runs()[i].Pos != src.entry.Pos {
-			continue // dropped or merged in the meantime
-		}
-		m.sources = append(m.sources, src)
-		if src.entry.Last >= p.Start {
-			m.bytes += int64(src.entry.Bytes)
-		}
-		if i == 0 {
-			m.cutoff = s.LoggedNow() - s.IDWindow(p)
-		}
-	}
-	slices.SortFunc(m.sources, func(a, b source) int { return cmp.Compare(a.entry.First, b.entry.First) })
-	return m
-}
-
-// writeMerged durably writes the files of a merge. With an error it returns the files that were complete by then.
-func (s *Store) writeMerged(parts []mergePart) ([]writtenFile, error) {
-	p := s.pacer()
-	var files []writtenFile
-	write := func(parts []mergePart) error {
-		if len(parts) == 0 {
-			return nil
-		}
-		f, err := s.writeSegment(engine.JobMerge, p.pace, func(w *segment.Writer) error {
-			for i := range parts {
-				if err := s.copyPart(w, &parts[i]); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err == nil {
-			files = append(files, f)
-		}
-		return err
-	}
-	var shared []mergePart
-	for i := range parts {
-		if parts[i].bytes < ownFileBytes {
-			shared = append(shared, parts[i])
-		} else if err := write(parts[i : i+1]); err != nil {
-			return files, err
-		}
-	}
-	err := write(shared)
-	return files, err
-}
-
-// copyPart copies the runs of a partition, and joins adjacent ones.
-func (s *Store) copyPart(w *segment.Writer, m *mergePart) error {
-	joins := func(i int) bool { // whether source i continues source i-1
-		return i > 0 && i < len(m.sources) && m.sources[i-1].entry.Last+1 == m.sources[i].entry.First
-	}
-	for i := range m.sources {
-		src := &m.sources[i]
-		if !joins(i) {
-			if i > 0 {
-				if err := w.End(); err != nil {
-					return err
-				}
-			}
-			w.Begin(src.entry.Queue, src.entry.Partition)
-		}
-		err := s.Files.use(src.file, func(r *segment.Reader) error {
-			from := src.entry.First
-			if i == 0 && m.cutoff > 0 {
-				var err error
-				if from, err = firstNeeded(r, src, m); err != nil {
-					return err
-				}
-			}
-			return w.Copy(r, src.entry, from, m.start, !joins(i) && !joins(i+1))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return w.End()
-}
-
-// firstNeeded returns the first offset of a run whose id must be kept. It always keeps the last,
-// because only retention drops whole runs.
-func firstNeeded(r *segment.Reader, src *source, m *mergePart) (queend.Offset, error) {
-	e := &src.entry
-	placed := runOf(src.file, e)
-	n := runRead{queue: e.Queue, owner: e.Partition, run: placed.Run}
-	from, err := firstInRun(r, &n, m.cutoff)
-	return max(min(from, m.start, m.leased, e.Last), e.First), err
 }
 
 // DeleteRetiredFiles deletes the retired segment files that are no longer needed (see index.Pins).

@@ -86,23 +86,22 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 }
 
 // install adds a written file to the catalog and gives the partitions their runs in it, in several
-// records if there are many. The last record retires the files in gone, and its LSN is returned. A
-// crash in between is harmless: some partitions use the new file, and the others keep their old
+// records if there are many, and returns the LSN of the last. replaces lists the sources of a merge.
+// A crash in between is harmless: some partitions use the new file, and the others keep their old
 // runs or tails.
-func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn queend.LSN) {
-	step := s.InstallStep
-	for from, last := 0, false; !last; from += step {
-		last = from+step >= len(f.runs)
-		part := f.runs[from:min(from+step, len(f.runs))]
+func (s *Store) install(f *writtenFile, replaces []queend.FileID) (lsn queend.LSN) {
+	for rest, first := f.runs, true; first || len(rest) > 0; first = false {
 		s.Locked(func() {
+			part := rest[:min(s.InstallStep, len(rest))]
+			if len(replaces) > 0 {
+				part = s.fitOneStep(part)
+			}
+			rest = rest[len(part):]
 			rec := s.BeginLocal()
-			if from == 0 {
+			if first {
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
 			}
 			rec.Add(&state.FileRuns{ID: f.id, Replaces: replaces, Runs: part})
-			if last && len(gone) > 0 {
-				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes, Gone: gone})
-			}
 			lsn = s.CommitLocal(rec)
 			s.State.Catalog.CountRaw(f.id, f.raw)
 			for i := range part {
@@ -114,4 +113,19 @@ func (s *Store) install(f *writtenFile, replaces, gone []queend.FileID) (lsn que
 		s.step("runs announced")
 	}
 	return lsn
+}
+
+// fitOneStep returns as many of the merged runs as can be installed in one hold of the lock.
+// Installing one visits all runs of its partition.
+func (s *Store) fitOneStep(merged []state.PartitionRun) []state.PartitionRun {
+	visited := 0
+	for i := range merged {
+		if visited >= runStep {
+			return merged[:i]
+		}
+		if p := s.State.Partitions.Get(merged[i].Partition); p != nil {
+			visited += len(p.Runs())
+		}
+	}
+	return merged
 }

@@ -17,6 +17,8 @@ type StorageStats struct {
 	DedupIndexBytes int64
 	// CheckpointAge is the time since the newest checkpoint began, or since the start.
 	CheckpointAge int64
+	// SegmentRuns counts the runs that partitions use, each of which takes memory.
+	SegmentRuns int
 }
 
 // Stats returns the current metrics. The caller holds the lock.
@@ -35,6 +37,7 @@ func (s *Store) Stats() StorageStats {
 	out.IDCacheHits, out.IDCacheMiss = s.ids.asked()
 	for _, f := range st.Catalog.Files {
 		out.SegmentBytes += f.Bytes
+		out.SegmentRuns += f.Runs
 		out.DeadBytes += f.Dead
 	}
 	return out

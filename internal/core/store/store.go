@@ -45,6 +45,7 @@ type Store struct {
 
 	checkpoints checkpoints // under checkpointing
 	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
+	join        joinState   // under merging
 	made        checkpointsMade
 	indexFiles  indexFiles
 	periodic    atomic.Pointer[PeriodicDigest]

@@ -1,0 +1,183 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/index"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// Every run takes memory, and with very many partitions a flush fills a whole file with runs of
+// one or two messages. A join is a merge of many such files. It writes files that each cover a
+// range of partitions, in longer runs, and later joins take these files again until their runs are
+// long enough. The number of short runs therefore depends on the partitions, not on the messages.
+//
+// A join can take minutes, so other merges run between its files. Its progress is not stored:
+// after a restart, a survey of the runs finds what is left.
+
+// joinTier says that the files whose runs average less than runBytes are joined once that divides
+// the number of their runs by factor.
+type joinTier struct {
+	runBytes int64
+	factor   int
+}
+
+// Each tier includes the files of the one before, whose runs may lie between its own. Its factor
+// must be higher, or those runs alone would make it due.
+var joinTiers = []joinTier{{1 << 10, 8}, {4 << 10, 12}, {64 << 10, 32}}
+
+const (
+	// runMemory is the size of an index.Run.
+	runMemory = 80
+	// joinFiles is the most files in one join. It bounds the read buffers and the records that list them.
+	joinFiles = 512
+	// surveyInterval is the time between surveys while the runs do not grow. Such a survey resumes
+	// after a failure or a lack of room.
+	surveyInterval = 10 * state.Minute
+)
+
+// joinState is the running join, and when to look for the next one. The zero value looks at once.
+type joinState struct {
+	merge      *merge // nil if none is running
+	surveyRuns int    // the number of runs at which the next survey is due
+	surveyAt   int64  // the time at which it is due at the latest
+}
+
+// planJoin begins a join if one is due, and abandons one that has run out of room. The caller holds
+// the lock, which is released in between.
+func (s *Store) planJoin(space engine.DiskSpace) {
+	j := &s.join
+	if j.merge != nil {
+		if space.Room <= 0 {
+			j.merge = nil // the merges that free space may need its files
+		}
+		return
+	}
+	runs := 0
+	for _, f := range s.State.Catalog.Files {
+		runs += f.Runs
+	}
+	if space.Room <= 0 || runs < j.surveyRuns && s.Config.Now() < j.surveyAt {
+		return
+	}
+	// A survey visits every partition and run, so it waits for a proportional number of new runs.
+	j.surveyRuns, j.surveyAt = runs+(runs+s.State.Partitions.Len())/8+1, s.Config.Now()+surveyInterval
+	for _, tier := range joinTiers {
+		if j.merge = s.chooseJoin(tier, space.Room/2); j.merge != nil {
+			return
+		}
+	}
+}
+
+// continueJoin writes the next file of the running join, which ends with its first error.
+func (s *Store) continueJoin() error {
+	m := s.join.merge
+	done, err := s.advance(m)
+	if err != nil {
+		s.join.merge = nil
+		return fmt.Errorf("join of %d segment files: %w", len(m.files), err)
+	}
+	if done {
+		s.join = joinState{}
+	}
+	return nil
+}
+
+// chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.
+func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
+	catalog := s.State.Catalog.Files
+	files := slices.DeleteFunc(s.State.Catalog.IDs(), func(id queend.FileID) bool {
+		return catalog[id].LiveBytes() >= tier.runBytes*int64(catalog[id].Runs)
+	})
+	if len(files) < tier.factor { // adjacent runs are in different files
+		return nil
+	}
+	found := s.survey(files)
+	// The files of partitions that are no longer written would only be copied.
+	found = s.narrow(found, func(f *index.File, neighbours int) bool { return 2*neighbours >= f.Runs })
+	if !found.divides(tier.factor) {
+		return nil
+	}
+	overdue := found.divides(tier.factor * 3 / 2)
+	// If not all files fit, then joining the oldest is better than nothing.
+	count := 0
+	found = s.narrow(found, func(f *index.File, _ int) bool {
+		count, room = count+1, room-f.LiveBytes()
+		return count <= joinFiles && room >= 0
+	})
+	if !found.divides(2) {
+		return nil
+	}
+	found.overdue = overdue
+	return &found.merge
+}
+
+// survey is a possible join, and what it would gain.
+type survey struct {
+	merge
+	before, after int   // the number of runs
+	neighbours    []int // for each file, how often one of its runs adjoins another run of the join
+}
+
+func (v *survey) divides(factor int) bool { return v.after > 0 && v.before >= factor*v.after }
+
+// survey finds the runs of some files in the partitions. The result is empty if the runs take too
+// little memory to be worth a join, which is a quarter of the size of a file.
+func (s *Store) survey(files []queend.FileID) *survey {
+	runs := int64(0)
+	for _, id := range files {
+		runs += int64(s.State.Catalog.Files[id].Runs)
+	}
+	if runs*runMemory < s.Config.SegmentBytes/4 {
+		return &survey{}
+	}
+	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
+	visited := 0
+	for p := range s.State.Partitions.All() {
+		v.add(p)
+		if visited += 1 + len(p.Runs()); visited >= runStep {
+			visited = 0
+			s.Unlocked(s.yield)
+		}
+	}
+	return v
+}
+
+// add counts the runs that a partition has in the surveyed files.
+func (v *survey) add(p *state.Partition) {
+	runs, before := p.Runs(), v.before
+	previous, adjoins := 0, false
+	for i := range runs {
+		file, found := slices.BinarySearch(v.files, runs[i].File)
+		switch {
+		case found && adjoins:
+			v.before++
+			v.neighbours[previous]++
+			v.neighbours[file]++
+		case found:
+			v.before++
+			v.after++
+		}
+		previous, adjoins = file, found
+	}
+	if v.before > before {
+		v.partitions = append(v.partitions, p.ID)
+	}
+}
+
+// narrow returns the survey of those files of v that keep accepts. It offers the oldest first.
+func (s *Store) narrow(v *survey, keep func(f *index.File, neighbours int) bool) *survey {
+	var files []queend.FileID
+	for i, id := range v.files {
+		if keep(s.State.Catalog.Files[id], v.neighbours[i]) {
+			files = append(files, id)
+		}
+	}
+	if len(files) == len(v.files) {
+		return v
+	}
+	return s.survey(files)
+}

@@ -1,0 +1,51 @@
+package store
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// countedReader counts its reads, and fails them with err if that is set.
+type countedReader struct {
+	io.ReaderAt
+	reads int
+	err   error
+}
+
+func (c *countedReader) ReadAt(b []byte, at int64) (int, error) {
+	if c.reads++; c.err != nil {
+		return 0, c.err
+	}
+	return c.ReaderAt.ReadAt(b, at)
+}
+
+func TestReadAheadReturnsTheBytesAndErrorsOfItsFileInFewReads(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	content := make([]byte, 20*readAheadBytes)
+	for i := range content {
+		content[i] = byte(random.Uint32())
+	}
+	file := &countedReader{ReaderAt: bytes.NewReader(content)}
+	r := &readAhead{file: file}
+	read := func(at, n int) error {
+		b := make([]byte, n)
+		got, err := r.ReadAt(b, int64(at))
+		assert.Assert(t, err != nil || got == n && bytes.Equal(b, content[at:at+n]), "%d bytes at %d", n, at)
+		return err
+	}
+	for at := 0; at < len(content)/2; at += 64 {
+		assert.NilError(t, read(at, 64))
+		assert.NilError(t, read(len(content)/2+at, 64))
+	}
+	assert.Equal(t, file.reads, 20)
+	for range 2000 {
+		at, n := random.IntN(len(content)), 1+random.IntN(readAheadBytes/2)
+		assert.Equal(t, read(at, n) == nil, at+n <= len(content))
+	}
+	r, file.err = &readAhead{file: file}, io.ErrClosedPipe
+	assert.ErrorIs(t, read(0, 1), file.err)
+}
