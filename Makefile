@@ -25,6 +25,9 @@ INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 # The commit whose exported Go API must keep working.
 RELEASED ?= 9fb4cdf 68b3f63
 
+# The commit that make bench-guard compares with. It stays fixed, so that small losses add up.
+GUARD ?= 3c297e4
+
 # The Go modules that contain code.
 MODULES = . bench test/compat
 
@@ -67,7 +70,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: install uninstall run-cluster conformance-cluster conformance-follower
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
-.PHONY: bench-cluster cluster-snapshot cluster-sim cluster-mutants
+.PHONY: bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
 .PHONY: cross test-portable lint-console test-console deps-console
 
@@ -284,6 +287,12 @@ bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchm
 
 bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
 	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
+
+bench-guard: build bench-tool ## fail if pushes, pops or key writes take 3 % more CPU time than at the commit GUARD
+	set -e; source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; \
+	  git archive -o "$$source/tree.tar" $(GUARD); tar -xf "$$source/tree.tar" -C "$$source"; \
+	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
+	./bin/bench guard -before bin/queend-before
 
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h

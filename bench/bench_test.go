@@ -119,6 +119,19 @@ func TestAClusterIsMeasuredThroughAFollowerAndAfterAKill(t *testing.T) {
 	}
 }
 
+// Neither limit depends on the speed of the machine, because the broker is compared with itself.
+func TestTheGuardFailsOnlyAboveItsLimit(t *testing.T) {
+	args := []string{"guard", "-before", benchtest.Binary, "-pairs", "1", "-turns", "4"}
+	if out := bench(t, append(args, "-most", "100")...); strings.Count(out, "times the earlier broker") != 4 {
+		t.Errorf("want four rows:\n%s", out)
+	}
+	var out bytes.Buffer
+	args = append(args, "-most", "0.01", "-rows", "2", "-binary", benchtest.Binary, "-dir", t.TempDir())
+	if code := run(t.Context(), args, &out, &out); code != 1 || !strings.Contains(out.String(), "earlier broker: push-100") {
+		t.Errorf("code %d\n%s", code, out.String())
+	}
+}
+
 func TestProfilesAreFetched(t *testing.T) {
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()
@@ -149,7 +162,7 @@ func TestUsageListsTheScenarios(t *testing.T) {
 }
 
 func TestBadUsageIsCode2(t *testing.T) {
-	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}} {
+	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"}} {
 		var out bytes.Buffer
 		if code := run(context.Background(), args, &out, &out); code != 2 {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())

@@ -41,6 +41,7 @@ func commands() []command {
 		{"real", "push the records of iso-codes, consume, dead-letter and replay them, and check every one", audit.RunReal},
 		{"crash", "the same records with kill -9 at random moments, then an audit of everything answered", audit.RunCrash},
 		{"run", "measure the rows of docs/results/benchmarks.md, the broker and its peers in turn, and write a report", scenario.RunRows},
+		{"guard", "short turns of the broker and an earlier one; fails if a message takes more CPU time", scenario.RunGuard},
 		{"report", "make tables and plots from the results of earlier runs", report.Run},
 		{"ratio", "rounds of broker and floor in turn, and how far the broker is from the floor", scenario.RunRatio},
 		{"floor", "what this machine can do: the same HTTP and the same fdatasync, and no broker", scenario.RunFloor},

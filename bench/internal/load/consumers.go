@@ -61,6 +61,12 @@ func (c *ConsumerPool) Work(ctx context.Context) error {
 	return g.Wait()
 }
 
+// WorkUntil is Work until at least total messages have arrived since the system was started.
+func (c *ConsumerPool) WorkUntil(ctx context.Context, total int64) error {
+	c.want(total)
+	return c.Work(ctx)
+}
+
 // consume runs one consumer.
 func (c *ConsumerPool) consume(ctx context.Context, one Consumer, group int) error {
 	in := &Intake{

@@ -28,7 +28,7 @@ type scenarioFile struct {
 	Row     string  `json:"row"`
 	Name    string  `json:"name"`
 	Title   string  `json:"title"`
-	Kind    string  `json:"kind"` // push, consume, both, wake, many, growth, stored, dedup, soak, filled, repeat, failover, keys, timers
+	Kind    string  `json:"kind"` // a key of rowKinds
 	Seconds float64 `json:"seconds,omitempty"`
 	WarmUp  float64 `json:"warm_up,omitempty"` // seconds
 	Rounds  int     `json:"rounds,omitempty"`

@@ -36,7 +36,11 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"failover": runFailover,
 	"keys":     runKeys,
 	"timers":   runTimers,
+	"retained": runRetained,
 }
+
+// loaderGCPercent is high because the load generator shares the cores with what it measures.
+const loaderGCPercent = 400
 
 // runner holds the flags and state of one invocation of run, ratio or floor.
 type runner struct {
@@ -96,7 +100,7 @@ func (r *runner) main(ctx context.Context, name string, args []string, out io.Wr
 	r.Factory.Binary = r.Common.Binary
 	ctx, cancel := context.WithTimeout(ctx, r.Limit)
 	defer cancel()
-	debug.SetGCPercent(400) // the load generator shares the cores with what it measures
+	debug.SetGCPercent(loaderGCPercent)
 	r.progress = newProgress(os.Stderr)
 	defer r.progress.end()
 	return r.measure(ctx, rows, args, out)

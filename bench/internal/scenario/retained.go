@@ -1,0 +1,54 @@
+package scenario
+
+import (
+	"context"
+
+	"queend/bench/internal/load"
+	"queend/bench/internal/report"
+)
+
+// runRetained measures the memory that further messages take in partitions that already exist. It
+// compares restarted brokers, whose memory includes no caches.
+func runRetained(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
+	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
+		first := load.Metrics{}
+		if err := r.fillIDs(ctx, b, int64(b.Shape.Partitions)); err != nil {
+			return err
+		}
+		if err := measureRestart(ctx, b, first); err != nil {
+			return err
+		}
+		further := int64(b.Shape.Messages) - b.Total
+		m, err := r.measureFilling(ctx, b, further)
+		if err != nil {
+			return err
+		}
+		if err := measureFootprint(b, m, b.Total, "message"); err != nil {
+			return err
+		}
+		if err := measureRestart(ctx, b, m); err != nil {
+			return err
+		}
+		m["rss_bytes_per_further_message"] = (m["rss_after_boot_mb"] - first["rss_after_boot_mb"]) * (1 << 20) / float64(further)
+		found.Rounds = []load.Metrics{m}
+		found.Median = load.Medians(found.Rounds)
+		found.Checked, err = b.Verify(ctx, sampleSize(b))
+		return err
+	})
+}
+
+// measureFilling pushes messages. Its CPU time and written bytes include the background work.
+func (r *runner) measureFilling(ctx context.Context, b *load.Fixture, messages int64) (load.Metrics, error) {
+	meter, err := b.Meter()
+	if err != nil {
+		return nil, err
+	}
+	if err := r.fillIDs(ctx, b, b.Total+messages); err != nil {
+		return nil, err
+	}
+	end := b.Clock.Now()
+	if err := r.settle(ctx); err != nil {
+		return nil, err
+	}
+	return meter.Stop(messages, end)
+}
