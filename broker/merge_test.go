@@ -93,3 +93,30 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 		})
 	}
 }
+
+func TestStateSurvivesAKillAtAnyStepOfAJoin(t *testing.T) {
+	t.Parallel()
+	const partitions, flushes = 12, 16
+	rig := newRig(t, func(c *Config) { c.SegmentBytes, c.LogSegmentBytes = 1<<10, 64<<10 })
+	b := rig.b
+	b.store.InstallStep = 1
+	for flush := range flushes {
+		for i := range partitions {
+			rig.pushTo("q", fmt.Sprint(i), fmt.Sprint("message-", flush))
+		}
+		rig.flushed()
+	}
+	steps := 0
+	b.store.OnStep = func(name string) {
+		steps++
+		rig.pushTo("q", fmt.Sprint(steps%partitions), fmt.Sprint("during-", steps))
+		again := reopened(t, b, newClock())
+		sameDump(t, name, dump(t, b), dump(t, again))
+		kill(t, again)
+	}
+	rig.must(b.store.MergeIfDue())
+	b.store.OnStep = nil
+	if runs := b.Stats().Storage.SegmentRuns; runs > partitions*flushes/4 {
+		t.Errorf("%d runs are left", runs)
+	}
+}

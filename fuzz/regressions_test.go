@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"fmt"
 	"testing"
 
 	"queend/broker"
@@ -106,6 +107,24 @@ func TestSection20_AMergeKeepsIDsUnderALease(t *testing.T) {
 	agrees(t, s,
 		pushes("p1", 2), advanceOp{301 * 1000}, maintainOp{}, options(number("maxWaitTimeSeconds", 100), number("dedupWindowSeconds", 5)),
 		popping("all"), maintainOp{}, maintainOp{}, acks("all", "p1", broker.Completed, 0))
+}
+
+// Every flush fills a file, and the joins meet runs that are leased, expired, or have only their ids.
+func TestJoinsOfShortRunsAreInvisible(t *testing.T) {
+	s := onDisk
+	s.SegmentBytes = 1000
+	ops := []op{options(number("maxWaitTimeSeconds", 20), number("dedupWindowSeconds", 30))}
+	for round := range 60 {
+		var push pushOp
+		for part := range 8 {
+			push.Items = append(push.Items, pushItem{Queue: "q", Part: fmt.Sprint("p", part), Txn: fmt.Sprint(round % (25 + part)), Pad: 10})
+		}
+		ops = append(ops, push, advanceOp{1100}, maintainOp{})
+		if round%8 == 7 {
+			ops = append(ops, popping("all", pinned(fmt.Sprint("p", round/8))))
+		}
+	}
+	agrees(t, s, ops...)
 }
 
 func TestR21_AnIDUsedAgainMeansTheDeliveredMessage(t *testing.T) {
