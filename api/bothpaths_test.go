@@ -1,6 +1,7 @@
 package api
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -18,13 +19,19 @@ import (
 // event loop, and expect the same of both.
 
 // onBothPaths runs a test with a new connection, which a goroutine serves, and with one
-// that the event loop has.
+// that the event loop has, each with and without TLS.
 func onBothPaths(t *testing.T, change func(*Config), test func(t *testing.T, h *testServer, c *rawConn)) {
+	t.Helper()
+	onBothPathsOver(t, nil, change, test)
+	t.Run("TLS", func(t *testing.T) { onBothPathsOver(t, mutualTLS(), change, test) })
+}
+
+func onBothPathsOver(t *testing.T, secure *tls.Config, change func(*Config), test func(*testing.T, *testServer, *rawConn)) {
 	t.Helper()
 	for _, path := range []string{"goroutine", "loop"} {
 		t.Run(path, func(t *testing.T) {
 			t.Parallel()
-			h := served(t, change)
+			h := servedOver(t, secure, change)
 			c := h.connect()
 			if path == "loop" {
 				c.moveToLoop()
@@ -43,6 +50,15 @@ func (c *rawConn) moveToLoop() {
 	c.send(request11("GET", "/api/v1/pop?batch=x", ""))
 	readResponse(c.h.t, c.from)
 	c.h.awaitGoroutineConns(0)
+}
+
+// halfClose ends the sending side of the socket. It sends no alert of TLS, because requests that
+// arrive together with one leave the loop.
+func halfClose(c net.Conn) error {
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn()
+	}
+	return c.(*net.TCPConn).CloseWrite()
 }
 
 const shortRead = 600 * time.Millisecond
@@ -121,6 +137,35 @@ func TestALongPollAfterALargeResponseIsServed(t *testing.T) {
 	})
 }
 
+func TestPipelinedRequestsMayExceedTheReadBuffer(t *testing.T) {
+	onBothPaths(t, asItIs, func(_ *testing.T, _ *testServer, c *rawConn) {
+		const n = 100
+		var all strings.Builder
+		for i := range n {
+			all.WriteString(pushOf(fmt.Sprint("t", i), 20<<10))
+		}
+		c.send(all.String())
+		for i := range n {
+			c.expect(201, `"queued"`, fmt.Sprintf(`"t%d"`, i))
+		}
+	})
+}
+
+func TestALongPollWhoseClientHasClosedTakesNoMessage(t *testing.T) {
+	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
+		c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000&autoAck=true", ""))
+		h.awaitLongPoll()
+		if err := c.conn.Close(); err != nil {
+			t.Fatal(err)
+		}
+		h.until("the poll ends", func() bool {
+			return !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `queen_parked_long_polls{queue="q"} 1`)
+		})
+		h.push("q", "kept")
+		is(t, at(t, h.pop("q", ""), "messages", 0), "transactionId", "kept")
+	})
+}
+
 func TestAClientThatClosesItsSideDuringALongPollGetsAllAnswers(t *testing.T) {
 	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		c.send(request11("GET", "/api/v1/pop/queue/q?wait=true&timeout=60000", "") + pushOf("behind", 1))
@@ -157,7 +202,7 @@ func TestAShutdownAnswersARequestThatHasBegun(t *testing.T) {
 	})
 }
 
-// opaqueListener hides that its connections are sockets, as TLS does, so that none of
+// opaqueListener hides that its connections are sockets, so that none of
 // them moves to the event loop.
 type opaqueListener struct{ net.Listener }
 
@@ -175,6 +220,7 @@ func (l opaqueListener) Accept() (net.Conn, error) {
 type pathUnderTest struct {
 	*fuzzServer
 	loop        bool
+	tls         *tls.Config // nil for plain HTTP
 	addr        string
 	connections int
 }
@@ -191,7 +237,7 @@ func (p *pathUnderTest) listen() {
 		ln = opaqueListener{ln}
 	}
 	server := p.server
-	go func() { p.must(server.Serve(ln)) }()
+	go func() { p.must(server.ServeTLS(ln, p.tls)) }()
 }
 
 // varying matches the parts of a response that differ between two brokers with the same requests.
@@ -205,7 +251,7 @@ func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
 		p.build()
 		p.listen()
 	}
-	h := &testServer{t: t, server: p.server, addr: p.addr}
+	h := &testServer{t: t, server: p.server, addr: p.addr, tls: p.tls}
 	c := h.connect()
 	if p.loop {
 		c.moveToLoop()
@@ -215,7 +261,7 @@ func (p *pathUnderTest) transcript(t *testing.T, text string, cut int) string {
 	c.send(text[:cut])
 	// The server may have refused the first piece and closed; its response says so.
 	_, _ = io.WriteString(c.conn, text[cut:]) //nolint:errcheck // see above
-	_ = c.conn.(*net.TCPConn).CloseWrite()    //nolint:errcheck // likewise
+	_ = halfClose(c.conn)                     //nolint:errcheck // likewise
 	got, err := io.ReadAll(c.from)
 	if err != nil {
 		t.Skip("the connection was reset over unread bytes, so answers may be lost: ", err)
@@ -230,8 +276,13 @@ var unrepeatable = regexp.MustCompile(`wait|metrics|status|internal|analytics|sh
 
 // FuzzBothPaths sends arbitrary bytes to a goroutine and to the event loop, each with a broker that
 // has had the same requests so far. The responses must be equal, byte for byte.
-func FuzzBothPaths(f *testing.F) {
-	goroutine, loop := &pathUnderTest{fuzzServer: newFuzzServer(f, nil)}, &pathUnderTest{fuzzServer: newFuzzServer(f, nil), loop: true}
+func FuzzBothPaths(f *testing.F) { fuzzBothPaths(f, nil) }
+
+func FuzzBothPathsOverTLS(f *testing.F) { fuzzBothPaths(f, mutualTLS()) }
+
+func fuzzBothPaths(f *testing.F, secure *tls.Config) {
+	goroutine := &pathUnderTest{fuzzServer: newFuzzServer(f, nil), tls: secure}
+	loop := &pathUnderTest{fuzzServer: newFuzzServer(f, nil), tls: secure, loop: true}
 	goroutine.listen()
 	loop.listen()
 	push, pop := pushOf("t", 1), request11("GET", "/api/v1/pop/queue/q?batch=1&autoAck=true", "")

@@ -85,7 +85,7 @@ func TestOwnPagesProgramsAndProxiesAreServed(t *testing.T) {
 }
 
 func TestABrowserUnderAForeignNameIsRefused(t *testing.T) {
-	onBothPaths(t, asItIs, func(t *testing.T, _ *testServer, c *rawConn) {
+	onBothPathsOver(t, nil, asItIs, func(t *testing.T, _ *testServer, c *rawConn) {
 		f := func(line, host, headers string) { t.Helper(); c.browse(line, host, headers, "foreign_host") }
 		f(pushLine, "other.test:6632", "Origin: http://other.test:6632")
 		f(pushLine, "other.test", "Origin: http://other.test|X-Forwarded-For: 10.0.0.2|X-Forwarded-Proto: https")

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -20,13 +21,24 @@ import (
 // of its own.
 func served(t *testing.T, change ...func(*Config)) *testServer {
 	t.Helper()
-	return servedAt(t, func() int64 { return time.Now().UnixMicro() }, change...)
+	return servedOver(t, nil, change...)
+}
+
+// servedOver is served with TLS, unless secure is nil.
+func servedOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *testServer {
+	t.Helper()
+	return listenOver(t, secure, change...).withBroker(func() int64 { return time.Now().UnixMicro() })
 }
 
 // servedAt is served with the clock of the broker.
 func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServer {
 	t.Helper()
-	h := serveWithout(t, change...)
+	return serveWithout(t, change...).withBroker(now)
+}
+
+func (h *testServer) withBroker(now func() int64) *testServer {
+	t := h.t
+	t.Helper()
 	b, err := broker.Open(broker.Config{
 		Dir: t.TempDir(), Now: now, Sync: log.SyncNever, DiskHighPct: 100,
 		OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
@@ -47,7 +59,12 @@ func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServ
 // serveWithout starts the API without a broker.
 func serveWithout(t *testing.T, change ...func(*Config)) *testServer {
 	t.Helper()
-	h := &testServer{t: t, served: make(chan error, 1), log: &lockedBuffer{}}
+	return listenOver(t, nil, change...)
+}
+
+func listenOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *testServer {
+	t.Helper()
+	h := &testServer{t: t, tls: secure, served: make(chan error, 1), log: &lockedBuffer{}}
 	c := Config{Log: slog.New(slog.NewTextHandler(h.log, nil)), Version: "1.2.3", Fsync: "always"}
 	for _, f := range change {
 		f(&c)
@@ -58,7 +75,7 @@ func serveWithout(t *testing.T, change ...func(*Config)) *testServer {
 	}
 	ln := listen(t)
 	h.addr = ln.Addr().String()
-	go func() { h.served <- h.server.Serve(ln) }()
+	go func() { h.served <- h.server.ServeTLS(ln, secure) }()
 	t.Cleanup(func() { h.shutdown() })
 	return h
 }
@@ -73,7 +90,12 @@ func (h *testServer) do(method, path, body string, headers ...string) response {
 	for i := 0; i+1 < len(headers); i += 2 {
 		req.Header.Set(headers[i], headers[i+1])
 	}
-	resp, err := http.DefaultClient.Do(req)
+	client := http.DefaultClient
+	if h.tls != nil {
+		req.URL.Scheme, client = "https", &http.Client{Transport: &http.Transport{TLSClientConfig: h.tls}}
+		defer client.CloseIdleConnections()
+	}
+	resp, err := client.Do(req)
 	if err != nil {
 		h.t.Fatal(err)
 	}

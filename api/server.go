@@ -8,6 +8,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"net"
@@ -162,11 +163,16 @@ func (s *Server) ServeMember(m Member) error {
 }
 
 // Serve accepts connections on ln, which it takes ownership of. It returns nil after Shutdown.
-func (s *Server) Serve(ln net.Listener) error {
+func (s *Server) Serve(ln net.Listener) error { return s.ServeTLS(ln, nil) }
+
+// ServeTLS is Serve with TLS, unless config is nil. A client that sends plain HTTP gets 400. Small
+// requests cost less than with Serve and tls.NewListener, whose connections no event loop can take.
+func (s *Server) ServeTLS(ln net.Listener, config *tls.Config) error {
 	if address, ok := ln.Addr().(*net.TCPAddr); ok {
 		s.core.Port.Store(int32(address.Port))
 	}
 	l := transport.NewListener(ln, s.core.Slots, s.core.Metrics.CountRefusedConnection)
+	l.TLS = config
 	s.mu.Lock()
 	if s.stopped {
 		s.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -30,6 +31,7 @@ type testServer struct {
 	t             *testing.T
 	server        *Server
 	addr          string
+	tls           *tls.Config // of its clients; nil for plain HTTP
 	served        chan error
 	log           *lockedBuffer
 	peerListeners int32 // 1 on a member; fasthttp counts it as a connection
@@ -119,6 +121,9 @@ func (h *testServer) dial() net.Conn {
 		h.t.Fatal(err)
 	}
 	h.t.Cleanup(func() { c.Close() })
+	if h.tls != nil {
+		return tls.Client(c, h.tls)
+	}
 	return c
 }
 

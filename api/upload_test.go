@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -88,7 +87,7 @@ func compressed(t *testing.T, name, text string) string {
 
 func (c *rawConn) closeWrite() {
 	c.h.t.Helper()
-	if err := c.conn.(*net.TCPConn).CloseWrite(); err != nil { // dial makes nothing else
+	if err := halfClose(c.conn); err != nil {
 		c.h.t.Fatal(err)
 	}
 }

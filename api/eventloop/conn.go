@@ -16,6 +16,7 @@ type Conn struct {
 
 	loop       *Loop
 	fd         int
+	stream     Stream     // nil for a plain socket
 	peer       netip.Addr // zero until PeerAddress has asked for it
 	in         []byte     // input not yet consumed
 	out        []byte     // responses of this batch
@@ -72,8 +73,14 @@ func (c *Conn) Wake() {
 	l.notify()
 }
 
-// HungUp reports whether the client has hung up. It cannot detect that after unread input.
-func (c *Conn) HungUp() bool { return platform.HungUp(c.fd) }
+// HungUp reports whether the client has hung up. On a plain socket it cannot detect that after
+// unread input. A Stream may announce its end with input, as TLS does, so there it looks further.
+func (c *Conn) HungUp() bool {
+	if c.stream != nil {
+		return platform.ClosedByPeer(c.fd)
+	}
+	return platform.HungUp(c.fd)
+}
 
 // PeerAddress returns the IP address of the client, or the zero address if the socket has none.
 func (c *Conn) PeerAddress() netip.Addr {
@@ -125,9 +132,13 @@ func (l *Loop) closeAfterBatch(c *Conn) {
 // read reads the available input and serves it.
 func (l *Loop) read(c *Conn) {
 	at := copy(l.buffer, c.in)
-	n, err := platform.ReadSocket(c.fd, l.buffer[at:])
+	n, err := c.receive(l.buffer[at:])
 	switch {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
+		return
+	case err == ErrPending:
+		c.in, c.lastActive = append(c.in, l.buffer[at:at+n]...), time.Now()
+		l.next(c, Hand)
 		return
 	case err == nil && n == 0 && at > 0:
 		l.next(c, Hand) // the new owner responds to the truncated request
@@ -208,13 +219,13 @@ func (l *Loop) finish(c *Conn) {
 		return
 	}
 	if len(c.out) > 0 {
-		n, err := platform.WriteSocket(c.fd, c.out)
-		if err != nil && err != syscall.EAGAIN && err != syscall.EINTR {
+		n, err := c.send(c.out)
+		if err != nil && err != syscall.EAGAIN && err != syscall.EINTR && err != ErrPending {
 			l.handler.Answered(c, false)
 			l.drop(c)
 			return
 		}
-		if n = max(n, 0); n < len(c.out) {
+		if n = max(n, 0); n < len(c.out) || err == ErrPending {
 			l.handOff(c, c.in, c.out[n:])
 			return
 		}
@@ -270,6 +281,9 @@ func (l *Loop) drop(c *Conn) {
 	}
 	c.closed = true
 	delete(l.conns, int32(c.fd))
+	if c.stream != nil {
+		c.stream.End(c.fd)
+	}
 	platform.CloseSocket(c.fd)
 	l.handler.Closed()
 }

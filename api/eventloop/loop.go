@@ -42,7 +42,7 @@ type Handler interface {
 	Gone(c *Conn)
 	// Leave takes over a connection after Hand or Hold, or when its client does not read. It
 	// receives the socket, the unconsumed input and the unsent output, for which Answered is not
-	// called. The handler may keep both slices.
+	// called. out is empty but not nil if a Stream holds all of that. The handler may keep both slices.
 	Leave(c *Conn, fd int, in, out []byte)
 	// Closed is called for each connection that the loop closes, but not for one passed to Leave.
 	Closed()
@@ -86,7 +86,7 @@ type Loop struct {
 	blocked  atomic.Uint64 // number of the running commit, or 0
 
 	mu      sync.Mutex
-	arrived []int   // sockets from Add
+	arrived []*Conn // from Add
 	woken   []*Conn // to be resumed
 	closing bool
 
@@ -116,13 +116,16 @@ func New(h Handler, idle time.Duration) (*Loop, error) {
 
 // Add gives the loop sole ownership of a non-blocking socket. If the loop is closed, it returns
 // false and the caller keeps the socket.
-func (l *Loop) Add(fd int) bool {
+func (l *Loop) Add(fd int) bool { return l.AddStream(fd, nil) }
+
+// AddStream is Add for a socket that is read and written through s, unless that is nil.
+func (l *Loop) AddStream(fd int, s Stream) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closing {
 		return false
 	}
-	l.arrived = append(l.arrived, fd)
+	l.arrived = append(l.arrived, &Conn{loop: l, fd: fd, stream: s})
 	l.notify()
 	return true
 }
@@ -260,11 +263,13 @@ func (l *Loop) admit() bool {
 		c.woken = false
 	}
 	l.mu.Unlock()
-	for _, fd := range arrived {
-		c := &Conn{loop: l, fd: fd, lastActive: time.Now()}
-		l.conns[int32(fd)] = c
-		if err := l.poller.Add(fd, listening); err != nil {
+	for _, c := range arrived {
+		c.lastActive = time.Now()
+		l.conns[int32(c.fd)] = c
+		if err := l.poller.Add(c.fd, listening); err != nil {
 			l.drop(c)
+		} else if c.stream != nil {
+			l.read(c) // the stream may have read ahead for its previous owner
 		}
 	}
 	for _, c := range woken {

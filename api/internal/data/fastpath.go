@@ -311,7 +311,7 @@ func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	if client == nil { // the loop has served none of its requests
 		client = &loopClient{}
 	}
-	own := e.listener.TakeBack(in, c.Quiet(), client.served)
+	own := e.listener.TakeBack(c, in, client.served)
 	own.Undo = client.undo
 	s := e.server
 	e.handed.Go(func() {
@@ -326,7 +326,7 @@ func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 		} else if len(out) > 0 {
 			err = own.Send(out)
 		}
-		if err != nil || len(out) > 0 && s.Closing.Load() {
+		if err != nil || out != nil && s.Closing.Load() {
 			_ = own.Close() //nolint:errcheck // the client has gone or the server is stopping
 			return
 		}

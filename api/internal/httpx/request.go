@@ -3,7 +3,6 @@ package httpx
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -109,12 +108,11 @@ func (r *Request) Port() int { return int(r.Server.Port.Load()) }
 // overTLS reports whether the request came over TLS. A forwarded request always did, which leaves
 // the check of its Host to the member whose name that is.
 func (r *Request) overTLS() bool {
-	c := transport.Underlying(r.Ctx.Conn())
-	if c == nil {
-		return false
+	if r.LoopConn != nil {
+		return r.LoopConn.Stream() != nil
 	}
-	_, is := c.Conn.(*tls.Conn)
-	return is || r.Forwarded
+	c := transport.Underlying(r.Ctx.Conn())
+	return r.Forwarded || c != nil && c.OverTLS()
 }
 
 // WriteJSON sets a JSON response, whose body write appends to dst.

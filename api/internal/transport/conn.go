@@ -1,8 +1,10 @@
 package transport
 
 import (
+	"crypto/tls"
 	"io"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -12,8 +14,11 @@ import (
 type Conn struct {
 	net.Conn
 	listener *Listener
-	closed   atomic.Bool
+	session  *session // nil unless the listener has added TLS
 	linger   atomic.Bool
+
+	mu     sync.Mutex // a shutdown closes idle connections from another goroutine
+	closed bool       // by Close, or by the move to an event loop
 
 	// Only the connection's goroutine uses the fields below.
 	Undo     func() // runs if the current response cannot be written
@@ -28,6 +33,12 @@ func (c *Conn) NetConn() net.Conn { return c.Conn }
 
 // Forwarded reports whether another member of the cluster has opened the connection.
 func (c *Conn) Forwarded() bool { return c.listener.Forwarded }
+
+// OverTLS reports whether the listener, or one that it wraps, has added TLS.
+func (c *Conn) OverTLS() bool {
+	_, wrapped := c.Conn.(*tls.Conn)
+	return wrapped || c.session != nil
+}
 
 // Underlying unwraps c to the listener's connection, or returns nil if there is none.
 func Underlying(c net.Conn) *Conn {
@@ -86,7 +97,11 @@ func LingerOn(c net.Conn) {
 
 // Close closes the connection and frees its slot in the listener.
 func (c *Conn) Close() error {
-	if !c.closed.CompareAndSwap(false, true) {
+	c.mu.Lock()
+	closed := c.closed
+	c.closed = true
+	c.mu.Unlock()
+	if closed {
 		return net.ErrClosed
 	}
 	defer c.listener.slots.Free()

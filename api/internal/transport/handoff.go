@@ -3,8 +3,8 @@ package transport
 import (
 	"net"
 	"os"
-	"time"
 
+	"queend/api/eventloop"
 	"queend/internal/base/platform"
 )
 
@@ -28,9 +28,14 @@ func (c *Conn) CountRequest(eligible bool) {
 	}
 }
 
-// moveToLoop gives a duplicate of c's socket to an event loop. If it succeeds, c must be closed.
+// moveToLoop gives an event loop a duplicate of c's socket, with its slot and its TLS session. If it
+// succeeds, c is closed.
 func (l *Listener) moveToLoop(c *Conn) bool {
-	tcp, ok := c.Conn.(*net.TCPConn)
+	socket, stream := c.Conn, eventloop.Stream(nil)
+	if c.session != nil {
+		socket, stream = c.session.wire.Conn, c.session
+	}
+	tcp, ok := socket.(*net.TCPConn)
 	if !ok || len(l.Loops) == 0 {
 		return false
 	}
@@ -39,26 +44,32 @@ func (l *Listener) moveToLoop(c *Conn) bool {
 	if err != nil {
 		return false
 	}
-	taken := false
-	_ = raw.Control(func(fd uintptr) { //nolint:errcheck // for a closed connection, taken stays false
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return false
+	}
+	_ = raw.Control(func(fd uintptr) { //nolint:errcheck // if it fails, the connection stays
 		own, err := platform.DupSocket(int(fd))
 		if err != nil {
 			return
 		}
-		l.slots.open.Add(1)
-		if taken = loop.Add(own); !taken {
-			l.slots.Free()
+		c.closed = loop.AddStream(own, stream)
+		if !c.closed {
 			platform.CloseSocket(own)
 		}
 	})
-	return taken
+	if c.closed {
+		_ = tcp.Close() //nolint:errcheck // the duplicate keeps the connection open
+	}
+	return c.closed
 }
 
-// TakeBack returns the connection for a socket that leaves an event loop, with the input that
-// the loop has not consumed, the time it has waited for more, and the number of requests that it
-// has served. Call Attach next.
-func (l *Listener) TakeBack(in []byte, waited time.Duration, served int) *Conn {
-	c := &Conn{listener: l, streak: min(served-ReturnStreak, 0), loopWait: waited}
+// TakeBack returns the connection for one that leaves an event loop, with the input that the loop
+// has not consumed and the number of requests that it has served. Call Attach next.
+func (l *Listener) TakeBack(from *eventloop.Conn, in []byte, served int) *Conn {
+	c := &Conn{listener: l, streak: min(served-ReturnStreak, 0), loopWait: from.Quiet()}
+	c.session, _ = from.Stream().(*session)
 	c.ahead.have = in
 	if len(in) == 0 {
 		c.streak = 1 // it left only to finish a write, and returns before its next request
@@ -66,9 +77,26 @@ func (l *Listener) TakeBack(in []byte, waited time.Duration, served int) *Conn {
 	return c
 }
 
-// Attach wraps the socket fd, which it takes ownership of. That briefly needs a second descriptor,
-// so it backs off like Accept during a shortage. It returns false if it gives up.
+// Attach takes ownership of the socket fd, and sends what TLS has left unsent on the loop. If it
+// returns false, the socket is closed.
 func (c *Conn) Attach(fd int) bool {
+	if !c.wrap(fd) {
+		return false
+	}
+	if c.session == nil {
+		return true
+	}
+	c.Conn = c.session.attach(c.Conn)
+	if c.session.wire.flush() != nil {
+		Abort(c.Conn)
+		return false
+	}
+	return true
+}
+
+// wrap replaces fd by c.Conn. That briefly needs a second descriptor, so it backs off like Accept
+// during a shortage. It returns false if it gives up.
+func (c *Conn) wrap(fd int) bool {
 	file := os.NewFile(uintptr(fd), "connection")
 	defer file.Close() //nolint:errcheck // c.Conn has its own descriptor
 	for pause := firstBackoff; pause <= maxBackoff; pause *= 2 {

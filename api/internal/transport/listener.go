@@ -4,6 +4,7 @@
 package transport
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -53,6 +54,8 @@ type Listener struct {
 	closed  chan struct{}
 	once    sync.Once
 
+	TLS *tls.Config // nil for plain HTTP
+
 	// Forwarded is set if the connections come from other members of the cluster, which have been
 	// authenticated.
 	Forwarded bool
@@ -76,7 +79,10 @@ func (l *Listener) Accept() (net.Conn, error) {
 		switch {
 		case err == nil && !l.slots.Take():
 			l.refused()
-			rejectConnection(c)
+			l.reject(c)
+		case err == nil && l.TLS != nil:
+			s := newSession(l.TLS)
+			return &Conn{Conn: s.attach(c), listener: l, session: s}, nil
 		case err == nil:
 			return &Conn{Conn: c, listener: l}, nil
 		case !isShortage(err):
@@ -117,10 +123,10 @@ func (l *Listener) Close() error {
 const overloaded = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close\r\n" +
 	"Retry-After: 1\r\nContent-Length: 47\r\n\r\n" + `{"error":"too many connections","code":"retry"}`
 
-// rejectConnection responds 503 and closes c. It must not block Accept: the send buffer of a new
+// reject responds 503 and closes c. It must not block Accept: the send buffer of a new
 // TCP connection has space, but TLS would need a handshake, so it gets no response.
-func rejectConnection(c net.Conn) {
-	if tcp, ok := c.(*net.TCPConn); ok {
+func (l *Listener) reject(c net.Conn) {
+	if tcp, ok := c.(*net.TCPConn); ok && l.TLS == nil {
 		_ = tcp.SetWriteDeadline(time.Now().Add(firstBackoff)) //nolint:errcheck // the response is best effort
 		_, _ = io.WriteString(tcp, overloaded)                 //nolint:errcheck // likewise
 	}

@@ -21,3 +21,6 @@ func PeerAddress(int) netip.Addr { return netip.Addr{} }
 
 // HungUp returns false.
 func HungUp(int) bool { return false }
+
+// ClosedByPeer returns false.
+func ClosedByPeer(int) bool { return false }

@@ -48,12 +48,12 @@ func HungUp(fd int) bool {
 		return err != unix.EAGAIN && err != unix.EINTR
 	}
 	// Without epoll a watch learns of a hang-up late, so this check has to look behind the input.
-	return n == 0 || !HasPoller && peerClosed(fd)
+	return n == 0 || !HasPoller && ClosedByPeer(fd)
 }
 
-// peerClosed reports whether a TCP connection has received a FIN or a reset. Unread input does not
+// ClosedByPeer reports whether a TCP connection has received a FIN or a reset. Unread input does not
 // hide those here, which matters because a TLS client sends an alert before it closes.
-func peerClosed(fd int) bool {
+func ClosedByPeer(fd int) bool {
 	state, err := unix.GetsockoptByte(fd, unix.IPPROTO_TCP, tcpInfo)
 	if err != nil {
 		return err == unix.ECONNRESET // any other error means that the socket is not TCP

@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"sync/atomic"
 
@@ -34,15 +33,15 @@ func (c *Certificate) reload() error {
 	return nil
 }
 
-// Listen wraps a listener in TLS. A client that sends plain HTTP gets 400.
-func (c *Certificate) Listen(ln net.Listener) net.Listener {
-	return tls.NewListener(guardedListener{ln}, &tls.Config{
+// TLS returns the settings of a server that presents the current certificate.
+func (c *Certificate) TLS() *tls.Config {
+	return &tls.Config{
 		MinVersion: tls.VersionTLS12,
 		NextProtos: []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return c.current.Load(), nil
 		},
-	})
+	}
 }
 
 // ReloadOn reloads the certificate at every signal until the channel is closed.

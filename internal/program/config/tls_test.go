@@ -63,7 +63,7 @@ func serveTLS(t *testing.T, c *Certificate) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = server.Serve(c.Listen(ln)) }() //nolint:errcheck // the requests of the test would fail
+	go func() { _ = server.ServeTLS(ln, c.TLS()) }() //nolint:errcheck // the requests of the test would fail
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		defer cancel()

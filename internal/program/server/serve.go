@@ -5,6 +5,7 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -38,7 +39,8 @@ type process struct {
 	logger     *slog.Logger
 	server     *api.Server
 	listener   net.Listener
-	failed     chan error // receives the failure that ends the process
+	tls        *tls.Config // nil for plain HTTP
+	failed     chan error  // receives the failure that ends the process
 }
 
 // Run serves until a signal or a failure ends the broker, and returns the exit code.
@@ -102,7 +104,8 @@ func (p *process) listen() (net.Listener, error) {
 	if p.membership != nil {
 		p.membership.APIAddress, p.membership.OnWait = ln.Addr().(*net.TCPAddr), p.server.Await
 	}
-	return wrapTLS(p.config, ln, p.logger)
+	p.tls, err = loadTLS(p.config, p.logger)
+	return ln, err
 }
 
 // serve answers requests while it opens the broker, and then until a signal or a failure comes.
@@ -110,7 +113,7 @@ func (p *process) serve() int {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	go func() {
-		if err := p.server.Serve(p.listener); err != nil {
+		if err := p.server.ServeTLS(p.listener, p.tls); err != nil {
 			p.failed <- fmt.Errorf("serving HTTP: %w", err)
 		}
 	}()
@@ -269,12 +272,12 @@ func newLogger(c *config.Config, w io.Writer) *slog.Logger {
 	return slog.New(slog.NewTextHandler(w, options))
 }
 
-// wrapTLS wraps the listener in TLS if a certificate is configured, and reloads that
+// loadTLS returns the TLS settings if a certificate is configured, and reloads that
 // on SIGHUP. Without a certificate SIGHUP is ignored.
-func wrapTLS(c *config.Config, ln net.Listener, logger *slog.Logger) (net.Listener, error) {
+func loadTLS(c *config.Config, logger *slog.Logger) (*tls.Config, error) {
 	if c.TLSCert == "" {
 		signal.Ignore(syscall.SIGHUP)
-		return ln, nil
+		return nil, nil
 	}
 	loaded, err := config.LoadCertificate(c.TLSCert, c.TLSKey)
 	if err != nil {
@@ -283,5 +286,5 @@ func wrapTLS(c *config.Config, ln net.Listener, logger *slog.Logger) (net.Listen
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	go loaded.ReloadOn(hangups, logger)
-	return loaded.Listen(ln), nil
+	return loaded.TLS(), nil
 }

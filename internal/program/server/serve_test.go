@@ -11,7 +11,7 @@ import (
 
 // The unit for systemd sends SIGHUP for a reload, with or without TLS.
 func TestAReloadWithoutACertificateDoesNotEndTheProcess(t *testing.T) {
-	if _, err := wrapTLS(&config.Config{}, nil, slog.New(slog.DiscardHandler)); err != nil {
+	if _, err := loadTLS(&config.Config{}, slog.New(slog.DiscardHandler)); err != nil {
 		t.Fatal(err)
 	}
 	if !signal.Ignored(syscall.SIGHUP) {
