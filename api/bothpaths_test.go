@@ -297,6 +297,7 @@ func fuzzBothPaths(f *testing.F, secure *tls.Config) {
 		strings.Replace(pop, "/api", "http://y/api", 1), strings.Replace(pop, "GET", "HEAD", 1),
 		strings.Replace(push, "1.1", "1.0", 1), request11("GET", "/api/v1/pop/queue/%zz", ""),
 		request11("GET", "/api/v1/pop/queue/q", "{}", "Content-Length: 2") + push,
+		request11("HEAD", "/api/v1/kv/n/k", "") + push,
 		request11("POST", "/api/v1/push", ""), "POST /api/v1/ack HTTP/1.1\r\nHost: x\r\n\r\n",
 		request11("POST", "/api/v1/push", body, "Expect: 100-Continue"),
 		request11("POST", "/api/v1/push", body, "Connection: close"),

@@ -197,7 +197,7 @@ func (e *FastPath) read(head []byte) *httpx.Request {
 		return nil
 	}
 	expect, encoding := header.PeekCanonical([]byte("Expect")), header.PeekCanonical([]byte("Content-Encoding"))
-	if !header.IsHTTP11() || header.ConnectionClose() || len(expect)+len(encoding) > 0 {
+	if !header.IsHTTP11() || header.IsHead() || header.ConnectionClose() || len(expect)+len(encoding) > 0 {
 		return nil
 	}
 	if length := header.ContentLength(); length == transport.ChunkedLength || length > e.maxBytes {

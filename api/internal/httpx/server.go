@@ -213,7 +213,7 @@ func (r *Request) countStreak(body *transport.Upload) {
 		header := &r.Ctx.Request.Header
 		m := r.Server.Member.Load()
 		c.CountRequest(r.Route.Is(FastPath) && (m == nil || m.Route().Broker != nil) &&
-			header.IsHTTP11() && !header.ConnectionClose() && body.Length != transport.ChunkedLength &&
+			header.IsHTTP11() && !header.IsHead() && !header.ConnectionClose() && body.Length != transport.ChunkedLength &&
 			body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
 	}
 }
