@@ -4,19 +4,9 @@ package platform
 
 import (
 	"net/netip"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 )
-
-// ReadSocket and WriteSocket use package syscall, as package net does, because the race detector
-// orders a write before the read that receives it only if both go through the same package.
-
-// ReadSocket reads from a non-blocking socket. The error is a bare error number, such as EAGAIN.
-func ReadSocket(fd int, b []byte) (int, error) { return syscall.Read(fd, b) }
-
-// WriteSocket writes to a non-blocking socket. The error is a bare error number, such as EAGAIN.
-func WriteSocket(fd int, b []byte) (int, error) { return syscall.Write(fd, b) }
 
 // DupSocket returns a second descriptor for a socket.
 func DupSocket(fd int) (int, error) { return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0) }
