@@ -137,7 +137,7 @@ func (l *Loop) read(c *Conn) {
 	case err == syscall.EAGAIN || err == syscall.EINTR:
 		return
 	case err == ErrPending:
-		c.in, c.lastActive = append(c.in, l.buffer[at:at+n]...), time.Now()
+		c.in, c.lastActive = append(c.in, l.buffer[at:at+n]...), l.now
 		l.next(c, Hand)
 		return
 	case err == nil && n == 0 && at > 0:
@@ -147,7 +147,7 @@ func (l *Loop) read(c *Conn) {
 		l.closeAfterBatch(c)
 		return
 	}
-	c.lastActive = time.Now()
+	c.lastActive = l.now
 	l.feed(c, l.buffer[:at+n])
 }
 
@@ -194,7 +194,7 @@ func (l *Loop) resume(c *Conn) {
 
 // proceed ends the wait of c and serves the input that has been buffered meanwhile.
 func (l *Loop) proceed(c *Conn, next Next) {
-	c.waiting, c.lastActive = false, time.Now()
+	c.waiting, c.lastActive = false, l.now
 	if c.muted {
 		c.muted = false
 		if l.poller.Modify(c.fd, listening) != nil && next == More {

@@ -11,6 +11,7 @@ package eventloop
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +67,8 @@ const (
 	// maxEvents (per epoll_wait) and batchTime bound the work before responses are sent.
 	maxEvents = 256
 	batchTime = time.Millisecond
+	// yieldTime is half of the time slice of a goroutine.
+	yieldTime = 5 * time.Millisecond
 	// sweeps is how many times per idle timeout the loop looks for inactive connections. An
 	// incomplete request is handed off after one to two of these intervals.
 	sweeps = 32
@@ -94,7 +97,9 @@ type Loop struct {
 	batch    []*Conn         // connections with output to send, or to hand off or close
 	buffer   []byte          // for input
 	buffers  [][]byte        // pool of output buffers
+	now      time.Time       // read once for each round of events
 	swept    time.Time
+	yielded  time.Time
 	draining bool // the loop has seen closing
 	linger   lingerBackoff
 	commits  uint64 // number of the last commit
@@ -165,6 +170,7 @@ func (l *Loop) run(err error) {
 			return
 		}
 		err = l.endBatch()
+		l.yield()
 	}
 	for _, c := range l.conns {
 		l.drop(c)
@@ -172,6 +178,16 @@ func (l *Loop) run(err error) {
 	l.watchdog.Stop()
 	l.poller.Close()
 	close(l.done)
+}
+
+// yield passes through the Go scheduler now and then, which system calls alone never do. The runtime
+// preempts a goroutine that has not done so for 10 ms, and if that finds it in a system call, the
+// runtime's monitor thread goes back to waking every 20 microseconds.
+func (l *Loop) yield() {
+	if l.now.Sub(l.yielded) >= yieldTime {
+		l.yielded = l.now
+		runtime.Gosched()
+	}
 }
 
 // drained closes idle connections after Close was called, and reports whether none is left.
@@ -233,14 +249,16 @@ func (l *Loop) endBatch() error {
 // gather serves the ready connections, and those that become ready within batchTime, as one batch.
 // It reports whether it lingered for more.
 func (l *Loop) gather(ready []platform.Event) (waited bool) {
-	for began := time.Now(); ; {
+	l.now = time.Now()
+	for began := l.now; ; {
 		for i := range ready {
 			if c := l.conns[ready[i].Fd]; c != nil {
 				l.handleEvent(c, ready[i].Events)
 			}
 		}
 		again := l.admit()
-		if time.Since(began) >= batchTime {
+		l.now = time.Now()
+		if l.now.Sub(began) >= batchTime {
 			return waited
 		}
 		n := l.poller.Wait(ready[:cap(ready)], 0)
@@ -264,7 +282,7 @@ func (l *Loop) admit() bool {
 	}
 	l.mu.Unlock()
 	for _, c := range arrived {
-		c.lastActive = time.Now()
+		c.lastActive = l.now
 		l.conns[int32(c.fd)] = c
 		if err := l.poller.Add(c.fd, listening); err != nil {
 			l.drop(c)
