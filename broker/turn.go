@@ -54,7 +54,12 @@ func (t *Turn) CanWait() (can bool) {
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
 func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	return t.b.producer.PushInBatch(&t.pushes, tenant, producer, items)
+	return t.PushInto(nil, tenant, producer, items)
+}
+
+// PushInto is Push, but stores the results in the memory of buffer if that is large enough.
+func (t *Turn) PushInto(buffer []PushResult, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+	return t.b.producer.PushInBatch(&t.pushes, buffer, tenant, producer, items)
 }
 
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.

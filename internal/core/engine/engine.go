@@ -90,7 +90,10 @@ func (e *Engine) Locked(fn func()) {
 
 // Begin starts a record with the current time. Timestamps rise by at least a microsecond
 // from record to record, so the timestamp of a message identifies its record.
-func (e *Engine) Begin() *state.Record { return state.NewRecord(max(e.Now(), e.State.LastTimestamp+1)) }
+func (e *Engine) Begin() *state.Record { return state.NewRecord(e.NextTimestamp()) }
+
+// NextTimestamp returns the timestamp for a record that begins now.
+func (e *Engine) NextTimestamp() int64 { return max(e.Now(), e.State.LastTimestamp+1) }
 
 // Commit appends a record to the log and applies it. It applies the encoded bytes, so that the
 // live state and a replayed one cannot differ. The caller holds the lock, and responds only after

@@ -23,13 +23,23 @@ type Record struct {
 	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
+
+	head [8]byte // the buffer of Encoder until the first event
 }
 
 // NewRecord starts a record whose events happen at a timestamp.
 func NewRecord(timestamp int64) *Record {
-	r := &Record{Timestamp: timestamp}
-	r.Encoder.Fixed64(uint64(timestamp))
+	r := new(Record)
+	r.Reset(timestamp)
 	return r
+}
+
+// Reset makes r a new record. It leaves the bytes of earlier events alone, which the log and the
+// tails may still use.
+func (r *Record) Reset(timestamp int64) {
+	*r = Record{Timestamp: timestamp}
+	r.Encoder.Buf = r.head[:0]
+	r.Encoder.Fixed64(uint64(timestamp))
 }
 
 // Add encodes an event into the record.

@@ -2,6 +2,8 @@ package produce
 
 import (
 	"cmp"
+	"slices"
+
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/store"
@@ -15,8 +17,9 @@ type Batch struct {
 }
 
 // PushInBatch is Push without any waiting. It returns ErrMustWait, and changes nothing, if
-// the push needs the disk or the write budget. The caller makes the batch durable.
-func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+// the push needs the disk or the write budget. The caller makes the batch durable. The results
+// overwrite buffer if it is large enough.
+func (svc *Service) PushInBatch(batch *Batch, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	size, err := checkItems(items)
 	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {
 		return nil, err
@@ -29,7 +32,7 @@ func (svc *Service) PushInBatch(batch *Batch, tenant queend.ID, producer *string
 	}
 	c := pushCall{
 		svc: svc, lookup: batch.lookup, tenant: tenant, producer: producer,
-		items: items, envelopes: svc.EncryptItems(tenant, items), results: make([]PushResult, len(items)),
+		items: items, envelopes: svc.EncryptItems(tenant, items), results: slices.Grow(buffer[:0], len(items))[:len(items)],
 	}
 	defer c.lookup.Release()
 	var step pushStep

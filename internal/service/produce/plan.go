@@ -24,7 +24,7 @@ type PushPlan struct {
 	producer    []byte
 	hasProducer bool
 	queues      map[string]*plannedQueue // the destination queues besides firstQueue; usually nil
-	firstQueue  *plannedQueue
+	firstQueue  plannedQueue             // unused while its opts are nil
 	targets     targetSet
 	tooLarge    bool      // at least one target exceeds the size limit
 	refused     error     // why the first delayed item cannot become a timer, if any
@@ -58,11 +58,17 @@ type pushOutcome struct {
 }
 
 func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string) *PushPlan {
-	p := &PushPlan{svc: svc, rec: rec, lookup: lookup, tenant: tenant}
-	if producer != nil {
-		p.producer, p.hasProducer = []byte(*producer), true
-	}
+	p := new(PushPlan)
+	p.begin(svc, rec, lookup, tenant, producer)
 	return p
+}
+
+// begin prepares an empty plan.
+func (p *PushPlan) begin(svc *Service, rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string) {
+	p.svc, p.rec, p.lookup, p.tenant = svc, rec, lookup, tenant
+	if producer != nil {
+		p.producer, p.hasProducer = append(p.producer, *producer...), true
+	}
 }
 
 // Add plans one item. ready is false if the duplicate check needs the disk. That check comes
@@ -242,26 +248,26 @@ func (p *PushPlan) addTarget(key targetKey) *target {
 
 // queue finds the queue of an item, or plans its creation.
 func (p *PushPlan) queue(name string) *plannedQueue {
-	if p.firstQueue != nil && p.firstQueue.name == name {
-		return p.firstQueue
+	if p.firstQueue.opts != nil && p.firstQueue.name == name {
+		return &p.firstQueue
 	}
 	if q := p.queues[name]; q != nil {
 		return q
 	}
-	q := &plannedQueue{name: name, live: p.svc.State.Queue(p.tenant, name)}
+	q := &p.firstQueue
+	if q.opts != nil {
+		if p.queues == nil {
+			p.queues = map[string]*plannedQueue{}
+		}
+		q = new(plannedQueue)
+		p.queues[name] = q
+	}
+	q.name, q.live = name, p.svc.State.Queue(p.tenant, name)
 	if q.live != nil {
 		q.id, q.opts = q.live.ID, &q.live.Options
 	} else {
 		q.creation = p.svc.AddQueue(p.rec, p.tenant, name)
 		q.id, q.opts = q.creation.ID, &q.creation.Options
-	}
-	switch {
-	case p.firstQueue == nil:
-		p.firstQueue = q
-	case p.queues == nil:
-		p.queues = map[string]*plannedQueue{name: q}
-	default:
-		p.queues[name] = q
 	}
 	return q
 }

@@ -31,8 +31,8 @@ type Service struct {
 	// DelayedItems counts the pushed items that became timers. The state lock guards it.
 	DelayedItems uint64
 
-	spareTargets targetSet // memory for the next plan; the state lock guards it
-	forgetAfter  string    // where ForgetDeletions continues; the state lock guards it
+	spare       sparePlan // the state lock guards it
+	forgetAfter string    // where ForgetDeletions continues; the state lock guards it
 
 	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
 	// rise in spool order. It is taken before the state lock.

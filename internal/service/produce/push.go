@@ -153,16 +153,28 @@ const (
 	stepTooWide          // the items must be stored in parts
 )
 
+// sparePlan is the memory that every attempt reuses.
+type sparePlan struct {
+	plan   PushPlan
+	record state.Record
+}
+
+// clear drops everything that points into a request or a record.
+func (s *sparePlan) clear() {
+	*s = sparePlan{plan: PushPlan{targets: s.plan.targets.reset(), producer: s.plan.producer[:0]}}
+}
+
 // attempt commits the items, or says what must happen instead. The caller holds the lock.
 func (c *pushCall) attempt() pushStep {
 	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
 	if ordinary && svc.State.Maintenance {
 		return stepSpool
 	}
-	rec := svc.Begin()
-	p := svc.NewPushPlan(rec, c.lookup, c.tenant, c.producer)
-	p.targets, p.Envelopes = svc.spareTargets, c.envelopes
-	defer func() { svc.spareTargets = p.targets.reset() }()
+	p, rec := &svc.spare.plan, &svc.spare.record
+	defer svc.spare.clear()
+	rec.Reset(svc.NextTimestamp())
+	p.begin(svc, rec, c.lookup, c.tenant, c.producer)
+	p.Envelopes = c.envelopes
 	ready := p.addAll(c.items, c.results)
 	switch {
 	case !ready:

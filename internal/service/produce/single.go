@@ -19,8 +19,8 @@ type Planned struct {
 // lock.
 func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string, it *PushItem) (result Planned, ready bool) {
 	p := svc.NewPushPlan(rec, lookup, tenant, producer)
-	p.targets = svc.spareTargets
-	defer func() { svc.spareTargets = p.targets.reset() }()
+	p.targets = svc.spare.plan.targets
+	defer func() { svc.spare.plan.targets = p.targets.reset() }()
 	out, ready := p.Add(it)
 	result = Planned{PushResult: out.PushResult, Partition: p.target(it).id, Refused: p.checkRoom(false)}
 	if ready && out.Status == PushQueued && result.Refused == nil {
