@@ -290,6 +290,7 @@ func fuzzBothPaths(f *testing.F, secure *tls.Config) {
 	ack := request11("POST", "/api/v1/ack", `{"transactionId":"b","partitionId":"`+strings.Repeat("P", len(loop.pid))+`","consumerGroup":"g","status":"completed"}`)
 	for i, text := range []string{
 		push, pop, ack, push + pop + ack + pop, pop + request11("GET", "/health", "") + push,
+		push + pushOf("u", 9) + push + pushOf("v", 99),
 		push[:20], push[:len(push)-1], push + "garbage\r\n", "\r\n\r\n" + push, "\r\n", "\r\nnonsense\n\r\n{",
 		"GET /api/v1/pop HTTP/1.1\r\nno colon\r\nHost: x\n\n",
 		strings.ReplaceAll(pop, "\r\n", "\n") + push, strings.Replace(pop, "\r\n", "\n", 1),

@@ -6,10 +6,15 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+	"gotest.tools/v3/assert"
+
 	"queend/api/internal/transport"
+	"queend/auth"
 	"queend/internal/base/platform"
 )
 
@@ -208,5 +213,43 @@ func TestShutdownEndsLongPollsOnTheFastPath(t *testing.T) {
 	}
 	if _, err := c.from.ReadByte(); err != io.EOF {
 		t.Errorf("%v, want the end", err)
+	}
+}
+
+// expiringToken returns a policy with the given clock, and a header line that it accepts for an hour.
+func expiringToken(t *testing.T, now func() time.Time) (policy *Auth, line string) {
+	t.Helper()
+	secret := strings.Repeat("s", 32)
+	tokens, err := auth.New(auth.Config{Secret: secret, Now: now})
+	assert.NilError(t, err)
+	claims := jwt.MapClaims{"sub": "shop", "role": "admin", "exp": now().Add(time.Hour).Unix()}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret))
+	assert.NilError(t, err)
+	return &Auth{Tokens: tokens}, "Authorization: Bearer " + token
+}
+
+func TestARepeatedHeadIsANewRequest(t *testing.T) {
+	var passed atomic.Int64
+	tokens, token := expiringToken(t, func() time.Time { return time.Now().Add(time.Duration(passed.Load())) })
+	c := served(t, func(c *Config) { c.Auth, c.MaxBodyBytes = tokens, 500 }).connect()
+	c.moveToLoop()
+	push := func(size, status int) string {
+		t.Helper()
+		c.send(request11("POST", "/api/v1/push", `{"items":[{"queue":"q","payload":"`+strings.Repeat("x", size)+`"}]}`, token))
+		return c.expect(status).header.Get("X-Request-Id")
+	}
+	if first, second := push(200, 201), push(100, 201); first == second {
+		t.Errorf("both requests have the id %q", first)
+	}
+	passed.Store(int64(2 * time.Hour))
+	push(100, 401)
+	push(600, 413)
+}
+
+func TestALongPollCanBeRepeatedAfterItWasParked(t *testing.T) {
+	c := served(t).fast()
+	for range 3 {
+		c.send(request11("GET", "/api/v1/pop/queue/empty?wait=true&timeout=5", "", "X-Request-Id: mine"))
+		assert.Equal(t, c.expect(204).header.Get("X-Request-Id"), "mine")
 	}
 }

@@ -241,8 +241,11 @@ func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
 	if !mayAck(r, items) {
 		return
 	}
-	ctx := r.Server.Statements.For(r)
-	results, err := backendOf(r).Ack(ctx, r.Tenant, group, items)
+	ack := r.Broker.Ack
+	if r.Turn != nil {
+		ack = r.Turn.Ack
+	}
+	results, err := ack(r.Server.Statements.For(r), r.Tenant, group, items)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
 		return
 	}

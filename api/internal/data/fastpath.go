@@ -33,9 +33,8 @@ type FastPath struct {
 	ctx      fasthttp.RequestCtx
 	request  httpx.Request // the request being served
 	head     bytes.Reader  // of the request being read
-	out      bytes.Buffer  // appends to the output of its connection
+	last     lastHead      // the head that ctx and request hold
 	reader   *bufio.Reader
-	writer   *bufio.Writer
 	pending  []pendingResponse // responses of this batch
 	commit   *commit           // of this batch, between Commit and End
 }
@@ -66,7 +65,7 @@ type poll struct {
 
 // NewFastPath returns the handler for one event loop of the listener l.
 func NewFastPath(s *httpx.Server, l *transport.Listener, handed *sync.WaitGroup) *FastPath {
-	e := &FastPath{server: s, listener: l, handed: handed, maxBytes: min(transport.FastPathBytes, s.Bodies.MaxBytes), reader: bufio.NewReaderSize(nil, transport.ReadBufferBytes), writer: bufio.NewWriter(nil)}
+	e := &FastPath{server: s, listener: l, handed: handed, maxBytes: min(transport.FastPathBytes, s.Bodies.MaxBytes), reader: bufio.NewReaderSize(nil, transport.ReadBufferBytes)}
 	e.ctx.Init2(nil, s.HTTP.Logger, false)
 	e.ctx.Response.Header.SetNoDefaultContentType(true)
 	return e
@@ -112,10 +111,11 @@ func (e *FastPath) End() error {
 	if open != nil && open.result() == nil {
 		open = nil
 	}
+	now := e.server.Now()
 	for i := range e.pending {
 		a := &e.pending[i]
 		if open == nil {
-			e.server.Observe(&a.Timing)
+			e.server.ObserveAt(&a.Timing, now)
 			continue
 		}
 		a.client.held, a.client.commit = append(a.client.held, *a), open
@@ -125,9 +125,6 @@ func (e *FastPath) End() error {
 	e.pending = e.pending[:0]
 	return nil
 }
-
-// headBytes is the approximate size of a response head.
-const headBytes = 256
 
 var headEnd = []byte("\r\n\r\n")
 
@@ -187,11 +184,19 @@ func (e *FastPath) refusedByMember(r *httpx.Request) bool {
 
 // read parses a request head. It returns nil if the fast path cannot serve the request.
 func (e *FastPath) read(head []byte) *httpx.Request {
-	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
+	header := &e.ctx.Request.Header
+	if length, ok := e.last.matches(head); ok && length <= e.maxBytes {
+		if length != header.ContentLength() {
+			header.SetContentLength(length)
+		}
+		e.request.Repeat()
+		return &e.request
+	}
+	e.last.forget()
+	e.ctx.Request.Reset()
 	e.head.Reset(head)
 	e.reader.Reset(&e.head)
-	header := &e.ctx.Request.Header
 	// Leftover input means that an empty line with a bare line feed ended the head early.
 	if header.Read(e.reader) != nil || e.reader.Buffered()+e.head.Len() > 0 {
 		return nil
@@ -213,6 +218,7 @@ func (e *FastPath) read(head []byte) *httpx.Request {
 	if r.FindRoute() != nil || r.Route == nil || !r.Route.Is(httpx.FastPath) {
 		return nil
 	}
+	e.last.remember(head, header.ContentLength())
 	return r
 }
 
@@ -232,17 +238,24 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 		a.Path = path
 	}
 	r.LoopConn.Append(func(dst []byte) []byte {
-		e.out = *bytes.NewBuffer(slices.Grow(dst, headBytes+len(e.ctx.Response.Body())))
-		e.writer.Reset(&e.out)
-		_ = e.ctx.Response.Write(e.writer) //nolint:errcheck // a bytes.Buffer never fails
-		_ = e.writer.Flush()               //nolint:errcheck // likewise
-		a.size = e.out.Len() - len(dst)
-		return e.out.Bytes()
+		out := appendResponse(dst, &e.ctx.Response)
+		a.size = len(out) - len(dst)
+		return out
 	})
-	e.out = bytes.Buffer{} // a large response must not stay in memory
 	e.pending = append(e.pending, a)
 	a.client.served++
 	return next
+}
+
+// appendResponse is resp.Write without the copy through a bufio.Writer.
+func appendResponse(dst []byte, resp *fasthttp.Response) []byte {
+	body := resp.Body()
+	if status := resp.StatusCode(); status == fasthttp.StatusNoContent || status == fasthttp.StatusNotModified {
+		body = nil
+	}
+	resp.Header.SetContentLength(len(body)) // it does nothing for those statuses
+	head := resp.Header.Header()
+	return append(append(slices.Grow(dst, len(head)+len(body)), head...), body...)
 }
 
 // commitTimeout returns how long the response of r may wait for the log, or 0 for an error
@@ -276,6 +289,7 @@ func (e *FastPath) Resume(c *eventloop.Conn) eventloop.Next {
 func (e *FastPath) finishPoll(client *loopClient, res *broker.PopResult, err error) eventloop.Next {
 	q := client.poll
 	client.poll = nil
+	e.last.forget()
 	e.ctx.Request.Reset()
 	e.ctx.Response.Reset()
 	r := &q.request

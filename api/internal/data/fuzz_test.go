@@ -37,7 +37,7 @@ func FuzzPushBody(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before := bytes.Clone(body)
 		readBothWays(t, bytes.TrimPrefix(body, []byte(`{"items":[`)))
-		items, err := decodePush(nil, body, httpx.Place{})
+		items, err := decodePush(nil, &broker.PushItem{Queue: "q"}, body, httpx.Place{})
 		if !bytes.Equal(before, body) {
 			t.Fatal("the body was changed")
 		}

@@ -5,6 +5,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,36 @@ var Routes httpx.Table
 
 var errItemsRequired = errors.New("items must be an array")
 
-// pushItems pools the item slices of pushes. The broker does not retain them.
-var pushItems = sync.Pool{New: func() any { return new([]broker.PushItem) }}
+// pushScratch is the memory that pushes reuse. The broker does not retain it.
+type pushScratch struct {
+	items   []broker.PushItem
+	results []broker.PushResult
+	names   broker.PushItem // has only the queue and the partition of the previous push
+}
+
+var pushScratches = sync.Pool{New: func() any { return new(pushScratch) }}
+
+func (s *pushScratch) release() {
+	if cap(s.items) > maxPooledItems {
+		return
+	}
+	clear(s.items)
+	clear(s.results)
+	s.items, s.results = s.items[:0], s.results[:0]
+	pushScratches.Put(s)
+}
+
+// push stores the items, on the fast path within the current commit batch.
+func (s *pushScratch) push(ctx context.Context, r *httpx.Request) (results []broker.PushResult, err error) {
+	if r.Turn == nil {
+		return r.Broker.Push(ctx, r.Tenant, r.Producer, s.items)
+	}
+	s.results, err = r.Turn.PushInto(s.results, r.Tenant, r.Producer, s.items)
+	if it := last(s.items); it != nil {
+		s.names.Queue, s.names.Partition = it.Queue, it.Partition
+	}
+	return s.results, err
+}
 
 // maxPooledItems keeps the slice of a rare huge push out of the pool. It also ensures that a slice
 // which a streamed response still uses is never pooled.
@@ -38,19 +67,13 @@ var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.
 
 // servePush follows docs/rules/rules.md, S4.
 func servePush(r *httpx.Request) {
-	scratch := pushItems.Get().(*[]broker.PushItem)
-	defer func() {
-		if cap(*scratch) <= maxPooledItems {
-			clear(*scratch)
-			*scratch = (*scratch)[:0]
-			pushItems.Put(scratch)
-		}
-	}()
+	scratch := pushScratches.Get().(*pushScratch)
+	defer scratch.release()
 	if len(r.Body()) > 1<<20 { // growing by append would allocate five times as much
-		*scratch = slices.Grow(*scratch, min(bytes.Count(r.Body(), []byte(`"queue"`)), httpx.MaxItems))
+		scratch.items = slices.Grow(scratch.items, min(bytes.Count(r.Body(), []byte(`"queue"`)), httpx.MaxItems))
 	}
-	items, err := decodePush(*scratch, r.JSONBody(), r.Top())
-	*scratch = items
+	items, err := decodePush(scratch.items, &scratch.names, r.JSONBody(), r.Top())
+	scratch.items = items
 	if err != nil {
 		r.BadBody(err)
 		return
@@ -63,7 +86,7 @@ func servePush(r *httpx.Request) {
 		pushMany(r, ctx, items)
 		return
 	}
-	results, err := backendOf(r).Push(ctx, r.Tenant, r.Producer, items)
+	results, err := scratch.push(ctx, r)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
 		return
 	}
@@ -136,8 +159,9 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	return append(dst, '}')
 }
 
-// decodePush decodes the body of a push and appends its items, which alias body.
-func decodePush(items []broker.PushItem, body []byte, top httpx.Place) ([]broker.PushItem, error) {
+// decodePush decodes the body of a push and appends its items, which alias body. The first
+// item reuses the names of before if they are equal.
+func decodePush(items []broker.PushItem, before *broker.PushItem, body []byte, top httpx.Place) ([]broker.PushItem, error) {
 	s, err := httpx.ScanObject(body, errItemsRequired)
 	if err != nil {
 		return items, err
@@ -159,12 +183,13 @@ func decodePush(items []broker.PushItem, body []byte, top httpx.Place) ([]broker
 			if s.Kind() != jsonscan.Object {
 				return fmt.Errorf("items[%d] must be an object", i)
 			}
+			before := cmp.Or(last(items), before)
 			if common { // stop trying after the first miss, so that only one item is parsed twice
-				if items, common = appendCommonItem(items, &s); common {
+				if items, common = appendCommonItem(items, before, &s); common {
 					return nil
 				}
 			}
-			item, err := decodeItem(&s, top.In("items"), pushItemFields, last(items))
+			item, err := decodeItem(&s, top.In("items"), pushItemFields, before)
 			if err != nil {
 				return errorIn(fmt.Sprintf("items[%d]", i), err)
 			}
@@ -186,7 +211,7 @@ var commonKeys = [...]string{"queue", "partition", "transactionId", "payload"}
 
 // appendCommonItem is a faster decodeItem for a valid item that has exactly commonKeys. For any
 // other item it changes nothing and returns false.
-func appendCommonItem(items []broker.PushItem, s *jsonscan.Scanner) ([]broker.PushItem, bool) {
+func appendCommonItem(items []broker.PushItem, before *broker.PushItem, s *jsonscan.Scanner) ([]broker.PushItem, bool) {
 	var v [len(commonKeys)]jsonscan.Value
 	ahead := *s
 	if !ahead.Members(commonKeys[:], v[:]) {
@@ -200,20 +225,7 @@ func appendCommonItem(items []broker.PushItem, s *jsonscan.Scanner) ([]broker.Pu
 	}
 	*s = ahead
 	items = append(items, broker.PushItem{TxnID: txn, Payload: v[3].Raw})
-	it, before := last(items), &items[max(len(items)-2, 0)]
+	it := last(items)
 	it.Queue, it.Partition = sameText(queue, before.Queue), sameText(partition, before.Partition)
 	return items, true
-}
-
-// backend is the broker, or on the fast path its current commit batch.
-type backend interface {
-	Push(ctx context.Context, tenant queend.ID, producer *string, items []broker.PushItem) ([]broker.PushResult, error)
-	Ack(ctx context.Context, tenant queend.ID, group string, items []broker.AckItem) ([]broker.AckResult, error)
-}
-
-func backendOf(r *httpx.Request) backend {
-	if r.Turn != nil {
-		return r.Turn
-	}
-	return r.Broker
 }

@@ -21,7 +21,7 @@ func readBothWays(t *testing.T, text []byte) (common bool) {
 		return false
 	}
 	long := short
-	got, common := appendCommonItem(nil, &short)
+	got, common := appendCommonItem(nil, &broker.PushItem{}, &short)
 	var want []broker.PushItem
 	if common {
 		want = make([]broker.PushItem, 1)
@@ -73,7 +73,7 @@ func BenchmarkDecodePush(b *testing.B) {
 			body, items := orderBatch(note), make([]broker.PushItem, 100)
 			b.SetBytes(int64(len(body)))
 			for b.Loop() {
-				if _, err := decodePush(items[:0], body, httpx.Place{}); err != nil {
+				if _, err := decodePush(items[:0], &broker.PushItem{}, body, httpx.Place{}); err != nil {
 					b.Fatal(err)
 				}
 			}

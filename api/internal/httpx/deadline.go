@@ -20,8 +20,11 @@ type sharedContext struct {
 }
 
 // For returns the context for an operation of r. A request that has spent time on waiting for a
-// leader gets one of its own, with the time that it has left.
+// leader gets one of its own, with the time that it has left. An operation within a turn never waits.
 func (s *sharedDeadline) For(r *Request) context.Context {
+	if r.Turn != nil {
+		return context.Background()
+	}
 	left := r.TimeLeft(s.d)
 	if s.d-left <= s.d/64 {
 		return s.From(time.Now())

@@ -97,7 +97,7 @@ func (r *Request) serve(handler func(*Request)) {
 
 func (r *Request) needsToken(level Level) bool {
 	a := r.Server.Auth
-	return a != nil && level != Public && !a.skips(pathOf(r.Ctx))
+	return a != nil && level != Public && !a.skips(cmp.Or(string(r.Ctx.URI().PathOriginal()), "/"))
 }
 
 // authorize verifies the token. It returns false if it has written an error or set MustWait.
@@ -111,7 +111,7 @@ func (r *Request) authorize(level Level) bool {
 	if r.Turn != nil {
 		verify = a.Tokens.VerifyNow
 	}
-	caller, err := verify(r.header("Authorization"))
+	caller, err := verify(r.authorization())
 	if r.MustWait = err == auth.ErrMustFetch; r.MustWait {
 		return false
 	}
@@ -133,14 +133,14 @@ func (r *Request) MayRead() bool {
 	if r.Server.Auth == nil {
 		return true
 	}
-	caller, err := r.Server.Auth.Tokens.VerifyNow(r.header("Authorization"))
+	caller, err := r.Server.Auth.Tokens.VerifyNow(r.authorization())
 	return err == nil && caller.Roles&allowedRoles[ReadOnly] != 0
 }
 
 // tokenCheck returns what the leader is told about the token.
 func (r *Request) tokenCheck() forward.TokenCheck {
 	switch {
-	case r.header("Authorization") == "":
+	case r.authorization() == "":
 		return forward.TokenUntold
 	case r.needsToken(r.Route.Level):
 		return forward.TokenVerified
@@ -154,7 +154,7 @@ func (r *Request) adoptToken() {
 	if !r.Forwarded || r.origin.Token == forward.TokenUnread {
 		return
 	}
-	claimed := auth.Unverified(r.header("Authorization"))
+	claimed := auth.Unverified(r.authorization())
 	r.Caller.Queues = claimed.Queues
 	if r.origin.Token == forward.TokenVerified {
 		r.Producer = claimed.Subject
@@ -187,11 +187,7 @@ func (r *Request) unauthorized(err error) {
 	r.fail(status, "", err.Error())
 }
 
-// pathOf returns the path exactly as it was sent, as the router sees it.
-func pathOf(ctx *fasthttp.RequestCtx) string {
-	return cmp.Or(string(ctx.URI().PathOriginal()), "/")
-}
-
+// skips reports whether a path, exactly as it was sent and as the router sees it, needs no token.
 func (a *AuthPolicy) skips(path string) bool {
 	return slices.ContainsFunc(a.SkipPaths, func(entry string) bool {
 		return path == entry || len(entry) > 1 && strings.HasSuffix(entry, "/") && strings.HasPrefix(path, entry)

@@ -29,13 +29,32 @@ const requestIDHeader = "X-Request-Id"
 // MaxRequestID bounds the ids that clients may choose.
 const MaxRequestID = 128
 
+// RequestID identifies a request. A generated id stays a number until it is written, which saves
+// an allocation. The zero value means that none has been chosen yet.
+type RequestID struct {
+	text   string // the client's id, or the prefix of a generated one
+	number uint64 // 0 for the client's
+}
+
+func (id RequestID) append(dst []byte) []byte {
+	dst = append(dst, id.text...)
+	if id.number == 0 {
+		return dst
+	}
+	return strconv.AppendUint(dst, id.number, 16)
+}
+
+func (id RequestID) String() string { return string(id.append(make([]byte, 0, MaxRequestID))) }
+
 // ID returns the request id: the client's if it is safe to log, otherwise a generated one.
-func (r *Request) ID() string {
-	if r.RequestID == "" {
+func (r *Request) ID() string { return r.id().String() }
+
+func (r *Request) id() RequestID {
+	if r.RequestID.text == "" {
 		if sent := r.Ctx.Request.Header.PeekCanonical([]byte(requestIDHeader)); isSafeID(sent) {
-			r.RequestID = string(sent)
+			r.RequestID = RequestID{text: string(sent)}
 		} else {
-			r.RequestID = r.Server.idPrefix + string(strconv.AppendUint(make([]byte, 0, 16), r.Server.lastID.Add(1), 16))
+			r.RequestID = RequestID{r.Server.idPrefix, r.Server.lastID.Add(1)}
 		}
 	}
 	return r.RequestID
@@ -64,7 +83,7 @@ func (r *Request) Finish() {
 		}
 		return
 	}
-	r.SetHeader(requestIDHeader, r.ID())
+	r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
 	r.setBrowserHeaders()
 	r.countError()
 }
@@ -72,7 +91,7 @@ func (r *Request) Finish() {
 // Timing holds the data for the latency metric and the slow-request log. It is a copy, because the
 // fast path records it after the commit, when the request no longer exists.
 type Timing struct {
-	Request       string
+	Request       RequestID
 	Route         *Route
 	Path          string
 	Began         int64 // on the server's clock, microseconds
@@ -83,16 +102,19 @@ type Timing struct {
 
 // Observe records the latency of a finished request, and logs it if it was slow. Long polls are
 // left out of the histogram, and their requested wait does not count as slow.
-func (s *Server) Observe(a *Timing) {
-	slow, took := s.SlowRequest.Microseconds(), s.Now()-a.Began
+func (s *Server) Observe(a *Timing) { s.ObserveAt(a, s.Now()) }
+
+// ObserveAt is Observe for a request that has finished at now.
+func (s *Server) ObserveAt(a *Timing, now int64) {
+	slow, took := s.SlowRequest.Microseconds(), now-a.Began
 	if a.requestedWait == 0 {
 		a.Route.seconds.Observe(float64(took) / float64(broker.Second))
 	}
 	if took -= a.requestedWait; slow == 0 || took < slow {
 		return
 	}
-	if ok, more := s.slowLines.take(s.Now()); ok {
-		s.Log.Warn("slow request", "request", a.Request, "method", a.Route.Method, "path", a.Path,
+	if ok, more := s.slowLines.take(now); ok {
+		s.Log.Warn("slow request", "request", a.Request.String(), "method", a.Route.Method, "path", a.Path,
 			"status", a.Status, "ms", took/broker.Millisecond, "body", a.body, "unlogged", more)
 	}
 }
@@ -100,7 +122,7 @@ func (s *Server) Observe(a *Timing) {
 // Timing returns the Timing of r, whose response is complete.
 func (r *Request) Timing(began int64) Timing {
 	return Timing{
-		Request: r.ID(), Route: r.Route, Path: r.LoggedPath(), Began: began, requestedWait: r.RequestedWait,
+		Request: r.id(), Route: r.Route, Path: r.LoggedPath(), Began: began, requestedWait: r.RequestedWait,
 		Status: r.Ctx.Response.StatusCode(), body: len(r.Body()),
 	}
 }

@@ -33,12 +33,13 @@ type Request struct {
 	Unchanged    bool           // the request succeeded but changed nothing
 	AuditDetails map[string]any // more details than Audit.Details can name
 
+	token  string            // see authorization
 	coding *transport.Coding // Content-Encoding of the body; nil for none
 	Origin string            // the allowed CORS origin that sent the request, or ""
 
-	RequestID     string // set by the first call of ID
-	Code          string // error code of the response, for metrics
-	RequestedWait int64  // how long the client asked a long poll to wait, microseconds
+	RequestID     RequestID // set by the first call of ID
+	Code          string    // error code of the response, for metrics
+	RequestedWait int64     // how long the client asked a long poll to wait, microseconds
 
 	notices *[]notice // for warnings; nil if there is none
 
@@ -59,6 +60,15 @@ type Request struct {
 	MustWait   bool          // the handler would have to block and changed nothing; retry on a goroutine
 	Leased     bool          // a long poll claimed messages, which are released if its client has gone
 	PopTimeout time.Duration // total time allowed for a pop
+}
+
+// Repeat makes r a new request with the same head. It keeps only what was read from that head, and
+// no decision, so the token is checked again.
+func (r *Request) Repeat() {
+	*r = Request{
+		Ctx: r.Ctx, Server: r.Server, Route: r.Route, Query: Query{Args: r.Query.Args},
+		pathValues: r.pathValues, segments: r.segments, token: r.token,
+	}
 }
 
 // Param returns the path segment that the route calls :name. It panics if there is none.
@@ -100,6 +110,14 @@ func (r *Request) Body() []byte { return r.Ctx.PostBody() }
 // X-Queen-Tenant, because converting it costs five times as much as the lookup.
 func (r *Request) header(name string) string {
 	return string(r.Ctx.Request.Header.PeekCanonical([]byte(name)))
+}
+
+// authorization returns the Authorization header. It is long, so it is copied only once.
+func (r *Request) authorization() string {
+	if r.token == "" {
+		r.token = r.header("Authorization")
+	}
+	return r.token
 }
 
 // Port returns the port of the API, also for a request that was forwarded to the peer port.
