@@ -14,8 +14,8 @@ func Hash(p queend.PartitionID, sum uint64) uint64 {
 }
 
 // Table is a multimap from hashes to offsets. Entries are added to the current generation, which
-// Seal closes, and are removed only by dropping a whole sealed generation. An entry takes about 18
-// to 37 bytes. The zero value is an empty table. It is not safe for concurrent use.
+// Seal closes, and are removed only by dropping a whole sealed generation. An entry takes about 20
+// to 39 bytes. The zero value is an empty table. It is not safe for concurrent use.
 type Table struct {
 	current     uint64       // number of the generation that Add fills
 	generations []generation // oldest first; empty ones are omitted

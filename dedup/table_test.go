@@ -37,9 +37,6 @@ func compareWithMaps(t *testing.T, seed uint64) {
 	gen := uint64(0)
 	for i := range 30_000 {
 		hash := rnd.Uint64() & masks[rnd.IntN(len(masks))]
-		if hash == 1 {
-			hash = 0 // the table treats both as one hash
-		}
 		if model[gen] == nil {
 			model[gen] = map[uint64][]queend.Offset{}
 		}
