@@ -1,10 +1,8 @@
 package dedup
 
 import (
-	"cmp"
 	"iter"
 	"math"
-	"math/bits"
 	"slices"
 
 	"queend"
@@ -53,38 +51,12 @@ func (b *Batch) Grow(n int) { b.entries = slices.Grow(b.entries, n) }
 // Len returns the number of entries.
 func (b *Batch) Len() int { return len(b.entries) }
 
-// take empties the batch, and returns its entries sorted by their scrambled hashes. These are
-// uniform, so a bucket sort is several times faster than comparing.
+// take empties the batch, and returns its entries with scrambled hashes. They are valid until Add.
 func (b *Batch) take(scramble func(uint64) uint64) []entry {
-	next := make([]int32, len(b.entries)/2+1) // for each bucket, where its next entry goes
-	for i := range b.entries {
-		e := &b.entries[i]
-		e.key = scramble(e.key)
-		next[scale(e.key, len(next))]++
+	entries := b.entries
+	for i := range entries {
+		entries[i].key = scramble(entries[i].key)
 	}
-	var sum int32
-	for bucket, n := range next {
-		next[bucket], sum = sum, sum+n
-	}
-	sorted := make([]entry, len(b.entries))
-	for _, e := range b.entries {
-		at := &next[scale(e.key, len(next))]
-		sorted[*at] = e
-		*at++
-	}
-	var from int32
-	for _, to := range next {
-		if to-from > 1 {
-			slices.SortFunc(sorted[from:to], func(x, y entry) int { return cmp.Compare(x.key, y.key) })
-		}
-		from = to
-	}
-	b.entries = b.entries[:0]
-	return sorted
-}
-
-// scale maps a key to one of n buckets. A higher key never gets a lower bucket.
-func scale(key uint64, n int) int {
-	bucket, _ := bits.Mul64(key, uint64(n))
-	return int(bucket)
+	b.entries = entries[:0]
+	return entries
 }

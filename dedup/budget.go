@@ -2,9 +2,9 @@ package dedup
 
 import "math"
 
-// maxBitsPerEntry is the size of a filter while memory is plentiful. About one new id in 3,000
-// then passes it.
-const maxBitsPerEntry = 20
+// plentifulBits is the size of the largest filter for each entry, while memory is plentiful. About
+// one new id in 3,000 then passes it.
+const plentifulBits = 20
 
 // reserveFilter returns the filter for a new generation of n entries, and makes room for it. It
 // gets its share of two thirds of the memory, because a compaction needs more while the filters of
@@ -15,7 +15,7 @@ func (x *Index) reserveFilter(n int, sources []*diskGeneration) *filter {
 	defer x.mu.Unlock()
 	own := float64(max(n, 1))
 	total := own + float64(x.Stats().Entries-countEntries(sources))
-	bitsPerEntry := min(8*float64(x.maxBytes)*2/3/total+1.5*math.Log2(total/own), maxBitsPerEntry)
+	bitsPerEntry := min(8*float64(x.maxBytes)*2/3/total, plentifulBits) + 1.5*math.Log2(total/own)
 	f := newFilter(n, min(int(own*bitsPerEntry/8)+blockBytes, x.maxBytes*2/3, x.maxBytes-x.reserved))
 	x.reserved += f.bytes()
 	for x.Stats().FilterBytes+x.reserved > x.maxBytes {

@@ -42,31 +42,45 @@ func probeSource(key uint64) uint64 {
 	return lo ^ hi<<32
 }
 
-func (f *filter) add(key uint64) {
+// set sets the bit that the lowest probeBits of h select.
+func (b *block) set(h uint64) { b[h>>6&7] |= 1 << (h & 63) }
+
+// bit returns the bit that set sets.
+func (b *block) bit(h uint64) uint64 { return b[h>>6&7] >> (h & 63) & 1 }
+
+func (f *filter) add(entries []entry) {
 	if len(f.blocks) == 0 {
 		return
 	}
-	b, h := &f.blocks[scale(key, len(f.blocks))], probeSource(key)
-	for range f.probes {
-		b[h>>6&7] |= 1 << (h & 63)
-		h >>= probeBits
+	for _, e := range entries {
+		b, h := &f.blocks[scale(e.key, len(f.blocks))], probeSource(e.key)
+		for range f.probes {
+			b.set(h)
+			h >>= probeBits
+		}
 	}
 }
 
-// mayHold does not stop at the first missing bit. Without that unpredictable branch, the processor
-// overlaps the cache misses of several filters.
+// mayHold first tests three bits together. That rules out nearly all new keys, so the processor
+// predicts the branch and overlaps the cache misses of several filters.
 func (f *filter) mayHold(key uint64) bool {
 	if len(f.blocks) == 0 {
 		return true
 	}
 	b, h := &f.blocks[scale(key, len(f.blocks))], probeSource(key)
+	if f.probes >= 3 && b.bit(h)&b.bit(h>>probeBits)&b.bit(h>>(2*probeBits)) == 0 {
+		return false
+	}
 	all := uint64(1)
 	for range f.probes {
-		all &= b[h>>6&7] >> (h & 63)
+		all &= b.bit(h)
 		h >>= probeBits
 	}
 	return all != 0
 }
+
+// overfull reports whether n keys have set well over half of the bits.
+func (f *filter) overfull(n int) bool { return n*f.probes > 8*f.bytes() }
 
 // halved returns a filter of half the size that holds the same keys. An odd number of blocks
 // cannot be paired, and gives an empty filter.

@@ -58,21 +58,42 @@ func (p filePage) entry(i int) entry {
 	return entry{binary.LittleEndian.Uint64(b), Candidate(binary.LittleEndian.Uint32(b[8:])), binary.LittleEndian.Uint32(b[12:])}
 }
 
-func (p filePage) append(e entry) {
-	b := p[pageHead+p.len()*entryBytes:][:entryBytes]
-	binary.LittleEndian.PutUint64(b, e.key)
-	binary.LittleEndian.PutUint32(b[8:], uint32(e.offset))
-	binary.LittleEndian.PutUint32(b[12:], e.expires)
-	binary.LittleEndian.PutUint32(p[4:], uint32(p.len()+1))
+// append adds entries for which the page has room.
+func (p filePage) append(entries []entry) {
+	n := p.len()
+	for i, e := range entries {
+		b := p[pageHead+(n+i)*entryBytes:][:entryBytes]
+		binary.LittleEndian.PutUint64(b, e.key)
+		binary.LittleEndian.PutUint32(b[8:], uint32(e.offset))
+		binary.LittleEndian.PutUint32(b[12:], e.expires)
+	}
+	binary.LittleEndian.PutUint32(p[4:], uint32(n+len(entries)))
 }
 
 func (p filePage) checksum(number int) uint32 {
 	return crc32.Update(uint32(number), castagnoli, p[4:filePageBytes])
 }
 
+// readFunc is File.ReadAt or readCached.
+type readFunc func(f File, b []byte, at int64) (int, error)
+
+// cachedFile is a File that can be read without waiting.
+type cachedFile interface {
+	ReadCached(b []byte, at int64) bool
+}
+
+var errNotCached = errors.New("not in memory")
+
+func readCached(f File, b []byte, at int64) (int, error) {
+	if c, ok := f.(cachedFile); ok && c.ReadCached(b, at) {
+		return len(b), nil
+	}
+	return 0, errNotCached
+}
+
 // read fills buf with the pages from a number on, and verifies them.
-func (g *diskGeneration) read(buf []byte, number int) error {
-	if n, err := g.file.ReadAt(buf, int64(number)*filePageBytes); n < len(buf) {
+func (g *diskGeneration) read(readAt readFunc, buf []byte, number int) error {
+	if n, err := readAt(g.file, buf, int64(number)*filePageBytes); n < len(buf) {
 		return fmt.Errorf("dedup index file: page %d: %w", number, err)
 	}
 	for p := filePage(buf); len(p) > 0; p, number = p[filePageBytes:], number+1 {
@@ -86,12 +107,12 @@ func (g *diskGeneration) read(buf []byte, number int) error {
 var pageBuffers = sync.Pool{New: func() any { return new([filePageBytes]byte) }}
 
 // find appends the candidates under a key.
-func (g *diskGeneration) find(dst []Candidate, key uint64) ([]Candidate, error) {
+func (g *diskGeneration) find(readAt readFunc, dst []Candidate, key uint64) ([]Candidate, error) {
 	buf := pageBuffers.Get().(*[filePageBytes]byte)
 	defer pageBuffers.Put(buf)
 	p := filePage(buf[:])
 	for number := scale(key, g.homes); number < g.pages; number++ {
-		if err := g.read(p, number); err != nil {
+		if err := g.read(readAt, p, number); err != nil {
 			return nil, err
 		}
 		for i := range p.len() {
@@ -136,18 +157,27 @@ func writeGeneration(create func() (File, error), n int, f *filter, fill func(*g
 
 func (w *generationWriter) open() filePage { return w.buf[len(w.buf)-filePageBytes:] }
 
-func (w *generationWriter) add(e entry) error {
-	for w.pages < scale(e.key, w.homes) || w.open().len() == pageEntries {
+func (w *generationWriter) add(entries []entry) error {
+	w.filter.Load().add(entries)
+	w.entries += len(entries)
+	for _, e := range entries {
+		w.firstExpiry, w.lastExpiry = min(w.firstExpiry, e.expires), max(w.lastExpiry, e.expires)
+		w.expirySum += uint64(e.expires)
+	}
+	for {
+		n, room := 0, min(pageEntries-w.open().len(), len(entries))
+		for n < room && scale(entries[n].key, w.homes) <= w.pages {
+			n++
+		}
+		w.open().append(entries[:n])
+		entries = entries[n:]
+		if len(entries) == 0 {
+			return nil
+		}
 		if err := w.nextPage(); err != nil {
 			return err
 		}
 	}
-	w.open().append(e)
-	w.filter.Load().add(e.key)
-	w.entries++
-	w.firstExpiry, w.lastExpiry = min(w.firstExpiry, e.expires), max(w.lastExpiry, e.expires)
-	w.expirySum += uint64(e.expires)
-	return nil
 }
 
 // nextPage finishes the open page and opens an empty one.

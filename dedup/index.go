@@ -39,7 +39,7 @@ type Index struct {
 	reserved int        // bytes of filters that are being built
 	closed   bool
 
-	reading sync.RWMutex // held by Find, so that no file is removed under it
+	reading sync.RWMutex // held by lookups, so that no file is removed under them
 }
 
 // File is the storage of one generation. It is written once from the start, and then only read.
@@ -72,14 +72,7 @@ func (x *Index) Add(b *Batch) error {
 		return nil
 	}
 	entries := b.take(x.scramble)
-	return x.build(len(entries), nil, func(w *generationWriter) error {
-		for _, e := range entries {
-			if err := w.add(e); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	return x.build(len(entries), nil, func(w *generationWriter) error { return sortInPieces(entries, w.add) })
 }
 
 // MayHold reports false only if no entry has the hash. It neither reads a file nor waits.
@@ -108,9 +101,30 @@ func (x *Index) Prefetch(hashes []uint64) {
 }
 
 // Find appends the candidates under a hash to dst, in no order. They may include expired entries.
-func (x *Index) Find(dst []Candidate, hash uint64) (_ []Candidate, err error) {
+func (x *Index) Find(dst []Candidate, hash uint64) ([]Candidate, error) {
 	x.reading.RLock()
 	defer x.reading.RUnlock()
+	return x.find(File.ReadAt, dst, hash)
+}
+
+// RulesOut reports true only if no entry has the hash. It never waits, but unlike MayHold it reads
+// those files that have a method
+//
+//	ReadCached(b []byte, at int64) bool
+//
+// which fills b from memory or reports false. After false the caller asks Find, which also reports
+// any error.
+func (x *Index) RulesOut(hash uint64) bool {
+	if !x.reading.TryRLock() {
+		return false
+	}
+	defer x.reading.RUnlock()
+	found, err := x.find(readCached, nil, hash)
+	return err == nil && len(found) == 0
+}
+
+// find is Find for a caller that holds the reading lock.
+func (x *Index) find(readAt readFunc, dst []Candidate, hash uint64) (_ []Candidate, err error) {
 	generations := x.list()
 	if slices.Equal(generations, closedList) {
 		return nil, ErrClosed
@@ -120,7 +134,7 @@ func (x *Index) Find(dst []Candidate, hash uint64) (_ []Candidate, err error) {
 		if !g.filter.Load().mayHold(key) {
 			continue
 		}
-		if dst, err = g.find(dst, key); err != nil {
+		if dst, err = g.find(readAt, dst, key); err != nil {
 			return nil, err
 		}
 	}

@@ -18,6 +18,7 @@ type memoryDisk struct {
 	files    map[*memoryFile]bool
 	reads    int
 	writeErr error
+	uncached bool
 }
 
 type memoryFile struct {
@@ -45,6 +46,11 @@ func (f *memoryFile) ReadAt(b []byte, at int64) (int, error) {
 		return 0, errors.New("the file was removed")
 	}
 	return bytes.NewReader(f.data).ReadAt(b, at)
+}
+
+func (f *memoryFile) ReadCached(b []byte, at int64) bool {
+	_, err := f.ReadAt(b, at)
+	return err == nil && !f.disk.uncached
 }
 
 func (f *memoryFile) Remove() error {
@@ -159,7 +165,7 @@ func TestANewHashAsksFewFiltersAndRarelyReads(t *testing.T) {
 		r := newIndexRig(t, batches*size*bitsPerEntry/8)
 		for range batches {
 			r.addRandom(size, math.MaxInt32*second)
-			if r.compactAll(0); len(r.list()) > 10 {
+			if r.compactAll(0); len(r.list()) > maxGenerations {
 				t.Fatalf("%d generations", len(r.list()))
 			}
 		}
@@ -169,6 +175,80 @@ func TestANewHashAsksFewFiltersAndRarelyReads(t *testing.T) {
 		}
 		if got := float64(r.disk.reads) / lookups; got > maxReads {
 			t.Errorf("with %d bits per entry a lookup reads %.3f pages, want at most %v", bitsPerEntry, got, maxReads)
+		}
+	}
+}
+
+func TestFewGenerationsCostFewRewrites(t *testing.T) {
+	for flushes, most := range map[int]int{100: 4, 1000: 8, 10_000: 14} {
+		var list []*diskGeneration
+		rewritten := 0
+		for range flushes {
+			list = append(list, &diskGeneration{entries: 1})
+			for due := outgrown(list); due != nil; due = outgrown(list) {
+				n := countEntries(due)
+				list, rewritten = append(list[:len(list)-len(due)], &diskGeneration{entries: n}), rewritten+n
+			}
+			if len(list) > maxGenerations {
+				t.Fatalf("%d generations", len(list))
+			}
+		}
+		if rewritten > most*flushes {
+			t.Errorf("%d entries were rewritten %d times, want at most %d each", flushes, rewritten, most)
+		}
+	}
+}
+
+func TestOneCompactionCatchesUpWithManyGenerations(t *testing.T) {
+	r := newIndexRig(t, 1<<20)
+	var added [][]uint64
+	for i := range 20 {
+		added = append(added, r.addRandom((i+1)*readPages*pageLoad/7, second))
+	}
+	if !r.Behind() {
+		t.Error("the index is not behind")
+	}
+	if _, err := r.Compact(0, math.MaxInt64, never); err != nil || len(r.list()) != 1 || r.Behind() {
+		t.Fatalf("%d generations, behind: %t, %v", len(r.list()), r.Behind(), err)
+	}
+	for _, hashes := range added {
+		for i, hash := range hashes {
+			if got := r.find(hash); !slices.Equal(got, []Candidate{Candidate(i)}) {
+				t.Fatalf("entry %d is at %v", i, got)
+			}
+		}
+	}
+}
+
+func TestACompactionThatTakesTheMemoryOfItsSourcesIsBehind(t *testing.T) {
+	for maxBytes, want := range map[int]bool{1 << 20: false, 6000: true} {
+		r, behind := newIndexRig(t, maxBytes), false
+		for range compactFan {
+			r.addRandom(1000, second)
+		}
+		_, err := r.Compact(0, math.MaxInt64, func() error {
+			behind = r.Behind()
+			return nil
+		})
+		if err != nil || behind != want {
+			t.Errorf("with %d bytes: behind %t, %v", maxBytes, behind, err)
+		}
+	}
+}
+
+func TestRulesOutGivesUpInsteadOfWaiting(t *testing.T) {
+	for name, hinder := range map[string]func(*indexRig){
+		"the page is on the disk":  func(r *indexRig) { r.disk.uncached = true },
+		"a file is being removed":  func(r *indexRig) { r.reading.Lock() },
+		"the file has only ReadAt": func(r *indexRig) { r.list()[0].file = struct{ File }{r.list()[0].file} },
+	} {
+		r := newIndexRig(t, 0)
+		if stored := r.addRandom(100, second); !r.MayHold(1) || !r.RulesOut(1) || r.RulesOut(stored[0]) {
+			t.Fatal("a false positive is not told from an entry")
+		}
+		hinder(r)
+		if r.RulesOut(1) {
+			t.Errorf("%s, and the hash is ruled out", name)
 		}
 	}
 }
@@ -280,7 +360,7 @@ func TestLookupsDuringCompactionsMissNothing(t *testing.T) {
 	repeat(func() { r.compactAll(0) })
 	repeat(func() {
 		for i, hash := range first {
-			if !r.MayHold(hash) || !slices.Equal(r.find(hash), []Candidate{Candidate(i)}) {
+			if !r.MayHold(hash) || r.RulesOut(hash) || !slices.Equal(r.find(hash), []Candidate{Candidate(i)}) {
 				t.Errorf("entry %d is missed", i)
 			}
 		}
@@ -326,6 +406,9 @@ func FuzzDamagedGeneration(f *testing.F) {
 		for i, hash := range hashes {
 			if got, err := r.Find(nil, hash); err == nil && !slices.Equal(got, []Candidate{Candidate(i)}) {
 				t.Fatalf("entry %d is at %v", i, got)
+			}
+			if r.RulesOut(hash) {
+				t.Fatalf("entry %d is ruled out", i)
 			}
 		}
 	})
