@@ -17,8 +17,6 @@ const (
 	indexAfter = 1000
 	// indexBatch is how many ids of stored messages are added to the index at once.
 	indexBatch = 256 << 10
-	// indexReadStep is how many ids are read from a run at once.
-	indexReadStep = 16 << 10
 )
 
 // indexDemand counts, for each queue, the run searches that the index would have saved.
@@ -119,7 +117,9 @@ func (s *Store) compactIndex() error {
 		}
 		pacer := s.pacer()
 		step := func() error {
-			pacer.share()
+			if !x.Behind() {
+				pacer.share()
+			}
 			return s.errStopping()
 		}
 		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
@@ -142,7 +142,8 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	if len(ids) == 0 {
 		return nil
 	}
-	b := indexBuilder{store: s, pacer: s.pacer(), queues: map[*state.Queue]*indexedQueue{}}
+	began := s.Config.Now()
+	b := indexBuilder{store: s, queues: map[*state.Queue]*indexedQueue{}}
 	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
 	s.Locked(func() { b.begin(ids) })
 	s.flushing.Unlock()
@@ -165,7 +166,7 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 		}
 	})
 	if len(read) > 0 {
-		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-b.pacer.began)/1e6)
+		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-began)/1e6)
 	}
 	if unread != nil {
 		s.Report(engine.JobDedupIndex, unread)
@@ -173,14 +174,13 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 	return unread
 }
 
-// indexBuilder adds the ids of flushed messages to the index.
+// indexBuilder adds the ids of flushed messages to the index. It neither rests nor yields, because
+// every push that searches the runs meanwhile costs many times as much as usual.
 type indexBuilder struct {
 	store  *Store
-	pacer  *pacer
 	index  *dedupIndex
 	queues map[*state.Queue]*indexedQueue
 	batch  dedup.Batch
-	txn    []byte
 	err    error // an error that ends the whole build; a read error skips only its queue
 }
 
@@ -247,26 +247,23 @@ func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error)
 }
 
 func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
-	for from := n.run.First; from <= n.run.Last; {
-		if b.err = cmp.Or(b.err, b.store.errStopping()); b.err != nil {
-			return nil
-		}
-		var ids *segment.IDs
-		if err := b.store.Files.use(n.run.File, func(r *segment.Reader) (err error) {
-			ids, err = r.IDsRange(n.entry(), from, min(from+indexReadStep-1, n.run.Last))
-			return err
-		}); err != nil {
-			return err
-		}
-		for i := range ids.Len() {
-			b.txn = ids.AppendTxnID(b.txn[:0], i)
-			entry.add(&b.batch, n.owner, ids.Offset(i), ids.Time(i), b.txn)
-		}
-		from = ids.Offset(ids.Len()-1) + 1 // a read ends at a block boundary, so none is repeated
-		b.pacer.yield(ids.Size())
-		if b.batch.Len() >= indexBatch {
-			b.addBatch()
-		}
+	if b.ended() {
+		return nil
 	}
-	return nil
+	return b.store.Files.use(n.run.File, func(r *segment.Reader) error {
+		return r.Hashes(n.entry(), func(off queend.Offset, pushed int64, hash uint64) bool {
+			entry.addHash(&b.batch, n.owner, off, pushed, hash)
+			if b.batch.Len() < indexBatch {
+				return true
+			}
+			b.addBatch()
+			return !b.ended()
+		})
+	})
+}
+
+// ended reports whether the build has failed. It fails once the broker stops.
+func (b *indexBuilder) ended() bool {
+	b.err = cmp.Or(b.err, b.store.errStopping())
+	return b.err != nil
 }

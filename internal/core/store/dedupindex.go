@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/dedup"
 	"queend/internal/base/datadir"
+	"queend/internal/base/platform"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
@@ -55,7 +56,12 @@ func (q *indexedQueue) covers(since int64) bool {
 
 // add puts the id of a message into a batch.
 func (q *indexedQueue) add(b *dedup.Batch, p queend.PartitionID, off queend.Offset, pushed int64, txn []byte) {
-	b.Add(dedup.Hash(p, segment.Hash(txn)), off, pushed+q.window)
+	q.addHash(b, p, off, pushed, segment.Hash(txn))
+}
+
+// addHash is add, given the segment.Hash of the id.
+func (q *indexedQueue) addHash(b *dedup.Batch, p queend.PartitionID, off queend.Offset, pushed int64, hash uint64) {
+	b.Add(dedup.Hash(p, hash), off, pushed+q.window)
 }
 
 // newFlushBatch returns a batch with room for the ids of a flush.
@@ -129,9 +135,17 @@ func (fs *indexFiles) clear() error {
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
 	}
+	s, pacer := fs.store, fs.store.pacer()
+	pace := func(n int) {
+		wanted := false // pushes are slow until the new index is built, which must not wait for rests
+		s.Locked(func() { wanted = len(s.indexDemand.due(s.IndexAfter)) > 0 })
+		if !wanted {
+			pacer.pace(n)
+		}
+	}
 	for n := range numbers {
 		fs.last.Store(max(fs.last.Load(), n))
-		err = errors.Join(err, datadir.DeleteFile(fs.path(n), fs.store.pacer().pace))
+		err = errors.Join(err, datadir.DeleteFile(fs.path(n), pace))
 	}
 	return err
 }
@@ -148,8 +162,9 @@ func (fs *indexFiles) create() (dedup.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The file is never synced, but a burst of write-back would still delay the log's syncs.
-	return &indexFile{datadir.NewBackWriter(f, fs.store.pacer().spread), f, fs.store}, nil
+	// The file is never synced, but a burst of write-back would still delay the log's syncs. The
+	// job that writes it does the pacing: two pacers would each count the other's rests as work.
+	return &indexFile{datadir.NewBackWriter(f, func(int) {}), f, fs.store}, nil
 }
 
 // indexFile is a dedup.File.
@@ -160,6 +175,8 @@ type indexFile struct {
 }
 
 func (f *indexFile) ReadAt(b []byte, at int64) (int, error) { return f.file.ReadAt(b, at) }
+
+func (f *indexFile) ReadCached(b []byte, at int64) bool { return platform.ReadCached(f.file, b, at) }
 
 func (f *indexFile) Remove() error {
 	return errors.Join(f.file.Close(), datadir.DeleteFile(f.file.Name(), f.store.pacer().pace))

@@ -2,11 +2,13 @@ package store
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"queend"
@@ -389,5 +391,48 @@ func TestIndexFilesOutliveNeitherAStopNorACrash(t *testing.T) {
 	r.must(os.WriteFile(paths[0], []byte("left by a crash"), 0o600))
 	if r.must(r.IndexIfDue()); len(r.indexFilePaths()) > 0 {
 		t.Errorf("%v is left", r.indexFilePaths())
+	}
+}
+
+func TestDeletingOldIndexFilesRestsOnlyIfNoIndexIsWanted(t *testing.T) {
+	for _, wanted := range []bool{false, true} {
+		r, rested := newStoreRig(t), false
+		if wanted {
+			r.queueWithDemand()
+		}
+		r.must(os.MkdirAll(r.dir.Dedup(), 0o700))
+		r.must(os.WriteFile(r.indexFiles.path(1), nil, 0o600))
+		r.must(os.Truncate(r.indexFiles.path(1), 64<<20))
+		r.rest = func(int64) { rested = true }
+		r.must(r.IndexIfDue())
+		if rested == wanted {
+			t.Errorf("an index is wanted: %t, rested: %t", wanted, rested)
+		}
+	}
+}
+
+func TestACompactionRestsForItsOwnWorkAndNotWhileItIsBehind(t *testing.T) {
+	for generations, wantRest := range map[int]bool{4: true, 20: false} {
+		var worked, rested atomic.Int64
+		r := newStoreRig(t, func(c *engine.Config) {
+			still := c.Now
+			c.Now = func() int64 { return still() + worked.Add(shareStep) + rested.Load() }
+		})
+		r.indexedQueue()
+		for range generations {
+			var b dedup.Batch
+			for i := range uint64(30_000) {
+				b.Add(dedup.Hash(1, i), 0, math.MaxInt64/2)
+			}
+			r.must(r.index.Add(&b))
+		}
+		r.flushRate.rest, r.rest = maxRest, func(d int64) { rested.Add(d) }
+		before := worked.Load()
+		r.must(r.compactIndex())
+		work, rest := worked.Load()-before, rested.Load()
+		if rest > compactRest*work || rest > 0 != wantRest || len(r.indexFilePaths()) != 1 {
+			t.Errorf("%d generations became %d with %d us of work and %d of rest",
+				generations, len(r.indexFilePaths()), work, rest)
+		}
 	}
 }

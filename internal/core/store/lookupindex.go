@@ -82,3 +82,24 @@ func (l *IDLookup) loadIndexReads() {
 	}
 	l.indexPending = l.indexPending[:0]
 }
+
+// maxCachedReads keeps LoadCached well below a millisecond.
+const maxCachedReads = 100
+
+// LoadCached is Load for a caller that must not wait. It settles only false positives of the dedup
+// index whose pages are in the system's cache, and reports whether nothing else was to be read. A
+// batch of new ids often has one. The caller must not hold the lock.
+func (l *IDLookup) LoadCached() bool {
+	if len(l.indexPending) > maxCachedReads {
+		return false
+	}
+	for _, key := range l.indexPending {
+		read := l.indexReads[key]
+		if !read.queue.index.RulesOut(key.hash) {
+			return false
+		}
+		read.done = true
+	}
+	l.indexPending = l.indexPending[:0]
+	return !l.Pending()
+}

@@ -49,13 +49,20 @@ func (p *pacer) spread(int) { p.pause(0) }
 // bytes were written or deleted.
 func (p *pacer) pace(n int) { p.pause(int64(n) * state.Second / paceBytes) }
 
-// compactRest is how long a compaction of the dedup index rests, as a multiple of the time worked.
-// A large one works for many seconds, and requests on a small machine cannot spare a CPU for that
-// long. A quarter of one is still several times what it needs to keep up with the flushes.
-const compactRest = 3
+const (
+	// compactRest is how long a compaction of the dedup index rests, as a multiple of the time worked.
+	// A large one works for seconds, and requests on a small machine cannot spare a CPU for that long.
+	compactRest = 3
+	// shareStep is the least work between two such rests, because a sleep costs CPU time too.
+	shareStep = state.Millisecond
+)
 
 // share rests whatever the load. A job that calls it often uses a fixed share of one CPU.
-func (p *pacer) share() { p.pause(compactRest * min(p.store.Config.Now()-p.rested, longStep)) }
+func (p *pacer) share() {
+	if worked := p.store.Config.Now() - p.rested; worked >= shareStep {
+		p.pause(compactRest * min(worked, longStep))
+	}
+}
 
 func (p *pacer) pause(least int64) {
 	worked := p.store.Config.Now() - p.rested
