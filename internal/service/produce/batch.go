@@ -36,11 +36,15 @@ func (svc *Service) PushInBatch(batch *Batch, buffer []PushResult, tenant queend
 	}
 	defer c.lookup.Release()
 	var step pushStep
-	svc.Locked(func() {
+	attempt := func() {
 		if svc.Admission.Fits(batch.bytes + size) {
 			step = c.attempt()
 		}
-	})
+	}
+	svc.Locked(attempt)
+	if step == stepRead && c.lookup.LoadCached() {
+		svc.Locked(attempt)
+	}
 	if step != stepDone {
 		return nil, engine.ErrMustWait
 	}
