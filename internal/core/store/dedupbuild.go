@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"errors"
+	"sync"
 
 	"queend"
 	"queend/dedup"
@@ -156,6 +157,7 @@ func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
 		}
 	}
 	b.addBatch()
+	b.awaitBatch()
 	if b.err != nil {
 		s.failIndex(b.index, b.err)
 		return b.err
@@ -182,18 +184,31 @@ type indexBuilder struct {
 	queues map[*state.Queue]*indexedQueue
 	batch  dedup.Batch
 	err    error // an error that ends the whole build; a read error skips only its queue
+
+	// A goroutine adds the previous batch while the next is read, which takes about as long.
+	adding   sync.WaitGroup
+	previous dedup.Batch
+	addErr   error
 }
 
 var errNoRoomForIndex = errors.New("the disk is too full to build the dedup index")
 
-// addBatch adds the collected ids to the index.
+// addBatch starts adding the collected ids to the index.
 func (b *indexBuilder) addBatch() {
+	b.awaitBatch()
 	if b.err == nil && b.store.DiskIsFull() {
 		b.err = errNoRoomForIndex
 	}
 	if b.err == nil {
-		b.err = b.index.Add(&b.batch)
+		b.batch, b.previous = b.previous, b.batch
+		b.adding.Go(func() { b.addErr = b.index.Add(&b.previous) })
 	}
+}
+
+// awaitBatch waits for the work that addBatch has started.
+func (b *indexBuilder) awaitBatch() {
+	b.adding.Wait()
+	b.err = cmp.Or(b.err, b.addErr)
 }
 
 // begin registers the queues that are not indexed yet. The caller holds the lock.

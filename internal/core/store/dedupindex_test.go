@@ -436,3 +436,25 @@ func TestACompactionRestsForItsOwnWorkAndNotWhileItIsBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestABuildOfSeveralBatchesAddsAllOfThemOrFails(t *testing.T) {
+	r := newStoreRig(t)
+	p := r.queueWithDemand()
+	r.push("q", 0, numberedIDs("d", indexBatch)...)
+	r.mustFlush()
+	r.must(r.indexFiles.clear())
+	for batch := range uint64(2) {
+		r.must(os.MkdirAll(r.indexFiles.path(r.indexFiles.last.Load()+1+batch), 0o700))
+		if err := r.IndexIfDue(); err == nil || r.isCovered(p) {
+			t.Fatalf("batch %d was not written, and the build ends with %v", batch, err)
+		}
+		r.time.Add(RetryAfter + state.Second)
+		r.findNew(p, "new")
+	}
+	r.must(r.IndexIfDue())
+	if got := r.index.Stats().Entries; !r.isCovered(p) || got != int(p.End) {
+		t.Fatalf("%d of %d ids are indexed", got, p.End)
+	}
+	r.wantAt(p, "a7", 7)
+	r.wantAt(p, fmt.Sprint("d", indexBatch-1), p.End-1)
+}
