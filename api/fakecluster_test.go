@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
@@ -85,6 +86,12 @@ var memberIDs atomic.Uint64
 // newMember starts a member that knows no leader.
 func newMember(t *testing.T, change ...func(*Config)) *fakeMember {
 	t.Helper()
+	return newMemberOver(t, nil, change...)
+}
+
+// newMemberOver is newMember with TLS for its clients, unless secure is nil.
+func newMemberOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *fakeMember {
+	t.Helper()
 	m := &fakeMember{id: memberIDs.Add(1), peers: listen(t), log: &fakeLog{retired: make(chan struct{})}, changed: make(chan struct{})}
 	m.log.retire = sync.OnceFunc(func() { close(m.log.retired) })
 	c := broker.Config{
@@ -109,7 +116,7 @@ func newMember(t *testing.T, change ...func(*Config)) *fakeMember {
 		}
 	})
 	m.setRoute(cluster.Route{Why: "an election is under way"})
-	m.testServer = serveWithout(t, change...)
+	m.testServer = listenOver(t, secure, change...)
 	m.peerListeners = 1
 	served := make(chan error, 1)
 	go func() { served <- m.server.ServeMember(m) }()

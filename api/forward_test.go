@@ -49,8 +49,8 @@ func TestAFollowerPassesRequestsOnOverOneConnection(t *testing.T) {
 	for i := range 40 {
 		c.send(pushOf(fmt.Sprint(i), 1))
 		c.expect(201, "queued")
-		follower.get("/status") // on a connection that stays open
-		follower.awaitGoroutineConns(int32(i) + 2)
+		follower.get("/status")                    // on a connection that stays open
+		follower.awaitGoroutineConns(int32(i) + 1) // the one that pushes is on the event loop
 	}
 	if dials := follower.dials.Load(); dials != 1 || leader.stored() != 40 {
 		t.Errorf("%d dials, %d messages", dials, leader.stored())

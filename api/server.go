@@ -126,6 +126,7 @@ func newServer(c Config, table httpx.Table) (*Server, error) {
 	if err := core.Start(table); err != nil {
 		return nil, err
 	}
+	core.HTTP.Handler = data.WithBundles(core)
 	return &Server{core: core, loops: c.loops()}, nil
 }
 
@@ -202,7 +203,7 @@ func (s *Server) startLoops(l *transport.Listener) error {
 		return nil
 	}
 	for range s.loops {
-		loop, err := eventloop.New(data.NewFastPath(s.core, l, &s.handed), s.core.HTTP.IdleTimeout)
+		loop, err := eventloop.New(&data.Relay{FastPath: data.NewFastPath(s.core, l, &s.handed)}, s.core.HTTP.IdleTimeout)
 		if err != nil {
 			return fmt.Errorf("event loop: %w", err)
 		}

@@ -49,6 +49,10 @@ type loopClient struct {
 	// Set when the connection leaves the loop before its responses are durable.
 	held   []pendingResponse
 	commit *commit
+
+	// Used by Relay.
+	bundle  *bundle   // has its unanswered push
+	bundled time.Time // see transport.Conn
 }
 
 // clientOf returns the loop's state for the connection of a fast-path request.
@@ -326,7 +330,7 @@ func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 		client = &loopClient{}
 	}
 	own := e.listener.TakeBack(c, in, client.served)
-	own.Undo = client.undo
+	own.Undo, own.Bundled = client.undo, client.bundled
 	s := e.server
 	e.handed.Go(func() {
 		if !own.Attach(fd) {

@@ -26,6 +26,7 @@ var (
 type leaderChecks struct {
 	tenancy *bool // whether it reads the tenant; nil if it has not been asked
 	adopts  bool  // it enforces every claim that the forwarder has verified
+	bundles bool  // it takes bundles
 
 	// An older leader enforces a claim only if it reads the token itself.
 	token string // the last one whose claim it has confirmed

@@ -1,6 +1,6 @@
 // Package forward passes HTTP requests from a member of a cluster to its leader. It keeps the
-// connections to one leader and makes single exchanges on them. It never repeats a request: its
-// errors say whether the request may have arrived, and the caller decides (CL17).
+// connections to one leader and makes exchanges on them, for one request or a bundle of many. It never
+// repeats a request: its results say whether the request may have arrived, and the caller decides (CL17).
 package forward
 
 import (
@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -40,6 +41,8 @@ type Pool struct {
 	retire  context.CancelFunc
 	usable  context.Context // ends Grace later, and closes every connection
 	cutOff  context.CancelFunc
+
+	noBundles atomic.Bool // the leader is older, or disagrees on tenancy
 
 	mu   sync.Mutex
 	idle []*conn // the longest unused first

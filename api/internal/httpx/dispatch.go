@@ -8,6 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/forward"
+	"queend/api/internal/transport"
 	"queend/broker"
 	"queend/internal/cluster"
 )
@@ -90,7 +91,23 @@ func (d *dispatcher) serveForwarded() {
 	d.serveWith(route.Broker)
 }
 
+// countBundleTime takes the time that a declined request has spent in a bundle off its deadline and off its
+// wait for a leader. It returns false if no time is left.
+func (d *dispatcher) countBundleTime() bool {
+	c := transport.Underlying(d.Ctx.Conn())
+	if c == nil || c.Bundled.IsZero() {
+		return true
+	}
+	d.deadline, d.waitEnd = d.deadline.Add(-time.Since(c.Bundled)), c.Bundled
+	d.giveUp = d.holdEnd(c.Bundled)
+	return time.Now().Before(d.deadline)
+}
+
 func (d *dispatcher) serveClient() {
+	if !d.countBundleTime() {
+		d.refuse(broker.CodeNoLeader, "the leader has not accepted the request in time")
+		return
+	}
 	for {
 		route := d.member.Route()
 		why, pause := route.Why, MaxDeadline
@@ -127,7 +144,7 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	switch err := d.forwardTo(route); {
 	case err == nil:
 	case errors.Is(err, forward.ErrAnswerLost):
-		d.refuse(broker.CodeOutcomeUnknown, "the request may have been carried out: "+err.Error())
+		d.replaceResponse(answerLost(err))
 	case errors.Is(err, forward.ErrScopeIgnored) && !d.uncertain:
 		d.refuseScope(err.Error())
 	case errors.Is(err, forward.ErrTenancy) && !d.uncertain:

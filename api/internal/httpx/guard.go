@@ -108,7 +108,7 @@ func (r *Request) authorize(level Level) bool {
 	}
 	a := r.Server.Auth
 	verify := a.Tokens.Verify
-	if r.Turn != nil {
+	if r.Turn != nil || r.LoopConn != nil {
 		verify = a.Tokens.VerifyNow
 	}
 	caller, err := verify(r.authorization())

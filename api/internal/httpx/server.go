@@ -15,7 +15,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/forward"
 	"queend/api/internal/metrics"
 	"queend/api/internal/transport"
 	"queend/broker"
@@ -157,7 +156,7 @@ func (s *Server) EndShutdown() {
 func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
 	if c := transport.Underlying(ctx.Conn()); c != nil && c.Forwarded() {
-		r.Forwarded, r.origin = true, forward.OriginOf(&ctx.Request.Header)
+		r.MarkForwarded()
 	}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()
@@ -206,13 +205,14 @@ func (r *Request) RecoverPanic() {
 }
 
 // countStreak records whether the fast path could have served this request, which decides
-// when its connection moves to an event loop. A loop cannot forward, so the connections of a
-// member that does not lead stay on their goroutines.
+// when its connection moves to an event loop. On a member that does not lead, a loop serves only
+// what it can forward in a bundle.
 func (r *Request) countStreak(body *transport.Upload) {
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
 		header := &r.Ctx.Request.Header
 		m := r.Server.Member.Load()
-		c.CountRequest(r.Route.Is(FastPath) && (m == nil || m.Route().Broker != nil) &&
+		serves := m == nil || m.Route().Broker != nil || r.FitsBundle(body.Length) && r.Server.BundlePool() != nil
+		c.CountRequest(r.Route.Is(FastPath) && serves &&
 			header.IsHTTP11() && !header.IsHead() && !header.ConnectionClose() && body.Length != transport.ChunkedLength &&
 			body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)
 	}

@@ -26,6 +26,9 @@ type Conn struct {
 	head     headScanner
 	streak   int           // consecutive requests fit for an event loop; it moves there when above 0
 	loopWait time.Duration // how long the event loop has waited for the rest of a body
+
+	// Bundled is when the next request was put into a bundle that has not carried it out, or zero.
+	Bundled time.Time
 }
 
 // NetConn returns the wrapped connection, as tls.Conn does.

@@ -3,6 +3,7 @@ package transport
 import (
 	"net"
 	"os"
+	"time"
 
 	"queend/api/eventloop"
 	"queend/internal/base/platform"
@@ -21,6 +22,7 @@ const (
 
 // CountRequest records whether an event loop could have served the connection's last request.
 func (c *Conn) CountRequest(eligible bool) {
+	c.Bundled = time.Time{}
 	if eligible {
 		c.streak++
 	} else {
