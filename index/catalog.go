@@ -54,7 +54,7 @@ func (c *Catalog) IDs() []queend.FileID { return slices.Sorted(maps.Keys(c.Files
 // of that partition. The file of the run must be live.
 func (c *Catalog) Reference(run *Run, start queend.Offset) {
 	c.Files[run.File].Runs++
-	c.countExpired(run, start)
+	c.Files[run.File].Dead += run.expiredBytes(start)
 }
 
 // Release counts a run as unused.
@@ -68,18 +68,27 @@ func (c *Catalog) Release(run *Run) {
 // Trim counts the payloads that become unused when the first retained offset of a
 // partition moves from one offset up to another.
 func (c *Catalog) Trim(runs Runs, from, to queend.Offset) {
-	for i := runs.At(from); i < len(runs) && runs[i].Last < to; i++ {
-		c.countExpired(&runs[i], to)
+	for i := runs.At(from); i < len(runs) && runs[i].First < to; i++ {
+		if f := c.Files[runs[i].File]; f != nil {
+			f.Dead += runs[i].expiredBytes(to) - runs[i].expiredBytes(from)
+		}
 	}
 }
 
-// countExpired counts the payloads of a run as dead if all its messages are below start.
-// Their ids stay for duplicate detection, and take about idBytes each.
-func (c *Catalog) countExpired(run *Run, start queend.Offset) {
+// expiredBytes estimates what a merge would drop of a run whose messages below start have expired.
+// A run that has expired as a whole keeps its ids for duplicate detection, about idBytes each, until
+// it is released. Of any other, the expired share counts with its ids, because such a run can span
+// a long time, and only a merge drops them.
+func (r *Run) expiredBytes(start queend.Offset) int64 {
 	const idBytes = 24
-	if f := c.Files[run.File]; f != nil && run.Last < start && run.PayloadFrom <= run.Last {
-		f.Dead += max(int64(run.Bytes)-idBytes*int64(run.Last-run.First+1), 0)
+	messages := int64(r.Last - r.First + 1)
+	switch {
+	case start <= r.PayloadFrom || r.PayloadFrom > r.Last:
+		return 0
+	case start > r.Last:
+		return max(int64(r.Bytes)-idBytes*messages, 0)
 	}
+	return int64(r.Bytes) * int64(start-r.PayloadFrom) / messages
 }
 
 // Assess completes a run that a flush or a merge has just added to the runs of a

@@ -18,8 +18,12 @@ func TestACatalogCountsWhatIsUnusedOfAFile(t *testing.T) {
 		t.Fatalf("with both runs in use: %+v", f)
 	}
 	c.Trim(runs, 0, 15) // all of the first run has expired, and half of the second
-	if f.Dead != 1000-10*24 {
-		t.Errorf("%d bytes are dead, want the first run without its ids", f.Dead)
+	if f.Dead != 1000-10*24+2000/2 {
+		t.Errorf("%d bytes are dead, want the first run without its ids and half of the second", f.Dead)
+	}
+	c.Trim(runs, 15, 20)
+	if f.Dead != 3000-20*24 {
+		t.Errorf("%d bytes are dead, want both runs without their ids", f.Dead)
 	}
 	c.Release(&runs[0])
 	c.Release(&runs[1])

@@ -6,7 +6,8 @@ import (
 	"queend/internal/base/codec"
 )
 
-// FileNew adds a complete, synced segment file to the catalog, and retires the files in Gone.
+// FileNew adds a complete, synced segment file to the catalog, and retires the files in Gone, which
+// only the logs of earlier versions use.
 type FileNew struct {
 	ID    queend.FileID   `dump:"id"`
 	Bytes int64           `dump:"bytes"`

@@ -29,8 +29,9 @@ type segmentFiles struct {
 
 	index.Pins
 
-	mu     sync.Mutex
-	damage []string // the first maxDamage errors about damaged files
+	mu           sync.Mutex
+	damage       []string // the first maxDamage errors about damaged files
+	damagedFiles map[queend.FileID]bool
 }
 
 // openFile is a file with its reader.
@@ -52,7 +53,7 @@ func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
 		limit = min(limit, files/8)
 	}
 	return &segmentFiles{
-		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{},
+		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{}, damagedFiles: map[queend.FileID]bool{},
 	}
 }
 
@@ -71,8 +72,18 @@ func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
 		s.NoteDamage(err.Error())
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.damagedFiles[id] = true
 	}
 	return err
+}
+
+// isDamaged reports whether a read has found damage in a file since the start.
+func (s *segmentFiles) isDamaged(id queend.FileID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.damagedFiles[id]
 }
 
 // IsDamage reports whether an error means that stored data is damaged or missing.

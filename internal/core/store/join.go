@@ -2,10 +2,11 @@ package store
 
 import (
 	"fmt"
+	"iter"
+	"math"
 	"slices"
 
 	"queend"
-	"queend/index"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -35,7 +36,7 @@ const (
 	// joinFiles is the most files in one join. It bounds the read buffers and the records that list them.
 	joinFiles = 512
 	// surveyInterval is the time between surveys while the runs do not grow. Such a survey resumes
-	// after a failure or a lack of room.
+	// after a lack of room.
 	surveyInterval = 10 * state.Minute
 )
 
@@ -44,6 +45,7 @@ type joinState struct {
 	merge      *merge // nil if none is running
 	surveyRuns int    // the number of runs at which the next survey is due
 	surveyAt   int64  // the time at which it is due at the latest
+	err        error  // why the last join failed, until the next survey
 }
 
 // planJoin begins a join if one is due, and abandons one that has run out of room. The caller holds
@@ -64,7 +66,7 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 		return
 	}
 	// A survey visits every partition and run, so it waits for a proportional number of new runs.
-	j.surveyRuns, j.surveyAt = runs+(runs+s.State.Partitions.Len())/8+1, s.Config.Now()+surveyInterval
+	*j = joinState{surveyRuns: runs + (runs+s.State.Partitions.Len())/8 + 1, surveyAt: s.Config.Now() + surveyInterval}
 	for _, tier := range joinTiers {
 		if j.merge = s.chooseJoin(tier, space.Room/2); j.merge != nil {
 			return
@@ -77,42 +79,54 @@ func (s *Store) continueJoin() error {
 	m := s.join.merge
 	done, err := s.advance(m)
 	if err != nil {
-		s.join.merge = nil
-		return fmt.Errorf("join of %d segment files: %w", len(m.files), err)
-	}
-	if done {
+		err = fmt.Errorf("join of %d segment files: %w", len(m.files), err)
+		s.join = joinState{surveyRuns: math.MaxInt, surveyAt: s.Config.Now() + RetryAfter, err: err}
+	} else if done {
 		s.join = joinState{}
 	}
-	return nil
+	return err
 }
 
 // chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.
 func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
 	catalog := s.State.Catalog.Files
-	files := slices.DeleteFunc(s.State.Catalog.IDs(), func(id queend.FileID) bool {
-		return catalog[id].LiveBytes() >= tier.runBytes*int64(catalog[id].Runs)
+	short := min(tier.runBytes, s.Config.SegmentBytes/4) // no run grows beyond a file
+	files := slices.DeleteFunc(s.installedFiles(), func(id queend.FileID) bool {
+		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs) || s.Files.isDamaged(id)
 	})
 	if len(files) < tier.factor { // adjacent runs are in different files
 		return nil
 	}
-	found := s.survey(files)
-	// The files of partitions that are no longer written would only be copied.
-	found = s.narrow(found, func(f *index.File, neighbours int) bool { return 2*neighbours >= f.Runs })
-	if !found.divides(tier.factor) {
+	all := s.survey(files)
+	files = nil
+	for i, id := range all.files { // the files of partitions that are no longer written would only be copied
+		if 2*all.neighbours[i] >= catalog[id].Runs {
+			files = append(files, id)
+		}
+	}
+	if all = s.narrow(all, files); !all.divides(tier.factor) {
 		return nil
 	}
-	overdue := found.divides(tier.factor * 3 / 2)
-	// If not all files fit, then joining the oldest is better than nothing.
-	count := 0
-	found = s.narrow(found, func(f *index.File, _ int) bool {
-		count, room = count+1, room-f.LiveBytes()
-		return count <= joinFiles && room >= 0
-	})
-	if !found.divides(2) {
-		return nil
+	// If not all files fit, then joining the oldest or else the newest is better than nothing.
+	for _, order := range []iter.Seq2[int, queend.FileID]{slices.All(files), slices.Backward(files)} {
+		if found := s.narrow(all, s.fitOneJoin(order, room)); found.divides(2) {
+			found.overdue = all.divides(tier.factor * 3 / 2)
+			return &found.merge
+		}
 	}
-	found.overdue = overdue
-	return &found.merge
+	return nil
+}
+
+// fitOneJoin returns as many of the first files as fit into room bytes, in ascending order.
+func (s *Store) fitOneJoin(files iter.Seq2[int, queend.FileID], room int64) (ids []queend.FileID) {
+	for _, id := range files {
+		if room -= s.State.Catalog.Files[id].LiveBytes(); room < 0 || len(ids) == joinFiles {
+			break
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // survey is a possible join, and what it would gain.
@@ -168,14 +182,8 @@ func (v *survey) add(p *state.Partition) {
 	}
 }
 
-// narrow returns the survey of those files of v that keep accepts. It offers the oldest first.
-func (s *Store) narrow(v *survey, keep func(f *index.File, neighbours int) bool) *survey {
-	var files []queend.FileID
-	for i, id := range v.files {
-		if keep(s.State.Catalog.Files[id], v.neighbours[i]) {
-			files = append(files, id)
-		}
-	}
+// narrow returns the survey of some files of v.
+func (s *Store) narrow(v *survey, files []queend.FileID) *survey {
 	if len(files) == len(v.files) {
 		return v
 	}

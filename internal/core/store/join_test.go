@@ -184,16 +184,86 @@ func TestAJoinTakesAtMostHalfOfTheRoom(t *testing.T) {
 	r.wantAllMessages()
 }
 
-func TestAFailedJoinKeepsItsSourcesAndIsTriedAgain(t *testing.T) {
+func TestAFailedJoinIsReportedUntilItIsTriedWithoutTheDamagedFile(t *testing.T) {
 	r := newJoinRig(t)
-	r.rounds(10)
+	r.rounds(20)
 	path := r.dir.Segment(5)
 	r.must(os.Rename(path, path+".away"))
 	assert.ErrorContains(t, r.MergeIfDue(), path)
-	assert.Equal(t, r.settle(), 10*joinPartitions)
+	assert.ErrorContains(t, r.MergeIfDue(), path)
+	r.time.Add(RetryAfter)
+	assert.Equal(t, r.settle(), 3*joinPartitions)
 	r.must(os.Rename(path+".away", path))
-	r.time.Add(surveyInterval)
-	assert.Equal(t, r.settle(), joinPartitions)
+	r.wantAllMessages()
+}
+
+func TestTheNewestFilesAreJoinedIfTheOldestGainNothing(t *testing.T) {
+	r := newJoinRig(t)
+	for i := range joinPartitions { // no two of these files share a partition
+		r.add(fmt.Sprint(i), 700)
+		if i%10 == 9 {
+			r.mustFlush()
+		}
+	}
+	room := r.stored().SegmentBytes
+	r.rounds(10)
+	r.Locked(func() {
+		m := r.chooseJoin(joinTiers[0], room)
+		assert.Assert(t, m.reads(r.nextFile))
+	})
+}
+
+func TestRunsThatFillAFileAreNotJoinedForEver(t *testing.T) {
+	r := newJoinRig(t)
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 50 {
+		for range 200 {
+			r.push("q", 1, fmt.Sprintf("%x%x%x", random.Uint64(), random.Uint64(), random.Uint64()))
+		}
+		r.mustFlush()
+	}
+	assert.Equal(t, r.settle(), 50)
+}
+
+func TestTheExpiredPartOfJoinedRunsIsFreed(t *testing.T) {
+	r := newJoinRig(t)
+	r.rounds(40)
+	r.settle()
+	joined := r.stored().SegmentBytes
+	r.time.Add(1000 * state.Minute)
+	r.Locked(func() {
+		rec := r.Begin()
+		for p := range r.State.Partitions.All() {
+			rec.Add(&state.LogStart{Partition: p.ID, Start: 34})
+		}
+		r.Commit(rec)
+	})
+	r.settle()
+	assert.Assert(t, r.stored().SegmentBytes < joined/2, "%d of %d bytes", r.stored().SegmentBytes, joined)
+}
+
+// After its first record, such a file has no run in use, although more are to come.
+func TestAFileIsNotRetiredWhileAFlushInstallsIt(t *testing.T) {
+	r := newJoinRig(t)
+	r.InstallStep = 1
+	deleted := r.push("deleted", 1, "a")
+	r.add("kept", 1)
+	r.OnStep = func(step string) {
+		switch step {
+		case "segments written":
+			r.Locked(func() {
+				rec := r.Begin()
+				rec.Add(&state.PartitionGone{ID: deleted.ID})
+				r.Commit(rec)
+			})
+		case "runs announced":
+			r.OnStep = nil
+			r.must(r.MergeIfDue())
+		}
+	}
+	r.mustFlush()
+	r.must(r.AwaitSynced(r.Store.Log.Last()))
+	r.DeleteRetiredFiles()
 	r.wantAllMessages()
 }
 

@@ -39,7 +39,7 @@ func (s *Store) MergeIfDue() (err error) {
 	s.merging.Lock()
 	defer s.merging.Unlock()
 	defer func() {
-		err = cmp.Or(err, s.SyncLocal()) // also for the records of retention, which does not wait
+		err = cmp.Or(err, s.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
 		s.Report(engine.JobMerge, err)
 	}()
 	for round := range mergesPerRound {
@@ -103,7 +103,7 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 // dropUnused retires the files whose runs no partition uses.
 func (s *Store) dropUnused() {
 	rec := s.BeginLocal()
-	for _, id := range s.State.Catalog.IDs() {
+	for _, id := range s.installedFiles() {
 		if s.State.Catalog.Files[id].Runs == 0 {
 			rec.Add(&state.FileGone{ID: id})
 		}
@@ -116,8 +116,8 @@ func (s *Store) dropUnused() {
 func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	var dead []*index.File
 	tiers := map[int][]*index.File{}
-	for _, f := range s.State.Catalog.Files {
-		switch {
+	for _, id := range s.installedFiles() {
+		switch f := s.State.Catalog.Files[id]; {
 		case s.join.merge.reads(f.ID):
 		case 2*f.Dead >= f.Bytes:
 			dead = append(dead, f)
@@ -148,10 +148,9 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	return nil
 }
 
-// fitOneMerge returns as many of the oldest files as fit into one merge that writes at most room
+// fitOneMerge returns as many of the first files as fit into one merge that writes at most room
 // bytes. It passes over those that are too large for that.
 func (s *Store) fitOneMerge(files []*index.File, room int64) (ids []queend.FileID) {
-	slices.SortFunc(files, func(a, b *index.File) int { return cmp.Compare(a.ID, b.ID) })
 	sum := int64(0)
 	for _, f := range files {
 		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {

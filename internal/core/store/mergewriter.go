@@ -15,7 +15,7 @@ import (
 const runStep = 4000
 
 // merge is what is left to do of a merge. It goes through the partitions in order, and writes and
-// installs one file at a time, so its memory does not depend on the size of its sources. It can be
+// installs one file at a time, so it never holds all runs of its sources in memory. It can be
 // abandoned after any file. The sources need no pin, because only MergeIfDue retires files.
 type merge struct {
 	files      []queend.FileID      // the sources, in ascending order

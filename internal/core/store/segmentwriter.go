@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 
 	"queend"
 	"queend/internal/base/datadir"
@@ -99,10 +100,14 @@ func (s *Store) install(f *writtenFile, replaces []queend.FileID) (lsn queend.LS
 			rest = rest[len(part):]
 			rec := s.BeginLocal()
 			if first {
+				s.installing = append(s.installing, f.id)
 				rec.Add(&state.FileNew{ID: f.id, Bytes: f.bytes})
 			}
 			rec.Add(&state.FileRuns{ID: f.id, Replaces: replaces, Runs: part})
 			lsn = s.CommitLocal(rec)
+			if len(rest) == 0 {
+				s.installing = slices.DeleteFunc(s.installing, func(id queend.FileID) bool { return id == f.id })
+			}
 			s.State.Catalog.CountRaw(f.id, f.raw)
 			for i := range part {
 				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
@@ -113,6 +118,12 @@ func (s *Store) install(f *writtenFile, replaces []queend.FileID) (lsn queend.LS
 		s.step("runs announced")
 	}
 	return lsn
+}
+
+// installedFiles returns the files that may be merged or retired, in ascending order. A file that is
+// being installed could look unused although more runs are to come. The caller holds the lock.
+func (s *Store) installedFiles() []queend.FileID {
+	return slices.DeleteFunc(s.State.Catalog.IDs(), func(id queend.FileID) bool { return slices.Contains(s.installing, id) })
 }
 
 // fitOneStep returns as many of the merged runs as can be installed in one hold of the lock.

@@ -52,6 +52,7 @@ type Store struct {
 
 	// Under the state lock:
 	nextFile      queend.FileID      // the highest file number used
+	installing    []queend.FileID    // files whose runs are not all installed yet
 	tails         []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
 	tailSince     int64              // when the first of them was listed
 	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
