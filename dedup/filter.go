@@ -80,7 +80,7 @@ func (f *filter) mayHold(key uint64) bool {
 }
 
 // overfull reports whether n keys have set well over half of the bits.
-func (f *filter) overfull(n int) bool { return n*f.probes > 8*f.bytes() }
+func (f *filter) overfull(n int) bool { return n*max(f.probes, 1) > 8*f.bytes() }
 
 // halved returns a filter of half the size that holds the same keys. An odd number of blocks
 // cannot be paired, and gives an empty filter.

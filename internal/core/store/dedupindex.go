@@ -162,8 +162,8 @@ func (fs *indexFiles) create() (dedup.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The file is never synced, but a burst of write-back would still delay the log's syncs. The
-	// job that writes it does the pacing: two pacers would each count the other's rests as work.
+	// The file is never synced, but a burst of write-back would still delay the log's syncs. It
+	// has no pacer, which would count the rests of a compaction as work.
 	return &indexFile{datadir.NewBackWriter(f, func(int) {}), f, fs.store}, nil
 }
 

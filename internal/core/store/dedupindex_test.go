@@ -104,6 +104,20 @@ func TestANewIDNeedsNoRunOfAnIndexedQueue(t *testing.T) {
 	r.wantAt(p, "d7", 307)
 }
 
+// A single run needs only one search for each id, but its filter has false positives.
+func TestFruitlessReadsOfOneRunCallForAnIndex(t *testing.T) {
+	r := newStoreRig(t)
+	r.IndexAfter = indexAfter
+	p := r.push("q", 1, append(numberedIDs("a", 1000), "z")...)
+	r.mustFlush()
+	for _, id := range numberedIDs("new", 5000) {
+		r.findNew(p, id)
+	}
+	if r.must(r.IndexIfDue()); !r.isCovered(p) {
+		t.Error("the queue is not indexed")
+	}
+}
+
 func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 	r := newStoreRig(t)
 	rising := func(n int) string { return queend.ID{1, 2, 3, byte(n >> 8), byte(n)}.String() }

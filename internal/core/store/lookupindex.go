@@ -83,7 +83,7 @@ func (l *IDLookup) loadIndexReads() {
 	l.indexPending = l.indexPending[:0]
 }
 
-// maxCachedReads keeps LoadCached well below a millisecond.
+// maxCachedReads bounds the hashes of LoadCached. Each reads at most one page of every generation.
 const maxCachedReads = 100
 
 // LoadCached is Load for a caller that must not wait. It settles only false positives of the dedup

@@ -56,6 +56,10 @@ func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w *wanted, lo, hi 
 	return m, true
 }
 
+// fruitlessRead is the cost of a false positive of a run's filter, in searches. The push reads a
+// file, and leaves the event loop to do so.
+const fruitlessRead = 100
+
 // inRun asks the filter of a run, and searches its file if that does not rule the id out.
 func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	part, ok := l.part(p, r, partFilter, 0)
@@ -71,6 +75,8 @@ func (l *IDLookup) inRun(p *state.Partition, r *index.Run, w *wanted, lo, hi que
 	if !ready {
 		l.requestFind(p, r, w.txn)
 		w.searches += 2
+	} else if len(all) == 0 {
+		w.searches += fruitlessRead
 	}
 	for _, x := range all {
 		if x.Offset >= lo && x.Offset <= hi && x.Time >= w.since {
