@@ -300,6 +300,29 @@ func TestADeclinedPushKeepsItsDeadline(t *testing.T) {
 	c.expect(201) // the next one has a deadline of its own
 }
 
+// The delay exceeds the time for which a request waits for a leader, and the push needs a new connection.
+func TestAPushThatIsDeclinedLateStillReachesTheLeader(t *testing.T) {
+	t.Parallel()
+	m := newMember(t)
+	bundlingLeader(t, m, func(requests []string) string {
+		time.Sleep(5100 * time.Millisecond)
+		return strings.Replace(declined(requests), "\r\n", "\r\nConnection: close\r\n", 1)
+	})
+	c := m.relayed()
+	c.send(pushOf("a", 1))
+	c.expect(201)
+}
+
+func TestPushesTooLargeForABundleShareOneConnectionToTheLeader(t *testing.T) {
+	_, follower := leaderAndFollower(t)
+	c := follower.connect()
+	for i := range 20 {
+		c.send(pushOf(fmt.Sprint(i), forward.BundledBodyBytes))
+		c.expect(201, "queued")
+	}
+	assert.Assert(t, follower.dials.Load() == 1)
+}
+
 func TestAFollowersShutdownWaitsForItsBundles(t *testing.T) {
 	for status, answer := range map[int]func([]string) string{200: echoed, 201: declined} {
 		m, stopped := newMember(t), make(chan error)

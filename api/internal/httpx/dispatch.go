@@ -91,15 +91,14 @@ func (d *dispatcher) serveForwarded() {
 	d.serveWith(route.Broker)
 }
 
-// countBundleTime takes the time that a declined request has spent in a bundle off its deadline and off its
-// wait for a leader. It returns false if no time is left.
+// countBundleTime takes the time that a declined request has spent in a bundle off its deadline. It
+// returns false if no time is left.
 func (d *dispatcher) countBundleTime() bool {
 	c := transport.Underlying(d.Ctx.Conn())
 	if c == nil || c.Bundled.IsZero() {
 		return true
 	}
 	d.deadline, d.waitEnd = d.deadline.Add(-time.Since(c.Bundled)), c.Bundled
-	d.giveUp = d.holdEnd(c.Bundled)
 	return time.Now().Before(d.deadline)
 }
 
