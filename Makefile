@@ -35,6 +35,9 @@ MODULES = . bench test/compat
 PLAIN_BROKER = QUEEND_BINARY="$(CURDIR)/bin/test/queend"
 RACE_BROKER  = QUEEND_BINARY="$(CURDIR)/bin/test/queend-race" $(RACE)
 
+# Profile-guided optimization compiles every package again, which takes minutes.
+QUICK_BUILD = $(GO) build -buildvcs=false -pgo=off
+
 GOTEST = $(GO) test -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
@@ -70,7 +73,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: install uninstall run-cluster conformance-cluster conformance-follower
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
-.PHONY: bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
+.PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
 .PHONY: cross test-portable lint-console test-console deps-console
 
@@ -139,26 +142,26 @@ test-console: deps-console api/console/node_modules test-broker ## test the cons
 
 # The suite's second run, which is meant for the event loop, here tests connections that stay open.
 test-portable: ## run the conformance suite against the code for macOS and FreeBSD, on this system
-	$(GO) build -buildvcs=false -tags portable -o bin/test/queend-portable ./cmd/queend
+	$(QUICK_BUILD) -tags portable -o bin/test/queend-portable ./cmd/queend
 	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
 	QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance
 
 # go vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
 # only the packages whose code runs there.
 cross: ## build and vet for macOS, FreeBSD and Windows
-	GOOS=darwin  GOARCH=arm64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
 	GOOS=darwin  GOARCH=arm64 $(GO) vet ./...
-	GOOS=freebsd GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=freebsd GOARCH=amd64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
 	GOOS=freebsd GOARCH=amd64 $(GO) vet ./...
-	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/queend
+	GOOS=windows GOARCH=amd64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
 	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:
-	$(GO) build -buildvcs=false -o bin/test/queend ./cmd/queend
+	$(QUICK_BUILD) -o bin/test/queend ./cmd/queend
 
 test-broker-race:
-	$(RACE) $(GO) build -buildvcs=false -race -o bin/test/queend-race ./cmd/queend
+	$(RACE) $(QUICK_BUILD) -race -o bin/test/queend-race ./cmd/queend
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
 lint: api-check lint-console ## run api-check, lint-console and golangci-lint (errcheck only on lines changed since the first release)
@@ -293,6 +296,11 @@ bench-guard: build bench-tool ## fail if pushes, pops or key writes take 3 % mor
 	  git archive -o "$$source/tree.tar" $(GUARD); tar -xf "$$source/tree.tar" -C "$$source"; \
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
 	./bin/bench guard -before bin/queend-before
+
+pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler
+	./bin/bench run -rows 1,2,5,26 -systems queend -rounds 3 -profile cpu -out bench-report/pgo
+	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
+	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys)
 
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h

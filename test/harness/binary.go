@@ -73,7 +73,7 @@ var binary = sync.OnceValues(func() (string, error) {
 // build compiles the program in dir, with the race detector if this process has it. Without
 // version control information it reports the version "dev", which the docs show.
 func build(path, dir string, flags ...string) error {
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-race="+strconv.FormatBool(raceEnabled()), "-o", path)
+	cmd := exec.Command("go", "build", "-pgo=off", "-buildvcs=false", "-race="+strconv.FormatBool(raceEnabled()), "-o", path)
 	cmd.Args, cmd.Dir = append(cmd.Args, flags...), dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building %s: %w\n%s", dir, err, out)

@@ -48,7 +48,7 @@ func BuildNextVersion(dir string) (program string, err error) {
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "build", "-buildvcs=false", "-race="+strconv.FormatBool(raceEnabled()), "-overlay", overlay, "-o", program, "./cmd/queend")
+	cmd := exec.Command("go", "build", "-pgo=off", "-buildvcs=false", "-race="+strconv.FormatBool(raceEnabled()), "-overlay", overlay, "-o", program, "./cmd/queend")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("building the next version: %w\n%s", err, out)

@@ -32,7 +32,7 @@ func Run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, "bench: finding the module:", err)
 		return 1
 	}
-	cmd := exec.Command("go", "build", "-o", Binary, "./cmd/queend")
+	cmd := exec.Command("go", "build", "-pgo=off", "-o", Binary, "./cmd/queend")
 	cmd.Dir = filepath.Join(filepath.Dir(string(goMod)), "..")
 	if text, err := cmd.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: building cmd/queend: %v\n%s", err, text)
