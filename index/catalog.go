@@ -27,6 +27,9 @@ type File struct {
 	Whole int    // runs that a merge would not improve; 0 after a restart
 	Raw   int64  // bytes that were left for a merge to compress; 0 after a restart
 	Epoch uint32 // the checkpoint epoch in which the file last changed
+	// ExpiredIDs is the size of the ids of expired messages in runs that also have retained ones. Such
+	// a run can span a long time, so a merge can probably drop them, but that is not certain.
+	ExpiredIDs int64
 }
 
 // LiveBytes estimates how many bytes of the file are in use.
@@ -54,12 +57,17 @@ func (c *Catalog) IDs() []queend.FileID { return slices.Sorted(maps.Keys(c.Files
 // of that partition. The file of the run must be live.
 func (c *Catalog) Reference(run *Run, start queend.Offset) {
 	c.Files[run.File].Runs++
-	c.Files[run.File].Dead += run.expiredBytes(start)
+	c.Files[run.File].countExpired(run, 0, start)
 }
 
 // Release counts a run as unused.
-func (c *Catalog) Release(run *Run) {
+func (c *Catalog) Release(run *Run) { c.Unreference(run, 0) }
+
+// Unreference is Release for a partition whose first retained offset is start, so that the
+// expired part of the run is not counted twice.
+func (c *Catalog) Unreference(run *Run, start queend.Offset) {
 	if f := c.Files[run.File]; f != nil {
+		f.countExpired(run, start, 0)
 		f.Runs--
 		f.Dead += int64(run.Bytes)
 	}
@@ -70,25 +78,34 @@ func (c *Catalog) Release(run *Run) {
 func (c *Catalog) Trim(runs Runs, from, to queend.Offset) {
 	for i := runs.At(from); i < len(runs) && runs[i].First < to; i++ {
 		if f := c.Files[runs[i].File]; f != nil {
-			f.Dead += runs[i].expiredBytes(to) - runs[i].expiredBytes(from)
+			f.countExpired(&runs[i], from, to)
 		}
 	}
 }
 
-// expiredBytes estimates what a merge would drop of a run whose messages below start have expired.
-// A run that has expired as a whole keeps its ids for duplicate detection, about idBytes each, until
-// it is released. Of any other, the expired share counts with its ids, because such a run can span
-// a long time, and only a merge drops them.
-func (r *Run) expiredBytes(start queend.Offset) int64 {
+// countExpired updates the counts for a run whose partition's first retained offset has moved.
+func (f *File) countExpired(run *Run, from, to queend.Offset) {
+	payloadsBefore, idsBefore := run.expiredBytes(from)
+	payloads, ids := run.expiredBytes(to)
+	f.Dead += payloads - payloadsBefore
+	f.ExpiredIDs += ids - idsBefore
+}
+
+// expiredBytes estimates the size of the messages below start that have expired since the run was
+// written. The ids of a wholly expired run do not count, because retention releases the run with them.
+func (r *Run) expiredBytes(start queend.Offset) (payloads, ids int64) {
 	const idBytes = 24
-	messages := int64(r.Last - r.First + 1)
-	switch {
-	case start <= r.PayloadFrom || r.PayloadFrom > r.Last:
-		return 0
-	case start > r.Last:
-		return max(int64(r.Bytes)-idBytes*messages, 0)
+	stored := int64(r.Last + 1 - r.PayloadFrom)
+	expired := min(int64(start-r.PayloadFrom), stored)
+	if expired <= 0 {
+		return 0, 0
 	}
-	return int64(r.Bytes) * int64(start-r.PayloadFrom) / messages
+	messages := int64(r.Last + 1 - r.First)
+	allIDs := min(idBytes*messages, int64(r.Bytes))
+	if expired < stored {
+		ids = allIDs * expired / messages
+	}
+	return (int64(r.Bytes) - allIDs) * expired / stored, ids
 }
 
 // Assess completes a run that a flush or a merge has just added to the runs of a

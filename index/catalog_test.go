@@ -18,14 +18,16 @@ func TestACatalogCountsWhatIsUnusedOfAFile(t *testing.T) {
 		t.Fatalf("with both runs in use: %+v", f)
 	}
 	c.Trim(runs, 0, 15) // all of the first run has expired, and half of the second
-	if f.Dead != 1000-10*24+2000/2 {
-		t.Errorf("%d bytes are dead, want the first run without its ids and half of the second", f.Dead)
+	if f.Dead != 1000+2000/2-15*24 || f.ExpiredIDs != 5*24 {
+		t.Errorf("%+v, want one and a half runs dead without their ids", f)
 	}
 	c.Trim(runs, 15, 20)
-	if f.Dead != 3000-20*24 {
+	if f.Dead != 3000-20*24 || f.ExpiredIDs != 0 {
 		t.Errorf("%d bytes are dead, want both runs without their ids", f.Dead)
 	}
-	c.Release(&runs[0])
+	if c.Unreference(&runs[0], 20); f.LiveBytes() != 10*24 {
+		t.Errorf("%d bytes are live, want the ids of the second run", f.LiveBytes())
+	}
 	c.Release(&runs[1])
 	if f.Runs != 0 || f.LiveBytes() != 0 {
 		t.Errorf("without runs: %+v", f)

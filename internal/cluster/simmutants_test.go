@@ -70,7 +70,7 @@ var simMutants = []simMutant{
 		{"../core/store/checkpoint.go", "s.Log.DropThrough(older.LSN)", "s.Log.DropThrough(c.chains[1].Newest().LSN)"},
 	}},
 	{"CL10 delete a segment file before the journal is durable", []simEdit{
-		{"../core/store/merge.go", "err = cmp.Or(err, s.SyncLocal())", ""},
+		{"../core/store/merge.go", "s.SyncLocal(), ", ""},
 		{"../core/engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
 	}},
 	{"CL10 give out a backup before it is committed", []simEdit{{"../core/store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},

@@ -21,7 +21,7 @@ func readBothWays(t *testing.T, text []byte) (common bool) {
 		return false
 	}
 	long := short
-	got, common := appendCommonItem(nil, &broker.PushItem{}, &short)
+	got, common := appendCommonItem(nil, &broker.PushItem{Queue: "q", Partition: "p"}, &short)
 	var want []broker.PushItem
 	if common {
 		want = make([]broker.PushItem, 1)

@@ -92,7 +92,7 @@ func (s *State) dropPartition(p *Partition) {
 	s.tracker.changed.gone = append(s.tracker.changed.gone, p)
 	s.Observer.PartitionRemoving(p)
 	s.TailBytes.Add(-p.CurrentTail().Bytes)
-	s.dropRuns(p.Runs())
+	s.dropRuns(p, p.Runs())
 	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
 	s.Partitions.delete(p.ID)
 	delete(p.Queue.reservations, p.ID)

@@ -68,7 +68,7 @@ func (s *State) installFlushed(p *Partition, run *index.Run) {
 func (s *State) installMerged(p *Partition, run *index.Run, replaces []queend.FileID) (installed bool) {
 	for i := range p.Runs() {
 		if p.Runs()[i].First <= run.Last && slices.Contains(replaces, p.Runs()[i].File) {
-			s.dropRuns(p.Runs()[i : i+1])
+			s.dropRuns(p, p.Runs()[i:i+1])
 			installed = true
 		}
 	}
@@ -89,17 +89,17 @@ func (v *IDsGone) apply(s *State, _ int64) {
 		return
 	}
 	s.touchPartition(p)
-	s.dropRuns(p.Runs()[:n])
+	s.dropRuns(p, p.Runs()[:n])
 	p.setRuns(slices.Clone(p.Runs()[n:]))
 }
 
-// dropRuns counts runs as unused in their files.
-func (s *State) dropRuns(runs index.Runs) {
+// dropRuns counts runs of a partition as unused in their files.
+func (s *State) dropRuns(p *Partition, runs index.Runs) {
 	for i := range runs {
 		s.FileObserver.RunDropped(&runs[i])
 		if f := s.Catalog.Files[runs[i].File]; f != nil {
 			s.touchFile(f)
 		}
-		s.Catalog.Release(&runs[i])
+		s.Catalog.Unreference(&runs[i], p.Start)
 	}
 }

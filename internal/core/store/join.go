@@ -52,17 +52,18 @@ type joinState struct {
 // the lock, which is released in between.
 func (s *Store) planJoin(space engine.DiskSpace) {
 	j := &s.join
+	if space.Room <= 0 {
+		j.merge, j.err = nil, nil // the merges that free space may need its files
+		return
+	}
 	if j.merge != nil {
-		if space.Room <= 0 {
-			j.merge = nil // the merges that free space may need its files
-		}
 		return
 	}
 	runs := 0
 	for _, f := range s.State.Catalog.Files {
 		runs += f.Runs
 	}
-	if space.Room <= 0 || runs < j.surveyRuns && s.Config.Now() < j.surveyAt {
+	if runs < j.surveyRuns && s.Config.Now() < j.surveyAt {
 		return
 	}
 	// A survey visits every partition and run, so it waits for a proportional number of new runs.
@@ -83,6 +84,7 @@ func (s *Store) continueJoin() error {
 		s.join = joinState{surveyRuns: math.MaxInt, surveyAt: s.Config.Now() + RetryAfter, err: err}
 	} else if done {
 		s.join = joinState{}
+		s.Config.Log.Info("runs joined", "files", len(m.files))
 	}
 	return err
 }

@@ -119,7 +119,7 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	for _, id := range s.installedFiles() {
 		switch f := s.State.Catalog.Files[id]; {
 		case s.join.merge.reads(f.ID):
-		case 2*f.Dead >= f.Bytes:
+		case 2*(f.Dead+f.ExpiredIDs) >= f.Bytes:
 			dead = append(dead, f)
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).

@@ -93,7 +93,7 @@ func (s *Store) Restore() {
 	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
 	for _, f := range s.State.Catalog.Files {
-		f.Dead = f.Bytes - fileFrame
+		f.Dead, f.ExpiredIDs = f.Bytes-fileFrame, 0
 	}
 	for p := range s.State.Partitions.All() {
 		for i := range p.Runs() {
