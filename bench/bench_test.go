@@ -162,7 +162,8 @@ func TestUsageListsTheScenarios(t *testing.T) {
 }
 
 func TestBadUsageIsCode2(t *testing.T) {
-	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"}} {
+	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"},
+		{"guard", "-before", ".", "-most", "NaN"}, {"guard", "-before", ".", "-dir", "/nonexistent"}} {
 		var out bytes.Buffer
 		if code := run(context.Background(), args, &out, &out); code != 2 {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())

@@ -52,8 +52,11 @@ func RunGuard(ctx context.Context, args []string, out io.Writer) error {
 	if err := g.Parse(flags, args, out); err != nil {
 		return err
 	}
-	if g.Before == "" || g.pairs < 1 || g.turns < 1 {
-		return &cli.UsageError{Err: errors.New("-before must name a broker, and -pairs and -turns must be positive")}
+	if _, err := os.Stat(g.Before); err != nil {
+		return &cli.UsageError{Err: fmt.Errorf("-before must name the earlier broker: %w", err)}
+	}
+	if !(min(float64(g.pairs), float64(g.turns), g.most) > 0) { // also if -most is not a number
+		return &cli.UsageError{Err: errors.New("-pairs, -turns and -most must be positive")}
 	}
 	files, err := g.read()
 	if err != nil {
@@ -65,7 +68,7 @@ func RunGuard(ctx context.Context, args []string, out io.Writer) error {
 	}
 	dir, remove, err := g.Workspace()
 	if err != nil {
-		return err
+		return &cli.UsageError{Err: fmt.Errorf("-dir: %w", err)}
 	}
 	defer remove()
 	g.Dir, g.Factory.Binary = dir, g.Common.Binary
