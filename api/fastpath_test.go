@@ -117,7 +117,7 @@ func TestPipelinedResponsesStayInOrderAcrossBothPaths(t *testing.T) {
 			all.WriteString(request11("GET", "/health", ""))
 		}
 	}
-	go func() { _, _ = io.WriteString(c.conn, all.String()) }()
+	go func() { _, _ = io.WriteString(c.conn, all.String()) }() //nolint:errcheck // a failed write shows as a missing response
 	for i := range n {
 		c.expect(201, `"queued"`, fmt.Sprintf(`"t%d"`, i))
 		if i%20 == 7 {
@@ -181,7 +181,7 @@ func TestRequestsThatTheFastPathCannotParseGoToFasthttp(t *testing.T) {
 				if line, err := c.from.ReadString('\n'); err != nil || !strings.Contains(line, "100 Continue") {
 					t.Fatal(line, err)
 				}
-				_, _ = c.from.ReadString('\n')
+				_, _ = c.from.ReadString('\n') //nolint:errcheck // the next read would fail too
 			}
 			c.expect(201, `"queued"`, `"other"`)
 		})
