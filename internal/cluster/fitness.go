@@ -109,7 +109,7 @@ func (f *fitness) handOverIfUnfit() {
 	switch stored, _ := f.durableEnd(); {
 	case why == whyHung && f.peers.of(to).LastIndex <= stored:
 		return
-	case why == whyHung && f.since(f.disk.writeBegan) < slowFactor*f.peers.of(to).WriteTime:
+	case why == whyHung && f.since(f.disk.writeBegan) < slowFactor*f.peers.of(to).LastWrite:
 		return // a disk that is just as slow is ahead if its write has begun earlier
 	case why != whyHung && why != "" && f.since(f.bestAt) < troubleGrace:
 		return

@@ -34,6 +34,7 @@ type report struct {
 	Hung    bool   `json:"hung,omitempty"`
 
 	WriteTime time.Duration `json:"writeTime,omitempty"` // the mean of the last writes
+	LastWrite time.Duration `json:"lastWrite,omitempty"` // how long the latest one took
 
 	Holding holding               `json:"holding,omitzero"`
 	Digest  broker.PeriodicDigest `json:"digest,omitzero"`
@@ -55,7 +56,8 @@ func (c *core) ownReport() report {
 		SnapshotBytes: c.receiver.bytes.Load(), Damaged: c.guards.damaged, MaxVersion: MaxVersion,
 		DiskFull: c.room.full, Trouble: c.fitness.trouble(), NoRoom: c.receiver.shortage != nil, Hung: c.hung(),
 	}
-	r.Settings, r.Holding, r.WriteTime = c.config.Settings, c.room.holding, c.disk.times.mean(0)
+	r.Settings, r.Holding = c.config.Settings, c.room.holding
+	r.WriteTime, r.LastWrite = c.disk.times.mean(0), c.disk.times[0]
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest, r.Applied = true, t.replica.PeriodicDigest(), c.brokerApplied()

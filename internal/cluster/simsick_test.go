@@ -58,6 +58,12 @@ func TestScriptedUnfitLeaderHandsOverCL29(t *testing.T) {
 		"hung":      func(m *simMember) { m.hungUntil = m.sim.now + time.Hour },
 		"slow":      func(m *simMember) { m.writeDelay = 200 * time.Millisecond },
 		"very slow": func(m *simMember) { m.writeDelay = 1200 * time.Millisecond },
+		"hung after one stall of the others": func(m *simMember) {
+			for _, other := range m.sim.others(m) {
+				other.process.core.disk.times.add(30 * time.Second)
+			}
+			m.hungUntil = m.sim.now + time.Hour
+		},
 		"slower than slow ones": func(m *simMember) {
 			for _, other := range m.sim.others(m) {
 				other.writeDelay = 40 * time.Millisecond
@@ -106,6 +112,20 @@ func TestScriptedLeadStaysIfAllHaveTheSameTroubleCL29(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestScriptedLeadStaysIfAnotherSlowDiskFinishesFirstCL29(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.measureDisks(leader)
+		first := leader.serving()
+		leader.writeDelay = hungLimit + time.Second
+		for _, m := range followers {
+			m.writeDelay = hungLimit - 100*time.Millisecond
+		}
+		s.pushTo(leader)
+		s.runFor(stallLimit)
+		s.require(leader.serving() == first, "CL29: the leader has handed over")
+	})
 }
 
 func TestScriptedHungFollowerIsNoSpareAndCostsReadsNothingCL28(t *testing.T) {
