@@ -132,6 +132,16 @@ func TestTheGuardFailsOnlyAboveItsLimit(t *testing.T) {
 	}
 }
 
+func TestTheGuardNamesABadFlag(t *testing.T) {
+	for flag, value := range map[string]string{"-most": "NaN", "-dir": "/nonexistent"} {
+		var out bytes.Buffer
+		code := run(t.Context(), []string{"guard", "-before", ".", flag, value}, &out, &out)
+		if reason, _, _ := strings.Cut(out.String(), "\n"); code != 2 || !strings.Contains(reason, flag) {
+			t.Errorf("%s %s: code %d\n%s", flag, value, code, out.String())
+		}
+	}
+}
+
 func TestProfilesAreFetched(t *testing.T) {
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()
@@ -162,8 +172,7 @@ func TestUsageListsTheScenarios(t *testing.T) {
 }
 
 func TestBadUsageIsCode2(t *testing.T) {
-	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"},
-		{"guard", "-before", ".", "-most", "NaN"}, {"guard", "-before", ".", "-dir", "/nonexistent"}} {
+	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"}} {
 		var out bytes.Buffer
 		if code := run(context.Background(), args, &out, &out); code != 2 {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())

@@ -7,15 +7,14 @@ import (
 	"queend/bench/internal/report"
 )
 
-// runRetained measures the memory that further messages take in partitions that already exist. It
-// compares restarted brokers, whose memory includes no caches.
+// runRetained measures the memory that further messages take in partitions that already exist.
 func runRetained(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
 	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
 		first := load.Metrics{}
 		if err := r.fillIDs(ctx, b, int64(b.Shape.Partitions)); err != nil {
 			return err
 		}
-		if err := measureRestart(ctx, b, first); err != nil {
+		if err := r.measureRestartedAndIdle(ctx, b, first); err != nil {
 			return err
 		}
 		further := int64(b.Shape.Messages) - b.Total
@@ -23,18 +22,27 @@ func runRetained(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resu
 		if err != nil {
 			return err
 		}
-		if err := measureFootprint(b, m, b.Total, "message"); err != nil {
+		if err := r.measureRestartedAndIdle(ctx, b, m); err != nil {
 			return err
 		}
-		if err := measureRestart(ctx, b, m); err != nil {
-			return err
-		}
-		m["rss_bytes_per_further_message"] = (m["rss_after_boot_mb"] - first["rss_after_boot_mb"]) * (1 << 20) / float64(further)
+		m["rss_bytes_per_further_message"] = (m["rss_mb"] - first["rss_mb"]) * (1 << 20) / float64(further)
 		found.Rounds = []load.Metrics{m}
 		found.Median = load.Medians(found.Rounds)
 		found.Checked, err = b.Verify(ctx, sampleSize(b))
 		return err
 	})
+}
+
+// measureRestartedAndIdle measures the footprint of a broker whose memory includes neither caches
+// nor the garbage of its start.
+func (r *runner) measureRestartedAndIdle(ctx context.Context, b *load.Fixture, m load.Metrics) error {
+	if err := measureRestart(ctx, b, m); err != nil {
+		return err
+	}
+	if err := r.settle(ctx); err != nil {
+		return err
+	}
+	return measureFootprint(b, m, b.Total, "message")
 }
 
 // measureFilling pushes messages. Its CPU time and written bytes include the background work.
