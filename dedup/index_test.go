@@ -236,6 +236,13 @@ func TestACompactionThatTakesTheMemoryOfItsSourcesIsBehind(t *testing.T) {
 	}
 }
 
+func TestAFilterThatWasHalvedToNothingIsOverfull(t *testing.T) {
+	f := newFilter(10, blockBytes)
+	if f.overfull(10) || !f.halved().overfull(10) {
+		t.Errorf("overfull with one block: %t, with none: %t", f.overfull(10), f.halved().overfull(10))
+	}
+}
+
 func TestRulesOutGivesUpInsteadOfWaiting(t *testing.T) {
 	for name, hinder := range map[string]func(*indexRig){
 		"the page is on the disk":  func(r *indexRig) { r.disk.uncached = true },

@@ -28,9 +28,17 @@ func TestACatalogCountsWhatIsUnusedOfAFile(t *testing.T) {
 	if c.Unreference(&runs[0], 20); f.LiveBytes() != 10*24 {
 		t.Errorf("%d bytes are live, want the ids of the second run", f.LiveBytes())
 	}
-	c.Release(&runs[1])
-	if f.Runs != 0 || f.LiveBytes() != 0 {
+	if c.Unreference(&runs[1], 20); f.Runs != 0 || f.Dead != 3000 {
 		t.Errorf("without runs: %+v", f)
+	}
+}
+
+func TestAPartlyExpiredRunIsCountedOnce(t *testing.T) {
+	var c Catalog
+	f, run := c.Add(7), Run{File: 7, Last: 9, Bytes: 1000}
+	c.Reference(&run, 5)
+	if c.Unreference(&run, 5); f.Dead != 1000 || f.ExpiredIDs != 0 {
+		t.Errorf("without the run: %+v", f)
 	}
 }
 

@@ -53,7 +53,8 @@ type joinState struct {
 func (s *Store) planJoin(space engine.DiskSpace) {
 	j := &s.join
 	if space.Room <= 0 {
-		j.merge, j.err = nil, nil // the merges that free space may need its files
+		j.merge = nil // the merges that free space may need its files
+		j.err = nil   // it has been reported, and no join can clear it while the disk is full
 		return
 	}
 	if j.merge != nil {

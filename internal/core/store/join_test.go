@@ -197,6 +197,16 @@ func TestAFailedJoinIsReportedUntilItIsTriedWithoutTheDamagedFile(t *testing.T) 
 	r.wantAllMessages()
 }
 
+func TestAFailedJoinIsNotReportedWhileThereIsNoRoomToRetry(t *testing.T) {
+	r := newJoinRig(t)
+	r.rounds(20)
+	path := r.dir.Segment(5)
+	r.must(os.Remove(path))
+	assert.ErrorContains(t, r.MergeIfDue(), path)
+	r.setRoom(0)
+	assert.NilError(t, r.MergeIfDue())
+}
+
 func TestTheNewestFilesAreJoinedIfTheOldestGainNothing(t *testing.T) {
 	r := newJoinRig(t)
 	for i := range joinPartitions { // no two of these files share a partition

@@ -48,4 +48,9 @@ func TestAMergeTakesAtMostHalfOfTheSpace(t *testing.T) {
 	f(dead, engine.DiskSpace{Free: 1200, Room: -50}, 1, 2, 3)
 	f(dead, engine.DiskSpace{Free: 200, Room: -50}, 2, 3)
 	f(dead[:2], engine.DiskSpace{Free: 199, Room: -50})
+
+	// Expired ids make a file due, but need space, because the merge may have to keep them.
+	expired := []index.File{{Bytes: 1000, Dead: 300, ExpiredIDs: 200}}
+	f(expired, engine.DiskSpace{Free: 1400}, 1)
+	f(expired, engine.DiskSpace{Free: 1399})
 }
