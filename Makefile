@@ -38,7 +38,11 @@ RACE_BROKER  = QUEEND_BINARY="$(CURDIR)/bin/test/queend-race" $(RACE)
 # Profile-guided optimization compiles every package again, which takes minutes.
 QUICK_BUILD = $(GO) build -buildvcs=false -pgo=off
 
-GOTEST = $(GO) test -count=1 -timeout 20m
+# Code that is compiled only to check it needs no optimization, which takes half of the time.
+CHECK_ONLY = -trimpath -gcflags='all=-N -l -dwarf=false'
+
+# make lint runs vet.
+GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
 PACKAGES = $$($(GO) list ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear))$$')
@@ -149,12 +153,12 @@ test-portable: ## run the conformance suite against the code for macOS and FreeB
 # go vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
 # only the packages whose code runs there.
 cross: ## build and vet for macOS, FreeBSD and Windows
-	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
-	GOOS=darwin  GOARCH=arm64 $(GO) vet ./...
-	GOOS=freebsd GOARCH=amd64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
-	GOOS=freebsd GOARCH=amd64 $(GO) vet ./...
-	GOOS=windows GOARCH=amd64 $(QUICK_BUILD) -o /dev/null ./cmd/queend
-	GOOS=windows GOARCH=amd64 $(GO) vet ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
+	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
+	GOOS=darwin  GOARCH=arm64 $(GO) vet $(CHECK_ONLY) ./...
+	GOOS=freebsd GOARCH=amd64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
+	GOOS=freebsd GOARCH=amd64 $(GO) vet $(CHECK_ONLY) ./...
+	GOOS=windows GOARCH=amd64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
+	GOOS=windows GOARCH=amd64 $(GO) vet $(CHECK_ONLY) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:
@@ -197,7 +201,7 @@ fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs suc
 fuzz-short: ## run every fuzz target on 1,000 random inputs, without coverage guidance
 	@set -e; tmp=$$(mktemp -d); trap 'rm -rf "$$tmp"' EXIT; \
 	for dir in $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -n 1 dirname | sort -u); do ( cd $$dir; \
-	  $(GO) test -c -o "$$tmp/test"; \
+	  $(GO) test -c -vet=off -ldflags=-w -o "$$tmp/test"; \
 	  for target in $$("$$tmp/test" -test.list '^Fuzz'); do \
 	    echo "== $$dir $$target"; \
 	    "$$tmp/test" -test.run '^$$' -test.fuzz "^$$target$$" -test.fuzztime 1000x -test.fuzzcachedir "$$tmp/cache" -test.parallel 2; \

@@ -142,13 +142,16 @@ func compareInventories(want, got []string) (missing, surplus []string) {
 	}
 	defaults := DefaultOptions()
 	for _, line := range got {
+		if slices.Contains(want, line) {
+			continue
+		}
 		later := slices.ContainsFunc(state.OptionTable, func(o state.Option) bool {
 			at, now, _ := strings.Cut(line, " "+o.Name+"=")
 			known := slices.ContainsFunc(want, func(w string) bool { return strings.HasPrefix(w, at+" "+o.Name+"=") })
 			_, standard, _ := strings.Cut(optionLine("", &o, &defaults), "=")
 			return strings.HasPrefix(line, "option ") && !known && now == standard
 		})
-		if !later && !slices.Contains(want, line) {
+		if !later {
 			surplus = append(surplus, line)
 		}
 	}
