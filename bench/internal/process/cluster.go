@@ -70,9 +70,8 @@ func FreeAddresses(n int) (addresses []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if address := "127.0.0.1:" + port; !slices.Contains(addresses, address) {
-			addresses = append(addresses, address)
-		}
+		promisedPorts.Store(port, true)
+		addresses = append(addresses, "127.0.0.1:"+port)
 	}
 	return addresses, nil
 }

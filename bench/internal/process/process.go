@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -221,7 +222,10 @@ func (p *Process) LogTail(lines int) string {
 	return strings.Join(tail, "\n")
 }
 
-// freePort returns a port that is currently unused.
+// promisedPorts are those of FreeAddresses. The system takes them for free until their members listen.
+var promisedPorts sync.Map
+
+// freePort returns a port that is neither in use nor promised.
 func freePort() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -229,6 +233,9 @@ func freePort() (string, error) {
 	}
 	defer l.Close() //nolint:errcheck // never accepted a connection
 	_, port, err := net.SplitHostPort(l.Addr().String())
+	if _, promised := promisedPorts.Load(port); promised {
+		return freePort()
+	}
 	return port, err
 }
 

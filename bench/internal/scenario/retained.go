@@ -39,7 +39,7 @@ func (r *runner) measureRestartedAndIdle(ctx context.Context, b *load.Fixture, m
 	if err := measureRestart(ctx, b, m); err != nil {
 		return err
 	}
-	if err := r.settle(ctx); err != nil {
+	if err := r.awaitJoins(ctx, b); err != nil {
 		return err
 	}
 	return measureFootprint(b, m, b.Total, "message")
@@ -55,8 +55,21 @@ func (r *runner) measureFilling(ctx context.Context, b *load.Fixture, messages i
 		return nil, err
 	}
 	end := b.Clock.Now()
-	if err := r.settle(ctx); err != nil {
+	if err := r.awaitJoins(ctx, b); err != nil {
 		return nil, err
 	}
 	return meter.Stop(messages, end)
+}
+
+// awaitJoins waits until the broker has been idle for long enough to return its free memory.
+func (r *runner) awaitJoins(ctx context.Context, b *load.Fixture) error {
+	if r.quick {
+		return r.settle(ctx)
+	}
+	for {
+		r.say("waiting for the joins")
+		if percent, err := idleCPU(ctx, b, settleTime/2); err != nil || percent < 2 {
+			return err
+		}
+	}
 }
