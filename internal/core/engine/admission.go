@@ -8,14 +8,15 @@ import (
 )
 
 // admission is the write budget, which applies backpressure to producers. It bounds the bytes of
-// pushes in progress, plus the bytes by which flushing has fallen behind. A push that does not fit
-// waits in a FIFO queue.
+// pushes in progress, plus the bytes by which flushes and joins have fallen behind. A push that
+// does not fit waits in a FIFO queue.
 type admission struct {
 	budget int64        // negative: unlimited
 	over   func() int64 // bytes by which flushing has fallen behind
 
 	mu      sync.Mutex
 	taken   int64
+	lag     joinLag
 	waiters []*admitted
 }
 
@@ -63,7 +64,7 @@ func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err er
 func (a *admission) Fits(bytes int64) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.budget < 0 || len(a.waiters) == 0 && a.taken+a.over()+bytes <= a.budget
+	return a.budget < 0 || len(a.waiters) == 0 && a.taken+a.over()+a.lag.excess()+bytes <= a.budget
 }
 
 func (a *admission) enter(bytes int64) *admitted {
@@ -97,7 +98,7 @@ func (a *admission) Changed() {
 // advance admits waiting pushes in order while they fit. A push that is larger than the whole
 // budget is admitted when it is alone.
 func (a *admission) advance() {
-	over := a.over()
+	over := a.over() + a.lag.excess()
 	for len(a.waiters) > 0 {
 		w := a.waiters[0]
 		alone := a.taken == 0 && over == 0

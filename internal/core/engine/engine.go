@@ -70,6 +70,7 @@ func New(cfg Config) (*Engine, error) {
 		timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
+	e.Admission.lag.allowed = cfg.TailBytes / 2
 	return e, nil
 }
 

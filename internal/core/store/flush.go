@@ -95,6 +95,7 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	s.step("segments written")
 	for i := range files {
 		lsn = s.install(&files[i], nil)
+		s.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
 	s.Locked(func() { s.dropTailIDs(drop) })
 	s.lastFlush = lsn

@@ -52,6 +52,7 @@ type joinState struct {
 // the lock, which is released in between.
 func (s *Store) planJoin(space engine.DiskSpace) {
 	j := &s.join
+	defer func() { s.Admission.SetJoining(j.merge != nil) }()
 	if space.Room <= 0 {
 		j.merge = nil // the merges that free space may need its files
 		j.err = nil   // it has been reported, and no join can clear it while the disk is full
@@ -79,6 +80,7 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 // continueJoin writes the next file of the running join, which ends with its first error.
 func (s *Store) continueJoin() error {
 	m := s.join.merge
+	m.overdue = m.overdue || s.Admission.JoinLags()
 	done, err := s.advance(m)
 	if err != nil {
 		err = fmt.Errorf("join of %d segment files: %w", len(m.files), err)
@@ -88,6 +90,12 @@ func (s *Store) continueJoin() error {
 		s.Config.Log.Info("runs joined", "files", len(m.files))
 	}
 	return err
+}
+
+// creditJoin lets flushes add half as many runs as the running join has copied, so that it catches up.
+// A KiB counts as a further run, because it takes about as long to copy.
+func (s *Store) creditJoin(part *mergePart) {
+	s.Admission.AddJoinLag(-(int64(len(part.sources)) + part.bytes>>10) * runMemory / 2)
 }
 
 // chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.

@@ -24,9 +24,10 @@ type joinRig struct {
 
 const joinPartitions = 60
 
-func newJoinRig(t *testing.T) *joinRig {
+func newJoinRig(t *testing.T, change ...func(*engine.Config)) *joinRig {
 	t.Parallel()
-	return &joinRig{newStoreRig(t, func(c *engine.Config) { c.SegmentBytes = 12 << 10 }), map[string]int{}}
+	change = append(change, func(c *engine.Config) { c.SegmentBytes = 12 << 10 })
+	return &joinRig{newStoreRig(t, change...), map[string]int{}}
 }
 
 // add pushes a message whose id is its offset.

@@ -41,6 +41,9 @@ func (s *Store) MergeIfDue() (err error) {
 	defer func() {
 		err = cmp.Or(err, s.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
 		s.Report(engine.JobMerge, err)
+		if err != nil {
+			s.Admission.SetJoining(false)
+		}
 	}()
 	for round := range mergesPerRound {
 		space, unknown := engine.MeasureDisk(&s.Config)
@@ -53,8 +56,9 @@ func (s *Store) MergeIfDue() (err error) {
 			s.planJoin(space)
 			files = s.chooseMerge(space)
 		})
+		joinsTurn := round == 0 || round%2 == 0 && s.Admission.JoinLags() // other merges cannot stop a join
 		switch {
-		case s.join.merge != nil && (len(files) == 0 || round == 0): // other merges delay a join, but cannot stop it
+		case s.join.merge != nil && (len(files) == 0 || joinsTurn):
 			err = s.continueJoin()
 		case len(files) > 0:
 			err = s.mergeAll(files)

@@ -50,6 +50,7 @@ type mergePart struct {
 type mergeWriter struct {
 	*segment.Writer
 	sources *sequentialReaders
+	isJoin  bool
 }
 
 // advance writes and installs the next file of a merge, and retires the sources that are then unused.
@@ -60,7 +61,7 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 		p.rest = 0
 	}
 	f, err := s.writeSegment(engine.JobMerge, p.pace, func(file *segment.Writer) error {
-		w := mergeWriter{file, s.Files.sequential()}
+		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge}
 		rest = *m // every attempt begins at the same partition
 		if err := s.fillShared(w, &rest); err != nil || w.Size() > fileFrame {
 			return err
@@ -160,6 +161,9 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 func (s *Store) copyPart(w mergeWriter, part *mergePart) error {
 	if s.Stopping() {
 		return engine.ErrStopped
+	}
+	if w.isJoin {
+		s.creditJoin(part)
 	}
 	joins := func(i int) bool { // whether source i continues source i-1
 		return i > 0 && i < len(part.sources) && part.sources[i-1].Last+1 == part.sources[i].First
