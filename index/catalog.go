@@ -60,7 +60,7 @@ func (c *Catalog) Reference(run *Run, start queend.Offset) {
 	c.Files[run.File].countExpired(run, 0, start)
 }
 
-// Release counts a run as unused, of which nothing has expired.
+// Release counts a run with no expired messages as unused.
 //
 // Deprecated: Use Unreference, which also handles a run with expired messages.
 func (c *Catalog) Release(run *Run) { c.Unreference(run, 0) }

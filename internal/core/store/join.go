@@ -80,7 +80,6 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 // continueJoin writes the next file of the running join, which ends with its first error.
 func (s *Store) continueJoin() error {
 	m := s.join.merge
-	m.overdue = m.overdue || s.Admission.JoinLags()
 	done, err := s.advance(m)
 	if err != nil {
 		err = fmt.Errorf("join of %d segment files: %w", len(m.files), err)
@@ -93,9 +92,9 @@ func (s *Store) continueJoin() error {
 }
 
 // creditJoin lets flushes add half as many runs as the running join has copied, so that it catches up.
-// A KiB counts as a further run, because it takes about as long to copy.
+// Long runs count once for every 4 KiB, or a join of those would all but stop the pushes.
 func (s *Store) creditJoin(part *mergePart) {
-	s.Admission.AddJoinLag(-(int64(len(part.sources)) + part.bytes>>10) * runMemory / 2)
+	s.Admission.AddJoinLag(-max(int64(len(part.sources)), part.bytes/(4<<10)) * runMemory / 2)
 }
 
 // chooseJoin returns the join of a tier that writes at most room bytes, or nil if none is due.

@@ -32,6 +32,21 @@ func TestPushesWaitForAJoinThatFallsBehind(t *testing.T) {
 	assert.NilError(t, <-admitted)
 }
 
+func TestRunsStayBoundedIfFlushesAreFasterThanJoins(t *testing.T) {
+	r := newLagRig(t)
+	for r.pushed["0"] < 200 {
+		r.Locked(func() { r.planJoin(engine.DiskSpace{Room: 1 << 30}) })
+		for i := 0; i < 10 && r.Admission.Fits(1); i++ {
+			r.rounds(1)
+		}
+		if r.join.merge != nil {
+			r.must(r.continueJoin())
+		}
+		runs := r.stored().SegmentRuns
+		assert.Assert(t, runs < 30*joinPartitions, "%d runs", runs)
+	}
+}
+
 func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 	for name, stop := range map[string]func(*joinRig){
 		"finished": func(r *joinRig) { r.settle() },

@@ -42,7 +42,7 @@ func (s *Store) MergeIfDue() (err error) {
 		err = cmp.Or(err, s.SyncLocal(), s.join.err) // also for the records of retention, which does not wait
 		s.Report(engine.JobMerge, err)
 		if err != nil {
-			s.Admission.SetJoining(false)
+			s.Admission.SetJoining(false) // the join waits for the retry too
 		}
 	}()
 	for round := range mergesPerRound {

@@ -57,10 +57,13 @@ type mergeWriter struct {
 func (s *Store) advance(m *merge) (done bool, err error) {
 	var rest merge
 	p := s.pacer()
-	if m.overdue {
-		p.rest = 0
+	pace := func(n int) {
+		if m.overdue || s.Admission.JoinLags() { // a join also waits for other merges
+			p.rest = 0
+		}
+		p.pace(n)
 	}
-	f, err := s.writeSegment(engine.JobMerge, p.pace, func(file *segment.Writer) error {
+	f, err := s.writeSegment(engine.JobMerge, pace, func(file *segment.Writer) error {
 		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge}
 		rest = *m // every attempt begins at the same partition
 		if err := s.fillShared(w, &rest); err != nil || w.Size() > fileFrame {
