@@ -120,3 +120,19 @@ func TestStateSurvivesAKillAtAnyStepOfAJoin(t *testing.T) {
 		t.Errorf("%d runs are left", runs)
 	}
 }
+
+// The last checkpoint does not mention the replaced files, so the next start would take them for orphans.
+func TestAStopLeavesNoReplacedFileForTheQuarantine(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for i := range store.MergeFan {
+		r.push(fmt.Sprint(i))
+		r.flushed()
+	}
+	r.must(r.b.store.MergeIfDue())
+	r.reopen()
+	if kept := filesOf(t, r.b, "quarantine"); len(kept) > 0 {
+		t.Errorf("in quarantine: %v", kept)
+	}
+	r.pop(10).want("0 1 2 3 4 5 6 7")
+}

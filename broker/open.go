@@ -120,8 +120,7 @@ func (b *Broker) Close(ctx context.Context) error {
 			b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
 		}
 	}
-	defer b.store.Close()
-	return b.engine.CloseLog()
+	return b.store.Shutdown()
 }
 
 // Maintain does one round of the background work that is due. The broker does this by itself

@@ -175,8 +175,7 @@ func (r *Replica) Retire() error {
 	r.StopWaiting()
 	r.engine.StopBackground()
 	r.store.EndJobs()
-	defer r.store.Close()
-	return r.engine.CloseLog()
+	return r.store.Shutdown()
 }
 
 // Confirm returns when everything that the caller has seen of the state is durable. On a cluster

@@ -128,6 +128,15 @@ func (s *Store) Start() {
 	})
 }
 
+// Shutdown closes the log and then the store, and returns the log's failure. In between it deletes
+// the retired files, because a start from a later checkpoint would move them to quarantine.
+func (s *Store) Shutdown() error {
+	defer s.Close()
+	err := s.CloseLog()
+	s.Report(engine.JobDelete, s.Files.deleteRetired(s.SyncedLocal(), func(int) {}))
+	return err
+}
+
 // Close closes the segment files, deletes the dedup index and unlocks the data directory.
 func (s *Store) Close() {
 	s.closeIndex(&s.failedIndex)
