@@ -1,13 +1,16 @@
 package store
 
 import (
+	"fmt"
 	"os"
 	"runtime"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
 
 	"queend/internal/core/engine"
+	"queend/internal/core/state"
 )
 
 // newLagRig returns a store with a running join, and a write budget of the runs of two flushes.
@@ -65,6 +68,49 @@ func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 			assert.NilError(t, <-admitted)
 			r.rounds(3)
 			assert.Assert(t, r.Admission.Fits(r.Config.AdmitBytes))
+		})
+	}
+}
+
+func TestMergesDoNotRestWhileAJoinLags(t *testing.T) {
+	for _, lags := range []bool{false, true} {
+		t.Run(fmt.Sprint(lags), func(t *testing.T) {
+			r := newLagRig(t)
+			if lags {
+				r.rounds(40)
+			}
+			var rested int64
+			r.rest = func(d int64) { rested += d }
+			r.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
+			r.flushRate.rest, r.join.merge.overdue = maxRest, false
+			r.must(r.continueJoin())
+			assert.Equal(t, rested < state.Millisecond, lags, "rests of %d us", rested)
+		})
+	}
+}
+
+func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
+	for lag, want := range map[int64]string{0: "join other other other", 1 << 30: "join other join other"} {
+		t.Run(want, func(t *testing.T) {
+			r := newLagRig(t)
+			for range 4 * mergeFiles {
+				r.add("small", 10)
+				r.mustFlush()
+			}
+			r.Admission.SetJoining(false) // forgets the lag of these flushes
+			r.Admission.SetJoining(true)
+			r.Admission.AddJoinLag(lag)
+			join := r.join.merge
+			left := len(join.partitions)
+			var turns []string
+			r.OnStep = func(step string) {
+				if step == "merged" {
+					turns = append(turns, map[bool]string{true: "join", false: "other"}[len(join.partitions) < left])
+					left = len(join.partitions)
+				}
+			}
+			r.must(r.MergeIfDue())
+			assert.Equal(t, strings.Join(turns[:4], " "), want)
 		})
 	}
 }
