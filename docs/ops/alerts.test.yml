@@ -79,7 +79,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "3 pushes wait for the write budget of a."
-              action: The disk cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
+              action: The disk, or the joining of runs, cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
       - eval_time: 16m
         alertname: QueendSlowDisk
         exp_alerts:

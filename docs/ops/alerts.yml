@@ -68,7 +68,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} pushes wait for the write budget of {{ $labels.instance }}."
-          action: The disk cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
+          action: The disk, or the joining of runs, cannot keep up. Pushes that wait longer than QUEEN_ADMIT_HOLD_MS get 429.
       - alert: QueendSlowDisk
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(queen_raft_log_fsync_seconds_bucket[5m]))) > 0.1
         for: 10m
