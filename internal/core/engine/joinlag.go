@@ -24,6 +24,14 @@ func (a *admission) SetJoining(joining bool) {
 	}
 }
 
+// forgetJoinLag is for a new leader. No budget has bounded its lag while it followed, and writes
+// would stop until the join had made up for all of it.
+func (a *admission) forgetJoinLag() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.lag.bytes = 0
+}
+
 // AddJoinLag counts the runs of a flush, or with negative bytes the progress of a join.
 func (a *admission) AddJoinLag(bytes int64) {
 	a.mu.Lock()

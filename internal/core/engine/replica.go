@@ -98,6 +98,7 @@ func (e *Engine) NoteApplied(lsn queend.LSN) {
 func (e *Engine) Lead() {
 	r := e.Replica
 	e.clock.set(r.appliedAt, e.State.LastTimestamp)
+	e.Admission.forgetJoinLag()
 	r.leading.Store(true)
 	e.wakeTimerLoop()
 }

@@ -72,6 +72,18 @@ func TestPushesDoNotWaitForAJoinThatHasStopped(t *testing.T) {
 	}
 }
 
+// Nothing slows the records of a follower down, so its lag has no bound.
+func TestANewLeaderDoesNotInheritTheLagOfAFollower(t *testing.T) {
+	r := newLagRig(t)
+	r.rounds(40)
+	r.Replica = &engine.Replica{}
+	r.Locked(r.Lead)
+	r.Replica = nil // the rig has no replicated log
+	assert.Assert(t, r.Admission.Fits(r.Config.AdmitBytes))
+	r.rounds(3)
+	assert.Assert(t, !r.Admission.Fits(1), "later flushes do not count")
+}
+
 func TestMergesDoNotRestWhileAJoinLags(t *testing.T) {
 	for _, lags := range []bool{false, true} {
 		t.Run(fmt.Sprint(lags), func(t *testing.T) {
@@ -84,7 +96,7 @@ func TestMergesDoNotRestWhileAJoinLags(t *testing.T) {
 			r.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
 			r.flushRate.rest, r.join.merge.overdue = maxRest, false
 			r.must(r.continueJoin())
-			assert.Equal(t, rested < state.Millisecond, lags, "rests of %d us", rested)
+			assert.Equal(t, rested == 0, lags, "rests of %d us", rested)
 		})
 	}
 }

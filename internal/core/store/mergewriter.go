@@ -21,7 +21,7 @@ type merge struct {
 	files      []queend.FileID      // the sources, in ascending order
 	partitions []queend.PartitionID // not yet visited, in ascending order
 	large      []queend.PartitionID // visited, and waiting for files of their own
-	overdue    bool                 // it must not rest, or it would fall further behind the flushes
+	overdue    bool                 // it rests only to keep to paceBytes, or it would fall further behind the flushes
 }
 
 // reads reports whether a file is a source of m, which may be nil.
@@ -57,11 +57,13 @@ type mergeWriter struct {
 func (s *Store) advance(m *merge) (done bool, err error) {
 	var rest merge
 	p := s.pacer()
+	if m.overdue {
+		p.rest = 0
+	}
 	pace := func(n int) {
-		if m.overdue || s.Admission.JoinLags() { // a join also waits for other merges
-			p.rest = 0
+		if !s.Admission.JoinLags() { // any merge hurries then, because the join waits for it
+			p.pace(n)
 		}
-		p.pace(n)
 	}
 	f, err := s.writeSegment(engine.JobMerge, pace, func(file *segment.Writer) error {
 		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge}
