@@ -50,7 +50,11 @@ func (v *verifier) segment(id queend.FileID) error {
 	if openErr != nil {
 		return openErr
 	}
-	v.report(Damage{File: path, Offset: errorOffset(err), Text: err.Error(), Moot: v.replayErr == nil && len(bad) == 0})
+	found := Damage{File: path, Offset: errorOffset(err), Text: err.Error(), Moot: v.replayErr == nil && len(bad) == 0}
+	if found.Moot {
+		found.Text = "no message is kept in this part: " + found.Text
+	}
+	v.report(found)
 	for _, r := range bad {
 		text := fmt.Sprintf("%s cannot be read: %v", r.name(), r.why)
 		v.report(Damage{File: path, Offset: errorOffset(r.why), Text: text})

@@ -83,11 +83,11 @@ func PrintDamage(w io.Writer, d broker.Damage) {
 
 func printVerdict(w io.Writer, damages, moot int) {
 	if moot > 0 {
-		fmt.Fprintf(w, "%d notes: a start copes with these, nothing that was answered is lost\n", moot)
+		fmt.Fprintf(w, "%s: a start copes with that, nothing that was answered is lost\n", console.Count(moot, "note"))
 	}
 	if damages == 0 {
 		fmt.Fprintln(w, "no damage")
 		return
 	}
-	fmt.Fprintf(w, "%d damaged places; queend repair says what can be done\n", damages)
+	fmt.Fprintf(w, "%s; queend repair says what can be done\n", console.Count(damages, "damaged place"))
 }
