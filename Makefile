@@ -26,7 +26,7 @@ INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 RELEASED ?= 9fb4cdf 68b3f63
 
 # The commit that make bench-guard compares with. It stays fixed, so that small losses add up.
-GUARD ?= e7ce154
+GUARD ?= a05677c
 
 # The Go modules that contain code.
 MODULES = . bench test/compat
