@@ -30,6 +30,9 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 		c.must(c.Start())
 		c.push(b)
 	}
+	missesOne := func(leader *harness.Broker) bool {
+		return slices.ContainsFunc(c.view(leader).Members, func(m client.ClusterMember) bool { return !m.Reachable })
+	}
 	lead := func(b *harness.Broker) {
 		t.Helper()
 		c.await("the member takes the lead", func() bool { // it is refused until the leader has heard that it is current
@@ -37,6 +40,7 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 			return code == 0 && err == nil
 		})
 		c.push(third)
+		c.await("it has connected to the members that have restarted", func() bool { return !missesOne(b) })
 	}
 
 	restart(first, next)
@@ -51,9 +55,7 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 	restart(third, next)
 	lead(first)
 	third.Kill()
-	c.await("the leader misses it", func() bool {
-		return slices.ContainsFunc(c.view(first).Members, func(m client.ClusterMember) bool { return !m.Reachable })
-	})
+	c.await("the leader misses it", func() bool { return missesOne(first) })
 	c.run(second, 1, "cannot be reached", "cluster", "upgrade")
 	c.must(c.Start())
 	c.await("the leader hears all", func() bool { return c.view(first).Spare == 1 })
