@@ -125,7 +125,8 @@ func TestACloneInstallsAProgramThatKnowsItsVersion(t *testing.T) {
 
 	run(t, clone, "make", "install", "DESTDIR="+destdir, "PREFIX=/opt/queend")
 	// With the flags of make build, the packages are already in the build cache.
-	run(t, clone, "env", "GOBIN="+gobin, "CGO_ENABLED=0", "GOFLAGS=-trimpath "+os.Getenv("GOFLAGS"), "go", "install", "./cmd/queend")
+	// The version comes from git, which is Go's default but may be turned off in GOFLAGS.
+	run(t, clone, "env", "GOBIN="+gobin, "CGO_ENABLED=0", "go", "install", "-trimpath", "-buildvcs=auto", "./cmd/queend")
 	away := filepath.Join(t.TempDir(), "clone")
 	assert.NilError(t, os.Rename(clone, away)) // the programs must not need it
 
