@@ -12,6 +12,7 @@ import (
 	"queend/internal/core/retention"
 	"queend/internal/core/scan"
 	"queend/internal/core/spool"
+	"queend/internal/core/spread"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
 	"queend/internal/service/admin"
@@ -39,6 +40,7 @@ type Broker struct {
 	losses      *loss.Counter
 	retention   *retention.Service
 	capacity    *capacity.Service
+	spread      *spread.Service
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 	consumer    *consume.Service
@@ -72,7 +74,8 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.losses = loss.New(e)
 	b.retention = retention.New(e, b.store, b.losses)
 	b.capacity = capacity.New(e, b.store, b.losses)
-	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity)
+	b.spread = spread.New(e)
+	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity, b.spread)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
 	b.rows = kv.New(e)

@@ -12,6 +12,7 @@ type observers struct{ b *Broker }
 func (o observers) QueueChanging(q *state.Queue) {
 	o.b.delivery.QueueChanging(q)
 	o.b.capacity.QueueChanging(q)
+	o.b.spread.QueueChanging(q)
 	o.b.timers.BacklogChanging(q)
 }
 
@@ -20,6 +21,7 @@ func (o observers) QueueChanged(q *state.Queue) {
 	o.b.delivery.QueueChanged(q)
 	o.b.retention.OptionsChanged(q)
 	o.b.capacity.QueueChanged(q)
+	o.b.spread.QueueChanged(q)
 }
 
 func (o observers) PartitionAdded(p *state.Partition) {
@@ -30,6 +32,7 @@ func (o observers) PartitionChanging(p *state.Partition) {
 	traffic.NoteChange(p.Queue)
 	o.b.retention.PartitionChanging(p)
 	o.b.capacity.PartitionChanging(p)
+	o.b.spread.PartitionChanging(p)
 	o.b.timers.BacklogChanging(p.Queue)
 }
 
@@ -69,6 +72,7 @@ func (o observers) groupsChanged(q *state.Queue) {
 	traffic.NoteChange(q)
 	o.b.retention.GroupsChanged(q)
 	o.b.capacity.GroupsChanged(q)
+	o.b.spread.GroupsChanged(q)
 	o.b.timers.BacklogChanging(q)
 }
 

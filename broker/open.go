@@ -59,6 +59,7 @@ func (b *Broker) restore() {
 	b.store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
+	b.spread.Restore()
 	b.timers.Restore()
 	for p := range b.engine.State.Partitions.All() {
 		b.retention.Watch(p)

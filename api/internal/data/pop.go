@@ -17,7 +17,7 @@ import (
 // popParams are the parameters of all three pop routes (docs/rules/rules.md, S4).
 const popParams httpx.Params = "batch:integer partitions:integer wait:boolean timeout:integer autoAck:boolean " +
 	"commitOnDelivery:boolean leaseSeconds:integer consumerGroup subscriptionMode subscriptionFrom " +
-	"conflation:boolean autopilot:boolean worker"
+	"conflation:boolean autopilot:boolean worker perPartition:integer"
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
 	httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
@@ -161,6 +161,11 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	}
 	if q.Has("partitions") {
 		req.Partitions = int(min(max(q.Int("partitions", 1), 1), 1<<30))
+	}
+	if q.Has("perPartition") {
+		if req.PerPartition = int(min(q.Int("perPartition", 1), 1<<30)); req.PerPartition < 1 {
+			q.Reject("perPartition", "it must be at least 1")
+		}
 	}
 	req.Wait = q.Bool("wait", false)
 	req.TimeoutMS, req.AutoAck = popTimeoutMS(q), autoAck(q)

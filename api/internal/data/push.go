@@ -150,6 +150,9 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	if p.Offset != queend.NoOffset {
 		dst = strconv.AppendInt(append(dst, `,"offset":`...), int64(p.Offset), 10)
 	}
+	if p.Partition != "" {
+		dst = httpx.AppendText(dst, "partition", p.Partition)
+	}
 	if p.Status == broker.PushScheduled {
 		dst = httpx.AppendTime(httpx.AppendID(dst, "timerKey", p.ID), "deliverAt", p.DeliverAt, httpx.LayoutMicros)
 	}

@@ -100,6 +100,9 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 	if t.Push {
 		dst = httpx.AppendID(dst, "messageId", t.MessageID)
 		dst = httpx.AppendText(dst, "queueName", t.Queue)
+		if t.Partition != "" {
+			dst = httpx.AppendText(dst, "partition", t.Partition)
+		}
 		if t.Duplicate {
 			dst = httpx.AppendBool(dst, "duplicate", true)
 		}

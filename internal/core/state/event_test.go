@@ -106,6 +106,7 @@ func format5Events() []Event {
 		&ClockStepped{Step{At: 61, From: 62, To: -63, Down: Span{64, 65}}},
 		&FloorSet{2, Floor{66, 67}},
 		&TimerSet{Timer{Key: Key{Tenant: DefaultTenant, Space: "s", Name: "k"}, Due: 68, Named: true}},
+		&QueueSet{ID: 1, Options: Options{SpreadPartitions: 69}},
 	}
 }
 

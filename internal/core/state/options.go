@@ -38,6 +38,7 @@ type Options struct {
 	DropOldest                 bool  `dump:",omitzero"` // overflow is "dropOldest"
 	DeadLetterRetentionSeconds int64 `dump:",omitzero"`
 	RedeliveryJitterPercent    int64 `dump:",omitzero"` // the most that is added to a retry delay at random (A2)
+	SpreadPartitions           int64 `dump:",omitzero"` // how many partitions the broker chooses among (FL1)
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

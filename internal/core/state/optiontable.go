@@ -151,4 +151,7 @@ var OptionTable = []Option{
 	{Name: "redeliveryJitterPercent", Section: sectionRetries, Title: "Retry jitter", Format: FormatSteady, hidden: true,
 		Number: func(o *Options) *int64 { return &o.RedeliveryJitterPercent }, Unit: "percent", Max: 100,
 		Help: "Lengthens each retry delay by a random share of up to this, so that retries spread out."},
+	{Name: "spreadPartitions", Section: sectionDelivery, Title: "Spread jobs over", Format: FormatSteady, hidden: true,
+		Number: func(o *Options) *int64 { return &o.SpreadPartitions }, Unit: "partitions", Max: MaxSpread,
+		Help: "Spreads messages without a partition over this many, so that workers get them in parallel. 0 turns it off."},
 }

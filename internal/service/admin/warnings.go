@@ -39,12 +39,15 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
 	warn(sent("dlqAfterMaxRetries") && !after.DLQAfterMaxRetries && after.DeadLetterQueue,
 		"dlqAfterMaxRetries false has no effect while deadLetterQueue is true")
+	warn(before.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions && after.DedupWindowSeconds > 0,
+		"spreadPartitions has changed: the repetition of an earlier push may reach another partition, and is then no duplicate")
 
 	if !c.Merge {
 		const remedy = `: configure replaces all options unless "mode" is "merge"`
 		warn(before.EncryptionEnabled && !after.EncryptionEnabled, "encryptionEnabled is now off"+remedy)
 		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
+		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
 		warn(before.Limited() && !after.Limited(), "the backlog is no longer limited (maxMessages, maxBytes)"+remedy)
 		warn(before.DeadLetterRetentionSeconds > 0 && after.DeadLetterRetentionSeconds == 0, "deadLetterRetentionSeconds is now off"+remedy)
 	}

@@ -83,13 +83,13 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	if c == nil {
 		c = new(candidate)
 	}
-	*c, p.spare = candidate{partition: part, group: g, max: *left}, nil
+	*c, p.spare = candidate{partition: part, group: g, max: p.mostFrom(part, *left)}, nil
 	switch p.prepare(c, p.svc.Config.PopMaxBytes) {
 	case outcomeNone:
 		p.spare = c
 		return
 	case outcomeLoad:
-		*left -= min(*left, c.atMost())
+		*left -= min(c.max, c.atMost())
 	case outcomeReady:
 		*left -= len(c.msgs)
 	}
@@ -111,7 +111,7 @@ func (p *popPlan) requestMoreReads() {
 		if left <= 0 {
 			return
 		}
-		c.max = left
+		c.max = p.mostFrom(c.partition, left)
 		if p.prepare(c, p.svc.Config.PopMaxBytes) == outcomeReady {
 			left -= len(c.msgs)
 		}
@@ -236,7 +236,7 @@ func (p *popPlan) claim() bool {
 			rest = append(rest, c)
 			continue
 		}
-		c.max = left
+		c.max = p.mostFrom(c.partition, left)
 		v := p.prepare(c, bytes)
 		if v == outcomeReady && c.atLimit {
 			if svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt) {

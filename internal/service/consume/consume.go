@@ -51,6 +51,7 @@ type PopRequest struct {
 	Group        string // "" is QueueMode
 	Batch        int    // 0: not sent
 	Partitions   int    // 0: not sent
+	PerPartition int    // the most messages from one partition (FL8); 0: not sent
 	Wait         bool
 	TimeoutMS    int64 // with Wait; 0: DEFAULT_TIMEOUT
 	AutoAck      bool

@@ -377,7 +377,7 @@ func (p *popPlan) park() step {
 	return stepPark
 }
 
-// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78).
+// resolveLimits chooses the batch size and the number of partitions (S4, R71, R78, FL9).
 func (p *popPlan) resolveLimits() popLimits {
 	limits := popLimits{batch: defaultPopBatch, partitions: 1}
 	if p.req.Batch != 0 {
@@ -385,7 +385,7 @@ func (p *popPlan) resolveLimits() popLimits {
 	}
 	if p.req.Partitions != 0 {
 		limits.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
-	} else if p.group != nil && p.group.Conflation {
+	} else if p.group != nil && (p.group.Conflation || p.group.Queue.Options.SpreadPartitions > 0) {
 		limits.partitions = min(limits.batch, MaxPopPartitions)
 	}
 	if p.req.Pinned {
@@ -396,6 +396,18 @@ func (p *popPlan) resolveLimits() popLimits {
 		p.autopilot(&limits)
 	}
 	return limits
+}
+
+// mostFrom returns how many of the messages that the pop still wants may come from a partition. A job in a pool
+// comes alone, because completing it would complete those before it too (FL9).
+func (p *popPlan) mostFrom(part *state.Partition, left int) int {
+	switch {
+	case p.req.PerPartition > 0:
+		return min(left, p.req.PerPartition)
+	case part.InPool():
+		return min(left, 1)
+	}
+	return left
 }
 
 // unsweptGroup returns a group of the pop whose ready queue may still be incomplete, or

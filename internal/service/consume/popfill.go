@@ -47,7 +47,7 @@ func (p *popPlan) estimate() int64 {
 			seen++
 			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
 				end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-				n += int64(max(end-pos.Next, 0))
+				n += min(int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.limits.batch)))
 			}
 		}
 		return seen < p.limits.partitions && n < int64(p.limits.batch)

@@ -297,6 +297,7 @@ func (x *transaction) planPushes(p *produce.PushPlan) (reason, text string) {
 		}
 		x.out.Results[i] = TxnResult{
 			Push: true, Success: true, TxnID: out.TxnID, MessageID: out.ID, Queue: it.Queue, Duplicate: out.Repeat,
+			Partition: out.Partition,
 		}
 	}
 	return "", ""
@@ -319,6 +320,7 @@ type TxnResult struct {
 	Duplicate bool
 	DLQ       bool
 	Error     string
+	Partition string // of a push, if the broker has chosen it (FL6)
 }
 
 // TxnOutcome is the result of a transaction.

@@ -189,6 +189,8 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	}
 	if r.to.Partition != nil {
 		r.item.Partition = *r.to.Partition
+	} else {
+		produce.KeepPartition(&r.item) // FL6
 	}
 	if !r.freshTxnID {
 		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)
@@ -225,7 +227,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 	if out.Refused != nil {
 		return 0, nil, out.Refused
 	}
-	r.out.Push = out.PushResult
+	r.out.Push, r.out.Partition = out.PushResult, cmp.Or(out.PushResult.Partition, r.item.Partition)
 	switch out.Status {
 	case produce.PushDuplicate:
 		r.out.Duplicate = true

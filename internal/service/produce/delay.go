@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -122,6 +123,7 @@ func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *push
 	}
 	timer := p.svc.TimerFor(*item.Delay, p.rec.Timestamp)
 	out.Status, out.ID, out.DeliverAt = PushScheduled, item.id, p.svc.State.Clock.DeliverAt(&timer)
+	out.Partition = "" // on a spread queue it is chosen when the timer fires (FL6)
 	tg.delayed = append(tg.delayed, *item)
 	tg.bytes += size + timerBytes(tg)
 }
@@ -129,7 +131,7 @@ func (p *PushPlan) addDelayed(tg *target, item *plannedItem, size int, out *push
 // timerBytes bounds what a timer of a target adds to a record, besides its message.
 func timerBytes(tg *target) int {
 	const keyBytes = 36
-	return TimerOverhead + len(tg.queue.name) + keyBytes + len(tg.name)
+	return TimerOverhead + len(tg.queue.name) + keyBytes + max(len(tg.name), len(state.DefaultPartition))
 }
 
 // emitDelayed adds the events for the timers of a target.
@@ -138,7 +140,8 @@ func (p *PushPlan) emitDelayed(tg *target) {
 		it := &tg.delayed[i]
 		timer := p.svc.TimerFor(*it.Delay, p.rec.Timestamp)
 		timer.Key = state.Key{Tenant: p.tenant, Space: tg.queue.name, Name: it.id.String()}
-		p.svc.AddTimer(p.rec, timer, &TimerBody{Partition: tg.name, Message: segment.Message{
+		partition := cmp.Or(it.Partition, state.DefaultPartition) // not that of tg, which may be a choice
+		p.svc.AddTimer(p.rec, timer, &TimerBody{Partition: partition, Message: segment.Message{
 			ID: it.id, TxnID: it.txn, TraceID: it.TraceID, Producer: p.producer, HasProducer: p.hasProducer,
 			Headers: it.Headers, Encrypted: it.encrypted, Payload: it.payload,
 		}})

@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/base/grouping"
+	"queend/internal/core/state"
 )
 
 // A large push is stored in parts, so that it does not hold the lock for long. One partition's
@@ -32,7 +33,8 @@ type receipt struct {
 	id     queend.ID     // the message id; for a failed item, its generated transaction id
 	offset queend.Offset // the offset; for a scheduled item, its DeliverAt
 	status PushStatus
-	error  int32 // index in errors
+	error  int16 // index in errors
+	chosen int32 // the number of the chosen partition in its pool plus one, or 0
 }
 
 // At returns the result of item i. A generated transaction id is appended to buf.
@@ -41,6 +43,9 @@ func (r *PushReceipts) At(i int, buf []byte) PushResult {
 	out := PushResult{Status: got.status, ID: got.id, TxnID: it.TxnID, Queue: it.Queue, Offset: got.offset, Error: r.errors[got.error]}
 	if len(it.TxnID) == 0 {
 		out.TxnID = got.id.Append(buf)
+	}
+	if got.chosen > 0 {
+		out.Partition = state.PoolMember(state.PoolName(it.Partition), int(got.chosen-1))
 	}
 	if out.failed() {
 		out.ID = queend.ID{}
@@ -60,14 +65,17 @@ func (r *PushReceipts) set(i int32, res *PushResult) {
 	if res.Status == PushScheduled {
 		got.offset = queend.Offset(res.DeliverAt)
 	}
+	if _, number, chosen := state.SplitPoolMember(res.Partition); chosen {
+		got.chosen = int32(number + 1)
+	}
 	r.receipts[i] = got
 }
 
-func (r *PushReceipts) errorIndex(text string) int32 {
+func (r *PushReceipts) errorIndex(text string) int16 {
 	if !slices.Contains(r.errors, text) {
 		r.errors = append(r.errors, text)
 	}
-	return int32(slices.Index(r.errors, text))
+	return int16(slices.Index(r.errors, text))
 }
 
 // PushMany is Push for very many items. Its results take less memory.
@@ -103,12 +111,18 @@ func (it *PushItem) partWeight() int {
 // partKey is equal for the items that must be stored together.
 type partKey struct {
 	queue, partition string
-	batch            int // for delayed items, the number of their batch from 1; otherwise 0
+	batch            int // for delayed and spread items, the number of their batch from 1; otherwise 0
 }
 
 // partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are
-// stored in batches.
-func (it *PushItem) partKey(i int) partKey {
+// stored in batches. An item that is spread may get a partition of its own. spread is nil unless its queue
+// is a spread queue.
+func (it *PushItem) partKey(i int, spread *state.Options) partKey {
+	if spread != nil {
+		if _, alone := it.poolOf(spread); alone {
+			return partKey{it.Queue, it.Partition, 1 + i}
+		}
+	}
 	if it.delayed() {
 		return partKey{it.Queue, it.Partition, 1 + i/PartItems}
 	}
@@ -124,7 +138,8 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	}
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
-	left := grouping.By(len(items), func(i int) partKey { return items[i].partKey(i) })
+	spread := svc.spreadQueues(tenant, items)
+	left := grouping.By(len(items), func(i int) partKey { return items[i].partKey(i, spread[items[i].Queue]) })
 	maxPartitions := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
 		before, partitions := left, maxPartitions
@@ -137,7 +152,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 			stored, err = x.stage(at)
 		}
 		if !stored && err == nil {
-			err = x.store(ctx, at)
+			err = x.store(ctx, at, partitions == 1)
 		}
 		if err == errTooWide {
 			left, maxPartitions = before, max(maxPartitions/2, 1)
@@ -168,11 +183,12 @@ func (x *largePush) gather(at []int32) {
 	}
 }
 
-// store plans and commits a part in one hold of the lock, or spools it.
-func (x *largePush) store(ctx context.Context, at []int32) error {
+// store plans and commits a part in one hold of the lock, or spools it. smallest says that the part cannot be
+// split, although it has many partitions if its queue has become a spread queue during the push.
+func (x *largePush) store(ctx context.Context, at []int32, smallest bool) error {
 	x.gather(at)
 	results := x.results
-	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, pushSource{part: true, counted: x.counted})
+	lsn, spool, err := x.svc.planPush(x.tenant, x.producer, x.part, results, pushSource{part: true, counted: x.counted, smallest: smallest})
 	x.spooling = spool
 	if spool {
 		results, err = x.svc.spoolPush(ctx, x.tenant, x.producer, x.part)

@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/dedup"
 	"queend/internal/base/codec"
+	"queend/internal/core/spread"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
@@ -42,6 +43,7 @@ type plannedQueue struct {
 	creation *state.QueueSet
 	added    bool // creation is already in a record
 	opts     *state.Options
+	choosers map[string]*spread.Chooser // by pool
 }
 
 // encryptFor makes a new queue an encrypted one if an item needs that (see MarkConfidential).
@@ -89,11 +91,14 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 	if len(item.txn) == 0 {
 		item.txn = p.textOf(item.id)
 		item.hash = segment.Hash(item.txn)
-	} else {
+	}
+	out.TxnID = item.txn
+	if !tg.noteChoice(it, &out) {
+		return out, true
+	}
+	if len(it.TxnID) > 0 {
 		if i, known := tg.repeated(&item); known {
-			out.PushResult = PushResult{
-				Status: PushDuplicate, ID: tg.items[i].id, TxnID: item.txn, Queue: it.Queue, Offset: tg.first + queend.Offset(i),
-			}
+			out.Status, out.ID, out.Offset = PushDuplicate, tg.items[i].id, tg.first+queend.Offset(i)
 			out.Repeat = true
 			return out, true
 		}
@@ -102,10 +107,9 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 			return out, ready
 		}
 	}
-	out.TxnID = item.txn
 	if tg.queue.opts.EncryptionEnabled && !item.encrypted {
 		if item.payload, item.encrypted, out.Error = p.svc.Protect(true, item.payload, p.Envelopes[it]); out.Error != "" {
-			out.Status = PushFailed
+			out.Status, out.Partition = PushFailed, ""
 			return out, true
 		}
 	}
@@ -114,7 +118,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		tg.tooLarge, p.tooLarge = true, true
 	}
 	if tg.tooLarge {
-		out.Status, out.Error = PushFailed, ReasonTooLarge
+		out.Status, out.Error, out.Partition = PushFailed, ReasonTooLarge, ""
 		return out, true
 	}
 	if it.Delay != nil {
@@ -168,7 +172,11 @@ func (p *PushPlan) failTooLarge(items []PushItem, results []PushResult) {
 		return
 	}
 	for i := range items {
-		tg, res := p.target(&items[i]), &results[i]
+		res := &results[i]
+		if res.failed() {
+			continue
+		}
+		tg := p.targetOf(&items[i], res)
 		repeats := res.Status == PushDuplicate && res.Offset >= tg.first
 		if tg.tooLarge && (res.Status == PushQueued || res.Status == PushScheduled || repeats) {
 			*res = PushResult{
@@ -195,7 +203,7 @@ func (p *PushPlan) inWindow(tg *target, item *plannedItem, out *pushOutcome) (du
 	if !ready || !m.Found {
 		return false, ready
 	}
-	out.PushResult = PushResult{Status: PushDuplicate, ID: m.ID, TxnID: item.txn, Queue: out.Queue, Offset: m.Offset}
+	out.Status, out.ID, out.Offset = PushDuplicate, m.ID, m.Offset
 	if m.Offset < tg.live.Start {
 		out.ID = queend.ID{}
 	}
@@ -216,11 +224,22 @@ func (p *PushPlan) target(it *PushItem) *target {
 
 // findTarget finds or adds the target of an item.
 func (p *PushPlan) findTarget(it *PushItem) *target {
-	name := cmp.Or(it.Partition, state.DefaultPartition)
-	if tg := p.last; tg != nil && tg.name == name && tg.queue.name == it.Queue {
-		return tg
+	q := p.queue(it.Queue)
+	return p.targetAt(targetKey{q, p.partitionFor(q, it)})
+}
+
+// targetOf returns the target of an item that has been added, without choosing a partition again.
+func (p *PushPlan) targetOf(it *PushItem, res *PushResult) *target {
+	if res.Status == PushScheduled { // its result names no partition, and none is chosen for it by turn
+		return p.findTarget(it)
 	}
-	key := targetKey{p.queue(it.Queue), name}
+	return p.targetAt(targetKey{p.queue(it.Queue), cmp.Or(res.Partition, it.Partition, state.DefaultPartition)})
+}
+
+func (p *PushPlan) targetAt(key targetKey) *target {
+	if p.last != nil && p.last.targetKey == key {
+		return p.last
+	}
 	p.last = p.targets.find(key)
 	if p.last == nil {
 		p.last = p.addTarget(key)

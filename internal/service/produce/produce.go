@@ -4,7 +4,8 @@
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
 // push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
 // files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
-// stored as a timer (delay.go, timerbody.go), which package timer fires.
+// stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread queue the plan
+// chooses the partition (spread.go).
 package produce
 
 import (
@@ -14,6 +15,7 @@ import (
 	"queend/internal/core/capacity"
 	"queend/internal/core/engine"
 	"queend/internal/core/spool"
+	"queend/internal/core/spread"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
 )
@@ -24,6 +26,7 @@ type Service struct {
 	spool   *spool.Spool
 	store   *store.Store
 	traffic *traffic.Recorder
+	spread  *spread.Service
 
 	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
 	Capacity *capacity.Service
@@ -43,8 +46,8 @@ type Service struct {
 	failedSize failedSize
 }
 
-func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service) *Service {
-	return &Service{Engine: e, spool: sp, store: st, traffic: tr, Capacity: limits}
+func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service) *Service {
+	return &Service{Engine: e, spool: sp, store: st, traffic: tr, spread: pools, Capacity: limits}
 }
 
 // PushItem is one message to store. Its byte slices are not kept after the push.
@@ -60,6 +63,7 @@ type PushItem struct {
 	encrypted    bool      // Payload is already encrypted
 	byClient     bool      // the client, not the broker, has encrypted Payload
 	confidential bool      // see MarkConfidential
+	placed       bool      // see KeepPartition
 }
 
 // MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
@@ -69,6 +73,9 @@ func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = tr
 // MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue again,
 // the queue is encrypted even without a row from NoteDeletion, which earlier versions did not write (T27).
 func MarkConfidential(it *PushItem) { it.confidential = true }
+
+// KeepPartition makes a push store an item in the partition that it names, even on a spread queue.
+func KeepPartition(it *PushItem) { it.placed = true }
 
 // SetID makes a push store an item under a message id that was promised earlier.
 func SetID(it *PushItem, id queend.ID) { it.id = id }
@@ -97,7 +104,8 @@ type PushResult struct {
 	Offset queend.Offset // NoOffset when unknown
 	Error  string
 
-	DeliverAt int64 // with PushScheduled; in wall time
+	DeliverAt int64  // with PushScheduled; in wall time
+	Partition string // with PushQueued and PushDuplicate, if the broker has chosen it (FL6)
 }
 
 func (r PushResult) failed() bool { return r.Status == PushFailed }

@@ -105,6 +105,7 @@ func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *s
 type pushSource struct {
 	drained    func(*state.Record) // set for items from the spool; adds the events that remove them there
 	part       bool                // part of a large request, which was checked for room as a whole
+	smallest   bool                // such a part that cannot be split further
 	onlyTimers bool                // all items are delayed, so none is spooled
 	counted    bool                // an earlier part has counted the request in the totals
 }
@@ -179,7 +180,7 @@ func (c *pushCall) attempt() pushStep {
 	switch {
 	case !ready:
 		return stepRead
-	case ordinary && p.tooWide():
+	case ordinary && !c.smallest && p.tooWide():
 		return stepTooWide
 	}
 	p.failTooLarge(c.items, c.results)

@@ -22,7 +22,7 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 	p.targets = svc.spare.plan.targets
 	defer func() { svc.spare.plan.targets = p.targets.reset() }()
 	out, ready := p.Add(it)
-	result = Planned{PushResult: out.PushResult, Partition: p.target(it).id, Refused: p.checkRoom(false)}
+	result = Planned{PushResult: out.PushResult, Partition: p.targetOf(it, &out.PushResult).id, Refused: p.checkRoom(false)}
 	if ready && out.Status == PushQueued && result.Refused == nil {
 		p.Finish()
 	}

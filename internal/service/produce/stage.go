@@ -51,7 +51,7 @@ const (
 func (x *largePush) stage(at []int32) (stored bool, err error) {
 	s, sample := staging{largePush: x}, &x.items[at[0]]
 	x.svc.Locked(func() { _, _, s.basis = s.begin(nil, sample) })
-	if s.basis.maintenance {
+	if _, spreads := sample.poolOf(&s.basis.opts); spreads || s.basis.maintenance {
 		return false, nil
 	}
 	firsts := s.firstOfEachID(at)

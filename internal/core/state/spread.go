@@ -1,0 +1,57 @@
+package state
+
+import (
+	"strconv"
+	"strings"
+)
+
+// On a spread queue, the broker chooses the partition of a message that needs no order. It chooses among
+// the partitions of a pool, whose names are that of the pool followed by a number: the pool "acme/~" has
+// "acme/~0", "acme/~1" and so on.
+
+// MaxSpread is the highest value of the option spreadPartitions.
+const MaxSpread = 100_000
+
+// poolMark ends the name of every pool. By itself it names the pool of the messages without a partition.
+const poolMark = "~"
+
+// PoolFor returns the pool over which a queue spreads the messages for a partition name, if it does (FL1, FL2).
+func (o *Options) PoolFor(partition string) (pool string, spread bool) {
+	if o.SpreadPartitions == 0 {
+		return "", false
+	}
+	pool = PoolName(partition)
+	return pool, strings.HasSuffix(pool, poolMark)
+}
+
+// PoolName returns the name of the pool for a partition name that is spread.
+func PoolName(partition string) string {
+	if partition == "" || partition == DefaultPartition {
+		return poolMark
+	}
+	return partition
+}
+
+// PoolMember returns the name of the partition with a number in a pool.
+func PoolMember(pool string, number int) string { return pool + strconv.Itoa(number) }
+
+// SplitPoolMember is the inverse of PoolMember.
+func SplitPoolMember(name string) (pool string, number int, ok bool) {
+	pool = strings.TrimRight(name, "0123456789")
+	digits := name[len(pool):]
+	if !strings.HasSuffix(pool, poolMark) || digits == "" || digits[0] == '0' && digits != "0" {
+		return "", 0, false
+	}
+	number, err := strconv.Atoi(digits)
+	return pool, number, err == nil && number < MaxSpread
+}
+
+// InPool reports whether the partition is one that the broker chooses on a spread queue, or did before
+// spreadPartitions was lowered.
+func (p *Partition) InPool() bool {
+	if p.Queue.Options.SpreadPartitions == 0 {
+		return false
+	}
+	_, _, ok := SplitPoolMember(p.Name)
+	return ok
+}
