@@ -254,7 +254,8 @@ func (x *cyclePlan) notePartitions() {
 	s := x.acks.svc.State
 	for i := range x.Pushes {
 		if it, result := &x.Pushes[i], &x.out.Pushes[i]; result.Status == produce.PushQueued {
-			result.Partition = s.PartitionNamed(x.Tenant, it.Queue, cmp.Or(it.Partition, state.DefaultPartition)).UUID
+			name := cmp.Or(result.PushResult.Partition, it.Partition, state.DefaultPartition)
+			result.Partition = s.PartitionNamed(x.Tenant, it.Queue, name).UUID
 		}
 	}
 }

@@ -38,16 +38,20 @@ func visibleEnd(p *state.Partition, at int64) queend.Offset {
 	return p.CurrentTail().FirstAt(at + 1)
 }
 
-// estimate counts messages that look ready to this pop.
+// estimate counts messages that look ready to this pop. If perPartition keeps the pop from getting any
+// more, the batch counts as full, because waiting would gain nothing.
 func (p *popPlan) estimate() int64 {
 	var n int64
-	seen := 0
+	seen, full := 0, 0
 	count := func(part *state.Partition) (more bool) {
 		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
 			seen++
 			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
 				end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-				n += min(int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.limits.batch)))
+				ready, most := int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.limits.batch))
+				if n += min(ready, most); ready >= most {
+					full++
+				}
 			}
 		}
 		return seen < p.limits.partitions && n < int64(p.limits.batch)
@@ -56,6 +60,9 @@ func (p *popPlan) estimate() int64 {
 		delivery.Of(p.group).Ready.Each(count)
 	} else if p.pinned != nil {
 		count(p.pinned)
+	}
+	if full == p.limits.partitions {
+		return int64(p.limits.batch)
 	}
 	return n
 }

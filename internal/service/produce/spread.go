@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/cespare/xxhash/v2"
 
 	"queend"
-	"queend/internal/core/engine"
 	"queend/internal/core/spread"
 	"queend/internal/core/state"
 )
@@ -36,7 +36,7 @@ func (it *PushItem) hasOwnTxn() bool {
 func (p *PushPlan) partitionFor(q *plannedQueue, it *PushItem) string {
 	pool, spreads := it.poolOf(q.opts)
 	switch {
-	case !spreads:
+	case !spreads || q.poolTooLong(pool): // noteChoice fails the item in the second case
 	case it.hasOwnTxn() && q.opts.DedupWindowSeconds > 0:
 		// Stored messages are found again by this hash, so it must never change (FL3).
 		return state.PoolMember(pool, int(xxhash.Sum64(it.TxnID)%uint64(q.opts.SpreadPartitions)))
@@ -56,6 +56,12 @@ func (p *PushPlan) chooser(q *plannedQueue, pool string) *spread.Chooser {
 	return q.choosers[pool]
 }
 
+// poolTooLong reports whether the longest name in a pool exceeds the limit of names (FL2).
+func (q *plannedQueue) poolTooLong(pool string) bool {
+	var digits [20]byte
+	return len(q.name)+len(pool)+len(strconv.AppendInt(digits[:0], q.opts.SpreadPartitions-1, 10)) > state.MaxNameBytes
+}
+
 // noteChoice names the chosen partition in the outcome of an item, or fails the item if a name in its pool could
 // be too long.
 func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
@@ -63,7 +69,7 @@ func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
 	if !spreads {
 		return true
 	}
-	if engine.CheckNames(it.Queue, state.PoolMember(pool, int(tg.queue.opts.SpreadPartitions-1)), "") != nil {
+	if tg.queue.poolTooLong(pool) {
 		out.Status, out.Error = PushFailed, reasonPoolTooLong
 		return false
 	}
@@ -71,9 +77,9 @@ func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
 	return true
 }
 
-// spreadQueues returns the options of the spread queues among those of some items, by name.
-func (svc *Service) spreadQueues(tenant queend.ID, items []PushItem) map[string]*state.Options {
-	found := map[string]*state.Options{}
+// spreadQueues returns the options of the spread queues among those of some items, by name, or nil if
+// there is none.
+func (svc *Service) spreadQueues(tenant queend.ID, items []PushItem) (found map[string]*state.Options) {
 	for part := range slices.Chunk(items, PartItems) {
 		svc.Locked(func() {
 			for i := range part {
@@ -81,6 +87,9 @@ func (svc *Service) spreadQueues(tenant queend.ID, items []PushItem) map[string]
 					continue
 				}
 				if q := svc.State.Queue(tenant, part[i].Queue); q != nil && q.Options.SpreadPartitions > 0 {
+					if found == nil {
+						found = map[string]*state.Options{}
+					}
 					found[q.Name] = new(q.Options)
 				}
 			}
