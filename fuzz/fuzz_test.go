@@ -72,6 +72,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	r := rand.New(rand.NewPCG(seed, 0))
 	s = newSetup(r)
 	s.Keyed, s.Windows, s.Steps = seed%2 == 0, seed%10 == 1, seed%10 == 2 || seed%10 == 3
+	s.Spread = seed%10 == 5 || seed%10 == 7
 	for _, change := range changes {
 		change(&s)
 	}

@@ -12,6 +12,7 @@ import (
 var (
 	queueNames = []string{"orders.eu", "orders.us", "jobs"}
 	partNames  = []string{"", "p1", "p2"}
+	poolNames  = []string{broker.DefaultPartition, "a/~", "~0", "~1", "p1"} // replace partNames with Spread
 	txnNames   = []string{"a", "b", "c", "d", "e", "f"}
 	groupNames = []string{"", "", "new", "all", "time", "conf", "confnew"}
 	errTexts   = []string{"", "", "boom", "smtp 550"}
@@ -32,10 +33,14 @@ func newGen(r *rand.Rand, h *harness) *gen {
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		return all[:1+r.IntN(len(all))]
 	}
-	return &gen{
+	g := &gen{
 		Rand: r, h: h, queues: some(slices.Clone(queueNames)), parts: some(slices.Clone(partNames)),
 		groups: some(slices.Clone(groupNames)), early: r.IntN(3),
 	}
+	if h.Spread {
+		g.parts, g.early = append(some(slices.Clone(poolNames)), ""), g.early+2
+	}
+	return g
 }
 
 func pick[T any](r *rand.Rand, all ...T) T { return all[r.IntN(len(all))] }
@@ -211,6 +216,9 @@ func (g *gen) pop() op {
 	case 2:
 		c.Autopilot = !c.AutoAck && g.oneIn(2)
 	}
+	if g.h.Spread {
+		c.PerPartition = pick(g.Rand, 0, 0, 0, 1, 2, 10)
+	}
 	c.Sub, c.Conflation = usual(c.Group)
 	if c.Conflation {
 		c.AutoAck = false
@@ -352,6 +360,9 @@ func (g *gen) configure() op {
 	}
 	if g.oneIn(3) {
 		o.Set = append(o.Set, broker.Setting{Name: "retentionEnabled", Bool: true})
+	}
+	if g.h.Spread && !g.oneIn(8) {
+		o.Set = append(o.Set, broker.Setting{Name: "spreadPartitions", Int: pick(g.Rand, int64(0), 1, 2, 3, 5, 5, 70)})
 	}
 	return o
 }

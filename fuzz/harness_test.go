@@ -26,6 +26,7 @@ type setup struct {
 	Keyed           bool // the sequence has rows, locks, timers, riders and stream cycles too
 	Windows         bool // most of its commands are those of two stream runners
 	Steps           bool // the system clock is set now and then
+	Spread          bool // most queues are spread queues; not with Keyed, because a timer reports no partition
 }
 
 // harness runs commands against a broker and the model and compares them.

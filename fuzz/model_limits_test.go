@@ -1,6 +1,10 @@
 package fuzz
 
-import "queend/broker"
+import (
+	"slices"
+
+	"queend/broker"
+)
 
 // backlogStart returns the first offset that the slowest active group has not consumed (A15).
 func (m *model) backlogStart(p *mPart) int {
@@ -77,12 +81,8 @@ func (h *harness) limitsAreUnsure(o op) bool {
 		if q.opts.MaxMessages == 0 {
 			continue
 		}
-		for _, g := range h.m.poppedGroups(q) {
-			for _, p := range q.order {
-				if seed := g.seedOn(p); p.cursors[g] == nil && p.created < seed && seed <= p.lastTime() {
-					return true
-				}
-			}
+		if slices.ContainsFunc(q.order, h.m.backlogIsUnsure) {
+			return true
 		}
 		if q.opts.DropOldest && len(h.parked) > 0 {
 			return true

@@ -18,6 +18,7 @@ type popCall struct {
 	Group        string
 	Batch        int
 	Partitions   int
+	PerPartition int
 	AutoAck      bool
 	LeaseSeconds int64
 	Sub          subscription
@@ -186,15 +187,16 @@ func (m *model) isUnsure(group string) bool {
 	return false
 }
 
-// limits returns a call's batch size and partition limit.
-func (c *popCall) limits(conflation bool) (batch, partitions int) {
+// limits returns a call's batch size and partition limit. wide says that the group conflates or that its
+// queue is a spread queue (R71, FL9).
+func (c *popCall) limits(wide bool) (batch, partitions int) {
 	batch, partitions = 200, 1
 	if c.Batch != 0 {
 		batch = max(c.Batch, 1)
 	}
 	if c.Partitions != 0 {
 		partitions = min(max(c.Partitions, 1), 64)
-	} else if conflation {
+	} else if wide {
 		partitions = min(batch, 64)
 	}
 	if c.Pinned {

@@ -100,13 +100,21 @@ func (o pushOp) run(h *harness) error {
 		items[i] = it.request()
 	}
 	got, err := h.b.Push(h.ctx, broker.DefaultTenant, o.Producer, items)
-	if h.m.rejects(o.Items, true) {
+	var chosen []string
+	for i := range got {
+		chosen = append(chosen, got[i].Partition)
+	}
+	placed, wrong := h.m.place(o.Items, chosen)
+	if wrong != nil {
+		return fmt.Errorf("push: %w", wrong)
+	}
+	if h.m.rejects(placed, true) {
 		return wantRefusal("push", err, broker.CodeQueueFull)
 	}
 	if err != nil {
 		return fmt.Errorf("push: %w", err)
 	}
-	want := h.m.push(o.Items, o.Producer)
+	want := h.m.push(placed, o.Producer)
 	for i := range want {
 		if err := want[i].matches(h.m, &got[i], o.Items[i].Queue); err != nil {
 			return fmt.Errorf("push item %d: %w", i, err)
@@ -190,11 +198,14 @@ const unreadableTime = "no time"
 func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, claims []claim, err error) {
 	gps := h.m.prepare(c)
 	offers = h.m.offers(gps)
+	for i, o := range offers {
+		offers[i].offs = o.offs[:c.mostFrom(o.p, len(o.offs))]
+	}
 	if claims, err = split(offers, res.Messages); err != nil {
 		return nil, nil, err
 	}
-	conflation := len(gps) > 0 && !c.Discovery && gps[0].g.conflation
-	batch, partitions := c.limits(conflation)
+	wide := len(gps) > 0 && !c.Discovery && (gps[0].g.conflation || gps[0].g.q.opts.SpreadPartitions > 0)
+	batch, partitions := c.limits(wide)
 	if res.Autopilot != nil {
 		batch, partitions = res.Autopilot.Batch, res.Autopilot.Partitions
 	}

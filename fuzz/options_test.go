@@ -65,6 +65,8 @@ func setOption(o *broker.Options, s broker.Setting) {
 		o.DropOldest = s.Text == "dropOldest"
 	case "deadLetterRetentionSeconds":
 		number(&o.DeadLetterRetentionSeconds, 0)
+	case "spreadPartitions":
+		number(&o.SpreadPartitions, 0)
 	}
 }
 

@@ -32,7 +32,7 @@ func (c *popCall) request() broker.PopRequest {
 		Tenant: broker.DefaultTenant, Discovery: c.Discovery, Namespace: c.NS, Task: c.Task, Queue: c.Queue,
 		Pinned: c.Pinned, Partition: c.Part, Group: c.Group, Batch: c.Batch, Partitions: c.Partitions, Wait: c.Wait,
 		TimeoutMS: c.TimeoutMS, AutoAck: c.AutoAck, LeaseSeconds: c.LeaseSeconds, Mode: c.Sub.Mode, From: c.Sub.From,
-		Conflation: c.Conflation, Autopilot: c.Autopilot,
+		Conflation: c.Conflation, Autopilot: c.Autopilot, PerPartition: c.PerPartition,
 	}
 }
 
@@ -83,7 +83,7 @@ func (p *parkedPop) filling(m *model) bool {
 	}
 	o := m.offer(groupPartition{g, part})
 	n := len(o.offs) + len(o.heads) // heads at their delivery limit count until they are filed
-	return n > 0 && n < batch
+	return n > 0 && n < p.call.mostFrom(part, batch)
 }
 
 // settle waits for the parked pops that must respond, and checks that the others keep waiting.
