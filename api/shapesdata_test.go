@@ -42,6 +42,7 @@ type pushResult struct {
 	TimerKey    string    `json:"timerKey,omitempty"`
 	DeliverAt   moment    `json:"deliverAt,omitzero"`
 	Offset      int64     `json:"offset,omitempty"`
+	Partition   string    `json:"partition,omitempty"`
 	Error       string    `json:"error,omitempty"`
 }
 
@@ -172,6 +173,7 @@ type txnResult struct {
 	Transaction string    `json:"transactionId,omitempty"`
 	MessageID   queend.ID `json:"messageId,omitzero"`
 	Queue       string    `json:"queueName,omitempty"`
+	Partition   string    `json:"partition,omitempty"`
 	Duplicate   bool      `json:"duplicate,omitempty"`
 	Error       *string   `json:"error,omitempty"`
 	DLQ         bool      `json:"dlq,omitempty"`

@@ -20,7 +20,7 @@ type ConsumeOptions struct {
 	Worker    string // names this consumer in the lists of leases and workers
 
 	Batch      int           // messages in one pop; the default is 20
-	Partitions int           // partitions in one pop; the default is 1
+	Partitions int           // partitions in one pop; the default is 1, or up to 64 on a spread queue
 	Lease      time.Duration // rounded up to seconds; the default is 30 seconds
 
 	// OnError receives the errors after which Consume continues: those of the handler,

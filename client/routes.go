@@ -278,6 +278,9 @@ type Pushed struct {
 	// A delayed item has these, the Status "scheduled" and no Offset.
 	TimerKey  string `json:"timerKey,omitempty"`
 	DeliverAt string `json:"deliverAt,omitempty"`
+
+	// Partition is set if the broker has chosen it, which it does on a spread queue.
+	Partition string `json:"partition,omitempty"`
 }
 
 // checkQueue refuses the empty name in a call that creates its queue. The broker accepts
@@ -365,6 +368,7 @@ type Pop struct {
 	LeaseSeconds                  int
 	AutoAck                       bool
 	Worker                        string // names the caller in the lists of leases and workers
+	PerPartition                  int    // the most messages from one partition
 }
 
 // Pop claims messages.
@@ -391,6 +395,7 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	q := queryOf(map[string]string{
 		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "leaseSeconds": numberText(p.LeaseSeconds),
 		"consumerGroup": p.Group, "subscriptionMode": p.Mode, "worker": p.Worker,
+		"perPartition": numberText(p.PerPartition),
 	})
 	if p.Wait > 0 {
 		q.Set("wait", "true")

@@ -15,6 +15,9 @@ type Transacted struct {
 	MessageID     string
 	Duplicate     bool // an earlier item of the same transaction has this id
 	DeadLetter    bool `json:"dlq"`
+
+	// Partition is set for an item whose partition the broker has chosen, which it does on a spread queue.
+	Partition string
 }
 
 // Transact applies acks and pushes atomically, and returns the results of the acks

@@ -44,7 +44,7 @@ type importer struct {
 
 	location     string // of the line being imported
 	marks        exportMarks
-	retentionOff []exportLine    // lines of the queues whose retention is switched off
+	retentionOff []exportLine    // lines of the queues whose heldOptions are switched off
 	resumed      map[string]bool // queues that had some of their messages already
 	missed       int64           // messages that retention removed before a resumed import
 
@@ -74,8 +74,8 @@ pushes the messages in order under their transaction ids, stores the dead letter
 and sets the cursors of the groups. Then it stores the keys that do not exist yet
 and schedules the timers. An interrupted import can be repeated while the broker
 still remembers the ids (dedupWindowSeconds), and then adds only what is missing.
-Retention stays off until the import is complete. Exits with 1 if a message was
-not stored or the export is truncated.`)
+Retention and spreadPartitions stay off until the import is complete. Exits with 1
+if a message was not stored or the export is truncated.`)
 	m.BoolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
 	return m.Action(0, 0, m.run)
 }
@@ -89,7 +89,8 @@ func (m *importer) run() int {
 		m.Note("%v", err)
 	}
 	if len(m.retentionOff) > 0 {
-		m.Note("retention stays off for %d queues, %q the first, until an import of them succeeds", len(m.retentionOff), m.retentionOff[0].Queue)
+		m.Note("retention stays off for %d queues, %q the first, until an import of them succeeds; "+
+			"so do their limits and spreadPartitions", len(m.retentionOff), m.retentionOff[0].Queue)
 	}
 	if m.missedSlots > 0 {
 		m.Note("%s became due after the export; that message is not sent, and the next one is", console.Count(m.missedSlots, "recurring timer"))
@@ -201,10 +202,17 @@ func (m *importer) line(text []byte) error {
 	return fmt.Errorf("%q is no kind of line of an export", v.Kind)
 }
 
-// queue configures a queue with its retention and limits turned off. Otherwise retention would
+// heldOptions are the options that stay off during an import, each with the value that turns it off.
+var heldOptions = map[string]string{
+	"retentionEnabled": "false", "maxWaitTimeSeconds": "0", "maxMessages": "0", "maxBytes": "0",
+	"spreadPartitions": "0",
+}
+
+// queue configures a queue with its heldOptions turned off. Otherwise retention would
 // treat the groups imported so far as the only ones and remove messages that a later
 // group has not read. It would also keep running while an import is interrupted. The limits
-// would count consumed messages as backlog, because the groups come last.
+// would count consumed messages as backlog, because the groups come last. A spread queue would
+// scatter the messages of a partition named "Default" or "x~", and its cursors would be wrong.
 func (m *importer) queue(v *exportLine) error {
 	var options map[string]json.RawMessage
 	if len(v.Options) > 0 {
@@ -213,7 +221,7 @@ func (m *importer) queue(v *exportLine) error {
 		}
 	}
 	hold := false
-	for name, off := range map[string]string{"retentionEnabled": "false", "maxWaitTimeSeconds": "0", "maxMessages": "0", "maxBytes": "0"} {
+	for name, off := range heldOptions {
 		if value, set := options[name]; set && string(value) != off {
 			options[name], hold = json.RawMessage(off), true
 		}

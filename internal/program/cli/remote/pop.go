@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"math"
 	"strings"
@@ -21,24 +22,37 @@ func PopCommand(c *console.Console) *cli.Command {
 	r := New(c, "pop", "QUEUE", "claim messages",
 		`Claims and prints messages of a queue. Without -ack they are leased, and are
 delivered again when the lease expires. Exits with 6 if there are no messages.`+popColumns.Help("Columns"))
-	p := client.Pop{Batch: 1, Partitions: 1}
+	p := client.Pop{Batch: 1}
 	r.StringFlag(&p.Partition, "partition", "claim only from this partition")
 	r.StringFlag(&p.Group, "group", "consumer group (default: the queue's own group)")
 	r.StringFlag(&p.Mode, "mode", "where a new group starts: new or all")
 	r.StringFlag(&p.Worker, "worker", "the `NAME` under which leases and workers list this pop")
 	r.IntFlag(&p.Batch, "n", "maximum number of messages")
-	r.IntFlag(&p.Partitions, "partitions", "maximum number of partitions to claim from")
+	r.IntFlag(&p.Partitions, "partitions",
+		"maximum number of partitions to claim from (default: 1, or up to 64 on a spread queue)")
+	r.IntFlag(&p.PerPartition, "per-partition",
+		"maximum number of messages from one partition (default: no limit, or 1 for spread jobs)")
 	r.SecondsFlag(&p.LeaseSeconds, "lease", "lease time, in seconds or as a `SPAN` such as 2m; 0 uses the queue's lease time")
 	r.DurationFlag(&p.Wait, "wait", "how long to wait for messages, at most 60s")
 	r.BoolFlag(&p.AutoAck, "ack", "acknowledge the messages as they are claimed")
+	inRangeIfSet := func(name string, n, most int) error {
+		if !r.Spec.IsSet(name) {
+			return nil
+		}
+		return command.InRange(name, n, 1, most)
+	}
 	return r.Action(1, 1, func() int {
 		// The broker would treat an unknown mode as "all".
 		if err := cmp.Or(command.OneOf("mode", p.Mode, "new", "all"), command.InRange("n", p.Batch, 1, 100_000),
-			command.InRange("partitions", p.Partitions, 1, 64), command.InRange("lease", p.LeaseSeconds, 0, math.MaxInt32)); err != nil {
+			inRangeIfSet("partitions", p.Partitions, 64), inRangeIfSet("per-partition", p.PerPartition, 100_000),
+			command.InRange("lease", p.LeaseSeconds, 0, math.MaxInt32)); err != nil {
 			return r.UsageError(err)
 		}
 		p.Queue, p.Wait = r.Arg(0), min(p.Wait, time.Minute)
 		unknown := r.missing(p.Queue, "") != "" // before the pop, which may create the queue
+		if p.Partitions == 0 && (p.Batch == 1 || p.Partition != "" || !r.isSpread(p.Queue)) {
+			p.Partitions = 1 // the broker's default is higher for a conflating group
+		}
 		ctx, cancel := r.Context(p.Wait)
 		defer cancel()
 		claimed, err := r.Claim(ctx, p)
@@ -64,4 +78,11 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 		}
 		return code
 	})
+}
+
+// isSpread reports whether a queue is known to have spreadPartitions.
+func (r *Remote) isSpread(queue string) bool {
+	detail, err := Request(r, r.QueueSummary, queue)
+	var options struct{ SpreadPartitions int64 }
+	return err == nil && json.Unmarshal(detail.Options, &options) == nil && options.SpreadPartitions > 0
 }

@@ -1,0 +1,45 @@
+package cli
+
+import (
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/program/exit"
+)
+
+// spread makes q a spread queue.
+func (s *testBroker) spread() {
+	s.post("/api/v1/configure", map[string]any{"queue": "q", "options": map[string]any{"spreadPartitions": 100}})
+}
+
+func TestAnImportKeepsThePartitionsOfASpreadQueue(t *testing.T) {
+	t.Parallel()
+	source, target := newTestBroker(t), newTestBroker(t)
+	for _, partition := range []string{"Default", "x~"} {
+		source.do("push q -id m -partition " + partition + " 1 2 3")
+		source.do("pop q -group g -mode all -ack -partition " + partition)
+	}
+	source.spread()
+	export := source.do("export")
+	target.importLines(export)
+	assert.Equal(t, stripTimes(target.do("export")), stripTimes(export))
+}
+
+func TestPopTakesJobsFromSeveralPartitionsOfASpreadQueue(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.spread()
+	s.do("push q 1 2 3 4 5")
+	assert.Equal(t, len(s.lines(s.do("pop q -n 3 -json"))), 3)
+	assert.Equal(t, len(s.lines(s.do("pop q -n 3 -partitions 1 -json"))), 1)
+}
+
+func TestPopLimitsTheMessagesOfOnePartition(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("push q 1 2 3")
+	assert.Equal(t, len(s.lines(s.do("pop q -n 3 -per-partition 2 -json"))), 2)
+	s.refused(exit.Usage, "pop q -per-partition 0", "-per-partition")
+	s.refused(exit.Usage, "pop q -partitions 0", "-partitions")
+}
