@@ -108,12 +108,12 @@ func hasImportRule(linter, dir string) bool {
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|ST)\d+) `)
+	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|ST|FL)\d+) `)
 	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
-	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|ST)\d+)_\w+)\(`)
+	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|ST|FL)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
-	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|ST)\d+\b`)
+	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|ST|FL)\d+\b`)
 )
 
 // TestEveryCitedRuleIsInRules: whoever meets the number of a rule, an
@@ -206,7 +206,7 @@ func TestFaultsNameTheirTests(t *testing.T) {
 func inRules(t *testing.T) map[string]bool {
 	t.Helper()
 	text := ""
-	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules"} {
+	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules", "flow-rules"} {
 		text += read(t, "rules/"+page+".md")
 	}
 	found := map[string]bool{}
