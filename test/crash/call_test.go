@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,17 @@ type call struct {
 
 // item is a message to push. Its payload is derived from its transaction ID.
 type item struct{ Queue, Part, Txn string }
+
+// The spread queue, and its number of partitions.
+const (
+	spreadQueue      = "spread"
+	spreadPartitions = 3
+)
+
+// spreadItem returns a message for the spread queue, with the partition that FL3 gives it.
+func spreadItem(txn string) item {
+	return item{spreadQueue, "~" + strconv.FormatUint(xxhash.Sum64String(txn)%spreadPartitions, 10), txn}
+}
 
 // payload returns the payload for a transaction ID. Sizes vary with the ID.
 func payload(txn string) string {
@@ -157,6 +169,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 	case "pop":
 		res, err := r.b.Pop(ctx, broker.PopRequest{
 			Tenant: tenant, Queue: c.Queue, Group: c.Group, Batch: c.Batch, Partitions: 64, Mode: "all", AutoAck: c.Auto,
+			PerPartition: c.Batch, // so that one pop can empty a spread queue too
 		})
 		if err != nil {
 			return err
@@ -241,6 +254,9 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 		req.Settings = append(req.Settings,
 			broker.Setting{Name: "retentionEnabled", Bool: true}, broker.Setting{Name: "completedRetentionSeconds", Int: c.Keep})
 	}
+	if c.Queue == spreadQueue {
+		req.Settings = append(req.Settings, broker.Setting{Name: "spreadPartitions", Int: spreadPartitions})
+	}
 	res, err := r.b.Configure(ctx, req)
 	for _, o := range res.Options {
 		if o.Name == "leaseTime" {
@@ -253,6 +269,9 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 func pushItems(items []item) []broker.PushItem {
 	var out []broker.PushItem
 	for _, it := range items {
+		if it.Queue == spreadQueue {
+			it.Part = "" // the broker must choose the one that spreadItem expects
+		}
 		out = append(out, broker.PushItem{
 			Queue: it.Queue, Partition: it.Part, TxnID: []byte(it.Txn), Payload: []byte(payload(it.Txn)),
 		})

@@ -73,6 +73,14 @@ func work(s *session, rounds int) {
 		if round == rounds-1 { // last, because they need format 5
 			s.compactTimers(id("moved", 0))
 			s.do(call{Op: "set-back", Name: id("set-back", 0)})
+			s.do(call{Op: "configure", Queue: spreadQueue})
+			var jobs []item
+			for i := range 5 {
+				jobs = append(jobs, spreadItem(id("job", i)))
+			}
+			s.do(call{Op: "push", Items: jobs})
+			got = s.do(call{Op: "pop", Queue: spreadQueue, Group: "g", Batch: 2})
+			s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
 		}
 		s.do(call{Op: "maintain"})
 		if round%3 == 2 {
@@ -214,6 +222,9 @@ func (c *campaign) bootAgain(m *fusedisk.Mount, name string, image *fusedisk.Ima
 	}
 	for _, e := range h.until(0).events {
 		if e.Op == "push" && e.done == never && e.Items[0].Queue != spooledQueue {
+			if e.Items[0].Queue == spreadQueue { // the weaker sync modes may have lost its options
+				s.do(call{Op: "configure", Queue: spreadQueue})
+			}
 			s.do(call{Op: "push", Items: e.Items})
 		}
 	}
