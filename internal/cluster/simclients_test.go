@@ -115,6 +115,7 @@ func (s *sim) startClients() (stop func()) {
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
+		every(600*time.Millisecond, s.useSpreadQueue)
 	}
 	every(200*time.Millisecond, s.produce)
 	every(120*time.Millisecond, s.consume)
@@ -269,6 +270,34 @@ func (s *sim) useSideQueue() {
 		item := broker.PushItem{Queue: queue, Partition: simPick(s, simOrders).name, TxnID: []byte{'a' + byte(s.random.IntN(26))}, Payload: simPayload("side")}
 		s.request("push", func(ctx context.Context, b *simBroker) error {
 			_, err := b.replica.Push(ctx, tenant, nil, []broker.PushItem{item})
+			return err
+		})
+	}
+}
+
+// useSpreadQueue pushes or completes jobs on a spread queue. Like the side queues, it is not in the ledger.
+// A new leader must choose partitions from the backlogs that it has seen as a follower.
+func (s *sim) useSpreadQueue() {
+	const queue = "spread"
+	tenant := broker.DefaultTenant
+	switch n := s.random.IntN(10); {
+	case n < 2:
+		s.configure(queue, broker.Setting{Name: "spreadPartitions", Int: 2 + s.random.Int64N(3)})
+	case n < 6:
+		s.request("pop and ack jobs", func(ctx context.Context, b *simBroker) error {
+			res, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
+			if err == nil && len(res.Messages) > 0 {
+				_, err = b.replica.Ack(ctx, tenant, "", simAckItems(res, res.Messages, broker.Completed))
+			}
+			return err
+		})
+	default:
+		job := broker.PushItem{Queue: queue, Payload: simPayload("job")}
+		s.request("push jobs", func(ctx context.Context, b *simBroker) error {
+			results, err := b.replica.Push(ctx, tenant, nil, []broker.PushItem{job, job})
+			if err == nil && results[0].Partition != "" {
+				s.reach("jobs spread")
+			}
 			return err
 		})
 	}
