@@ -224,7 +224,7 @@ func TestFL4_BusyPartitionsTakeTurns(t *testing.T) {
 
 func TestFL4_ALargePushIsSpreadLikeASmallOne(t *testing.T) {
 	const count = produce.PartItems + 500
-	for _, groups := range []int{0, 2 * produce.PartWork / produce.MaxSpareTargets} {
+	for _, groups := range []int{0, produce.PartWork/produce.MaxSpareTargets + 1} {
 		for _, many := range []bool{false, true} {
 			r := newSpreadRig(t, state.MaxSpread)
 			for _, group := range series("g", groups) {
@@ -390,7 +390,8 @@ func TestFL9_APopTakesOneJobFromEachPartitionOfAPool(t *testing.T) {
 	r := newSpreadRig(t, 3)
 	r.pushJobs(append(unnamedJobs("", 6), unnamedJobs("p", 2)...)...)
 	pop := func(group string, perPartition int) *popped {
-		return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Partitions, q.PerPartition = group, 0, perPartition })}
+		res := r.popReq(func(q *PopRequest) { q.Group, q.Partitions, q.PerPartition = group, 0, perPartition })
+		return &popped{r, res}
 	}
 	pop("a", 0).from("p p ~0 ~1 ~2")
 	pop("b", 2).from("p p ~0 ~0 ~1 ~1 ~2 ~2")
