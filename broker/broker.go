@@ -84,7 +84,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.streams = stream.New(e, b.rows, b.consumer)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
-	b.admin = admin.New(e, b.spool, b.store, scanner, b.producer, b.deadLetters)
+	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	return b, nil
 }

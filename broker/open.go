@@ -86,7 +86,7 @@ func (b *Broker) startBackground() {
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
 	b.engine.Every(time.Second, nil, b.timers.Compact)
 	b.engine.Every(time.Second, nil, func() error {
-		b.sweepRows()
+		b.sweep()
 		b.losses.Log(false)
 		return nil
 	})
@@ -129,7 +129,7 @@ func (b *Broker) Close(ctx context.Context) error {
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
 	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.timers.Compact(), b.capacity.Run(), b.store.FlushIfDue())
-	b.sweepRows()
+	b.sweep()
 	b.retention.Run()
 	b.losses.Log(false)
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
@@ -139,9 +139,10 @@ func (b *Broker) Maintain() error {
 	return err
 }
 
-func (b *Broker) sweepRows() {
+func (b *Broker) sweep() {
 	b.rows.Sweep()
 	b.streams.Sweep()
+	b.admin.ForgetEndedPauses()
 }
 
 func (b *Broker) maintainHistory() {

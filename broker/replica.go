@@ -151,6 +151,7 @@ func (r *Replica) Serve() {
 		// Log a timestamp after the step, or the next leader would move the leases by the same step again.
 		r.engine.StepClock(r.step)
 		r.engine.NoteDowntime()
+		r.delivery.EmptyBuckets()
 		if r.moved {
 			r.engine.CommitWithTime(r.engine.Begin())
 		}

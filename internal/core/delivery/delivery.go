@@ -26,21 +26,24 @@ type Dispatcher struct {
 
 	scopedLabels map[*state.Label]bool // the labels with a scope, which cannot be found by namespace and task
 
+	flows map[*state.Flow]bool
+
 	readinessTimer uint8 // examines a partition; Key.A is its ordinal, and Key.B the group
 	deadlineTimer  uint8 // ends a wait; Key.A is the waiter's arrival number
 	wakeTimer      uint8 // makes a waiter try again; Key.A is its arrival number
 	pauseTimer     uint8 // checks whether a pause is over; Key.A is the group
+	flowTimer      uint8 // checks whether a key has a token or its pause is over; Key.A is the group
 }
 
 // New returns a Dispatcher. Call Restore after recovery.
 func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
-		Engine: e, scopedLabels: map[*state.Label]bool{},
+		Engine: e, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
-	d.pauseTimer = e.RegisterTimer(d.onPauseTimer)
+	d.pauseTimer, d.flowTimer = e.RegisterTimer(d.onPauseTimer), e.RegisterTimer(d.onFlowTimer)
 	return d
 }
 
@@ -59,6 +62,8 @@ type Group struct {
 	Damaged  map[queend.PartitionID]error // partitions whose next message cannot be read
 	Moves    map[queend.PartitionID]Move
 	Hasty    Exhausted // messages that have used up their retries without a delay
+
+	scheduled *scheduled // takes the place of Ready under a flow policy; else nil
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

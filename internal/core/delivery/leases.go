@@ -47,6 +47,10 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	}
 	for _, g := range p.Queue.Groups {
 		delete(Of(g).Hints, p.ID)
+		if s := Of(g).scheduled; s != nil {
+			s.Update(p, false, false, d.Now())
+			d.offer(s, d.Now())
+		}
 	}
 }
 

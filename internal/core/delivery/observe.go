@@ -9,6 +9,7 @@ import (
 // Restore derives the delivery state from the state, once after recovery.
 func (d *Dispatcher) Restore() {
 	d.Started = d.Now()
+	d.restoreFlows()
 	for _, l := range d.State.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
 		d.noteScope(l)
@@ -51,6 +52,7 @@ func (d *Dispatcher) QueueChanged(q *state.Queue) {
 func (d *Dispatcher) GroupChanged(g *state.Group, isNew bool) {
 	if isNew {
 		d.linkLabels(g)
+		groupAdded(g)
 	}
 	d.armPause(g)
 	d.sweepGroup(g)
@@ -107,6 +109,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 		d.wakeAll(&OfLabel(l).Waiters)
 	}
 	unlinkLabels(g)
+	d.unschedule(g)
 	d.StopSweep(g)
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))

@@ -24,10 +24,19 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	if p.Ordinal < 0 {
 		return
 	}
-	switch status, due := d.ReadinessOf(p, g, now); status {
+	status, due := d.ReadinessOf(p, g, now)
+	s := Of(g).scheduled
+	if s != nil {
+		s.Update(p, status == Ready, p.Cursors.Find(g.ID).Leased(now), now)
+		WatchPinned(p, g)
+		d.offer(s, now)
+	}
+	switch status {
 	case Ready:
-		Of(g).Ready.add(p)
-		d.wakeFor(g, p)
+		if s == nil {
+			Of(g).Ready.add(p)
+			d.wakeFor(g, p)
+		}
 	case Waiting:
 		d.Arm(p, g, due)
 	case Idle:

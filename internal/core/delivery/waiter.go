@@ -24,12 +24,16 @@ type Waiter struct {
 	// PassWake must wake another.
 	WokenFor   *state.Partition
 	WokenGroup *state.Group
+	wokenBy    *scheduled // the same under a flow policy; see offer
+	AutoAck    bool       // the pop takes no lease
+	Filling    bool       // the pop waits for its batch to fill
 }
 
 // WaitList holds parked pops in the order of their arrival.
 type WaitList struct {
-	Waiters []*Waiter
-	onEmpty func() // called when the last one leaves; may be nil
+	Waiters  []*Waiter
+	onEmpty  func()     // called when the last one leaves; may be nil
+	listedIn *scheduled // for pinned pops, the scheduler that watches their partition, or nil
 }
 
 func byArrival(w *Waiter, arrival uint64) int { return cmp.Compare(w.arrival, arrival) }
@@ -60,6 +64,22 @@ func (l *WaitList) first() *Waiter {
 		return nil
 	}
 	return l.Waiters[0]
+}
+
+// firstAutoAck returns the oldest waiter that takes no lease, or nil.
+func (l *WaitList) firstAutoAck() *Waiter {
+	if i := slices.IndexFunc(l.Waiters, func(w *Waiter) bool { return w.AutoAck }); i >= 0 {
+		return l.Waiters[i]
+	}
+	return nil
+}
+
+// older returns the waiter that arrived first. Either may be nil.
+func older(a, b *Waiter) *Waiter {
+	if a == nil || b != nil && b.arrival < a.arrival {
+		return b
+	}
+	return a
 }
 
 // NewWaiter registers a request that may wait until due on its own goroutine.
@@ -113,15 +133,9 @@ func (w *Waiter) wake() {
 // WaiterFor returns the oldest parked pop that may claim p, or nil. Pops of the queue, of the
 // partition and of a label share one order.
 func WaiterFor(g *state.Group, p *state.Partition) *Waiter {
-	oldest := Of(g).Waiters.first()
-	consider := func(w *Waiter) {
-		if w != nil && (oldest == nil || w.arrival < oldest.arrival) {
-			oldest = w
-		}
-	}
-	consider(Of(g).Pinned[p.Name].first())
+	oldest := older(Of(g).Waiters.first(), Of(g).Pinned[p.Name].first())
 	for _, l := range Of(g).labels {
-		consider(OfLabel(l).Waiters.first())
+		oldest = older(oldest, OfLabel(l).Waiters.first())
 	}
 	return oldest
 }
@@ -143,11 +157,13 @@ func (d *Dispatcher) RemoveWaiter(w *Waiter) {
 		w.Parked.Remove(w)
 	}
 	delete(d.waiters, w.arrival)
+	w.Filling = false
 	d.PassWake(w)
 }
 
 // PassWake wakes the next pop for the partition that w was woken for, if it is still ready.
 func (d *Dispatcher) PassWake(w *Waiter) {
+	d.passOffer(w)
 	p, g := w.WokenFor, w.WokenGroup
 	w.WokenFor, w.WokenGroup = nil, nil
 	if p == nil || p.Ordinal < 0 || !Of(g).Ready.has(p) {

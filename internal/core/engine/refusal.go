@@ -22,6 +22,10 @@ const (
 	CodeConflict    ErrorCode = "conflict"
 	CodeInternal    ErrorCode = "internal"
 
+	// Only for the keys of a flow policy (FL12).
+	CodeNoFlowPolicy     ErrorCode = "no_flow_policy"
+	CodeTooManyOverrides ErrorCode = "too_many_overrides"
+
 	// Only in a cluster (CL17).
 	CodeNoLeader       ErrorCode = "no_leader"
 	CodeOutcomeUnknown ErrorCode = "outcome_unknown"

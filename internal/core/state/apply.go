@@ -30,6 +30,9 @@ func (v *QueueGone) apply(s *State, _ int64) {
 	for _, g := range q.Groups {
 		s.dropGroup(g)
 	}
+	for _, f := range q.Flows {
+		s.dropFlow(f)
+	}
 	for _, id := range q.Order {
 		if p := s.Partitions.Get(id); p != nil {
 			s.dropPartition(p)

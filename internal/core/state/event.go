@@ -54,6 +54,9 @@ const (
 	kindClockStepped
 	kindFloorSet
 	kindMarkedTimerSet
+	kindFlowSet
+	kindFlowGone
+	kindFlowKeySet
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -96,6 +99,9 @@ var eventKinds = [...]struct {
 	kindClockStepped:   {"clockStepped", FormatSteady, func() Event { return new(ClockStepped) }},
 	kindFloorSet:       {"floorSet", FormatSteady, func() Event { return new(FloorSet) }},
 	kindMarkedTimerSet: {"markedTimerSet", FormatSteady, func() Event { return &TimerSet{Timer{Named: true}} }}, // see decode
+	kindFlowSet:        {"flowSet", FormatSteady, func() Event { return new(FlowSet) }},
+	kindFlowGone:       {"flowGone", FormatSteady, func() Event { return new(FlowGone) }},
+	kindFlowKeySet:     {"flowKeySet", FormatSteady, func() Event { return new(FlowKeySet) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

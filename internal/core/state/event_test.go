@@ -107,6 +107,9 @@ func format5Events() []Event {
 		&FloorSet{2, Floor{66, 67}},
 		&TimerSet{Timer{Key: Key{Tenant: DefaultTenant, Space: "s", Name: "k"}, Due: 68, Named: true}},
 		&QueueSet{ID: 1, Options: Options{SpreadPartitions: 69}},
+		&FlowSet{FlowRef{1, "g"}, FlowPolicy{"/", 70, FlowRate{71, 72, 73}, KeyLimits{74, FlowRate{75, 76, 77}, 78}}},
+		&FlowGone{FlowRef{1, "g"}},
+		&FlowKeySet{FlowRef{1, "g"}, "k", FlowKey{KeyLimits{Lifted, FlowRate{79, 80, 81}, 82}, 83}},
 	}
 }
 

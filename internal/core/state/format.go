@@ -6,7 +6,7 @@ const FormatKeyed = 4
 
 // FormatSteady is the data format that adds steps of the system clock, timers for an instant between two
 // milliseconds, moved bodies of timers, the errors of workers in cursors
-// and dead letters, and the options redeliveryJitterPercent and spreadPartitions.
+// and dead letters, flow policies, and the options redeliveryJitterPercent and spreadPartitions.
 const FormatSteady = 5
 
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later

@@ -69,6 +69,9 @@ func (s *State) LoadEntry(entry []byte) error {
 		ev.decode(&d)
 		if d.Err == nil {
 			ev.apply(s, 0)
+			if set, ok := ev.(*QueueSet); ok {
+				s.Queues[set.ID].Flows = nil // the current ones follow this entry
+			}
 		}
 	}
 	return d.Err

@@ -36,6 +36,11 @@ type Observer interface {
 	LabelAdded(*Label)
 	LabelRemoved(*Label)
 
+	// FlowChanged reports a new or replaced flow policy, and FlowKeyChanged the settings of one of its keys.
+	FlowChanged(*Flow)
+	FlowKeyChanged(f *Flow, key string)
+	FlowRemoved(*Flow)
+
 	// CursorChanged reports that cur has replaced old. Either is nil for an implied cursor. The
 	// time of the change is p.LastUse; State.LastTimestamp is still that of the previous record.
 	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
@@ -71,6 +76,9 @@ func (noObserver) GroupChanged(*Group, bool)                          {}
 func (noObserver) GroupRemoving(*Group)                               {}
 func (noObserver) LabelAdded(*Label)                                  {}
 func (noObserver) LabelRemoved(*Label)                                {}
+func (noObserver) FlowChanged(*Flow)                                  {}
+func (noObserver) FlowKeyChanged(*Flow, string)                       {}
+func (noObserver) FlowRemoved(*Flow)                                  {}
 func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
 func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}

@@ -22,6 +22,7 @@ var entities = map[string][]string{
 	"Queue":         {"Local"},
 	"Group":         {"Local"},
 	"Label":         {"Local"},
+	"Flow":          {"Local"},
 	"DeadLetter":    nil,
 	"Partition":     nil,
 	"PartitionMeta": {"AwaitsFlush", "CleanupArmed", "RetentionDue", "RetentionBlocked", "RetentionAt", "Oldest"},

@@ -26,7 +26,8 @@ type Queue struct {
 	ByName              PartitionIndex       // its partitions by name
 	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one
 	Groups              map[string]*Group
-	DeadLetterPartition *Partition // nil until the first dead letter
+	Flows               map[string]*Flow // by the name of the group
+	DeadLetterPartition *Partition       // nil until the first dead letter
 	DeadLetters         DeadLetterList
 	reservations        map[queend.PartitionID]Reservations              // see Partition.Reservations
 	metadata            map[queend.PartitionID]map[queend.GroupID]string // see Partition.Metadata

@@ -11,8 +11,8 @@ import (
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, groups, labels, files, rows and timers are encoded as the event that would create them,
-// and tombstones as the event that would remove the entity. The others have these kinds, which are
+// Queues, flows, groups, labels, files, rows and timers are encoded as the event that would create
+// them, and tombstones as the event that would remove the entity. The others have these kinds, which are
 // part of the data format.
 const (
 	KindPartitionSnapshot byte = 128 + iota
@@ -20,7 +20,10 @@ const (
 	KindGlobalsSnapshot
 )
 
-func (q *Queue) snapshot(e *codec.Encoder) { e.Entry(q.Event().encode) }
+func (q *Queue) snapshot(e *codec.Encoder) {
+	e.Entry(q.Event().encode)
+	q.snapshotFlows(e)
+}
 
 func (g *Group) snapshot(e *codec.Encoder) {
 	e.Entry(g.Event(func(*GroupSet) {}).encode)

@@ -66,13 +66,13 @@ func (w *walk) step() {
 // stays is visited once, and one that is removed was saved when it was touched.
 func (w *walk) everything() {
 	s := w.state
-	for q := range inOrderIfFew(s.Queues) {
+	for _, q := range inOrderIfFew(s.Queues) {
 		save(w, &q.epoch, true, q.snapshot, nil)
 	}
 	for p := range s.Partitions.All() {
 		save(w, &p.epoch, true, func(e *codec.Encoder) { s.snapshotPartition(e, p) }, nil)
 	}
-	for g := range inOrderIfFew(s.Groups) {
+	for _, g := range inOrderIfFew(s.Groups) {
 		save(w, &g.epoch, true, g.snapshot, nil)
 	}
 	for _, l := range s.Labels {
@@ -84,21 +84,21 @@ func (w *walk) everything() {
 			save(w, &l.epoch, true, l.snapshot, nil)
 		}
 	}
-	for f := range inOrderIfFew(s.Catalog.Files) {
+	for _, f := range inOrderIfFew(s.Catalog.Files) {
 		save(w, &f.Epoch, true, func(e *codec.Encoder) { snapshotFile(e, f) }, nil)
 	}
 }
 
-// inOrderIfFew yields the values of a map that may change meanwhile. The order affects the compressed
+// inOrderIfFew yields the entries of a map that may change meanwhile. The order affects the compressed
 // size of a checkpoint, and thereby when the next base is due, so a simulation needs it to be fixed.
 // Sorting a large map would hold the lock for too long.
-func inOrderIfFew[K cmp.Ordered, V any](m map[K]V) iter.Seq[V] {
+func inOrderIfFew[K cmp.Ordered, V any](m map[K]V) iter.Seq2[K, V] {
 	if len(m) > WalkStep {
-		return maps.Values(m)
+		return maps.All(m)
 	}
-	return func(yield func(V) bool) {
+	return func(yield func(K, V) bool) {
 		for _, key := range slices.Sorted(maps.Keys(m)) {
-			if value, found := m[key]; found && !yield(value) {
+			if value, found := m[key]; found && !yield(key, value) {
 				return
 			}
 		}

@@ -11,8 +11,8 @@ import (
 )
 
 // DeleteGroup drops a group's cursors and leases on one queue, or on all if name is nil, and
-// returns the number of cursors (R45). deleteMetadata also drops its registrations and, if name is
-// nil, its labels. Otherwise the next pop starts where the registration says.
+// returns the number of cursors (R45). deleteMetadata also drops its registrations and flow policies
+// and, if name is nil, its labels. Otherwise the next pop starts where the registration says.
 func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group string, name *string, deleteMetadata bool) (deletedPartitions int, existed bool, err error) {
 	group = state.OrQueueMode(group)
 	if deletedPartitions, err = svc.countCursors(ctx, tenant, group, name); err != nil {
@@ -24,6 +24,9 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
 			existed = true
 			svc.planDeleteGroup(rec, g, deleteMetadata)
+		}
+		if deleteMetadata && svc.planDeleteFlows(ctx, rec, tenant, group, name) {
+			existed = true
 		}
 		if deleteMetadata && name == nil {
 			for key := range svc.State.Labels {

@@ -11,13 +11,18 @@ import (
 // Its leases stay valid. It returns the end of the pause, or state.Never.
 func (svc *Service) Pause(ctx context.Context, tenant queend.ID, queue, group string, seconds int64) (until int64, err error) {
 	err = svc.changeGroup(ctx, tenant, queue, group, func(rec *state.Record, g *state.Group) {
-		until = state.Never
-		if seconds > 0 {
-			until = rec.Timestamp + min(seconds, maxPauseSeconds)*state.Second
-		}
+		until = pauseEnd(rec.Timestamp, seconds)
 		rec.Add(&state.GroupPaused{ID: g.ID, Until: until})
 	})
 	return until, err
+}
+
+// pauseEnd returns the end of a pause that begins now. With 0 seconds it has none.
+func pauseEnd(now, seconds int64) int64 {
+	if seconds <= 0 {
+		return state.Never
+	}
+	return now + min(seconds, maxPauseSeconds)*state.Second
 }
 
 // maxPauseSeconds is a hundred years, which keeps the end of a pause a valid date.

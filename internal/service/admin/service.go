@@ -1,9 +1,10 @@
-// Package admin serves the requests that manage queues and groups: configure, seek, pause, skip,
-// purge, import, deletion and the maintenance switches. Each writes one record, unless a very large
+// Package admin serves the requests that manage queues and groups: configure, flow policies, seek,
+// pause, skip, purge, import, deletion and the maintenance switches. Each writes one record, unless a very large
 // queue would hold the state lock too long.
 package admin
 
 import (
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/spool"
@@ -18,10 +19,11 @@ type Service struct {
 	spool       *spool.Spool
 	store       *store.Store
 	scanner     *scan.Scanner
+	delivery    *delivery.Dispatcher
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 }
 
-func New(e *engine.Engine, sp *spool.Spool, st *store.Store, sc *scan.Scanner, producer *produce.Service, deadLetters *deadletter.Service) *Service {
-	return &Service{Engine: e, spool: sp, store: st, scanner: sc, producer: producer, deadLetters: deadLetters}
+func New(e *engine.Engine, sp *spool.Spool, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
+	return &Service{Engine: e, spool: sp, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}
 }

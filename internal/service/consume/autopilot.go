@@ -23,7 +23,7 @@ func (p *popPlan) autopilot(limits *popLimits) {
 	}
 	if p.req.Partitions == 0 {
 		waiting := len(delivery.Of(p.group).Waiters.Waiters) + 1
-		share := (delivery.Of(p.group).Ready.Len() + waiting - 1) / waiting
+		share := (p.svc.delivery.CountClaimable(p.group) + waiting - 1) / waiting
 		choice.Partitions = min(max(share, 1), MaxPopPartitions)
 	}
 	if p.req.Batch != 0 && p.req.Partitions != 0 {

@@ -11,11 +11,12 @@ import (
 	"queend/segment"
 )
 
-// candidate is a partition that a pop has taken from a group's ready queue. It reserves nothing:
-// the state may change while the pop reads from disk, so prepare checks it again.
+// candidate is a partition that a pop has taken from a group's ready queue. It does not reserve the
+// partition: the state may change while the pop reads from disk, so prepare checks it again.
 type candidate struct {
 	partition   *state.Partition
 	group       *state.Group
+	taking      delivery.Taking
 	max         int  // the most messages to claim
 	counted     bool // its read is counted in the group's Reads
 	loadedFor   *state.Cursor
@@ -248,6 +249,19 @@ func (c *candidate) release() {
 		c.view = nil
 	}
 	c.loaded = nil
+}
+
+// drop ends a candidate, of which a committed claim has delivered some messages or none.
+func (p *popPlan) drop(c *candidate, delivered int) {
+	c.release()
+	p.svc.delivery.EndTaking(&c.taking, delivered)
+}
+
+// limit sets the most messages of a candidate, given how many the pop still wants. It returns false if a flow
+// policy allows none.
+func (p *popPlan) limit(c *candidate, left int) bool {
+	c.max = min(p.mostFrom(c.partition, left), p.svc.delivery.Allowance(&c.taking))
+	return c.max > 0
 }
 
 // updateHint saves what the pop has read from disk as a readiness hint, and checks readiness again

@@ -55,12 +55,12 @@ func (p *popPlan) collectFrom(g *state.Group, left *int) {
 	if p.svc.delivery.Paused(g) {
 		return
 	}
-	for n := delivery.Of(g).Ready.Len(); n > 0 && *left > 0 && p.wantsMore() && p.examined < MaxExamined; n-- {
-		p.examined++
-		part := delivery.Of(g).Ready.Take()
+	for *left > 0 && p.wantsMore() && p.examined < MaxExamined {
+		part := p.svc.delivery.NextReady(g, !p.req.AutoAck)
 		if part == nil {
 			return
 		}
+		p.examined++
 		p.pick(part, g, left)
 	}
 }
@@ -83,17 +83,27 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	if c == nil {
 		c = new(candidate)
 	}
-	*c, p.spare = candidate{partition: part, group: g, max: p.mostFrom(part, *left)}, nil
+	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
+	p.spare = c
+	if !p.limit(c, *left) {
+		if !p.req.Pinned {
+			p.svc.delivery.Hold(&c.taking)
+		}
+		return
+	}
+	n := 0
 	switch p.prepare(c, p.svc.Config.PopMaxBytes) {
 	case outcomeNone:
-		p.spare = c
+		p.svc.delivery.Reserve(&c.taking, 0, false)
 		return
 	case outcomeLoad:
-		*left -= min(c.max, c.atMost())
+		n = min(c.max, c.atMost())
 	case outcomeReady:
-		*left -= len(c.msgs)
+		n = len(c.msgs)
 	}
-	p.picked = append(p.picked, c)
+	p.svc.delivery.Reserve(&c.taking, n, !p.req.Pinned)
+	*left -= n
+	p.picked, p.spare = append(p.picked, c), nil
 }
 
 // maxRounds bounds the extra reads of a pop that could already claim something.
@@ -111,8 +121,7 @@ func (p *popPlan) requestMoreReads() {
 		if left <= 0 {
 			return
 		}
-		c.max = p.mostFrom(c.partition, left)
-		if p.prepare(c, p.svc.Config.PopMaxBytes) == outcomeReady {
+		if p.limit(c, left) && p.prepare(c, p.svc.Config.PopMaxBytes) == outcomeReady {
 			left -= len(c.msgs)
 		}
 	}
@@ -215,7 +224,7 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) ([]segment.Mess
 // returnCandidates puts the candidates that are still ready back into their ready queues.
 func (p *popPlan) returnCandidates() {
 	for _, c := range p.picked {
-		c.release()
+		p.drop(c, 0)
 		if c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group {
 			p.svc.delivery.UpdateReadiness(c.partition, c.group)
 		}
@@ -232,16 +241,15 @@ func (p *popPlan) claim() bool {
 	rest := p.picked[:0]
 	var taken []*candidate
 	for _, c := range p.picked {
-		if left <= 0 || bytes <= 0 || other <= 0 {
+		if left <= 0 || bytes <= 0 || other <= 0 || !p.limit(c, left) {
 			rest = append(rest, c)
 			continue
 		}
-		c.max = p.mostFrom(c.partition, left)
 		v := p.prepare(c, bytes)
 		if v == outcomeReady && c.atLimit {
 			if svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt) {
 				p.cursorMoved = true
-				c.release()
+				p.drop(c, 0)
 				continue
 			}
 			v = outcomeLoad
@@ -252,19 +260,20 @@ func (p *popPlan) claim() bool {
 		case outcomeReady:
 			taken = append(taken, c)
 			c.msgs = store.ChargeOther(c.msgs, &other)
+			svc.delivery.Reserve(&c.taking, len(c.msgs), false)
 			p.add(rec, c, lease)
 			left -= len(c.msgs)
 			for i := range c.msgs {
 				bytes -= int64(len(c.msgs[i].Payload))
 			}
 		case outcomeNone:
-			c.release()
+			p.drop(c, 0)
 		}
 	}
 	p.picked = rest
 	p.conclude(rec, lease)
 	for _, c := range taken {
-		c.release()
+		p.drop(c, len(c.msgs))
 	}
 	if len(p.result.Messages) > 0 {
 		p.returnCandidates()

@@ -76,6 +76,7 @@ const (
 	EmptyNothing EmptyReason = "empty"
 	EmptyTimeout EmptyReason = "timeout"
 	EmptyPaused  EmptyReason = "paused"
+	EmptyLimited EmptyReason = "limited" // FL29
 )
 
 // Delivered is one message of a pop. Its slices must not be changed.

@@ -97,6 +97,7 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 			if cur.InflightOrZero().Lease != res.LeaseID {
 				continue
 			}
+			svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
 			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 		}
 		svc.Commit(rec)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -273,7 +274,18 @@ func (p *popPlan) attempt() step {
 	if p.req.Wait {
 		p.result.Empty = EmptyTimeout
 	}
+	if p.limited() {
+		p.result.Empty = EmptyLimited
+	}
 	return stepDone
+}
+
+// limited reports whether a flow policy holds partitions that the pop could claim otherwise.
+func (p *popPlan) limited() bool {
+	if p.req.Pinned && p.pinned == nil {
+		return false
+	}
+	return slices.ContainsFunc(p.groups(), func(g *state.Group) bool { return p.svc.delivery.Limited(g, p.pinned) })
 }
 
 // PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an
@@ -363,6 +375,7 @@ func (p *popPlan) resolve() (err error) {
 // park adds the pop to its wait list. It runs in the same hold of the lock as the search, so no
 // wake-up is lost.
 func (p *popPlan) park() step {
+	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)
 	switch {
@@ -373,6 +386,9 @@ func (p *popPlan) park() step {
 		delivery.PinnedWaiters(p.group, p.req.Partition).Add(p.waiter)
 	default:
 		delivery.Of(p.group).Waiters.Add(p.waiter)
+	}
+	if p.pinned != nil {
+		delivery.WatchPinned(p.pinned, p.group)
 	}
 	return stepPark
 }

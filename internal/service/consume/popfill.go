@@ -57,7 +57,7 @@ func (p *popPlan) estimate() int64 {
 		return seen < p.limits.partitions && n < int64(p.limits.batch)
 	}
 	if !p.req.Pinned {
-		delivery.Of(p.group).Ready.Each(count)
+		delivery.EachReady(p.group, count)
 	} else if p.pinned != nil {
 		count(p.pinned)
 	}

@@ -52,7 +52,7 @@ func (svc *Service) Stats() Stats {
 				s.Partitions -= q.ByName.Len()
 			}
 			for _, g := range q.Groups {
-				s.Ready += delivery.Of(g).Ready.Len()
+				s.Ready += delivery.CountReady(g)
 			}
 		}
 		s.Parked, s.Fetches, s.Leases = svc.delivery.CountWaiting()
@@ -105,7 +105,7 @@ func statsOf(q *state.Queue, now int64) QueueStats {
 	}
 	for _, g := range q.Groups {
 		s.Parked += delivery.CountParked(g)
-		s.Ready += delivery.Of(g).Ready.Len()
+		s.Ready += delivery.CountReady(g)
 	}
 	minutes := traffic.Of(q).Minutes
 	n := len(minutes)

@@ -1,0 +1,117 @@
+package delivery
+
+import (
+	"iter"
+	"maps"
+
+	"queend/internal/core/flow"
+	"queend/internal/core/state"
+)
+
+// A group with a flow policy keeps its ready partitions in a flow.Scheduler instead of its ReadyQueue. This
+// file gives it one, and takes it away again.
+
+// Policy is the delivery state of a flow policy.
+type Policy struct {
+	Buckets  flow.Buckets
+	PauseEnd int64 // no stored pause of a key ends earlier
+}
+
+// OfFlow returns the delivery state of a flow policy.
+func OfFlow(f *state.Flow) *Policy { return f.Local.(*Policy) }
+
+// Flows yields every flow policy.
+func (d *Dispatcher) Flows() iter.Seq[*state.Flow] { return maps.Keys(d.flows) }
+
+// SchedulerOf returns the scheduler of a policy. If its group is not registered, that is an empty one.
+func SchedulerOf(f *state.Flow) *flow.Scheduler {
+	if g := f.Queue.Groups[f.Group]; g != nil {
+		return Of(g).scheduled.Scheduler
+	}
+	return flow.New(f, &OfFlow(f).Buckets)
+}
+
+// restoreFlows gives every policy empty buckets, and its group a scheduler without partitions.
+func (d *Dispatcher) restoreFlows() {
+	for _, q := range d.State.Queues {
+		for _, f := range q.Flows {
+			f.Local, d.flows[f] = &Policy{Buckets: flow.EmptyBuckets(d.Now())}, true
+			if g := q.Groups[f.Group]; g != nil {
+				schedule(g, f)
+			}
+		}
+	}
+}
+
+// EmptyBuckets empties the buckets of a new leader, which cannot know what the last one has delivered (FL25).
+// It has used none of them as a follower. The caller holds the lock.
+func (d *Dispatcher) EmptyBuckets() {
+	for f := range d.flows {
+		OfFlow(f).Buckets = flow.EmptyBuckets(d.Now())
+	}
+}
+
+func schedule(g *state.Group, f *state.Flow) {
+	Of(g).Ready = ReadyQueue{}
+	Of(g).scheduled = &scheduled{Scheduler: flow.New(f, &OfFlow(f).Buckets), group: g, armedAt: state.Never}
+}
+
+// FlowChanged applies a new or replaced policy to the next claim (FL15).
+func (d *Dispatcher) FlowChanged(f *state.Flow) {
+	if !d.flows[f] {
+		f.Local, d.flows[f] = &Policy{Buckets: flow.FullBuckets(), PauseEnd: state.Never}, true
+	}
+	now, buckets := d.Now(), &OfFlow(f).Buckets
+	buckets.Changed(now)
+	g := f.Queue.Groups[f.Group]
+	if g == nil {
+		return
+	}
+	if s := Of(g).scheduled; s == nil || !s.PolicyChanged() {
+		if s != nil {
+			buckets.ForgetKeys(f.Policy.Rate.OrNil(), now)
+		}
+		schedule(g, f)
+		for _, p := range d.maybeLeased(g) { // at once, because the concurrency must hold during the sweep
+			Of(g).scheduled.Update(p, false, p.Cursors.Find(g.ID).Leased(now), now)
+		}
+	}
+	d.sweepGroup(g)
+}
+
+// FlowKeyChanged applies the override or the pause of a key.
+func (d *Dispatcher) FlowKeyChanged(f *state.Flow, key string) {
+	now, policy := d.Now(), OfFlow(f)
+	policy.Buckets.Changed(now)
+	if until := f.Key(key).PausedUntil; until != 0 {
+		policy.PauseEnd = min(policy.PauseEnd, until)
+	}
+	if g := f.Queue.Groups[f.Group]; g != nil {
+		Of(g).scheduled.KeyChanged(key, now)
+		d.offer(Of(g).scheduled, now)
+	}
+}
+
+// FlowRemoved lets the group of a policy use its ready queue again.
+func (d *Dispatcher) FlowRemoved(f *state.Flow) {
+	delete(d.flows, f)
+	if g := f.Queue.Groups[f.Group]; g != nil {
+		Of(g).scheduled = nil
+		d.sweepGroup(g)
+	}
+}
+
+// groupAdded gives a new group a scheduler if it has a policy.
+func groupAdded(g *state.Group) {
+	if f := g.Queue.Flows[g.Name]; f != nil {
+		schedule(g, f)
+	}
+}
+
+// unschedule ends the scheduler of a group that is being removed. Its policy may stay.
+func (d *Dispatcher) unschedule(g *state.Group) {
+	if f := g.Queue.Flows[g.Name]; f != nil {
+		OfFlow(f).Buckets.ForgetKeys(f.Policy.Rate.OrNil(), d.Now())
+		Of(g).scheduled = nil
+	}
+}

@@ -1,0 +1,97 @@
+package delivery
+
+import (
+	"math"
+
+	"queend/internal/core/flow"
+	"queend/internal/core/state"
+)
+
+// Taking is a pop's hold on a partition, from choosing it until the claim. Under a flow policy it keeps tokens
+// and a place for the pop. Without one, its methods do nothing.
+type Taking struct {
+	Partition *state.Partition
+	Group     *state.Group
+	Leases    bool // the pop takes a lease
+	grant     flow.Grant
+}
+
+// NextReady returns the ready partition that a pop should examine next, or nil. The pop must then call Reserve
+// or Hold for it.
+func (d *Dispatcher) NextReady(g *state.Group, leases bool) *state.Partition {
+	if s := Of(g).scheduled; s != nil {
+		return s.Next(leases, d.Now())
+	}
+	return Of(g).Ready.Take()
+}
+
+// Allowance returns the most messages that the limits let a pop claim.
+func (d *Dispatcher) Allowance(t *Taking) int {
+	if s := Of(t.Group).scheduled; s != nil {
+		return s.Allowance(t.Partition, &t.grant, t.Leases, d.Now())
+	}
+	return math.MaxInt
+}
+
+// Hold leaves a partition without an allowance among the ready ones, where NextReady now passes it over.
+func (d *Dispatcher) Hold(t *Taking) { d.UpdateReadiness(t.Partition, t.Group) }
+
+// Reserve keeps what n messages need, which must be within the allowance. inTurn says that the partition
+// came from NextReady.
+func (d *Dispatcher) Reserve(t *Taking, n int, inTurn bool) {
+	if s := Of(t.Group).scheduled; s != nil && t.Partition.Ordinal >= 0 {
+		s.Reserve(&t.grant, t.Partition, n, t.Leases, inTurn, d.Now())
+		d.arm(s, d.Now())
+	}
+}
+
+// EndTaking charges the messages that a committed claim has delivered, and frees all else that was reserved.
+func (d *Dispatcher) EndTaking(t *Taking, delivered int) {
+	if !t.grant.Held() {
+		return
+	}
+	now := d.Now()
+	t.grant.End(delivered, now)
+	if s := Of(t.Group).scheduled; s != nil {
+		d.offer(s, now)
+	}
+}
+
+// Refund returns the tokens of a claim, before the record that undoes it.
+func (d *Dispatcher) Refund(p *state.Partition, g *state.Group, messages int, claimed int64) {
+	if s := Of(g).scheduled; s != nil {
+		s.Refund(p, messages, claimed, d.Now())
+	}
+}
+
+// Limited reports whether a group has a ready partition although a pop has found none, or, if p is not nil,
+// whether that is so for p (FL29).
+func (d *Dispatcher) Limited(g *state.Group, p *state.Partition) bool {
+	s := Of(g).scheduled
+	return s != nil && !d.Paused(g) && s.Len() > 0 && (p == nil || s.Has(p))
+}
+
+// CountClaimable is CountReady without the partitions that a limit holds.
+func (d *Dispatcher) CountClaimable(g *state.Group) int {
+	if s := Of(g).scheduled; s != nil {
+		return s.Claimable(d.Now())
+	}
+	return Of(g).Ready.Len()
+}
+
+// EachReady passes the ready partitions of a group whose keys are not held to yield, until it returns false.
+func EachReady(g *state.Group, yield func(*state.Partition) bool) {
+	if s := Of(g).scheduled; s != nil {
+		s.Each(yield)
+		return
+	}
+	Of(g).Ready.Each(yield)
+}
+
+// CountReady counts the ready partitions of a group, held and stale ones included.
+func CountReady(g *state.Group) int {
+	if s := Of(g).scheduled; s != nil {
+		return s.Len()
+	}
+	return Of(g).Ready.Len()
+}

@@ -1,0 +1,105 @@
+package flow
+
+import "queend/internal/core/state"
+
+// Grant holds tokens and a place for a pop that has chosen a partition, which may have to read from disk before
+// it can claim. The tokens stay in their buckets until the claim. Taken earlier, they would be replaced during
+// the read, and more than a burst could be delivered at once (FL24). The zero value holds nothing.
+type Grant struct {
+	scheduler *Scheduler
+	key       *key
+	usage
+}
+
+// Held reports whether the grant holds anything.
+func (g *Grant) Held() bool { return g.key != nil }
+
+// Allowance returns how many messages of a partition a pop may claim now. What its grant holds counts as free,
+// and is the most that it gets.
+func (s *Scheduler) Allowance(p *state.Partition, own *Grant, leases bool, now int64) int {
+	most, held := unlimited, usage{}
+	if own != nil && own.scheduler == s {
+		most, held = int(own.reserved), own.usage
+	}
+	name := s.flow.Policy.KeyOf(p.Name)
+	k, rules := s.keys[name], s.flow.RulesOf(name)
+	if k == nil {
+		k = &key{}
+	}
+	places := min(k.places(rules.Concurrency), s.places(s.flow.Policy.Concurrency))
+	if now < rules.PausedUntil || leases && places < 1-int(held.promised) {
+		return 0
+	}
+	tokens := min(s.buckets.tokens(&k.bucket, rules.Rate, now)-int(k.reserved), s.groupTokens(now))
+	return max(min(tokens, most-int(held.reserved))+int(held.reserved), 0)
+}
+
+// Reserve takes a partition out of the ready ones, and makes a grant hold n messages of it, which may be none.
+// inTurn says that Next has returned the partition.
+func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn bool, now int64) {
+	if g.scheduler == s && int(g.reserved) == n {
+		return
+	}
+	if g.scheduler != s {
+		g.End(0, now)
+	}
+	k := s.activate(p)
+	if s.Has(p) {
+		s.dequeue(k, p)
+	}
+	if n > 0 && !g.Held() {
+		s.arrivals++
+		k.turn, k.arrival = max(k.turn, s.virtual), s.arrivals
+		if inTurn {
+			s.virtual = k.turn
+		}
+	}
+	want := usage{reserved: int32(n)}
+	if n > 0 && leases {
+		want.promised = 1
+	}
+	s.charge(k, n-int(g.reserved))
+	s.hold(g, k, want)
+	s.place(k, now)
+}
+
+// charge moves the turn of a key by a number of messages.
+func (s *Scheduler) charge(k *key, messages int) {
+	k.turn += float64(messages) / float64(s.flow.RulesOf(k.name).Weight)
+}
+
+// hold replaces what a grant holds.
+func (s *Scheduler) hold(g *Grant, k *key, want usage) {
+	for _, u := range [...]*usage{&k.usage, &s.usage} {
+		u.promised += want.promised - g.promised
+		u.reserved += want.reserved - g.reserved
+	}
+	*g = Grant{}
+	if want.reserved > 0 {
+		*g = Grant{s, k, want}
+	}
+}
+
+// End takes the tokens of the messages that were delivered, and frees the rest. A lease must have been passed to
+// Update before, or its place would be free in between.
+func (g *Grant) End(delivered int, now int64) {
+	s, k := g.scheduler, g.key
+	if s == nil {
+		return
+	}
+	if delivered > 0 {
+		s.buckets.add(&k.bucket, s.flow.RulesOf(k.name).Rate, -float64(delivered), now)
+		s.buckets.add(&s.buckets.group, s.flow.Policy.Rate.OrNil(), -float64(delivered), now)
+	}
+	s.charge(k, delivered-int(g.reserved))
+	s.hold(g, k, usage{})
+	s.place(k, now)
+}
+
+// Refund returns the tokens of a claim that is undone (FL23).
+func (s *Scheduler) Refund(p *state.Partition, messages int, claimed, now int64) {
+	k := s.activate(p)
+	s.buckets.refund(&k.bucket, s.flow.RulesOf(k.name).Rate, messages, claimed, now)
+	s.buckets.refund(&s.buckets.group, s.flow.Policy.Rate.OrNil(), messages, claimed, now)
+	s.place(k, now)
+}

@@ -1,0 +1,127 @@
+package flow
+
+import (
+	"container/heap"
+
+	"queend/internal/core/state"
+)
+
+// usage is what a key, or the whole group, has of its limits in use.
+type usage struct {
+	leased   int32 // partitions with a live lease
+	promised int32 // further places that grants hold
+	reserved int32 // tokens that grants hold
+}
+
+// places returns how many more partitions may be leased under a concurrency, which is 0 if there is no limit.
+func (u *usage) places(concurrency int64) int {
+	if concurrency == 0 {
+		return unlimited
+	}
+	return int(concurrency) - int(u.leased+u.promised)
+}
+
+// key is an active key: one with a ready partition, a lease, a grant or a bucket that is not full (FL32).
+type key struct {
+	name   string
+	bucket bucket
+	usage
+
+	ready       int32 // the length of its list of ready partitions
+	first, last int32 // the ordinals at the ends of that list, if it is not empty
+	claimable   int32 // how many of them its limits allowed when it was last placed
+
+	turn    float64 // in virtual time; see Scheduler
+	arrival uint64  // orders the keys with the same turn
+	due     int64   // when it must be placed again, while it is in Scheduler.timed
+
+	heap  *keyHeap // the heap that it is in, or nil
+	index int32    // its position there
+}
+
+// slot is what the scheduler knows of one partition.
+type slot struct {
+	ready      *state.Partition // nil unless it is in the list of its key
+	prev, next int32            // the ordinals of its neighbours in that list, if it has them
+	leased     bool
+}
+
+// enqueue appends a partition to the ready list of its key.
+func (s *Scheduler) enqueue(k *key, p *state.Partition) {
+	s.slots[p.Ordinal].ready, s.slots[p.Ordinal].prev = p, k.last
+	if k.ready == 0 {
+		k.first = p.Ordinal
+	} else {
+		s.slots[k.last].next = p.Ordinal
+	}
+	k.last = p.Ordinal
+	k.ready++
+	s.ready++
+}
+
+// dequeue removes a partition from the ready list of its key.
+func (s *Scheduler) dequeue(k *key, p *state.Partition) {
+	at := &s.slots[p.Ordinal]
+	switch p.Ordinal {
+	case k.first:
+		k.first = at.next
+	case k.last:
+		k.last = at.prev
+	default:
+		s.slots[at.prev].next, s.slots[at.next].prev = at.next, at.prev
+	}
+	at.ready = nil
+	k.ready--
+	s.ready--
+}
+
+// keyHeap is a heap.Interface with the key on top that comes first.
+type keyHeap struct {
+	keys   []*key
+	before func(a, b *key) bool
+}
+
+func byTurn(a, b *key) bool { return a.turn < b.turn || a.turn == b.turn && a.arrival < b.arrival }
+func byDue(a, b *key) bool  { return a.due < b.due }
+
+// top returns the first key, or nil.
+func (h *keyHeap) top() *key {
+	if len(h.keys) == 0 {
+		return nil
+	}
+	return h.keys[0]
+}
+
+func (h *keyHeap) Len() int           { return len(h.keys) }
+func (h *keyHeap) Less(i, j int) bool { return h.before(h.keys[i], h.keys[j]) }
+
+func (h *keyHeap) Swap(i, j int) {
+	h.keys[i], h.keys[j] = h.keys[j], h.keys[i]
+	h.keys[i].index, h.keys[j].index = int32(i), int32(j)
+}
+
+func (h *keyHeap) Push(x any) {
+	k := x.(*key)
+	k.heap, k.index, h.keys = h, int32(len(h.keys)), append(h.keys, k)
+}
+
+func (h *keyHeap) Pop() any {
+	last := len(h.keys) - 1
+	k := h.keys[last]
+	k.heap, h.keys[last], h.keys = nil, nil, h.keys[:last]
+	return k
+}
+
+// moveTo puts the key at its place in a heap, or in none if that is nil.
+func (k *key) moveTo(h *keyHeap) {
+	if k.heap == h && h != nil {
+		heap.Fix(h, int(k.index))
+		return
+	}
+	if k.heap != nil {
+		heap.Remove(k.heap, int(k.index))
+	}
+	if h != nil {
+		heap.Push(h, k)
+	}
+}

@@ -1,0 +1,219 @@
+// Package flow decides which ready partition a group with a flow policy gets next: the keys take turns, and
+// a key at a limit is left out (docs/rules/flow-rules.md).
+//
+// Nothing here is logged, reads a clock or wakes a request. Package delivery tells a [Scheduler] which
+// partitions are ready or leased, and passes the time in. The state lock guards everything.
+//
+//	scheduler.go   the turns, and what holds a key
+//	grant.go       what a pop holds of the limits between choosing a partition and claiming it
+//	key.go         a key, its list of ready partitions, and the heaps of keys
+//	bucket.go      token buckets
+//	status.go      what operators see
+package flow
+
+import "queend/internal/core/state"
+
+// Scheduler holds the ready partitions of one group by key.
+//
+// A key with a ready partition is in exactly one of three heaps, so a pop never visits a key that it cannot
+// serve (FL27). Turns are in virtual time, as in fair queueing: the key with the earliest turn is served, and
+// each message moves its turn back by one divided by its weight (FL17).
+type Scheduler struct {
+	flow      *state.Flow
+	buckets   *Buckets
+	separator string // the one by which keys were found
+
+	keys  map[string]*key
+	slots []slot // by Partition.Ordinal
+	usage
+	ready     int // partitions in the lists of all keys
+	claimable int // the sum of key.claimable
+
+	open  keyHeap // keys that any pop may serve
+	full  keyHeap // keys at their concurrency, which only a pop without a lease may serve (FL21)
+	timed keyHeap // keys that are paused or out of tokens, and idle keys until their bucket is full
+
+	virtual  float64 // the turn that was served last
+	heaviest int64   // the highest weight that was seen under this policy
+	arrivals uint64
+}
+
+// New returns a scheduler that knows no partition yet.
+func New(f *state.Flow, buckets *Buckets) *Scheduler {
+	return &Scheduler{
+		flow: f, buckets: buckets, separator: f.Policy.KeySeparator, keys: map[string]*key{},
+		open: keyHeap{before: byTurn}, full: keyHeap{before: byTurn}, timed: keyHeap{before: byDue},
+	}
+}
+
+// PolicyChanged reports whether the scheduler can go on under a changed policy, which it cannot with other
+// keys. If so, the caller must pass every ready partition to Update again.
+func (s *Scheduler) PolicyChanged() (usable bool) {
+	s.heaviest = 0
+	return s.separator == s.flow.Policy.KeySeparator
+}
+
+// KeyChanged applies a new override or pause.
+func (s *Scheduler) KeyChanged(name string, now int64) {
+	if k := s.keys[name]; k != nil {
+		s.place(k, now)
+	}
+}
+
+// Update notes whether a partition is ready, and whether it has a live lease.
+func (s *Scheduler) Update(p *state.Partition, ready, leased bool, now int64) {
+	if was := s.slotOf(p); !ready && !leased && was.ready == nil && !was.leased {
+		return
+	}
+	k := s.activate(p)
+	at := &s.slots[p.Ordinal]
+	if at.leased != leased {
+		change := int32(1)
+		if at.leased {
+			change = -1
+		}
+		at.leased, k.leased, s.leased = leased, k.leased+change, s.leased+change
+	}
+	if ready && at.ready == nil {
+		s.enqueue(k, p)
+	} else if !ready && at.ready != nil {
+		s.dequeue(k, p)
+	}
+	s.place(k, now)
+}
+
+func (s *Scheduler) slotOf(p *state.Partition) slot {
+	if p.Ordinal < 0 || int(p.Ordinal) >= len(s.slots) {
+		return slot{}
+	}
+	return s.slots[p.Ordinal]
+}
+
+// activate returns the key of a partition, and makes sure that the partition has a slot. The caller must
+// place the key.
+func (s *Scheduler) activate(p *state.Partition) *key {
+	if missing := int(p.Ordinal) + 1 - len(s.slots); missing > 0 {
+		s.slots = append(s.slots, make([]slot, missing)...)
+	}
+	name := s.flow.Policy.KeyOf(p.Name)
+	k := s.keys[name]
+	if k == nil {
+		k = &key{name: name}
+		s.keys[name] = k
+	}
+	return k
+}
+
+// place puts a key into the heap in which it belongs now, or forgets it.
+func (s *Scheduler) place(k *key, now int64) {
+	rules := s.flow.RulesOf(k.name)
+	s.heaviest = max(s.heaviest, rules.Weight)
+	tokens, places := s.buckets.tokens(&k.bucket, rules.Rate, now)-int(k.reserved), k.places(rules.Concurrency)
+	s.claimable -= int(k.claimable)
+	k.claimable = 0
+	switch {
+	case k.ready == 0 && k.usage != usage{}:
+		k.moveTo(nil)
+	case k.ready == 0:
+		s.retire(k, rules.Rate, now)
+	case now < rules.PausedUntil:
+		k.due = rules.PausedUntil
+		k.moveTo(&s.timed)
+	case tokens < 1:
+		k.due = max(s.buckets.when(&k.bucket, rules.Rate, int(k.reserved)+1, now), now+1)
+		k.moveTo(&s.timed)
+	case places < 1:
+		k.moveTo(&s.full)
+	default:
+		if k.heap != &s.open {
+			s.join(k)
+		}
+		k.claimable = int32(min(int(k.ready), tokens, places))
+		s.claimable += int(k.claimable)
+		k.moveTo(&s.open)
+	}
+}
+
+// join gives a key that can be served again its turn, without credit for the time before (FL18). That turn is
+// the smallest step after the present one, so it comes before the second turn of any other key. Without the
+// step, a stream of new keys would stop the virtual time, and starve the keys that have a backlog.
+func (s *Scheduler) join(k *key) {
+	s.arrivals++
+	k.turn, k.arrival = max(k.turn, s.virtual+1/float64(s.heaviest)), s.arrivals
+}
+
+// retire forgets an idle key once its bucket is full. The time for that is rounded up, so that many keys share
+// one timer.
+func (s *Scheduler) retire(k *key, rate *state.FlowRate, now int64) {
+	if rate != nil && k.bucket.rate != nil {
+		if full := s.buckets.when(&k.bucket, rate, int(rate.Burst), now); full > now {
+			k.due = full - full%state.Second + state.Second
+			k.moveTo(&s.timed)
+			return
+		}
+	}
+	k.moveTo(nil)
+	delete(s.keys, k.name)
+}
+
+// advanceStep is the most keys that one call of Advance places.
+const advanceStep = 4096
+
+// Advance places the keys whose time has come.
+func (s *Scheduler) Advance(now int64) {
+	for n := 0; n < advanceStep && s.timed.Len() > 0 && s.timed.top().due <= now; n++ {
+		s.place(s.timed.top(), now)
+	}
+}
+
+// Due returns when the passing of time next changes what can be served, or state.Never.
+func (s *Scheduler) Due(now int64) int64 {
+	due := state.Never
+	if k := s.timed.top(); k != nil {
+		due = k.due
+	}
+	if s.open.Len()+s.full.Len() > 0 && s.groupTokens(now) < 1 {
+		due = min(due, s.buckets.when(&s.buckets.group, &s.flow.Policy.Rate, int(s.reserved)+1, now))
+	}
+	return due
+}
+
+func (s *Scheduler) groupTokens(now int64) int {
+	return s.buckets.GroupTokens(s.flow.Policy.Rate.OrNil(), now) - int(s.reserved)
+}
+
+// Next returns the ready partition whose turn it is, or nil if all are held. It stays ready until Reserve or
+// Update is called for it. leases says whether the pop takes a lease.
+func (s *Scheduler) Next(leases bool, now int64) *state.Partition {
+	k := s.open.top()
+	if other := s.full.top(); !leases && other != nil && (k == nil || byTurn(other, k)) {
+		k = other
+	}
+	if k == nil || s.groupTokens(now) < 1 || leases && s.places(s.flow.Policy.Concurrency) < 1 {
+		return nil
+	}
+	return s.slots[k.first].ready
+}
+
+// Claimable returns how many ready partitions pops with a lease could claim now. It does not count the tokens
+// that keys have gained since they were last placed.
+func (s *Scheduler) Claimable(now int64) int {
+	return max(min(s.claimable, s.groupTokens(now), s.places(s.flow.Policy.Concurrency)), 0)
+}
+
+// Len counts the ready partitions, held ones included.
+func (s *Scheduler) Len() int { return s.ready }
+
+// Has reports whether a partition is ready, even if it is held.
+func (s *Scheduler) Has(p *state.Partition) bool { return s.slotOf(p).ready != nil }
+
+// Each passes the ready partitions of the keys that are not held to yield, until it returns false.
+func (s *Scheduler) Each(yield func(*state.Partition) bool) {
+	for _, k := range s.open.keys {
+		for at, n := k.first, k.ready; n > 0; at, n = s.slots[at].next, n-1 {
+			if !yield(s.slots[at].ready) {
+				return
+			}
+		}
+	}
+}

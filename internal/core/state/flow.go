@@ -1,0 +1,97 @@
+package state
+
+import (
+	"cmp"
+	"strings"
+)
+
+// Flow is the flow policy of one group on one queue, with the settings of single keys. It names its
+// group, because setting a policy does not register it (FL13). Events replace Policy and the values of
+// Keys, and never modify them.
+type Flow struct {
+	Queue  *Queue
+	Group  string
+	Policy *FlowPolicy
+	Keys   map[string]*FlowKey
+	Local  any // the buckets; not logged
+}
+
+// FlowPolicy limits the deliveries of a group, and shares them among keys. Zero means no limit.
+type FlowPolicy struct {
+	KeySeparator string    `dump:"keySeparator"`
+	Concurrency  int64     `dump:"concurrency"` // partitions with a live lease
+	Rate         FlowRate  `dump:"rate"`
+	PerKey       KeyLimits `dump:"perKey"`
+}
+
+// FlowRate describes a token bucket that gains Messages tokens in PerSeconds, and holds up to Burst.
+type FlowRate struct {
+	Messages   int64 `dump:"messages"`
+	PerSeconds int64 `dump:"perSeconds"`
+	Burst      int64 `dump:"burst"`
+}
+
+// OrNil returns nil if the rate is no limit.
+func (r *FlowRate) OrNil() *FlowRate {
+	if r.Messages <= 0 {
+		return nil
+	}
+	return r
+}
+
+// KeyLimits are the limits and the share of one key. In an override, zero stands for the policy's value.
+type KeyLimits struct {
+	Concurrency int64    `dump:"concurrency"`
+	Rate        FlowRate `dump:"rate"`
+	Weight      int64    `dump:"weight"`
+}
+
+// Lifted, as the Concurrency or the Rate.Messages of an override, frees a key from that limit of the policy.
+const Lifted = -1
+
+// FlowKey is what is stored about one key. A key with the zero value is not stored.
+type FlowKey struct {
+	Override    KeyLimits `dump:"override"`
+	PausedUntil int64     `dump:"pausedUntil"` // like a lease, a pause ends by a comparison with the clock
+}
+
+// KeyOf returns the key of a partition with a name (FL11).
+func (p *FlowPolicy) KeyOf(partition string) string {
+	if p.KeySeparator != "" {
+		partition, _, _ = strings.Cut(partition, p.KeySeparator)
+	}
+	return partition
+}
+
+// KeyRules is what applies to one key, given the policy and the key's own settings.
+type KeyRules struct {
+	Concurrency int64     // 0: no limit
+	Rate        *FlowRate // nil: no limit
+	Weight      int64     // at least 1
+	PausedUntil int64
+}
+
+// RulesOf returns what applies to a key.
+func (f *Flow) RulesOf(key string) KeyRules {
+	all := &f.Policy.PerKey
+	rules := KeyRules{Concurrency: all.Concurrency, Rate: all.Rate.OrNil(), Weight: max(all.Weight, 1)}
+	if own := f.Keys[key]; own != nil {
+		rules.Concurrency = max(cmp.Or(own.Override.Concurrency, rules.Concurrency), 0)
+		rules.Weight, rules.PausedUntil = cmp.Or(own.Override.Weight, rules.Weight), own.PausedUntil
+		if own.Override.Rate.Messages != 0 {
+			rules.Rate = own.Override.Rate.OrNil()
+		}
+	}
+	return rules
+}
+
+// Key returns what is stored about a key, or the zero value.
+func (f *Flow) Key(key string) FlowKey {
+	if own := f.Keys[key]; own != nil {
+		return *own
+	}
+	return FlowKey{}
+}
+
+// Ref returns the name of the flow in events.
+func (f *Flow) Ref() FlowRef { return FlowRef{f.Queue.ID, f.Group} }

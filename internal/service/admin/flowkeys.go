@@ -1,0 +1,183 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/flow"
+	"queend/internal/core/state"
+)
+
+// maxFlowKeys bounds the keys of one policy that have an override or a pause (FL12).
+const maxFlowKeys = 100_000
+
+// keyStep is how many keys one hold of the lock lists or changes.
+const keyStep = 4096
+
+// FlowKey is one key of a flow policy at one moment. Its times are steady.
+type FlowKey struct {
+	Name string
+	state.FlowKey
+	flow.KeyStatus
+	HasRate bool
+}
+
+// OverrideKey replaces the override of a key. Zero values come from the policy, so the zero override removes it.
+func (svc *Service) OverrideKey(ctx context.Context, at FlowTarget, key string, override state.KeyLimits) (FlowKey, error) {
+	checked := override
+	if override.Concurrency == state.Lifted {
+		checked.Concurrency = 0
+	}
+	if override.Rate == (state.FlowRate{Messages: state.Lifted}) {
+		checked.Rate = state.FlowRate{}
+	}
+	if err := completeLimits("", &checked); err != nil {
+		return FlowKey{}, err
+	}
+	override.Rate = cmp.Or(checked.Rate, override.Rate)
+	return svc.changeKey(ctx, at, key, func(k *state.FlowKey, _ int64) { k.Override = override })
+}
+
+// PauseKey stops the deliveries of a key for some seconds, or until ResumeKey if seconds is 0. It never shortens
+// an earlier pause, because several workers may have been told to slow down (FL31).
+func (svc *Service) PauseKey(ctx context.Context, at FlowTarget, key string, seconds int64) (FlowKey, error) {
+	return svc.changeKey(ctx, at, key, func(k *state.FlowKey, now int64) {
+		k.PausedUntil = max(k.PausedUntil, pauseEnd(now, seconds))
+	})
+}
+
+// ResumeKey ends the pause of a key.
+func (svc *Service) ResumeKey(ctx context.Context, at FlowTarget, key string) (FlowKey, error) {
+	return svc.changeKey(ctx, at, key, func(k *state.FlowKey, _ int64) { k.PausedUntil = 0 })
+}
+
+func (svc *Service) changeKey(ctx context.Context, at FlowTarget, key string, change func(k *state.FlowKey, now int64)) (out FlowKey, err error) {
+	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
+		if err := checkKey(f, key); err != nil {
+			return err
+		}
+		rec, next := svc.Begin(), f.Key(key)
+		change(&next, rec.Timestamp)
+		if next != f.Key(key) {
+			if f.Keys[key] == nil && len(f.Keys) >= maxFlowKeys {
+				return engine.Refuse(engine.CodeTooManyOverrides, "a flow policy may have 100000 keys with an override or a pause")
+			}
+			rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: key, FlowKey: next})
+			svc.Commit(rec)
+		}
+		out = svc.describeKey(f, key)
+		return nil
+	})
+	return out, err
+}
+
+// checkKey refuses a key that no partition can have. One that is stored from before a change of the separator
+// can still be removed.
+func checkKey(f *state.Flow, key string) error {
+	if f.Policy.KeyOf(key) != key && f.Keys[key] == nil {
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("a key ends before the keySeparator %q, so it cannot contain it", f.Policy.KeySeparator))
+	}
+	return engine.CheckNames(f.Queue.Name, key, "")
+}
+
+func (svc *Service) describeKey(f *state.Flow, name string) FlowKey {
+	now := svc.Now()
+	k := FlowKey{name, f.Key(name), delivery.SchedulerOf(f).Status(name, now), f.RulesOf(name).Rate != nil}
+	if k.PausedUntil <= now {
+		k.PausedUntil = 0
+	}
+	return k
+}
+
+// FlowKeys returns the first keys after a name, which may be nil, that are active or have an override or a pause.
+// Like other listings, it is no snapshot.
+func (svc *Service) FlowKeys(ctx context.Context, at FlowTarget, after *string, limit int) (keys []FlowKey, more bool, err error) {
+	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
+		svc.CatchUp()
+		names := svc.firstNames(after, limit+1, maps.Keys(f.Keys), delivery.SchedulerOf(f).Keys())
+		if f.Queue.Flows[f.Group] != f {
+			return nil // it was deleted meanwhile
+		}
+		more = len(names) > limit
+		for _, name := range names[:min(len(names), limit)] {
+			keys = append(keys, svc.describeKey(f, name))
+		}
+		return nil
+	})
+	return keys, more, err
+}
+
+// firstNames returns the n lowest of some names after one. The caller holds the lock, which is released in between.
+func (svc *Service) firstNames(after *string, n int, sources ...iter.Seq[string]) (names []string) {
+	reduce := func() {
+		slices.Sort(names)
+		names = slices.Compact(names)
+		names = names[:min(len(names), n)]
+	}
+	visited := 0
+	for _, source := range sources {
+		for name := range source {
+			if after == nil || name > *after {
+				names = append(names, name)
+			}
+			if visited++; visited%keyStep == 0 {
+				svc.Unlocked(reduce)
+			}
+		}
+	}
+	svc.Unlocked(reduce)
+	return names
+}
+
+// ForgetEndedPauses removes the pauses of keys that have ended, which only frees memory (FL32).
+func (svc *Service) ForgetEndedPauses() {
+	if !svc.Plans() {
+		return
+	}
+	var due []*state.Flow
+	svc.Locked(func() {
+		due = svc.flowsWhere(func(f *state.Flow) bool { return delivery.OfFlow(f).PauseEnd <= svc.Now() })
+	})
+	for _, f := range due {
+		svc.Locked(func() { svc.forgetEndedPauses(f) })
+	}
+}
+
+func (svc *Service) forgetEndedPauses(f *state.Flow) {
+	if f.Queue.Flows[f.Group] != f {
+		return
+	}
+	var ended []string
+	rec, nextEnd := svc.Begin(), state.Never
+	for name, k := range f.Keys {
+		switch {
+		case k.PausedUntil == 0:
+		case k.PausedUntil <= rec.Timestamp && len(ended) < keyStep:
+			ended = append(ended, name)
+		default:
+			nextEnd = min(nextEnd, k.PausedUntil)
+		}
+	}
+	slices.Sort(ended)
+	for _, name := range ended {
+		rec.Add(&state.FlowKeySet{FlowRef: f.Ref(), Key: name, FlowKey: state.FlowKey{Override: f.Keys[name].Override}})
+	}
+	delivery.OfFlow(f).PauseEnd = nextEnd
+	svc.Commit(rec)
+}
+
+// withFlow is withQueue for a request that needs a policy.
+func (svc *Service) withFlow(ctx context.Context, at FlowTarget, do func(*state.Flow) error) error {
+	return svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		if q.Flows[group] == nil {
+			return engine.Refuse(engine.CodeNoFlowPolicy, fmt.Sprintf("group %.200q has no flow policy on queue %q", group, q.Name))
+		}
+		return do(q.Flows[group])
+	})
+}
