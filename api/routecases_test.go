@@ -207,6 +207,30 @@ var routeCases = map[string]routeCase{
 	"POST /api/v1/consumer-groups/:group/queues/:queue/resume": {
 		level: "RW", scope: refusesOther, doc: operation{id: "resumeGroup"},
 	},
+	"PUT /api/v1/consumer-groups/:group/queues/:queue/flow": {
+		level: "RW", scope: refusesOther, doc: operation{id: "setFlow"},
+	},
+	"GET /api/v1/consumer-groups/:group/queues/:queue/flow": {
+		level: "RO", scope: refusesOther, doc: operation{id: "getFlow"},
+	},
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue/flow": {
+		level: "RW", scope: refusesOther, doc: operation{id: "deleteFlow"},
+	},
+	"GET /api/v1/consumer-groups/:group/queues/:queue/flow/keys": {
+		level: "RO", scope: refusesOther, doc: operation{id: "listFlowKeys"},
+	},
+	"PUT /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key": {
+		level: "RW", scope: refusesOther, doc: operation{id: "overrideKey"},
+	},
+	"DELETE /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key": {
+		level: "RW", scope: refusesOther, doc: operation{id: "removeOverride"},
+	},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key/pause": {
+		level: "RW", scope: refusesOther, doc: operation{id: "pauseKey"},
+	},
+	"POST /api/v1/consumer-groups/:group/queues/:queue/flow/keys/:key/resume": {
+		level: "RW", scope: refusesOther, doc: operation{id: "resumeKey"},
+	},
 	"DELETE /api/v1/consumer-groups/:group": {
 		level: "ADM", scope: sparesOther, doc: operation{id: "deleteGroup"},
 	},

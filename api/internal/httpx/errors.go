@@ -74,13 +74,13 @@ func tooLarge(r *Request) {
 // statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
-	case broker.CodeBadRequest, broker.CodeClusterVersion, codeBadBody, codeTooManyItems:
+	case broker.CodeBadRequest, broker.CodeClusterVersion, broker.CodeTooManyOverrides, codeBadBody, codeTooManyItems:
 		return fasthttp.StatusBadRequest
 	case "forbidden":
 		return fasthttp.StatusForbidden
 	case broker.CodeNotFound:
 		return fasthttp.StatusNotFound
-	case broker.CodeConflict:
+	case broker.CodeConflict, broker.CodeNoFlowPolicy:
 		return fasthttp.StatusConflict
 	case broker.CodeNameTooLong:
 		return fasthttp.StatusRequestEntityTooLarge
