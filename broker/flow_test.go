@@ -329,3 +329,36 @@ func TestFL32_AnIdleKeyTakesNoMemory(t *testing.T) {
 	r.must(r.b.Maintain())
 	assert.Equal(t, r.flowKeys(), "")
 }
+
+func TestFL25_APauseOfAnotherKeyDoesNotPostponeANewRate(t *testing.T) {
+	slow, fast := FlowRate{Messages: 1, PerSeconds: 3600}, FlowRate{Messages: 1, PerSeconds: 10}
+	r := newFlowRig(t, FlowPolicy{Rate: slow, PerKey: KeyLimits{Rate: slow}})
+	r.pushKey("a", 2)
+	r.pop(10).want("a")
+	r.setFlow(FlowPolicy{Rate: fast, PerKey: KeyLimits{Rate: fast}})
+	r.pass(11 * Second)
+	r.pauseKey("b", 1)
+	r.pop(10).want("a")
+}
+
+func TestFL28_ATokenWakesAPopOfANewLeader(t *testing.T) {
+	r := newFlowRig(t, FlowPolicy{Rate: FlowRate{Messages: 1}})
+	r.pop(1).want("")
+	r.pushKey("a", 1)
+	r.b.engine.Locked(r.b.delivery.EmptyBuckets)
+	poll := r.parkPoll()
+	r.pass(Second + Millisecond)
+	poll.gets("a")
+}
+
+func TestFL28_APopThatFillsItsBatchPassesATokenOn(t *testing.T) {
+	r := newFlowRig(t, FlowPolicy{Rate: FlowRate{Messages: 1}})
+	r.options(func(o *Options) { o.MinPopWaitTime = 30_000 })
+	r.pushKey("a", 2)
+	r.pop(1).want("a")
+	filling := r.parkPoll(func(q *PopRequest) { q.Batch, q.Partitions = 100, 64 })
+	single := r.parkPoll()
+	r.pass(Second + Millisecond)
+	assert.Assert(t, filling.woken == 1 && filling.attempt() == nil)
+	single.gets("a")
+}

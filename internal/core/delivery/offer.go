@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"slices"
 
 	"queend"
@@ -38,12 +39,12 @@ func (d *Dispatcher) offer(s *scheduled, now int64) {
 		return
 	}
 	for claimable := s.Claimable(now); s.woken < claimable; {
-		if !s.wakeOldest(false, now) {
+		if !s.wakeOldest(anyPop, now) {
 			return
 		}
 	}
 	if s.woken == 0 && s.Next(false, now) != nil {
-		s.wakeOldest(true, now)
+		s.wakeOldest(needsNoPlace, now)
 	}
 }
 
@@ -67,27 +68,23 @@ func (d *Dispatcher) onFlowTimer(now int64, k sched.Key) {
 	d.offer(s, now)
 }
 
-// wakeOldest wakes the oldest pop that could claim something, and reports whether there is one. With
-// onlyAutoAck it considers those that need no place.
-func (s *scheduled) wakeOldest(onlyAutoAck bool, now int64) bool {
-	first := (*WaitList).first
-	if onlyAutoAck {
-		first = (*WaitList).firstAutoAck
-	}
-	oldest := first(&Of(s.group).Waiters)
+func anyPop(*Waiter) bool         { return true }
+func needsNoPlace(w *Waiter) bool { return w.AutoAck }
+func isNotFilling(w *Waiter) bool { return !w.Filling }
+
+// wakeOldest wakes the oldest of some pops that could claim something, and reports whether there is one.
+func (s *scheduled) wakeOldest(among func(*Waiter) bool, now int64) bool {
+	oldest := Of(s.group).Waiters.firstWhere(among)
 	for _, l := range Of(s.group).labels {
-		oldest = older(oldest, first(&OfLabel(l).Waiters))
+		oldest = older(oldest, OfLabel(l).Waiters.firstWhere(among))
 	}
-	s.pinned = slices.DeleteFunc(s.pinned, func(pw pinnedWait) bool {
-		if len(pw.list.Waiters) == 0 || !s.Has(pw.partition) {
-			pw.list.listedIn = nil
-			return true
-		}
-		if w := first(pw.list); w != nil && older(oldest, w) == w && s.Allowance(pw.partition, nil, !w.AutoAck, now) > 0 {
+	s.prunePinned()
+	for _, pw := range s.pinned {
+		w := pw.list.firstWhere(among)
+		if w != nil && older(oldest, w) == w && s.Allowance(pw.partition, nil, !w.AutoAck, now) > 0 {
 			oldest = w
 		}
-		return false
-	})
+	}
 	if oldest == nil {
 		return false
 	}
@@ -107,16 +104,39 @@ func WatchPinned(p *state.Partition, g *state.Group) {
 	if list := Of(g).Pinned[p.Name]; list != nil && list.listedIn != s {
 		list.listedIn, s.pinned = s, append(s.pinned, pinnedWait{p, list})
 	}
+	if len(s.pinned) > 2*len(Of(g).Pinned) { // while everything is held, nothing else prunes it
+		s.prunePinned()
+	}
 }
 
-// passOffer ends the wake-up that a scheduler has given to a pop. A pop that waits for its batch to fill does
-// not pass it on, or two such pops would wake each other without end.
-func (d *Dispatcher) passOffer(w *Waiter) {
-	if s := w.wokenBy; s != nil {
-		w.wokenBy = nil
-		s.woken--
-		if !w.Filling {
-			d.offer(s, d.Now())
+// prunePinned drops the stale entries of pinned.
+func (s *scheduled) prunePinned() {
+	s.pinned = slices.DeleteFunc(s.pinned, func(pw pinnedWait) bool {
+		stale := len(pw.list.Waiters) == 0 || !s.Has(pw.partition)
+		if stale {
+			pw.list.listedIn = nil
 		}
+		return stale
+	})
+}
+
+// passOffer passes on the wake-up that a scheduler has given to a pop. One that waits for its batch to fill passes
+// it to no other such pop, because the two would wake each other without end. It makes up for that when it ends.
+func (d *Dispatcher) passOffer(w *Waiter) {
+	s := cmp.Or(w.wokenBy, w.withheld)
+	if s == nil {
+		return
+	}
+	if w.wokenBy != nil {
+		s.woken--
+	}
+	w.wokenBy, w.withheld = nil, nil
+	if !w.Filling {
+		d.offer(s, d.Now())
+		return
+	}
+	w.withheld = s
+	if s.woken < s.Claimable(d.Now()) {
+		s.wakeOldest(isNotFilling, d.Now())
 	}
 }

@@ -15,6 +15,8 @@ import (
 type Policy struct {
 	Buckets  flow.Buckets
 	PauseEnd int64 // no stored pause of a key ends earlier
+
+	applied *state.FlowPolicy // the policy that Buckets follows
 }
 
 // OfFlow returns the delivery state of a flow policy.
@@ -35,7 +37,7 @@ func SchedulerOf(f *state.Flow) *flow.Scheduler {
 func (d *Dispatcher) restoreFlows() {
 	for _, q := range d.State.Queues {
 		for _, f := range q.Flows {
-			f.Local, d.flows[f] = &Policy{Buckets: flow.EmptyBuckets(d.Now())}, true
+			f.Local, d.flows[f] = &Policy{Buckets: flow.EmptyBuckets(d.Now()), applied: f.Policy}, true
 			if g := q.Groups[f.Group]; g != nil {
 				schedule(g, f)
 			}
@@ -48,6 +50,9 @@ func (d *Dispatcher) restoreFlows() {
 func (d *Dispatcher) EmptyBuckets() {
 	for f := range d.flows {
 		OfFlow(f).Buckets = flow.EmptyBuckets(d.Now())
+		if g := f.Queue.Groups[f.Group]; g != nil {
+			d.sweepGroup(g) // sets the timer for its first token
+		}
 	}
 }
 
@@ -59,10 +64,11 @@ func schedule(g *state.Group, f *state.Flow) {
 // FlowChanged applies a new or replaced policy to the next claim (FL15).
 func (d *Dispatcher) FlowChanged(f *state.Flow) {
 	if !d.flows[f] {
-		f.Local, d.flows[f] = &Policy{Buckets: flow.FullBuckets(), PauseEnd: state.Never}, true
+		f.Local, d.flows[f] = &Policy{Buckets: flow.FullBuckets(), PauseEnd: state.Never, applied: f.Policy}, true
 	}
 	now, buckets := d.Now(), &OfFlow(f).Buckets
-	buckets.Changed(now)
+	buckets.PolicyChanged(OfFlow(f).applied, f.Policy, now)
+	OfFlow(f).applied = f.Policy
 	g := f.Queue.Groups[f.Group]
 	if g == nil {
 		return
@@ -82,7 +88,6 @@ func (d *Dispatcher) FlowChanged(f *state.Flow) {
 // FlowKeyChanged applies the override or the pause of a key.
 func (d *Dispatcher) FlowKeyChanged(f *state.Flow, key string) {
 	now, policy := d.Now(), OfFlow(f)
-	policy.Buckets.Changed(now)
 	if until := f.Key(key).PausedUntil; until != 0 {
 		policy.PauseEnd = min(policy.PauseEnd, until)
 	}

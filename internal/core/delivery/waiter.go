@@ -25,6 +25,7 @@ type Waiter struct {
 	WokenFor   *state.Partition
 	WokenGroup *state.Group
 	wokenBy    *scheduled // the same under a flow policy; see offer
+	withheld   *scheduled // a wake-up that it has not passed on to every pop; see passOffer
 	AutoAck    bool       // the pop takes no lease
 	Filling    bool       // the pop waits for its batch to fill
 }
@@ -66,9 +67,9 @@ func (l *WaitList) first() *Waiter {
 	return l.Waiters[0]
 }
 
-// firstAutoAck returns the oldest waiter that takes no lease, or nil.
-func (l *WaitList) firstAutoAck() *Waiter {
-	if i := slices.IndexFunc(l.Waiters, func(w *Waiter) bool { return w.AutoAck }); i >= 0 {
+// firstWhere returns the oldest waiter that passes a test, or nil.
+func (l *WaitList) firstWhere(keep func(*Waiter) bool) *Waiter {
+	if i := slices.IndexFunc(l.Waiters, keep); i >= 0 {
 		return l.Waiters[i]
 	}
 	return nil

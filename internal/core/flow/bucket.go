@@ -14,7 +14,7 @@ const unlimited = math.MaxInt32
 type Buckets struct {
 	group     bucket
 	emptyAt   int64 // when the buckets that were never used began to fill
-	changedAt int64 // when a rate last changed
+	changedAt int64 // when the policy's rate for keys last changed
 }
 
 // FullBuckets returns the buckets of a new policy.
@@ -29,8 +29,13 @@ func (all *Buckets) ForgetKeys(rate *state.FlowRate, now int64) {
 	all.emptyAt = now
 }
 
-// Changed notes that the rate of some bucket may have changed.
-func (all *Buckets) Changed(now int64) { all.changedAt = now }
+// PolicyChanged applies the rates of a policy from now on. The buckets of keys follow when they are next used.
+func (all *Buckets) PolicyChanged(old, policy *state.FlowPolicy, now int64) {
+	all.group.convert(policy.Rate.OrNil(), now)
+	if old.PerKey.Rate != policy.PerKey.Rate {
+		all.changedAt = now
+	}
+}
 
 // GroupTokens returns the whole tokens in the group's bucket.
 func (all *Buckets) GroupTokens(rate *state.FlowRate, now int64) int {
@@ -55,6 +60,13 @@ func gain(rate *state.FlowRate, microseconds int64) float64 {
 
 func (b bucket) levelAt(now int64) float64 {
 	return min(b.level+gain(b.rate, now-b.at), float64(b.rate.Burst))
+}
+
+// convert gives a bucket another rate from now on.
+func (b *bucket) convert(rate *state.FlowRate, now int64) {
+	if b.rate != nil && rate != nil {
+		*b = bucket{rate, b.levelAt(now), now}
+	}
 }
 
 // level returns the tokens of a bucket. After a change of its rate it keeps them, up to the new burst.

@@ -37,6 +37,8 @@ type key struct {
 
 	heap  *keyHeap // the heap that it is in, or nil
 	index int32    // its position there
+
+	ownRate bool // an override set its rate when it was last placed
 }
 
 // slot is what the scheduler knows of one partition.

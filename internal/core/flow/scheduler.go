@@ -55,9 +55,15 @@ func (s *Scheduler) PolicyChanged() (usable bool) {
 
 // KeyChanged applies a new override or pause.
 func (s *Scheduler) KeyChanged(name string, now int64) {
-	if k := s.keys[name]; k != nil {
-		s.place(k, now)
+	k := s.keys[name]
+	if k == nil {
+		return
 	}
+	if !k.ownRate && k.bucket.rate != nil { // it may not have followed the last change of the policy yet
+		s.buckets.add(&k.bucket, s.flow.Policy.PerKey.Rate.OrNil(), 0, now)
+	}
+	k.bucket.convert(s.flow.RulesOf(name).Rate, now)
+	s.place(k, now)
 }
 
 // Update notes whether a partition is ready, and whether it has a live lease.
@@ -107,7 +113,7 @@ func (s *Scheduler) activate(p *state.Partition) *key {
 // place puts a key into the heap in which it belongs now, or forgets it.
 func (s *Scheduler) place(k *key, now int64) {
 	rules := s.flow.RulesOf(k.name)
-	s.heaviest = max(s.heaviest, rules.Weight)
+	s.heaviest, k.ownRate = max(s.heaviest, rules.Weight), rules.Rate != s.flow.Policy.PerKey.Rate.OrNil()
 	tokens, places := s.buckets.tokens(&k.bucket, rules.Rate, now)-int(k.reserved), k.places(rules.Concurrency)
 	s.claimable -= int(k.claimable)
 	k.claimable = 0

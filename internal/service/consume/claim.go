@@ -86,9 +86,7 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
 	p.spare = c
 	if !p.limit(c, *left) {
-		if !p.req.Pinned {
-			p.svc.delivery.Hold(&c.taking)
-		}
+		p.svc.delivery.Hold(&c.taking)
 		return
 	}
 	n := 0
