@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -111,16 +112,17 @@ func (v *Vocabulary) addBody(d *document, body *schema) error {
 		*place
 		*schema
 	}
+	added := map[string]*schema{}
 	for queue := []pending{{&place{name: Top, phrase: "at the top of the body"}, body}}; len(queue) > 0; queue = queue[1:] {
 		p := queue[0].place
 		object, err := d.objectOf(queue[0].schema)
 		if err != nil {
 			return err
 		}
-		if object == nil {
+		if object == nil || reflect.DeepEqual(added[p.name], object) { // one kind of object may occur under the same name twice
 			continue
 		}
-		v.places = append(v.places, p)
+		v.places, added[p.name] = append(v.places, p), object
 		for _, name := range slices.Sorted(maps.Keys(object.Properties)) {
 			w, member := newWord(name), object.Properties[name]
 			w.required = slices.Contains(object.Required, name)
