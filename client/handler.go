@@ -80,11 +80,23 @@ type inHandKey struct{}
 // acked together with this one are done. It keeps the values of ctx. It returns any other context unchanged.
 func LeaseContext(ctx context.Context) context.Context {
 	if hand, ok := ctx.Value(inHandKey{}).(*inHand); ok {
-		leased, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-		context.AfterFunc(hand.run.leased, func() { cancel(context.Cause(hand.run.leased)) })
-		return leased
+		return withValues{hand.run.leased, context.WithoutCancel(ctx)}
 	}
 	return ctx
+}
+
+// withValues is a context that also has the values of another, which must never end.
+type withValues struct {
+	context.Context
+	values context.Context
+}
+
+// Value falls back to the embedded context, because context.Cause finds the cause through it.
+func (c withValues) Value(key any) any {
+	if v := c.values.Value(key); v != nil {
+		return v
+	}
+	return c.Context.Value(key)
 }
 
 // Complete commits t and completes the message of a [Handler] in one atomic step, so the pushes, key

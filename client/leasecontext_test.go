@@ -16,6 +16,6 @@ func TestLeaseContextKeepsValuesAndEndsOnlyWithTheLease(t *testing.T) {
 	assert.NilError(t, ctx.Err())
 	assert.Equal(t, ctx.Value(spanKey{}), "span")
 	lose(ErrLeaseLost)
-	<-ctx.Done()
 	assert.Equal(t, context.Cause(ctx), ErrLeaseLost)
+	assert.Equal(t, context.Cause(LeaseContext(handling)), ErrLeaseLost) // work must not start after the loss
 }
