@@ -42,6 +42,7 @@ type workerRig struct {
 	url     string // that the worker calls, if not the broker's
 	token   string
 	process *exec.Cmd
+	log     strings.Builder // of the worker; read it only after finish
 	jobs    chan job
 }
 
@@ -104,7 +105,7 @@ func (r *workerRig) start(concurrency, leaseSeconds int) {
 	}))
 	r.Cleanup(handlers.Close)
 	r.process = r.command(r.driver, handlers.URL, strconv.Itoa(concurrency), strconv.Itoa(leaseSeconds))
-	r.process.Stderr = r.Output()
+	r.process.Stderr = io.MultiWriter(r.Output(), &r.log)
 	check(r.T, r.process.Start())
 	r.Cleanup(func() { _ = r.process.Wait() }) //nolint:errcheck // the end of the test has killed it
 }
@@ -279,6 +280,7 @@ func TestAWorkerNoticesALostLeaseOnABrokerThatOnlyCounts(t *testing.T) {
 		check(r.T, err)
 		r.next("lost a") <- "done"
 		r.finish()
+		assert.Assert(r.T, regexp.MustCompile(`a1.* is lost`).MatchString(r.log.String()), "the log does not name the job")
 	})
 }
 

@@ -70,7 +70,7 @@ class _Lease:
     """The lease that the jobs of one pop share."""
 
     id: str
-    running: dict[str, threading.Event]  # the lease_lost of each running job, by partition id
+    running: dict[str, Job]  # by partition id
     expiry: float  # by time.monotonic
 
 
@@ -148,7 +148,7 @@ class Worker:
                 self._changed.wait_for(lambda: self._taken < self._concurrency or self._stopping.is_set())
                 free = self._concurrency - self._taken
             if messages := self._pop(min(free, MAX_POP)):
-                running = {message["partitionId"]: threading.Event() for message in messages}
+                running = {message["partitionId"]: _job(message) for message in messages}
                 lease = _Lease(messages[0]["leaseId"], running, time.monotonic() + self._lease_seconds)
                 with self._changed:
                     self._taken += len(messages)
@@ -175,15 +175,7 @@ class Worker:
         return []
 
     def _run_job(self, message: dict[str, Any], lease: _Lease) -> None:
-        job = Job(
-            data=message["data"],
-            headers=message.get("headers", {}),
-            id=message["id"],
-            transaction_id=message["transactionId"],
-            partition=message["partition"],
-            attempt=message["deliveryAttempt"],
-            lease_lost=lease.running[message["partitionId"]],
-        )
+        job = lease.running[message["partitionId"]]
         ack = {key: message[key] for key in ("transactionId", "partitionId", "leaseId")} | self._outcome(job)
         with self._changed:
             del lease.running[message["partitionId"]]
@@ -239,7 +231,7 @@ class Worker:
 
     def _renew(self, lease: _Lease) -> None:
         with self._changed:
-            held = [partition for partition, lost in lease.running.items() if not lost.is_set()]
+            held = [partition for partition, job in lease.running.items() if not job.lease_lost.is_set()]
         if not held:
             return
         sent, body = time.monotonic(), {"seconds": self._lease_seconds, "partitionIds": held}
@@ -252,9 +244,9 @@ class Worker:
         except (ConnectionError, Refused) as error:
             gone, problem = held, str(error)
         for partition in gone:
-            if lease_lost := lease.running.get(partition):
-                log.warning("a lease is lost: %s", problem)
-                lease_lost.set()
+            if job := lease.running.get(partition):
+                log.warning("the lease of job %r is lost: %s", job.transaction_id, problem)
+                job.lease_lost.set()
 
 
 class _Connection:
@@ -310,6 +302,18 @@ class _Connection:
             raise ConnectionError(repr(error)) from error
         temporary = response.status >= 500 or response.status in (408, 429)
         raise (ConnectionError if temporary else Refused)(f"the broker responded with {response.status}: {text[:500]}")
+
+
+def _job(message: dict[str, Any]) -> Job:
+    return Job(
+        data=message["data"],
+        headers=message.get("headers", {}),
+        id=message["id"],
+        transaction_id=message["transactionId"],
+        partition=message["partition"],
+        attempt=message["deliveryAttempt"],
+        lease_lost=threading.Event(),
+    )
 
 
 def _integer(digits: str) -> int | float:
