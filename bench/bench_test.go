@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -110,12 +111,39 @@ func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
 }
 
 // make bench-quick runs row 31, for which it installs BullMQ.
+func TestTheNodeWorkerIsMeasured(t *testing.T) {
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip(err)
+	}
+	out := bench(t, "run", "-quick", "-rows", "32", "-node", "node")
+	if !strings.Contains(out, "| worker CPU us/msg |") {
+		t.Errorf("the worker has not run:\n%s", out)
+	}
+}
+
 func TestRowsOfFlowPolicies(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "32,33,34,35,36", "-node", "node")
-	for _, want := range []string{"| queend-policy |", "| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", "rss_bytes_per_key"} {
+	out := bench(t, "run", "-quick", "-rows", "33,34,35,36")
+	for _, want := range []string{"| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", `"rss_bytes_per_key":`} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
+	}
+}
+
+func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
+	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	row = bytes.Replace(row, []byte(`"messages": 1,`), []byte(`"messages": 1000000,`), 1) // 278 tokens a second
+	if err := os.WriteFile(filepath.Join(dir, "row.json"), row, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	args := []string{"run", "-quick", "-scenarios", dir, "-binary", benchtest.Binary, "-dir", t.TempDir()}
+	if code := run(t.Context(), args, &out, &out); code != 1 || !strings.Contains(out.String(), "no bucket in use") {
+		t.Errorf("code %d\n%s", code, out.String())
 	}
 }
 

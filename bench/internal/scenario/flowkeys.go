@@ -37,17 +37,48 @@ func holdPartitions(ctx context.Context, b *load.Fixture) error {
 	return err
 }
 
-// checkFirstKey checks how many ready partitions the first key by name has, so that a row cannot
-// meet its target with other keys than it claims to have.
-func checkFirstKey(ctx context.Context, b *load.Fixture, ready int) error {
-	var list struct{ Keys []struct{ Ready int } }
+// flowKey is an entry in the listing of a policy's keys.
+type flowKey struct {
+	Ready  int
+	Tokens *float64 // nil without a rate
+}
+
+// firstKey returns the first key by name.
+func firstKey(ctx context.Context, b *load.Fixture) (flowKey, error) {
+	var list struct{ Keys []flowKey }
 	if err := ask(ctx, b, peers.FlowPath+"/keys?limit=1", &list); err != nil {
+		return flowKey{}, err
+	}
+	if len(list.Keys) == 0 {
+		return flowKey{}, errors.New("no key is active")
+	}
+	return list.Keys[0], nil
+}
+
+// checkFirstKey checks how many ready partitions the first key has, so that a row cannot meet its
+// target with other keys than it claims to have.
+func checkFirstKey(ctx context.Context, b *load.Fixture, ready int) error {
+	key, err := firstKey(ctx, b)
+	if err == nil && key.Ready != ready {
+		err = fmt.Errorf("the first key has %d ready partitions instead of %d", key.Ready, ready)
+	}
+	return err
+}
+
+// checkFirstBucket checks that the first key has a bucket that is not full, because a full one
+// needs no memory (FL32).
+func checkFirstBucket(ctx context.Context, b *load.Fixture) error {
+	var policy struct {
+		PerKey struct{ Rate struct{ Burst float64 } }
+	}
+	if err := ask(ctx, b, peers.FlowPath, &policy); err != nil {
 		return err
 	}
-	if len(list.Keys) != 1 || list.Keys[0].Ready != ready {
-		return fmt.Errorf("the first key must have %d ready partitions: %+v", ready, list.Keys)
+	key, err := firstKey(ctx, b)
+	if err == nil && (key.Tokens == nil || *key.Tokens >= policy.PerKey.Rate.Burst) {
+		err = errors.New("the first key has no bucket in use")
 	}
-	return nil
+	return err
 }
 
 // runActiveKeys compares the memory of two brokers with the same partitions. In the first, each
@@ -78,7 +109,10 @@ func runActiveKeys(ctx context.Context, r *runner, f *scenarioFile) ([]report.Re
 		return nil, err
 	}
 	err := r.each(ctx, contenders, "measuring", func(s *contender) error {
-		return measureFootprint(s.Fixture, s.Rounds[0], s.Total, "message")
+		if err := measureFootprint(s.Fixture, s.Rounds[0], s.Total, "message"); err != nil {
+			return err
+		}
+		return checkFirstBucket(ctx, s.Fixture)
 	})
 	if err != nil {
 		return nil, err
