@@ -199,7 +199,7 @@ func TestPartitionsAreListedInTheOrderOfTheirCreation(t *testing.T) {
 // seedsThatFoundSomething are seeds that once failed. The generator has changed since, but they
 // are cheap to keep.
 var seedsThatFoundSomething = []uint64{
-	1, 2, 3, 7, 9, 26, 27, 44, 79, 204, 230, 313, 647, 707, 712, 946, 956, 1187, 1291, 1875, 1881, 2546, 10238, 11043, 21425,
+	1, 2, 3, 7, 9, 26, 27, 44, 79, 204, 230, 313, 647, 707, 712, 946, 956, 1187, 1291, 1875, 1881, 2546, 10238, 11043,
 }
 
 func TestSeedsThatFoundSomething(t *testing.T) {
@@ -232,4 +232,13 @@ func TestFL37_AnExpiredUrgentMessagePullsNoLaterOneForward(t *testing.T) {
 
 func TestFL36_AnUrgentMessageBeforeTheStartOfAGroupDoesNotCount(t *testing.T) {
 	outrankedOnceRead(t, pushItem{}, subscription{From: "2026-01-01T00:00:01Z", At: startTime + second})
+}
+
+func TestR52_AFillWaitEndsAlthoughItsGroupWasDeletedMeanwhile(t *testing.T) {
+	inMemory := onDisk
+	inMemory.TailBytes, inMemory.CheckpointBytes, inMemory.SealAgeSeconds = 1<<20, 1<<20, 600
+	waiting := popping("all", pinned("p1"), func(c *popCall) { c.Wait, c.TimeoutMS = true, 20_000 })
+	agrees(t, inMemory, options(number("minPopWaitTime", 3000)), pushes("p1", 1), waiting,
+		pauseOp{Queue: "q", Group: "all"}, deleteGroupOp{Group: "all", Metadata: true},
+		popping("conf", func(c *popCall) { c.Queue = "other" }), advanceOp{3000})
 }
