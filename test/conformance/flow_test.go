@@ -194,7 +194,8 @@ func TestFL28_ATokenWakesALongPoll(t *testing.T) {
 	e.fill("a", 2)
 	begun := time.Now()
 	e.take(9).want("a")
-	e.take(9, "wait=true", "timeout=20000").want("a")
+	// A poll also claims at its timeout, so the response must come long before that.
+	e.start("GET", popPath(e.q, all(e.g), patiently(60_000)), "").wait(20 * time.Second).asBatch().want("a")
 	e.atLeast(begun, 900*time.Millisecond, "the second message")
 }
 
