@@ -134,6 +134,30 @@ func TestFL12_ABadPolicyChangesNothing(t *testing.T) {
 	assert.Assert(t, status.Policy.Concurrency == 7 && !status.Registered, "%+v", status)
 }
 
+func TestFL12_APolicyHasAtMostAHundredThousandKeys(t *testing.T) {
+	r := newFlowRig(t, FlowPolicy{})
+	paused := func(keys ...string) Import {
+		in := Import{Tenant: DefaultTenant, Queue: "q"}
+		for _, key := range keys {
+			in.FlowKeys = append(in.FlowKeys, ImportFlowKey{Key: key, Paused: true})
+		}
+		return in
+	}
+	r.imports(paused(series("k", 99_999)...))
+	_, err := r.b.Import(t.Context(), paused("x", "y"))
+	r.wantCode(err, CodeTooManyOverrides)
+	r.pauseKey("last", 0)
+	_, err = r.b.PauseKey(t.Context(), ofQueueMode, "x", 0)
+	r.wantCode(err, CodeTooManyOverrides)
+	_, err = r.b.OverrideKey(t.Context(), ofQueueMode, "x", KeyLimits{Weight: 2})
+	r.wantCode(err, CodeTooManyOverrides)
+
+	r.overrideKey("last", KeyLimits{Weight: 2}) // it counts already
+	_, err = r.b.ResumeKey(t.Context(), ofQueueMode, "k0")
+	r.must(err)
+	r.imports(paused("x"))
+}
+
 func TestFL14_APolicyIsInEveryCheckpointUntilItsGroupIsDeleted(t *testing.T) {
 	r := newFlowRig(t, FlowPolicy{})
 	for i := range 3000 { // so that the later checkpoints are deltas
