@@ -203,7 +203,7 @@ var simMustReach = []string{
 	"flushes", "merges", "checkpoints", "compactions", "digests compared", "kills during a storage job", simCutTakeovers,
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
-	"claims under limits", "pops that a limit held", "keys paused", "messages expired",
+	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired",
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",
