@@ -134,12 +134,12 @@ func TestEveryCitedRuleIsInRules(t *testing.T) {
 			}
 		}
 	}
-	// In comments R and a number is always a rule; S and F may be other things.
+	// In comments R or FL and a number is always a rule; S and F may be other things.
 	inComment := regexp.MustCompile(`//.*`)
 	for path, text := range sources(t, ".go") {
 		for _, comment := range inComment.FindAllString(text, -1) {
 			for _, rule := range citation.FindAllString(comment, -1) {
-				if rule[0] == 'R' && !page[rule] {
+				if (rule[0] == 'R' || strings.HasPrefix(rule, "FL")) && !page[rule] {
 					t.Errorf("%s cites %s, which rules.md has not", path, rule)
 				}
 			}

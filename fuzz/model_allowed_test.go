@@ -37,7 +37,7 @@ func messagesBesides(taken []use, but groupPartition) (n int) {
 	return n
 }
 
-// setDue notes in each offer and claim how many messages no limit has kept from the pop (FL19, FL27).
+// setDue notes in each offer and claim how many messages no limit has kept from the pop (FL16, FL27).
 func (m *model) setDue(c *popCall, gps []groupPartition, offers []offer, claims []claim, batch int) {
 	taken := usesOf(claims)
 	if len(claims) > 0 {
