@@ -36,7 +36,7 @@ func TestFL42_TheFirstLifetimeRaisesTheFormat(t *testing.T) {
 	t.Parallel()
 	for _, spooled := range []bool{false, true} {
 		r := newRig(t)
-		r.setPushMaintenance(spooled)
+		r.maintenance(spooled)
 		for _, terms := range []Terms{{Priority: 5}, shortLived} { // the queue ignores the first
 			r.pushWith(terms, "p", "")
 			format, err := datadir.ReadFormat(r.cfg.Dir)

@@ -54,14 +54,14 @@ func TestFL35_ABadPriorityIsRefusedOnlyWithTheOption(t *testing.T) {
 	}
 	large[len(large)-1].Terms.Priority = 10
 	for _, maintenance := range []bool{false, true} {
-		r.setPushMaintenance(maintenance)
+		r.maintenance(maintenance)
 		for _, items := range [][]PushItem{large, large[len(large)-2:]} {
 			_, err := r.b.Push(ctx, DefaultTenant, nil, items)
 			r.wantCode(err, CodeBadRequest)
 			assert.ErrorContains(t, err, fmt.Sprintf(`in the item for queue "q" with transactionId "%d"`, len(large)-1))
 		}
 	}
-	r.setPushMaintenance(false)
+	r.maintenance(false)
 	r.must(r.b.producer.DrainSpool())
 	r.pop(1).want("")
 
@@ -71,14 +71,6 @@ func TestFL35_ABadPriorityIsRefusedOnlyWithTheOption(t *testing.T) {
 	for _, m := range r.pop(2).want("a b").Messages {
 		assert.Equal(t, m.Priority, uint8(0))
 	}
-}
-
-func (r *rig) setPushMaintenance(on bool) {
-	r.b.engine.Locked(func() {
-		rec := r.b.engine.Begin()
-		rec.Add(&state.FlagsSet{Maintenance: on})
-		r.b.engine.Commit(rec)
-	})
 }
 
 func TestFL36_AnUrgentMessagePullsItsPartitionForward(t *testing.T) {
@@ -200,10 +192,10 @@ func TestFL40_TermsSurviveEveryWayIntoAPartition(t *testing.T) {
 	for name, push := range map[string]func(*rig){
 		"staged": func(r *rig) { r.pushWith(terms, "p", series("m", produce.PartItems+1)...) },
 		"spooled": func(r *rig) {
-			r.setPushMaintenance(true)
+			r.maintenance(true)
 			r.pushWith(terms, "p", "m0")
 			r.reopen()
-			r.setPushMaintenance(false)
+			r.maintenance(false)
 			r.must(r.b.producer.DrainSpool())
 		},
 		"delayed": func(r *rig) {

@@ -1,14 +1,10 @@
 package client
 
-import (
-	"encoding/json"
-	"testing"
-)
+import "testing"
 
 func TestResultsNameThePartitionsThatASpreadQueueChose(t *testing.T) {
 	r := newRig(t)
-	body := map[string]any{"queue": "q", "options": map[string]any{"spreadPartitions": 10_000}}
-	r.ok(r.direct.Post(t.Context(), "/api/v1/configure", body, new(json.RawMessage)))
+	r.configure("q", map[string]any{"spreadPartitions": 10_000})
 	pushed, err := r.direct.Push(t.Context(), []Item{{Queue: "q", TransactionID: "a", Payload: []byte("1")}})
 	r.ok(err)
 	r.equal(pushed[0].Partition, "~2955")
