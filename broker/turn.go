@@ -67,6 +67,17 @@ func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []Ac
 	return t.b.consumer.AckInBatch(&t.others, tenant, group, items)
 }
 
+// Send is Broker.Send within the turn. Errors are those of Broker.Send, or ErrMustWait.
+func (t *Turn) Send(_ context.Context, r *SendRequest) ([]Sent, error) {
+	return t.b.producer.SendInBatch(&t.pushes, r)
+}
+
+// Settle is Broker.Settle within the turn. It never fails.
+func (t *Turn) Settle(_ context.Context, r *SettleRequest) ([]ReceiptStatus, error) {
+	results, _ := t.b.consumer.SettleInBatch(&t.others, r)
+	return results, nil
+}
+
 // KV is Broker.KV within the turn. It returns ErrMustWait for a call that is not small.
 func (t *Turn) KV(_ context.Context, tenant queend.ID, ops []KVOp) (KVOutcome, error) {
 	return t.b.rows.RunInBatch(&t.rows, tenant, ops)

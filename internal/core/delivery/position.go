@@ -11,8 +11,8 @@ import (
 type Position struct {
 	Cursor    *state.Cursor // nil if the position is implied by the group's start time
 	Committed queend.Offset // the last offset that is done, by the stored or implied cursor
-	// Next is the first retained message after Committed that is not reserved for another group. A
-	// claim begins there. It may lie past the end of the partition (X13).
+	// Next is the first retained message after Committed that is neither reserved for another group nor
+	// marked as done. A claim begins there. It may lie past the end of the partition (X13).
 	Next queend.Offset
 }
 
@@ -27,6 +27,9 @@ func PositionOf(lookup *store.IDLookup, g *state.Group, p *state.Partition) (pos
 		pos.Committed, exact = impliedOffset(lookup, g, p)
 	}
 	pos.Next = p.Reservations().Next(g.Name, max(pos.Committed+1, p.Start))
+	for marks := pos.Cursor.Marks(); marks != nil && marks.IsDone(pos.Next); {
+		pos.Next = p.Reservations().Next(g.Name, marks.Next(pos.Next))
+	}
 	return pos, exact
 }
 
@@ -51,7 +54,16 @@ func impliedOffset(lookup *store.IDLookup, g *state.Group, p *state.Partition) (
 
 // Lag returns how many messages the group has yet to complete.
 func (pos Position) Lag(g *state.Group, p *state.Partition) int64 {
-	return p.CountFor(g.Name, pos.Next, p.End)
+	return pos.Count(g, p, pos.Next, p.End)
+}
+
+// Count counts the retained messages in [from, end) that are for the group and not marked as done.
+func (pos Position) Count(g *state.Group, p *state.Partition, from, end queend.Offset) int64 {
+	n := p.CountFor(g.Name, from, end)
+	for _, done := range pos.Cursor.Marks().DoneFrom(from) {
+		n -= p.CountFor(g.Name, max(done.First, from), min(done.Last+1, end))
+	}
+	return n
 }
 
 // Leased returns how many of those messages a live lease covers.
@@ -59,7 +71,7 @@ func (pos Position) Leased(g *state.Group, p *state.Partition, now int64) int64 
 	if !pos.Cursor.Leased(now) {
 		return 0
 	}
-	return p.CountFor(g.Name, pos.Next, pos.Cursor.Inflight.BatchEnd+1)
+	return pos.Count(g, p, pos.Next, pos.Cursor.Inflight.BatchEnd+1)
 }
 
 // Redelivers reports whether the next message was delivered before. windowBuffer never holds such

@@ -12,7 +12,9 @@ func Discard(rec *state.Record, p *state.Partition, start queend.Offset, endLeas
 	rec.Add(&state.LogStart{Partition: p.ID, Start: start})
 	for cur := range p.Cursors.All() {
 		if cur.Inflight != nil && cur.Committed < start-1 && cur.Inflight.SpanEnd() < start && (endLeases || !cur.Leased(rec.Timestamp)) {
-			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: state.Cursor{Group: cur.Group, Committed: start - 1, LastDelivery: cur.LastDelivery}})
+			next := state.Cursor{Group: cur.Group, Committed: start - 1, LastDelivery: cur.LastDelivery, Inflight: &state.Inflight{Marks: cur.Marks()}}
+			next.Normalize()
+			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: next})
 		}
 	}
 }

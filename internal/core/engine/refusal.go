@@ -44,6 +44,11 @@ func (r *Refusal) Error() string { return r.Text }
 
 func Refuse(code ErrorCode, text string) error { return &Refusal{Code: code, Text: text} }
 
+// NoSuchQueue refuses a request that needs a queue to exist.
+func NoSuchQueue(name string) error {
+	return Refuse(CodeNotFound, fmt.Sprintf("there is no queue %.200q", name))
+}
+
 // Rejection is a refusal in the terms of the key-value, lock and timer routes, which give a finer
 // reason beside the code. The request has changed nothing.
 type Rejection struct {

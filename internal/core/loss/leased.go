@@ -2,6 +2,7 @@ package loss
 
 import (
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 )
 
@@ -20,8 +21,8 @@ type cursorKey struct {
 }
 
 // awaitLease notes that the messages from one offset up to another are removed under a live lease.
-func (c *Counter) awaitLease(p *state.Partition, g *state.Group, from, end queend.Offset, reason Reason) {
-	n := p.CountFor(g.Name, from, end)
+func (c *Counter) awaitLease(p *state.Partition, g *state.Group, pos delivery.Position, from, end queend.Offset, reason Reason) {
+	n := pos.Count(g, p, from, end)
 	if n == 0 {
 		return
 	}
@@ -61,5 +62,9 @@ func (c *Counter) settle(p *state.Partition, g *state.Group, cur *state.Cursor) 
 	key := cursorKey{p.ID, g.ID}
 	r := c.leased[key]
 	delete(c.leased, key)
-	c.add(p.Queue, g.Name, r.reason, min(r.messages, int64(r.end-cur.Committed-1)), c.Now())
+	pending := r.end - cur.Committed - 1
+	for _, done := range cur.Marks().DoneFrom(0) {
+		pending -= max(min(done.Last+1, r.end)-done.First, 0)
+	}
+	c.add(p.Queue, g.Name, r.reason, min(r.messages, int64(pending)), c.Now())
 }

@@ -85,10 +85,10 @@ func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start 
 		}
 		if pos.Cursor.Leased(now) {
 			afterBatch := max(from, pos.Cursor.Inflight.BatchEnd+1)
-			c.awaitLease(p, g, from, min(start, afterBatch), reason)
+			c.awaitLease(p, g, pos, from, min(start, afterBatch), reason)
 			from = afterBatch
 		}
-		c.add(p.Queue, g.Name, reason, p.CountFor(g.Name, from, start), now)
+		c.add(p.Queue, g.Name, reason, pos.Count(g, p, from, start), now)
 	}
 }
 

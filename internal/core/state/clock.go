@@ -220,6 +220,14 @@ func (c *Clock) CreatedAt(partition queend.ID, timestamp int64) int64 {
 	return wall
 }
 
+// NextCreatedAt returns the CreatedAt that a push will have. p is nil if the push creates the partition.
+func (c *Clock) NextCreatedAt(p *Partition, timestamp int64) int64 {
+	if p == nil || p.LastPush == 0 {
+		return c.Wall(timestamp)
+	}
+	return max(c.CreatedAt(p.UUID, p.LastPush), c.CreatedAt(p.UUID, timestamp))
+}
+
 // holdCreatedAt gives a partition a floor if a push would need one.
 func (c *Clock) holdCreatedAt(p *Partition, timestamp int64) {
 	if p.LastPush == 0 || p.LastPush >= c.lastBack {

@@ -40,13 +40,14 @@ func (c *Cursor) Clone() *Cursor {
 	return &next
 }
 
-// Normalize finishes a change. It clears the counters and errors of messages that are now committed,
-// and drops an Inflight that is empty.
+// Normalize finishes a change. It moves the cursor past messages that were completed out of order, clears the
+// counters and errors of messages that are now committed, and drops an Inflight that is empty.
 func (c *Cursor) Normalize() {
 	l := c.Inflight
 	if l == nil {
 		return
 	}
+	c.PassMarks()
 	if l.Isolate <= c.Committed {
 		l.Isolate = 0
 	}
@@ -91,6 +92,13 @@ type Inflight struct {
 	Nack *Nack `dump:"nack"`
 	// Errors are what workers have said about the messages that they handed back.
 	Errors *WorkerErrors `dump:"errors,omitzero"`
+	Marks  *Marks        `dump:"marks,omitzero"`
+}
+
+// EndBatch forgets a batch that is complete, with its lease, retries and delay. What is known of later messages
+// stays.
+func (f *Inflight) EndBatch() {
+	*f = Inflight{Isolate: f.Isolate, HeadOffset: f.HeadOffset, HeadAttempts: f.HeadAttempts, Errors: f.Errors, Marks: f.Marks}
 }
 
 // Release ends the lease. The delivery and retry counts stay.

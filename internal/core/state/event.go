@@ -58,6 +58,7 @@ const (
 	kindFlowGone
 	kindFlowKeySet
 	kindTermEndsSet
+	kindQueueAnnotated
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -104,6 +105,7 @@ var eventKinds = [...]struct {
 	kindFlowGone:       {"flowGone", FormatSteady, func() Event { return new(FlowGone) }},
 	kindFlowKeySet:     {"flowKeySet", FormatSteady, func() Event { return new(FlowKeySet) }},
 	kindTermEndsSet:    {"termEndsSet", FormatSteady, func() Event { return new(TermEndsSet) }},
+	kindQueueAnnotated: {"queueAnnotated", FormatSteady, func() Event { return new(QueueAnnotated) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

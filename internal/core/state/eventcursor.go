@@ -40,11 +40,16 @@ const (
 // All flag bits are taken, so further parts precede the cursor, in this order. Each begins with a
 // number that no group has.
 const (
-	errorsFirst = math.MaxUint64 // WorkerErrors, which need format 5
-	nackFirst   = 0              // a Nack, which needs format 4
+	marksFirst  = math.MaxUint64 - 1 // Marks, which need format 5
+	errorsFirst = math.MaxUint64     // WorkerErrors, which need format 5
+	nackFirst   = 0                  // a Nack, which needs format 4
 )
 
 func (c *Cursor) encode(e *codec.Encoder) {
+	if l := c.Inflight; l != nil && l.Marks != nil {
+		e.Uint(marksFirst)
+		l.Marks.encode(e)
+	}
 	if l := c.Inflight; l != nil && l.Errors != nil {
 		e.Uint(errorsFirst)
 		l.Errors.encode(e)
@@ -108,9 +113,14 @@ func (f *Inflight) encode(e *codec.Encoder) (has byte) {
 }
 
 func (c *Cursor) decode(d *codec.Decoder) {
+	var marks *Marks
 	var errors *WorkerErrors
 	var nack *Nack
 	number := d.Uint()
+	if number == marksFirst {
+		marks = decodeMarks(d)
+		number = d.Uint()
+	}
 	if number == errorsFirst {
 		errors = decodeWorkerErrors(d)
 		number = d.Uint()
@@ -119,7 +129,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		nack = decodeNack(d)
 		number = d.Uint()
 	}
-	if number == errorsFirst || number == nackFirst {
+	if number >= marksFirst || number == nackFirst {
 		d.Fail("a cursor is of no group")
 	}
 	c.Group = queend.GroupID(number)
@@ -132,7 +142,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		c.SettledTo = d.Offset()
 	}
 	if has&hasInflight != 0 {
-		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack, Errors: errors}
+		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack, Errors: errors, Marks: marks}
 		c.Inflight.decode(d, has)
 	}
 }

@@ -41,6 +41,7 @@ type Options struct {
 	SpreadPartitions           int64 `dump:",omitzero"` // how many partitions the broker chooses among (FL1)
 	Priorities                 bool  `dump:",omitzero"`
 	FileExpired                bool  `dump:",omitzero"` // onExpiry is "deadLetter"
+	AckIndividually            bool  `dump:",omitzero"` // ackMode is "individual"
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

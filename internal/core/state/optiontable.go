@@ -160,4 +160,7 @@ var OptionTable = []Option{
 	{Name: "onExpiry", Section: sectionDeadLetters, Title: "When a message expires", Format: FormatSteady, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.FileExpired }, Words: []string{"drop", "deadLetter"},
 		Help: `A message whose ttlSeconds have passed is skipped with "drop", and becomes a dead letter with "deadLetter".`},
+	{Name: "ackMode", Section: sectionRetries, Title: "Acks are", Format: FormatSteady, hidden: true,
+		Toggle: func(o *Options) *bool { return &o.AckIndividually }, Words: []string{"cumulative", "individual"},
+		Help: `With "cumulative", completing a message completes all before it in its partition. With "individual", it completes only that one.`},
 }

@@ -22,6 +22,8 @@ type Queue struct {
 	Task      string
 	Implicit  bool // created by a push or pop, and never configured (R5)
 	Options   Options
+	// Annotations are replaced and never modified. They are nil only if the queue has never had any.
+	Annotations map[string]string
 
 	ByName              PartitionIndex       // its partitions by name
 	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one

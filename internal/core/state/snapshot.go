@@ -20,7 +20,12 @@ const (
 	KindGlobalsSnapshot
 )
 
-func (q *Queue) snapshot(e *codec.Encoder) { e.Entry(q.Event().encode) }
+func (q *Queue) snapshot(e *codec.Encoder) {
+	e.Entry(q.Event().encode)
+	if q.Annotations != nil { // also without any, which must override an earlier checkpoint
+		e.Entry(Annotate(q.ID, q.Annotations).encode)
+	}
+}
 
 func (g *Group) snapshot(e *codec.Encoder) {
 	e.Entry(g.Event(func(*GroupSet) {}).encode)

@@ -51,15 +51,10 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 			refused = err
 			return
 		}
-		rec := ev.rec
-		if ev.changed(before) && !c.DryRun {
-			rec.Add(ev.set)
-			if ev.isNew || ev.set.Namespace != before.Namespace || ev.set.Task != before.Task {
-				svc.AddLabelGroups(rec, ev.set)
-			}
-			svc.endDelays(rec, before, ev.set)
+		if !c.DryRun {
+			svc.addConfigured(ev, before)
 		}
-		lsn = svc.Commit(rec)
+		lsn = svc.Commit(ev.rec)
 		out = svc.configureResult(&c, ev, before)
 	})
 	if refused != nil {
@@ -75,8 +70,16 @@ type plannedConfigure struct {
 	isNew bool
 }
 
-func (ev *plannedConfigure) changed(before *state.QueueSet) bool {
-	return ev.isNew || *ev.set != *before
+// addConfigured adds the events of a plan to its record, if it changes anything.
+func (svc *Service) addConfigured(ev *plannedConfigure, before *state.QueueSet) {
+	if !ev.isNew && *ev.set == *before {
+		return
+	}
+	ev.rec.Add(ev.set)
+	if ev.isNew || ev.set.Namespace != before.Namespace || ev.set.Task != before.Task {
+		svc.AddLabelGroups(ev.rec, ev.set)
+	}
+	svc.endDelays(ev.rec, before, ev.set)
 }
 
 // planConfigure returns the queue after and before the request.

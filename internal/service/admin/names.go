@@ -13,7 +13,7 @@ import (
 func (svc *Service) findQueue(tenant queend.ID, name string) (*state.Queue, error) {
 	q := svc.State.Queue(tenant, name)
 	if q == nil || q.IsInternal() {
-		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no queue %.200q", name))
+		return nil, engine.NoSuchQueue(name)
 	}
 	return q, nil
 }

@@ -148,9 +148,10 @@ func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend
 	if s.damaged {
 		lookup = nil
 	}
-	pos, ready := delivery.PositionOf(lookup, p.Queue.Groups[s.req.Group], p)
-	sum.Skipped += p.CountFor(s.req.Group, pos.Next, target)
-	sum.Repeated += p.CountFor(s.req.Group, target, pos.Next)
+	g := p.Queue.Groups[s.req.Group]
+	pos, ready := delivery.PositionOf(lookup, g, p)
+	sum.Skipped += pos.Count(g, p, pos.Next, target)
+	sum.Repeated += p.CountFor(g.Name, target, p.End) - pos.Count(g, p, max(target, pos.Next), p.End)
 	return ready || s.damaged
 }
 

@@ -139,7 +139,7 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.E
 		inflight := old.Clone().Inflight
 		next.LastDelivery, entry.Retries, entry.Attempts = old.LastDelivery, inflight.Retry, inflight.Attempts
 		entry.LastError = old.LastError(entry.At)
-		next.Inflight = &state.Inflight{Errors: inflight.Errors} // later messages keep their errors
+		next.Inflight = &state.Inflight{Errors: inflight.Errors, Marks: inflight.Marks} // those of later messages stay
 		next.Normalize()
 	}
 	if x.req.DeadLetter {

@@ -241,6 +241,7 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 		cursor: target.cursor, opts: &target.Partition.Queue.Options, now: a.rec.Timestamp, ownsLease: ownsLease, fallback: a.fallback,
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
+	s.singly = s.opts.AckIndividually && !target.Group.Conflation
 	if a.svc.Config.APIDefaults >= 2 {
 		s.retryDelay = s.opts.RetryDelay
 	}
@@ -336,12 +337,12 @@ func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
 	if cur.Leased(a.rec.Timestamp) && lo < cur.Inflight.AttemptStart && cur.Inflight.AttemptStart <= hi {
 		// Search the batch first. Messages between the cursor and the batch were removed, so a
 		// reused id means the one that was delivered.
-		if at, found = a.findOffset(target, txn, within, cur.Inflight.AttemptStart, hi); !found {
+		if at, found = a.findPending(target, txn, within, cur.Inflight.AttemptStart, hi); !found {
 			within, hi = since, cur.Inflight.AttemptStart-1
 		}
 	}
 	if !found {
-		at, found = a.findOffset(target, txn, within, lo, hi)
+		at, found = a.findPending(target, txn, within, lo, hi)
 	}
 	if !found {
 		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
@@ -394,6 +395,18 @@ func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi 
 		return lo, true
 	}
 	return m.Offset, m.Found
+}
+
+// findPending is findOffset, but for an id that is reused it prefers a message that is not marked as done.
+func (a *ackPlan) findPending(target *ackTarget, txn []byte, since int64, lo, hi queend.Offset) (queend.Offset, bool) {
+	at, found := a.findOffset(target, txn, since, lo, hi)
+	for marks, more := target.cursor.Marks(), found; more && a.ready && marks.IsDone(at); {
+		var later queend.Offset
+		if later, more = a.findOffset(target, txn, since, marks.Next(at), hi); more {
+			at = later
+		}
+	}
+	return at, found
 }
 
 func countAcks(t *traffic.Traffic, items []settleItem, results []AckResult) {

@@ -14,6 +14,8 @@ type Batch struct {
 	ackRequests, ackMessages uint64
 	acked                    []delivery.GroupPartition
 	pops                     []*popPlan
+	settled                  bool  // it has a SettleRequest
+	leaseEnd                 int64 // the earliest end in the future that such a request has set, or 0
 }
 
 // AckInBatch is Ack without any waiting. It returns ErrMustWait, and changes nothing, if
@@ -43,6 +45,9 @@ func (batch *Batch) addAck(results []AckResult) {
 
 // CheckLeases refuses a durable batch if one of the leases that it has granted is over already.
 func (svc *Service) CheckLeases(batch *Batch) error {
+	if svc.Outlasted(batch.leaseEnd) {
+		return engine.ErrLeaseOutlasted
+	}
 	for _, p := range batch.pops {
 		if svc.Outlasted(p.leaseEnd) {
 			return engine.ErrLeaseOutlasted
@@ -63,7 +68,7 @@ func (svc *Service) CountBatch(batch *Batch) {
 // CanDelay reports whether a batch holds only acks whose responses can wait without delaying a
 // message.
 func (svc *Service) CanDelay(batch *Batch) (can bool) {
-	if len(batch.acked) == 0 || len(batch.pops) > 0 {
+	if len(batch.acked) == 0 || len(batch.pops) > 0 || batch.settled {
 		return false
 	}
 	svc.Locked(func() { can = !slices.ContainsFunc(batch.acked, needsItsConsumer) })

@@ -27,14 +27,14 @@ type cursorKey struct {
 // batchIDBytes bounds the cache of batchIDs. On a miss, the store is searched.
 const batchIDBytes = 16 << 20
 
-// batchIDsOf copies the ids of one or more consecutive messages, or returns nil if they exceed the
-// cache.
+// batchIDsOf copies the ids of one or more messages. It returns nil if they exceed the cache, or are not
+// consecutive.
 func batchIDsOf(messages []Delivered) *batchIDs {
 	size := 0
 	for i := range messages {
 		size += len(messages[i].TxnID)
 	}
-	if size > batchIDBytes {
+	if size > batchIDBytes || int(messages[len(messages)-1].Offset-messages[0].Offset) >= len(messages) {
 		return nil
 	}
 	slots := 4
@@ -88,9 +88,9 @@ func (b *batchIDs) id(i uint32) []byte {
 	return b.text[from:b.ends[i]]
 }
 
-// cacheBatchIDs caches the ids that a pop has leased.
+// cacheBatchIDs caches the ids that a pop has leased. Receipts have offsets, and need none.
 func (p *popPlan) cacheBatchIDs() {
-	if p.result.LeaseID.IsZero() {
+	if p.result.LeaseID.IsZero() || p.req.Receive != nil {
 		return
 	}
 	rest := p.result.Messages

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -163,8 +164,9 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	if c.readsAhead {
 		limit += maxExpired
 	}
-	// A batch is consecutive, so it ends before a message that is reserved for another group.
-	limit = int(reserved.Until(c.group.Name, from, min(from+queend.Offset(limit), c.partition.End)) - from)
+	// A batch ends before a message that is reserved for another group.
+	marks := c.pos.Cursor.Marks()
+	limit = int(reserved.Until(c.group.Name, from, min(endOfBatch(marks, from, limit), c.partition.End)) - from)
 	switch {
 	case c.partition.InTail(from):
 		c.msgs = readFromTail(c.partition, from, limit, maxBytes)
@@ -177,6 +179,9 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		return outcomeLoad
 	}
 	c.from = from
+	if len(marks.DoneFrom(from)) > 0 {
+		c.msgs = slices.DeleteFunc(slices.Clone(c.msgs), func(m segment.Message) bool { return marks.IsDone(m.Offset) })
+	}
 	if v := p.visibleOnly(c, visible); v != outcomeReady || !c.readsAhead && !c.partition.ExpiresFrom(from) {
 		return v
 	}
@@ -185,6 +190,23 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		return p.prepare(c, maxBytes)
 	}
 	return outcomeReady
+}
+
+// maxPassed bounds the messages that a claim reads only to leave them out, because they are done (A19).
+const maxPassed = 256
+
+// endOfBatch returns the offset after the first n messages from an offset on that are not done, or an earlier
+// one if too many are done in between.
+func endOfBatch(marks *state.Marks, from queend.Offset, n int) queend.Offset {
+	end, passed := from+queend.Offset(n), queend.Offset(0)
+	for _, done := range marks.DoneFrom(from) {
+		size := done.Last + 1 - done.First
+		if passed += size; done.First >= end || passed > maxPassed {
+			return min(end, done.First)
+		}
+		end += size
+	}
+	return end
 }
 
 // isolated reports whether a message must be delivered alone, because the queue has a delivery

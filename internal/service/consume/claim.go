@@ -248,7 +248,7 @@ func (p *popPlan) claim() bool {
 	lease := svc.MintID(rec.Timestamp)
 	left, bytes, other := p.limits.batch, svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	rest := p.picked[:0]
-	var taken []*candidate
+	var taken, spent []*candidate
 	for _, c := range p.picked {
 		if left <= 0 || bytes <= 0 || other <= 0 || !p.limit(c, left) {
 			rest = append(rest, c)
@@ -269,6 +269,10 @@ func (p *popPlan) claim() bool {
 				continue
 			}
 			v = readyIf(len(c.msgs) > 0)
+		}
+		if v == outcomeReady && len(c.msgs) > 0 && p.isSpent(c, &c.msgs[0]) {
+			spent = append(spent, c)
+			continue
 		}
 		if v == outcomeReady && len(c.msgs) > 0 && c.taking.Overrated(c.pos.Next) {
 			p.cursorMoved, rest = true, append(rest, c)
@@ -295,6 +299,12 @@ func (p *popPlan) claim() bool {
 	for _, c := range taken {
 		p.drop(c, len(c.msgs))
 	}
+	for _, c := range spent {
+		p.redrive(c)
+	}
+	if len(spent) > 0 {
+		svc.producer.Capacity.MakeRoom()
+	}
 	if len(p.result.Messages) > 0 {
 		p.returnCandidates()
 		return true
@@ -308,6 +318,7 @@ func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 		p.cursorMoved = true
 		cur := c.copyCursor()
 		cur.Committed = c.partition.End - 1
+		cur.Normalize()
 		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
 		return
 	}
@@ -324,7 +335,7 @@ func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 	if !p.req.AutoAck {
 		attempt = int(cur.Inflight.Attempts)
 	}
-	from := &DeliveredFrom{Queue: c.partition.Queue.Name, Partition: c.partition.Name, PartitionUUID: c.partition.UUID, Attempt: attempt}
+	from := &DeliveredFrom{Queue: c.partition.Queue.Name, Partition: c.partition.Name, PartitionUUID: c.partition.UUID, Attempt: attempt, marks: cur.Marks()}
 	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
 	for i := range c.msgs {
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
@@ -358,10 +369,8 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	if p.req.AutoAck {
 		cur.Committed = last
 		if cur.Inflight != nil {
-			cur.Inflight = &state.Inflight{Retry: cur.Inflight.Retry}
-			if cur.Inflight.Retry == 0 {
-				cur.Inflight = nil
-			}
+			cur.Inflight = &state.Inflight{Retry: cur.Inflight.Retry, Marks: cur.Inflight.Marks}
+			cur.Normalize()
 		}
 		return cur
 	}
@@ -371,10 +380,16 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	inflight := cur.Inflight
 	p.countAttempt(inflight, c, last)
 	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
-	p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), inflight.LeaseUntil)
+	if inflight.LeaseUntil > now {
+		p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), inflight.LeaseUntil)
+	}
 	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
 	inflight.Conflated = c.group.Conflation
 	inflight.NotBefore = 0
+	if p.req.Receive != nil {
+		inflight.Marks = countReceived(inflight.Marks, c.msgs, now)
+	}
+	cur.PassMarks()
 	return cur
 }
 
@@ -406,12 +421,13 @@ func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last quee
 
 // leaseLength is how long the lease of a claim lasts (R5), in microseconds.
 func (p *popPlan) leaseLength(q *state.Queue) int64 {
-	seconds := p.req.LeaseSeconds
-	if seconds <= 0 && !p.req.Discovery {
-		seconds = q.Options.LeaseTime
-	}
-	if seconds <= 0 {
-		seconds = state.ImplicitLeaseSeconds
+	seconds := max(p.req.LeaseSeconds, 0)
+	switch {
+	case p.req.Receive != nil:
+	case p.req.Discovery:
+		seconds = cmp.Or(seconds, state.ImplicitLeaseSeconds)
+	default:
+		seconds = cmp.Or(seconds, q.Options.LeaseTime, state.ImplicitLeaseSeconds)
 	}
 	return min(seconds, maxLeaseSeconds) * state.Second
 }

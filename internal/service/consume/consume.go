@@ -62,6 +62,7 @@ type PopRequest struct {
 	Conflation   bool
 	Autopilot    bool
 	Caller       delivery.Caller
+	Receive      *Receive // nil for an ordinary pop
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
 	// stop ends the watch. StillThere is checked before a claim if the pop has waited for messages,
 	// for a full batch or for another pop's read. Either may be nil.
@@ -92,6 +93,7 @@ type DeliveredFrom struct {
 	Partition     string
 	PartitionUUID queend.ID
 	Attempt       int
+	marks         *state.Marks
 }
 
 // AutopilotChoice holds the limits that autopilot chose (R78).

@@ -7,7 +7,8 @@
 //
 // A pop takes ready partitions from package delivery, reads their messages and claims them under a
 // lease. An ack resolves transaction ids to offsets, and settles them. Acks are cumulative: completing
-// a message completes all before it in its partition.
+// a message completes all before it in its partition. Individual acks and receipts instead leave marks in
+// the cursor, which claims pass over.
 //
 //	pop.go, popfill.go, autopilot.go   a pop: claiming or waiting, and the size of its batch
 //	candidate.go, claim.go             what one partition can deliver, and taking it
@@ -15,6 +16,7 @@
 //	ack.go, ackplan.go, batchids.go    an ack: finding the messages that it names
 //	settle.go                          the cursor after an ack, retries and dead letters
 //	repeatnack.go, workererrors.go     what a cursor remembers of a failure
+//	receive.go, receipts.go            a pop whose messages are counted, timed and completed one by one
 //	lease.go, takeover.go              extending and releasing leases, and moving them after an election
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers
 //	cycle.go, cycleack.go              the same for a stream processor

@@ -3,6 +3,7 @@ package consume
 import (
 	"slices"
 
+	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 	"queend/internal/core/traffic"
@@ -43,19 +44,12 @@ func (p *popPlan) passExpired(rec *state.Record, c *candidate) bool {
 	before := c.copyCursor()
 	for i := range c.expired {
 		m := &c.expired[i]
-		p.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
+		p.examine(m)
 		if c.partition.Queue.Options.FileExpired {
 			p.fileExpired(rec, c, &before, m)
 		}
 	}
-	cur := before.Clone()
-	cur.Committed = c.expired[len(c.expired)-1].Offset
-	cur.Inflight.Release()
-	cur.Inflight.Retry, cur.Inflight.NotBefore = 0, 0
-	if cur.Inflight.AttemptEnd <= cur.Committed {
-		cur.Inflight.ResetAttempts()
-	}
-	cur.Normalize()
+	cur := movedPast(&before, c.expired[len(c.expired)-1].Offset)
 	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
 	c.from = cur.Committed + 1
 	c.pos = delivery.Position{Cursor: cur, Committed: cur.Committed, Next: c.from}
@@ -63,6 +57,24 @@ func (p *popPlan) passExpired(rec *state.Record, c *candidate) bool {
 	delivery.Of(c.group).Expired += uint64(len(c.expired))
 	traffic.NoteChange(c.partition.Queue)
 	return true
+}
+
+// movedPast returns an unleased cursor after a claim has passed the messages up to last without delivering them.
+func movedPast(before *state.Cursor, last queend.Offset) *state.Cursor {
+	cur := before.Clone()
+	cur.Committed = last
+	cur.Inflight.Release()
+	cur.Inflight.Retry, cur.Inflight.NotBefore = 0, 0
+	if cur.PassMarks(); cur.Inflight.AttemptEnd <= cur.Committed {
+		cur.Inflight.ResetAttempts()
+	}
+	cur.Normalize()
+	return cur
+}
+
+// examine counts a message that is passed instead of delivered towards MaxExamined.
+func (p *popPlan) examine(m *segment.Message) {
+	p.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
 }
 
 // fileExpired makes an expired message a dead letter, with the counts of its earlier deliveries.

@@ -34,10 +34,16 @@ func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, 
 		})
 		lsn = svc.CommitWithTime(rec)
 	})
-	if err = svc.Await(ctx, lsn); err == nil && svc.Outlasted(earliest) {
-		err = engine.ErrLeaseOutlasted
+	return renewed, earliest, svc.awaitLease(ctx, lsn, earliest)
+}
+
+// awaitLease is Await for a record that has extended leases, of which the first ends at earliest (CL16).
+func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int64) error {
+	err := svc.Await(ctx, lsn)
+	if err == nil && svc.Outlasted(earliest) {
+		return engine.ErrLeaseOutlasted
 	}
-	return renewed, earliest, err
+	return err
 }
 
 // Release ends a lease early, and returns the number of its partitions. As after a retry, the
@@ -116,7 +122,7 @@ func unclaimed(cur, before *state.Cursor) *state.Cursor {
 		next.LastDelivery = before.LastDelivery
 	}
 	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
-	next.Inflight.Errors = cur.Inflight.Errors
+	next.Inflight.Errors, next.Inflight.Marks = cur.Inflight.Errors, cur.Marks().WithReceived(before.Marks().ReceivedFrom(0))
 	next.Normalize()
 	return next
 }

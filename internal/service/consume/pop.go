@@ -57,7 +57,7 @@ type popPlan struct {
 	rounds      int          // calls of requestMoreReads so far, up to maxRounds
 	failed      error        // a rejection, or the result of damageError
 	cursorMoved bool         // a cursor moved, or a priority fell, without a delivery: try again
-	filed       bool         // expired messages have become dead letters since the last read
+	filed       bool         // messages have become dead letters or were redriven since the last read
 	examined    int          // ready queue entries that this attempt has examined, up to MaxExamined
 	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn         queend.LSN
@@ -134,6 +134,9 @@ func checkPop(r *PopRequest) error {
 	if r.Conflation && r.AutoAck {
 		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with autoAck (commitOnDelivery)")
 	}
+	if r.Receive != nil && (r.Discovery || r.AutoAck || r.Group != state.QueueMode || r.Batch < 1 || r.Batch > maxReceived) {
+		return engine.Refuse(engine.CodeBadRequest, "a receive leases 1 to 10 messages of one queue for its default group")
+	}
 	if err := checkWorker(r.Caller.Worker); err != nil {
 		return err
 	}
@@ -201,7 +204,7 @@ func (p *popPlan) start() {
 		timeout = p.svc.Config.DefaultTimeoutMS
 	}
 	timeout = min(timeout, state.MaxPopTimeoutMS)
-	if timeout > 2*p.svc.Config.ReplyMarginMS {
+	if timeout > 2*p.svc.Config.ReplyMarginMS && p.req.Receive == nil {
 		timeout -= p.svc.Config.ReplyMarginMS
 	}
 	p.deadline = now + timeout*state.Millisecond

@@ -10,6 +10,11 @@ import (
 // rejected only if it would decide where a new group starts.
 func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 	q := svc.State.Queue(r.Tenant, r.Queue)
+	if r.Receive != nil {
+		if err := svc.checkReceive(q, r.Queue); err != nil {
+			return nil, err
+		}
+	}
 	if q != nil {
 		if g := q.Groups[r.Group]; g != nil && g.Popped {
 			return g, nil

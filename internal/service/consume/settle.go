@@ -19,6 +19,7 @@ const (
 	errFlush         = "ack flush failed; lease will expire and redeliver"
 	errLeaseRequired = "lease required"
 	errDelayStatus   = "delayMs applies to failed and retry"
+	errTooManyGaps   = "too many messages of the partition are completed out of order: complete earlier ones first"
 	errDelayRange    = "delayMs must be between 0 and 86400000"
 )
 
@@ -41,6 +42,7 @@ type settling struct {
 	opts      *state.Options
 	now       int64        // microseconds
 	ownsLease bool         // the call names the live lease
+	singly    bool         // an item settles its own message and no other (A19)
 	items     []settleItem // in request order
 	fallback  string       // first error text of the whole call (R30)
 	// retryDelay is the delay in milliseconds after a failure if the queue has no backoff.
@@ -75,16 +77,24 @@ type verdict struct {
 // advance says how far the cursor moves, and what stopped it (R23, R26).
 type advance struct {
 	cursor    queend.Offset
-	highest   queend.Offset // highest completed offset, NoOffset when none
-	terminal  []*verdict    // the messages that are filed or dropped, in the order of their offsets
-	redeliver *verdict      // the first message to redeliver, or nil
-	rejected  *verdict      // the message that retention removed before it could be filed (R31), or nil
+	marks     *state.Marks // of the cursor afterwards
+	terminal  []*verdict   // the messages that are filed or dropped, in the order of their offsets
+	redeliver *verdict     // the first message to redeliver, or nil
+	rejected  *verdict     // the message that retention removed before it could be filed (R31), or nil
 }
 
 // settle moves the cursor, and decides retries and dead letters (R22-R31, R72).
 func (s *settling) settle() settlement {
 	verdicts := s.verdicts()
-	adv := s.advance(verdicts)
+	var adv advance
+	if s.singly {
+		adv = s.advanceSingly(verdicts)
+	} else {
+		adv = s.advance(verdicts)
+	}
+	if adv.marks != nil && len(adv.marks.Done) > max(state.MaxDoneRanges, len(s.cursor.Marks().DoneFrom(0))) {
+		return settlement{cursor: s.cursor, results: refuseAll(len(s.items), errTooManyGaps)}
+	}
 	next, released, whole := s.next(&adv, verdicts)
 	out := settlement{cursor: next, results: s.results(&adv, released)}
 	for _, v := range adv.terminal {
@@ -109,7 +119,7 @@ func (s *settling) verdicts() []verdict {
 	all := slices.Grow(s.scratch[:0], len(s.items))
 	for i := range s.items {
 		it := &s.items[i]
-		if it.refused != "" || it.at <= s.cursor.Committed {
+		if it.refused != "" || s.cursor.IsDone(it.at) {
 			continue
 		}
 		v := verdict{at: it.at, signal: it.signal, text: it.text, delay: -1}
@@ -148,10 +158,10 @@ func (v *verdict) join(other *verdict) {
 // that are filed or dropped, as long as every offset on the way is named or lies below a completed
 // one.
 func (s *settling) advance(verdicts []verdict) advance {
-	adv := advance{cursor: s.cursor.Committed, highest: queend.NoOffset}
+	adv, highest := advance{cursor: s.cursor.Committed, marks: s.cursor.Marks()}, queend.NoOffset
 	for i := range verdicts {
 		if verdicts[i].signal == Completed {
-			adv.highest = verdicts[i].at
+			highest = verdicts[i].at
 		}
 	}
 	for i := range verdicts {
@@ -159,7 +169,7 @@ func (s *settling) advance(verdicts []verdict) advance {
 		if v.signal == Completed {
 			continue
 		}
-		reach := max(adv.cursor, min(adv.highest, v.at-1))
+		reach := adv.marks.Next(max(adv.cursor, min(highest, v.at-1))+1) - 1
 		switch {
 		case len(adv.terminal) > 0 && reach < v.at-1:
 			adv.cursor = reach
@@ -174,7 +184,32 @@ func (s *settling) advance(verdicts []verdict) advance {
 		adv.cursor = v.at
 		adv.terminal = append(adv.terminal, v)
 	}
-	adv.cursor = max(adv.cursor, adv.highest)
+	adv.cursor = adv.marks.Next(max(adv.cursor, highest)+1) - 1
+	return adv
+}
+
+// advanceSingly marks the messages that are completed, filed or dropped, and moves the cursor only as far as
+// they are consecutive.
+func (s *settling) advanceSingly(verdicts []verdict) (adv advance) {
+	var done []queend.Offset
+	for i := range verdicts {
+		switch v := &verdicts[i]; {
+		case v.signal == Completed:
+			done = append(done, v.at)
+		case !s.isTerminal(v):
+			adv.redeliver = cmp.Or(adv.redeliver, v)
+		case adv.rejected != nil || s.files(v) && s.gone[v.at]:
+			adv.rejected = cmp.Or(adv.rejected, v)
+		default:
+			adv.terminal, done = append(adv.terminal, v), append(done, v.at)
+		}
+	}
+	cur := s.cursor.Clone()
+	if len(done) > 0 {
+		cur.Inflight.Marks = cur.Marks().WithDone(done...)
+		cur.PassMarks()
+	}
+	adv.cursor, adv.marks = cur.Committed, cur.Marks()
 	return adv
 }
 
@@ -219,9 +254,9 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 	inflight := cur.Inflight
 	end := inflight.SpanEnd()
 	held := !inflight.Lease.IsZero()
-	cur.Committed = adv.cursor
+	cur.Committed, inflight.Marks = adv.cursor, adv.marks
 	switch {
-	case adv.rejected != nil && adv.cursor == s.cursor.Committed:
+	case adv.rejected != nil && adv.cursor == s.cursor.Committed && adv.marks == s.cursor.Marks():
 		return s.cursor, false, false
 	case adv.rejected != nil:
 		// The lease is left to expire (R31).
@@ -239,14 +274,12 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 		if s.ownsLease {
 			cur.Settled, cur.SettledFrom, cur.SettledTo = inflight.Lease, s.batchStart(), end
 		}
-		*inflight = state.Inflight{
-			Isolate: inflight.Isolate, HeadOffset: inflight.HeadOffset, HeadAttempts: inflight.HeadAttempts, Errors: inflight.Errors,
-		}
+		inflight.EndBatch()
 		released, whole = held, true
-	case !s.ownsLease:
+	case !s.ownsLease && adv.cursor > s.cursor.Committed:
 		inflight.NotBefore = 0 // completing without a lease ends a retry delay (A2)
 	}
-	if s.opts.RetryPerMessage && inflight.RetryFor <= cur.Committed {
+	if s.opts.RetryPerMessage && cur.IsDone(inflight.RetryFor) {
 		inflight.Retry = 0
 	}
 	cur.Normalize()
@@ -331,9 +364,9 @@ func (s *settling) results(adv *advance, released bool) []AckResult {
 		switch {
 		case it.refused != "":
 			r.Error = it.refused
-		case it.at <= s.cursor.Committed && it.signal == Completed:
+		case s.cursor.IsDone(it.at) && it.signal == Completed:
 			r.Success, r.Noop = true, true
-		case it.at <= s.cursor.Committed:
+		case s.cursor.IsDone(it.at):
 			r.Error = errPassed
 		case adv.rejected != nil && adv.rejected.at == it.at:
 			r.Error = errRejected

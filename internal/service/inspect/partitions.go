@@ -194,7 +194,7 @@ func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPart
 		}
 		if s.state == Leased {
 			row.Holder = svc.delivery.Holder(s.cursor)
-			row.LeasedMessages = p.CountFor(g.Name, s.head, s.inflight().BatchEnd+1)
+			row.LeasedMessages = delivery.Position{Cursor: s.cursor}.Count(g, p, s.head, s.inflight().BatchEnd+1)
 		}
 	})
 	if stored != "" {

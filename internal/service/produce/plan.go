@@ -99,7 +99,7 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 	if !tg.noteChoice(it, &out) {
 		return out, true
 	}
-	if len(it.TxnID) > 0 {
+	if len(it.TxnID) > 0 && !it.unchecked {
 		if i, known := tg.repeated(&item); known {
 			out.Status, out.ID, out.Offset = PushDuplicate, tg.items[i].id, tg.first+queend.Offset(i)
 			out.Repeat = true

@@ -5,7 +5,8 @@
 // push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
 // files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
 // stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread queue the plan
-// chooses the partition (spread.go). Priorities and lifetimes are checked in terms.go.
+// chooses the partition (spread.go). Priorities and lifetimes are checked in terms.go. A send (send.go) finds
+// duplicates across partitions.
 package produce
 
 import (
@@ -65,6 +66,7 @@ type PushItem struct {
 	byClient     bool      // the client, not the broker, has encrypted Payload
 	confidential bool      // see MarkConfidential
 	placed       bool      // see KeepPartition
+	unchecked    bool      // it is no duplicate, whatever its TxnID
 }
 
 // MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a

@@ -94,7 +94,7 @@ func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *s
 	row.Partition = p.Name
 	held, ready := svc.heldBackFrom(lookup, p, &s, now, began)
 	if group != nil && p.Queue.Groups[*group] != nil {
-		row.Delayed = p.CountFor(*group, held, p.End)
+		row.Delayed = s.Count(p.Queue.Groups[*group], p, held, p.End)
 	} else {
 		row.Delayed = int64(max(p.End-held, 0))
 	}

@@ -25,6 +25,7 @@ const (
 type statusView struct {
 	partition *state.Partition
 	done      queend.Offset // messages up to here are completed
+	marks     *state.Marks  // and these, if one group alone decides that
 	leased    []heldLease
 	dead      []state.Address // sorted; may include other partitions
 }
@@ -52,8 +53,12 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only st
 		if s.held.size() > 0 && ok {
 			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Inflight.LeaseUntil, g})
 		}
-		if (only != "" || queueMode == nil || !queueMode.Popped || g == queueMode) && (first || s.Next <= v.done) {
-			v.done, first = s.Next-1, false
+		switch {
+		case only == "" && queueMode != nil && queueMode.Popped && g != queueMode:
+		case first:
+			v.done, v.marks, first = s.Next-1, s.Cursor.Marks(), false
+		default:
+			v.done, v.marks = min(v.done, s.Next-1), nil
 		}
 	}
 	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.group.ID, y.group.ID) })
@@ -65,7 +70,7 @@ func (v *statusView) status(off queend.Offset) MessageStatus {
 	switch {
 	case v.isDead(off):
 		return StatusDeadLetter
-	case off <= v.done:
+	case off <= v.done || v.marks.IsDone(off):
 		return StatusCompleted
 	case v.lease(off) != nil:
 		return StatusProcessing
@@ -102,6 +107,10 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 		}
 	}
 	edge(v.done)
+	for _, done := range v.marks.DoneFrom(0) {
+		edge(done.Last)
+		edge(done.First - 1)
+	}
 	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {
 		edge(v.dead[i-1].Offset)
 	}

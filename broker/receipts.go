@@ -1,0 +1,64 @@
+package broker
+
+import (
+	"context"
+	"iter"
+
+	"queend"
+	"queend/internal/service/admin"
+	"queend/internal/service/consume"
+	"queend/internal/service/produce"
+)
+
+// What an API needs whose clients settle each message by itself, such as that of Amazon SQS
+// (docs/rules/sqs-rules.md). None of it creates a queue, except EditQueue.
+type (
+	QueueSetup    = admin.QueueSetup
+	QueueEdit     = admin.QueueEdit
+	SendRequest   = produce.SendRequest
+	Sent          = produce.Sent
+	Receive       = consume.Receive
+	Receipt       = consume.Receipt
+	ReceiptChange = consume.ReceiptChange
+	ReceiptStatus = consume.ReceiptStatus
+	SettleRequest = consume.SettleRequest
+)
+
+// The values of ReceiptStatus.
+const (
+	ReceiptApplied = consume.ReceiptApplied
+	ReceiptDone    = consume.ReceiptDone
+	ReceiptStale   = consume.ReceiptStale
+	ReceiptTooLong = consume.ReceiptTooLong
+)
+
+// QueueSetup returns the options and annotations of a queue, or a *Refusal with CodeNotFound.
+func (b *Broker) QueueSetup(tenant queend.ID, name string) (QueueSetup, error) {
+	return b.admin.Setup(tenant, name)
+}
+
+// QueueSetups yields the setups of the queues in the scope of ctx, sorted by name.
+func (b *Broker) QueueSetups(ctx context.Context, tenant queend.ID) iter.Seq[QueueSetup] {
+	return func(yield func(QueueSetup) bool) { b.admin.Setups(ctx, tenant, yield) }
+}
+
+// EditQueue creates or changes a queue atomically, by what edit returns for its present setup, or for nil if it does
+// not exist. edit runs under the state lock, so it must be quick and must not call the broker.
+func (b *Broker) EditQueue(ctx context.Context, tenant queend.ID, name string, edit func(*QueueSetup) (QueueEdit, error)) error {
+	return b.admin.EditQueue(ctx, tenant, name, edit)
+}
+
+// Send stores a few messages in one record, and finds duplicates among all partitions of their queue.
+func (b *Broker) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
+	return b.producer.Send(ctx, r)
+}
+
+// ForgetSendKeys makes a queue accept the keys of earlier sends again.
+func (b *Broker) ForgetSendKeys(ctx context.Context, tenant queend.ID, queue string) error {
+	return b.producer.ForgetKeys(ctx, tenant, queue)
+}
+
+// Settle completes single messages that a pop with Receive has delivered, or sets the ends of their timeouts.
+func (b *Broker) Settle(ctx context.Context, r *SettleRequest) ([]ReceiptStatus, error) {
+	return b.consumer.Settle(ctx, r)
+}

@@ -1,0 +1,112 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// QueueSetup is how a queue is set up.
+type QueueSetup struct {
+	Name    string
+	Created int64 // in wall time
+	Options state.Options
+	// Annotations are texts that another API keeps with the queue. The map must not be changed.
+	Annotations map[string]string
+}
+
+// QueueEdit is a change of a QueueSetup.
+type QueueEdit struct {
+	Settings    []state.Setting   // other options stay
+	Annotations map[string]string // replace all; nil: they stay
+}
+
+// maxAnnotationBytes bounds the names and values of a queue's annotations together.
+const maxAnnotationBytes = 64 << 10
+
+// Setup returns the setup of a queue, or a refusal with CodeNotFound.
+func (svc *Service) Setup(tenant queend.ID, name string) (s QueueSetup, err error) {
+	svc.Locked(func() {
+		var q *state.Queue
+		if q, err = svc.findQueue(tenant, name); err == nil {
+			s = svc.setupOf(q)
+		}
+	})
+	return s, err
+}
+
+// Setups yields the setups of a tenant's queues in the scope of ctx, sorted by name.
+func (svc *Service) Setups(ctx context.Context, tenant queend.ID, yield func(QueueSetup) bool) {
+	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
+		if s, err := svc.Setup(tenant, q.Name); err == nil && !yield(s) {
+			return
+		}
+	}
+}
+
+func (svc *Service) setupOf(q *state.Queue) QueueSetup {
+	return QueueSetup{Name: q.Name, Created: svc.State.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations}
+}
+
+// EditQueue changes the setup of a queue atomically, by what edit returns for the present one. edit runs under the
+// state lock, and its error is returned as it is. It gets nil if the queue does not exist. The queue is then
+// created, with its default group, so that retention waits for that group from the first message on.
+func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string, edit func(*QueueSetup) (QueueEdit, error)) error {
+	err := engine.CheckNames(name, "", state.QueueMode)
+	if err != nil {
+		return err
+	}
+	var lsn queend.LSN
+	svc.Locked(func() {
+		var present *QueueSetup
+		if q := svc.State.Queue(tenant, name); q != nil {
+			present = new(svc.setupOf(q))
+		}
+		var e QueueEdit
+		if e, err = edit(present); err == nil {
+			lsn, err = svc.commitEdit(&Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}, present, e.Annotations)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return svc.Await(ctx, lsn)
+}
+
+func (svc *Service) commitEdit(c *Configure, present *QueueSetup, annotations map[string]string) (queend.LSN, error) {
+	ev, before, err := svc.planConfigure(c)
+	if err != nil {
+		return 0, err
+	}
+	if ev.set.Options.EncryptionEnabled && !before.Options.EncryptionEnabled && !svc.Keys.HasKey {
+		return 0, engine.Refuse(engine.CodeBadRequest, "the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
+	}
+	if ev.isNew || len(c.Settings) > 0 {
+		svc.addConfigured(ev, before)
+	}
+	if ev.isNew {
+		ev.rec.Add(svc.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
+	}
+	if annotations != nil && (present == nil || !maps.Equal(annotations, present.Annotations)) {
+		if err := svc.checkAnnotations(annotations); err != nil {
+			return 0, err
+		}
+		ev.rec.Add(state.Annotate(ev.set.ID, annotations))
+	}
+	return svc.Commit(ev.rec), nil
+}
+
+func (svc *Service) checkAnnotations(annotations map[string]string) error {
+	size := 0
+	for name, value := range annotations {
+		size += len(name) + len(value)
+	}
+	if size > maxAnnotationBytes {
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("the annotations of a queue may have at most %d KiB", maxAnnotationBytes>>10))
+	}
+	return svc.RequireFormat(state.FormatSteady)
+}

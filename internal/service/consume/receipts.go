@@ -1,0 +1,174 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+)
+
+// Receipt names one delivery of a message by a receive.
+type Receipt struct {
+	Partition queend.ID
+	Offset    queend.Offset
+	Lease     queend.ID
+}
+
+// ReceiptChange completes the message of a receipt, or else sets the end of its timeout.
+type ReceiptChange struct {
+	Receipt
+	Complete bool
+	Seconds  int64 // from now; the timeout may also become shorter
+}
+
+// SettleRequest changes messages that receives from one queue have delivered.
+type SettleRequest struct {
+	Tenant  queend.ID
+	Queue   string
+	Changes []ReceiptChange
+	// Late accepts a receipt whose timeout has ended, as long as its partition has not been claimed since.
+	Late bool
+	// MaxSeconds is how long after its receive a timeout may end.
+	MaxSeconds int64
+}
+
+// ReceiptStatus is the result of a ReceiptChange. Only ReceiptApplied has changed anything.
+type ReceiptStatus uint8
+
+// The values of ReceiptStatus.
+const (
+	_ ReceiptStatus = iota
+	ReceiptApplied
+	ReceiptDone    // the message was completed or removed before
+	ReceiptStale   // its timeout has ended, or it was delivered again
+	ReceiptTooLong // the timeout would end after MaxSeconds
+)
+
+// Settle applies changes in their order and in one record, and returns their results once they are durable.
+// Completing a message never completes another, and nothing charges the retry budget (SQ38 to SQ41).
+func (svc *Service) Settle(ctx context.Context, r *SettleRequest) ([]ReceiptStatus, error) {
+	var batch Batch
+	results, lsn := svc.SettleInBatch(&batch, r)
+	if err := svc.awaitLease(ctx, lsn, batch.leaseEnd); err != nil {
+		return nil, err
+	}
+	svc.CountBatch(&batch)
+	return results, nil
+}
+
+// SettleInBatch is Settle without the wait for lsn. The caller makes the batch durable.
+func (svc *Service) SettleInBatch(batch *Batch, r *SettleRequest) (results []ReceiptStatus, lsn queend.LSN) {
+	x := receiptPlan{ackPlan: svc.newAckPlan(r.Tenant, ""), req: r, batch: batch}
+	defer x.release()
+	results = make([]ReceiptStatus, len(r.Changes))
+	svc.Locked(func() {
+		x.begin()
+		for i := range r.Changes {
+			results[i] = x.apply(&r.Changes[i])
+		}
+		if totals := &x.rec.Totals; totals.AckMessages > 0 {
+			totals.AckRequests = 1
+			batch.ackRequests, batch.ackMessages = batch.ackRequests+1, batch.ackMessages+totals.AckMessages
+		}
+		lsn = x.commit()
+	})
+	batch.settled = true
+	return results, lsn
+}
+
+// receiptPlan is a SettleRequest in progress. It needs no disk, because a receipt has the offset of its message.
+type receiptPlan struct {
+	*ackPlan
+	req   *SettleRequest
+	batch *Batch
+}
+
+func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
+	p := x.svc.State.PartitionByUUID(change.Partition)
+	if p == nil || p.Queue.QueueKey != (state.QueueKey{Tenant: x.tenant, Name: x.req.Queue}) {
+		return ReceiptDone // a partition is deleted only when it is empty, or with its queue
+	}
+	target, found := x.target(p, state.QueueMode)
+	if found && target.cursor.IsDone(change.Offset) {
+		return ReceiptDone
+	}
+	switch {
+	case found && x.holds(target, change):
+	case change.Offset < p.Start:
+		return ReceiptDone
+	default:
+		return ReceiptStale
+	}
+	if change.Complete {
+		x.complete(target, change.Offset)
+		return ReceiptApplied
+	}
+	return x.setTimeout(target, change)
+}
+
+// holds reports whether a receipt is that of the last delivery of its message, and may still be used. Under a flow
+// policy an ended lease does not begin again, because its place may have been given away (FL21).
+func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
+	f := target.cursor.InflightOrZero()
+	r := f.Marks.ReceivedAt(change.Offset)
+	if !target.cursor.HasLease() || f.Lease != change.Lease || r.Count == 0 || change.Offset > f.BatchEnd {
+		return false
+	}
+	if x.rec.Timestamp < f.LeaseUntil-r.Early {
+		return true
+	}
+	return x.req.Late && (change.Complete || target.Partition.Queue.Flows[state.QueueMode] == nil)
+}
+
+func (x *receiptPlan) complete(target *ackTarget, off queend.Offset) {
+	cur := target.cursor.Clone()
+	cur.Inflight.Marks = cur.Marks().WithDone(off)
+	if cur.PassMarks(); cur.Committed >= cur.Inflight.BatchEnd {
+		cur.Inflight.EndBatch()
+	} else {
+		retime(cur.Inflight, queend.NoOffset, 0)
+	}
+	cur.Normalize()
+	target.cursor = cur
+	target.done++
+	target.traffic.AckRequests, target.traffic.AckSuccess = 1, target.done
+	x.rec.Totals.AckMessages++
+}
+
+func (x *receiptPlan) setTimeout(target *ackTarget, change *ReceiptChange) ReceiptStatus {
+	seconds := min(max(change.Seconds, 0), maxLeaseSeconds)
+	end := x.rec.Timestamp + seconds*state.Second
+	// Only whole seconds since the receive count, so that the longest timeout can be set just after it.
+	if (end-target.cursor.Inflight.Claimed)/state.Second > x.req.MaxSeconds {
+		return ReceiptTooLong
+	}
+	target.cursor = target.cursor.Clone()
+	retime(target.cursor.Inflight, change.Offset, end)
+	if seconds > 0 {
+		x.batch.leaseEnd = min(cmp.Or(x.batch.leaseEnd, state.Never), end)
+	}
+	return ReceiptApplied
+}
+
+// retime ends the timeout of one message, if off names one, at a time. The lease then ends with the last timeout
+// in its batch (SQ40).
+func retime(f *state.Inflight, off queend.Offset, end int64) {
+	all := slices.Clone(f.Marks.ReceivedFrom(0))
+	batch := all[:len(all)-len(f.Marks.ReceivedFrom(f.BatchEnd+1))]
+	shift := int64(state.Never)
+	for i := range batch {
+		if batch[i].Offset == off {
+			batch[i].Early = f.LeaseUntil - end
+		}
+		shift = min(shift, batch[i].Early)
+	}
+	if len(batch) == 0 {
+		return
+	}
+	for i := range batch {
+		batch[i].Early -= shift
+	}
+	f.LeaseUntil, f.Marks = f.LeaseUntil-shift, f.Marks.WithReceived(all)
+}

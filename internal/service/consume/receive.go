@@ -1,0 +1,97 @@
+package consume
+
+import (
+	"slices"
+
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+	"queend/segment"
+)
+
+// Receive makes a pop deliver messages that are then settled one by one, with receipts (see Settle). The cursor
+// counts these deliveries for each message. The queue must exist, the pop waits for all of its timeout, and
+// its LeaseSeconds are taken as they are, even 0.
+type Receive struct {
+	// A message that was received MaxReceives times is moved to the queue RedriveTo instead of being delivered
+	// again. 0 means no limit.
+	MaxReceives int64
+	RedriveTo   string
+	// Redriven returns the headers with which such a message is stored there. It runs under the state lock.
+	Redriven func(headers []byte, receives int64) []byte
+}
+
+// maxReceived bounds the batch of a receive, and thereby the histories that a cursor keeps.
+const maxReceived = 10
+
+// Receives returns how often a receive has delivered the message, and the steady time at which one first did.
+func (d Delivered) Receives() (count, first int64) {
+	r := d.marks.ReceivedAt(d.Offset)
+	return r.Count, r.First
+}
+
+// checkReceive refuses a receive from a queue, which may be nil. The caller holds the lock.
+func (svc *Service) checkReceive(q *state.Queue, name string) error {
+	if q == nil || q.IsInternal() {
+		return engine.NoSuchQueue(name)
+	}
+	return svc.RequireFormat(state.FormatSteady)
+}
+
+// countReceived returns the marks after a receive has claimed messages.
+func countReceived(marks *state.Marks, msgs []segment.Message, now int64) *state.Marks {
+	later := marks.ReceivedFrom(msgs[len(msgs)-1].Offset + 1)
+	all := make([]state.Received, 0, len(msgs)+len(later))
+	for i := range msgs {
+		r := marks.ReceivedAt(msgs[i].Offset)
+		if r.Count == 0 {
+			r.First = now
+		}
+		all = append(all, state.Received{Offset: r.Offset, Count: r.Count + 1, First: r.First})
+	}
+	return marks.WithReceived(append(all, later...))
+}
+
+// isSpent reports whether a message of a candidate must be redriven. No message was received more often than one
+// before it, so the spent ones come first. During push maintenance no queue takes them, and they are delivered.
+func (p *popPlan) isSpent(c *candidate, m *segment.Message) bool {
+	r := p.req.Receive
+	return r != nil && r.MaxReceives > 0 && c.pos.Cursor.Marks().ReceivedAt(m.Offset).Count >= r.MaxReceives && !p.svc.State.Maintenance
+}
+
+// redrive ends a candidate whose first message is spent. Each spent message gets a record of its own, which
+// stores it elsewhere and moves the cursor (SQ42).
+func (p *popPlan) redrive(c *candidate) {
+	svc, msgs := p.svc, c.msgs
+	if end := slices.IndexFunc(msgs, func(m segment.Message) bool { return !p.isSpent(c, &m) }); end >= 0 {
+		msgs = msgs[:end]
+	}
+	for i := range msgs {
+		m, rec, cur := &msgs[i], svc.Begin(), c.partition.Cursors.Find(c.group.ID)
+		receives := cur.Marks().ReceivedAt(m.Offset).Count
+		if err := p.pushRedriven(rec, c.partition, m, receives); err != nil {
+			text := "the dead-letter queue did not take the message: " + err.Error()
+			svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
+				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
+			})
+		}
+		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *movedPast(cur, m.Offset)})
+		p.lsn = svc.Commit(rec)
+		p.examine(m)
+	}
+	p.cursorMoved, p.filed = true, true
+	p.drop(c, 0)
+}
+
+// pushRedriven adds the push of a spent message to a record, or says why it cannot (SQ43).
+func (p *popPlan) pushRedriven(rec *state.Record, from *state.Partition, m *segment.Message, receives int64) error {
+	to := produce.PushItem{Queue: p.req.Receive.RedriveTo, Partition: from.Name, Headers: m.Headers}
+	if from.InPool() {
+		to.Partition, _, _ = state.SplitPoolMember(from.Name)
+	}
+	if edit := p.req.Receive.Redriven; edit != nil {
+		to.Headers = edit(m.Headers, receives)
+	}
+	return p.svc.producer.PlanCopy(rec, p.req.Tenant, m, to)
+}
