@@ -80,3 +80,15 @@ func TestA16_DeadLettersExpire(t *testing.T) {
 	e.configure(q, `{"deadLetterRetentionSeconds":1}`)
 	e.eventually("the dead letter expires", func() bool { return len(e.dlq(q)) == 0 })
 }
+
+func TestA19_IndividualAcksLeaveTheOtherMessages(t *testing.T) {
+	e := shared(t)
+	q, g := e.queue(), e.name("g")
+	e.configure(q, `{"ackMode":"individual"}`)
+	e.push(q, "p", "a", "b", "c")
+	b := e.pop(q, all(g))
+	e.ack(g, b, "c=completed")[0].is("success", true, "leaseReleased", false)
+	e.ack(g, b, "a=failed", "b=completed")[1].is("success", true, "leaseReleased", true)
+	e.ack(g, e.pop(q, all(g)).want("a"), "a=completed")[0].is("leaseReleased", true)
+	e.pop(q, all(g)).want()
+}

@@ -111,6 +111,12 @@ func format5Events() []Event {
 		&FlowGone{FlowRef{1, "g"}},
 		&FlowKeySet{FlowRef{1, "g"}, "k", FlowKey{KeyLimits{Lifted, FlowRate{79, 80, 81}, 82}, 83}},
 		&TermEndsSet{84, TermEnds{85, &[MaxPriority]queend.Offset{86, 8: 87}}},
+		&QueueSet{ID: 1, Options: Options{AckIndividually: true}},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
+			Marks:  &Marks{[]DoneRange{{88, 89}, {91, 91}}, []Received{{87, 92, 93, 0}, {90, 1, 94, 95}}},
+			Errors: &WorkerErrors{[]WorkerError{{87, 87, "e"}}},
+		}}},
+		&QueueAnnotated{1, []Annotation{{"a", "96"}, {"b", ""}}},
 	}
 }
 

@@ -1,0 +1,182 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// receive claims up to n messages with receipts for some seconds.
+func (r *rig) receive(n int, seconds int64, with ...Receive) *popped {
+	r.Helper()
+	how := append(with, Receive{})[0]
+	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch, q.LeaseSeconds, q.Receive = n, seconds, &how })}
+}
+
+// counts checks how often each message was received.
+func (p *popped) counts(want string) *popped {
+	p.r.Helper()
+	var got []string
+	for _, m := range p.Messages {
+		count, _ := m.Receives()
+		got = append(got, fmt.Sprint(count))
+	}
+	assert.Equal(p.r.T, strings.Join(got, " "), want)
+	return p
+}
+
+// settles carries out a call such as "a b=30", which completes a and gives b 30 s more, and checks its results.
+func (p *popped) settles(late bool, call string, want ...ReceiptStatus) {
+	r := p.r
+	r.Helper()
+	req := &SettleRequest{Tenant: DefaultTenant, Queue: "q", Late: late, MaxSeconds: 100}
+	for one := range strings.FieldsSeq(call) {
+		id, seconds, timed := strings.Cut(one, "=")
+		for _, m := range p.Messages {
+			if string(m.TxnID) == id {
+				change := ReceiptChange{Receipt: Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: p.LeaseID}, Complete: !timed}
+				fmt.Sscan(seconds, &change.Seconds) //nolint:errcheck // there are none if it completes
+				req.Changes = append(req.Changes, change)
+			}
+		}
+	}
+	var got []ReceiptStatus
+	var err error
+	if r.inTurn() {
+		r.turn(func(t *Turn) { got, err = t.Settle(r.Context(), req) })
+	} else {
+		got, err = r.b.Settle(r.Context(), req)
+	}
+	r.must(err)
+	assert.DeepEqual(r.T, got, want)
+}
+
+func TestAReceiptCompletesOneMessageAndCountsAreKeptForEach(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c", "d", "e")
+	began := r.now
+	r.receive(3, 10).counts("1 1 1").settles(false, "b b", ReceiptApplied, ReceiptDone)
+	r.wantFormat("5")
+	r.reopen()
+	r.pass(11 * Second)
+	r.receive(1, 0).want("a").counts("2")
+	p := r.receive(3, 10).want("a c d").counts("3 2 1")
+	_, first := p.Messages[1].Receives()
+	assert.Assert(t, first-began < Second, "c was first received %d µs later", first-began)
+	p.settles(false, "d a", ReceiptApplied, ReceiptApplied)
+	r.pass(11 * Second)
+	r.pop(10).want("c e").ack("e=completed")
+	assert.Assert(t, r.part("p").Cursors.Find(1).Inflight == nil)
+}
+
+func TestALeaseLastsUntilTheLastTimeoutOfItsMessages(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	p := r.receive(3, 30)
+	p.settles(false, "a=5 b=60 c=101", ReceiptApplied, ReceiptApplied, ReceiptTooLong)
+	r.pass(6 * Second)
+	p.settles(false, "a a=5 c=1", ReceiptStale, ReceiptStale, ReceiptApplied)
+	r.pass(50 * Second)
+	waiting := r.parkPoll()
+	p.settles(false, "b", ReceiptApplied)
+	waiting.gets("a")
+}
+
+func TestAShorterTimeoutWakesALongPollInTime(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.pushTo("q", "other", "b")
+	p := r.receive(2, 40)
+	waiting := r.parkPoll()
+	p.settles(false, "b=2", ReceiptApplied)
+	r.pass(2*Second + Second/2)
+	waiting.gets("b")
+	r.pop(1).want("")
+}
+
+func TestALateReceiptHoldsUntilTheNextClaim(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	first := r.receive(1, 0)
+	first.settles(true, "a=10", ReceiptApplied)
+	r.receive(1, 10).want("")
+	r.pass(11 * Second)
+	second := r.receive(1, 0).want("a")
+	first.settles(true, "a a=5", ReceiptStale, ReceiptStale)
+	r.setFlow(FlowPolicy{Concurrency: 1})
+	second.settles(true, "a=5 a", ReceiptStale, ReceiptApplied)
+	r.pop(10).want("b")
+}
+
+func TestAReceiveThatIsGivenBackDoesNotCount(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	r.receive(2, 0).settles(true, "b", ReceiptApplied)
+	r.b.GiveBack(r.Context(), r.receive(2, 10).PopResult)
+	r.receive(2, 10).want("a").counts("2")
+}
+
+func TestTheMarksOfRemovedMessagesAreForgotten(t *testing.T) {
+	r := newRig(t)
+	for i := range 20 {
+		r.push(fmt.Sprint("poison", i), fmt.Sprint("good", i))
+		r.receive(2, 1).settles(false, fmt.Sprint("good", i), ReceiptApplied)
+		r.expire()
+	}
+	marks := r.part("p").Cursors.Find(1).Marks()
+	assert.Assert(t, len(marks.Done)+len(marks.Received) <= 2, "%+v", marks)
+}
+
+func TestAReceiveCreatesNoQueue(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.pop(1)
+	waiting := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &Receive{}})
+	_, done, _ := waiting.next()
+	assert.Assert(t, !done)
+	r.deleteQueue("q")
+	_, err := waiting.wait()
+	r.wantCode(err, CodeNotFound)
+	_, err = r.b.QueueSetup(DefaultTenant, "q")
+	r.wantCode(err, CodeNotFound)
+}
+
+var twiceThenRedrive = Receive{MaxReceives: 2, RedriveTo: "dead", Redriven: func(_ []byte, receives int64) []byte {
+	return fmt.Appendf(nil, `{"n":"%d"}`, receives)
+}}
+
+func TestASpentMessageMovesToAnotherQueueWithItsIDs(t *testing.T) {
+	r := encryptedRig(t)
+	r.pushTo("dead", "p", "a")
+	r.push("a", "b", "c")
+	r.flushed()
+	original := r.receive(2, 0, twiceThenRedrive).Messages[0]
+	r.receive(3, 0, twiceThenRedrive).counts("2 2 1")
+	r.maintenance(true)
+	r.receive(1, 0, twiceThenRedrive).want("a")
+	r.maintenance(false)
+	r.receive(3, 10, twiceThenRedrive).want("c")
+	r.reopen()
+	moved := (&popped{r, r.popReq(func(q *PopRequest) { q.Queue = "dead" })}).want("a a b").Messages[1]
+	assert.Equal(t, moved.ID, original.ID)
+	assert.Equal(t, string(moved.Payload)+string(moved.Headers), `"a"{"n":"3"}`)
+	r.wantDeadLetters("")
+}
+
+func TestASpentMessageThatNoQueueTakesIsADeadLetter(t *testing.T) {
+	r := newRig(t)
+	spend := func(id string) {
+		r.push(id)
+		r.receive(1, 0, twiceThenRedrive).want(id)
+		r.receive(1, 0, twiceThenRedrive).want(id)
+		r.receive(1, 0, twiceThenRedrive).want("")
+	}
+	spend("a")
+	r.wantDeadLetters(`a:the dead-letter queue did not take the message: there is no queue "dead"`)
+	r.settings("dead", "maxMessages=1")
+	r.pushTo("dead", "p", "filler")
+	spend("b")
+	assert.Assert(t, strings.HasPrefix(r.deadLetters(), "b:the dead-letter queue did not take the message: queue"), r.deadLetters())
+}

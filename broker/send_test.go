@@ -1,0 +1,123 @@
+package broker
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// sendKeyed sends an item to q for each "partition/key", with the key as its transaction id.
+func (r *rig) sendKeyed(names ...string) (sent []Sent, err error) {
+	r.Helper()
+	req := &SendRequest{Tenant: DefaultTenant, Queue: "q", KeySeconds: 300}
+	for _, name := range names {
+		part, key, _ := strings.Cut(name, "/")
+		req.Items, req.Keys = append(req.Items, jobsFor(part, key)...), append(req.Keys, key)
+	}
+	err = ErrMustWait
+	if r.inTurn() {
+		r.turn(func(t *Turn) { sent, err = t.Send(r.Context(), req) })
+	}
+	if err == ErrMustWait {
+		return r.b.Send(r.Context(), req)
+	}
+	return sent, err
+}
+
+func (r *rig) sent(names ...string) []Sent {
+	r.Helper()
+	sent, err := r.sendKeyed(names...)
+	r.must(err)
+	return sent
+}
+
+func (r *rig) annotate(annotations map[string]string) {
+	r.Helper()
+	r.must(r.b.EditQueue(r.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) {
+		return QueueEdit{Annotations: annotations}, nil
+	}))
+}
+
+func TestAKeyMarksDuplicatesInAllPartitionsForItsTime(t *testing.T) {
+	r := newRig(t)
+	r.annotate(nil)
+	first := r.sent("p/a", "other/a", "p/b")
+	assert.Equal(t, first[1], first[0])
+	delivered := r.pop(10).want("a b").Messages[1]
+	assert.Equal(t, first[2], Sent{ID: delivered.ID, Offset: 1, CreatedAt: delivered.Time})
+	r.expire()
+	r.reopen()
+	assert.Equal(t, r.sent("third/b")[0], first[2])
+	r.pass(300 * Second)
+	assert.Equal(t, int(r.sent("p/b")[0].Offset), 2) // although the partition's own window is an hour
+	r.must(r.b.ForgetSendKeys(r.Context(), DefaultTenant, "q"))
+	assert.Equal(t, int(r.sent("p/b")[0].Offset), 3)
+}
+
+func TestARefusedSendStoresNoKey(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.KVMaxBytes = 300 })
+	refused := func(code ErrorCode, names ...string) {
+		t.Helper()
+		_, err := r.sendKeyed(names...)
+		r.wantCode(err, code)
+	}
+	refused(CodeNotFound, "p/a")
+	r.options(func(o *Options) { o.MaxMessages = 1 })
+	refused(CodeOverloaded, "p/a", "p/b", "p/c")
+	r.maintenance(true)
+	refused(CodeMaintenance, "p/a")
+	r.maintenance(false)
+	r.push("filler")
+	refused(CodeQueueFull, "p/a")
+	r.drainOneByOne(1)
+	r.sent("p/a")
+	r.pop(10).want("a")
+}
+
+func TestASendWithoutKeysIsSpooledDuringMaintenance(t *testing.T) {
+	r := newRig(t)
+	r.annotate(nil)
+	r.maintenance(true)
+	sent, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: unnamedJobs("p", 1)})
+	r.must(err)
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	r.pop(10).want(sent[0].ID.String())
+}
+
+func TestAnnotationsLastAsLongAsTheirQueue(t *testing.T) {
+	r := newRig(t)
+	want := func(annotations map[string]string) {
+		t.Helper()
+		r.checkpointed(false)
+		r.reopen()
+		s, err := r.b.QueueSetup(DefaultTenant, "q")
+		r.must(err)
+		assert.Assert(t, maps.Equal(s.Annotations, annotations), "%v", s.Annotations)
+	}
+	r.annotate(map[string]string{"a": "1"})
+	r.settings("q", "leaseTime=5")
+	want(map[string]string{"a": "1"})
+	r.annotate(map[string]string{})
+	want(nil)
+	r.annotate(map[string]string{"b": "2"})
+	r.deleteQueue("q")
+	r.push("a")
+	want(nil)
+}
+
+func TestARefusedEditCreatesNoQueue(t *testing.T) {
+	r := newRig(t)
+	edit := func(e QueueEdit, err error) error {
+		return r.b.EditQueue(r.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) { return e, err })
+	}
+	assert.Error(t, edit(QueueEdit{}, errors.New("no")), "no")
+	r.wantCode(edit(QueueEdit{Annotations: map[string]string{"a": strings.Repeat("x", 64<<10)}}, nil), CodeBadRequest)
+	r.wantCode(edit(QueueEdit{Settings: []Setting{{Name: "encryptionEnabled", Bool: true}}}, nil), CodeBadRequest)
+	for s := range r.b.QueueSetups(r.Context(), DefaultTenant) {
+		t.Errorf("%s exists", s.Name)
+	}
+}
