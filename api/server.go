@@ -1,7 +1,7 @@
 // Package api serves the broker over HTTP. It has the server's life cycle; the rest is in packages under
 // internal, each of which imports only those before it: transport (connections and request bodies), forward
 // (requests to the leader of a cluster), metrics, httpx (routes, access control, JSON) and the handlers in kv,
-// timers, data, streams, admin and reports. A route is declared beside its handler, with httpx.Table.Add. All
+// timers, data, streams, admin, reports and sqs. A route is declared beside its handler, with httpx.Table.Add. All
 // of them use only the public API of package broker, and the status and the route of a cluster member.
 package api
 
@@ -19,6 +19,7 @@ import (
 	"queend/api/eventloop"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
+	"queend/api/internal/sqs"
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
@@ -42,11 +43,19 @@ type Config struct {
 	Settings         []Setting     // shown to administrators
 	MaxClockSkew     time.Duration // the margin of a cluster's member, only for reports
 	NoConsole        bool          // do not serve the web console
+	SQS              SQS           // the API of Amazon SQS
 
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
 	Processors  int   // CPUs available, which sets the number of event loops; 0 means all
 	MemoryBytes int64 // memory limit of the process, which bounds the budgets of request bodies; 0 means none
+}
+
+// SQS configures the API of Amazon SQS, which is served on the same port.
+type SQS struct {
+	Enabled bool
+	URL     string // the base of queue URLs, without a final slash; "" means the scheme and Host of each request
+	Account string // the 12 digits in queue URLs and ARNs; "" means zeros
 }
 
 // Setting is a setting of the process, as GET /api/v1/system/settings shows it.
@@ -113,7 +122,7 @@ func newServer(c Config, table httpx.Table) (*Server, error) {
 	core := &httpx.Server{
 		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
 		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest, MaxClockSkew: c.MaxClockSkew,
-		PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
+		Dialect: (*sqs.API)(&c.SQS), PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
 		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}
 	core.Settings = make([]httpx.Setting, len(c.Settings))

@@ -1,6 +1,7 @@
 package forward
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (c *conn) agreeOnTenancy(x *Exchange) error {
 }
 
 func (c *conn) agreeOnScope(x *Exchange) error {
-	if token := string(x.Ctx.Request.Header.Peek("Authorization")); token != c.leader.token {
+	if token := cmp.Or(x.Authorization, string(x.Ctx.Request.Header.Peek("Authorization"))); token != c.leader.token {
 		status, body, err := c.ask(x, "GET /api/v1/whoami", "Authorization: "+token+"\r\n"+tokenHeader+": "+string(x.Token)+"\r\n")
 		if err != nil {
 			return err

@@ -43,6 +43,10 @@ type Exchange struct {
 	Queues  queend.Scope // what the token allows, if this member has read it
 	Tenancy bool         // this member reads the header X-Queen-Tenant
 
+	// These are set for a request of another product's API, whose token is not in its Authorization header.
+	Authorization string // replaces that header
+	Lines         string // more header lines, each after a CRLF
+
 	// When one of these is closed, the leader sees a hang-up and ends a long poll. Its response is
 	// still read, because it may already have claimed messages. Both may be nil.
 	Gone, Stopping <-chan struct{}

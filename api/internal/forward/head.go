@@ -92,11 +92,15 @@ func (x *Exchange) appendHead(dst []byte) []byte {
 		dst = append(dst, "localhost"...)
 	}
 	for name, value := range h.All() {
-		if passedOn(name) {
+		if passedOn(name) && (x.Authorization == "" || string(name) != "Authorization") {
 			dst = append(append(dst, "\r\n"...), name...)
 			dst = append(append(dst, ": "...), value...)
 		}
 	}
+	if x.Authorization != "" {
+		dst = append(append(dst, "\r\nAuthorization: "...), x.Authorization...)
+	}
+	dst = append(dst, x.Lines...)
 	if x.Token != TokenUntold {
 		dst = append(append(dst, "\r\n"+tokenHeader+": "...), x.Token...)
 	}

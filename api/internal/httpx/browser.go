@@ -88,7 +88,7 @@ func browserAgent(agent []byte) bool {
 // browser does not add a token by itself, so the token alone decides access. This also keeps
 // proxies working that handle preflights themselves.
 func (r *Request) hasCheckedToken() bool {
-	return r.Route != nil && r.needsToken(r.Route.Level) && r.header("Authorization") != ""
+	return r.Route != nil && r.needsToken(r.Route.Level) && r.authorization() != ""
 }
 
 // crossSite reports whether a browser's request may come from a page of another origin.

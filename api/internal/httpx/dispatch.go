@@ -168,7 +168,7 @@ func (d *dispatcher) mustRepeat() bool {
 		return true
 	case broker.CodeOutcomeUnknown:
 		d.uncertain = d.uncertain || d.Leases
-		return d.Leases || d.Route.readsOnly()
+		return d.Leases || d.Route.ReadsOnly()
 	}
 	return false
 }
@@ -218,6 +218,9 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 		},
 		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
 		Queues: d.Scope(), Tenancy: d.Server.Tenancy,
+	}
+	if d.isForeign() {
+		x.Authorization, x.Lines = d.authorization(), d.Server.Dialect.Forwarded(d.Request)
 	}
 	if x.WaitLeft > 0 {
 		x.Stopping = d.Server.stopping

@@ -29,6 +29,7 @@ var allowedRoles = [...]auth.Roles{
 	WriteOnly: auth.WriteOnly | auth.ReadWrite | auth.Admin,
 	ReadWrite: auth.ReadWrite | auth.Admin,
 	AdminOnly: auth.Admin,
+	AnyRole:   auth.ReadOnly | auth.WriteOnly | auth.ReadWrite | auth.Admin,
 }
 
 // AcceptHead checks origin, size, route, token and encoding before the body is read, so that a
@@ -97,7 +98,7 @@ func (r *Request) serve(handler func(*Request)) {
 
 func (r *Request) needsToken(level Level) bool {
 	a := r.Server.Auth
-	return a != nil && level != Public && !a.skips(cmp.Or(string(r.Ctx.URI().PathOriginal()), "/"))
+	return a != nil && level != Public && (!a.skips(cmp.Or(string(r.Ctx.URI().PathOriginal()), "/")) || r.isForeign())
 }
 
 // authorize verifies the token. It returns false if it has written an error or set MustWait.

@@ -13,7 +13,7 @@ import (
 // Limits of message headers (A1).
 const (
 	maxHeaderKeys  = 64
-	maxHeaderBytes = 16 << 10
+	MaxHeaderBytes = 16 << 10
 )
 
 var errHeaderType = errors.New("must be an object of strings")
@@ -23,7 +23,7 @@ func CheckHeaders(v jsonscan.Value) error {
 	if v.Kind != jsonscan.Object {
 		return errHeaderType
 	}
-	if len(v.Raw) > maxHeaderBytes {
+	if len(v.Raw) > MaxHeaderBytes {
 		return errors.New("are larger than 16 KiB")
 	}
 	keys := 0

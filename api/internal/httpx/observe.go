@@ -86,6 +86,9 @@ func (r *Request) Finish() {
 	r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
 	r.setBrowserHeaders()
 	r.countError()
+	if r.isForeign() {
+		r.Server.Dialect.Finish(r)
+	}
 }
 
 // Timing holds the data for the latency metric and the slow-request log. It is a copy, because the
@@ -108,13 +111,21 @@ func (s *Server) Observe(a *Timing) { s.ObserveAt(a, s.Now()) }
 func (s *Server) ObserveAt(a *Timing, now int64) {
 	slow, took := s.SlowRequest.Microseconds(), now-a.Began
 	if a.requestedWait == 0 {
-		a.Route.seconds.Observe(float64(took) / float64(broker.Second))
+		seconds := a.Route.seconds
+		if seconds == nil { // its series begins with its first request
+			seconds = s.Metrics.Latency(a.Route.Operation)
+		}
+		seconds.Observe(float64(took) / float64(broker.Second))
 	}
 	if took -= a.requestedWait; slow == 0 || took < slow {
 		return
 	}
 	if ok, more := s.slowLines.take(now); ok {
-		s.Log.Warn("slow request", "request", a.Request.String(), "method", a.Route.Method, "path", a.Path,
+		log := s.Log
+		if a.Route.Is(foreign) { // the path does not tell
+			log = log.With("operation", a.Route.Operation)
+		}
+		log.Warn("slow request", "request", a.Request.String(), "method", a.Route.Method, "path", a.Path,
 			"status", a.Status, "ms", took/broker.Millisecond, "body", a.body, "unlogged", more)
 	}
 }

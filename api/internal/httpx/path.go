@@ -29,6 +29,9 @@ func (r *Request) FindRoute() (err error) {
 		// An escape marks a name that a literal would hide, such as the group "lagging".
 		route = cmp.Or(r.Server.routes.Find(method, bytes.Split(path[1:], []byte("/"))), route)
 	}
+	if d := r.Server.Dialect; (route == nil || route.Pattern == "/") && d != nil { // the console has GET /
+		route = cmp.Or(d.Route(r), route)
+	}
 	for i, segment := range r.pathValues {
 		if hasControl(segment) && (route == nil || !route.takesAnyText(i)) {
 			return errPathControl

@@ -33,6 +33,8 @@ type Request struct {
 	Unchanged    bool           // the request changed nothing that the audit trail records
 	AuditDetails map[string]any // more details than Audit.Details can name
 
+	Decoded any // the body, if a route of the Dialect has decoded it for its Traits and its attempts
+
 	token  string            // see authorization
 	coding *transport.Coding // Content-Encoding of the body; nil for none
 	Origin string            // the allowed CORS origin that sent the request, or ""
@@ -115,7 +117,11 @@ func (r *Request) header(name string) string {
 
 // authorization returns the Authorization header. It is long, so it is copied only once.
 func (r *Request) authorization() string {
-	if r.token == "" {
+	switch {
+	case r.token != "":
+	case r.isForeign():
+		r.token = r.Server.Dialect.Token(r)
+	default:
 		r.token = r.header("Authorization")
 	}
 	return r.token

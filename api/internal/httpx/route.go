@@ -20,6 +20,7 @@ const (
 	WriteOnly
 	ReadWrite
 	AdminOnly
+	AnyRole // a token with any role
 )
 
 // Route maps a method and a path pattern to a handler. A segment of the pattern is a
@@ -43,7 +44,7 @@ type Route struct {
 
 	// Set by Server.Start.
 	Operation string              // label in metrics
-	seconds   prometheus.Observer // records response times
+	seconds   prometheus.Observer // records response times; nil on a route of the Dialect
 	segments  []string
 }
 
@@ -81,6 +82,8 @@ const (
 	OptionalBody
 	// NullBody does the same for null and [], which some HTTP clients and PHP write for "no body".
 	NullBody
+
+	foreign // a route of the Dialect
 )
 
 // Params lists the query parameters of a route, separated by spaces. One that is not a string has its type

@@ -80,9 +80,9 @@ func (c *Route) allows(method string) bool {
 	return method == c.Method
 }
 
-// readsOnly reports whether repeating a request to the route changes nothing.
-func (c *Route) readsOnly() bool {
-	return c.Level == ReadOnly || c.Level == AdminOnly && c.Method == "GET"
+// ReadsOnly reports whether a request to the route changes nothing.
+func (c *Route) ReadsOnly() bool {
+	return c.Level == ReadOnly || c.Level == AnyRole || c.Level == AdminOnly && c.Method == "GET"
 }
 
 func (c *Route) matches(path [][]byte) bool {

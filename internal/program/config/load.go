@@ -36,6 +36,7 @@ type Config struct {
 	TLSKey        string
 	Origins       api.Origins
 	Console       bool
+	SQS           api.SQS
 	LogLevel      string
 	LogJSON       bool
 	SlowRequestMS int64

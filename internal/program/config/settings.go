@@ -195,6 +195,12 @@ var settings = []Setting{
 		set: setOrigins},
 	{Name: "QUEEN_CONSOLE", Default: "on", Effect: "serve the web console at /",
 		set: toggle(func(c *Config) *bool { return &c.Console })},
+	{Name: "QUEEN_SQS_ENABLED", Default: "false", Effect: "serve the API of Amazon SQS on the same port",
+		set: toggle(func(c *Config) *bool { return &c.SQS.Enabled })},
+	{Name: "QUEEN_SQS_URL", Default: "", Effect: "what SQS queue URLs begin with; defaults to the scheme and Host of each request",
+		set: setSQSURL},
+	{Name: "QUEEN_SQS_ACCOUNT", Default: "000000000000", Effect: "the account id in SQS queue URLs and ARNs, 12 digits",
+		set: setSQSAccount},
 	{Name: "LOG_LEVEL", Default: "info", Effect: "debug, info, warn or error", set: setLogLevel},
 	{Name: "QUEEN_LOG_JSON", Default: "false", Effect: "log JSON instead of text",
 		set: toggle(func(c *Config) *bool { return &c.LogJSON })},
@@ -238,6 +244,27 @@ func setBind(c *Config, text string) error {
 func setOrigins(c *Config, text string) (err error) {
 	c.Origins, err = api.ParseOrigins(strings.Join(listItems(text), ","))
 	return err
+}
+
+var (
+	baseURL   = regexp.MustCompile(`^https?://[\w.:\[\]-]+(/[\w.~%/-]*)?$`)
+	accountID = regexp.MustCompile(`^\d{12}$`)
+)
+
+func setSQSURL(c *Config, text string) error {
+	if text != "" && !baseURL.MatchString(text) {
+		return fmt.Errorf("%q is not a URL like https://queue.example.com", text)
+	}
+	c.SQS.URL = strings.TrimRight(text, "/")
+	return nil
+}
+
+func setSQSAccount(c *Config, text string) error {
+	if !accountID.MatchString(text) {
+		return fmt.Errorf("%q does not have 12 digits", text)
+	}
+	c.SQS.Account = text
+	return nil
 }
 
 // setMode rejects unknown words, because the broker treats every unknown word as "all"

@@ -68,7 +68,7 @@ func start(ln *net.TCPListener, dir string, now *clock, log *slog.Logger, fail f
 	c, err := config.Parse([]string{
 		"QUEEN_DATA_DIR=" + dir, "QUEEN_BIND_ADDR=" + address.IP.String(), fmt.Sprint("PORT=", address.Port),
 		// Nothing needs to survive, and the past plays faster without flushes and checkpoints.
-		"QUEEN_FSYNC=never", "QUEEN_CHECKPOINT_S=7200", "QUEEN_SEAL_AGE_S=7200",
+		"QUEEN_SQS_ENABLED=true", "QUEEN_FSYNC=never", "QUEEN_CHECKPOINT_S=7200", "QUEEN_SEAL_AGE_S=7200",
 	})
 	if err != nil {
 		return nil, nil, err

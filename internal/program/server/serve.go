@@ -87,7 +87,7 @@ func (p *process) newServer(processors int) (*api.Server, error) {
 	}
 	return api.New(api.Config{
 		Log: p.logger, Now: c.Broker.Now, Version: build.Version, Settings: c.Shown(), Fsync: c.Fsync,
-		Auth: tokens, Tenancy: c.Tenancy, Origins: c.Origins, NoConsole: !c.Console,
+		Auth: tokens, Tenancy: c.Tenancy, Origins: c.Origins, NoConsole: !c.Console, SQS: c.SQS,
 		Processors: processors, MemoryBytes: c.MemoryBytes, MaxBodyBytes: int(c.MaxBodyBytes), MaxClockSkew: skew,
 		SlowRequest:      time.Duration(c.SlowRequestMS) * time.Millisecond,
 		BodyHold:         time.Duration(c.Broker.AdmitHoldMS) * time.Millisecond,

@@ -1,0 +1,131 @@
+package sqs
+
+import (
+	"bytes"
+	"context"
+	"errors"
+
+	"queend/api/internal/httpx"
+)
+
+// action is one operation of the API.
+type action struct {
+	name  string
+	route httpx.Route
+	// run writes the members of the result to c.out, or returns why it cannot.
+	run func(c *call) error
+}
+
+// actions has every action by its name. Each is added beside its function.
+var actions = map[string]*action{}
+
+// add declares an action. Its result lets the call stand beside the function, as var _ = add(…).
+func add(name string, level httpx.Level, run func(*call) error, options ...httpx.Option) struct{} {
+	a := &action{name: name, run: run}
+	a.route = httpx.DialectRoute("sqs."+name, level, a.serveJSON, options...)
+	actions[name] = a
+	return struct{}{}
+}
+
+// entrance takes the requests whose head names no action. It admits any valid token, and the roles are checked
+// once the body has named the action.
+var entrance = httpx.DialectRoute("sqs", httpx.AnyToken, serveQuery)
+
+func init() {
+	for _, name := range []string{ // SQ47
+		"AddPermission", "RemovePermission", "StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks",
+	} {
+		add(name, httpx.AnyToken, func(*call) error { return unsupported.with("This broker does not support %s.", name) })
+	}
+}
+
+// snsVersion is the parameter Version in the requests of SNS, which has the same Query protocol.
+const snsVersion = "2010-03-31"
+
+// call is a decoded request. A member of a cluster may make several attempts at it.
+type call struct {
+	*httpx.Request
+	action *action
+	in     input
+
+	// Of one attempt.
+	ctx    context.Context
+	out    output
+	change *httpx.Change // for the audit trail; nil if there is none
+}
+
+func callOf(r *httpx.Request) *call { return r.Decoded.(*call) }
+
+func (c *call) endpoint() endpoint { return c.Server.Dialect.(*API).endpointOf(c.Request) }
+
+func (a *action) serveJSON(r *httpx.Request) {
+	c := &call{Request: r, action: a}
+	if err := c.in.readJSON(r.JSONBody()); err != nil {
+		refuse(r, err)
+		return
+	}
+	r.Decoded = c
+	dispatch(r)
+}
+
+func serveQuery(r *httpx.Request) {
+	c := &call{Request: r}
+	if err := c.readQuery(); err != nil {
+		refuse(r, err)
+		return
+	}
+	r.Decoded = c
+	if r.Reroute(&c.action.route) {
+		dispatch(r)
+	}
+}
+
+// readQuery sets the input and the action of a request to the entrance.
+func (c *call) readQuery() error {
+	if speaksJSON(c.Request) {
+		return unknownAction(bytes.TrimPrefix(header(c.Request, targetHeader), []byte("AmazonSQS.")))
+	}
+	if err := errors.Join(c.in.readForm(c.Ctx.URI().QueryString()), c.in.readForm(c.Body())); err != nil {
+		return err
+	}
+	c.action = actions[string(c.in.action)]
+	namesQueue := queuePath.Match(c.Ctx.URI().PathOriginal())
+	switch name := string(c.in.action); {
+	case string(c.in.version) == snsVersion:
+		return unsupported.with("This broker does not support SNS.")
+	case name == "":
+		return missingAction.with("The request must contain the parameter Action.")
+	case c.action == nil, c.Ctx.IsGet() && namesQueue && (name == "CreateQueue" || name == "ListQueues"):
+		return unknownAction(c.in.action)
+	case c.Ctx.IsGet() && !c.action.route.ReadsOnly():
+		return unsupported.with("%s needs a POST, because a GET must not change anything.", name)
+	}
+	return nil
+}
+
+func unknownAction(name []byte) error {
+	return invalidAction.with("The action %s is not valid for this endpoint.", name)
+}
+
+// dispatch has the leader run a decoded request.
+var dispatch = httpx.WithBroker(func(r *httpx.Request) { callOf(r).attempt() })
+
+func (c *call) attempt() {
+	c.change = nil
+	if c.Route.Is(httpx.Awaits) { // the frequent actions, for which a timer of their own is too expensive
+		c.ctx = c.Server.Pushes.For(c.Request)
+	} else {
+		var cancel context.CancelFunc
+		c.ctx, cancel = c.StatementContext()
+		defer cancel()
+	}
+	c.beginResponse()
+	if err := c.action.run(c); err != nil {
+		refuse(c.Request, err)
+	} else {
+		c.endResponse()
+	}
+	if c.change != nil {
+		c.AuditChanges([]httpx.Change{*c.change})
+	}
+}

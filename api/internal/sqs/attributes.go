@@ -1,0 +1,242 @@
+package sqs
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"queend/broker"
+)
+
+// queue is a queue as SQS sees it.
+type queue struct{ *broker.QueueSetup }
+
+const fifoSuffix = ".fifo"
+
+func (q queue) isFIFO() bool { return strings.HasSuffix(q.Name, fifoSuffix) }
+
+// An attribute that no queue option holds is the annotation of its name after ownPrefix. These are the others.
+const (
+	modifiedAnnotation = ownPrefix + "LastModifiedTimestamp"
+	targetAnnotation   = ownPrefix + "deadLetterTargetArn"
+	receivesAnnotation = ownPrefix + "maxReceiveCount"
+	tagPrefix          = ownPrefix + "tag."
+)
+
+// queueAttribute is an attribute that a client can set (SQ12).
+type queueAttribute struct {
+	name      string
+	fallback  string   // its default; "" means that it is shown only if it is set
+	low, high int64    // the range of a number
+	words     []string // or else the allowed values
+	fifoOnly  bool
+
+	// These replace the annotation. get may return "" to fall back on it.
+	get func(q queue) string
+	set func(e *queueEdit, value string)
+}
+
+var booleans = []string{"true", "false"}
+
+var (
+	visibilityTimeout = &queueAttribute{
+		name: "VisibilityTimeout", fallback: "30", high: maxVisibilitySeconds,
+		// On queend's own API, a leaseTime of 0 means 60 s.
+		get: func(q queue) string {
+			if q.Options.LeaseTime <= 0 {
+				return cmp.Or(q.Annotations[ownPrefix+"VisibilityTimeout"], "60")
+			}
+			return formatInt(min(q.Options.LeaseTime, maxVisibilitySeconds))
+		},
+		set: func(e *queueEdit, value string) {
+			e.option("leaseTime", parseInt(value))
+			if value != "0" {
+				value = ""
+			}
+			e.annotate(ownPrefix+"VisibilityTimeout", value)
+		},
+	}
+	// On a standard queue the delay is only a default, which a message may replace.
+	delaySeconds = &queueAttribute{
+		name: "DelaySeconds", fallback: "0", high: maxDelaySeconds,
+		get: func(q queue) string {
+			if q.isFIFO() {
+				return formatInt(q.Options.DelayedProcessing)
+			}
+			return q.Annotations[ownPrefix+"DelaySeconds"]
+		},
+		set: func(e *queueEdit, value string) {
+			if e.isFIFO() {
+				e.option("delayedProcessing", parseInt(value))
+			} else {
+				e.annotate(ownPrefix+"DelaySeconds", value)
+			}
+		},
+	}
+	retentionPeriod = &queueAttribute{
+		name: "MessageRetentionPeriod", fallback: "345600", low: 60, high: maxRetentionSeconds,
+		get: func(q queue) string {
+			if !q.Options.RetentionEnabled || q.Options.RetentionSeconds <= 0 {
+				return formatInt(maxRetentionSeconds) // SQS has no value for "forever"
+			}
+			return formatInt(q.Options.RetentionSeconds)
+		},
+		set: func(e *queueEdit, value string) {
+			e.option("retentionSeconds", parseInt(value))
+			e.toggle("retentionEnabled", true)
+		},
+	}
+	waitTimeSeconds    = &queueAttribute{name: "ReceiveMessageWaitTimeSeconds", fallback: "0", high: maxWaitSeconds}
+	maximumMessageSize = &queueAttribute{name: "MaximumMessageSize", fallback: "1048576", low: 1024, high: maxMessageBytes}
+	contentBased       = &queueAttribute{name: "ContentBasedDeduplication", fallback: "false", words: booleans, fifoOnly: true}
+	deduplicationScope = &queueAttribute{name: "DeduplicationScope", fallback: "queue", words: []string{"queue", "messageGroup"}, fifoOnly: true}
+	throughputLimit    = &queueAttribute{name: "FifoThroughputLimit", fallback: "perQueue", words: []string{"perQueue", "perMessageGroupId"}, fifoOnly: true}
+	fifoQueue          = &queueAttribute{name: "FifoQueue", fallback: "true", words: booleans, fifoOnly: true, set: func(*queueEdit, string) {}}
+	redrive            = &queueAttribute{
+		name: "RedrivePolicy",
+		get:  func(q queue) string { return q.redrivePolicy().String() },
+		set: func(e *queueEdit, value string) {
+			policy, _ := parseRedrivePolicy([]byte(value)) // it was checked before
+			e.annotate(targetAnnotation, policy.ARN)
+			e.annotate(receivesAnnotation, strings.TrimLeft(formatInt(policy.MaxReceives), "0"))
+		},
+	}
+)
+
+const maxRetentionSeconds = 1_209_600
+
+// queueAttributes has all of them. Those without a range or words would promise a protection that the broker does
+// not give, so they take only "" (SQ48).
+var queueAttributes = []*queueAttribute{
+	visibilityTimeout, maximumMessageSize, retentionPeriod, delaySeconds, waitTimeSeconds, redrive,
+	fifoQueue, contentBased, deduplicationScope, throughputLimit,
+	{
+		name: "SqsManagedSseEnabled", words: booleans,
+		get: func(q queue) string { return strconv.FormatBool(q.Options.EncryptionEnabled) },
+		set: func(e *queueEdit, value string) { e.toggle("encryptionEnabled", value == "true") },
+	},
+	{name: "KmsDataKeyReusePeriodSeconds", low: 60, high: 86_400},
+	{name: "KmsMasterKeyId"}, {name: "Policy"}, {name: "RedriveAllowPolicy"},
+}
+
+func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
+
+func parseInt(text string) int64 { return countIn([]byte(text)) }
+
+// attributeNamed returns nil unless the queue has such an attribute.
+func (q queue) attributeNamed(name []byte) *queueAttribute {
+	i := slices.IndexFunc(queueAttributes, func(a *queueAttribute) bool { return a.name == string(name) })
+	if i < 0 || queueAttributes[i].fifoOnly && !q.isFIFO() {
+		return nil
+	}
+	return queueAttributes[i]
+}
+
+func (q queue) value(a *queueAttribute) string {
+	if a.get != nil {
+		return cmp.Or(a.get(q), a.fallback)
+	}
+	return cmp.Or(q.Annotations[ownPrefix+a.name], a.fallback)
+}
+
+func (q queue) number(a *queueAttribute) int64 { return parseInt(q.value(a)) }
+func (q queue) dedupsByContent() bool          { return q.value(contentBased) == "true" }
+func (q queue) dedupsByGroup() bool            { return q.value(deduplicationScope) == "messageGroup" }
+
+func unknownAttribute(name []byte) error {
+	return invalidAttributeName.with("Unknown Attribute %s.", name)
+}
+
+// assignment is a valid value for an attribute, spelled as the queue will show it.
+type assignment struct {
+	*queueAttribute
+	value string
+}
+
+// assignments checks the attributes of the request for a queue, of which it needs only the name.
+func (c *call) assignments(q queue) ([]assignment, error) {
+	all := make([]assignment, len(c.in.attributes))
+	for i, p := range c.in.attributes {
+		a := q.attributeNamed(p.name)
+		var value string
+		var err error
+		switch name := string(p.name); {
+		case a == nil && (name == deduplicationScope.name || name == throughputLimit.name):
+			err = invalidAttributeName.with("You can specify the %s only when FifoQueue is set to true.", name)
+		case a == nil:
+			err = unknownAttribute(p.name)
+		case a == redrive:
+			value, err = c.checkRedrivePolicy(q, p.value)
+		default:
+			value, err = a.check(string(p.value))
+		}
+		if err != nil {
+			return nil, err
+		}
+		all[i] = assignment{a, value}
+	}
+	return all, nil
+}
+
+func (a *queueAttribute) check(value string) (string, error) {
+	const invalid = "Invalid value for the parameter %s."
+	switch {
+	case a.high > 0:
+		n, err := strconv.ParseInt(value, 10, 64)
+		if err != nil || n < a.low || n > a.high {
+			return "", invalidAttributeValue.with(invalid+" Reason: Must be an integer from %d to %d.", a.name, a.low, a.high)
+		}
+		return formatInt(n), nil
+	case a == fifoQueue && !strings.EqualFold(value, "true"):
+		return "", invalidAttributeValue.with(invalid+" Reason: Modifying queue type is not supported.", a.name)
+	case a.words != nil:
+		i := slices.IndexFunc(a.words, func(word string) bool { return strings.EqualFold(word, value) })
+		if i < 0 {
+			return "", invalidAttributeValue.with(invalid+" Reason: Must be %s.", a.name, strings.Join(a.words, " or "))
+		}
+		return a.words[i], nil
+	case value != "":
+		return "", invalidAttributeValue.with(invalid+" Reason: This broker would not enforce it.", a.name)
+	}
+	return "", nil
+}
+
+// queueEdit collects the changes of a queue.
+type queueEdit struct {
+	queue
+	broker.QueueEdit
+}
+
+func editOf(q queue) *queueEdit {
+	e := &queueEdit{queue: q}
+	e.QueueEdit.Annotations = make(map[string]string, len(q.Annotations))
+	maps.Copy(e.QueueEdit.Annotations, q.Annotations)
+	return e
+}
+
+func (e *queueEdit) option(name string, value int64) {
+	e.Settings = append(e.Settings, broker.Setting{Name: name, Int: value})
+}
+
+func (e *queueEdit) toggle(name string, on bool) {
+	e.Settings = append(e.Settings, broker.Setting{Name: name, Bool: on})
+}
+
+// annotate sets an annotation. "" removes it.
+func (e *queueEdit) annotate(name, value string) {
+	if value == "" {
+		delete(e.QueueEdit.Annotations, name)
+	} else {
+		e.QueueEdit.Annotations[name] = value
+	}
+}
+
+func (e *queueEdit) assign(a assignment) {
+	if a.set != nil {
+		a.set(e, a.value)
+	} else {
+		e.annotate(ownPrefix+a.name, a.value)
+	}
+}

@@ -1,0 +1,61 @@
+package sqs
+
+import (
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+var _ = add("PurgeQueue", httpx.AdminOnly, purgeQueue)
+
+// purgeQueue follows SQ18. The deduplication ids go last, so that none outlives its message.
+func purgeQueue(c *call) error {
+	q, err := c.queue()
+	if err != nil {
+		return err
+	}
+	details := map[string]any{}
+	c.change = &httpx.Change{Action: "queue.purge", Queue: q.Name, Details: details}
+	cancelled, err := c.cancelTimers(q, details)
+	if err != nil {
+		return err
+	}
+	purged, err := c.Broker.Purge(c.ctx, broker.PurgeRequest{Tenant: c.Tenant, Queue: q.Name})
+	if err != nil {
+		return err
+	}
+	details["messages"], details["partitions"] = purged.Messages, purged.Partitions
+	if purged.Messages == 0 && cancelled == 0 {
+		c.change = nil
+	}
+	return c.Broker.ForgetSendKeys(c.ctx, c.Tenant, q.Name)
+}
+
+var _ = add("DeleteQueue", httpx.AdminOnly, deleteQueue)
+
+// deleteQueue cancels the timers twice. A delayed message would create the queue again, and one may be sent until the
+// queue is gone.
+func deleteQueue(c *call) error {
+	q, err := c.queue()
+	if err != nil {
+		return err
+	}
+	details := map[string]any{}
+	c.change = &httpx.Change{Action: "queue.delete", Queue: q.Name, Details: details}
+	if _, err := c.cancelTimers(q, details); err != nil {
+		return err
+	}
+	if _, err := c.Broker.DeleteQueue(c.ctx, c.Tenant, q.Name); err != nil {
+		return err
+	}
+	_, err = c.cancelTimers(q, details)
+	return err
+}
+
+// cancelTimers removes the delayed messages of a queue, and adds their number to the details for the audit trail.
+func (c *call) cancelTimers(q queue, details map[string]any) (int, error) {
+	res, err := c.Broker.CancelTimers(c.ctx, broker.TimerSelection{Tenant: c.Tenant, Queue: q.Name})
+	if before, _ := details["timersCancelled"].(int); res.Cancelled > 0 {
+		details["timersCancelled"] = before + res.Cancelled
+	}
+	return res.Cancelled, err
+}

@@ -1,0 +1,276 @@
+package sqs
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"slices"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// The options of a new queue that no attribute sets (SQ14).
+const (
+	spreadPartitions          = 10_000
+	completedRetentionSeconds = 60
+)
+
+// queueName returns the queue that QueueUrl names, or else the path (SQ3, SQ6).
+func (c *call) queueName() (string, error) {
+	if len(c.in.queueURL) > 0 {
+		return queueOfURL(c.in.queueURL), nil
+	}
+	if path := c.Ctx.URI().PathOriginal(); queuePath.Match(path) {
+		return queueOfURL(path), nil
+	}
+	return "", missing("QueueUrl")
+}
+
+// queue returns the queue of the request, if it exists and the caller may use it.
+func (c *call) queue() (queue, error) {
+	name, err := c.queueName()
+	if err != nil {
+		return queue{}, err
+	}
+	return c.queueNamed(name)
+}
+
+func (c *call) queueNamed(name string) (queue, error) {
+	if !c.MayUse(name) {
+		return queue{}, httpx.ErrResponded
+	}
+	setup, err := c.Broker.QueueSetup(c.Tenant, name)
+	return queue{&setup}, err
+}
+
+// edit changes a queue that exists. change runs under the state lock, and returns the details for the audit trail,
+// which are empty if nothing changes.
+func (c *call) edit(name string, change func(e *queueEdit) (details map[string]any, err error)) error {
+	return c.Broker.EditQueue(c.ctx, c.Tenant, name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
+		if present == nil {
+			return broker.QueueEdit{}, errNoSuchQueue
+		}
+		e := editOf(queue{present})
+		details, err := change(e)
+		if len(details) > 0 {
+			c.change = &httpx.Change{Action: "queue.configure", Queue: name, Details: details}
+		}
+		return e.QueueEdit, err
+	})
+}
+
+var _ = add("CreateQueue", httpx.ReadWrite, createQueue)
+
+// createQueue follows SQ12 to SQ14.
+func createQueue(c *call) error {
+	q := queue{&broker.QueueSetup{Name: string(c.in.queueName)}}
+	if err := c.checkNewName(q); err != nil {
+		return err
+	}
+	if !c.MayUse(q.Name) {
+		return httpx.ErrResponded
+	}
+	wanted, err := c.assignments(q)
+	if err != nil {
+		return err
+	}
+	e, details := newQueueEdit(q, wanted)
+	if _, err := e.tag(c.in.tags); err != nil {
+		return err
+	}
+	err = c.Broker.EditQueue(c.ctx, c.Tenant, q.Name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
+		if present != nil {
+			return broker.QueueEdit{}, queue{present}.checkEqual(wanted)
+		}
+		c.change = &httpx.Change{Action: "queue.configure", Queue: q.Name, Details: details}
+		return e.QueueEdit, nil
+	})
+	c.out.text("QueueUrl", c.endpoint().url(q.Name))
+	return err
+}
+
+func (c *call) checkNewName(q queue) error {
+	asksFIFO := slices.ContainsFunc(c.in.attributes, func(p pair) bool {
+		return string(p.name) == fifoQueue.name && bytes.EqualFold(p.value, []byte("true"))
+	})
+	switch name := c.in.queueName; {
+	case name == nil:
+		return missing("QueueName")
+	case asksFIFO && (!q.isFIFO() || len(name) > maxNameLength || !isName(name[:len(name)-len(fifoSuffix)])):
+		return invalidParameter.with("The name of a FIFO queue can only include alphanumeric characters, hyphens, or " +
+			"underscores, must end with .fifo suffix and be 1 to 80 in length.")
+	case !asksFIFO && !isName(name):
+		return invalidParameter.with("Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length")
+	}
+	return nil
+}
+
+// newQueueEdit returns the setup of a new queue, and its details for the audit trail.
+func newQueueEdit(q queue, wanted []assignment) (*queueEdit, map[string]any) {
+	e, details := editOf(q), map[string]any{"created": true}
+	e.option("completedRetentionSeconds", completedRetentionSeconds)
+	if q.isFIFO() {
+		e.option("dedupWindowSeconds", dedupSeconds) // for producers on queend's own API
+	} else {
+		e.option("dedupWindowSeconds", 0)
+		e.option("spreadPartitions", spreadPartitions)
+	}
+	for _, a := range []*queueAttribute{visibilityTimeout, retentionPeriod} {
+		e.assign(assignment{a, a.fallback})
+	}
+	for _, a := range wanted {
+		e.assign(a)
+		details[a.name] = httpx.ShortDetail(a.value)
+	}
+	return e, details
+}
+
+func (q queue) checkEqual(wanted []assignment) error {
+	for _, a := range wanted {
+		if q.value(a.queueAttribute) != a.value {
+			return queueExists.with("A queue already exists with the same name and a different value for attribute %s", a.name)
+		}
+	}
+	return nil
+}
+
+var _ = add("SetQueueAttributes", httpx.ReadWrite, setQueueAttributes)
+
+func setQueueAttributes(c *call) error {
+	q, err := c.queue()
+	if err != nil {
+		return err
+	}
+	wanted, err := c.assignments(q)
+	if err != nil {
+		return err
+	}
+	now := c.Clock().Wall(c.Clock().Now())
+	return c.edit(q.Name, func(e *queueEdit) (map[string]any, error) {
+		details := map[string]any{}
+		for _, a := range wanted {
+			before := e.value(a.queueAttribute)
+			if before != a.value {
+				details[a.name] = httpx.ShortDetail(a.value)
+				e.annotate(modifiedAnnotation, formatInt(now/broker.Second))
+			}
+			e.assign(a)
+		}
+		return details, nil
+	})
+}
+
+var _ = add("GetQueueAttributes", httpx.ReadOnly, getQueueAttributes)
+
+const countPrefix = "ApproximateNumberOfMessages"
+
+// getQueueAttributes follows SQ16.
+func getQueueAttributes(c *call) error {
+	q, err := c.queue()
+	if err != nil {
+		return err
+	}
+	var counts [3]int64
+	if slices.ContainsFunc(c.in.attributeNames, func(name []byte) bool { return isAll(name) || bytes.HasPrefix(name, []byte(countPrefix)) }) {
+		if counts, err = c.count(q); err != nil {
+			return err
+		}
+	}
+	created := formatInt(q.Created / broker.Second)
+	all := []pair{
+		textPair("QueueArn", c.endpoint().arn(q.Name)), textPair(countPrefix, formatInt(counts[0])),
+		textPair(countPrefix+"NotVisible", formatInt(counts[1])), textPair(countPrefix+"Delayed", formatInt(counts[2])),
+		textPair("CreatedTimestamp", created), textPair("LastModifiedTimestamp", cmp.Or(q.Annotations[modifiedAnnotation], created)),
+	}
+	for _, a := range queueAttributes {
+		if !a.fifoOnly || q.isFIFO() {
+			all = append(all, textPair(a.name, q.value(a)))
+		}
+	}
+	for _, name := range c.in.attributeNames {
+		if !isAll(name) && !slices.ContainsFunc(all, func(p pair) bool { return bytes.Equal(p.name, name) }) {
+			return unknownAttribute(name)
+		}
+	}
+	c.out.pairs(attributesMap, slices.DeleteFunc(all, func(p pair) bool {
+		return len(p.value) == 0 || !slices.ContainsFunc(c.in.attributeNames, func(name []byte) bool { return isAll(name) || bytes.Equal(name, p.name) })
+	}))
+	return nil
+}
+
+func isAll(name []byte) bool { return string(name) == "All" }
+
+func textPair(name, value string) pair { return pair{[]byte(name), []byte(value)} }
+
+// count returns how many messages are visible, in flight and delayed.
+func (c *call) count(q queue) (counts [3]int64, err error) {
+	d, err := c.Broker.ScanDepth(c.ctx, c.Tenant, q.Name, new(broker.QueueMode), broker.Page{}, func(*broker.Depth) error { return nil })
+	if err != nil {
+		return counts, err
+	}
+	timers, err := c.Broker.CountTimers(c.ctx, c.Tenant, q.Name, "")
+	return [...]int64{d.Ready, d.Processing, d.Delayed + int64(timers)}, err
+}
+
+var _ = add("GetQueueUrl", httpx.AnyRole, getQueueURL)
+
+func getQueueURL(c *call) error {
+	if len(c.in.queueName) == 0 {
+		return missing("QueueName")
+	}
+	q, err := c.queueNamed(string(c.in.queueName))
+	if err == nil {
+		c.out.text("QueueUrl", c.endpoint().url(q.Name))
+	}
+	return err
+}
+
+var _ = add("ListQueues", httpx.ReadOnly, listQueues)
+
+func listQueues(c *call) error {
+	prefix := string(c.in.prefix)
+	return c.listPage("QueueUrls", false, func(q queue) bool { return strings.HasPrefix(q.Name, prefix) })
+}
+
+var _ = add("ListDeadLetterSourceQueues", httpx.ReadOnly, listSourceQueues)
+
+func listSourceQueues(c *call) error {
+	target, err := c.queue()
+	if err != nil {
+		return err
+	}
+	return c.listPage("queueUrls", true, func(q queue) bool { return q.redrivePolicy().target() == target.Name })
+}
+
+var pageLimit = limit{"MaxResults", 1, 1000, "MaxResults must be an integer between 1 and 1000."}
+
+// listPage writes the URLs of the queues that match (SQ17). The token for the next page is the last name.
+func (c *call) listPage(member string, evenIfEmpty bool, matches func(queue) bool) error {
+	most, err := pageLimit.read(c.in.maxResults, pageLimit.high)
+	if err != nil {
+		return err
+	}
+	after, err := base64.RawURLEncoding.AppendDecode(nil, c.in.nextToken)
+	if err != nil {
+		return invalidParameter.with("Invalid NextToken value.")
+	}
+	var names []string
+	more := false
+	for setup := range c.Broker.QueueSetups(c.ctx, c.Tenant) {
+		if setup.Name > string(after) && matches(queue{&setup}) {
+			if more = int64(len(names)) == most; more {
+				break
+			}
+			names = append(names, setup.Name)
+		}
+	}
+	if e := c.endpoint(); len(names) > 0 || evenIfEmpty {
+		c.out.list(member, "QueueUrl", len(names), func(i int) { c.out.value([]byte(e.url(names[i]))) })
+	}
+	if more && c.in.maxResults != nil {
+		c.out.text("NextToken", base64.RawURLEncoding.EncodeToString([]byte(names[len(names)-1])))
+	}
+	return c.ctx.Err()
+}

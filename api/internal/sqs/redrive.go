@@ -1,0 +1,89 @@
+package sqs
+
+import (
+	"encoding/json"
+	"errors"
+	"strconv"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// redrivePolicy says where a message goes that was received too often (SQ42). The zero value is no policy.
+type redrivePolicy struct {
+	ARN         string
+	MaxReceives int64
+}
+
+const maxReceiveCount = 1000
+
+func (q queue) redrivePolicy() redrivePolicy {
+	arn := q.Annotations[targetAnnotation]
+	if arn == "" {
+		return redrivePolicy{}
+	}
+	return redrivePolicy{arn, parseInt(q.Annotations[receivesAnnotation])}
+}
+
+func (p redrivePolicy) target() string { return queueOfARN(p.ARN) }
+
+// String returns the value of the attribute RedrivePolicy.
+func (p redrivePolicy) String() string {
+	if p.ARN == "" {
+		return ""
+	}
+	text := httpx.AppendString([]byte(`{"deadLetterTargetArn":`), p.ARN)
+	return string(httpx.AppendInt(text, "maxReceiveCount", p.MaxReceives)) + "}"
+}
+
+// maxPolicyBytes is more than a policy with the longest name of a queue needs.
+const maxPolicyBytes = 4096
+
+// parseRedrivePolicy reads the attribute, of which "" means no policy. problem says why it is invalid.
+func parseRedrivePolicy(text []byte) (p redrivePolicy, problem string) {
+	var members struct {
+		ARN         *string         `json:"deadLetterTargetArn"`
+		MaxReceives json.RawMessage `json:"maxReceiveCount"`
+	}
+	switch {
+	case len(text) == 0:
+		return p, ""
+	case len(text) > maxPolicyBytes || json.Unmarshal(text, &members) != nil:
+		return p, "Redrive policy is not a valid JSON map."
+	case members.ARN == nil:
+		return p, "Redrive policy does not contain mandatory attribute: deadLetterTargetArn."
+	case members.MaxReceives == nil:
+		return p, "Redrive policy does not contain mandatory attribute: maxReceiveCount."
+	case queueOfARN(*members.ARN) == "":
+		return p, "Invalid value for deadLetterTargetArn."
+	}
+	count := strings.Trim(string(members.MaxReceives), `"`)
+	n, err := strconv.ParseInt(count, 10, 64)
+	if err != nil || n < 1 || n > maxReceiveCount {
+		return p, "Invalid value for maxReceiveCount: " + count + ", valid values are from 1 to 1000 both inclusive."
+	}
+	return redrivePolicy{*members.ARN, n}, ""
+}
+
+// checkRedrivePolicy returns the policy for a queue as it will be shown, unless it breaks SQ43.
+func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
+	p, problem := parseRedrivePolicy(text)
+	if p.ARN != "" {
+		target, err := c.queueNamed(p.target())
+		switch refused, _ := errors.AsType[*broker.Refusal](err); {
+		case refused != nil && refused.Code == broker.CodeNotFound:
+			problem = "Dead letter target does not exist."
+		case err != nil:
+			return "", err
+		case target.Name == q.Name:
+			problem = "A queue cannot be its own dead-letter queue."
+		case target.isFIFO() != q.isFIFO():
+			problem = "Dead-letter queue must be same type of queue as the source."
+		}
+	}
+	if problem != "" {
+		return "", invalidValue(redrive.name, text, problem)
+	}
+	return p.String(), nil
+}

@@ -1,0 +1,155 @@
+// Package sqs serves the API of Amazon SQS (docs/rules/sqs-rules.md). It only translates: the broker keeps
+// all state, and package httpx checks tokens and passes requests on to the leader.
+//
+// A request takes this way:
+//
+//	sqs.go                      recognizes it, and finds its token and the endpoint that it has called
+//	actions.go                  picks the action, which has a route of its own for roles and metrics
+//	readjson.go, readquery.go   decode either protocol into an input (input.go)
+//	queues.go, tags.go, send.go, receive.go, settle.go   are the actions
+//	output.go, errors.go        write the response in the request's protocol
+//
+// The actions share attributes.go (those of a queue), message.go (how a message is stored), batch.go and
+// handle.go (receipt handles).
+package sqs
+
+import (
+	"bytes"
+	"cmp"
+	"net/url"
+	"regexp"
+	"strings"
+
+	"queend/api/internal/httpx"
+)
+
+// API is the httpx.Dialect of SQS.
+type API struct {
+	// Enabled says whether clients may call this process. A leader serves what other members pass on in any case.
+	Enabled bool
+	URL     string // the base of queue URLs, without a final slash; "" means the scheme and Host of the request
+	Account string // "" means defaultAccount
+}
+
+const (
+	defaultAccount = "000000000000"
+	defaultRegion  = "us-east-1"
+
+	targetHeader = "X-Amz-Target" // names the action in the JSON protocol
+	// endpointHeader carries an endpoint to the leader. A client's header of that name is not passed on.
+	endpointHeader = "X-Queen-Sqs"
+)
+
+func header(r *httpx.Request, name string) []byte {
+	return r.Ctx.Request.Header.PeekCanonical([]byte(name))
+}
+
+func speaksJSON(r *httpx.Request) bool { return r.Ctx.IsPost() && len(header(r, targetHeader)) > 0 }
+
+// Route returns the route of an SQS request, or nil for any other (SQ2, SQ6).
+func (a *API) Route(r *httpx.Request) *httpx.Route {
+	if r.Forwarded && len(header(r, endpointHeader)) == 0 || !r.Forwarded && !a.Enabled {
+		return nil
+	}
+	if speaksJSON(r) {
+		name, ours := bytes.CutPrefix(header(r, targetHeader), []byte("AmazonSQS."))
+		if action := actions[string(name)]; ours && action != nil {
+			return &action.route
+		}
+		return &entrance
+	}
+	path := r.Ctx.URI().PathOriginal()
+	if (r.Ctx.IsPost() || r.Ctx.IsGet() && r.Query.Has("Action")) && (len(path) <= len("/") || queuePath.Match(path)) {
+		return &entrance
+	}
+	return nil
+}
+
+var queuePath = regexp.MustCompile(`/\d{12}/[^/]+/?$`)
+
+// Token returns the session token, or else the access key id (SQ9). A header without one is taken as on any route.
+func (*API) Token(r *httpx.Request) string {
+	if token := header(r, "X-Amz-Security-Token"); len(token) > 0 {
+		return string(token)
+	}
+	if id, _, signed := credential(r); signed {
+		return string(id)
+	}
+	return string(header(r, "Authorization"))
+}
+
+// credential reads Credential=<id>/<date>/<region>/… in the Authorization header of a signed request.
+func credential(r *httpx.Request) (id, region []byte, signed bool) {
+	_, rest, signed := bytes.Cut(header(r, "Authorization"), []byte("Credential="))
+	id, rest, _ = bytes.Cut(rest, []byte("/"))
+	_, rest, _ = bytes.Cut(rest, []byte("/"))
+	region, _, _ = bytes.Cut(rest, []byte("/"))
+	return id, region, signed && len(id) > 0
+}
+
+// Forwarded returns the header lines that the leader needs. They describe the endpoint as this member sees it, so
+// that a response does not depend on the settings of the member that leads.
+func (a *API) Forwarded(r *httpx.Request) string {
+	e := a.endpointOf(r)
+	lines := "\r\n" + endpointHeader + ": " + e.account + " " + e.region + " " + e.base
+	if speaksJSON(r) {
+		lines += "\r\n" + targetHeader + ": " + string(header(r, targetHeader))
+	}
+	return lines
+}
+
+// Finish gives a response the request id, and an error of another layer the shape of SQS.
+func (*API) Finish(r *httpx.Request) {
+	r.SetHeader("X-Amzn-Requestid", r.ID())
+	if string(r.Ctx.Response.Header.ContentType()) == "application/json" {
+		writeFault(r, translate(r))
+	}
+}
+
+// endpoint has the parts of the queue URLs and ARNs that a client gets (SQ3, SQ4).
+type endpoint struct{ account, region, base string }
+
+var regionName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
+
+func (a *API) endpointOf(r *httpx.Request) (e endpoint) {
+	if r.Forwarded {
+		var rest string
+		e.account, rest, _ = strings.Cut(string(header(r, endpointHeader)), " ")
+		e.region, e.base, _ = strings.Cut(rest, " ")
+		return e
+	}
+	e = endpoint{account: cmp.Or(a.Account, defaultAccount), region: defaultRegion, base: a.URL}
+	if _, region, _ := credential(r); regionName.Match(region) {
+		e.region = string(region)
+	}
+	if e.base == "" {
+		e.base = r.Scheme() + "://" + cmp.Or(string(r.Ctx.Request.Header.Host()), "localhost")
+	}
+	return e
+}
+
+func (e endpoint) url(queue string) string {
+	return e.base + "/" + e.account + "/" + url.PathEscape(queue)
+}
+
+func (e endpoint) arn(queue string) string {
+	return "arn:aws:sqs:" + e.region + ":" + e.account + ":" + queue
+}
+
+// queueOfURL returns the last part of a queue URL.
+func queueOfURL(text []byte) string {
+	text = bytes.TrimSuffix(text, []byte("/"))
+	last := string(text[bytes.LastIndexByte(text, '/')+1:])
+	if name, err := url.PathUnescape(last); err == nil {
+		return name
+	}
+	return last
+}
+
+// queueOfARN returns the last part of an ARN, or "" if text is none.
+func queueOfARN(text string) string {
+	if parts := strings.SplitN(text, ":", 6); len(parts) == 6 && parts[0] == "arn" {
+		return parts[5]
+	}
+	return ""
+}
