@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -108,12 +109,13 @@ func hasImportRule(linter, dir string) bool {
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|ST|FL)\d+) `)
+	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|ST|FL|SQ)\d+) `)
+	foldedRules    = regexp.MustCompile(`(?m)^#+ SQ(\d+) to SQ(\d+) `)
 	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
-	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|ST|FL)\d+)_\w+)\(`)
+	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|ST|FL|SQ)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
-	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|ST|FL)\d+\b`)
+	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|ST|FL|SQ)\d+\b`)
 )
 
 // TestEveryCitedRuleIsInRules: whoever meets the number of a rule, an
@@ -134,12 +136,19 @@ func TestEveryCitedRuleIsInRules(t *testing.T) {
 			}
 		}
 	}
-	// In comments R or FL and a number is always a rule; S and F may be other things.
+	for _, m := range foldedRules.FindAllStringSubmatch(read(t, "rules/sqs-rules.md"), -1) {
+		first, _ := strconv.Atoi(m[1]) //nolint:errcheck // the pattern has matched digits
+		last, _ := strconv.Atoi(m[2])  //nolint:errcheck // likewise
+		for n := first; n <= last; n++ {
+			page["SQ"+strconv.Itoa(n)] = true
+		}
+	}
+	// In comments R, FL or SQ and a number is always a rule; S and F may be other things.
 	inComment := regexp.MustCompile(`//.*`)
 	for path, text := range sources(t, ".go") {
 		for _, comment := range inComment.FindAllString(text, -1) {
 			for _, rule := range citation.FindAllString(comment, -1) {
-				if (rule[0] == 'R' || strings.HasPrefix(rule, "FL")) && !page[rule] {
+				if (rule[0] == 'R' || strings.HasPrefix(rule, "FL") || strings.HasPrefix(rule, "SQ")) && !page[rule] {
 					t.Errorf("%s cites %s, which rules.md has not", path, rule)
 				}
 			}
@@ -206,7 +215,7 @@ func TestFaultsNameTheirTests(t *testing.T) {
 func inRules(t *testing.T) map[string]bool {
 	t.Helper()
 	text := ""
-	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules", "flow-rules"} {
+	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules", "flow-rules", "sqs-rules"} {
 		text += read(t, "rules/"+page+".md")
 	}
 	found := map[string]bool{}

@@ -47,7 +47,7 @@ func run(m *testing.M) (code int) {
 		return code
 	}
 	defer func() { check("removing the directory", os.RemoveAll(dir)) }()
-	settings := []string{"RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000"}
+	settings := []string{"RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000", "QUEEN_SQS_ENABLED=true"}
 	b := &broker{Broker: harness.New(dir, settings...)}
 	if clustered {
 		c, err := harness.NewCluster(dir, 3, settings...)
@@ -110,7 +110,7 @@ type outcome struct {
 var rulePrefix = regexp.MustCompile(`^Test(([A-Z]+)[0-9]+)_`)
 
 // ruleKinds are the letters of rules, in the order of the report.
-var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST", "FL"}
+var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST", "FL", "SQ"}
 
 // record notes the outcome of t under its own rule and those it also covers.
 func record(t *testing.T, also ...string) {

@@ -151,12 +151,11 @@ func setQueueAttributes(c *call) error {
 	return c.edit(q.Name, func(e *queueEdit) (map[string]any, error) {
 		details := map[string]any{}
 		for _, a := range wanted {
-			before := e.value(a.queueAttribute)
-			if before != a.value {
-				details[a.name] = httpx.ShortDetail(a.value)
+			if e.value(a.queueAttribute) != a.value {
+				e.assign(a)
 				e.annotate(modifiedAnnotation, formatInt(now/broker.Second))
+				details[a.name] = httpx.ShortDetail(a.value)
 			}
-			e.assign(a)
 		}
 		return details, nil
 	})

@@ -18,6 +18,9 @@ func (in *input) readForm(form []byte) error {
 		if err != nil {
 			return err
 		}
+		if len(rawValue) == 0 && !bytes.Contains(name, []byte(".")) && in.scalar(name) == nil {
+			continue // botocore sends the bare name for an empty list
+		}
 		field, err := in.field(name)
 		if err == nil && field != nil {
 			*field, err = unescape(rawValue)
@@ -85,12 +88,9 @@ func (e *entry) field(name []byte) (*[]byte, error) {
 }
 
 // splitName splits a name such as Attribute.2.Value, and returns the index from 0. A name without a number means
-// the first element. list is nil if the name cannot be that of an element.
+// the first element.
 func splitName(name []byte) (list []byte, i int, rest []byte) {
-	list, rest, found := bytes.Cut(name, []byte("."))
-	if !found {
-		return nil, 0, nil // botocore sends the bare name for an empty list
-	}
+	list, rest, _ = bytes.Cut(name, []byte("."))
 	digits, after, _ := bytes.Cut(rest, []byte("."))
 	if len(digits) == 0 || len(bytes.Trim(digits, "0123456789")) > 0 {
 		return list, 0, rest

@@ -72,7 +72,7 @@ func (*API) Token(r *httpx.Request) string {
 	if token := header(r, "X-Amz-Security-Token"); len(token) > 0 {
 		return string(token)
 	}
-	if id, _, signed := credential(r); signed {
+	if id, _, signed := credential(r); signed && !r.Forwarded { // a member forwards the token that it has found
 		return string(id)
 	}
 	return string(header(r, "Authorization"))

@@ -1,0 +1,64 @@
+package sqs
+
+import (
+	"encoding/xml"
+	"reflect"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+)
+
+// FuzzSentMessage checks that a receiver gets what was sent, and that queend's own API accepts what is stored.
+func FuzzSentMessage(f *testing.F) {
+	f.Add(`{"a": 1}`, "n", "Number.x", "1.5")
+	f.Add("\"text\"\r", "é", `Binary."`, "AAE=")
+	f.Fuzz(func(t *testing.T, body, name, dataType, value string) {
+		e := entry{body: []byte(body), messageAttributes: []attribute{{[]byte(name), []byte(dataType), []byte(value), []byte(value)}}}
+		sent, err := e.message()
+		if err != nil {
+			return
+		}
+		payload, headers, err := sent.stored()
+		if err != nil {
+			return
+		}
+		assert.NilError(t, jsonscan.Valid(payload))
+		assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: headers, Kind: jsonscan.Object}))
+		got := loadMessage(payload, headers)
+		assert.Assert(t, reflect.DeepEqual(got, sent), "%q\n%q", got, sent)
+	})
+}
+
+// FuzzStoredMessage checks that XML carries any message unchanged, so that its digests hold.
+func FuzzStoredMessage(f *testing.F) {
+	f.Add("[\"\ufffe\r\"]", `{"a":"\u0001","b":"\r"}`)
+	f.Add(`"\u0000\ud800]]>"`, `{"sqs.text":"","sqs.types":"{\"a\":\"Binary\"}","a":"?"}`)
+	f.Fuzz(func(t *testing.T, payload, headers string) {
+		if jsonscan.Valid([]byte(payload)) != nil || strings.TrimSpace(payload) != payload {
+			return
+		}
+		m := loadMessage([]byte(payload), []byte(headers))
+		texts := [][]byte{m.body}
+		for _, v := range m.attributes {
+			texts = append(texts, v.name, v.dataType, v.encoded())
+		}
+		for _, text := range texts {
+			o := output{xml: true}
+			o.bytes("Body", text)
+			var got string
+			assert.NilError(t, xml.Unmarshal(o.buf, &got))
+			assert.Assert(t, got == string(text) && got != "", "%q became %q", text, got)
+		}
+	})
+}
+
+func TestRedrivingAddsUpTheReceivesIfTheHeadersHaveRoom(t *testing.T) {
+	m := loadMessage(nil, redriven(redriven([]byte(`{"a":"1"}`), "first", 2), "second", 3))
+	assert.Assert(t, string(m.source) == "second" && m.receives == 5 && len(m.attributes) == 1)
+	full := `{"a":"` + strings.Repeat("x", httpx.MaxHeaderBytes-20) + `"}`
+	assert.Equal(t, string(redriven([]byte(full), "q", 1)), full)
+}
