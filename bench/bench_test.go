@@ -130,6 +130,12 @@ func TestRowsOfFlowPolicies(t *testing.T) {
 	}
 }
 
+func TestRowsOfTheSQSAPI(t *testing.T) {
+	if out := bench(t, "run", "-quick", "-rows", "37"); strings.Count(out, "| queend-sqs |") < 2 {
+		t.Errorf("want a standard queue and a FIFO queue:\n%s", out)
+	}
+}
+
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
 	if err != nil {

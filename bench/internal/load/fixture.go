@@ -40,6 +40,8 @@ type Shape struct {
 	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
 	TLS         bool     `json:"tls,omitempty"`
 
+	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
+
 	Jobs   bool           `json:"jobs,omitempty"`    // the queue has the options for jobs, and items have neither an ID nor a partition
 	Pools  bool           `json:"pools,omitempty"`   // with Jobs, each partition of the load is a pool of the broker
 	Policy map[string]any `json:"policy,omitempty"`  // flow policy of the consumers' group

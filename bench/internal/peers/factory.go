@@ -22,6 +22,7 @@ type Factory struct {
 // Makers maps the name of a system to its constructor.
 var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System, error){
 	"queend":                 newQueend,
+	sqsName:                  newQueendSQS,
 	BeforeName:               newBefore,
 	"floor":                  newFloor,
 	"nats-always":            func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAlways) },
@@ -56,8 +57,10 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
 	case name == "queend" || name == BeforeName:
 		return nil
-	case (s.Jobs || s.Policy != nil) && !strings.HasPrefix(name, "queend"):
-		return fmt.Errorf("jobs and policy do not apply to %s", name)
+	case name == sqsName && (s.Pools || s.Policy != nil || s.Options != nil):
+		return fmt.Errorf("pools, policy and options do not apply to %s", name)
+	case (s.Jobs || s.Policy != nil || s.Options != nil) && !strings.HasPrefix(name, "queend"):
+		return fmt.Errorf("jobs, policy and options do not apply to %s", name)
 	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS || s.Keys || s.DelayMS > 0:
 		return fmt.Errorf("groups, sdk, tokens, tls, keys and delay_ms do not apply to %s", name)
 	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:

@@ -79,6 +79,12 @@ func (q *Queend) Open(ctx context.Context, _ int) error {
 	defer c.Close()
 	options := `{"leaseTime":60,"dedupWindowSeconds":3600}`
 	switch {
+	case q.shape.Options != nil:
+		text, err := json.Marshal(q.shape.Options)
+		if err != nil {
+			return err
+		}
+		options = string(text)
 	case q.shape.Jobs:
 		options = jobOptions
 	case q.shape.DedupOff:
@@ -94,11 +100,9 @@ func (q *Queend) Open(ctx context.Context, _ int) error {
 	return c.Ask(ctx, "PUT", FlowPath, policy, 200, &struct{}{})
 }
 
-func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
+// dialConsumer connects a consumer that does not have its requests yet.
+func (q *Queend) dialConsumer(ctx context.Context, how load.Consumption) (*queendConsumer, error) {
 	c := &queendConsumer{group: loadGroup, token: q.tokens.next(), size: len(q.payload), limit: client.CallLimit + how.Wait}
-	if group := how.Group(n); group > 0 {
-		c.group += strconv.Itoa(group)
-	}
 	var err error
 	if c.pops, err = q.process.Target.Dial(ctx); err != nil {
 		return nil, err
@@ -109,6 +113,19 @@ func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (loa
 		c.pops.Close()
 		return nil, err
 	}
+	return c, nil
+}
+
+func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
+	c, err := q.dialConsumer(ctx, how)
+	if err != nil {
+		return nil, err
+	}
+	if group := how.Group(n); group > 0 {
+		c.group += strconv.Itoa(group)
+	}
+	c.read = c.scan
+	c.acked = func(body []byte) int { return bytes.Count(body, successWord) }
 	path := "/api/v1/pop/queue/" + q.queue
 	if how.Pinned {
 		path += "/partition/" + load.PartitionName(n)
@@ -141,6 +158,9 @@ type queendConsumer struct {
 	ack          []byte // the request
 	sent         int    // items of the ack in flight; 0 if there is none
 	limit        time.Duration
+
+	read  func(body []byte, in *load.Intake) (n int, err error) // checks the messages of a pop and builds ack
+	acked func(body []byte) int                                 // counts the successes in the response to an ack
 }
 
 func (c *queendConsumer) Close() {
@@ -161,18 +181,17 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 	switch {
 	case err != nil:
 		return err
-	case status == 204:
+	case status == 204, status == 200 && string(body) == "{}": // the second is an empty receive of the SQS API
 		return nil
 	case status != 200:
 		return fmt.Errorf("a pop was answered %d: %.300s", status, body)
 	}
 	in.Arrived(began)
-	n, err := c.scan(body, in)
+	n, err := c.read(body, in)
 	if err != nil {
 		return err
 	}
 	in.Flush()
-	c.ack = client.AppendRequest(c.ack[:0], c.token, "POST", "/api/v1/ack/batch", c.body)
 	c.sent = n
 	_ = c.acks.Net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the ack
 	if err := c.acks.Send(c.ack); err != nil || c.acks != c.pops {
@@ -193,7 +212,7 @@ func (c *queendConsumer) Settle() error {
 	if err != nil {
 		return err
 	}
-	if status != 200 || bytes.Count(body, successWord) != n {
+	if status != 200 || c.acked(body) != n {
 		return fmt.Errorf("an ack of %d was answered %d: %.300s", n, status, body)
 	}
 	return nil
@@ -209,7 +228,7 @@ var (
 
 var errAnswer = errors.New("a pop has an answer of another shape")
 
-// scan checks the messages of a pop and builds the body of their ack. It searches for the
+// scan checks the messages of a pop and builds their ack. It searches for the
 // fields it needs instead of decoding JSON, because the load generator shares the CPU with the
 // broker.
 func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
@@ -251,6 +270,7 @@ func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
 	if n == 0 {
 		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 	}
+	c.ack = client.AppendRequest(c.ack[:0], c.token, "POST", "/api/v1/ack/batch", c.body)
 	return n, nil
 }
 

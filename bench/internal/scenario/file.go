@@ -63,7 +63,7 @@ func (e rowEntry) name() string {
 // shapeOf returns the row's load with the entry's overrides applied.
 func (f *scenarioFile) shapeOf(e rowEntry) (load.Shape, error) {
 	s := f.Shape
-	s.Env, s.Policy = slices.Clone(s.Env), maps.Clone(s.Policy)
+	s.Env, s.Options, s.Policy = slices.Clone(s.Env), maps.Clone(s.Options), maps.Clone(s.Policy)
 	if len(e.Shape) == 0 {
 		return s, nil
 	}
