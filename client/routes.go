@@ -39,6 +39,7 @@ type QueueDetail struct {
 	CreatedAt     string
 	RetainedBytes int64
 	Totals        struct{ Total, Pending, Processing, DeadLetter int64 }
+	Annotations   map[string]string // the attributes and tags of the SQS API that are no options
 }
 
 // Partition is one partition of a QueueDetail.
@@ -202,6 +203,8 @@ type Import struct {
 	Letters []ImportedLetter `json:"deadLetters,omitempty"`
 
 	FlowKeys []ImportedFlowKey `json:"flowKeys,omitempty"` // at most 1,000, of policies that exist
+
+	Annotations map[string]string `json:"annotations,omitempty"` // replace those of the queue
 }
 
 // ImportedGroup is a group with its cursors.

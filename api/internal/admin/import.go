@@ -28,17 +28,19 @@ type importBody struct {
 	Letters httpx.List[importedLetter, broker.ImportLetter] `json:"deadLetters,omitempty"`
 
 	FlowKeys httpx.List[importedFlowKey, broker.ImportFlowKey] `json:"flowKeys,omitempty" max:"1000"`
+
+	Annotations annotations `json:"annotations,omitempty" schema:"headers"`
 }
 
 var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.AnswerBody("import", importState),
 	httpx.ManyItems, httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters flowKeys"})
 
-// importState restores the groups, dead letters and flow keys of a queue.
+// importState restores the groups, dead letters, flow keys and annotations of a queue.
 func importState(ctx context.Context, r *httpx.Request, body *importBody) (*imported, error) {
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys}
+	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
 	out, err := r.Broker.Import(ctx, in)
 	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed, len(in.FlowKeys)}, err
 }
@@ -156,4 +158,14 @@ type headers []byte
 func (h *headers) Decode(f httpx.Field) error {
 	*h = f.Value.Raw
 	return data.SetHeaders(&broker.PushItem{}, f.Value) // it checks them as a push does
+}
+
+type annotations map[string]string
+
+func (a *annotations) Decode(f httpx.Field) error {
+	const mostBytes = 1 << 20 // the broker's own limit, with room for escapes
+	if len(f.Value.Raw) > mostBytes || json.Unmarshal(f.Value.Raw, (*map[string]string)(a)) != nil {
+		return errors.New("annotations must be an object of strings, of at most 64 KiB")
+	}
+	return nil
 }

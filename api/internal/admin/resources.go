@@ -70,6 +70,8 @@ type QueueDetailHead struct {
 	Task      string        `json:"task"`
 	Created   httpx.Instant `json:"createdAt"`
 	Options   Options       `json:"options"`
+
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // QueueDetailTotals has the members after "partitions".
@@ -89,7 +91,7 @@ func queueDetail(r *httpx.Request) {
 		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
 			if !begun {
 				begun = true
-				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options})
+				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options, d.Annotations})
 				o.Text(`,"partitions":[`)
 			}
 			return httpx.AppendEach(o, d.Partitions, httpx.WithClock(b.Clock(), appendQueuePartition))

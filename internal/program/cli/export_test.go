@@ -178,3 +178,19 @@ func TestAnImportStopsAtAnInvalidLine(t *testing.T) {
 	s.contains(s.stdoutWithInput(exit.Failure, `{"kind":"queue","queue":"q"}`+"\n"+`{"kind":"nonsense"}`, "import"), "1 queue,")
 	s.contains(s.stdoutOf(exit.OK, "queues"), "q ")
 }
+
+func TestAnImportKeepsAnnotationsAndSkipsNothingBeforeAMark(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.do("queue configure q -create ackMode=individual")
+	from.do("push q -id m 1 2 3")
+	from.post("/internal/import", map[string]any{"queue": "q", "annotations": map[string]string{"tag": "<ü>"}})
+	second := from.lines(from.do("pop q -n 3 -json"))[1]
+	from.post("/api/v1/ack", second)
+	from.contains(from.do("groups -json"), `"lag":2`)
+	to.importLines(from.do("export"))
+	to.contains(to.do("export"), `"annotations":{"tag":"<ü>"}`)
+	if got := to.lines(to.do("pop q -n 3 -json")); len(got) != 3 {
+		t.Errorf("%v", got)
+	}
+}

@@ -22,7 +22,8 @@ type Import struct {
 	Groups  []ImportGroup
 	Letters []ImportLetter // oldest failure first
 
-	FlowKeys []ImportFlowKey
+	FlowKeys    []ImportFlowKey
+	Annotations map[string]string // replace those of the queue; nil: they stay
 }
 
 // ImportFlowKey has the effect of OverrideKey if it has an Override, and of PauseKey if it is Paused.
@@ -76,7 +77,7 @@ type Imported struct {
 
 // Import atomically creates groups, cursors, dead letters and missing partitions. Existing
 // registrations and cursors are kept. Dead letters get the current time as their failure time. The
-// flow keys change in the same record.
+// flow keys and annotations change in the same record.
 //
 // A *Refusal changes nothing. It has CodeNotFound, CodeMaintenance, or a code of a push or of OverrideKey.
 func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
@@ -184,6 +185,9 @@ func (p *importPlan) plan(in *Import, envelopes [][]byte) (Imported, error) {
 		}
 	}
 	if err := p.flowKeys(in.FlowKeys); err != nil {
+		return p.out, err
+	}
+	if err := p.svc.annotate(p.rec, p.queue.ID, in.Annotations); err != nil {
 		return p.out, err
 	}
 	if p.rec.Size() > engine.MaxAtomicRecord {

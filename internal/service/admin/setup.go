@@ -68,7 +68,7 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 		}
 		var e QueueEdit
 		if e, err = edit(present); err == nil {
-			lsn, err = svc.commitEdit(&Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}, present, e.Annotations)
+			lsn, err = svc.commitEdit(&Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}, e.Annotations)
 		}
 	})
 	if err != nil {
@@ -77,7 +77,7 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 	return svc.Await(ctx, lsn)
 }
 
-func (svc *Service) commitEdit(c *Configure, present *QueueSetup, annotations map[string]string) (queend.LSN, error) {
+func (svc *Service) commitEdit(c *Configure, annotations map[string]string) (queend.LSN, error) {
 	ev, before, err := svc.planConfigure(c)
 	if err != nil {
 		return 0, err
@@ -91,22 +91,23 @@ func (svc *Service) commitEdit(c *Configure, present *QueueSetup, annotations ma
 	if ev.isNew {
 		ev.rec.Add(svc.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
 	}
-	if annotations != nil && (present == nil || !maps.Equal(annotations, present.Annotations)) {
-		if err := svc.checkAnnotations(annotations); err != nil {
-			return 0, err
-		}
-		ev.rec.Add(state.Annotate(ev.set.ID, annotations))
+	if err := svc.annotate(ev.rec, ev.set.ID, annotations); err != nil {
+		return 0, err
 	}
 	return svc.Commit(ev.rec), nil
 }
 
-func (svc *Service) checkAnnotations(annotations map[string]string) error {
+// annotate adds the event that replaces the annotations of a queue, unless they are nil or unchanged.
+func (svc *Service) annotate(rec *state.Record, id queend.QueueID, annotations map[string]string) error {
+	if q := svc.State.Queues[id]; annotations == nil || q != nil && maps.Equal(annotations, q.Annotations) {
+		return nil
+	}
 	size := 0
 	for name, value := range annotations {
-		size += len(name) + len(value)
+		if size += len(name) + len(value) + 1; size > maxAnnotationBytes {
+			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("the annotations of a queue may have at most %d KiB", maxAnnotationBytes>>10))
+		}
 	}
-	if size > maxAnnotationBytes {
-		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("the annotations of a queue may have at most %d KiB", maxAnnotationBytes>>10))
-	}
+	rec.Add(state.Annotate(id, annotations))
 	return svc.RequireFormat(state.FormatSteady)
 }

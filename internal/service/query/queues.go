@@ -100,6 +100,8 @@ type QueueDetail struct {
 	Options    []state.OptionValue
 	Values     state.Options
 	Partitions []PartitionRow // in creation order
+
+	Annotations map[string]string // must not be changed
 }
 
 // ScanQueue returns the totals of a whole queue. It calls visit at least once, with the queue's
@@ -110,7 +112,9 @@ func (svc *Service) ScanQueue(ctx context.Context, tenant queend.ID, name string
 		return nil, err
 	}
 	d := &QueueDetail{}
-	svc.Locked(func() { d.QueueRow, d.Values, d.Options = describeQueue(q), q.Options, q.Event().Values(nil) })
+	svc.Locked(func() {
+		d.QueueRow, d.Values, d.Options, d.Annotations = describeQueue(q), q.Options, q.Event().Values(nil), q.Annotations
+	})
 	seen := 0
 	totals, err := svc.queueRow(ctx, q, func(lookup *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
 		if page != nil && seen >= page.Offset && seen < scan.PageEnd(*page) {

@@ -36,6 +36,8 @@ type exportLine struct {
 	Group         string          `json:"group,omitempty"`
 	Priority      int             `json:"priority,omitempty"`
 
+	Annotations map[string]string `json:"annotations,omitempty"` // of a queue
+
 	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
 	Error      string  `json:"error,omitempty"`
@@ -233,7 +235,7 @@ func (e *exporter) queue(name string) error {
 		return err
 	}
 	delete(e.unprotected, name)
-	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options}); err != nil {
+	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options, Annotations: q.Annotations}); err != nil {
 		return err
 	}
 	if err := e.flows(name); err != nil {

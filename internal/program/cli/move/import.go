@@ -261,7 +261,10 @@ func (m *importer) queue(v *exportLine) error {
 	if hold {
 		m.retentionOff = append(m.retentionOff, *v)
 	}
-	return nil
+	if len(v.Annotations) == 0 {
+		return nil
+	}
+	return m.sendImport(client.Import{Queue: v.Queue, Annotations: v.Annotations})
 }
 
 // resumeRetention gives the queues the options that they were exported with.
