@@ -305,7 +305,11 @@ func TestMembersCompareTheirDigestsInEachPeriod(t *testing.T) {
 			exactly = exactly && m.Diverged == (m.Address == faulty.address)
 		}
 		if !exactly && next <= 1+int(time.Since(began)/time.Second) { // a checkpoint makes a member skip a period
+			leader.core.mu.Lock() // the leader must not take the jump for a stalled commit or a hung disk, and give up
 			ahead.Add(engine.DigestPeriod)
+			leader.core.advancedAt += engine.DigestPeriod
+			leader.core.disk.writeBegan += engine.DigestPeriod
+			leader.core.mu.Unlock()
 			push(t, b, next, next+1)
 			next++
 		}
