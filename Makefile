@@ -272,13 +272,15 @@ cluster-faults-planted: deps-cluster ## plant four bugs, and check that cluster-
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
 
-deps: ## install iso-codes (test records), jq, strace, promtool and nginx from Debian if they are missing (needs root)
+deps: ## install iso-codes (test records), jq, strace, boto3, promtool and nginx from Debian if they are missing (needs root)
 	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
 	  echo "iso-codes is missing: the tests that push its records are skipped"
 	@command -v jq >/dev/null || { apt-get update -qq && apt-get install -y -qq jq; } || \
 	  echo "jq is missing: the examples of the pages that use it are skipped"
 	@command -v strace >/dev/null || { apt-get update -qq && apt-get install -y -qq strace; } || \
 	  echo "strace is missing: the tests that trace system calls are skipped"
+	@python3 -c 'import boto3' 2>/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends python3-boto3; } || \
+	  echo "boto3 is missing: the examples of the page about SQS are skipped"
 	@command -v promtool >/dev/null || { cd $$(mktemp -d) && apt-get update -qq && apt-get download -qq -o APT::Sandbox::User=root prometheus && \
 	  dpkg-deb -x prometheus_*.deb . && install usr/bin/promtool /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "promtool is missing: the test of the alert rules is skipped"

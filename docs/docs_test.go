@@ -22,6 +22,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -166,6 +167,11 @@ func (p *page) run(t *testing.T) {
 	for _, tool := range []string{"jq", "openssl", "tar", "gzip", "node", "python3"} {
 		if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), tool+" ") }) {
 			needTools(t, tool)
+		}
+	}
+	if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), "import boto3") }) {
+		if exec.Command("python3", "-c", "import boto3").Run() != nil {
+			t.Skip("python3 lacks boto3; make deps installs it")
 		}
 	}
 	sh := startShell(t, startBroker(t, p.env))
