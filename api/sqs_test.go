@@ -131,6 +131,24 @@ func TestTheSQSSettingsOfTheCalledMemberApply(t *testing.T) {
 	leader.ask(200, "GET", "/api/v1/resources/queues/q", "")
 }
 
+func TestAMessageWithoutATraceGetsThatOfItsRequest(t *testing.T) {
+	leader, follower := leaderAndFollower(t, withSQS)
+	leader.begin(sqsJSON("CreateQueue", "")).expect(200)
+	const own = `,"MessageSystemAttributes":{"AWSTraceHeader":{"DataType":"String","StringValue":"Root=own"}}`
+	for _, m := range []*fakeMember{leader, follower} {
+		f := func(header, members, want string) {
+			t.Helper()
+			sent := m.begin(sqsJSON("SendMessage", `,"MessageBody":"a"`+members, "X-Amzn-Trace-Id: "+header)).expect(200)
+			assert.Equal(t, strings.Contains(sent.body, "MD5OfMessageSystemAttributes"), members == own)
+			m.begin(sqsJSON("ReceiveMessage", `,"AttributeNames":["AWSTraceHeader"]`)).expect(200, `"Body":"a"`+want)
+		}
+		f("Root=1;Sampled=1", "", `,"Attributes":{"AWSTraceHeader":"Root=1;Sampled=1"}`)
+		f("Root=1", own, `,"Attributes":{"AWSTraceHeader":"Root=own"}`)
+		f("Root=\xff", "", "}")
+		f(strings.Repeat("a", 1025), "", "}")
+	}
+}
+
 func TestALeaderWithoutSQSIsNamedAsTheCause(t *testing.T) {
 	leader, follower := pair(t, unchanged, withSQS)
 	leader.server.core.Dialect = nil // as in an older version

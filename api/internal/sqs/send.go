@@ -113,12 +113,13 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		Tenant: c.Tenant, Producer: c.Producer, Queue: q.Name, KeySeconds: dedupSeconds,
 		Items: make([]broker.PushItem, 0, len(entries)),
 	}
+	trace := traceOf(c.Request)
 	for i := range entries {
 		e := &entries[i]
 		if int64(e.size()) > maxBytes {
 			e.failure = invalidParameter.with("One or more parameters %s. Reason: Message must be shorter than %d bytes.", tooLong, maxBytes)
 		} else if all[i].message, e.failure = e.message(); e.failure == nil {
-			e.failure = e.addTo(&req, q, &all[i].message)
+			e.failure = e.addTo(&req, q, all[i].message.tracedBy(trace))
 		}
 	}
 	if len(req.Items) == 0 {
@@ -173,6 +174,15 @@ func (e *entry) message() (m message, err error) {
 		m.trace = a.text
 	}
 	return m, nil
+}
+
+// tracedBy returns a copy of the message that has a trace, unless it has its own. A response has a digest only for that.
+func (m *message) tracedBy(trace []byte) *message {
+	traced := *m
+	if traced.trace == nil {
+		traced.trace = trace
+	}
+	return &traced
 }
 
 // addTo adds the item of an entry to a request, unless it is invalid.

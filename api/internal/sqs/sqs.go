@@ -36,6 +36,8 @@ const (
 	defaultRegion  = "us-east-1"
 
 	targetHeader = "X-Amz-Target" // names the action in the JSON protocol
+	// traceIDHeader is where SDKs that trace their calls put what becomes AWSTraceHeader (SQ24).
+	traceIDHeader = "X-Amzn-Trace-Id"
 	// endpointHeader carries an endpoint to the leader. A client's header of that name is not passed on.
 	endpointHeader = "X-Queen-Sqs"
 )
@@ -87,6 +89,16 @@ func credential(r *httpx.Request) (id, region []byte, signed bool) {
 	return id, region, signed && len(id) > 0
 }
 
+const maxTraceBytes = 1024
+
+// traceOf returns the trace of a request, or nil. It ignores one that cannot be stored, which must not fail a send.
+func traceOf(r *httpx.Request) []byte {
+	if trace := header(r, traceIDHeader); len(trace) > 0 && len(trace) <= maxTraceBytes && isAllowed(trace) {
+		return trace
+	}
+	return nil
+}
+
 // Forwarded returns the header lines that the leader needs. They describe the endpoint as this member sees it, so
 // that a response does not depend on the settings of the member that leads.
 func (a *API) Forwarded(r *httpx.Request) string {
@@ -94,6 +106,9 @@ func (a *API) Forwarded(r *httpx.Request) string {
 	lines := "\r\n" + endpointHeader + ": " + e.account + " " + e.region + " " + e.base
 	if speaksJSON(r) {
 		lines += "\r\n" + targetHeader + ": " + string(header(r, targetHeader))
+	}
+	if trace := traceOf(r); trace != nil {
+		lines += "\r\n" + traceIDHeader + ": " + string(trace)
 	}
 	return lines
 }
