@@ -48,6 +48,9 @@ func (b *Broker) EditQueue(ctx context.Context, tenant queend.ID, name string, e
 	return b.admin.EditQueue(ctx, tenant, name, edit)
 }
 
+// CanEncrypt reports whether the broker has an encryption key.
+func (b *Broker) CanEncrypt() bool { return b.engine.Keys.HasKey }
+
 // Send stores a few messages in one record, and finds duplicates among all partitions of their queue.
 func (b *Broker) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 	return b.producer.Send(ctx, r)

@@ -228,3 +228,12 @@ func TestSQ47_WhatIsRefused(t *testing.T) {
 	assert.ErrorContains(t, q.set("DelaySeconds", "9", "SqsManagedSseEnabled", "true"), "QUEEN_ENCRYPTION_KEY")
 	q.shows("DelaySeconds", "0", "SqsManagedSseEnabled", "false")
 }
+
+func TestSQ48_ABrokerWithAKeyEncryptsNewQueues(t *testing.T) {
+	_, e := own(t, sqsOn, "QUEEN_ENCRYPTION_KEY="+testKey)
+	e.sqs().standard("SqsManagedSseEnabled", "false").shows("SqsManagedSseEnabled", "false")
+	q := e.sqs().standard()
+	q.shows("SqsManagedSseEnabled", "true")
+	q.send("", "a")
+	q.receive("a")
+}

@@ -76,7 +76,7 @@ func createQueue(c *call) error {
 	if err != nil {
 		return err
 	}
-	e, details := newQueueEdit(q, wanted)
+	e, details := newQueueEdit(q, wanted, c.Broker.CanEncrypt())
 	if _, err := e.tag(c.in.tags); err != nil {
 		return err
 	}
@@ -108,9 +108,10 @@ func (c *call) checkNewName(q queue) error {
 }
 
 // newQueueEdit returns the setup of a new queue, and its details for the audit trail.
-func newQueueEdit(q queue, wanted []assignment) (*queueEdit, map[string]any) {
+func newQueueEdit(q queue, wanted []assignment, encrypted bool) (*queueEdit, map[string]any) {
 	e, details := editOf(q), map[string]any{"created": true}
 	e.option("completedRetentionSeconds", completedRetentionSeconds)
+	e.toggle("encryptionEnabled", encrypted) // SQS encrypts by default (SQ48)
 	if q.isFIFO() {
 		e.option("dedupWindowSeconds", dedupSeconds) // for producers on queend's own API
 	} else {
