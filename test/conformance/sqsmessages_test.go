@@ -299,7 +299,7 @@ func TestSQ43_TheTarget(t *testing.T) {
 	e := shared(t)
 	c := e.sqs()
 	q, target := c.standard("VisibilityTimeout", "0"), c.standard()
-	for _, bad := range []string{q.policy("1"), c.fifo().policy("1"), c.at(e.queue()).policy("1"), target.policy("0"), "{}", "["} {
+	for _, bad := range []string{c.fifo().policy("1"), c.at(e.queue()).policy("1"), target.policy("0"), "{}", "["} {
 		e.failsWith("InvalidParameterValue", q.set("RedrivePolicy", bad))
 	}
 	assert.NilError(t, q.set("RedrivePolicy", target.policy("1")))
@@ -308,6 +308,9 @@ func TestSQ43_TheTarget(t *testing.T) {
 	for range 6 { // more than the queue's retryLimit
 		q.receive("a")
 	}
+	assert.NilError(t, q.set("RedrivePolicy", q.policy("1")))
+	attributes := q.receive("a")[0].Attributes
+	assert.Equal(t, attributes["ApproximateReceiveCount"]+attributes["DeadLetterQueueSourceArn"], "7")
 	assert.NilError(t, q.set("RedrivePolicy", target.policy("1")))
 	assert.NilError(t, target.drop())
 	q.receive()

@@ -83,7 +83,7 @@ func (c *call) popRequest(q queue) (broker.PopRequest, error) {
 	if c.Producer != nil {
 		req.Caller.Subject = *c.Producer
 	}
-	if policy := q.redrivePolicy(); policy.MaxReceives > 0 {
+	if policy := q.redrivePolicy(); policy.MaxReceives > 0 && policy.target() != q.Name {
 		req.Receive = &broker.Receive{
 			MaxReceives: policy.MaxReceives, RedriveTo: policy.target(),
 			Redriven: func(headers []byte, receives int64) []byte { return redriven(headers, q.Name, receives) },

@@ -76,8 +76,6 @@ func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
 			problem = "Dead letter target does not exist."
 		case err != nil:
 			return "", err
-		case target.Name == q.Name:
-			problem = "A queue cannot be its own dead-letter queue."
 		case target.isFIFO() != q.isFIFO():
 			problem = "Dead-letter queue must be same type of queue as the source."
 		}
