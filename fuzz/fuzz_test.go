@@ -75,6 +75,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Spread = seed%10 == 5 || seed%10 == 7
 	s.Flow = seed%10 == 4 || seed%10 == 7 || seed%10 == 9 || seed%20 == 3
 	s.Terms = seed%3 == 0 && !s.Windows
+	s.Individual = seed%7 < 2 && !s.Windows
 	for _, change := range changes {
 		change(&s)
 	}

@@ -43,6 +43,9 @@ func newGen(r *rand.Rand, h *harness) *gen {
 	if h.Terms && !h.Spread {
 		g.queues, g.parts, g.early = g.queues[:min(len(g.queues), 2)], slices.Clone(partNames), max(g.early, 2)
 	}
+	if h.Individual {
+		g.early = max(g.early, len(g.queues))
+	}
 	if h.Flow { // fewer groups with more partitions each, so that they reach their limits
 		g.queues, g.groups = g.queues[:min(len(g.queues), 1+r.IntN(2))], g.groups[:min(len(g.groups), 1+r.IntN(2))]
 		g.parts, g.early = append(g.parts[:1], flowPartNames[:3+r.IntN(4)]...), max(g.early, 1)
@@ -76,6 +79,11 @@ func newSetup(r *rand.Rand) setup {
 func (g *gen) next() op {
 	if g.h.Terms && g.oneIn(3) {
 		if o := g.outlive(); o != nil {
+			return o
+		}
+	}
+	if g.h.Individual && g.oneIn(4) {
+		if o := g.outOfOrder(); o != nil {
 			return o
 		}
 	}
@@ -385,6 +393,9 @@ func (g *gen) configure() op {
 	}
 	if g.h.Terms && !g.oneIn(8) {
 		o.Set = append(o.Set, g.termSettings()...)
+	}
+	if g.h.Individual {
+		o.Set = append(o.Set, ackMode(pick(g.Rand, "individual", "individual", "individual", "individual", "cumulative")))
 	}
 	return o
 }

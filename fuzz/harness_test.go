@@ -29,6 +29,7 @@ type setup struct {
 	Spread          bool // most queues are spread queues; not with Keyed, because a timer reports no partition
 	Flow            bool // groups have flow policies
 	Terms           bool // messages have priorities and lifetimes
+	Individual      bool // most queues have individual acks
 }
 
 // harness runs commands against a broker and the model and compares them.

@@ -154,12 +154,12 @@ func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, ref
 		}
 	}
 	if live && lo < r.spanStart && r.spanStart <= hi { // the offsets in between were removed before the claim
-		if off, found := c.p.lookup(txn, since, r.spanStart, hi); found {
+		if off, found := c.p.lookupPending(r, txn, since, r.spanStart, hi); found {
 			return off, ""
 		}
 		since, hi = window, r.spanStart-1
 	}
-	if off, found := c.p.lookup(txn, since, lo, hi); found {
+	if off, found := c.p.lookupPending(r, txn, since, lo, hi); found {
 		return off, ""
 	}
 	if off, found := c.p.lookup(txn, window, 0, r.committed); found {
@@ -186,7 +186,7 @@ func (m *model) settle(c *ackCall, now int64) settled {
 		offs[i], results[i].Error = m.offsetOf(c, i, r, now)
 		switch {
 		case results[i].Error != "":
-		case offs[i] > r.committed:
+		case !r.isDone(offs[i]):
 			note(verdicts, offs[i], &c.items[i])
 			results[i].Success = true
 		case c.items[i].Signal == broker.Completed:
@@ -198,8 +198,12 @@ func (m *model) settle(c *ackCall, now int64) settled {
 	if len(verdicts) == 0 {
 		return settled{results: results}
 	}
-	w := walk{p: c.p, r: r, o: &c.p.q.opts, verdicts: verdicts, fallback: c.fallback}
-	w.run()
+	w := newWalk(c, verdicts)
+	if c.p.q.opts.AckIndividually && !c.g.conflation {
+		w.runSingly()
+	} else {
+		w.run()
+	}
 	next := w.next(ownLease, now)
 	if next != nil {
 		c.endDelayAtExpiry(next)

@@ -23,7 +23,7 @@ func (m *model) remove(p *mPart, start int) {
 		l, r := groupPartition{g, p}, g.cursor(p)
 		for off := l.next(r); off < start; off++ {
 			switch {
-			case l.excludes(off), g.conflation && l.count(off+1, p.end()) > 0:
+			case l.excludes(off), r.isDone(off), g.conflation && l.count(off+1, p.end()) > 0:
 			case r.live(m.clock()) && off <= r.batchEnd:
 				p.q.lose(g.name, 0, 1)
 			default:

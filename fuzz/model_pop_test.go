@@ -101,7 +101,7 @@ func (m *model) offer(l groupPartition) offer {
 		if first := slices.IndexFunc(visible, l.excludes); first >= 0 && !l.g.conflation {
 			visible = visible[:first]
 		}
-		visible = slices.DeleteFunc(visible, l.excludes)
+		visible = r.withoutDone(slices.DeleteFunc(visible, l.excludes))
 		if l.g.conflation {
 			visible = visible[max(len(visible)-1, 0):]
 		}
@@ -165,7 +165,8 @@ func (m *model) withoutHead(r *mCursor, off int) *mCursor {
 	next.endLease()
 	next.retry, next.notBefore = 0, 0
 	next.forgetSpan()
-	if next.isolate <= off {
+	next.passMarks()
+	if next.isolate <= next.committed {
 		next.isolate = 0
 	}
 	next.headOff, next.headCount = 0, 0
@@ -461,6 +462,7 @@ func (m *model) giveBack(all []claimed, lease queend.ID) {
 		m.refundTokens(c)
 		back := c.before.clone()
 		back.committed, back.retry, back.retryFor, back.errors = r.committed, r.retry, r.retryFor, r.errors
+		back.marks = r.marks
 		back.settled, back.settledFrom, back.settledTo = r.settled, r.settledFrom, r.settledTo
 		c.g.set(c.p, back, now)
 	}

@@ -86,7 +86,8 @@ func (r *mCursor) withoutExpired(off int) *mCursor {
 	next := r.clone()
 	next.committed, next.retry, next.notBefore = off, 0, 0
 	next.endLease()
-	if next.spanEnd <= off {
+	next.passMarks()
+	if next.spanEnd <= next.committed {
 		next.forgetSpan()
 	}
 	return next

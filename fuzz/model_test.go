@@ -126,6 +126,7 @@ type mCursor struct {
 	isolate, headOff       int
 	headCount              int64
 	errors                 *mErrors // nil: none
+	marks                  *mMarks  // nil: none
 }
 
 type mDeadLetter struct {
@@ -256,6 +257,7 @@ func (g *mGroup) hasCursor(p *mPart) bool {
 
 // set puts the group's cursor.
 func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
+	r.passMarks()
 	if r.isolate <= r.committed {
 		r.isolate = 0
 	}

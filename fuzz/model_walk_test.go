@@ -11,6 +11,7 @@ type walk struct {
 	fallback string
 
 	cursor   int
+	marks    *mMarks
 	terminal map[int]bool // by offset: dead-lettered (true) or dropped
 	filings  []pendingDeadLetter
 	back     *verdict // the signal that causes a redelivery
@@ -19,8 +20,15 @@ type walk struct {
 	whole    bool // reached the end of the batch without a signal
 }
 
+func newWalk(c *ackCall, verdicts map[int]*verdict) *walk {
+	r := c.g.cursor(c.p)
+	return &walk{
+		p: c.p, r: r, o: &c.p.q.opts, verdicts: verdicts, fallback: c.fallback,
+		cursor: r.committed, marks: r.marks, terminal: map[int]bool{}, rejected: -1,
+	}
+}
+
 func (w *walk) run() {
-	w.cursor, w.rejected, w.terminal = w.r.committed, -1, map[int]bool{}
 	highest, top := -1, -1 // completed, mentioned
 	for off, v := range w.verdicts {
 		top = max(top, off)
@@ -33,7 +41,7 @@ func (w *walk) run() {
 		if v == nil || v.signal == broker.Completed {
 			continue
 		}
-		passed := max(w.cursor, min(highest, off-1)) // everything up to it is completed
+		passed := w.r.doneThrough(max(w.cursor, min(highest, off-1))) // everything up to it is completed
 		switch {
 		case len(w.terminal) > 0 && passed < off-1:
 			w.cursor = passed // unmentioned messages above a dead-lettered one are not completed
@@ -46,16 +54,21 @@ func (w *walk) run() {
 			return
 		}
 		w.cursor = off
-		w.terminal[off] = w.files(v)
-		if w.files(v) {
-			f := pendingDeadLetter{off: off, text: v.text, retries: w.retries(off), attempts: max(w.r.attempts, 1)}
-			if f.text == "" {
-				f.text, f.last = orText(w.fallback, "Retries exhausted"), w.r.lastError(off)
-			}
-			w.filings = append(w.filings, f)
-		}
+		w.end(v, off)
 	}
-	w.cursor = max(w.cursor, highest)
+	w.cursor = w.r.doneThrough(max(w.cursor, highest))
+}
+
+// end files or drops a message.
+func (w *walk) end(v *verdict, off int) {
+	w.terminal[off] = w.files(v)
+	if w.files(v) {
+		f := pendingDeadLetter{off: off, text: v.text, retries: w.retries(off), attempts: max(w.r.attempts, 1)}
+		if f.text == "" {
+			f.text, f.last = orText(w.fallback, "Retries exhausted"), w.r.lastError(off)
+		}
+		w.filings = append(w.filings, f)
+	}
 }
 
 // ends reports whether the signal is terminal (R26, R29).
@@ -79,10 +92,10 @@ func (w *walk) files(v *verdict) bool {
 func (w *walk) next(own bool, now int64) *mCursor {
 	r := w.r.clone()
 	end := r.lastSpan()
-	r.committed = w.cursor
+	r.committed, r.marks = w.cursor, w.marks
 	switch {
 	case w.rejected >= 0:
-		if w.cursor == w.r.committed {
+		if w.cursor == w.r.committed && w.marks == w.r.marks {
 			return nil
 		}
 		if len(w.terminal) > 0 {
@@ -106,10 +119,10 @@ func (w *walk) next(own bool, now int64) *mCursor {
 		r.endLease()
 		r.retry, r.notBefore = 0, 0
 		r.forgetSpan()
-	case !own:
+	case !own && w.cursor > w.r.committed:
 		r.notBefore = 0
 	}
-	if w.o.RetryPerMessage && r.retryFor <= r.committed {
+	if w.o.RetryPerMessage && r.isDone(r.retryFor) {
 		r.retry = 0
 	}
 	return r

@@ -77,7 +77,7 @@ func (o skipOp) run(h *harness) error {
 		h.m.file(l, pendingDeadLetter{head, "skipped by an operator", r.lastError(head), r.retry, r.attempts})
 	}
 	l.g.popped = true
-	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery, errors: r.errors}, h.m.timestamp())
+	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery, errors: r.errors, marks: r.marks}, h.m.timestamp())
 	delete(l.g.unsure, l.p)
 	return nil
 }
@@ -123,7 +123,7 @@ func (m *model) discard(p *mPart, start int, endLeases bool) {
 	for g, r := range p.cursors {
 		idle := mCursor{committed: r.committed, lastDelivery: r.lastDelivery, settled: r.settled, settledFrom: r.settledFrom, settledTo: r.settledTo}
 		if *r != idle && r.committed < start-1 && r.lastSpan() < start && (endLeases || !r.live(m.clock())) {
-			g.set(p, &mCursor{committed: start - 1, lastDelivery: r.lastDelivery}, m.timestamp())
+			g.set(p, &mCursor{committed: start - 1, lastDelivery: r.lastDelivery, marks: r.marks}, m.timestamp())
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (l groupPartition) excludes(off int) bool {
 // next returns the first offset after a cursor that the group can receive, or the end.
 func (l groupPartition) next(r *mCursor) int {
 	off := max(r.committed+1, l.p.start)
-	for off < l.p.end() && l.excludes(off) {
+	for off < l.p.end() && (l.excludes(off) || r.isDone(off)) {
 		off++
 	}
 	return off
@@ -145,8 +145,9 @@ func (l groupPartition) next(r *mCursor) int {
 
 // count returns how many messages in [from, end) the group can receive.
 func (l groupPartition) count(from, end int) (n int64) {
+	r := l.g.cursor(l.p)
 	for off := from; off < min(end, l.p.end()); off++ {
-		if !l.excludes(off) {
+		if !l.excludes(off) && !r.isDone(off) {
 			n++
 		}
 	}

@@ -71,6 +71,8 @@ func setOption(o *broker.Options, s broker.Setting) {
 		toggle(&o.Priorities, false)
 	case "onExpiry":
 		o.FileExpired = s.Text == "deadLetter"
+	case "ackMode":
+		o.AckIndividually = s.Text == "individual"
 	}
 }
 

@@ -204,7 +204,7 @@ var seedsThatFoundSomething = []uint64{
 
 func TestSeedsThatFoundSomething(t *testing.T) {
 	for _, seed := range seedsThatFoundSomething {
-		check(t, seed, 60, func(s *setup) { s.Keyed, s.Spread, s.Flow, s.Terms = false, false, false, false })
+		check(t, seed, 60, func(s *setup) { s.Keyed, s.Spread, s.Flow, s.Terms, s.Individual = false, false, false, false, false })
 	}
 }
 
