@@ -85,6 +85,9 @@ func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	for _, g := range groups {
 		l, r := groupPartition{g, p}, g.cursor(p)
 		for off := l.next(r); off < p.end(); off++ {
+			if len(groups) == 1 && r.isDone(off) { // the marks of several groups are not compared
+				continue
+			}
 			if !l.excludes(off) {
 				pending[off] = true
 			}

@@ -90,6 +90,7 @@ type partitionSummary struct {
 // summarize ignores groups that have not popped (R45). The caller holds the lock.
 func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now int64) (v partitionSummary, ready bool) {
 	groups := 0
+	var slowest *state.Group
 	var buf [4]offsetRange
 	held := buf[:0]
 	ready = true
@@ -100,7 +101,7 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 			continue
 		}
 		if groups++; groups == 1 || s.slowerThan(&v.slowest) {
-			v.slowest = s
+			v.slowest, slowest = s, g
 		}
 		if !v.claimable && s.pending > 0 {
 			status, _ := svc.delivery.ReadinessOf(p, g, now)
@@ -115,7 +116,10 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	}
 	v.Total = p.Retained()
 	v.Pending = delivery.Pending(lookup, p, v.slowest.Next, p.End)
-	v.Processing = min(covered(held), v.Pending) // a conflated lease may span messages that are not pending
+	v.Processing = min(covered(held), v.Pending)        // a conflated lease may span messages that are not pending
+	if groups == 1 && v.slowest.Cursor.Marks() != nil { // with several groups, the marks of one decide nothing
+		v.Pending, v.Processing = v.slowest.pending, v.slowest.Leased(slowest, p, now)
+	}
 	v.Completed = v.Total - v.Pending
 	v.DeadLetter = int64(p.DeadLetters)
 	return v, ready
