@@ -36,6 +36,7 @@ import (
 //	simtimers_test.go     timers, and transactions with riders
 //	simflow_test.go       flow policies, and workers under their limits
 //	simterms_test.go      priorities and lifetimes
+//	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
 //	simledger_test.go     what clients were told
@@ -160,6 +161,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditDeliveries)
 	s.do(s.auditTimers)
 	s.do(s.auditTerms)
+	s.do(s.auditReceipts)
 }
 
 // drain adds a last message to each partition, and consumes until both groups have completed those.
@@ -204,6 +206,7 @@ var simMustReach = []string{
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
 	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired",
+	"messages completed out of order", "timeouts changed", "messages redriven",
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",

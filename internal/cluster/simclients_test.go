@@ -114,6 +114,7 @@ func (s *sim) startClients() (stop func()) {
 		s.do(s.createTimedQueue)
 		s.do(s.createLimitedQueue)
 		s.do(s.createUrgentQueue)
+		s.do(s.createMailbox)
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
@@ -121,6 +122,7 @@ func (s *sim) startClients() (stop func()) {
 		every(300*time.Millisecond, s.workUnderLimits)
 		every(600*time.Millisecond, s.changeSidePolicy)
 		every(200*time.Millisecond, s.useTerms)
+		every(200*time.Millisecond, s.useReceipts)
 	}
 	every(200*time.Millisecond, s.produce)
 	every(120*time.Millisecond, s.consume)

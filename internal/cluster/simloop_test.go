@@ -40,6 +40,7 @@ type sim struct {
 	permits  []*simPermit
 	claims   []limits.Claim // of simLimited
 	terms    simTerms
+	receipts simReceipts
 	timers   []*simTimer
 	digests  simDigests
 	causes   simCauses

@@ -96,7 +96,7 @@ var simMutants = []simMutant{
 	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
-		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\tif err", "Commit(rec)\n\t})\n\tif err"},
+		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn renewed", "Commit(rec)\n\t})\n\treturn renewed"},
 	}},
 	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && ch.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
 	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case ch.members.find(m.Replaces).ID != 0:", "case false:"}}},
@@ -115,6 +115,12 @@ var simMutants = []simMutant{
 	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !f.disk.released", ""}}},
 	{"FL25 a new leader keeps the buckets that it had as a follower", []simEdit{{simReplicaFile, "r.delivery.EmptyBuckets()", ""}}},
 	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
+	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
+	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(&rows[i])", "_ = i"}}},
+	{"SQ38 completing a message completes those before it", []simEdit{
+		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(off)", "cur.Committed = off"},
+	}},
+	{"SQ38 leave the marks out of the log", []simEdit{{"../core/state/eventcursor.go", "Errors: errors, Marks: marks}", "Errors: errors}; _ = marks"}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{
