@@ -30,9 +30,15 @@ func steadyInventory(s *state.State) (lines []string) {
 			if cur.Inflight != nil && cur.Inflight.Errors != nil {
 				add("errors of %q/%q %+v", p.Queue.Name, p.Name, *cur.Inflight.Errors)
 			}
+			if marks := cur.Marks(); marks != nil {
+				add("marks of %q/%q %+v", p.Queue.Name, p.Name, *marks)
+			}
 		}
 	}
 	for _, q := range s.Queues {
+		if q.Annotations != nil {
+			add("annotations of %q %q", q.Name, q.Annotations)
+		}
 		for _, f := range q.Flows {
 			add("flow of %q on %q %+v", f.Group, q.Name, *f.Policy)
 			for _, key := range f.KeysFrom("", f.KeyCount()) {
@@ -53,6 +59,7 @@ func (r *rig) populateFormat5(stage string) {
 	r.populateEncryptedName("deleted-" + stage)
 	r.populateWorkerErrors("errors-" + stage)
 	r.populateJobs("jobs-" + stage)
+	r.populateReceipts("receipts-" + stage)
 	r.populateClock("clock-" + stage)
 }
 
@@ -124,6 +131,54 @@ func TestABackupKeepsFlowPoliciesPrioritiesAndLifetimes(t *testing.T) {
 			restored.wantInventory("restored", want)
 			restored.wantJobsWork(queue)
 		}
+	}
+}
+
+// populateReceipts makes a queue with annotations, individual acks and send keys. Of its three messages the second
+// is completed, and the others have different timeouts.
+func (r *rig) populateReceipts(queue string) {
+	r.must(r.b.EditQueue(r.Context(), DefaultTenant, queue, func(*QueueSetup) (QueueEdit, error) {
+		return QueueEdit{Settings: []Setting{{Name: "ackMode", Text: "individual"}}, Annotations: map[string]string{"team": "billing"}}, nil
+	}))
+	r.sendWithKeys(queue, "a", "b", "c")
+	res := r.receiveAll(queue)
+	receipt := func(i int) Receipt {
+		return Receipt{Partition: res.Messages[i].PartitionUUID, Offset: res.Messages[i].Offset, Lease: res.LeaseID}
+	}
+	_, err := r.b.Settle(r.Context(), &SettleRequest{Tenant: DefaultTenant, Queue: queue, MaxSeconds: 3600, Changes: []ReceiptChange{
+		{Receipt: receipt(1), Complete: true}, {Receipt: receipt(2), Seconds: 600},
+	}})
+	r.must(err)
+}
+
+func (r *rig) sendWithKeys(queue string, keys ...string) {
+	req := &SendRequest{Tenant: DefaultTenant, Queue: queue, Keys: keys, KeySeconds: 86400}
+	for _, key := range keys {
+		req.Items = append(req.Items, PushItem{Partition: "p", TxnID: []byte(key), Payload: []byte("1")})
+	}
+	_, err := r.b.Send(r.Context(), req)
+	r.must(err)
+}
+
+func (r *rig) receiveAll(queue string) *PopResult {
+	return r.popReq(func(q *PopRequest) {
+		q.Queue, q.Group, q.Batch, q.LeaseSeconds, q.Receive = queue, "", 10, 300, &Receive{}
+	})
+}
+
+func TestTheReceiptsInTheSampleOfFormat5StillWork(t *testing.T) {
+	t.Parallel()
+	r := formatRig(t, unpack(t, filepath.Join(formats, "5", "killed.tar.gz")))
+	r.maintenance(false)
+	r.pass(Hour)
+	for _, queue := range []string{"receipts-base", "receipts-delta", "receipts-log"} {
+		r.sendWithKeys(queue, "b", "d")
+		var got []string
+		for _, m := range r.receiveAll(queue).Messages {
+			count, _ := m.Receives()
+			got = append(got, fmt.Sprintf("%s:%d", m.TxnID, count))
+		}
+		assert.DeepEqual(t, got, []string{"a:2", "c:2", "d:1"})
 	}
 }
 
