@@ -22,7 +22,7 @@ import (
 // call is a request to the broker, in the form sent to the child process.
 type call struct {
 	ID    int
-	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, pass-expired, or see keyedCalls, intervene and flow
+	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, pass-expired, receipts, or see keyedCalls, intervene and flow
 	Queue string
 	Group string
 	Items []item    // push, transaction
@@ -30,7 +30,7 @@ type call struct {
 	Batch int       // pop
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
-	N     int64     // configure: leaseTime; advance and timers: seconds
+	N     int64     // configure: leaseTime; advance and timers: seconds; receipts: a step of receiptScript
 	On    bool      // spool, pause; replay: only to its group
 	Name  string    // see keyedCalls
 	Of    string    // replay: id of the dead letter
@@ -135,6 +135,8 @@ type rig struct {
 	ahead *atomic.Int64 // offset of the clock, in microseconds
 
 	wrongBy atomic.Int64 // of the system clock alone
+
+	received *broker.PopResult // by the last receive of receiptScript
 }
 
 const patience = 20 * time.Second
@@ -224,6 +226,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		r.b.Tick()
 	case "pass-expired":
 		err = r.passExpired(ctx, out)
+	case "receipts":
+		err = r.receiptStep(ctx, c.N)
 	case "flow", "override", "pause-key", "lease":
 		err = r.flow(ctx, c)
 	default:

@@ -24,7 +24,8 @@
 // is pending with its body, which a compaction may have moved. A transaction with riders and a stream
 // cycle are whole or absent, and no version of a row is given out twice. A flow policy has its
 // acknowledged overrides, pauses and leases, and an empty bucket. Messages keep their priorities and
-// lifetimes, and each expired one becomes a dead letter once.
+// lifetimes, and each expired one becomes a dead letter once. A message that was completed with its receipt
+// stays so and completes no other. A send and its key, and the two halves of a redrive, are whole or absent.
 //
 // The tests also make each disk operation fail once with an I/O error, and fill the disk at each
 // step. A failed write is half done, and the data of a failed sync never becomes durable, even if

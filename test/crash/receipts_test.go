@@ -1,0 +1,193 @@
+//go:build linux
+
+package crash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"queend/broker"
+	"queend/test/fusedisk"
+)
+
+// Messages of receiptsQueue are completed one by one, and move to redrivenQueue after maxReceives deliveries.
+const (
+	receiptsQueue = "receipts"
+	redrivenQueue = "redriven"
+	maxReceives   = 3
+)
+
+// receiptState is what an image holds of these queues. Each message is a letter, which is also its send key.
+type receiptState struct {
+	tag      string // an annotation
+	keys     string // that make a send a duplicate
+	ready    string // the messages, each with its receive count
+	hidden   int64  // messages with a timeout that outlasts the test
+	redriven string
+}
+
+// receiptScript has every call of TestPowerCutWhileMessagesHaveReceipts, with the state that it leaves. N is a
+// timeout in seconds.
+var receiptScript = []struct {
+	op, name string
+	n        int64
+	leaves   receiptState
+}{
+	{"edit", "first", 0, receiptState{"first", "", "", 0, ""}},
+	{"send", "abcde", 0, receiptState{"first", "abcde", "a0 b0 c0 d0 e0", 0, ""}},
+	{"receive", "", 30, receiptState{"first", "abcde", "a1 b1 c1 d1 e1", 0, ""}},
+	{"complete", "b", 0, receiptState{"first", "abcde", "a1 c1 d1 e1", 0, ""}},
+	{op: "checkpoint"},
+	{"complete", "e", 0, receiptState{"first", "abcde", "a1 c1 d1", 0, ""}},
+	{"retime", "c", distant, receiptState{"first", "abcde", "", 3, ""}},
+	{"edit", "second", 0, receiptState{"second", "abcde", "", 3, ""}},
+	{op: "checkpoint"},
+	{"complete", "c", 0, receiptState{"second", "abcde", "a1 d1", 0, ""}},
+	{"send", "bf", 0, receiptState{"second", "abcdef", "a1 d1 f0", 0, ""}},
+	{"retime", "ad", 0, receiptState{"second", "abcdef", "a1 d1 f0", 0, ""}},
+	{"receive", "", 0, receiptState{"second", "abcdef", "a2 d2 f1", 0, ""}},
+	{"receive", "", 30, receiptState{"second", "abcdef", "a3 d3 f2", 0, ""}},
+	{"complete", "fa", 0, receiptState{"second", "abcdef", "d3", 0, ""}},
+	{"retime", "d", 0, receiptState{"second", "abcdef", "d3", 0, ""}},
+	{"receive", "", 30, receiptState{"second", "abcdef", "", 0, "d"}},
+	{"forget-keys", "", 0, receiptState{"second", "", "", 0, "d"}},
+	{"edit", "", 0, receiptState{"", "", "", 0, "d"}},
+	{op: "checkpoint"},
+}
+
+func TestPowerCutWhileMessagesHaveReceipts(t *testing.T) {
+	m := newMount(t, fusedisk.ChangesOnly)
+	for i, mode := range modes {
+		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync, writerOf(i+1), useReceipts) })
+	}
+}
+
+func useReceipts(s *session) {
+	s.do(call{Op: "spool", On: true})
+	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
+	s.do(call{Op: "spool", On: false})
+	s.do(call{Op: "configure", Queue: redrivenQueue})
+	for i, step := range receiptScript {
+		if step.op == "checkpoint" {
+			s.checkpoint()
+		} else {
+			s.do(call{Op: "receipts", N: int64(i)})
+		}
+	}
+	s.do(call{Op: "close"})
+}
+
+// receiptStep carries out a step of receiptScript.
+func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
+	switch step := receiptScript[i]; step.op {
+	case "edit":
+		annotations := map[string]string{}
+		if step.name != "" {
+			annotations["tag"] = step.name
+		}
+		return r.b.EditQueue(ctx, broker.DefaultTenant, receiptsQueue, func(*broker.QueueSetup) (broker.QueueEdit, error) {
+			return broker.QueueEdit{Annotations: annotations}, nil
+		})
+	case "send":
+		return r.send(ctx, "p", step.name)
+	case "receive":
+		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, broker.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
+		return err
+	case "forget-keys":
+		return r.b.ForgetSendKeys(ctx, broker.DefaultTenant, receiptsQueue)
+	default:
+		return r.settle(ctx, step.name, broker.ReceiptChange{Complete: step.op == "complete", Seconds: step.n})
+	}
+}
+
+func (r *rig) send(ctx context.Context, part, letters string) error {
+	req := &broker.SendRequest{Tenant: broker.DefaultTenant, Queue: receiptsQueue, Keys: strings.Split(letters, ""), KeySeconds: distant}
+	for _, key := range req.Keys {
+		req.Items = append(req.Items, pushItems([]item{{receiptsQueue, part, key}})...)
+	}
+	_, err := r.b.Send(ctx, req)
+	return err
+}
+
+func (r *rig) receive(ctx context.Context, queue, part string, seconds int64, how broker.Receive) (*broker.PopResult, error) {
+	return r.b.Pop(ctx, broker.PopRequest{
+		Tenant: broker.DefaultTenant, Queue: queue, Pinned: true, Partition: part, Batch: 10, LeaseSeconds: seconds, Receive: &how,
+	})
+}
+
+// settle makes the same change to some messages of the last receive.
+func (r *rig) settle(ctx context.Context, letters string, change broker.ReceiptChange) error {
+	req := &broker.SettleRequest{Tenant: broker.DefaultTenant, Queue: receiptsQueue, MaxSeconds: 2 * distant}
+	for _, m := range r.received.Messages {
+		if strings.Contains(letters, string(m.TxnID)) {
+			change.Receipt = broker.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: r.received.LeaseID}
+			req.Changes = append(req.Changes, change)
+		}
+	}
+	results, err := r.b.Settle(ctx, req)
+	if err == nil && !slices.Equal(results, slices.Repeat([]broker.ReceiptStatus{broker.ReceiptApplied}, len(letters))) {
+		return fmt.Errorf("the receipts of %q have the results %v", letters, results)
+	}
+	return err
+}
+
+// possibleReceipts returns the state after the last step that has certainly happened, and those after the later ones.
+func (h *history) possibleReceipts() []receiptState {
+	possible := []receiptState{{}}
+	for _, e := range h.events {
+		if e.Op != "receipts" {
+			continue
+		}
+		if e.done != never {
+			possible = nil
+		}
+		possible = append(possible, receiptScript[e.call.N].leaves)
+	}
+	return possible
+}
+
+// checkReceipts checks that each step is whole or absent: a message with its key, and a redrive with its cursor
+// (SQ27, SQ38, SQ42). format is the text of the image's FORMAT file.
+func (c *checker) checkReceipts(format string) {
+	var got receiptState
+	setup, err := c.r.b.QueueSetup(broker.DefaultTenant, receiptsQueue)
+	if refusal, ok := errors.AsType[*broker.Refusal](err); (!ok || refusal.Code != broker.CodeNotFound) && c.must("setup", err) {
+		if got = c.readReceipts(setup); format < "queend 5\n" {
+			c.fail("a queue has annotations, and FORMAT has %q", format)
+		}
+	}
+	if possible := c.certain.possibleReceipts(); !slices.Contains(possible, got) {
+		c.fail("the queue with receipts has %+v, possible: %+v", got, possible)
+	}
+}
+
+func (c *checker) readReceipts(setup broker.QueueSetup) receiptState {
+	const letters = "abcdef"
+	ctx, got := context.Background(), receiptState{tag: setup.Annotations["tag"], keys: letters}
+	receive := func(queue, part string) []broker.Delivered {
+		res, err := c.r.receive(ctx, queue, part, 0, broker.Receive{})
+		if !c.must("receive", err) {
+			return nil
+		}
+		return res.Messages
+	}
+	if depth, err := c.r.b.Depth(ctx, broker.DefaultTenant, receiptsQueue, new(broker.QueueMode)); c.must("depth", err) {
+		got.hidden = depth.Processing
+	}
+	for _, m := range receive(receiptsQueue, "p") {
+		count, _ := m.Receives()
+		got.ready = strings.TrimSpace(fmt.Sprintf("%s %s%d", got.ready, m.TxnID, count-1))
+	}
+	for _, m := range receive(redrivenQueue, "p") {
+		got.redriven += string(m.TxnID)
+	}
+	c.must("send", c.r.send(ctx, "again", letters))
+	for _, m := range receive(receiptsQueue, "again") {
+		got.keys = strings.Replace(got.keys, string(m.TxnID), "", 1)
+	}
+	return got
+}
