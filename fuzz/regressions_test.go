@@ -242,3 +242,8 @@ func TestR52_AFillWaitEndsAlthoughItsGroupWasDeletedMeanwhile(t *testing.T) {
 		pauseOp{Queue: "q", Group: "all"}, deleteGroupOp{Group: "all", Metadata: true},
 		popping("conf", func(c *popCall) { c.Queue = "other" }), advanceOp{3000})
 }
+
+func TestA19_AMarkDoesNotIsolateTheFirstMessage(t *testing.T) {
+	agrees(t, onDisk, options(number("maxDeliveries", 3), ackMode("individual")), pushes("p1", 4), popping("all"),
+		acks("all", "p1", broker.Completed, 1), giveBackOp{}, popping("all"))
+}

@@ -215,7 +215,7 @@ func (c *candidate) isolated(next queend.Offset) bool {
 	if c.partition.Queue.Options.MaxDeliveries <= 0 || c.pos.Cursor == nil || c.pos.Cursor.Inflight == nil {
 		return false
 	}
-	return c.pos.Redelivers() || next <= c.pos.Cursor.Inflight.Isolate
+	return c.pos.Redelivers() || max(next, 1) <= c.pos.Cursor.Inflight.Isolate // 0 means none
 }
 
 // newest returns the offset of the newest visible message (R71), and whether that is known without
