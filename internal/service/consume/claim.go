@@ -138,7 +138,7 @@ func (c *candidate) atMost() int {
 	if c.group.Conflation {
 		return 1
 	}
-	return int(max(c.partition.End-c.pos.Next, 0))
+	return int(c.pos.Lag(c.group, c.partition))
 }
 
 func (p *popPlan) needsDisk() bool {
