@@ -5,8 +5,10 @@
 // and a third priorities and lifetimes. Some have both on spread queues. A quarter have individual acks. Whatever
 // is on, a pop must deliver each partition from its cursor on, in the order of the offsets.
 //
-// A failing sequence is shrunk and
-// printed as the source of a regression test. The package contains only tests.
+// A failing sequence is shrunk and printed as the source of a regression test.
+//
+// The files sqs_*_test.go check the SQS API over HTTP, against a second model that knows only the rules of SQS. A
+// failure prints the requests of its seed. The package contains only tests.
 //
 //	go test ./fuzz                          # also a part of make test-all
 //	QUEEND_SEQUENCES=20000 go test ./fuzz   # a longer run

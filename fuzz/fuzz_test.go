@@ -18,7 +18,13 @@ import (
 // prints the seed and the shortest failing sequence it can find.
 func TestBrokerFollowsItsRules(t *testing.T) {
 	t.Parallel()
-	sequences, length, seed := setting(t, "QUEEND_SEQUENCES", 1000), setting(t, "QUEEND_OPS", 60), setting(t, "QUEEND_SEED", 1)
+	length := setting(t, "QUEEND_OPS", 60)
+	forSeeds(t, 1000, func(seed uint64) { check(t, seed, length) })
+}
+
+// forSeeds runs the sequences of consecutive seeds, several at a time, until one fails.
+func forSeeds(t *testing.T, usual int, run func(seed uint64)) {
+	sequences, seed := setting(t, "QUEEND_SEQUENCES", usual), setting(t, "QUEEND_SEED", 1)
 	if testing.Short() {
 		sequences = min(sequences, 100)
 	}
@@ -27,7 +33,7 @@ func TestBrokerFollowsItsRules(t *testing.T) {
 	for range 3 * runtime.GOMAXPROCS(0) { // they wait for the disk most of the time
 		workers.Go(func() {
 			for n := next.Add(1) - 1; n < int64(sequences) && !t.Failed(); n = next.Add(1) - 1 {
-				check(t, uint64(seed)+uint64(n), length)
+				run(uint64(seed) + uint64(n))
 			}
 		})
 	}

@@ -70,7 +70,8 @@ func (m *model) dropOverflow() (dropped bool) {
 
 // limitsAreUnsure reports whether the rules leave open what a limit does to a command: a waiting
 // pop may claim a message before it is dropped, timers that have fired together may be dropped in either
-// order, and a group that starts in the middle of a partition may count all of it until its first pop.
+// order, a group that starts in the middle of a partition may count all of it until its first pop, and a drop may or
+// may not reckon with the marked messages that it lets a cursor pass.
 func (h *harness) limitsAreUnsure(o op) bool {
 	switch o.(type) {
 	case pushOp, txnOp, cycleOp, replayOp, deadLettersOp:
@@ -84,7 +85,7 @@ func (h *harness) limitsAreUnsure(o op) bool {
 		if slices.ContainsFunc(q.order, h.m.backlogIsUnsure) {
 			return true
 		}
-		if q.opts.DropOldest && (len(h.parked) > 0 || q.firedTogether) {
+		if q.opts.DropOldest && (len(h.parked) > 0 || q.firedTogether || q.mayHaveMarks()) {
 			return true
 		}
 	}

@@ -63,6 +63,17 @@ func (r *mCursor) withoutDone(offs []int) (pending []int) {
 	return pending
 }
 
+func (q *mQueue) mayHaveMarks() bool {
+	for _, p := range q.order {
+		for _, r := range p.cursors {
+			if r.marks != nil {
+				return true
+			}
+		}
+	}
+	return q.opts.AckIndividually
+}
+
 // lookupPending is lookup, but among messages with the same id it prefers one that is not done.
 func (p *mPart) lookupPending(r *mCursor, txn string, since int64, lo, hi int) (int, bool) {
 	for off := lo; off <= hi; off++ {
