@@ -266,7 +266,7 @@ cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kil
 cluster-faults-init: deps-cluster ## cut the power after every step of converting a single node (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestAPowerCut' -v ./test/cluster
 
-cluster-faults-planted: deps-cluster ## plant four bugs, and check that cluster-faults catches each (needs root)
+cluster-faults-planted: deps-cluster ## plant five bugs, and check that cluster-faults catches each (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME

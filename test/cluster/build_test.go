@@ -31,6 +31,9 @@ var plantedBugs = []struct {
 		File: "internal/cluster/fitness.go", Old: "SetPeerDiskFull(f.room.lacking())",
 		New: "SetPeerDiskFull(func() bool { _, full := f.room.count(); return full > 0 }())",
 	}},
+	{"delete cumulatively", harness.Edit{
+		File: "internal/service/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(off)", New: "cur.Committed = off",
+	}},
 	{"keep the state after losing the lead", harness.Edit{
 		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !k.receiver.installing:
 			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}

@@ -107,6 +107,7 @@ func (c *campaign) count(h *history) {
 	c.operations["ledger: acknowledged pushes"] += h.ledger.acked
 	c.operations["ledger: pushes refused with no_leader"] += h.ledger.refused
 	c.operations["ledger: reads"] += h.ledger.reads
+	c.operations["SQS: deletes out of order"] += h.fifo.outOfOrder
 	c.longestOutage = max(c.longestOutage, h.outage)
 }
 

@@ -33,7 +33,11 @@ var httpClient = http.Client{
 }
 
 // call sends a request with a JSON body, unless that is nil, and decodes the response into answer.
-func call(ctx context.Context, method, url string, body, answer any) (err error) {
+func call(ctx context.Context, method, url string, body, answer any) error {
+	return callWith(ctx, method, url, http.Header{}, body, answer)
+}
+
+func callWith(ctx context.Context, method, url string, header http.Header, body, answer any) (err error) {
 	var text []byte
 	if body != nil {
 		if text, err = json.Marshal(body); err != nil {
@@ -44,6 +48,7 @@ func call(ctx context.Context, method, url string, body, answer any) (err error)
 	if err != nil {
 		return err
 	}
+	req.Header = header
 	resp, err := httpClient.Do(req)
 	if failure, ok := errors.AsType[*net.OpError](err); ok && failure.Op == "dial" {
 		return fmt.Errorf("%w: %w", errUnreached, err)

@@ -25,6 +25,7 @@ const (
 	cellCount   = 2
 	cellPause   = 150 * time.Millisecond
 	ledgerPause = 25 * time.Millisecond
+	fifoPause   = 100 * time.Millisecond
 )
 
 // history is the life of one cluster under clients and faults. The seed decides its size and its
@@ -41,6 +42,7 @@ type history struct {
 	members  []*member     // those that belong to the cluster
 
 	ledger     ledger
+	fifo       fifoLedger
 	cells      []*linear.Cell
 	keys       *linear.Keys
 	clients    sync.WaitGroup
@@ -198,6 +200,8 @@ func (h *history) setUp(program string, size int) {
 		h.clients.Go(func() { h.report(h.keys.Work(&m.target, rng, &h.stop)) })
 	}
 	h.clients.Go(h.feedLedger)
+	h.persist(func() error { return h.fifo.create(h.ctx, h.members[0].URL) })
+	h.clients.Go(h.feedFIFO)
 }
 
 // addMember prepares the next machine to be a member.
@@ -238,10 +242,9 @@ func (h *history) judgeRequest(err error) {
 // feedLedger begins requests at a fixed rate without waiting for them, so that members that hang go on
 // receiving new ones.
 func (h *history) feedLedger() {
-	anyMember := func() *member { return h.machines[rand.IntN(int(h.joined.Load()))] }
 	for ; !h.stop.Load(); time.Sleep(ledgerPause) {
 		h.clients.Go(func() {
-			m := anyMember()
+			m := h.anyMember()
 			if !m.writable.Load() || rand.IntN(3) == 0 {
 				h.judgeRequest(h.ledger.readEnd(h.ctx, m.URL, rand.IntN(ledgerParts)))
 				return
@@ -252,11 +255,31 @@ func (h *history) feedLedger() {
 				defer cancel()
 				err := h.ledger.push(ctx, m.URL, message)
 				h.judgeRequest(err)
-				if m = anyMember(); err == nil || !m.writable.Load() {
+				if m = h.anyMember(); err == nil || !m.writable.Load() {
 					return
 				}
 			}
 			h.judgeRequest(h.ledger.push(h.ctx, m.URL, message))
 		})
+	}
+}
+
+func (h *history) anyMember() *member { return h.machines[rand.IntN(int(h.joined.Load()))] }
+
+// feedFIFO is feedLedger for the SQS API. Every other message is sent twice at once.
+func (h *history) feedFIFO() {
+	start := func(request func(url string) error) {
+		if m := h.anyMember(); m.writable.Load() {
+			h.clients.Go(func() { h.judgeRequest(request(m.URL)) })
+		}
+	}
+	for ; !h.stop.Load(); time.Sleep(fifoPause) {
+		n := h.fifo.newMessage()
+		for range 1 + n%2 {
+			start(func(url string) error { return h.fifo.send(h.ctx, url, n) })
+		}
+		if n%3 == 0 {
+			start(func(url string) error { return h.fifo.work(h.ctx, url, false) })
+		}
 	}
 }

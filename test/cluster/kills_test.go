@@ -17,6 +17,7 @@ import (
 type loaded struct {
 	*harness.Cluster
 	ledger
+	fifo    fifoLedger
 	t       *testing.T
 	urls    []string
 	stop    context.CancelFunc
@@ -53,6 +54,14 @@ func startLoaded(t *testing.T, judge func(error) error) *loaded {
 			})
 		})
 	}
+	assert.NilError(t, c.fifo.create(ctx, c.urls[0]))
+	client(func() error {
+		n := c.fifo.newMessage()
+		return failOver(c.urls, func(url string) error { return c.fifo.send(ctx, url, n) })
+	})
+	for range 2 {
+		client(func() error { return failOver(c.urls, func(url string) error { return c.fifo.work(ctx, url, false) }) })
+	}
 	client(func() error { return failOver(c.urls, func(url string) error { return c.consume(ctx, url) }) })
 	client(func() error {
 		return failOver(c.urls, func(url string) error { return c.readEnd(ctx, url, rand.IntN(ledgerParts)) })
@@ -88,6 +97,8 @@ func (c *loaded) finish() {
 	c.clients.Wait()
 	assert.NilError(c.t, c.AwaitHealthy())
 	assert.NilError(c.t, c.audit(c.t.Context(), c.urls[0]))
+	assert.NilError(c.t, c.fifo.audit(c.t.Context(), c.urls[0]))
+	assert.Assert(c.t, c.fifo.outOfOrder > 0, "no message was deleted out of order")
 	assert.NilError(c.t, c.AwaitEqualDigests())
 	assert.Assert(c.t, c.reads > 0 && c.consumed != [ledgerParts]int{}, "nothing was read or consumed")
 	c.t.Logf("%d of %d messages acknowledged, %d reads, consumed through %v; the digests are equal", c.acked, len(c.messages), c.reads, c.consumed)

@@ -16,9 +16,10 @@ func TestMain(m *testing.M) { os.Exit(harness.Run(0, m.Run)) }
 // patience bounds waits that only expire when something is broken.
 const patience = time.Minute
 
-// tight are settings that make a small load trigger flushes, merges and checkpoints.
+// tight are settings that make a small load trigger flushes, merges and checkpoints, and that serve the SQS API.
 var tight = []string{
 	"QUEEN_CHECKPOINT_S=1", "QUEEN_CHECKPOINT_MB=1", "QUEEN_TAIL_MB=1", "QUEEN_SEAL_AGE_S=1", "QUEEN_SEGMENT_BYTES=1048576",
+	"QUEEN_SQS_ENABLED=true",
 }
 
 // setting returns the number in an environment variable, or usual.

@@ -108,6 +108,7 @@ func (m *member) pause(on bool) {
 // setClock sets the offset of the member's wall clock.
 func (m *member) setClock(offset time.Duration) {
 	m.h.note("clock of %s: %v", m, offset)
+	m.h.fifo.clockWasSet.Store(true)
 	path := filepath.Join(m.Dir, harness.ClockFile)
 	m.h.must(os.WriteFile(path+".new", []byte(offset.String()), 0o600))
 	m.h.must(os.Rename(path+".new", path))
