@@ -25,7 +25,7 @@ const (
 	cellCount   = 2
 	cellPause   = 150 * time.Millisecond
 	ledgerPause = 25 * time.Millisecond
-	fifoPause   = 100 * time.Millisecond
+	fifoPause   = 150 * time.Millisecond
 )
 
 // history is the life of one cluster under clients and faults. The seed decides its size and its
