@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"queend/api"
 	"queend/broker"
@@ -36,7 +37,7 @@ type sqsRig struct {
 }
 
 func newSQSRig(base string, s setup) (*sqsRig, error) {
-	r := &sqsRig{base: base, served: make(chan error, 1), client: http.Client{Transport: &http.Transport{}, Timeout: patience}}
+	r := &sqsRig{base: base, served: make(chan error, 1), client: http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
 	r.now.Store(startTime)
 	r.config = broker.Config{
 		Dir: filepath.Join(base, "0"), Now: r.now.Load, Manual: true, Sync: log.SyncNever, Rand: rand.New(rand.NewPCG(s.Seed, 0)),
