@@ -149,6 +149,13 @@ func TestAMessageWithoutATraceGetsThatOfItsRequest(t *testing.T) {
 	}
 }
 
+func TestAnSQSQueueURLHasTheSchemeOfTheClient(t *testing.T) {
+	leader, follower := newMember(t), newMemberOver(t, mutualTLS(), withSQS)
+	leader.lead()
+	follower.follow(leader)
+	assert.Assert(t, cmp.Contains(follower.do("POST", "/", "Action=CreateQueue&QueueName=q").body, "https://"+follower.addr+"/000000000000/q"))
+}
+
 func TestALeaderWithoutSQSIsNamedAsTheCause(t *testing.T) {
 	leader, follower := pair(t, unchanged, withSQS)
 	leader.server.core.Dialect = nil // as in an older version

@@ -229,7 +229,7 @@ func TestSQ47_WhatIsRefused(t *testing.T) {
 	q.shows("DelaySeconds", "0", "SqsManagedSseEnabled", "false")
 }
 
-func TestSQ48_ABrokerWithAKeyEncryptsNewQueues(t *testing.T) {
+func TestSQ47_ABrokerWithAKeyEncryptsNewQueues(t *testing.T) {
 	_, e := own(t, sqsOn, "QUEEN_ENCRYPTION_KEY="+testKey)
 	e.sqs().standard("SqsManagedSseEnabled", "false").shows("SqsManagedSseEnabled", "false")
 	q := e.sqs().standard()

@@ -65,3 +65,14 @@ func TestOnlyDiskMarksThatWereSetReachTheBroker(t *testing.T) {
 	f("QUEEN_DISK_HIGH_PCT=85", 85, 0)
 	f("QUEEN_DISK_LOW_PCT=80", 0, 80)
 }
+
+func TestBadSQSSettingsStopTheStart(t *testing.T) {
+	for _, setting := range []string{
+		"QUEEN_SQS_ACCOUNT=123", "QUEEN_SQS_URL=queue.test", "QUEEN_SQS_URL=https://queue.test/?a", "QUEEN_SQS_URL=https://user@queue.test",
+	} {
+		name, _, _ := strings.Cut(setting, "=")
+		if _, err := Parse([]string{setting}); err == nil || !strings.Contains(err.Error(), name) {
+			t.Errorf("%s: %v", setting, err)
+		}
+	}
+}
