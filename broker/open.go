@@ -143,6 +143,7 @@ func (b *Broker) sweep() {
 	b.rows.Sweep()
 	b.streams.Sweep()
 	b.admin.ForgetEndedPauses()
+	b.producer.DropExpiredKeys()
 }
 
 func (b *Broker) maintainHistory() {

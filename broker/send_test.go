@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -58,7 +59,7 @@ func TestAKeyMarksDuplicatesInAllPartitionsForItsTime(t *testing.T) {
 }
 
 func TestARefusedSendStoresNoKey(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.KVMaxBytes = 300 })
+	r := newRig(t, func(c *Config) { c.KVMaxBytes = 250 })
 	refused := func(code ErrorCode, names ...string) {
 		t.Helper()
 		_, err := r.sendKeyed(names...)
@@ -120,4 +121,23 @@ func TestARefusedEditCreatesNoQueue(t *testing.T) {
 	for s := range r.b.QueueSetups(r.Context(), DefaultTenant) {
 		t.Errorf("%s exists", s.Name)
 	}
+}
+
+func TestKeysAreFoundInEveryGenerationAfterARestart(t *testing.T) {
+	r := newRig(t)
+	r.annotate(nil)
+	early := r.sent("p/early")[0]
+	r.pass(200 * Second)
+	for i := range 40 { // more rows than one hold of the lock indexes
+		r.sent(series(fmt.Sprint("p/", i, "-"), 100)...)
+	}
+	middle := r.sent("p/middle")[0]
+	r.pass(150 * Second)
+	late := r.sent("p/late")[0]
+	for range 2 {
+		assert.DeepEqual(t, r.sent("p/middle", "p/late"), []Sent{middle, late})
+		r.must(r.b.Maintain())
+		r.reopen()
+	}
+	assert.Assert(t, r.sent("p/early")[0].ID != early.ID)
 }

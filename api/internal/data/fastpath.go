@@ -15,7 +15,7 @@ import (
 	"queend/broker"
 )
 
-// FastPath is the eventloop.Handler that serves pushes, pops, acks and key-value calls that are small
+// FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions and key-value calls that are small
 // and wait for nothing but the log, which is most traffic. All requests of one loop iteration form a commit
 // batch (a broker.Turn): they share one commit, and their responses are sent after it. It runs the
 // same handlers as the goroutines do.
@@ -62,6 +62,7 @@ func clientOf(r *httpx.Request) *loopClient { return r.LoopConn.State.(*loopClie
 type poll struct {
 	*broker.Poll
 	req     broker.PopRequest
+	respond PopResponder
 	request httpx.Request // a copy; its Ctx has been reused by other requests
 	path    string
 	began   int64
@@ -144,7 +145,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	// A pop must be its connection's first response in a batch. It may park, and its response may
 	// be large or have to be undone, none of which works after other responses. The response of a
 	// key-value call may be large too.
-	if r == nil || (r.Route.Operation == "pop" || r.Route.Operation == "kv") && c.HasAnswers() {
+	if r == nil || (r.Route.Is(httpx.Claims) || r.Route.Operation == "kv") && c.HasAnswers() {
 		return 0, eventloop.Hand
 	}
 	length := max(e.ctx.Request.Header.ContentLength(), 0)
@@ -268,9 +269,9 @@ func commitTimeout(r *httpx.Request) time.Duration {
 	switch status := r.Ctx.Response.StatusCode(); {
 	case status >= fasthttp.StatusBadRequest && status != fasthttp.StatusPreconditionFailed:
 		return 0
-	case r.Route.Operation == "pop":
+	case r.Route.Is(httpx.Claims):
 		return r.PopTimeout
-	case r.Route.Operation == "push":
+	case r.Route.Operation == "push", r.IsForeign():
 		return r.Server.PushTimeout
 	}
 	return r.Server.StatementTimeout
@@ -298,7 +299,7 @@ func (e *FastPath) finishPoll(client *loopClient, res *broker.PopResult, err err
 	e.ctx.Response.Reset()
 	r := &q.request
 	r.Ctx = &e.ctx
-	respondPop(r, &q.req, res, err)
+	q.respond(r, &q.req, res, err)
 	return e.queueResponse(r, q.began, q.path)
 }
 

@@ -20,21 +20,21 @@ const popParams httpx.Params = "batch:integer partitions:integer wait:boolean ti
 	"conflation:boolean autopilot:boolean worker perPartition:integer"
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
-	httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
 
 func popQueue(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue")})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
-	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams)
+	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
 
 func popPartition(r *httpx.Request) {
 	pop(r, broker.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
 }
 
 var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover),
-	httpx.FastPath|httpx.Awaits, httpx.TraitsFunc(popTraits), popParams+" namespace task byPriority:boolean")
+	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" namespace task byPriority:boolean")
 
 func popDiscover(r *httpx.Request) {
 	pop(r, broker.PopRequest{
@@ -69,7 +69,7 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 	}
 	r.PopTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.Server.PushTimeout + popMargin
 	if r.Turn != nil {
-		beginPoll(r, req)
+		BeginPoll(r, req, respondPop)
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.PopTimeout))
@@ -81,18 +81,22 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 	respondPop(r, &req, res, err)
 }
 
-// beginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
+// PopResponder writes the response for the result of a pop. If the pop was parked, r is a copy of its request
+// without the head and the body.
+type PopResponder func(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error)
+
+// BeginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
 // FastPath.Resume responds later. A member of a cluster leaves that to a goroutine, which can take
 // the request to the next leader.
-func beginPoll(r *httpx.Request, req broker.PopRequest) {
-	q := &poll{req: req}
+func BeginPoll(r *httpx.Request, req broker.PopRequest, respond PopResponder) {
+	q := &poll{req: req, respond: respond}
 	if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
 		c := r.LoopConn
 		q.req.StillThere = func() bool { return !c.HungUp() }
 	}
 	var err error
 	if q.Poll, err = r.Turn.Pop(&q.req, r.LoopConn.Wake); err != nil {
-		popFailed(r, err)
+		respond(r, &q.req, nil, err)
 		return
 	}
 	if r.Server.Member.Load() != nil {
@@ -100,7 +104,7 @@ func beginPoll(r *httpx.Request, req broker.PopRequest) {
 	}
 	if res, done, err := r.Turn.Next(q.Poll); done {
 		if r.MustWait = err == broker.ErrMustWait; !r.MustWait {
-			respondPop(r, &q.req, res, err)
+			respond(r, &q.req, res, err)
 		}
 		return
 	}
@@ -120,15 +124,24 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 		popEmpty(r, req, res)
 		return
 	}
-	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
-		r.Broker.GiveBack(context.Background(), res)
+	if !MayDeliver(r, req, res) {
 		abandonPoll(r)
 		return
+	}
+	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
+}
+
+// MayDeliver reports whether the client of a pop with messages is still there. If it is not, or if the response
+// cannot be written later, the messages are given back (R11).
+func MayDeliver(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) bool {
+	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
+		r.Broker.GiveBack(context.Background(), res)
+		return false
 	}
 	r.Leased = req.Wait && !res.LeaseID.IsZero()
 	b := r.Broker // the fast path reuses r
 	onWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
-	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
+	return true
 }
 
 // pollAbandoned reports whether the client of a long poll has hung up (R11). The write would not

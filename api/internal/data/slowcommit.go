@@ -89,7 +89,7 @@ func failHeld(s *httpx.Server, c *transport.Conn, a *pendingResponse, err error)
 	r := &httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: s, Route: a.Route, RequestID: a.Request, Origin: a.origin}
 	r.Ctx.Response.Header.SetNoDefaultContentType(true)
 	switch {
-	case a.Route.Operation != "pop":
+	case !a.Route.Is(httpx.Claims):
 		r.Refuse(err, a.Route.Operation)
 	case err != nil:
 		c.UndoResponse()

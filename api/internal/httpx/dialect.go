@@ -24,8 +24,8 @@ func DialectRoute(operation string, level Level, serve func(*Request), options .
 	return c
 }
 
-// isForeign reports whether the request is one of the Dialect.
-func (r *Request) isForeign() bool { return r.Route != nil && r.Route.Is(foreign) }
+// IsForeign reports whether the request is one of the Dialect.
+func (r *Request) IsForeign() bool { return r.Route != nil && r.Route.Is(foreign) }
 
 // Reroute gives a request the route that its body has named, and makes the checks of that route. It returns false
 // if it has written an error response.

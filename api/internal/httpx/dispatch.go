@@ -219,7 +219,7 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
 		Queues: d.Scope(), Tenancy: d.Server.Tenancy,
 	}
-	if d.isForeign() {
+	if d.IsForeign() {
 		x.Authorization, x.Lines = d.authorization(), d.Server.Dialect.Forwarded(d.Request)
 	}
 	if x.WaitLeft > 0 {

@@ -98,7 +98,7 @@ func (r *Request) serve(handler func(*Request)) {
 
 func (r *Request) needsToken(level Level) bool {
 	a := r.Server.Auth
-	return a != nil && level != Public && (!a.skips(cmp.Or(string(r.Ctx.URI().PathOriginal()), "/")) || r.isForeign())
+	return a != nil && level != Public && (!a.skips(cmp.Or(string(r.Ctx.URI().PathOriginal()), "/")) || r.IsForeign())
 }
 
 // authorize verifies the token. It returns false if it has written an error or set MustWait.

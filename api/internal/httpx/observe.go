@@ -86,7 +86,7 @@ func (r *Request) Finish() {
 	r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
 	r.setBrowserHeaders()
 	r.countError()
-	if r.isForeign() {
+	if r.IsForeign() {
 		r.Server.Dialect.Finish(r)
 	}
 }

@@ -119,7 +119,7 @@ func (r *Request) header(name string) string {
 func (r *Request) authorization() string {
 	switch {
 	case r.token != "":
-	case r.isForeign():
+	case r.IsForeign():
 		r.token = r.Server.Dialect.Token(r)
 	default:
 		r.token = r.header("Authorization")

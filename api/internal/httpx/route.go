@@ -72,6 +72,9 @@ const (
 	// nothing else, or a cluster with too few voters could never get more.
 	Steers
 
+	// Claims marks a route that leases messages. On the fast path it may park, and its claim may have to be undone.
+	Claims
+
 	// ManyItems marks a body whose decoded items may need many times its size. The request waits until that
 	// memory is free.
 	ManyItems

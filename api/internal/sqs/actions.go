@@ -6,12 +6,14 @@ import (
 	"errors"
 
 	"queend/api/internal/httpx"
+	"queend/broker"
 )
 
 // action is one operation of the API.
 type action struct {
 	name  string
 	route httpx.Route
+	form  httpx.Route // the route in the Query protocol
 	// run writes the members of the result to c.out, or returns why it cannot.
 	run func(c *call) error
 }
@@ -23,9 +25,14 @@ var actions = map[string]*action{}
 func add(name string, level httpx.Level, run func(*call) error, options ...httpx.Option) struct{} {
 	a := &action{name: name, run: run}
 	a.route = httpx.DialectRoute("sqs."+name, level, a.serveJSON, options...)
+	a.form = a.route
+	a.form.Flags &^= httpx.FastPath
 	actions[name] = a
 	return struct{}{}
 }
+
+// frequent marks the actions on messages. An event loop may serve them, and they wait for the broker themselves.
+const frequent = httpx.FastPath | httpx.Awaits
 
 // entrance takes the requests whose head names no action. It admits any valid token, and the roles are checked
 // once the body has named the action.
@@ -75,7 +82,7 @@ func serveQuery(r *httpx.Request) {
 		return
 	}
 	r.Decoded = c
-	if r.Reroute(&c.action.route) {
+	if r.Reroute(&c.action.form) {
 		dispatch(r)
 	}
 }
@@ -112,7 +119,7 @@ var dispatch = httpx.WithBroker(func(r *httpx.Request) { callOf(r).attempt() })
 
 func (c *call) attempt() {
 	c.change = nil
-	if c.Route.Is(httpx.Awaits) { // the frequent actions, for which a timer of their own is too expensive
+	if c.Route.Is(httpx.Awaits) { // a timer of their own is too expensive for the frequent actions
 		c.ctx = c.Server.Pushes.For(c.Request)
 	} else {
 		var cancel context.CancelFunc
@@ -120,12 +127,28 @@ func (c *call) attempt() {
 		defer cancel()
 	}
 	c.beginResponse()
-	if err := c.action.run(c); err != nil {
-		refuse(c.Request, err)
-	} else {
-		c.endResponse()
-	}
+	c.conclude(c.action.run(c))
 	if c.change != nil {
 		c.AuditChanges([]httpx.Change{*c.change})
 	}
+}
+
+// conclude ends the response of an action that has returned err.
+func (c *call) conclude(err error) {
+	switch {
+	case err == nil:
+		c.endResponse()
+	case errors.Is(err, broker.ErrMustWait):
+		c.MustWait = true
+	default:
+		refuse(c.Request, err)
+	}
+}
+
+// confirm is for a frequent action that has no call of the broker to wait for, which httpx.Awaits requires.
+func (c *call) confirm() error {
+	if c.Turn != nil {
+		return broker.ErrMustWait
+	}
+	return c.Broker.Confirm(c.ctx)
 }

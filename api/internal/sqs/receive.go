@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"queend"
+	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/api/internal/transport"
 	"queend/broker"
 )
 
@@ -24,7 +24,7 @@ var (
 	waitLimit     = limit{"WaitTimeSeconds", 0, maxWaitSeconds, "Must be >= 0 and <= 20, if provided."}
 )
 
-var _ = add("ReceiveMessage", httpx.ReadWrite, receiveMessage, httpx.Awaits, httpx.TraitsFunc(receiveTraits))
+var _ = add("ReceiveMessage", httpx.ReadWrite, receiveMessage, frequent|httpx.Claims, httpx.TraitsFunc(receiveTraits))
 
 // abandonedHeader marks the empty response to a long poll whose client seems to have hung up.
 const abandonedHeader = "X-Queen-Abandoned"
@@ -54,18 +54,20 @@ func receiveMessage(c *call) error {
 	if err != nil {
 		return err
 	}
-	res, err := c.pop(req)
-	if err != nil || len(res.Messages) == 0 {
-		return err
+	c.RequestedWait = req.TimeoutMS * broker.Millisecond
+	c.PopTimeout = time.Duration(req.TimeoutMS)*time.Millisecond + c.Server.PushTimeout
+	w := c.newReceiver(q)
+	if c.Turn == nil {
+		res, err := c.pop(&req)
+		return w.writeAll(&req, res, err)
 	}
-	if conn, b := transport.Underlying(c.Ctx.Conn()), c.Broker; conn != nil {
-		conn.Undo = func() { b.GiveBack(context.Background(), res) } // if the response cannot be written (R11)
-	}
-	w := receiver{call: c, queue: q, handles: handlesOf(q.Name), lease: res.LeaseID}
-	c.out.list("Messages", "Message", len(res.Messages), func(i int) {
-		c.out.object(func() { w.write(res.Messages[i]) })
+	c.Ctx.Response.SwapBody(c.out.buf[:0])
+	data.BeginPoll(c.Request, req, func(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error) {
+		c.Request = r
+		c.beginResponse()
+		c.conclude(w.writeAll(req, res, err))
 	})
-	return nil
+	return httpx.ErrResponded
 }
 
 // popRequest follows SQ30 to SQ32.
@@ -92,34 +94,65 @@ func (c *call) popRequest(q queue) (broker.PopRequest, error) {
 	return req, cmp.Or(err1, err2, err3)
 }
 
-// pop claims messages. A long poll whose client has hung up gets none, because the write would not reveal that (R11).
-func (c *call) pop(req broker.PopRequest) (*broker.PopResult, error) {
-	c.RequestedWait = req.TimeoutMS * broker.Millisecond
+// pop claims messages on a goroutine.
+func (c *call) pop(req *broker.PopRequest) (*broker.PopResult, error) {
 	if !req.Wait {
-		return c.Broker.Pop(c.ctx, req)
+		return c.Broker.Pop(c.ctx, *req)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.TimeLeft(time.Duration(req.TimeoutMS)*time.Millisecond+c.Server.PushTimeout))
+	ctx, cancel := context.WithTimeout(context.Background(), c.TimeLeft(c.PopTimeout))
 	defer cancel()
 	req.TimeoutMS = min(req.TimeoutMS, c.WaitLeft(req.TimeoutMS))
 	req.Watch, req.StillThere = c.WatchHangup, func() bool { return !c.ClientGone() }
-	if req.StillThere() {
-		res, err := c.Broker.Pop(ctx, req)
-		if err != nil || len(res.Messages) == 0 || req.StillThere() {
-			return res, err
-		}
-		c.Broker.GiveBack(context.Background(), res)
+	if !req.StillThere() {
+		c.SetHeader(abandonedHeader, "1")
+		return &broker.PopResult{}, nil
 	}
-	c.SetHeader(abandonedHeader, "1")
-	return &broker.PopResult{}, nil
+	return c.Broker.Pop(ctx, *req)
 }
 
-// receiver writes the messages of one receive.
+// receiver writes the messages of one receive. It has copies of what it needs of the request, which may be gone by then.
 type receiver struct {
 	*call
-	queue   queue
-	handles handleCodec
-	lease   queend.ID
-	system  []pair // reused for each message
+	queue       queue
+	handles     handleCodec
+	lease       queend.ID
+	names       [][]byte // of the message attributes that were asked for
+	systemNames [][]byte
+	endpoint    endpoint // only with systemNames
+	system      []pair   // reused for each message
+	numbers     []byte   // likewise
+}
+
+func (c *call) newReceiver(q queue) *receiver {
+	w := &receiver{call: c, queue: q, handles: handlesOf(q.Name)}
+	w.names = cloneAll(c.in.messageAttributeNames)
+	if w.systemNames = cloneAll(c.in.attributeNames, c.in.systemAttributeNames); w.asks("SenderId") || w.asks(sourceAttributeName) {
+		w.endpoint = c.endpoint()
+	}
+	return w
+}
+
+func cloneAll(lists ...[][]byte) [][]byte {
+	all := slices.Concat(lists...)
+	for i := range all {
+		all[i] = bytes.Clone(all[i])
+	}
+	return all
+}
+
+// writeAll writes the result of a pop. A long poll whose client has hung up gets no messages (R11).
+func (w *receiver) writeAll(req *broker.PopRequest, res *broker.PopResult, err error) error {
+	switch {
+	case err != nil || len(res.Messages) == 0:
+	case !data.MayDeliver(w.Request, req, res):
+		w.SetHeader(abandonedHeader, "1")
+	default:
+		w.lease = res.LeaseID
+		w.out.list("Messages", "Message", len(res.Messages), func(i int) {
+			w.out.object(func() { w.write(res.Messages[i]) })
+		})
+	}
+	return err
 }
 
 // write follows SQ33.
@@ -130,10 +163,10 @@ func (w *receiver) write(d broker.Delivered) {
 	o.bytes("ReceiptHandle", w.handles.append(scratch, broker.Receipt{Partition: d.PartitionUUID, Offset: d.Offset, Lease: w.lease}))
 	o.digest("MD5OfBody", md5.Sum(m.body))
 	o.bytes("Body", m.body)
-	if len(w.in.attributeNames)+len(w.in.systemAttributeNames) > 0 {
+	if len(w.systemNames) > 0 {
 		o.pairs(attributesMap, w.systemAttributes(d, &m))
 	}
-	selected := slices.DeleteFunc(m.attributes, func(v typedValue) bool { return !selects(w.in.messageAttributeNames, v.name) })
+	selected := slices.DeleteFunc(m.attributes, func(v typedValue) bool { return !selects(w.names, v.name) })
 	if len(selected) == 0 {
 		return
 	}
@@ -159,37 +192,51 @@ func selects(patterns [][]byte, name []byte) bool {
 	})
 }
 
+const sourceAttributeName = "DeadLetterQueueSourceArn"
+
+// asks reports whether the request asks for a system attribute.
+func (w *receiver) asks(name string) bool {
+	return slices.ContainsFunc(w.systemNames, func(asked []byte) bool { return string(asked) == name || isAll(asked) })
+}
+
 // systemAttributes follows SQ34.
 func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
-	w.system = w.system[:0]
-	add := func(name string, value []byte) {
-		asks := func(asked []byte) bool { return string(asked) == name || string(asked) == "All" }
-		if len(value) > 0 && (slices.ContainsFunc(w.in.attributeNames, asks) || slices.ContainsFunc(w.in.systemAttributeNames, asks)) {
-			w.system = append(w.system, pair{[]byte(name), value})
+	w.system, w.numbers = w.system[:0], w.numbers[:0]
+	add := func(name string, value func() []byte) {
+		if !w.asks(name) {
+			return
+		}
+		if text := value(); len(text) > 0 {
+			w.system = append(w.system, pair{[]byte(name), text})
 		}
 	}
-	number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
+	number := func(n int64) []byte {
+		from := len(w.numbers)
+		w.numbers = strconv.AppendInt(w.numbers, n, 10)
+		return w.numbers[from:]
+	}
 	clock := w.Clock()
 	createdAt := clock.CreatedAt(d.PartitionUUID, d.Time)
 	count, first := d.Receives()
-	if d.HasProducer {
-		add("SenderId", d.Producer)
-	} else {
-		add("SenderId", []byte(w.endpoint().account))
-	}
-	add("SentTimestamp", number(sentAt(clock, d.ID, createdAt)/broker.Millisecond))
-	add("ApproximateReceiveCount", number(m.receives+count))
-	add("ApproximateFirstReceiveTimestamp", number(clock.Wall(first)/broker.Millisecond))
+	add("SenderId", func() []byte {
+		if d.HasProducer {
+			return d.Producer
+		}
+		return []byte(w.endpoint.account)
+	})
+	add("SentTimestamp", func() []byte { return number(sentAt(clock, d.ID, createdAt) / broker.Millisecond) })
+	add("ApproximateReceiveCount", func() []byte { return number(m.receives + count) })
+	add("ApproximateFirstReceiveTimestamp", func() []byte { return number(clock.Wall(first) / broker.Millisecond) })
 	if w.queue.isFIFO() {
-		add("MessageGroupId", []byte(d.Partition))
-		add("MessageDeduplicationId", d.TxnID)
-		add("SequenceNumber", sequenceNumber(createdAt, d.Offset))
+		add("MessageGroupId", func() []byte { return []byte(d.Partition) })
+		add("MessageDeduplicationId", func() []byte { return d.TxnID })
+		add("SequenceNumber", func() []byte { return sequenceNumber(createdAt, d.Offset) })
 	} else {
-		add("MessageGroupId", []byte(tenantOf(d.Partition)))
+		add("MessageGroupId", func() []byte { return []byte(tenantOf(d.Partition)) })
 	}
-	add(traceAttributeName, m.trace)
+	add(traceAttributeName, func() []byte { return m.trace })
 	if m.source != nil {
-		add("DeadLetterQueueSourceArn", []byte(w.endpoint().arn(string(m.source))))
+		add(sourceAttributeName, func() []byte { return []byte(w.endpoint.arn(string(m.source))) })
 	}
 	return w.system
 }

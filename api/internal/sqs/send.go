@@ -7,8 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"fmt"
 	"slices"
+	"strconv"
 	"unicode/utf8"
 
 	"queend"
@@ -36,7 +36,7 @@ type outgoing struct {
 	sent broker.Sent
 }
 
-var _ = add("SendMessage", httpx.WriteOnly, sendMessage, httpx.Awaits, sendTraits)
+var _ = add("SendMessage", httpx.WriteOnly, sendMessage, frequent, sendTraits)
 
 func sendMessage(c *call) error {
 	q, err := c.queue()
@@ -54,7 +54,7 @@ func sendMessage(c *call) error {
 	return err
 }
 
-var _ = add("SendMessageBatch", httpx.WriteOnly, sendMessageBatch, httpx.Awaits, sendTraits)
+var _ = add("SendMessageBatch", httpx.WriteOnly, sendMessageBatch, frequent, sendTraits)
 
 func sendMessageBatch(c *call) error {
 	q, err := c.queue()
@@ -113,6 +113,9 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		Tenant: c.Tenant, Producer: c.Producer, Queue: q.Name, KeySeconds: dedupSeconds,
 		Items: make([]broker.PushItem, 0, len(entries)),
 	}
+	if q.isFIFO() {
+		req.Keys = make([]string, 0, len(entries))
+	}
 	trace := traceOf(c.Request)
 	for i := range entries {
 		e := &entries[i]
@@ -123,9 +126,13 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		}
 	}
 	if len(req.Items) == 0 {
-		return all, c.Broker.Confirm(c.ctx) // as httpx.Awaits requires
+		return all, c.confirm()
 	}
-	sent, err := c.Broker.Send(c.ctx, &req)
+	store := c.Broker.Send
+	if c.Turn != nil {
+		store = c.Turn.Send
+	}
+	sent, err := store(c.ctx, &req)
 	if err != nil {
 		return nil, err
 	}
@@ -255,5 +262,8 @@ func (m *outgoing) write(o *output, q queue) {
 
 // sequenceNumber follows SQ28.
 func sequenceNumber(createdAt int64, offset queend.Offset) []byte {
-	return fmt.Appendf(nil, "%d%012d", createdAt, int64(offset))
+	const digits = 1e12
+	text := strconv.AppendInt(make([]byte, 0, 32), createdAt, 10)
+	// A leading 1 pads the offset, and is then removed. Formatting with fmt would cost as much as the digest.
+	return slices.Delete(strconv.AppendInt(text, digits+int64(offset)%digits, 10), len(text), len(text)+1)
 }

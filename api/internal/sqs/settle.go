@@ -11,10 +11,10 @@ const maxVisibilitySeconds = 43_200
 
 var visibilityLimit = limit{"VisibilityTimeout", 0, maxVisibilitySeconds, "Must be between 0 and 43200, if provided."}
 
-var _ = add("DeleteMessage", httpx.ReadWrite, func(c *call) error { return c.settleOne(true) }, httpx.Awaits)
-var _ = add("DeleteMessageBatch", httpx.ReadWrite, func(c *call) error { return c.settleBatch(true) }, httpx.Awaits)
-var _ = add("ChangeMessageVisibility", httpx.ReadWrite, func(c *call) error { return c.settleOne(false) }, httpx.Awaits)
-var _ = add("ChangeMessageVisibilityBatch", httpx.ReadWrite, func(c *call) error { return c.settleBatch(false) }, httpx.Awaits)
+var _ = add("DeleteMessage", httpx.ReadWrite, func(c *call) error { return c.settleOne(true) }, frequent)
+var _ = add("DeleteMessageBatch", httpx.ReadWrite, func(c *call) error { return c.settleBatch(true) }, frequent)
+var _ = add("ChangeMessageVisibility", httpx.ReadWrite, func(c *call) error { return c.settleOne(false) }, frequent)
+var _ = add("ChangeMessageVisibilityBatch", httpx.ReadWrite, func(c *call) error { return c.settleBatch(false) }, frequent)
 
 // settleOne deletes a message, or changes its visibility.
 func (c *call) settleOne(deletes bool) error {
@@ -62,9 +62,13 @@ func (c *call) settle(q queue, entries []entry, deletes bool) error {
 		}
 	}
 	if len(req.Changes) == 0 {
-		return c.Broker.Confirm(c.ctx) // as httpx.Awaits requires
+		return c.confirm()
 	}
-	statuses, err := c.Broker.Settle(c.ctx, &req)
+	settle := c.Broker.Settle
+	if c.Turn != nil {
+		settle = c.Turn.Settle
+	}
+	statuses, err := settle(c.ctx, &req)
 	if err != nil {
 		return err
 	}

@@ -46,14 +46,20 @@ func header(r *httpx.Request, name string) []byte {
 	return r.Ctx.Request.Header.PeekCanonical([]byte(name))
 }
 
-func speaksJSON(r *httpx.Request) bool { return r.Ctx.IsPost() && len(header(r, targetHeader)) > 0 }
+// speaksJSON reports whether a request uses the JSON protocol. Only that takes the fast path, where a response may
+// be written when the head is gone.
+func speaksJSON(r *httpx.Request) bool {
+	return r.Route != nil && r.Route.Is(httpx.FastPath) || hasTarget(r)
+}
+
+func hasTarget(r *httpx.Request) bool { return r.Ctx.IsPost() && len(header(r, targetHeader)) > 0 }
 
 // Route returns the route of an SQS request, or nil for any other (SQ2, SQ6).
 func (a *API) Route(r *httpx.Request) *httpx.Route {
 	if r.Forwarded && len(header(r, endpointHeader)) == 0 || !r.Forwarded && !a.Enabled {
 		return nil
 	}
-	if speaksJSON(r) {
+	if hasTarget(r) {
 		name, ours := bytes.CutPrefix(header(r, targetHeader), []byte("AmazonSQS."))
 		if action := actions[string(name)]; ours && action != nil {
 			return &action.route

@@ -78,12 +78,12 @@ func (m *Marks) ReceivedAt(off queend.Offset) Received {
 
 // WithDone returns the marks after some messages were completed.
 func (m *Marks) WithDone(offsets ...queend.Offset) *Marks {
-	all := slices.Grow(slices.Clone(m.DoneFrom(0)), len(offsets))
+	all := append(make([]DoneRange, 0, len(m.DoneFrom(0))+len(offsets)), m.DoneFrom(0)...)
 	for _, off := range offsets {
 		all = append(all, DoneRange{off, off})
 	}
 	slices.SortFunc(all, func(a, b DoneRange) int { return cmp.Compare(a.First, b.First) })
-	next := &Marks{Done: all[:0]}
+	next := Marks{Done: all[:0]}
 	for _, r := range all {
 		if n := len(next.Done); n > 0 && r.First <= next.Done[n-1].Last+1 {
 			next.Done[n-1].Last = max(next.Done[n-1].Last, r.Last)
@@ -97,7 +97,11 @@ func (m *Marks) WithDone(offsets ...queend.Offset) *Marks {
 // WithReceived returns the marks with other histories, of which it leaves out those of done messages. It keeps
 // the slice.
 func (m *Marks) WithReceived(all []Received) *Marks {
-	if isDone := func(r Received) bool { return m.IsDone(r.Offset) }; slices.ContainsFunc(all, isDone) {
+	isDone := func(r Received) bool { return m.IsDone(r.Offset) }
+	for len(all) > 0 && isDone(all[0]) { // in order, which needs no copy
+		all = all[1:]
+	}
+	if slices.ContainsFunc(all, isDone) {
 		all = slices.DeleteFunc(slices.Clone(all), isDone)
 	}
 	return newMarks(m.DoneFrom(0), all)

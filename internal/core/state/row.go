@@ -9,7 +9,7 @@ type Row struct {
 	Expires   int64  `dump:"expires"` // Never for a row that is kept until it is deleted
 	Updated   int64  `dump:"updated"`
 	Encrypted bool   `dump:"encrypted,omitzero"` // Value is an envelope that the broker has made
-	Value     string `dump:"value"`              // JSON
+	Value     string `dump:"value"`              // JSON, except in some namespaces of the broker
 }
 
 // Live reports whether the row exists at now. It expires by this comparison alone, and stays in

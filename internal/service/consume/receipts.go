@@ -60,7 +60,7 @@ func (svc *Service) Settle(ctx context.Context, r *SettleRequest) ([]ReceiptStat
 
 // SettleInBatch is Settle without the wait for lsn. The caller makes the batch durable.
 func (svc *Service) SettleInBatch(batch *Batch, r *SettleRequest) (results []ReceiptStatus, lsn queend.LSN) {
-	x := receiptPlan{ackPlan: svc.newAckPlan(r.Tenant, ""), req: r, batch: batch}
+	x := receiptPlan{ackPlan: svc.newAckPlan(r.Tenant, ""), req: r, batch: batch, offsets: make([]queend.Offset, 0, maxReceived)}
 	defer x.release()
 	results = make([]ReceiptStatus, len(r.Changes))
 	svc.Locked(func() {
@@ -68,6 +68,7 @@ func (svc *Service) SettleInBatch(batch *Batch, r *SettleRequest) (results []Rec
 		for i := range r.Changes {
 			results[i] = x.apply(&r.Changes[i])
 		}
+		x.completeAll()
 		if totals := &x.rec.Totals; totals.AckMessages > 0 {
 			totals.AckRequests = 1
 			batch.ackRequests, batch.ackMessages = batch.ackRequests+1, batch.ackMessages+totals.AckMessages
@@ -83,6 +84,9 @@ type receiptPlan struct {
 	*ackPlan
 	req   *SettleRequest
 	batch *Batch
+	// The messages that consecutive changes complete in one partition. Its cursor is copied once for all of them.
+	completing *ackTarget
+	offsets    []queend.Offset
 }
 
 func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
@@ -91,7 +95,10 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 		return ReceiptDone // a partition is deleted only when it is empty, or with its queue
 	}
 	target, found := x.target(p, state.QueueMode)
-	if found && target.cursor.IsDone(change.Offset) {
+	if target != x.completing || !change.Complete {
+		x.completeAll()
+	}
+	if found && target.cursor.IsDone(change.Offset) || slices.Contains(x.offsets, change.Offset) {
 		return ReceiptDone
 	}
 	switch {
@@ -102,7 +109,7 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 		return ReceiptStale
 	}
 	if change.Complete {
-		x.complete(target, change.Offset)
+		x.completing, x.offsets = target, append(x.offsets, change.Offset)
 		return ReceiptApplied
 	}
 	return x.setTimeout(target, change)
@@ -122,9 +129,13 @@ func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
 	return x.req.Late && (change.Complete || target.Partition.Queue.Flows[state.QueueMode] == nil)
 }
 
-func (x *receiptPlan) complete(target *ackTarget, off queend.Offset) {
+func (x *receiptPlan) completeAll() {
+	if len(x.offsets) == 0 {
+		return
+	}
+	target := x.completing
 	cur := target.cursor.Clone()
-	cur.Inflight.Marks = cur.Marks().WithDone(off)
+	cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)
 	if cur.PassMarks(); cur.Committed >= cur.Inflight.BatchEnd {
 		cur.Inflight.EndBatch()
 	} else {
@@ -132,9 +143,10 @@ func (x *receiptPlan) complete(target *ackTarget, off queend.Offset) {
 	}
 	cur.Normalize()
 	target.cursor = cur
-	target.done++
+	target.done += int64(len(x.offsets))
 	target.traffic.AckRequests, target.traffic.AckSuccess = 1, target.done
-	x.rec.Totals.AckMessages++
+	x.rec.Totals.AckMessages += uint64(len(x.offsets))
+	x.offsets = x.offsets[:0]
 }
 
 func (x *receiptPlan) setTimeout(target *ackTarget, change *ReceiptChange) ReceiptStatus {

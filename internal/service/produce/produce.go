@@ -35,8 +35,9 @@ type Service struct {
 	// DelayedItems counts the pushed items that became timers. The state lock guards it.
 	DelayedItems uint64
 
-	spare       sparePlan // the state lock guards it
-	forgetAfter string    // where ForgetDeletions continues; the state lock guards it
+	spare       sparePlan                    // the state lock guards it
+	keyIndexes  map[queend.QueueID]*keyIndex // the state lock guards it
+	forgetAfter string                       // where ForgetDeletions continues; the state lock guards it
 
 	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
 	// rise in spool order. It is taken before the state lock.
@@ -48,7 +49,7 @@ type Service struct {
 }
 
 func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service) *Service {
-	return &Service{Engine: e, spool: sp, store: st, traffic: tr, spread: pools, Capacity: limits}
+	return &Service{Engine: e, spool: sp, store: st, traffic: tr, spread: pools, Capacity: limits, keyIndexes: map[queend.QueueID]*keyIndex{}}
 }
 
 // PushItem is one message to store. Its byte slices are not kept after the push.

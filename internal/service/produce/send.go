@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -19,7 +20,7 @@ type SendRequest struct {
 	Producer *string
 	Queue    string
 	Items    []PushItem // their Queue is ignored
-	// Keys is nil, or has one for each item. An item is a duplicate if its key was stored within KeySeconds.
+	// Keys is empty, or has one for each item. An item is a duplicate if its key was stored within KeySeconds.
 	Keys       []string
 	KeySeconds int64
 }
@@ -50,19 +51,21 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 	}
 	defer release()
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
-	svc.Locked(func() { err = x.commit() })
-	switch err {
-	case nil:
-		if err = svc.Await(ctx, x.lsn); err == nil {
-			svc.countPush(x.results)
-		}
-	case errMustSpool:
-		x.results, err = svc.spoolPush(ctx, r.Tenant, r.Producer, r.Items)
+	for err = errIndexing; err == errIndexing; {
+		svc.Locked(func() { err = x.commit() })
+	}
+	if err == errMustSpool {
+		results, err := svc.spoolPush(ctx, r.Tenant, r.Producer, r.Items)
+		return sentOf(results), err
+	}
+	if err == nil {
+		err = svc.Await(ctx, x.lsn)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return x.sent(), nil
+	svc.CountPushes(new(OneRequest(x.queued)))
+	return x.sent, nil
 }
 
 // SendInBatch is to Send what PushInBatch is to Push.
@@ -76,22 +79,28 @@ func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
 	svc.Locked(func() {
-		if err = engine.ErrMustWait; svc.Admission.Fits(batch.bytes+size) && !svc.State.Maintenance {
+		if err = engine.ErrMustWait; svc.Admission.Fits(batch.bytes + size) {
 			err = x.commit()
 		}
 	})
-	if err != nil {
+	switch err {
+	case nil:
+	case errMustSpool, errIndexing:
+		return nil, engine.ErrMustWait
+	default:
 		return nil, err
 	}
-	batch.bytes += size
-	batch.add(x.results)
-	return x.sent(), nil
+	batch.bytes, batch.Requests, batch.messages = batch.bytes+size, batch.Requests+1, batch.messages+x.queued
+	return x.sent, nil
 }
 
 func (r *SendRequest) prepare() error {
-	tooLong := func(key string) bool { return len(key) > maxSendKeyBytes }
-	if len(r.Items) > maxSendItems || r.Keys != nil && len(r.Keys) != len(r.Items) || slices.ContainsFunc(r.Keys, tooLong) {
-		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("a send has at most %d items, and no keys or one of at most %d bytes for each", maxSendItems, maxSendKeyBytes))
+	invalid := func(key string) bool {
+		return len(key) > maxSendKeyBytes || strings.Contains(key, "\t") || strings.Contains(key, "\n")
+	}
+	if len(r.Items) > maxSendItems || len(r.Keys) > 0 && len(r.Keys) != len(r.Items) || slices.ContainsFunc(r.Keys, invalid) {
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
+			"a send has at most %d items, and no keys or one for each, of at most %d bytes without tab or line feed", maxSendItems, maxSendKeyBytes))
 	}
 	for i := range r.Items {
 		r.Items[i].Queue, r.Items[i].unchecked = r.Queue, true
@@ -99,50 +108,60 @@ func (r *SendRequest) prepare() error {
 	return nil
 }
 
-var errMustSpool = errors.New("push maintenance is on")
+// What keeps a send from being committed in this hold of the lock.
+var (
+	errMustSpool = errors.New("push maintenance is on")
+	errIndexing  = errors.New("the index of keys is being built")
+)
 
 // sending is a SendRequest in progress.
 type sending struct {
 	*SendRequest
 	svc       *Service
 	envelopes Envelopes
-	results   []PushResult
-	createdAt []int64 // beside results, if there are keys
+	sent      []Sent
+	queued    uint64 // how many messages it has appended
 	lsn       queend.LSN
 }
 
 // commit plans and commits the items. The caller holds the lock.
-func (x *sending) commit() error {
-	svc := x.svc
+func (x *sending) commit() (err error) {
+	svc, keyed := x.svc, len(x.Keys) > 0
 	q := svc.State.Queue(x.Tenant, x.Queue)
+	var index *keyIndex
 	switch {
 	case q == nil || q.IsInternal():
 		return engine.NoSuchQueue(x.Queue)
-	case svc.State.Maintenance && x.Keys != nil:
+	case svc.State.Maintenance && keyed:
 		return engine.Refuse(engine.CodeMaintenance, "push maintenance is on: messages that must be checked for duplicates across partitions are refused")
 	case svc.State.Maintenance:
 		return errMustSpool
+	case keyed:
+		if index = svc.keyIndexOf(q); index == nil {
+			return errIndexing
+		}
 	}
 	p, rec := &svc.spare.plan, &svc.spare.record
 	defer svc.spare.clear()
 	rec.Reset(svc.NextTimestamp())
 	p.begin(svc, rec, nil, x.Tenant, x.Producer)
-	p.Size, p.Envelopes, x.results = len(x.Items), x.envelopes, make([]PushResult, len(x.Items))
-	var rows []state.RowSet
-	var err error
-	if x.Keys == nil {
-		p.addAll(x.Items, x.results)
-		p.failTooLarge(x.Items, x.results)
-	} else if rows, err = x.addKeyed(p, q); err != nil {
+	p.Size, p.Envelopes = len(x.Items), x.envelopes
+	var row *state.RowSet
+	if keyed {
+		x.sent = make([]Sent, len(x.Items))
+		row, err = x.addKeyed(p, index)
+	} else {
+		x.addAll(p)
+	}
+	if err = cmp.Or(err, p.CheckRoom()); err != nil {
 		return err
 	}
-	if err := p.CheckRoom(); err != nil {
-		return err
+	if row != nil {
+		rec.Encoder.Grow(p.RecordSize() + int(row.Size()))
+		rec.Add(row)
+		index.add(&row.Row)
 	}
 	p.Finish()
-	for i := range rows {
-		rec.Add(&rows[i])
-	}
 	rec.Totals.PushRequests++
 	p.CountDelayed()
 	x.lsn = svc.Commit(rec)
@@ -150,13 +169,20 @@ func (x *sending) commit() error {
 	return nil
 }
 
-func (x *sending) sent() []Sent {
-	all := make([]Sent, len(x.results))
-	for i, r := range x.results {
-		all[i] = Sent{ID: r.ID, Offset: r.Offset, Error: r.Error}
-		if x.createdAt != nil {
-			all[i].CreatedAt = x.createdAt[i]
-		}
+// addAll plans items without keys.
+func (x *sending) addAll(p *PushPlan) {
+	results := make([]PushResult, len(x.Items))
+	p.addAll(x.Items, results)
+	p.failTooLarge(x.Items, results)
+	var counted Batch
+	counted.add(results)
+	x.sent, x.queued = sentOf(results), counted.messages
+}
+
+func sentOf(results []PushResult) []Sent {
+	all := make([]Sent, len(results))
+	for i := range results {
+		all[i] = Sent{ID: results[i].ID, Offset: results[i].Offset, Error: results[i].Error}
 	}
 	return all
 }
