@@ -128,6 +128,13 @@ func TestTheSQSSettingsOfTheCalledMemberApply(t *testing.T) {
 	}
 	follower.begin(request11("GET", "/123456789012/q?Action=ListQueueTags", "")).expect(200, "<ListQueueTagsResult/>")
 	follower.begin(request11("GET", "/123456789012/r?Action=ListQueueTags", "")).fault(400, "AWS.SimpleQueueService.NonExistentQueue")
+	asJSON, signed := "Accept: application/json", "Authorization: AWS4-HMAC-SHA256 Credential=any/20260101/eu-west-1/sqs/aws4_request"
+	follower.begin(request11("GET", "/123456789012/q", "")).expect(404, "<UnknownOperationException/>")
+	follower.begin(request11("GET", "/123456789012/q?Action=TagQueue&Tag.1.Key=k&Tag.1.Value=v", "", signed)).expect(200, "<TagQueueResult/>")
+	follower.begin(request11("GET", "/123456789012/q?Action=ListQueueTags", "", asJSON)).
+		expect(200, `{"ListQueueTagsResponse":{"ListQueueTagsResult":{"Tags":[{"Key":"k","Value":"v"}]},"ResponseMetadata":{"RequestId":"`)
+	follower.begin(request11("GET", "/123456789012/r?Action=ListQueueTags", "", asJSON)).
+		expect(400, `{"Error":{"Type":"Sender","Code":"AWS.SimpleQueueService.NonExistentQueue"`)
 	leader.ask(200, "GET", "/api/v1/resources/queues/q", "")
 }
 

@@ -37,7 +37,7 @@ func (p *popped) settles(late bool, call string, want ...ReceiptStatus) {
 		for _, m := range p.Messages {
 			if string(m.TxnID) == id {
 				change := ReceiptChange{Receipt: Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: p.LeaseID}, Complete: !timed}
-				fmt.Sscan(seconds, &change.Seconds) //nolint:errcheck // there are none if it completes
+				fmt.Sscan(seconds, &change.Seconds)
 				req.Changes = append(req.Changes, change)
 			}
 		}
@@ -105,6 +105,8 @@ func TestALateReceiptHoldsUntilTheNextClaim(t *testing.T) {
 	r.pass(11 * Second)
 	second := r.receive(1, 0).want("a")
 	first.settles(true, "a a=5", ReceiptStale, ReceiptStale)
+	second.settles(true, "a=5", ReceiptApplied)
+	first.settles(true, "a a=0", ReceiptStale, ReceiptApplied)
 	r.setFlow(FlowPolicy{Concurrency: 1})
 	second.settles(true, "a=5 a", ReceiptStale, ReceiptApplied)
 	r.pop(10).want("b")

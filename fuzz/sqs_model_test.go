@@ -162,9 +162,9 @@ func (h *sqsHandle) changeVisibility(seconds, now int64) string {
 	switch {
 	case !h.q.has(h.m), h.q.fifo && (h.m.handle != h || h.m.hiddenUntil <= now):
 		return sqsInvalid
-	case h.m.handle != h:
+	case h.m.handle != h && (h.m.handle == nil || h.m.hiddenUntil <= now):
 		return sqsNotInflight
-	case seconds+(now-h.receivedAt)/second > sqsMaxTimeout:
+	case seconds+(now-h.m.handle.receivedAt)/second > sqsMaxTimeout:
 		return sqsInvalid
 	}
 	h.m.hiddenUntil = now + seconds*second

@@ -129,7 +129,7 @@ func (q sqsQueue) set(pairs ...string) error {
 
 // policy returns a RedrivePolicy with this queue as the target.
 func (q sqsQueue) policy(receives string) string {
-	return `{"deadLetterTargetArn":"arn:aws:sqs:eu-west-1:000000000000:` + q.name + `","maxReceiveCount":` + receives + `}`
+	return `{"deadLetterTargetArn": "arn:aws:sqs:eu-west-1:000000000000:` + q.name + `", "maxReceiveCount": ` + receives + `}`
 }
 
 func (q sqsQueue) purge() error {

@@ -260,10 +260,11 @@ func TestSQ41_OldHandles(t *testing.T) {
 	q.receive()
 	q.expire(old)
 	last := q.receive("a")[0]
-	c.failsWith("MessageNotInflight", q.tryHide(old, 1))
 	q.delete(old)
 	q.counts("0", "1", "0")
-	q.expire(last)
+	q.expire(old)
+	q.counts("1", "0", "0")
+	c.failsWith("MessageNotInflight", q.tryHide(old, 1))
 	q.delete(last, last)
 	q.receive()
 	c.failsWith("InvalidParameterValue", q.tryHide(last, 1))

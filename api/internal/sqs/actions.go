@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 
+	"github.com/valyala/fasthttp"
+
 	"queend/api/internal/httpx"
 	"queend/broker"
 )
@@ -76,6 +78,10 @@ func (a *action) serveJSON(r *httpx.Request) {
 }
 
 func serveQuery(r *httpx.Request) {
+	if r.Ctx.IsGet() && !r.Query.Has("Action") {
+		(&output{xml: true, buf: []byte("<UnknownOperationException/>")}).send(r, fasthttp.StatusNotFound)
+		return
+	}
 	c := &call{Request: r}
 	if err := c.readQuery(); err != nil {
 		refuse(r, err)
@@ -104,8 +110,8 @@ func (c *call) readQuery() error {
 		return missingAction.with("The request must contain the parameter Action.")
 	case c.action == nil, c.Ctx.IsGet() && namesQueue && (name == "CreateQueue" || name == "ListQueues"):
 		return unknownAction(c.in.action)
-	case c.Ctx.IsGet() && !c.action.route.ReadsOnly():
-		return unsupported.with("%s needs a POST, because a GET must not change anything.", name)
+	case c.Ctx.IsGet() && !c.action.route.ReadsOnly() && !isSigned(c.Request): // a link cannot set that header
+		return unsupported.with("%s needs a POST, or a GET with a signature in its Authorization header.", name)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"slices"
@@ -159,7 +160,7 @@ type assignment struct {
 func (c *call) assignments(q queue) ([]assignment, error) {
 	all := make([]assignment, len(c.in.attributes))
 	for i, p := range c.in.attributes {
-		a := q.attributeNamed(p.name)
+		a := q.attributeNamed(bytes.TrimSpace(p.name))
 		var value string
 		var err error
 		switch name := string(p.name); {

@@ -149,16 +149,26 @@ func writeFault(r *httpx.Request, f *fault) {
 	if status >= fasthttp.StatusInternalServerError {
 		party = "Receiver"
 	}
-	o := output{xml: !speaksJSON(r)}
-	if o.xml {
-		o.raw(xmlProlog, "<ErrorResponse", xmlNamespace, "><Error>")
-		o.text("Type", party)
-		o.text("Code", f.errorCode())
-		o.text("Message", f.message)
-		o.raw("<Detail/></Error>")
+	o := newOutput(r)
+	members := func() {
+		o.member("Error", func() {
+			o.text("Type", party)
+			o.text("Code", f.errorCode())
+			o.text("Message", f.message)
+			if o.xml {
+				o.raw("<Detail/>")
+			}
+		})
 		o.text("RequestId", r.ID())
-		o.raw("</ErrorResponse>")
-	} else {
+	}
+	switch {
+	case o.xml:
+		o.raw(xmlProlog, "<ErrorResponse", xmlNamespace, ">")
+		members()
+		o.close("ErrorResponse")
+	case o.query:
+		o.object(members)
+	default:
 		r.SetHeader("X-Amzn-Query-Error", f.errorCode()+";"+party)
 		o.object(func() {
 			o.text("__type", "com.amazonaws.sqs#"+f.name)

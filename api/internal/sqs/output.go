@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/xml"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -11,10 +12,13 @@ import (
 )
 
 const (
-	jsonType     = "application/x-amz-json-1.0"
-	xmlType      = "text/xml"
-	xmlProlog    = `<?xml version="1.0"?>`
-	xmlNamespace = ` xmlns="http://queue.amazonaws.com/doc/2012-11-05/"`
+	jsonType = "application/x-amz-json-1.0"
+	// plainJSONType is that of queend's own errors, by which Finish knows them. queryJSONType differs from it.
+	plainJSONType = "application/json"
+	queryJSONType = plainJSONType + "; charset=utf-8"
+	xmlType       = "text/xml"
+	xmlProlog     = `<?xml version="1.0"?>`
+	xmlNamespace  = ` xmlns="http://queue.amazonaws.com/doc/2012-11-05/"`
 )
 
 // output writes the members of a result as JSON or as XML (SQ5, SQ7). Where the protocols name a member
@@ -22,15 +26,23 @@ const (
 type output struct {
 	buf    []byte
 	xml    bool
-	result int // where the members of the result begin in buf
+	query  bool // the Query protocol, whose JSON has the structure of its XML
+	result int  // where the members of the result begin in buf
+}
+
+func newOutput(r *httpx.Request) output {
+	query := !speaksJSON(r)
+	return output{buf: r.Ctx.Response.SwapBody(nil)[:0], xml: query && !acceptsJSON(r), query: query}
 }
 
 func (c *call) beginResponse() {
-	o := &c.out
-	*o = output{buf: c.Ctx.Response.SwapBody(nil)[:0], xml: !speaksJSON(c.Request)}
-	if o.xml {
-		o.raw(xmlProlog, "<", c.action.name, "Response", xmlNamespace, "><", c.action.name, "Result>")
-	} else {
+	o, name := &c.out, c.action.name
+	switch *o = newOutput(c.Request); {
+	case o.xml:
+		o.raw(xmlProlog, "<", name, "Response", xmlNamespace, "><", name, "Result>")
+	case o.query:
+		o.raw(`{"`, name, `Response":{"`, name, `Result":{`)
+	default:
 		o.raw("{")
 	}
 	o.result = len(o.buf)
@@ -46,19 +58,25 @@ func (c *call) endResponse() {
 	default:
 		o.raw("</", name, "Result>")
 	}
+	if o.query {
+		o.member("ResponseMetadata", func() { o.text("RequestId", c.ID()) })
+	}
 	if o.xml {
-		o.raw("<ResponseMetadata>")
-		o.text("RequestId", c.ID())
-		o.raw("</ResponseMetadata></", name, "Response>")
+		o.close(name + "Response")
+	} else if o.query {
+		o.raw("}}")
 	}
 	o.send(c.Request, fasthttp.StatusOK)
 }
 
 func (o *output) send(r *httpx.Request, status int) {
 	r.Ctx.SetStatusCode(status)
-	if o.xml {
+	switch {
+	case o.xml:
 		r.Ctx.SetContentType(xmlType)
-	} else {
+	case o.query:
+		r.Ctx.SetContentType(queryJSONType)
+	default:
 		r.Ctx.SetContentType(jsonType)
 	}
 	r.Ctx.Response.SwapBody(o.buf)
@@ -129,6 +147,13 @@ func (o *output) object(members func()) {
 	o.buf = append(o.buf, '}')
 }
 
+// member writes a member that is a structure.
+func (o *output) member(name string, members func()) {
+	o.open(name)
+	o.object(members)
+	o.close(name)
+}
+
 // list writes a list of n values, also if it is empty.
 func (o *output) list(jsonName, xmlName string, n int, value func(i int)) {
 	if o.xml {
@@ -138,6 +163,9 @@ func (o *output) list(jsonName, xmlName string, n int, value func(i int)) {
 			o.close(xmlName)
 		}
 		return
+	}
+	if o.query && (jsonName == "Messages" || jsonName == "QueueUrls") {
+		jsonName = strings.ToLower(jsonName[:1]) + jsonName[1:]
 	}
 	o.open(jsonName)
 	o.buf = append(o.buf, '[')
@@ -159,14 +187,18 @@ var (
 
 // entries writes a map of n values, unless it is empty.
 func (o *output) entries(names mapNames, n int, key func(i int) []byte, value func(i int)) {
-	if o.xml {
-		o.list("", names.entry, n, func(i int) {
-			o.bytes(names.key, key(i))
-			o.open("Value")
-			value(i)
-			o.close("Value")
+	switch {
+	case n == 0:
+	case o.query:
+		o.list(names.json, names.entry, n, func(i int) {
+			o.object(func() {
+				o.bytes(names.key, key(i))
+				o.open("Value")
+				value(i)
+				o.close("Value")
+			})
 		})
-	} else if n > 0 {
+	default:
 		o.open(names.json)
 		o.object(func() {
 			for i := range n {

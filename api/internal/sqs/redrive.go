@@ -33,8 +33,8 @@ func (p redrivePolicy) String() string {
 	if p.ARN == "" {
 		return ""
 	}
-	text := httpx.AppendString([]byte(`{"deadLetterTargetArn":`), p.ARN)
-	return string(httpx.AppendInt(text, "maxReceiveCount", p.MaxReceives)) + "}"
+	text := httpx.AppendString([]byte(`{"deadLetterTargetArn": `), p.ARN)
+	return string(text) + `, "maxReceiveCount": ` + formatInt(p.MaxReceives) + "}"
 }
 
 // maxPolicyBytes is more than a policy with the longest name of a queue needs.

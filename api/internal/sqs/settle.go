@@ -85,6 +85,8 @@ func (e *entry) receiptChange(handles handleCodec, deletes bool) (change broker.
 	switch {
 	case len(e.handle) == 0:
 		return change, missing("ReceiptHandle")
+	case !ok && !deletes:
+		return change, invalidHandle.with("The input receipt handle is invalid.")
 	case !ok:
 		return change, invalidHandle.with(`The input receipt handle "%s" is not a valid receipt handle.`, e.handle)
 	}

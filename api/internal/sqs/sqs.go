@@ -54,6 +54,11 @@ func speaksJSON(r *httpx.Request) bool {
 
 func hasTarget(r *httpx.Request) bool { return r.Ctx.IsPost() && len(header(r, targetHeader)) > 0 }
 
+// acceptsJSON reports whether a request of the Query protocol asks for its response in JSON (SQ7).
+func acceptsJSON(r *httpx.Request) bool {
+	return bytes.HasPrefix(header(r, "Accept"), []byte(plainJSONType))
+}
+
 // Route returns the route of an SQS request, or nil for any other (SQ2, SQ6).
 func (a *API) Route(r *httpx.Request) *httpx.Route {
 	if r.Forwarded && len(header(r, endpointHeader)) == 0 || !r.Forwarded && !a.Enabled {
@@ -67,7 +72,9 @@ func (a *API) Route(r *httpx.Request) *httpx.Route {
 		return &entrance
 	}
 	path := r.Ctx.URI().PathOriginal()
-	if (r.Ctx.IsPost() || r.Ctx.IsGet() && r.Query.Has("Action")) && (len(path) <= len("/") || queuePath.Match(path)) {
+	switch atRoot := len(path) <= len("/"); {
+	case !r.Ctx.IsPost() && !r.Ctx.IsGet():
+	case atRoot && (r.Ctx.IsPost() || r.Query.Has("Action")), queuePath.Match(path):
 		return &entrance
 	}
 	return nil
@@ -95,6 +102,11 @@ func credential(r *httpx.Request) (id, region []byte, signed bool) {
 	return id, region, signed && len(id) > 0
 }
 
+func isSigned(r *httpx.Request) bool {
+	_, _, signed := credential(r)
+	return signed
+}
+
 const maxTraceBytes = 1024
 
 // traceOf returns the trace of a request, or nil. It ignores one that cannot be stored, which must not fail a send.
@@ -112,6 +124,8 @@ func (a *API) Forwarded(r *httpx.Request) string {
 	lines := "\r\n" + endpointHeader + ": " + e.account + " " + e.region + " " + e.base
 	if speaksJSON(r) {
 		lines += "\r\n" + targetHeader + ": " + string(header(r, targetHeader))
+	} else if acceptsJSON(r) {
+		lines += "\r\nAccept: " + plainJSONType
 	}
 	if trace := traceOf(r); trace != nil {
 		lines += "\r\n" + traceIDHeader + ": " + string(trace)
@@ -122,7 +136,7 @@ func (a *API) Forwarded(r *httpx.Request) string {
 // Finish gives a response the request id, and an error of another layer the shape of SQS.
 func (*API) Finish(r *httpx.Request) {
 	r.SetHeader("X-Amzn-Requestid", r.ID())
-	if string(r.Ctx.Response.Header.ContentType()) == "application/json" {
+	if string(r.Ctx.Response.Header.ContentType()) == plainJSONType {
 		writeFault(r, translate(r))
 	}
 }

@@ -28,7 +28,8 @@ type SettleRequest struct {
 	Tenant  queend.ID
 	Queue   string
 	Changes []ReceiptChange
-	// Late accepts a receipt whose timeout has ended, as long as its partition has not been claimed since.
+	// Late accepts a receipt whose timeout has ended, as long as its partition has not been claimed since. After
+	// that, the receipt can still change the timeout of a later delivery while that lasts.
 	Late bool
 	// MaxSeconds is how long after its receive a timeout may end.
 	MaxSeconds int64
@@ -115,18 +116,24 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 	return x.setTimeout(target, change)
 }
 
-// holds reports whether a receipt is that of the last delivery of its message, and may still be used. Under a flow
-// policy an ended lease does not begin again, because its place may have been given away (FL21).
+// holds reports whether a receipt may still be used. Under a flow policy an ended lease does not begin again,
+// because its place may have been given away (FL21).
 func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
 	f := target.cursor.InflightOrZero()
 	r := f.Marks.ReceivedAt(change.Offset)
-	if !target.cursor.HasLease() || f.Lease != change.Lease || r.Count == 0 || change.Offset > f.BatchEnd {
+	if !target.cursor.HasLease() || r.Count == 0 || change.Offset > f.BatchEnd {
 		return false
 	}
-	if x.rec.Timestamp < f.LeaseUntil-r.Early {
+	switch last, live := f.Lease == change.Lease, x.rec.Timestamp < f.LeaseUntil-r.Early; {
+	case last && live:
 		return true
+	case !x.req.Late:
+		return false
+	case change.Complete:
+		return last
+	default:
+		return live || last && target.Partition.Queue.Flows[state.QueueMode] == nil
 	}
-	return x.req.Late && (change.Complete || target.Partition.Queue.Flows[state.QueueMode] == nil)
 }
 
 func (x *receiptPlan) completeAll() {
