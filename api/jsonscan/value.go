@@ -2,6 +2,7 @@ package jsonscan
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"strconv"
 	"unicode/utf16"
@@ -95,27 +96,30 @@ func (v Value) Bool() (bool, error) {
 // unescape decodes the content of a validated string into a new slice. whole is false if half of a
 // surrogate pair became U+FFFD.
 func unescape(inner []byte) (text []byte, whole bool) {
-	text = make([]byte, 0, len(inner))
-	whole = true
-	for {
-		i := bytes.IndexByte(inner, '\\')
-		if i < 0 {
-			return append(text, inner...), whole
+	text, whole = make([]byte, len(inner)), true
+	end := 0 // no escape is shorter than what it stands for, so end <= i
+	for i := 0; i < len(inner); {
+		switch {
+		case inner[i] != '\\' && i+8 <= len(inner):
+			// JSON inside a string has an escape every few bytes, for which a call of copy costs too much.
+			binary.LittleEndian.PutUint64(text[end:], binary.LittleEndian.Uint64(inner[i:]))
+			n := max(plainEnd(inner[i:i+8], 0), 1)
+			i, end = i+n, end+n
+		case inner[i] != '\\':
+			text[end] = inner[i]
+			i, end = i+1, end+1
+		case inner[i+1] != 'u':
+			text[end] = unescaped(inner[i+1])
+			i, end = i+2, end+1
+		default:
+			r, n := codePoint(inner[i+1:])
+			if r < 0 {
+				r, whole = utf8.RuneError, false
+			}
+			i, end = i+1+n, end+utf8.EncodeRune(text[end:], r)
 		}
-		text = append(text, inner[:i]...)
-		inner = inner[i+1:]
-		if inner[0] != 'u' {
-			text = append(text, unescaped(inner[0]))
-			inner = inner[1:]
-			continue
-		}
-		r, n := codePoint(inner)
-		if r < 0 {
-			r, whole = utf8.RuneError, false
-		}
-		text = utf8.AppendRune(text, r)
-		inner = inner[n:]
 	}
+	return text[:end], whole
 }
 
 func unescaped(c byte) byte {

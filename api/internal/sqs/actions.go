@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -67,8 +68,16 @@ func callOf(r *httpx.Request) *call { return r.Decoded.(*call) }
 
 func (c *call) endpoint() endpoint { return c.Server.Dialect.(*API).endpointOf(c.Request) }
 
+// entryBuffers has empty room for the entries of a batch. No action uses them after its handler has returned.
+var entryBuffers = sync.Pool{New: func() any { return new([maxBatchEntries]entry) }}
+
 func (a *action) serveJSON(r *httpx.Request) {
-	c := &call{Request: r, action: a}
+	c, entries := &call{Request: r, action: a}, entryBuffers.Get().(*[maxBatchEntries]entry)
+	c.in.entries = entries[:0]
+	defer func() {
+		clear(entries[:min(len(c.in.entries), maxBatchEntries)])
+		entryBuffers.Put(entries)
+	}()
 	if err := c.in.readJSON(r.JSONBody()); err != nil {
 		refuse(r, err)
 		return

@@ -3,7 +3,8 @@ package sqs
 import (
 	"encoding/base64"
 	"encoding/binary"
-	"hash/crc32"
+
+	"github.com/cespare/xxhash/v2"
 
 	"queend"
 	"queend/broker"
@@ -12,31 +13,29 @@ import (
 // A receipt handle (SQ37) is this in base64url, big endian:
 //
 //	0            1           17      33           41        45
-//	| version u8 | partition | lease | offset u64 | crc u32 |
+//	| version u8 | partition | lease | offset u64 | sum u32 |
 //
-// crc is the CRC-32C of the queue's name and of all before it, so a damaged handle and one of another queue are
+// sum is the xxHash of the queue's name plus that of all before it, so a damaged handle and one of another queue are
 // refused alike. It is no signature: only the lease, which the broker checks, gives the right to a message.
 const (
 	handleVersion = 1
 	handleBytes   = 45
-	checkedBytes  = handleBytes - crc32.Size
+	checkedBytes  = handleBytes - 4
 	handleLength  = handleBytes / 3 * 4
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+// handleCodec writes and reads the handles of one queue. It is the hash of the name.
+type handleCodec uint64
 
-// handleCodec writes and reads the handles of one queue. It is the CRC of the name.
-type handleCodec uint32
+func handlesOf(queue string) handleCodec { return handleCodec(xxhash.Sum64String(queue)) }
 
-func handlesOf(queue string) handleCodec {
-	return handleCodec(crc32.Checksum([]byte(queue), castagnoli))
-}
+func (h handleCodec) sum(checked []byte) uint32 { return uint32(uint64(h) + xxhash.Sum64(checked)) }
 
 func (h handleCodec) append(dst []byte, r broker.Receipt) []byte {
 	b := append(make([]byte, 0, handleBytes), handleVersion)
 	b = append(append(b, r.Partition[:]...), r.Lease[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
-	b = binary.BigEndian.AppendUint32(b, crc32.Update(uint32(h), castagnoli, b))
+	b = binary.BigEndian.AppendUint32(b, h.sum(b))
 	return base64.RawURLEncoding.AppendEncode(dst, b)
 }
 
@@ -45,8 +44,7 @@ func (h handleCodec) parse(handle []byte) (r broker.Receipt, ok bool) {
 		return r, false
 	}
 	b, err := base64.RawURLEncoding.AppendDecode(make([]byte, 0, handleBytes), handle)
-	if err != nil || len(b) != handleBytes || b[0] != handleVersion ||
-		binary.BigEndian.Uint32(b[checkedBytes:]) != crc32.Update(uint32(h), castagnoli, b[:checkedBytes]) {
+	if err != nil || len(b) != handleBytes || b[0] != handleVersion || binary.BigEndian.Uint32(b[checkedBytes:]) != h.sum(b[:checkedBytes]) {
 		return r, false
 	}
 	r.Partition, r.Lease = queend.ID(b[1:17]), queend.ID(b[17:33])

@@ -143,7 +143,7 @@ func digest(attributes []typedValue) [md5.Size]byte {
 }
 
 func (o *output) digest(name string, sum [md5.Size]byte) {
-	o.bytes(name, hex.AppendEncode(make([]byte, 0, 2*md5.Size), sum[:]))
+	o.token(name, func(dst []byte) []byte { return hex.AppendEncode(dst, sum[:]) })
 }
 
 // stored returns the payload and the headers of the message.
@@ -218,6 +218,9 @@ func eachHeader(headers []byte, visit func(name, value []byte)) {
 // loadMessage is the inverse of stored. Any producer may have written the headers, so those that SQS would refuse
 // as attributes are left out (SQ22).
 func loadMessage(payload, headers []byte) (m message) {
+	if len(headers) == 0 {
+		return message{body: bodyOf(payload, false)}
+	}
 	var isText bool
 	var types map[string]string
 	var sent []attribute

@@ -128,6 +128,17 @@ func (o *output) bytes(name string, text []byte) {
 	o.close(name)
 }
 
+// token writes a text that needs no escapes, and that write appends.
+func (o *output) token(name string, write func(dst []byte) []byte) {
+	o.open(name)
+	if o.xml {
+		o.buf = write(o.buf)
+		o.close(name)
+	} else {
+		o.buf = append(write(append(o.buf, '"')), '"')
+	}
+}
+
 func (o *output) text(name, text string) { o.bytes(name, []byte(text)) }
 
 func (o *output) boolean(name string, value bool) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"queend/api/internal/httpx"
@@ -35,7 +34,6 @@ func (in *input) readJSON(body []byte) error {
 func (in *input) readMember(s *jsonscan.Scanner, key []byte) error {
 	switch string(key) {
 	case "Entries":
-		in.entries = slices.Grow(in.entries, maxBatchEntries)
 		return readList(s, key, &in.entries, func(e *entry) error {
 			return readObject(s, key, func(key []byte) error { return e.readMember(s, key) })
 		})

@@ -158,9 +158,10 @@ func (w *receiver) writeAll(req *broker.PopRequest, res *broker.PopResult, err e
 // write follows SQ33.
 func (w *receiver) write(d broker.Delivered) {
 	o, m := &w.out, loadMessage(d.Payload, d.Headers)
-	scratch := make([]byte, 0, handleLength)
-	o.bytes("MessageId", d.ID.Append(scratch))
-	o.bytes("ReceiptHandle", w.handles.append(scratch, broker.Receipt{Partition: d.PartitionUUID, Offset: d.Offset, Lease: w.lease}))
+	o.token("MessageId", d.ID.Append)
+	o.token("ReceiptHandle", func(dst []byte) []byte {
+		return w.handles.append(dst, broker.Receipt{Partition: d.PartitionUUID, Offset: d.Offset, Lease: w.lease})
+	})
 	o.digest("MD5OfBody", md5.Sum(m.body))
 	o.bytes("Body", m.body)
 	if len(w.systemNames) > 0 {
@@ -230,7 +231,7 @@ func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
 	if w.queue.isFIFO() {
 		add("MessageGroupId", func() []byte { return []byte(d.Partition) })
 		add("MessageDeduplicationId", func() []byte { return d.TxnID })
-		add("SequenceNumber", func() []byte { return sequenceNumber(createdAt, d.Offset) })
+		add("SequenceNumber", func() []byte { return appendSequenceNumber(nil, createdAt, d.Offset) })
 	} else {
 		add("MessageGroupId", func() []byte { return []byte(tenantOf(d.Partition)) })
 	}

@@ -201,7 +201,12 @@ func (e *entry) addTo(req *broker.SendRequest, q queue, m *message) (err error) 
 	if e.dedup != nil && !isMessageID(e.dedup) {
 		return invalidValue("MessageDeduplicationId", e.dedup, "MessageDeduplicationId"+idRule)
 	}
-	item := broker.PushItem{Partition: string(e.group)}
+	var item broker.PushItem
+	if n := len(req.Items); n > 0 && req.Items[n-1].Partition == string(e.group) {
+		item.Partition = req.Items[n-1].Partition // most batches have one group, whose name is then copied once
+	} else {
+		item.Partition = string(e.group)
+	}
 	if item.Payload, item.Headers, err = m.stored(); err != nil {
 		return err
 	}
@@ -247,7 +252,7 @@ func (e *entry) addFIFO(req *broker.SendRequest, q queue, item broker.PushItem) 
 }
 
 func (m *outgoing) write(o *output, q queue) {
-	o.bytes("MessageId", m.sent.ID.Append(make([]byte, 0, 36)))
+	o.token("MessageId", m.sent.ID.Append)
 	o.digest("MD5OfMessageBody", md5.Sum(m.body))
 	if m.attributes != nil {
 		o.digest("MD5OfMessageAttributes", digest(m.attributes))
@@ -256,14 +261,14 @@ func (m *outgoing) write(o *output, q queue) {
 		o.digest("MD5OfMessageSystemAttributes", digest([]typedValue{{[]byte(traceAttributeName), []byte("String"), m.trace}}))
 	}
 	if q.isFIFO() {
-		o.bytes("SequenceNumber", sequenceNumber(m.sent.CreatedAt, m.sent.Offset))
+		o.token("SequenceNumber", func(dst []byte) []byte { return appendSequenceNumber(dst, m.sent.CreatedAt, m.sent.Offset) })
 	}
 }
 
-// sequenceNumber follows SQ28.
-func sequenceNumber(createdAt int64, offset queend.Offset) []byte {
+// appendSequenceNumber follows SQ28.
+func appendSequenceNumber(dst []byte, createdAt int64, offset queend.Offset) []byte {
 	const digits = 1e12
-	text := strconv.AppendInt(make([]byte, 0, 32), createdAt, 10)
+	text := strconv.AppendInt(dst, createdAt, 10)
 	// A leading 1 pads the offset, and is then removed. Formatting with fmt would cost as much as the digest.
 	return slices.Delete(strconv.AppendInt(text, digits+int64(offset)%digits, 10), len(text), len(text)+1)
 }

@@ -1,6 +1,7 @@
 package sqs
 
 import (
+	"encoding/binary"
 	"fmt"
 	"unicode/utf8"
 )
@@ -8,7 +9,14 @@ import (
 // firstForbidden returns the position and the length of the first character that SQS does not allow, or a length
 // of 0. It allows the characters of XML 1.0 (SQ19).
 func firstForbidden(text []byte) (at, size int) {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
 	for at < len(text) {
+		if at+8 <= len(text) {
+			if w := binary.LittleEndian.Uint64(text[at:]); (w|(w-' '*ones))&highs == 0 { // eight bytes of printable ASCII
+				at += 8
+				continue
+			}
+		}
 		if c := text[at]; c >= ' ' && c < utf8.RuneSelf || c == '\t' || c == '\n' || c == '\r' {
 			at++
 			continue
