@@ -116,9 +116,9 @@ var simMutants = []simMutant{
 	{"FL25 a new leader keeps the buckets that it had as a follower", []simEdit{{simReplicaFile, "r.delivery.EmptyBuckets()", ""}}},
 	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
-	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(&rows[i])", "_ = i"}}},
+	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{
-		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(off)", "cur.Committed = off"},
+		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", "cur.Committed = slices.Max(x.offsets)"},
 	}},
 	{"SQ38 leave the marks out of the log", []simEdit{{"../core/state/eventcursor.go", "Errors: errors, Marks: marks}", "Errors: errors}; _ = marks"}}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},

@@ -32,7 +32,7 @@ var plantedBugs = []struct {
 		New: "SetPeerDiskFull(func() bool { _, full := f.room.count(); return full > 0 }())",
 	}},
 	{"delete cumulatively", harness.Edit{
-		File: "internal/service/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(off)", New: "cur.Committed = off",
+		File: "internal/service/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", New: "cur.Committed = slices.Max(x.offsets)",
 	}},
 	{"keep the state after losing the lead", harness.Edit{
 		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !k.receiver.installing:
