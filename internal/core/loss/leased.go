@@ -62,9 +62,6 @@ func (c *Counter) settle(p *state.Partition, g *state.Group, cur *state.Cursor) 
 	key := cursorKey{p.ID, g.ID}
 	r := c.leased[key]
 	delete(c.leased, key)
-	pending := r.end - cur.Committed - 1
-	for _, done := range cur.Marks().DoneFrom(0) {
-		pending -= max(min(done.Last+1, r.end)-done.First, 0)
-	}
-	c.add(p.Queue, g.Name, r.reason, min(r.messages, int64(pending)), c.Now())
+	pending := int64(r.end-cur.Committed-1) - cur.Marks().CountDone(0, r.end)
+	c.add(p.Queue, g.Name, r.reason, min(r.messages, pending), c.Now())
 }

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sort"
 
@@ -59,6 +60,14 @@ func (m *Marks) Next(off queend.Offset) queend.Offset {
 
 // IsDone reports whether a message is marked as done.
 func (m *Marks) IsDone(off queend.Offset) bool { return m.Next(off) != off }
+
+// CountDone counts the messages in [from, end) that are marked as done.
+func (m *Marks) CountDone(from, end queend.Offset) (n int64) {
+	for _, done := range m.DoneFrom(from) {
+		n += int64(max(min(done.Last+1, end)-max(done.First, from), 0))
+	}
+	return n
+}
 
 // ReceivedFrom returns the histories of the messages at or after an offset.
 func (m *Marks) ReceivedFrom(off queend.Offset) []Received {
@@ -165,5 +174,26 @@ func decodeMarks(d *codec.Decoder) *Marks {
 		r = Received{Offset: r.Offset + queend.Offset(d.Uint()), Count: d.Int(), First: r.First + d.Int(), Early: d.Int()}
 		m.Received[i] = r
 	}
+	if !m.valid() {
+		d.Fail("the marks of a cursor are empty or out of order")
+	}
 	return m
+}
+
+func (m *Marks) valid() bool {
+	after := queend.NoOffset
+	for _, r := range m.Done {
+		if r.First <= after || r.Last < r.First || r.Last == math.MaxInt64 {
+			return false
+		}
+		after = r.Last + 1
+	}
+	after = queend.NoOffset
+	for _, r := range m.Received {
+		if r.Offset <= after {
+			return false
+		}
+		after = r.Offset
+	}
+	return len(m.Done)+len(m.Received) > 0
 }
