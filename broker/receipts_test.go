@@ -182,3 +182,14 @@ func TestASpentMessageThatNoQueueTakesIsADeadLetter(t *testing.T) {
 	spend("b")
 	assert.Assert(t, strings.HasPrefix(r.deadLetters(), "b:the dead-letter queue did not take the message: queue"), r.deadLetters())
 }
+
+func TestATimeoutOfZeroIsNoExpiredLease(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	for _, id := range []string{"a", "b"} {
+		p := r.receive(1, 0)
+		r.pass(Second)
+		p.settles(true, id, ReceiptApplied)
+	}
+	r.wantFindings(QueueMode, "healthy:ok", "1 message left")
+}

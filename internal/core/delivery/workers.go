@@ -89,9 +89,10 @@ func (d *Dispatcher) NoteHolder(id queend.ID, g *state.Group, w *Worker) {
 	d.leases[id] = l
 }
 
-// noteExpiry charges a lease that has expired to its holder, once for all of its partitions.
+// noteExpiry charges a lease that has expired to its holder, once for all of its partitions. A receive with a
+// timeout of 0 has no time that it could exceed.
 func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
-	if !cur.HasLease() || cur.Leased(now) {
+	if !cur.HasLease() || cur.Leased(now) || cur.Inflight.LeaseUntil <= cur.Inflight.Claimed {
 		return
 	}
 	l := d.leases[cur.Inflight.Lease]
