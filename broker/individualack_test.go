@@ -160,9 +160,52 @@ func TestA19_TheGapsOfAPartitionAreBounded(t *testing.T) {
 }
 
 func TestA19_TheListOfMessagesShowsTheMarks(t *testing.T) {
+	r := newIndividualRig(t, "a", "b", "c", "d", "e", "f", "g")
+	r.pop(7).ack("b=completed d=completed e=completed g=completed")
+	status := func(s MessageStatus) func(*MessagesQuery) { return func(q *MessagesQuery) { q.Status = s } }
+	r.browses("g e d b", status(StatusCompleted))
+	r.browses("f c a", status(StatusProcessing))
+}
+
+func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
+	r := newIndividualRig(t, "a", "b", "c")
+	r.pop(3).ack("b=dlq")
+	r.popAs("g", 3).ack("b=completed")
+	d, err := r.b.MessageByAddress(r.Context(), DefaultTenant, r.part("p").UUID.String(), []byte("b"))
+	r.must(err)
+	assert.Equal(t, d.QueueStatus, StatusCompleted)
+	assert.Equal(t, int(d.ConsumedBy), 1)
+	assert.Assert(t, d.LeaseExpires == nil)
+	var got []string
+	for _, g := range d.Groups {
+		got = append(got, fmt.Sprint(g.Status, " ", g.Consumed, " ", g.LeaseExpires))
+	}
+	assert.DeepEqual(t, got, []string{"dead_letter true <nil>", "completed true <nil>"})
+}
+
+func TestA19_ALeaseHoldsNoMarkedMessage(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=completed")
-	status := func(s MessageStatus) func(*MessagesQuery) { return func(q *MessagesQuery) { q.Status = s } }
-	r.browses("b", status(StatusCompleted))
-	r.browses("c a", status(StatusProcessing))
+	leases, _, err := r.b.Leases(r.Context(), WorkQuery{Tenant: DefaultTenant, Limit: 10})
+	r.must(err)
+	assert.Equal(t, int(leases[0].Messages), 2)
+}
+
+func TestA19_TheDiagnosisLeavesOutMarkedMessages(t *testing.T) {
+	r := newIndividualRig(t, "a", "b", "c", "d", "e")
+	r.pop(5).ack("b=completed c=failed")
+	r.wantFindings(QueueMode, "message_failing:notice", "2 messages wait behind it")
+	r.pop(5).ack("c=completed")
+	r.wantFindings(QueueMode, "healthy:ok", "3 messages left")
+}
+
+func TestA19_ACycleTakesAMarkedMessageForCommitted(t *testing.T) {
+	r := newIndividualRig(t, "a", "b")
+	r.pop(2).ack("b=dlq:bad")
+	at := r.registerStream(DefaultTenant, "n", "h")
+	at.Partition = r.part("p").UUID.String()
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("b"), DeadLetter: true}}, CycleRefused)
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("b"), KeepLease: true}}, CycleRepeated)
+	r.wantDeadLetters("b:bad")
+	r.pop(2).want("a")
 }

@@ -70,7 +70,7 @@ func (x *cyclePlan) planAck() (repeated bool, err error) {
 	if ack.DeadLetter {
 		return false, x.fileMessage(target, at)
 	}
-	if ack.KeepLease && at <= target.cursor.Committed {
+	if ack.KeepLease && target.cursor.IsDone(at) {
 		return true, nil
 	}
 	target.cursor = x.cursorAfter(target.cursor, at, ack.KeepLease)
@@ -145,7 +145,7 @@ func (x *cyclePlan) fence(cur *state.Cursor) error {
 
 // fileMessage makes a message a dead letter, whatever the queue's options (ST40).
 func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
-	if at <= target.cursor.Committed {
+	if target.cursor.IsDone(at) {
 		return rollback(errPassed) // a repeat must not file it twice
 	}
 	m, found, ready := x.acks.messages.Get(x.source, at)

@@ -143,7 +143,7 @@ func (e *evidence) messageFailing([]Finding) *Finding {
 	if failure.Hasty {
 		f.Remedy += " " + delayAdvice
 	}
-	f.Summary += behind(s.lag - int64(*f.Offset-s.head) - 1)
+	f.Summary += behind(s.lag - int64(*f.Offset-s.head) + s.cursor.Marks().CountDone(s.head, *f.Offset) - 1)
 	if s.state == RetryDelay {
 		f.Summary += fmt.Sprintf(" The next attempt is in %s.", span(s.until-e.now))
 	}

@@ -86,7 +86,7 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 			Since: f.Claimed, Until: f.LeaseUntil, First: max(cur.Committed+1, f.AttemptStart), Attempt: f.Attempts,
 		}
 		if stored := page.offer(&row); stored != nil {
-			stored.Holder, stored.Messages = svc.delivery.Holder(cur), int64(f.BatchEnd-row.First+1)
+			stored.Holder, stored.Messages = svc.delivery.Holder(cur), int64(max(f.BatchEnd-row.First+1, 0))-f.Marks.CountDone(row.First, f.BatchEnd+1)
 		}
 	})
 	if page.more {

@@ -110,7 +110,7 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 		if s.inflight().Retry > 0 && pos.Redelivers() {
 			s.failing, s.failures = true, s.inflight().Retry
 			if f := svc.delivery.LastFailure(p, g); f != nil {
-				s.failing, s.failures = f.Offset >= s.head, f.Count
+				s.failing, s.failures = f.Offset >= s.head && !s.cursor.Marks().IsDone(f.Offset), f.Count
 			}
 		}
 		s.state, s.until = svc.pendingState(s, g, pos, now)

@@ -38,8 +38,8 @@ func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, letters
 		if !ready {
 			return false
 		}
-		one := GroupStanding{Group: name, Consumed: off < s.Next, Status: queueModeStatus(&s, off)}
-		if s.held.contains(off) {
+		one := GroupStanding{Group: name, Consumed: s.isDone(off), Status: queueModeStatus(&s, off)}
+		if one.Status == StatusProcessing {
 			one.LeaseExpires = new(s.Cursor.Inflight.LeaseUntil)
 		}
 		switch id, isDead := dead[name]; {

@@ -19,7 +19,7 @@ type LagRow struct {
 	Worker                  queend.ID // live lease; zero: none
 	Consumed                int64     // messages at or below the cursor, removed ones too; 0 before the first delivery
 	Lag                     int64     // messages
-	ForOthers               int64     // messages that are reserved for other groups, after the first pending one
+	ForOthers               int64     // messages after the first pending one that are reserved for other groups, or marked as done
 	TimeLag                 *int64    // age of the oldest pending message, microseconds; nil when caught up
 	OldestUnconsumed        *int64    // the timestamp of that message
 }

@@ -156,7 +156,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 			full.QueueStatus = queueModeStatus(&s, m.Offset)
 		default:
 			full.TotalGroups++
-			if m.Offset < s.Next {
+			if s.isDone(m.Offset) {
 				full.ConsumedBy++
 			}
 		}
@@ -170,7 +170,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 
 func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	switch {
-	case off < s.Next:
+	case s.isDone(off):
 		return StatusCompleted
 	case s.held.contains(off):
 		return StatusProcessing

@@ -33,6 +33,7 @@ type statusView struct {
 // heldLease is the range of a live lease.
 type heldLease struct {
 	offsetRange
+	marks *state.Marks // the lease no longer holds those that are done
 	until int64
 	group *state.Group
 }
@@ -51,7 +52,7 @@ func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only st
 		s, ok := progressOf(lookup, g, p, now)
 		ready = ready && ok
 		if s.held.size() > 0 && ok {
-			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Inflight.LeaseUntil, g})
+			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Marks(), s.Cursor.Inflight.LeaseUntil, g})
 		}
 		switch {
 		case only == "" && queueMode != nil && queueMode.Popped && g != queueMode:
@@ -87,7 +88,7 @@ func (v *statusView) isDead(off queend.Offset) bool {
 func (v *statusView) lease(off queend.Offset) (found *heldLease) {
 	for i := range v.leased {
 		l := &v.leased[i]
-		if l.contains(off) && (found == nil || l.group.Name == state.QueueMode) {
+		if l.contains(off) && !l.marks.IsDone(off) && (found == nil || l.group.Name == state.QueueMode) {
 			found = l
 		}
 	}
@@ -106,17 +107,23 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 			next = max(next, at)
 		}
 	}
-	edge(v.done)
-	for _, done := range v.marks.DoneFrom(0) {
-		edge(done.Last)
-		edge(done.First - 1)
+	edges := func(marks *state.Marks) {
+		all := marks.DoneFrom(0)
+		i := len(all) - len(marks.DoneFrom(off))
+		for _, done := range all[max(i-1, 0):min(i+1, len(all))] { // the ranges next to off
+			edge(done.Last)
+			edge(done.First - 1)
+		}
 	}
+	edge(v.done)
+	edges(v.marks)
 	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {
 		edge(v.dead[i-1].Offset)
 	}
 	for i := range v.leased {
 		edge(v.leased[i].to)
 		edge(v.leased[i].from - 1)
+		edges(v.leased[i].marks)
 	}
 	return next
 }

@@ -38,6 +38,11 @@ type progress struct {
 // consumed counts the messages at or below the cursor, which a position may have put past the end (X13).
 func (s *progress) consumed(p *state.Partition) int64 { return int64(min(s.Committed+1, p.End)) }
 
+// isDone reports whether the group will not get a message again.
+func (s *progress) isDone(off queend.Offset) bool {
+	return off < s.Next || s.Cursor.Marks().IsDone(off)
+}
+
 // slowerThan orders groups by their next messages, then by the end of their retry delays and by their
 // cursors, so that the slowest does not depend on the order of a map.
 func (s *progress) slowerThan(o *progress) bool {
