@@ -19,12 +19,13 @@ import (
 )
 
 // fakeLog is a replicated log without replication. A test can cut it off, which blocks every wait,
-// and retire it.
+// and then heal or retire it.
 type fakeLog struct {
 	last    atomic.Uint64
 	cut     atomic.Bool
 	spared  atomic.Int32 // waits that still succeed after the cut
 	blocked atomic.Int32 // waits that have met the cut
+	healed  chan struct{}
 	retired chan struct{}
 	retire  func()
 }
@@ -57,6 +58,7 @@ func (l *fakeLog) Wait(ctx context.Context, _ queend.LSN) error {
 	if l.cut.Load() && l.spared.Add(-1) < 0 {
 		l.blocked.Add(1)
 		select {
+		case <-l.healed:
 		case <-l.retired:
 		case <-ctx.Done():
 			return ctx.Err()
@@ -92,7 +94,7 @@ func newMember(t *testing.T, change ...func(*Config)) *fakeMember {
 // newMemberOver is newMember with TLS for its clients, unless secure is nil.
 func newMemberOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *fakeMember {
 	t.Helper()
-	m := &fakeMember{id: memberIDs.Add(1), peers: listen(t), log: &fakeLog{retired: make(chan struct{})}, changed: make(chan struct{})}
+	m := &fakeMember{id: memberIDs.Add(1), peers: listen(t), log: &fakeLog{healed: make(chan struct{}), retired: make(chan struct{})}, changed: make(chan struct{})}
 	m.log.retire = sync.OnceFunc(func() { close(m.log.retired) })
 	c := broker.Config{
 		Dir: t.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }, Sync: log.SyncNever, DiskHighPct: 100,

@@ -10,6 +10,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
+
+	"queend/api/internal/httpx"
 )
 
 // These tests cover what the layers around the SQS API add to it. test/conformance covers its actions.
@@ -163,9 +165,14 @@ func TestAnSQSQueueURLHasTheSchemeOfTheClient(t *testing.T) {
 	assert.Assert(t, cmp.Contains(follower.do("POST", "/", "Action=CreateQueue&QueueName=q").body, "https://"+follower.addr+"/000000000000/q"))
 }
 
+// unknownDialect recognizes no request, as a version without the SQS API.
+type unknownDialect struct{ httpx.Dialect }
+
+func (unknownDialect) Route(*httpx.Request) *httpx.Route { return nil }
+
 func TestALeaderWithoutSQSIsNamedAsTheCause(t *testing.T) {
 	leader, follower := pair(t, unchanged, withSQS)
-	leader.server.core.Dialect = nil // as in an older version
+	leader.server.core.Dialect = unknownDialect{}
 	follower.begin(sqsJSON("ListQueues", "")).expect(503, "ServiceUnavailable", "a version without the SQS API")
 }
 
@@ -251,4 +258,48 @@ func TestMetricsAndTheLogNameTheSQSAction(t *testing.T) {
 	}
 	log := fmt.Sprint(h.log)
 	assert.Assert(t, strings.Contains(log, `msg="slow request" operation=sqs.PurgeQueue`) && !strings.Contains(log, token), log)
+}
+
+// A member forwards a GET of the Query protocol as a POST, which must not reach a route of the broker's own.
+func TestAnSQSRequestCannotBecomeAnotherOnTheLeader(t *testing.T) {
+	leader, follower := pair(t, unchanged, both(withSQS, withTokens(t)))
+	leader.push("123456789012", "first")
+	leader.pop("123456789012", "consumerGroup=g&subscriptionMode=all")
+	reader := "Authorization: Bearer " + signedToken(t, jwt.MapClaims{"role": "read-only"})
+	follower.begin(request11("GET", "/api/v1/consumer-groups/g/queues/123456789012/pause?Action=ListQueueTags", "", reader)).
+		expect(403, "Insufficient permissions")
+}
+
+func importOf(annotations string, headers ...string) string {
+	return request11("POST", "/internal/import", `{"queue":"q","annotations":{`+annotations+`}}`, headers...)
+}
+
+func TestTheClaimAppliesToTheDeadLetterQueueOfAnImport(t *testing.T) {
+	h := served(t, withTokens(t))
+	h.begin(request11("POST", "/api/v1/configure", `{"queue":"q"}`, limitedTo(t, "q"))).expect(200)
+	const policy = `"sqs.deadLetterTargetArn":"arn:aws:sqs:r:0:other","sqs.maxReceiveCount":"1"`
+	h.begin(importOf(policy, limitedTo(t, "q"))).expect(403, "forbidden_queue")
+	h.begin(importOf(policy, limitedTo(t, "q", "other"))).expect(200)
+	h.begin(importOf(`"sqs.tag.a":"b"`, limitedTo(t, "q"))).expect(200)
+}
+
+func TestImportedAttributesThatSQSWouldRefuseHaveNoEffect(t *testing.T) {
+	h := served(t, withSQS)
+	h.begin(sqsJSON("CreateQueue", `,"Attributes":{"VisibilityTimeout":"0"}`)).expect(200)
+	show := func(annotations string) string {
+		h.begin(importOf(annotations)).expect(200)
+		return h.begin(sqsJSON("GetQueueAttributes", `,"AttributeNames":["All"]`)).expect(200).body
+	}
+	want := show("")
+	for _, annotations := range []string{
+		`"sqs.MaximumMessageSize":"x"`, `"sqs.ReceiveMessageWaitTimeSeconds":"999999"`, `"sqs.DelaySeconds":"901"`, `"sqs.VisibilityTimeout":"43201"`,
+		`"sqs.Policy":"{}"`, `"sqs.LastModifiedTimestamp":"<"`, `"sqs.deadLetterTargetArn":"arn:aws:sqs:r:0:other","sqs.maxReceiveCount":"1001"`,
+		`"sqs.deadLetterTargetArn":"arn:aws:sqs:r:0:other"`, `"sqs.deadLetterTargetArn":"other","sqs.maxReceiveCount":"1"`,
+	} {
+		assert.Check(t, cmp.Equal(show(annotations), want), annotations)
+	}
+}
+
+func TestACompleteListOfQueuesIsReturnedAfterItsDeadline(t *testing.T) {
+	served(t, withSQS, func(c *Config) { c.StatementTimeout = time.Nanosecond }).begin(sqsJSON("ListQueues", "")).expect(200)
 }

@@ -40,6 +40,9 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
+	if target := r.Server.Dialect.Target(body.Annotations); target != "" && !r.MayUse(target) {
+		return nil, httpx.ErrResponded
+	}
 	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
 	out, err := r.Broker.Import(ctx, in)
 	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed, len(in.FlowKeys)}, err

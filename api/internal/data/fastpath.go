@@ -15,10 +15,10 @@ import (
 	"queend/broker"
 )
 
-// FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions and key-value calls that are small
-// and wait for nothing but the log, which is most traffic. All requests of one loop iteration form a commit
-// batch (a broker.Turn): they share one commit, and their responses are sent after it. It runs the
-// same handlers as the goroutines do.
+// FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions and key-value
+// calls that are small and wait for nothing but the log, which is most traffic. All requests of one loop
+// iteration form a commit batch (a broker.Turn): they share one commit, and their responses are sent
+// after it. It runs the same handlers as the goroutines do.
 //
 // Every connection starts with fasthttp. It moves to a loop after a request that the loop could
 // have served, and moves back with the first one that it cannot. Everything unusual is handed back,

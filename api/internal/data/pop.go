@@ -49,7 +49,7 @@ func popTraits(r *httpx.Request) httpx.Traits {
 	asked := time.Duration(popTimeoutMS(&q)) * time.Millisecond
 	t := httpx.Traits{Timeout: asked + r.Server.PushTimeout + popMargin, Leases: !autoAck(&q), Refuse: popFailed}
 	if q.Bool("wait", false) {
-		t.Wait, t.Abandon, t.Abandoned = cmp.Or(asked, r.Server.PushTimeout), abandonPoll, answeredAsAbandoned
+		t.Wait, t.Abandon, t.Abandoned = cmp.Or(asked, r.Server.PushTimeout), AbandonPoll, AnsweredAsAbandoned
 	}
 	return t
 }
@@ -64,7 +64,7 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 		return
 	}
 	if pollAbandoned(r, &req) {
-		abandonPoll(r)
+		AbandonPoll(r)
 		return
 	}
 	r.PopTimeout = time.Duration(max(req.TimeoutMS, 0))*time.Millisecond + r.Server.PushTimeout + popMargin
@@ -125,7 +125,7 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 		return
 	}
 	if !MayDeliver(r, req, res) {
-		abandonPoll(r)
+		AbandonPoll(r)
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
@@ -148,10 +148,11 @@ func MayDeliver(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult)
 // reveal that, because the kernel accepts the bytes anyway.
 func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
 
-// abandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
-func abandonPoll(r *httpx.Request) { r.NoContent(EmptyHeader, string(broker.EmptyNothing)) }
+// AbandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
+func AbandonPoll(r *httpx.Request) { r.NoContent(EmptyHeader, string(broker.EmptyNothing)) }
 
-func answeredAsAbandoned(r *httpx.Request) bool {
+// AnsweredAsAbandoned recognizes the response of AbandonPoll.
+func AnsweredAsAbandoned(r *httpx.Request) bool {
 	return string(r.Ctx.Response.Header.Peek(EmptyHeader)) == string(broker.EmptyNothing)
 }
 

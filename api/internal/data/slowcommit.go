@@ -96,7 +96,7 @@ func failHeld(s *httpx.Server, c *transport.Conn, a *pendingResponse, err error)
 		popFailed(r, err)
 	default:
 		c.UndoResponse()
-		r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+		AbandonPoll(r)
 	}
 	r.Finish()
 	a.Status = r.Ctx.Response.StatusCode()

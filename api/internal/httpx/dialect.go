@@ -12,6 +12,8 @@ type Dialect interface {
 	Forwarded(r *Request) string
 	// Finish completes any response, on the member that the client has called.
 	Finish(r *Request)
+	// Target returns the queue to which a queue with these annotations moves messages, or "".
+	Target(annotations map[string]string) string
 }
 
 // DialectRoute returns a route of the Dialect. Its handler must check the queues with MayUse. No entry of

@@ -29,8 +29,11 @@ func (r *Request) FindRoute() (err error) {
 		// An escape marks a name that a literal would hide, such as the group "lagging".
 		route = cmp.Or(r.Server.routes.Find(method, bytes.Split(path[1:], []byte("/"))), route)
 	}
-	if d := r.Server.Dialect; (route == nil || route.Pattern == "/") && d != nil { // the console has GET /
-		route = cmp.Or(d.Route(r), route)
+	if route == nil || route.Pattern == "/" { // the console has GET /
+		// A member forwards each request of the dialect as a POST, which must not find another route on the leader.
+		if foreign := r.Server.Dialect.Route(r); foreign != nil && (method == "POST" || r.Server.routes.Find("POST", r.pathValues) == nil) {
+			route = foreign
+		}
 	}
 	for i, segment := range r.pathValues {
 		if hasControl(segment) && (route == nil || !route.takesAnyText(i)) {

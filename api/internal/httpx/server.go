@@ -42,7 +42,7 @@ type Server struct {
 	Bodies           *transport.Bodies
 	Auth             *AuthPolicy // nil disables authentication
 	Origins          OriginList
-	Dialect          Dialect       // may be nil
+	Dialect          Dialect
 	Tenancy          bool          // read the x-queen-tenant header
 	Version, Fsync   string        // shown by /health
 	SlowRequest      time.Duration // longer requests are logged; 0 disables that

@@ -2,7 +2,6 @@ package sqs
 
 import (
 	"bytes"
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -46,10 +45,13 @@ var (
 		name: "VisibilityTimeout", fallback: "30", high: maxVisibilitySeconds,
 		// On queend's own API, a leaseTime of 0 means 60 s.
 		get: func(q queue) string {
-			if q.Options.LeaseTime <= 0 {
-				return cmp.Or(q.Annotations[ownPrefix+"VisibilityTimeout"], "60")
+			switch {
+			case q.Options.LeaseTime > 0:
+				return formatInt(min(q.Options.LeaseTime, maxVisibilitySeconds))
+			case q.Annotations[ownPrefix+"VisibilityTimeout"] == "0":
+				return "0"
 			}
-			return formatInt(min(q.Options.LeaseTime, maxVisibilitySeconds))
+			return "60"
 		},
 		set: func(e *queueEdit, value string) {
 			e.option("leaseTime", parseInt(value))
@@ -66,7 +68,7 @@ var (
 			if q.isFIFO() {
 				return formatInt(q.Options.DelayedProcessing)
 			}
-			return q.Annotations[ownPrefix+"DelaySeconds"]
+			return ""
 		},
 		set: func(e *queueEdit, value string) {
 			if e.isFIFO() {
@@ -137,9 +139,16 @@ func (q queue) attributeNamed(name []byte) *queueAttribute {
 
 func (q queue) value(a *queueAttribute) string {
 	if a.get != nil {
-		return cmp.Or(a.get(q), a.fallback)
+		if value := a.get(q); value != "" {
+			return value
+		}
 	}
-	return cmp.Or(q.Annotations[ownPrefix+a.name], a.fallback)
+	if stored := q.Annotations[ownPrefix+a.name]; stored != "" {
+		if value, err := a.check(stored); err == nil { // an import can store anything
+			return value
+		}
+	}
+	return a.fallback
 }
 
 func (q queue) number(a *queueAttribute) int64 { return parseInt(q.value(a)) }

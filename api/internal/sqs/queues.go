@@ -2,9 +2,9 @@ package sqs
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/base64"
 	"slices"
+	"strconv"
 	"strings"
 
 	"queend/api/internal/httpx"
@@ -178,11 +178,15 @@ func getQueueAttributes(c *call) error {
 			return err
 		}
 	}
-	created := formatInt(q.Created / broker.Second)
+	created := q.Created / broker.Second
+	modified, err := strconv.ParseInt(q.Annotations[modifiedAnnotation], 10, 64)
+	if err != nil {
+		modified = created
+	}
 	all := []pair{
 		textPair("QueueArn", c.endpoint().arn(q.Name)), textPair(countPrefix, formatInt(counts[0])),
 		textPair(countPrefix+"NotVisible", formatInt(counts[1])), textPair(countPrefix+"Delayed", formatInt(counts[2])),
-		textPair("CreatedTimestamp", created), textPair("LastModifiedTimestamp", cmp.Or(q.Annotations[modifiedAnnotation], created)),
+		textPair("CreatedTimestamp", formatInt(created)), textPair("LastModifiedTimestamp", formatInt(modified)),
 	}
 	for _, a := range queueAttributes {
 		if !a.fifoOnly || q.isFIFO() {
@@ -272,5 +276,5 @@ func (c *call) listPage(member string, evenIfEmpty bool, matches func(queue) boo
 	if more && c.in.maxResults != nil {
 		c.out.text("NextToken", base64.RawURLEncoding.EncodeToString([]byte(names[len(names)-1])))
 	}
-	return c.ctx.Err()
+	return nil
 }

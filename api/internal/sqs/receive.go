@@ -26,21 +26,13 @@ var (
 
 var _ = add("ReceiveMessage", httpx.ReadWrite, receiveMessage, frequent|httpx.Claims, httpx.TraitsFunc(receiveTraits))
 
-// abandonedHeader marks the empty response to a long poll whose client seems to have hung up.
-const abandonedHeader = "X-Queen-Abandoned"
-
 // receiveTraits allows for the longest wait if the request leaves it to the queue, which only the leader knows.
 func receiveTraits(r *httpx.Request) httpx.Traits {
-	c := callOf(r)
-	seconds, _ := waitLimit.read(c.in.waitSeconds, maxWaitSeconds) //nolint:errcheck // the action refuses it
+	seconds, _ := waitLimit.read(callOf(r).in.waitSeconds, maxWaitSeconds) //nolint:errcheck // the action refuses it
 	t := httpx.Traits{Wait: time.Duration(seconds) * time.Second, Leases: true}
 	t.Timeout = t.Wait + r.Server.PushTimeout
 	if t.Wait > 0 {
-		t.Abandon = func(*httpx.Request) {
-			c.beginResponse()
-			c.endResponse()
-		}
-		t.Abandoned = func(r *httpx.Request) bool { return len(r.Ctx.Response.Header.Peek(abandonedHeader)) > 0 }
+		t.Abandon, t.Abandoned = data.AbandonPoll, data.AnsweredAsAbandoned
 	}
 	return t
 }
@@ -104,8 +96,8 @@ func (c *call) pop(req *broker.PopRequest) (*broker.PopResult, error) {
 	req.TimeoutMS = min(req.TimeoutMS, c.WaitLeft(req.TimeoutMS))
 	req.Watch, req.StillThere = c.WatchHangup, func() bool { return !c.ClientGone() }
 	if !req.StillThere() {
-		c.SetHeader(abandonedHeader, "1")
-		return &broker.PopResult{}, nil
+		data.AbandonPoll(c.Request)
+		return nil, httpx.ErrResponded
 	}
 	return c.Broker.Pop(ctx, *req)
 }
@@ -145,9 +137,15 @@ func (w *receiver) writeAll(req *broker.PopRequest, res *broker.PopResult, err e
 	switch {
 	case err != nil || len(res.Messages) == 0:
 	case !data.MayDeliver(w.Request, req, res):
-		w.SetHeader(abandonedHeader, "1")
+		data.AbandonPoll(w.Request)
+		return httpx.ErrResponded
 	default:
 		w.lease = res.LeaseID
+		size := 0
+		for i := range res.Messages {
+			size += len(res.Messages[i].Payload)
+		}
+		w.out.buf = slices.Grow(w.out.buf, size+size/16) // growing in steps would allocate five times the size
 		w.out.list("Messages", "Message", len(res.Messages), func(i int) {
 			w.out.object(func() { w.write(res.Messages[i]) })
 		})

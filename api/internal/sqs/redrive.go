@@ -18,13 +18,21 @@ type redrivePolicy struct {
 
 const maxReceiveCount = 1000
 
-func (q queue) redrivePolicy() redrivePolicy {
-	arn := q.Annotations[targetAnnotation]
-	if arn == "" {
-		return redrivePolicy{}
+func (q queue) redrivePolicy() redrivePolicy { return policyIn(q.Annotations) }
+
+// policyIn ignores an invalid policy, which only an import can have stored.
+func policyIn(annotations map[string]string) redrivePolicy {
+	if arn := annotations[targetAnnotation]; arn != "" {
+		p := redrivePolicy{arn, parseInt(annotations[receivesAnnotation])}
+		if p.MaxReceives >= 1 && p.MaxReceives <= maxReceiveCount && p.target() != "" {
+			return p
+		}
 	}
-	return redrivePolicy{arn, parseInt(q.Annotations[receivesAnnotation])}
+	return redrivePolicy{}
 }
+
+// Target returns the dead-letter queue that annotations name, or "".
+func (*API) Target(annotations map[string]string) string { return policyIn(annotations).target() }
 
 func (p redrivePolicy) target() string { return queueOfARN(p.ARN) }
 

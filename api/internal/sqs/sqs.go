@@ -20,6 +20,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/valyala/fasthttp"
+
 	"queend/api/internal/httpx"
 )
 
@@ -133,10 +135,15 @@ func (a *API) Forwarded(r *httpx.Request) string {
 	return lines
 }
 
-// Finish gives a response the request id, and an error of another layer the shape of SQS.
+// Finish gives a response the request id, and one of another layer the shape of SQS.
 func (*API) Finish(r *httpx.Request) {
 	r.SetHeader("X-Amzn-Requestid", r.ID())
-	if string(r.Ctx.Response.Header.ContentType()) == plainJSONType {
+	switch head := &r.Ctx.Response.Header; {
+	case head.StatusCode() == fasthttp.StatusNoContent: // from data.AbandonPoll
+		empty := call{Request: r, action: actions["ReceiveMessage"]}
+		empty.beginResponse()
+		empty.endResponse()
+	case string(head.ContentType()) == plainJSONType:
 		writeFault(r, translate(r))
 	}
 }
