@@ -20,12 +20,15 @@ import (
 // The broker serves a request either on a goroutine or on the event loop's fast path. A connection
 // starts on a goroutine and moves to the loop after a small push, pop or ack. The suite runs once
 // for each path: this process uses a new connection for every request, and a second process sends
-// its pushes, pops and acks on connections of the loop. The two run concurrently, which adds
-// little time because most tests wait.
+// its pushes, pops, acks and their SQS actions on connections of the loop. The two run concurrently,
+// which adds little time because most tests wait.
 var throughLoop = flag.Bool("loop", false, "send requests through the event loop; set by the suite itself")
 
 // loopRoutes are the paths that the event loop serves, for bodies up to loopBytes.
 var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|pop|pop/queue/[^/]*(/partition/[^/]*)?)$`)
+
+// loopTargets are the values of X-Amz-Target for which it does the same.
+var loopTargets = regexp.MustCompile(`^AmazonSQS\.(Send|Receive|Delete|Change)Message`)
 
 const loopBytes = 32 << 10
 
@@ -42,7 +45,8 @@ func newPathTransport() *pathTransport {
 // RoundTrip keeps other requests off the loop's connections, which they would move back to
 // goroutines.
 func (p *pathTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if *throughLoop && req.ContentLength <= loopBytes && loopRoutes.MatchString(req.URL.EscapedPath()) {
+	served := loopRoutes.MatchString(req.URL.EscapedPath()) || loopTargets.MatchString(req.Header.Get("X-Amz-Target"))
+	if *throughLoop && req.ContentLength <= loopBytes && served {
 		return p.loop.RoundTrip(req)
 	}
 	return p.goroutine.RoundTrip(req)
