@@ -3,8 +3,10 @@ package hostile
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -155,7 +157,10 @@ func TestAHungUpPopClaimsNothing(t *testing.T) {
 	}
 	until(t, "all are parked", func() bool { return n.hasParked(len(parked)) })
 	for _, c := range parked {
-		c.Close()
+		// Close alone sends nothing while a process that another test is starting has a copy of the socket.
+		if err := errors.Join(c.Conn.(*net.TCPConn).CloseWrite(), c.Close()); err != nil {
+			t.Fatal(err)
+		}
 	}
 	n.push("q", "p", "kept")
 	if got := n.pop("q", "wait=true&timeout=10000").txns(); len(got) != 1 || got[0] != "kept" {
