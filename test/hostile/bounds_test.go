@@ -39,7 +39,7 @@ func TestEveryRouteHasAnExpensiveCase(t *testing.T) {
 	}
 	for _, c := range s.cases() {
 		method, path, _ := strings.Cut(c.route, " ")
-		if document.Paths[path][strings.ToLower(method)] == nil {
+		if document.Paths[path][strings.ToLower(method)] == nil && c.route != sqsRoute {
 			t.Errorf("%s is not in the OpenAPI document", c.route)
 		}
 		delete(uncovered, c.route)
@@ -206,6 +206,9 @@ func (s *loadedBroker) send(c boundsCase, req boundsRequest, out io.Writer) http
 	r, err := http.NewRequest(method, s.URL+req.path, bytes.NewReader(req.body))
 	if err != nil {
 		s.t.Fatal(err)
+	}
+	if c.action != "" {
+		r.Header.Set("X-Amz-Target", "AmazonSQS."+c.action)
 	}
 	resp, err := (&http.Client{Transport: s.client.Transport, Timeout: 5 * time.Minute}).Do(r)
 	if err != nil {

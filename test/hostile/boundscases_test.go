@@ -8,8 +8,9 @@ import (
 
 // boundsCase is an expensive form of one route.
 type boundsCase struct {
-	route   string               // method and path, as in the OpenAPI document
+	route   string               // method and path, as in the OpenAPI document, or sqsRoute
 	form    string               // what makes it expensive
+	action  string               // of an SQS request in the JSON protocol
 	prepare func() boundsRequest // not measured; called before each run
 	after   func()               // removes what a run has added; may be nil
 	once    bool                 // it cannot be repeated
@@ -58,8 +59,8 @@ func pathOf(route, target string) string {
 
 // cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
-	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.popCases(), s.pushCases(), s.ackCases(),
-		s.atomicCases(), s.letterCases(), s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases())
+	return slices.Concat(s.statusCases(), clusterCases(), s.listingCases(), s.messageCases(), s.sqsCases(), s.popCases(), s.pushCases(),
+		s.ackCases(), s.atomicCases(), s.letterCases(), s.adminCases(), s.kvCases(), s.timerCases(), s.streamCases())
 }
 
 // clusterCases run on a single node, which refuses changes of the members. Only the digest depends on

@@ -46,7 +46,7 @@ type loadedBroker struct {
 }
 
 func newLoadedBroker(t testing.TB, l layout, env ...string) *loadedBroker {
-	env = append(env, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("5a", 32), "QUEEN_STMT_TIMEOUT_MS=60000")
+	env = append(env, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("5a", 32), "QUEEN_STMT_TIMEOUT_MS=60000", "QUEEN_SQS_ENABLED=true")
 	s := &loadedBroker{node: start(t, env...), layout: l, bystander: &http.Client{Transport: &http.Transport{}, Timeout: patience}}
 	t.Cleanup(s.bystander.CloseIdleConnections)
 	s.fill(l.wide, func(i int) string { return tinyItem("wide", i) })
