@@ -320,8 +320,11 @@ func parseError(status int, body []byte) *Error {
 	return e
 }
 
-// encode marshals v without escaping HTML characters.
+// encode marshals v without escaping HTML characters. A body that is JSON already keeps its white space.
 func encode(v any) ([]byte, error) {
+	if raw, ok := v.(json.RawMessage); ok && json.Valid(raw) {
+		return raw, nil
+	}
 	var buf bytes.Buffer
 	e := json.NewEncoder(&buf)
 	e.SetEscapeHTML(false)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend/client"
 	"queend/internal/program/exit"
@@ -193,4 +196,34 @@ func TestAnImportKeepsAnnotationsAndSkipsNothingBeforeAMark(t *testing.T) {
 	if got := to.lines(to.do("pop q -n 3 -json")); len(got) != 3 {
 		t.Errorf("%v", got)
 	}
+}
+
+func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.do("queue configure q -create spreadPartitions=10 dedupWindowSeconds=0")
+	const spaced, lines = `{"payload":null, "n": 1}`, "[1,\r\n 2]"
+	for path, body := range map[string]string{
+		"/api/v1/push":     `{"items":[{"queue":"q","payload":` + spaced + `},{"queue":"q","payload":` + lines + `}]}`,
+		"/internal/import": `{"queue":"q","deadLetters":[{"transactionId":"d","payload":` + lines + `}]}`,
+	} {
+		_, err := from.client().Call(t.Context(), "POST", path, nil, json.RawMessage(body))
+		assert.NilError(t, err)
+	}
+	export := from.do("export")
+	assert.Equal(t, strings.Count(export, "\n"), 4)
+	to.importLines(export)
+	to.importLines(export)
+	for path, want := range map[string][]string{"/api/v1/pop/queue/q": {spaced, lines}, "/api/v1/dlq": {lines}} {
+		var got struct {
+			Messages []struct{ Data json.RawMessage }
+		}
+		assert.NilError(t, to.client().Get(t.Context(), path, url.Values{"perPartition": {"9"}}, &got))
+		var texts []string
+		for _, m := range got.Messages {
+			texts = append(texts, string(m.Data))
+		}
+		assert.DeepEqual(t, texts, want)
+	}
+	to.contains(to.do("export"), `"dedupWindowSeconds":0`)
 }

@@ -30,6 +30,7 @@ type exportLine struct {
 	Partition     string          `json:"partition,omitempty"`
 	TransactionID string          `json:"transactionId,omitempty"`
 	Payload       json.RawMessage `json:"payload,omitempty"`
+	PayloadText   string          `json:"payloadText,omitempty"` // see exactLine
 	Headers       json.RawMessage `json:"headers,omitempty"`
 	Offset        *int64          `json:"offset,omitempty"`
 	Time          string          `json:"time,omitempty"`
@@ -222,9 +223,11 @@ func (e *exporter) write(v *exportLine) error {
 		console.PrintJSON(e.out, v)
 		return e.OutputErr()
 	}
-	data := json.NewEncoder(e.out)
-	data.SetEscapeHTML(false)
-	return data.Encode(v)
+	line, err := exactLine(*v)
+	if err == nil {
+		_, err = e.out.Write(line)
+	}
+	return err
 }
 
 func (e *exporter) queue(name string) error {

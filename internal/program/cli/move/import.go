@@ -178,6 +178,7 @@ func (m *importer) line(text []byte) error {
 	if (v.Kind == "message" || v.Kind == "deadLetter") && v.Payload == nil {
 		return fmt.Errorf("the %s has no payload", v.Kind)
 	}
+	v.restorePayload()
 	if err := m.admitPriority(&v); err != nil {
 		return err
 	}
@@ -236,7 +237,12 @@ func (m *importer) queue(v *exportLine) error {
 			return fmt.Errorf("options: %w", err)
 		}
 	}
-	hold := false
+	hold, effective := false, v.Options
+	if spread := string(options["spreadPartitions"]); spread != "" && spread != "0" && string(options["dedupWindowSeconds"]) == "0" {
+		// A standard queue of SQS has no window, and a repeated import would store its messages again.
+		delete(options, "dedupWindowSeconds")
+		effective = nil
+	}
 	for name, off := range heldOptions {
 		if value, set := options[name]; set && string(value) != off {
 			options[name], hold = json.RawMessage(off), true
@@ -256,7 +262,7 @@ func (m *importer) queue(v *exportLine) error {
 	if _, again := m.options[v.Queue]; again {
 		m.retentionOff = slices.DeleteFunc(m.retentionOff, func(earlier exportLine) bool { return earlier.Queue == v.Queue })
 	}
-	m.options[v.Queue] = v.Options
+	m.options[v.Queue] = effective
 	m.notePriorities(v, string(options["priorities"]) == "true")
 	if hold {
 		m.retentionOff = append(m.retentionOff, *v)
@@ -411,6 +417,23 @@ func (m *importer) push() error {
 	return nil
 }
 
+// pushExact makes one request, and returns one result for each item.
+func (m *importer) pushExact(items []client.Item) (results []client.Pushed, err error) {
+	body, err := pushBody(items)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := m.Context(0)
+	defer cancel()
+	if err := m.Post(ctx, "/api/v1/push", body, &results); err != nil {
+		return nil, err
+	}
+	if len(results) != len(items) {
+		return nil, fmt.Errorf("%d answers to %d messages", len(results), len(items))
+	}
+	return results, nil
+}
+
 // recordResult counts the result of one pushed message and maps its offset.
 func (m *importer) recordResult(item *client.Item, from origin, res *client.Pushed) error {
 	m.statusCounts[res.Status]++
@@ -466,7 +489,11 @@ func (m *importer) storeDeadLetters() error {
 	in, locations := m.deadLetters, m.deadLetterLocations
 	m.deadLetters, m.deadLetterLocations, m.bytes = client.Import{}, nil, 0
 	at, err := m.limit.Send(len(in.Letters), func(from, to int) error {
-		return m.sendImport(client.Import{Queue: in.Queue, Letters: in.Letters[from:to]})
+		body, err := lettersBody(in.Queue, in.Letters[from:to])
+		if err != nil {
+			return err
+		}
+		return m.postImport(in.Queue, body)
 	})
 	if err != nil {
 		return located(locations[at], err)
@@ -490,15 +517,18 @@ func (m *importer) group(v *exportLine) error {
 	return err
 }
 
-func (m *importer) sendImport(in client.Import) error {
+func (m *importer) sendImport(in client.Import) error { return m.postImport(in.Queue, in) }
+
+func (m *importer) postImport(queue string, body any) error {
 	ctx, cancel := m.Context(0)
 	defer cancel()
-	out, err := m.Import(ctx, in)
+	var out client.Imported
+	err := m.Post(ctx, "/internal/import", body, &out)
 	m.created.Groups += out.Groups
 	m.created.Cursors += out.Cursors
 	m.created.DeadLetters += out.DeadLetters
 	m.created.Known += out.Known
-	if m.resumed[in.Queue] {
+	if m.resumed[queue] {
 		m.missed += out.Missed
 	}
 	return err

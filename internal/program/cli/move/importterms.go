@@ -53,7 +53,7 @@ func (m *importer) pushExpiring(items []client.Item, from []origin) ([]client.Pu
 			expired = expired || time.Until(expires) <= 0
 		}
 	}
-	results, err := m.PushItems(items)
+	results, err := m.pushExact(items)
 	if expired {
 		m.settledAt = time.Now().Add(time.Second)
 	}

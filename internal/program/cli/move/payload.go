@@ -1,0 +1,90 @@
+package move
+
+import (
+	"bytes"
+	"encoding/json"
+
+	"queend/client"
+)
+
+// encoding/json removes the white space of a payload, but a signature or an SQS client may depend on its exact text.
+// The functions here therefore encode null in its place, and then put the payload in.
+
+var noPayload = json.RawMessage("null")
+
+// appendExact appends a value as JSON, with payload in place of the first noPayload.
+func appendExact(dst []byte, v any, payload []byte) ([]byte, error) {
+	var text bytes.Buffer
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return nil, err
+	}
+	const key = `"payload":`
+	before, after, found := bytes.Cut(text.Bytes(), []byte(key+"null"))
+	if dst = append(dst, before...); found {
+		dst = append(append(append(dst, key...), payload...), after...)
+	}
+	return dst, nil
+}
+
+// exactLine returns a line of an export. A payload of several lines is shown as one, beside its exact text.
+func exactLine(v exportLine) ([]byte, error) {
+	payload := v.Payload
+	if bytes.ContainsAny(payload, "\r\n") {
+		v.PayloadText, payload = string(payload), compacted(payload)
+	}
+	if payload != nil {
+		v.Payload = noPayload
+	}
+	return appendExact(nil, v, payload)
+}
+
+// restorePayload undoes exactLine, unless somebody has edited the payload.
+func (v *exportLine) restorePayload() {
+	if text := []byte(v.PayloadText); len(text) > 0 && bytes.Equal(compacted(text), compacted(v.Payload)) {
+		v.Payload = text
+	}
+}
+
+// compacted returns nil for a text that is not JSON.
+func compacted(text []byte) []byte {
+	var b bytes.Buffer
+	if json.Compact(&b, text) != nil {
+		return nil
+	}
+	return b.Bytes()
+}
+
+// exactBody returns a request whose last member is a list of n elements. head is all before the first.
+func exactBody(head []byte, n int, element func(i int) (v any, payload []byte)) (body json.RawMessage, err error) {
+	body = head
+	for i := 0; i < n && err == nil; i++ {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		v, payload := element(i)
+		body, err = appendExact(body, v, payload)
+	}
+	return append(body, "]}"...), err
+}
+
+func pushBody(items []client.Item) (json.RawMessage, error) {
+	return exactBody([]byte(`{"items":[`), len(items), func(i int) (any, []byte) {
+		item := items[i]
+		item.Payload = noPayload
+		return item, items[i].Payload
+	})
+}
+
+func lettersBody(queue string, letters []client.ImportedLetter) (json.RawMessage, error) {
+	head, err := appendExact([]byte(`{"queue":`), queue, nil)
+	if err != nil {
+		return nil, err
+	}
+	return exactBody(append(head, `,"deadLetters":[`...), len(letters), func(i int) (any, []byte) {
+		letter := letters[i]
+		letter.Payload = noPayload
+		return letter, letters[i].Payload
+	})
+}
