@@ -58,6 +58,10 @@ func TestWhileSQSIsOffItsRequestsHaveNoRoute(t *testing.T) {
 		}
 		h.begin(request11("GET", "/?Action=ListQueues", "")).expect(200, "<html")
 		assert.Assert(t, !strings.Contains(h.do("GET", "/metrics/prometheus", "").body, `"sqs`))
+		for _, request := range protocols {
+			signed := "Authorization: AWS4-HMAC-SHA256 Credential=any/20260101/eu-west-1/sqs/aws4_request"
+			h.begin(request("CreateQueue", "", signed)).expect(404, "QUEEN_SQS_ENABLED=true")
+		}
 	}
 }
 
@@ -102,6 +106,8 @@ func TestAPageOfAnotherSiteCannotUseSQS(t *testing.T) {
 	open.begin(strings.Replace(sqsForm("CreateQueue", "", "User-Agent: Mozilla/5.0", "Referer: https://other.test/"), "Host: x", "Host: localhost", 1)).
 		fault(403, "AccessDenied")
 	open.begin(request11("GET", "/?Action=CreateQueue&QueueName=q", "")).fault(400, "AWS.SimpleQueueService.UnsupportedOperation")
+	const link = "/?Action=CreateQueue&QueueName=q&X-Amz-Signature=0"
+	open.begin(request11("GET", link, "", "Sec-Fetch-Site: none")).fault(400, "AWS.SimpleQueueService.UnsupportedOperation")
 	open.begin(request11("GET", "/?Action=ListQueues", "")).expect(200, "<ListQueuesResult/>")
 }
 

@@ -189,6 +189,8 @@ func TestA19_ALeaseHoldsNoMarkedMessage(t *testing.T) {
 	leases, _, err := r.b.Leases(r.Context(), WorkQuery{Tenant: DefaultTenant, Limit: 10})
 	r.must(err)
 	assert.Equal(t, int(leases[0].Messages), 2)
+	r.popAs("g", 3).ack("a=completed b=completed c=completed")
+	r.owes("", 2, 2)
 }
 
 func TestA19_TheDiagnosisLeavesOutMarkedMessages(t *testing.T) {

@@ -90,5 +90,5 @@ func TestA19_IndividualAcksLeaveTheOtherMessages(t *testing.T) {
 	e.ack(g, b, "c=completed")[0].is("success", true, "leaseReleased", false)
 	e.ack(g, b, "a=failed", "b=completed")[1].is("success", true, "leaseReleased", true)
 	e.ack(g, e.pop(q, all(g)).want("a"), "a=completed")[0].is("leaseReleased", true)
-	e.pop(q, all(g)).want()
+	e.popNone(q, all(g))
 }

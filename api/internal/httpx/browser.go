@@ -49,11 +49,11 @@ func (o *OriginList) allows(origin string) bool {
 //
 // Sec-Fetch-Mode does not identify a browser: fetch in Node.js sends it too.
 func (r *Request) browserAllowed() bool {
-	header := &r.Ctx.Request.Header
-	origin, site := r.header("Origin"), r.header("Sec-Fetch-Site")
-	if origin == "" && site == "" && !browserAgent(header.UserAgent()) {
+	if !r.FromBrowser() {
 		return true
 	}
+	header := &r.Ctx.Request.Header
+	origin, site := r.header("Origin"), r.header("Sec-Fetch-Site")
 	switch {
 	case r.Server.Origins.allows(origin):
 		r.Origin = origin
@@ -74,6 +74,11 @@ func (r *Request) browserAllowed() bool {
 		return false
 	}
 	return true
+}
+
+// FromBrowser reports whether the request has any sign of a browser.
+func (r *Request) FromBrowser() bool {
+	return r.header("Origin") != "" || r.header("Sec-Fetch-Site") != "" || browserAgent(r.Ctx.Request.Header.UserAgent())
 }
 
 // browserAgent reports whether a User-Agent is a browser's. That is the only sign on

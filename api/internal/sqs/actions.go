@@ -41,6 +41,11 @@ const frequent = httpx.FastPath | httpx.Awaits
 // once the body has named the action.
 var entrance = httpx.DialectRoute("sqs", httpx.AnyToken, serveQuery)
 
+// switchedOff tells an SDK why its request has no route. It would show nothing of queend's own error.
+var switchedOff = httpx.DialectRoute("sqs", httpx.Public, func(r *httpx.Request) {
+	refuse(r, notEnabled.with("The SQS API of this broker is off. Start it with QUEEN_SQS_ENABLED=true."))
+})
+
 func init() {
 	for _, name := range []string{ // SQ47
 		"AddPermission", "RemovePermission", "StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks",
@@ -119,8 +124,8 @@ func (c *call) readQuery() error {
 		return missingAction.with("The request must contain the parameter Action.")
 	case c.action == nil, c.Ctx.IsGet() && namesQueue && (name == "CreateQueue" || name == "ListQueues"):
 		return unknownAction(c.in.action)
-	case c.Ctx.IsGet() && !c.action.route.ReadsOnly() && !isSigned(c.Request): // a link cannot set that header
-		return unsupported.with("%s needs a POST, or a GET with a signature in its Authorization header.", name)
+	case c.Ctx.IsGet() && !c.action.route.ReadsOnly() && (!isSigned(c.Request) || c.FromBrowser()): // it may be a link
+		return unsupported.with("%s needs a POST, or a signed GET that is not from a browser.", name)
 	}
 	return nil
 }

@@ -179,6 +179,8 @@ func (c *call) assignments(q queue) ([]assignment, error) {
 			err = unknownAttribute(p.name)
 		case a == redrive:
 			value, err = c.checkRedrivePolicy(q, p.value)
+		case a.name == "SqsManagedSseEnabled" && bytes.EqualFold(p.value, []byte("true")) && !c.Broker.CanEncrypt():
+			err = invalidAttributeValue.with("Invalid value for the parameter %s. Reason: The broker has no key (QUEEN_ENCRYPTION_KEY).", a.name)
 		default:
 			value, err = a.check(string(p.value))
 		}

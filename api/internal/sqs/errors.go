@@ -44,6 +44,7 @@ var (
 	invalidID             = prefixed("InvalidBatchEntryId")
 	batchTooLong          = prefixed("BatchRequestTooLong")
 	unsupported           = prefixed("UnsupportedOperation")
+	notEnabled            = faultKind{name: "OptInRequired", status: fasthttp.StatusNotFound}
 	invalidToken          = faultKind{name: "InvalidClientTokenId", status: fasthttp.StatusForbidden}
 	accessDenied          = faultKind{name: "AccessDenied", status: fasthttp.StatusForbidden}
 	requestTimeout        = faultKind{name: "RequestTimeout"}

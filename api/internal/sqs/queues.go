@@ -101,6 +101,8 @@ func (c *call) checkNewName(q queue) error {
 	case asksFIFO && (!q.isFIFO() || len(name) > maxNameLength || !isName(name[:len(name)-len(fifoSuffix)])):
 		return invalidParameter.with("The name of a FIFO queue can only include alphanumeric characters, hyphens, or " +
 			"underscores, must end with .fifo suffix and be 1 to 80 in length.")
+	case !asksFIFO && q.isFIFO():
+		return invalidParameter.with("A queue whose name ends with .fifo needs the attribute FifoQueue with the value true.")
 	case !asksFIFO && !isName(name):
 		return invalidParameter.with("Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length")
 	}

@@ -63,7 +63,13 @@ func acceptsJSON(r *httpx.Request) bool {
 
 // Route returns the route of an SQS request, or nil for any other (SQ2, SQ6).
 func (a *API) Route(r *httpx.Request) *httpx.Route {
-	if r.Forwarded && len(header(r, endpointHeader)) == 0 || !r.Forwarded && !a.Enabled {
+	switch {
+	case r.Forwarded && len(header(r, endpointHeader)) == 0:
+		return nil
+	case r.Forwarded || a.Enabled:
+	case r.Ctx.IsPost() && bytes.Contains(header(r, "Authorization"), []byte("/sqs/aws4_request")):
+		return &switchedOff
+	default:
 		return nil
 	}
 	if hasTarget(r) {
@@ -106,7 +112,7 @@ func credential(r *httpx.Request) (id, region []byte, signed bool) {
 
 func isSigned(r *httpx.Request) bool {
 	_, _, signed := credential(r)
-	return signed
+	return signed || r.Query.Has("X-Amz-Signature")
 }
 
 const maxTraceBytes = 1024

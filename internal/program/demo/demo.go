@@ -84,7 +84,7 @@ func start(ln *net.TCPListener, dir string, now *clock, log *slog.Logger, fail f
 		cancel() // this skips the last checkpoint
 		return b.Close(ended)
 	}
-	server, err := api.New(api.Config{Log: log, Version: build.Version, Fsync: c.Fsync, Now: c.Broker.Now, Settings: c.Shown()})
+	server, err := api.New(api.Config{Log: log, Version: build.Version, Fsync: c.Fsync, Now: c.Broker.Now, Settings: c.Shown(), SQS: c.SQS})
 	if err != nil {
 		return nil, nil, errors.Join(err, closeBroker())
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/url"
 	"os"
 	"regexp"
 	"testing"
@@ -59,6 +60,9 @@ func TestTheFaultsOfThePastCanBeRepaired(t *testing.T) {
 	}
 	if audit := must(c.Audit(ctx, client.AuditQuery{})); len(audit.Entries) < 3 {
 		t.Errorf("%+v", audit)
+	}
+	if got := must(c.Call(ctx, "GET", "/", url.Values{"Action": {"ListQueues"}}, nil)); !regexp.MustCompile(`/0{12}/orders`).Match(got) {
+		t.Errorf("SQS lists %s", got)
 	}
 	for path, want := range map[string]string{
 		"timers/emails": `"timerKey":"newsletter".*"timerKey":"remind-customer-`, "resources/kv/namespaces": `"queen-locks".*"sales"`,

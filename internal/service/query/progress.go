@@ -94,7 +94,7 @@ type partitionSummary struct {
 
 // summarize ignores groups that have not popped (R45). The caller holds the lock.
 func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now int64) (v partitionSummary, ready bool) {
-	groups := 0
+	groups, behind := 0, 0
 	var slowest *state.Group
 	var buf [4]offsetRange
 	held := buf[:0]
@@ -107,6 +107,9 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 		}
 		if groups++; groups == 1 || s.slowerThan(&v.slowest) {
 			v.slowest, slowest = s, g
+		}
+		if s.pending > 0 {
+			behind++
 		}
 		if !v.claimable && s.pending > 0 {
 			status, _ := svc.delivery.ReadinessOf(p, g, now)
@@ -122,7 +125,7 @@ func (svc *Service) summarize(lookup *store.IDLookup, p *state.Partition, now in
 	v.Total = p.Retained()
 	v.Pending = delivery.Pending(lookup, p, v.slowest.Next, p.End)
 	v.Processing = min(covered(held), v.Pending)        // a conflated lease may span messages that are not pending
-	if groups == 1 && v.slowest.Cursor.Marks() != nil { // with several groups, the marks of one decide nothing
+	if behind == 1 && v.slowest.Cursor.Marks() != nil { // if several groups have a lag, the marks of one decide nothing
 		v.Pending, v.Processing = v.slowest.pending, v.slowest.Leased(slowest, p, now)
 	}
 	v.Completed = v.Total - v.Pending

@@ -8,6 +8,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
+	"queend/internal/core/state"
 	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
 )
@@ -96,7 +97,7 @@ func (r *Remote) why(queue, group string) error {
 			return r.nameMissingGroup(s, err)
 		}
 		d, advice := diagnosis{Diagnosis: found}, advisor{r, s, settings}
-		stray := found.NeverConsumed
+		stray := found.NeverConsumed && state.OrQueueMode(s.Group) != state.QueueMode // nobody has typed that name
 		for _, f := range found.Findings {
 			commands := advice.commandsFor(&f)
 			if stray && (f.Cause == "no_worker" || f.Cause == "started_late") {
