@@ -107,7 +107,7 @@ func TestAPageOfAnotherSiteCannotUseSQS(t *testing.T) {
 		fault(403, "AccessDenied")
 	open.begin(request11("GET", "/?Action=CreateQueue&QueueName=q", "")).fault(400, "AWS.SimpleQueueService.UnsupportedOperation")
 	const link = "/?Action=CreateQueue&QueueName=q&X-Amz-Signature=0"
-	open.begin(request11("GET", link, "", "Sec-Fetch-Site: none")).fault(400, "AWS.SimpleQueueService.UnsupportedOperation")
+	open.begin(request11("GET", link, "", "Sec-Fetch-Site: none", "Via: 1.1 proxy")).fault(400, "AWS.SimpleQueueService.UnsupportedOperation")
 	open.begin(request11("GET", "/?Action=ListQueues", "")).expect(200, "<ListQueuesResult/>")
 }
 
