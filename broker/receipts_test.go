@@ -37,7 +37,10 @@ func (p *popped) settles(late bool, call string, want ...ReceiptStatus) {
 		for _, m := range p.Messages {
 			if string(m.TxnID) == id {
 				change := ReceiptChange{Receipt: Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: p.LeaseID}, Complete: !timed}
-				fmt.Sscan(seconds, &change.Seconds)
+				if timed {
+					_, err := fmt.Sscan(seconds, &change.Seconds)
+					r.must(err)
+				}
 				req.Changes = append(req.Changes, change)
 			}
 		}
@@ -136,10 +139,11 @@ func TestAReceiveCreatesNoQueue(t *testing.T) {
 	r.push("a")
 	r.pop(1)
 	waiting := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &Receive{}})
-	_, done, _ := waiting.next()
+	_, done, err := waiting.next()
+	r.must(err)
 	assert.Assert(t, !done)
 	r.deleteQueue("q")
-	_, err := waiting.wait()
+	_, err = waiting.wait()
 	r.wantCode(err, CodeNotFound)
 	_, err = r.b.QueueSetup(DefaultTenant, "q")
 	r.wantCode(err, CodeNotFound)
