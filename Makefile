@@ -322,9 +322,9 @@ bench-guard: build bench-tool ## fail if pushes, pops or key writes take 3 % mor
 	./bin/bench guard -before bin/queend-before
 
 pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler
-	./bin/bench run -rows 1,2,5,26 -systems queend -rounds 3 -profile cpu -out bench-report/pgo
+	./bin/bench run -rows 1,2,5,26,37b -systems queend,queend-sqs -rounds 3 -profile cpu -out bench-report/pgo
 	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
-	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys)
+	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys 37b-queend-sqs)
 
 bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 1h

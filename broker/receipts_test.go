@@ -197,3 +197,14 @@ func TestATimeoutOfZeroIsNoExpiredLease(t *testing.T) {
 	}
 	r.wantFindings(QueueMode, "healthy:ok", "1 message left")
 }
+
+func TestAnOldReceiptLeavesTheLeaseOfAPopAlone(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	old := r.receive(1, 0)
+	p := r.pop(1).want("a")
+	old.settles(true, "a=0", ReceiptStale)
+	r.said(p.ack("a=retry"), "ok")
+	r.receive(1, 10).counts("2")
+	old.settles(true, "a=0", ReceiptApplied)
+}

@@ -388,6 +388,8 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	inflight.NotBefore = 0
 	if p.req.Receive != nil {
 		inflight.Marks = countReceived(inflight.Marks, c.msgs, now)
+	} else if inflight.Marks != nil {
+		inflight.Marks = endTimeouts(inflight.Marks)
 	}
 	cur.PassMarks()
 	return cur

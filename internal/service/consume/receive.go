@@ -53,6 +53,15 @@ func countReceived(marks *state.Marks, msgs []segment.Message, now int64) *state
 	return marks.WithReceived(append(all, later...))
 }
 
+// endTimeouts returns the marks under the lease of an ordinary pop, which no receipt may change.
+func endTimeouts(marks *state.Marks) *state.Marks {
+	all := slices.Clone(marks.Received)
+	for i := range all {
+		all[i].Early = state.Never
+	}
+	return marks.WithReceived(all)
+}
+
 // isSpent reports whether a message of a candidate must be redriven. No message was received more often than one
 // before it, so the spent ones come first. During push maintenance no queue takes them, and they are delivered.
 func (p *popPlan) isSpent(c *candidate, m *segment.Message) bool {
