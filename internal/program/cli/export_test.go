@@ -227,3 +227,11 @@ func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
 	}
 	to.contains(to.do("export"), `"dedupWindowSeconds":0`)
 }
+
+func TestAQueueIsSpreadBeforeItsTimersAreImported(t *testing.T) {
+	t.Parallel()
+	to := newTestBroker(t)
+	to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10,"retentionEnabled":true},"first":true}`+"\n"+
+		`{"kind":"timer","queue":"q","key":"k","payload":1,"deliverAt":"2020-01-01T00:00:00Z"}`, "import") // it is truncated
+	to.contains(to.do("export"), `"spreadPartitions":10`, `"retentionEnabled":false`)
+}

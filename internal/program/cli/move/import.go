@@ -47,9 +47,10 @@ type importer struct {
 
 	location     string // of the line being imported
 	marks        exportMarks
-	retentionOff []exportLine    // lines of the queues whose heldOptions are switched off
-	resumed      map[string]bool // queues that had some of their messages already
-	missed       int64           // messages that retention removed before a resumed import
+	retentionOff []exportLine               // lines of the queues whose heldOptions are switched off
+	heldSpread   map[string]json.RawMessage // the spreadPartitions of those that are not spread yet
+	resumed      map[string]bool            // queues that had some of their messages already
+	missed       int64                      // messages that retention removed before a resumed import
 
 	queues, lines int
 	statusCounts  map[string]int
@@ -70,7 +71,7 @@ const cursorsPerRequest = 50_000
 func ImportCommand(c *console.Console) *cli.Command {
 	m := &importer{
 		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
-		statusCounts: map[string]int{}, resumed: map[string]bool{},
+		statusCounts: map[string]int{}, resumed: map[string]bool{}, heldSpread: map[string]json.RawMessage{},
 		termsImport: termsImport{withoutPriorities: map[string]bool{}},
 	}
 	m.Remote = remote.New(c, "import", "", "load the output of export into a broker",
@@ -238,7 +239,11 @@ func (m *importer) queue(v *exportLine) error {
 		}
 	}
 	hold, effective := false, v.Options
-	if spread := string(options["spreadPartitions"]); spread != "" && spread != "0" && string(options["dedupWindowSeconds"]) == "0" {
+	delete(m.heldSpread, v.Queue)
+	if spread := options["spreadPartitions"]; spread != nil && string(spread) != "0" {
+		m.heldSpread[v.Queue] = spread
+	}
+	if m.heldSpread[v.Queue] != nil && string(options["dedupWindowSeconds"]) == "0" {
 		// A standard queue of SQS has no window, and a repeated import would store its messages again.
 		delete(options, "dedupWindowSeconds")
 		effective = nil
@@ -271,6 +276,20 @@ func (m *importer) queue(v *exportLine) error {
 		return nil
 	}
 	return m.sendImport(client.Import{Queue: v.Queue, Annotations: v.Annotations})
+}
+
+// resumeSpread spreads a queue again before its first timer, which follows its messages and may fire at once.
+func (m *importer) resumeSpread(queue string) error {
+	spread, held := m.heldSpread[queue]
+	if !held {
+		return nil
+	}
+	delete(m.heldSpread, queue)
+	if err := m.flush(); err != nil {
+		return err
+	}
+	_, err := m.configure(map[string]any{"queue": queue, "mode": "merge", "options": map[string]any{"spreadPartitions": spread}})
+	return err
 }
 
 // resumeRetention gives the queues the options that they were exported with.

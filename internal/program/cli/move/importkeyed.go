@@ -154,6 +154,9 @@ func (m *importer) addTimer(v *exportLine, size int) error {
 	if err != nil {
 		return err
 	}
+	if err := m.resumeSpread(v.Queue); err != nil {
+		return err
+	}
 	t.op.Payload = m.withinDepth(t.op.Payload)
 	if v.Cron != "" {
 		return m.scheduleRecurring(t)

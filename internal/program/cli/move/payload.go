@@ -3,6 +3,7 @@ package move
 import (
 	"bytes"
 	"encoding/json"
+	"slices"
 
 	"queend/client"
 )
@@ -12,7 +13,7 @@ import (
 
 var noPayload = json.RawMessage("null")
 
-// appendExact appends a value as JSON, with payload in place of the first noPayload.
+// appendExact appends a value as JSON, with payload in place of the first noPayload, unless it is nil.
 func appendExact(dst []byte, v any, payload []byte) ([]byte, error) {
 	var text bytes.Buffer
 	e := json.NewEncoder(&text)
@@ -20,18 +21,19 @@ func appendExact(dst []byte, v any, payload []byte) ([]byte, error) {
 	if err := e.Encode(v); err != nil {
 		return nil, err
 	}
-	const key = `"payload":`
-	before, after, found := bytes.Cut(text.Bytes(), []byte(key+"null"))
-	if dst = append(dst, before...); found {
-		dst = append(append(append(dst, key...), payload...), after...)
+	if payload == nil {
+		return append(dst, text.Bytes()...), nil
 	}
-	return dst, nil
+	const key = `"payload":`
+	before, after, _ := bytes.Cut(text.Bytes(), []byte(key+"null"))
+	return append(dst, slices.Concat(before, []byte(key), payload, after)...), nil
 }
 
-// exactLine returns a line of an export. A payload of several lines is shown as one, beside its exact text.
+// exactLine returns a line of an export. A payload whose text a line cannot keep is compacted, and that text
+// stands beside it.
 func exactLine(v exportLine) ([]byte, error) {
 	payload := v.Payload
-	if bytes.ContainsAny(payload, "\r\n") {
+	if hasLineBreak(payload) || len(bytes.TrimSpace(payload)) < len(payload) {
 		v.PayloadText, payload = string(payload), compacted(payload)
 	}
 	if payload != nil {
@@ -40,12 +42,17 @@ func exactLine(v exportLine) ([]byte, error) {
 	return appendExact(nil, v, payload)
 }
 
-// restorePayload undoes exactLine, unless somebody has edited the payload.
+// restorePayload undoes exactLine, unless somebody has edited the payload. Line breaks are then the indentation of
+// a tool such as jq, and no part of the message.
 func (v *exportLine) restorePayload() {
 	if text := []byte(v.PayloadText); len(text) > 0 && bytes.Equal(compacted(text), compacted(v.Payload)) {
 		v.Payload = text
+	} else if hasLineBreak(v.Payload) {
+		v.Payload = compacted(v.Payload)
 	}
 }
+
+func hasLineBreak(text []byte) bool { return bytes.ContainsAny(text, "\r\n") }
 
 // compacted returns nil for a text that is not JSON.
 func compacted(text []byte) []byte {
