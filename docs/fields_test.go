@@ -264,11 +264,11 @@ func TestTheRoutesThatPagesNameExist(t *testing.T) {
 	}
 	isRoute := regexp.MustCompile(`^(` + strings.Join(patterns, "|") + `)$`)
 	mention := regexp.MustCompile(`^(?:GET|POST|PUT|DELETE) /[^ ?…]*`)
-	ofTheConsole := []string{"GET /", "GET /assets/"}
+	outsideOpenAPI := []string{"GET /", "GET /assets/", "POST /"} // the console, and the SQS API
 	for _, path := range pages(t) {
 		for _, span := range codeSpans(read(t, path)) {
 			route := mention.FindString(span)
-			if route != "" && !isRoute.MatchString(route) && !slices.Contains(ofTheConsole, route) {
+			if route != "" && !isRoute.MatchString(route) && !slices.Contains(outsideOpenAPI, route) {
 				t.Errorf("%s names %s, which is no route", path, route)
 			}
 		}
