@@ -82,10 +82,16 @@ func (h *harness) verifyQueue(q *mQueue) error {
 func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	groups := m.poppedGroups(p.q)
 	pending, leased := map[int]bool{}, map[int]bool{}
+	behind := 0
+	for _, g := range groups {
+		if l := (groupPartition{g, p}); l.next(g.cursor(p)) < p.end() {
+			behind++
+		}
+	}
 	for _, g := range groups {
 		l, r := groupPartition{g, p}, g.cursor(p)
 		for off := l.next(r); off < p.end(); off++ {
-			if len(groups) == 1 && r.isDone(off) { // the marks of several groups are not compared
+			if behind == 1 && r.isDone(off) { // the marks of several groups with a lag are not compared (A19)
 				continue
 			}
 			if !l.excludes(off) {
