@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+	"gotest.tools/v3/poll"
 
 	"queend/client"
 	"queend/internal/program/exit"
@@ -231,7 +232,22 @@ func TestARepeatedImportKeepsTheExactTextOfPayloadsOnce(t *testing.T) {
 func TestAQueueIsSpreadBeforeItsTimersAreImported(t *testing.T) {
 	t.Parallel()
 	to := newTestBroker(t)
-	to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10,"retentionEnabled":true},"first":true}`+"\n"+
-		`{"kind":"timer","queue":"q","key":"k","payload":1,"deliverAt":"2020-01-01T00:00:00Z"}`, "import") // it is truncated
-	to.contains(to.do("export"), `"spreadPartitions":10`, `"retentionEnabled":false`)
+	stdout, stderr := to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10,"retentionEnabled":true},"first":true}`+"\n"+
+		`{"kind":"message","queue":"q","partition":"Default","payload":"stored"}`+"\n"+
+		`{"kind":"timer","queue":"q","key":"k","transactionId":"t","payload":"fired","deliverAt":"2020-01-01T00:00:00Z"}`, "import")
+	to.contains(stdout+stderr, "1 message queued", "1 timer", "it is cut off")
+	poll.WaitOn(t, func(poll.LogT) poll.Result {
+		if strings.Count(to.do("export"), `"kind":"message"`) < 2 {
+			return poll.Continue("the timer has not fired")
+		}
+		return poll.Success()
+	})
+	partitions := map[any]string{}
+	export := to.do("export")
+	for _, line := range to.lines(export) {
+		partitions[line["payload"]] = fmt.Sprint(line["partition"])
+	}
+	assert.Equal(t, partitions["stored"], "Default")
+	assert.Assert(t, strings.HasPrefix(partitions["fired"], "~"), export)
+	to.contains(export, `"spreadPartitions":10`, `"retentionEnabled":false`)
 }
