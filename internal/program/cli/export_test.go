@@ -251,3 +251,13 @@ func TestAQueueIsSpreadBeforeItsTimersAreImported(t *testing.T) {
 	assert.Assert(t, strings.HasPrefix(partitions["fired"], "~"), export)
 	to.contains(export, `"spreadPartitions":10`, `"retentionEnabled":false`)
 }
+
+// The timers of an earlier import may fire at any time. Their ids are found again only in the partitions that spreading gives them.
+func TestAnImportKeepsAQueueSpreadUnlessAMessageWouldMove(t *testing.T) {
+	t.Parallel()
+	to := newTestBroker(t)
+	_, stderr := to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10},"first":true}`+"\n"+
+		`{"kind":"message","queue":"q","partition":"~3","payload":"stored"}`, "import")
+	to.contains(stderr, "it is cut off")
+	to.contains(to.do("export"), `"spreadPartitions":10`, `"partition":"~3"`)
+}

@@ -47,10 +47,10 @@ type importer struct {
 
 	location     string // of the line being imported
 	marks        exportMarks
-	retentionOff []exportLine               // lines of the queues whose heldOptions are switched off
-	heldSpread   map[string]json.RawMessage // the spreadPartitions of those that are not spread yet
-	resumed      map[string]bool            // queues that had some of their messages already
-	missed       int64                      // messages that retention removed before a resumed import
+	retentionOff []exportLine // lines of the queues whose heldOptions are switched off
+	spread       map[string]*spreadQueue
+	resumed      map[string]bool // queues that had some of their messages already
+	missed       int64           // messages that retention removed before a resumed import
 
 	queues, lines int
 	statusCounts  map[string]int
@@ -71,7 +71,7 @@ const cursorsPerRequest = 50_000
 func ImportCommand(c *console.Console) *cli.Command {
 	m := &importer{
 		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
-		statusCounts: map[string]int{}, resumed: map[string]bool{}, heldSpread: map[string]json.RawMessage{},
+		statusCounts: map[string]int{}, resumed: map[string]bool{}, spread: map[string]*spreadQueue{},
 		termsImport: termsImport{withoutPriorities: map[string]bool{}},
 	}
 	m.Remote = remote.New(c, "import", "", "load the output of export into a broker",
@@ -80,8 +80,8 @@ pushes the messages in order under their transaction ids, stores the dead letter
 and sets the cursors of the groups. Then it stores the keys that do not exist yet
 and schedules the timers. An interrupted import can be repeated while the broker
 still remembers the ids (dedupWindowSeconds), and then adds only what is missing.
-Retention and spreadPartitions stay off until the import is complete. Exits with 1
-if a message was not stored or the export is truncated.`)
+Retention stays off until the import is complete. Exits with 1 if a message was
+not stored or the export is truncated.`)
 	m.BoolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
 	return m.Action(0, 0, m.run)
 }
@@ -95,9 +95,10 @@ func (m *importer) run() int {
 		m.Note("%v", err)
 	}
 	if len(m.retentionOff) > 0 {
-		m.Note("retention stays off for %d queues, %q the first, until an import of them succeeds; "+
-			"so do their limits and spreadPartitions", len(m.retentionOff), m.retentionOff[0].Queue)
+		m.Note("retention stays off for %s, %q the first, until an import succeeds; so do the limits",
+			console.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
 	}
+	m.noteSpreadOff()
 	if m.missedSlots > 0 {
 		m.Note("%s became due after the export; that message is not sent, and the next one is", console.Count(m.missedSlots, "recurring timer"))
 	}
@@ -150,6 +151,11 @@ func (m *importer) all(in io.Reader) error {
 	}
 	if err := m.marks.end(m.location); err != nil || m.statusCounts["failed"] > 0 {
 		return err
+	}
+	for queue := range m.spread {
+		if err := m.setSpreading(queue, true); err != nil {
+			return err
+		}
 	}
 	return m.resumeRetention()
 }
@@ -223,14 +229,12 @@ func (m *importer) line(text []byte) error {
 // heldOptions are the options that stay off during an import, each with the value that turns it off.
 var heldOptions = map[string]string{
 	"retentionEnabled": "false", "maxWaitTimeSeconds": "0", "maxMessages": "0", "maxBytes": "0",
-	"spreadPartitions": "0",
 }
 
 // queue configures a queue with its heldOptions turned off. Otherwise retention would
 // treat the groups imported so far as the only ones and remove messages that a later
 // group has not read. It would also keep running while an import is interrupted. The limits
-// would count consumed messages as backlog, because the groups come last. A spread queue would
-// scatter the messages of a partition named "Default" or "x~", and its cursors would be wrong.
+// would count consumed messages as backlog, because the groups come last.
 func (m *importer) queue(v *exportLine) error {
 	var options map[string]json.RawMessage
 	if len(v.Options) > 0 {
@@ -239,14 +243,10 @@ func (m *importer) queue(v *exportLine) error {
 		}
 	}
 	hold, effective := false, v.Options
-	delete(m.heldSpread, v.Queue)
-	if spread := options["spreadPartitions"]; spread != nil && string(spread) != "0" {
-		m.heldSpread[v.Queue] = spread
-	}
-	if m.heldSpread[v.Queue] != nil && string(options["dedupWindowSeconds"]) == "0" {
+	if m.noteSpread(v.Queue, options["spreadPartitions"]) && string(options["dedupWindowSeconds"]) == "0" {
 		// A standard queue of SQS has no window, and a repeated import would store its messages again.
 		delete(options, "dedupWindowSeconds")
-		effective = nil
+		hold, effective = true, nil
 	}
 	for name, off := range heldOptions {
 		if value, set := options[name]; set && string(value) != off {
@@ -276,20 +276,6 @@ func (m *importer) queue(v *exportLine) error {
 		return nil
 	}
 	return m.sendImport(client.Import{Queue: v.Queue, Annotations: v.Annotations})
-}
-
-// resumeSpread spreads a queue again before its first timer, which follows its messages and may fire at once.
-func (m *importer) resumeSpread(queue string) error {
-	spread, held := m.heldSpread[queue]
-	if !held {
-		return nil
-	}
-	delete(m.heldSpread, queue)
-	if err := m.flush(); err != nil {
-		return err
-	}
-	_, err := m.configure(map[string]any{"queue": queue, "mode": "merge", "options": map[string]any{"spreadPartitions": spread}})
-	return err
 }
 
 // resumeRetention gives the queues the options that they were exported with.
@@ -334,6 +320,9 @@ func (m *importer) flush() error {
 // addMessage adds a message to the batch.
 func (m *importer) addMessage(v *exportLine, size int) error {
 	if err := m.storeDeadLetters(); err != nil {
+		return err
+	}
+	if err := m.keepPartition(v); err != nil {
 		return err
 	}
 	item := client.Item{Queue: v.Queue, Partition: v.Partition, TransactionID: v.TransactionID, Payload: m.withinDepth(v.Payload)}

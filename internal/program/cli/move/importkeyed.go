@@ -154,7 +154,7 @@ func (m *importer) addTimer(v *exportLine, size int) error {
 	if err != nil {
 		return err
 	}
-	if err := m.resumeSpread(v.Queue); err != nil {
+	if err := m.setSpreading(v.Queue, true); err != nil { // it may fire at once
 		return err
 	}
 	t.op.Payload = m.withinDepth(t.op.Payload)

@@ -3,6 +3,7 @@ package move
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"queend/client"
@@ -25,7 +26,10 @@ func appendExact(dst []byte, v any, payload []byte) ([]byte, error) {
 		return append(dst, text.Bytes()...), nil
 	}
 	const key = `"payload":`
-	before, after, _ := bytes.Cut(text.Bytes(), []byte(key+"null"))
+	before, after, found := bytes.Cut(text.Bytes(), []byte(key+"null"))
+	if !found {
+		return nil, fmt.Errorf("%T has no place for a payload", v)
+	}
 	return append(dst, slices.Concat(before, []byte(key), payload, after)...), nil
 }
 
