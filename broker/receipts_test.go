@@ -99,6 +99,35 @@ func TestAShorterTimeoutWakesALongPollInTime(t *testing.T) {
 	r.pop(1).want("")
 }
 
+func TestATimeoutThatAWorkerCutsShortIsNoExpiry(t *testing.T) {
+	// a and b share a partition, and one lease holds them and c for 30 s. Each call comes a second after the last.
+	for calls, expired := range map[string]int{
+		"a=0 b=0 c=0":     0,
+		"a=5 b=9 c=2":     0,
+		"a=0 b c":         0,
+		"a=5 b=9 b c":     0,
+		"a b c=0 c=0":     0,
+		"a=0 c":           1,
+		"a=0 b=0":         1,
+		"a b c=40":        1,
+		"a b c=0 c=10":    1,
+		"a=9 b=2 b=3 c=0": 0,
+	} {
+		t.Run(calls, func(t *testing.T) {
+			r := newRig(t)
+			r.push("a", "b")
+			r.pushTo("q", "other", "c")
+			p := r.receive(3, 30)
+			for call := range strings.FieldsSeq(calls) {
+				r.pass(Second)
+				p.settles(true, call, ReceiptApplied)
+			}
+			r.pass(60 * Second)
+			r.wantWorkers(WorkQuery{}, fmt.Sprint("q/@?:0:0:", expired))
+		})
+	}
+}
+
 func TestALateReceiptHoldsUntilTheNextClaim(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")

@@ -20,6 +20,7 @@ type lease struct {
 	held    []GroupPartition
 	holder  *Worker // nil if the lease is from before the last start
 	expired bool    // the expiry has been counted in the holder's Expired
+	cutTo   int64   // the latest time to which the holder has cut a timeout short, or 0
 }
 
 // maybeLeased returns a superset of the partitions on which a group has a lease. It searches the

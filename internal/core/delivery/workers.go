@@ -89,6 +89,15 @@ func (d *Dispatcher) NoteHolder(id queend.ID, g *state.Group, w *Worker) {
 	d.leases[id] = l
 }
 
+// NoteCutShort records that the holder of a lease wants a message to come back early, at end. A lease that
+// runs out by then is not charged to it.
+func (d *Dispatcher) NoteCutShort(id queend.ID, end int64) {
+	if l, ok := d.leases[id]; ok {
+		l.cutTo = max(l.cutTo, end)
+		d.leases[id] = l
+	}
+}
+
 // noteExpiry charges a lease that has expired to its holder, once for all of its partitions. A receive with a
 // timeout of 0 has no time that it could exceed.
 func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
@@ -96,7 +105,7 @@ func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
 		return
 	}
 	l := d.leases[cur.Inflight.Lease]
-	if w := l.holder; w != nil && !l.expired {
+	if w := l.holder; w != nil && !l.expired && cur.Inflight.LeaseUntil > l.cutTo {
 		w.Expired++
 		w.Lately++
 		w.LastExpired, w.inTime, l.expired = cur.Inflight.LeaseUntil, 0, true

@@ -163,6 +163,9 @@ func (x *receiptPlan) setTimeout(target *ackTarget, change *ReceiptChange) Recei
 	if (end-target.cursor.Inflight.Claimed)/state.Second > x.req.MaxSeconds {
 		return ReceiptTooLong
 	}
+	if f := target.cursor.Inflight; seconds == 0 || end < f.LeaseUntil-f.Marks.ReceivedAt(change.Offset).Early {
+		x.svc.delivery.NoteCutShort(f.Lease, end)
+	}
 	target.cursor = target.cursor.Clone()
 	retime(target.cursor.Inflight, change.Offset, end)
 	if seconds > 0 {
