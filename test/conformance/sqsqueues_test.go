@@ -105,10 +105,15 @@ func TestSQ11_RolesAndTheQueuesClaimApply(t *testing.T) {
 
 func TestSQ12_CreatingAQueue(t *testing.T) {
 	c := shared(t).sqs()
-	for _, name := range []string{"", "a.b", "a b", "plain.fifo", strings.Repeat("x", 81)} {
+	for _, name := range []string{"", "a.b", "a b", strings.Repeat("x", 81)} {
 		c.failsWith("InvalidParameterValue", errorOf(c.tryCreate(name)))
 	}
 	name := c.queue()
+	for _, attributes := range [][]string{nil, {"FifoQueue", "false"}} {
+		_, err := c.tryCreate(name+".fifo", attributes...)
+		c.failsWith("InvalidParameterValue", err)
+		assert.ErrorContains(t, err, "needs the attribute FifoQueue")
+	}
 	c.failsWith("InvalidParameterValue", errorOf(c.tryCreate(name, "FifoQueue", "true")))
 	c.failsWith("InvalidAttributeValue", errorOf(c.tryCreate(name, "VisibilityTimeout", "43201")))
 	c.failsWith("InvalidAttributeName", errorOf(c.tryCreate(name, "ContentBasedDeduplication", "true")))
@@ -120,6 +125,19 @@ func TestSQ12_CreatingAQueue(t *testing.T) {
 	assert.Equal(t, *c.create(name, "DelaySeconds", "5", "VisibilityTimeout", "30").url, *q.url)
 	c.failsWith("QueueAlreadyExists", errorOf(c.tryCreate(name, "DelaySeconds", "6")))
 	c.failsWith("InvalidAttributeValue", c.create(name+".fifo", "FifoQueue", "True").set("FifoQueue", "false"))
+}
+
+func TestSQ12_WhiteSpaceAroundTheNameOfAnAttributeIsIgnored(t *testing.T) {
+	c := shared(t).sqs()
+	q := c.standard(" DelaySeconds\t", "5")
+	assert.NilError(t, q.set("\nVisibilityTimeout ", "7"))
+	q.shows("DelaySeconds", "5", "VisibilityTimeout", "7")
+	c.failsWith("InvalidAttributeName", q.set("Delay Seconds", "6"))
+
+	ordered := c.create(c.queue()+".fifo", " FifoQueue ", "true")
+	ordered.shows("FifoQueue", "true")
+	c.failsWith("InvalidParameterValue", errorOf(c.tryCreate(c.queue(), " FifoQueue ", "true")))
+	assert.ErrorContains(t, q.set(" DeduplicationScope ", "queue"), "only when FifoQueue is set")
 }
 
 func TestSQ14_AttributesAndTagsLastAsLongAsTheQueue(t *testing.T) {
@@ -225,8 +243,15 @@ func TestSQ47_WhatIsRefused(t *testing.T) {
 	for _, name := range []string{"Policy", "RedriveAllowPolicy", "KmsMasterKeyId"} {
 		e.failsWith("InvalidAttributeValue", q.set("DelaySeconds", "9", name, "{}"))
 	}
-	assert.ErrorContains(t, q.set("DelaySeconds", "9", "SqsManagedSseEnabled", "true"), "QUEEN_ENCRYPTION_KEY")
+	name := e.queue()
+	for _, err := range []error{
+		q.set("DelaySeconds", "9", "SqsManagedSseEnabled", "true"), errorOf(q.tryCreate(name, "SqsManagedSseEnabled", "True")),
+	} {
+		e.failsWith("InvalidAttributeValue", err)
+		assert.ErrorContains(t, err, "QUEEN_ENCRYPTION_KEY")
+	}
 	q.shows("DelaySeconds", "0", "SqsManagedSseEnabled", "false")
+	e.failsWith("NonExistentQueue", q.at(name).purge())
 }
 
 func TestSQ47_ABrokerWithAKeyEncryptsNewQueues(t *testing.T) {

@@ -169,7 +169,8 @@ type assignment struct {
 func (c *call) assignments(q queue) ([]assignment, error) {
 	all := make([]assignment, len(c.in.attributes))
 	for i, p := range c.in.attributes {
-		a := q.attributeNamed(bytes.TrimSpace(p.name))
+		p.name = bytes.TrimSpace(p.name)
+		a := q.attributeNamed(p.name)
 		var value string
 		var err error
 		switch name := string(p.name); {

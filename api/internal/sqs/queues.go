@@ -93,7 +93,7 @@ func createQueue(c *call) error {
 
 func (c *call) checkNewName(q queue) error {
 	asksFIFO := slices.ContainsFunc(c.in.attributes, func(p pair) bool {
-		return string(p.name) == fifoQueue.name && bytes.EqualFold(p.value, []byte("true"))
+		return string(bytes.TrimSpace(p.name)) == fifoQueue.name && bytes.EqualFold(p.value, []byte("true"))
 	})
 	switch name := c.in.queueName; {
 	case name == nil:
