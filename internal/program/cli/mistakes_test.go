@@ -127,6 +127,19 @@ func TestWhyOffersToDeleteOnlyAGroupThatNeverConsumed(t *testing.T) {
 	}
 }
 
+func TestWhyDoesNotOfferToDeleteTheDefaultGroup(t *testing.T) {
+	var ahead atomic.Int64
+	clock := newClock()
+	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+	s.do("queue configure q -create leaseTime=30")
+	s.refused(exit.Empty, "pop q")
+	s.do("push q 1")
+	ahead.Add(time.Hour.Microseconds())
+	if out := s.do("why q"); !strings.Contains(out, "No worker is polling") || strings.Contains(out, "group delete") {
+		t.Error(out)
+	}
+}
+
 func TestWhyExplainsAFullQueue(t *testing.T) {
 	s := withBacklog(t)
 	s.do("queue configure q maxMessages=2")
