@@ -6,7 +6,9 @@ GOLANGCI ?= $(GO) run github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.
 # Only the race detector needs a C compiler. Turning cgo off everywhere else also lets all
 # other targets share their entries in the build cache.
 export CGO_ENABLED = 0
-RACE = CGO_ENABLED=1
+
+# By default, a program with the race detector sleeps for a second when it exits.
+RACE = CGO_ENABLED=1 GORACE="atexit_sleep_ms=0 $$GORACE"
 
 # The version that a build reports, and the flags that make the build reproducible.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
@@ -45,7 +47,11 @@ CHECK_ONLY = -trimpath -gcflags='all=-N -l -dwarf=false'
 GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
-PACKAGES = $$($(GO) list ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear))$$')
+# They start in this order, so the slowest comes first.
+PACKAGES = $$($(GO) list ./internal/cluster ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear))$$')
+
+# A pattern of package tests that make test leaves out.
+SKIP =
 
 # The tests of test/hostile whose load grows to full size with QUEEND_FAULTS=1.
 FAULTS = ^Test(EmptyPops|OneUnread|IdleQueues|ManyBusy|IdlePartitions|RetentionOfAHot|ABrokerThatStarts|AConsumerAmong|TenTimes)
@@ -124,7 +130,7 @@ run-cluster: build ## start a cluster of three members on this machine, with the
 	./packaging/run-cluster ./bin/queend ./queen-cluster
 
 test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
-	$(PLAIN_BROKER) $(GOTEST) $(PACKAGES)
+	$(PLAIN_BROKER) $(GOTEST) -skip '$(SKIP)' $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
