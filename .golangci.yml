@@ -106,7 +106,7 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/internal/core/engine/*.go"]
           allow: [queend$, queend/log, queend/sched, queend/internal/base/datadir, queend/internal/base/encryption,
-            queend/internal/base/journal, queend/internal/core/state]
+            queend/internal/base/journal, queend/internal/base/objstore$, queend/internal/core/state]
         state-machine-does-no-io:
           list-mode: lax
           files: ["!$test", "${base-path}/internal/core/state/*.go", "${base-path}/index/*.go"]

@@ -7,7 +7,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"queend"
 	"queend/internal/base/datadir"
+	"queend/internal/base/objstore"
 	"queend/internal/core/state"
 	"queend/log"
 )
@@ -81,12 +83,25 @@ type Config struct {
 	TimersMaxOps          int   // QUEEN_TIMERS_MAX_OPS_PER_CALL, 0: 256
 	TimersMaxAttempts     int64 // QUEEN_SWEEPER_MAX_ATTEMPTS, 0: 5
 
+	Objects ObjectConfig // the bucket of the continuous backup
+
 	// Manual starts no goroutines. The caller then calls Tick, Maintain and DrainSpool.
 	Manual bool
 	// StatDisk measures the file system of a directory, in bytes. If nil, statfs is used.
 	StatDisk func(dir string) (used, total uint64, err error)
 	// OnFail is called once if the log fails. The process must then end.
 	OnFail func(error)
+}
+
+// ObjectConfig holds the settings of object storage, which is off without a Store.
+type ObjectConfig struct {
+	Store objstore.Store
+	URL   string // QUEEN_OBJECT_URL, only to be shown
+
+	BackupSeconds int64 // QUEEN_BACKUP_INTERVAL_S, 0: 10
+	BackupDays    int64 // QUEEN_BACKUP_DAYS, 0: 7
+
+	Cluster queend.ID // set by a member for its brokers
 }
 
 // DefaultTxnWindowSeconds is the default of Config.TxnWindowSeconds.
@@ -130,6 +145,8 @@ func (c *Config) fill() {
 	orDefault(&c.TimersMaxPayloadBytes, 1<<20)
 	orDefault(&c.TimersMaxOps, 256)
 	orDefault(&c.TimersMaxAttempts, 5)
+	orDefault(&c.Objects.BackupSeconds, 10)
+	orDefault(&c.Objects.BackupDays, 7)
 	c.HistoryFlushMS = min(c.HistoryFlushMS, state.Hour/state.Millisecond)
 	c.HistoryDays = min(c.HistoryDays, 36500)
 	if c.Log == nil {

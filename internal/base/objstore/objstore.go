@@ -1,0 +1,42 @@
+// Package objstore gives access to the objects below one prefix of a bucket. It keeps them in a directory, and its
+// package s3 on a server with the S3 API.
+package objstore
+
+import (
+	"context"
+	"errors"
+)
+
+// Store holds objects that are written whole. Keys are relative to its prefix, and slashes divide them into folders.
+//
+// Its methods are safe for concurrent use, and each has a deadline of its own besides that of ctx. A write that
+// fails may still take effect, even later. Apart from ErrExists and ErrNotFound, an error says nothing about the
+// object. None wraps io.EOF or io.ErrUnexpectedEOF, which readers take for damage.
+type Store interface {
+	// Put stores an object durably. It replaces one with the same key.
+	Put(ctx context.Context, key string, data []byte) error
+	// Create is Put, but fails with ErrExists if the key is taken. Of concurrent calls, at most one succeeds.
+	// ErrExists may also mean that the call's own first attempt has succeeded.
+	Create(ctx context.Context, key string, data []byte) error
+	// GetRange returns up to length bytes from an offset on. It returns fewer only at the end of the object, and
+	// allocates no more than it returns.
+	GetRange(ctx context.Context, key string, offset, length int64) ([]byte, error)
+	// List passes what is directly in a folder to visit, by ascending name, and only the names above after. The
+	// folder is "" or ends in a slash, and need not exist. An error of visit ends the listing and is returned.
+	List(ctx context.Context, folder, after string, visit func(Entry) error) error
+	// Delete removes an object, if it exists.
+	Delete(ctx context.Context, key string) error
+}
+
+// Entry is an object or a folder in a listing.
+type Entry struct {
+	Name string // without the listed folder; that of a folder ends in a slash
+	Size int64
+}
+
+var (
+	// ErrExists is wrapped by the error of Create for a key that is taken.
+	ErrExists = errors.New("the object exists already")
+	// ErrNotFound is wrapped by the error of GetRange for a key that is not in an existing bucket.
+	ErrNotFound = errors.New("there is no such object")
+)
