@@ -5,13 +5,17 @@ package objstore
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
 )
 
 // Store holds objects that are written whole. Keys are relative to its prefix, and slashes divide them into folders.
 //
 // Its methods are safe for concurrent use, and each has a deadline of its own besides that of ctx. A write that
-// fails may still take effect, even later. Apart from ErrExists and ErrNotFound, an error says nothing about the
-// object. None wraps io.EOF or io.ErrUnexpectedEOF, which readers take for damage.
+// fails may still read its data and take effect, even later. Apart from ErrExists and ErrNotFound, an error says
+// nothing about the object. None wraps io.EOF or io.ErrUnexpectedEOF, which readers take for damage.
 type Store interface {
 	// Put stores an object durably. It replaces one with the same key.
 	Put(ctx context.Context, key string, data []byte) error
@@ -40,3 +44,34 @@ var (
 	// ErrNotFound is wrapped by the error of GetRange for a key that is not in an existing bucket.
 	ErrNotFound = errors.New("there is no such object")
 )
+
+// CheckKey rejects a key that would mean different things to a directory and a server. No part of a key is empty or
+// begins with a dot.
+func CheckKey(key string) error {
+	if !fs.ValidPath(key) || strings.Contains("/"+key, "/.") || strings.Contains(key, `\`) {
+		return fmt.Errorf("%q is not a valid key", key)
+	}
+	return nil
+}
+
+// CheckRange rejects invalid arguments of GetRange.
+func CheckRange(key string, offset, length int64) error {
+	if offset < 0 || length < 0 {
+		return fmt.Errorf("%q has no range of %d bytes at %d", key, length, offset)
+	}
+	return CheckKey(key)
+}
+
+// CheckFolder rejects an invalid folder of List.
+func CheckFolder(folder string) error {
+	if key, ok := strings.CutSuffix(folder, "/"); folder != "" && (!ok || CheckKey(key) != nil) {
+		return fmt.Errorf("%q is not a valid folder", folder)
+	}
+	return nil
+}
+
+// Timeout returns the time after which a call that moves some bytes is given up: about 1.5 minutes for 16 MiB.
+func Timeout(bytes int64) time.Duration {
+	const bytesPerSecond, largestObject = 256 << 10, 1 << 30
+	return time.Duration(30+min(bytes, largestObject)/bytesPerSecond) * time.Second
+}

@@ -1,0 +1,57 @@
+package objstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+)
+
+const probeText = "queend writes this object to test the bucket, and then deletes it.\n"
+
+// Probe checks that a store does all that a backup relies on (OS6). It creates and deletes a key, which nobody else
+// may use meanwhile. Its error names the step that failed and the permission that the step needs.
+func Probe(ctx context.Context, s Store, key string) error {
+	// The object may be there from a first attempt whose response was lost, or from an interrupted probe.
+	if err := s.Create(ctx, key, []byte(probeText)); err != nil && !errors.Is(err, ErrExists) {
+		return fmt.Errorf("creating an object (s3:PutObject): %w", err)
+	}
+	err := probeObject(ctx, s, key)
+	if deleteErr := s.Delete(ctx, key); err == nil && deleteErr != nil {
+		return fmt.Errorf("deleting an object (s3:DeleteObject): %w", deleteErr)
+	}
+	return err
+}
+
+func probeObject(ctx context.Context, s Store, key string) error {
+	if err := s.Create(ctx, key, []byte(probeText)); err == nil {
+		return errors.New("the server ignores conditional writes (If-None-Match), so two brokers could overwrite " +
+			"each other's backups: upgrade it, or use another")
+	} else if !errors.Is(err, ErrExists) {
+		return fmt.Errorf("creating an object that exists (s3:PutObject): %w", err)
+	}
+
+	const offset, length = 7, 6
+	data, err := s.GetRange(ctx, key, offset, length)
+	if err == nil && string(data) != probeText[offset:offset+length] {
+		err = errors.New("other bytes came back than were written")
+	}
+	if err != nil {
+		return fmt.Errorf("reading a part of an object (s3:GetObject): %w", err)
+	}
+
+	found := errors.New("found")
+	folder, name := path.Split(key)
+	err = s.List(ctx, folder, "", func(e Entry) error {
+		if e.Name == name {
+			return found
+		}
+		return nil
+	})
+	if errors.Is(err, found) {
+		return nil
+	} else if err == nil {
+		err = errors.New("an object that was just written is not listed")
+	}
+	return fmt.Errorf("listing objects (s3:ListBucket): %w", err)
+}
