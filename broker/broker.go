@@ -23,6 +23,7 @@ import (
 	"queend/internal/service/lock"
 	"queend/internal/service/produce"
 	"queend/internal/service/query"
+	"queend/internal/service/ship"
 	"queend/internal/service/stream"
 	"queend/internal/service/telemetry"
 	"queend/internal/service/timer"
@@ -52,6 +53,7 @@ type Broker struct {
 	inspect     *inspect.Service
 	admin       *admin.Service
 	telemetry   *telemetry.Service
+	shipper     *ship.Service
 }
 
 // newBroker locks the data directory and connects the parts. It does not read the state.
@@ -86,5 +88,6 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
+	b.shipper = ship.New(e, b.store)
 	return b, nil
 }

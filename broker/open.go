@@ -75,12 +75,15 @@ func (b *Broker) startPlanning() {
 	b.streams.Start()
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
+	b.shipper.Lead()
+	b.admin.WarnOfHold()
 }
 
 // startBackground starts the goroutines that do what Tick, Maintain and DrainSpool do.
 func (b *Broker) startBackground() {
 	b.engine.StartTimers()
 	b.store.Start()
+	b.shipper.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
@@ -105,10 +108,11 @@ func (b *Broker) startBackground() {
 	})
 }
 
-// Close ends the long polls, flushes and writes a checkpoint unless ctx is done, and marks the log
+// Close ends the long polls, ships the log, flushes and writes a checkpoint unless ctx is done, and marks the log
 // as cleanly closed. It returns the log's failure, if any. Later calls fail.
 func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
+	b.shipper.Stop()
 	b.engine.StopBackground()
 	b.losses.Log(true)
 	if err := b.spool.Rotate(); err != nil {
@@ -117,6 +121,7 @@ func (b *Broker) Close(ctx context.Context) error {
 	if ctx.Err() == nil {
 		b.engine.NoteClockStep()
 		b.telemetry.SaveHistory(true)
+		b.shipper.Finish(ctx)
 		if err := b.store.CheckpointNow(false, true); err != nil {
 			b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
 		}
@@ -136,7 +141,7 @@ func (b *Broker) Maintain() error {
 	b.store.DeleteRetiredFiles()
 	b.inspect.RefreshGauges()
 	b.maintainHistory()
-	return err
+	return cmp.Or(err, b.shipper.ShipIfDue(), b.shipper.BaseIfDue())
 }
 
 func (b *Broker) sweep() {

@@ -136,12 +136,12 @@ func (b *boot) visit(g Group) error {
 		kept.body = nil
 		b.unproven = append(b.unproven, kept)
 	}
-	if g.Last <= b.after {
-		return nil
-	}
-	if b.spans != nil {
+	if b.spans != nil && (g.Last > b.after || b.c.ReadableWhole) {
 		segment, _ := parseNumber(filepath.Base(g.File))
 		b.spans.add(g, segment)
+	}
+	if g.Last <= b.after {
+		return nil
 	}
 	for lsn, rec := range g.Records() {
 		if lsn <= b.after {

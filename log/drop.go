@@ -22,12 +22,7 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 			return fmt.Errorf("log: %w", err)
 		}
 	}
-	l.mu.Lock()
-	var old []generationInfo
-	for i := 0; i+1 < len(l.gens) && l.gens[i+1].first-1 <= lsn; i++ {
-		old = append(old, l.gens[i])
-	}
-	l.mu.Unlock()
+	old := l.generationsThrough(lsn)
 	if len(old) == 0 {
 		return nil
 	}
@@ -41,6 +36,23 @@ func (l *Log) DropThrough(lsn queend.LSN) error {
 	}
 	l.dropped = nil
 	return nil
+}
+
+// BytesThrough returns the size of what DropThrough would drop.
+func (l *Log) BytesThrough(lsn queend.LSN) (bytes int64) {
+	for _, g := range l.generationsThrough(lsn) {
+		bytes += g.bytes
+	}
+	return bytes
+}
+
+func (l *Log) generationsThrough(lsn queend.LSN) (old []generationInfo) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := 0; i+1 < len(l.gens) && l.gens[i+1].first-1 <= lsn; i++ {
+		old = append(old, l.gens[i])
+	}
+	return old
 }
 
 // dropOldest durably takes the oldest generation out of the log. The caller holds dropping.

@@ -53,6 +53,8 @@ type Config struct {
 	// Readable enables [Log.ReadFrom]. The log then keeps an index in memory, which takes about a
 	// thousandth of its size.
 	Readable bool
+	// ReadableWhole lets a Readable log also offer the records that Open has found but not replayed.
+	ReadableWhole bool
 
 	// Proven is an LSN that the caller knows was durable. A log that ends before it is damaged.
 	Proven queend.LSN

@@ -21,7 +21,7 @@ const (
 	heldBytes = 4 << 30
 )
 
-// compactIfDue drops the entries that both checkpoint chains cover (CL10), unless another member
+// compactIfDue drops the entries that both checkpoint chains cover (CL10), unless the bucket or another member
 // still needs them. On a full disk it keeps none for one that is absent, has long been behind, or lacks
 // its first snapshot. Nor does it for a full member that only a snapshot can free.
 func (cl *cleaner) compactIfDue() {
@@ -29,7 +29,10 @@ func (cl *cleaner) compactIfDue() {
 		return
 	}
 	log := cl.disk.log
-	index := min(log.IndexThrough(queend.LSN(cl.tenure.stream.droppable.Load())), log.Commit(), cl.applied)
+	droppable := cl.tenure.replica.MayDrop(queend.LSN(cl.tenure.stream.droppable.Load()), func(lsn queend.LSN) int64 {
+		return log.BytesAfter(log.Base().Index) - log.BytesAfter(log.IndexThrough(lsn))
+	})
+	index := min(log.IndexThrough(droppable), log.Commit(), cl.applied)
 	for _, m := range cl.members.Members {
 		p := cl.peers.of(m.ID)
 		away := !cl.peers.reachable(p) || max(p.storing.lag(cl.now()), p.applying.lag(cl.now())) > stallLimit

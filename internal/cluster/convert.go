@@ -11,8 +11,8 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
 	"queend/internal/core/store"
-	"queend/log"
 )
 
 // The first replica of a cluster and every snapshot begin as the directory of a single node.
@@ -20,13 +20,13 @@ import (
 // convert makes a replica of such a directory, and returns the LSN of its state. That is *at, or
 // without it the directory's last LSN.
 func convert(c broker.Config, dir string, at *queend.LSN) (lsn queend.LSN, err error) {
-	c.Dir, c.Log, c.OnFail, c.Rand = dir, nil, nil, nil
+	c.Dir, c.Log, c.OnFail, c.Rand, c.Objects.Store = dir, nil, nil, nil, nil
 	err = broker.ConvertToReplica(c, func(last queend.LSN) broker.ReplicatedLog {
 		lsn = last
 		if at != nil {
 			lsn = *at
 		}
-		s := standingLog{newStream(nil, func() {})}
+		s := new(engine.StandingLog)
 		s.Applied(lsn)
 		return s
 	})
@@ -38,12 +38,6 @@ func conversionBytes(files store.Moment) int64 {
 	const smallFiles = 64 << 10
 	return 2*(files.Bytes-files.SegmentBytes) + smallFiles
 }
-
-// standingLog is the log of a replica that is being made. It has no files, and stays at one LSN.
-type standingLog struct{ *stream }
-
-func (standingLog) Roll()            {}
-func (standingLog) Stats() log.Stats { return log.Stats{} }
 
 // verify reads every byte of such a directory, so that damage on one member does not spread.
 func verify(dir string) (err error) {

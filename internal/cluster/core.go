@@ -100,7 +100,7 @@ func openCore(config Config, h host) (_ *core, err error) {
 		return nil, err
 	}
 	if c.hasState() {
-		if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members); err != nil {
+		if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members, c.identity.Cluster); err != nil {
 			return nil, err
 		}
 	}

@@ -160,7 +160,10 @@ func (n *Node) HandOver(ctx context.Context) {
 
 // Close stops the member. If ctx ends first, it returns while the files are still being closed.
 func (n *Node) Close(ctx context.Context) error {
-	n.core.stop() // first, so that no job is started that spawn would refuse
+	if r := n.core.keeper.leading(); r != nil { // no successor will ship its last records
+		r.FinishShipping(ctx)
+	}
+	n.core.stop() // before cancel, so that no job is started that spawn would refuse
 	n.mu.Lock()
 	n.cancel()
 	n.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"queend"
 	"queend/broker"
 )
 
@@ -46,7 +47,8 @@ type report struct {
 	NotServing string        `json:"notServing,omitempty"` // why it takes no requests
 	Steady     int64         `json:"steady,omitempty"`     // the time of its broker, if that serves
 	QuorumAge  time.Duration `json:"quorumAge,omitempty"`
-	Match      uint64        `json:"match,omitempty"` // the last entry that the receiver has acknowledged
+	Shipped    queend.LSN    `json:"shipped,omitempty"` // see broker.Replica.Shipped
+	Match      uint64        `json:"match,omitempty"`   // the last entry that the receiver has acknowledged
 }
 
 // ownReport describes this member.
@@ -64,6 +66,9 @@ func (c *core) ownReport() report {
 	}
 	if b := c.keeper.serving(); b != nil {
 		r.Steady = b.Clock().Now()
+		if c.config.Broker.Objects.Store != nil {
+			r.Shipped = c.tenure.replica.Shipped()
+		}
 	}
 	if r.Leads {
 		r.NotServing, r.QuorumAge = c.route.Load().Why, c.peers.quorumAge()
@@ -110,6 +115,9 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 		c.peers.compareDigests(from, own.Digest, r.Digest)
 		if r.Leads && r.Term >= c.term && c.guards.remembers(r.Match) && c.peers.caughtUp() {
 			c.guards.cautious = false
+		}
+		if t := c.tenure; t != nil && t.term == 0 && r.Shipped != 0 && r.Term >= c.term {
+			t.replica.SetShipped(r.Shipped)
 		}
 		if r.Leads && own.Applied+readyLag >= r.Stable {
 			c.currentAt = c.now()

@@ -199,7 +199,7 @@ func (c *core) examineSurvivor() (s Survivor, err error) {
 	if c.members, err = membershipAt(c.disk.log, c.lastIndex); err != nil {
 		return s, err
 	}
-	if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members); err != nil {
+	if c.tenure, err = c.keeper.load(c.disk.replica, c.disk.log, c.members, c.identity.Cluster); err != nil {
 		return s, err
 	}
 	s = Survivor{

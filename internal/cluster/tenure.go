@@ -45,9 +45,9 @@ func (t *tenure) adopt(members membership) {
 }
 
 // load opens the broker of a replica directory. It does not use the core's lock.
-func (k *keeper) load(dir string, log *raftlog.Log, members membership) (*tenure, error) {
+func (k *keeper) load(dir string, log *raftlog.Log, members membership, cluster queend.ID) (*tenure, error) {
 	config := k.config.Broker
-	config.Dir, config.SpoolDir = dir, ""
+	config.Dir, config.SpoolDir, config.Objects.Cluster = dir, "", cluster
 	stream := newStream(log, func() { k.do(func() {}) })
 	replica, err := broker.OpenReplica(config, stream, members.idWindow())
 	if err != nil {
@@ -90,9 +90,9 @@ func (k *keeper) advance() {
 }
 
 func (k *keeper) startLoad() {
-	dir, log, members := k.disk.replica, k.disk.log, k.members
+	dir, log, members, cluster := k.disk.replica, k.disk.log, k.members, k.identity.Cluster
 	k.startJob(jobBroker, func() (func(), error) {
-		t, err := k.load(dir, log, members)
+		t, err := k.load(dir, log, members, cluster)
 		if err != nil {
 			return nil, err
 		}
@@ -168,6 +168,16 @@ func (k *keeper) local() *broker.Broker {
 	defer k.mu.Unlock()
 	if t := k.tenure; t != nil && !t.retired() {
 		return t.replica.Broker
+	}
+	return nil
+}
+
+// leading returns the replica that plans, or nil.
+func (k *keeper) leading() *broker.Replica {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if t := k.tenure; t != nil && t.serving && !t.retired() {
+		return t.replica
 	}
 	return nil
 }

@@ -1,7 +1,7 @@
 // Package datadir locks a data directory, checks its format and provides durable file operations.
 // A data directory contains:
 //
-//	LOCK  FORMAT  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
+//	LOCK  FORMAT  OWNER  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
 // FORMAT has the version of the whole layout. The directory of a cluster member has a layout of its

@@ -48,6 +48,7 @@ type Engine struct {
 	Format atomic.Int32
 
 	Jobs      jobTable
+	shipped   atomic.Uint64 // see Shipped
 	disk      diskGate
 	Admission admission
 	rates     rates
@@ -70,6 +71,7 @@ func New(cfg Config) (*Engine, error) {
 		timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
+	e.Jobs.bucket = cfg.Objects.Store != nil
 	e.Admission.lag.allowed = cfg.TailBytes / 2
 	return e, nil
 }

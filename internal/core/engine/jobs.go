@@ -24,13 +24,15 @@ const (
 	JobDedupIndex            // build and compact the dedup index
 	JobOverflow              // read message times to decide what a full queue drops
 	JobTimers                // read the bodies of timers that are due
+	JobBackupLog             // ship the log to the bucket
+	JobBackupBase            // upload bases, and delete what has expired in the bucket
 	jobCount
 )
 
 // jobNames appear in /health and as label values of metrics.
 var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
-	"dedup_index", "overflow", "timers",
+	"dedup_index", "overflow", "timers", "backup_log", "backup_base",
 }
 
 // JobStatus is the state of one kind of background disk work.
@@ -43,6 +45,7 @@ type JobStatus struct {
 // jobTable holds the status of every job. Its lock is never held while another
 // one is taken.
 type jobTable struct {
+	bucket   bool // never changes
 	mu       sync.Mutex
 	failures [jobCount]uint64
 	last     [jobCount]error
@@ -99,11 +102,14 @@ func (t *jobTable) Recall(f JobFailure) {
 	t.last[slices.Index(jobNames[:], f.Job)] = errors.New(f.Error)
 }
 
-// Statuses lists every job, including those that never failed.
+// Statuses lists every job, including those that never failed. Those of the backup exist only with a bucket.
 func (t *jobTable) Statuses() []JobStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := make([]JobStatus, jobCount)
+	if !t.bucket {
+		all = all[:JobBackupLog]
+	}
 	for j := range all {
 		all[j] = JobStatus{Name: jobNames[j], Failures: t.failures[j]}
 		if err := t.last[j]; err != nil {

@@ -146,6 +146,10 @@ func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
 	svc.Tick()
+	held := false
+	if svc.Locked(func() { held = svc.State.Held() }); held {
+		return
+	}
 	svc.expireDeadLetters()
 	var due, idle []*state.Partition
 	var queues []*state.Queue

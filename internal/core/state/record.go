@@ -25,8 +25,10 @@ type Record struct {
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
 
-	head [8]byte // the buffer of Encoder until the first event
+	head [timestampBytes]byte // the buffer of Encoder until the first event
 }
+
+const timestampBytes = 8
 
 // NewRecord starts a record whose events happen at a timestamp.
 func NewRecord(timestamp int64) *Record {
@@ -67,7 +69,7 @@ func (r *Record) AddTotals() {
 }
 
 // Empty reports whether the record has no events.
-func (r *Record) Empty() bool { return len(r.Encoder.Buf) == 8 }
+func (r *Record) Empty() bool { return len(r.Encoder.Buf) == timestampBytes }
 
 // Size returns the encoded size so far.
 func (r *Record) Size() int { return len(r.Encoder.Buf) }
@@ -89,7 +91,7 @@ type TimerSlots struct {
 // DecodeRecord passes the events of a record to visit in order, and returns its timestamp. Slices
 // in an event point into raw, and an event is valid only until visit returns.
 func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
-	return decodeRecord(raw, func(_ byte, ev Event) { visit(ev) })
+	return decodeRecord(raw, func(_ byte, ev Event, _ int) { visit(ev) })
 }
 
 // recordDecoder has the memory for the events of a push, so that decoding one allocates nothing.
@@ -113,7 +115,8 @@ func (d *recordDecoder) event(kind byte) Event {
 	return newEvent(kind)
 }
 
-func decodeRecord(raw []byte, visit func(kind byte, ev Event)) (int64, error) {
+// decodeRecord also passes the position in raw at which each event ends.
+func decodeRecord(raw []byte, visit func(kind byte, ev Event, end int)) (int64, error) {
 	d := recordDecoders.Get().(*recordDecoder)
 	defer func() {
 		*d = recordDecoder{} // the pool must not keep raw in memory
@@ -129,7 +132,7 @@ func decodeRecord(raw []byte, visit func(kind byte, ev Event)) (int64, error) {
 		}
 		ev.decode(&d.Decoder)
 		if d.Err == nil {
-			visit(kind, ev)
+			visit(kind, ev, len(raw)-len(d.Buf))
 		}
 	}
 	return timestamp, d.Err
@@ -164,7 +167,7 @@ func (s *State) ReserveGroup(rec *Record) queend.GroupID {
 // tails point into it.
 func (s *State) ApplyRecord(raw []byte) {
 	timestamp := int64(binary.LittleEndian.Uint64(raw))
-	if _, err := decodeRecord(raw, func(_ byte, ev Event) { ev.apply(s, timestamp) }); err != nil {
+	if _, err := decodeRecord(raw, func(_ byte, ev Event, _ int) { ev.apply(s, timestamp) }); err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
 	s.LastTimestamp = max(s.LastTimestamp, timestamp)
@@ -176,7 +179,7 @@ func (s *State) Replay(raw []byte) error {
 	timestamp, err := RecordTimestamp(raw)
 	var gap error
 	if err == nil {
-		_, err = decodeRecord(raw, func(kind byte, ev Event) {
+		_, err = decodeRecord(raw, func(kind byte, ev Event, _ int) {
 			gap = cmp.Or(gap, s.follows(ev))
 			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(kind, ev))
 			ev.apply(s, timestamp)

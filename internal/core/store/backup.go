@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"queend"
 	"queend/internal/base/datadir"
@@ -24,10 +25,14 @@ import (
 var (
 	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
 	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
+	errBaseYields  = errors.New("the disk is nearly full, so the base has let go of files that can be deleted")
 )
 
-// backupDir holds the copy of the log while a backup is sent.
-const backupDir = "backup.tmp"
+// These directories hold the copy of the log while a backup or a base is sent.
+const (
+	backupDir = "backup.tmp"
+	baseDir   = "base.tmp"
+)
 
 // liveBackup holds the files of one backup.
 type liveBackup struct {
@@ -36,6 +41,7 @@ type liveBackup struct {
 	chain  []*os.File
 	pinned []queend.FileID
 	log    string // the directory with the copy of the log
+	yields bool   // it ends early if it takes space that pushes need
 }
 
 // Backup passes the files of a running broker, as of one record, to a sink. After an error that
@@ -45,19 +51,32 @@ func (s *Store) Backup(ctx context.Context, to BackupSink) error {
 		return errBackupBusy
 	}
 	defer s.backingUp.Unlock()
-	return s.backup(ctx, to, false)
+	return s.newBackup(backupDir).run(ctx, to, false)
 }
 
 // Snapshot is Backup for another member of the cluster. That can also take over the spool, which
 // members keep in the state. It runs beside other snapshots and a backup, so that a slow receiver
 // holds up nobody else.
-func (s *Store) Snapshot(ctx context.Context, to BackupSink) error { return s.backup(ctx, to, true) }
+func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
+	return s.newBackup(backupDir).run(ctx, to, true)
+}
 
-func (s *Store) backup(ctx context.Context, to BackupSink, withSpool bool) error {
-	l := &liveBackup{store: s, log: filepath.Join(s.dir.Path, backupDir)}
+// Base is Snapshot for the continuous backup. It ends early if the disk is nearly full while it keeps a segment
+// file from being deleted (OS13). Only one may run at a time.
+func (s *Store) Base(ctx context.Context, to BackupSink) error {
+	l := s.newBackup(baseDir)
+	l.yields = true
+	return l.run(ctx, to, true)
+}
+
+func (s *Store) newBackup(logDir string) *liveBackup {
 	if s.Replica != nil { // several may run, also one of a retired broker
-		l.log = filepath.Join(l.log, s.NewID().String())
+		logDir = filepath.Join(backupDir, s.NewID().String())
 	}
+	return &liveBackup{store: s, log: filepath.Join(s.dir.Path, logDir)}
+}
+
+func (l *liveBackup) run(ctx context.Context, to BackupSink, withSpool bool) error {
 	defer l.release()
 	if err := l.prepare(ctx, withSpool); err != nil {
 		return err
@@ -158,10 +177,14 @@ func (l *liveBackup) send(to BackupSink) error {
 	if err != nil {
 		return err
 	}
-	for _, id := range l.pinned {
-		if err := addFile(dir.Path, dir.Segment(id), to); err != nil {
+	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
+		if l.yields && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
+			return errBaseYields
+		}
+		if err := addFile(dir.Path, dir.Segment(l.pinned[0]), to); err != nil {
 			return err
 		}
+		files.Unpin(l.pinned[0])
 		l.store.step("backup file")
 	}
 	return nil

@@ -18,14 +18,16 @@ import (
 // checkpoints tracks the checkpoint files. There are at most two chains, the older first. They
 // share no file and the log reaches back to the older one, so recovery survives damage to either.
 type checkpoints struct {
-	chains   []checkpoint.Chain
-	obsolete []string // files of older chains that are still to be deleted, in this order
-	serial   uint64   // the highest number used
-	cutBytes uint64   // how many bytes the log had written at the last checkpoint
-	cutAt    int64    // when the last checkpoint began
-	seenLSN  queend.LSN
-	seenAt   int64 // since when the log has been idle at seenLSN
-	ended    bool  // no further checkpoint may begin; see EndJobs
+	chains         []checkpoint.Chain
+	obsolete       []string // files of older chains that are still to be deleted, in this order
+	serial         uint64   // the highest number used
+	cutBytes       uint64   // how many bytes the log had written at the last checkpoint
+	cutAt          int64    // when the last checkpoint began
+	seenLSN        queend.LSN
+	seenAt         int64      // since when the log has been idle at seenLSN
+	covered        queend.LSN // recovery needs no record through it
+	unshippedBytes int64      // of the log that is kept only for the bucket
+	ended          bool       // no further checkpoint may begin; see EndJobs
 }
 
 // checkpointsMade holds the metrics of checkpoints.
@@ -74,7 +76,7 @@ func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	if n := len(c.chains); n > 0 {
 		base = c.chains[n-1].Files[0].Size
 	}
-	idle = base <= smallBase || st.DiskBytes >= base/4 || now-c.cutAt >= idleInterval
+	idle = base <= smallBase || st.DiskBytes-c.unshippedBytes >= base/4 || now-c.cutAt >= idleInterval
 	return idle, idle
 }
 
@@ -91,6 +93,8 @@ func (s *Store) CheckpointIfDue(now int64) error {
 	defer s.checkpointing.Unlock()
 	if s.Jobs.Failing(engine.JobCleanup) {
 		s.Report(engine.JobCleanup, s.dropChains())
+	} else if s.wal != nil && s.Config.Objects.Store != nil {
+		s.Report(engine.JobCleanup, s.dropLog())
 	}
 	for range 4 {
 		due, idle := s.checkpointDue(now)
@@ -154,7 +158,7 @@ func (s *Store) logTooLong() bool {
 	if !s.DiskIsFull() {
 		most = max(most, LogPerBase*base)
 	}
-	return s.Log.Stats().DiskBytes > most
+	return s.Log.Stats().DiskBytes-s.checkpoints.unshippedBytes > most
 }
 
 // checkpoint writes one checkpoint, and deletes the older ones and the log that it replaces. With
@@ -355,5 +359,6 @@ func (s *Store) dropChains() error {
 			return err
 		}
 	}
-	return s.Log.DropThrough(older.LSN)
+	c.covered = older.LSN
+	return s.dropLog()
 }

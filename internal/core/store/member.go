@@ -58,19 +58,12 @@ func (s *Store) openJournal(r *Recovery, found checkpoint.Found, check func() er
 // member. The engine's Replica must be set, with the LSN that the state is to have. It leaves two
 // checkpoints of all the state, and nothing to replay. After an error or a crash the directory is
 // unusable, so it must be a copy.
-func (s *Store) BecomeMember() (err error) {
-	c, after := s.logConfig(s.dir.Journal()), journal.Position(s.checkpoints.serial)
-	if err := journal.Create(c, after); err != nil {
+func (s *Store) BecomeMember() error {
+	if err := s.createJournal(); err != nil {
 		return err
 	}
-	if s.Replica.Journal, _, err = journal.Open(c, after, s.Replica.Log, nil); err != nil {
+	if err := s.replaceChains(); err != nil {
 		return err
-	}
-	s.Log = s.Replica.Log
-	for range 2 {
-		if err := s.CheckpointNow(true, true); err != nil {
-			return err
-		}
 	}
 	if err := os.RemoveAll(s.dir.WAL()); err != nil {
 		return err
@@ -80,6 +73,27 @@ func (s *Store) BecomeMember() (err error) {
 		return err
 	}
 	return datadir.SyncDir(s.dir.Path)
+}
+
+// createJournal puts the two logs of a member in the place of a single node's, which has been closed.
+func (s *Store) createJournal() (err error) {
+	c, after := s.logConfig(s.dir.Journal()), journal.Position(s.checkpoints.serial)
+	if err := journal.Create(c, after); err != nil {
+		return err
+	}
+	s.Log, s.wal = s.Replica.Log, nil
+	s.Replica.Journal, _, err = journal.Open(c, after, s.Replica.Log, nil)
+	return err
+}
+
+// replaceChains leaves two checkpoints of all the state, and nothing to replay.
+func (s *Store) replaceChains() error {
+	for range 2 {
+		if err := s.CheckpointNow(true, true); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // raiseReplicaFormat brings the FORMAT file of a member's replica up to the records that it has

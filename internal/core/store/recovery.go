@@ -60,6 +60,9 @@ func (s *Store) Recover(check func() error) error {
 	}
 	s.nextFile = r.highestFile
 	s.checkpoints.chains, s.checkpoints.serial = found.Chains, found.Serial
+	if len(found.Chains) > 1 {
+		s.checkpoints.covered = found.Chains[0].LSN()
+	}
 	return s.quarantineOrphans(found)
 }
 
@@ -78,6 +81,7 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	}
 	c := s.logConfig(s.dir.WAL())
 	c.Proven, c.BeforeWrite = proven, s.raiseFormat
+	c.Readable, c.ReadableWhole = s.Config.Objects.Store != nil, true
 	c.OnSpare = func(err error) { s.Report(engine.JobLogSpare, err) }
 	if !s.Config.Manual {
 		c.SparesAhead = sparesAhead
@@ -85,7 +89,7 @@ func (s *Store) openLog(after, proven queend.LSN, replay func(queend.LSN, []byte
 	return s.openChecked(c, check, func(c log.Config) (log.Recovery, error) {
 		l, rec, err := log.Open(c, after, replay)
 		if err == nil {
-			s.Log = l
+			s.Log, s.wal = l, l
 			s.Config.Log.Info("log replayed", "after", after, "last", rec.Last, "records", rec.Records, "clean", rec.Clean, "walWriter", l.Writer().String())
 		}
 		return rec, err

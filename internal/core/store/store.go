@@ -20,6 +20,7 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
+	"queend/log"
 )
 
 // Store owns the segment files and checkpoints of a data directory. Its jobs run on goroutines
@@ -28,6 +29,7 @@ type Store struct {
 	*engine.Engine
 	spool     *spool.Spool
 	dir       *datadir.Dir
+	wal       *log.Log // Log, on a single node
 	Files     *segmentFiles
 	ids       *idCache
 	wake      chan struct{}            // receives when the tails are large enough to flush

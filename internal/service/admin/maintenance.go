@@ -12,6 +12,7 @@ import (
 type MaintenanceStatus struct {
 	Maintenance    bool // pushes go to the spool
 	PopMaintenance bool // pops are empty
+	Held           bool // retention and timers wait, as they do after a restore (OS15)
 	Buffered       int64
 	Healthy        bool  // the last spool write or drain succeeded
 	FailedFiles    int64 // records that could not be drained; a single node keeps each in its own file
@@ -21,7 +22,9 @@ type MaintenanceStatus struct {
 // MaintenanceStatus reads the switches and the spool.
 func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, error) {
 	s := svc.SpoolStatus()
-	svc.Locked(func() { s.Maintenance, s.PopMaintenance = svc.State.Maintenance, svc.State.PopMaintenance })
+	svc.Locked(func() {
+		s.Maintenance, s.PopMaintenance, s.Held = svc.State.Maintenance, svc.State.PopMaintenance, svc.State.Held()
+	})
 	return s, svc.AwaitAll(ctx)
 }
 
@@ -56,6 +59,26 @@ func (svc *Service) SetPopMaintenance(ctx context.Context, on bool) (Maintenance
 	if err != nil {
 		return MaintenanceStatus{}, err
 	}
+	return svc.MaintenanceStatus(ctx)
+}
+
+// WarnOfHold tells the operator of a restored broker what it waits for.
+func (svc *Service) WarnOfHold() {
+	held := false
+	if svc.Locked(func() { held = svc.State.Held() }); held {
+		svc.Config.Log.Warn(`this broker was restored: retention and timers are held until "queend maintenance -release"`)
+	}
+}
+
+// ReleaseHold durably ends the hold of a restored broker, if there is one.
+func (svc *Service) ReleaseHold(ctx context.Context) (MaintenanceStatus, error) {
+	svc.Locked(func() {
+		if svc.State.Held() {
+			rec := svc.Begin()
+			rec.Add(&state.RowGone{Key: state.HoldRow})
+			svc.Commit(rec)
+		}
+	})
 	return svc.MaintenanceStatus(ctx)
 }
 

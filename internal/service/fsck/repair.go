@@ -139,6 +139,9 @@ func (r *Repair) plan(found checkpoint.Found) error {
 		t := &restorePoint{chain: c, highest: known}
 		err := r.rebuild(t)
 		if err == nil {
+			if err := r.planOwner(t); err != nil {
+				return err
+			}
 			r.planCheckpoints(found, t)
 			r.planSegments(t)
 			r.planLog(t)
@@ -224,6 +227,24 @@ func (t *restorePoint) replay(dir string) error {
 	return err
 }
 
+// planOwner ends the timeline of a directory whose history changes, because the bucket has the old one (OS7).
+func (r *Repair) planOwner(t *restorePoint) error {
+	owned, err := datadir.Exists(r.dir.OwnerFile())
+	if owned && !t.keepsLog() {
+		r.step("move OWNER to quarantine, so that the continuous backup begins a new timeline", func() error {
+			return r.dir.MoveToQuarantine(r.dir.OwnerFile())
+		})
+	}
+	return err
+}
+
+// logIsWhole reports whether a start would accept the log, and replay it to t.
+func (t *restorePoint) logIsWhole() bool {
+	return len(t.report.Damages) == 0 && t.report.First <= t.after+1 && t.report.Last == t.last
+}
+
+func (t *restorePoint) keepsLog() bool { return t.logIsWhole() && t.record == nil }
+
 // planCheckpoints quarantines the checkpoints that are unusable or ahead of t.
 func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
 	aside := slices.Clone(found.Bad)
@@ -255,8 +276,7 @@ func (t *restorePoint) dropped() string {
 
 // planLog rewrites the log if startup would reject it or a record must be added.
 func (r *Repair) planLog(t *restorePoint) {
-	whole := len(t.report.Damages) == 0 && t.report.First <= t.after+1 && t.report.Last == t.last
-	if whole && t.record == nil {
+	if t.keepsLog() {
 		return
 	}
 	if t.highest > t.last {
@@ -267,7 +287,7 @@ func (r *Repair) planLog(t *restorePoint) {
 	var more [][]byte
 	what := fmt.Sprintf("cut the log behind record %d", t.last)
 	switch {
-	case whole:
+	case t.logIsWhole():
 		what = "write the log anew"
 	case t.highest <= t.last:
 		what = "write the log anew without damage"

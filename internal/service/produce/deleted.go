@@ -13,9 +13,7 @@ func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
 	_, remembered := svc.State.Rows.Get(key)
 	switch {
 	case q.Options.EncryptionEnabled && svc.mayReturn(q.QueueKey) && svc.RequireFormat(state.FormatKeyed) == nil:
-		rec.Add(&state.RowSet{Row: state.Row{
-			Key: key, Version: svc.State.ReserveVersion(rec), Expires: state.Never, Updated: rec.Timestamp, Value: "true",
-		}})
+		svc.State.SetHiddenRow(rec, key, "true")
 	case remembered:
 		rec.Add(&state.RowGone{Key: key})
 	}

@@ -19,12 +19,13 @@ type Health struct {
 	// Undecryptable counts reads of data that no key decrypts. EncryptionError explains them.
 	EncryptionError string
 	Undecryptable   uint64
+	Held            bool               // retention and timers wait for an operator after a restore (OS15)
 	Jobs            []engine.JobStatus // one per kind of background job
 }
 
 // Degraded reports whether the broker serves requests but needs an operator.
 func (h *Health) Degraded() bool {
-	return h.EncryptionError != "" || slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
+	return h.EncryptionError != "" || h.Held || slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
 }
 
 // Health does not wait for the log.
@@ -34,6 +35,7 @@ func (svc *Service) Health() Health {
 		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Jobs.Statuses(),
 		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(),
 	}
+	svc.Locked(func() { h.Held = svc.State.Held() })
 	if h.Undecryptable = svc.Keys.Undecryptable.Load(); h.Undecryptable > 0 {
 		h.EncryptionError = svc.Keys.KeyError().Error()
 	}

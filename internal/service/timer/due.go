@@ -95,7 +95,7 @@ func (svc *Service) Fire() error {
 
 // heldBack reports whether no timer at all may fire (T19). The caller holds the lock.
 func (svc *Service) heldBack() bool {
-	return svc.State.Maintenance || svc.State.Switches.NoFiring || svc.DiskRefusal() != nil
+	return svc.State.Maintenance || svc.State.Switches.NoFiring || svc.State.Held() || svc.DiskRefusal() != nil
 }
 
 // takeDue returns the timers of a round, by queue and in firing order, the size of their bodies, and

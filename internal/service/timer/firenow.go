@@ -87,6 +87,8 @@ func (svc *Service) checkEarlyFiring(t *stored) error {
 		return errChanged
 	case svc.State.Switches.NoFiring:
 		return engine.Reject(engine.CodeTimersDisabled, "timers_fire_disabled", "an operator has switched the firing of timers off")
+	case svc.State.Held():
+		return engine.Refuse(engine.CodeMaintenance, `no timer fires after a restore until "queend maintenance -release"`)
 	case svc.State.Maintenance:
 		return engine.Refuse(engine.CodeMaintenance, "no timer fires during push maintenance")
 	}

@@ -1,0 +1,42 @@
+package broker
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/service/ship"
+)
+
+// BucketStatus describes the continuous backup.
+type BucketStatus = ship.Status
+
+// BucketStatus waits for neither the log nor the bucket. It may also be called on a follower.
+func (b *Broker) BucketStatus() BucketStatus { return b.shipper.Status() }
+
+// NewTimeline lets a broker that has found a fork upload again, to a timeline of its own (OS10). It refuses with
+// CodeConflict if there is no fork.
+func (b *Broker) NewTimeline(ctx context.Context) (BucketStatus, error) {
+	return b.shipper.NewTimeline(ctx)
+}
+
+// ReleaseHold durably lets retention and timers work again after a restore (OS15). Without a hold it changes nothing.
+func (b *Broker) ReleaseHold(ctx context.Context) (MaintenanceStatus, error) {
+	defer b.timers.Wake()
+	return b.admin.ReleaseHold(ctx)
+}
+
+// Shipped returns the position of the continuous backup, which a leader tells its followers. It may be called at
+// any time.
+func (r *Replica) Shipped() queend.LSN { return r.engine.Shipped() }
+
+// SetShipped gives a follower the leader's value of Shipped. It may be called at any time.
+func (r *Replica) SetShipped(lsn queend.LSN) { r.engine.SetShipped(lsn) }
+
+// MayDrop returns through which record the log may be dropped, given that only the continuous backup may need
+// any through covered (OS11). bytesThrough returns how much a drop would free. It may be called at any time.
+func (r *Replica) MayDrop(covered queend.LSN, bytesThrough func(queend.LSN) int64) queend.LSN {
+	return r.engine.MayDrop(covered, bytesThrough)
+}
+
+// FinishShipping ships the last records of a leader that is about to stop. It may be called at any time.
+func (r *Replica) FinishShipping(ctx context.Context) { r.shipper.Finish(ctx) }

@@ -1,0 +1,198 @@
+package timeline
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/klauspost/compress/zstd"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/base/objstore"
+	"queend/log"
+)
+
+// A log object holds consecutive records. Its numbers are little endian, and each crc is the CRC-32C of the part
+// before it:
+//
+//	| magic | version u16 | Header | crc u32 | zstd(records) | crc u32 |
+//	a record: | length uvarint | bytes |
+//
+// Its key is the LSN after the last record of the previous object, or FirstKey. That is also its first record, unless
+// it begins a period.
+
+const (
+	logFolder   = "log/"
+	logMagic    = "QSHP"
+	crcBytes    = 4
+	headerBytes = len(logMagic) + 2 + (2 + 16 + 5*8) + crcBytes
+
+	// FirstKey is the key of a timeline's first log object.
+	FirstKey queend.LSN = 1
+	// LogBytes is the size of its records at which a log object is full.
+	LogBytes = 16 << 20
+	// maxLogBytes bounds an object and its records. It allows for a largest record in an object that was nearly full.
+	maxLogBytes = 2*LogBytes + log.MaxRecord
+)
+
+// Header describes the records of a log object.
+type Header struct {
+	Format   uint16 // the data format that they need
+	Timeline queend.ID
+	// Since is the first record of a period without a gap. An object continues only a base of the same period.
+	Since               queend.LSN
+	First, Last         queend.LSN
+	FirstTime, LastTime int64 // wall time in microseconds
+}
+
+// LogWriter builds log objects. The zero value is ready.
+type LogWriter struct {
+	records []byte
+	encoder *zstd.Encoder
+}
+
+// Reset begins an object.
+func (w *LogWriter) Reset() {
+	if w.records = w.records[:0]; cap(w.records) > 2*LogBytes {
+		w.records = nil
+	}
+}
+
+// Add appends a record, and reports whether there is room for another.
+func (w *LogWriter) Add(rec []byte) (room bool) {
+	w.records = append(binary.AppendUvarint(w.records, uint64(len(rec))), rec...)
+	return len(w.records) < LogBytes
+}
+
+// Encode returns the object with the records since Reset.
+func (w *LogWriter) Encode(h Header) (data []byte, err error) {
+	if w.encoder == nil {
+		w.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+			zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10))
+		if err != nil {
+			return nil, err
+		}
+	}
+	data = binary.LittleEndian.AppendUint16(append(make([]byte, 0, headerBytes+len(w.records)/4), logMagic...), version)
+	if data, err = binary.Append(data, binary.LittleEndian, h); err != nil {
+		return nil, err
+	}
+	data = w.encoder.EncodeAll(w.records, binary.LittleEndian.AppendUint32(data, checksum(data)))
+	return binary.LittleEndian.AppendUint32(data, checksum(data[headerBytes:])), nil
+}
+
+// Log is a log object whose checksums match.
+type Log struct {
+	Header
+	compressed []byte
+}
+
+// checked returns a part without the crc at its end.
+func checked(part []byte) ([]byte, bool) {
+	end := len(part) - crcBytes
+	if end < 0 || binary.LittleEndian.Uint32(part[end:]) != checksum(part[:end]) {
+		return nil, false
+	}
+	return part[:end], true
+}
+
+func (t Timeline) decodeHeader(data []byte, key queend.LSN) (h Header, err error) {
+	if len(data) < headerBytes || string(data[:len(logMagic)]) != logMagic {
+		return h, fmt.Errorf("%w: this is no log object", ErrDamaged)
+	}
+	fields, ok := checked(data[:headerBytes])
+	if !ok {
+		return h, fmt.Errorf("%w: the checksum of the header does not match", ErrDamaged)
+	}
+	if v := binary.LittleEndian.Uint16(fields[len(logMagic):]); v != version {
+		return h, laterVersion(int(v))
+	}
+	if _, err := binary.Decode(fields[len(logMagic)+2:], binary.LittleEndian, &h); err != nil {
+		return h, err
+	}
+	if h.Timeline != t.ID || h.First != max(key, h.Since) || h.Last < h.First {
+		return h, fmt.Errorf("%w: it has the records %d to %d of timeline %s", ErrDamaged, h.First, h.Last, h.Timeline)
+	}
+	return h, nil
+}
+
+func laterVersion(v int) error {
+	return fmt.Errorf("%w: the object has version %d, this program knows %d", datadir.ErrFormat, v, version)
+}
+
+func (t Timeline) decodeLog(data []byte, key queend.LSN) (l Log, err error) {
+	if l.Header, err = t.decodeHeader(data, key); err != nil {
+		return l, err
+	}
+	var ok bool
+	if l.compressed, ok = checked(data[headerBytes:]); !ok {
+		return l, fmt.Errorf("%w: the checksum of the records does not match", ErrDamaged)
+	}
+	return l, nil
+}
+
+// Records returns the records from First to Last. They share one array.
+func (l *Log) Records() (records [][]byte, err error) {
+	if l.Format > datadir.FormatVersion {
+		return nil, fmt.Errorf("%w: record %d has format %d, this program knows up to %d", datadir.ErrFormat, l.First, l.Format, datadir.FormatVersion)
+	}
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxLogBytes))
+	if err != nil {
+		return nil, err
+	}
+	defer decoder.Close()
+	rest, err := decoder.DecodeAll(l.compressed, nil)
+	for err == nil && len(rest) > 0 {
+		size, n := binary.Uvarint(rest)
+		if n <= 0 || size > uint64(len(rest)-n) {
+			break
+		}
+		records, rest = append(records, rest[n:][:size]), rest[n:][size:]
+	}
+	if err != nil || len(rest) > 0 || len(records) == 0 || queend.LSN(len(records)-1) != l.Last-l.First {
+		return nil, fmt.Errorf("%w: the records %d to %d cannot be decoded", ErrDamaged, l.First, l.Last)
+	}
+	return records, nil
+}
+
+func logName(key queend.LSN) string { return logFolder + padded(uint64(key)) }
+
+// CreateLog stores a log object, or fails with objstore.ErrExists.
+func (t Timeline) CreateLog(ctx context.Context, key queend.LSN, data []byte) error {
+	return t.Store.Create(ctx, t.key(logName(key)), data)
+}
+
+// ReadLog reads a log object.
+func (t Timeline) ReadLog(ctx context.Context, key queend.LSN) (l Log, err error) {
+	err = t.read(ctx, logName(key), maxLogBytes, func(data []byte) (err error) {
+		l, err = t.decodeLog(data, key)
+		return err
+	})
+	return l, err
+}
+
+// ReadHeader reads only the header of a log object.
+func (t Timeline) ReadHeader(ctx context.Context, key queend.LSN) (h Header, err error) {
+	err = t.read(ctx, logName(key), int64(headerBytes), func(data []byte) (err error) {
+		h, err = t.decodeHeader(data, key)
+		return err
+	})
+	return h, err
+}
+
+// LogEntry is a log object in a listing.
+type LogEntry struct {
+	Key  queend.LSN
+	Size int64
+}
+
+// Logs passes the log objects from a key on to visit, until it returns false.
+func (t Timeline) Logs(ctx context.Context, from queend.LSN, visit func(LogEntry) bool) error {
+	return t.list(ctx, logFolder, uint64(from), func(n uint64, e objstore.Entry) bool { return visit(LogEntry{queend.LSN(n), e.Size}) })
+}
+
+// DeleteLog deletes a log object.
+func (t Timeline) DeleteLog(ctx context.Context, key queend.LSN) error {
+	return t.Store.Delete(ctx, t.key(logName(key)))
+}

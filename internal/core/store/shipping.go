@@ -1,0 +1,60 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/log"
+)
+
+// ErrNotInLog means that a record has been dropped from the log, or is damaged there.
+var ErrNotInLog = errors.New("the record is no longer in the log")
+
+// ReadLog passes the durable records in a span to visit, until it returns false. A slice is valid only until then.
+// A single node can do that only if it has a bucket.
+func (s *Store) ReadLog(span log.Span, visit func(lsn queend.LSN, rec []byte) bool) (err error) {
+	if s.Replica == nil {
+		err = s.wal.ReadFrom(span.First, func(lsn queend.LSN, rec []byte) bool { return visit(lsn, rec) && lsn < span.Last })
+	} else {
+		enough := errors.New("enough")
+		err = s.Replica.Log.Read(span.First-1, span.Last, func(lsn queend.LSN, rec []byte) error {
+			if !visit(lsn, rec) {
+				return enough
+			}
+			return nil
+		})
+		if err == enough {
+			return nil
+		}
+	}
+	if errors.Is(err, log.ErrDropped) || errors.Is(err, log.ErrDamaged) || errors.Is(err, datadir.ErrDamaged) {
+		return cmp.Or(s.Log.Err(), fmt.Errorf("%w: %w", ErrNotInLog, err))
+	}
+	return err
+}
+
+// dropLog drops the log that neither recovery nor the bucket needs. On a member, the cluster sees to the second
+// condition. The caller holds s.checkpointing.
+func (s *Store) dropLog() error {
+	c := &s.checkpoints
+	if s.Replica != nil {
+		return s.Log.DropThrough(c.covered)
+	}
+	err := s.Log.DropThrough(s.MayDrop(c.covered, s.wal.BytesThrough))
+	if err == nil {
+		c.unshippedBytes = s.wal.BytesThrough(c.covered)
+	}
+	return err
+}
+
+// Owner returns the id under which this broker writes to a bucket. A copy that was made by a backup, a conversion or
+// a forced recovery has another one.
+func (s *Store) Owner() (queend.ID, error) {
+	if s.Replica != nil {
+		return s.Config.Objects.Cluster, nil
+	}
+	return s.dir.Owner(s.NewID)
+}

@@ -1,0 +1,138 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/base/timeline"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// replay applies the log after a base, and finishes the directory.
+func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, base *timeline.Base) (res Result, err error) {
+	res.AtEnd, err = r.applyLog(ctx, rebuild, base)
+	if res.Time = reached(rebuild); errors.Is(err, timeline.ErrDamaged) || errors.Is(err, errGap) || errors.Is(err, datadir.ErrDamaged) {
+		err = &Unreachable{Cause: err, Last: res.Time}
+	}
+	if err == nil {
+		res.LSN, res.Digest, err = rebuild.Digest(ctx)
+	}
+	if err == nil {
+		if pending, _ := rebuild.State.SpoolPartitions(); pending != nil {
+			res.Spooled = int64(pending.Retained())
+		}
+		hold := state.NewRecord(rebuild.State.LastTimestamp)
+		rebuild.State.SetHiddenRow(hold, state.HoldRow, "true")
+		err = rebuild.Apply(hold.Encoder.Buf)
+	}
+	if err != nil {
+		return Result{}, errors.Join(err, rebuild.Abandon())
+	}
+	return res, rebuild.Finish()
+}
+
+// reached returns the time of the last record that has been applied.
+func reached(rebuild *store.Rebuild) time.Time {
+	return instant(rebuild.State.Clock.Wall(rebuild.State.LastTimestamp))
+}
+
+// applyLog applies the records up to the moment, and reports whether the log has ended before a later one. It follows
+// the objects by their keys, so it notices one that is missing.
+func (r *restorer) applyLog(ctx context.Context, rebuild *store.Rebuild, base *timeline.Base) (atEnd bool, err error) {
+	logs := r.History.logs
+	first, _ := slices.BinarySearchFunc(logs, base.Log, func(e timeline.LogEntry, key queend.LSN) int { return cmp.Compare(e.Key, key) })
+	next := base.Log
+	for read := range r.readAhead(ctx, logs[first:]) {
+		switch last := rebuild.Log.Last(); {
+		case reached(rebuild).Equal(r.To):
+			return false, nil
+		case read.key < next: // left by a writer that has lost a race
+			continue
+		case read.key > last+1:
+			return false, fmt.Errorf("%w: the log object with record %d is missing", timeline.ErrDamaged, last+1)
+		case errors.Is(read.err, timeline.ErrDamaged) && read.followedAt != 0 && read.followedAt <= last+1:
+			continue // the base has all of its records
+		case read.err != nil:
+			return false, read.err
+		case read.log.Since != base.Since:
+			return false, errGap
+		}
+		if done, err := r.applyObject(rebuild, &read.log); done || err != nil {
+			return false, err
+		}
+		next = read.log.Last + 1
+		r.advance(func(p *Progress) { p.Reached = reached(rebuild) })
+	}
+	return true, ctx.Err()
+}
+
+// applyObject applies the new records of an object, and reports whether it has found one after the moment.
+func (r *restorer) applyObject(rebuild *store.Rebuild, object *timeline.Log) (done bool, err error) {
+	if object.Last <= rebuild.Log.Last() {
+		return false, nil
+	}
+	records, err := object.Records()
+	if err != nil {
+		return false, err
+	}
+	for _, rec := range records[rebuild.Log.Last()+1-object.First:] {
+		timestamp, err := state.RecordTimestamp(rec)
+		if err != nil {
+			return false, fmt.Errorf("%w: %w", timeline.ErrDamaged, err)
+		}
+		if !r.To.IsZero() && rebuild.State.Clock.Wall(timestamp) > r.To.UnixMicro() {
+			return true, nil
+		}
+		// Without the copy, one message in a tail would keep the whole object in memory.
+		if err := rebuild.Apply(slices.Clone(rec)); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// readLog is the result of reading a log object.
+type readLog struct {
+	key        queend.LSN
+	followedAt queend.LSN // the next key in the listing, or 0
+	log        timeline.Log
+	err        error
+}
+
+// The limits of the objects that are read at once. Most are small, so their latency would dominate.
+const (
+	aheadObjects = 32
+	aheadBytes   = 16 << 20
+)
+
+// readAhead yields log objects in order, and reads them in batches.
+func (r *restorer) readAhead(ctx context.Context, logs []timeline.LogEntry) iter.Seq[*readLog] {
+	return func(yield func(*readLog) bool) {
+		for len(logs) > 0 {
+			var batch []*readLog
+			var reading sync.WaitGroup
+			for size := int64(0); len(logs) > 0 && len(batch) < aheadObjects && size < aheadBytes; {
+				read := &readLog{key: logs[0].Key}
+				if batch, size, logs = append(batch, read), size+logs[0].Size, logs[1:]; len(logs) > 0 {
+					read.followedAt = logs[0].Key
+				}
+				reading.Go(func() { read.log, read.err = r.timeline.ReadLog(ctx, read.key) })
+			}
+			reading.Wait()
+			for _, read := range batch {
+				if !yield(read) {
+					return
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,225 @@
+package ship
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"queend/internal/base/objstore"
+	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/segment"
+)
+
+// baseJob is the state of the job that uploads bases and deletes what has expired.
+type baseJob struct {
+	retry    retry
+	known    bool          // newest is what the bucket had when this job last looked
+	newest   timeline.Base // its Timeline is always set, and its Number is 0 if there is none
+	logBytes int64         // position.logBytes when newest began
+	prunedAt int64         // a value of Config.Now
+
+	// segments holds the parts of the segment files that this broker has uploaded. These files never change, so
+	// the next base need not read them again.
+	segments map[string][]timeline.Part
+}
+
+const (
+	// minLogBytes is the least log that justifies a base before a day has passed.
+	minLogBytes = 1 << 30
+	pruneEvery  = state.Hour
+)
+
+// BaseIfDue uploads a base if one is due, and now and then deletes what has expired.
+func (svc *Service) BaseIfDue() error {
+	svc.basing.Lock()
+	defer svc.basing.Unlock()
+	p := svc.snapshot().position
+	if p.lastKey == 0 || svc.Jobs.Failing(engine.JobBackupLog) || svc.Config.Now() < svc.base.retry.notBefore {
+		return nil
+	}
+	err := svc.maintainBases(svc.ctx, p)
+	if errors.Is(err, errForked) { // the log's job reports that
+		err = nil
+	}
+	return svc.report(engine.JobBackupBase, &svc.base.retry, err)
+}
+
+func (svc *Service) maintainBases(ctx context.Context, p position) error {
+	j := &svc.base
+	if j.newest.Timeline != p.ID {
+		j.known, j.logBytes = false, 0
+	}
+	// Another writer may have made the base that seems to be due.
+	if !j.known || svc.baseDue(p) {
+		newest, err := newestBase(ctx, p.Timeline)
+		if err != nil {
+			return err
+		}
+		svc.setNewest(newest)
+	}
+	if svc.baseDue(p) {
+		if err := svc.makeBase(ctx); err != nil {
+			return err
+		}
+	} else if j.prunedAt != 0 && svc.Config.Now()-j.prunedAt < pruneEvery {
+		return nil
+	}
+	err := svc.prune(ctx)
+	if j.prunedAt = 0; err == nil {
+		j.prunedAt = svc.Config.Now()
+	}
+	return err
+}
+
+func (svc *Service) setNewest(b timeline.Base) {
+	svc.base.newest, svc.base.known = b, true
+	svc.noteBase(b)
+}
+
+// newestBase returns the manifest with the highest number. Of a damaged one it returns only that number.
+func newestBase(ctx context.Context, t timeline.Timeline) (timeline.Base, error) {
+	numbers, err := t.Bases(ctx)
+	if err != nil || len(numbers) == 0 {
+		return timeline.Base{Timeline: t.ID}, err
+	}
+	number := slices.Max(numbers)
+	b, err := t.ReadBase(ctx, number)
+	if errors.Is(err, timeline.ErrDamaged) {
+		return timeline.Base{Timeline: t.ID, Number: number}, nil
+	}
+	return b, err
+}
+
+// baseDue reports whether the newest base cannot be continued, or a restore from it would be slow (OS12). After the
+// system clock was set back, a restore also needs a new base to find the times that it shows again.
+func (svc *Service) baseDue(p position) bool {
+	newest := &svc.base.newest
+	if newest.Since < p.since {
+		return true
+	}
+	setBack := slices.ContainsFunc(svc.State.Clock.Steps(), func(s state.Step) bool { return s.To < s.From && s.At > newest.Began })
+	long := p.logBytes-svc.base.logBytes > max(newest.Bytes, minLogBytes)
+	return p.nextKey > newest.LSN+1 && (setBack || long || svc.now()-newest.Began >= state.Day)
+}
+
+// makeBase uploads the base that follows the newest one. The manifest comes last, and only when the bucket has
+// accepted the log through its record. A base is therefore always a state of the history in the bucket.
+func (svc *Service) makeBase(ctx context.Context) error {
+	j := &svc.base
+	before, err := svc.shipNow(ctx, true)
+	if err != nil || before.ID != j.newest.Timeline {
+		return err
+	}
+	u := &upload{ctx: ctx, timeline: before.Timeline, known: j.segments, segments: map[string][]timeline.Part{}}
+	u.base = timeline.Base{Timeline: before.ID, Number: j.newest.Number + 1, Began: svc.now(), Since: before.since, Log: before.lastKey}
+	if err := u.findParts(&j.newest); err != nil {
+		return err
+	}
+	if err := svc.store.Base(ctx, u); err != nil {
+		return err
+	}
+	j.segments = u.segments
+	after, err := svc.shipNow(ctx, false)
+	if err != nil {
+		return err
+	}
+	if after.ID != before.ID || after.since != before.since {
+		return errors.New("the log was interrupted while the base was uploaded")
+	}
+	if err := before.CreateBase(ctx, u.base); err != nil {
+		if j.known = false; errors.Is(err, objstore.ErrExists) {
+			return nil
+		}
+		return err
+	}
+	j.logBytes = before.logBytes
+	svc.setNewest(u.base)
+	svc.Config.Log.Info("backup: a base is complete", "number", u.base.Number, "lsn", u.base.LSN, "bytes", u.base.Bytes, "uploaded", u.uploaded)
+	return nil
+}
+
+// upload is the store.BackupSink of one base.
+type upload struct {
+	ctx      context.Context
+	timeline timeline.Timeline
+	base     timeline.Base
+	uploaded int64 // bytes
+
+	parts           map[string]timeline.Part   // those that the base may name, by their sums
+	known, segments map[string][]timeline.Part // baseJob.segments before and after this base
+}
+
+// findParts lists the parts that need no upload: those of the previous base, and those of earlier attempts (OS13).
+func (u *upload) findParts(previous *timeline.Base) error {
+	named := previous.Parts()
+	u.parts = map[string]timeline.Part{}
+	return u.timeline.Parts(u.ctx, func(p timeline.Part, base uint64) bool {
+		if named[p] || base == u.base.Number {
+			u.parts[p.Sum()] = p
+		}
+		return true
+	})
+}
+
+func (u *upload) Begin(m store.Moment) error {
+	u.base.LSN, u.base.Time, u.base.Bytes = m.LSN, m.Time.UnixMicro(), m.Bytes
+	return nil
+}
+
+func (u *upload) Add(name string, size int64, r io.Reader) (err error) {
+	parts := u.known[name]
+	if parts == nil || slices.ContainsFunc(parts, func(p timeline.Part) bool { return u.parts[p.Sum()] != p }) {
+		if parts, err = u.send(name, size, r); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	if isSegment(name) {
+		u.segments[name] = parts
+	}
+	u.base.Files = append(u.base.Files, timeline.File{Name: name, Parts: parts})
+	return nil
+}
+
+// send uploads the parts of a file that the bucket lacks. It verifies a segment file first, because otherwise the
+// bases with a sound copy would expire in favour of ones that cannot be restored.
+func (u *upload) send(name string, size int64, r io.Reader) (parts []timeline.Part, err error) {
+	file, unverified := r.(io.ReaderAt)
+	unverified = unverified && isSegment(name)
+	for left := size; left > 0; left -= timeline.PartBytes {
+		data := make([]byte, min(left, timeline.PartBytes)) // an upload that has failed may still read the last one
+		if _, err := io.ReadFull(r, data); err != nil || u.ctx.Err() != nil {
+			return nil, errors.Join(err, u.ctx.Err())
+		}
+		sum := timeline.Sum(data)
+		if u.parts[sum] == "" {
+			if unverified {
+				if err := verifySegment(file, size); err != nil {
+					return nil, err
+				}
+			}
+			part, err := u.timeline.PutPart(u.ctx, u.base.Number, sum, data)
+			if err != nil {
+				return nil, err
+			}
+			unverified, u.parts[sum], u.uploaded = false, part, u.uploaded+int64(len(data))
+		}
+		parts = append(parts, u.parts[sum])
+	}
+	return parts, nil
+}
+
+func isSegment(name string) bool { return strings.HasPrefix(name, "segments/") }
+
+func verifySegment(file io.ReaderAt, size int64) error {
+	r, err := segment.NewReader(file, size)
+	if err != nil {
+		return err
+	}
+	return r.Verify()
+}

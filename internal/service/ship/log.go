@@ -1,0 +1,205 @@
+package ship
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"queend"
+	"queend/internal/base/objstore"
+	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/log"
+)
+
+// logJob is the state of the job that ships the log.
+type logJob struct {
+	retry    retry
+	probeKey string
+	probed   bool
+	owner    queend.ID // zero until it is needed
+	position position  // has no ID before the first join
+	writer   timeline.LogWriter
+
+	// Config.Now, and the bytes that the log had written, when the last shipment began. 0 makes the next one due.
+	began    int64
+	logBytes uint64
+}
+
+// ShipIfDue ships the new records once per interval, and whenever they fill an object (OS8).
+func (svc *Service) ShipIfDue() error {
+	if !svc.enabled() {
+		return nil
+	}
+	return svc.withLogJob(svc.ctx, func() error {
+		j, now := &svc.log, svc.Config.Now()
+		switch {
+		case now < j.retry.notBefore:
+			return nil
+		case !svc.Plans():
+			return svc.report(engine.JobBackupLog, &j.retry, svc.probe(svc.ctx))
+		case j.retry.pause > 0 || j.position.ID.IsZero() || j.began == 0:
+		case svc.caughtUp():
+			return nil
+		case now-j.began < svc.Config.Objects.BackupSeconds*state.Second && svc.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
+			return nil
+		}
+		return svc.report(engine.JobBackupLog, &j.retry, svc.ship(svc.ctx, false))
+	})
+}
+
+func (svc *Service) withLogJob(ctx context.Context, work func() error) error {
+	select {
+	case svc.shipping <- struct{}{}:
+		defer func() { <-svc.shipping }()
+		return work()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// caughtUp reports whether the bucket has every record, and then notes that the backup reaches the present.
+func (svc *Service) caughtUp() bool {
+	now := svc.wallNow()
+	if svc.Log.Last() >= svc.log.position.nextKey {
+		return false
+	}
+	svc.noteReached(now)
+	return true
+}
+
+// shipNow is ship for a caller outside the log's job. It returns the position afterwards.
+func (svc *Service) shipNow(ctx context.Context, look bool) (p position, err error) {
+	err = svc.withLogJob(ctx, func() error {
+		defer func() { p = svc.log.position }()
+		return svc.ship(ctx, look)
+	})
+	return p, err
+}
+
+// ship uploads all records so far. With look, it first lists what other writers have added, which otherwise shows
+// only when an upload finds its key taken.
+func (svc *Service) ship(ctx context.Context, look bool) error {
+	j := &svc.log
+	j.began, j.logBytes = svc.Config.Now(), svc.Log.Stats().Bytes
+	if err := svc.probe(ctx); err != nil {
+		return err
+	}
+	if err := svc.ownTimeline(); err != nil {
+		return err
+	}
+	to, err := svc.target(ctx)
+	for ; err == nil; to, err = svc.retarget(ctx, to) {
+		p := &j.position
+		switch {
+		case p.ID != to.Timeline:
+			err, look = svc.join(ctx, to.row), false
+		case look:
+			err, look = svc.catchUp(ctx, p), false
+		case p.nextKey <= to.last:
+			err = svc.shipObject(ctx, p, to)
+		default:
+			svc.noteReached(to.wall)
+			return nil
+		}
+		if err != nil {
+			break
+		}
+		svc.notePosition(*p)
+	}
+	return err
+}
+
+// ownTimeline begins a timeline unless the row names one of this directory or cluster (OS7).
+func (svc *Service) ownTimeline() error {
+	if !svc.log.owner.IsZero() {
+		return nil
+	}
+	owner, err := svc.store.Owner()
+	if err != nil {
+		return err
+	}
+	if _, err := svc.beginTimeline(owner, func(r row) bool { return r.Timeline.IsZero() || r.Owner != owner }); err != nil {
+		return err
+	}
+	svc.log.owner = owner
+	return nil
+}
+
+// target is what a shipment must bring into the bucket.
+type target struct {
+	row
+	last queend.LSN // it is synced, so no crash can give the log another record with this number
+	wall int64      // the wall time at which that was the last record
+}
+
+func (svc *Service) target(ctx context.Context) (to target, err error) {
+	svc.Locked(func() {
+		to.last, to.wall = svc.Log.Last(), svc.WallNow()
+		if to.row, err = svc.readRow(); to.Forked {
+			svc.SetShipped(engine.NothingToShip)
+		}
+	})
+	if err = cmp.Or(err, svc.Log.Wait(ctx, to.last)); err == nil {
+		err = svc.AwaitSynced(to.last)
+	}
+	if err == nil && to.Forked {
+		err = errForked
+	}
+	return to, err
+}
+
+// retarget keeps a target unless the row has changed. Under steady load a shipment would otherwise never end.
+func (svc *Service) retarget(ctx context.Context, to target) (target, error) {
+	var r row
+	var err error
+	if svc.Locked(func() { r, err = svc.readRow() }); err != nil || r == to.row {
+		return to, err
+	}
+	return svc.target(ctx)
+}
+
+// shipObject uploads the next object, or moves the position past that of another writer.
+func (svc *Service) shipObject(ctx context.Context, p *position, to target) error {
+	h, data, err := svc.encode(timeline.Header{Timeline: p.ID, Since: to.Since, First: max(p.nextKey, to.Since)}, to.last)
+	if errors.Is(err, store.ErrNotInLog) {
+		return svc.noteGap(fmt.Errorf("record %d: %w", h.First, err))
+	} else if err != nil {
+		return err
+	}
+	switch err := p.CreateLog(ctx, p.nextKey, data); {
+	case errors.Is(err, objstore.ErrExists):
+		return svc.continueAfter(ctx, p, p.nextKey)
+	case err != nil:
+		return err
+	}
+	p.since, p.lastKey, p.nextKey, p.logBytes = h.Since, p.nextKey, h.Last+1, p.logBytes+int64(len(data))
+	svc.noteReached(h.LastTime)
+	return nil
+}
+
+// encode returns an object with as many records from h.First through last as fit, and its complete header.
+func (svc *Service) encode(h timeline.Header, last queend.LSN) (_ timeline.Header, data []byte, err error) {
+	w := &svc.log.writer
+	defer w.Reset()
+	var invalid error
+	var first, latest int64
+	err = svc.store.ReadLog(log.Span{First: h.First, Last: last}, func(lsn queend.LSN, raw []byte) bool {
+		rec, format, err := state.WithoutLocal(raw)
+		if err == nil {
+			latest, err = state.RecordTimestamp(rec)
+		}
+		first, invalid = cmp.Or(first, latest), err
+		h.Last, h.Format = lsn, max(h.Format, uint16(format))
+		return err == nil && w.Add(rec)
+	})
+	if err = cmp.Or(err, invalid); err != nil {
+		return h, nil, err
+	}
+	h.FirstTime, h.LastTime = svc.State.Clock.Wall(first), svc.State.Clock.Wall(latest)
+	data, err = w.Encode(h)
+	return h, data, err
+}

@@ -1,0 +1,122 @@
+package ship
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// row is the value of state.TimelineRow: what every leader must know of the backup.
+type row struct {
+	Timeline queend.ID `json:"timeline"`
+	Owner    queend.ID `json:"owner"` // see store.Store.Owner
+	// Since is the record with which the timeline began, or began again after a gap.
+	Since  queend.LSN `json:"since"`
+	GapAt  int64      `json:"gapAt,omitempty"` // the steady time of the last gap
+	Forked bool       `json:"forked,omitempty"`
+}
+
+var errForked = errors.New(`the bucket has records that this broker has not made, so a copy of its data runs elsewhere, or ran after the copy was made; ` +
+	`nothing is uploaded or deleted until "queend bucket new-timeline" (OS10)`)
+
+// readRow returns the zero value if there is no timeline yet. The caller holds the lock.
+func (svc *Service) readRow() (r row, err error) {
+	if stored, found := svc.State.Rows.Get(state.TimelineRow); found {
+		err = json.Unmarshal([]byte(stored.Value), &r)
+	}
+	return r, err
+}
+
+// changeRow commits the row as change leaves it, unless that returns false. change gets the LSN and the
+// timestamp of the record.
+func (svc *Service) changeRow(change func(r *row, lsn queend.LSN, now int64) bool) error {
+	err := svc.RequireFormat(state.FormatKeyed)
+	if err != nil {
+		return err
+	}
+	svc.Locked(func() {
+		var r row
+		var value []byte
+		rec := svc.Begin()
+		if r, err = svc.readRow(); err != nil || !change(&r, svc.Log.Last()+1, rec.Timestamp) {
+			return
+		}
+		if value, err = json.Marshal(r); err == nil {
+			svc.State.SetHiddenRow(rec, state.TimelineRow, string(value))
+			svc.Commit(rec)
+		}
+	})
+	return err
+}
+
+// beginTimeline begins a new timeline if the present row meets a condition.
+func (svc *Service) beginTimeline(owner queend.ID, when func(row) bool) (begun bool, err error) {
+	var id queend.ID
+	err = svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
+		if begun = when(*r); begun {
+			id = svc.MintID(now)
+			*r = row{Timeline: id, Owner: owner, Since: lsn}
+			svc.SetShipped(lsn - 1)
+		}
+		return begun
+	})
+	if begun && err == nil {
+		svc.Config.Log.Info("backup: a new timeline begins", "bucket", svc.Config.Objects.URL, "timeline", id.String())
+	}
+	return begun, err
+}
+
+// NewTimeline lets a broker that has found a fork upload again. It leaves the old timeline to the other writer.
+func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
+	if !svc.enabled() {
+		return Status{}, engine.Refuse(engine.CodeConflict, "this broker has no bucket: QUEEN_OBJECT_URL is not set")
+	}
+	owner, err := svc.store.Owner()
+	if err != nil {
+		return Status{}, err
+	}
+	begun, err := svc.beginTimeline(owner, func(r row) bool { return r.Forked })
+	if err == nil {
+		err = svc.AwaitAll(ctx)
+	}
+	if err != nil {
+		return Status{}, err
+	}
+	if !begun {
+		return Status{}, engine.Refuse(engine.CodeConflict, "this broker has found no fork, so it keeps its timeline")
+	}
+	err = svc.withLogJob(ctx, func() error {
+		svc.log.began = 0
+		return svc.report(engine.JobBackupLog, &svc.log.retry, nil)
+	})
+	return svc.Status(), err
+}
+
+// noteFork stops all uploads and deletions for good. It must be durable, because the records that prove it will be
+// dropped.
+func (svc *Service) noteFork() error {
+	err := svc.changeRow(func(r *row, _ queend.LSN, _ int64) bool {
+		r.Forked = true
+		return true
+	})
+	return errors.Join(errForked, err)
+}
+
+// noteGap begins a new period, which a new base will make restorable (OS11).
+func (svc *Service) noteGap(why error) error {
+	svc.Config.Log.Error("backup: the log in the bucket has a gap; later moments can be restored once a new base is complete", "cause", why)
+	err := svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
+		r.Since, r.GapAt = lsn, now
+		svc.SetShipped(lsn - 1)
+		return true
+	})
+	if err != nil {
+		return fmt.Errorf("noting a gap: %w", err)
+	}
+	return nil
+}

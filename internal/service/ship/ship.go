@@ -1,0 +1,115 @@
+// Package ship keeps the continuous backup in a bucket (OS8 to OS16). One job uploads the log (log.go). Another
+// uploads a base now and then (base.go), and deletes what has expired (prune.go). No request waits for either.
+//
+// More than one writer may be at work: a leader that does not know yet that it is deposed, or a broker that was
+// started from a copy of the directory. The bucket decides between them, because each creates the next log object
+// only if its key is free. The loser compares that object with its own records (position.go).
+package ship
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"queend/internal/base/objstore"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// Service runs the two jobs. In a cluster, only the leader uploads.
+type Service struct {
+	*engine.Engine
+	store  *store.Store
+	bucket *countingStore
+
+	ctx  context.Context // ends the requests of the jobs
+	Stop context.CancelFunc
+
+	shipping chan struct{} // is full while log is in use; a caller can give up waiting for it
+	log      logJob
+
+	basing sync.Mutex // guards base
+	base   baseJob
+
+	mu       sync.Mutex // is never held while another lock is taken
+	progress progress
+}
+
+// New returns a Service. Without a bucket it does nothing.
+func New(e *engine.Engine, st *store.Store) *Service {
+	svc := &Service{Engine: e, store: st, bucket: &countingStore{Store: e.Config.Objects.Store}, shipping: make(chan struct{}, 1)}
+	svc.ctx, svc.Stop = context.WithCancel(context.Background())
+	svc.log.retry = retry{first: state.Second, longest: 30 * state.Second}
+	svc.base.retry = retry{first: 5 * state.Second, longest: 5 * state.Minute}
+	return svc
+}
+
+func (svc *Service) enabled() bool { return svc.bucket.Store != nil }
+
+// tick is how often the jobs look whether they are due.
+const tick = 250 * time.Millisecond
+
+// Start starts the jobs.
+func (svc *Service) Start() {
+	if svc.enabled() {
+		svc.Every(tick, nil, svc.ShipIfDue)
+		svc.Every(tick, nil, svc.BaseIfDue)
+	}
+}
+
+// Lead notes that this broker begins to plan, and with that to ship.
+func (svc *Service) Lead() {
+	now := svc.wallNow()
+	svc.update(func(p *progress) { p.started = now })
+}
+
+// lastShipment bounds Finish, so that a bucket that hangs leaves time for the rest of a shutdown.
+const lastShipment = 1500 * time.Millisecond
+
+// Finish ships the rest of the log, before the broker closes.
+func (svc *Service) Finish(ctx context.Context) {
+	if !svc.enabled() || !svc.Plans() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastShipment)
+	defer cancel()
+	if _, err := svc.shipNow(ctx, false); err != nil && !errors.Is(err, engine.ErrRetired) {
+		svc.Config.Log.Warn("backup: the last records are not in the bucket; they are shipped after the next start", "error", err)
+	}
+}
+
+// probe checks once that the bucket works, and that it refuses to create a key twice (OS6). Followers do that too,
+// so that a wrong setting shows before they lead.
+func (svc *Service) probe(ctx context.Context) error {
+	if svc.log.probed {
+		return nil
+	}
+	if svc.log.probeKey == "" { // the same for every attempt, so that failed ones leave one object at most
+		svc.log.probeKey = "probe/" + svc.NewID().String()
+	}
+	err := objstore.Probe(ctx, svc.bucket, svc.log.probeKey)
+	svc.log.probed = err == nil
+	return err
+}
+
+// retry spaces the attempts of a job that fails, with growing pauses.
+type retry struct {
+	first, longest int64
+	pause          int64 // 0 after a success
+	notBefore      int64 // a value of Config.Now
+}
+
+// report records the outcome of an attempt, and returns it.
+func (svc *Service) report(job engine.Job, r *retry, err error) error {
+	if err != nil && svc.ctx.Err() != nil {
+		err = engine.ErrStopped
+	}
+	svc.Report(job, err)
+	if r.pause = min(max(2*r.pause, r.first), r.longest); err == nil {
+		r.pause = 0
+	}
+	r.notBefore = svc.Config.Now() + r.pause
+	return err
+}

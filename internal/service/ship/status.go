@@ -1,0 +1,107 @@
+package ship
+
+import (
+	"cmp"
+
+	"queend"
+	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
+)
+
+// Status describes the continuous backup (OS34). Its times are wall times in microseconds, and 0 means none.
+type Status struct {
+	URL      string // empty without a bucket; the other fields are then zero
+	Error    string // why the last attempt has failed, if it has
+	Requests []RequestCount
+
+	Timeline queend.ID // zero until one has begun
+	GapAt    int64     // when records were last lost before they were shipped
+	Forked   bool      // another broker writes to the timeline, so this one has stopped
+
+	// Ships is false on a follower, which has none of the following.
+	Ships     bool
+	Reaches   int64 // every write that was acknowledged before this can be restored; 0 until there is a base
+	Lag       int64 // the age of the oldest record that has not been shipped, in microseconds
+	BaseAt    int64 // when the newest base was made
+	BaseBytes int64
+}
+
+// progress is what the jobs tell each other and Status.
+type progress struct {
+	position position
+	base     timeline.Base // the newest, without its files
+	reached  int64         // the wall time before which all records are in the bucket, or 0
+	started  int64         // the wall time from which the lag counts until that is known
+}
+
+func (svc *Service) update(change func(*progress)) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	change(&svc.progress)
+}
+
+func (svc *Service) snapshot() (p progress) {
+	svc.update(func(now *progress) { p = *now })
+	return p
+}
+
+func (svc *Service) noteReached(wall int64) { svc.update(func(p *progress) { p.reached = wall }) }
+
+func (svc *Service) noteBase(b timeline.Base) {
+	b.Files = nil
+	svc.update(func(p *progress) { p.base = b })
+}
+
+// notePosition publishes a position, and lets the log before it be dropped.
+func (svc *Service) notePosition(at position) {
+	svc.update(func(p *progress) { p.position = at })
+	svc.Locked(func() {
+		if r, err := svc.readRow(); err == nil && r.Timeline == at.ID {
+			svc.SetShipped(max(at.nextKey, r.Since) - 1)
+		}
+	})
+}
+
+func (svc *Service) now() (steady int64) {
+	svc.Locked(func() { steady = svc.Now() })
+	return steady
+}
+
+func (svc *Service) wallNow() (wall int64) {
+	svc.Locked(func() { wall = svc.WallNow() })
+	return wall
+}
+
+// Status waits for neither the log nor the bucket.
+func (svc *Service) Status() Status {
+	if !svc.enabled() {
+		return Status{}
+	}
+	jobs := svc.Jobs.Statuses()
+	s := Status{
+		URL: svc.Config.Objects.URL, Requests: svc.bucket.counts(), Ships: svc.Plans(),
+		Error: cmp.Or(jobs[engine.JobBackupLog].Error, jobs[engine.JobBackupBase].Error),
+	}
+	var r row
+	var now int64
+	svc.Locked(func() {
+		r, _ = svc.readRow() //nolint:errcheck // the log's job reports it
+		now = svc.WallNow()
+	})
+	s.Timeline, s.GapAt, s.Forked = r.Timeline, svc.State.Clock.Wall(r.GapAt), r.Forked
+	if !s.Ships {
+		return s
+	}
+	p := svc.snapshot()
+	if p.position.ID == r.Timeline && svc.Log.Durable() < p.position.nextKey {
+		p.reached = now
+	}
+	s.Lag = max(now-cmp.Or(p.reached, p.started, now), 0)
+	if p.base.Timeline == r.Timeline && p.base.LSN != 0 {
+		s.BaseAt, s.BaseBytes = svc.State.Clock.Wall(p.base.Began), p.base.Bytes
+		if p.base.Since == r.Since {
+			s.Reaches = p.reached
+		}
+	}
+	return s
+}
