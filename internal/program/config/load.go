@@ -1,6 +1,6 @@
 // Package config turns environment variables into the configuration of a broker.
 //
-// Each variable is one entry in a table (settings.go, keyed.go, cluster.go and
+// Each variable is one entry in a table (settings.go, keyed.go, bucket.go, cluster.go and
 // jwt.go) that drives parsing, the help, the manual page and docs/reference/configuration.md. To
 // add a setting, add an entry there and run the tests of internal/program/cli and docs with -update.
 //
@@ -47,6 +47,7 @@ type Config struct {
 	Fsync         string
 	JWT           JWT
 	member        memberSettings
+	backupDays    string
 	MemoryBytes   int64    // memory limit of the cgroup; 0 if there is none
 	Notices       []string // warnings about settings that were ignored or replaced
 	Values        []Value  // the value of each setting, in the order of Settings
@@ -78,7 +79,10 @@ func Parse(environ []string) (*Config, error) {
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
 	}
-	return c, c.resolve()
+	if err := c.resolve(); err != nil {
+		return c, err
+	}
+	return c, c.resolveBucket(env)
 }
 
 // read stores one setting in c.

@@ -15,11 +15,12 @@ import (
 // under the newer one.
 var perMember = []string{
 	"PORT", "QUEEN_BIND_ADDR", "QUEEN_RAFT_LISTEN", "QUEEN_RAFT_TOKEN", "QUEEN_WAL_WRITER", "LOG_LEVEL", "QUEEN_LOG_JSON",
-	"POP_DEFAULT_TIMEOUT_MS",
+	"POP_DEFAULT_TIMEOUT_MS", "QUEEN_OBJECT_USE_ROLE",
 }
 
 func (s *Setting) isShared() bool {
-	return !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
+	hasEffect := !strings.HasPrefix(s.Effect, "ignored:")
+	return hasEffect && !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
 }
 
 // shared returns what a member compares with the others.
@@ -29,6 +30,8 @@ func (c *Config) shared() cluster.Settings {
 		text := v.Text
 		if v.Name == "DEFAULT_SUBSCRIPTION_MODE" {
 			text = c.Broker.DefaultMode
+		} else if v.Name == "QUEEN_OBJECT_URL" || v.Name == "QUEEN_OBJECT_ENDPOINT" {
+			text = strings.TrimSuffix(text, "/")
 		} else if !v.Secret {
 			text = canonical(text)
 		}
