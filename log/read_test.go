@@ -138,3 +138,28 @@ func TestReadFromNeedsAReadableLog(t *testing.T) {
 		t.Fatal("no error")
 	}
 }
+
+func TestReadableWholeOffersTheRecordsBeforeTheReplay(t *testing.T) {
+	d := readableDisk(t)
+	l, _ := d.open(t)
+	add(t, l, 3)
+	l.Roll()
+	add(t, l, 3)
+	must(t, l.Close())
+	for _, d.c.ReadableWhole = range []bool{false, true} {
+		l, _, err := Open(d.c, 6, nil)
+		must(t, err)
+		if err := readOne(l, 1); errors.Is(err, ErrDropped) == d.c.ReadableWhole {
+			t.Fatalf("with ReadableWhole %v: %v", d.c.ReadableWhole, err)
+		}
+		if d.c.ReadableWhole {
+			readsFrom(t, l, 1)
+			left := l.Stats().DiskBytes - l.BytesThrough(4)
+			must(t, l.DropThrough(4))
+			if got := l.Stats().DiskBytes; got != left || !errors.Is(readOne(l, 3), ErrDropped) {
+				t.Fatalf("%d bytes are left, want %d", got, left)
+			}
+		}
+		must(t, l.Close())
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"gotest.tools/v3/assert"
 	"gotest.tools/v3/golden"
 
 	"queend"
@@ -184,4 +185,22 @@ func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAShippedRecordHasEveryEventButTheLocalOnes(t *testing.T) {
+	whole, shipped := NewRecord(7), NewRecord(7)
+	for _, ev := range exampleEvents() {
+		switch whole.Add(ev); ev.(type) {
+		case *FileNew, *FileRuns, *FileGone, *IDsGone, *SpoolDrained:
+		default:
+			shipped.Add(ev)
+		}
+		for _, rec := range []*Record{whole, shipped} {
+			got, format, err := WithoutLocal(rec.Encoder.Buf)
+			assert.NilError(t, err)
+			assert.DeepEqual(t, got, shipped.Encoder.Buf)
+			assert.Equal(t, format, shipped.Format)
+		}
+	}
+	assert.Assert(t, shipped.Size() < whole.Size())
 }
