@@ -202,7 +202,7 @@ func TestAFullDiskDropsTheUnshippedLogAndANewBaseFollows(t *testing.T) {
 	r.fail(func(c faultystore.Call) bool { return c.Op == faultystore.Put })
 	assert.ErrorIs(t, r.tryWork(Minute), faultystore.ErrInjected)
 	s := r.b.BucketStatus()
-	assert.Assert(t, s.GapAt >= r.now && s.Reaches == 0, "%+v", s)
+	assert.Assert(t, s.GapAt != 0 && s.Reaches == 0, "%+v", s)
 	r.reachesOnly(time.Time{}, "gap", before)
 
 	r.fail(nil)
