@@ -315,7 +315,7 @@ deps-bench: ## install Redis, PostgreSQL and BullMQ, which bench compares queend
 bench-tool: ## build bin/bench, the benchmark program
 	$(GO) build -C bench -o ../bin/bench .
 
-bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md except the soak test; results go to bench-report
+bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md except the soak test and the restore; results go to bench-report
 	./bin/bench run -out bench-report -limit 1h
 
 bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some

@@ -136,6 +136,12 @@ func TestRowsOfTheSQSAPI(t *testing.T) {
 	}
 }
 
+func TestRowsOfTheContinuousBackup(t *testing.T) {
+	if out := bench(t, "run", "-quick", "-rows", "38b,39"); !strings.Contains(out, "| queend-bucket |") || !strings.Contains(out, "| restore s |") {
+		t.Errorf("want a broker with a bucket, and a restore:\n%s", out)
+	}
+}
+
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
 	if err != nil {

@@ -39,6 +39,7 @@ type Shape struct {
 	Keys        bool     `json:"keys,omitempty"`            // each message is written to the key-value store, under a key of its own
 	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
 	TLS         bool     `json:"tls,omitempty"`
+	Bucket      bool     `json:"bucket,omitempty"` // the broker keeps a continuous backup in a directory beside its data
 
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 

@@ -61,8 +61,8 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("pools, policy and options do not apply to %s", name)
 	case (s.Jobs || s.Policy != nil || s.Options != nil) && !strings.HasPrefix(name, "queend"):
 		return fmt.Errorf("jobs, policy and options do not apply to %s", name)
-	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS || s.Keys || s.DelayMS > 0:
-		return fmt.Errorf("groups, sdk, tokens, tls, keys and delay_ms do not apply to %s", name)
+	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS || s.Keys || s.DelayMS > 0 || s.Bucket:
+		return fmt.Errorf("groups, sdk, tokens, tls, keys, delay_ms and bucket do not apply to %s", name)
 	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:
 		return nil
 	}

@@ -51,6 +51,13 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.Bucket {
+		url, err := makeBucket(dir)
+		if err != nil {
+			return nil, err
+		}
+		access.env = append(access.env, "QUEEN_OBJECT_URL="+url)
+	}
 	p, err := process.NewBroker(w.Binary, dir, append(access.env, env...)...)
 	if err != nil {
 		return nil, err

@@ -66,6 +66,8 @@ var columns = []column{
 	{"pop p99 ms", "take_p99_us", 1000, 2},
 	{"failover s", "failover_s", 1, 2},
 	{"longest failover s", "failover_max_s", 1, 2},
+	{"restore s", "restore_s", 1, 1},
+	{"peak RSS of the restore MB", "restore_peak_rss_mb", 1, 0},
 	{"server CPU us/msg", "server_cpu_us_per_msg", 1, 2},
 	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},

@@ -41,6 +41,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"fair":     measureRounds,
 	"limit":    runLimit,
 	"active":   runActiveKeys,
+	"restore":  runRestore,
 }
 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.

@@ -1,0 +1,64 @@
+package scenario
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"time"
+
+	"queend/bench/internal/load"
+	"queend/bench/internal/peers"
+	"queend/bench/internal/report"
+)
+
+// runRestore fills a broker that has a bucket, deletes its directory, and measures the time and the memory of
+// queend restore. The memory of the state is that of the broker which then starts on the result.
+func runRestore(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
+	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
+		if err := r.fillIDs(ctx, b, int64(b.Shape.Messages)); err != nil {
+			return err
+		}
+		if err := r.awaitJoins(ctx, b); err != nil {
+			return err
+		}
+		b.Server().Stop()
+		if err := os.RemoveAll(b.Server().DataDir()); err != nil {
+			return err
+		}
+		r.say("restoring")
+		m, err := measureRestore(ctx, b)
+		if err != nil {
+			return err
+		}
+		if err := b.Server().Start(ctx); err != nil {
+			return err
+		}
+		if err := measureFootprint(b, m, b.Total, "message"); err != nil {
+			return err
+		}
+		m["restore_mb_beyond_state"] = load.Round4(m["restore_peak_rss_mb"] - m["rss_mb"])
+		found.Rounds, found.Median = []load.Metrics{m}, m
+		found.Checked, err = b.Verify(ctx, sampleSize(b))
+		return err
+	})
+}
+
+func measureRestore(ctx context.Context, b *load.Fixture) (load.Metrics, error) {
+	url, err := peers.BucketURL(b.Server().Dir)
+	if err != nil {
+		return nil, err
+	}
+	program, _, _ := b.Server().Args("")
+	cmd := exec.CommandContext(ctx, program, "restore", url, b.Server().DataDir())
+	cmd.Env = []string{}
+	began := time.Now()
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("queend restore: %w\n%s", err, out)
+	}
+	return load.Metrics{
+		"restore_s":           load.Round4(time.Since(began).Seconds()),
+		"restore_peak_rss_mb": load.Round4(float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024),
+	}, nil
+}
