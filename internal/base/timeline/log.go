@@ -16,7 +16,7 @@ import (
 // A log object holds consecutive records. Its numbers are little endian, and each crc is the CRC-32C of the part
 // before it:
 //
-//	| magic | version u16 | Header | crc u32 | zstd(records) | crc u32 |
+//	| magic | version u16 | Header | crc u32 | zstd frames of the records | crc u32 |
 //	a record: | length uvarint | bytes |
 //
 // Its key is the LSN after the last record of the previous object, or FirstKey. That is also its first record, unless
@@ -26,7 +26,7 @@ const (
 	logFolder   = "log/"
 	logMagic    = "QSHP"
 	crcBytes    = 4
-	headerBytes = len(logMagic) + 2 + (2 + 16 + 5*8) + crcBytes
+	headerBytes = len(logMagic) + 2 + (2 + 16 + 5*8 + 4) + crcBytes
 
 	// FirstKey is the key of a timeline's first log object.
 	FirstKey queend.LSN = 1
@@ -43,43 +43,68 @@ type Header struct {
 	// Since is the first record of a period without a gap. An object continues only a base of the same period.
 	Since               queend.LSN
 	First, Last         queend.LSN
-	FirstTime, LastTime int64 // wall time in microseconds
+	FirstTime, LastTime int64  // wall time in microseconds
+	Bytes               uint32 // of the records with their lengths, before compression
 }
 
-// LogWriter builds log objects. The zero value is ready.
+// frameBytes is how many bytes are compressed at once. The encoder needs no history for a single block, and finds it
+// in the CPU's cache.
+const frameBytes = 64 << 10
+
+// LogWriter builds log objects, one after the other.
 type LogWriter struct {
-	records []byte
 	encoder *zstd.Encoder
+	frame   []byte // the bytes that are not compressed yet
+	data    []byte // the object, with room for its header
+	bytes   int    // of its records
 }
 
-// Reset begins an object.
-func (w *LogWriter) Reset() {
-	if w.records = w.records[:0]; cap(w.records) > 2*LogBytes {
-		w.records = nil
+// NewLogWriter returns a writer. Each object begins with Begin.
+func NewLogWriter() *LogWriter {
+	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithEncoderCRC(false), zstd.WithWindowSize(2*frameBytes))
+	if err != nil {
+		panic(err) // the options are constants
 	}
+	return &LogWriter{encoder: encoder, frame: make([]byte, 0, frameBytes)}
+}
+
+// Begin begins an object, and expects it to be about as large as the last one.
+func (w *LogWriter) Begin() {
+	w.frame, w.data, w.bytes = w.frame[:0], make([]byte, headerBytes, headerBytes+min(w.bytes, LogBytes)/3), 0
 }
 
 // Add appends a record, and reports whether there is room for another.
 func (w *LogWriter) Add(rec []byte) (room bool) {
-	w.records = append(binary.AppendUvarint(w.records, uint64(len(rec))), rec...)
-	return len(w.records) < LogBytes
+	var length [binary.MaxVarintLen64]byte
+	w.write(binary.AppendUvarint(length[:0], uint64(len(rec))))
+	w.write(rec)
+	return w.bytes < LogBytes
 }
 
-// Encode returns the object with the records since Reset.
-func (w *LogWriter) Encode(h Header) (data []byte, err error) {
-	if w.encoder == nil {
-		w.encoder, err = zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-			zstd.WithEncoderCRC(false), zstd.WithWindowSize(128<<10))
-		if err != nil {
-			return nil, err
+func (w *LogWriter) write(b []byte) {
+	for w.bytes += len(b); len(b) > 0; {
+		n := min(len(b), frameBytes-len(w.frame))
+		if w.frame, b = append(w.frame, b[:n]...), b[n:]; len(w.frame) == frameBytes {
+			w.compress()
 		}
 	}
-	data = binary.LittleEndian.AppendUint16(append(make([]byte, 0, headerBytes+len(w.records)/4), logMagic...), version)
-	if data, err = binary.Append(data, binary.LittleEndian, h); err != nil {
-		return nil, err
+}
+
+func (w *LogWriter) compress() {
+	if len(w.frame) > 0 {
+		w.data, w.frame = w.encoder.EncodeAll(w.frame, w.data), w.frame[:0]
 	}
-	data = w.encoder.EncodeAll(w.records, binary.LittleEndian.AppendUint32(data, checksum(data)))
-	return binary.LittleEndian.AppendUint32(data, checksum(data[headerBytes:])), nil
+}
+
+// Finish returns the object. It sets the size in its header.
+func (w *LogWriter) Finish(h Header) ([]byte, error) {
+	w.compress()
+	data := w.data
+	w.data, h.Bytes = nil, uint32(w.bytes)
+	head, err := binary.Append(binary.LittleEndian.AppendUint16([]byte(logMagic), version), binary.LittleEndian, h)
+	copy(data, binary.LittleEndian.AppendUint32(head, checksum(head)))
+	return binary.LittleEndian.AppendUint32(data, checksum(data[headerBytes:])), err
 }
 
 // Log is a log object whose checksums match.
@@ -137,12 +162,12 @@ func (l *Log) Records() (records [][]byte, err error) {
 	if l.Format > datadir.FormatVersion {
 		return nil, fmt.Errorf("%w: record %d has format %d, this program knows up to %d", datadir.ErrFormat, l.First, l.Format, datadir.FormatVersion)
 	}
-	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxLogBytes))
+	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxLogBytes), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
 		return nil, err
 	}
 	defer decoder.Close()
-	rest, err := decoder.DecodeAll(l.compressed, nil)
+	rest, err := decoder.DecodeAll(l.compressed, make([]byte, 0, min(l.Bytes, maxLogBytes)))
 	for err == nil && len(rest) > 0 {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > uint64(len(rest)-n) {

@@ -21,11 +21,12 @@ var (
 )
 
 func encodeLog(t testing.TB, h Header) []byte {
-	var w LogWriter
+	w := NewLogWriter()
+	w.Begin()
 	for _, rec := range exampleRecords {
 		w.Add(rec)
 	}
-	data, err := w.Encode(h)
+	data, err := w.Finish(h)
 	assert.NilError(t, err)
 	return data
 }

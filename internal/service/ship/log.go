@@ -20,9 +20,9 @@ type logJob struct {
 	retry    retry
 	probeKey string
 	probed   bool
-	owner    queend.ID // zero until it is needed
-	position position  // has no ID before the first join
-	writer   timeline.LogWriter
+	owner    queend.ID           // zero until it is needed
+	position position            // has no ID before the first join
+	writer   *timeline.LogWriter // nil until it is needed
 
 	// Config.Now, and the bytes that the log had written, when the last shipment began. 0 makes the next one due.
 	began    int64
@@ -183,8 +183,11 @@ func (svc *Service) shipObject(ctx context.Context, p *position, to target) erro
 
 // encode returns an object with as many records from h.First through last as fit, and its complete header.
 func (svc *Service) encode(h timeline.Header, last queend.LSN) (_ timeline.Header, data []byte, err error) {
-	w := &svc.log.writer
-	defer w.Reset()
+	if svc.log.writer == nil {
+		svc.log.writer = timeline.NewLogWriter()
+	}
+	w := svc.log.writer
+	w.Begin()
 	var invalid error
 	var first, latest int64
 	err = svc.store.ReadLog(log.Span{First: h.First, Last: last}, func(lsn queend.LSN, raw []byte) bool {
@@ -200,6 +203,6 @@ func (svc *Service) encode(h timeline.Header, last queend.LSN) (_ timeline.Heade
 		return h, nil, err
 	}
 	h.FirstTime, h.LastTime = svc.State.Clock.Wall(first), svc.State.Clock.Wall(latest)
-	data, err = w.Encode(h)
+	data, err = w.Finish(h)
 	return h, data, err
 }
