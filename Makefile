@@ -48,7 +48,7 @@ GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest comes first.
-PACKAGES = $$($(GO) list ./internal/cluster ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear))$$')
+PACKAGES = $$($(GO) list ./internal/cluster ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3))$$')
 
 # A pattern of package tests that make test leaves out.
 SKIP =
@@ -85,13 +85,17 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
-.PHONY: cross test-portable lint-console lint-examples test-console deps-console
+.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3
 
 # The tools that check the Python examples. Their directory names the versions, so a change installs them again.
 RUFF = 0.16.9
 MYPY = 2.3.0
 PYTHON_LINTERS = ruff==$(RUFF) mypy==$(MYPY)
 PYTHON_TOOLS   = bin/ruff-$(RUFF)-mypy-$(MYPY)
+
+# The S3 server of test/s3.
+SEAWEEDFS = 4.18
+WEED      = bin/seaweedfs-$(SEAWEEDFS)
 
 # Arguments for Playwright, such as the name of a test file.
 CONSOLE_TESTS ?=
@@ -135,7 +139,7 @@ test: test-broker ## run the package tests, the conformance suite and the exampl
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-race test-broker test-console ## run all that make test leaves out: race detector, console, hostile, linear, fuzz, packaging, bench
+test-all: deps test-race test-broker test-console test-s3 ## run all that make test leaves out: race detector, console, S3, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
 	$(GOTEST) ./fuzz ./packaging
 	cd test/compat && $(GOTEST) ./...
@@ -155,6 +159,14 @@ test-race: test-broker-race ## run the package tests, conformance and linear wit
 
 test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
 	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
+
+test-s3: $(WEED) test-broker ## test against SeaweedFS, an S3 server (needs micromamba, or weed on PATH)
+	PATH="$(CURDIR)/$(WEED)/bin:$$PATH" $(PLAIN_BROKER) $(GOTEST) ./test/s3
+
+$(WEED):
+	@if command -v micromamba >/dev/null; then \
+	  micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge seaweedfs=$(SEAWEEDFS) || { rm -rf $@; exit 1; }; \
+	else command -v weed >/dev/null || echo "micromamba and weed are missing: the tests against SeaweedFS are skipped"; fi
 
 # The suite's second run, which is meant for the event loop, here tests connections that stay open.
 test-portable: ## run the conformance suite against the code for macOS and FreeBSD, on this system

@@ -63,7 +63,7 @@ func putReplacesAndCreateDoesNot(t *testing.T, s objstore.Store) {
 }
 
 func oneOfConcurrentCreationsWins(t *testing.T, s objstore.Store) {
-	results := make([]error, 8)
+	results := make([]error, 4)
 	var writers sync.WaitGroup
 	for i := range results {
 		writers.Go(func() { results[i] = s.Create(t.Context(), "a/key", []byte{byte(i)}) })

@@ -17,10 +17,16 @@ func Probe(ctx context.Context, s Store, key string) error {
 		return fmt.Errorf("creating an object (s3:PutObject): %w", err)
 	}
 	err := probeObject(ctx, s, key)
-	if deleteErr := s.Delete(ctx, key); err == nil && deleteErr != nil {
+	if deleteErr := s.Delete(ctx, key); err != nil {
+		return err
+	} else if deleteErr != nil {
 		return fmt.Errorf("deleting an object (s3:DeleteObject): %w", deleteErr)
 	}
-	return err
+	// S3 says that a key is missing only to those who may list it, which a policy can limit to listings.
+	if _, err := s.GetRange(ctx, key, 0, 1); err != nil && !errors.Is(err, ErrNotFound) {
+		return fmt.Errorf("looking for a missing object (s3:ListBucket without a condition on the prefix): %w", err)
+	}
+	return nil
 }
 
 func probeObject(ctx context.Context, s Store, key string) error {

@@ -54,3 +54,14 @@ func TestTheProbeToleratesItsOwnFirstAttempt(t *testing.T) {
 	}
 	assert.NilError(t, objstore.Probe(t.Context(), creating{s, repeated}, "probe"))
 }
+
+func TestTheProbeNeedsToBeToldThatAKeyIsMissing(t *testing.T) {
+	s := faultystore.New()
+	s.SetHook(func(_ context.Context, call faultystore.Call) faultystore.Fault {
+		if call.Op == faultystore.GetRange && s.Object(call.Key) == nil {
+			return faultystore.FailBefore
+		}
+		return faultystore.None
+	})
+	assert.ErrorContains(t, objstore.Probe(t.Context(), s, "probe"), "looking for a missing object")
+}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
 	"queend/internal/base/objstore"
 	"queend/internal/base/objstore/s3"
 )
@@ -72,7 +74,6 @@ func OpenBucket(env Environment, bucketURL string) (objstore.Store, error) {
 type location struct{ dir, bucket, prefix string }
 
 var (
-	bucketName   = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{1,61}[a-z0-9]$`)
 	bucketPrefix = regexp.MustCompile(`^[\w.=/-]{0,512}$`)
 	regionName   = regexp.MustCompile(`^[\w-]*$`)
 	kmsKey       = regexp.MustCompile(`^aws:kms(?::([\w:/.-]+))?$`)
@@ -92,7 +93,7 @@ func parseBucketURL(text string) (location, error) {
 		return parseDirURL(text, rest)
 	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
-	if !bucketName.MatchString(bucket) || strings.Contains(bucket, "..") {
+	if s3utils.CheckValidBucketNameStrict(bucket) != nil {
 		return location{}, errors.New("the name of a bucket has 3 to 63 lower-case letters, digits, dots and hyphens; " +
 			"the address of a server belongs in QUEEN_OBJECT_ENDPOINT")
 	}

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -98,8 +99,15 @@ func (t callTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Expect", "100-continue")
 	}
 	response, err := t.next.RoundTrip(r)
-	if err == nil && isListing {
+	if err != nil {
+		return nil, err
+	}
+	if r.Method == http.MethodDelete && response.StatusCode == http.StatusOK {
+		// S3 answers 204, but the library takes any web page for a success too.
+		return nil, errors.Join(errNotS3, response.Body.Close())
+	}
+	if isListing {
 		response.Body = http.MaxBytesReader(nil, response.Body, maxPageBytes)
 	}
-	return response, err
+	return response, nil
 }

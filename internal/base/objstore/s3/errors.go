@@ -21,10 +21,7 @@ import (
 // errNotS3 means that a response reports success, but lacks what every S3 server sends.
 var errNotS3 = errors.New("not a response of S3")
 
-const (
-	renewToken = "the session token has expired or is not valid: renew AWS_SESSION_TOKEN or the credentials file"
-	damaged    = "the upload was damaged on its way"
-)
+const renewToken = "the session token has expired or is not valid: renew AWS_SESSION_TOKEN or the credentials file"
 
 // causes explains the error codes of S3.
 var causes = map[string]string{
@@ -38,8 +35,7 @@ var causes = map[string]string{
 	"RequestTimeTooSkewed":       "the clocks of this machine and of the server differ too much: set the clock",
 	"ConditionalRequestConflict": "another request is writing the same key",
 	"SlowDown":                   "the server is throttling requests",
-	"BadDigest":                  damaged,
-	"XAmzContentSHA256Mismatch":  damaged,
+	"BadDigest":                  "the upload was damaged on its way",
 }
 
 // isTemporary reports whether a request may succeed if it is repeated at once. An endpoint that cannot be reached or
@@ -51,7 +47,7 @@ func isTemporary(err error) bool {
 			http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
 		}
-		return response.Code == "RequestTimeout" || causes[response.Code] == damaged
+		return response.Code == "RequestTimeout" || response.Code == "BadDigest"
 	}
 	return brokeOff(err)
 }
@@ -95,7 +91,7 @@ func (s *store) explain(err error, keys Keys) error {
 	case answered && response.StatusCode != 0:
 		text = fmt.Sprintf("%s does not answer like an S3 server (status %d): check its scheme, host and port",
 			endpoint, response.StatusCode)
-	case answered, err == errNotS3, errors.As(err, new(*xml.SyntaxError)), strings.Contains(err.Error(), "malformed HTTP"):
+	case answered, errors.Is(err, errNotS3), errors.As(err, new(*xml.SyntaxError)), strings.Contains(err.Error(), "malformed HTTP"):
 		text = endpoint + " does not answer like an S3 server: check its scheme, host and port"
 	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
 		text = endpoint + " does not speak TLS: check its scheme and port"

@@ -3,12 +3,8 @@
 package s3
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -21,7 +17,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"queend/internal/base/objstore"
@@ -53,60 +48,13 @@ const maxObjectBytes = 5 << 30
 type store struct {
 	Config
 	transport http.RoundTripper
-	// checksCRC is set while the server confirms the CRC-32C of uploads. Servers that do not know the header ignore it.
-	checksCRC atomic.Bool
+	checksums atomic.Int32 // those that uploads carry
 }
 
 // New returns a store. It makes no request.
 func New(c Config) objstore.Store {
 	c.Region = cmp.Or(s3utils.GetRegionFromURL(c.Endpoint), c.Region, "us-east-1")
 	return &store{Config: c, transport: newTransport()}
-}
-
-func (s *store) Put(ctx context.Context, key string, data []byte) error {
-	return s.upload(ctx, key, data, minio.PutObjectOptions{})
-}
-
-func (s *store) Create(ctx context.Context, key string, data []byte) error {
-	var options minio.PutObjectOptions
-	options.SetMatchETagExcept("*")
-	return s.upload(ctx, key, data, options)
-}
-
-func (s *store) upload(ctx context.Context, key string, data []byte, options minio.PutObjectOptions) (err error) {
-	if err := objstore.CheckKey(key); err != nil {
-		return err
-	}
-	switch s.Encryption {
-	case ServerKey:
-		options.ServerSideEncryption = encrypt.NewSSE()
-	case KMS:
-		if options.ServerSideEncryption, err = encrypt.NewSSEKMS(s.KMSKey, nil); err != nil {
-			return err
-		}
-	}
-	// A CRC costs almost no CPU time. Until the server is known to verify it, the signature covers the data too.
-	crc := base64.StdEncoding.EncodeToString(minio.ChecksumCRC32C.ChecksumBytes(data).Raw())
-	options.UserMetadata = map[string]string{minio.ChecksumCRC32C.Key(): crc}
-	options.DisableContentSha256 = true
-	var digest string
-	if !s.checksCRC.Load() {
-		sum := sha256.Sum256(data)
-		digest = hex.EncodeToString(sum[:])
-	}
-	size := int64(len(data))
-	return s.call(ctx, key, size, func(ctx context.Context, client minio.Core) error {
-		info, err := client.PutObject(ctx, s.Bucket, s.Prefix+key, bytes.NewReader(data), size, "", digest, options)
-		if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
-			return objstore.ErrExists
-		} else if err != nil {
-			return err
-		} else if info.ETag == "" {
-			return errNotS3
-		}
-		s.checksCRC.Store(info.ChecksumCRC32C == crc)
-		return nil
-	})
 }
 
 func (s *store) GetRange(ctx context.Context, key string, offset, length int64) (data []byte, err error) {
@@ -176,7 +124,8 @@ func (s *store) List(ctx context.Context, folder, after string, visit func(objst
 		var page minio.ListBucketV2Result
 		err := s.call(ctx, folder, 0, func(_ context.Context, client minio.Core) (err error) {
 			page, err = client.ListObjectsV2(s.Bucket, prefix, start, token, "/", 0)
-			if err == nil && (page.Name == "" || page.IsTruncated && page.NextContinuationToken == token) {
+			// io.EOF means a complete body without XML.
+			if err == io.EOF || err == nil && (page.Name == "" || page.IsTruncated && page.NextContinuationToken == token) {
 				return errNotS3
 			}
 			return err
