@@ -232,20 +232,20 @@ func transferLead(to uint64) change {
 
 // Upgrade raises the cluster version to the highest that this program knows, if every member knows it
 // too. No member can go back to an older program afterwards (CL25).
-func (n *Node) Upgrade(ctx context.Context) error {
-	return n.change(ctx, func(ch *changes) (bool, error) {
-		if ch.members.Version == MaxVersion {
-			return true, nil
+func (n *Node) Upgrade(ctx context.Context) error { return n.change(ctx, upgrade) }
+
+func upgrade(ch *changes) (bool, error) {
+	if ch.members.Version == MaxVersion {
+		return true, nil
+	}
+	for _, m := range ch.members.others(ch.self) {
+		if p := ch.peers.of(m.ID); !ch.peers.reachable(p) {
+			return false, refuse(CodeClusterVersion, "member %d at %s cannot be reached, so its program is unknown", m.ID, m.Address)
+		} else if p.MaxVersion < MaxVersion {
+			return false, refuse(CodeClusterVersion, "member %d at %s knows only version %d: upgrade its program first", m.ID, m.Address, p.MaxVersion)
 		}
-		for _, m := range ch.members.others(ch.self) {
-			if p := ch.peers.of(m.ID); !ch.peers.reachable(p) {
-				return false, refuse(CodeClusterVersion, "member %d at %s cannot be reached, so its program is unknown", m.ID, m.Address)
-			} else if p.MaxVersion < MaxVersion {
-				return false, refuse(CodeClusterVersion, "member %d at %s knows only version %d: upgrade its program first", m.ID, m.Address, p.MaxVersion)
-			}
-		}
-		next := ch.members
-		next.Version = MaxVersion
-		return false, ch.propose(raftpb.ConfChangeUpdateNode, ch.self, next)
-	})
+	}
+	next := ch.members
+	next.Version = MaxVersion
+	return false, ch.propose(raftpb.ConfChangeUpdateNode, ch.self, next)
 }

@@ -39,8 +39,11 @@ import (
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
+//	simbucket_test.go     the bucket of the continuous backup, and its faults
+//	simrestore_test.go    restores from it
 //	simledger_test.go     what clients were told
-//	simcases_test.go      scripts for what seeds would seldom find; also simkeyedcases, simrestarts and simsick
+//	simcases_test.go      scripts for what seeds would seldom find; also simbucketcases, simkeyedcases,
+//	                      simrestarts and simsick
 //	simmutants_test.go    broken rules, which simmutate_test.go builds to prove that all this notices them
 //
 // SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED
@@ -52,11 +55,11 @@ const simScriptSeed = 0
 // simulate runs a script on a new cluster of three voters, one of which serves.
 func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 	s = &sim{
-		scripted: seed == simScriptSeed,
-		random:   rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
+		seed: seed, scripted: seed == simScriptSeed,
+		random: rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
 		network: simNetwork{cut: map[[2]*simMember]bool{}, latency: time.Millisecond},
 		ledger:  newSimLedger(), leases: simLeases{}, digests: simDigests{}, reached: map[string]int{},
-		causes: simCauses{commit: 1, terms: map[uint64]uint64{}, cores: map[uint64]*core{}},
+		causes: newSimCauses(),
 	}
 	cryptotest.SetGlobalRandom(t, seed) // for Raft's election timeouts
 	// The pools of package segment hold channels, which must not pass from one bubble to another. It
@@ -143,6 +146,12 @@ func (s *sim) awaitAgreement() *simMember {
 
 // runSeed is the script of every seed.
 func (s *sim) runSeed() {
+	if simHasBucket(s.seed) {
+		s.useBucket()
+		if s.bucket.faultRate = simPick(s, []float64{0.05, 0.15, 0.3}); s.chance(0.8) {
+			s.awaitBackup()
+		}
+	}
 	stopClients := s.startClients()
 	s.injectFaults(16 * time.Second)
 	s.heal()
@@ -162,7 +171,13 @@ func (s *sim) runSeed() {
 	s.do(s.auditTimers)
 	s.do(s.auditTerms)
 	s.do(s.auditReceipts)
+	if s.bucket != nil {
+		s.auditBackup(simRestoresPerSeed)
+	}
 }
+
+// simHasBucket is true for the last quarter of the default seeds, and so on.
+func simHasBucket(seed uint64) bool { return (seed-1)%simDefaultSeeds >= simDefaultSeeds*3/4 }
 
 // drain adds a last message to each partition, and consumes until both groups have completed those.
 func (s *sim) drain() {
@@ -210,11 +225,15 @@ var simMustReach = []string{
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",
+	"bucket: outages", "bucket: kills between two calls", "bucket: slow calls", "bucket: cut bodies", "bucket: failed calls",
+	"bucket: flipped bits", "bucket: lost responses", "bucket: writes that arrived after an election",
+	"bucket: restores across a change of leader",
 }
 
 const (
 	simDefaultSeeds = 200
 	simMaxFailures  = 10
+	simMustRestore  = 200
 )
 
 // simSeeds returns the first and the last seed to run.
@@ -263,6 +282,7 @@ func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
 	for _, what := range simMustReach {
 		assert.Check(t, reached[what] > 0, "no seed has reached: %s", what)
 	}
+	assert.Check(t, reached[simRestores] >= simMustRestore, "only %d moments were restored", reached[simRestores])
 	for _, f := range simFaults {
 		assert.Check(t, reached[f.name] > 0, "no seed has reached: %s", f.name)
 	}
@@ -271,7 +291,14 @@ func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
 func TestASeedAlwaysGivesTheSameHistory(t *testing.T) {
 	first, last := simSeeds(t)
 	histories := map[uint64]bool{}
+	var seeds []uint64
 	for seed := first; seed <= first+(last-first)/20; seed++ {
+		seeds = append(seeds, seed)
+	}
+	if !slices.ContainsFunc(seeds, simHasBucket) {
+		seeds[len(seeds)-1] = simDefaultSeeds
+	}
+	for _, seed := range seeds {
 		var runs [2]uint64
 		for i := range runs {
 			t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runs[i] = simulate(t, seed, (*sim).runSeed).history.Sum64() })

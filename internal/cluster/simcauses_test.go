@@ -24,6 +24,10 @@ type simCauses struct {
 	cores  map[uint64]*core  // the last one of each member, also after its end
 }
 
+func newSimCauses() simCauses {
+	return simCauses{commit: 1, terms: map[uint64]uint64{}, cores: map[uint64]*core{}}
+}
+
 // simObserved is what the checks remember of a process.
 type simObserved struct {
 	vote            raftlog.Vote // as last read from the disk
@@ -39,6 +43,8 @@ type simObserved struct {
 
 	filesChanged bool
 	fileChecks   int
+
+	misread, misreadTwice bool // its last read of the bucket had a wrong bit; two in a row have had one
 }
 
 func (s *sim) checkCauses() {
@@ -86,6 +92,7 @@ func (p *simProcess) checkApplied() {
 	s.check(term != 0, "CL3: %v has applied entry %d before it has stored it", p, c.applied)
 	s.check(c.applied <= s.causes.commit, "CL3: %v has applied entry %d before it is committed", p, c.applied)
 	s.check(others == 0 || others == term, "CL2: entry %d has term %d on %v, and had term %d elsewhere", c.applied, term, p, others)
+	p.noteRecords()
 	s.causes.terms[c.applied], s.causes.lsn = term, max(s.causes.lsn, log.LSNAt(c.applied))
 
 	if before := p.seen.members; !slices.Equal(before.Members, c.members.Members) {

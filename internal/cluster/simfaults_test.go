@@ -199,6 +199,9 @@ func (s *sim) injectFaults(d time.Duration) {
 func (s *sim) heal() {
 	s.reconnect()
 	s.network.rough, s.network.loss, s.network.latency = false, 0, time.Millisecond
+	if s.bucket != nil {
+		s.bucket.downUntil = 0
+	}
 	for _, m := range s.members {
 		m.hungUntil, m.writeDelay, m.diskFull, m.diskLatency = 0, 0, false, time.Millisecond
 		if p := m.process; p != nil && p.core.handover.leaving {

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"hash"
 	"math/rand/v2"
+	"runtime"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +21,7 @@ import (
 // simulated time, and takes every decision from one source of random numbers.
 type sim struct {
 	t        *testing.T
+	seed     uint64
 	random   *rand.Rand
 	scripted bool   // brokers write no traffic history, so the log has only the records of the script
 	root     string // holds the directories of the members
@@ -44,6 +47,7 @@ type sim struct {
 	timers   []*simTimer
 	digests  simDigests
 	causes   simCauses
+	bucket   *simBucket // nil in most runs
 
 	history hash.Hash64
 	printed bool // the trace is printed as well as hashed
@@ -262,4 +266,17 @@ func (c *simContext) Err() error {
 		return context.DeadlineExceeded
 	}
 	return nil
+}
+
+// Done lets a pop poll for the end of another pop's read, which waits for the log after a redrive. That is the only
+// wait of a request that neither the log nor the time ends, so the two would otherwise run side by side.
+func (c *simContext) Done() <-chan struct{} {
+	pc, _, _, _ := runtime.Caller(1)
+	if !strings.HasSuffix(runtime.FuncForPC(pc).Name(), "(*popPlan).read") {
+		return nil
+	}
+	c.sim.sleep(time.Millisecond)
+	over := make(chan struct{})
+	close(over)
+	return over
 }

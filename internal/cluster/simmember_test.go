@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"queend"
 	"queend/broker"
 	"queend/internal/base/raftlog"
 	"queend/log"
@@ -28,6 +29,8 @@ type simMember struct {
 
 	boots    int  // of the machine
 	restored bool // dir is a copy that somebody has put back, and the member has not run on it yet
+
+	snapshotLSN queend.LSN // of the last snapshot that it has received
 
 	rate       float64       // of its monotonic clock
 	wallOffset time.Duration // from the true time
@@ -93,7 +96,7 @@ func (m *simMember) config(p *simProcess) Config {
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
 		CheckpointSeconds: 1 + m.sim.random.Int64N(5),
-		HistoryDays:       historyDays, HistoryFlushMS: 3000, TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
+		HistoryDays:       historyDays, HistoryFlushMS: 3000, Objects: p.objectConfig(), TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
 		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m}),
 		Now: func() int64 {
 			p.interruptStorageJob()
@@ -241,7 +244,11 @@ func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	switch {
 	case strings.Contains(text, "gives up the lead"):
 		s.reach("leaders that gave up")
-	case strings.Contains(text, "nearly full"), h.member.flushesFail:
+	case strings.Contains(text, "the log in the bucket has a gap"):
+		if p := h.member.process; p != nil {
+			p.checkGap(text)
+		}
+	case strings.Contains(text, "nearly full"), h.member.flushesFail, s.isBackupFailure(text):
 	case r.Level >= slog.LevelError:
 		s.check(false, "%v logs: %s", h.member, text)
 	}

@@ -14,6 +14,7 @@ const (
 	simEngineFile  = "../core/engine/replica.go"
 	simJournalFile = "../base/journal/journal.go"
 	simMarkFile    = "../base/raftlog/endmark.go"
+	simShipDir     = "../service/ship/"
 	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
 	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
 )
@@ -67,7 +68,7 @@ var simMutants = []simMutant{
 	}},
 	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../core/store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
 	{"CL10 drop the log of the older checkpoint chain", []simEdit{
-		{"../core/store/checkpoint.go", "s.Log.DropThrough(older.LSN)", "s.Log.DropThrough(c.chains[1].Newest().LSN)"},
+		{"../core/store/checkpoint.go", "c.covered = older.LSN", "c.covered = c.chains[1].Newest().LSN"},
 	}},
 	{"CL10 delete a segment file before the journal is durable", []simEdit{
 		{"../core/store/merge.go", "s.SyncLocal(), ", ""},
@@ -115,6 +116,20 @@ var simMutants = []simMutant{
 	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !f.disk.released", ""}}},
 	{"FL25 a new leader keeps the buckets that it had as a follower", []simEdit{{simReplicaFile, "r.delivery.EmptyBuckets()", ""}}},
 	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
+	{"OS7 write a log object with Put", []simEdit{{"../base/timeline/log.go", "t.Store.Create(", "t.Store.Put("}}},
+	{"OS8 ship records before they are committed", []simEdit{
+		{simShipDir + "log.go", "svc.Log.Wait(ctx, to.last)", "ctx.Err()"},
+		{simShipDir + "log.go", "svc.AwaitSynced(to.last)", "nil"},
+	}},
+	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipDir + "position.go", "svc.AwaitAll(ctx); err", "ctx.Err(); err"}}},
+	{"OS11 a follower drops the log that is not shipped", []simEdit{
+		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
+			index := min(log.IndexThrough(droppable)`},
+	}},
+	{"OS11 a follower never learns what is shipped", []simEdit{{"reports.go", "t.replica.SetShipped(r.Shipped)", ""}}},
+	{"OS16 a base reuses any part that is listed", []simEdit{{simShipDir + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
+	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipDir + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
+	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go", "-svc.Config.Objects.BackupDays*state.Day-restoreTime", ""}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
 	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{

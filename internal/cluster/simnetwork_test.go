@@ -195,6 +195,7 @@ func (x *simTransfer) run() (err error) {
 	if x.receiver.core.hasState() {
 		s.reach("snapshots for members that fell behind")
 	}
+	x.to.snapshotLSN = x.lsn
 	err = x.receipt.finish(x.lsn)
 	if _, noRoom := errors.AsType[*demand](err); noRoom && x.to.diskFull {
 		return errors.Join(errSimLink, err)

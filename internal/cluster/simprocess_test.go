@@ -149,38 +149,43 @@ func (p *simProcess) runJob(kind jobKind) {
 
 // maintain does the background work of the broker now and then.
 func (p *simProcess) maintain() {
-	s := p.sim
-	p.after(s.between(100*time.Millisecond, time.Second), func() {
+	p.after(p.sim.between(100*time.Millisecond, time.Second), func() {
 		p.maintain()
-		b := p.currentBroker()
-		if b == nil || b.job != nil {
-			return
-		}
-		b.job = s.spawn(func() {
-			defer func() { b.job = nil }()
-			before := b.replica.Stats().Storage
-			p.maintaining.Store(true)
-			err := b.replica.Maintain()
-			p.maintaining.Store(false)
-			if err == nil {
-				err = b.replica.DrainSpool()
-			}
-			refusal, refused := errors.AsType[*broker.Refusal](err)
-			s.check(err == nil || p.flushesFail || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
-				"the background work of %v: %v", p, err)
-			after := b.replica.Stats().Storage
-			p.seen.filesChanged = p.seen.filesChanged || after.Checkpoints != before.Checkpoints || after.SegmentFiles != before.SegmentFiles
-			s.trace("%v has %d segment files and %d checkpoints", p, after.SegmentFiles, after.Checkpoints)
-			if after.TailBytes < before.TailBytes {
-				s.reach("flushes")
-			}
-			if after.SegmentFiles < before.SegmentFiles {
-				s.reach("merges")
-			}
-			b.compareDigest()
-		})
-		b.job.broker = b
+		p.maintainNow()
 	})
+}
+
+// maintainNow starts a round of that work, unless a job is running.
+func (p *simProcess) maintainNow() {
+	s := p.sim
+	b := p.currentBroker()
+	if b == nil || b.job != nil {
+		return
+	}
+	b.job = s.spawn(func() {
+		defer func() { b.job = nil }()
+		before := b.replica.Stats().Storage
+		p.maintaining.Store(true)
+		err := b.replica.Maintain()
+		p.maintaining.Store(false)
+		if err == nil || s.isBackupFailure(err.Error()) {
+			err = b.replica.DrainSpool()
+		}
+		refusal, refused := errors.AsType[*broker.Refusal](err)
+		s.check(err == nil || p.flushesFail || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
+			"the background work of %v: %v", p, err)
+		after := b.replica.Stats().Storage
+		p.seen.filesChanged = p.seen.filesChanged || after.Checkpoints != before.Checkpoints || after.SegmentFiles != before.SegmentFiles
+		s.trace("%v has %d segment files and %d checkpoints", p, after.SegmentFiles, after.Checkpoints)
+		if after.TailBytes < before.TailBytes {
+			s.reach("flushes")
+		}
+		if after.SegmentFiles < before.SegmentFiles {
+			s.reach("merges")
+		}
+		b.compareDigest()
+	})
+	b.job.broker = b
 }
 
 // interruptStorageJob is called whenever the broker reads its clock. A flush, merge or checkpoint does

@@ -1,0 +1,278 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"queend"
+	"queend/internal/base/objstore"
+	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/test/faultystore"
+)
+
+// simBucket is the bucket that all members share, and what the checks remember of it.
+type simBucket struct {
+	*faultystore.Store
+
+	faultRate float64 // of a call, while the network is rough
+	downUntil time.Duration
+	late      int // writes that have failed and will still arrive
+
+	// A script's functions run in the caller's task, before and after the effect of each call.
+	before, after func(p *simProcess, call string)
+
+	records map[queend.LSN]simRecord  // the committed ones
+	bases   []timeline.Base           // all that have ever arrived
+	ends    map[queend.LSN]queend.LSN // the last record that has arrived, by the Since of its period
+	gapAt   queend.LSN                // the last committed record at the last gap, until a later period begins
+}
+
+type simRecord struct {
+	timestamp int64
+	term      uint64
+}
+
+const simBackupDays = 1
+
+func newSimBucket(store *faultystore.Store) *simBucket {
+	return &simBucket{Store: store, records: map[queend.LSN]simRecord{}, ends: map[queend.LSN]queend.LSN{}}
+}
+
+// useBucket restarts all members with a bucket.
+func (s *sim) useBucket() {
+	s.bucket = newSimBucket(faultystore.New())
+	for _, m := range s.members {
+		if m.stop(); s.scripted {
+			m.rate = 1 // or each day would end with a step of the clock
+		}
+	}
+	s.heal()
+	s.awaitAgreement()
+}
+
+func (p *simProcess) objectConfig() engine.ObjectConfig {
+	if p.sim.bucket == nil {
+		return engine.ObjectConfig{}
+	}
+	return engine.ObjectConfig{Store: &simBucketClient{process: p}, URL: "s3://sim", BackupSeconds: 1, BackupDays: simBackupDays}
+}
+
+// noteRecords remembers the records that a member is the first to find committed.
+func (p *simProcess) noteRecords() {
+	s, log := p.sim, p.core.disk.log
+	if s.bucket == nil {
+		return
+	}
+	err := newStream(log, nil).Read(max(s.causes.lsn, log.Base().LSN), log.LSNAt(p.core.applied), func(lsn queend.LSN, rec []byte) error {
+		timestamp, err := state.RecordTimestamp(rec)
+		s.bucket.records[lsn] = simRecord{timestamp, p.core.termAt(log.IndexThrough(lsn-1) + 1)}
+		return err
+	})
+	s.checkNoError(err, "reading the committed records")
+}
+
+// simBucketClient is the objstore.Store of one process.
+type simBucketClient struct{ process *simProcess }
+
+func (c *simBucketClient) Put(ctx context.Context, key string, data []byte) error {
+	return c.call(faultystore.Put, key, func() error { return c.write(ctx, key, data, c.process.sim.bucket.Put) })
+}
+
+func (c *simBucketClient) Create(ctx context.Context, key string, data []byte) error {
+	return c.call(faultystore.Create, key, func() error { return c.write(ctx, key, data, c.process.sim.bucket.Create) })
+}
+
+func (c *simBucketClient) Delete(ctx context.Context, key string) error {
+	return c.call(faultystore.Delete, key, func() error { return c.process.sim.bucket.Delete(context.WithoutCancel(ctx), key) })
+}
+
+func (c *simBucketClient) GetRange(ctx context.Context, key string, offset, length int64) (data []byte, err error) {
+	err = c.call(faultystore.GetRange, key, func() (err error) {
+		data, err = c.process.sim.bucket.GetRange(ctx, key, offset, length)
+		return err
+	})
+	return data, err
+}
+
+func (c *simBucketClient) List(ctx context.Context, folder, after string, visit func(objstore.Entry) error) error {
+	var entries []objstore.Entry
+	err := c.call(faultystore.List, folder, func() error {
+		return c.process.sim.bucket.List(ctx, folder, after, func(e objstore.Entry) error {
+			entries = append(entries, e)
+			return nil
+		})
+	})
+	for _, e := range entries {
+		if err := visit(e); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// call lets time pass around the effect of a call, in which the process may be paused, deposed or killed.
+func (c *simBucketClient) call(op faultystore.Op, key string, effect func() error) error {
+	p := c.process
+	s, b := p.sim, p.sim.bucket
+	name := string(op) + " " + simFolder(key)
+	pass := func(hook func(*simProcess, string)) {
+		if hook != nil && !p.dead {
+			hook(p, name)
+		}
+		if !p.dead {
+			s.sleep(s.between(time.Microsecond, 10*time.Millisecond))
+		}
+	}
+	if pass(b.before); p.dead {
+		return faultystore.ErrInjected
+	}
+	fault := faultystore.None
+	if s.network.rough && s.chance(b.faultRate) {
+		fault = c.strike(op, effect)
+	}
+	if s.now < b.downUntil {
+		fault = faultystore.FailBefore
+	}
+	if op == faultystore.GetRange {
+		p.seen.misreadTwice = p.seen.misreadTwice || fault == faultystore.FlipBit && p.seen.misread
+		p.seen.misread = fault == faultystore.FlipBit
+	}
+	b.SetHook(func(context.Context, faultystore.Call) faultystore.Fault {
+		b.SetHook(nil)
+		return fault
+	})
+	err := effect()
+	b.SetHook(nil)
+	s.trace("%v calls the bucket: %s: %t", p, name, err == nil)
+	pass(b.after)
+	return err
+}
+
+// simFolder returns "log", "base", "file" or "probe" for a key or a folder, and "OWNER" for that object.
+func simFolder(key string) string {
+	if strings.HasPrefix(key, "probe/") {
+		return "probe"
+	}
+	return strings.Split(key, "/")[1]
+}
+
+// strike chooses what goes wrong with a call.
+func (c *simBucketClient) strike(op faultystore.Op, effect func() error) faultystore.Fault {
+	p := c.process
+	s, b := p.sim, p.sim.bucket
+	switch n, reads := s.random.IntN(10), op == faultystore.GetRange || op == faultystore.List; {
+	case n == 0:
+		s.reach("bucket: outages")
+		b.downUntil = s.now + s.outage()
+	case n == 1:
+		s.reach("bucket: kills between two calls")
+		p.after(0, func() {
+			p.kill()
+			s.after(s.between(0, 2*time.Second), p.simMember.start)
+		})
+	case n == 2:
+		s.reach("bucket: slow calls")
+		s.sleep(s.outage())
+	case n == 3:
+		s.reach("bucket: cut bodies")
+		return faultystore.CutBody
+	case n == 4:
+		s.reach("bucket: failed calls")
+		return faultystore.FailBefore
+	case op == faultystore.GetRange:
+		s.reach("bucket: flipped bits")
+		return faultystore.FlipBit
+	case n < 7 || reads:
+		s.reach("bucket: lost responses")
+		return faultystore.FailAfter
+	default:
+		b.late++
+		term := p.core.term
+		s.after(s.outage(), func() {
+			if leader := s.leader(); leader != nil && leader.process.core.term > term {
+				s.reach("bucket: writes that arrived after an election")
+			}
+			s.trace("a late write of %v arrives: %t", p, effect() == nil)
+			b.late--
+		})
+		return faultystore.FailBefore
+	}
+	return faultystore.None
+}
+
+// write stores an object, and checks it if it is new.
+func (c *simBucketClient) write(ctx context.Context, key string, data []byte, store func(context.Context, string, []byte) error) error {
+	p := c.process
+	old := p.sim.bucket.Object(key)
+	err := store(context.WithoutCancel(ctx), key, data) // it may arrive after the end of its broker
+	if now := p.sim.bucket.Object(key); old != nil {
+		p.sim.check(bytes.Equal(old, now), "OS7: %v has overwritten %s", p, key)
+	} else if now != nil {
+		p.checkObject(key)
+	}
+	return err
+}
+
+// checkObject checks that a log object has only committed records (OS8), and that a manifest follows the log.
+func (p *simProcess) checkObject(key string) {
+	s, b := p.sim, p.sim.bucket
+	folder := simFolder(key)
+	if folder != "log" && folder != "base" {
+		return
+	}
+	id, idErr := queend.ParseID(strings.Split(key, "/")[0])
+	number, err := strconv.ParseUint(path.Base(key), 10, 64)
+	s.check(idErr == nil && err == nil, "%v has written the key %s", p, key)
+	t := timeline.Timeline{Store: b, ID: id}
+	if folder == "base" {
+		base, err := t.ReadBase(context.Background(), number)
+		s.checkNoError(err, "reading a manifest")
+		s.check(base.LSN <= b.ends[base.Since], "OS12: %v has completed a base before the log through record %d", p, base.LSN)
+		b.bases = append(b.bases, base)
+		s.reach("bucket: bases")
+		return
+	}
+	h, err := t.ReadHeader(context.Background(), queend.LSN(number))
+	s.checkNoError(err, "reading a log object")
+	s.check(h.Last <= s.causes.lsn, "OS8: %v has shipped record %d before it is committed", p, h.Last)
+	if b.ends[h.Since] = max(b.ends[h.Since], h.Last); h.Since > b.gapAt {
+		b.gapAt = 0
+	}
+}
+
+// checkGap is called when a leader reports a gap. No disk in a simulation holds so much unshipped log that it must
+// be dropped (OS11).
+func (p *simProcess) checkGap(text string) {
+	s, b := p.sim, p.sim.bucket
+	switch {
+	case p.core.disk.log.Base().LSN <= p.snapshotLSN:
+		s.reach("bucket: gaps after a snapshot")
+	case p.seen.misreadTwice:
+		s.reach("bucket: gaps after two wrong reads")
+	case b.gapAt != 0:
+		s.reach("bucket: gaps that the next leader repeats")
+	default:
+		s.check(false, "OS11: %v has no cause for this: %s", p, text)
+	}
+	b.gapAt = s.causes.lsn
+}
+
+// simBackupFailures are parts of the errors that faults may cause in the jobs of the backup. A fork is not among them.
+var simBackupFailures = []string{
+	faultystore.ErrInjected.Error(),
+	"(s3:", "ignores conditional writes", // the probe has met a wrong bit, or a late call of its last attempt
+	"the log was interrupted while the base was uploaded",
+	"the base has let go of files",
+	"queend cluster upgrade",
+}
+
+func (s *sim) isBackupFailure(text string) bool {
+	return s.bucket != nil && slices.ContainsFunc(simBackupFailures, func(part string) bool { return strings.Contains(text, part) })
+}
