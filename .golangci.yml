@@ -25,7 +25,7 @@ linters:
       rules:
         no-test-code-in-programs:
           list-mode: lax
-          files: ["!$test"]
+          files: ["!$test", "!${base-path}/test/seaweed/*.go"]
           deny:
             - pkg: queend/test/
               desc: only tests may import the test harness

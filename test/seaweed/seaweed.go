@@ -42,8 +42,8 @@ func (s *Server) Env() []string {
 	}
 }
 
-// Start runs a server until the end of the test, and returns when Bucket takes uploads. It skips the test if the
-// program weed is not on PATH.
+// Start runs a server until the end of the test, and returns when Bucket takes uploads. That is an idle wait of about
+// 15 seconds, so call it from a parallel test. It skips the test if the program weed is not on PATH.
 func Start(t testing.TB) *Server {
 	t.Helper()
 	program, err := exec.LookPath("weed")
@@ -70,8 +70,7 @@ func Start(t testing.TB) *Server {
 	assert.NilError(t, err)
 	weed := exec.Command(program, args...)
 	weed.Dir, weed.Stdout, weed.Stderr = dir, output, output
-	// A new master waits for 15 seconds before it creates a second volume, so a bucket gets only one.
-	weed.Env = []string{"HOME=" + dir, "TMPDIR=" + dir, "AWS_EC2_METADATA_DISABLED=true", "WEED_MASTER_VOLUME_GROWTH_COPY_1=1"}
+	weed.Env = []string{"HOME=" + dir, "TMPDIR=" + dir, "AWS_EC2_METADATA_DISABLED=true"}
 	assert.NilError(t, errors.Join(weed.Start(), output.Close()))
 	t.Cleanup(func() {
 		assert.Check(t, weed.Process.Kill())
@@ -87,7 +86,7 @@ func Start(t testing.TB) *Server {
 	return &Server{Endpoint: "http://127.0.0.1:" + ports["s3"]}
 }
 
-// createBucket waits for the server, and for the volume that it creates at the first upload.
+// createBucket waits for the server. SeaweedFS 4.18 holds back every upload but the first until it has run for 15 seconds.
 func createBucket(ctx context.Context, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -100,8 +99,10 @@ func createBucket(ctx context.Context, address string) error {
 	if err := client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}); err != nil {
 		return fmt.Errorf("creating the bucket: %w", err)
 	}
-	if _, err := client.PutObject(ctx, Bucket, "first", strings.NewReader("x"), 1, minio.PutObjectOptions{}); err != nil {
-		return fmt.Errorf("the first upload: %w", err)
+	for range 2 {
+		if _, err := client.PutObject(ctx, Bucket, "first", strings.NewReader("x"), 1, minio.PutObjectOptions{}); err != nil {
+			return fmt.Errorf("uploading: %w", err)
+		}
 	}
 	return client.RemoveObject(ctx, Bucket, "first", minio.RemoveObjectOptions{})
 }

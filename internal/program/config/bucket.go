@@ -74,7 +74,7 @@ func OpenBucket(env Environment, bucketURL string) (objstore.Store, error) {
 type location struct{ dir, bucket, prefix string }
 
 var (
-	bucketPrefix = regexp.MustCompile(`^[\w.=/-]{0,512}$`)
+	bucketPrefix = regexp.MustCompile(`^[\w.=/-]*$`)
 	regionName   = regexp.MustCompile(`^[\w-]*$`)
 	kmsKey       = regexp.MustCompile(`^aws:kms(?::([\w:/.-]+))?$`)
 )
@@ -100,7 +100,7 @@ func parseBucketURL(text string) (location, error) {
 	if prefix != "" {
 		prefix = strings.TrimSuffix(prefix, "/") + "/"
 	}
-	if !bucketPrefix.MatchString(prefix) || objstore.CheckFolder(prefix) != nil {
+	if len(prefix) > 512 || !bucketPrefix.MatchString(prefix) || objstore.CheckFolder(prefix) != nil {
 		return location{}, fmt.Errorf("the prefix %q must have up to 512 letters, digits and characters of ._=-/, "+
 			"and no part that is empty or begins with a dot", prefix)
 	}
