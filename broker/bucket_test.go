@@ -213,6 +213,21 @@ func TestAFullDiskDropsTheUnshippedLogAndANewBaseFollows(t *testing.T) {
 	r.reachesOnly(lost, "gap", before)
 }
 
+func TestAMoveToAnotherBucketIsNoGap(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	r.work(Minute)
+	r.shipped("b")
+	r.work(Minute)
+	r.work(Minute) // the idle broker drops its log
+	r.bucket = faultystore.New()
+	r.cfg.Objects.Store = r.bucket
+	r.reopen()
+	r.ship()
+	assert.Equal(t, r.b.BucketStatus().GapAt, int64(0))
+	r.restores(r.shipped("c"))
+}
+
 func TestOfTwoCopiesOneStopsAndDestroysNothing(t *testing.T) {
 	for name, diverge := range map[string]func(copied *bucketRig){
 		"idle":   func(*bucketRig) {},
@@ -286,7 +301,7 @@ func TestARestoredBrokerHoldsRetentionAndTimers(t *testing.T) {
 	restored.work(Day)
 	health := restored.b.Health()
 	assert.Assert(t, health.Held && health.Degraded() && restored.peekTimer("k") != nil)
-	assert.Equal(t, restored.part("p").Retained(), int64(1))
+	restored.popAs("reader", 9).want("a")
 
 	status, err := restored.b.ReleaseHold(t.Context())
 	assert.Assert(t, err == nil && !status.Held)

@@ -165,9 +165,12 @@ func (svc *Service) retarget(ctx context.Context, to target) (target, error) {
 // shipObject uploads the next object, or moves the position past that of another writer.
 func (svc *Service) shipObject(ctx context.Context, p *position, to target) error {
 	h, data, err := svc.encode(timeline.Header{Timeline: p.ID, Since: to.Since, First: max(p.nextKey, to.Since)}, to.last)
-	if errors.Is(err, store.ErrNotInLog) {
+	switch {
+	case errors.Is(err, store.ErrNotInLog) && p.lastKey == 0: // the bucket has nothing that a gap could follow
+		return svc.beginPeriod(false)
+	case errors.Is(err, store.ErrNotInLog):
 		return svc.noteGap(fmt.Errorf("record %d: %w", h.First, err))
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	switch err := p.CreateLog(ctx, p.nextKey, data); {

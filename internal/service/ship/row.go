@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -107,16 +106,19 @@ func (svc *Service) noteFork() error {
 	return errors.Join(errForked, err)
 }
 
-// noteGap begins a new period, which a new base will make restorable (OS11).
+// noteGap reports that the log cannot be continued, and begins a new period (OS11).
 func (svc *Service) noteGap(why error) error {
 	svc.Config.Log.Error("backup: the log in the bucket has a gap; later moments can be restored once a new base is complete", "cause", why)
-	err := svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
-		r.Since, r.GapAt = lsn, now
+	return svc.beginPeriod(true)
+}
+
+// beginPeriod makes the log go on with a new record, and a base due.
+func (svc *Service) beginPeriod(gap bool) error {
+	return svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
+		if r.Since = lsn; gap {
+			r.GapAt = now
+		}
 		svc.SetShipped(lsn - 1)
 		return true
 	})
-	if err != nil {
-		return fmt.Errorf("noting a gap: %w", err)
-	}
-	return nil
 }
