@@ -351,6 +351,15 @@ var routeCases = map[string]routeCase{
 	"POST /api/v1/system/maintenance/pop": {
 		level: "ADM", scope: refusesAll, body: `{"enabled":true}`, doc: operation{id: "setPopMaintenance"},
 	},
+	"POST /api/v1/system/maintenance/release": {
+		level: "ADM", scope: refusesAll, doc: operation{id: "releaseHold"},
+	},
+	"GET /api/v1/system/bucket": {
+		level: "ADM", scope: refusesAll, doc: operation{id: "bucketStatus"},
+	},
+	"POST /api/v1/system/bucket/new-timeline": {
+		level: "ADM", scope: refusesAll, doc: operation{id: "newTimeline"},
+	},
 	"GET /api/v1/system/spool/failed": {
 		level: "ADM", scope: refusesAll, doc: operation{id: "listSetAside"},
 	},

@@ -20,6 +20,7 @@ type healthAnswer struct {
 		Full bool    `json:"full"`
 	} `json:"disk,omitzero"`
 	Damaged []string `json:"damaged,omitempty"`
+	Held    bool     `json:"held,omitempty"`
 	Failing []struct {
 		Operation string `json:"operation"`
 		Error     string `json:"error"`

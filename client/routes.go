@@ -512,6 +512,7 @@ type Maintenance struct {
 	MaintenanceMode    bool // pushes are buffered
 	PopMaintenanceMode bool
 	BufferedMessages   int64
+	Held               bool // retention and timers wait after a restore; see ReleaseHold
 }
 
 // Maintenance reads the switches. It needs the role admin.

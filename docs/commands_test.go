@@ -33,7 +33,7 @@ var helpTexts = sync.OnceValues(func() (map[string]string, error) {
 			return nil, err
 		}
 		texts[name] = string(out)
-		for _, sub := range submatches(`(?m)^  (\w+)  `, helpSection(texts[name], "Commands")) {
+		for _, sub := range submatches(`(?m)^  ([\w-]+)  `, helpSection(texts[name], "Commands")) {
 			todo = append(todo, strings.TrimSpace(name+" "+sub))
 		}
 	}

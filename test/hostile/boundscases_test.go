@@ -86,7 +86,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 	for _, path := range []string{
 		"system/maintenance", "system/maintenance/pop", "system/shared-state", "system/settings", "system/spool/failed", "backlog/history", "status/buffers", "status/analytics",
 		"analytics/queue-lag", "analytics/queue-ops", "analytics/queue-parked-replicas", "analytics/retention",
-		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks", "whoami",
+		"analytics/system-metrics", "analytics/worker-metrics", "resources/overview", "resources/tasks", "whoami", "system/bucket",
 	} {
 		all = append(all, fixed("GET /api/v1/"+path, "", "", "", "", 0))
 	}
@@ -98,6 +98,8 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/stats/refresh", "", "", "", `"success":true`, 1),
 		fixed("POST /api/v1/system/maintenance", "", "", `{"enabled":false}`, `"maintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/pop", "", "", `{"enabled":false}`, `"popMaintenanceMode":false`, 1),
+		fixed("POST /api/v1/system/maintenance/release", "", "", "", `"released":false`, 1),
+		refused(fixed("POST /api/v1/system/bucket/new-timeline", "refused", "", "", "has no bucket", 1)),
 		refused(fixed("DELETE /api/v1/system/spool/failed", "refused", "?through=1-8", "", "is not the id of a record", 1)),
 		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("POST /internal/backup", "", "", "", "", 0),

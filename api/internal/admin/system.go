@@ -37,6 +37,7 @@ type maintenancePage struct {
 	Buffered int64       `json:"bufferedMessages"`
 	Healthy  bool        `json:"bufferHealthy"`
 	Stats    bufferStats `json:"bufferStats"`
+	Held     bool        `json:"held,omitempty"`
 }
 
 var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.BrokerWide,
@@ -45,7 +46,7 @@ var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.Brok
 // getMaintenance follows docs/rules/rules.md, S10.
 func getMaintenance(ctx context.Context, r *httpx.Request) (*maintenancePage, error) {
 	s, err := r.Broker.MaintenanceStatus(ctx)
-	return &maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s)}, err
+	return &maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s), s.Held}, err
 }
 
 type switchBody struct {

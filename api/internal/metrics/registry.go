@@ -104,7 +104,8 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	}
 	to <- clockOffset.sample(seconds(b.Clock().Status().Offset))
 	s := b.Stats()
-	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs), keyedMetrics(b)) {
+	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
+		keyedMetrics(b), bucketMetrics(b.BucketStatus(), s.Health.Held)) {
 		to <- metric
 	}
 }

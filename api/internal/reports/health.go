@@ -2,6 +2,7 @@ package reports
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -22,6 +23,7 @@ func health(r *httpx.Request) {
 	if r.Broker != nil {
 		h = r.Broker.Health()
 	}
+	hideBucketErrors(r, h.Jobs)
 	status, word, database := fasthttp.StatusOK, "healthy", "connected"
 	if h.Degraded() {
 		word = "degraded"
@@ -53,6 +55,16 @@ func health(r *httpx.Request) {
 	})
 }
 
+// hideBucketErrors keeps the errors of the continuous backup from a caller without a token. They may name the
+// bucket, its server and the account.
+func hideBucketErrors(r *httpx.Request, jobs []broker.JobStatus) {
+	for i, j := range jobs {
+		if j.Error != "" && strings.HasPrefix(j.Name, "backup_") && !r.MayRead() {
+			jobs[i].Error = "the continuous backup fails; the cause is in the log, and is shown here with a token"
+		}
+	}
+}
+
 func appendStorage(dst []byte, h *broker.Health) []byte {
 	dst = httpx.AppendText(dst, "walWriter", h.LogWriter)
 	dst = httpx.AppendText(dst, "encryption", h.Encryption)
@@ -66,6 +78,9 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 	dst = append(dst, '}')
 	if len(h.Damaged) > 0 {
 		dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
+	}
+	if h.Held {
+		dst = httpx.AppendBool(dst, "held", true)
 	}
 	return appendFailing(dst, h.Jobs)
 }

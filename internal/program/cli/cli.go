@@ -1,5 +1,6 @@
 // Package cli is the command line of queend. It assembles the command tree, and has serve, demo, config,
-// key, token, version, man and the commands for help and completion. The packages below it have the rest:
+// bucket check, key, token, version, man and the commands for help and completion. The packages below it
+// have the rest:
 //
 //	remote   the commands that call a running broker
 //	move     export, import, backup and restore
@@ -65,7 +66,7 @@ func commands(c *console.Console) *cli.Command {
 			remote.KVCommand(c), remote.LockCommand(c), remote.TimerCommand(c), remote.StreamsCommand(c),
 		}},
 		{"Data", []*cli.Command{
-			move.BackupCommand(c), move.RestoreCommand(c), move.ExportCommand(c), move.ImportCommand(c),
+			move.BackupCommand(c), move.RestoreCommand(c), bucketCommand(c), move.ExportCommand(c), move.ImportCommand(c),
 			offline.VerifyCommand(c), offline.RepairCommand(c), offline.DumpCommand(c),
 		}},
 		{"Security", []*cli.Command{tokenCommand(c), keyCommand(c), remote.AuditCommand(c)}},

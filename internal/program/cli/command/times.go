@@ -41,10 +41,14 @@ func ParseSpan(text string) (time.Duration, error) {
 	return 24*hours + span, nil
 }
 
+// spelledOut matches a span such as "10 minutes ago". The first letter of each unit is its abbreviation.
+var spelledOut = regexp.MustCompile(`^([0-9.]+) (?:(s)econd|(m)inute|(h)our|(d)ay)s? ago$`)
+
 // ParseTime reads a time in one of the broker's formats, or a span before now, which
-// may be written 1h, -1h or "1h ago".
+// may be written 1h, -1h, "1h ago" or "1 hour ago".
 func ParseTime(text string, now time.Time) (time.Time, error) {
-	if span, err := ParseSpan(strings.TrimSuffix(strings.TrimPrefix(text, "-"), " ago")); err == nil {
+	short := spelledOut.ReplaceAllString(text, "$1$2$3$4$5")
+	if span, err := ParseSpan(strings.TrimSuffix(strings.TrimPrefix(short, "-"), " ago")); err == nil {
 		return now.Add(-span).Truncate(time.Millisecond), nil
 	}
 	if micros, ok := broker.ParseTime(text); ok {

@@ -2,6 +2,8 @@ package move
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -25,12 +27,20 @@ func RestoreCommand(c *console.Console) *cli.Command {
 		`Restores a backup into DIR, which must be new or empty, such as a mounted volume.
 The data appears only after all checksums match and the directory is verified.
 Exits with 3 if the backup is damaged. Never run the original broker and a
-restored one at the same time. It needs as much disk space as BACKUP takes.`)
+restored one at the same time. It needs as much disk space as BACKUP takes.`+bucketRestoreHelp)
 	var check, asJSON bool
 	cmd.BoolFlag(&check, "check", "only verify the backup; takes no DIR")
 	cmd.BoolFlag(&asJSON, "json", "print one JSON object")
+	fromBucket := bucketFlags(cmd)
 	cmd.SpaceFlag()
 	return cmd.Action(1, 2, func() int {
+		if isBucketURL(cmd.Arg(0)) {
+			fromBucket.asJSON = asJSON
+			return fromBucket.run(check)
+		}
+		if fromBucket.list || fromBucket.selects() {
+			return cmd.UsageError(errors.New("-to, -timeline and -list need the s3:// or file:// URL of a continuous backup"))
+		}
 		if check != (len(cmd.Args) == 1) || !check && cmd.Arg(1) == "" {
 			fmt.Fprintln(c.Stderr, "queend restore: a directory is needed, or -check without one")
 			return exit.Usage
@@ -94,7 +104,7 @@ func restoreFile(path, dir string, c *console.Console) (p backup.Point, files in
 	if err != nil || dir == "" {
 		return p, files, err
 	}
-	return p, files, verifyAndPublish(target, c)
+	return p, files, verifyAndPublish(context.Background(), target, c)
 }
 
 // restoreOne writes and syncs one file.
@@ -110,16 +120,26 @@ func restoreOne(path string, r io.Reader) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// verifyAndPublish verifies and syncs the staging directory, then moves it into place.
-func verifyAndPublish(target *restoreTarget, c *console.Console) error {
+// verifyAndPublish verifies and syncs the staging directory, then moves it into place. The verification cannot be
+// stopped, so it is left to the end of the process if ctx ends first.
+func verifyAndPublish(ctx context.Context, target *restoreTarget, c *console.Console) error {
 	temp, damaged := target.staging, false
-	if err := broker.Verify(temp, func(d broker.Damage) {
-		if !d.Moot {
-			damaged = true
-			offline.PrintDamage(c.Stderr, d)
+	verified := make(chan error, 1)
+	go func() {
+		verified <- broker.Verify(temp, func(d broker.Damage) {
+			if !d.Moot && ctx.Err() == nil {
+				damaged = true
+				offline.PrintDamage(c.Stderr, d)
+			}
+		})
+	}()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-verified:
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
 		}
-	}); err != nil {
-		return err
 	}
 	if damaged {
 		return fmt.Errorf("%w: what is in it is not whole", backup.ErrDamaged)

@@ -22,7 +22,10 @@ queend spool shows the buffered pushes that were set aside.
 
 Three more switches are enabled by default. While one is disabled, the calls of the
 key-value store and of locks are refused, or new timers are refused, or timers that
-are due wait. The table has them if one is named or disabled, and -json always.`)
+are due wait. The table has them if one is named or disabled, and -json always.
+
+A broker that was restored from a bucket holds retention and timers until -release.
+Then messages that are too old are removed, and overdue timers fire at once.`)
 	var push, pop string
 	r.StringFlag(&push, "push", "turn push maintenance `on|off`")
 	r.StringFlag(&pop, "pop", "turn pop maintenance `on|off`")
@@ -30,6 +33,8 @@ are due wait. The table has them if one is named or disabled, and -json always.`
 	switchFlag(r.Command, &change.KV, "kv", "the key-value store and locks")
 	switchFlag(r.Command, &change.TimersSchedule, "timers-schedule", "the scheduling of timers")
 	switchFlag(r.Command, &change.TimersFire, "timers-fire", "the firing of timers")
+	var release bool
+	r.BoolFlag(&release, "release", "end the hold of a restored broker")
 	return r.Action(0, 0, func() int {
 		if err := cmp.Or(r.NotEmpty("push", "pop"), command.OneOf("push", push, "on", "off"), command.OneOf("pop", pop, "on", "off")); err != nil {
 			return r.UsageError(err)
@@ -40,11 +45,18 @@ are due wait. The table has them if one is named or disabled, and -json always.`
 		} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
 			return r.Failed(err)
 		}
+		if release {
+			if released, err := Read(r, r.ReleaseHold); err != nil {
+				return r.Failed(err)
+			} else if !released {
+				r.Note("there was no hold to release")
+			}
+		}
 		m, err := Read(r, func(ctx context.Context) (client.Maintenance, error) { return r.switchMaintenance(ctx, push, pop) })
 		if err != nil {
 			return r.Failed(err)
 		}
-		r.printMaintenance(m, switches, change != client.SwitchChange{})
+		r.printMaintenance(m, switches, change != client.SwitchChange{}, release)
 		return exit.OK
 	})
 }
@@ -61,14 +73,15 @@ func switchFlag(cmd *command.Command, p **bool, name, what string) {
 	})
 }
 
-func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switches, changed bool) {
+func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switches, changed, released bool) {
 	if r.JSON {
 		r.PrintJSON(struct {
 			Buffered int64 `json:"buffered"`
 			Pop      bool  `json:"pop"`
 			Push     bool  `json:"push"`
+			Held     bool  `json:"held,omitempty"`
 			*client.Switches
-		}{m.BufferedMessages, m.PopMaintenanceMode, m.MaintenanceMode, switches})
+		}{m.BufferedMessages, m.PopMaintenanceMode, m.MaintenanceMode, m.Held, switches})
 		return
 	}
 	state := map[bool]console.Styled{true: console.Yellow.Cell("on"), false: console.Green.Cell("off")}
@@ -76,6 +89,9 @@ func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switche
 	t.Row("push maintenance", state[m.MaintenanceMode])
 	t.Row("pop maintenance", state[m.PopMaintenanceMode])
 	t.Row("buffered messages", console.Highlight(console.Yellow, m.BufferedMessages))
+	if m.Held || released {
+		t.Row("hold after a restore", state[m.Held])
+	}
 	if switches != nil && (changed || !switches.KV || !switches.TimersSchedule || !switches.TimersFire) {
 		state = map[bool]console.Styled{true: console.Green.Cell("enabled"), false: console.Yellow.Cell("disabled")}
 		t.Row("key-value store", state[switches.KV])
@@ -83,6 +99,13 @@ func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switche
 		t.Row("timer firing", state[switches.TimersFire])
 	}
 	t.Flush()
+	if m.Held {
+		r.suggestRelease()
+	}
+}
+
+func (r *Remote) suggestRelease() {
+	r.Suggest("retention and timers are held after a restore; to release them, run", r.commandLine("maintenance", []string{"-release"}))
 }
 
 // switchMaintenance sets each mode that is not "", and returns the resulting state.

@@ -45,6 +45,11 @@ func (r *Remote) noteTimersDue(queue string) {
 		r.Explain("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
 		return
 	}
+	if h, err := Read(r, r.Health); err == nil && h.Report["held"] == true { // any role may ask this
+		r.Explain("queue %q has %s, and the first is overdue since %s", queue, timers, q.NextDeliverAt)
+		r.suggestRelease()
+		return
+	}
 	r.Explain("queue %q has %s, and the first is overdue since %s. Timers wait while maintenance has -timers-fire disabled or -push on, "+
 		"while the disk is nearly full, and while the queue is at maxMessages or maxBytes", queue, timers, q.NextDeliverAt)
 	r.Suggest("to see the switches, run", r.commandLine("maintenance", nil))

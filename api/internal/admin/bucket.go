@@ -1,0 +1,65 @@
+package admin
+
+import (
+	"context"
+
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// bucketPage describes the continuous backup (OS34). It leaves out what does not exist yet.
+type bucketPage struct {
+	Enabled   bool          `json:"enabled"`
+	URL       string        `json:"url,omitempty"`
+	Timeline  string        `json:"timeline,omitempty"`
+	Reaches   httpx.Instant `json:"reaches,omitempty"`
+	Lag       httpx.Rounded `json:"lagSeconds"`
+	BaseAt    httpx.Instant `json:"baseAt,omitempty"`
+	BaseBytes int64         `json:"baseBytes,omitempty"`
+	GapAt     httpx.Instant `json:"gapAt,omitempty"`
+	Forked    bool          `json:"forked"`
+	Error     string        `json:"error,omitempty"`
+}
+
+func bucketPageOf(s broker.BucketStatus) *bucketPage {
+	page := &bucketPage{
+		Enabled: s.URL != "", URL: s.URL, Reaches: httpx.Instant(s.Reaches),
+		Lag:    httpx.Rounded(float64(s.Lag) / float64(broker.Second)),
+		BaseAt: httpx.Instant(s.BaseAt), BaseBytes: s.BaseBytes,
+		GapAt: httpx.Instant(s.GapAt), Forked: s.Forked, Error: s.Error,
+	}
+	if !s.Timeline.IsZero() {
+		page.Timeline = s.Timeline.String()
+	}
+	return page
+}
+
+var _ = Routes.Add("GET /api/v1/system/bucket", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("bucket", getBucket))
+
+func getBucket(_ context.Context, r *httpx.Request) (*bucketPage, error) {
+	return bucketPageOf(r.Broker.BucketStatus()), nil
+}
+
+var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("new timeline", newTimeline), httpx.Audit{Action: "bucket.timeline", Details: "timeline"})
+
+func newTimeline(ctx context.Context, r *httpx.Request) (*bucketPage, error) {
+	s, err := r.Broker.NewTimeline(ctx)
+	return bucketPageOf(s), err
+}
+
+type holdReleased struct {
+	Released bool `json:"released"`
+}
+
+var _ = Routes.Add("POST /api/v1/system/maintenance/release", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("maintenance", releaseHold), httpx.Audit{Action: "maintenance.release", Effect: "released"})
+
+// releaseHold follows OS15. Only a restore begins a hold, so none can appear after the check.
+func releaseHold(ctx context.Context, r *httpx.Request) (*holdReleased, error) {
+	s, err := r.Broker.MaintenanceStatus(ctx)
+	if err == nil && s.Held {
+		_, err = r.Broker.ReleaseHold(ctx)
+	}
+	return &holdReleased{s.Held}, err
+}

@@ -1,0 +1,35 @@
+package client
+
+import "context"
+
+// BucketStatus describes the continuous backup. A time is "" if there is none.
+type BucketStatus struct {
+	Enabled    bool    `json:"enabled"` // false if the broker has no bucket
+	URL        string  `json:"url,omitempty"`
+	Timeline   string  `json:"timeline,omitempty"`
+	Reaches    string  `json:"reaches,omitempty"` // every write that was acknowledged before this time can be restored
+	LagSeconds float64 `json:"lagSeconds"`        // the age of the oldest record that is not in the bucket
+	BaseAt     string  `json:"baseAt,omitempty"`  // when the newest base was made
+	BaseBytes  int64   `json:"baseBytes,omitempty"`
+	GapAt      string  `json:"gapAt,omitempty"` // when records were last dropped before their upload
+	Forked     bool    `json:"forked"`          // another broker writes to the timeline, so this one has stopped
+	Error      string  `json:"error,omitempty"` // why the last attempt has failed
+}
+
+// BucketStatus reads the state of the continuous backup. It needs the role admin.
+func (c *Client) BucketStatus(ctx context.Context) (BucketStatus, error) {
+	return get[BucketStatus](ctx, c, api("system", "bucket"), nil)
+}
+
+// NewTimeline lets a broker that has found a fork upload again, to a timeline of its own. Any other
+// broker refuses with status 409. It needs the role admin.
+func (c *Client) NewTimeline(ctx context.Context) (BucketStatus, error) {
+	return post[BucketStatus](ctx, c, false, api("system", "bucket", "new-timeline"), nil)
+}
+
+// ReleaseHold lets retention and timers work again on a broker that was restored from a bucket, and
+// reports whether they were held. It needs the role admin.
+func (c *Client) ReleaseHold(ctx context.Context) (released bool, err error) {
+	res, err := post[struct{ Released bool }](ctx, c, true, api("system", "maintenance", "release"), nil)
+	return res.Released, err
+}

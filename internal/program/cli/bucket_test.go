@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"queend/api"
+	"queend/broker"
+	"queend/internal/base/objstore"
+	"queend/internal/program/exit"
+)
+
+// shippingBroker returns a broker with a bucket in a directory, once that has a base.
+func shippingBroker(t *testing.T, dir, bucket string) *testBroker {
+	t.Helper()
+	cfg := broker.Config{Dir: dir, Now: newClock()}
+	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+bucket, objstore.NewDir(bucket), 1
+	s := newTestBrokerWith(t, cfg, api.Config{})
+	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Forked || b.Reaches != 0 })
+	return s
+}
+
+func (s *testBroker) awaitBucket(done func(broker.BucketStatus) bool) {
+	s.Helper()
+	for end := time.Now().Add(30 * time.Second); !done(s.broker.BucketStatus()); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			s.Fatalf("the backup stays at %+v", s.broker.BucketStatus())
+		}
+	}
+}
+
+// pushAndShip pushes a message, and waits until it is in a log object.
+func (s *testBroker) pushAndShip() {
+	s.Helper()
+	s.stdoutOf(exit.OK, "push", "q", "1")
+	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Lag == 0 })
+}
+
+func TestRestoreFromABucketReachesAMomentOrNamesTheLastOne(t *testing.T) {
+	t.Parallel()
+	bucket, out := t.TempDir(), t.TempDir()
+	url, s := "file://"+bucket, shippingBroker(t, "", bucket)
+	restore := func(name string, flags ...string) map[string]any {
+		return s.lines(s.stdoutOf(exit.OK, append([]string{"restore", "-json", url, filepath.Join(out, name)}, flags...)...))[0]
+	}
+	s.pushAndShip()
+	first := restore("first")
+	moment := first["time"].(string)
+	s.pushAndShip()
+	last, again := restore("last"), restore("again", "-to", moment)
+	if last["atEnd"] != true || last["digest"] == first["digest"] || again["atEnd"] != false || again["digest"] != first["digest"] {
+		t.Errorf("first %v, last %v, again %v", first, last, again)
+	}
+	s.contains(s.stdoutOf(exit.OK, "verify", filepath.Join(out, "last")), "no damage")
+	s.contains(s.stdoutOf(exit.OK, "restore", url, "-list"), last["timeline"].(string), "single node in /", "to "+last["time"].(string))
+	failed := filepath.Join(out, "failed")
+	s.contains(s.stderrOf(exit.Failure, "restore", url, failed, "-to", "10 minutes ago"), "does not reach back")
+	s.contains(s.stderrOf(exit.Failure, "restore", url, out), "is not empty")
+
+	damageLast := func(folder string) {
+		names, err := filepath.Glob(filepath.Join(bucket, "*", folder, "*"))
+		if err != nil || len(names) == 0 {
+			t.Fatal(names, err)
+		}
+		fileWith(t, names[len(names)-1], "damaged")
+	}
+	damageLast("log")
+	s.contains(s.stderrOf(exit.Damaged, "restore", url, failed), "can be restored is "+moment)
+	damageLast("base")
+	s.contains(s.stdoutOf(exit.OK, "restore", url, "-list"), "damaged", "checksum")
+	s.stderrOf(exit.Damaged, "restore", url, failed)
+	if left, err := filepath.Glob(failed + "*"); err != nil || len(left) > 0 {
+		t.Errorf("%v is left, %v", left, err)
+	}
+}
+
+func TestMistakesWithABucketAreNamed(t *testing.T) {
+	t.Parallel()
+	s, dir := newTestBroker(t), filepath.Join(t.TempDir(), "new")
+	url := "file://" + t.TempDir()
+	f := func(code int, want string, args ...string) { t.Helper(); s.contains(s.stderrOf(code, args...), want) }
+	f(exit.Usage, "-check reads a backup file", "restore", "-check", url)
+	f(exit.Usage, "a directory is needed", "restore", url)
+	f(exit.Usage, "-list takes no directory", "restore", "-list", url, dir)
+	f(exit.Usage, "need the s3:// or file:// URL", "restore", "-to", "1h", "orders.backup", dir)
+	f(exit.Usage, "three slashes", "restore", "file://bucket", dir)
+	f(exit.Usage, "id of a timeline", "restore", url, dir, "-timeline", "")
+	for text, want := range map[string]string{
+		"2999-01-01T00:00:00Z": "future", "0001-01-01T00:00:00Z": "before any backup", "2026-01-31": "a whole day",
+		"2026-01-31T09:30:00": "with its zone", "": "with its zone",
+	} {
+		f(exit.Usage, want, "restore", url, dir, "-to", text)
+	}
+	f(exit.Failure, "must exist", "restore", url+"/missing", dir)
+	f(exit.Failure, "no backup", "restore", url, dir)
+	f(exit.Empty, "no backup", "restore", url, "-list")
+	f(exit.Usage, "QUEEN_OBJECT_URL is not set", "bucket", "check")
+	f(exit.Empty, "QUEEN_OBJECT_URL", "bucket", "status")
+	f(exit.Failure, "QUEEN_OBJECT_URL", "bucket", "new-timeline", "-yes")
+	f(exit.OK, "no hold", "maintenance", "-release")
+	if _, err := os.Stat(dir); !os.IsNotExist(err) {
+		t.Errorf("the directory was created: %v", err)
+	}
+}

@@ -1,0 +1,206 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"time"
+
+	"queend"
+	"queend/backup"
+	"queend/internal/base/timeline"
+	"queend/internal/program/cli/command"
+	"queend/internal/program/cli/console"
+	"queend/internal/program/config"
+	"queend/internal/program/exit"
+	"queend/internal/service/restore"
+)
+
+const bucketRestoreHelp = `
+
+BACKUP may also be the s3:// or file:// URL of a continuous backup, with the endpoint
+and the credentials in the same variables as for the broker. Its last record is
+restored, or the moment that -to names. Exits with 3 if a gap or a damaged object is
+in the way, and names the last moment before it. The restored broker holds retention
+and timers until queend maintenance -release.
+
+A TIME is a span before now, such as 90s, 1h30m or "10 minutes ago", or a time with
+its zone, such as 2026-01-31T09:30:00.25Z.`
+
+// restoreGCPercent replaces the collector's default, which would double the memory of the state and of the
+// downloads.
+const restoreGCPercent = 25
+
+func isBucketURL(backup string) bool {
+	return strings.HasPrefix(backup, "s3://") || strings.HasPrefix(backup, "file://")
+}
+
+// bucketRestore is queend restore for the URL of a continuous backup (OS14).
+type bucketRestore struct {
+	*command.Command
+	to       time.Time // zero for the last record
+	timeline queend.ID // zero for the only one
+	list     bool
+	asJSON   bool
+}
+
+// bucketFlags adds the flags that need a URL.
+func bucketFlags(cmd *command.Command) *bucketRestore {
+	b := &bucketRestore{Command: cmd}
+	cmd.EachFlag("to", "restore the state that a continuous backup had at this `TIME`", func(text string) (err error) {
+		b.to, err = parseMoment(text, time.Now())
+		return err
+	})
+	cmd.EachFlag("timeline", "restore the timeline with this `ID`, if several have the moment", func(text string) (err error) {
+		if b.timeline, err = queend.ParseID(text); err != nil || b.timeline.IsZero() {
+			return errors.New("give the id of a timeline, as -list prints it")
+		}
+		return nil
+	})
+	cmd.BoolFlag(&b.list, "list", "only list the timelines and periods of a continuous backup; takes no DIR")
+	return b
+}
+
+// parseMoment reads a time that is exact and has passed.
+func parseMoment(text string, now time.Time) (time.Time, error) {
+	if _, err := time.Parse(time.DateOnly, strings.TrimSpace(text)); err == nil {
+		return time.Time{}, fmt.Errorf("%q is a whole day; add a time and its zone, such as T09:30:00Z", text)
+	}
+	switch moment, err := command.ParseTime(text, now); {
+	case err != nil:
+		return time.Time{}, fmt.Errorf("%q is not a span such as 10m, or a time with its zone such as 2026-01-31T09:30:00Z", text)
+	case moment.After(now):
+		return time.Time{}, fmt.Errorf("%s is in the future; without -to, the last record is restored", console.FormatTime(moment))
+	case moment.Unix() < 0: // the zero time would select the last record
+		return time.Time{}, fmt.Errorf("%s is before any backup", console.FormatTime(moment))
+	default:
+		return moment, nil
+	}
+}
+
+// selects reports whether a flag says what to restore.
+func (b *bucketRestore) selects() bool { return !b.to.IsZero() || !b.timeline.IsZero() }
+
+func (b *bucketRestore) checkUsage(check bool) error {
+	switch {
+	case check:
+		return errors.New("-check reads a backup file; for a URL, use -list, or restore into a spare directory, which verifies it")
+	case b.list && (len(b.Args) > 1 || b.selects()):
+		return errors.New("-list takes no directory, -to or -timeline")
+	case !b.list && b.Arg(1) == "":
+		return errors.New("a directory is needed, or -list without one")
+	}
+	return nil
+}
+
+// run returns the exit code.
+func (b *bucketRestore) run(check bool) int {
+	if err := b.checkUsage(check); err != nil {
+		return b.UsageError(err)
+	}
+	bucket, err := config.OpenBucket(config.NewEnvironment(b.Environ), b.Arg(0))
+	if err != nil {
+		return b.UsageError(err)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	var all []restore.History
+	b.Progress().During("reading the bucket", func() { all, err = restore.Survey(ctx, bucket) })
+	switch {
+	case err != nil:
+		return b.failed(ctx, err)
+	case b.list && len(all) == 0:
+		b.Note("there is no backup at this URL")
+		return exit.Empty
+	case b.list:
+		b.printTimelines(all)
+		return exit.OK
+	}
+	history, err := restore.Choose(all, b.timeline, b.to)
+	if errors.Is(err, restore.ErrAmbiguous) {
+		b.printTimelines(all)
+		return b.UsageError(fmt.Errorf("%w; choose one with -timeline ID", err))
+	} else if err != nil {
+		return b.failed(ctx, err)
+	}
+	res, err := b.restore(ctx, restore.Request{Bucket: bucket, History: history, To: b.to})
+	if err != nil {
+		return b.failed(ctx, err)
+	}
+	b.printResult(history.Timeline, res)
+	return exit.OK
+}
+
+// restore completes a request, and makes the directory from it.
+func (b *bucketRestore) restore(ctx context.Context, req restore.Request) (res restore.Result, err error) {
+	target, err := newRestoreTarget(b.Arg(1))
+	if err != nil {
+		return res, err
+	}
+	defer func() { err = errors.Join(err, target.close()) }()
+	if os.Getenv("GOGC") == "" {
+		defer debug.SetGCPercent(debug.SetGCPercent(restoreGCPercent))
+	}
+	progress := b.Progress()
+	req.Dir = target.staging
+	req.Claim = func(bytes int64) error { return b.ClaimSpace(target.dir, bytes) }
+	req.Note = func(damage error) {
+		progress.End()
+		b.Note("trying an earlier base: %v", damage)
+	}
+	req.Progress = func(p restore.Progress) {
+		if p.Reached.IsZero() {
+			progress.Update("downloading the base: %s of %s", console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
+		} else {
+			progress.Update("replaying the log: at %s", restore.Format(p.Reached))
+		}
+	}
+	res, err = restore.Run(ctx, req)
+	progress.End()
+	if err == nil {
+		progress.During("verifying", func() { err = verifyAndPublish(ctx, target, b.Console) })
+	}
+	return res, err
+}
+
+// failed reports an error, and returns its exit code.
+func (b *bucketRestore) failed(ctx context.Context, err error) int {
+	switch {
+	case ctx.Err() != nil:
+		b.Note("interrupted: %v", err)
+		return exit.Failure
+	case errors.Is(err, timeline.ErrDamaged), errors.Is(err, backup.ErrDamaged):
+		b.Note("%v", err)
+		return exit.Damaged
+	}
+	return b.Fail("restore", err)
+}
+
+func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
+	moment, digest := restore.Format(res.Time), fmt.Sprintf("%016x", uint64(res.Digest))
+	if b.asJSON {
+		console.PrintJSON(b.Stdout, map[string]any{
+			"time": moment, "timeline": id.String(), "lsn": res.LSN, "digest": digest,
+			"atEnd": res.AtEnd, "held": true, "spooled": res.Spooled,
+		})
+		return
+	}
+	b.Printf("restored to %s\ntimeline %s, record %d, digest %s\n", moment, id, res.LSN, digest)
+	say := func(text string) { b.Printf("%s\n", console.Paragraph(b.Width, "", text)) }
+	if res.AtEnd {
+		say("The bucket has nothing later. If there were later writes, they had not been uploaded.")
+	} else {
+		say("The bucket has later records, which were left out.")
+	}
+	if res.Spooled > 0 {
+		say(fmt.Sprintf("The spool has %s from push maintenance, which only a cluster delivers; queend cluster init founds one.",
+			console.Count(res.Spooled, "message")))
+	}
+	say("Retention and timers are held. Start the broker, check its data, and then run:")
+	b.Printf("  queend maintenance -release\n")
+}

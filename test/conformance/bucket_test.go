@@ -1,0 +1,186 @@
+package conformance
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"queend/test/harness"
+)
+
+const bucketPath = "/api/v1/system/bucket"
+
+// bucketAt returns the settings for a bucket in a directory.
+func bucketAt(dir string) []string {
+	return []string{"QUEEN_OBJECT_URL=file://" + dir, "QUEEN_BACKUP_INTERVAL_S=1"}
+}
+
+// nodeOn returns a single node on a data directory. It is not started yet.
+func nodeOn(t *testing.T, data string, env ...string) *broker {
+	b := newBroker(t, env...)
+	b.Data = data
+	return b
+}
+
+// command runs a command of queend, and checks its exit code and parts of its output.
+func (b *broker) command(t *testing.T, code int, args []string, parts ...string) string {
+	t.Helper()
+	got, out, err := b.Command(args...)
+	if err != nil || got != code || slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(out, part) }) {
+		t.Fatalf("queend %q: exit code %d, %v; want %d and %q in:\n%s", args, got, err, code, parts, out)
+	}
+	return out
+}
+
+// shipped waits until everything that has been acknowledged can be restored.
+func (e *env) shipped() (status node) {
+	e.Helper()
+	now := time.Now().Add(clockSlack)
+	e.eventually("the backup reaches the present", func() bool {
+		status = e.get(bucketPath).obj(http.StatusOK)
+		return status.has("reaches") && status.when("reaches").After(now)
+	})
+	return status
+}
+
+func (e *env) hasMetric(line string) {
+	e.Helper()
+	if page := e.get("/metrics/prometheus").want(http.StatusOK).body; !strings.Contains(string(page), "\n"+line) {
+		e.Errorf("the metrics lack %s", line)
+	}
+}
+
+func TestOS15_ABrokerThatIsRestoredAfterACrashIsHeldUntilItIsReleased(t *testing.T) {
+	bucket, data := t.TempDir(), filepath.Join(t.TempDir(), "restored")
+	b, e := own(t, bucketAt(bucket)...)
+	covers(t, "OS14")
+	e.shipped()
+	e.push("q", "p", "a", "b")
+	b.command(t, 0, []string{"push", "-delay", "3s", "later", "1"})
+	timeline := e.shipped().is("enabled", true, "forked", false).lacks("error", "gapAt").str("timeline")
+	b.command(t, 0, []string{"bucket", "status"}, timeline, "working", "newest base")
+	b.Kill()
+
+	b.command(t, 0, []string{"restore", "file://" + bucket, data}, timeline, "nothing later", "queend maintenance -release")
+	restored := nodeOn(t, data)
+	e = restored.Restart(t)
+	e.pop("q", "batch=10").want("a", "b")
+	e.get("/health").obj(http.StatusOK).is("status", "degraded", "held", true)
+	e.hasMetric("queend_restore_held 1\n")
+	restored.command(t, 0, []string{"health"}, "degraded", "queend maintenance -release")
+	restored.command(t, 0, []string{"maintenance"}, "hold after a restore", "queend maintenance -release")
+	e.eventually("why names the hold", func() bool {
+		_, out, err := restored.Command("why", "later")
+		return err == nil && strings.Contains(out, "queend maintenance -release")
+	})
+
+	restored.command(t, 0, []string{"maintenance", "-release"})
+	e.popSoon("later")
+	e.get("/health").obj(http.StatusOK).is("status", "healthy").lacks("held")
+	e.post("/api/v1/system/maintenance/release", "").obj(http.StatusOK).is("released", false)
+	if entries := e.get("/api/v1/audit?action=maintenance.release").obj(http.StatusOK).list("entries"); len(entries) != 1 {
+		t.Errorf("%d audit entries for one release", len(entries))
+	}
+}
+
+func TestOS14_AnInterruptedRestoreLeavesNothing(t *testing.T) {
+	bucket, out := t.TempDir(), t.TempDir()
+	b, e := own(t, bucketAt(bucket)...)
+	e.shipped()
+	b.Kill()
+	// A directory cannot be read as an object, so the restore keeps trying.
+	parts, err := filepath.Glob(bucket + "/*/file/*")
+	for _, part := range parts {
+		err = errors.Join(err, os.Remove(part), os.Mkdir(part, 0o700))
+	}
+	program, buildErr := harness.Binary()
+	restore := exec.CommandContext(t.Context(), program, "restore", "file://"+bucket, filepath.Join(out, "data"))
+	if err := errors.Join(err, buildErr, restore.Start()); err != nil {
+		t.Fatal(err)
+	}
+	isEmpty := func() bool {
+		entries, err := os.ReadDir(out)
+		return err == nil && len(entries) == 0
+	}
+	e.eventually("the restore has begun", func() bool { return !isEmpty() })
+	if err := errors.Join(restore.Process.Signal(os.Interrupt), restore.Wait()); restore.ProcessState.ExitCode() != 1 || !isEmpty() {
+		t.Errorf("%v; the directory is empty: %t", err, isEmpty())
+	}
+}
+
+func TestOS34_AMissingBucketDegradesEveryMemberAndStopsNothing(t *testing.T) {
+	bucket := filepath.Join(t.TempDir(), "unmounted")
+	b, e := own(t, bucketAt(bucket)...)
+	covers(t, "OS6")
+	for _, member := range b.members() {
+		e := newEnv(t, member.URL)
+		e.eventually("/health names the bucket", func() bool { return strings.Contains(string(e.get("/health").body), bucket) })
+		find(t, e.get("/health").obj(http.StatusOK).is("status", "degraded").list("failing"), "operation", "backup_log")
+		e.hasMetric(`queend_storage_failing{operation="backup_log"} 1`)
+		e.hasMetric("queend_backup_forked 0\n")
+	}
+	e.push("q", "p", "a")
+	if !strings.Contains(b.Log(), "the directory of the bucket must exist") {
+		t.Error("the log does not name the cause")
+	}
+	b.command(t, 1, []string{"bucket", "check"}, "QUEEN_OBJECT_URL", bucket, "must exist")
+	b.command(t, 0, []string{"bucket", "status"}, "failing", "must exist")
+
+	if err := os.Mkdir(bucket, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	b.command(t, 0, []string{"bucket", "check"}, "works")
+}
+
+func TestOS34_HealthNamesTheBucketOnlyToACallerWithAToken(t *testing.T) {
+	bucket := filepath.Join(t.TempDir(), "unmounted")
+	_, e := own(t, append(bucketAt(bucket), "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret)...)
+	reader := e.as(`{"role":"read-only"}`)
+	e.eventually("/health names the bucket", func() bool { return strings.Contains(string(reader.get("/health").body), bucket) })
+	health := e.get("/health").obj(http.StatusOK).is("status", "degraded")
+	if find(t, health.list("failing"), "operation", "backup_log"); strings.Contains(health.text(), bucket) {
+		t.Errorf("without a token: %s", health.text())
+	}
+}
+
+func TestOS10_ACopyOfTheDirectoryForksAndGetsANewTimeline(t *testing.T) {
+	t.Parallel()
+	record(t)
+	bucket, dir := t.TempDir(), t.TempDir()
+	original := nodeOn(t, filepath.Join(dir, "original"), bucketAt(bucket)...)
+	copied := nodeOn(t, filepath.Join(dir, "copy"), bucketAt(bucket)...)
+	e := original.Restart(t)
+	first := e.shipped().str("timeline")
+	e.hasMetric("queend_backup_lag_seconds ")
+	e.hasMetric(`queend_bucket_requests_total{kind="create",result="failed"} 0`)
+	e.post(bucketPath+"/new-timeline", "").want(http.StatusConflict)
+	original.command(t, 1, []string{"bucket", "new-timeline", "-dry-run"}, "no fork")
+	original.Stop()
+	if out, err := exec.Command("cp", "-a", original.Data, copied.Data).CombinedOutput(); err != nil {
+		t.Fatal(err, string(out))
+	}
+	original.Restart(t).push("q", "p", "original")
+	original.Stop()
+
+	e = copied.Restart(t)
+	e.push("q", "p", "copy")
+	e.eventually("the fork is reported", func() bool { return strings.Contains(string(e.get("/health").body), "new-timeline") })
+	e.hasMetric("queend_backup_forked 1\n")
+	copied.command(t, 2, []string{"bucket", "new-timeline"}, first, "-yes")
+	copied.command(t, 0, []string{"bucket", "status"}, "stopped by a fork")
+	second := e.post(bucketPath+"/new-timeline", "").obj(http.StatusOK).is("forked", false).str("timeline")
+	e.get("/api/v1/audit?action=bucket.timeline").obj(http.StatusOK).list("entries")[0].at("details").is("timeline", second)
+	e.shipped()
+
+	restored := nodeOn(t, filepath.Join(dir, "restored"))
+	restore := []string{"restore", "file://" + bucket, restored.Data}
+	copied.command(t, 2, restore, first, original.Data, second, copied.Data, "-timeline")
+	copied.command(t, 0, append(restore, "-timeline", second))
+	restored.Restart(t).pop("q", "batch=10").want("copy")
+}
