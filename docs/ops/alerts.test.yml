@@ -208,7 +208,66 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "A timer on a is 2m 0s overdue."
-              action: Check for push maintenance, a full disk or queue, and the switch timersFire.
+              action: Check for push maintenance, a full disk or queue, the hold after a restore, and the switch timersFire.
+  # The bucket of a fails, and nobody has released its hold. b has found a fork. c is a follower.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_backup_lag_seconds{instance="a"}', values: "0+60x70"}
+      - {series: 'queend_storage_failing{instance="a", operation="backup_base"}', values: "1x70"}
+      - {series: 'queend_storage_failures_total{instance="a", operation="backup_base"}', values: "0+1x70"}
+      - {series: 'queend_backup_gap_timestamp_seconds{instance="a"}', values: "0x9 600x1500"}
+      - {series: 'queend_backup_forked{instance="a"}', values: "0x70"}
+      - {series: 'queend_restore_held{instance="a"}', values: "1x70"}
+      - {series: 'queend_backup_lag_seconds{instance="b"}', values: "0+60x70"}
+      - {series: 'queend_storage_failing{instance="b", operation="backup_log"}', values: "1x70"}
+      - {series: 'queend_backup_forked{instance="b"}', values: "1x70"}
+      - {series: 'queend_raft_is_leader{instance="c"}', values: "0x70"}
+      - {series: 'queend_backup_forked{instance="c"}', values: "1x70"}
+      - {series: 'queend_backup_gap_timestamp_seconds{instance="c"}', values: "0x9 600x60"}
+      - {series: 'queend_restore_held{instance="c"}', values: "1x70"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: QueendBackupLags}
+      - eval_time: 6m
+        alertname: QueendBackupLags
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "The backup of a is 6m 0s behind."
+              action: queend bucket status has the error, and queend bucket check tests the settings.
+      - {eval_time: 14m, alertname: QueendBackupFailing}
+      - eval_time: 16m
+        alertname: QueendBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, operation: backup_base}
+            exp_annotations:
+              summary: "backup_base keeps failing on a."
+              action: /health of that broker has the error under failing, and queend bucket check tests the settings.
+      - {eval_time: 16m, alertname: QueendStorageFailing}
+      - {eval_time: 16m, alertname: QueendStorageErrors}
+      - {eval_time: 9m, alertname: QueendBackupGap}
+      - eval_time: 11m
+        alertname: QueendBackupGap
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The backup of a has a gap that cannot be restored."
+              action: Check with queend bucket status that a new base is complete. The process log has the cause.
+      - {eval_time: 24h11m, alertname: QueendBackupGap}
+      - eval_time: 1m
+        alertname: QueendBackupForked
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: b}
+            exp_annotations:
+              summary: "b uploads nothing, because another broker has written to its timeline."
+              action: Find the broker that was started from a copy of its data, then run queend bucket new-timeline.
+      - {eval_time: 59m, alertname: QueendHoldLeftOn}
+      - eval_time: 61m
+        alertname: QueendHoldLeftOn
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a has held retention and timers for an hour after a restore."
+              action: Run queend maintenance -release when you have checked the restored data.
   # In orders, one partition is blocked while the others flow. In flaky, messages fail all the
   # time, but each succeeds soon after.
   - interval: 1m

@@ -24,14 +24,14 @@ groups:
           summary: "{{ $labels.instance }} has read damaged bytes."
           action: /health lists the files and positions. Check the disk, then stop the broker and run queend verify.
       - alert: QueendStorageFailing
-        expr: queend_storage_failing == 1
+        expr: queend_storage_failing{operation!~"backup_.*"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.operation }} keeps failing on {{ $labels.instance }}."
           action: /health has the error under failing. Check the disk, its free space and the permissions of the data directory.
       - alert: QueendStorageErrors
-        expr: increase(queend_storage_failures_total[15m]) > 0
+        expr: increase(queend_storage_failures_total{operation!~"backup_.*"}[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.operation }} failed on {{ $labels.instance }} in the last 15 minutes."
@@ -97,6 +97,38 @@ groups:
         annotations:
           summary: "Push maintenance of {{ $labels.instance }} has been on for an hour."
           action: Switch it off when the work is done. Until then, pushes are spooled and not delivered.
+      - alert: QueendBackupLags
+        expr: queend_backup_lag_seconds > 300 unless queend_backup_forked == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind."
+          action: queend bucket status has the error, and queend bucket check tests the settings.
+      - alert: QueendBackupFailing
+        expr: queend_storage_failing{operation=~"backup_.*"} == 1 unless on (instance) queend_backup_forked == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.operation }} keeps failing on {{ $labels.instance }}."
+          action: /health of that broker has the error under failing, and queend bucket check tests the settings.
+      - alert: QueendBackupGap
+        expr: time() - (queend_backup_gap_timestamp_seconds > 0) < 86400 unless on (instance) queend_raft_is_leader == 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup of {{ $labels.instance }} has a gap that cannot be restored."
+          action: Check with queend bucket status that a new base is complete. The process log has the cause.
+      - alert: QueendBackupForked
+        expr: queend_backup_forked == 1 unless on (instance) queend_raft_is_leader == 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} uploads nothing, because another broker has written to its timeline."
+          action: Find the broker that was started from a copy of its data, then run queend bucket new-timeline.
+      - alert: QueendHoldLeftOn
+        expr: queend_restore_held == 1 unless on (instance) queend_raft_is_leader == 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has held retention and timers for an hour after a restore."
+          action: Run queend maintenance -release when you have checked the restored data.
       - alert: QueendKeyValueStoreFills
         expr: queend_kv_bytes / queend_kv_max_bytes > 0.8
         for: 5m
@@ -110,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A timer on {{ $labels.instance }} is {{ $value | humanizeDuration }} overdue."
-          action: Check for push maintenance, a full disk or queue, and the switch timersFire.
+          action: Check for push maintenance, a full disk or queue, the hold after a restore, and the switch timersFire.
       - alert: QueendDeadLetters
         expr: delta(queen_dlq_depth_by_queue[15m]) > 0 unless on (instance) queend_raft_is_leader == 0
         labels: {severity: warning}
