@@ -24,7 +24,7 @@ export function tokenFor(claims) {
 export const path = (parts, ...names) => String.raw({ raw: parts }, ...names.map(encodeURIComponent));
 
 export class Broker {
-  #directory = mkdtempSync(join(tmpdir(), 'queend-console-'));
+  directory = mkdtempSync(join(tmpdir(), 'queend-console-'));
   #settings;
   #process;
 
@@ -40,13 +40,13 @@ export class Broker {
 
   /** Runs a command of queend on the data directory, and returns what it prints. */
   command(...args) {
-    return execFileSync(process.env.QUEEND_BINARY, [...args, '-data', this.#directory], { env: {}, stdio: 'pipe', encoding: 'utf8' });
+    return execFileSync(process.env.QUEEND_BINARY, [...args, '-data', this.directory], { env: {}, stdio: 'pipe', encoding: 'utf8' });
   }
 
   async start() {
     if (!process.env.QUEEND_BINARY) throw new Error('Set QUEEND_BINARY to the path of the broker, or run make test-console.');
     const env = { PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1', QUEEN_LOG_JSON: 'true', QUEEN_FSYNC: 'never', ...this.#settings };
-    this.#process = spawn(process.env.QUEEND_BINARY, ['-data', this.#directory], { env, stdio: ['ignore', 'ignore', 'pipe'] });
+    this.#process = spawn(process.env.QUEEND_BINARY, ['-data', this.directory], { env, stdio: ['ignore', 'ignore', 'pipe'] });
     this.url = await new Promise((resolve, reject) => {
       const log = [];
       this.#process.on('error', reject).on('close', () => reject(new Error(`The broker has ended:\n${log.join('\n')}`)));
@@ -64,7 +64,7 @@ export class Broker {
 
   async remove() {
     await this.stop('SIGKILL');
-    rmSync(this.#directory, { recursive: true });
+    rmSync(this.directory, { recursive: true });
   }
 
   /** Returns the body of a response. It does not use fetch, which would resolve the names . and .. in a path. */

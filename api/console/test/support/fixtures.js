@@ -39,7 +39,8 @@ export const test = base.extend({
 });
 
 /** Returns a list to which it adds what must not happen in any test. */
-async function watch({ page, url, expectedFailures }) {
+async function watch(ui) {
+  const { page, expectedFailures } = ui;
   const problems = [];
   page.on('pageerror', (error) => problems.push(`uncaught: ${error.stack}`));
   page.on('console', (message) => {
@@ -48,7 +49,7 @@ async function watch({ page, url, expectedFailures }) {
     if (message.type() === 'error' && !expected) problems.push(`console: ${text} ${message.location().url}`);
   });
   page.on('request', (request) => {
-    if (!request.url().startsWith(url) && !request.url().startsWith('blob:')) problems.push(`foreign request: ${request.url()}`);
+    if (!request.url().startsWith(ui.url) && !request.url().startsWith('blob:')) problems.push(`foreign request: ${request.url()}`);
   });
   await page.addInitScript(() => {
     addEventListener('securitypolicyviolation', (event) => console.error(`${event.violatedDirective} is violated by ${event.blockedURI}`));

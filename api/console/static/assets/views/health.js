@@ -2,6 +2,7 @@
 
 import { SWITCHES, switchFeature, switchMaintenance } from '../actions/maintenance.js';
 import { badge } from '../components/badge.js';
+import { bucketCard, holdBanner } from '../components/bucket.js';
 import { featureSource } from '../components/features.js';
 import { meter } from '../components/meter.js';
 import { banner, button, card, facts, when } from '../components/page.js';
@@ -23,16 +24,24 @@ export const loadHealth = (signal) => get('/health', {}, signal).catch((error) =
   throw error;
 });
 
+/**
+ * An admin sees the leader's jobs of the backup among the warnings about the bucket.
+ * @param {string} operation
+ * @param {Health['raft']} raft
+ */
+const hasBucketWarning = (operation, raft) => operation.startsWith('backup_') && ownsBroker() && raft?.role !== 'follower';
+
 /** @param {Health} health */
-export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, reason, raft }) => [
+export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, held, reason, raft }) => [
   reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
   raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId}${raftAddr ? ` at ${raftAddr}` : ''}: ${sentence(problem)}`, clusterLink())),
   raft?.problems && raft.spare === 0 && banner('notice', 'The cluster stops if one more voter fails. Restart no member.'),
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
-  failing.map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
+  failing.filter(({ operation }) => !hasBucketWarning(operation, raft)).map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
   encryptionError && banner('problem', `Some payloads cannot be decrypted: ${encryptionError}`),
+  holdBanner({ held }),
 ];
 
 /**
@@ -60,7 +69,7 @@ export function healthTab(page) {
   const source = new Source(page, loadHealth, 5);
   return [
     source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health, healthBadge(health)), callerCard())]),
-    ownsBroker() && [maintenanceCard(page), featuresCard(page)],
+    ownsBroker() && [bucketCard(page), maintenanceCard(page), featuresCard(page)],
   ];
 }
 

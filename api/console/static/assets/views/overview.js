@@ -3,6 +3,7 @@
 import { SWITCHES, switchMaintenance } from '../actions/maintenance.js';
 import { createQueue, pushMessage } from '../actions/queue.js';
 import { queueBadge } from '../components/badge.js';
+import { bucketNotices } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
 import { banner, button, card, figures, link, note, pageHead } from '../components/page.js';
@@ -45,6 +46,7 @@ export function overviewView(page) {
     pageHead({ title: 'Overview', beside: source.extra(({ all }) => attention(all.totals)), actions }),
     featureNotices(page),
     healthSource.extra(healthProblems),
+    bucketNotices(page),
     source.view(({ all }) => [
       all.popMaintenance && maintenanceBanner('pop'),
       all.pushMaintenance && maintenanceBanner('push'),

@@ -1,6 +1,7 @@
 // One pending timer, with the message that it will push.
 
 import { cancelTimer, fireTimer } from '../actions/timers.js';
+import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
 import { payloadView } from '../components/payload.js';
@@ -30,6 +31,7 @@ export function timerView(page, queue, timerKey) {
       ]),
     }),
     featureNotices(page),
+    holdNotice(page),
     source.view((t) => (t.found
       ? h('div', { class: 'columns top' }, payloadCard(t), h('div', { class: 'stack' }, card('Timer', null, details(t)), headersCard(t)))
       : empty('This timer is not pending', 'It has fired, was cancelled, or never existed.'))),

@@ -1,6 +1,7 @@
 // Pending timers: the queues that have some, and those of one queue.
 
 import { cancelTimer, cancelTimers, fireTimer } from '../actions/timers.js';
+import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
 import { button, card, code, errorStart, link, note, pageHead, when } from '../components/page.js';
@@ -26,6 +27,7 @@ export const timersView = (page, queue) => [
     }
     : { title: 'Timers', beside: note('Messages that will be pushed later.') }),
   featureNotices(page),
+  holdNotice(page),
   queue ? timersCard(page, queue) : queuesCard(page),
 ];
 
