@@ -94,10 +94,10 @@ func TestOS14_AnInterruptedRestoreLeavesNothing(t *testing.T) {
 	b, e := own(t, bucketAt(bucket)...)
 	e.shipped()
 	b.Kill()
-	// A directory cannot be read as an object, so the restore keeps trying.
+	// A link to itself cannot be read, so the restore keeps trying.
 	parts, err := filepath.Glob(bucket + "/*/file/*")
 	for _, part := range parts {
-		err = errors.Join(err, os.Remove(part), os.Mkdir(part, 0o700))
+		err = errors.Join(err, os.Remove(part), os.Symlink(filepath.Base(part), part))
 	}
 	program, buildErr := harness.Binary()
 	restore := exec.CommandContext(t.Context(), program, "restore", "file://"+bucket, filepath.Join(out, "data"))

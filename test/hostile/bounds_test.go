@@ -220,8 +220,8 @@ func (s *loadedBroker) send(c boundsCase, req boundsRequest, out io.Writer) http
 		s.t.Fatalf("%s: %v", c.name(), err)
 	}
 	expected := resp.StatusCode/100 == 2
-	if c.refused {
-		expected = resp.StatusCode == http.StatusBadRequest
+	if c.refusal != 0 {
+		expected = resp.StatusCode == c.refusal
 	}
 	if !expected || req.want != "" && found.count != req.count {
 		s.t.Errorf("%s: status %d with %d times %s, want %d times: %s", c.name(), resp.StatusCode, found.count, req.want, req.count, found.head)

@@ -14,7 +14,7 @@ type boundsCase struct {
 	prepare func() boundsRequest // not measured; called before each run
 	after   func()               // removes what a run has added; may be nil
 	once    bool                 // it cannot be repeated
-	refused bool                 // it must get status 400
+	refusal int                  // the status of the response, if it is not a success
 }
 
 // boundsRequest is a request that must succeed with count occurrences of want in its response.
@@ -43,8 +43,10 @@ func fixed(route, form, target, body, want string, count int) boundsCase {
 	}}
 }
 
-func refused(c boundsCase) boundsCase {
-	c.refused = true
+func refused(c boundsCase) boundsCase { return refusedWith(400, c) }
+
+func refusedWith(status int, c boundsCase) boundsCase {
+	c.refusal = status
 	return c
 }
 
@@ -99,7 +101,7 @@ func (s *loadedBroker) statusCases() (all []boundsCase) {
 		fixed("POST /api/v1/system/maintenance", "", "", `{"enabled":false}`, `"maintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/pop", "", "", `{"enabled":false}`, `"popMaintenanceMode":false`, 1),
 		fixed("POST /api/v1/system/maintenance/release", "", "", "", `"released":false`, 1),
-		refused(fixed("POST /api/v1/system/bucket/new-timeline", "refused", "", "", "has no bucket", 1)),
+		refusedWith(409, fixed("POST /api/v1/system/bucket/new-timeline", "refused", "", "", "has no bucket", 1)),
 		refused(fixed("DELETE /api/v1/system/spool/failed", "refused", "?through=1-8", "", "is not the id of a record", 1)),
 		fixed("GET /api/v1/audit", "filter that none matches", "?subject=nobody", "", `"entries":[]`, 1),
 		fixed("POST /internal/backup", "", "", "", "", 0),
