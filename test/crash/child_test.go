@@ -28,6 +28,7 @@ type childSettings struct {
 	Ahead  int64
 	Sync   log.SyncMode
 	Writer log.Writer
+	Bucket bool // see tracedBucket
 }
 
 // syncInterval is the sync period in log.SyncInterval mode.
@@ -57,6 +58,14 @@ func childMain(settings string) int {
 	}
 	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))
 	cfg.StatDisk = nil // the file system of the test answers statfs
+	if s.Bucket {
+		bucket, err := newTracedBucket(s.Dir)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
+		cfg.Objects = objectConfig(bucket)
+	}
 	var err error
 	if r.b, err = broker.Open(cfg); err != nil {
 		fmt.Fprintf(os.Stderr, "open: %v\n", err)

@@ -19,6 +19,7 @@ type session struct {
 	ahead  int64 // offset of the clock, in microseconds
 	sync   log.SyncMode
 	writer log.Writer
+	bucket bool
 	errs   []string // errors that calls returned
 }
 
@@ -30,7 +31,7 @@ func writerOf(n int) log.Writer { return []log.Writer{log.WriterDirect, log.Writ
 func (s *session) open(m *fusedisk.Mount, manual bool) (ok bool) {
 	s.t.Helper()
 	path := m.Put(s.d)
-	s.c, ok = startChild(s.t, childSettings{Dir: path + "/data", Manual: manual, Ahead: s.ahead, Sync: s.sync, Writer: s.writer})
+	s.c, ok = startChild(s.t, childSettings{Dir: path + "/data", Manual: manual, Ahead: s.ahead, Sync: s.sync, Writer: s.writer, Bucket: s.bucket})
 	return ok
 }
 
