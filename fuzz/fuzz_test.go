@@ -82,6 +82,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Flow = seed%10 == 4 || seed%10 == 7 || seed%10 == 9 || seed%20 == 3
 	s.Terms = seed%3 == 0 && !s.Windows
 	s.Individual = seed%7 < 2 && !s.Windows
+	s.Bucket = seed%11 == 0
 	for _, change := range changes {
 		change(&s)
 	}
@@ -97,7 +98,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 				return fmt.Errorf("command %d: %w", len(ops)-1, err)
 			}
 		}
-		return h.do(logOp{})
+		return h.end()
 	})
 	return s, ops, err
 }
@@ -110,7 +111,7 @@ func replay(s setup, ops []op) error {
 				return fmt.Errorf("command %d: %w", i, err)
 			}
 		}
-		return h.do(logOp{})
+		return h.end()
 	})
 }
 

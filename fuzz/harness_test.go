@@ -12,6 +12,7 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/faultystore"
 )
 
 // setup is the configuration of one sequence.
@@ -30,6 +31,7 @@ type setup struct {
 	Flow            bool // groups have flow policies
 	Terms           bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
+	Bucket          bool // the broker has a continuous backup, which is restored in the end
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -40,9 +42,11 @@ type harness struct {
 	opened  uint64 // how often a broker was opened
 	wall    atomic.Int64
 	wrongBy atomic.Int64 // of the system clock, if the sequence has Steps
+	setBack int64        // the sum of all setBackOps
 	failed  atomic.Value // error of the log
 
 	b       *broker.Broker
+	bucket  *faultystore.Store
 	ctx     context.Context // of the current command; canceled if it hangs
 	m       *model
 	parked  []*parkedPop
@@ -62,7 +66,7 @@ type popped struct {
 const startTime = 1767225600 * second
 
 func newHarness(base string, s setup) (*harness, error) {
-	h := &harness{setup: s, base: base, answers: make(chan *parkedPop, 64)}
+	h := &harness{setup: s, base: base, bucket: faultystore.New(), answers: make(chan *parkedPop, 64)}
 	h.m = newModel(startTime, s.settings)
 	h.wall.Store(startTime)
 	return h, h.open()
@@ -86,6 +90,9 @@ func (h *harness) open() error {
 		lead := h.wrongBy.Load() // a process starts its monotonic clock at the wall time
 		c.Now, c.Wall = func() int64 { return h.wall.Load() + lead }, func() int64 { return h.wall.Load() + h.wrongBy.Load() }
 		c.BootID, c.BootedAt = "boot", lead
+	}
+	if h.Bucket {
+		c.Objects.Store, c.Objects.URL, c.Objects.BackupSeconds = h.bucket, "s3://fuzz", 1
 	}
 	if h.Encrypts {
 		c.EncryptionKey = make([]byte, 32)
@@ -215,6 +222,7 @@ type setBackOp struct{ By int64 }
 
 func (o setBackOp) run(h *harness) error {
 	h.wall.Add(-o.By)
+	h.setBack += o.By
 	h.b.Tick()
 	return nil
 }
