@@ -25,7 +25,7 @@ type simBucket struct {
 	downUntil time.Duration
 	late      int // writes that have failed and will still arrive
 
-	// A script's functions run in the caller's task, before and after the effect of each call.
+	// A script's functions run in the caller's task, before and after the effect of each call, such as "Write log".
 	before, after func(p *simProcess, call string)
 
 	records map[queend.LSN]simRecord  // the committed ones
@@ -121,7 +121,7 @@ func (c *simBucketClient) List(ctx context.Context, folder, after string, visit 
 func (c *simBucketClient) call(op faultystore.Op, key string, effect func() error) error {
 	p := c.process
 	s, b := p.sim, p.sim.bucket
-	name := string(op) + " " + simFolder(key)
+	name := strings.NewReplacer("Put", "Write", "Create", "Write").Replace(string(op)) + " " + simFolder(key)
 	pass := func(hook func(*simProcess, string)) {
 		if hook != nil && !p.dead {
 			hook(p, name)

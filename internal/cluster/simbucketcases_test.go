@@ -68,8 +68,8 @@ func TestScriptedCallsOfADeposedLeaderArriveDaysLateOS10(t *testing.T) {
 		call string
 		days int
 	}{
-		"log": {"Create log", 2}, "expired log": {"Create log", 4},
-		"manifest": {"Create base", 2}, "expired manifest": {"Create base", 4},
+		"log": {"Write log", 2}, "expired log": {"Write log", 4},
+		"manifest": {"Write base", 2}, "expired manifest": {"Write base", 4},
 		"deletions": {"Delete base", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -171,6 +171,21 @@ func TestScriptedLeaderThatReturnsUploadsItsFilesAgainOS16(t *testing.T) {
 	})
 }
 
+func TestScriptedClocksThatAreSetForwardMakeNothingExpireOS16(t *testing.T) {
+	bucketScript(t, func(s *sim, _ *simMember, _ []*simMember) {
+		s.passDays(1)
+		keys := s.bucket.Keys()
+		setClocks(s.members, 30*simDay)
+		s.runFor(3 * time.Second)
+		s.require(s.wallOf(s.awaitLeader().serving()) > 29*simDay, "the cluster has not followed the clocks")
+		s.now += time.Hour // until the next deletions
+		s.runFor(3 * time.Second)
+		for _, key := range keys {
+			s.require(s.bucket.Object(key) != nil, "OS16: %s has been deleted", key)
+		}
+	})
+}
+
 func TestScriptedKillAfterEachCallOfABaseAndOfItsDeletionsOS16(t *testing.T) {
 	bucketScript(t, func(s *sim, _ *simMember, _ []*simMember) {
 		s.passDays(simBackupDays + 1) // from now on each day deletes a base
@@ -199,7 +214,7 @@ func TestScriptedKillAfterEachCallOfABaseAndOfItsDeletionsOS16(t *testing.T) {
 			leader.start()
 			s.awaitBaseOfToday()
 		}
-		for _, call := range []string{"Create log", "Put file", "Create base", "Delete base", "Delete file", "Delete log"} {
+		for _, call := range []string{"Write log", "Write file", "Write base", "Delete base", "Delete file", "Delete log"} {
 			s.require(kills[call] > 0, "no kill has followed %s", call)
 		}
 		s.passDays(simBackupDays + 2)

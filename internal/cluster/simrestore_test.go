@@ -131,7 +131,7 @@ func (s *sim) auditLeaks() {
 	limit := simEpoch + (s.now - (simBackupDays+1)*simDay).Microseconds()
 	var first timeline.Base
 	for _, base := range b.bases {
-		if base.Time <= limit && base.Number > first.Number {
+		if base.Began <= limit && base.Number > first.Number {
 			first = base
 		}
 	}

@@ -23,7 +23,7 @@ func (svc *Service) prune(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	oldest, err := oldestNeeded(ctx, p.Timeline, numbers, svc.wallNow()-svc.Config.Objects.BackupDays*state.Day-restoreTime)
+	oldest, err := oldestNeeded(ctx, p.Timeline, numbers, svc.now()-svc.Config.Objects.BackupDays*state.Day-restoreTime)
 	if err != nil || oldest == nil {
 		return err
 	}
@@ -54,15 +54,15 @@ func (svc *Service) prune(ctx context.Context) error {
 	return errors.Join(err, failed)
 }
 
-// oldestNeeded returns the base from which a restore to a wall time would start, or nil. It stops at the first
-// later base, so one that was made while the clock was behind makes no other expire.
-func oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64, wall int64) (oldest *timeline.Base, err error) {
+// oldestNeeded returns the last base that was made before a time, or nil. That is a steady time, so a system clock that
+// is set forward makes nothing expire.
+func oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64, steady int64) (oldest *timeline.Base, err error) {
 	for _, n := range numbers {
 		switch b, err := t.ReadBase(ctx, n); {
 		case errors.Is(err, timeline.ErrDamaged):
 		case err != nil:
 			return nil, err
-		case b.Time > wall:
+		case b.Began > steady:
 			return oldest, nil
 		default:
 			oldest = &b
