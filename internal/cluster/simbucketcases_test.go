@@ -86,7 +86,9 @@ func TestScriptedCallsOfADeposedLeaderArriveDaysLateOS10(t *testing.T) {
 					s.runUntil(3*time.Second, func() bool { return s.bucket.before == nil })
 				}
 				stale := old.serving()
-				s.depose(old)
+				s.bucket.downUntil = math.MaxInt64 // so that the next object has more than the old leader's log
+				s.mustPush(s.depose(old))
+				s.bucket.downUntil = 0
 				s.awaitBackup()
 				s.passDays(late.days)
 
