@@ -22,6 +22,9 @@ const (
 // ErrMember means that the directory of a cluster member was to be used as that of a single node.
 var ErrMember = errors.New("data directory belongs to a member of a cluster")
 
+// Restoring names the directory in which a restore unpacks and verifies a backup. One that was killed leaves it.
+const Restoring = ".restoring"
+
 // CheckFormat rejects an unknown format, that of a cluster member, and broker files without a FORMAT
 // file.
 func CheckFormat(path string) error {
@@ -43,7 +46,7 @@ func singleFormat(path string) (int, error) {
 func ReadFormat(path string) (int, error) {
 	text, err := os.ReadFile(filepath.Join(path, "FORMAT"))
 	if errors.Is(err, os.ErrNotExist) {
-		for _, dir := range []string{"wal", "checkpoints", "segments", "replica"} {
+		for _, dir := range []string{"wal", "checkpoints", "segments", "replica", Restoring} {
 			empty, err := IsEmpty(filepath.Join(path, dir))
 			if err != nil {
 				return 0, fmt.Errorf("data directory: %w", err)

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"testing"
@@ -13,12 +15,12 @@ import (
 )
 
 // shippingBroker returns a broker with a bucket in a directory, once that has a base.
-func shippingBroker(t *testing.T, dir, bucket string) *testBroker {
+func shippingBroker(t *testing.T, bucket string) *testBroker {
 	t.Helper()
-	cfg := broker.Config{Dir: dir, Now: newClock()}
+	cfg := broker.Config{Now: newClock()}
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+bucket, objstore.NewDir(bucket), 1
 	s := newTestBrokerWith(t, cfg, api.Config{})
-	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Forked || b.Reaches != 0 })
+	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches != 0 })
 	return s
 }
 
@@ -41,7 +43,7 @@ func (s *testBroker) pushAndShip() {
 func TestRestoreFromABucketReachesAMomentOrNamesTheLastOne(t *testing.T) {
 	t.Parallel()
 	bucket, out := t.TempDir(), t.TempDir()
-	url, s := "file://"+bucket, shippingBroker(t, "", bucket)
+	url, s := "file://"+bucket, shippingBroker(t, bucket)
 	restore := func(name string, flags ...string) map[string]any {
 		return s.lines(s.stdoutOf(exit.OK, append([]string{"restore", "-json", url, filepath.Join(out, name)}, flags...)...))[0]
 	}
@@ -55,22 +57,26 @@ func TestRestoreFromABucketReachesAMomentOrNamesTheLastOne(t *testing.T) {
 	}
 	s.contains(s.stdoutOf(exit.OK, "verify", filepath.Join(out, "last")), "no damage")
 	s.contains(s.stdoutOf(exit.OK, "restore", url, "-list"), last["timeline"].(string), "single node in /", "to "+last["time"].(string))
+	s.contains(s.stdoutOf(exit.OK, "restore", url, "-list", "-json"), `"owner":{"id":"`, `"to":"`+last["time"].(string)+`","gapAfter":false`)
 	failed := filepath.Join(out, "failed")
 	s.contains(s.stderrOf(exit.Failure, "restore", url, failed, "-to", "10 minutes ago"), "does not reach back")
 	s.contains(s.stderrOf(exit.Failure, "restore", url, out), "is not empty")
 
-	damageLast := func(folder string) {
+	replaceLast := func(folder, content string) {
 		names, err := filepath.Glob(filepath.Join(bucket, "*", folder, "*"))
 		if err != nil || len(names) == 0 {
 			t.Fatal(names, err)
 		}
-		fileWith(t, names[len(names)-1], "damaged")
+		fileWith(t, names[len(names)-1], content)
 	}
-	damageLast("log")
+	replaceLast("log", "damaged")
 	s.contains(s.stderrOf(exit.Damaged, "restore", url, failed), "can be restored is "+moment)
-	damageLast("base")
+	replaceLast("base", "damaged")
 	s.contains(s.stdoutOf(exit.OK, "restore", url, "-list"), "damaged", "checksum")
 	s.stderrOf(exit.Damaged, "restore", url, failed)
+	const later = `{"version":2}`
+	replaceLast("base", fmt.Sprintf("%s\n%08x\n", later, crc32.Checksum([]byte(later), crc32.MakeTable(crc32.Castagnoli))))
+	s.contains(s.stderrOf(exit.Failure, "restore", url, failed), "newer version")
 	if left, err := filepath.Glob(failed + "*"); err != nil || len(left) > 0 {
 		t.Errorf("%v is left, %v", left, err)
 	}

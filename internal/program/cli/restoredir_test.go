@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"queend/broker"
 	"queend/internal/program/exit"
 )
 
@@ -39,4 +41,14 @@ func TestRestoreFillsAnEmptyDirectoryInPlace(t *testing.T) {
 		s.contains(s.stderrOf(exit.Failure, "restore", "whole", dir), "is not empty")
 	}
 	s.stdoutOf(exit.Usage, "restore", "whole", "")
+}
+
+func TestNoBrokerStartsOnARestoreThatWasKilled(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.MkdirAll(filepath.Join(dir, ".restoring", "segments"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := broker.Open(broker.Config{Dir: dir, Now: newClock()}); !errors.Is(err, broker.ErrDamaged) {
+		t.Errorf("the start gave %v", err)
+	}
 }

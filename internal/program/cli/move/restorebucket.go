@@ -172,7 +172,7 @@ func (b *bucketRestore) restore(ctx context.Context, req restore.Request) (res r
 func (b *bucketRestore) failed(ctx context.Context, err error) int {
 	switch {
 	case ctx.Err() != nil:
-		b.Note("interrupted: %v", err)
+		b.Note("interrupted before the restore was complete: %v", err)
 		return exit.Failure
 	case errors.Is(err, timeline.ErrDamaged), errors.Is(err, backup.ErrDamaged):
 		b.Note("%v", err)

@@ -8,13 +8,11 @@ import (
 	"path/filepath"
 
 	"queend/broker"
+	"queend/internal/base/datadir"
 	"queend/internal/base/platform"
 	"queend/internal/cluster"
 	"queend/internal/program/config"
 )
-
-// stagingName marks the directory in which a backup is unpacked and verified.
-const stagingName = ".restoring"
 
 // restoreTarget is the directory that a backup is restored into. A new one is
 // staged beside its final name and renamed. An existing empty one may be a mount
@@ -31,7 +29,7 @@ func newRestoreTarget(dir string) (*restoreTarget, error) {
 		return nil, err
 	}
 	dir = filepath.Clean(dir)
-	t := &restoreTarget{dir: dir, staging: dir + stagingName}
+	t := &restoreTarget{dir: dir, staging: dir + datadir.Restoring}
 	if _, err := os.Lstat(dir); !errors.Is(err, fs.ErrNotExist) {
 		if err := t.claim(); err != nil {
 			return nil, err
@@ -51,7 +49,7 @@ func (t *restoreTarget) claim() error {
 	switch name, err := config.FirstEntry(t.dir); {
 	case err != nil:
 		return fmt.Errorf("%s is neither new nor an empty directory: %w", t.dir, err)
-	case name == stagingName:
+	case name == datadir.Restoring:
 		return fmt.Errorf("%s holds a restore that is running or was interrupted; empty the directory and try again", t.dir)
 	case name != "":
 		return fmt.Errorf("%s is there already and is not empty: it has %q", t.dir, name)
@@ -63,7 +61,7 @@ func (t *restoreTarget) claim() error {
 	if err := platform.Lock(lock); err != nil {
 		return errors.Join(fmt.Errorf("%w: %s: %w", broker.ErrLocked, t.dir, err), lock.Close())
 	}
-	t.lock, t.staging = lock, filepath.Join(t.dir, stagingName)
+	t.lock, t.staging = lock, filepath.Join(t.dir, datadir.Restoring)
 	return nil
 }
 

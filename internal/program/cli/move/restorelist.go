@@ -3,7 +3,6 @@ package move
 import (
 	"fmt"
 
-	"queend/internal/base/timeline"
 	"queend/internal/program/cli/console"
 	"queend/internal/service/restore"
 )
@@ -11,9 +10,16 @@ import (
 // listedTimeline is a line of restore -list -json.
 type listedTimeline struct {
 	Timeline string         `json:"timeline"`
-	Owner    timeline.Owner `json:"owner,omitzero"`
+	Owner    listedOwner    `json:"owner,omitzero"`
 	Periods  []listedPeriod `json:"periods"`
 	Damaged  []string       `json:"damaged,omitempty"`
+}
+
+type listedOwner struct {
+	ID        string `json:"id"`
+	Cluster   bool   `json:"cluster"`
+	Directory string `json:"directory,omitempty"`
+	Began     string `json:"began"`
 }
 
 type listedPeriod struct {
@@ -24,7 +30,10 @@ type listedPeriod struct {
 
 func (b *bucketRestore) printTimelines(all []restore.History) {
 	for _, h := range all {
-		t := listedTimeline{Timeline: h.Timeline.String(), Owner: h.Owner, Periods: []listedPeriod{}}
+		t := listedTimeline{Timeline: h.Timeline.String(), Periods: []listedPeriod{}}
+		if o := h.Owner; !o.ID.IsZero() {
+			t.Owner = listedOwner{o.ID.String(), o.Cluster, o.Directory, restore.Format(o.Began)}
+		}
 		for _, p := range h.Periods {
 			t.Periods = append(t.Periods, listedPeriod{restore.Format(p.From), restore.Format(p.To), p.Gap})
 		}
@@ -58,12 +67,12 @@ func (b *bucketRestore) printTimeline(t *listedTimeline) {
 	}
 }
 
-func ownerText(o timeline.Owner) string {
+func ownerText(o listedOwner) string {
 	switch {
-	case o.ID.IsZero():
+	case o.ID == "":
 		return "unknown, because its description is missing or damaged"
 	case o.Cluster:
-		return fmt.Sprintf("cluster %s, since %s", o.ID, restore.Format(o.Began))
+		return fmt.Sprintf("cluster %s, since %s", o.ID, o.Began)
 	}
-	return fmt.Sprintf("single node in %s, since %s", o.Directory, restore.Format(o.Began))
+	return fmt.Sprintf("single node in %s, since %s", o.Directory, o.Began)
 }
