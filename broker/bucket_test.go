@@ -478,6 +478,28 @@ func TestARestoreFindsTheTimesAfterAWrongClockWasCorrected(t *testing.T) {
 	}
 }
 
+func TestAStartWithAFastClockMakesNothingExpire(t *testing.T) {
+	var wrongBy int64
+	r := newBucketRig(t, func(c *Config) {
+		now := c.Now
+		c.Now = func() int64 { return now() + wrongBy }
+		c.Wall = c.Now
+	})
+	m := r.shipped("a")
+	r.work(Day)
+	r.fail(everyCall) // as S3 does for a client with a wrong clock
+	for _, next := range []int64{365 * Day, 0} {
+		r.close()
+		wrongBy = next
+		r.open()
+		r.push(fmt.Sprint(wrongBy))
+	}
+	r.fail(nil)
+	r.ship()
+	r.work(2 * Hour)
+	r.restores(m)
+}
+
 func TestNoRequestAndNoStopWaitsForABucketThatHangs(t *testing.T) {
 	t.Parallel()
 	bucket, hanging := faultystore.New(), make(chan struct{}, 9)

@@ -64,6 +64,9 @@ func startBroker(t *testing.T, env []string) *harness.Broker {
 	dir := t.TempDir()
 	b := harness.ForTest(t, env...)
 	b.Dir, b.Data, b.KeepPort = dir, "", true
+	for i := range b.Env {
+		b.Env[i] = strings.ReplaceAll(b.Env[i], "$HOME", dir)
+	}
 	linkProgram(t, dir)
 	examples, err := filepath.Abs("../examples")
 	if err := cmp.Or(err, os.Symlink(examples, filepath.Join(dir, "examples"))); err != nil {

@@ -14,7 +14,7 @@
 //
 //	<!-- broker: NAME=value NAME=value -->
 //
-// sets environment variables of the broker. What differs from run to run is
+// sets environment variables of the broker, in which $HOME is the shell's directory. What differs from run to run is
 // masked on both sides, see masks. With -update the pages get the real output.
 package docs
 
@@ -51,6 +51,7 @@ var masks = []struct {
 	{regexp.MustCompile(`00000000-0000-0000-0000-000000000000`), "ZERO"},
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UUID"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|\+00:00)`), "TIME"},
+	{regexp.MustCompile(`file:///\S+`), "URL"},
 	{regexp.MustCompile(`( {2,}\d+s)+ {2,}`), "  AGE  "},                    // cells of a table
 	{regexp.MustCompile(`"walWriter":"(direct|tidwall)"`), `"walWriter":W`}, // it depends on the system
 	{regexp.MustCompile(`"(usedPct|retainedBytes|txnHash|uptime|maxTimeLag|timeLagSeconds|time_lag_seconds|lagSeconds)":"?[0-9.]+"?`), `"$1":N`},

@@ -23,7 +23,7 @@ func (svc *Service) prune(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	oldest, err := oldestNeeded(ctx, p.Timeline, numbers, svc.now()-svc.Config.Objects.BackupDays*state.Day-restoreTime)
+	oldest, err := svc.oldestNeeded(ctx, p.Timeline, numbers)
 	if err != nil || oldest == nil {
 		return err
 	}
@@ -54,15 +54,16 @@ func (svc *Service) prune(ctx context.Context) error {
 	return errors.Join(err, failed)
 }
 
-// oldestNeeded returns the last base that was made before a time, or nil. That is a steady time, so a system clock that
-// is set forward makes nothing expire.
-func oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64, steady int64) (oldest *timeline.Base, err error) {
+// oldestNeeded returns the last base from before the window, or nil. Both clocks must put it there. The system clock
+// may have been set forward, and the steady one counts it as downtime if the machine starts with a fast clock.
+func (svc *Service) oldestNeeded(ctx context.Context, t timeline.Timeline, numbers []uint64) (oldest *timeline.Base, err error) {
+	steady, wall, window := svc.now(), svc.wallNow(), svc.Config.Objects.BackupDays*state.Day+restoreTime
 	for _, n := range numbers {
 		switch b, err := t.ReadBase(ctx, n); {
 		case errors.Is(err, timeline.ErrDamaged):
 		case err != nil:
 			return nil, err
-		case b.Began > steady:
+		case b.Began > steady-window, b.Time > wall-window && b.Time <= wall: // a time in the future says nothing
 			return oldest, nil
 		default:
 			oldest = &b
