@@ -270,6 +270,41 @@ func TestOfTwoCopiesOneStopsAndDestroysNothing(t *testing.T) {
 	}
 }
 
+func TestAForkThatOnlyTheDeletionsFindDegradesTheBroker(t *testing.T) {
+	r := newBucketRig(t)
+	r.work(Day)
+	r.work(Day)
+	copied := r.startOn(copyDir(t, r.cfg.Dir))
+	copied.ship()
+	r.shipped("a")
+	copied.b.shipper.Finish(t.Context())
+	copied.later(Hour)
+	copied.must(copied.b.shipper.BaseIfDue())
+	assert.Assert(t, copied.b.BucketStatus().Forked)
+	assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
+	health := copied.b.Health()
+	assert.Assert(t, health.Degraded())
+}
+
+func TestAnOldCopyFindsTheForkBehindADamagedObject(t *testing.T) {
+	r := newBucketRig(t)
+	old := copyDir(t, r.cfg.Dir)
+	r.shipped("a")
+	r.shipped("b")
+	r.bucket.Damage(slices.Max(r.keys("log/")))
+	assert.ErrorContains(t, r.startOn(old).tryWork(Second), "new-timeline")
+}
+
+func TestABucketThatWasEmptiedGetsABaseWithinAnHour(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	for _, key := range r.bucket.Keys() {
+		r.bucket.Remove(key)
+	}
+	r.work(Hour)
+	r.restores(r.shipped("b"))
+}
+
 func TestARestoreOrARepairBeginsANewTimeline(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")
@@ -410,6 +445,18 @@ func TestARestoreNamesTheLastMomentBeforeADamagedObject(t *testing.T) {
 			r.restores(r.moment())
 		})
 	}
+}
+
+func TestARestoreMissesTheLogBeforeALaterBase(t *testing.T) {
+	r := newBucketRig(t)
+	before, kept := r.shipped("a"), len(r.keys("log/"))
+	lost := r.shipped("b")
+	r.push("c")
+	r.work(Day)
+	for _, key := range r.keys("log/")[kept:] {
+		r.bucket.Remove(key)
+	}
+	r.reachesOnly(lost.time, "missing", before)
 }
 
 func TestADamagedLastObjectBeginsANewPeriod(t *testing.T) {

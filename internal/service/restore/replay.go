@@ -58,7 +58,7 @@ func (r *restorer) applyLog(ctx context.Context, rebuild *store.Rebuild, base *t
 		case read.key < next: // left by a writer that has lost a race
 			continue
 		case read.key > last+1:
-			return false, fmt.Errorf("%w: the log object with record %d is missing", timeline.ErrDamaged, last+1)
+			return false, errMissing(last + 1)
 		case errors.Is(read.err, timeline.ErrDamaged) && read.followedAt != 0 && read.followedAt <= last+1:
 			continue // the base has all of its records
 		case read.err != nil:
@@ -72,7 +72,17 @@ func (r *restorer) applyLog(ctx context.Context, rebuild *store.Rebuild, base *t
 		next = read.log.Last + 1
 		r.advance(func(p *Progress) { p.Reached = reached(rebuild) })
 	}
+	if last, bases := rebuild.Log.Last(), r.History.bases; last < bases[len(bases)-1].LSN { // the log once went further
+		if reached(rebuild).Equal(r.To) {
+			return false, nil
+		}
+		return false, errMissing(last + 1)
+	}
 	return true, ctx.Err()
+}
+
+func errMissing(lsn queend.LSN) error {
+	return fmt.Errorf("%w: the log object with record %d is missing", timeline.ErrDamaged, lsn)
 }
 
 // applyObject applies the new records of an object, and reports whether it has found one after the moment.

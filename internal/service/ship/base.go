@@ -55,8 +55,9 @@ func (svc *Service) maintainBases(ctx context.Context, p position) error {
 	if j.newest.Timeline != p.ID {
 		j.known, j.logBytes = false, 0
 	}
-	// Another writer may have made the base that seems to be due.
-	if !j.known || svc.baseDue(p) {
+	pruneDue := j.prunedAt == 0 || svc.Config.Now()-j.prunedAt >= pruneEvery
+	// Another writer may have made the base that seems to be due, and somebody may have deleted the newest one.
+	if !j.known || pruneDue || svc.baseDue(p) {
 		newest, err := newestBase(ctx, p.Timeline)
 		if err != nil {
 			return err
@@ -67,7 +68,7 @@ func (svc *Service) maintainBases(ctx context.Context, p position) error {
 		if err := svc.makeBase(ctx); err != nil {
 			return err
 		}
-	} else if j.prunedAt != 0 && svc.Config.Now()-j.prunedAt < pruneEvery {
+	} else if !pruneDue {
 		return nil
 	}
 	err := svc.prune(ctx)

@@ -71,11 +71,16 @@ func (svc *Service) caughtUp() bool {
 	return true
 }
 
-// shipNow is ship for a caller outside the log's job. It returns the position afterwards.
+// shipNow is ship for a caller outside the log's job. It returns the position afterwards. A failure makes that job
+// due, which then reports it.
 func (svc *Service) shipNow(ctx context.Context, look bool) (p position, err error) {
 	err = svc.withLogJob(ctx, func() error {
-		defer func() { p = svc.log.position }()
-		return svc.ship(ctx, look)
+		err := svc.ship(ctx, look)
+		if err != nil {
+			svc.log.began = 0
+		}
+		p = svc.log.position
+		return err
 	})
 	return p, err
 }

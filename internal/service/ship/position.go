@@ -2,6 +2,7 @@ package ship
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,6 +85,8 @@ func (svc *Service) continueAfter(ctx context.Context, p *position, key queend.L
 	next := key + 1 // every writer chooses this after a damaged object
 	if err == nil {
 		next, err = object.Last+1, svc.compare(ctx, &object)
+	} else if errors.Is(err, timeline.ErrDamaged) { // its key still proves that a record with this number was made
+		err = cmp.Or(svc.mustHave(ctx, key), err)
 	}
 	switch {
 	case errors.Is(err, errForked):
