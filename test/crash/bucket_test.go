@@ -169,7 +169,7 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	restored := filepath.Join(dir, "restored")
 	if err := cmp.Or(image.WriteTo(dir), os.Mkdir(restored, 0o700)); err != nil {
 		return err
