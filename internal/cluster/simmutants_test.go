@@ -129,7 +129,7 @@ var simMutants = []simMutant{
 	{"OS11 a follower never learns what is shipped", []simEdit{{"reports.go", "t.replica.SetShipped(r.Shipped)", ""}}},
 	{"OS16 a base reuses any part that is listed", []simEdit{{simShipDir + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
 	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipDir + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
-	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go", "-svc.Config.Objects.BackupDays*state.Day-restoreTime", ""}}},
+	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go", "svc.Config.Objects.BackupDays*state.Day+restoreTime", "0*state.Day"}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
 	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{
