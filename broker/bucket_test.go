@@ -151,6 +151,15 @@ func TestAnIdleBrokerUploadsNothing(t *testing.T) {
 	assert.Assert(t, s.Reaches == r.now && s.Lag == 0 && s.BaseAt != 0 && s.GapAt == 0, "%+v", s)
 }
 
+func TestAShipmentSyncsTheLogWithoutBeginningAGeneration(t *testing.T) {
+	r := newBucketRig(t) // its commits are not synced
+	before := r.b.engine.Log.Stats().Generations
+	for _, id := range series("m", 5) {
+		assert.Equal(t, r.shipped(id).lsn, r.b.engine.Log.Stats().Synced)
+	}
+	assert.Equal(t, r.b.engine.Log.Stats().Generations, before)
+}
+
 func TestACleanStopShipsTheLastRecords(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")

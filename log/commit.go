@@ -109,6 +109,15 @@ func (l *Log) commitNext(due bool) (more bool, err error) {
 	return g != nil, err
 }
 
+// Sync syncs the durable records, whatever Config.Sync says. An error is the failure that stopped the
+// log, or ErrClosed.
+func (l *Log) Sync() (err error) {
+	if l.c.Sync != SyncAlways {
+		_, err = l.commitNext(true)
+	}
+	return err
+}
+
 // BeginTurn starts a commit batch (a "turn"), for a goroutine that appends for many requests and
 // then commits them itself. Until EndTurn, no Append on any goroutine wakes the committer.
 func (l *Log) BeginTurn() { l.turns.Add(1) }

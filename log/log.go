@@ -37,7 +37,7 @@ type SyncMode uint8
 const (
 	SyncAlways   SyncMode = iota // once synced
 	SyncInterval                 // once written; synced every Config.SyncInterval
-	SyncNever                    // once written; synced when a segment is full, at Roll and at Close
+	SyncNever                    // once written; synced when a segment is full, at Sync, Roll and Close
 )
 
 // Config configures a log. Dir and Quarantine are required.

@@ -36,6 +36,15 @@ func (s *Store) ReadLog(span log.Span, visit func(lsn queend.LSN, rec []byte) bo
 	return err
 }
 
+// SyncLog syncs the durable records of a single node. AwaitSynced alone would begin a generation for that, and one
+// for each shipment would use up the disk of a quiet broker long before its checkpoints drop them.
+func (s *Store) SyncLog() error {
+	if s.Replica != nil {
+		return nil
+	}
+	return s.wal.Sync()
+}
+
 // dropLog drops the log that neither recovery nor the bucket needs. On a member, the cluster sees to the second
 // condition. The caller holds s.checkpointing.
 func (s *Store) dropLog() error {

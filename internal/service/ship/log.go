@@ -149,7 +149,7 @@ func (svc *Service) target(ctx context.Context) (to target, err error) {
 		}
 	})
 	if err = cmp.Or(err, svc.Log.Wait(ctx, to.last)); err == nil {
-		err = svc.AwaitSynced(to.last)
+		err = cmp.Or(svc.store.SyncLog(), svc.AwaitSynced(to.last))
 	}
 	if err == nil && to.Forked {
 		err = errForked
