@@ -193,6 +193,17 @@ func TestTheLogOutlastsAnOutageWithCheckpointsAndARestart(t *testing.T) {
 	r.restores(m)
 }
 
+func TestNoLogIsKeptForABucketThatHasNeverWorked(t *testing.T) {
+	t.Parallel()
+	r := &bucketRig{bucket: faultystore.New()}
+	r.fail(everyCall)
+	r.rig = newRig(t, func(c *Config) { c.Objects.Store, c.StatDisk = r.bucket, emptyDisk })
+	r.pushLarge(2)
+	r.checkpointed(true)
+	r.checkpointed(true)
+	assert.Assert(t, r.b.engine.Log.Stats().DiskBytes < 1<<20)
+}
+
 func TestAFullDiskDropsTheUnshippedLogAndANewBaseFollows(t *testing.T) {
 	r := newBucketRig(t)
 	before := r.shipped("a")
