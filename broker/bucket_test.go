@@ -2,6 +2,7 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +16,7 @@ import (
 	"time"
 
 	"gotest.tools/v3/assert"
-	"gotest.tools/v3/assert/cmp"
+	is "gotest.tools/v3/assert/cmp"
 	"gotest.tools/v3/golden"
 	"gotest.tools/v3/poll"
 
@@ -427,6 +428,8 @@ func TestABaseLetsGoOfRetiredFilesOnAFullDisk(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")
 	r.flushed()
+	r.push("b")
+	r.flushed()
 	r.fail(func(c faultystore.Call) bool {
 		if c.Op == faultystore.Put && !r.full.Swap(true) {
 			r.deleteQueue("q")
@@ -435,7 +438,9 @@ func TestABaseLetsGoOfRetiredFilesOnAFullDisk(t *testing.T) {
 		}
 		return false
 	})
-	assert.ErrorContains(t, r.tryWork(Day), "disk is nearly full")
+	r.later(Day)
+	r.must(r.b.shipper.ShipIfDue())
+	assert.ErrorContains(t, r.b.shipper.BaseIfDue(), "disk is nearly full")
 	assert.Equal(t, r.b.store.Files.Pinned(), 0)
 	r.work(Minute) // the disk is still full, but this base keeps nothing from being deleted
 	assert.Equal(t, len(r.keys("base/")), 2)
@@ -447,8 +452,42 @@ func TestADamagedSegmentFileDoesNotEnterABase(t *testing.T) {
 	r.flushed()
 	m := r.shipped("b")
 	flip(t, filepath.Join(r.cfg.Dir, "segments", "00000000000000000001.seg"), 30)
-	assert.ErrorContains(t, r.tryWork(30*Day), "segments/00000000000000000001.seg")
+	parts := r.keys("file/")
+	for i := range 3 {
+		r.push(fmt.Sprint(i))
+		assert.ErrorContains(t, r.tryWork(30*Day), "segments/00000000000000000001.seg")
+	}
+	assert.DeepEqual(t, r.keys("file/"), parts)
 	r.restores(m)
+}
+
+func TestADamagedCheckpointDoesNotEnterABase(t *testing.T) {
+	r := newBucketRig(t, func(c *Config) { c.CheckpointBytes = 64 << 10 }) // so that deltas are written
+	for _, part := range series("p", 200) {
+		r.pushTo("q", part, "a")
+	}
+	r.flushed()
+	r.checkpointed(true)
+	flip(t, r.newest(), 100)
+	for _, key := range r.keys("file/") { // the restore cannot fall back to the first base
+		r.bucket.Remove(key)
+	}
+	r.later(Day)
+	r.must(cmp.Or(r.b.shipper.ShipIfDue(), r.b.shipper.BaseIfDue()))
+	r.restores(r.moment())
+}
+
+func TestATimelineWithoutABaseIsNotPassedOverSilently(t *testing.T) {
+	r := newBucketRig(t)
+	m := r.shipped("a")
+	restored := r.restores(m)
+	restored.shipped("b") // which makes no base
+	_, _, err := restoreFrom(t, r.bucket, queend.ID{}, time.Time{})
+	assert.ErrorIs(t, err, restore.ErrAmbiguous)
+	_, _, err = restoreFrom(t, r.bucket, restored.b.BucketStatus().Timeline, time.Time{})
+	assert.ErrorContains(t, err, "first base is not complete")
+	_, _, err = restoreFrom(t, r.bucket, queend.ID{}, m.time)
+	assert.NilError(t, err)
 }
 
 func TestARestoreNamesTheLastMomentBeforeADamagedObject(t *testing.T) {
@@ -600,7 +639,7 @@ func TestNothingIsUploadedToAServerThatOverwritesKeys(t *testing.T) {
 	bucket := faultystore.New()
 	r := newRig(t, func(c *Config) { c.Manual, c.Objects.Store = false, overwriting{bucket} })
 	poll.WaitOn(t, func(poll.LogT) poll.Result {
-		return poll.Compare(cmp.Contains(r.b.BucketStatus().Error, "conditional"))
+		return poll.Compare(is.Contains(r.b.BucketStatus().Error, "conditional"))
 	})
 	r.close()
 	assert.Assert(t, !slices.ContainsFunc(bucket.Keys(), func(key string) bool { return !strings.HasPrefix(key, "probe/") }))

@@ -41,7 +41,7 @@ type liveBackup struct {
 	chain  []*os.File
 	pinned []queend.FileID
 	log    string // the directory with the copy of the log
-	yields bool   // it ends early if it takes space that pushes need
+	isBase bool   // see Store.Base
 }
 
 // Backup passes the files of a running broker, as of one record, to a sink. After an error that
@@ -61,11 +61,12 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 	return s.newBackup(backupDir).run(ctx, to, true)
 }
 
-// Base is Snapshot for the continuous backup. It ends early if the disk is nearly full while it keeps a segment
-// file from being deleted (OS13). Only one may run at a time.
+// Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
+// damaged since it was read back. It ends early if the disk is nearly full while it keeps a segment file from being
+// deleted (OS13). Only one may run at a time.
 func (s *Store) Base(ctx context.Context, to BackupSink) error {
 	l := s.newBackup(baseDir)
-	l.yields = true
+	l.isBase = true
 	return l.run(ctx, to, true)
 }
 
@@ -95,7 +96,7 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 	s := l.store
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
-	if err := s.checkpoint(false, true); err != nil {
+	if err := s.checkpoint(l.isBase, true); err != nil {
 		return err
 	}
 	chains := s.checkpoints.chains
@@ -156,6 +157,18 @@ func (l *liveBackup) measure() error {
 }
 
 func (l *liveBackup) send(to BackupSink) error {
+	steps := []func(BackupSink) error{l.sendState, l.sendSegments}
+	if l.isBase { // only the segment files are of use to the next attempt
+		slices.Reverse(steps)
+	}
+	if err := steps[0](to); err != nil {
+		return err
+	}
+	return steps[1](to)
+}
+
+// sendState sends all but the segment files.
+func (l *liveBackup) sendState(to BackupSink) error {
 	dir := l.store.dir
 	if err := addFile(dir.Path, filepath.Join(dir.Path, "FORMAT"), to); err != nil {
 		return err
@@ -174,11 +187,13 @@ func (l *liveBackup) send(to BackupSink) error {
 		// The broker that follows a retired one deletes the copy, and AddFiles does not miss a directory.
 		err = cmp.Or(s.Log.Err(), err)
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+func (l *liveBackup) sendSegments(to BackupSink) error {
+	dir := l.store.dir
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
-		if l.yields && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
+		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields
 		}
 		if err := addFile(dir.Path, dir.Segment(l.pinned[0]), to); err != nil {

@@ -80,13 +80,14 @@ func Format(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000
 // ErrAmbiguous means that several timelines have a moment.
 var ErrAmbiguous = errors.New("several timelines have this moment")
 
-// Choose returns the timeline with an id or, if that is zero, the only one that has a base before a moment. It
+// Choose returns the timeline with an id or, if that is zero, the only one that began before a moment. It
 // cannot prefer one that went on for longer, because another broker may only have been idle.
 func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 	named := slices.DeleteFunc(slices.Clone(all), func(h History) bool { return !id.IsZero() && h.Timeline != id })
-	// A timeline with a damaged manifest may have the moment too.
-	having := slices.DeleteFunc(slices.Clone(named), func(h History) bool { return len(h.basesFor(to)) == 0 && len(h.Damage) == 0 })
+	having := slices.DeleteFunc(slices.Clone(named), func(h History) bool { return !h.mayHave(to) })
 	switch {
+	case len(having) == 1 && len(having[0].bases)+len(having[0].Damage) == 0:
+		return nil, errNoBase
 	case len(having) == 1:
 		return &having[0], nil
 	case len(having) > 1:
@@ -101,7 +102,14 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 			return nil, fmt.Errorf("the backup does not reach back to %s: it begins at %s", Format(to), Format(h.Periods[0].From))
 		}
 	}
-	return nil, errors.New("nothing can be restored yet, because the first base is not complete")
+	return nil, errNoBase
+}
+
+var errNoBase = errors.New("nothing can be restored yet, because the first base is not complete")
+
+// mayHave reports whether a broker may have had a moment in this timeline, even if that cannot be restored.
+func (h *History) mayHave(to time.Time) bool {
+	return len(h.basesFor(to)) > 0 || len(h.Damage) > 0 || len(h.bases) == 0 && (to.IsZero() || !h.Owner.Began.After(to))
 }
 
 // basesFor returns the bases from which the log may lead to a moment, the newest first.

@@ -37,6 +37,7 @@ func (svc *Service) ShipIfDue() error {
 	return svc.withLogJob(svc.ctx, func() error {
 		j, now := &svc.log, svc.Config.Now()
 		switch {
+		case svc.resumed.Swap(false):
 		case now < j.retry.notBefore:
 			return nil
 		case !svc.Plans():

@@ -89,11 +89,9 @@ func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
 	if !begun {
 		return Status{}, engine.Refuse(engine.CodeConflict, "this broker has found no fork, so it keeps its timeline")
 	}
-	err = svc.withLogJob(ctx, func() error {
-		svc.log.began = 0
-		return svc.report(engine.JobBackupLog, &svc.log.retry, nil)
-	})
-	return svc.Status(), err
+	svc.Report(engine.JobBackupLog, nil)
+	svc.resumed.Store(true)
+	return svc.Status(), nil
 }
 
 // noteFork stops all uploads and deletions for good. It must be durable, because the records that prove it will be

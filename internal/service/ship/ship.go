@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"queend/internal/base/objstore"
@@ -29,6 +30,7 @@ type Service struct {
 
 	shipping chan struct{} // is full while log is in use; a caller can give up waiting for it
 	log      logJob
+	resumed  atomic.Bool // NewTimeline has ended the pause of the log's job
 
 	basing sync.Mutex // guards base
 	base   baseJob
