@@ -130,7 +130,7 @@ func TestOS34_AMissingBucketDegradesEveryMemberAndStopsNothing(t *testing.T) {
 		t.Error("the log does not name the cause")
 	}
 	b.command(t, 1, []string{"bucket", "check"}, "QUEEN_OBJECT_URL", bucket, "must exist")
-	b.command(t, 0, []string{"bucket", "status"}, "failing", "must exist")
+	b.command(t, 1, []string{"bucket", "status"}, "failing", "must exist")
 
 	if err := os.Mkdir(bucket, 0o700); err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func TestOS10_ACopyOfTheDirectoryForksAndGetsANewTimeline(t *testing.T) {
 	e.eventually("the fork is reported", func() bool { return strings.Contains(string(e.get("/health").body), "new-timeline") })
 	e.hasMetric("queend_backup_forked 1\n")
 	copied.command(t, 2, []string{"bucket", "new-timeline"}, first, "-yes")
-	copied.command(t, 0, []string{"bucket", "status"}, "stopped by a fork")
+	copied.command(t, 1, []string{"bucket", "status"}, "stopped by a fork")
 	second := e.post(bucketPath+"/new-timeline", "").obj(http.StatusOK).is("forked", false).str("timeline")
 	e.get("/api/v1/audit?action=bucket.timeline").obj(http.StatusOK).list("entries")[0].at("details").is("timeline", second)
 	e.shipped()

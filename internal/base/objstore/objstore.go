@@ -41,6 +41,8 @@ type Entry struct {
 var (
 	// ErrExists is wrapped by the error of Create for a key that is taken.
 	ErrExists = errors.New("the object exists already")
+	// ErrDenied is wrapped by the error of a call that a server's policy does not allow.
+	ErrDenied = errors.New("access is denied")
 	// ErrNotFound is wrapped by the error of GetRange for a key that is not in an existing bucket.
 	ErrNotFound = errors.New("there is no such object")
 )

@@ -14,7 +14,7 @@ const probeText = "queend writes this object to test the bucket, and then delete
 func Probe(ctx context.Context, s Store, key string) error {
 	// The object may be there from a first attempt whose response was lost, or from an interrupted probe.
 	if err := s.Create(ctx, key, []byte(probeText)); err != nil && !errors.Is(err, ErrExists) {
-		return fmt.Errorf("creating an object (s3:PutObject): %w", err)
+		return fmt.Errorf("creating an object (s3:PutObject): %w", orMissingBucket(ctx, s, key, err))
 	}
 	err := probeObject(ctx, s, key)
 	if deleteErr := s.Delete(ctx, key); err != nil {
@@ -27,6 +27,17 @@ func Probe(ctx context.Context, s Store, key string) error {
 		return fmt.Errorf("looking for a missing object (s3:ListBucket without a condition on the prefix): %w", err)
 	}
 	return nil
+}
+
+// orMissingBucket returns the error of a write, or the better one of a listing. Some servers deny a write to a bucket
+// that is missing, because they would create it.
+func orMissingBucket(ctx context.Context, s Store, key string, err error) error {
+	if errors.Is(err, ErrDenied) {
+		if listErr := s.List(ctx, key+"/", "", func(Entry) error { return nil }); listErr != nil && !errors.Is(listErr, ErrDenied) {
+			return listErr
+		}
+	}
+	return err
 }
 
 func probeObject(ctx context.Context, s Store, key string) error {

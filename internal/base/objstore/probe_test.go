@@ -65,3 +65,9 @@ func TestTheProbeNeedsToBeToldThatAKeyIsMissing(t *testing.T) {
 	})
 	assert.ErrorContains(t, objstore.Probe(t.Context(), s, "probe"), "looking for a missing object")
 }
+
+func TestTheProbeNamesAMissingBucketBehindADeniedWrite(t *testing.T) {
+	deny := func(context.Context, string, []byte) error { return objstore.ErrDenied }
+	assert.ErrorIs(t, objstore.Probe(t.Context(), creating{objstore.NewDir(t.TempDir()), deny}, "probe"), objstore.ErrDenied)
+	assert.ErrorContains(t, objstore.Probe(t.Context(), creating{objstore.NewDir(t.TempDir() + "/missing"), deny}, "probe"), "must exist")
+}

@@ -95,11 +95,12 @@ func TestMistakesWithABucketAreNamed(t *testing.T) {
 	f(exit.Usage, "id of a timeline", "restore", url, dir, "-timeline", "")
 	for text, want := range map[string]string{
 		"2999-01-01T00:00:00Z": "future", "0001-01-01T00:00:00Z": "before any backup", "2026-01-31": "a whole day",
-		"2026-01-31T09:30:00": "with its zone", "": "with its zone",
+		"2026-01-31T09:30:00": "has no zone", "": "with its zone",
 	} {
 		f(exit.Usage, want, "restore", url, dir, "-to", text)
 	}
 	f(exit.Failure, "must exist", "restore", url+"/missing", dir)
+	f(exit.Usage, "s3://", "restore", "gs://bucket/prefix", dir)
 	f(exit.Failure, "no backup", "restore", url, dir)
 	f(exit.Empty, "no backup", "restore", url, "-list")
 	f(exit.Usage, "QUEEN_OBJECT_URL is not set", "bucket", "check")

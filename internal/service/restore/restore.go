@@ -77,8 +77,11 @@ var errGap = errors.New("the backup has a gap, because records were dropped befo
 // Format gives a moment exactly.
 func Format(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
 
-// ErrAmbiguous means that several timelines have a moment.
-var ErrAmbiguous = errors.New("several timelines have this moment")
+// The errors of Choose that a caller can explain.
+var (
+	ErrNoBackup  = errors.New("there is no backup at this URL; it must be the broker's QUEEN_OBJECT_URL, with its prefix and without a timeline")
+	ErrAmbiguous = errors.New("several timelines had begun by then, and the broker of one that ends earlier may only have been idle")
+)
 
 // Choose returns the timeline with an id or, if that is zero, the only one that began before a moment. It
 // cannot prefer one that went on for longer, because another broker may only have been idle.
@@ -93,7 +96,7 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 	case len(having) > 1:
 		return nil, ErrAmbiguous
 	case len(all) == 0:
-		return nil, errors.New("there is no backup at this URL")
+		return nil, ErrNoBackup
 	case len(named) == 0:
 		return nil, fmt.Errorf("there is no timeline %s", id)
 	}

@@ -20,6 +20,7 @@ type logJob struct {
 	retry    retry
 	probeKey string
 	probed   bool
+	forked   bool
 	owner    queend.ID           // zero until it is needed
 	position position            // has no ID before the first join
 	writer   *timeline.LogWriter // nil until it is needed
@@ -38,6 +39,8 @@ func (svc *Service) ShipIfDue() error {
 		j, now := &svc.log, svc.Config.Now()
 		switch {
 		case svc.resumed.Swap(false):
+		case j.forked: // it has been reported, and only an operator can end it
+			return errForked
 		case now < j.retry.notBefore:
 			return nil
 		case !svc.Plans():
@@ -48,7 +51,9 @@ func (svc *Service) ShipIfDue() error {
 		case now-j.began < svc.Config.Objects.BackupSeconds*state.Second && svc.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
 			return nil
 		}
-		return svc.report(engine.JobBackupLog, &j.retry, svc.ship(svc.ctx, false))
+		err := svc.ship(svc.ctx, false)
+		j.forked = errors.Is(err, errForked)
+		return svc.report(engine.JobBackupLog, &j.retry, err)
 	})
 }
 

@@ -137,5 +137,5 @@ func (svc *Service) compare(ctx context.Context, object *timeline.Log) error {
 			return err
 		}
 	}
-	return fmt.Errorf("record %d, the last in the bucket: %w", object.Last, err)
+	return fmt.Errorf("the bucket ends with record %d, and this broker has gone on without it, or from a snapshot: %w", object.Last, err)
 }

@@ -1,6 +1,7 @@
 package ship
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,7 +22,7 @@ type row struct {
 }
 
 var errForked = errors.New(`the bucket has records that this broker has not made, so a copy of its data runs elsewhere, or ran after the copy was made; ` +
-	`nothing is uploaded or deleted until "queend bucket new-timeline" (OS10)`)
+	`uploads have stopped: restore from the bucket to get those records, or run "queend bucket new-timeline" to go on without them`)
 
 // readRow returns the zero value if there is no timeline yet. The caller holds the lock.
 func (svc *Service) readRow() (r row, err error) {
@@ -101,7 +102,10 @@ func (svc *Service) noteFork() error {
 		r.Forked = true
 		return true
 	})
-	return errors.Join(errForked, err)
+	if err == nil {
+		svc.SetShipped(engine.NothingToShip)
+	}
+	return cmp.Or(err, errForked)
 }
 
 // noteGap reports that the log cannot be continued, and begins a new period (OS11).

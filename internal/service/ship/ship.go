@@ -65,13 +65,17 @@ func (svc *Service) Start() {
 func (svc *Service) Lead() {
 	now := svc.wallNow()
 	svc.update(func(p *progress) { p.started = now })
+	begun := false
 	svc.Locked(func() {
-		if _, begun := svc.State.Rows.Get(state.TimelineRow); !begun { // a timeline needs no record from before it
+		if _, begun = svc.State.Rows.Get(state.TimelineRow); !begun { // a timeline needs no record from before it
 			svc.SetShipped(engine.NothingToShip)
 		} else if svc.Shipped() == engine.NothingToShip { // the last leader's report may be older than the row
 			svc.SetShipped(0)
 		}
 	})
+	if begun && !svc.enabled() {
+		svc.Config.Log.Warn("backup: this data has had a continuous backup, but QUEEN_OBJECT_URL is not set, so nothing is uploaded")
+	}
 }
 
 // lastShipment bounds Finish, so that a bucket that hangs leaves time for the rest of a shutdown.

@@ -30,7 +30,6 @@ var causes = map[string]string{
 	"ExpiredToken":               renewToken,
 	"InvalidToken":               renewToken,
 	"TokenRefreshRequired":       renewToken,
-	"AccessDenied":               "access is denied: check the policy of the access key and of the bucket",
 	"NoSuchBucket":               "the bucket does not exist: create it, or correct QUEEN_OBJECT_URL",
 	"RequestTimeTooSkewed":       "the clocks of this machine and of the server differ too much: set the clock",
 	"ConditionalRequestConflict": "another request is writing the same key",
@@ -74,6 +73,7 @@ func (s *store) explain(err error, keys Keys) error {
 		detail = wrapper.Err
 	}
 	endpoint := s.Endpoint.String() + " (QUEEN_OBJECT_ENDPOINT)"
+	var kind error
 	var text string
 	switch {
 	case errors.Is(err, objstore.ErrExists):
@@ -83,6 +83,8 @@ func (s *store) explain(err error, keys Keys) error {
 	case answered && s.inWrongRegion(response):
 		text = fmt.Sprintf("the bucket is in %s, not in %s: correct AWS_REGION and QUEEN_OBJECT_ENDPOINT",
 			cmp.Or(response.Region, "another region"), s.Region)
+	case fromS3 && response.Code == "AccessDenied":
+		kind, text = objstore.ErrDenied, fmt.Sprintf("check the policy of the access key and of the bucket (AccessDenied: %s)", response.Message)
 	case fromS3:
 		text = fmt.Sprintf("%s (%s: %s)", cmp.Or(causes[response.Code], "the server has refused the request"),
 			response.Code, response.Message)
@@ -105,7 +107,10 @@ func (s *store) explain(err error, keys Keys) error {
 	default:
 		text = fmt.Sprintf("%s: %v", endpoint, err)
 	}
-	return errors.New(plain(text, keys))
+	if err = errors.New(plain(text, keys)); kind != nil {
+		return fmt.Errorf("%w: %w", kind, err)
+	}
+	return err
 }
 
 func (s *store) inWrongRegion(response minio.ErrorResponse) bool {

@@ -36,8 +36,13 @@ its zone, such as 2026-01-31T09:30:00.25Z.`
 // downloads.
 const restoreGCPercent = 25
 
+// isBucketURL also accepts a URL that is wrong, so that its error names the right form, unless a file has that name.
 func isBucketURL(backup string) bool {
-	return strings.HasPrefix(backup, "s3://") || strings.HasPrefix(backup, "file://")
+	if strings.HasPrefix(backup, "s3://") || strings.HasPrefix(backup, "file://") {
+		return true
+	}
+	_, err := os.Lstat(backup)
+	return err != nil && (strings.HasPrefix(backup, "s3:") || strings.HasPrefix(backup, "gs://"))
 }
 
 // bucketRestore is queend restore for the URL of a continuous backup (OS14).
@@ -70,6 +75,9 @@ func bucketFlags(cmd *command.Command) *bucketRestore {
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	if _, err := time.Parse(time.DateOnly, strings.TrimSpace(text)); err == nil {
 		return time.Time{}, fmt.Errorf("%q is a whole day; add a time and its zone, such as T09:30:00Z", text)
+	}
+	if _, err := time.Parse("2006-01-02T15:04:05", strings.TrimSpace(text)); err == nil {
+		return time.Time{}, fmt.Errorf("%q has no zone; add Z for UTC, or an offset such as +01:00", text)
 	}
 	switch moment, err := command.ParseTime(text, now); {
 	case err != nil:
@@ -115,7 +123,7 @@ func (b *bucketRestore) run(check bool) int {
 	case err != nil:
 		return b.failed(ctx, err)
 	case b.list && len(all) == 0:
-		b.Note("there is no backup at this URL")
+		b.Note("%v", restore.ErrNoBackup)
 		return exit.Empty
 	case b.list:
 		b.printTimelines(all)
@@ -192,10 +200,14 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 	}
 	b.Printf("restored to %s\ntimeline %s, record %d, digest %s\n", moment, id, res.LSN, digest)
 	say := func(text string) { b.Printf("%s\n", console.Paragraph(b.Width, "", text)) }
-	if res.AtEnd {
-		say("The bucket has nothing later. If there were later writes, they had not been uploaded.")
-	} else {
+	switch {
+	case !res.AtEnd:
 		say("The bucket has later records, which were left out.")
+	case b.to.After(res.Time):
+		say(fmt.Sprintf("You asked for %s, but the bucket has nothing later than the time above. Either the broker was idle, or its "+
+			"last writes are not uploaded. If it still runs, check that queend bucket status reaches your moment.", restore.Format(b.to)))
+	default:
+		say("The bucket has nothing later. If there were later writes, they had not been uploaded.")
 	}
 	if res.Spooled > 0 {
 		say(fmt.Sprintf("The spool has %s from push maintenance, which only a cluster delivers; queend cluster init founds one.",

@@ -35,7 +35,9 @@ func newRestoreTarget(dir string) (*restoreTarget, error) {
 			return nil, err
 		}
 	}
-	if err := os.Mkdir(t.staging, 0o700); err != nil {
+	if err := os.Mkdir(t.staging, 0o700); errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.Join(fmt.Errorf("%s cannot be created, because the directory above it does not exist: %w", dir, fs.ErrNotExist), t.unlock())
+	} else if err != nil {
 		return nil, errors.Join(err, t.unlock())
 	}
 	return t, nil

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -16,8 +17,8 @@ var errNoBucket = errors.New("this broker has no continuous backup; QUEEN_OBJECT
 func BucketStatusCommand(c *console.Console) *cli.Command {
 	r := New(c, "bucket status", "", "show how far the continuous backup reaches",
 		`Shows the moment up to which the bucket can restore a running broker, the newest
-base, the last gap, and why uploads fail if they do. Exits with 6 if the broker has
-no bucket, and otherwise with 0 whatever it finds.`)
+base, the last gap, and why uploads fail if they do. Exits with 1 if they fail or
+have stopped, and with 6 if the broker has no bucket.`)
 	return r.Action(0, 0, func() int {
 		s, err := Read(r, r.BucketStatus)
 		switch {
@@ -30,6 +31,9 @@ no bucket, and otherwise with 0 whatever it finds.`)
 			r.PrintJSON(s)
 		default:
 			r.printBucket(&s)
+		}
+		if s.Forked || s.Error != "" {
+			return exit.Failure
 		}
 		return exit.OK
 	})
@@ -46,10 +50,10 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	t.Row("bucket", s.URL)
 	t.Row("uploads", state)
 	t.Row("timeline", console.OrDash(s.Timeline))
-	if s.Reaches == "" {
+	if s.Reaches == "" && s.Error == "" && !s.Forked {
 		t.Row("reaches", console.Yellow.Cell("waiting for a base"))
 	} else {
-		t.Row("reaches", s.Reaches)
+		t.Row("reaches", cmp.Or(s.Reaches, "unknown"))
 	}
 	t.Row("lag", console.FormatAge(s.LagSeconds))
 	if s.BaseAt != "" {
