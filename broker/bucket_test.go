@@ -291,6 +291,19 @@ func TestOfTwoCopiesOneStopsAndDestroysNothing(t *testing.T) {
 	}
 }
 
+func TestANewTimelineIsUploadedEvenIfItsCallerHasGone(t *testing.T) {
+	r := newBucketRig(t)
+	old := copyDir(t, r.cfg.Dir)
+	r.shipped("a")
+	copied := r.startOn(old)
+	assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _ = copied.b.NewTimeline(gone) //nolint:errcheck // the record is committed either way
+	copied.work(0)
+	copied.restores(copied.shipped("b"))
+}
+
 func TestAForkThatOnlyTheDeletionsFindDegradesTheBroker(t *testing.T) {
 	r := newBucketRig(t)
 	r.work(Day)

@@ -81,6 +81,10 @@ func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
 		return Status{}, err
 	}
 	begun, err := svc.beginTimeline(owner, func(r row) bool { return r.Forked })
+	if begun && err == nil { // the row has changed, even if the caller stops waiting for it
+		svc.Report(engine.JobBackupLog, nil)
+		svc.resumed.Store(true)
+	}
 	if err == nil {
 		err = svc.AwaitAll(ctx)
 	}
@@ -90,8 +94,6 @@ func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
 	if !begun {
 		return Status{}, engine.Refuse(engine.CodeConflict, "this broker has found no fork, so it keeps its timeline")
 	}
-	svc.Report(engine.JobBackupLog, nil)
-	svc.resumed.Store(true)
 	return svc.Status(), nil
 }
 
