@@ -501,6 +501,16 @@ func TestATimelineWithoutABaseIsNotPassedOverSilently(t *testing.T) {
 	assert.ErrorContains(t, err, "first base is not complete")
 	_, _, err = restoreFrom(t, r.bucket, queend.ID{}, m.time)
 	assert.NilError(t, err)
+
+	restored.later(Minute)
+	beforeBase := restored.shipped("c")
+	restored.later(Minute)
+	restored.shipped("d")
+	restored.work(0)
+	_, _, err = restoreFrom(t, r.bucket, queend.ID{}, beforeBase.time)
+	assert.ErrorIs(t, err, restore.ErrAmbiguous)
+	_, _, err = restoreFrom(t, r.bucket, beforeBase.timeline, beforeBase.time)
+	assert.ErrorContains(t, err, "does not reach back")
 }
 
 func TestARestoreNamesTheLastMomentBeforeADamagedObject(t *testing.T) {

@@ -89,8 +89,8 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 	named := slices.DeleteFunc(slices.Clone(all), func(h History) bool { return !id.IsZero() && h.Timeline != id })
 	having := slices.DeleteFunc(slices.Clone(named), func(h History) bool { return !h.mayHave(to) })
 	switch {
-	case len(having) == 1 && len(having[0].bases)+len(having[0].Damage) == 0:
-		return nil, errNoBase
+	case len(having) == 1 && len(having[0].basesFor(to))+len(having[0].Damage) == 0:
+		named = having
 	case len(having) == 1:
 		return &having[0], nil
 	case len(having) > 1:
@@ -105,14 +105,12 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 			return nil, fmt.Errorf("the backup does not reach back to %s: it begins at %s", Format(to), Format(h.Periods[0].From))
 		}
 	}
-	return nil, errNoBase
+	return nil, errors.New("nothing can be restored yet, because the first base is not complete")
 }
-
-var errNoBase = errors.New("nothing can be restored yet, because the first base is not complete")
 
 // mayHave reports whether a broker may have had a moment in this timeline, even if that cannot be restored.
 func (h *History) mayHave(to time.Time) bool {
-	return len(h.basesFor(to)) > 0 || len(h.Damage) > 0 || len(h.bases) == 0 && (to.IsZero() || !h.Owner.Began.After(to))
+	return len(h.basesFor(to)) > 0 || len(h.Damage) > 0 || to.IsZero() || !h.Owner.Began.After(to)
 }
 
 // basesFor returns the bases from which the log may lead to a moment, the newest first.
