@@ -271,7 +271,7 @@ func TestOfTwoCopiesOneStopsAndDestroysNothing(t *testing.T) {
 
 			diverge(copied)
 			_ = copied.tryWork(30 * Day) //nolint:errcheck // either job may find the fork
-			assert.Assert(t, copied.b.BucketStatus().Forked)
+			assert.Assert(t, copied.b.BucketStatus().Forked && copied.b.BucketStatus().Reaches == 0)
 			copied.checkpointed(true)
 			copied.checkpointed(true)
 			copied.reopen()

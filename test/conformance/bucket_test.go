@@ -165,7 +165,9 @@ func TestOS10_ACopyOfTheDirectoryForksAndGetsANewTimeline(t *testing.T) {
 	if out, err := exec.Command("cp", "-a", original.Data, copied.Data).CombinedOutput(); err != nil {
 		t.Fatal(err, string(out))
 	}
-	original.Restart(t).push("q", "p", "original")
+	e = original.Restart(t)
+	e.push("q", "p", "original")
+	e.shipped()
 	original.Stop()
 
 	e = copied.Restart(t)

@@ -60,7 +60,11 @@ test('a fork offers a new timeline', async ({ ui, page, broker, other }) => {
   for (const [i, copy] of [broker, other].entries()) {
     await copy.start();
     await copy.push('orders', 'p', [`m${i}`]);
-    if (copy === broker) await copy.stop();
+    if (copy === broker) {
+      const pushed = new Date(Date.now() + 1).toISOString();
+      await expect.poll(async () => (await broker.get('system/bucket')).reaches > pushed).toBe(true);
+      await broker.stop();
+    }
   }
   await expect.poll(() => other.get('system/bucket')).toMatchObject({ forked: true });
   await page.goto('about:blank');

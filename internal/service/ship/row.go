@@ -83,6 +83,7 @@ func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
 	begun, err := svc.beginTimeline(owner, func(r row) bool { return r.Forked })
 	if begun && err == nil { // the row has changed, even if the caller stops waiting for it
 		svc.Report(engine.JobBackupLog, nil)
+		svc.Report(engine.JobBackupBase, nil)
 		svc.resumed.Store(true)
 	}
 	if err == nil {

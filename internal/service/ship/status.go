@@ -20,7 +20,7 @@ type Status struct {
 
 	// Ships is false on a follower, which has none of the following.
 	Ships     bool
-	Reaches   int64 // every write that was acknowledged before this can be restored; 0 until there is a base
+	Reaches   int64 // every write that was acknowledged before this can be restored; 0 without a base, and after a fork
 	Lag       int64 // the age of the oldest record that has not been shipped, in microseconds
 	BaseAt    int64 // when the newest base was made
 	BaseBytes int64
@@ -99,7 +99,7 @@ func (svc *Service) Status() Status {
 	s.Lag = max(now-cmp.Or(p.reached, p.started, now), 0)
 	if p.base.Timeline == r.Timeline && p.base.LSN != 0 {
 		s.BaseAt, s.BaseBytes = svc.State.Clock.Wall(p.base.Began), p.base.Bytes
-		if p.base.Since == r.Since {
+		if p.base.Since == r.Since && !r.Forked {
 			s.Reaches = p.reached
 		}
 	}

@@ -37,6 +37,8 @@ func newRestoreTarget(dir string) (*restoreTarget, error) {
 	}
 	if err := os.Mkdir(t.staging, 0o700); errors.Is(err, fs.ErrNotExist) {
 		return nil, errors.Join(fmt.Errorf("%s cannot be created, because the directory above it does not exist: %w", dir, fs.ErrNotExist), t.unlock())
+	} else if errors.Is(err, fs.ErrExist) {
+		return nil, errors.Join(fmt.Errorf("%w; a restore is running there, or was killed and has left it for you to delete", err), t.unlock())
 	} else if err != nil {
 		return nil, errors.Join(err, t.unlock())
 	}

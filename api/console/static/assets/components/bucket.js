@@ -38,8 +38,9 @@ export const bucketNotices = (page) => ownsBroker() && bucketSource(page).extra(
 export const bucketCard = (page) => card('Continuous backup', null, bucketSource(page).view((bucket) => {
   const { enabled, url = '', timeline, reaches, baseAt, baseBytes = 0 } = bucket;
   if (!enabled) return h('p', { class: 'note' }, 'Off. The setting ', code('QUEEN_OBJECT_URL'), ' turns it on.');
+  const unreached = bucket.error || bucket.forked ? 'Unknown.' : 'Waiting for a base.';
   return [warnings(bucket), facts([
-    ['Reaches', reaches ? h('time', { datetime: reaches }, dateTime(reaches)) : 'Waiting for a base.'],
+    ['Reaches', reaches ? h('time', { datetime: reaches }, dateTime(reaches)) : unreached],
     ['Newest base', baseAt && h('span', {}, when(baseAt), `, ${bytes(baseBytes)}`)],
     ['Bucket', code(url)],
     ['Timeline', timeline && code(timeline)],
