@@ -151,7 +151,7 @@ test-all: deps test-race test-broker test-console test-s3 ## run all that make t
 # test/operator, whose changes internal/cluster makes too, and the commands and the examples of the
 # docs, which mostly send one request at a time. The suites use real timeouts, which expire if the
 # CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
-EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
+EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|DeadLettersThatExceedARecord|RandomMomentsAreRestored|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
 	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
