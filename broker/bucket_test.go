@@ -339,6 +339,20 @@ func TestABucketThatWasEmptiedGetsABaseWithinAnHour(t *testing.T) {
 	r.restores(r.shipped("b"))
 }
 
+func TestATimelineCountsFromItsRecordAndNotFromItsFirstUpload(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	copied := r.startOn(copyDir(t, r.cfg.Dir))
+	r.shipped("b")
+	assert.ErrorContains(t, copied.tryWork(Minute), "new-timeline")
+	_, err := copied.b.NewTimeline(t.Context())
+	r.must(err)
+	between := time.UnixMicro(copied.now + Minute)
+	copied.work(Hour)
+	_, _, err = restoreFrom(t, r.bucket, queend.ID{}, between)
+	assert.ErrorIs(t, err, restore.ErrAmbiguous)
+}
+
 func TestARestoreOrARepairBeginsANewTimeline(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")

@@ -28,7 +28,7 @@ type position struct {
 // join finds the position in the timeline of a row.
 func (svc *Service) join(ctx context.Context, r row) error {
 	t := timeline.Timeline{Store: svc.bucket, ID: r.Timeline}
-	owner := timeline.Owner{ID: r.Owner, Cluster: svc.Replica != nil, Began: time.UnixMicro(svc.wallNow()).UTC()}
+	owner := timeline.Owner{ID: r.Owner, Cluster: svc.Replica != nil, Began: time.UnixMicro(svc.State.Clock.Wall(r.Began)).UTC()}
 	if !owner.Cluster {
 		var err error
 		if owner.Directory, err = filepath.Abs(svc.Config.Dir); err != nil {

@@ -15,6 +15,7 @@ import (
 type row struct {
 	Timeline queend.ID `json:"timeline"`
 	Owner    queend.ID `json:"owner"` // see store.Store.Owner
+	Began    int64     `json:"began"` // the steady time of the record with which the timeline began
 	// Since is the record with which the timeline began, or began again after a gap.
 	Since  queend.LSN `json:"since"`
 	GapAt  int64      `json:"gapAt,omitempty"` // the steady time of the last gap
@@ -60,7 +61,7 @@ func (svc *Service) beginTimeline(owner queend.ID, when func(row) bool) (begun b
 	err = svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
 		if begun = when(*r); begun {
 			id = svc.MintID(now)
-			*r = row{Timeline: id, Owner: owner, Since: lsn}
+			*r = row{Timeline: id, Owner: owner, Began: now, Since: lsn}
 			svc.SetShipped(lsn - 1)
 		}
 		return begun
