@@ -68,6 +68,7 @@ CRASH_SEED  ?=
 # How many seeds the simulation of a cluster runs, or the one that it replays with a trace.
 SIM_SEEDS ?= 10000
 SIM_SEED  ?=
+SIM_TIMEOUT ?= 0
 
 # How often make cluster-kills kills a member.
 KILLS ?= 100
@@ -264,7 +265,7 @@ linear: test-broker ## check that histories of concurrent clients are linearizab
 	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
 
 cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SIM_SEED with a trace
-	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout 0 -run '^TestSimulatedFaults' -v ./internal/cluster
+	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout $(SIM_TIMEOUT) -run '^TestSimulatedFaults' -v ./internal/cluster
 
 cluster-snapshot: ## break and resume a snapshot of 4 GB of messages while writes go on (needs 15 GB of disk space)
 	SNAPSHOT_MB=4096 $(GOTEST) -run '^TestABrokenSnapshotResumes' -v ./internal/cluster
