@@ -89,6 +89,11 @@ func (c *simBucketClient) Create(ctx context.Context, key string, data []byte) e
 	return c.call(faultystore.Create, key, func() error { return c.write(ctx, key, data, c.process.sim.bucket.Create) })
 }
 
+func (c *simBucketClient) Copy(_ context.Context, from, _ string) error {
+	c.process.sim.check(false, "%v has copied %s, which only a restore does", c.process, from)
+	return faultystore.ErrInjected
+}
+
 func (c *simBucketClient) Delete(ctx context.Context, key string) error {
 	return c.call(faultystore.Delete, key, func() error { return c.process.sim.bucket.Delete(context.WithoutCancel(ctx), key) })
 }

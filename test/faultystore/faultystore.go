@@ -21,6 +21,7 @@ type Op string
 const (
 	Put      Op = "Put"
 	Create   Op = "Create"
+	Copy     Op = "Copy"
 	GetRange Op = "GetRange"
 	List     Op = "List"
 	Delete   Op = "Delete"
@@ -29,7 +30,7 @@ const (
 // Call describes a call to the hook.
 type Call struct {
 	Op  Op
-	Key string // the folder of a List
+	Key string // the folder of a List, and the target of a Copy
 }
 
 // Fault is what goes wrong with a call.
@@ -152,6 +153,21 @@ func (s *Store) write(ctx context.Context, call Call, data []byte) error {
 			return objstore.ErrExists
 		}
 		s.objects[call.Key] = append([]byte{}, data...)
+		return nil
+	})
+	return err
+}
+
+func (s *Store) Copy(ctx context.Context, from, to string) error {
+	if err := objstore.CheckCopy(from, to); err != nil {
+		return err
+	}
+	_, err := s.run(ctx, Call{Copy, to}, func() error {
+		object, ok := s.objects[from]
+		if !ok {
+			return fmt.Errorf("%q: %w", from, objstore.ErrNotFound)
+		}
+		s.objects[to] = object
 		return nil
 	})
 	return err

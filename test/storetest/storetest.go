@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync"
 	"testing"
 
@@ -20,6 +21,8 @@ func Run(t *testing.T, open func(*testing.T) objstore.Store) {
 	for name, test := range map[string]func(*testing.T, objstore.Store){
 		"PutReplacesAndCreateDoesNot":    putReplacesAndCreateDoesNot,
 		"OneOfConcurrentCreationsWins":   oneOfConcurrentCreationsWins,
+		"ACopyOutlivesItsSource":         aCopyOutlivesItsSource,
+		"AMissingObjectIsNotCopied":      aMissingObjectIsNotCopied,
 		"ARangeEndsWithTheObject":        aRangeEndsWithTheObject,
 		"ALargeObjectComesBack":          aLargeObjectComesBack,
 		"AListingIsSortedAndShallow":     aListingIsSortedAndShallow,
@@ -77,6 +80,26 @@ func oneOfConcurrentCreationsWins(t *testing.T, s objstore.Store) {
 			assert.ErrorIs(t, err, objstore.ErrExists)
 		}
 	}
+}
+
+func aCopyOutlivesItsSource(t *testing.T, s objstore.Store) {
+	const from, to = "a/b c+ü%2F&?#", "d/e/f g+ü%2F&?#"
+	for _, data := range []string{"first", "", strings.Repeat("large", 1<<20)} { // each replaces the one before
+		assert.NilError(t, s.Put(t.Context(), from, []byte(data)))
+		assert.NilError(t, s.Copy(t.Context(), from, to))
+		assert.Assert(t, get(t, s, from, 0, math.MaxInt64) == data)
+		assert.NilError(t, s.Put(t.Context(), from, []byte("other")))
+		assert.NilError(t, s.Delete(t.Context(), from))
+		assert.Assert(t, get(t, s, to, 0, math.MaxInt64) == data)
+	}
+}
+
+func aMissingObjectIsNotCopied(t *testing.T, s objstore.Store) {
+	assert.NilError(t, s.Put(t.Context(), "a/key", []byte("old")))
+	for _, from := range []string{"a/other", "b/key", "a", "a/key/below"} {
+		assert.ErrorIs(t, s.Copy(t.Context(), from, "a/key"), objstore.ErrNotFound, from)
+	}
+	assert.Equal(t, get(t, s, "a/key", 0, 100), "old")
 }
 
 func aRangeEndsWithTheObject(t *testing.T, s objstore.Store) {
@@ -167,12 +190,13 @@ func invalidArgumentsAreRefused(t *testing.T, s objstore.Store) {
 		_, err := s.GetRange(t.Context(), key, 0, 1)
 		for _, err := range []error{
 			err, s.Put(t.Context(), key, nil), s.Create(t.Context(), key, nil), s.Delete(t.Context(), key),
-			s.List(t.Context(), key+"/", "", nil),
+			s.List(t.Context(), key+"/", "", nil), s.Copy(t.Context(), key, "a"), s.Copy(t.Context(), "a", key),
 		} {
 			assert.ErrorContains(t, err, "is not a valid", key)
 		}
 	}
 	assert.ErrorContains(t, s.List(t.Context(), "a", "", nil), "is not a valid folder")
+	assert.ErrorContains(t, s.Copy(t.Context(), "a", "a"), "onto itself")
 	_, err := s.GetRange(t.Context(), "a", -1, 1)
 	assert.ErrorContains(t, err, "has no range")
 	_, err = s.GetRange(t.Context(), "a", 0, -1)
@@ -183,7 +207,9 @@ func aCancelledCallFails(t *testing.T, s objstore.Store) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	_, err := s.GetRange(ctx, "a", 0, 1)
-	for _, err := range []error{err, s.Put(ctx, "a", nil), s.Create(ctx, "a", nil), s.Delete(ctx, "a"), s.List(ctx, "", "", nil)} {
+	for _, err := range []error{
+		err, s.Put(ctx, "a", nil), s.Create(ctx, "a", nil), s.Copy(ctx, "a", "b"), s.Delete(ctx, "a"), s.List(ctx, "", "", nil),
+	} {
 		assert.ErrorIs(t, err, context.Canceled)
 	}
 }

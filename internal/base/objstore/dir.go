@@ -1,11 +1,13 @@
 package objstore
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -101,26 +103,45 @@ func (d *dirStore) write(ctx context.Context, key string, data []byte, name nami
 		return err
 	}
 	_, err := inRoot(ctx, d, int64(len(data)), func(ctx context.Context, root *os.Root) (any, error) {
-		if err := removeAbandoned(root); err != nil {
-			return nil, err
-		}
-		temp := tempPrefix + rand.Text()
-		defer root.Remove(temp) //nolint:errcheck // it was renamed, or removeAbandoned tries again
-		// A caller that has stopped waiting may have changed the data while it was written.
-		if err := cmp.Or(writeSynced(root, temp, data), ctx.Err()); err != nil {
-			return nil, err
-		}
-		return nil, publish(root, temp, key, name)
+		return nil, writeObject(ctx, root, key, bytes.NewReader(data), name)
 	})
 	return err
 }
 
-func writeSynced(root *os.Root, name string, data []byte) error {
+func (d *dirStore) Copy(ctx context.Context, from, to string) error {
+	if err := CheckCopy(from, to); err != nil {
+		return err
+	}
+	_, err := inRoot(ctx, d, LargestCopy, func(ctx context.Context, root *os.Root) (any, error) {
+		f, _, err := openObject(root, from)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close() //nolint:errcheck // only read from
+		return nil, writeObject(ctx, root, to, f, (*os.Root).Rename)
+	})
+	return err
+}
+
+func writeObject(ctx context.Context, root *os.Root, key string, data io.Reader, name naming) error {
+	if err := removeAbandoned(root); err != nil {
+		return err
+	}
+	temp := tempPrefix + rand.Text()
+	defer root.Remove(temp) //nolint:errcheck // it was renamed, or removeAbandoned tries again
+	// A caller that has stopped waiting may have changed the data while it was written.
+	if err := cmp.Or(writeSynced(root, temp, data), ctx.Err()); err != nil {
+		return err
+	}
+	return publish(root, temp, key, name)
+}
+
+func writeSynced(root *os.Root, name string, data io.Reader) error {
 	f, err := root.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	if _, err = f.Write(data); err == nil {
+	if _, err = io.Copy(f, data); err == nil {
 		err = f.Sync()
 	}
 	return cmp.Or(err, f.Close())
@@ -173,26 +194,31 @@ func isMissing(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
 }
 
+func openObject(root *os.Root, key string) (f *os.File, size int64, err error) {
+	notFound := fmt.Errorf("%q: %w", key, ErrNotFound)
+	if f, err = root.Open(key); isMissing(err) {
+		return nil, 0, notFound
+	} else if err != nil {
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err != nil || info.IsDir() {
+		return nil, 0, cmp.Or(err, f.Close(), notFound)
+	}
+	return f, info.Size(), nil
+}
+
 func (d *dirStore) GetRange(ctx context.Context, key string, offset, length int64) ([]byte, error) {
 	if err := CheckRange(key, offset, length); err != nil {
 		return nil, err
 	}
-	notFound := fmt.Errorf("%q: %w", key, ErrNotFound)
 	return inRoot(ctx, d, length, func(_ context.Context, root *os.Root) ([]byte, error) {
-		f, err := root.Open(key)
-		if isMissing(err) {
-			return nil, notFound
-		} else if err != nil {
+		f, size, err := openObject(root, key)
+		if err != nil {
 			return nil, err
 		}
 		defer f.Close() //nolint:errcheck // only read from
-		info, err := f.Stat()
-		if err != nil {
-			return nil, err
-		} else if info.IsDir() {
-			return nil, notFound
-		}
-		data := make([]byte, max(0, min(length, info.Size()-offset)))
+		data := make([]byte, max(0, min(length, size-offset)))
 		if _, err := f.ReadAt(data, offset); err != nil {
 			return nil, fmt.Errorf("%q: %v", key, err) // io.EOF must not be wrapped
 		}

@@ -27,7 +27,10 @@ func TestADirectoryKeepsTheContract(t *testing.T) {
 // everyCall returns the error of each method for a key in the folder a/.
 func everyCall(ctx context.Context, s objstore.Store) []error {
 	_, err := s.GetRange(ctx, "a/key", 0, 1)
-	return []error{err, s.Put(ctx, "a/key", nil), s.Create(ctx, "a/key", nil), s.Delete(ctx, "a/key"), s.List(ctx, "a/", "", nil)}
+	return []error{
+		err, s.Copy(ctx, "a/key", "copy"), s.Put(ctx, "a/key", nil), s.Create(ctx, "a/key", nil), s.Delete(ctx, "a/key"),
+		s.List(ctx, "a/", "", nil),
+	}
 }
 
 func namesIn(t *testing.T, dir string) (names []string) {

@@ -3,6 +3,7 @@
 package objstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ type Store interface {
 	// Create is Put, but fails with ErrExists if the key is taken. Of concurrent calls, at most one succeeds.
 	// ErrExists may also mean that the call's own first attempt has succeeded.
 	Create(ctx context.Context, key string, data []byte) error
+	// Copy is Put with the contents of another object, which do not pass through the caller if there is a server. It
+	// fails with ErrNotFound if that object is missing. Its deadline is that for [LargestCopy] bytes.
+	Copy(ctx context.Context, from, to string) error
 	// GetRange returns up to length bytes from an offset on. It returns fewer only at the end of the object, and
 	// allocates no more than it returns.
 	GetRange(ctx context.Context, key string, offset, length int64) ([]byte, error)
@@ -31,6 +35,9 @@ type Store interface {
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, key string) error
 }
+
+// LargestCopy is the size of the largest object that Copy is meant for.
+const LargestCopy = 256 << 20
 
 // Entry is an object or a folder in a listing.
 type Entry struct {
@@ -43,7 +50,7 @@ var (
 	ErrExists = errors.New("the object exists already")
 	// ErrDenied is wrapped by the error of a call that a server's policy does not allow.
 	ErrDenied = errors.New("access is denied")
-	// ErrNotFound is wrapped by the error of GetRange for a key that is not in an existing bucket.
+	// ErrNotFound is wrapped by the error of GetRange or Copy for a key that is not in an existing bucket.
 	ErrNotFound = errors.New("there is no such object")
 )
 
@@ -62,6 +69,15 @@ func CheckRange(key string, offset, length int64) error {
 		return fmt.Errorf("%q has no range of %d bytes at %d", key, length, offset)
 	}
 	return CheckKey(key)
+}
+
+// CheckCopy rejects invalid arguments of Copy.
+func CheckCopy(from, to string) error {
+	err := cmp.Or(CheckKey(from), CheckKey(to))
+	if err == nil && from == to { // S3 refuses that
+		return fmt.Errorf("%q cannot be copied onto itself", from)
+	}
+	return err
 }
 
 // CheckFolder rejects an invalid folder of List.

@@ -23,7 +23,7 @@ import (
 type Service struct {
 	*engine.Engine
 	store  *store.Store
-	bucket *countingStore
+	bucket *objstore.Counter
 
 	ctx  context.Context // ends the requests of the jobs
 	Stop context.CancelFunc
@@ -41,7 +41,7 @@ type Service struct {
 
 // New returns a Service. Without a bucket it does nothing.
 func New(e *engine.Engine, st *store.Store) *Service {
-	svc := &Service{Engine: e, store: st, bucket: &countingStore{Store: e.Config.Objects.Store}, shipping: make(chan struct{}, 1)}
+	svc := &Service{Engine: e, store: st, bucket: &objstore.Counter{Store: e.Config.Objects.Store}, shipping: make(chan struct{}, 1)}
 	svc.ctx, svc.Stop = context.WithCancel(context.Background())
 	svc.log.retry = retry{first: state.Second, longest: 30 * state.Second}
 	svc.base.retry = retry{first: 5 * state.Second, longest: 5 * state.Minute}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"queend"
+	"queend/internal/base/objstore"
 	"queend/internal/base/timeline"
 	"queend/internal/core/engine"
 )
@@ -12,7 +13,7 @@ import (
 type Status struct {
 	URL      string // empty without a bucket; the other fields are then zero
 	Error    string // why the last attempt has failed, if it has
-	Requests []RequestCount
+	Requests []objstore.RequestCount
 
 	Timeline queend.ID // zero until one has begun
 	GapAt    int64     // when records were last lost before they were shipped
@@ -79,7 +80,7 @@ func (svc *Service) Status() Status {
 	}
 	jobs := svc.Jobs.Statuses()
 	s := Status{
-		URL: svc.Config.Objects.URL, Requests: svc.bucket.counts(), Ships: svc.Plans(),
+		URL: svc.Config.Objects.URL, Requests: svc.bucket.Counts(), Ships: svc.Plans(),
 		Error: cmp.Or(jobs[engine.JobBackupLog].Error, jobs[engine.JobBackupBase].Error),
 	}
 	var r row

@@ -60,7 +60,7 @@ func (s *store) call(ctx context.Context, key string, bytes int64, do request) e
 		Creds:      credentials.NewStaticV4(keys.ID, keys.Secret, keys.Token),
 		Secure:     s.Endpoint.Scheme == "https",
 		Region:     s.Region,
-		Transport:  callTransport{ctx, s.transport},
+		Transport:  callTransport{ctx, s},
 		MaxRetries: 1,
 	})
 	if err != nil {
@@ -86,8 +86,8 @@ func (s *store) call(ctx context.Context, key string, bytes int64, do request) e
 
 // callTransport sends the requests of one call.
 type callTransport struct {
-	ctx  context.Context
-	next http.RoundTripper
+	ctx   context.Context
+	store *store
 }
 
 func (t callTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -98,7 +98,11 @@ func (t callTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r = r.Clone(r.Context())
 		r.Header.Set("Expect", "100-continue")
 	}
-	response, err := t.next.RoundTrip(r)
+	next := t.store.transport
+	if r.Header.Get("X-Amz-Copy-Source") != "" {
+		next = t.store.copies
+	}
+	response, err := next.RoundTrip(r)
 	if err != nil {
 		return nil, err
 	}

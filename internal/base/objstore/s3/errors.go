@@ -45,6 +45,8 @@ func isTemporary(err error) bool {
 		case http.StatusConflict, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway,
 			http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
+		case http.StatusOK: // a copy that has failed after it began
+			return response.Code == "InternalError" || response.Code == "ServiceUnavailable" || response.Code == "SlowDown"
 		}
 		return response.Code == "RequestTimeout" || response.Code == "BadDigest"
 	}

@@ -47,14 +47,17 @@ const maxObjectBytes = 5 << 30
 
 type store struct {
 	Config
-	transport http.RoundTripper
-	checksums atomic.Int32 // those that uploads carry
+	transport *http.Transport
+	copies    *http.Transport // has no answerTimeout, because some servers are silent until a copy is complete
+	checksums atomic.Int32    // those that uploads carry
 }
 
 // New returns a store. It makes no request.
 func New(c Config) objstore.Store {
 	c.Region = cmp.Or(s3utils.GetRegionFromURL(c.Endpoint), c.Region, "us-east-1")
-	return &store{Config: c, transport: newTransport()}
+	s := &store{Config: c, transport: newTransport(), copies: newTransport()}
+	s.copies.ResponseHeaderTimeout = 0
+	return s
 }
 
 func (s *store) GetRange(ctx context.Context, key string, offset, length int64) (data []byte, err error) {

@@ -69,12 +69,13 @@ func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 // everyCall makes a call of each kind, all at once.
 func everyCall(ctx context.Context, s objstore.Store) []error {
-	errs := make([]error, 4)
+	errs := make([]error, 5)
 	var calls sync.WaitGroup
 	calls.Go(func() { errs[0] = s.Create(ctx, "key", []byte("data")) })
 	calls.Go(func() { _, errs[1] = s.GetRange(ctx, "key", 0, 100) })
 	calls.Go(func() { errs[2] = s.List(ctx, "", "", nil) })
 	calls.Go(func() { errs[3] = s.Delete(ctx, "key") })
+	calls.Go(func() { errs[4] = s.Copy(ctx, "key", "copy") })
 	calls.Wait()
 	return errs
 }
@@ -216,6 +217,58 @@ func TestAnUploadHasItsConditionEncryptionAndRegion(t *testing.T) {
 	for _, signed := range []string{"/eu-west-1/s3/", "x-amz-checksum-crc32c", "content-md5"} {
 		assert.Assert(t, strings.Contains(r.Header.Get("Authorization"), signed), signed)
 	}
+}
+
+var copied = respond(200, `<?xml version="1.0" encoding="UTF-8"?>   <CopyObjectResult><ETag>"e"</ETag></CopyObjectResult>`)
+
+func TestACopyNamesItsSourceAndEncryption(t *testing.T) {
+	requests := make(chan *http.Request, 1)
+	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		requests <- r
+		copied(w, r)
+	})
+	c.Encryption, c.KMSKey = KMS, "alias/backup"
+	assert.NilError(t, New(c).Copy(t.Context(), "a/b+c?", "d/e"))
+	r := <-requests
+	assert.Equal(t, r.Method+" "+r.URL.String(), "PUT /bucket/p/d/e")
+	for name, want := range map[string]string{
+		"X-Amz-Copy-Source": "bucket/p/a/b%2Bc%3F", "X-Amz-Server-Side-Encryption": "aws:kms",
+		"X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id": "alias/backup",
+	} {
+		assert.Equal(t, r.Header.Get(name), want)
+	}
+}
+
+func TestACopyIsCompleteOrFails(t *testing.T) {
+	t.Parallel()
+	f := func(handlers ...http.HandlerFunc) error {
+		return New(serve(t, inTurn(handlers...))).Copy(t.Context(), "key", "copy")
+	}
+	checkFailure(t, f(refuse(200, "InternalError", "")), "InternalError")
+	assert.NilError(t, f(refuse(200, "InternalError", ""), refuse(200, "SlowDown", ""), copied))
+	assert.NilError(t, f(respond(200, "<CopyObjectResult><ETag>e</ETag>", "Content-Length", "500"), copied))
+	assert.ErrorIs(t, f(refuse(200, "AccessDenied", ""), copied), objstore.ErrDenied)
+	assert.ErrorIs(t, f(refuse(404, "NoSuchKey", ""), copied), objstore.ErrNotFound)
+	assert.ErrorIs(t, f(refuse(400, "InvalidArgument", ""), refuse(404, "NoSuchKey", "")), objstore.ErrNotFound)
+	checkFailure(t, f(refuse(400, "InvalidArgument", ""), object(200, "x")), "InvalidArgument")
+}
+
+func TestOnlyACopyMayBeSilentForLong(t *testing.T) {
+	t.Parallel()
+	arrived, complete := make(chan struct{}, 2), make(chan struct{})
+	s := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		arrived <- struct{}{}
+		<-complete
+		copied(w, r)
+	})).(*store)
+	s.transport.ResponseHeaderTimeout /= 1000
+	s.copies.ResponseHeaderTimeout /= 1000
+	result := make(chan error)
+	go func() { result <- s.Copy(t.Context(), "key", "copy") }()
+	<-arrived
+	assert.Check(t, s.Delete(t.Context(), "key") != nil)
+	close(complete)
+	assert.NilError(t, <-result)
 }
 
 func TestAReadIsCompleteOrFails(t *testing.T) {

@@ -1,11 +1,9 @@
-package ship
+package objstore
 
 import (
 	"context"
 	"errors"
 	"sync/atomic"
-
-	"queend/internal/base/objstore"
 )
 
 // RequestCount is the number of calls of one kind to the bucket.
@@ -24,14 +22,14 @@ const (
 
 var kindNames = [...]string{"put", "create", "get", "list", "delete"}
 
-// countingStore counts the calls of a store.
-type countingStore struct {
-	objstore.Store
+// Counter counts the calls of a store, except those of Copy, which a broker never makes.
+type Counter struct {
+	Store
 	ok, failed [len(kindNames)]atomic.Uint64
 }
 
-func (s *countingStore) count(kind int, err error) error {
-	if err == nil || errors.Is(err, objstore.ErrExists) || errors.Is(err, objstore.ErrNotFound) {
+func (s *Counter) count(kind int, err error) error {
+	if err == nil || errors.Is(err, ErrExists) || errors.Is(err, ErrNotFound) {
 		s.ok[kind].Add(1)
 	} else {
 		s.failed[kind].Add(1)
@@ -39,29 +37,30 @@ func (s *countingStore) count(kind int, err error) error {
 	return err
 }
 
-func (s *countingStore) counts() (all []RequestCount) {
+// Counts returns the number of calls of each kind so far.
+func (s *Counter) Counts() (all []RequestCount) {
 	for kind, name := range kindNames {
 		all = append(all, RequestCount{name, s.ok[kind].Load(), s.failed[kind].Load()})
 	}
 	return all
 }
 
-func (s *countingStore) Put(ctx context.Context, key string, data []byte) error {
+func (s *Counter) Put(ctx context.Context, key string, data []byte) error {
 	return s.count(kindPut, s.Store.Put(ctx, key, data))
 }
 
-func (s *countingStore) Create(ctx context.Context, key string, data []byte) error {
+func (s *Counter) Create(ctx context.Context, key string, data []byte) error {
 	return s.count(kindCreate, s.Store.Create(ctx, key, data))
 }
 
-func (s *countingStore) GetRange(ctx context.Context, key string, offset, length int64) ([]byte, error) {
+func (s *Counter) GetRange(ctx context.Context, key string, offset, length int64) ([]byte, error) {
 	data, err := s.Store.GetRange(ctx, key, offset, length)
 	return data, s.count(kindGet, err)
 }
 
-func (s *countingStore) List(ctx context.Context, folder, after string, visit func(objstore.Entry) error) error {
+func (s *Counter) List(ctx context.Context, folder, after string, visit func(Entry) error) error {
 	var ended error // by visit, which is no failure of the bucket
-	err := s.Store.List(ctx, folder, after, func(e objstore.Entry) error {
+	err := s.Store.List(ctx, folder, after, func(e Entry) error {
 		ended = visit(e)
 		return ended
 	})
@@ -72,6 +71,6 @@ func (s *countingStore) List(ctx context.Context, folder, after string, visit fu
 	return s.count(kindList, err)
 }
 
-func (s *countingStore) Delete(ctx context.Context, key string) error {
+func (s *Counter) Delete(ctx context.Context, key string) error {
 	return s.count(kindDelete, s.Store.Delete(ctx, key))
 }
