@@ -24,6 +24,10 @@ const (
 	maxAttempts = 4
 	firstPause  = 100 * time.Millisecond
 
+	// idleConnections covers the parallel reads of offloaded messages and the uploads beside them, so that they
+	// do not pay for a handshake each.
+	idleConnections = 32
+
 	// An upload of this size waits for the server's consent. A server that refuses it may otherwise close the
 	// connection before its reason has been read.
 	largeUpload = 1 << 20
@@ -39,7 +43,7 @@ func newTransport() *http.Transport {
 		ResponseHeaderTimeout: answerTimeout,
 		ExpectContinueTimeout: time.Second,
 		IdleConnTimeout:       time.Minute,
-		MaxIdleConnsPerHost:   16,
+		MaxIdleConnsPerHost:   idleConnections,
 		DisableCompression:    true,
 	}
 }

@@ -34,6 +34,7 @@ var causes = map[string]string{
 	"RequestTimeTooSkewed":       "the clocks of this machine and of the server differ too much: set the clock",
 	"ConditionalRequestConflict": "another request is writing the same key",
 	"SlowDown":                   "the server is throttling requests",
+	"InvalidObjectState":         "the object has been archived: restore it, and remove the rule that archives objects",
 	"BadDigest":                  "the upload was damaged on its way",
 }
 
@@ -46,11 +47,17 @@ func isTemporary(err error) bool {
 			http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
 		case http.StatusOK: // a copy that has failed after it began
-			return response.Code == "InternalError" || response.Code == "ServiceUnavailable" || response.Code == "SlowDown"
+			return lacksResult(response) ||
+				response.Code == "InternalError" || response.Code == "ServiceUnavailable" || response.Code == "SlowDown"
 		}
 		return response.Code == "RequestTimeout" || response.Code == "BadDigest"
 	}
 	return brokeOff(err)
+}
+
+// lacksResult reports whether S3 has accepted a copy, and then ended its response without a document.
+func lacksResult(response minio.ErrorResponse) bool {
+	return response.StatusCode == http.StatusOK && response.XMLName.Local == "" && response.RequestID != ""
 }
 
 // brokeOff reports whether a connection has ended early, as an idle one may do just when it is used again.
@@ -90,6 +97,8 @@ func (s *store) explain(err error, keys Keys) error {
 	case fromS3:
 		text = fmt.Sprintf("%s (%s: %s)", cmp.Or(causes[response.Code], "the server has refused the request"),
 			response.Code, response.Message)
+	case lacksResult(response):
+		text = "the server has ended the copy without a result"
 	case answered && isTemporary(err):
 		text = fmt.Sprintf("%s is unavailable: it answers with status %d", endpoint, response.StatusCode)
 	case answered && response.StatusCode != 0:
@@ -117,7 +126,7 @@ func (s *store) explain(err error, keys Keys) error {
 
 func (s *store) inWrongRegion(response minio.ErrorResponse) bool {
 	switch response.Code {
-	case "PermanentRedirect", "IllegalLocationConstraintException", "InvalidRegion":
+	case "PermanentRedirect", "TemporaryRedirect", "IllegalLocationConstraintException", "InvalidRegion":
 		return true
 	case "AuthorizationHeaderMalformed":
 		return response.Region != "" && response.Region != s.Region

@@ -33,7 +33,7 @@ type Config struct {
 	Keys func(context.Context) (Keys, error)
 
 	Encryption string // server-side encryption: "", [ServerKey] or [KMS]
-	KMSKey     string // "" means the bucket's default key
+	KMSKey     string // "" means the key that AWS manages, and not the bucket's default
 }
 
 // The kinds of server-side encryption.

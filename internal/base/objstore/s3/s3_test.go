@@ -112,6 +112,8 @@ func TestErrorsNameTheirCause(t *testing.T) {
 	f(serve(t, refuse(404, "NoSuchBucket", "")), "the bucket does not exist")
 	f(serve(t, refuse(400, "AuthorizationHeaderMalformed", "<Region>eu-west-1</Region>")), "is in eu-west-1, not in us-east-1")
 	f(serve(t, refuse(301, "PermanentRedirect", "")), "correct AWS_REGION")
+	f(serve(t, refuse(307, "TemporaryRedirect", "")), "correct AWS_REGION")
+	f(serve(t, refuse(403, "InvalidObjectState", "")), "has been archived")
 	f(serve(t, refuse(403, "RequestTimeTooSkewed", "")), "set the clock")
 	f(serve(t, refuse(503, "SlowDown", "")), "throttling")
 	f(serve(t, refuse(409, "ConditionalRequestConflict", "")), "another request is writing")
@@ -196,6 +198,8 @@ func TestUploadsCarryTheCheapestChecksumThatTheServerVerifies(t *testing.T) {
 	f(object(200, "", "X-Amz-Checksum-Crc32c", crc), crc+md5, crc)
 	f(object(200, ""), crc+md5, md5)
 	f(refuse(501, "NotImplemented", ""), crc+md5, md5, md5)
+	// A bucket that gets a retention period of Object Lock may begin to insist on MD5.
+	f(inTurn(object(200, "", "X-Amz-Checksum-Crc32c", crc), refuse(400, "InvalidRequest", "")), crc+md5, crc, md5)
 }
 
 func TestAnUploadHasItsConditionEncryptionAndRegion(t *testing.T) {
@@ -245,6 +249,9 @@ func TestACopyIsCompleteOrFails(t *testing.T) {
 		return New(serve(t, inTurn(handlers...))).Copy(t.Context(), "key", "copy")
 	}
 	checkFailure(t, f(refuse(200, "InternalError", "")), "InternalError")
+	cancelled := respond(200, `<?xml version="1.0" encoding="UTF-8"?>   `, "X-Amz-Request-Id", "1")
+	checkFailure(t, f(cancelled), "without a result")
+	assert.NilError(t, f(cancelled, copied))
 	assert.NilError(t, f(refuse(200, "InternalError", ""), refuse(200, "SlowDown", ""), copied))
 	assert.NilError(t, f(respond(200, "<CopyObjectResult><ETag>e</ETag>", "Content-Length", "500"), copied))
 	assert.ErrorIs(t, f(refuse(200, "AccessDenied", ""), copied), objstore.ErrDenied)
@@ -297,6 +304,44 @@ func TestAReadIsCompleteOrFails(t *testing.T) {
 	fails(2, 10, object(200, "01234"), "another part")
 	_, err := get(0, 1, refuse(404, "NoSuchKey", ""))
 	assert.ErrorIs(t, err, objstore.ErrNotFound)
+}
+
+func TestParallelCallsKeepTheirConnections(t *testing.T) {
+	t.Parallel()
+	const reads, uploads = 16, 8
+	chunk := strings.Repeat("x", 1<<20)
+	var connections sync.Map
+	var arrived sync.WaitGroup
+	s := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		connections.Store(r.RemoteAddr, true)
+		arrived.Done()
+		arrived.Wait()
+		if r.Method == http.MethodGet {
+			object(206, chunk, "Content-Range", "bytes 0-1048575/67108864", "Content-Length", "1048576")(w, r)
+		} else {
+			object(200, "")(w, r)
+		}
+	}))
+	for range 2 {
+		arrived.Add(reads + uploads)
+		var calls sync.WaitGroup
+		for range reads {
+			calls.Go(func() {
+				_, err := s.GetRange(t.Context(), "key", 0, 1<<20)
+				assert.Check(t, err)
+			})
+		}
+		for range uploads {
+			calls.Go(func() { assert.Check(t, s.Put(t.Context(), "key", nil)) })
+		}
+		calls.Wait()
+	}
+	count := 0
+	for range connections.Range {
+		count++
+	}
+	// On a busy machine, net/http now and then gives up a connection by itself.
+	assert.Assert(t, count < reads+uploads+4, count)
 }
 
 func FuzzARangeIsNeverLargerThanWhatWasAskedFor(f *testing.F) {

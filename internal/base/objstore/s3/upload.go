@@ -81,7 +81,7 @@ func (s *store) upload(ctx context.Context, key string, data []byte, options min
 	return s.call(ctx, key, int64(len(data)), func(ctx context.Context, client minio.Core) error {
 		checksums := s.checksums.Load()
 		err := s.send(ctx, client, key, data, options, checksums)
-		if checksums == bothChecksums && mayRefuseCRC(err) {
+		if checksums != onlyMD5 && mayRefuseCRC(err) {
 			err = s.send(ctx, client, key, data, options, onlyMD5)
 		}
 		return err
