@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"math"
 
 	"queend"
 )
@@ -16,6 +17,24 @@ import (
 // others are re-encoded. alone means that e is the current run's only source, so that re-encoding
 // could not fill its stripes better.
 func (w *Writer) Copy(r *Reader, e Entry, idsFrom, payloadFrom queend.Offset, alone bool) error {
+	_, err := w.copyRun(r, e, copying{idsFrom, payloadFrom, e.Last + 1, math.MaxInt64, alone})
+	return err
+}
+
+// CopyRange is Copy for the offsets in [from, end), with their payloads. It stops before a stripe with which the
+// file would exceed maxSize, unless the file has none yet. It returns the offset after the last message that it copied.
+func (w *Writer) CopyRange(r *Reader, e Entry, from, end queend.Offset, maxSize int64, alone bool) (queend.Offset, error) {
+	return w.copyRun(r, e, copying{from, from, end, maxSize, alone})
+}
+
+// copying holds the arguments of Copy and CopyRange.
+type copying struct {
+	idsFrom, payloadFrom, end queend.Offset
+	maxSize                   int64
+	alone                     bool
+}
+
+func (w *Writer) copyRun(r *Reader, e Entry, c copying) (next queend.Offset, err error) {
 	if w.err == nil && !w.open {
 		w.fail(errors.New("segment writer: Copy outside a run"))
 	}
@@ -23,44 +42,54 @@ func (w *Writer) Copy(r *Reader, e Entry, idsFrom, payloadFrom queend.Offset, al
 		w.fail(fmt.Errorf("segment writer: Copy of partition %d into a run of %d", e.Partition, w.run.entry.Partition))
 	}
 	if w.err != nil {
-		return w.err
+		return 0, w.err
 	}
 	s := scratches.Get().(*scratch)
 	defer s.release()
 	h, err := r.head(e, 0, s)
 	if err != nil {
 		w.fail(err)
-		return err
+		return 0, err
 	}
-	e = h.entry
-	idsFrom, payloadFrom = max(idsFrom, e.First), max(payloadFrom, e.PayloadFrom)
-	for st := range h.overlapping(idsFrom, e.Last) {
-		if err := w.copyStripe(r, &h, st, idsFrom, payloadFrom, alone, s); err != nil {
+	c.idsFrom, c.payloadFrom = max(c.idsFrom, h.entry.First), max(c.payloadFrom, h.entry.PayloadFrom)
+	next = c.idsFrom
+	for st := range h.overlapping(c.idsFrom, c.end-1) {
+		if w.pos+uint64(w.builder.n) > headerSize && w.sizeWith(st) > c.maxSize {
+			break
+		}
+		if err := w.copyStripe(r, &h, st, c, s); err != nil {
 			w.fail(err)
 			break
 		}
+		next = min(st.last()+1, c.end)
 	}
-	return w.err
+	return next, w.err
+}
+
+// sizeWith estimates the size of the file if the current run ended after one more stripe.
+func (w *Writer) sizeWith(st stripe) int64 {
+	const footerPerMessage = 3
+	return w.Size() + int64(st.end()-st.pos) + footerPerMessage*int64(len(w.run.hashes)+st.n)
 }
 
 // copyStripe copies a stripe verbatim if it can, and re-encodes it otherwise.
-func (w *Writer) copyStripe(r *Reader, h *head, st stripe, idsFrom, payloadFrom queend.Offset, alone bool, s *scratch) error {
+func (w *Writer) copyStripe(r *Reader, h *head, st stripe, args copying, s *scratch) error {
 	c, err := r.columns(h, st, s)
 	if err != nil {
 		return err
 	}
-	gone := st.last() < payloadFrom
-	whole := st.first >= idsFrom && (gone || st.first >= payloadFrom)
+	gone := st.last() < args.payloadFrom
+	whole := st.first >= args.idsFrom && st.last() < args.end && (gone || st.first >= args.payloadFrom)
 	largest := st.ids.raw
 	if !gone {
 		largest = max(largest, c.payloads[st.n])
 	}
-	full := alone || 2*st.n >= maxStripeMessages || 2*largest >= uint64(w.builder.blockBytes)
+	full := args.alone || 2*st.n >= maxStripeMessages || 2*largest >= uint64(w.builder.blockBytes)
 	if whole && full {
 		return w.copyWhole(r, h, st, gone, s)
 	}
-	lo := int(max(0, idsFrom-st.first))
-	msgs, err := r.stripeMessages(h, st, lo, st.n, payloadFrom, nil, s)
+	lo, hi := int(max(0, args.idsFrom-st.first)), int(min(st.last()+1, args.end)-st.first)
+	msgs, err := r.stripeMessages(h, st, lo, hi, args.payloadFrom, nil, s)
 	if err != nil {
 		return err
 	}
