@@ -21,6 +21,7 @@ import (
 	"queend/internal/service/inspect"
 	"queend/internal/service/kv"
 	"queend/internal/service/lock"
+	"queend/internal/service/offload"
 	"queend/internal/service/produce"
 	"queend/internal/service/query"
 	"queend/internal/service/ship"
@@ -54,6 +55,7 @@ type Broker struct {
 	admin       *admin.Service
 	telemetry   *telemetry.Service
 	shipper     *ship.Service
+	offloader   *offload.Service
 }
 
 // newBroker locks the data directory and connects the parts. It does not read the state.
@@ -89,5 +91,6 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	b.shipper = ship.New(e, b.store)
+	b.offloader = offload.New(e, b.store, b.shipper)
 	return b, nil
 }

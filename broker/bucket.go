@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/service/offload"
 	"queend/internal/service/ship"
 )
 
@@ -12,6 +13,12 @@ type BucketStatus = ship.Status
 
 // BucketStatus waits for neither the log nor the bucket. It may also be called on a follower.
 func (b *Broker) BucketStatus() BucketStatus { return b.shipper.Status() }
+
+// OffloadStatus describes the offloaded messages.
+type OffloadStatus = offload.Status
+
+// OffloadStatus waits for neither the log nor the bucket. It may also be called on a follower.
+func (b *Broker) OffloadStatus() OffloadStatus { return b.offloader.Status() }
 
 // NewTimeline lets a broker that has found a fork upload again, to a timeline of its own (OS10). It refuses with
 // CodeConflict if there is no fork.
@@ -40,3 +47,10 @@ func (r *Replica) MayDrop(covered queend.LSN, bytesThrough func(queend.LSN) int6
 
 // FinishShipping ships the last records of a leader that is about to stop. It may be called at any time.
 func (r *Replica) FinishShipping(ctx context.Context) { r.shipper.Finish(ctx) }
+
+// ReadsBucket reports whether this member has found that it can read offloaded messages, or why it cannot (OS22). It
+// returns false and nil while that is unknown or does not matter. It may be called at any time.
+func (r *Replica) ReadsBucket() (bool, error) { return r.offloader.ReadsBucket() }
+
+// SetVotersReadBucket allows a leader to offload, or stops that (OS22). It may be called at any time.
+func (r *Replica) SetVotersReadBucket(all bool) { r.engine.Replica.VotersReadBucket.Store(all) }

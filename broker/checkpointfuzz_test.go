@@ -84,7 +84,7 @@ func (h checkpointDir) load(t testing.TB, file []byte) error {
 	if err := r.CheckConsistent(); err != nil {
 		return err
 	}
-	if err := b.checkKeys(); err != nil {
+	if err := b.checkSettings(); err != nil {
 		return err
 	}
 	b.restore()

@@ -30,6 +30,8 @@ const (
 	CodeConflict    = engine.CodeConflict
 	CodeInternal    = engine.CodeInternal
 
+	CodeStorageUnavailable = engine.CodeStorageUnavailable
+
 	CodeNoLeader       = engine.CodeNoLeader
 	CodeOutcomeUnknown = engine.CodeOutcomeUnknown
 	CodeClusterVersion = engine.CodeClusterVersion

@@ -55,6 +55,8 @@ func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 	o.b.delivery.UpdateAllGroups(p)
 }
 
+func (o observers) Offloaded(p *state.Partition) { o.b.retention.Watch(p) }
+
 func (o observers) Reserved(p *state.Partition) { o.b.delivery.UpdateAllGroups(p) }
 
 func (o observers) GroupChanged(g *state.Group, isNew bool) {

@@ -30,7 +30,7 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.store.Recover(b.checkKeys); err != nil {
+	if err := b.store.Recover(b.checkSettings); err != nil {
 		if b.engine.Log != nil {
 			_ = b.engine.CloseLog() //nolint:errcheck // the first error is the cause
 		}
@@ -51,7 +51,10 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	return b, nil
 }
 
-func (b *Broker) checkKeys() error { return keycheck.Check(b.engine, b.store, b.spool) }
+// checkSettings checks that the broker has the keys and the bucket that its data needs.
+func (b *Broker) checkSettings() error {
+	return cmp.Or(keycheck.Check(b.engine, b.store, b.spool), b.shipper.CheckStart())
+}
 
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
@@ -84,6 +87,7 @@ func (b *Broker) startBackground() {
 	b.engine.StartTimers()
 	b.store.Start()
 	b.shipper.Start()
+	b.offloader.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
@@ -108,12 +112,19 @@ func (b *Broker) startBackground() {
 	})
 }
 
+// stopBackground ends those goroutines, and all waits for the bucket.
+func (b *Broker) stopBackground() {
+	b.shipper.Stop()
+	b.offloader.Stop()
+	b.store.StopFetching()
+	b.engine.StopBackground()
+}
+
 // Close ends the long polls, ships the log, flushes and writes a checkpoint unless ctx is done, and marks the log
 // as cleanly closed. It returns the log's failure, if any. Later calls fail.
 func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
-	b.shipper.Stop()
-	b.engine.StopBackground()
+	b.stopBackground()
 	b.losses.Log(true)
 	if err := b.spool.Rotate(); err != nil {
 		b.engine.Report(engine.JobSpool, err)
@@ -141,7 +152,7 @@ func (b *Broker) Maintain() error {
 	b.store.DeleteRetiredFiles()
 	b.inspect.RefreshGauges()
 	b.maintainHistory()
-	return cmp.Or(err, b.shipper.ShipIfDue(), b.shipper.BaseIfDue())
+	return cmp.Or(err, b.shipper.ShipIfDue(), b.shipper.BaseIfDue(), b.offloader.CheckIfDue(), b.offloader.RunIfDue())
 }
 
 func (b *Broker) sweep() {

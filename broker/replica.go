@@ -174,8 +174,7 @@ func (r *Replica) Snapshot(ctx context.Context, to BackupSink) error {
 // another replica may open the directory. Requests that still run fail.
 func (r *Replica) Retire() error {
 	r.StopWaiting()
-	r.shipper.Stop()
-	r.engine.StopBackground()
+	r.stopBackground()
 	r.store.EndJobs()
 	return r.store.Shutdown()
 }

@@ -88,7 +88,7 @@ func statusOf(code broker.ErrorCode) int {
 		return fasthttp.StatusTooManyRequests
 	case broker.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
-	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown:
+	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusInternalServerError
@@ -111,7 +111,7 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 		switch refused.Code {
 		case broker.CodeOverloaded, broker.CodeQueueFull:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
-		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown:
+		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable:
 			r.SetHeader("Retry-After", "1")
 		}
 		return statusOf(refused.Code), string(refused.Code), refused.Text

@@ -37,10 +37,17 @@ func (d *Dir) Journal() string     { return filepath.Join(d.Path, "journal") }
 func (d *Dir) Checkpoints() string { return filepath.Join(d.Path, "checkpoints") }
 func (d *Dir) Segments() string    { return filepath.Join(d.Path, "segments") }
 func (d *Dir) Dedup() string       { return filepath.Join(d.Path, "dedup") }
+func (d *Dir) Cold() string        { return filepath.Join(d.Path, "cold") }
+func (d *Dir) Cache() string       { return filepath.Join(d.Path, "cache") }
 func (d *Dir) Quarantine() string  { return filepath.Join(d.Path, "quarantine") }
 
 func (d *Dir) Segment(id queend.FileID) string {
 	return filepath.Join(d.Segments(), fmt.Sprintf("%020d.seg", id))
+}
+
+// ObjectFile returns the path of an object that has come with a backup file, and is not in the bucket yet (OS30).
+func (d *Dir) ObjectFile(number queend.FileID) string {
+	return filepath.Join(d.Cold(), fmt.Sprintf("%020d.seg", number))
 }
 
 // Open creates the directory if needed, locks it and checks its format.

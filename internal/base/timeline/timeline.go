@@ -4,6 +4,8 @@
 //	<id>/log/<LSN>                 records (log.go)
 //	<id>/base/<number>             the manifest of a base, which is a copy of the state (base.go)
 //	<id>/file/<number>-<SHA-256>   a part of a file, first used by the base with that number
+//	<id>/cold/<random id>          offloaded messages, as a segment file (cold.go)
+//	<id>/users/<number>-<id>       the mark of another broker that uses those
 //
 // No key ever gets a second content. The key of the next log object, and that of the next manifest, follow from the
 // last one. Writers therefore compete for the same key, and the bucket accepts only one of them (OS7).
@@ -26,6 +28,9 @@ import (
 
 // ErrDamaged is wrapped by the errors about an object that is missing, or has the wrong bytes.
 var ErrDamaged = errors.New("the backup is damaged")
+
+// ErrMissing is wrapped together with ErrDamaged if the object does not exist.
+var ErrMissing = errors.New("missing")
 
 // version is that of the log objects and the manifests.
 const version = 1
@@ -83,7 +88,7 @@ func (t Timeline) read(ctx context.Context, name string, limit int64, decode fun
 		var data []byte
 		switch data, err = t.Store.GetRange(ctx, t.key(name), 0, limit); {
 		case errors.Is(err, objstore.ErrNotFound):
-			return fmt.Errorf("%w: %s is missing", ErrDamaged, t.key(name))
+			return fmt.Errorf("%w: %s is %w", ErrDamaged, t.key(name), ErrMissing)
 		case err != nil:
 			return err
 		}

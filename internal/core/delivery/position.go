@@ -47,8 +47,8 @@ func impliedOffset(lookup *store.IDLookup, g *state.Group, p *state.Partition) (
 	if exact {
 		return committed, true
 	}
-	runs := p.Runs()
-	run := &runs[max(runs.SinceTime(g.SeedFor(p)), runs.At(p.Start))]
+	runs := p.Stored()
+	run := runs.Get(max(runs.SinceTime(g.SeedFor(p)), runs.At(p.Start)))
 	return run.First - 1, run.First == run.Last
 }
 

@@ -83,7 +83,7 @@ type Config struct {
 	TimersMaxOps          int   // QUEEN_TIMERS_MAX_OPS_PER_CALL, 0: 256
 	TimersMaxAttempts     int64 // QUEEN_SWEEPER_MAX_ATTEMPTS, 0: 5
 
-	Objects ObjectConfig // the bucket of the continuous backup
+	Objects ObjectConfig // the bucket of the continuous backup and of offloaded messages
 
 	// Manual starts no goroutines. The caller then calls Tick, Maintain and DrainSpool.
 	Manual bool
@@ -100,6 +100,7 @@ type ObjectConfig struct {
 
 	BackupSeconds int64 // QUEEN_BACKUP_INTERVAL_S, 0: 10
 	BackupDays    int64 // QUEEN_BACKUP_DAYS, 0: 7
+	CacheBytes    int64 // QUEEN_OBJECT_CACHE_MB, 0: 1 GiB
 
 	Cluster queend.ID // set by a member for its brokers
 }
@@ -147,6 +148,7 @@ func (c *Config) fill() {
 	orDefault(&c.TimersMaxAttempts, 5)
 	orDefault(&c.Objects.BackupSeconds, 10)
 	orDefault(&c.Objects.BackupDays, 7)
+	orDefault(&c.Objects.CacheBytes, 1<<30)
 	c.HistoryFlushMS = min(c.HistoryFlushMS, state.Hour/state.Millisecond)
 	c.HistoryDays = min(c.HistoryDays, 36500)
 	if c.Log == nil {

@@ -115,5 +115,11 @@ func (e *Engine) DiskRoom() int64 {
 	return int64(free - min(floor, free))
 }
 
+// DiskIsTight reports whether this disk is within twice its reserve of the gate, or that of another member keeps the
+// gate closed.
+func (e *Engine) DiskIsTight() bool {
+	return e.DiskRoom() < 2*int64(e.disk.floor.Load()) || e.Replica != nil && e.Replica.PeerDiskFull.Load()
+}
+
 // DiskIsFull reports whether the disk gate is closed.
 func (e *Engine) DiskIsFull() bool { return e.disk.full.Load() }

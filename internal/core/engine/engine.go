@@ -12,6 +12,7 @@ import (
 
 	"queend"
 	"queend/internal/base/encryption"
+	"queend/internal/base/objstore"
 	"queend/internal/core/state"
 	"queend/log"
 	"queend/sched"
@@ -33,7 +34,8 @@ type Engine struct {
 	Keys   *encryption.Keyring
 	Log    Log // nil until the store has recovered the state
 
-	Replica *Replica // nil on a single node
+	Bucket  *objstore.Counter // Config.Objects.Store with counts of its calls, or nil
+	Replica *Replica          // nil on a single node
 
 	mu        sync.Mutex // the state lock; guards this block
 	State     *state.State
@@ -71,7 +73,9 @@ func New(cfg Config) (*Engine, error) {
 		timerSignal: make(chan struct{}, 1), quit: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
-	e.Jobs.bucket = cfg.Objects.Store != nil
+	if e.Jobs.bucket = cfg.Objects.Store != nil; e.Jobs.bucket {
+		e.Bucket = &objstore.Counter{Store: cfg.Objects.Store}
+	}
 	e.Admission.lag.allowed = cfg.TailBytes / 2
 	return e, nil
 }

@@ -11,28 +11,33 @@ import (
 type Job uint8
 
 const (
-	JobFlush      Job = iota // write the tail to segment files
-	JobMerge                 // merge segment files
-	JobCheckpoint            // write a checkpoint
-	JobCleanup               // delete old checkpoints and the log before them
-	JobRetention             // read message times to decide what has expired
-	JobDelete                // delete segment files that are no longer needed
-	JobSpool                 // write and drain the maintenance spool
-	JobHistory               // read the traffic history
-	JobLogSpare              // preallocate log files
-	JobDiskCheck             // measure the free disk space
-	JobDedupIndex            // build and compact the dedup index
-	JobOverflow              // read message times to decide what a full queue drops
-	JobTimers                // read the bodies of timers that are due
-	JobBackupLog             // ship the log to the bucket
-	JobBackupBase            // upload bases, and delete what has expired in the bucket
+	JobFlush         Job = iota // write the tail to segment files
+	JobMerge                    // merge segment files
+	JobCheckpoint               // write a checkpoint
+	JobCleanup                  // delete old checkpoints and the log before them
+	JobRetention                // read message times to decide what has expired
+	JobDelete                   // delete segment files that are no longer needed
+	JobSpool                    // write and drain the maintenance spool
+	JobHistory                  // read the traffic history
+	JobLogSpare                 // preallocate log files
+	JobDiskCheck                // measure the free disk space
+	JobDedupIndex               // build and compact the dedup index
+	JobOverflow                 // read message times to decide what a full queue drops
+	JobTimers                   // read the bodies of timers that are due
+	JobBackupLog                // ship the log to the bucket
+	JobBackupBase               // upload bases, and delete what has expired in the bucket
+	JobOffload                  // move messages to the bucket
+	JobObjectCleanup            // retire and delete the objects that no message is in, and mark those that copies share
+	JobObjectRead               // read offloaded messages
+	JobObjectCache              // keep those on the disk for a while
 	jobCount
 )
 
 // jobNames appear in /health and as label values of metrics.
 var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
-	"dedup_index", "overflow", "timers", "backup_log", "backup_base",
+	"dedup_index", "overflow", "timers", "backup_log", "backup_base", "offload", "object_cleanup", "object_read",
+	"object_cache",
 }
 
 // JobStatus is the state of one kind of background disk work.
@@ -102,7 +107,7 @@ func (t *jobTable) Recall(f JobFailure) {
 	t.last[slices.Index(jobNames[:], f.Job)] = errors.New(f.Error)
 }
 
-// Statuses lists every job, including those that never failed. Those of the backup exist only with a bucket.
+// Statuses lists every job, including those that never failed. Those from JobBackupLog on exist only with a bucket.
 func (t *jobTable) Statuses() []JobStatus {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -22,6 +22,8 @@ const (
 	CodeConflict    ErrorCode = "conflict"
 	CodeInternal    ErrorCode = "internal"
 
+	CodeStorageUnavailable ErrorCode = "storage_unavailable" // OS25
+
 	// Only for the keys of a flow policy (FL12).
 	CodeNoFlowPolicy     ErrorCode = "no_flow_policy"
 	CodeTooManyOverrides ErrorCode = "too_many_overrides"

@@ -22,6 +22,8 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
+	// VotersReadBucket allows offloading, because every voter that can be reached can read the objects (OS22).
+	VotersReadBucket atomic.Bool
 	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
 	SuccessorReady atomic.Bool
 	// Wall replaces Config.Wall, because the clocks of the majority count (CL15). nil: unknown.

@@ -24,7 +24,7 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 // messages to the leader (CL7).
 func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
-	return svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+	return svc.store.NewLocalLookup().Plan(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
 		local := rec // a single node logs both kinds of events together
 		if svc.Replica != nil {
@@ -96,7 +96,9 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 	if !svc.Plans() {
 		start = p.Start
 	}
-	if start < p.End && p.Ordinal >= 0 {
+	if cold := p.Cold(); start < p.LocalStart() {
+		p.Oldest = cold[cold.At(start)].LastTime // a cold run expires as a whole (OS27)
+	} else if start < p.End && p.Ordinal >= 0 {
 		if p.Oldest, ready = lookup.TimeAt(p, start); !ready {
 			return 0, false
 		}
@@ -107,7 +109,7 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0
 	kept, _ := p.LeasedIDs(now)
-	for n < len(p.Runs()) && p.Runs()[n].Last < min(start, kept) && p.Runs()[n].LastTime < cutoff {
+	for n < len(p.Runs()) && p.Runs()[n].Last < min(max(start, p.LocalStart()), kept) && p.Runs()[n].LastTime < cutoff {
 		n++
 	}
 	if n > 0 {

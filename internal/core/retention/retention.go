@@ -92,8 +92,8 @@ func (svc *Service) listDue(p *state.Partition) {
 	}
 }
 
-// Watch sets the timers of a partition. It must be called after a push and after the queue's
-// options change.
+// Watch sets the timers of a partition. It must be called after a push, after offloading, and after
+// the queue's options change.
 func (svc *Service) Watch(p *state.Partition) {
 	if p.Ordinal < 0 {
 		svc.deadLetters[p.Queue] = true
@@ -120,7 +120,7 @@ func (svc *Service) Watch(p *state.Partition) {
 func (svc *Service) retainDue(p *state.Partition) int64 {
 	due := state.Never
 	if !p.Empty() {
-		if at, known := p.TimeInTail(p.Start); known {
+		if at, known := p.TimeInTail(p.Start); known && len(p.Cold()) == 0 {
 			p.Oldest = at
 		}
 		p.Oldest = max(p.Oldest, p.Created)
@@ -131,7 +131,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 			}
 		}
 	}
-	if p.Start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < p.Start { // test Start first, because the runs are rarely in the CPU cache
+	if start := p.LocalStart(); start > 0 && len(p.Runs()) > 0 && p.Runs()[0].Last < start { // test start first, because the runs are rarely in the CPU cache
 		gone := p.Runs()[0].LastTime + svc.store.IDWindow(p) + 1
 		if kept, until := p.LeasedIDs(svc.Now()); p.Runs()[0].Last >= kept {
 			gone = max(gone, until)

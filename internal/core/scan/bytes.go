@@ -5,9 +5,10 @@ import "queend/internal/core/state"
 // RetainedBytes returns the stored size of a partition's tail and runs, and the number of runs. A
 // run counts in full while any of it is retained.
 func RetainedBytes(p *state.Partition) (n int64, runs int) {
-	for i := p.Runs().At(p.Start); i < len(p.Runs()); i++ {
-		n += int64(p.Runs()[i].Bytes)
+	stored := p.Stored()
+	for i := stored.At(p.Start); i < stored.Len(); i++ {
+		n += int64(stored.Get(i).Bytes)
 		runs++
 	}
-	return n + p.CurrentTail().BytesFrom(p.Start), runs
+	return n + p.CurrentTail().BytesFrom(p.LocalStart()), runs
 }

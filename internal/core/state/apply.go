@@ -96,6 +96,7 @@ func (s *State) dropPartition(p *Partition) {
 	s.Observer.PartitionRemoving(p)
 	s.TailBytes.Add(-p.CurrentTail().Bytes)
 	s.dropRuns(p, p.Runs())
+	s.dropCold(p, p.End)
 	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
 	s.Partitions.delete(p.ID)
 	delete(p.Queue.reservations, p.ID)
@@ -221,11 +222,12 @@ func (v *LogStart) apply(s *State, _ int64) {
 		return
 	}
 	s.touchPartition(p)
-	from := p.Start
+	from, local := p.Start, p.LocalStart()
 	p.Start = min(v.Start, p.End)
 	p.trimReservations()
 	p.trimTermEnds()
-	s.Catalog.Trim(p.Runs(), from, p.Start)
+	s.dropCold(p, p.Start)
+	s.Catalog.Trim(p.Runs(), local, p.LocalStart())
 	s.Observer.Trimmed(p, from)
 }
 

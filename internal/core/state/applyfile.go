@@ -59,7 +59,7 @@ func (s *State) installFlushed(p *Partition, run *index.Run) {
 	p.Flushed = run.Last + 1
 	p.End = max(p.End, p.Flushed)
 	p.setRuns(p.Runs().Insert(*run))
-	s.Catalog.Reference(run, p.Start)
+	s.Catalog.Reference(run, p.LocalStart())
 }
 
 // installMerged replaces the runs that a merged run was made from: those in the replaced
@@ -74,7 +74,7 @@ func (s *State) installMerged(p *Partition, run *index.Run, replaces []queend.Fi
 	}
 	if installed {
 		p.setRuns(p.Runs().Replace(replaces, *run))
-		s.Catalog.Reference(run, p.Start)
+		s.Catalog.Reference(run, p.LocalStart())
 	}
 	return installed
 }
@@ -84,7 +84,7 @@ func (v *IDsGone) apply(s *State, _ int64) {
 	if p == nil {
 		return
 	}
-	n := p.Runs().At(min(v.Below, p.Start))
+	n := p.Runs().At(min(v.Below, p.LocalStart()))
 	if n == 0 {
 		return
 	}
@@ -100,6 +100,6 @@ func (s *State) dropRuns(p *Partition, runs index.Runs) {
 		if f := s.Catalog.Files[runs[i].File]; f != nil {
 			s.touchFile(f)
 		}
-		s.Catalog.Unreference(&runs[i], p.Start)
+		s.Catalog.Unreference(&runs[i], p.LocalStart())
 	}
 }

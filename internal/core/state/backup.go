@@ -2,10 +2,12 @@ package state
 
 import "slices"
 
-// The continuous backup keeps its state in two hidden rows, so that it needs no data format of its own.
+// The continuous backup keeps its state in hidden rows, so that it needs no data format of its own.
 var (
 	// TimelineRow names the timeline to which the log is shipped.
 	TimelineRow = Key{Tenant: DefaultTenant, Space: "\x00backup", Name: "timeline"}
+	// AncestorsRow names the earlier timelines whose objects the broker has adopted (OS31).
+	AncestorsRow = Key{Tenant: DefaultTenant, Space: "\x00backup", Name: "ancestors"}
 	// HoldRow exists from a restore until an operator ends the hold.
 	HoldRow = Key{Tenant: DefaultTenant, Space: "\x00backup", Name: "hold"}
 )

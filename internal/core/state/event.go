@@ -59,6 +59,11 @@ const (
 	kindFlowKeySet
 	kindTermEndsSet
 	kindQueueAnnotated
+	kindObjectSet
+	kindObjectRuns
+	kindObjectsPurged
+	kindObjectGone
+	kindColdRunsSet
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -106,6 +111,11 @@ var eventKinds = [...]struct {
 	kindFlowKeySet:     {"flowKeySet", FormatSteady, func() Event { return new(FlowKeySet) }},
 	kindTermEndsSet:    {"termEndsSet", FormatSteady, func() Event { return new(TermEndsSet) }},
 	kindQueueAnnotated: {"queueAnnotated", FormatSteady, func() Event { return new(QueueAnnotated) }},
+	kindObjectSet:      {"objectSet", FormatSteady, func() Event { return new(ObjectSet) }},
+	kindObjectRuns:     {"objectRuns", FormatSteady, func() Event { return new(ObjectRuns) }},
+	kindObjectsPurged:  {"objectsPurged", FormatSteady, func() Event { return new(ObjectsPurged) }},
+	kindObjectGone:     {"objectGone", FormatSteady, func() Event { return new(ObjectGone) }},
+	kindColdRunsSet:    {"coldRunsSet", FormatSteady, func() Event { return new(ColdRunsSet) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -118,8 +118,16 @@ func format5Events() []Event {
 			Errors: &WorkerErrors{[]WorkerError{{87, 87, "e"}}},
 		}}},
 		&QueueAnnotated{1, []Annotation{{"a", "96"}, {"b", ""}}},
+		&QueueSet{ID: 1, Options: Options{OffloadAfterSeconds: 97}},
+		&ObjectSet{ObjectInfo{objectBit | 98, queend.ID{99}, queend.ID{100}, 1, 101, 102, 103}},
+		&ObjectRuns{objectBit | 98, []PartitionRun{{2, coldRun}}},
+		&ObjectsPurged{2, 111},
+		&ColdRunsSet{2, index.Runs{coldRun}},
+		&ObjectGone{objectBit | 98},
 	}
 }
+
+var coldRun = index.Run{File: objectBit | 98, First: 104, Last: 106, PayloadFrom: 105, Pos: 107, Size: 108, Bytes: 109, LastTime: 110}
 
 func encodeEvent(ev Event) []byte {
 	var e codec.Encoder

@@ -47,11 +47,7 @@ func (v *FileRuns) encode(e *codec.Encoder) {
 	for _, id := range v.Replaces {
 		e.Uint(uint64(id))
 	}
-	e.Uint(uint64(len(v.Runs)))
-	for i := range v.Runs {
-		e.Uint(uint64(v.Runs[i].Partition))
-		encodeRun(e, &v.Runs[i].Run)
-	}
+	encodePartitionRuns(e, v.Runs)
 }
 
 func (v *FileRuns) decode(d *codec.Decoder) {
@@ -59,18 +55,29 @@ func (v *FileRuns) decode(d *codec.Decoder) {
 	for range d.Count(1) {
 		v.Replaces = append(v.Replaces, queend.FileID(d.Uint()))
 	}
-	n := d.Count(8)
-	v.Runs = make([]PartitionRun, n)
-	for i := range v.Runs {
-		v.Runs[i].Partition = queend.PartitionID(d.Uint())
-		v.Runs[i].Run = decodeRun(d, v.ID)
-	}
+	v.Runs = decodePartitionRuns(d, v.ID)
 }
 
 // PartitionRun is a run and the partition that it belongs to.
 type PartitionRun struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Run       index.Run          `dump:"run"`
+}
+
+func encodePartitionRuns(e *codec.Encoder, runs []PartitionRun) {
+	e.Uint(uint64(len(runs)))
+	for i := range runs {
+		e.Uint(uint64(runs[i].Partition))
+		encodeRun(e, &runs[i].Run)
+	}
+}
+
+func decodePartitionRuns(d *codec.Decoder, id queend.FileID) []PartitionRun {
+	runs := make([]PartitionRun, d.Count(8))
+	for i := range runs {
+		runs[i] = PartitionRun{queend.PartitionID(d.Uint()), decodeRun(d, id)}
+	}
+	return runs
 }
 
 // encodeRun writes every logged field of a run except its file.
@@ -106,7 +113,7 @@ func (v *FileGone) encode(e *codec.Encoder) { e.Byte(kindFileGone); e.Uint(uint6
 func (v *FileGone) decode(d *codec.Decoder) { v.ID = queend.FileID(d.Uint()) }
 
 // IDsGone drops the runs of a partition that lie wholly below an offset. Their messages have
-// expired, and their ids are too old for duplicate detection and acks.
+// expired or are offloaded, and their ids are too old for duplicate detection and acks.
 type IDsGone struct {
 	Partition queend.PartitionID `dump:"partition"`
 	Below     queend.Offset      `dump:"below"`

@@ -127,6 +127,7 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 	delete(q.reservations, id) // the current ones follow this entry
 	delete(q.metadata, id)
 	delete(q.termEnds, id)
+	delete(q.cold, id)
 	s.Clock.dropFloors(p.UUID)
 	p.setRuns(runs)
 	return nil
@@ -179,8 +180,13 @@ func (s *State) FinishLoad() {
 	for _, f := range s.Catalog.Files {
 		f.Runs, f.Dead = 0, 0
 	}
+	for o := range s.Objects.All() {
+		o.Runs, o.LiveBytes = 0, 0
+	}
+	s.Objects.Runs, s.Objects.LiveBytes = 0, 0
 	for p := range s.Partitions.All() {
 		p.DeadLetters = 0
+		s.Objects.count(p.Cold(), 1)
 		for i := range p.Runs() {
 			if f := s.Catalog.Files[p.Runs()[i].File]; f != nil {
 				f.Runs++

@@ -28,6 +28,9 @@ type Observer interface {
 	Appended(p *Partition, n int)
 	Trimmed(p *Partition, from queend.Offset)
 
+	// Offloaded reports that Partition.LocalStart has risen, because messages are now in an object.
+	Offloaded(*Partition)
+
 	// Reserved reports that the newest messages of a partition are for one group only.
 	Reserved(*Partition)
 
@@ -71,6 +74,7 @@ func (noObserver) PartitionChanging(*Partition)                       {}
 func (noObserver) PartitionRemoving(*Partition)                       {}
 func (noObserver) Appended(*Partition, int)                           {}
 func (noObserver) Trimmed(*Partition, queend.Offset)                  {}
+func (noObserver) Offloaded(*Partition)                               {}
 func (noObserver) Reserved(*Partition)                                {}
 func (noObserver) GroupChanged(*Group, bool)                          {}
 func (noObserver) GroupRemoving(*Group)                               {}

@@ -42,6 +42,7 @@ type Options struct {
 	Priorities                 bool  `dump:",omitzero"`
 	FileExpired                bool  `dump:",omitzero"` // onExpiry is "deadLetter"
 	AckIndividually            bool  `dump:",omitzero"` // ackMode is "individual"
+	OffloadAfterSeconds        int64 `dump:",omitzero"`
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.
@@ -70,9 +71,14 @@ func FilesDeadLetters(o *Options) bool { return o.DeadLetterQueue || o.DLQAfterM
 // Limited reports whether the backlog of the queue has a limit.
 func (o *Options) Limited() bool { return o.MaxMessages > 0 || o.MaxBytes > 0 }
 
-// AckWindow returns how long an ack can name a message by its id, in microseconds (R85).
+// AckWindow returns how long an ack can name a message by its id, in microseconds (R85). Offloading
+// shortens that, or the ids would stay on the disk for as long as the messages stay in the bucket (OS21).
 func AckWindow(o *Options, floor int64) int64 {
-	return max(o.DedupWindowSeconds*Second, o.CompletedRetentionSeconds*Second, floor)
+	completed := o.CompletedRetentionSeconds
+	if o.OffloadAfterSeconds > 0 {
+		completed = min(completed, o.OffloadAfterSeconds)
+	}
+	return max(o.DedupWindowSeconds*Second, completed*Second, floor)
 }
 
 // Format returns the lowest data format that has all the options that are set.

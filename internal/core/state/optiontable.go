@@ -163,4 +163,7 @@ var OptionTable = []Option{
 	{Name: "ackMode", Section: sectionRetries, Title: "Acks are", Format: FormatSteady, hidden: true,
 		Toggle: func(o *Options) *bool { return &o.AckIndividually }, Words: []string{"cumulative", "individual"},
 		Help: `With "cumulative", completing a message completes all before it in its partition. With "individual", it completes only that one.`},
+	{Name: "offloadAfterSeconds", Section: sectionRetention, Title: "Move to the bucket after", Format: FormatSteady, hidden: true,
+		Number: func(o *Options) *int64 { return &o.OffloadAfterSeconds }, Unit: UnitSeconds,
+		Help: "Moves consumed messages older than this and than dedupWindowSeconds to the bucket. They stay readable, and may outlive their retention by a day. 0 turns it off."},
 }

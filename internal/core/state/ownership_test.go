@@ -24,6 +24,7 @@ var entities = map[string][]string{
 	"Label":         {"Local"},
 	"Flow":          {"Local"},
 	"DeadLetter":    nil,
+	"ObjectTable":   nil,
 	"Partition":     nil,
 	"PartitionMeta": {"AwaitsFlush", "CleanupArmed", "RetentionDue", "RetentionBlocked", "RetentionAt", "Oldest"},
 	"Tail":          nil,

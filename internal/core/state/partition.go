@@ -15,8 +15,9 @@ import (
 // pointer, and the fields without pointers are in PartitionMeta, which the garbage collector never
 // scans.
 //
-// Invariants: Flushed <= End. The runs are contiguous, cover [Start, Flushed) and end at Flushed.
-// The tail holds exactly [Flushed, End), except during replay, when it may begin later.
+// Invariants: Flushed <= End. The runs are contiguous, cover [LocalStart, Flushed) and end at Flushed.
+// The tail holds exactly [Flushed, End), except during replay, when it may begin later. The cold runs
+// cover [Start, LocalStart).
 type Partition struct {
 	Queue   *Queue
 	Name    string
@@ -47,7 +48,7 @@ type PartitionMeta struct {
 	// RetentionBlocked means that messages are past completedRetentionSeconds, but a group has not
 	// consumed them yet.
 	RetentionBlocked bool
-	Oldest           int64 // a lower bound of the first retained timestamp
+	Oldest           int64 // a lower bound of the timestamp by which the first retained message expires
 	RetentionAt      int64 // when its next retention timer fires, or 0
 
 	one [1]index.Run // the run, if there is only one; see Runs
@@ -59,9 +60,9 @@ func (p *Partition) Empty() bool { return p.Start >= p.End }
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
 
-// Runs returns the runs of the partition. The slice is valid until the next event, and callers may
-// fill in Low and High. Most partitions have a single run, which is stored inline to save an
-// allocation.
+// Runs returns the runs of the partition in this node's segment files (see also Stored). The slice is valid until
+// the next event, and callers may fill in Low and High. Most partitions have a single run, which is stored inline to
+// save an allocation.
 func (p *Partition) Runs() index.Runs {
 	switch {
 	case p.many != nil:
@@ -143,14 +144,4 @@ type Address struct {
 
 func (x Address) Compare(y Address) int {
 	return cmp.Or(cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Offset, y.Offset))
-}
-
-// BytesFrom estimates the stored size of the messages from an offset on. Memory knows only the sizes of
-// whole runs, so a part of one counts by its share of the messages.
-func (p *Partition) BytesFrom(from queend.Offset) int64 {
-	n := p.CurrentTail().BytesFrom(from)
-	for _, r := range p.Runs()[p.Runs().At(from):] {
-		n += int64(float64(r.Bytes) * float64(r.Last+1-max(from, r.First)) / float64(r.Last+1-r.First))
-	}
-	return n
 }

@@ -11,7 +11,7 @@ import (
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, flows, groups, labels, files, rows and timers are encoded as the event that would create
+// Queues, flows, groups, labels, files, objects, rows and timers are encoded as the event that would create
 // them, and tombstones as the event that would remove the entity. The others have these kinds, which are
 // part of the data format.
 const (
@@ -72,17 +72,16 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 		e.Offset(p.Start)
 		e.Offset(p.End)
 		e.Offset(p.Flushed)
-		e.Uint(uint64(len(p.Runs())))
-		for i := range p.Runs() {
-			e.Uint(uint64(p.Runs()[i].File))
-			encodeRun(e, &p.Runs()[i])
-		}
+		encodeRuns(e, p.Runs())
 		for cur := range p.Cursors.All() {
 			if s.existedAtCut(cur.Group) {
 				cur.encode(e)
 			}
 		}
 	})
+	if cold := p.Cold(); len(cold) > 0 {
+		e.Entry((&ColdRunsSet{p.ID, cold}).encode)
+	}
 	for _, r := range p.Reservations() {
 		e.Entry((&Reserved{p.ID, r}).encode)
 	}
@@ -99,6 +98,14 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 		if text := p.Metadata(cur.Group); text != "" && s.existedAtCut(cur.Group) {
 			e.Entry((&MetadataSet{p.ID, cur.Group, text}).encode)
 		}
+	}
+}
+
+func encodeRuns(e *codec.Encoder, runs index.Runs) {
+	e.Uint(uint64(len(runs)))
+	for i := range runs {
+		e.Uint(uint64(runs[i].File))
+		encodeRun(e, &runs[i])
 	}
 }
 

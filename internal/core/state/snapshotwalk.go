@@ -91,6 +91,9 @@ func (w *walk) everything() {
 	for _, f := range inOrderIfFew(s.Catalog.Files) {
 		save(w, &f.Epoch, true, func(e *codec.Encoder) { snapshotFile(e, f) }, nil)
 	}
+	for o := range s.Objects.All() {
+		save(w, &o.epoch, true, o.snapshot, nil)
+	}
 }
 
 // inOrderIfFew yields the entries of a map that may change meanwhile. The order affects the compressed
@@ -139,6 +142,9 @@ func (w *walk) difference() {
 	}
 	for _, f := range c.files {
 		save(w, &f.Epoch, s.Catalog.Files[f.ID] == f, func(e *codec.Encoder) { snapshotFile(e, f) }, &FileGone{f.ID})
+	}
+	for _, o := range c.objects {
+		save(w, &o.epoch, s.Objects.Get(o.Number) == o, o.snapshot, &ObjectGone{o.Number})
 	}
 }
 

@@ -22,8 +22,9 @@ import (
 
 // State is the result of applying every record of the log in order. It has three parts:
 //
-//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, switches,
-//     the steps of the clock and totals. Only events change it, and every node that applies the same log has the same.
+//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, objects with their
+//     runs, switches, the steps of the clock and totals. Only events change it, and every node that applies the same
+//     log has the same.
 //   - Local state: the catalog of segment files and the runs of each partition. Events
 //     change it too (see applyfile.go), but it describes the disk of this node.
 //   - Derived data, such as indexes, which is neither logged nor checkpointed.
@@ -37,6 +38,7 @@ type State struct {
 	DeadLetters    map[queend.ID]*DeadLetter
 	Rows           Table[Row]
 	Timers         Table[Timer]
+	Objects        ObjectTable
 	Switches       Switches
 	Clock          Clock
 	Maintenance    bool // pushes go to the spool (R120)

@@ -38,6 +38,7 @@ type changes struct {
 	labels      []*Label
 	deadLetters []*DeadLetter
 	files       []*index.File
+	objects     []*Object
 }
 
 func (c *changes) append(other *changes) {
@@ -49,6 +50,7 @@ func (c *changes) append(other *changes) {
 	c.labels = append(c.labels, other.labels...)
 	c.deadLetters = append(c.deadLetters, other.deadLetters...)
 	c.files = append(c.files, other.files...)
+	c.objects = append(c.objects, other.objects...)
 }
 
 const (
@@ -105,6 +107,8 @@ func (s *State) touchDeadLetter(l *DeadLetter) {
 func (s *State) touchFile(f *index.File) {
 	touch(s, &f.Epoch, &s.tracker.changed.files, f, func(e *codec.Encoder) { snapshotFile(e, f) })
 }
+
+func (s *State) touchObject(o *Object) { touch(s, &o.epoch, &s.tracker.changed.objects, o, o.snapshot) }
 
 func (s *State) touchPartition(p *Partition) {
 	touch(s, &p.epoch, &s.tracker.changed.partitions, p.ID, func(e *codec.Encoder) { s.snapshotPartition(e, p) })

@@ -120,6 +120,13 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 			l.pinned = append(l.pinned, id)
 			l.moment.SegmentBytes += s.State.Catalog.Files[id].Bytes
 		}
+		for _, number := range s.Files.ObjectFiles() {
+			if o := s.State.Objects.Get(number); o != nil {
+				s.Files.Pin(number)
+				l.pinned = append(l.pinned, number)
+				l.moment.SegmentBytes += o.Bytes
+			}
+		}
 	})
 	if spooled && !withSpool {
 		return errBackupSpool
@@ -196,7 +203,7 @@ func (l *liveBackup) sendSegments(to BackupSink) error {
 		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields
 		}
-		if err := addFile(dir.Path, dir.Segment(l.pinned[0]), to); err != nil {
+		if err := addFile(dir.Path, files.path(l.pinned[0]), to); err != nil {
 			return err
 		}
 		files.Unpin(l.pinned[0])

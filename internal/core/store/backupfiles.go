@@ -39,7 +39,7 @@ func MomentOf(lsn queend.LSN, s *state.State) Moment {
 }
 
 // backupParts are the parts of a data directory that recovery reads.
-var backupParts = []string{"FORMAT", "wal", "checkpoints", "segments", "spool"}
+var backupParts = []string{"FORMAT", "wal", "checkpoints", "segments", "cold", "spool"}
 
 // MeasureFiles adds the sizes of the files that AddFiles would add to m.
 func MeasureFiles(dir string, m *Moment) error {
@@ -49,7 +49,7 @@ func MeasureFiles(dir string, m *Moment) error {
 			return err
 		}
 		m.Bytes += size
-		if part == "segments" {
+		if part == "segments" || part == "cold" {
 			m.SegmentBytes += size
 		}
 	}

@@ -32,6 +32,7 @@ type segmentFiles struct {
 	mu           sync.Mutex
 	damage       []string // the first maxDamage errors about damaged files
 	damagedFiles map[queend.FileID]bool
+	objectFiles  map[queend.FileID]bool // see findObjectFiles
 }
 
 // openFile is a file with its reader.
@@ -54,6 +55,7 @@ func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
 	}
 	return &segmentFiles{
 		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{}, damagedFiles: map[queend.FileID]bool{},
+		objectFiles: map[queend.FileID]bool{},
 	}
 }
 
@@ -70,7 +72,7 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 // noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
 func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if IsDamage(err) {
-		err = fmt.Errorf("%s: %w", s.dir.Segment(id), err)
+		err = fmt.Errorf("%s: %w", s.path(id), err)
 		s.NoteDamage(err.Error())
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -141,7 +143,7 @@ func (s *segmentFiles) acquire(id queend.FileID) (*openFile, error) {
 // openFile opens a file. The caller holds opening throughout, which costs two small reads and
 // keeps a file from being opened twice.
 func (s *segmentFiles) openFile(id queend.FileID) (*openFile, error) {
-	path := s.dir.Segment(id)
+	path := s.path(id)
 	f, err := os.Open(path)
 	if err != nil {
 		if errors.Is(err, os.ErrNotExist) {
@@ -188,7 +190,7 @@ func (s *segmentFiles) deleteRetired(synced queend.LSN, pace func(int)) error {
 	var errs []error
 	for _, id := range s.TakeDeletable(synced) {
 		s.closeFile(id)
-		if err := datadir.DeleteFile(s.dir.Segment(id), pace); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := datadir.DeleteFile(s.path(id), pace); err != nil && !errors.Is(err, os.ErrNotExist) {
 			errs = append(errs, err)
 			s.Retire(id, 0)
 		}
@@ -218,6 +220,14 @@ func (s *segmentFiles) Close() {
 	for _, f := range s.open {
 		s.drop(f)
 	}
+}
+
+// read calls fn with the reader of a pinned segment file, or of an object. satisfied is as in chunkReader.
+func (s *Store) read(id queend.FileID, p *Patience, satisfied bool, fn func(*segment.Reader) error) error {
+	if s.Files.InBucket(id) {
+		return s.objects.use(id, p, satisfied, fn)
+	}
+	return s.Files.use(id, fn)
 }
 
 // FileRetired marks a file for deletion once the record that retires it is synced. That

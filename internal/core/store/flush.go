@@ -34,7 +34,7 @@ type tailSpan struct {
 	p     *state.Partition
 	queue queend.QueueID
 	id    queend.PartitionID
-	start queend.Offset // messages before it have expired, and only their ids are written
+	start queend.Offset // messages before it have expired or are offloaded, and only their ids are written
 	tail  state.Tail
 
 	// temporary means that the partition was in a recent flush too, so a merge is likely to
@@ -120,7 +120,7 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 				p.AwaitsFlush = false
 				if s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
 					spans = append(spans, tailSpan{
-						p: p, queue: p.Queue.ID, id: p.ID, start: p.Start, tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
+						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
 						temporary: p.Tail.Bytes < shortTail && s.flushedRecently(p),
 					})
 				}

@@ -7,6 +7,7 @@ import (
 	"queend"
 	"queend/dedup"
 	"queend/index"
+	"queend/internal/core/state"
 	"queend/segment"
 )
 
@@ -85,8 +86,16 @@ func (c *idCache) asked() (hits, misses uint64) {
 	return c.filters.Hits() + c.chunks.Hits(), c.filters.Misses() + c.chunks.Misses()
 }
 
-// load reads and caches a part. Concurrent calls for one part share a single read.
+// load reads and caches a part. Concurrent calls for one part share a single read, except from an object, for which
+// each has its own Patience.
 func (c *idCache) load(k idKey, read func() (part any, size int, err error)) (any, error) {
+	if state.IsObject(k.file) {
+		part, size, err := read()
+		if err == nil {
+			c.put(k, part, size)
+		}
+		return part, err
+	}
 	c.mu.Lock()
 	r := c.reading[k]
 	if r != nil {

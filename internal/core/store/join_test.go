@@ -160,7 +160,7 @@ func TestAJoinSplitsAPartitionThatExceedsAFile(t *testing.T) {
 	}
 	assert.Assert(t, r.settle() < joinPartitions+20)
 	for _, f := range r.State.Catalog.Files {
-		assert.Assert(t, f.Bytes <= r.Config.SegmentBytes+fileFrame)
+		assert.Assert(t, f.Bytes <= r.Config.SegmentBytes+FileFrame)
 	}
 	r.wantAllMessages()
 }

@@ -19,8 +19,9 @@ type MessageLoader struct {
 
 	scratch []segment.Message // the buffer for reads
 
-	Budget int64 // Load stops at this many bytes; 0: no limit
-	Loaded int64 // bytes loaded since Reset
+	Patience *Patience // for offloaded messages
+	Budget   int64     // Load stops at this many bytes; 0: no limit
+	Loaded   int64     // bytes loaded since Reset
 }
 
 func (s *Store) NewLoader() *MessageLoader {
@@ -89,6 +90,7 @@ func (l *MessageLoader) Load() error {
 		for i := range fetches {
 			if p := l.store.State.Partitions.Get(fetches[i].Partition); p != nil {
 				fetches[i].v = l.store.View(p, fetches[i].Offset, fetches[i].count)
+				fetches[i].v.Patience = l.Patience
 			}
 		}
 	})

@@ -26,6 +26,9 @@ import (
 //
 // FirstAt and TimeAt also work on a nil lookup, which uses memory only.
 type IDLookup struct {
+	Patience *Patience // for offloaded messages
+
+	local          bool // see NewLocalLookup
 	store          *Store
 	parts          map[idKey]any
 	partReads      map[idKey]runRead
@@ -67,10 +70,14 @@ type findRead struct {
 
 func (s *Store) NewLookup() *IDLookup { return &IDLookup{store: s} }
 
+// NewLocalLookup returns a lookup that never reads an object (OS27). For a time within a cold run, FirstAt returns the
+// run's first retained offset. TimeAt estimates, and Find searches only the ids that are on this node.
+func (s *Store) NewLocalLookup() *IDLookup { return &IDLookup{store: s, local: true} }
+
 // Release unpins the files of the noted reads, and drops what was loaded.
 func (l *IDLookup) Release() {
 	l.unpin()
-	*l = IDLookup{store: l.store}
+	*l = IDLookup{store: l.store, local: l.local, Patience: l.Patience}
 }
 
 func (l *IDLookup) unpin() {
@@ -102,17 +109,22 @@ func (l *IDLookup) clearReads() {
 }
 
 // Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
-// or after since.
+// or after since. It reads objects only for the offsets before p.LocalIDs.
 func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi queend.Offset) (m Match, ready bool) {
 	w := want(txn, segment.Hash(txn), since)
 	if hi-lo < IDChunk {
 		w.few = IDChunk // most acks search such a short range
 	}
+	if cold := p.Cold(); len(cold) > 0 && !l.local && lo < p.LocalIDs() {
+		if m, ready = l.inRuns(p, cold, &w, lo, min(hi, p.LocalIDs()-1)); !ready || m.Found {
+			return m, ready
+		}
+	}
 	return l.search(p, &w, lo, hi, nil)
 }
 
 // FindNew is Find for an id that probably does not exist, as in duplicate detection. hash is its
-// segment.Hash.
+// segment.Hash. It reads no object.
 func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since int64, lo, hi queend.Offset) (m Match, ready bool) {
 	w, q := want(txn, hash, since), l.store.indexed(p.Queue)
 	if q.covers(since) {
@@ -169,7 +181,7 @@ func (l *IDLookup) search(p *state.Partition, w *wanted, lo, hi queend.Offset, q
 	case q != nil:
 		m, ready = l.inIndex(q, p, w, lo, last)
 	default:
-		m, ready = l.inRuns(p, w, lo, last)
+		m, ready = l.inRuns(p, p.Runs(), w, lo, last)
 	}
 	if !ready || m.Found {
 		return m, ready
@@ -243,8 +255,7 @@ func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead 
 	return runRead{key: key, queue: p.Queue.ID, owner: p.ID, run: *r}
 }
 
-// Load does the noted reads. The caller must not hold the lock. Errors wrap segment.ErrDamaged or
-// an I/O error.
+// Load does the noted reads. The caller must not hold the lock. Errors are as for View.Read.
 func (l *IDLookup) Load() error {
 	l.loadIndexReads()
 	if !l.Pending() {
@@ -302,8 +313,8 @@ func (l *IDLookup) Load() error {
 }
 
 func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
-	err := l.store.Files.use(n.key.file, fn)
-	if err != nil && !errors.Is(err, segment.ErrDamaged) {
+	err := l.store.read(n.key.file, l.Patience, false, fn)
+	if err != nil && !errors.Is(err, segment.ErrDamaged) && !IsBucketFailure(err) {
 		return fmt.Errorf("segment file %d: %w", n.key.file, err)
 	}
 	return err

@@ -35,7 +35,7 @@ func (l *IDLookup) inIndex(q *indexedQueue, p *state.Partition, w *wanted, lo, h
 	if m, ready = l.atCandidates(p, w, read.candidates, lo, min(hi, read.below-1)); !ready || m.Found || hi < read.below {
 		return m, ready
 	}
-	return l.inRuns(p, w, max(lo, read.below), hi)
+	return l.inRuns(p, p.Runs(), w, max(lo, read.below), hi)
 }
 
 // indexKey identifies an indexRead.

@@ -9,8 +9,7 @@ import (
 
 // inRuns searches the runs that overlap [lo, hi] and end at or after w.since. It notes the reads
 // for all candidate runs in one pass. A match is final only if no earlier run still awaits a read.
-func (l *IDLookup) inRuns(p *state.Partition, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
-	runs := p.Runs()
+func (l *IDLookup) inRuns(p *state.Partition, runs index.Runs, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	ready = true
 	for i := max(runs.At(lo), runs.SinceTime(w.since)); i < len(runs) && runs[i].First <= hi; i++ {
 		r := &runs[i]

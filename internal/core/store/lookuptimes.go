@@ -34,9 +34,9 @@ func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) 
 
 // FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.
 func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, ready bool) {
-	i := max(p.Runs().SinceTime(t), p.Runs().At(p.Start))
-	if i < len(p.Runs()) {
-		off, ready = l.firstIn(p, &p.Runs()[i], t)
+	runs := p.Stored()
+	if i := max(runs.SinceTime(t), runs.At(p.Start)); i < runs.Len() {
+		off, ready = l.firstIn(p, runs.Get(i), t)
 		return max(off, p.Start), ready
 	}
 	return max(p.CurrentTail().FirstAt(t), p.Start), true
@@ -60,7 +60,7 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 	if l == nil {
 		return 0, false
 	}
-	if r.First == r.Last { // the run ends at or after t
+	if r.First == r.Last || l.avoids(r) { // the run ends at or after t
 		return r.First, true
 	}
 	key := timeKey{keyOf(r, 0, 0), t}
@@ -76,6 +76,9 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 	return 0, false
 }
 
+// avoids reports whether the lookup, which may be nil, estimates instead of reading a run.
+func (l *IDLookup) avoids(r *index.Run) bool { return l != nil && l.local && state.IsObject(r.File) }
+
 // TimeAt returns the timestamp of the message at off, which must be retained.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
 	switch {
@@ -84,10 +87,14 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 	case off >= p.TailFrom():
 		return p.Tail.TimeAt(off), true
 	}
-	r := &p.Runs()[p.Runs().At(off)]
+	runs := p.Stored()
+	r := runs.Get(runs.At(off))
 	switch {
 	case off == r.Last:
 		return r.LastTime, true
+	case l.avoids(r):
+		t, _ = p.EstimateTimestamp(off)
+		return t, true
 	case l != nil && r.Last-r.First < fewIDs:
 		return l.timestampInShortRun(p, r, off)
 	}

@@ -68,7 +68,7 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 	f, err := s.writeSegment(engine.JobMerge, pace, func(file *segment.Writer) error {
 		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge}
 		rest = *m // every attempt begins at the same partition
-		if err := s.fillShared(w, &rest); err != nil || w.Size() > fileFrame {
+		if err := s.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
 			return err
 		}
 		return s.fillOwn(w, &rest)
@@ -99,7 +99,7 @@ func (s *Store) fillShared(w mergeWriter, m *merge) error {
 			switch {
 			case part.more || part.bytes >= ownFileBytes:
 				m.large = append(m.large, part.id)
-			case w.Size() > max(s.Config.SegmentBytes-part.bytes, s.Config.SegmentBytes/2, fileFrame):
+			case w.Size() > max(s.Config.SegmentBytes-part.bytes, s.Config.SegmentBytes/2, FileFrame):
 				return nil
 			default:
 				if err := s.copyPart(w, &part); err != nil {
@@ -141,14 +141,14 @@ func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []me
 
 // partOf returns the oldest runs that a partition still has in the sources, as many as fit into one file.
 func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
-	part := mergePart{queue: p.Queue.ID, id: p.ID, start: p.Start}
+	part := mergePart{queue: p.Queue.ID, id: p.ID, start: p.LocalStart()}
 	part.leased, _ = p.LeasedIDs(s.LoggedNow())
 	for i, run := range p.Runs() {
 		if !m.reads(run.File) {
 			continue
 		}
 		bytes := int64(run.Bytes)
-		if run.Last < p.Start && run.PayloadFrom <= run.Last {
+		if run.Last < part.start && run.PayloadFrom <= run.Last {
 			bytes /= 8 // only its ids will be kept
 		}
 		if part.more = part.bytes > 0 && part.bytes+bytes > s.Config.SegmentBytes; part.more {

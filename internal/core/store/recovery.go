@@ -45,7 +45,7 @@ func (s *Store) Recover(check func() error) error {
 	}
 	s.State.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
 	checkAll := func() error {
-		if err := r.CheckConsistent(); err != nil {
+		if err := cmp.Or(r.CheckConsistent(), s.findObjectFiles()); err != nil {
 			return err
 		}
 		return check()
@@ -63,7 +63,7 @@ func (s *Store) Recover(check func() error) error {
 	if len(found.Chains) > 1 {
 		s.checkpoints.covered = found.Chains[0].LSN()
 	}
-	return s.quarantineOrphans(found)
+	return cmp.Or(s.quarantineOrphans(found), os.RemoveAll(s.dir.Cache()))
 }
 
 // Replay applies one record of the log.

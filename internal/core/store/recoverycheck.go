@@ -34,6 +34,15 @@ func (r *Recovery) hole(p *state.Partition) string {
 			p.Flushed, t.From, t.End-1)
 	}
 	next := p.Start
+	for i, run := range p.Cold() {
+		if run.First > next || i > 0 && run.First < next || run.Last < next || run.Last >= p.End {
+			return fmt.Sprintf("the offloaded messages do not go on at %d", next)
+		}
+		if o := r.State.Objects.Get(run.File); o == nil || o.RetiredAt != 0 {
+			return fmt.Sprintf("messages from %d on are in object %d, which is not live", run.First, run.File)
+		}
+		next = run.Last + 1
+	}
 	for i := range p.Runs() {
 		run := &p.Runs()[i]
 		if i > 0 && run.First != p.Runs()[i-1].Last+1 || i == 0 && run.First > next {

@@ -3,7 +3,8 @@
 // A pushed message is first in the log and in its partition's tail in memory. A flush writes the
 // tails to an immutable segment file, merges combine small files and drop expired data, and
 // checkpoints allow the log to be deleted. A file is synced before the record that refers to it is
-// written, and deleted only after the record that retires it is synced.
+// written, and deleted only after the record that retires it is synced. Old messages may move on to objects, which are
+// segment files in a bucket.
 //
 // Requests read through a [View], an [IDLookup] or a [MessageLoader], none of which reads the disk
 // under the state lock. [Store.Recover] rebuilds the state at startup.
@@ -31,6 +32,7 @@ type Store struct {
 	dir       *datadir.Dir
 	wal       *log.Log // Log, on a single node
 	Files     *segmentFiles
+	objects   *objectReaders
 	ids       *idCache
 	wake      chan struct{}            // receives when the tails are large enough to flush
 	flushRate flushRate                // under flushing; its rest field is under the state lock
@@ -72,6 +74,7 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter,
 	}
+	s.objects = &objectReaders{fetcher: newFetcher(e, dir.Cache()), lost: map[queend.FileID]error{}}
 	s.indexFiles.store = s
 	if e.Config.Manual {
 		s.rest, s.yield = func(int64) {}, func() {}
@@ -87,15 +90,15 @@ func (s *Store) step(name string) {
 	}
 }
 
-// fileFrame is the size of a segment file's header and trailer.
-const fileFrame = 64
+// FileFrame is the size of a segment file's header and trailer.
+const FileFrame = 64
 
 // Restore derives the dead bytes of files and the list of tails, once after Recover.
 func (s *Store) Restore() {
 	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
 	for _, f := range s.State.Catalog.Files {
-		f.Dead, f.ExpiredIDs = f.Bytes-fileFrame, 0
+		f.Dead, f.ExpiredIDs = f.Bytes-FileFrame, 0
 	}
 	for p := range s.State.Partitions.All() {
 		for i := range p.Runs() {
@@ -103,7 +106,7 @@ func (s *Store) Restore() {
 				f.Dead -= int64(p.Runs()[i].Bytes)
 			}
 		}
-		s.State.Catalog.Trim(p.Runs(), 0, p.Start)
+		s.State.Catalog.Trim(p.Runs(), 0, p.LocalStart())
 		if p.End > p.Flushed {
 			s.TailGrew(p)
 		}
@@ -139,10 +142,12 @@ func (s *Store) Shutdown() error {
 	return err
 }
 
-// Close closes the segment files, deletes the dedup index and unlocks the data directory.
+// Close closes the segment files, deletes the dedup index and the cache of objects, and unlocks the data directory.
 func (s *Store) Close() {
 	s.closeIndex(&s.failedIndex)
 	s.closeIndex(&s.index)
+	s.StopFetching()
+	s.Report(engine.JobObjectCache, s.objects.cache.close())
 	s.Files.Close()
 	s.dir.Close()
 }

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -13,7 +14,7 @@ import (
 // View reads a range of one partition as it was at one moment, without the state lock. Its files
 // stay pinned until Release.
 type View struct {
-	files       *segmentFiles
+	store       *Store
 	queue       queend.QueueID
 	part        queend.PartitionID
 	from        queend.Offset // the next offset to read
@@ -22,20 +23,21 @@ type View struct {
 	tail        state.Tail
 	Bookmark    *segment.Bookmark // the read position, which a later view may continue from
 	OtherBudget int64             // Read stops after this many bytes of ids and headers
+	Patience    *Patience         // for offloaded messages
 }
 
 // View returns a view of at most limit messages, beginning at from or at the first retained one.
 // The caller holds the lock, and must release the view.
 func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View {
-	v := &View{files: s.Files, queue: p.Queue.ID, part: p.ID, from: max(from, p.Start), Bookmark: &segment.Bookmark{}, OtherBudget: MaxPageOtherBytes}
+	v := &View{store: s, queue: p.Queue.ID, part: p.ID, from: max(from, p.Start), Bookmark: &segment.Bookmark{}, OtherBudget: MaxPageOtherBytes}
 	limit = min(limit, int64(max(p.End-v.from, 0)))
 	v.left = limit
 	end := v.from + queend.Offset(limit)
 	if v.from < p.Flushed && limit > 0 {
 		// Copy the runs, because a merge changes the slice in place.
-		v.runs = append(index.Runs(nil), p.Runs().Overlapping(v.from, min(end, p.Flushed)-1)...)
+		v.runs = p.Stored().Overlapping(v.from, min(end, p.Flushed)-1)
 		for i := range v.runs {
-			v.files.Pin(v.runs[i].File)
+			s.Files.Pin(v.runs[i].File)
 		}
 	}
 	if end > p.TailFrom() {
@@ -47,15 +49,15 @@ func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View 
 // Release unpins the files. The view must not be read afterwards.
 func (v *View) Release() {
 	for i := range v.runs {
-		v.files.Unpin(v.runs[i].File)
+		v.store.Files.Unpin(v.runs[i].File)
 	}
 	v.Bookmark.Release()
 	v.runs, v.tail = nil, state.Tail{}
 }
 
 // Read returns the next messages, up to maxBytes of payload but at least one, and none at the end
-// of the view. Callers must not change their slices. Errors wrap segment.ErrDamaged or an I/O
-// error.
+// of the view. Callers must not change their slices. Errors are damage (IsDamage), or wrap ErrUnavailable
+// or an I/O error. If the bucket is unavailable, the messages that could be read come first.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
 // ReadAt is Read for at most count messages from an offset on, whatever their size. It skips the
@@ -91,12 +93,21 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 		if len(out) == cap(out) { // doubling copies less than append's growth
 			out = slices.Grow(out, int(min(v.left, int64(max(want, 2*len(out))))))
 		}
-		n := len(out)
-		err := v.files.use(r.File, func(sr *segment.Reader) (err error) {
-			out, err = sr.ReadOn(v.Bookmark, out, EntryOf(v.queue, v.part, r), v.from, want, int(max(maxBytes, 0)))
+		n, step := len(out), maxBytes
+		if state.IsObject(r.File) {
+			step = min(step, chunkBytes) // a step that lacks a chunk returns nothing
+		}
+		lastStep := step == maxBytes
+		err := v.store.read(r.File, v.Patience, n > 0, func(sr *segment.Reader) error {
+			more, err := sr.ReadOn(v.Bookmark, out, EntryOf(v.queue, v.part, r), v.from, want, int(max(step, 0)))
+			if err == nil {
+				out = more
+			}
 			return err
 		})
-		if err != nil {
+		if n > 0 && errors.Is(err, ErrUnavailable) {
+			return out, nil
+		} else if err != nil {
 			return nil, err
 		}
 		got := out[n:]
@@ -109,7 +120,7 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 		}
 		v.from += queend.Offset(len(got))
 		v.left -= int64(len(got))
-		if v.from <= r.Last && len(got) < want {
+		if v.from <= r.Last && len(got) < want && lastStep {
 			return out, nil
 		}
 	}

@@ -33,6 +33,8 @@ var bucketSettings = []Setting{
 		set: between(1, maxBackupSeconds, func(c *Config) *int64 { return &c.Broker.Objects.BackupSeconds })},
 	{Name: "QUEEN_BACKUP_DAYS", Default: "7", Effect: "days for which the bucket can restore every moment",
 		set: text(func(c *Config) *string { return &c.backupDays })},
+	{Name: "QUEEN_OBJECT_CACHE_MB", Default: "1024", Effect: "disk space for offloaded messages that were read from the bucket, in MiB",
+		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.Objects.CacheBytes })},
 }
 
 // resolveBucket opens the broker's bucket, if it has one.

@@ -15,7 +15,7 @@ import (
 // under the newer one.
 var perMember = []string{
 	"PORT", "QUEEN_BIND_ADDR", "QUEEN_RAFT_LISTEN", "QUEEN_RAFT_TOKEN", "QUEEN_WAL_WRITER", "LOG_LEVEL", "QUEEN_LOG_JSON",
-	"POP_DEFAULT_TIMEOUT_MS", "QUEEN_OBJECT_USE_ROLE",
+	"POP_DEFAULT_TIMEOUT_MS", "QUEEN_OBJECT_USE_ROLE", "QUEEN_OBJECT_CACHE_MB",
 }
 
 func (s *Setting) isShared() bool {

@@ -71,6 +71,9 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		if ready && start > p.Start {
 			sum.Messages += int64(start - p.Start)
 			sum.Partitions++
+			if len(p.Cold()) > 0 {
+				rec.Add(&state.ObjectsPurged{Partition: p.ID, Below: start})
+			}
 			engine.Discard(rec, p, start, true)
 		}
 	}

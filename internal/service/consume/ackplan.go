@@ -345,7 +345,7 @@ func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
 		at, found = a.findPending(target, txn, within, lo, hi)
 	}
 	if !found {
-		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
+		at, found = a.findOffset(target, txn, since, target.Partition.LocalIDs(), cur.Committed) // never from the bucket
 	}
 	it.at = at
 	if !found {

@@ -33,7 +33,9 @@ type candidate struct {
 	loaded      []segment.Message
 	want        int   // messages requested from view
 	asOf        int64 // the time of the first attempt, by which all attempts judge delayedProcessing
-	// damage is set if its messages are damaged on disk.
+	cold        bool  // its next message is offloaded
+	passed      bool  // that has not arrived in time, so the partition goes back to the ready queue
+	// damage is set if its messages are damaged or unavailable.
 	damage error
 }
 
@@ -86,7 +88,7 @@ func (p *popPlan) damageError() error {
 func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	svc, now := p.svc, p.svc.Now()
 	c.msgs, c.expired, c.skipTrimmed, c.atLimit = nil, nil, false, false
-	if c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group || c.group.Paused(now) {
+	if c.passed || c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group || c.group.Paused(now) {
 		return outcomeNone
 	}
 	if c.damage != nil {
@@ -101,7 +103,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		return outcomeNone
 	}
 	pos, exact := delivery.PositionOf(p.lookup, c.group, c.partition)
-	c.pos = pos
+	c.pos, c.cold = pos, pos.Next < c.partition.LocalStart()
 	if !exact {
 		return outcomeLoad
 	}

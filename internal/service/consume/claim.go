@@ -148,10 +148,11 @@ func (p *popPlan) needsDisk() bool {
 
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
 // lease, so the messages behind its batch stay deliverable, and no other pop may report that there
-// are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several.
+// are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several,
+// and may fail to read from the bucket.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
-		if (p.req.AutoAck || len(p.picked) > 1) && !p.req.Pinned && !c.counted {
+		if (p.req.AutoAck || len(p.picked) > 1 || c.cold) && !p.req.Pinned && !c.counted {
 			c.counted = true
 			delivery.Of(c.group).Reads.Begin()
 		}
@@ -188,7 +189,7 @@ func (p *popPlan) read() error {
 	if err := p.awaitRoom(); err != nil {
 		return err
 	}
-	if err := store.LoadBoth(p.lookup, p.heads); err != nil {
+	if err := p.loadLookups(); err != nil {
 		return err
 	}
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
@@ -196,12 +197,13 @@ func (p *popPlan) read() error {
 		if c.view == nil || c.loaded != nil {
 			continue
 		}
-		c.view.OtherBudget = other
+		if c.view.OtherBudget = other; c.cold {
+			c.view.Patience = p.patienceFor(c)
+		}
 		msgs, err := p.readFromBookmark(c, max(bytes, 0))
 		other = c.view.OtherBudget
-		if store.IsDamage(err) && !p.req.Pinned {
-			// The other partitions are still served.
-			c.loaded, c.damage = []segment.Message{}, err
+		if (store.IsDamage(err) || store.IsBucketFailure(err)) && !p.req.Pinned {
+			p.putAside(c, err)
 			continue
 		}
 		if err != nil {
@@ -250,7 +252,7 @@ func (p *popPlan) claim() bool {
 	rest := p.picked[:0]
 	var taken, spent []*candidate
 	for _, c := range p.picked {
-		if left <= 0 || bytes <= 0 || other <= 0 || !p.limit(c, left) {
+		if left <= 0 || bytes <= 0 || other <= 0 || c.passed || !p.limit(c, left) {
 			rest = append(rest, c)
 			continue
 		}

@@ -31,6 +31,7 @@ type popPlan struct {
 	req    *PopRequest
 	lookup *store.IDLookup
 	heads  *store.MessageLoader // messages at their delivery limit (A3)
+	cold   *coldReads           // nil until it meets offloaded messages
 
 	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
 	unwatch func()
@@ -242,6 +243,9 @@ func (p *popPlan) attempt() step {
 	p.notePoll()
 	p.lsn = svc.Log.Last()
 	if p.clientGone() {
+		if p.cold != nil && p.cold.troubled() { // its deadline may have passed, and an empty result would be wrong
+			p.failed = store.ErrUnavailable
+		}
 		p.result.Empty = EmptyNothing
 		return stepDone
 	}

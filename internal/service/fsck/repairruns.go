@@ -50,6 +50,9 @@ func (t *restorePoint) findLost() error {
 	rec := state.NewRecord(t.recovered.State.LastTimestamp + 1)
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
+		if l.below <= l.partition.LocalStart() {
+			l.start = max(l.start, l.below) // objects have whatever is retained of them
+		}
 		l.gone = slices.Clone(l.partition.Runs()[:l.partition.Runs().At(l.below)])
 		l.addEvents(rec)
 		t.lost = append(t.lost, *l)
@@ -86,7 +89,7 @@ func (t *restorePoint) damagedIn(id queend.FileID) ([]damagedRun, error) {
 }
 
 func (l *partitionLoss) addEvents(rec *state.Record) {
-	if l.below > l.partition.Start {
+	if l.below > l.partition.LocalStart() {
 		rec.Add(&state.LogStart{Partition: l.partition.ID, Start: l.below})
 	}
 	rec.Add(&state.IDsGone{Partition: l.partition.ID, Below: l.below})

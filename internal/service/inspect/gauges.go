@@ -196,7 +196,7 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 		m.StoredBytes += bytes
 		m.retained += p.Retained()
 		if len(groups) == 0 && !p.Empty() {
-			at, _ := scan.EstimateTimestamp(p, p.Start)
+			at, _ := p.EstimateTimestamp(p.Start)
 			m.oldest, backlog = min(m.oldest, at), m.retained
 		}
 	})

@@ -4,7 +4,6 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/flow"
-	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -102,7 +101,7 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 	pos, sure := delivery.PositionOf(lookup, g, p)
 	*s = standing{partition: p, cursor: pos.Cursor, head: pos.Next, lag: pos.Lag(g, p), state: Idle}
 	if s.lag > 0 {
-		s.oldest, s.exact = scan.EstimateTimestamp(p, s.head)
+		s.oldest, s.exact = p.EstimateTimestamp(s.head)
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
 			sure = svc.readOldest(s, lookup) && sure // the exact timestamp decides whether the head is held back
 		}

@@ -1,6 +1,6 @@
 // Package keycheck detects a wrong or missing encryption key by decrypting a sample of the stored
 // data at startup. The data directory does not record its keys. Sampling needs no new format, and
-// a key can be dropped once its last message is deleted.
+// a key can be dropped once its last message is deleted. Offloaded messages are left out (OS27).
 package keycheck
 
 import (
@@ -12,7 +12,6 @@ import (
 	"queend"
 	"queend/internal/base/encryption"
 	"queend/internal/core/engine"
-	"queend/internal/core/scan"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -78,8 +77,8 @@ func (c *checker) sampleQueues(encrypting bool) (where string) {
 	budget := sampleBytes
 	for _, p := range parts {
 		count := min(sampleMessages/len(parts), samplePerPartition)
-		for i := range evenly(int64(p.End-p.Start), int64(count)) {
-			off := p.Start + queend.Offset(i)
+		for i := range evenly(int64(p.End-p.LocalStart()), int64(count)) {
+			off := p.LocalStart() + queend.Offset(i)
 			v := c.store.View(p, off, 1)
 			msgs, err := v.Read(0)
 			v.Release()
@@ -107,7 +106,7 @@ func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 	var oldest, newest *state.Partition
 	_, setAside := c.State.SpoolPartitions() // these often failed because of their key, so they are left out
 	for p := range c.State.Partitions.All() {
-		if p.Empty() || p == setAside || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()) != encrypting {
+		if p.LocalStart() >= p.End || p == setAside || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()) != encrypting {
 			continue
 		}
 		all = append(all, p)
@@ -132,7 +131,7 @@ func (c *checker) chooseSample(encrypting bool) []*state.Partition {
 
 // oldestBound bounds the oldest timestamp of a nonempty partition from above, without a read.
 func oldestBound(p *state.Partition) int64 {
-	_, latest := scan.TimestampBounds(p, p.Start)
+	_, latest := p.TimestampBounds(p.LocalStart())
 	return latest
 }
 

@@ -138,7 +138,7 @@ func (o *oldestSearch) lowerBest(at int64) {
 
 // add notes a partition's first pending message. The caller holds the lock.
 func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
-	earliest, latest := scan.TimestampBounds(p, off)
+	earliest, latest := p.TimestampBounds(off)
 	o.lowerBest(latest)
 	if earliest < latest {
 		o.latest = append(o.latest, candidate{p, earliest})

@@ -116,7 +116,7 @@ func (s *lagSearch) visit(lookup *store.IDLookup, g *state.Group, p *state.Parti
 	if !ready || at.pending == 0 {
 		return ready
 	}
-	earliest, latest := scan.TimestampBounds(p, at.Next)
+	earliest, latest := p.TimestampBounds(at.Next)
 	if now-earliest < s.minAge {
 		return true
 	}

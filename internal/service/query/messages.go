@@ -178,12 +178,19 @@ func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
 	return StatusPending
 }
 
-// locateMessage returns a message's file and its index in the run or tail.
+// locateMessage returns a message's file and its index in the run or tail. It gives 0 for an object too, whose number
+// is too large for many parsers of JSON.
 func locateMessage(p *state.Partition, off queend.Offset) (queend.FileID, int64) {
-	if i := p.Runs().At(off); i < len(p.Runs()) {
-		return p.Runs()[i].File, int64(off - p.Runs()[i].First)
+	runs := p.Stored()
+	i := runs.At(off)
+	if i == runs.Len() {
+		return 0, int64(off - p.Flushed)
 	}
-	return 0, int64(off - p.Flushed)
+	run := runs.Get(i)
+	if state.IsObject(run.File) {
+		return 0, int64(off - run.First)
+	}
+	return run.File, int64(off - run.First)
 }
 
 // MessageDetail is a message with its dead letter, groups and queue options.

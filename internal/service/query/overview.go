@@ -89,7 +89,7 @@ func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
 		row, err := svc.queueRow(ctx, q, func(_ *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
 			if v.Pending > 0 {
-				_, latest := scan.TimestampBounds(p, v.slowest.Next)
+				_, latest := p.TimestampBounds(v.slowest.Next)
 				newLags = append(newLags, float64(v.Pending))
 				newAges = append(newAges, state.Seconds(max(svc.Now()-latest, 0)))
 			}

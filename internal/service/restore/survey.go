@@ -20,8 +20,9 @@ type History struct {
 	Periods  []Period       // the oldest first; none before the first base is complete
 	Damage   []error        // of the manifests that were left out
 
-	bases []timeline.Base // without their files
-	logs  []timeline.LogEntry
+	unclaimed bool
+	bases     []timeline.Base // without their files
+	logs      []timeline.LogEntry
 }
 
 // Period is a span in which every moment can be restored, unless an object is damaged.
@@ -39,7 +40,8 @@ func Survey(ctx context.Context, bucket objstore.Store) ([]History, error) {
 	for i := 0; i < len(all) && err == nil; i++ {
 		all[i], err = survey(ctx, timeline.Timeline{Store: patient{bucket}, ID: timelines[i].ID})
 	}
-	return all, err
+	// A folder without an owner and a base has only marks, or the copies of a restore that was interrupted.
+	return slices.DeleteFunc(all, func(h History) bool { return h.unclaimed && len(h.bases)+len(h.Damage) == 0 }), err
 }
 
 func survey(ctx context.Context, t timeline.Timeline) (h History, err error) {
@@ -47,6 +49,7 @@ func survey(ctx context.Context, t timeline.Timeline) (h History, err error) {
 	if h.Owner, err = t.Owner(ctx); err != nil && !errors.Is(err, timeline.ErrDamaged) {
 		return h, err
 	}
+	h.unclaimed = errors.Is(err, timeline.ErrMissing)
 	if err := h.readBases(ctx, t); err != nil || len(h.bases) == 0 {
 		return h, err
 	}

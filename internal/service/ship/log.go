@@ -17,7 +17,7 @@ import (
 
 // logJob is the state of the job that ships the log.
 type logJob struct {
-	retry    retry
+	retry    engine.Retry
 	probeKey string
 	probed   bool
 	forked   bool
@@ -41,11 +41,11 @@ func (svc *Service) ShipIfDue() error {
 		case svc.resumed.Swap(false):
 		case j.forked: // it has been reported, and only an operator can end it
 			return errForked
-		case now < j.retry.notBefore:
+		case j.retry.Pausing(now):
 			return nil
 		case !svc.Plans():
-			return svc.report(engine.JobBackupLog, &j.retry, svc.probe(svc.ctx))
-		case j.retry.pause > 0 || j.position.ID.IsZero() || j.began == 0:
+			return svc.ReportAttempt(svc.ctx, engine.JobBackupLog, &j.retry, svc.probe(svc.ctx))
+		case j.retry.Failing() || j.position.ID.IsZero() || j.began == 0:
 		case svc.caughtUp():
 			return nil
 		case now-j.began < svc.Config.Objects.BackupSeconds*state.Second && svc.Log.Stats().Bytes-j.logBytes < timeline.LogBytes:
@@ -53,7 +53,7 @@ func (svc *Service) ShipIfDue() error {
 		}
 		err := svc.ship(svc.ctx, false)
 		j.forked = errors.Is(err, errForked)
-		return svc.report(engine.JobBackupLog, &j.retry, err)
+		return svc.ReportAttempt(svc.ctx, engine.JobBackupLog, &j.retry, err)
 	})
 }
 
@@ -91,15 +91,22 @@ func (svc *Service) shipNow(ctx context.Context, look bool) (p position, err err
 	return p, err
 }
 
+// Publish ships all records so far, and returns the timeline. With look, it also finds a fork if it has nothing to ship.
+// Once it has succeeded, any copy of this broker that has other records will find a fork.
+func (svc *Service) Publish(ctx context.Context, look bool) (queend.ID, error) {
+	p, err := svc.shipNow(ctx, look)
+	return p.ID, err
+}
+
 // ship uploads all records so far. With look, it first lists what other writers have added, which otherwise shows
 // only when an upload finds its key taken.
 func (svc *Service) ship(ctx context.Context, look bool) error {
 	j := &svc.log
 	j.began, j.logBytes = svc.Config.Now(), svc.Log.Stats().Bytes
-	if err := svc.probe(ctx); err != nil {
-		return err
-	}
-	if err := svc.ownTimeline(); err != nil {
+	// The first timeline waits for a bucket that works, because the log is kept for it. A later one begins at once, so
+	// that its start tells a restore from when on there were two histories.
+	probeErr := svc.probe(ctx)
+	if err := cmp.Or(svc.ownTimeline(probeErr == nil), probeErr); err != nil {
 		return err
 	}
 	to, err := svc.target(ctx)
@@ -125,8 +132,9 @@ func (svc *Service) ship(ctx context.Context, look bool) error {
 }
 
 // ownTimeline begins a timeline unless the row names one of this directory or cluster (OS7).
-func (svc *Service) ownTimeline() error {
-	if !svc.log.owner.IsZero() {
+func (svc *Service) ownTimeline(mayBeFirst bool) error {
+	had := false
+	if svc.Locked(func() { _, had = svc.State.Rows.Get(state.TimelineRow) }); !svc.log.owner.IsZero() || !had && !mayBeFirst {
 		return nil
 	}
 	owner, err := svc.store.Owner()

@@ -27,13 +27,16 @@ type position struct {
 
 // join finds the position in the timeline of a row.
 func (svc *Service) join(ctx context.Context, r row) error {
-	t := timeline.Timeline{Store: svc.bucket, ID: r.Timeline}
+	t := timeline.Timeline{Store: svc.Bucket, ID: r.Timeline}
 	owner := timeline.Owner{ID: r.Owner, Cluster: svc.Replica != nil, Began: time.UnixMicro(svc.State.Clock.Wall(r.Began)).UTC()}
 	if !owner.Cluster {
 		var err error
 		if owner.Directory, err = filepath.Abs(svc.Config.Dir); err != nil {
 			return err
 		}
+	}
+	if err := svc.checkOffloaded(ctx); err != nil { // or the claim would make a wrong bucket look right
+		return err
 	}
 	if err := t.Claim(ctx, owner); err != nil {
 		return err

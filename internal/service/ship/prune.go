@@ -34,6 +34,7 @@ func (svc *Service) prune(ctx context.Context) error {
 			}
 		}
 	}
+	svc.update(func(p *progress) { p.horizon = oldest.Began })
 	var failed error
 	named := oldest.Parts() // a later base names no older part besides these
 	err = p.Parts(ctx, func(part timeline.Part, base uint64) bool {

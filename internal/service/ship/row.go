@@ -26,29 +26,37 @@ var errForked = errors.New(`the bucket has records that this broker has not made
 	`uploads have stopped: restore from the bucket to get those records, or run "queend bucket new-timeline" to go on without them`)
 
 // readRow returns the zero value if there is no timeline yet. The caller holds the lock.
-func (svc *Service) readRow() (r row, err error) {
-	if stored, found := svc.State.Rows.Get(state.TimelineRow); found {
-		err = json.Unmarshal([]byte(stored.Value), &r)
+func (svc *Service) readRow() (row, error) { return getRow[row](svc.State, state.TimelineRow) }
+
+// getRow returns the value of a hidden row, or the zero value.
+func getRow[T any](s *state.State, key state.Key) (value T, err error) {
+	if stored, found := s.Rows.Get(key); found {
+		err = json.Unmarshal([]byte(stored.Value), &value)
 	}
-	return r, err
+	return value, err
 }
 
-// changeRow commits the row as change leaves it, unless that returns false. change gets the LSN and the
-// timestamp of the record.
-func (svc *Service) changeRow(change func(r *row, lsn queend.LSN, now int64) bool) error {
+func setRow(s *state.State, rec *state.Record, key state.Key, value any) error {
+	text, err := json.Marshal(value)
+	if err == nil {
+		s.SetHiddenRow(rec, key, string(text))
+	}
+	return err
+}
+
+// commit commits the events that plan adds to a record, given the present row and the LSN of the record.
+func (svc *Service) commit(plan func(rec *state.Record, r row, lsn queend.LSN) error) error {
 	err := svc.RequireFormat(state.FormatKeyed)
 	if err != nil {
 		return err
 	}
 	svc.Locked(func() {
 		var r row
-		var value []byte
 		rec := svc.Begin()
-		if r, err = svc.readRow(); err != nil || !change(&r, svc.Log.Last()+1, rec.Timestamp) {
-			return
+		if r, err = svc.readRow(); err == nil {
+			err = plan(rec, r, svc.Log.Last()+1)
 		}
-		if value, err = json.Marshal(r); err == nil {
-			svc.State.SetHiddenRow(rec, state.TimelineRow, string(value))
+		if err == nil {
 			svc.Commit(rec)
 		}
 	})
@@ -58,13 +66,14 @@ func (svc *Service) changeRow(change func(r *row, lsn queend.LSN, now int64) boo
 // beginTimeline begins a new timeline if the present row meets a condition.
 func (svc *Service) beginTimeline(owner queend.ID, when func(row) bool) (begun bool, err error) {
 	var id queend.ID
-	err = svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
-		if begun = when(*r); begun {
-			id = svc.MintID(now)
-			*r = row{Timeline: id, Owner: owner, Began: now, Since: lsn}
-			svc.SetShipped(lsn - 1)
+	err = svc.commit(func(rec *state.Record, r row, lsn queend.LSN) error {
+		if begun = when(r); !begun {
+			return nil
 		}
-		return begun
+		id = svc.MintID(rec.Timestamp)
+		svc.SetShipped(lsn - 1)
+		fromBackupFile := len(svc.store.Files.ObjectFiles()) > 0 && svc.store.AnyInBucket() == nil
+		return AddTimeline(svc.State, rec, NewTimeline{ID: id, Owner: owner, LSN: lsn, Adopts: !fromBackupFile})
 	})
 	if begun && err == nil {
 		svc.Config.Log.Info("backup: a new timeline begins", "bucket", svc.Config.Objects.URL, "timeline", id.String())
@@ -102,9 +111,9 @@ func (svc *Service) NewTimeline(ctx context.Context) (Status, error) {
 // noteFork stops all uploads and deletions for good. It must be durable, because the records that prove it will be
 // dropped.
 func (svc *Service) noteFork() error {
-	err := svc.changeRow(func(r *row, _ queend.LSN, _ int64) bool {
+	err := svc.commit(func(rec *state.Record, r row, _ queend.LSN) error {
 		r.Forked = true
-		return true
+		return setRow(svc.State, rec, state.TimelineRow, r)
 	})
 	if err == nil {
 		svc.SetShipped(engine.NothingToShip)
@@ -120,11 +129,11 @@ func (svc *Service) noteGap(why error) error {
 
 // beginPeriod makes the log go on with a new record, and a base due.
 func (svc *Service) beginPeriod(gap bool) error {
-	return svc.changeRow(func(r *row, lsn queend.LSN, now int64) bool {
+	return svc.commit(func(rec *state.Record, r row, lsn queend.LSN) error {
 		if r.Since = lsn; gap {
-			r.GapAt = now
+			r.GapAt = rec.Timestamp
 		}
 		svc.SetShipped(lsn - 1)
-		return true
+		return setRow(svc.State, rec, state.TimelineRow, r)
 	})
 }

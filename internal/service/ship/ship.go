@@ -22,8 +22,7 @@ import (
 // Service runs the two jobs. In a cluster, only the leader uploads.
 type Service struct {
 	*engine.Engine
-	store  *store.Store
-	bucket *objstore.Counter
+	store *store.Store
 
 	ctx  context.Context // ends the requests of the jobs
 	Stop context.CancelFunc
@@ -41,14 +40,14 @@ type Service struct {
 
 // New returns a Service. Without a bucket it does nothing.
 func New(e *engine.Engine, st *store.Store) *Service {
-	svc := &Service{Engine: e, store: st, bucket: &objstore.Counter{Store: e.Config.Objects.Store}, shipping: make(chan struct{}, 1)}
+	svc := &Service{Engine: e, store: st, shipping: make(chan struct{}, 1)}
 	svc.ctx, svc.Stop = context.WithCancel(context.Background())
-	svc.log.retry = retry{first: state.Second, longest: 30 * state.Second}
-	svc.base.retry = retry{first: 5 * state.Second, longest: 5 * state.Minute}
+	svc.log.retry = engine.Retry{First: state.Second, Longest: 30 * state.Second}
+	svc.base.retry = engine.Retry{First: 5 * state.Second, Longest: 5 * state.Minute}
 	return svc
 }
 
-func (svc *Service) enabled() bool { return svc.bucket.Store != nil }
+func (svc *Service) enabled() bool { return svc.Bucket != nil }
 
 // tick is how often the jobs look whether they are due.
 const tick = 250 * time.Millisecond
@@ -102,27 +101,7 @@ func (svc *Service) probe(ctx context.Context) error {
 	if svc.log.probeKey == "" { // the same for every attempt, so that failed ones leave one object at most
 		svc.log.probeKey = "probe/" + svc.NewID().String()
 	}
-	err := objstore.Probe(ctx, svc.bucket, svc.log.probeKey)
+	err := objstore.Probe(ctx, svc.Bucket, svc.log.probeKey)
 	svc.log.probed = err == nil
-	return err
-}
-
-// retry spaces the attempts of a job that fails, with growing pauses.
-type retry struct {
-	first, longest int64
-	pause          int64 // 0 after a success
-	notBefore      int64 // a value of Config.Now
-}
-
-// report records the outcome of an attempt, and returns it.
-func (svc *Service) report(job engine.Job, r *retry, err error) error {
-	if err != nil && svc.ctx.Err() != nil {
-		err = engine.ErrStopped
-	}
-	svc.Report(job, err)
-	if r.pause = min(max(2*r.pause, r.first), r.longest); err == nil {
-		r.pause = 0
-	}
-	r.notBefore = svc.Config.Now() + r.pause
 	return err
 }

@@ -31,6 +31,7 @@ type Status struct {
 type progress struct {
 	position position
 	base     timeline.Base // the newest, without its files
+	horizon  int64         // see Horizon
 	reached  int64         // the wall time before which all records are in the bucket, or 0
 	started  int64         // the wall time from which the lag counts until that is known
 }
@@ -45,6 +46,16 @@ func (svc *Service) snapshot() (p progress) {
 	svc.update(func(now *progress) { p = *now })
 	return p
 }
+
+// Writing returns the timeline to which the log is shipped, or false while that does not work.
+func (svc *Service) Writing() (queend.ID, bool) {
+	id := svc.snapshot().position.ID
+	return id, !id.IsZero() && !svc.Jobs.Failing(engine.JobBackupLog)
+}
+
+// Horizon returns a steady time such that no earlier moment can be restored, or 0. It lies before the window by at least
+// a day (OS16).
+func (svc *Service) Horizon() int64 { return svc.snapshot().horizon }
 
 func (svc *Service) noteReached(wall int64) { svc.update(func(p *progress) { p.reached = wall }) }
 
@@ -80,7 +91,7 @@ func (svc *Service) Status() Status {
 	}
 	jobs := svc.Jobs.Statuses()
 	s := Status{
-		URL: svc.Config.Objects.URL, Requests: svc.bucket.Counts(), Ships: svc.Plans(),
+		URL: svc.Config.Objects.URL, Requests: svc.Bucket.Counts(), Ships: svc.Plans(),
 		Error: cmp.Or(jobs[engine.JobBackupLog].Error, jobs[engine.JobBackupBase].Error),
 	}
 	var r row

@@ -1,0 +1,210 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/core/state"
+	"queend/segment"
+)
+
+// lostError is the error for an object that is missing or has wrong bytes. It counts as damage for readers, so that an
+// operator can skip its messages. It marks no member as damaged, because all share the object (OS25).
+type lostError struct{ text string }
+
+func (e *lostError) Error() string { return e.text }
+func (e *lostError) Unwrap() error { return datadir.ErrDamaged }
+
+var errObjectMissing = errors.New("it is missing or too short")
+
+// IsBucketFailure reports whether a read has failed because the bucket is unavailable or has lost an object.
+func IsBucketFailure(err error) bool {
+	_, lost := errors.AsType[*lostError](err)
+	return lost || errors.Is(err, ErrUnavailable)
+}
+
+// objectReaders reads objects as segment files. It keeps nothing open.
+type objectReaders struct {
+	*fetcher
+	hits, misses atomic.Uint64 // of the cache, once for each chunk in a read
+
+	lostMu sync.Mutex
+	lost   map[queend.FileID]error
+}
+
+// use calls fn with the reader of an object. If fn finds damage, it is called once more with chunks that are fetched
+// anew, because the network or the cache may be at fault.
+func (s *objectReaders) use(number queend.FileID, p *Patience, satisfied bool, fn func(*segment.Reader) error) (err error) {
+	var o state.ObjectInfo
+	s.Locked(func() {
+		if found := s.State.Objects.Get(number); found != nil {
+			o = found.ObjectInfo
+		}
+	})
+	if o.Number == 0 {
+		return ErrUnavailable // it was deleted during this read, and the next one does not need it
+	}
+	if p == nil {
+		p = new(Patience)
+	}
+	for range 2 {
+		chunks := &chunkReader{objects: s, object: &o, patience: p, satisfied: satisfied || p.HasMessages}
+		if err = readAsSegment(chunks, &o, fn); !errors.Is(err, segment.ErrDamaged) {
+			if err != nil || chunks.data != nil {
+				err = s.noted(&o, err)
+			}
+			return err
+		}
+		for _, index := range chunks.touched {
+			s.cache.forget(chunkKey{number, index})
+		}
+	}
+	return s.noted(&o, err)
+}
+
+func readAsSegment(file io.ReaderAt, o *state.ObjectInfo, fn func(*segment.Reader) error) error {
+	r, err := segment.NewReader(file, o.Bytes)
+	if err != nil {
+		return err
+	}
+	if r.File() != o.Number {
+		return fmt.Errorf("it is another object: %w", segment.ErrDamaged)
+	}
+	return fn(r)
+}
+
+// noted returns the result of fetching from an object, and keeps track of those that are lost. One that was missing is
+// found again when it can be read. Wrong bytes may be in another part, so that report stays.
+func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
+	s.lostMu.Lock()
+	defer s.lostMu.Unlock()
+	before := s.lost[o.Number]
+	switch {
+	case err == nil && errors.Is(before, errObjectMissing):
+		delete(s.lost, o.Number)
+	case errors.Is(err, errObjectMissing), errors.Is(err, segment.ErrDamaged):
+		if errors.Is(err, errObjectMissing) {
+			err = errObjectMissing // without the place of the read
+		}
+		s.lost[o.Number] = fmt.Errorf("the object %s with offloaded messages is lost: %w", ObjectKey(o), err)
+		err = &lostError{s.lost[o.Number].Error()}
+		if before == nil {
+			s.Config.Log.Error("storage: offloaded messages cannot be read", "error", err)
+		}
+	}
+	return err
+}
+
+// chunkReader is the io.ReaderAt of one read from an object.
+type chunkReader struct {
+	objects   *objectReaders
+	object    *state.ObjectInfo
+	patience  *Patience
+	satisfied bool // the request has messages to return
+
+	touched []int64
+	// The last chunk that it has fetched. A small cache may have evicted that already.
+	index int64
+	data  []byte
+}
+
+// ReadAt needs no check for the end of the object, because a segment.Reader stays within its size.
+func (r *chunkReader) ReadAt(b []byte, at int64) (n int, err error) {
+	for n < len(b) {
+		index, within := (at+int64(n))/chunkBytes, (at+int64(n))%chunkBytes
+		part := b[n:min(len(b), n+int(chunkBytes-within))]
+		if err := r.readChunk(index, part, within); err != nil {
+			return n, err
+		}
+		n += len(part)
+	}
+	return n, nil
+}
+
+func (r *chunkReader) readChunk(index int64, b []byte, at int64) error {
+	s, p := r.objects, r.patience
+	first := !slices.Contains(r.touched, index)
+	if first {
+		r.touched = append(r.touched, index)
+		s.fetchAhead(r.object, index)
+	}
+	if r.data == nil || r.index != index {
+		if s.cache.read(chunkKey{r.object.Number, index}, b, at) {
+			if first {
+				s.hits.Add(1)
+			}
+			return nil
+		}
+		if r.satisfied && p.MaxFetches > 0 && p.fetches >= p.MaxFetches {
+			return ErrNotFetched
+		}
+		p.fetches++
+		s.misses.Add(1)
+		data, err := s.chunk(r.object, index, p)
+		if err != nil {
+			return err
+		}
+		r.index, r.data = index, data
+	}
+	copy(b, r.data[at:])
+	return nil
+}
+
+// ReadObject returns all of an object from the bucket, after verifying it. It passes the cache by.
+func (s *Store) ReadObject(ctx context.Context, o *state.ObjectInfo) (data []byte, err error) {
+	for range 2 {
+		if data, err = s.objects.get(ctx, o, 0, o.Bytes); err == nil {
+			err = readAsSegment(bytes.NewReader(data), o, (*segment.Reader).Verify)
+		}
+		if !errors.Is(err, segment.ErrDamaged) {
+			break
+		}
+	}
+	return data, s.objects.noted(o, err)
+}
+
+// IsLost reports whether a read has found an object to be missing or damaged.
+func (s *Store) IsLost(number queend.FileID) bool {
+	s.objects.lostMu.Lock()
+	defer s.objects.lostMu.Unlock()
+	return s.objects.lost[number] != nil
+}
+
+// NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.
+func (s *Store) NoteBucket(err error) { s.objects.note(err) }
+
+// StopFetching ends all waits for the bucket, before the broker closes.
+func (s *Store) StopFetching() { s.objects.stop() }
+
+// ObjectReads describes the reads of offloaded messages since the start.
+type ObjectReads struct {
+	CacheHits, CacheMisses uint64
+	Lost                   []string // one text for each object that is in use and cannot be read
+}
+
+// ObjectReads must be called without the lock.
+func (s *Store) ObjectReads() ObjectReads {
+	o := s.objects
+	o.lostMu.Lock()
+	defer o.lostMu.Unlock()
+	s.Locked(func() {
+		maps.DeleteFunc(o.lost, func(number queend.FileID, _ error) bool {
+			object := s.State.Objects.Get(number)
+			return object == nil || object.Runs == 0
+		})
+	})
+	reads := ObjectReads{CacheHits: o.hits.Load(), CacheMisses: o.misses.Load()}
+	for _, number := range slices.Sorted(maps.Keys(o.lost)) {
+		reads.Lost = append(reads.Lost, o.lost[number].Error())
+	}
+	return reads
+}

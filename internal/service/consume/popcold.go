@@ -1,0 +1,73 @@
+package consume
+
+import (
+	"errors"
+	"slices"
+
+	"queend"
+	"queend/internal/core/store"
+	"queend/segment"
+)
+
+// A pop must not let local messages wait behind offloaded ones while the bucket is in trouble (OS26). So it waits only
+// briefly for a partition at first, and then moves it to the end of the ready queue. It waits longer when it comes to
+// that partition again, because it has nothing else to deliver then. If that fails too, the partition counts as
+// unreadable, as a damaged one does.
+
+// maxPopFetches is how many uncached chunks a pop reads before it returns a shorter batch.
+const maxPopFetches = 4
+
+// coldReads is what a pop remembers of its reads from the bucket.
+type coldReads struct {
+	patience store.Patience
+	passed   map[queend.PartitionID]bool // partitions that it has moved to the end
+	failed   bool                        // a read has failed, so it gives no other partition a second chance
+}
+
+// troubled reports whether the pop has left messages behind because of the bucket.
+func (r *coldReads) troubled() bool { return r.failed || len(r.passed) > 0 }
+
+// patienceFor returns the patience for a read on behalf of a candidate with offloaded messages.
+func (p *popPlan) patienceFor(c *candidate) *store.Patience {
+	if p.cold == nil {
+		p.cold = &coldReads{patience: store.Patience{Context: p.ctx, MaxFetches: maxPopFetches}, passed: map[queend.PartitionID]bool{}}
+	}
+	patience := &p.cold.patience
+	patience.HasMessages = slices.ContainsFunc(p.picked, func(other *candidate) bool { return len(other.msgs)+len(other.loaded) > 0 })
+	patience.Hurried = !p.req.Pinned && (patience.HasMessages || p.cold.failed || !p.cold.passed[c.partition.ID])
+	return patience
+}
+
+// loadLookups loads what the candidates need besides their messages. A failure of the bucket affects only the cold ones.
+func (p *popPlan) loadLookups() error {
+	first := slices.IndexFunc(p.picked, func(c *candidate) bool { return c.cold })
+	if first >= 0 {
+		p.lookup.Patience = p.patienceFor(p.picked[first])
+		p.heads.Patience = p.lookup.Patience
+	}
+	err := store.LoadBoth(p.lookup, p.heads)
+	if first < 0 || p.req.Pinned || !store.IsBucketFailure(err) {
+		return err
+	}
+	p.lookup.Release()
+	p.heads.Reset()
+	for _, c := range p.picked {
+		if c.cold && c.view == nil && len(c.msgs) == 0 {
+			p.putAside(c, err)
+		}
+	}
+	return nil
+}
+
+// putAside gives up a candidate that could not be read, so that the other partitions are still served.
+func (p *popPlan) putAside(c *candidate, err error) {
+	c.loaded = []segment.Message{}
+	switch r := p.cold; {
+	case r == nil || !errors.Is(err, store.ErrUnavailable):
+		c.damage = err
+	case errors.Is(err, store.ErrNotFetched) && (r.patience.HasMessages || !r.failed && len(r.passed) < MaxExamined):
+		c.passed, r.passed[c.partition.ID] = true, true
+	default:
+		c.damage, r.failed = err, true
+	}
+}

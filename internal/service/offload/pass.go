@@ -1,0 +1,131 @@
+package offload
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// The time between the passes of a queue is its offloadAfterSeconds, up to longestInterval. Messages collect meanwhile,
+// so that objects are large. While the disk is tight it is at most tightInterval.
+const (
+	longestInterval = 10 * state.Minute
+	tightInterval   = 5 * state.Second
+)
+
+// offloads reports whether the messages of a queue are to be offloaded. The caller holds the lock.
+func (svc *Service) offloads(q *state.Queue) bool {
+	return (q.Options.OffloadAfterSeconds > 0 || svc.Eager) && !q.IsInternal()
+}
+
+// passAll does the passes that are due.
+func (svc *Service) passAll(now int64) (failed error) {
+	if svc.RequireFormat(state.FormatSteady) != nil {
+		return nil // then no queue has the option
+	}
+	tight, longest := svc.DiskIsTight(), longestInterval
+	if tight {
+		longest = tightInterval
+	}
+	var due []*state.Queue
+	passAt, eligible := map[queend.QueueID]int64{}, int64(0)
+	svc.Locked(func() {
+		for id, q := range svc.State.Queues {
+			if !svc.offloads(q) {
+				continue
+			}
+			if at, had := svc.passAt[id]; had && now-at < min(q.Options.OffloadAfterSeconds*state.Second, longest) {
+				passAt[id] = at
+			} else {
+				due = append(due, q)
+			}
+		}
+	})
+	slices.SortFunc(due, state.CompareQueues)
+	for _, q := range due {
+		left, err := svc.pass(q, false, objectsPerStep)
+		if tight && left == 0 && err == nil { // one object at a time, so that it ends when the disk has room
+			left, err = svc.pass(q, true, 1)
+		}
+		if left == 0 && err == nil {
+			passAt[q.ID] = now
+		}
+		eligible, failed = eligible+left, cmp.Or(failed, err)
+	}
+	svc.passAt = passAt
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	svc.eligible = eligible
+	return failed
+}
+
+// pass offloads up to a number of objects of a queue, and returns about how many bytes are still due.
+func (svc *Service) pass(q *state.Queue, unconsumed bool, objects int) (left int64, err error) {
+	due, err := svc.survey(q, unconsumed)
+	for ; err == nil && len(due) > 0 && objects > 0; objects-- {
+		rest := slices.Clone(due)
+		err = svc.makeObject(q.ID, bytesOf(due), func(w *store.ObjectWriter) (err error) {
+			rest, err = svc.fill(w, rest)
+			return err
+		})
+		if err == nil {
+			due = rest
+		}
+	}
+	return bytesOf(due), err
+}
+
+// bytesOf returns at least 1 if there is a share.
+func bytesOf(shares []share) (bytes int64) {
+	for i := range shares {
+		bytes += max(shares[i].bytes, 1)
+	}
+	return bytes
+}
+
+// fill copies shares until the object is full, and returns what is left of them.
+func (svc *Service) fill(w *store.ObjectWriter, shares []share) (rest []share, err error) {
+	lookup := svc.store.NewLocalLookup()
+	for len(shares) > 0 && !w.Full() {
+		s := &shares[0]
+		var end queend.Offset
+		if err := lookup.Plan(func(lookup *store.IDLookup) (ready bool) {
+			end, ready = endOfRun(lookup, s)
+			return ready
+		}); err != nil {
+			return nil, err
+		}
+		next, err := w.Add(s.partition, s.from, end)
+		if err != nil {
+			return nil, err
+		}
+		if next >= s.end {
+			shares = shares[1:]
+			continue
+		}
+		s.bytes, s.from = int64(float64(s.bytes)*float64(s.end-next)/float64(s.end-s.from)), next
+	}
+	return shares, nil
+}
+
+// endOfRun returns where the next run of a share ends. A run spans less than a day, because it expires as a whole (OS27).
+func endOfRun(lookup *store.IDLookup, s *share) (end queend.Offset, ready bool) {
+	p := s.partition
+	from := max(s.from, p.Start)
+	if p.Ordinal < 0 || from >= s.end {
+		return s.end, true
+	}
+	earliest, _ := p.TimestampBounds(from)
+	if _, latest := p.TimestampBounds(s.end - 1); latest-earliest < state.Day {
+		return s.end, true
+	}
+	first, ready := lookup.TimeAt(p, from)
+	if !ready {
+		return 0, false
+	}
+	end, ready = lookup.FirstAt(p, first+state.Day)
+	return min(end, s.end), ready
+}

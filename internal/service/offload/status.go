@@ -1,0 +1,95 @@
+package offload
+
+import (
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/ship"
+)
+
+// Status describes the offloaded messages (OS34).
+type Status struct {
+	Objects, Runs int
+	ColdBytes     int64       // of the runs in use
+	ObjectBytes   int64       // of all objects, with what is unused and what waits to be deleted
+	Files         int         // objects from a backup file that are still in the data directory
+	Adopted       []queend.ID // the earlier timelines that have objects of this broker
+	store.ObjectReads
+
+	// Only a broker that plans knows the following.
+	EligibleBytes int64 // that the last passes have found due and not moved
+	Kept          Kept
+}
+
+// Status waits for neither the log nor the bucket.
+func (svc *Service) Status() Status {
+	s := Status{ObjectReads: svc.store.ObjectReads(), Files: len(svc.store.Files.ObjectFiles())}
+	svc.Locked(func() {
+		t := &svc.State.Objects
+		s.Objects, s.Runs, s.ColdBytes, s.ObjectBytes = t.Len(), t.Runs, t.LiveBytes, t.Bytes
+		l, _ := ship.ReadLineage(svc.State) //nolint:errcheck // the cleanup reports it
+		for _, a := range l.Ancestors {
+			s.Adopted = append(s.Adopted, a.Timeline)
+		}
+	})
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	s.EligibleBytes, s.Kept = svc.eligible, svc.kept
+	return s
+}
+
+// checkInterval is the time between two checks of the bucket.
+const checkInterval = 5 * state.Second
+
+// CheckIfDue finds out whether the bucket can be read. A member must know that while there is or will be anything to read
+// (OS22). After a failed read any broker checks, because no request may come to show that the bucket is back.
+func (svc *Service) CheckIfDue() error {
+	now := svc.Config.Now()
+	if svc.checkedAt != 0 && now-svc.checkedAt < checkInterval {
+		return nil
+	}
+	if !svc.Jobs.Failing(engine.JobObjectRead) && (svc.Replica == nil || !svc.inUse()) {
+		svc.noteCheck(false, nil)
+		return nil
+	}
+	svc.checkedAt = now
+	err := svc.shipper.CheckBucket(svc.ctx)
+	if svc.ctx.Err() == nil {
+		svc.noteCheck(true, err)
+		if !svc.inUse() {
+			err = nil
+		}
+		svc.store.NoteBucket(err)
+	}
+	return err
+}
+
+// inUse reports whether there are offloaded messages, or a queue is to have some.
+func (svc *Service) inUse() (used bool) {
+	svc.Locked(func() {
+		if used = svc.State.Objects.Runs > 0; used || svc.Bucket == nil {
+			return
+		}
+		for _, q := range svc.State.Queues {
+			if used = svc.offloads(q); used {
+				return
+			}
+		}
+	})
+	return used
+}
+
+func (svc *Service) noteCheck(checked bool, err error) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	svc.checked, svc.unread = checked, err
+}
+
+// ReadsBucket reports whether the last check has succeeded, and the error if it has failed. It returns false and nil
+// while a check is not needed or has not ended.
+func (svc *Service) ReadsBucket() (bool, error) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	return svc.checked && svc.unread == nil, svc.unread
+}

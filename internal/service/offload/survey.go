@@ -1,0 +1,113 @@
+package offload
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// A partition is offloaded once it has minBytes of eligible messages, or one has waited for a day. Each time adds a run,
+// which takes memory for as long as it is retained (OS18).
+const minBytes = 1 << 20
+
+// criteria say which messages of a queue are eligible (OS17).
+type criteria struct {
+	now, cutoff int64 // they are older than cutoff
+	unconsumed  bool  // or else every active group has consumed them
+	minBytes    int64
+}
+
+// criteriaFor needs the lock.
+func (svc *Service) criteriaFor(q *state.Queue, unconsumed bool) criteria {
+	now := svc.Now()
+	if svc.Eager {
+		return criteria{now: now, cutoff: state.Never, unconsumed: true}
+	}
+	age := max(q.Options.OffloadAfterSeconds, q.Options.DedupWindowSeconds) * state.Second
+	return criteria{now: now, cutoff: now - age, unconsumed: unconsumed, minBytes: minBytes}
+}
+
+// share is the messages of a partition that a pass offloads.
+type share struct {
+	partition *state.Partition
+	from, end queend.Offset
+	earliest  int64 // a lower bound of the timestamp at from
+	bytes     int64 // an estimate
+}
+
+// surveyStep is how many partitions are examined in one hold of the lock.
+const surveyStep = 256
+
+// survey returns the shares of the partitions that are due, the oldest first. It leaves out damaged segment files,
+// which the store has reported.
+func (svc *Service) survey(q *state.Queue, unconsumed bool) (due []share, err error) {
+	var c criteria
+	lookup := svc.store.NewLocalLookup()
+	svc.Locked(func() { c = svc.criteriaFor(q, unconsumed) })
+	for next, more := 0, true; more && svc.ctx.Err() == nil; next += surveyStep {
+		var possible []*state.Partition
+		svc.Locked(func() {
+			possible = slices.DeleteFunc(svc.State.PartitionsAt(q, next, next+surveyStep), func(p *state.Partition) bool {
+				_, mayBeDue := svc.bound(p, c)
+				return !mayBeDue
+			})
+			more = next+surveyStep < len(q.Order)
+		})
+		for _, p := range possible {
+			if err := lookup.Plan(func(lookup *store.IDLookup) bool {
+				s, isDue, ready := svc.examine(lookup, p, c)
+				if isDue {
+					due = append(due, s)
+				}
+				return ready
+			}); err != nil && !store.IsDamage(err) {
+				return nil, err
+			}
+		}
+	}
+	slices.SortStableFunc(due, func(a, b share) int { return cmp.Compare(a.earliest, b.earliest) })
+	return due, svc.ctx.Err()
+}
+
+// bound returns the most that the share of a partition can be, as far as memory tells.
+func (svc *Service) bound(p *state.Partition, c criteria) (s share, mayBeDue bool) {
+	s = share{partition: p, from: p.LocalStart(), end: p.Flushed}
+	if p.Ordinal < 0 || s.from >= s.end {
+		return s, false
+	}
+	if !c.unconsumed && p.Queue.HasActiveGroup() {
+		consumed, _ := delivery.Slowest(nil, p) // an estimate is never too high
+		if s.end = min(s.end, consumed); s.from >= s.end {
+			return s, false
+		}
+	}
+	s.earliest, _ = p.TimestampBounds(s.from)
+	s.bytes = p.LocalBytes(s.from, s.end)
+	return s, s.earliest < c.cutoff && (s.bytes >= c.minBytes || s.earliest < c.cutoff-state.Day)
+}
+
+// examine finds the share of a partition. ready is false if the lookup must load first.
+func (svc *Service) examine(lookup *store.IDLookup, p *state.Partition, c criteria) (s share, due, ready bool) {
+	if s, due = svc.bound(p, c); !due {
+		return s, false, true
+	}
+	young, ready := lookup.FirstAt(p, c.cutoff)
+	if s.end = svc.store.SoundEnd(p, s.from, min(s.end, young)); !ready || s.from >= s.end {
+		return s, false, ready
+	}
+	if s.bytes = p.LocalBytes(s.from, s.end); s.bytes >= c.minBytes {
+		return s, true, true
+	}
+	// Behind a group that lags and moves, messages become eligible as it reaches them, whatever their age.
+	reached := c.cutoff
+	if s.end < young && p.LastUse > c.now-state.Day {
+		reached, ready = lookup.TimeAt(p, s.end)
+	}
+	oldest, known := lookup.TimeAt(p, s.from)
+	ready = ready && known
+	return s, ready && oldest < reached-state.Day, ready
+}

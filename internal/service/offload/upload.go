@@ -1,0 +1,152 @@
+package offload
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+var (
+	errNotShipping = errors.New("nothing is offloaded while the log cannot be shipped")
+	errVoterLacks  = errors.New(`nothing is offloaded while a member cannot read the bucket; "queend cluster status" shows which`)
+)
+
+// runsPerRecord bounds the time for which a record of runs holds the lock.
+const runsPerRecord = 500
+
+// mayUpload returns the timeline for new objects.
+func (svc *Service) mayUpload() (queend.ID, error) {
+	id, works := svc.shipper.Writing()
+	if !works {
+		return id, errNotShipping
+	}
+	return id, svc.votersRead()
+}
+
+func (svc *Service) votersRead() error {
+	if svc.Replica != nil && !svc.Replica.VotersReadBucket.Load() {
+		return errVoterLacks
+	}
+	return nil
+}
+
+// makeObject makes an object of about the given size, with the runs that fill gives it (OS20). Whichever step fails, it
+// leaves at most an object without runs, which is retired later.
+func (svc *Service) makeObject(queue queend.QueueID, size int64, fill func(*store.ObjectWriter) error) error {
+	id, err := svc.mayUpload()
+	if err != nil {
+		return err
+	}
+	var o state.ObjectInfo
+	svc.Locked(func() {
+		rec := svc.Begin()
+		o = state.ObjectInfo{Number: state.ObjectNumber(rec), Timeline: id, Name: svc.MintID(rec.Timestamp), Queue: queue}
+		rec.Add(&state.ObjectSet{ObjectInfo: o})
+		svc.Commit(rec)
+	})
+	w := svc.store.NewObjectWriter(o.Number, size)
+	if err := fill(w); err != nil {
+		return err
+	}
+	data, runs, err := w.Finish()
+	if err != nil || len(runs) == 0 {
+		return err
+	}
+	if err := svc.upload(&o, data, int64(runs[0].Run.Pos)); err != nil {
+		return err
+	}
+	if err := svc.votersRead(); err != nil {
+		return err
+	}
+	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
+	for some := range slices.Chunk(runs, runsPerRecord) {
+		svc.Locked(func() {
+			rec := svc.Begin()
+			rec.Add(&state.ObjectRuns{Number: o.Number, Runs: some})
+			svc.Commit(rec)
+		})
+	}
+	return nil
+}
+
+// upload puts an object, and reads it back from a position on. It first ships the log, so that the timeline gets only
+// objects that its own history names.
+func (svc *Service) upload(o *state.ObjectInfo, data []byte, from int64) error {
+	if id, err := svc.shipper.Publish(svc.ctx, false); err != nil {
+		return err
+	} else if id != o.Timeline {
+		return errors.New("a new timeline has begun during the upload")
+	}
+	key := store.ObjectKey(o)
+	if err := svc.Bucket.Put(svc.ctx, key, data); err != nil {
+		return err
+	}
+	end, err := svc.Bucket.GetRange(svc.ctx, key, from, int64(len(data))-from+1)
+	if err == nil && !bytes.Equal(end, data[from:]) {
+		err = fmt.Errorf("%s is not read back as it was uploaded", key)
+	}
+	return err
+}
+
+// trailerBytes covers the trailer of any segment file.
+const trailerBytes = 64
+
+// uploadFiles moves the objects that a backup file has brought into this broker's timeline (OS30).
+func (svc *Service) uploadFiles() (failed error) {
+	uploaded := 0
+	for _, number := range svc.store.Files.ObjectFiles() {
+		id, err := svc.mayUpload()
+		if err != nil || uploaded == objectsPerStep {
+			return errors.Join(failed, err)
+		}
+		var o state.Object
+		svc.Locked(func() {
+			if found := svc.State.Objects.Get(number); found != nil {
+				o = *found
+			}
+		})
+		if o.Runs == 0 || o.Timeline == id {
+			continue
+		}
+		data, err := svc.store.ReadObjectFile(&o.ObjectInfo)
+		if err != nil {
+			failed = err // the others may be sound
+			continue
+		}
+		o.Timeline = id
+		if err := svc.upload(&o.ObjectInfo, data, o.Bytes-trailerBytes); err != nil {
+			return err
+		}
+		svc.change([]queend.FileID{number}, func(o *state.ObjectInfo, _ int64) { o.Timeline = id })
+		uploaded++
+	}
+	return failed
+}
+
+// retireFiles lets go of the files of those objects once they are uploaded or unused. Every member does that.
+func (svc *Service) retireFiles() error {
+	if len(svc.store.Files.ObjectFiles()) == 0 {
+		return nil
+	}
+	var own queend.ID // the timeline, once this broker has begun one
+	l, err := svc.lineage()
+	if err == nil && svc.Bucket != nil {
+		var owner queend.ID
+		if owner, err = svc.store.Owner(); owner == l.Owner {
+			own = l.Timeline
+		}
+	}
+	if err == nil {
+		err = svc.store.RetireObjectFiles(func(o *state.Object) bool { return o.Timeline == own })
+	}
+	if err != nil {
+		svc.Report(engine.JobDelete, err)
+	}
+	return err
+}
