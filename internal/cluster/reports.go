@@ -67,7 +67,7 @@ func (c *core) ownReport() report {
 	if b := c.keeper.serving(); b != nil {
 		r.Steady = b.Clock().Now()
 		if c.config.Broker.Objects.Store != nil {
-			r.Shipped = c.tenure.replica.Shipped()
+			r.Shipped = max(c.tenure.replica.Shipped(), 1) // both keep the whole log, but 0 would not be sent
 		}
 	}
 	if r.Leads {

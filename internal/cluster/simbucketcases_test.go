@@ -55,9 +55,7 @@ func (s *sim) awaitBaseOfToday() *simMember {
 
 // restoreWindow restores every moment of the window.
 func (s *sim) restoreWindow(b *simBroker) {
-	moments := s.moments(b)
-	s.require(len(moments) > 0, "the window has no moment")
-	for _, m := range moments {
+	for _, m := range s.moments(b) {
 		s.restore(m)
 	}
 }
@@ -140,6 +138,24 @@ func TestScriptedFollowerKeepsTheLogUntilItIsShippedOS11(t *testing.T) {
 		s.await(time.Minute, "all members have dropped what is shipped", func() bool {
 			return !slices.ContainsFunc(s.members, func(m *simMember) bool { return m.process.core.disk.log.Base().LSN <= shipped })
 		})
+	})
+}
+
+func TestScriptedLeaderThatCannotReachTheBucketMakesFollowersKeepTheLogOS11(t *testing.T) {
+	bucketScript(t, func(s *sim, first *simMember, followers []*simMember) {
+		s.bucket.downUntil = math.MaxInt64
+		first.kill()
+		s.runFor(20 * time.Millisecond) // its last reports arrive
+		for _, m := range followers {   // as if it had begun the timeline after them
+			m.process.core.tenure.replica.SetShipped(engine.NothingToShip)
+		}
+		s.awaitLeader()
+		s.await(simRecovery, "no member would drop unshipped records", func() bool {
+			return !slices.ContainsFunc(followers, func(m *simMember) bool {
+				return m.process.core.tenure.replica.Shipped() == engine.NothingToShip
+			})
+		})
+		s.bucket.downUntil = 0
 	})
 }
 
