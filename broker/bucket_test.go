@@ -22,6 +22,7 @@ import (
 
 	"queend"
 	"queend/internal/base/objstore"
+	"queend/internal/core/engine"
 	"queend/internal/service/restore"
 	"queend/test/faultystore"
 )
@@ -295,13 +296,39 @@ func TestANewTimelineIsUploadedEvenIfItsCallerHasGone(t *testing.T) {
 	r := newBucketRig(t)
 	old := copyDir(t, r.cfg.Dir)
 	r.shipped("a")
-	copied := r.startOn(old)
-	assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, _ = copied.b.NewTimeline(gone) //nolint:errcheck // the record is committed either way
-	copied.work(0)
-	copied.restores(copied.shipped("b"))
+	// A turn keeps the record from becoming durable, unless the committer has not yet gone back to sleep.
+	for range 10 {
+		copied := r.startOn(copyDir(t, old))
+		assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
+		copied.b.engine.Log.BeginTurn()
+		_, err := copied.b.NewTimeline(gone)
+		r.must(copied.b.engine.Log.EndTurn())
+		if err != nil {
+			assert.ErrorIs(t, err, engine.ErrDeadline)
+			copied.work(0)
+			copied.restores(copied.shipped("b"))
+			return
+		}
+	}
+	t.Fatal("the record was always durable before its caller stopped waiting")
+}
+
+func TestANewTimelineForgetsTheFailedBaseOfTheOldOne(t *testing.T) {
+	r := newBucketRig(t)
+	copied := r.startOn(copyDir(t, r.cfg.Dir))
+	copied.ship()
+	r.fail(func(c faultystore.Call) bool { return strings.Contains(c.Key, "/base/") })
+	assert.ErrorIs(t, copied.tryWork(Hour), faultystore.ErrInjected)
+	r.fail(nil)
+	r.shipped("a")
+	copied.push("x")
+	assert.ErrorContains(t, copied.tryWork(Minute), "new-timeline")
+	assert.Assert(t, copied.b.engine.Jobs.Failing(engine.JobBackupBase))
+	s, err := copied.b.NewTimeline(t.Context())
+	r.must(err)
+	assert.Equal(t, s.Error, "")
 }
 
 func TestAForkThatOnlyTheDeletionsFindDegradesTheBroker(t *testing.T) {

@@ -3,13 +3,14 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"path"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"queend"
+	"queend/broker"
 	"queend/internal/base/objstore"
 	"queend/internal/base/timeline"
 	"queend/internal/core/engine"
@@ -140,15 +141,12 @@ func (c *simBucketClient) call(op faultystore.Op, key string, effect func() erro
 	}
 	fault := faultystore.None
 	if s.network.rough && s.chance(b.faultRate) {
-		fault = c.strike(op, effect)
+		fault = c.strike(op, key, effect)
 	}
 	if s.now < b.downUntil {
 		fault = faultystore.FailBefore
 	}
-	if op == faultystore.GetRange {
-		p.seen.misreadTwice = p.seen.misreadTwice || fault == faultystore.FlipBit && p.seen.misread
-		p.seen.misread = fault == faultystore.FlipBit
-	}
+	p.noteCall(op, key, fault == faultystore.FlipBit)
 	b.SetHook(func(context.Context, faultystore.Call) faultystore.Fault {
 		b.SetHook(nil)
 		return fault
@@ -160,6 +158,20 @@ func (c *simBucketClient) call(op faultystore.Op, key string, effect func() erro
 	return err
 }
 
+// noteCall remembers the wrong bits that may explain a gap or a failed probe.
+func (p *simProcess) noteCall(op faultystore.Op, key string, flipped bool) {
+	seen, folder := &p.seen, simFolder(key)
+	seen.round.probeMisled = folder == "probe" && (flipped || seen.round.probeMisled)
+	if op != faultystore.GetRange || folder != "log" {
+		return
+	}
+	seen.misreadTwice = flipped && seen.misread == key
+	seen.misread = ""
+	if flipped {
+		seen.misread = key
+	}
+}
+
 // simFolder returns "log", "base", "file" or "probe" for a key or a folder, and "OWNER" for that object.
 func simFolder(key string) string {
 	if strings.HasPrefix(key, "probe/") {
@@ -169,7 +181,7 @@ func simFolder(key string) string {
 }
 
 // strike chooses what goes wrong with a call.
-func (c *simBucketClient) strike(op faultystore.Op, effect func() error) faultystore.Fault {
+func (c *simBucketClient) strike(op faultystore.Op, key string, effect func() error) faultystore.Fault {
 	p := c.process
 	s, b := p.sim, p.sim.bucket
 	switch n, reads := s.random.IntN(10), op == faultystore.GetRange || op == faultystore.List; {
@@ -205,6 +217,9 @@ func (c *simBucketClient) strike(op faultystore.Op, effect func() error) faultys
 				s.reach("bucket: writes that arrived after an election")
 			}
 			s.trace("a late write of %v arrives: %t", p, effect() == nil)
+			if op == faultystore.Delete && simFolder(key) == "probe" {
+				p.seen.round.probeMisled = true
+			}
 			b.late--
 		})
 		return faultystore.FailBefore
@@ -259,25 +274,42 @@ func (p *simProcess) checkGap(text string) {
 	switch {
 	case p.core.disk.log.Base().LSN <= p.snapshotLSN:
 		s.reach("bucket: gaps after a snapshot")
-	case p.seen.misreadTwice:
+	case p.seen.misreadTwice && strings.Contains(text, p.seen.misread):
 		s.reach("bucket: gaps after two wrong reads")
 	case b.gapAt != 0:
 		s.reach("bucket: gaps that the next leader repeats")
 	default:
 		s.check(false, "OS11: %v has no cause for this: %s", p, text)
 	}
-	b.gapAt = s.causes.lsn
+	b.gapAt, p.seen.misread, p.seen.misreadTwice = s.causes.lsn, "", false
 }
 
-// simBackupFailures are parts of the errors that faults may cause in the jobs of the backup. A fork is not among them.
-var simBackupFailures = []string{
-	faultystore.ErrInjected.Error(),
-	"(s3:", "ignores conditional writes", // the probe has met a wrong bit, or a late call of its last attempt
-	"the log was interrupted while the base was uploaded",
-	"the base has let go of files",
-	"queend cluster upgrade",
+// simBackupRound is what has happened in the present round of a process's background work that may fail its backup.
+type simBackupRound struct {
+	periods     int  // of the log in the bucket, when the round began
+	diskFull    bool // at one of its checks
+	probeMisled bool // by a wrong bit or a late deletion; a probe that has passed all the same clears it
 }
 
-func (s *sim) isBackupFailure(text string) bool {
-	return s.bucket != nil && slices.ContainsFunc(simBackupFailures, func(part string) bool { return strings.Contains(text, part) })
+func (p *simProcess) beginBackupRound() {
+	if b := p.sim.bucket; b != nil {
+		p.seen.round = simBackupRound{periods: len(b.ends)}
+	}
+}
+
+// explainsBackupFailure reports whether the simulation has caused an error of the backup. A fork has no such cause.
+func (p *simProcess) explainsBackupFailure(err error) bool {
+	b, round := p.sim.bucket, p.seen.round
+	refusal, refused := errors.AsType[*broker.Refusal](err)
+	switch {
+	case b == nil:
+		return false
+	case refused:
+		return refusal.Code == broker.CodeClusterVersion && p.seen.members.Version == 1
+	case strings.Contains(err.Error(), "the log was interrupted while the base was uploaded"):
+		return len(b.ends) > round.periods
+	case strings.Contains(err.Error(), "the base has let go of files"):
+		return round.diskFull
+	}
+	return errors.Is(err, faultystore.ErrInjected) || round.probeMisled
 }

@@ -44,7 +44,9 @@ type simObserved struct {
 	filesChanged bool
 	fileChecks   int
 
-	misread, misreadTwice bool // its last read of the bucket had a wrong bit; two in a row have had one
+	misread      string // the log object that it has read last, if that read had a wrong bit
+	misreadTwice bool   // so had the read before, of the same object
+	round        simBackupRound
 }
 
 func (s *sim) checkCauses() {

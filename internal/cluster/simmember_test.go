@@ -97,13 +97,14 @@ func (m *simMember) config(p *simProcess) Config {
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
 		CheckpointSeconds: 1 + m.sim.random.Int64N(5),
 		HistoryDays:       historyDays, HistoryFlushMS: 3000, Objects: p.objectConfig(), TraceRetentionSeconds: 1 + m.sim.random.Int64N(3),
-		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m}),
+		TxnWindowSeconds: simIDWindow, Rand: rand.New(rand.NewPCG(m.sim.random.Uint64(), 0)), Log: slog.New(simLogHandler{m, p}),
 		Now: func() int64 {
 			p.interruptStorageJob()
 			return wall + int64(float64((m.sim.now-began).Microseconds())*m.rate)
 		},
 		StatDisk: func(string) (used, total uint64, err error) {
 			if m.diskFull {
+				p.seen.round.diskFull = true
 				return 99<<30 - m.reserveLeft, 100 << 30, nil
 			}
 			return 1 << 30, 100 << 30, nil
@@ -224,7 +225,10 @@ func (s *sim) others(m *simMember) []*simMember {
 
 // simLogHandler prints a member's log with the trace. No file operation fails in a simulation, so a
 // job that reports a failure has found a bug.
-type simLogHandler struct{ member *simMember }
+type simLogHandler struct {
+	member  *simMember
+	process *simProcess
+}
 
 func (h simLogHandler) WithAttrs([]slog.Attr) slog.Handler { return h }
 func (h simLogHandler) WithGroup(string) slog.Handler      { return h }
@@ -235,8 +239,13 @@ func (h simLogHandler) Enabled(_ context.Context, level slog.Level) bool {
 
 func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	s, text := h.member.sim, r.Message
+	explained := false
 	for attr := range r.Attrs {
 		text += " " + attr.String()
+		if err, ok := attr.Value.Any().(error); ok {
+			refusal, refused := errors.AsType[*broker.Refusal](err)
+			explained = refused && refusal.Code == broker.CodeStorageFull || h.process.explainsBackupFailure(err)
+		}
 	}
 	if s.printed {
 		fmt.Printf("%12.6f %v logs: %s\n", s.now.Seconds(), h.member, text)
@@ -245,10 +254,10 @@ func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	case strings.Contains(text, "gives up the lead"):
 		s.reach("leaders that gave up")
 	case strings.Contains(text, "the log in the bucket has a gap"):
-		if p := h.member.process; p != nil {
-			p.checkGap(text)
+		if !h.process.dead {
+			h.process.checkGap(text)
 		}
-	case strings.Contains(text, "nearly full"), h.member.flushesFail, s.isBackupFailure(text):
+	case strings.Contains(r.Message, "nearly full"), h.member.flushesFail, explained:
 	case r.Level >= slog.LevelError:
 		s.check(false, "%v logs: %s", h.member, text)
 	}

@@ -165,10 +165,11 @@ func (p *simProcess) maintainNow() {
 	b.job = s.spawn(func() {
 		defer func() { b.job = nil }()
 		before := b.replica.Stats().Storage
+		p.beginBackupRound()
 		p.maintaining.Store(true)
 		err := b.replica.Maintain()
 		p.maintaining.Store(false)
-		if err == nil || s.isBackupFailure(err.Error()) {
+		if err == nil || p.explainsBackupFailure(err) {
 			err = b.replica.DrainSpool()
 		}
 		refusal, refused := errors.AsType[*broker.Refusal](err)

@@ -63,6 +63,7 @@ func (s *sim) moments(b *simBroker) (all []simMoment) {
 			all = append(all, simMoment{lsn, time.UnixMicro(wall(lsn))})
 		}
 	}
+	s.require(len(all) > 0, "OS16: the window has no moment")
 	return all
 }
 
@@ -92,6 +93,7 @@ const simRestoresPerSeed = 6
 func (s *sim) auditBackup(restores int) {
 	b := s.awaitBackup().serving()
 	moments := s.moments(b)
+	s.require(moments[len(moments)-1].lsn == b.digested, "OS16: the time of the last record, %d, cannot be restored", b.digested)
 	for _, i := range s.random.Perm(len(moments))[:min(restores, len(moments))] {
 		m := moments[i]
 		s.checkNoError(os.RemoveAll(s.restore(m)), "deleting a directory")

@@ -29,10 +29,15 @@ base('without a bucket one line names the setting, and each kind of trouble has 
   await page.route('**/api/v1/system/bucket', (route) => route.fulfill({ json }));
   await ui.open();
   await expect(ui.main.locator('.banner')).toHaveText([/failing: <b>denied<\/b>/, /behind/, /has a gap/]);
-  json = { ...json, error: undefined, lagSeconds: 299, gapAt: hoursAgo(25) };
   await ui.open('system');
+  await expect(ui.value('Reaches')).toHaveText('Unknown.');
+  json = { ...json, error: undefined, lagSeconds: 299, gapAt: hoursAgo(25) };
+  await page.reload();
   await expect(ui.value('Reaches')).toHaveText('Waiting for a base.');
   await expect(ui.main.locator('.banner')).toHaveCount(0);
+  json = { ...json, forked: true };
+  await page.reload();
+  await expect(ui.value('Reaches')).toHaveText('Unknown.');
 });
 
 test('a restored broker offers to release its hold', async ({ ui, page, broker, other, settings }) => {

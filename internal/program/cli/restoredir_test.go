@@ -43,6 +43,25 @@ func TestRestoreFillsAnEmptyDirectoryInPlace(t *testing.T) {
 	s.stdoutOf(exit.Usage, "restore", "whole", "")
 }
 
+func TestRestoreExplainsAndKeepsWhatAKilledOneHasLeft(t *testing.T) {
+	t.Chdir(t.TempDir())
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "backup", s.url, "whole")
+	for _, c := range []struct{ dir, left, want string }{
+		{"new", "new.restoring", "new.restoring: file exists; a restore is running there, or was killed"},
+		{"existing", "existing/.restoring", "existing holds a restore that is running or was interrupted"},
+	} {
+		segments := filepath.Join(c.left, "segments")
+		if err := os.MkdirAll(segments, 0o700); err != nil {
+			t.Fatal(err)
+		}
+		s.contains(s.stderrOf(exit.Failure, "restore", "whole", c.dir), c.want)
+		if _, err := os.Stat(segments); err != nil {
+			t.Errorf("the files of the other restore are gone: %v", err)
+		}
+	}
+}
+
 func TestNoBrokerStartsOnARestoreThatWasKilled(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, ".restoring", "segments"), 0o700); err != nil {
