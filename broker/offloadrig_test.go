@@ -98,3 +98,25 @@ func (r *rig) tryPop(change ...func(*PopRequest)) (*popped, error) {
 func messageLines(inventory []string) []string {
 	return slices.DeleteFunc(inventory, func(line string) bool { return !strings.HasPrefix(line, "message ") })
 }
+
+// faultOn gives a fault to the calls for which a condition holds.
+func (r *bucketRig) faultOn(when func(faultystore.Call) bool, fault faultystore.Fault) {
+	r.bucket.SetHook(func(_ context.Context, c faultystore.Call) faultystore.Fault {
+		if when(c) {
+			return fault
+		}
+		return faultystore.None
+	})
+}
+
+// coldHas reports whether any object contains a text. Short runs are not compressed.
+func (r *bucketRig) coldHas(text string) bool {
+	return slices.ContainsFunc(r.coldKeys(), func(key string) bool { return strings.Contains(string(r.bucket.Object(key)), text) })
+}
+
+// purge removes the messages of q, or those before a time.
+func (r *bucketRig) purge(before *int64) {
+	r.Helper()
+	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: before})
+	r.must(err)
+}

@@ -208,3 +208,32 @@ func TestMergeDoesNotCopyDamage(t *testing.T) {
 		}
 	}
 }
+
+func TestCopyRangeFillsFilesWithExactlyTheRange(t *testing.T) {
+	all := mergeInput()
+	source := split(t, Config{}, all)[0]
+	for _, c := range []struct {
+		from, end queend.Offset
+		maxSize   int64
+		files     int
+	}{{0, 2500, 1 << 30, 1}, {1, 2, 1 << 30, 1}, {1000, 2001, 1 << 30, 1}, {5, 1400, 1, 2}, {0, 1500, 80 << 10, 2}} {
+		var got []Message
+		files := 0
+		for from := c.from; from < c.end; files++ {
+			var out bytes.Buffer
+			w := NewWriter(&out, 7, Config{})
+			w.Begin(1, 2)
+			next, err := w.CopyRange(source.r, source.e, from, c.end, c.maxSize, true)
+			err = errors.Join(err, w.End())
+			entries, finishErr := w.Finish()
+			if err = errors.Join(err, finishErr, open(t, out.Bytes()).Verify()); err != nil || next <= from {
+				t.Fatalf("%+v: from %d to %d: %v", c, from, next, err)
+			}
+			got, from = append(got, readAll(t, open(t, out.Bytes()), entries[0])...), next
+		}
+		wantMessages(t, got, all[c.from:c.end])
+		if files != c.files {
+			t.Errorf("%+v: %d files", c, files)
+		}
+	}
+}

@@ -58,10 +58,12 @@ func (s *objectReaders) use(number queend.FileID, p *Patience, satisfied bool, f
 	}
 	for range 2 {
 		chunks := &chunkReader{objects: s, object: &o, patience: p, satisfied: satisfied || p.HasMessages}
-		if err = readAsSegment(chunks, &o, fn); !errors.Is(err, segment.ErrDamaged) {
-			if err != nil || chunks.data != nil {
-				err = s.noted(&o, err)
-			}
+		switch err = readAsSegment(chunks, &o, fn); {
+		case chunks.err != nil: // without the place of the read, which does not matter
+			return s.noted(&o, chunks.err)
+		case err == nil && chunks.data != nil:
+			return s.noted(&o, nil)
+		case !errors.Is(err, segment.ErrDamaged):
 			return err
 		}
 		for _, index := range chunks.touched {
@@ -92,9 +94,6 @@ func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
 	case err == nil && errors.Is(before, errObjectMissing):
 		delete(s.lost, o.Number)
 	case errors.Is(err, errObjectMissing), errors.Is(err, segment.ErrDamaged):
-		if errors.Is(err, errObjectMissing) {
-			err = errObjectMissing // without the place of the read
-		}
 		s.lost[o.Number] = fmt.Errorf("the object %s with offloaded messages is lost: %w", ObjectKey(o), err)
 		err = &lostError{s.lost[o.Number].Error()}
 		if before == nil {
@@ -112,6 +111,7 @@ type chunkReader struct {
 	satisfied bool // the request has messages to return
 
 	touched []int64
+	err     error // of the last chunk
 	// The last chunk that it has fetched. A small cache may have evicted that already.
 	index int64
 	data  []byte
@@ -122,8 +122,8 @@ func (r *chunkReader) ReadAt(b []byte, at int64) (n int, err error) {
 	for n < len(b) {
 		index, within := (at+int64(n))/chunkBytes, (at+int64(n))%chunkBytes
 		part := b[n:min(len(b), n+int(chunkBytes-within))]
-		if err := r.readChunk(index, part, within); err != nil {
-			return n, err
+		if r.err = r.readChunk(index, part, within); r.err != nil {
+			return n, r.err
 		}
 		n += len(part)
 	}

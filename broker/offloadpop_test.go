@@ -1,0 +1,162 @@
+package broker
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+	"queend/internal/core/store"
+	"queend/internal/service/consume"
+	"queend/test/faultystore"
+)
+
+// wantUnavailable checks that a pop fails because of the bucket.
+func (r *bucketRig) wantUnavailable(change ...func(*PopRequest)) {
+	r.Helper()
+	_, err := r.tryPop(change...)
+	r.wantCode(err, CodeStorageUnavailable)
+}
+
+func TestOS26_ABucketThatFailsGivesNeitherAnEmptyPopNorDamage(t *testing.T) {
+	for _, fault := range []faultystore.Fault{faultystore.FailBefore, faultystore.CutBody} {
+		for _, fromTime := range []bool{false, true} { // then its position is in an object too
+			t.Run(fmt.Sprint(fault, fromTime), func(t *testing.T) {
+				r := newOffloadRig(t)
+				r.push("before")
+				r.later(Second)
+				want, subscribe := "before a b", func(q *PopRequest) { q.Group = "g" }
+				if from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano); fromTime {
+					want, subscribe = "a b", func(q *PopRequest) { q.Group, q.Mode, q.From = "g", "", from }
+				}
+				r.offloaded("p", "a", "b")
+				r.pushTo("q", "local", "x")
+				r.flushed()
+				r.faultOn(isColdRead, fault)
+
+				local, err := r.tryPop(subscribe)
+				r.must(err)
+				local.want("x")
+				r.wantUnavailable(subscribe)
+				r.wantUnavailable(subscribe, func(q *PopRequest) { q.Pinned, q.Partition = true, "p" })
+				r.pass(consume.DamagePause)
+				r.wantUnavailable(subscribe)
+				health := r.b.Health()
+				assert.Assert(t, health.Degraded() && len(health.Damaged) == 0 && len(r.b.OffloadStatus().Lost) == 0)
+
+				r.fail(nil)
+				r.pass(consume.DamagePause)
+				cold, err := r.tryPop(subscribe)
+				r.must(err)
+				cold.want(want).attempt(1)
+				health = r.b.Health()
+				assert.Assert(t, !health.Degraded())
+			})
+		}
+	}
+}
+
+func TestOS26_LocalMessagesPassOffloadedOnesWhileTheBucketHangs(t *testing.T) {
+	r := newOffloadRig(t)
+	for _, part := range series("cold", 50) {
+		r.pushTo("q", part, "a")
+	}
+	r.offload()
+	r.cfg.Manual = false // so that a fetch outlasts its request
+	r.reopen()
+	back := make(chan struct{})
+	r.bucket.SetHook(func(ctx context.Context, _ faultystore.Call) faultystore.Fault {
+		select {
+		case <-back:
+		case <-ctx.Done():
+		}
+		return faultystore.None
+	})
+	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, Mode: "all"}
+	for _, id := range series("local", 3) {
+		r.pushTo("q", id, id)
+		res, err := r.b.Pop(t.Context(), req)
+		r.must(err)
+		(&popped{r.rig, res}).want(id).ack(id + "=completed")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	_, err := r.b.Pop(ctx, req)
+	r.wantCode(err, CodeStorageUnavailable)
+
+	close(back)
+	res, err := r.b.Pop(t.Context(), req)
+	r.must(err)
+	(&popped{r.rig, res}).want("a").attempt(1)
+}
+
+func TestOS26_APopReadsFewChunksAndAReplayReadsEachOnce(t *testing.T) {
+	r := newOffloadRig(t)
+	r.pushKiB("p", 10_000)
+	r.offload()
+	reads := r.countColdReads()
+	for next := queend.Offset(0); next < 10_000; {
+		before, batch := reads.Load(), r.consumeAll().Messages
+		assert.Assert(t, reads.Load()-before <= 4, reads.Load()-before)
+		assert.Assert(t, len(batch) > 0)
+		for i := range batch {
+			assert.Equal(t, batch[i].Offset, next)
+			next++
+		}
+	}
+	assert.Equal(t, reads.Load(), int64(10))
+}
+
+func TestOS26_AMessageMayBeLargerThanTheCacheAndThePopsShare(t *testing.T) {
+	r := newOffloadRig(t, func(c *Config) { c.Objects.CacheBytes = 1 })
+	large := make([]byte, 6<<20)
+	_, err := rand.NewChaCha8([32]byte{}).Read(large)
+	r.must(err)
+	r.pushItems([]PushItem{{Queue: "q", Partition: "p", Payload: large}})
+	r.offload()
+	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(1))
+	assert.Assert(t, bytes.Equal(r.pop(1).Messages[0].Payload, large))
+}
+
+func TestOS25_WrongBytesAreFetchedOnceMore(t *testing.T) {
+	r := newOffloadRig(t)
+	r.pushKiB("p", 10)
+	r.offload()
+	flips := 1
+	r.faultOn(func(faultystore.Call) bool { flips--; return flips == 0 }, faultystore.FlipBit)
+	assert.Equal(t, len(r.pop(10).Messages), 10)
+	assert.Equal(t, flips, -1)
+	assert.Equal(t, len(r.b.OffloadStatus().Lost), 0)
+}
+
+func TestOS25_ALostObjectIsReportedAndMarksNoNode(t *testing.T) {
+	for name, lose := range map[string]func(*faultystore.Store, string){
+		"missing": (*faultystore.Store).Remove,
+		"damaged": (*faultystore.Store).Damage,
+		"short":   func(s *faultystore.Store, key string) { s.Set(key, s.Object(key)[:500]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newOffloadRig(t)
+			r.pushKiB("p", 10)
+			r.offload()
+			key := r.coldKeys()[0]
+			lose(r.bucket, key)
+			r.pushTo("q", "local", "x")
+			r.pop(100).want("x")
+			_, err := r.tryPop()
+			assert.Assert(t, store.IsDamage(err), err)
+			assert.ErrorContains(t, err, key)
+			assert.Equal(t, len(r.b.OffloadStatus().Lost), 1)
+			assert.Equal(t, len(r.b.Health().Damaged), 0)
+
+			r.purge(nil)
+			r.pop(1).want("")
+			assert.Equal(t, len(r.b.OffloadStatus().Lost), 0)
+		})
+	}
+}
