@@ -5,6 +5,7 @@ import (
 	"queend/internal/base/encryption"
 	"queend/internal/core/engine"
 	"queend/internal/service/fsck"
+	"queend/internal/service/ship"
 )
 
 // A Refusal is an error that the client may see. Its ErrorCode appears in the response.
@@ -61,6 +62,7 @@ var (
 	ErrLocked        = datadir.ErrLocked
 	ErrNoData        = datadir.ErrNoData
 	ErrEncryptionKey = encryption.ErrEncryptionKey
+	ErrWrongBucket   = ship.ErrWrongBucket
 	ErrUnknownFile   = fsck.ErrUnknownFile
 	ErrNoRepair      = fsck.ErrNoRepair
 )

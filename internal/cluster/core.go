@@ -43,6 +43,7 @@ type core struct {
 	receiver  *receiver
 	cleaner   *cleaner
 	fitness   *fitness
+	bucket    *bucketAccess
 	guards    *guards
 	changes   *changes
 	keeper    *keeper
@@ -71,6 +72,7 @@ func newCore(config Config, h host) *core {
 	c.receiver = &receiver{shared: sh, peers: c.peers, room: c.room}
 	c.cleaner = &cleaner{shared: sh, peers: c.peers, room: c.room, receiver: c.receiver}
 	c.fitness = &fitness{shared: sh, peers: c.peers, room: c.room, handover: c.handover, receiver: c.receiver}
+	c.bucket = &bucketAccess{shared: sh, peers: c.peers, handover: c.handover}
 	c.guards = &guards{shared: sh, peers: c.peers, room: c.room, handover: c.handover, fitness: c.fitness, cautious: true}
 	c.changes = &changes{shared: sh, peers: c.peers, handover: c.handover}
 	c.keeper = &keeper{shared: sh, clock: c.clock, handover: c.handover, receiver: c.receiver, guards: c.guards}
@@ -144,6 +146,7 @@ func (c *core) tick() {
 		c.room.measureHolding()
 		c.receiver.check()
 		c.fitness.handOverIfUnfit()
+		c.bucket.check()
 		c.sendReports()
 		c.readAhead.dropUnusedWindows()
 		c.clock.share()

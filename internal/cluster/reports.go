@@ -34,6 +34,9 @@ type report struct {
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
 
+	ReadsBucket bool   `json:"readsBucket,omitempty"` // see bucketAccess
+	BucketError string `json:"bucketError,omitempty"`
+
 	WriteTime time.Duration `json:"writeTime,omitempty"` // the mean of the last writes
 	LastWrite time.Duration `json:"lastWrite,omitempty"` // how long the latest one took
 
@@ -59,6 +62,7 @@ func (c *core) ownReport() report {
 		DiskFull: c.room.full, Trouble: c.fitness.trouble(), NoRoom: c.receiver.shortage != nil, Hung: c.hung(),
 	}
 	r.Settings, r.Holding = c.config.Settings, c.room.holding
+	r.ReadsBucket, r.BucketError = c.bucket.reads, c.bucket.failure
 	r.WriteTime, r.LastWrite = c.disk.times.mean(0), c.disk.times[0]
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {

@@ -59,7 +59,7 @@ func (s *sim) useBucket() {
 }
 
 func (p *simProcess) objectConfig() engine.ObjectConfig {
-	if p.sim.bucket == nil {
+	if p.sim.bucket == nil || p.noURL {
 		return engine.ObjectConfig{}
 	}
 	return engine.ObjectConfig{Store: &simBucketClient{process: p}, URL: "s3://sim", BackupSeconds: 1, BackupDays: simBackupDays}
@@ -143,7 +143,7 @@ func (c *simBucketClient) call(op faultystore.Op, key string, effect func() erro
 	if s.network.rough && s.chance(b.faultRate) {
 		fault = c.strike(op, key, effect)
 	}
-	if s.now < b.downUntil {
+	if s.now < b.downUntil || p.cutFromBucket {
 		fault = faultystore.FailBefore
 	}
 	p.noteCall(op, key, fault == faultystore.FlipBit)
@@ -304,6 +304,11 @@ func (p *simProcess) explainsBackupFailure(err error) bool {
 	switch {
 	case b == nil:
 		return false
+	case errors.Is(err, broker.ErrWrongBucket):
+		return p.noURL
+	case strings.Contains(err.Error(), "while a member cannot read the bucket"):
+		p.sim.reach(simVoterLacks)
+		return true
 	case refused:
 		return refusal.Code == broker.CodeClusterVersion && p.seen.members.Version == 1
 	case strings.Contains(err.Error(), "the log was interrupted while the base was uploaded"):

@@ -42,6 +42,9 @@ type simMember struct {
 	reserveLeft uint64 // what a full disk has free beyond 1 GiB, of a reserve of 5
 	flushesFail bool   // a script has seen to that
 
+	noURL         bool // it runs without the bucket that the others have
+	cutFromBucket bool
+
 	mayStop   bool  // its failure is expected
 	stopped   error // the first such failure
 	discarded bool  // it never starts again
@@ -110,18 +113,22 @@ func (m *simMember) config(p *simProcess) Config {
 			return 1 << 30, 100 << 30, nil
 		},
 		OnFail: func(err error) {
-			if !p.dead && m.sim.check(m.mayStop && errors.Is(err, ErrSetup), "%v has stopped: %v", m, err) {
+			if !p.dead && m.sim.check(m.mayStopFor(err), "%v has stopped: %v", m, err) {
 				m.stopped = err
 			}
 		},
 	}}
 }
 
+func (m *simMember) mayStopFor(err error) bool {
+	return m.mayStop && (errors.Is(err, ErrSetup) || m.noURL && errors.Is(err, broker.ErrWrongBucket))
+}
+
 // start starts the member unless it is running.
 func (m *simMember) start() {
 	if m.process == nil && !m.discarded {
 		err := m.tryStart()
-		m.sim.check(err == nil || m.mayStop && errors.Is(err, ErrSetup), "starting %v: %v", m, err)
+		m.sim.check(err == nil || m.mayStopFor(err), "starting %v: %v", m, err)
 	}
 }
 

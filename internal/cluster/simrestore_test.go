@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
 	"queend/internal/service/restore"
 	"queend/log"
 )
@@ -102,7 +103,8 @@ func (s *sim) auditBackup(restores int) {
 			s.reach("bucket: restores across a change of leader")
 		}
 	}
-	node := s.openNode(broker.Config{Dir: s.restore(simMoment{lsn: b.digested})})
+	dir := s.restore(simMoment{lsn: b.digested})
+	node := s.openNode(broker.Config{Dir: dir, Objects: engine.ObjectConfig{Store: s.bucket.Clone(), URL: "s3://sim"}})
 	for p, end := range s.ledger.ends {
 		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, MaxBytes: 8 << 20}
 		got, err := node.Fetch(context.Background(), broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})

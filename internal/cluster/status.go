@@ -77,6 +77,8 @@ type MemberStatus struct {
 	Silence time.Duration
 	// Problem says why it cannot be counted on although it is reachable, or is empty.
 	Problem string
+	// BucketError says why it cannot read offloaded messages although it is reachable, or is empty.
+	BucketError string
 
 	// The rest is from that report. Lag is how many entries Applied is behind the leader's Commit.
 	LastIndex, Applied, Lag uint64

@@ -102,6 +102,9 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 	if s.Reachable && (s.Voter || r.Loaded || r.Trouble != "") {
 		s.Problem = c.peers.problemOf(m.ID, r)
 	}
+	if s.Reachable {
+		s.BucketError = r.BucketError
+	}
 	s.Diverged = !s.Local && c.peers.of(m.ID).diverged
 	return s
 }

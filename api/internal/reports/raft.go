@@ -46,6 +46,9 @@ func raftHealthOf(s *cluster.Status, details bool) RaftHealth {
 			if m.Problem != "" {
 				m.Problem = "it has a problem, which queend cluster status names"
 			}
+			if m.BucketError != "" {
+				m.BucketError = "queend cluster status says why"
+			}
 		}
 		if problem := problemOf(&m); problem != "" {
 			h.Problems = append(h.Problems, memberProblem{m.ID, m.Address, problem})
@@ -65,6 +68,8 @@ func problemOf(m *cluster.MemberStatus) string {
 		return "it has found damaged data"
 	case m.Diverged:
 		return "its state differs from that of the member that was asked"
+	case m.BucketError != "":
+		return "it cannot read the bucket: " + m.BucketError
 	}
 	return ""
 }
@@ -134,6 +139,7 @@ type raftMember struct {
 	DiskFull      bool    `json:"diskFull"`
 	SnapshotBytes int64   `json:"snapshotBytes"`
 	Problem       string  `json:"problem,omitempty"`
+	BucketError   string  `json:"bucketError,omitempty"`
 	Damaged       bool    `json:"damaged"`
 	Diverged      bool    `json:"diverged"`
 	MaxVersion    int     `json:"maxClusterVersion"` // 0 if it has not reported
@@ -223,7 +229,7 @@ func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) 
 		page.Members = append(page.Members, raftMember{
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
 			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
-			Problem: m.Problem, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
+			Problem: m.Problem, BucketError: m.BucketError, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
 		})
 	}
 	return &page, nil

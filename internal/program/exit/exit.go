@@ -42,7 +42,8 @@ func CodeOf(err error) int {
 		return Damaged
 	case errors.Is(err, broker.ErrLocked):
 		return Locked
-	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup):
+	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, broker.ErrWrongBucket),
+		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup):
 		return Usage
 	}
 	return Failure

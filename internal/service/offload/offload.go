@@ -8,6 +8,7 @@ package offload
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -35,6 +36,7 @@ type Service struct {
 	retry        engine.Retry
 	passAt       map[queend.QueueID]int64 // when each queue had its last pass, unless the next is due at once
 	rewriteAt    int64                    // when to look for objects to rewrite; like all these, a value of Config.Now
+	lackingAt    int64                    // since when every attempt has ended with errVoterLacks, or 0
 	cleanupRetry engine.Retry
 	cleaned      cleaned
 
@@ -71,10 +73,24 @@ func (svc *Service) RunIfDue() (err error) {
 			err = svc.ReportAttempt(svc.ctx, engine.JobObjectCleanup, &svc.cleanupRetry, svc.cleanUpIfDue(now))
 		}
 		if !svc.retry.Pausing(now) {
-			err = cmp.Or(err, svc.ReportAttempt(svc.ctx, engine.JobOffload, &svc.retry, svc.move(now)))
+			err = cmp.Or(err, svc.ReportAttempt(svc.ctx, engine.JobOffload, &svc.retry, svc.awaitVoters(now, svc.move(now))))
 		}
 	}
 	return cmp.Or(err, svc.retireFiles())
+}
+
+// reportsWait is how long the members get to check the bucket, as they must after an election or when the first queue
+// gets the option.
+const reportsWait = 30 * state.Second
+
+// awaitVoters returns the outcome of an attempt. It is no failure that the members' reports are not there yet.
+func (svc *Service) awaitVoters(now int64, err error) error {
+	if !errors.Is(err, errVoterLacks) {
+		svc.lackingAt = 0
+	} else if svc.lackingAt = cmp.Or(svc.lackingAt, now); now-svc.lackingAt < reportsWait {
+		return nil
+	}
+	return err
 }
 
 // objectsPerStep bounds each kind of work in a round, so that a long backlog of one does not hold up the others.

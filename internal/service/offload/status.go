@@ -1,6 +1,10 @@
 package offload
 
 import (
+	"context"
+	"errors"
+	"time"
+
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -39,7 +43,7 @@ func (svc *Service) Status() Status {
 	return s
 }
 
-// checkInterval is the time between two checks of the bucket.
+// checkInterval is the time between two checks of the bucket, and the most that one may take.
 const checkInterval = 5 * state.Second
 
 // CheckIfDue finds out whether the bucket can be read. A member must know that while there is or will be anything to read
@@ -54,9 +58,15 @@ func (svc *Service) CheckIfDue() error {
 		return nil
 	}
 	svc.checkedAt = now
-	err := svc.shipper.CheckBucket(svc.ctx)
+	ctx, cancel := context.WithTimeout(svc.ctx, time.Duration(checkInterval)*time.Microsecond)
+	defer cancel()
+	err := svc.shipper.CheckBucket(ctx)
+	known := !errors.Is(err, ship.ErrNotBegun)
+	if !known {
+		err = nil
+	}
 	if svc.ctx.Err() == nil {
-		svc.noteCheck(true, err)
+		svc.noteCheck(known, err)
 		if !svc.inUse() {
 			err = nil
 		}

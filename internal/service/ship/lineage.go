@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/internal/base/objstore"
 	"queend/internal/base/timeline"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -122,6 +123,9 @@ func lastThrough(marks []timeline.Mark) queend.FileID {
 // ErrWrongBucket is wrapped by the errors for a broker that is not given the bucket with its offloaded messages (OS32).
 var ErrWrongBucket = errors.New("messages of this data directory are offloaded to a bucket")
 
+// ErrNotBegun is the result of CheckBucket while the bucket answers, and the timeline need not be there yet.
+var ErrNotBegun = errors.New("the timeline has not begun in the bucket")
+
 // CheckBucket returns nil if the bucket can be read, and has the objects of this broker if there are any.
 func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	var r row
@@ -141,10 +145,13 @@ func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	case !svc.enabled():
 		return errors.New("QUEEN_OBJECT_URL is not set")
 	}
+	shipped := svc.Shipped() // the OWNER comes before the log, so this must be read before that
 	owner, err := t.Owner(ctx)
 	switch {
 	case errors.Is(err, timeline.ErrMissing) && offloaded:
 		return fmt.Errorf("%w, but %s is not that bucket: it has no timeline %s", ErrWrongBucket, svc.Config.Objects.URL, t.ID)
+	case errors.Is(err, timeline.ErrMissing) && (t.ID.IsZero() || shipped < r.Since || shipped == engine.NothingToShip):
+		return ErrNotBegun
 	case errors.Is(err, timeline.ErrMissing):
 		return fmt.Errorf("%s has no timeline %s", svc.Config.Objects.URL, t.ID)
 	case errors.Is(err, timeline.ErrDamaged): // the objects may be sound

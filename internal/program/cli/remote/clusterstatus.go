@@ -79,6 +79,10 @@ func printCluster(c *console.Console, view *client.Cluster) {
 			problem := fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)
 			c.Printf("%s\n", console.Paragraph(c.Width, "", problem))
 		}
+		if m.BucketError != "" {
+			problem := fmt.Sprintf("member %d cannot read the bucket: %s", m.ID, m.BucketError)
+			c.Printf("%s\n", console.Paragraph(c.Width, "", problem))
+		}
 	}
 	for _, d := range view.DifferingSettings {
 		c.Printf("%s\n", console.Paragraph(c.Width, "", describeDifference(d)))

@@ -15,3 +15,12 @@ func TestTheStatusOfAJoiningMemberDoesNotSayThatTheMajorityIsLost(t *testing.T) 
 		t.Error(text)
 	}
 }
+
+func TestTheStatusNamesAMemberThatCannotReadTheBucket(t *testing.T) {
+	var out strings.Builder
+	members := []client.ClusterMember{{ID: 7, Reachable: true, BucketError: "access denied"}}
+	printCluster(&console.Console{Stdout: &out}, &client.Cluster{Voters: 1, Members: members})
+	if !strings.Contains(out.String(), "member 7 cannot read the bucket: access denied") {
+		t.Error(out.String())
+	}
+}
