@@ -115,7 +115,7 @@ func (svc *Service) ship(ctx context.Context, look bool) error {
 		switch {
 		case p.ID != to.Timeline:
 			err, look = svc.join(ctx, to.row), false
-		case look:
+		case look, svc.Config.Now()-p.lookedAt >= restoreTime: // another writer may have taken the next key and deleted it
 			err, look = svc.catchUp(ctx, p), false
 		case p.nextKey <= to.last:
 			err = svc.shipObject(ctx, p, to)

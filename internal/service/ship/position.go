@@ -23,6 +23,7 @@ type position struct {
 	lastKey  queend.LSN // of the last object, or 0
 	nextKey  queend.LSN
 	logBytes int64 // of the objects from the newest base on, at the time of join, and of all later ones
+	lookedAt int64 // Config.Now when the objects from nextKey on were last listed
 }
 
 // join finds the position in the timeline of a row.
@@ -67,18 +68,18 @@ func (svc *Service) join(ctx context.Context, r row) error {
 func (svc *Service) catchUp(ctx context.Context, p *position) error {
 	var last queend.LSN
 	var size int64
+	now := svc.Config.Now()
 	err := p.Logs(ctx, p.nextKey, func(e timeline.LogEntry) bool {
 		last, size = e.Key, size+e.Size
 		return true
 	})
-	if err != nil || last == 0 {
-		return err
+	if err == nil && last != 0 {
+		err = svc.continueAfter(ctx, p, last)
 	}
-	if err := svc.continueAfter(ctx, p, last); err != nil {
-		return err
+	if err == nil {
+		p.logBytes, p.lookedAt = p.logBytes+size, now
 	}
-	p.logBytes += size
-	return nil
+	return err
 }
 
 // continueAfter moves a position past an object that this broker is not known to have written (OS10). If the
