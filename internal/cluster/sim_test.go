@@ -41,9 +41,12 @@ import (
 //	simfiles_test.go      the same for the files of a broker
 //	simbucket_test.go     the bucket of the continuous backup, and its faults
 //	simrestore_test.go    restores from it
+//	simobjects_test.go    the objects with offloaded messages, and days in which they are deleted
+//	simarchive_test.go    replays and purges of those messages
+//	simcopies_test.go     single nodes that share objects
 //	simledger_test.go     what clients were told
 //	simcases_test.go      scripts for what seeds would seldom find; also simbucketcases, simkeyedcases,
-//	                      simrestarts and simsick
+//	                      simoffloadcases, simreaders, simrestarts and simsick
 //	simmutants_test.go    broken rules, which simmutate_test.go builds to prove that all this notices them
 //
 // SIM_SEEDS is a number of seeds, or a range such as 5001-10000 for one of several processes. SIM_SEED
@@ -53,13 +56,21 @@ import (
 const simScriptSeed = 0
 
 // simulate runs a script on a new cluster of three voters, one of which serves.
-func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
+func simulate(t *testing.T, seed uint64, script func(*sim)) *sim {
+	return simulateBare(t, seed, func(s *sim) {
+		s.form()
+		script(s)
+	})
+}
+
+// simulateBare runs a script that begins without members.
+func simulateBare(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 	s = &sim{
 		seed: seed, scripted: seed == simScriptSeed,
 		random: rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
 		network: simNetwork{cut: map[[2]*simMember]bool{}, latency: time.Millisecond},
 		ledger:  newSimLedger(), leases: simLeases{}, digests: simDigests{}, reached: map[string]int{},
-		causes: newSimCauses(),
+		causes: newSimCauses(), maxDrift: simMaxDrift,
 	}
 	cryptotest.SetGlobalRandom(t, seed) // for Raft's election timeouts
 	// The pools of package segment hold channels, which must not pass from one bubble to another. It
@@ -74,7 +85,6 @@ func simulate(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
 	synctest.Test(t, func(t *testing.T) {
 		s.t = t
 		defer s.catchPanic()
-		s.form()
 		script(s)
 		s.checkLeases()
 		s.checkPermits()
@@ -151,14 +161,16 @@ func (s *sim) runSeed() {
 		if s.bucket.faultRate = simPick(s, []float64{0.05, 0.15, 0.3}); s.chance(0.8) {
 			s.awaitBackup()
 		}
+		if simOffloads(s.seed) {
+			s.offloadEagerly(s.seed%8 != 2) // the others wait for the days
+		}
 	}
 	stopClients := s.startClients()
 	s.injectFaults(16 * time.Second)
 	s.heal()
 	s.awaitLeader()
 	stopClients()
-	s.await(time.Minute, "all requests have ended", func() bool { return s.tasks == 0 })
-	s.awaitAgreement()
+	s.awaitQuiet()
 	s.drain()
 	s.do(s.auditClock)
 	for _, m := range s.members {
@@ -174,17 +186,37 @@ func (s *sim) runSeed() {
 	if s.bucket != nil {
 		s.auditBackup(simRestoresPerSeed)
 	}
+	if simOffloads(s.seed) {
+		s.auditMembers()
+	}
+	if simOffloads(s.seed) && s.seed%4 == 2 {
+		s.runDays()
+	}
+}
+
+// awaitQuiet follows the end of the clients and the faults.
+func (s *sim) awaitQuiet() {
+	s.await(time.Minute, "all requests have ended", func() bool { return s.tasks == 0 })
+	s.awaitAgreement()
 }
 
 // simHasBucket is true for the last quarter of the default seeds, and so on.
 func simHasBucket(seed uint64) bool { return (seed-1)%simDefaultSeeds >= simDefaultSeeds*3/4 }
 
+// simOffloads is true for half of the seeds with a bucket.
+func simOffloads(seed uint64) bool { return simHasBucket(seed) && seed%2 == 0 }
+
+// endMaintenance waits until the spool is empty.
+func (s *sim) endMaintenance() {
+	for status, done := s.setMaintenance(false); !done || status.Buffered > 0; status, done = s.setMaintenance(false) {
+		s.sleep(200 * time.Millisecond)
+	}
+}
+
 // drain adds a last message to each partition, and consumes until both groups have completed those.
 func (s *sim) drain() {
 	s.do(func() {
-		for status, done := s.setMaintenance(false); !done || status.Buffered > 0; status, done = s.setMaintenance(false) {
-			s.sleep(200 * time.Millisecond)
-		}
+		s.endMaintenance()
 		for _, p := range simOrders {
 			for m := s.newMessage(p); s.push(s.request, m) != simDone; {
 				s.sleep(time.Second) // a disk may still count as full
@@ -228,6 +260,9 @@ var simMustReach = []string{
 	"bucket: outages", "bucket: kills between two calls", "bucket: slow calls", "bucket: cut bodies", "bucket: failed calls",
 	"bucket: flipped bits", "bucket: lost responses", "bucket: writes that arrived after an election",
 	"bucket: restores across a change of leader",
+	"answers storage_unavailable", "offload: pops of cold messages", "offload: pops that the bucket has failed", "offload: complete replays",
+	"offload: cut chunks", "offload: chunks with a flipped bit", "offload: cold reads on a follower", "offload: snapshots with objects",
+	"offload: uploads that were retired without runs", "offload: restores with cold messages", simRewrites, simDeletions,
 }
 
 const (
@@ -257,14 +292,14 @@ func simSeeds(t *testing.T) (first, last uint64) {
 	return first, last
 }
 
-func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
+// runSeeds runs a subtest for each seed, and returns what they have reached.
+func runSeeds(t *testing.T, first, last uint64, run func(*testing.T, uint64) *sim) map[string]int {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // switching goroutines is then much cheaper
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	first, last := simSeeds(t)
 	reached, failed := map[string]int{}, 0
 	for seed := first; seed <= last && failed < simMaxFailures; seed++ {
 		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			for what, n := range simulate(t, seed, (*sim).runSeed).reached {
+			for what, n := range run(t, seed).reached {
 				reached[what] += n
 			}
 		})
@@ -276,6 +311,12 @@ func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
 	for _, what := range slices.Sorted(maps.Keys(reached)) {
 		t.Logf("%9d %s", reached[what], what)
 	}
+	return reached
+}
+
+func TestSimulatedFaultsBreakNoPromise(t *testing.T) {
+	first, last := simSeeds(t)
+	reached := runSeeds(t, first, last, func(t *testing.T, seed uint64) *sim { return simulate(t, seed, (*sim).runSeed) })
 	if last-first+1 < simDefaultSeeds || t.Failed() {
 		return
 	}

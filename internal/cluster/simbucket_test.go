@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"path"
@@ -22,9 +23,12 @@ import (
 type simBucket struct {
 	*faultystore.Store
 
-	faultRate float64 // of a call, while the network is rough
-	downUntil time.Duration
-	late      int // writes that have failed and will still arrive
+	faultRate  float64 // of a call, while the network is rough
+	refused    string  // a call that always fails, such as "Write log"
+	downUntil  time.Duration
+	eager      bool              // every queue is offloaded at once
+	chunkFault faultystore.Fault // of every read of an object for a request
+	late       int               // writes that have failed and will still arrive
 
 	// A script's functions run in the caller's task, before and after the effect of each call, such as "Write log".
 	before, after func(p *simProcess, call string)
@@ -33,6 +37,7 @@ type simBucket struct {
 	bases   []timeline.Base           // all that have ever arrived
 	ends    map[queend.LSN]queend.LSN // the last record that has arrived, by the Since of its period
 	gapAt   queend.LSN                // the last committed record at the last gap, until a later period begins
+	objects map[string]*simObject     // by their keys
 }
 
 type simRecord struct {
@@ -43,7 +48,7 @@ type simRecord struct {
 const simBackupDays = 1
 
 func newSimBucket(store *faultystore.Store) *simBucket {
-	return &simBucket{Store: store, records: map[queend.LSN]simRecord{}, ends: map[queend.LSN]queend.LSN{}}
+	return &simBucket{Store: store, records: map[queend.LSN]simRecord{}, ends: map[queend.LSN]queend.LSN{}, objects: map[string]*simObject{}}
 }
 
 // useBucket restarts all members with a bucket.
@@ -62,7 +67,12 @@ func (p *simProcess) objectConfig() engine.ObjectConfig {
 	if p.sim.bucket == nil || p.noURL {
 		return engine.ObjectConfig{}
 	}
-	return engine.ObjectConfig{Store: &simBucketClient{process: p}, URL: "s3://sim", BackupSeconds: 1, BackupDays: simBackupDays}
+	return simObjectConfig(&simBucketClient{process: p})
+}
+
+// simObjectConfig has a cache of one chunk, so that most reads of objects reach the bucket.
+func simObjectConfig(bucket objstore.Store) engine.ObjectConfig {
+	return engine.ObjectConfig{Store: bucket, URL: "s3://sim", BackupSeconds: 1, BackupDays: simBackupDays, CacheBytes: 1 << 20}
 }
 
 // noteRecords remembers the records that a member is the first to find committed.
@@ -72,7 +82,7 @@ func (p *simProcess) noteRecords() {
 		return
 	}
 	err := newStream(log, nil).Read(max(s.causes.lsn, log.Base().LSN), log.LSNAt(p.core.applied), func(lsn queend.LSN, rec []byte) error {
-		timestamp, err := state.RecordTimestamp(rec)
+		timestamp, err := state.DecodeRecord(rec, p.checkRetirement)
 		s.bucket.records[lsn] = simRecord{timestamp, p.core.termAt(log.IndexThrough(lsn-1) + 1)}
 		return err
 	})
@@ -96,14 +106,26 @@ func (c *simBucketClient) Copy(_ context.Context, from, _ string) error {
 }
 
 func (c *simBucketClient) Delete(ctx context.Context, key string) error {
+	if simFolder(key) == "cold" {
+		c.process.checkDeletion(key)
+	}
 	return c.call(faultystore.Delete, key, func() error { return c.process.sim.bucket.Delete(context.WithoutCancel(ctx), key) })
 }
 
 func (c *simBucketClient) GetRange(ctx context.Context, key string, offset, length int64) (data []byte, err error) {
+	cold := simFolder(key) == "cold"
+	if cold && simCaller("(*fetcher).begin") != "" {
+		return c.readChunk(ctx, key, offset, length)
+	}
 	err = c.call(faultystore.GetRange, key, func() (err error) {
 		data, err = c.process.sim.bucket.GetRange(ctx, key, offset, length)
 		return err
 	})
+	if cold && err != nil {
+		c.process.seen.coldFailures++
+	} else if cold && offset > 0 && simCaller("rewriteIfDue") != "" {
+		c.process.sim.reach(simRewrites)
+	}
 	return data, err
 }
 
@@ -141,9 +163,9 @@ func (c *simBucketClient) call(op faultystore.Op, key string, effect func() erro
 	}
 	fault := faultystore.None
 	if s.network.rough && s.chance(b.faultRate) {
-		fault = c.strike(op, key, effect)
+		fault = p.limitFlips(key, c.strike(op, key, effect))
 	}
-	if s.now < b.downUntil || p.cutFromBucket {
+	if s.now < b.downUntil || p.cutFromBucket || name == b.refused {
 		fault = faultystore.FailBefore
 	}
 	p.noteCall(op, key, fault == faultystore.FlipBit)
@@ -172,7 +194,7 @@ func (p *simProcess) noteCall(op faultystore.Op, key string, flipped bool) {
 	}
 }
 
-// simFolder returns "log", "base", "file" or "probe" for a key or a folder, and "OWNER" for that object.
+// simFolder returns "log", "base", "file", "cold", "users" or "probe" for a key or a folder, and "OWNER" for that object.
 func simFolder(key string) string {
 	if strings.HasPrefix(key, "probe/") {
 		return "probe"
@@ -289,6 +311,7 @@ type simBackupRound struct {
 	periods     int  // of the log in the bucket, when the round began
 	diskFull    bool // at one of its checks
 	probeMisled bool // by a wrong bit or a late deletion; a probe that has passed all the same clears it
+	probeError  error
 }
 
 func (p *simProcess) beginBackupRound() {
@@ -304,10 +327,7 @@ func (p *simProcess) explainsBackupFailure(err error) bool {
 	switch {
 	case b == nil:
 		return false
-	case errors.Is(err, broker.ErrWrongBucket):
-		return p.noURL
-	case strings.Contains(err.Error(), "while a member cannot read the bucket"):
-		p.sim.reach(simVoterLacks)
+	case p.explainsOffloadFailure(err):
 		return true
 	case refused:
 		return refusal.Code == broker.CodeClusterVersion && p.seen.members.Version == 1
@@ -316,5 +336,8 @@ func (p *simProcess) explainsBackupFailure(err error) bool {
 	case strings.Contains(err.Error(), "the base has let go of files"):
 		return round.diskFull
 	}
-	return errors.Is(err, faultystore.ErrInjected) || round.probeMisled
+	if round.probeMisled { // offloading may repeat the probe before the round returns this error
+		p.seen.round.probeError = cmp.Or(round.probeError, err)
+	}
+	return errors.Is(err, faultystore.ErrInjected) || round.probeMisled || errors.Is(err, round.probeError)
 }

@@ -56,7 +56,7 @@ func (s *sim) awaitBaseOfToday() *simMember {
 // restoreWindow restores every moment of the window.
 func (s *sim) restoreWindow(b *simBroker) {
 	for _, m := range s.moments(b) {
-		s.restore(m)
+		s.auditMoment(m)
 	}
 }
 
@@ -209,6 +209,8 @@ func TestScriptedKillAfterEachCallOfABaseAndOfItsDeletionsOS16(t *testing.T) {
 		s.passDays(simBackupDays + 1) // from now on each day deletes a base
 		kills := map[string]int{}     // after how many calls of each kind
 		for {
+			s.mustPush(s.awaitLeader()) // so that the window has a moment before the first call
+			s.awaitBackup()
 			s.beginDay()
 			leader, calls := s.leader(), map[string]int{}
 			b := leader.serving()
@@ -281,8 +283,8 @@ func (s *sim) requireNewTimeline(old queend.ID, begin func()) {
 func TestScriptedConversionBeginsANewTimelineOS7(t *testing.T) {
 	bucketScript(t, func(s *sim, leader *simMember, _ []*simMember) {
 		m := s.newMember(s.newAddress())
-		m.dir = s.restore(simMoment{lsn: leader.serving().digested})
-		node := s.openNode(broker.Config{Dir: m.dir, Objects: engine.ObjectConfig{Store: s.bucket.Store, URL: "s3://sim"}})
+		m.dir, s.bucket.Store = s.restore(simMoment{lsn: leader.serving().digested})
+		node := s.openNode(broker.Config{Dir: m.dir, Objects: simObjectConfig(s.bucket.Store)})
 		s.checkNoError(node.Maintain(), "shipping from a single node")
 		status := node.BucketStatus()
 		s.require(node.Close(context.Background()) == nil && status.Reaches != 0, "the single node has no backup: %+v", status)

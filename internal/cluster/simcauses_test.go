@@ -47,6 +47,9 @@ type simObserved struct {
 	misread      string // the log object that it has read last, if that read had a wrong bit
 	misreadTwice bool   // so had the read before, of the same object
 	round        simBackupRound
+
+	coldReads, coldFailures int
+	flipped                 []string // the objects that it has misread
 }
 
 func (s *sim) checkCauses() {

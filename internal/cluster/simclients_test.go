@@ -66,7 +66,7 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 		s.reach("lost responses")
 	case err == nil:
 		return simDone
-	case code == broker.CodeNoLeader, code == broker.CodeStorageFull, code == broker.CodeMaintenance:
+	case code == broker.CodeNoLeader, code == broker.CodeStorageFull, code == broker.CodeMaintenance, b.explainsUnavailable(err):
 		s.reach("answers " + string(code))
 		return simRefused
 	case code == broker.CodeOutcomeUnknown, code == broker.CodeTimeout:
@@ -97,18 +97,28 @@ func (s *sim) inTurn(b *simBroker, batched func(*broker.Turn) error, plain func(
 	}
 }
 
-// startClients starts a new client now and then, until stop is called.
+// simClients starts new clients now and then, until it is stopped.
+type simClients struct {
+	sim     *sim
+	stopped bool
+}
+
+func (c *simClients) every(mean time.Duration, client func()) {
+	if s := c.sim; !c.stopped {
+		s.spawn(client)
+		s.after(s.between(0, 2*mean), func() { c.every(mean, client) })
+	}
+}
+
+func (c *simClients) stop() { c.stopped = true }
+
+// startClients starts the clients of a seed.
 func (s *sim) startClients() (stop func()) {
-	stopped := false
-	every := func(mean time.Duration, client func()) {
-		var next func()
-		next = func() {
-			if !stopped {
-				s.spawn(client)
-				s.after(s.between(0, 2*mean), next)
-			}
-		}
-		next()
+	clients := &simClients{sim: s}
+	every := clients.every
+	if simOffloads(s.seed) {
+		s.createArchive()
+		every(400*time.Millisecond, s.useArchive)
 	}
 	if s.chance(0.3) { // the other clusters never write data format 4
 		s.do(s.createTimedQueue)
@@ -128,7 +138,7 @@ func (s *sim) startClients() (stop func()) {
 	every(120*time.Millisecond, s.consume)
 	every(200*time.Millisecond, func() { s.read(s.request, simPick(s, simOrders)) })
 	every(300*time.Millisecond, s.useSideQueue)
-	return func() { stopped = true }
+	return clients.stop
 }
 
 // simSender is sim.request, or the result of sim.to.
@@ -190,16 +200,20 @@ func (s *sim) read(send simSender, p simPartition) simOutcome {
 func (s *sim) readFrom(send simSender, p simPartition, from queend.Offset) simOutcome {
 	var got []broker.Fetched
 	var seen queend.Offset
+	cutShort := false // by the bucket
 	outcome := send("fetch", func(ctx context.Context, b *simBroker) (err error) {
 		seen = s.ledger.ends[p]
+		failures := b.process.seen.coldFailures
 		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
 		got, err = b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		cutShort = b.process.seen.coldFailures > failures
 		return err
 	})
 	if outcome == simDone {
 		f := &got[0]
 		s.check(f.HighWatermark >= seen, "CL14: a read of %v ends at %d, but %d messages were seen before it began", p, f.HighWatermark, seen)
-		s.check(from+queend.Offset(len(f.Records)) == f.HighWatermark, "a read of %v from %d to %d has %d messages", p, from, f.HighWatermark, len(f.Records))
+		s.check(from+queend.Offset(len(f.Records)) == f.HighWatermark || cutShort && len(f.Records) > 0,
+			"a read of %v from %d to %d has %d messages", p, from, f.HighWatermark, len(f.Records))
 		for i := range f.Records {
 			s.observeMessage(p, &f.Records[i])
 		}

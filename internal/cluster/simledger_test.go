@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"queend"
 	"queend/broker"
@@ -26,6 +27,7 @@ type simLedger struct {
 	stored       map[simPosition]*simMessage
 	ends         map[simPartition]queend.Offset // after the highest offset that was seen
 	transactions []*simTransaction
+	purging      map[simPartition]int // requests that are under way
 
 	completed      map[simDelivery]*simLease // under which it was
 	mayBeCompleted map[simDelivery]bool
@@ -36,6 +38,7 @@ func newSimLedger() simLedger {
 	return simLedger{
 		messages: map[string]*simMessage{}, stored: map[simPosition]*simMessage{}, ends: map[simPartition]queend.Offset{},
 		completed: map[simDelivery]*simLease{}, mayBeCompleted: map[simDelivery]bool{}, filed: map[simDelivery]bool{},
+		purging: map[simPartition]int{},
 	}
 }
 
@@ -57,6 +60,8 @@ type simMessage struct {
 	offset    queend.Offset // NoOffset until it is seen
 	sent      bool          // by a request that was not refused
 	promised  bool          // by a transaction or the spool, whose results have no offset
+	purged    bool          // perhaps
+	sentAt    time.Duration
 }
 
 type simTransaction struct {
@@ -65,7 +70,7 @@ type simTransaction struct {
 }
 
 func (s *sim) newMessage(p simPartition) *simMessage {
-	m := &simMessage{id: fmt.Sprint("id-", len(s.ledger.messages)), partition: p, earliest: s.ledger.ends[p], offset: queend.NoOffset}
+	m := &simMessage{id: fmt.Sprint("id-", len(s.ledger.messages)), partition: p, earliest: s.ledger.ends[p], offset: queend.NoOffset, sentAt: s.now}
 	s.ledger.messages[m.id] = m
 	return m
 }
@@ -109,9 +114,12 @@ func (s *sim) auditMessages() {
 	for _, p := range append(simResults[:2:2], simOrders...) {
 		s.check(s.readFrom(s.request, p, 0) == simDone, "%v cannot be read", p)
 	}
+	for _, p := range simArchive {
+		s.check(s.bucket == nil || s.readOn(s.leader(), p), "%v cannot be read", p)
+	}
 	for _, m := range s.ledger.messages {
 		s.check(m.sent || m.offset == queend.NoOffset, "CL17: %s was refused, but is at offset %d", m.id, m.offset)
-		s.check(!m.promised || m.offset != queend.NoOffset, "%s was acknowledged, but is missing", m.id)
+		s.check(!m.promised || m.offset != queend.NoOffset || s.mayBeRemoved(m), "%s was acknowledged, but is missing", m.id)
 	}
 }
 

@@ -35,6 +35,7 @@ type sim struct {
 	awaited []*simBroker // those for whose log a task waits
 
 	members  []*simMember
+	maxDrift float64    // of the clocks of new ones
 	machines int        // that have had an address of their own
 	removing *simMember // by the operator
 	network  simNetwork

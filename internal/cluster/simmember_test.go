@@ -60,10 +60,12 @@ const (
 	simMaxLease = 10
 )
 
+var simKey = []byte(strings.Repeat("k", 32))
+
 func (s *sim) newMember(address string) *simMember {
 	return &simMember{
 		sim: s, address: address, dir: s.newDir(), diskLatency: 2 * time.Millisecond,
-		rate: 1 + simMaxDrift*float64(s.random.IntN(3)-1), key: []byte(strings.Repeat("k", 32)),
+		rate: 1 + s.maxDrift*float64(s.random.IntN(3)-1), key: simKey,
 	}
 }
 

@@ -15,6 +15,7 @@ const (
 	simJournalFile = "../base/journal/journal.go"
 	simMarkFile    = "../base/raftlog/endmark.go"
 	simShipDir     = "../service/ship/"
+	simOffloadDir  = "../service/offload/"
 	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
 	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
 )
@@ -122,6 +123,7 @@ var simMutants = []simMutant{
 		{simShipDir + "log.go", "svc.AwaitSynced(to.last)", "nil"},
 	}},
 	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipDir + "position.go", "svc.AwaitAll(ctx); err", "ctx.Err(); err"}}},
+	{"OS10 write without looking after a long absence", []simEdit{{simShipDir + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
 			index := min(log.IndexThrough(droppable)`},
@@ -130,6 +132,30 @@ var simMutants = []simMutant{
 	{"OS16 a base reuses any part that is listed", []simEdit{{simShipDir + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
 	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipDir + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
 	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go", "svc.Config.Objects.BackupDays*state.Day+restoreTime", "0*state.Day"}}},
+	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
+	{"OS20 commit the runs before the upload", []simEdit{
+		{simOffloadDir + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
+		{simOffloadDir + "upload.go", "\t}\n\treturn nil\n}\n\n// upload puts", "}\nreturn svc.upload(&o, data, 0)\n}\n// upload puts"},
+	}},
+	{"OS20 never retire an upload without runs", []simEdit{{simOffloadDir + "cleanup.go", "o.Runs == 0 &&", "o.Runs == 0 && o.Bytes != 0 &&"}}},
+	{"OS21 drop local payloads beyond the cold runs", []simEdit{
+		{"../core/store/mergewriter.go", "start: p.LocalStart()}", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1))}"},
+	}},
+	{"OS21 flush no payload beyond the cold runs", []simEdit{
+		{"../core/store/flush.go", "start: p.LocalStart(),", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1)),"},
+	}},
+	{"OS22 offload although a voter cannot read", []simEdit{{"bucket.go", "reads && len(a.othersThat(false)) == 0", "reads"}}},
+	{"OS22 hand over before the others have checked", []simEdit{{"bucket.go", "a.since(a.bestAt) >= bucketGrace && ", ""}}},
+	{"OS22 fail while the reports are on their way", []simEdit{{simOffloadDir + "offload.go", "now-svc.lackingAt < reportsWait", "false"}}},
+	{"OS25 a cut body is damage", []simEdit{{"../core/store/chunkfetch.go", "f.note(err)\n\t\treturn nil, ErrUnavailable", "return nil, errObjectMissing"}}},
+	{"OS26 a pop that cannot read is empty", []simEdit{{"../service/consume/popcold.go", "c.damage, r.failed = err, true", "c.passed = true"}}},
+	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../core/store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
+	{"OS29 retire before the log is shipped", []simEdit{{simOffloadDir + "cleanup.go", "_, unpublished := svc.shipper.Publish(svc.ctx, true)", "var unpublished error"}}},
+	{"OS29 delete without delay", []simEdit{{simOffloadDir + "cleanup.go", " || o.RetiredAt >= horizon", ""}}},
+	{"OS29 delete while the oldest base is older", []simEdit{{simShipDir + "prune.go", "p.horizon = oldest.Began", "p.horizon = oldest.Began + 2*state.Day"}}},
+	{"OS31 ignore the marks", []simEdit{{simOffloadDir + "cleanup.go", "case o.Number <= shared.Through:", "case false:"}}},
+	{"OS31 leave no mark after a fork", []simEdit{{simShipDir + "lineage.go", "if l.Forked {", "if false {"}}},
+	{"OS31 leave the mark of an heir unanswered", []simEdit{{simShipDir + "lineage.go", "Through: lastThrough(marks), User", "User"}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
 	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{

@@ -195,6 +195,9 @@ func (x *simTransfer) run() (err error) {
 	if x.receiver.core.hasState() {
 		s.reach("snapshots for members that fell behind")
 	}
+	if x.sender.replica.OffloadStatus().Runs > 0 {
+		s.reach("offload: snapshots with objects")
+	}
 	x.to.snapshotLSN = x.lsn
 	err = x.receipt.finish(x.lsn)
 	if _, noRoom := errors.AsType[*demand](err); noRoom && x.to.diskFull {

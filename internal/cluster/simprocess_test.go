@@ -73,6 +73,7 @@ func (p *simProcess) currentBroker() *simBroker {
 	if p.broker == nil || p.broker.tenure != t {
 		p.endBroker()
 		p.broker = &simBroker{tenure: t, process: p}
+		offloaderOf(t.replica.Broker).Eager = p.sim.bucket != nil && p.sim.bucket.eager
 	}
 	return p.broker
 }
@@ -184,6 +185,7 @@ func (p *simProcess) maintainNow() {
 		if after.SegmentFiles < before.SegmentFiles {
 			s.reach("merges")
 		}
+		s.check(b.replica.Damage() == "", "OS25: %v counts as damaged: %s", p, b.replica.Damage())
 		b.compareDigest()
 	})
 	b.job.broker = b
@@ -211,11 +213,13 @@ func (b *simBroker) compareDigest() {
 	if b.stream.Last() == b.digested {
 		return
 	}
+	last, objects := b.stream.Last(), simObjectsOf(b.replica.Broker)
 	lsn, digest, err := b.replica.Digest(context.Background())
 	if errors.Is(err, engine.ErrRetired) || !s.checkNoError(err, "digest") {
 		return
 	}
 	b.digested = lsn
+	b.process.noteObjects(objects, last)
 	if first, seen := s.digests[lsn]; seen {
 		s.check(first == digest, "CL8: %v has the digest %x at record %d, another broker had %x", b.process, digest, lsn, first)
 		s.reach("digests compared")

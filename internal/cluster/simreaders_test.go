@@ -54,7 +54,7 @@ func TestScriptedNothingIsOffloadedWhileAVoterCannotReadOS22(t *testing.T) {
 				s.fillArchive()
 				s.now += simDay
 				s.runFor(2 * simSettled)
-				s.require(s.coldRuns() == 0, "OS22: messages were offloaded")
+				s.require(leader.serving().replica.OffloadStatus().Runs == 0, "OS22: messages were offloaded")
 				s.require(strings.Contains(leader.offloadError(), "queend cluster status"), "OS22: the leader does not say why it waits")
 				s.requireBucketError(followers[0], want)
 				s.mustPush(leader)
@@ -182,7 +182,7 @@ func TestScriptedMemberWithoutAURLStopsWhenItLoadsObjectsOS32(t *testing.T) {
 				m.noURL, m.mayStop = false, false
 				m.start()
 				s.transfer(m)
-				s.auditArchive()
+				s.auditMembers()
 			})
 		})
 	}

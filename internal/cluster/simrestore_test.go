@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -10,9 +11,9 @@ import (
 	"queend"
 	"queend/broker"
 	"queend/internal/base/timeline"
-	"queend/internal/core/engine"
 	"queend/internal/service/restore"
 	"queend/log"
+	"queend/test/faultystore"
 )
 
 // awaitBackup waits until a base and the log after it reach the last record, and returns the leader.
@@ -68,23 +69,45 @@ func (s *sim) moments(b *simBroker) (all []simMoment) {
 	return all
 }
 
-// restore restores a moment of the newest timeline, checks its digest (OS14), and returns the directory.
-func (s *sim) restore(m simMoment) (dir string) {
-	ctx, b := context.Background(), s.bucket
-	all, err := restore.Survey(ctx, b)
+// restore restores a moment of the newest timeline, and checks its digest (OS14). It returns the directory, and the copy
+// of the bucket that it has used.
+func (s *sim) restore(m simMoment) (dir string, bucket *faultystore.Store) {
+	ctx, b, bucket := context.Background(), s.bucket, s.bucket.Clone()
+	all, err := restore.Survey(ctx, bucket)
 	s.require(err == nil, "surveying the bucket: %v", err)
 	history, err := restore.Choose(all, b.bases[len(b.bases)-1].Timeline, m.at)
 	s.require(err == nil, "OS16: no timeline has record %d: %v", m.lsn, err)
 	dir = s.newDir()
 	s.checkNoError(os.Mkdir(dir, 0o700), "making a directory")
-	got, err := restore.Run(ctx, restore.Request{Bucket: b, History: history, To: m.at, Dir: dir, Note: func(damage error) {
+	got, err := restore.Run(ctx, restore.Request{Bucket: bucket, History: history, To: m.at, Dir: dir, Note: func(damage error) {
 		s.check(false, "OS16: a base before record %d is not whole: %v", m.lsn, damage)
 	}})
 	s.require(err == nil, "OS16: restoring record %d: %v", m.lsn, err)
 	s.require(got.LSN == m.lsn, "OS14: a restore to the time of record %d has ended at record %d", m.lsn, got.LSN)
 	s.require(got.Digest == s.digests[m.lsn], "OS14: record %d is restored with the digest %x, and had %x", m.lsn, got.Digest, s.digests[m.lsn])
 	s.checkNoError(verify(dir), "OS14: verifying a restored directory")
-	return dir
+	return dir, bucket
+}
+
+// auditMoment restores a moment, and reads all its messages if any have been offloaded (OS29).
+func (s *sim) auditMoment(m simMoment) {
+	dir, bucket := s.restore(m)
+	if len(s.bucket.objects) > 0 {
+		node := s.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(bucket)})
+		if node.OffloadStatus().Runs > 0 {
+			s.auditNode(fmt.Sprint("OS29: the restore of record ", m.lsn), node)
+			s.reach("offload: restores with cold messages")
+		}
+		s.abandon(node)
+	}
+	s.checkNoError(os.RemoveAll(dir), "deleting a directory")
+}
+
+// abandon closes a single node without a last shipment or checkpoint.
+func (s *sim) abandon(node *broker.Broker) {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	s.require(node.Close(ctx) == nil, "a single node cannot be closed")
 }
 
 // simRestoresPerSeed is enough for simMustRestore.
@@ -97,21 +120,17 @@ func (s *sim) auditBackup(restores int) {
 	s.require(moments[len(moments)-1].lsn == b.digested, "OS16: the time of the last record, %d, cannot be restored", b.digested)
 	for _, i := range s.random.Perm(len(moments))[:min(restores, len(moments))] {
 		m := moments[i]
-		s.checkNoError(os.RemoveAll(s.restore(m)), "deleting a directory")
+		s.auditMoment(m)
 		s.reach(simRestores)
 		if records := s.bucket.records; records[s.bucket.baseFor(m.lsn).LSN].term != records[m.lsn].term {
 			s.reach("bucket: restores across a change of leader")
 		}
 	}
-	dir := s.restore(simMoment{lsn: b.digested})
-	node := s.openNode(broker.Config{Dir: dir, Objects: engine.ObjectConfig{Store: s.bucket.Clone(), URL: "s3://sim"}})
+	dir, bucket := s.restore(simMoment{lsn: b.digested})
+	node := s.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(bucket)})
 	for p, end := range s.ledger.ends {
-		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, MaxBytes: 8 << 20}
-		got, err := node.Fetch(context.Background(), broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
-		s.require(err == nil && len(got[0].Records) == int(end), "OS14: the restored %v does not have its %d messages: %v", p, end, err)
-		for i := range got[0].Records {
-			s.observeMessage(p, &got[0].Records[i])
-		}
+		got, err := s.readPartition(context.Background(), node, p)
+		s.require(err == nil && got == end, "OS14: the restored %v does not have its %d messages: %v", p, end, err)
 	}
 	s.require(node.Close(context.Background()) == nil, "a restored node cannot be closed")
 }
@@ -120,7 +139,10 @@ const simRestores = "bucket: restores to a random moment"
 
 // openNode opens a single node, which the caller drives directly.
 func (s *sim) openNode(c broker.Config) *broker.Broker {
-	m := s.members[0]
+	m := &simMember{sim: s, key: simKey}
+	if len(s.members) > 0 {
+		m = s.members[0]
+	}
 	c.Manual, c.Sync, c.LogWriter, c.EncryptionKey, c.Now = true, log.SyncNever, log.WriterTidwall, m.key, m.wall
 	c.StatDisk = func(string) (used, total uint64, err error) { return 1 << 30, 100 << 30, nil }
 	node, err := broker.Open(c)
