@@ -25,6 +25,7 @@ var clientSchemas = map[string]any{
 	"AckBody":             client.Ack{},
 	"AuditPage":           client.AuditPage{},
 	"BacklogPage":         client.BacklogPage{},
+	"OffloadPage":         client.OffloadStatus{},
 	"BucketPage":          client.BucketStatus{},
 	"BulkReplayBody":      client.BulkReplay{},
 	"ConfigureAnswer":     client.Configured{},

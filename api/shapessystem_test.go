@@ -20,6 +20,7 @@ type healthAnswer struct {
 		Full bool    `json:"full"`
 	} `json:"disk,omitzero"`
 	Damaged []string `json:"damaged,omitempty"`
+	Lost    []string `json:"lost,omitempty"`
 	Held    bool     `json:"held,omitempty"`
 	Failing []struct {
 		Operation string `json:"operation"`

@@ -155,7 +155,7 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 	r.flushed()
 	seen := 0
-	r.must(scan.ReadEach(scan.New(r.b.engine, r.b.store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
+	r.must(scan.ReadEach(t.Context(), scan.New(r.b.engine, r.b.store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
 		if messages.Loaded > scan.ReadChunkBytes+size {
 			t.Errorf("%d bytes are loaded at once", messages.Loaded)
 		}

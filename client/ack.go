@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"strings"
 	"time"
 )
 
@@ -60,7 +61,8 @@ func (c *Client) Ack(ctx context.Context, ack Ack) (Acked, error) {
 
 // AckBatch sends acks of one group and returns one result for each. If the broker rejects
 // some, it still carries out the others, and AckBatch returns all results together with
-// an error for the first rejection, which matches [ErrAckRejected].
+// an error for the first rejection, which matches [ErrAckRejected]. If some acks need offloaded
+// messages while the bucket fails, it matches [ErrUnavailable] instead, and those may be repeated.
 func (c *Client) AckBatch(ctx context.Context, acks []Ack) ([]Acked, error) {
 	if len(acks) == 0 {
 		return nil, nil
@@ -89,6 +91,12 @@ func (c *Client) AckBatch(ctx context.Context, acks []Ack) ([]Acked, error) {
 }
 
 func firstRejection(results []Acked) error {
+	for _, result := range results {
+		if strings.HasPrefix(result.Error, codeStorageUnavailable) {
+			failure := &Error{Status: http.StatusServiceUnavailable, Code: codeStorageUnavailable, Text: result.Error}
+			return fmt.Errorf("ack of %q: %w", result.TransactionID, failure)
+		}
+	}
 	for _, result := range results {
 		if !result.Success {
 			rejection := &Error{Status: http.StatusOK, Code: codeRejectedAck, Text: result.Error}

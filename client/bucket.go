@@ -14,6 +14,23 @@ type BucketStatus struct {
 	GapAt      string  `json:"gapAt,omitempty"` // when records were last dropped before their upload
 	Forked     bool    `json:"forked"`          // another broker writes to the timeline, so this one has stopped
 	Error      string  `json:"error,omitempty"` // why the last attempt has failed
+
+	Offload *OffloadStatus `json:"offload,omitempty"` // nil if nothing is offloaded or due, and nothing fails
+}
+
+// OffloadStatus describes the messages that were moved into objects in the bucket.
+type OffloadStatus struct {
+	ColdBytes     int64    `json:"coldBytes"` // of the retained messages
+	Objects       int      `json:"objects"`
+	ObjectBytes   int64    `json:"objectBytes"`         // with what is unused or waits to be deleted
+	EligibleBytes int64    `json:"eligibleBytes"`       // due, and not offloaded yet
+	Files         int      `json:"files,omitempty"`     // objects from a backup file that are still in the data directory
+	Adopted       []string `json:"adopted,omitempty"`   // earlier timelines, whose folders must not be deleted
+	Marks         []string `json:"marks,omitempty"`     // the folders with the marks of other brokers that use the objects
+	KeptBytes     int64    `json:"keptBytes,omitempty"` // of the objects that only those marks keep
+	LostObjects   int      `json:"lostObjects,omitempty"`
+	Lost          []string `json:"lost,omitempty"`  // a text for each of the first 16
+	Error         string   `json:"error,omitempty"` // why reading, offloading or deleting has failed
 }
 
 // BucketStatus reads the state of the continuous backup. It needs the role admin.

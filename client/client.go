@@ -245,7 +245,7 @@ func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait ti
 	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
 	if failure.Status == http.StatusTooManyRequests || failure.Code == "retry" || failure.Code == "no_leader" ||
-		strings.HasSuffix(failure.Reason, "no_leader") {
+		failure.Code == codeStorageUnavailable || strings.HasSuffix(failure.Reason, "no_leader") {
 		seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 		wait = time.Duration(min(max(seconds, 1), 5)) * time.Second
 	}

@@ -119,8 +119,8 @@ func TestItemsThatAreNotUTF8AreRefusedBeforeTheyAreSent(t *testing.T) {
 	}
 }
 
-func TestCL17_OnlyNoLeaderMakesAnyRequestSafeToRepeat(t *testing.T) {
-	for code, wantCalls := range map[string]int{"no_leader": 2, "outcome_unknown": 1} {
+func TestCL17_OnlyACodeThatSaysNothingWasDoneMakesAnyRequestSafeToRepeat(t *testing.T) {
+	for code, wantCalls := range map[string]int{"no_leader": 2, "storage_unavailable": 2, "outcome_unknown": 1} {
 		for _, verbatim := range []bool{true, false} {
 			calls := 0
 			c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
@@ -135,5 +135,15 @@ func TestCL17_OnlyNoLeaderMakesAnyRequestSafeToRepeat(t *testing.T) {
 				t.Errorf("%s, verbatim %v: %v after %d calls", code, verbatim, err, calls)
 			}
 		}
+	}
+}
+
+func TestAnAckThatNeedsAFailingBucketIsNotRejected(t *testing.T) {
+	c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `[{"success":true},{"error":"invalid or expired lease"},{"error":"storage_unavailable: later"}]`, http.StatusOK)
+	})
+	results, err := c.AckBatch(t.Context(), make([]Ack, 3))
+	if len(results) != 3 || !errors.Is(err, ErrUnavailable) || !transient(err) {
+		t.Errorf("%+v, %v", results, err)
 	}
 }

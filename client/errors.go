@@ -40,9 +40,10 @@ var (
 var ErrOutcomeUnknown = errors.New("the broker may have carried out the request")
 
 const (
-	codeRejectedAck  = "rejected_ack"
-	codePrecondition = "kv_precondition"
-	textLeaseLost    = "invalid or expired lease"
+	codeRejectedAck        = "rejected_ack"
+	codePrecondition       = "kv_precondition"
+	codeStorageUnavailable = "storage_unavailable"
+	textLeaseLost          = "invalid or expired lease"
 )
 
 var errorOfStatus = map[int]error{

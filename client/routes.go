@@ -36,10 +36,11 @@ type QueueDetail struct {
 	Options    json.RawMessage
 	Partitions []Partition
 
-	CreatedAt     string
-	RetainedBytes int64
-	Totals        struct{ Total, Pending, Processing, DeadLetter int64 }
-	Annotations   map[string]string // the attributes and tags of the SQS API that are no options
+	CreatedAt      string
+	RetainedBytes  int64
+	OffloadedBytes int64 // the part of RetainedBytes that is in the bucket
+	Totals         struct{ Total, Pending, Processing, DeadLetter int64 }
+	Annotations    map[string]string // the attributes and tags of the SQS API that are no options
 }
 
 // Partition is one partition of a QueueDetail.

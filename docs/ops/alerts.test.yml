@@ -209,6 +209,43 @@ tests:
             exp_annotations:
               summary: "A timer on a is 2m 0s overdue."
               action: Check for push maintenance, a full disk or queue, the hold after a restore, and the switch timersFire.
+  # The reads of a fail every second minute, and it has lost an object. Those of b have failed once. c has found a fork.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_offload_lost_objects{instance="a"}', values: "0 1x20"}
+      - {series: 'queend_storage_failing{instance="a", operation="object_read"}', values: "1 0 1 0 1 0 1 1x20"}
+      - {series: 'queend_storage_failures_total{instance="a", operation="object_read"}', values: "0+1x20"}
+      - {series: 'queend_storage_failing{instance="a", operation="offload"}', values: "1x20"}
+      - {series: 'queend_storage_failing{instance="b", operation="object_read"}', values: "1 0x20"}
+      - {series: 'queend_storage_failing{instance="c", operation="object_cleanup"}', values: "1x20"}
+      - {series: 'queend_backup_forked{instance="c"}', values: "1x20"}
+    alert_rule_test:
+      - {eval_time: 0m, alertname: QueendObjectLost}
+      - eval_time: 1m
+        alertname: QueendObjectLost
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "Offloaded messages of a are missing from the bucket or damaged."
+              action: /health names the objects under lost. Put them back, or seek the groups past their messages.
+      - {eval_time: 4m, alertname: QueendObjectReadsFailing}
+      - eval_time: 5m
+        alertname: QueendObjectReadsFailing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, operation: object_read}
+            exp_annotations:
+              summary: "a cannot read offloaded messages."
+              action: /health of that broker has the error under failing, and queend bucket check tests the settings. Skip nothing.
+      - {eval_time: 14m, alertname: QueendOffloadFailing}
+      - eval_time: 16m
+        alertname: QueendOffloadFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, operation: offload}
+            exp_annotations:
+              summary: "offload keeps failing on a."
+              action: queend bucket status has the error. Until it works, watch the free space of the disk.
+      - {eval_time: 16m, alertname: QueendStorageFailing}
+      - {eval_time: 16m, alertname: QueendStorageErrors}
   # The bucket of a fails, and nobody has released its hold. b has found a fork. c is a follower.
   - interval: 1m
     input_series:

@@ -24,14 +24,14 @@ groups:
           summary: "{{ $labels.instance }} has read damaged bytes."
           action: /health lists the files and positions. Check the disk, then stop the broker and run queend verify.
       - alert: QueendStorageFailing
-        expr: queend_storage_failing{operation!~"backup_.*"} == 1
+        expr: queend_storage_failing{operation!~"backup_.*|offload|object_cleanup|object_read"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.operation }} keeps failing on {{ $labels.instance }}."
           action: /health has the error under failing. Check the disk, its free space and the permissions of the data directory.
       - alert: QueendStorageErrors
-        expr: increase(queend_storage_failures_total{operation!~"backup_.*"}[15m]) > 0
+        expr: increase(queend_storage_failures_total{operation!~"backup_.*|offload|object_cleanup|object_read"}[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.operation }} failed on {{ $labels.instance }} in the last 15 minutes."
@@ -122,6 +122,26 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} uploads nothing, because another broker has written to its timeline."
           action: Find the broker that was started from a copy of its data, then run queend bucket new-timeline.
+      - alert: QueendObjectLost
+        expr: queend_offload_lost_objects > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Offloaded messages of {{ $labels.instance }} are missing from the bucket or damaged."
+          action: /health names the objects under lost. Put them back, or seek the groups past their messages.
+      - alert: QueendObjectReadsFailing
+        expr: max_over_time(queend_storage_failing{operation="object_read"}[2m]) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read offloaded messages."
+          action: /health of that broker has the error under failing, and queend bucket check tests the settings. Skip nothing.
+      - alert: QueendOffloadFailing
+        expr: queend_storage_failing{operation=~"offload|object_cleanup"} == 1 unless on (instance) queend_backup_forked == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.operation }} keeps failing on {{ $labels.instance }}."
+          action: queend bucket status has the error. Until it works, watch the free space of the disk.
       - alert: QueendHoldLeftOn
         expr: queend_restore_held == 1 unless on (instance) queend_raft_is_leader == 0
         for: 1h

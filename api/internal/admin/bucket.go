@@ -19,14 +19,41 @@ type bucketPage struct {
 	GapAt     httpx.Instant `json:"gapAt,omitempty"`
 	Forked    bool          `json:"forked"`
 	Error     string        `json:"error,omitempty"`
+	Offload   offloadPage   `json:"offload,omitzero"`
 }
 
-func bucketPageOf(s broker.BucketStatus) *bucketPage {
+// offloadPage describes the offloaded messages. It is zero if there are none, and nothing fails or is due.
+type offloadPage struct {
+	ColdBytes     int64    `json:"coldBytes"`
+	Objects       int      `json:"objects"`
+	ObjectBytes   int64    `json:"objectBytes"`
+	EligibleBytes int64    `json:"eligibleBytes"`
+	Files         int      `json:"files,omitempty"`
+	Adopted       []string `json:"adopted,omitempty"`
+	Marks         []string `json:"marks,omitempty"`
+	KeptBytes     int64    `json:"keptBytes,omitempty"`
+	LostObjects   int      `json:"lostObjects,omitempty"`
+	Lost          []string `json:"lost,omitempty"`
+	Error         string   `json:"error,omitempty"`
+}
+
+func offloadPageOf(s broker.OffloadStatus) offloadPage {
+	page := offloadPage{
+		ColdBytes: s.ColdBytes, Objects: s.Objects, ObjectBytes: s.ObjectBytes, EligibleBytes: s.EligibleBytes, Files: s.Files,
+		Marks: s.Kept.Marks, KeptBytes: s.Kept.Bytes, LostObjects: s.LostObjects, Lost: s.Lost, Error: s.Error,
+	}
+	for _, timeline := range s.Adopted {
+		page.Adopted = append(page.Adopted, timeline.String())
+	}
+	return page
+}
+
+func bucketPageOf(s broker.BucketStatus, offloaded broker.OffloadStatus) *bucketPage {
 	page := &bucketPage{
 		Enabled: s.URL != "", URL: s.URL, Reaches: httpx.Instant(s.Reaches),
 		Lag:    httpx.Rounded(float64(s.Lag) / float64(broker.Second)),
 		BaseAt: httpx.Instant(s.BaseAt), BaseBytes: s.BaseBytes,
-		GapAt: httpx.Instant(s.GapAt), Forked: s.Forked, Error: s.Error,
+		GapAt: httpx.Instant(s.GapAt), Forked: s.Forked, Error: s.Error, Offload: offloadPageOf(offloaded),
 	}
 	if !s.Timeline.IsZero() {
 		page.Timeline = s.Timeline.String()
@@ -37,7 +64,7 @@ func bucketPageOf(s broker.BucketStatus) *bucketPage {
 var _ = Routes.Add("GET /api/v1/system/bucket", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("bucket", getBucket))
 
 func getBucket(_ context.Context, r *httpx.Request) (*bucketPage, error) {
-	return bucketPageOf(r.Broker.BucketStatus()), nil
+	return bucketPageOf(r.Broker.BucketStatus(), r.Broker.OffloadStatus()), nil
 }
 
 var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, httpx.BrokerWide,
@@ -45,7 +72,7 @@ var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, h
 
 func newTimeline(ctx context.Context, r *httpx.Request) (*bucketPage, error) {
 	s, err := r.Broker.NewTimeline(ctx)
-	return bucketPageOf(s), err
+	return bucketPageOf(s, r.Broker.OffloadStatus()), err
 }
 
 type holdReleased struct {

@@ -76,9 +76,10 @@ type QueueDetailHead struct {
 
 // QueueDetailTotals has the members after "partitions".
 type QueueDetailTotals struct {
-	Totals        Counts `json:"totals"`
-	RetainedBytes int64  `json:"retainedBytes"`
-	Segments      int    `json:"segments"`
+	Totals         Counts `json:"totals"`
+	RetainedBytes  int64  `json:"retainedBytes"`
+	OffloadedBytes int64  `json:"offloadedBytes,omitempty"`
+	Segments       int    `json:"segments"`
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDetail),
@@ -100,7 +101,7 @@ func queueDetail(r *httpx.Request) {
 			return err
 		}
 		o.Text("]")
-		o.Close(QueueDetailTotals{CountsOf(d.Counts), d.RetainedBytes, d.Segments})
+		o.Close(QueueDetailTotals{CountsOf(d.Counts), d.RetainedBytes, d.OffloadedBytes, d.Segments})
 		return nil
 	})
 }

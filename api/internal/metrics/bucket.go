@@ -32,3 +32,29 @@ func bucketMetrics(s broker.BucketStatus, held bool) (out []prometheus.Metric) {
 	}
 	return out
 }
+
+// Offloading (OS34).
+var (
+	offloadCold     = gauge("queend_offload_cold_bytes", "The stored size of the retained messages that are offloaded.")
+	offloadRuns     = gauge("queend_offload_runs", "Runs of offloaded messages, each of which takes memory.")
+	offloadObjects  = gauge("queend_offload_objects", "Objects, including those that wait to be deleted.")
+	offloadBytes    = gauge("queend_offload_object_bytes", "The size of those objects.")
+	offloadLost     = gauge("queend_offload_lost_objects", "Objects in use that a read has found missing or damaged.")
+	offloadHits     = counter("queend_offload_cache_hits_total", "Chunks of objects that were read from the cache.")
+	offloadMisses   = counter("queend_offload_cache_misses_total", "Chunks of objects that a read had to ask the bucket for.")
+	offloadEligible = gauge("queend_offload_eligible_bytes", "Bytes that the last passes have found due and not offloaded.")
+	offloadKept     = gauge("queend_offload_kept_bytes", "Bytes of objects that are kept only for another broker.")
+)
+
+func offloadMetrics(bucket broker.BucketStatus, s broker.OffloadStatus) (out []prometheus.Metric) {
+	if bucket.URL != "" || s.Objects > 0 { // objects from a backup file need no bucket
+		out = append(out,
+			offloadCold.sample(float64(s.ColdBytes)), offloadRuns.sample(float64(s.Runs)), offloadObjects.sample(float64(s.Objects)),
+			offloadBytes.sample(float64(s.ObjectBytes)), offloadLost.sample(float64(s.LostObjects)),
+			offloadHits.sample(float64(s.CacheHits)), offloadMisses.sample(float64(s.CacheMisses)))
+	}
+	if bucket.Ships {
+		out = append(out, offloadEligible.sample(float64(s.EligibleBytes)), offloadKept.sample(float64(s.Kept.Bytes)))
+	}
+	return out
+}

@@ -103,9 +103,9 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	to <- clockOffset.sample(seconds(b.Clock().Status().Offset))
-	s := b.Stats()
+	s, bucket := b.Stats(), b.BucketStatus()
 	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
-		keyedMetrics(b), bucketMetrics(b.BucketStatus(), s.Health.Held)) {
+		keyedMetrics(b), bucketMetrics(bucket, s.Health.Held), offloadMetrics(bucket, b.OffloadStatus())) {
 		to <- metric
 	}
 }

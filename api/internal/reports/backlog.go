@@ -24,6 +24,7 @@ type flow struct {
 	OldestAge   *int64        `json:"oldestAgeSeconds"`
 	DeadLetters int           `json:"deadLetters"`
 	StoredBytes int64         `json:"storedBytes"`
+	Offloaded   int64         `json:"offloadedBytes,omitempty"`
 	Pushed      int64         `json:"pushed"`
 	Consumed    int64         `json:"consumed"`
 	PushRate    httpx.Rounded `json:"pushPerSecond"`
@@ -118,7 +119,8 @@ const longestDrain = 365 * 24 * 3600
 func flowOf(f *broker.Flow) flow {
 	out := flow{
 		Partitions: f.Partitions, Backlog: f.Backlog, OldestAge: ageOf(f.Backlog, f.OldestAge), DeadLetters: f.DeadLetters, StoredBytes: f.StoredBytes,
-		Pushed: f.Pushed, Consumed: f.Consumed, PushRate: httpx.Rounded(f.PushPerSecond), ConsumeRate: httpx.Rounded(f.ConsumePerSecond),
+		Offloaded: f.OffloadedBytes,
+		Pushed:    f.Pushed, Consumed: f.Consumed, PushRate: httpx.Rounded(f.PushPerSecond), ConsumeRate: httpx.Rounded(f.ConsumePerSecond),
 	}
 	if f.DrainSeconds <= longestDrain {
 		out.Drain = new(int64(math.Ceil(f.DrainSeconds)))

@@ -17,7 +17,7 @@ type partitionStanding struct {
 	End         int64          `json:"endOffset"`
 	Lag         int64          `json:"lag"`
 	OldestAge   *int64         `json:"oldestAgeSeconds"`
-	State       string         `json:"state" enum:"ready leased retry_delay delayed window key_paused rate_limited concurrency_limited paused damaged idle"`
+	State       string         `json:"state" enum:"ready leased retry_delay delayed window key_paused rate_limited concurrency_limited paused damaged storage_unavailable idle"`
 	Until       *httpx.Instant `json:"until"`
 	Head        headMessage    `json:"head,omitzero"`
 	Priority    int64          `json:"priority,omitempty"`
@@ -29,7 +29,7 @@ type partitionStanding struct {
 
 var partitionStates = []string{
 	"ready", "leased", "retry_delay", "delayed", "window", "key_paused", "rate_limited", "concurrency_limited",
-	"paused", "damaged", "idle",
+	"paused", "damaged", "storage_unavailable", "idle",
 }
 
 // headMessage is the first message of a partition that a group has not completed.

@@ -2,7 +2,6 @@ package reports
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -55,12 +54,18 @@ func health(r *httpx.Request) {
 	})
 }
 
-// hideBucketErrors keeps the errors of the continuous backup from a caller without a token. They may name the
-// bucket, its server and the account.
+// bucketWork describes the jobs that call the bucket.
+var bucketWork = map[string]string{
+	"backup_log": "the continuous backup", "backup_base": "the continuous backup", "offload": "offloading",
+	"object_cleanup": "deleting objects", "object_read": "reading objects",
+}
+
+// hideBucketErrors keeps the errors of those jobs from a caller without a token. They may name the bucket, its server
+// and the account.
 func hideBucketErrors(r *httpx.Request, jobs []broker.JobStatus) {
 	for i, j := range jobs {
-		if j.Error != "" && strings.HasPrefix(j.Name, "backup_") && !r.MayRead() {
-			jobs[i].Error = "the continuous backup fails; the cause is in the log, and is shown here with a token"
+		if work := bucketWork[j.Name]; j.Error != "" && work != "" && !r.MayRead() {
+			jobs[i].Error = work + " fails; the cause is in the log, and is shown here with a token"
 		}
 	}
 }
@@ -78,6 +83,9 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 	dst = append(dst, '}')
 	if len(h.Damaged) > 0 {
 		dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
+	}
+	if len(h.Lost) > 0 {
+		dst = httpx.AppendTexts(dst, "lost", h.Lost)
 	}
 	if h.Held {
 		dst = httpx.AppendBool(dst, "held", true)

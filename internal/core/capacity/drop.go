@@ -20,7 +20,7 @@ func (svc *Service) MakeRoom() {
 	if len(svc.overfull) == 0 {
 		return
 	}
-	lookup := svc.store.NewLookup()
+	lookup := svc.store.NewLocalLookup()
 	defer lookup.Release()
 	svc.dropOverflow(lookup)
 	if len(svc.overfull) > 0 {
@@ -36,7 +36,7 @@ const lookupRounds = 256
 
 // Run drops all overflow, in short holds of the lock.
 func (svc *Service) Run() (err error) {
-	lookup := svc.store.NewLookup()
+	lookup := svc.store.NewLocalLookup()
 	defer lookup.Release()
 	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
 		if round%lookupRounds == 0 {

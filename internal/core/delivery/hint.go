@@ -17,7 +17,8 @@ type Hint struct {
 }
 
 // LearnPositions makes the position of every active group on a partition known without a lookup, and
-// reports whether it has. If not, the lookup must load first.
+// reports whether it has. If not, the lookup must load first. A position among offloaded messages stays
+// unknown, because a local lookup only estimates it, and a pop would then deliver too much.
 func LearnPositions(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	ready = true
 	for g := range p.Queue.ActiveGroups {
@@ -25,7 +26,7 @@ func LearnPositions(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 			continue
 		}
 		pos, exact := PositionOf(lookup, g, p)
-		if exact {
+		if exact && pos.Committed+1 >= p.LocalStart() {
 			Of(g).SetHint(p.ID, Hint{Seed: g.SeedFor(p), Committed: pos.Committed, First: queend.NoOffset})
 		}
 		ready = ready && exact

@@ -85,6 +85,18 @@ func (t *jobTable) Failing(j Job) bool {
 	return t.last[j] != nil
 }
 
+// FirstError returns the error of the first of some jobs whose last attempt failed, or "".
+func (t *jobTable) FirstError(jobs ...Job) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, j := range jobs {
+		if t.last[j] != nil {
+			return t.last[j].Error()
+		}
+	}
+	return ""
+}
+
 // JobFailure names a job whose last attempt has failed. The zero value means that there is none.
 type JobFailure struct{ Job, Error string }
 

@@ -12,3 +12,11 @@ func RetainedBytes(p *state.Partition) (n int64, runs int) {
 	}
 	return n + p.CurrentTail().BytesFrom(p.LocalStart()), runs
 }
+
+// OffloadedBytes returns the part of RetainedBytes that is in objects.
+func OffloadedBytes(p *state.Partition) (n int64) {
+	for _, run := range p.Cold() {
+		n += int64(run.Bytes)
+	}
+	return n
+}

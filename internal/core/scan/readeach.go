@@ -1,6 +1,8 @@
 package scan
 
 import (
+	"context"
+
 	"queend/internal/core/store"
 )
 
@@ -12,14 +14,15 @@ const (
 
 // ReadEach reads one value for each key, and passes the values to visit in order and without the
 // lock, until visit returns false. read runs under the lock. It returns found false for a message
-// that no longer exists, and ready false if the lookup or the loader must load first.
+// that no longer exists, and ready false if the lookup or the loader must load first. ctx ends the
+// waits for the bucket.
 //
 // The size of a message is not known before it is read, so a chunk that turns out too large is
 // dropped and read again in smaller chunks.
-func ReadEach[K, T any](s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
-	lookup, messages := s.store.NewLookup(), s.store.NewLoader()
+func ReadEach[K, T any](ctx context.Context, s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
+	lookup, messages := s.store.NewLookupUntil(ctx), s.store.NewLoader()
 	defer lookup.Release()
-	messages.Budget = ReadChunkBytes
+	messages.Budget, messages.Patience = ReadChunkBytes, lookup.Patience
 	got := make([]T, 0, min(len(keys), ReadChunk))
 	n := ReadChunk
 	step := func() bool {

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -69,6 +70,11 @@ type findRead struct {
 }
 
 func (s *Store) NewLookup() *IDLookup { return &IDLookup{store: s} }
+
+// NewLookupUntil returns a lookup that waits for the bucket at most until ctx ends.
+func (s *Store) NewLookupUntil(ctx context.Context) *IDLookup {
+	return &IDLookup{store: s, Patience: &Patience{Context: ctx}}
+}
 
 // NewLocalLookup returns a lookup that never reads an object (OS27). For a time within a cold run, FirstAt returns the
 // run's first retained offset. TimeAt estimates, and Find searches only the ids that are on this node.
@@ -328,9 +334,9 @@ func (l *IDLookup) Pending() bool {
 	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads)+len(l.indexPending) > 0
 }
 
-// PlanWithLookup is Engine.Plan for a step that needs only an IDLookup.
+// PlanWithLookup is Engine.Plan for a step that needs only an IDLookup, and no offloaded message.
 func (s *Store) PlanWithLookup(step func(lookup *IDLookup) (ready bool)) error {
-	return s.NewLookup().Plan(step)
+	return s.NewLocalLookup().Plan(step)
 }
 
 // Plan is PlanWithLookup with an existing lookup, which saves allocations in a loop.

@@ -13,6 +13,7 @@ import (
 
 	"queend"
 	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
 )
@@ -179,6 +180,13 @@ func (s *Store) IsLost(number queend.FileID) bool {
 	return s.objects.lost[number] != nil
 }
 
+// Unavailable reports whether a retained message is offloaded while the bucket fails. The caller holds the lock.
+func (s *Store) Unavailable(p *state.Partition, off queend.Offset) bool {
+	cold := p.Cold()
+	i := cold.At(off)
+	return i < len(cold) && s.Jobs.Failing(engine.JobObjectRead) && s.Files.InBucket(cold[i].File)
+}
+
 // NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.
 func (s *Store) NoteBucket(err error) { s.objects.note(err) }
 
@@ -188,7 +196,8 @@ func (s *Store) StopFetching() { s.objects.stop() }
 // ObjectReads describes the reads of offloaded messages since the start.
 type ObjectReads struct {
 	CacheHits, CacheMisses uint64
-	Lost                   []string // one text for each object that is in use and cannot be read
+	LostObjects            int      // that are in use, and that a read has found missing or damaged
+	Lost                   []string // a text for each of the first few
 }
 
 // ObjectReads must be called without the lock.
@@ -202,8 +211,8 @@ func (s *Store) ObjectReads() ObjectReads {
 			return object == nil || object.Runs == 0
 		})
 	})
-	reads := ObjectReads{CacheHits: o.hits.Load(), CacheMisses: o.misses.Load()}
-	for _, number := range slices.Sorted(maps.Keys(o.lost)) {
+	reads := ObjectReads{CacheHits: o.hits.Load(), CacheMisses: o.misses.Load(), LostObjects: len(o.lost)}
+	for _, number := range slices.Sorted(maps.Keys(o.lost))[:min(len(o.lost), maxDamage)] {
 		reads.Lost = append(reads.Lost, o.lost[number].Error())
 	}
 	return reads

@@ -3,6 +3,8 @@ package cli
 import (
 	"fmt"
 	"hash/crc32"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -110,4 +112,32 @@ func TestMistakesWithABucketAreNamed(t *testing.T) {
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("the directory was created: %v", err)
 	}
+}
+
+func TestTheCommandsShowWhatIsOffloaded(t *testing.T) {
+	t.Parallel()
+	answering := func(body string) *testBroker {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/api/v1/consumer-groups" {
+				http.Error(w, "[]", http.StatusOK)
+				return
+			}
+			http.Error(w, body, http.StatusOK)
+		}))
+		t.Cleanup(server.Close)
+		return &testBroker{T: t, url: server.URL}
+	}
+	s := answering(`{"enabled":true,"offload":{"coldBytes":2048,"objects":3,"adopted":["old"],"marks":["new/users/"],"keptBytes":1024}}`)
+	out, notes := s.run(exit.OK, "", "bucket", "status")
+	s.contains(out, "offloaded", "2.0 KiB")
+	s.contains(notes, "old/ has offloaded messages", "delete the folder new/users/", "1.0 KiB")
+
+	s = answering(`{"enabled":true,"offload":{"lostObjects":1,"lost":["the object k is lost"]}}`)
+	s.contains(s.stderrOf(exit.Failure, "bucket", "status"), "the object k is lost")
+	s = answering(`{"enabled":true,"offload":{"error":"denied"}}`)
+	s.contains(s.stderrOf(exit.Failure, "bucket", "status"), "offloading: denied")
+	s = answering(`{"offload":{"files":2}}`)
+	s.contains(s.stderrOf(exit.Empty, "bucket", "status"), "still in the data directory")
+	s = answering(`{"name":"q","options":{},"retainedBytes":4096,"offloadedBytes":3072}`)
+	s.contains(s.stdoutOf(exit.OK, "queue", "show", "q"), "offloaded", "3.0 KiB")
 }

@@ -34,7 +34,7 @@ type PurgeResult struct {
 // purged, which a repeated request completes.
 func (svc *Service) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error) {
 	x := purger{svc: svc, req: r}
-	for lookup := svc.store.NewLookup(); !x.done && x.refused == nil; {
+	for lookup := svc.store.NewLookupUntil(ctx); !x.done && x.refused == nil; {
 		if err := lookup.Plan(x.step); err != nil {
 			return PurgeResult{}, err
 		}

@@ -49,10 +49,10 @@ type SeekResult struct {
 func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 	s := seeker{svc: svc, req: r}
 	s.req.Group = state.OrQueueMode(r.Group)
-	for lookup := svc.store.NewLookup(); !s.done; {
+	for lookup := svc.store.NewLookupUntil(ctx); !s.done; {
 		err := lookup.Plan(s.step)
-		if store.IsDamage(err) && !s.damaged {
-			s.damaged = true
+		if (store.IsDamage(err) || store.IsBucketFailure(err)) && !s.unreadable {
+			s.unreadable = true
 		} else if err = cmp.Or(err, s.refused); err != nil {
 			return SeekResult{}, err
 		}
@@ -68,11 +68,11 @@ type seeker struct {
 	next    int          // the index in queue.Order at which the next step begins
 	done    bool
 	refused error
-	// damaged is set once a read has met damage. An operator seeks to get past damage, so the seek
-	// continues without the reads that only serve to count messages.
-	damaged bool
-	result  SeekResult
-	lsn     queend.LSN
+	// unreadable is set once a read has met damage or a failing bucket. An operator seeks to get past
+	// those, so the seek continues without the reads that only serve to count messages.
+	unreadable bool
+	result     SeekResult
+	lsn        queend.LSN
 }
 
 // step moves the next partitions, unless the lookup must load first.
@@ -145,14 +145,14 @@ func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend
 	if sum.GroupCreated {
 		return true
 	}
-	if s.damaged {
+	if s.unreadable {
 		lookup = nil
 	}
 	g := p.Queue.Groups[s.req.Group]
 	pos, ready := delivery.PositionOf(lookup, g, p)
 	sum.Skipped += pos.Count(g, p, pos.Next, target)
 	sum.Repeated += p.CountFor(g.Name, target, p.End) - pos.Count(g, p, max(target, pos.Next), p.End)
-	return ready || s.damaged
+	return ready || s.unreadable
 }
 
 // plan adds the registration, if needed, and the cursors that change.

@@ -27,7 +27,7 @@ type SkipRequest struct {
 // Skipped describes the message that was skipped, or would be.
 type Skipped struct {
 	Offset     queend.Offset
-	TxnID      []byte    // nil if the message is damaged on disk
+	TxnID      []byte    // nil if the message is damaged or lost
 	DeadLetter queend.ID // zero: none was filed
 }
 
@@ -37,8 +37,9 @@ const skippedError = "skipped by an operator"
 // Skip moves the cursor past one message, and ends the lease, retry count and delay of the group on
 // that partition. It works on a damaged message too, except that this cannot become a dead letter.
 func (svc *Service) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
-	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader()}
+	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookupUntil(ctx), messages: svc.store.NewLoader()}
 	defer x.lookup.Release()
+	x.messages.Patience = x.lookup.Patience
 	var refused error
 	err := svc.Plan(func() (done bool) {
 		done, refused = x.plan()
@@ -61,10 +62,7 @@ type skipper struct {
 }
 
 func (x *skipper) load() error {
-	if err := x.lookup.Load(); err != nil {
-		return err
-	}
-	err := x.messages.Load()
+	err := store.LoadBoth(x.lookup, x.messages)
 	if x.damaged = store.IsDamage(err); x.damaged {
 		return nil
 	}
@@ -83,7 +81,7 @@ func (x *skipper) plan() (done bool, refused error) {
 		return false, err
 	}
 	pos, ready := delivery.PositionOf(x.lookup, g, p)
-	if !ready {
+	if !ready && !x.damaged { // otherwise the group starts within a damaged run, and the estimate must do
 		return false, nil
 	}
 	head := nextDelivery(g, p, pos.Next)
@@ -123,7 +121,7 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 	case x.req.Offset != nil && *x.req.Offset != head && *x.req.Offset != first:
 		text = fmt.Sprintf("the next message of group %q in partition %q has offset %d, not %d", g.Name, p.Name, head, *x.req.Offset)
 	case x.damaged && x.req.DeadLetter:
-		text = fmt.Sprintf("the message at offset %d is damaged on disk, so it can be skipped only without deadLetter", head)
+		text = fmt.Sprintf("the message at offset %d is damaged or lost, so it can be skipped only without deadLetter", head)
 	default:
 		return nil
 	}

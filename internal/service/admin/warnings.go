@@ -34,6 +34,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(!after.RetentionEnabled && after.CompletedRetentionSeconds > 0, "completedRetentionSeconds has no effect without retentionEnabled")
 	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
 	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
+	warn(after.OffloadAfterSeconds > 0 && svc.Bucket == nil, "offloadAfterSeconds has no effect: no QUEEN_OBJECT_URL is configured, messages stay on the disk")
 	warn(after.DropOldest && !after.Limited(), "overflow has no effect without maxMessages or maxBytes")
 	warn(sent("deadLetterQueue") && !after.DeadLetterQueue && after.DLQAfterMaxRetries,
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
@@ -47,6 +48,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.EncryptionEnabled && !after.EncryptionEnabled, "encryptionEnabled is now off"+remedy)
 		warn(retains(before) && !retains(after), "retention is now off (retentionEnabled, retentionSeconds, completedRetentionSeconds)"+remedy)
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
+		warn(before.OffloadAfterSeconds > 0 && after.OffloadAfterSeconds == 0, "offloadAfterSeconds is now off"+remedy)
 		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)

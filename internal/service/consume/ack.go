@@ -20,15 +20,20 @@ const maxDelayMS = 86400000
 // once they are durable. Items that share a partition and lease settle atomically, and
 // independently of the others (S12). A rejected item has the error in its result.
 //
-// After a *Refusal the deadline has passed, and the write may have happened.
+// After a *Refusal with CodeTimeout the write may have happened.
 func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
 	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
-	settle := a.run
+	a.waitUntil(ctx)
+	a.patience.Hurried = namesSeveralPartitions(items)
+	settle := a.runAroundBucket
 	if len(items) > produce.PartItems {
 		settle = a.runParts
 	}
 	results, lsn, err := settle(state.OrQueueMode(group), items)
+	if err == nil && a.unread == len(items) {
+		err = a.unreadErr
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +60,14 @@ const PartPartitions = 512
 
 // runParts is run for a large batch, some partitions at a time. If a read fails, the earlier parts
 // stay settled.
-func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, lsn queend.LSN, err error) {
+func (a *ackPlan) runParts(group string, items []AckItem) ([]AckResult, queend.LSN, error) {
+	return a.inParts(group, items, PartPartitions, a.runAroundBucket)
+}
+
+// inParts has the items settled in parts with at most a number of partitions.
+func (a *ackPlan) inParts(group string, items []AckItem, partitions int,
+	settle func(string, []AckItem) ([]AckResult, queend.LSN, error),
+) (results []AckResult, lsn queend.LSN, err error) {
 	left := grouping.By(len(items), func(i int) (key ackPartKey) {
 		if items[i].Refused == "" {
 			key.partition, _ = queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
@@ -66,28 +78,32 @@ func (a *ackPlan) runParts(group string, items []AckItem) (results []AckResult, 
 		return key
 	})
 	if len(left.Ends) == 1 {
-		return a.run(group, items)
+		return settle(group, items)
 	}
 	results = make([]AckResult, len(items))
 	var part []AckItem
 	for len(left.Order) > 0 {
-		at, _ := left.Take(PartPartitions, produce.PartItems, func(int32) int { return 1 })
+		at, _ := left.Take(partitions, produce.PartItems, func(int32) int { return 1 })
 		part = slices.Grow(part[:0], len(at))
 		for _, i := range at {
 			part = append(part, items[i])
 		}
 		var got []AckResult
-		if got, lsn, err = a.run(group, part); err != nil {
+		if got, lsn, err = settle(group, part); err != nil {
 			return nil, 0, err
 		}
 		for k, i := range at {
 			results[i] = got[k]
 		}
-		a.counted = true
-		a.lookup.Release()
-		a.messages.Reset()
+		a.forgetReads()
 	}
 	return results, lsn, nil
+}
+
+// forgetReads drops what the plan has read, and what it has yet to read.
+func (a *ackPlan) forgetReads() {
+	a.lookup.Release()
+	a.messages.Reset()
 }
 
 // ackPartKey is the same for items that must be in the same part.
@@ -105,6 +121,7 @@ func (a *ackPlan) try(group string, items []AckItem) (results []AckResult, lsn q
 		return nil, 0
 	}
 	a.count(items, results)
+	a.counted = true
 	return results, a.commit()
 }
 

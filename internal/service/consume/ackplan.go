@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 
@@ -24,8 +25,12 @@ type ackPlan struct {
 	fallback string // error text for dead letters whose items have none (R30)
 	lookup   *store.IDLookup
 	messages *store.MessageLoader
+	patience store.Patience // of both; see waitUntil
 	buffers  *ackBuffers
 	counted  bool // an earlier part has added the request to the totals
+
+	unread    int   // items that were refused because of the bucket; see runAroundBucket
+	unreadErr error // the last of those failures
 
 	rec     *state.Record
 	ready   bool // false if the plan needs a disk read
@@ -59,6 +64,13 @@ func (svc *Service) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
 		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader(),
 		buffers: ackBufferPool.Get().(*ackBuffers),
 	}
+}
+
+// waitUntil lets the plan wait for the bucket until ctx ends. It needs the bucket only for offloaded messages: for the
+// ids of a leased batch that are not cached, for a dead letter, and for a group that starts among them.
+func (a *ackPlan) waitUntil(ctx context.Context) {
+	a.patience.Context = ctx
+	a.lookup.Patience, a.messages.Patience = &a.patience, &a.patience
 }
 
 func (a *ackPlan) release() {
@@ -345,7 +357,7 @@ func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
 		at, found = a.findPending(target, txn, within, lo, hi)
 	}
 	if !found {
-		at, found = a.findOffset(target, txn, since, target.Partition.LocalIDs(), cur.Committed) // never from the bucket
+		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
 	}
 	it.at = at
 	if !found {
@@ -388,6 +400,9 @@ func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi 
 	}
 	if target.batch.covers(since, lo, hi) {
 		return target.batch.find(txn, lo, hi)
+	}
+	if since > 0 { // the ids of the ack window are on this node (OS21), but a cold run may reach into it
+		lo = max(lo, target.Partition.LocalIDs())
 	}
 	m, ready := a.lookup.Find(target.Partition, txn, since, lo, hi)
 	if !ready {

@@ -79,6 +79,7 @@ func (svc *Service) Cycle(ctx context.Context, c *Cycle) (CycleOutcome, error) {
 	}
 	x.acks = svc.newAckPlan(c.Tenant, "")
 	defer x.acks.release()
+	x.acks.waitUntil(ctx)
 	var failed error
 	err := svc.Plan(func() bool {
 		failed = x.attempt()

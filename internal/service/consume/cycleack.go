@@ -123,8 +123,12 @@ func (x *cyclePlan) findMessage(target *ackTarget) (at queend.Offset, found bool
 	if !found {
 		at, found = a.findOffset(target, txn, 0, cur.Committed+1, x.source.End-1)
 	}
+	local := x.source.LocalIDs() // any completed message with the id will do, so the bucket comes last
 	if !found {
-		at, found = a.findOffset(target, txn, 0, 0, cur.Committed)
+		at, found = a.findOffset(target, txn, 0, local, cur.Committed)
+	}
+	if !found {
+		at, found = a.findOffset(target, txn, 0, 0, min(local-1, cur.Committed))
 	}
 	return at, found
 }

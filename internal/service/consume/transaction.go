@@ -49,6 +49,7 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 	}
 	x.ackPlan = svc.newAckPlan(tenant, fallback)
 	defer x.release()
+	x.waitUntil(ctx)
 	if err := x.run(); err != nil {
 		return TxnOutcome{}, err
 	}

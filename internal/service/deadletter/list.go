@@ -61,7 +61,7 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 	}
 	chosen, total := selection.page(q.Limit, q.Offset)
 	page, budget := DeadLetterPage{Total: total}, svc.scanner.NewPageBudget()
-	err = svc.readDeadLetters(chosen, func(d DeadLetter) bool {
+	err = svc.readDeadLetters(ctx, chosen, func(d DeadLetter) bool {
 		if !budget.Fits(len(d.Payload), len(d.Error)+len(d.LastError)+len(d.TxnID)+len(d.Headers)) {
 			return false
 		}
@@ -76,8 +76,8 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 
 // readDeadLetters passes decrypted dead letters to visit until it returns false. It reads a few at
 // a time, and skips those that were removed meanwhile.
-func (svc *Service) readDeadLetters(all []*state.DeadLetter, visit func(DeadLetter) bool) error {
-	return scan.ReadEach(svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
+func (svc *Service) readDeadLetters(ctx context.Context, all []*state.DeadLetter, visit func(DeadLetter) bool) error {
+	return scan.ReadEach(ctx, svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
 		d.Payload, d.Encrypted = svc.Keys.Decrypt(d.Payload)
 		d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
 		return visit(d)

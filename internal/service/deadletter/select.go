@@ -72,7 +72,7 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		if s.Filter.Queue == 0 {
 			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !scope.Allows(dl.Queue.Name) })
 		}
-		some, err := svc.keepByError(some, s.Filter.ErrorContains)
+		some, err := svc.keepByError(ctx, some, s.Filter.ErrorContains)
 		if err != nil {
 			return err
 		}
@@ -103,12 +103,12 @@ func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) boo
 }
 
 // keepByError keeps the dead letters whose error or last error contains the text.
-func (svc *Service) keepByError(some []*state.DeadLetter, text string) ([]*state.DeadLetter, error) {
+func (svc *Service) keepByError(ctx context.Context, some []*state.DeadLetter, text string) ([]*state.DeadLetter, error) {
 	if text == "" {
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
-	err := scan.ReadEach(svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
+	err := scan.ReadEach(ctx, svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
 		if strings.Contains(svc.Keys.DecryptText(d.Error), text) || strings.Contains(svc.Keys.DecryptText(d.LastError), text) {
 			matching[d.ID] = true
 		}

@@ -49,6 +49,7 @@ type BacklogReport struct {
 type Flow struct {
 	Partitions, DeadLetters         int
 	Backlog, StoredBytes            int64
+	OffloadedBytes                  int64 // the part of StoredBytes that is in objects
 	OldestAge                       int64 // the age of the oldest waiting message; set only if Backlog > 0
 	Pushed, Consumed                int64 // messages since the process started
 	PushPerSecond, ConsumePerSecond float64
@@ -60,6 +61,7 @@ func (f *Flow) add(o *Flow) {
 	f.DeadLetters += o.DeadLetters
 	f.Backlog += o.Backlog
 	f.StoredBytes += o.StoredBytes
+	f.OffloadedBytes += o.OffloadedBytes
 	f.Pushed += o.Pushed
 	f.Consumed += o.Consumed
 	f.PushPerSecond += o.PushPerSecond
@@ -173,7 +175,7 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 	if m == nil {
 		return
 	}
-	row.Measured, row.Retained, row.StoredBytes = m.at, m.retained, m.StoredBytes
+	row.Measured, row.Retained, row.StoredBytes, row.OffloadedBytes = m.at, m.retained, m.StoredBytes, m.offloaded
 	if m.version == svc.versionOf(q) {
 		row.Measured = min(now, m.until)
 	}

@@ -20,6 +20,7 @@ const (
 	CausePopMaintenance     Cause = "pop_maintenance"
 	CausePaused             Cause = "paused"
 	CauseDamaged            Cause = "damaged"
+	CauseUnavailable        Cause = "storage_unavailable"
 	CauseMessageFailing     Cause = "message_failing"
 	CauseLeasesExpiring     Cause = "leases_expiring"
 	CauseMessageUnacked     Cause = "message_unacked"
@@ -40,6 +41,7 @@ const (
 	CausePushMaintenance    Cause = "push_maintenance"
 	CauseRemovedUnconsumed  Cause = "removed_unconsumed"
 	CauseImmediateRetries   Cause = "immediate_retries"
+	CauseNoBucket           Cause = "no_bucket"
 	CauseHealthy            Cause = "healthy"
 )
 
@@ -97,6 +99,7 @@ type evidence struct {
 	paused                          bool
 	pauseEnd                        int64
 	popMaintenance, pushMaintenance bool
+	hasBucket                       bool
 	full                            capacity.Reached
 	limits                          heldLimits
 	demand                          delivery.Demand
@@ -130,7 +133,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	if err != nil {
 		return nil, err
 	}
-	e := &evidence{survey: v, queue: g.Queue.Name, group: g.Name, rows: map[*tally]*GroupPartition{}}
+	e := &evidence{survey: v, queue: g.Queue.Name, group: g.Name, hasBucket: svc.Bucket != nil, rows: map[*tally]*GroupPartition{}}
 	for _, t := range []*tally{&v.ready, &v.outranked, &v.damaged, &v.failing, &v.unsettled, &v.retryDelay} {
 		if t.partitions == 0 {
 			continue

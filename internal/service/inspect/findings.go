@@ -24,11 +24,11 @@ const (
 // rules before it have found.
 func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
-		e.popsOff, e.groupPaused, e.damage, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
+		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.processingDelayed, e.windowOpen, e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
-		e.removedUnconsumed, e.immediateRetries, e.healthy,
+		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -104,11 +104,40 @@ func (e *evidence) damage([]Finding) *Finding {
 		return nil
 	}
 	f := e.about(t, CauseDamaged, SeverityProblem)
-	f.Summary = fmt.Sprintf("Partition %q cannot be read from offset %d on, because a file on the broker's disk is damaged. That holds up %s.%s",
-		*f.Partition, *f.Offset, count(t.example.lag, "message"), t.others("is damaged too", "are damaged too"))
-	f.Remedy = "Check the disk. Then stop the broker and run queend verify and queend repair, or restore a backup. " +
-		"To go on without the damaged messages, seek the group past them on this partition."
+	reason, repair := "a file on the broker's disk is damaged",
+		"Check the disk. Then stop the broker and run queend verify and queend repair, or restore a backup."
+	if t.example.lost {
+		reason, repair = "an object with offloaded messages is missing from the bucket or damaged",
+			"Put the object back if the bucket has an earlier version of it; queend bucket status names it."
+	}
+	f.Summary = fmt.Sprintf("Partition %q cannot be read from offset %d on, because %s. That holds up %s.%s",
+		*f.Partition, *f.Offset, reason, count(t.example.lag, "message"), t.others("is damaged too", "are damaged too"))
+	f.Remedy = repair + " To go on without the damaged messages, seek the group past them on this partition."
 	return f
+}
+
+func (e *evidence) bucketUnavailable([]Finding) *Finding {
+	t := &e.unavailable
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, CauseUnavailable, SeverityProblem)
+	f.Summary = fmt.Sprintf("The next messages of partition %q are offloaded, and the bucket is unavailable. That holds up %s.%s",
+		*f.Partition, count(t.example.lag, "message"), t.others("waits for it too", "wait for it too"))
+	f.Remedy = "Check the bucket, the network and the credentials; queend health shows the error. " +
+		"The messages are delivered once the bucket answers again."
+	return f
+}
+
+func (e *evidence) noBucket([]Finding) *Finding {
+	if e.options.OffloadAfterSeconds == 0 || e.hasBucket {
+		return nil
+	}
+	return &Finding{
+		Cause: CauseNoBucket, Severity: SeverityNotice,
+		Summary: "The queue has offloadAfterSeconds, but the broker has no bucket, so its messages stay on the disk.",
+		Remedy:  "Start the broker with QUEEN_OBJECT_URL, or set offloadAfterSeconds to 0.",
+	}
 }
 
 func (e *evidence) messageFailing([]Finding) *Finding {
@@ -412,11 +441,11 @@ func (e *evidence) pushesSpooled([]Finding) *Finding {
 	}
 }
 
-// aboutThePast are the causes whose notices do not explain why a message waits now.
-var aboutThePast = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries}
+// asides are the causes whose notices do not explain why a message waits now.
+var asides = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket}
 
 func (e *evidence) healthy(found []Finding) *Finding {
-	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(aboutThePast, f.Cause) }) {
+	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(asides, f.Cause) }) {
 		return nil
 	}
 	f := &Finding{Cause: CauseHealthy, Severity: SeverityOK, Messages: e.lag, Summary: "Nothing is stuck. ", Remedy: "Nothing needs to be done."}

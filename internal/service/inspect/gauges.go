@@ -52,15 +52,17 @@ type measurement struct {
 	until   int64 // the measurement is valid until this time, when a lease, delay or pause ends
 	visits  int64
 
-	retained int64
-	oldest   int64         // the estimated time of the oldest retained message; only without groups
-	details  []groupDetail // one for each element of Groups
+	retained  int64
+	offloaded int64         // bytes
+	oldest    int64         // the estimated time of the oldest retained message; only without groups
+	details   []groupDetail // one for each element of Groups
 }
 
 // version differs whenever a queue has changed in a way that its gauges may show.
 type version struct {
-	changes uint64
-	popsOff bool
+	changes     uint64
+	popsOff     bool
+	bucketFails bool
 }
 
 // holds reports whether m, which may be nil, still describes a queue. The caller holds the lock.
@@ -69,7 +71,7 @@ func (svc *Service) holds(m *measurement, q *state.Queue, now int64) bool {
 }
 
 func (svc *Service) versionOf(q *state.Queue) version {
-	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance}
+	return version{changes: traffic.Of(q).Changes, popsOff: svc.State.PopMaintenance, bucketFails: svc.Jobs.Failing(engine.JobObjectRead)}
 }
 
 // Gauges returns the gauges of the queues of all tenants, in a time that does not depend on the
@@ -194,6 +196,7 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 	svc.eachPartition(q, func(p *state.Partition) {
 		bytes, _ := scan.RetainedBytes(p)
 		m.StoredBytes += bytes
+		m.offloaded += scan.OffloadedBytes(p)
 		m.retained += p.Retained()
 		if len(groups) == 0 && !p.Empty() {
 			at, _ := p.EstimateTimestamp(p.Start)

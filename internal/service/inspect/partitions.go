@@ -41,7 +41,7 @@ type GroupPartition struct {
 	OldestAge   int64 // the age of the first unconsumed message, if Lag > 0
 	State       PartitionState
 	Until       int64        // when State ends by itself, or 0
-	Head        *HeadMessage // nil if Lag is 0 or the message cannot be read
+	Head        *HeadMessage // nil if Lag is 0 or the message is offloaded or cannot be read
 	Priority    uint8
 	RetryCount  int64
 	Attempts    int64            // deliveries of the outstanding batch
@@ -67,7 +67,7 @@ type headReader struct {
 }
 
 func (h *headReader) read(s *standing) (ready bool) {
-	if s.lag == 0 {
+	if s.lag == 0 || s.head < s.partition.LocalStart() {
 		return true
 	}
 	m, found, ready := h.messages.Get(s.partition, s.head)
@@ -163,7 +163,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 	return rows, nextAfter, svc.AwaitAll(ctx)
 }
 
-// headTime orders rows by age. A head that cannot be read comes first.
+// headTime orders rows by age. A head that is offloaded or cannot be read comes first.
 func (row *GroupPartition) headTime() int64 {
 	switch {
 	case row.Head != nil:

@@ -1,6 +1,8 @@
 package inspect
 
 import (
+	"errors"
+
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/flow"
@@ -25,7 +27,8 @@ const (
 	RateLimited        = PartitionState(flow.Rate)
 	ConcurrencyLimited = PartitionState(flow.Concurrency)
 
-	Ready PartitionState = "ready"
+	Unavailable PartitionState = "storage_unavailable" // its next message is offloaded, and the bucket fails
+	Ready       PartitionState = "ready"
 )
 
 // standing is the position of one group on one partition at one moment. Stored cursors and the
@@ -40,6 +43,7 @@ type standing struct {
 	state     PartitionState
 	until     int64 // when the state ends by itself, or 0
 	damaged   bool  // the head is unreadable; this and failing do not depend on state
+	lost      bool  // the damage is a lost object
 	failing   bool  // a message that is not done has been acked as failed
 	failures  int64 // the failures of that message, or if they are unknown those of the partition
 	move      delivery.Move
@@ -92,7 +96,7 @@ func (s *standing) stuckOnFailure(now int64) bool {
 
 // blocked reports whether something is wrong with the head, so that the messages behind it wait.
 func (s *standing) blocked(now int64) bool {
-	return s.damaged || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
+	return s.damaged || s.state == Unavailable || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
 }
 
 // judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
@@ -105,7 +109,10 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 		if o := &p.Queue.Options; !s.exact && p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > now {
 			sure = svc.readOldest(s, lookup) && sure // the exact timestamp decides whether the head is held back
 		}
-		s.damaged, s.move = delivery.Of(g).Damaged[p.ID] != nil, delivery.Of(g).Moves[p.ID]
+		if err := delivery.Of(g).Damaged[p.ID]; err != nil && !errors.Is(err, store.ErrUnavailable) {
+			s.damaged, s.lost = true, store.IsBucketFailure(err)
+		}
+		s.move = delivery.Of(g).Moves[p.ID]
 		if s.inflight().Retry > 0 && pos.Redelivers() {
 			s.failing, s.failures = true, s.inflight().Retry
 			if f := svc.delivery.LastFailure(p, g); f != nil {
@@ -118,8 +125,19 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 		s.state, s.until = Leased, s.cursor.Inflight.LeaseUntil
 	}
 	s.applyLimits(g, now)
+	if s.state == Ready && svc.store.Unavailable(p, nextRead(s, g)) {
+		s.state = Unavailable
+	}
 	s.applyPriorities(g, now)
 	return sure
+}
+
+// nextRead returns the message that a pop would read first. A conflating group gets only the newest.
+func nextRead(s *standing, g *state.Group) queend.Offset {
+	if g.Conflation {
+		return s.partition.End - 1
+	}
+	return s.head
 }
 
 // pendingState returns the state of a partition with a backlog, disregarding a lease.

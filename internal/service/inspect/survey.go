@@ -17,17 +17,18 @@ type survey struct {
 	reads     int   // partitions that were read from disk
 
 	// The partitions in each condition. The comment says which of them is the example.
-	backlog    tally // the largest lag
-	ready      tally // the head that has waited longest for a worker
-	outranked  tally // the same, among the ready ones that have been passed over for a minute
-	leased     tally // the lease under which the cursor has been still for longest
-	retryDelay tally // the delay that ends first; the same for delayed and window
-	delayed    tally
-	window     tally
-	damaged    tally // the largest lag
-	failing    tally // a blocked one with the most failures
-	unsettled  tally // the most deliveries
-	passed     tally // the most messages from before the group's start; this tally counts those messages
+	backlog     tally // the largest lag
+	ready       tally // the head that has waited longest for a worker
+	outranked   tally // the same, among the ready ones that have been passed over for a minute
+	leased      tally // the lease under which the cursor has been still for longest
+	retryDelay  tally // the delay that ends first; the same for delayed and window
+	delayed     tally
+	window      tally
+	damaged     tally // the largest lag
+	unavailable tally // the largest lag
+	failing     tally // a blocked one with the most failures
+	unsettled   tally // the most deliveries
+	passed      tally // the most messages from before the group's start; this tally counts those messages
 
 	pausedKeys, rateLimited, concurrencyLimited heldTally
 	readyShares                                 float64 // the sum of flow.Outlook.Share over the ready partitions
@@ -141,6 +142,8 @@ func (v *survey) add(s *standing, now int64) {
 	switch {
 	case s.damaged:
 		v.damaged.add(s, s.lag, s.lag)
+	case s.state == Unavailable:
+		v.unavailable.add(s, s.lag, s.lag)
 	case s.unsettled():
 		v.unsettled.add(s, s.lag, s.unfailed())
 	case s.stuckOnFailure(now):

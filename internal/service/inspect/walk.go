@@ -47,9 +47,10 @@ func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, vis
 
 // examine passes the exact standing of a group on a partition to visit, under the lock, unless the
 // partition has been deleted. If heads is not nil, it has the head message by then. If the
-// disk turns out to be damaged, visit gets a standing that says so.
+// disk turns out to be damaged, visit gets a standing that says so. It reads no object, so the position
+// and the age of an offloaded head are estimates (OS27).
 func (svc *Service) examine(g *state.Group, p *state.Partition, heads *headReader, visit func(s *standing, now int64)) error {
-	lookup := svc.store.NewLookup()
+	lookup := svc.store.NewLocalLookup()
 	defer lookup.Release()
 	var s standing
 	damaged := false

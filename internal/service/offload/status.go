@@ -19,6 +19,7 @@ type Status struct {
 	ObjectBytes   int64       // of all objects, with what is unused and what waits to be deleted
 	Files         int         // objects from a backup file that are still in the data directory
 	Adopted       []queend.ID // the earlier timelines that have objects of this broker
+	Error         string      // why reading, offloading or deleting objects has failed last
 	store.ObjectReads
 
 	// Only a broker that plans knows the following.
@@ -29,6 +30,7 @@ type Status struct {
 // Status waits for neither the log nor the bucket.
 func (svc *Service) Status() Status {
 	s := Status{ObjectReads: svc.store.ObjectReads(), Files: len(svc.store.Files.ObjectFiles())}
+	s.Error = svc.Jobs.FirstError(engine.JobObjectRead, engine.JobOffload, engine.JobObjectCleanup)
 	svc.Locked(func() {
 		t := &svc.State.Objects
 		s.Objects, s.Runs, s.ColdBytes, s.ObjectBytes = t.Len(), t.Runs, t.LiveBytes, t.Bytes

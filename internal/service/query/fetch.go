@@ -77,7 +77,8 @@ type pendingFetch struct {
 
 // Fetch reads messages by offset, delayed ones included. It waits up to MaxWaitMS until the
 // entries together have MinBytes of payload, MaxBytes is reached or one fails. The response ends at
-// Config.PopMaxBytes of payload, after at least one message.
+// Config.PopMaxBytes of payload, after at least one message. An entry also ends where the bucket fails,
+// and the request fails if that is at its first message.
 func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 	x := &pendingFetch{svc: svc, req: &r}
 	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
@@ -85,7 +86,7 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 	for {
 		var waits bool
 		svc.Locked(func() { waits = x.prepare() })
-		if err := x.read(); err != nil {
+		if err := x.read(ctx); err != nil {
 			return nil, err
 		}
 		if x.bytes >= max(r.MinBytes, 1) || x.full || x.failed || !waits {
@@ -154,7 +155,7 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 }
 
 // read reads and releases the views, without the lock.
-func (x *pendingFetch) read() error {
+func (x *pendingFetch) read(ctx context.Context) error {
 	defer func() {
 		for _, v := range x.views {
 			if v != nil {
@@ -163,14 +164,14 @@ func (x *pendingFetch) read() error {
 		}
 	}()
 	left, other := x.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
-	most := cmp.Or(max(x.req.MaxBytes, 0), math.MaxInt64)
+	most, patience := cmp.Or(max(x.req.MaxBytes, 0), math.MaxInt64), &store.Patience{Context: ctx}
 	for i, v := range x.views {
 		if v == nil || left <= 0 || other <= 0 || x.bytes >= most {
 			continue
 		}
 		room := most - x.bytes
 		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left, room)
-		v.OtherBudget = other
+		v.OtherBudget, v.Patience = other, patience
 		msgs, err := v.Read(want)
 		other = v.OtherBudget
 		if err != nil {

@@ -76,7 +76,7 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 		return nil, err
 	}
 	budget := svc.scanner.NewPageBudget()
-	err := scan.ReadEach(svc.scanner, w.page, w.detail, func(m Message) bool {
+	err := scan.ReadEach(ctx, svc.scanner, w.page, w.detail, func(m Message) bool {
 		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
 		if !budget.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
 			return false
@@ -212,8 +212,9 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if err != nil {
 		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
 	}
-	lookup, messages := svc.store.NewLookup(), svc.store.NewLoader()
+	lookup, messages := svc.store.NewLookupUntil(ctx), svc.store.NewLoader()
 	defer lookup.Release()
+	messages.Patience = lookup.Patience
 	var d *MessageDetail
 	if err := svc.Plan(func() (ready bool) {
 		d, ready = svc.findMessage(lookup, messages, tenant, id, txn, off)

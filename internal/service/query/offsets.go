@@ -34,7 +34,7 @@ type FoundOffset struct {
 // FetchOffsets finds offsets by time (docs/rules/rules.md, S11).
 func (svc *Service) FetchOffsets(ctx context.Context, tenant queend.ID, entries []OffsetEntry) ([]FoundOffset, error) {
 	out := make([]FoundOffset, len(entries))
-	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) bool {
 		ready := true
 		for i := range entries {
 			var ok bool

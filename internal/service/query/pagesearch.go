@@ -192,7 +192,7 @@ func (s *pageSearch) run(ctx context.Context) error {
 			return engine.ErrReadDeadline
 		}
 		work := 0
-		err := s.svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		err := s.svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) bool {
 			for ; work < scan.StepCursors && !s.done(); work += scan.StepCursors / scan.Step {
 				work += len(s.heads[0].partition.Queue.Groups)
 				if !s.step(lookup) {

@@ -18,7 +18,8 @@ type QueueRow struct {
 	Priority        int64
 	Partitions      int
 	RetainedBytes   int64
-	Segments        int // runs in segment files
+	OffloadedBytes  int64 // the part of RetainedBytes that is in objects
+	Segments        int   // runs in segment files and objects
 	Counts          MessageCounts
 	// Partitions that some group could claim now, and those that some group has a lease on.
 	PartitionsReady, PartitionsLeased int
@@ -69,6 +70,7 @@ func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*sto
 		bytes, runs := scan.RetainedBytes(p)
 		row.Partitions++
 		row.RetainedBytes += bytes
+		row.OffloadedBytes += scan.OffloadedBytes(p)
 		row.Segments += runs
 		row.Counts.Add(v.MessageCounts)
 		if v.claimable {

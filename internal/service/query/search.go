@@ -134,7 +134,7 @@ func (s *search) byTime(ctx context.Context, queues []*state.Queue, start *posit
 		if err := m.run(ctx); err != nil || len(m.page) == 0 {
 			return err
 		}
-		n, err := s.examine(m.page)
+		n, err := s.examine(ctx, m.page)
 		if err != nil {
 			return err
 		}
@@ -153,13 +153,13 @@ type indexed[T any] struct {
 
 // examine adds the messages that match to the page. It returns how many of refs it has dealt with,
 // which is at least one, and all unless the search must stop.
-func (s *search) examine(refs []messageRef) (n int, err error) {
-	matches, n, err := s.matchContent(refs)
+func (s *search) examine(ctx context.Context, refs []messageRef) (n int, err error) {
+	matches, n, err := s.matchContent(ctx, refs)
 	if err != nil {
 		return 0, err
 	}
 	svc := s.merge.svc
-	err = scan.ReadEach(svc.scanner, matches, func(lookup *store.IDLookup, messages *store.MessageLoader, i int) (indexed[Message], bool, bool) {
+	err = scan.ReadEach(ctx, svc.scanner, matches, func(lookup *store.IDLookup, messages *store.MessageLoader, i int) (indexed[Message], bool, bool) {
 		m, found, ready := s.merge.detail(lookup, messages, refs[i])
 		return indexed[Message]{i, m}, found && (s.Status == "" || m.Status == s.Status), ready
 	}, func(got indexed[Message]) bool {
@@ -176,13 +176,13 @@ func (s *search) examine(refs []messageRef) (n int, err error) {
 
 // matchContent returns the indexes of the messages whose time, headers and payload match, among the
 // first n of refs.
-func (s *search) matchContent(refs []messageRef) (matches []int, n int, err error) {
+func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches []int, n int, err error) {
 	all := make([]int, len(refs))
 	for i := range all {
 		all[i] = i
 	}
 	svc, n := s.merge.svc, len(refs)
-	err = scan.ReadEach(svc.scanner, all, func(_ *store.IDLookup, messages *store.MessageLoader, i int) (got indexed[segment.Message], found, ready bool) {
+	err = scan.ReadEach(ctx, svc.scanner, all, func(_ *store.IDLookup, messages *store.MessageLoader, i int) (got indexed[segment.Message], found, ready bool) {
 		if refs[i].partition.Ordinal < 0 {
 			return got, false, true
 		}

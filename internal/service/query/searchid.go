@@ -27,7 +27,7 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 	}
 	defer s.sortPage()
 	var failed error
-	err = scan.ReadEach(s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, p *state.Partition) (idHit, bool, bool) {
+	err = scan.ReadEach(ctx, s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, p *state.Partition) (idHit, bool, bool) {
 		from := p.Start
 		if start != nil && start.partition == p.ID {
 			from = start.off
@@ -92,10 +92,10 @@ func (s *search) followHits(ctx context.Context, hit idHit) error {
 			return nil
 		}
 		s.at = position{partition: p.ID, off: hit.off + 1}
-		if _, err := s.examine([]messageRef{hit.messageRef}); err != nil || s.stopped() {
+		if _, err := s.examine(ctx, []messageRef{hit.messageRef}); err != nil || s.stopped() {
 			return err
 		}
-		err := s.merge.svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+		err := s.merge.svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
 			hit, ready = s.findID(lookup, p, s.at.off)
 			return ready
 		})

@@ -3,6 +3,8 @@
 // Listings release the state lock between partitions, and respond only once the state they show is
 // durable. A function that returns ready == false must be called again after its store.IDLookup
 // has loaded from disk. Timestamps are in microseconds.
+//
+// Only the requests for messages and for their offsets read the bucket. The others estimate (OS27).
 package query
 
 import (

@@ -16,6 +16,7 @@ type Health struct {
 	// Damaged lists the file, position and reason of damage found since startup. All other data is
 	// still served.
 	Damaged []string
+	Lost    []string // names the first objects with offloaded messages that were found missing or damaged (OS25)
 	// Undecryptable counts reads of data that no key decrypts. EncryptionError explains them.
 	EncryptionError string
 	Undecryptable   uint64
@@ -25,7 +26,8 @@ type Health struct {
 
 // Degraded reports whether the broker serves requests but needs an operator.
 func (h *Health) Degraded() bool {
-	return h.EncryptionError != "" || h.Held || slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
+	return h.EncryptionError != "" || h.Held || len(h.Lost) > 0 ||
+		slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
 }
 
 // Health does not wait for the log.
@@ -33,7 +35,7 @@ func (svc *Service) Health() Health {
 	full, percent := svc.DiskFull()
 	h := Health{
 		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Jobs.Statuses(),
-		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(),
+		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.ObjectReads().Lost,
 	}
 	svc.Locked(func() { h.Held = svc.State.Held() })
 	if h.Undecryptable = svc.Keys.Undecryptable.Load(); h.Undecryptable > 0 {

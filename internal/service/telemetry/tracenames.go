@@ -146,7 +146,7 @@ func (svc *Service) ScanTracesByName(ctx context.Context, tenant queend.ID, name
 	if err != nil {
 		return 0, err
 	}
-	return total, svc.readTraces(engine.ScopeOf(ctx), p, at, visit)
+	return total, svc.readTraces(ctx, p, at, visit)
 }
 
 // tracesNamed returns the offsets for ScanTracesByName.

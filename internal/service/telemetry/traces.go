@@ -201,7 +201,7 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 			return err
 		}
 		from, to := max(page.Offset-seen, 0), min(scan.PageEnd(page)-seen, len(s.found))
-		if err := svc.readTraces(engine.ScopeOf(ctx), p, s.found[min(from, to):to], visit); err != nil {
+		if err := svc.readTraces(ctx, p, s.found[min(from, to):to], visit); err != nil {
 			return err
 		}
 	}
@@ -236,10 +236,11 @@ func (s *traceSearch) step(lookup *store.IDLookup) (ready bool) {
 }
 
 // readTraces visits the traces at the offsets, except those that retention has removed and those
-// outside the scope.
-func (svc *Service) readTraces(scope queend.Scope, p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
+// outside the scope of ctx.
+func (svc *Service) readTraces(ctx context.Context, p *state.Partition, at []queend.Offset, visit func(*Trace) error) error {
 	var stopped error
-	err := scan.ReadEach(svc.scanner, at, func(_ *store.IDLookup, messages *store.MessageLoader, off queend.Offset) (segment.Message, bool, bool) {
+	scope := engine.ScopeOf(ctx)
+	err := scan.ReadEach(ctx, svc.scanner, at, func(_ *store.IDLookup, messages *store.MessageLoader, off queend.Offset) (segment.Message, bool, bool) {
 		return messages.Get(p, off)
 	}, func(m segment.Message) bool {
 		if tr, err := svc.traceOf(&m); err != nil {

@@ -17,8 +17,9 @@ var errNoBucket = errors.New("this broker has no continuous backup; QUEEN_OBJECT
 func BucketStatusCommand(c *console.Console) *cli.Command {
 	r := New(c, "bucket status", "", "show how far the continuous backup reaches",
 		`Shows the moment up to which the bucket can restore a running broker, the newest
-base, the last gap, and why uploads fail if they do. Exits with 1 if they fail or
-have stopped, and with 6 if the broker has no bucket.`)
+base, the last gap, what is offloaded, and why uploads fail if they do. Exits
+with 1 if work on the bucket fails or has stopped, or if an object is lost, and
+with 6 if the broker has no bucket.`)
 	return r.Action(0, 0, func() int {
 		s, err := Read(r, r.BucketStatus)
 		switch {
@@ -26,13 +27,14 @@ have stopped, and with 6 if the broker has no bucket.`)
 			return r.Failed(err)
 		case !s.Enabled:
 			r.Note("%v", errNoBucket)
+			r.explainOffload(s.Offload)
 			return exit.Empty
 		case r.JSON:
 			r.PrintJSON(s)
 		default:
 			r.printBucket(&s)
 		}
-		if s.Forked || s.Error != "" {
+		if o := s.Offload; s.Forked || s.Error != "" || o != nil && (o.Error != "" || o.LostObjects > 0) {
 			return exit.Failure
 		}
 		return exit.OK
@@ -62,9 +64,41 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	if s.GapAt != "" {
 		t.Row("last gap", console.Yellow.Cell(s.GapAt))
 	}
+	if o := s.Offload; o != nil {
+		t.Row("offloaded", console.FormatBytes(o.ColdBytes))
+		t.Row("objects", fmt.Sprintf("%d (%s)", o.Objects, console.FormatBytes(o.ObjectBytes)))
+		t.Row("due", console.FormatBytes(o.EligibleBytes))
+		t.Row("lost objects", console.Highlight(console.Red, int64(o.LostObjects)))
+	}
 	t.Flush()
 	if s.Error != "" {
 		r.Explain("%s", s.Error)
+	}
+	r.explainOffload(s.Offload)
+}
+
+// explainOffload says what an operator must know or do about the objects. o may be nil.
+func (r *Remote) explainOffload(o *client.OffloadStatus) {
+	if o == nil {
+		return
+	}
+	if o.Error != "" {
+		r.Explain("offloading: %s", o.Error)
+	}
+	for _, lost := range o.Lost {
+		r.Explain("%s", lost)
+	}
+	if o.Files > 0 {
+		r.Explain("objects from a backup file that are still in the data directory, until a bucket has them: %d", o.Files)
+	}
+	for _, timeline := range o.Adopted {
+		r.Explain("the folder %s/ has offloaded messages of this broker; do not delete it", timeline)
+	}
+	for _, folder := range o.Marks {
+		r.Explain("another broker uses objects of this one; once it is gone for good, delete the folder %s", folder)
+	}
+	if o.KeptBytes > 0 {
+		r.Explain("%s of objects are kept only for other brokers", console.FormatBytes(o.KeptBytes))
 	}
 }
 

@@ -39,6 +39,7 @@ var partitionStates = console.Columns{
 	{"concurrency_limited", "its key or the group has as many leases as it may"},
 	{"paused", "the group is paused"},
 	{"damaged", "its next message cannot be read from the disk"},
+	{"storage_unavailable", "its next message is offloaded, and the bucket fails"},
 	{"idle", "the group has completed all its messages"},
 }
 
@@ -90,7 +91,7 @@ func (r *Remote) showGroupQueues() int {
 
 func groupPartitionCells(p *client.GroupPartition) []any {
 	colour := map[string]console.Style{
-		"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red,
+		"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red, "storage_unavailable": console.Red,
 	}
 	state := console.Yellow.Cell(p.State)
 	if s, known := colour[p.State]; known {

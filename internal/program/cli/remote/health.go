@@ -65,7 +65,7 @@ stays 0 as long as its own disk is fit and a write through it could commit.`)
 			if reply["held"] == true {
 				cmd.Note("retention and timers are held after a restore, until queend maintenance -release")
 			}
-			for _, member := range []string{"encryptionError", "failing", "damaged"} {
+			for _, member := range []string{"encryptionError", "failing", "damaged", "lost"} {
 				if text, err := console.JSONLine(reply[member]); err == nil && reply[member] != nil {
 					cmd.Note("%s: %s", member, text)
 				}

@@ -54,7 +54,7 @@ func queueShowCommand(c *console.Console) *cli.Command {
 				rows = append(rows, groupJSON(g))
 			}
 			r.PrintJSON(map[string]any{
-				"queue": q.Name, "createdAt": q.CreatedAt, "messages": q.Totals.Total, "pending": q.Totals.Pending, "processing": q.Totals.Processing,
+				"queue": q.Name, "offloadedBytes": q.OffloadedBytes, "createdAt": q.CreatedAt, "messages": q.Totals.Total, "pending": q.Totals.Pending, "processing": q.Totals.Processing,
 				"deadLetters": q.Totals.DeadLetter, "retainedBytes": q.RetainedBytes, "options": q.Options, "groups": rows,
 				"removedUnconsumed": r.lossesOf(q.Name),
 			})
@@ -73,6 +73,9 @@ func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 	t.Row("queue", console.Bold.Cell(q.Name))
 	t.Row("created", q.CreatedAt)
 	t.Row("messages", fmt.Sprintf("%d (%s)", q.Totals.Total, console.FormatBytes(q.RetainedBytes)))
+	if q.OffloadedBytes > 0 {
+		t.Row("offloaded", console.FormatBytes(q.OffloadedBytes))
+	}
 	t.Row("pending", console.Highlight(console.Yellow, q.Totals.Pending))
 	t.Row("processing", q.Totals.Processing)
 	t.Row("dead letters", console.Highlight(console.Red, q.Totals.DeadLetter))

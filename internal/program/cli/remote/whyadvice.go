@@ -37,6 +37,8 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 			a.skipAt(f, "To give up on the first damaged message"),
 			a.onGroup("To give up on all messages that wait in that partition", "seek", "-partition", f.Partition, "-to", "end"),
 		}
+	case "storage_unavailable":
+		return []suggestion{{"To see the error of the bucket", a.r.commandLine("health", nil)}}
 	case "message_failing":
 		return []suggestion{a.skip(f)}
 	case "message_unacked":
@@ -66,7 +68,7 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 			{"To double its room", a.r.commandLine("queue configure", nil, args...)},
 			{"To find the slowest group", a.r.commandLine("groups", []string{"-queue", a.Queue})},
 		}
-	case "removed_unconsumed":
+	case "removed_unconsumed", "no_bucket":
 		return []suggestion{a.r.showOptions(a.Queue)}
 	case "immediate_retries":
 		return []suggestion{

@@ -24,6 +24,7 @@ const STATUSES = {
   rate_limited: ['At its rate', 'quiet', 'The rate of the key or of the group has no token left.'],
   concurrency_limited: ['At its concurrency', 'quiet', 'The key or the group has as many leases as it may.'],
   damaged: ['Damaged', 'problem', 'The next message cannot be read from disk.'],
+  storage_unavailable: ['Bucket unavailable', 'problem', 'The next message is offloaded, and the bucket fails.'],
 
   pending: ['Waiting', 'quiet', 'It has not been processed yet.'],
   processing: ['Leased', 'busy', 'A worker is processing it.'],

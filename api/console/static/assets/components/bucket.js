@@ -1,9 +1,9 @@
-// The continuous backup, which only an admin of the whole broker may read, and the hold after a restore.
+// The continuous backup and offloading, which only an admin of the whole broker may read, and the hold after a restore.
 
 import { beginTimeline, releaseHold } from '../actions/bucket.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { bytes, dateTime, duration } from '../lib/format.js';
+import { bytes, dateTime, duration, plural } from '../lib/format.js';
 import { ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 import { banner, button, card, code, facts, when } from './page.js';
@@ -34,17 +34,30 @@ const warnings = ({ forked, error, lagSeconds, gapAt }) => [
 /** @param {Page} page */
 export const bucketNotices = (page) => ownsBroker() && bucketSource(page).extra(warnings);
 
+/**
+ * Failing jobs and lost objects are among the problems of /health.
+ * @param {Bucket} bucket
+ */
+const offloadNotes = ({ offload }) => offload && [
+  offload.files && [`The data directory has ${plural(offload.files, 'object')} from a backup file, until a bucket has them.`],
+  ...(offload.adopted ?? []).map((timeline) => ['The folder ', code(`${timeline}/`), ' has offloaded messages of this broker. Do not delete it.']),
+  ...(offload.marks ?? []).map((folder) => ['Another broker uses objects of this one. Once it is gone for good, delete the folder ', code(folder), '.']),
+  offload.keptBytes && [`${bytes(offload.keptBytes)} of objects are kept only for other brokers.`],
+].map((text) => Array.isArray(text) && h('p', { class: 'note' }, text));
+
 /** @param {Page} page */
 export const bucketCard = (page) => card('Continuous backup', null, bucketSource(page).view((bucket) => {
-  const { enabled, url = '', timeline, reaches, baseAt, baseBytes = 0 } = bucket;
-  if (!enabled) return h('p', { class: 'note' }, 'Off. The setting ', code('QUEEN_OBJECT_URL'), ' turns it on.');
+  const { enabled, url = '', timeline, reaches, baseAt, baseBytes = 0, offload } = bucket;
+  if (!enabled) return [h('p', { class: 'note' }, 'Off. The setting ', code('QUEEN_OBJECT_URL'), ' turns it on.'), offloadNotes(bucket)];
   const unreached = bucket.error || bucket.forked ? 'Unknown.' : 'Waiting for a base.';
   return [warnings(bucket), facts([
     ['Reaches', reaches ? h('time', { datetime: reaches }, dateTime(reaches)) : unreached],
     ['Newest base', baseAt && h('span', {}, when(baseAt), `, ${bytes(baseBytes)}`)],
     ['Bucket', code(url)],
     ['Timeline', timeline && code(timeline)],
-  ])];
+    ['Offloaded', offload && `${bytes(offload.coldBytes)}, and ${bytes(offload.eligibleBytes)} are due`],
+    ['Objects', offload && `${plural(offload.objects, 'object')}, ${bytes(offload.objectBytes)}`],
+  ]), offloadNotes(bucket)];
 }));
 
 /** @param {{held?: boolean}} health */

@@ -71,6 +71,7 @@ function fixes(at, finding) {
     case 'rate_limited':
     case 'concurrency_limited':
       return waiting;
+    case 'no_bucket':
     case 'removed_unconsumed':
     case 'immediate_retries':
     case 'leases_expiring':

@@ -17,7 +17,7 @@ import { holderOf } from './groupworkers.js';
 
 const STATES = [
   'ready', 'leased', 'retry_delay', 'delayed', 'window', 'key_paused', 'rate_limited', 'concurrency_limited', 'paused',
-  'damaged', 'idle',
+  'damaged', 'storage_unavailable', 'idle',
 ];
 
 /**
@@ -55,8 +55,8 @@ const partitionTable = (at, partitions) => table('Partitions', partitions, [
   may('work') && {
     title: actionsTitle(),
     style: 'actions',
-    cell: ({ partition, lag, head }) => [
-      lag > 0 && button('Skip', () => skipMessage(at, partition, head?.offset), 'small'),
+    cell: ({ partition, lag, state, nextOffset }) => [
+      lag > 0 && state !== 'storage_unavailable' && button('Skip', () => skipMessage(at, partition, nextOffset), 'small'),
       button('Rewind', () => seekGroup(at, { partition }), 'small'),
     ],
   },

@@ -32,7 +32,7 @@ export const loadHealth = (signal) => get('/health', {}, signal).catch((error) =
 const hasBucketWarning = (operation, raft) => operation.startsWith('backup_') && ownsBroker() && raft?.role !== 'follower';
 
 /** @param {Health} health */
-export const healthProblems = ({ status, disk, failing = [], damaged = [], encryptionError, held, reason, raft }) => [
+export const healthProblems = ({ status, disk, failing = [], damaged = [], lost = [], encryptionError, held, reason, raft }) => [
   reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
   raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId}${raftAddr ? ` at ${raftAddr}` : ''}: ${sentence(problem)}`, clusterLink())),
   raft?.problems && raft.spare === 0 && banner('notice', 'The cluster stops if one more voter fails. Restart no member.'),
@@ -40,6 +40,7 @@ export const healthProblems = ({ status, disk, failing = [], damaged = [], encry
   disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
   failing.filter(({ operation }) => !hasBucketWarning(operation, raft)).map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
+  lost.length > 0 && banner('problem', `${sentence(lost[0])}${lost.length > 1 ? ' “queend bucket status” lists more.' : ''}`),
   encryptionError && banner('problem', `Some payloads cannot be decrypted: ${encryptionError}`),
   holdBanner({ held }),
 ];

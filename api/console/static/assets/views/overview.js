@@ -53,7 +53,7 @@ export function overviewView(page) {
       all.totals.queues === 0 ? h('div', { class: 'welcome' }, welcome()) : figures([...trafficFigures(all.totals), {
         label: 'Broker',
         value: health ? link(href(['system']), healthBadge(health)) : NONE,
-        note: `${bytes(all.totals.storedBytes)} stored${health?.disk ? `, disk ${Math.round(health.disk.usedPct)} %` : ''}`,
+        note: `${bytes(all.totals.storedBytes)} stored${all.totals.offloadedBytes ? `, ${bytes(all.totals.offloadedBytes)} offloaded` : ''}${health?.disk ? `, disk ${Math.round(health.disk.usedPct)} %` : ''}`,
       }]),
     ]),
     trafficCard(page),

@@ -61,6 +61,10 @@ function timersLink(page, queue) {
   return source.extra(({ queues }) => queues.filter((q) => q.queue === queue).map(({ timers }) => link(timersHref(queue), plural(timers, 'timer'))));
 }
 
+/** @param {Backlog['queues'][number]} q */
+const storedNote = ({ partitions, offloadedBytes }) =>
+  `in ${plural(partitions, 'partition')}${offloadedBytes ? `, ${bytes(offloadedBytes)} offloaded` : ''}`;
+
 /**
  * @param {Page} page
  * @param {string} queue
@@ -68,7 +72,7 @@ function timersLink(page, queue) {
  */
 const summary = (page, queue, source) => [
   source.view(({ queues: [q] }) => (q.measuredAt === null ? loading() : [
-    figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: `in ${plural(q.partitions, 'partition')}` }]),
+    figures([...trafficFigures(q, queue), { label: 'Stored', value: bytes(q.storedBytes), note: storedNote(q) }]),
     card('Consumer groups', null, q.groups.length > 0 ? groupTable(q) : empty('Nobody has consumed this queue yet', 'A group appears here with its first pop.')),
     q.removedUnconsumed.length > 0 && card('Removed before they were consumed', null, lossTable(q)),
   ])),
