@@ -24,6 +24,11 @@ func TestABackupIsCompleteAndRecordsItsPointInTime(t *testing.T) {
 	}
 }
 
+func TestABackupRefusesAnUnclearLocalOnly(t *testing.T) {
+	h := served(t)
+	is(t, h.ask(400, "POST", "/internal/backup?localOnly=maybe", ""), "code", "bad_request")
+}
+
 func TestABackupThatWouldMissTheSpoolIsRefused(t *testing.T) {
 	h := served(t)
 	h.ask(200, "POST", "/api/v1/system/maintenance", `{"enabled":true}`)

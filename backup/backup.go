@@ -6,9 +6,12 @@
 //	...        the files, by their names in the data directory
 //	MANIFEST   JSON: name, size and SHA-256 of each
 //
-// A backup without a MANIFEST is incomplete. Segment files never change, so a client
-// that resumes an interrupted download can keep those it already has. The broker then
-// omits them from the stream and marks them as kept in the MANIFEST.
+// A backup without a MANIFEST is incomplete. In its place may be FAILED, a JSON string
+// with the reason.
+//
+// Segment files never change, so a client that resumes an interrupted download can keep
+// those it already has. The broker then omits them from the stream and marks them as
+// kept in the MANIFEST.
 package backup
 
 import (
@@ -27,7 +30,10 @@ import (
 const (
 	headName     = "BACKUP"
 	manifestName = "MANIFEST"
+	failureName  = "FAILED"
 	format       = 1
+
+	maxFailureBytes = 64 << 10
 )
 
 // Point is the position in the log that a backup covers: every record up to and
@@ -38,6 +44,9 @@ type Point struct {
 
 	// Bytes is the size of all files, so that a reader can check its disk first. It is 0 if unknown.
 	Bytes int64 `json:"bytes,omitempty"`
+	// ObjectsLeftOut counts the objects with offloaded messages that the backup only refers to. A restored
+	// broker needs their bucket.
+	ObjectsLeftOut int `json:"objectsLeftOut,omitempty"`
 }
 
 // ErrDamaged is wrapped by the errors about a truncated or corrupted backup.
@@ -118,6 +127,15 @@ func (w *Writer) Close() error {
 	return w.tar.Close()
 }
 
+// Fail ends the backup in place of Close, and tells its reader why. That is possible only
+// between two files.
+func (w *Writer) Fail(reason error) error {
+	if err := w.json(failureName, reason.Error()); err != nil {
+		return err
+	}
+	return w.tar.Close()
+}
+
 // Sink receives the contents of a backup from ReadTo.
 type Sink struct {
 	Begin func(Point) error // called first; may be nil
@@ -155,6 +173,9 @@ func ReadTo(r io.Reader, to Sink) (Point, error) {
 		if h.Name == manifestName {
 			return p, checkManifest(t, got, to.Kept)
 		}
+		if h.Name == failureName {
+			return p, readFailure(t)
+		}
 		if h.Typeflag != tar.TypeReg || !filepath.IsLocal(filepath.FromSlash(h.Name)) {
 			return p, fmt.Errorf("%w: it has %q, which is no file of a data directory", ErrDamaged, h.Name)
 		}
@@ -185,6 +206,14 @@ func readHead(t *tar.Reader) (Point, error) {
 		return b.Point, fmt.Errorf("backup format %d, this program knows %d", b.Format, format)
 	}
 	return b.Point, nil
+}
+
+func readFailure(r io.Reader) error {
+	var reason string
+	if err := json.NewDecoder(io.LimitReader(r, maxFailureBytes)).Decode(&reason); err != nil {
+		return fmt.Errorf("%w: %s: %w", ErrDamaged, failureName, err)
+	}
+	return fmt.Errorf("%w: the broker could not complete it: %s", ErrDamaged, reason)
 }
 
 func checkManifest(r io.Reader, got []file, kept func(name string, size int64, sha256 string) error) error {

@@ -51,6 +51,17 @@ func TestABackupIsReadAsItWasWritten(t *testing.T) {
 	}
 }
 
+func TestAFailedBackupGivesItsReasonAndIsNotWhole(t *testing.T) {
+	var out bytes.Buffer
+	w, err := NewWriter(&out, Point{})
+	if err := errors.Join(err, w.Add("one", 1, strings.NewReader("1")), w.Fail(errors.New("the bucket is down"))); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := read(out.Bytes()); !errors.Is(err, ErrDamaged) || !strings.HasSuffix(err.Error(), ": the bucket is down") {
+		t.Fatal(err)
+	}
+}
+
 func TestADamagedOrShortBackupIsRefused(t *testing.T) {
 	data, _ := written(t)
 	for _, at := range []int{2*512 + 600, len(data) - 2000} {

@@ -12,7 +12,9 @@ import (
 
 // Keepable reports whether a file is immutable, so that it can be reused when a backup
 // is resumed.
-func Keepable(name string) bool { return strings.HasPrefix(name, "segments/") }
+func Keepable(name string) bool {
+	return strings.HasPrefix(name, "segments/") || strings.HasPrefix(name, "cold/")
+}
 
 // Part is a complete file inside an interrupted backup.
 type Part struct {

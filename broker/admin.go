@@ -127,5 +127,12 @@ func (b *Broker) SetPopMaintenance(ctx context.Context, on bool) (MaintenanceSta
 	return b.admin.SetPopMaintenance(ctx, on)
 }
 
-// Backup passes a consistent copy of the running broker's files to a sink.
-func (b *Broker) Backup(ctx context.Context, to BackupSink) error { return b.store.Backup(ctx, to) }
+// Backup passes a consistent copy of the running broker's files to a sink, with the messages that are offloaded.
+func (b *Broker) Backup(ctx context.Context, to BackupSink) error {
+	return b.store.Backup(ctx, to, false)
+}
+
+// BackupLocal is Backup without the messages that are only in the bucket, which a restored broker then needs.
+func (b *Broker) BackupLocal(ctx context.Context, to BackupSink) error {
+	return b.store.Backup(ctx, to, true)
+}

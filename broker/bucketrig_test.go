@@ -146,7 +146,12 @@ func (r *bucketRig) restores(m moment) *bucketRig {
 	assert.Equal(r, res.Digest, m.digest)
 	assert.Assert(r, res.Time.Equal(m.time))
 	restored := r.startOn(dir)
-	assert.DeepEqual(r, restorable(restored.inventory()), m.inventory)
+	got, want := restorable(restored.inventory()), slices.Clone(m.inventory)
+	if res.Objects.Count > 0 { // the restore has begun a timeline
+		ofTimeline := func(line string) bool { return strings.Contains(line, `"\x00backup"`) }
+		got, want = slices.DeleteFunc(got, ofTimeline), slices.DeleteFunc(want, ofTimeline)
+	}
+	assert.DeepEqual(r, got, want)
 	return restored
 }
 

@@ -1,6 +1,10 @@
 package broker
 
-import "queend/internal/service/fsck"
+import (
+	"context"
+
+	"queend/internal/service/fsck"
+)
 
 // Results of the tools for a data directory that is not in use.
 type (
@@ -10,7 +14,8 @@ type (
 	Damage = fsck.Damage
 )
 
-// Verify reads every byte of a data directory and reports what is damaged. It changes nothing.
+// Verify reads every byte of a data directory and reports what is damaged. It changes nothing, and reads no
+// bucket.
 func Verify(dir string, report func(Damage)) error { return fsck.Verify(dir, report) }
 
 // RepairDir plans how a damaged directory can start again, and does it if write is set.
@@ -19,7 +24,8 @@ func RepairDir(dir string, write bool) (*Repair, error) { return fsck.RepairDir(
 // Dump passes the contents of one file of a data directory to visit.
 func Dump(path string, visit func(Item) error) error { return fsck.Dump(path, visit) }
 
-// BackupDir verifies a data directory, and passes its files to a sink if none is damaged.
+// BackupDir verifies a data directory, and passes its files to a sink if none is damaged. It refuses a directory
+// with messages that are only in a bucket; Broker.Backup includes those.
 func BackupDir(dir string, to BackupSink, report func(Damage)) error {
-	return fsck.BackupDir(dir, to, report)
+	return fsck.BackupDir(context.Background(), dir, fsck.Offloaded{}, to, report)
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -22,10 +23,10 @@ type BackupRequest struct {
 var errHave = errors.New("have must be an array of strings, in an object")
 
 var _ = Routes.Add("POST /internal/backup", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(takeBackup),
-	httpx.Audit{Action: "backup"})
+	httpx.Params("localOnly:boolean"), httpx.Audit{Action: "backup"})
 
 // takeBackup streams a full backup in the format of package backup. A refusal is sent before the first byte.
-// If the backup fails later, the response ends without its manifest and its final chunk.
+// If the backup fails later, the response ends without its manifest and its final chunk, and if possible with the reason.
 func takeBackup(r *httpx.Request) {
 	if err := r.CheckNoTenant(); err != nil {
 		r.Refuse(err, "backup")
@@ -43,6 +44,14 @@ func takeBackup(r *httpx.Request) {
 			return
 		}
 	}
+	take := r.Broker.Backup
+	if r.Query.Flag("localOnly", false) {
+		take = r.Broker.BackupLocal
+	}
+	if err := r.Query.Err(); err != nil {
+		r.Refuse(err, "backup")
+		return
+	}
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	out, in := io.Pipe()
@@ -51,11 +60,12 @@ func takeBackup(r *httpx.Request) {
 		s.have[name] = backup.Keepable(name)
 	}
 	failed := make(chan error, 1)
-	b := r.Broker
 	go func() {
-		err := b.Backup(ctx, s)
+		err := take(ctx, s)
 		if err == nil {
 			err = s.w.Close()
+		} else if s.w != nil {
+			err = errors.Join(err, s.w.Fail(err))
 		}
 		failed <- err
 		_ = in.CloseWithError(err) // a nil err ends the body normally
@@ -79,7 +89,7 @@ type backupSink struct {
 
 func (s *backupSink) Begin(m broker.Moment) (err error) {
 	close(s.begun)
-	s.w, err = backup.NewWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes})
+	s.w, err = backup.NewWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 	return err
 }
 
@@ -98,8 +108,6 @@ type backupBody struct {
 }
 
 func (b *backupBody) Read(p []byte) (int, error) {
-	if err := b.conn.SetWriteDeadline(time.Now().Add(transport.WriteTimeout)); err != nil {
-		return 0, err
-	}
-	return b.PipeReader.Read(p)
+	n, err := b.PipeReader.Read(p) // this may wait long for the bucket
+	return n, cmp.Or(b.conn.SetWriteDeadline(time.Now().Add(transport.WriteTimeout)), err)
 }

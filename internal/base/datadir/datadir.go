@@ -2,6 +2,7 @@
 // A data directory contains:
 //
 //	LOCK  FORMAT  OWNER  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
+//	cold/<n>.seg  cache/
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
 // FORMAT has the version of the whole layout. The directory of a cluster member has a layout of its

@@ -90,7 +90,7 @@ func (d Dir) Install() (string, error) {
 }
 
 // SingleNodeParts are the directories in which a single node keeps its data.
-var SingleNodeParts = []string{"wal", "checkpoints", "segments", "dedup"}
+var SingleNodeParts = []string{"wal", "checkpoints", "segments", "dedup", "cold", "cache"}
 
 // RemoveReplaced deletes what the replica in the directory current has replaced: older replicas, and
 // the files of the single node that the member was made from.

@@ -9,7 +9,20 @@ import (
 )
 
 // ObjectKey returns the key of an object with offloaded messages.
-func (t Timeline) ObjectKey(name queend.ID) string { return t.key("cold/" + name.String()) }
+func (t Timeline) ObjectKey(name queend.ID) string { return t.key(objectFolder + name.String()) }
+
+const objectFolder = "cold/"
+
+// Objects returns the sizes of those objects by their names.
+func (t Timeline) Objects(ctx context.Context) (map[queend.ID]int64, error) {
+	sizes := map[queend.ID]int64{}
+	return sizes, t.Store.List(ctx, t.key(objectFolder), "", func(e objstore.Entry) error {
+		if name, err := queend.ParseID(e.Name); err == nil {
+			sizes[name] = e.Size
+		}
+		return nil
+	})
+}
 
 // Mark says that a broker uses the objects that this timeline had up to a number, in whichever folder they are. Others
 // must then not delete those (OS31). All of it is in the key, so that a listing is enough to read it.
@@ -28,7 +41,14 @@ const (
 
 // PutMark stores a mark, which may exist already.
 func (t Timeline) PutMark(ctx context.Context, m Mark) error {
-	return t.Store.Put(ctx, t.MarksFolder()+padded(uint64(m.Through))+"-"+m.User.String(), []byte(markText))
+	return t.Store.Put(ctx, t.markKey(m), []byte(markText))
+}
+
+// RemoveMark deletes a mark if it exists.
+func (t Timeline) RemoveMark(ctx context.Context, m Mark) error { return t.remove(ctx, t.markKey(m)) }
+
+func (t Timeline) markKey(m Mark) string {
+	return t.MarksFolder() + padded(uint64(m.Through)) + "-" + m.User.String()
 }
 
 // Marks returns the marks. One whose user is unreadable has none, and so is nobody's own.

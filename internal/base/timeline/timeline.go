@@ -127,6 +127,19 @@ func (t Timeline) Claim(ctx context.Context, o Owner) error {
 	return nil
 }
 
+// Unclaim undoes Claim, if that has succeeded.
+func (t Timeline) Unclaim(ctx context.Context) error { return t.remove(ctx, t.key(ownerName)) }
+
+// remove deletes an object, and needs no right to do so if that does not exist.
+func (t Timeline) remove(ctx context.Context, key string) error {
+	if _, err := t.Store.GetRange(ctx, key, 0, 1); errors.Is(err, objstore.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return t.Store.Delete(ctx, key)
+}
+
 // Owner returns what Claim has stored.
 func (t Timeline) Owner(ctx context.Context) (o Owner, err error) {
 	err = t.read(ctx, ownerName, ownerBytes, func(data []byte) error { return unseal(data, &o) })

@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
+	"queend/internal/core/state"
 	"queend/log"
 )
 
@@ -42,23 +43,29 @@ type liveBackup struct {
 	pinned []queend.FileID
 	log    string // the directory with the copy of the log
 	isBase bool   // see Store.Base
+
+	isFile, localOnly bool               // see Store.Backup
+	objects           []state.ObjectInfo // those that a file gets from the bucket
 }
 
-// Backup passes the files of a running broker, as of one record, to a sink. After an error that
-// follows the sink's Begin, the backup is incomplete.
-func (s *Store) Backup(ctx context.Context, to BackupSink) error {
+// Backup passes the files of a running broker, as of one record, to a sink. Unless localOnly is set, they
+// include the objects in the bucket. ctx bounds only the time until the sink's Begin. After an error that
+// follows that call, the backup is incomplete.
+func (s *Store) Backup(ctx context.Context, to BackupSink, localOnly bool) error {
 	if !s.backingUp.TryLock() {
 		return errBackupBusy
 	}
 	defer s.backingUp.Unlock()
-	return s.newBackup(backupDir).run(ctx, to, false)
+	l := s.newBackup(backupDir)
+	l.isFile, l.localOnly = true, localOnly
+	return l.run(ctx, to)
 }
 
-// Snapshot is Backup for another member of the cluster. That can also take over the spool, which
-// members keep in the state. It runs beside other snapshots and a backup, so that a slow receiver
-// holds up nobody else.
+// Snapshot is Backup for another member of the cluster. That shares the objects, and can also take over
+// the spool, which members keep in the state. It runs beside other snapshots and a backup, so that a slow
+// receiver holds up nobody else.
 func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
-	return s.newBackup(backupDir).run(ctx, to, true)
+	return s.newBackup(backupDir).run(ctx, to)
 }
 
 // Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
@@ -67,7 +74,7 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 func (s *Store) Base(ctx context.Context, to BackupSink) error {
 	l := s.newBackup(baseDir)
 	l.isBase = true
-	return l.run(ctx, to, true)
+	return l.run(ctx, to)
 }
 
 func (s *Store) newBackup(logDir string) *liveBackup {
@@ -77,22 +84,31 @@ func (s *Store) newBackup(logDir string) *liveBackup {
 	return &liveBackup{store: s, log: filepath.Join(s.dir.Path, logDir)}
 }
 
-func (l *liveBackup) run(ctx context.Context, to BackupSink, withSpool bool) error {
+func (l *liveBackup) run(ctx context.Context, to BackupSink) error {
 	defer l.release()
-	if err := l.prepare(ctx, withSpool); err != nil {
+	if err := l.prepare(ctx); err != nil {
 		return err
 	}
 	if err := l.measure(); err != nil {
 		return err
 	}
+	s := l.store
+	if l.objects = l.moment.CountObjects(l.objects, l.localOnly); len(l.objects) > 0 {
+		if err := s.checkObjects(ctx, l.objects); err != nil {
+			return AdviseLocalOnly(err)
+		}
+	}
 	if err := to.Begin(l.moment); err != nil {
 		return err
 	}
-	return l.send(to)
+	if err := l.send(to); err != nil {
+		return err
+	}
+	return AddObjects(l.objects, func(o *state.ObjectInfo) ([]byte, error) { return s.ReadObject(s.objects.ctx, o) }, to)
 }
 
 // prepare writes a checkpoint and secures every file that the backup needs.
-func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
+func (l *liveBackup) prepare(ctx context.Context) error {
 	s := l.store
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
@@ -127,8 +143,11 @@ func (l *liveBackup) prepare(ctx context.Context, withSpool bool) error {
 				l.moment.SegmentBytes += o.Bytes
 			}
 		}
+		if l.isFile {
+			l.objects = s.ObjectsInBucket()
+		}
 	})
-	if spooled && !withSpool {
+	if spooled && l.isFile {
 		return errBackupSpool
 	}
 	if err := s.AwaitSynced(lsn); err != nil {

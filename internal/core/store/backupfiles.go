@@ -20,6 +20,8 @@ type Moment struct {
 
 	Bytes        int64 // of all files
 	SegmentBytes int64 // of the segment files among them
+
+	ObjectsLeftOut int // with offloaded messages, which a restored broker needs the bucket for
 }
 
 // BackupSink receives a backup: first its Moment, then its files, named by their slash-separated

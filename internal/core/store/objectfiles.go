@@ -70,7 +70,7 @@ func (s *Store) AnyInBucket() *state.Object {
 func (s *Store) ReadObjectFile(o *state.ObjectInfo) ([]byte, error) {
 	data, err := os.ReadFile(s.dir.ObjectFile(o.Number))
 	if err == nil {
-		err = readAsSegment(bytes.NewReader(data), o, (*segment.Reader).Verify)
+		err = ReadAsObject(bytes.NewReader(data), int64(len(data)), o, (*segment.Reader).Verify)
 	}
 	return data, s.Files.noted(o.Number, err)
 }

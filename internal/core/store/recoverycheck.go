@@ -94,7 +94,9 @@ func (r *Recovery) CheckFiles() error {
 		return fmt.Errorf("quarantine: %w", err)
 	}
 	for n := range kept {
-		r.highestFile = max(r.highestFile, queend.FileID(n))
+		if id := queend.FileID(n); !state.IsObject(id) {
+			r.highestFile = max(r.highestFile, id)
+		}
 	}
 	return nil
 }

@@ -72,6 +72,14 @@ func OpenBucket(env Environment, bucketURL string) (objstore.Store, error) {
 	return where.open(env)
 }
 
+// OwnBucket is OpenBucket for QUEEN_OBJECT_URL, which must be set.
+func OwnBucket(env Environment) (objstore.Store, error) {
+	if env.Get("QUEEN_OBJECT_URL") == "" {
+		return nil, errors.New("QUEEN_OBJECT_URL is not set")
+	}
+	return OpenBucket(env, env.Get("QUEEN_OBJECT_URL"))
+}
+
 // location is a directory, or else a prefix in a bucket.
 type location struct{ dir, bucket, prefix string }
 

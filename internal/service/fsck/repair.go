@@ -114,18 +114,19 @@ func (r *Repair) planFormat() error {
 // restorePoint is a candidate state: a prefix of a checkpoint chain, plus the readable log after
 // it.
 type restorePoint struct {
-	chain      *checkpoint.Chain // nil: the log alone
-	recovered  *store.Recovery
-	after      queend.LSN // the chain's LSN
-	last       queend.LSN // the last record replayed
-	highest    queend.LSN // the highest record known to have existed
-	stranded   int64      // records after a gap in the log, which can be read but not replayed
-	logBytes   int64      // the size of the replayed records
-	report     log.Report
-	lost       []partitionLoss
-	lostTimers []state.Timer
-	record     []byte // the record that drops the damaged runs and lostTimers; nil if there are none
-	missing    []queend.FileID
+	chain       *checkpoint.Chain // nil: the log alone
+	recovered   *store.Recovery
+	after       queend.LSN // the chain's LSN
+	last        queend.LSN // the last record replayed
+	highest     queend.LSN // the highest record known to have existed
+	stranded    int64      // records after a gap in the log, which can be read but not replayed
+	logBytes    int64      // the size of the replayed records
+	report      log.Report
+	lost        []partitionLoss
+	lostTimers  []state.Timer
+	record      []byte // the record that drops the damaged runs and lostTimers; nil if there are none
+	missing     []queend.FileID
+	objectFiles []queend.FileID // those in cold/ that are damaged or missing
 }
 
 // plan chooses the newest consistent restore point.
@@ -145,6 +146,7 @@ func (r *Repair) plan(found checkpoint.Found) error {
 			r.planCheckpoints(found, t)
 			r.planSegments(t)
 			r.planLog(t)
+			r.planObjectFiles(t)
 			return nil
 		}
 		if !errors.Is(err, datadir.ErrDamaged) {

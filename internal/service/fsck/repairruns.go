@@ -22,37 +22,41 @@ import (
 type partitionLoss struct {
 	partition   *state.Partition
 	start       queend.Offset // the first retained offset before the repair
-	below       queend.Offset
-	bad         []damagedRun
-	gone        []index.Run // all runs that are dropped
+	below       queend.Offset // the end of the damaged runs
+	end         queend.Offset // of those that are the only copy of their messages; 0 if there are none
+	bad         []damagedRun  // the latter
+	gone        []index.Run   // all runs that are dropped
 	deadLetters int
 }
 
 // findLost verifies the state's segment files, then builds and applies the record that drops the
 // damaged runs, and the timers that are left without a body.
 func (t *restorePoint) findLost() error {
-	byPartition := map[queend.PartitionID]*partitionLoss{}
+	all, err := t.lostInObjectFiles()
+	if err != nil {
+		return err
+	}
 	for _, id := range t.recovered.State.Catalog.IDs() {
 		bad, err := t.damagedIn(id)
 		if err != nil {
 			return err
 		}
-		for _, run := range bad {
-			l := byPartition[run.partition.ID]
-			if l == nil {
-				l = &partitionLoss{partition: run.partition, start: run.partition.Start}
-				byPartition[run.partition.ID] = l
-			}
-			l.bad = append(l.bad, run)
-			l.below = max(l.below, run.run.Last+1)
+		all = append(all, bad...)
+	}
+	byPartition := map[queend.PartitionID]*partitionLoss{}
+	for _, run := range all {
+		l := byPartition[run.partition.ID]
+		if l == nil {
+			l = &partitionLoss{partition: run.partition, start: run.partition.Start}
+			byPartition[run.partition.ID] = l
+		}
+		if l.below = max(l.below, run.run.Last+1); !run.isSpare() {
+			l.bad, l.end = append(l.bad, run), max(l.end, run.run.Last+1)
 		}
 	}
 	rec := state.NewRecord(t.recovered.State.LastTimestamp + 1)
 	for _, n := range slices.Sorted(maps.Keys(byPartition)) {
 		l := byPartition[n]
-		if l.below <= l.partition.LocalStart() {
-			l.start = max(l.start, l.below) // objects have whatever is retained of them
-		}
 		l.gone = slices.Clone(l.partition.Runs()[:l.partition.Runs().At(l.below)])
 		l.addEvents(rec)
 		t.lost = append(t.lost, *l)
@@ -89,8 +93,8 @@ func (t *restorePoint) damagedIn(id queend.FileID) ([]damagedRun, error) {
 }
 
 func (l *partitionLoss) addEvents(rec *state.Record) {
-	if l.below > l.partition.LocalStart() {
-		rec.Add(&state.LogStart{Partition: l.partition.ID, Start: l.below})
+	if l.end > l.start {
+		rec.Add(&state.LogStart{Partition: l.partition.ID, Start: l.end})
 	}
 	rec.Add(&state.IDsGone{Partition: l.partition.ID, Below: l.below})
 	if l.partition != l.partition.Queue.DeadLetterPartition {
@@ -104,17 +108,20 @@ func (l *partitionLoss) addEvents(rec *state.Record) {
 	}
 }
 
-// text describes the loss, or returns "" if retention had already removed the messages, or if they
+// text describes the loss, or returns "" if the messages had been removed or offloaded, or if they
 // are the bodies of timers, which are listed one by one.
 func (l *partitionLoss) text() string {
 	where := fmt.Sprintf("queue %q, partition %q", l.partition.Queue.Name, l.partition.Name)
 	if l.partition == l.partition.Queue.DeadLetterPartition {
 		return fmt.Sprintf("queue %q: %d dead letters", l.partition.Queue.Name, l.deadLetters)
 	}
-	if l.below <= l.start || l.partition.Queue.Name == state.TimersQueue {
+	if l.end <= l.start || l.partition.Queue.Name == state.TimersQueue {
 		return ""
 	}
-	text := fmt.Sprintf("%s: messages %d to %d", where, l.start, l.below-1)
+	text := fmt.Sprintf("%s: messages %d to %d", where, l.start, l.end-1)
+	if i := slices.IndexFunc(l.bad, func(r damagedRun) bool { return state.IsObject(r.run.File) }); i >= 0 {
+		text += fmt.Sprintf(", unless you copy %s from the backup file instead", filepath.ToSlash(new(datadir.Dir).ObjectFile(l.bad[i].run.File)))
+	}
 	first := l.bad[0].run.First
 	for _, r := range l.bad {
 		first = min(first, r.run.First)

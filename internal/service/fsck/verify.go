@@ -3,6 +3,7 @@
 package fsck
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"queend/internal/base/checkpoint"
 	"queend/internal/base/datadir"
 	"queend/internal/base/member"
+	"queend/internal/base/objstore"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/log"
@@ -32,12 +34,39 @@ type Damage struct {
 // Verify reads every byte of a directory that is not in use, checks that its files are consistent,
 // and reports all damage. It changes nothing. An error means that the check itself failed.
 func Verify(dir string, report func(Damage)) error {
+	_, err := VerifyWith(context.Background(), dir, nil, report)
+	return err
+}
+
+// Objects counts objects with offloaded messages that are only in the bucket.
+type Objects struct{ Read, Lost, Unread int }
+
+// VerifyWith is Verify that also reads those objects, unless the bucket is nil or the state cannot be rebuilt. The File of
+// their damage is a key in the bucket.
+func VerifyWith(ctx context.Context, dir string, bucket objstore.Store, report func(Damage)) (n Objects, err error) {
 	unlock, err := datadir.LockForReading(dir)
 	if err != nil {
-		return err
+		return n, err
 	}
 	defer unlock()
 	v := &verifier{dir: &datadir.Dir{Path: dir}, report: report}
+	if err := v.directory(dir); err != nil || bucket == nil || v.replayErr != nil {
+		return Objects{Unread: len(v.inBucket)}, err
+	}
+	for i := range v.inBucket {
+		data, err := v.download(ctx, bucket, &v.inBucket[i])
+		if err != nil {
+			return n, err
+		}
+		if n.Read++; data == nil {
+			n.Lost++
+		}
+	}
+	return n, nil
+}
+
+// directory checks the directory of a single node or of a member.
+func (v *verifier) directory(dir string) error {
 	kind, err := kindOf(dir)
 	switch {
 	case err != nil:
@@ -55,7 +84,7 @@ func Verify(dir string, report func(Damage)) error {
 
 // all checks everything in the directory of a single node but FORMAT.
 func (v *verifier) all() error {
-	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.spool} {
+	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.objectFiles, v.spool} {
 		if err := part(); err != nil {
 			return err
 		}
@@ -73,6 +102,9 @@ type verifier struct {
 	proven    queend.LSN // the last record that the checkpoints prove to be durable
 	last      queend.LSN // the last record that was replayed
 	replayErr error
+
+	objects  *objectCheck
+	inBucket []state.ObjectInfo // the objects that have runs and no file
 }
 
 func (v *verifier) reportFile(path string, err error) {

@@ -57,6 +57,9 @@ func (v *verifier) segment(id queend.FileID) error {
 	v.report(found)
 	for _, r := range bad {
 		text := fmt.Sprintf("%s cannot be read: %v", r.name(), r.why)
+		if r.isSpare() && r.run.Last >= r.partition.Start {
+			text = "the offloaded messages are not affected, but the local copy of " + text
+		}
 		v.report(Damage{File: path, Offset: errorOffset(r.why), Text: text})
 	}
 	v.timersIn(path, bad)
@@ -64,6 +67,16 @@ func (v *verifier) segment(id queend.FileID) error {
 }
 
 func readSegment(path string, fn func(*segment.Reader) error) error {
+	return readFile(path, func(f *os.File, size int64) error {
+		r, err := segment.NewReader(f, size)
+		if err != nil {
+			return err
+		}
+		return fn(r)
+	})
+}
+
+func readFile(path string, fn func(f *os.File, size int64) error) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -73,11 +86,7 @@ func readSegment(path string, fn func(*segment.Reader) error) error {
 	if err != nil {
 		return err
 	}
-	r, err := segment.NewReader(f, st.Size())
-	if err != nil {
-		return err
-	}
-	return fn(r)
+	return fn(f, st.Size())
 }
 
 // damagedRun is a run of a partition that cannot be read.
@@ -85,6 +94,11 @@ type damagedRun struct {
 	partition *state.Partition
 	run       index.Run
 	why       error
+}
+
+// isSpare reports whether the run is in a segment file, and all of its messages are removed or offloaded.
+func (r *damagedRun) isSpare() bool {
+	return !state.IsObject(r.run.File) && r.run.Last < r.partition.LocalStart()
 }
 
 func (r *damagedRun) name() string {

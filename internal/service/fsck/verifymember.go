@@ -84,7 +84,7 @@ func (m *memberVerifier) replica() error {
 	if err := m.reportDamage(filepath.Join(m.dir.Path, "FORMAT"), datadir.CheckFormat(m.dir.Path)); err != nil {
 		return err
 	}
-	for _, part := range []func() error{m.checkpoints, m.journal, m.replay, m.segments} {
+	for _, part := range []func() error{m.checkpoints, m.journal, m.replay, m.segments, m.objectFiles} {
 		if err := part(); err != nil {
 			return err
 		}

@@ -215,7 +215,9 @@ func (u *upload) send(name string, size int64, r io.Reader) (parts []timeline.Pa
 	return parts, nil
 }
 
-func isSegment(name string) bool { return strings.HasPrefix(name, "segments/") }
+func isSegment(name string) bool {
+	return strings.HasPrefix(name, "segments/") || strings.HasPrefix(name, "cold/")
+}
 
 func verifySegment(file io.ReaderAt, size int64) error {
 	r, err := segment.NewReader(file, size)

@@ -2,6 +2,7 @@ package move
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 
 	"queend/backup"
 	"queend/broker"
+	"queend/internal/base/objstore"
 	"queend/internal/base/platform"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
@@ -22,23 +24,25 @@ import (
 	"queend/internal/program/cli/remote"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
+	"queend/internal/service/fsck"
 )
 
 // backupSink writes the files that it receives into a backup and shows the progress.
 type backupSink struct {
-	c        *console.Console
-	path     string // of the new file
-	out      io.Writer
-	w        *backup.Writer
-	point    backup.Point
-	files    int
-	kept     int // files that an earlier attempt had fetched
-	bytes    int64
-	progress *console.Progress
+	c         *console.Console
+	path      string // of the new file
+	localOnly bool
+	out       io.Writer
+	w         *backup.Writer
+	point     backup.Point
+	files     int
+	kept      int // files that an earlier attempt had fetched
+	bytes     int64
+	progress  *console.Progress
 }
 
 func (s *backupSink) Begin(m broker.Moment) error {
-	return s.begin(backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes})
+	return s.begin(backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 }
 
 func (s *backupSink) begin(p backup.Point) (err error) {
@@ -64,14 +68,18 @@ log record in it. The source is a data directory that is not in use, which is
 verified first, or the URL of a running broker. If a download is interrupted,
 the segment files received are kept in OUT.part and the same command resumes it.
 Exits with 3 and makes no backup if there is damage, and with 4 if the directory
-is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
+is in use. It writes nothing if the backup does not fit on the disk of OUT.
+
+The backup includes offloaded messages. Those of a directory are read from the
+bucket of QUEEN_OBJECT_URL.`)
 	var token string
-	var asJSON bool
+	var asJSON, localOnly bool
+	cmd.BoolFlag(&localOnly, "local-only", "leave out the offloaded messages; the restored broker needs their bucket")
 	cmd.StringFlag(&token, "token", remote.TokenUsage)
 	cmd.BoolFlag(&asJSON, "json", "print one JSON object")
 	cmd.SpaceFlag()
 	return cmd.Action(2, 2, func() int {
-		s := &backupSink{c: c, path: cmd.Arg(1), progress: c.Progress()}
+		s := &backupSink{c: c, path: cmd.Arg(1), localOnly: localOnly, progress: c.Progress()}
 		var err error
 		if strings.Contains(cmd.Arg(0), "://") {
 			if token, err = remote.Token(c, token); err != nil {
@@ -85,6 +93,7 @@ is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
 		if err != nil {
 			return c.Fail("backup", err)
 		}
+		noteLeftOut(cmd, s.point)
 		if asJSON {
 			console.PrintJSON(c.Stdout,
 				map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
@@ -102,7 +111,9 @@ is in use. It writes nothing if the backup does not fit on the disk of OUT.`)
 // fromDirectory backs up a data directory that is not in use.
 func (s *backupSink) fromDirectory(c *console.Console, dir string, out io.Writer) error {
 	s.out = out
-	if err := broker.BackupDir(dir, s, func(d broker.Damage) { offline.PrintDamage(c.Stderr, d) }); err != nil {
+	bucket := func() (objstore.Store, error) { return config.OwnBucket(config.NewEnvironment(c.Environ)) }
+	report := func(d broker.Damage) { offline.PrintDamage(c.Stderr, d) }
+	if err := fsck.BackupDir(context.Background(), dir, fsck.Offloaded{Bucket: bucket, LocalOnly: s.localOnly}, s, report); err != nil {
 		return err
 	}
 	return s.w.Close()
@@ -126,6 +137,14 @@ func (s *backupSink) fromBroker(c *console.Console, url, path, token string) err
 		return errors.Join(have.close(), os.Remove(path+partSuffix))
 	}
 	return errors.Join(err, have.close())
+}
+
+// noteLeftOut says that a backup is not complete by itself.
+func noteLeftOut(cmd *command.Command, p backup.Point) {
+	if p.ObjectsLeftOut > 0 {
+		cmd.Note("the backup leaves out %s with offloaded messages, so a broker that is restored from it needs the same QUEEN_OBJECT_URL",
+			console.Count(p.ObjectsLeftOut, "object"))
+	}
 }
 
 // pointText describes the point in the log that a backup covers.

@@ -110,7 +110,11 @@ func (s *backupSink) fetch(c *console.Console, url, token string, have *parts, o
 	request := struct {
 		Have []string `json:"have"`
 	}{slices.AppendSeq([]string{}, maps.Keys(have.byName))}
-	return source.Stream(context.Background(), "/internal/backup", request, func(body io.Reader) error {
+	path := "/internal/backup"
+	if s.localOnly {
+		path += "?localOnly=true"
+	}
+	return source.Stream(context.Background(), path, request, func(body io.Reader) error {
 		_, err := backup.ReadTo(body, backup.Sink{
 			Begin: s.begin,
 			File:  s.Add,

@@ -3,15 +3,19 @@
 package offline
 
 import (
+	"context"
 	"fmt"
 	"io"
 
 	"github.com/urfave/cli/v3"
 
 	"queend/broker"
+	"queend/internal/base/objstore"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
+	"queend/internal/program/config"
 	"queend/internal/program/exit"
+	"queend/internal/service/fsck"
 )
 
 // DamageJSON is a broker.Damage as -json prints it.
@@ -34,12 +38,23 @@ func VerifyCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "verify", "DIR", "check a data directory for damage",
 		`Reads every file of a data directory and reports all damage. Changes nothing.
 The directory may be that of a single node or of a cluster's member.
-Exits with 3 if there is damage, and with 4 if the directory is in use.`)
-	var asJSON bool
+Exits with 3 if there is damage, and with 4 if the directory is in use.
+
+With -cold it also reads all offloaded messages from the bucket of QUEEN_OBJECT_URL.
+A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
+	var cold, asJSON bool
+	cmd.BoolFlag(&cold, "cold", "also read the offloaded messages from the bucket")
 	cmd.BoolFlag(&asJSON, "json", "print one JSON object per line")
 	return cmd.Action(1, 1, func() int {
+		var bucket objstore.Store
+		if cold {
+			var err error
+			if bucket, err = config.OwnBucket(config.NewEnvironment(c.Environ)); err != nil {
+				return cmd.UsageError(err)
+			}
+		}
 		damages, moot := 0, 0
-		err := broker.Verify(cmd.Arg(0), func(d broker.Damage) {
+		objects, err := fsck.VerifyWith(context.Background(), cmd.Arg(0), bucket, func(d broker.Damage) {
 			if d.Moot {
 				moot++
 			} else {
@@ -54,8 +69,11 @@ Exits with 3 if there is damage, and with 4 if the directory is in use.`)
 		if err != nil {
 			return c.Fail("verify", err)
 		}
-		if !asJSON {
-			printVerdict(c.Stdout, damages, moot)
+		if asJSON {
+			printObjects(c.Stderr, objects)
+		} else {
+			printObjects(c.Stdout, objects)
+			printVerdict(c.Stdout, damages, moot, objects.Lost > 0)
 		}
 		if damages > 0 {
 			return exit.Damaged
@@ -81,7 +99,16 @@ func PrintDamage(w io.Writer, d broker.Damage) {
 	}
 }
 
-func printVerdict(w io.Writer, damages, moot int) {
+func printObjects(w io.Writer, n fsck.Objects) {
+	if n.Unread > 0 {
+		fmt.Fprintf(w, "not read: %s with offloaded messages in the bucket; -cold reads them if the log is whole\n", console.Count(n.Unread, "object"))
+	}
+	if n.Read > 0 {
+		fmt.Fprintf(w, "read: %s with offloaded messages in the bucket, %d lost\n", console.Count(n.Read, "object"), n.Lost)
+	}
+}
+
+func printVerdict(w io.Writer, damages, moot int, inBucket bool) {
 	if moot > 0 {
 		fmt.Fprintf(w, "%s: a start copes with that, nothing that was answered is lost\n", console.Count(moot, "note"))
 	}
@@ -89,5 +116,9 @@ func printVerdict(w io.Writer, damages, moot int) {
 		fmt.Fprintln(w, "no damage")
 		return
 	}
-	fmt.Fprintf(w, "%s; queend repair says what can be done\n", console.Count(damages, "damaged place"))
+	advice := "queend repair says what can be done"
+	if inBucket {
+		advice = "put the lost objects back or purge their messages, and use queend repair for damage in the directory"
+	}
+	fmt.Fprintf(w, "%s; %s\n", console.Count(damages, "damaged place"), advice)
 }
