@@ -27,6 +27,9 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, base *tim
 		res.LSN, res.Digest, err = rebuild.Digest(ctx)
 	}
 	if err == nil {
+		err = r.ownObjects(ctx, rebuild)
+	}
+	if err == nil {
 		if pending, _ := rebuild.State.SpoolPartitions(); pending != nil {
 			res.Spooled = int64(pending.Retained())
 		}
@@ -35,9 +38,15 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, base *tim
 		err = rebuild.Apply(hold.Encoder.Buf)
 	}
 	if err != nil {
-		return Result{}, errors.Join(err, rebuild.Abandon())
+		err = errors.Join(err, rebuild.Abandon())
+	} else {
+		err = rebuild.Finish()
 	}
-	return res, rebuild.Finish()
+	if err != nil {
+		return Result{}, errors.Join(err, r.objects.Discard(ctx, r.Bucket))
+	}
+	res.Objects = r.objects
+	return res, nil
 }
 
 // reached returns the time of the last record that has been applied.

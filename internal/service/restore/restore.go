@@ -1,7 +1,8 @@
-// Package restore makes the data directory of a single node from a continuous backup (OS14). It only reads the bucket.
+// Package restore makes the data directory of a single node from a continuous backup (OS14).
 //
 // [Survey] tells which moments the bucket offers, and [Choose] which timeline is meant. [Run] downloads the newest
-// base before the moment (download.go), and applies the log that follows it (replay.go).
+// base before the moment (download.go), and applies the log that follows it (replay.go). It writes to the
+// bucket only for the sake of offloaded messages (objects.go).
 package restore
 
 import (
@@ -23,7 +24,7 @@ import (
 	"queend/internal/core/store"
 )
 
-// downloads is how many parts or manifests are read at once.
+// downloads is how many parts or manifests are read at once, or objects copied.
 const downloads = 6
 
 // Request describes a restore.
@@ -32,6 +33,11 @@ type Request struct {
 	History *History  // from Survey
 	To      time.Time // zero for the last record in the bucket
 	Dir     string    // an empty directory, which after an error has unusable files
+
+	// These matter only if messages are offloaded (OS31).
+	TakeOver bool      // their objects are adopted, and not copied
+	Home     string    // where the directory will be; "" for Dir
+	Now      time.Time // zero for the time of the system clock
 
 	// Claim is told about how many bytes will be written, and may refuse that. Progress is told what has been done,
 	// and Note of a damaged base that was passed over. Each may be nil, and calls do not overlap.
@@ -42,19 +48,21 @@ type Request struct {
 
 // Progress says how far a restore has come.
 type Progress struct {
-	Bytes, Total int64     // of the base
-	Reached      time.Time // the moment of the state; zero during the download of the base
+	Bytes, Total int64     // of the base, or with Copying of the objects
+	Reached      time.Time // the moment of the state, while the log is applied
+	Copying      bool
 }
 
 // Result describes the restored state.
 type Result struct {
 	LSN    queend.LSN
 	Time   time.Time    // of that record, which is the last one that is not after Request.To
-	Digest state.Digest // at that record; the directory also has the hold (OS15)
+	Digest state.Digest // at that record; the directory also has the hold (OS15), and its own objects
 	// AtEnd means that the bucket has no later record. Writes after Time, if there were any, had not been shipped.
 	AtEnd bool
 	// Spooled counts the pushes that a cluster had accepted during maintenance. Only a cluster delivers them.
 	Spooled int64
+	Objects Objects
 }
 
 // Unreachable is the error for a moment that lies in a gap, or behind a damaged object. It wraps timeline.ErrDamaged.
@@ -110,7 +118,7 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 
 // mayHave reports whether a broker may have had a moment in this timeline, even if that cannot be restored.
 func (h *History) mayHave(to time.Time) bool {
-	return len(h.basesFor(to)) > 0 || len(h.Damage) > 0 || to.IsZero() || !h.Owner.Began.After(to)
+	return len(h.basesFor(to)) > 0 || len(h.Damage) > 0 || !h.Unused && (to.IsZero() || !h.Owner.Began.After(to))
 }
 
 // basesFor returns the bases from which the log may lead to a moment, the newest first.
@@ -124,7 +132,7 @@ func (h *History) basesFor(to time.Time) (bases []timeline.Base) {
 }
 
 // Run restores a moment. If a base is damaged, it begins again with the one before. The caller must verify and
-// sync the directory.
+// sync the directory, and call Result.Objects.Discard if that fails.
 func Run(ctx context.Context, req Request) (Result, error) {
 	h := req.History
 	r := &restorer{Request: req, timeline: timeline.Timeline{Store: patient{req.Bucket}, ID: h.Timeline}}
@@ -162,6 +170,7 @@ func Run(ctx context.Context, req Request) (Result, error) {
 type restorer struct {
 	Request
 	timeline timeline.Timeline
+	objects  Objects
 
 	mu       sync.Mutex // guards progress
 	progress Progress

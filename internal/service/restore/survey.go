@@ -19,6 +19,7 @@ type History struct {
 	Owner    timeline.Owner // zero if it is damaged
 	Periods  []Period       // the oldest first; none before the first base is complete
 	Damage   []error        // of the manifests that were left out
+	Unused   bool           // it has no record yet, as after a restore whose directory has not been started
 
 	unclaimed bool
 	bases     []timeline.Base // without their files
@@ -50,7 +51,15 @@ func survey(ctx context.Context, t timeline.Timeline) (h History, err error) {
 		return h, err
 	}
 	h.unclaimed = errors.Is(err, timeline.ErrMissing)
-	if err := h.readBases(ctx, t); err != nil || len(h.bases) == 0 {
+	if err := h.readBases(ctx, t); err != nil {
+		return h, err
+	}
+	if len(h.bases) == 0 {
+		h.Unused = len(h.Damage) == 0
+		err = t.Logs(ctx, timeline.FirstKey, func(timeline.LogEntry) bool {
+			h.Unused = false
+			return false
+		})
 		return h, err
 	}
 	err = t.Logs(ctx, h.bases[0].Log, func(e timeline.LogEntry) bool {

@@ -41,6 +41,9 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 		if fromBucket.list || fromBucket.selects() {
 			return cmd.UsageError(errors.New("-to, -timeline and -list need the s3:// or file:// URL of a continuous backup"))
 		}
+		if fromBucket.takeOver {
+			return cmd.UsageError(errors.New("-take-over needs the s3:// or file:// URL of a continuous backup"))
+		}
 		if check != (len(cmd.Args) == 1) || !check && cmd.Arg(1) == "" {
 			fmt.Fprintln(c.Stderr, "queend restore: a directory is needed, or -check without one")
 			return exit.Usage
@@ -53,6 +56,7 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 		if err != nil {
 			return c.Fail("restore", err)
 		}
+		noteLeftOut(cmd, p)
 		if asJSON {
 			console.PrintJSON(c.Stdout, map[string]any{"files": files, "point": p})
 			return exit.OK

@@ -29,6 +29,9 @@ restored, or the moment that -to names. Exits with 3 if a gap or a damaged objec
 in the way, and names the last moment before it. The restored broker holds retention
 and timers until queend maintenance -release.
 
+Offloaded messages are copied within the bucket, which needs the right to write.
+With -take-over, for a broker that is gone for good, they are used where they are.
+
 A TIME is a span before now, such as 90s, 1h30m or "10 minutes ago", or a time with
 its zone, such as 2026-01-31T09:30:00.25Z.`
 
@@ -50,6 +53,7 @@ type bucketRestore struct {
 	*command.Command
 	to       time.Time // zero for the last record
 	timeline queend.ID // zero for the only one
+	takeOver bool
 	list     bool
 	asJSON   bool
 }
@@ -67,6 +71,7 @@ func bucketFlags(cmd *command.Command) *bucketRestore {
 		}
 		return nil
 	})
+	cmd.BoolFlag(&b.takeOver, "take-over", "use the offloaded messages of a continuous backup where they are, and copy none")
 	cmd.BoolFlag(&b.list, "list", "only list the timelines and periods of a continuous backup; takes no DIR")
 	return b
 }
@@ -100,6 +105,8 @@ func (b *bucketRestore) checkUsage(check bool) error {
 		return errors.New("-check reads a backup file; for a URL, use -list, or restore into a spare directory, which verifies it")
 	case b.list && (len(b.Args) > 1 || b.selects()):
 		return errors.New("-list takes no directory, -to or -timeline")
+	case b.list && b.takeOver:
+		return errors.New("-list restores nothing, so it takes no -take-over")
 	case !b.list && b.Arg(1) == "":
 		return errors.New("a directory is needed, or -list without one")
 	}
@@ -136,7 +143,7 @@ func (b *bucketRestore) run(check bool) int {
 	} else if err != nil {
 		return b.failed(ctx, err)
 	}
-	res, err := b.restore(ctx, restore.Request{Bucket: bucket, History: history, To: b.to})
+	res, err := b.restore(ctx, restore.Request{Bucket: bucket, History: history, To: b.to, TakeOver: b.takeOver})
 	if err != nil {
 		return b.failed(ctx, err)
 	}
@@ -155,16 +162,19 @@ func (b *bucketRestore) restore(ctx context.Context, req restore.Request) (res r
 		defer debug.SetGCPercent(debug.SetGCPercent(restoreGCPercent))
 	}
 	progress := b.Progress()
-	req.Dir = target.staging
+	req.Dir, req.Home = target.staging, target.dir
 	req.Claim = func(bytes int64) error { return b.ClaimSpace(target.dir, bytes) }
 	req.Note = func(damage error) {
 		progress.End()
 		b.Note("trying an earlier base: %v", damage)
 	}
 	req.Progress = func(p restore.Progress) {
-		if p.Reached.IsZero() {
+		switch {
+		case p.Copying:
+			progress.Update("copying offloaded messages: %s of %s", console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
+		case p.Reached.IsZero():
 			progress.Update("downloading the base: %s of %s", console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
-		} else {
+		default:
 			progress.Update("replaying the log: at %s", restore.Format(p.Reached))
 		}
 	}
@@ -172,6 +182,9 @@ func (b *bucketRestore) restore(ctx context.Context, req restore.Request) (res r
 	progress.End()
 	if err == nil {
 		progress.During("verifying", func() { err = verifyAndPublish(ctx, target, b.Console) })
+	}
+	if err != nil && !target.published {
+		err = errors.Join(err, res.Objects.Discard(ctx, req.Bucket))
 	}
 	return res, err
 }
@@ -192,10 +205,16 @@ func (b *bucketRestore) failed(ctx context.Context, err error) int {
 func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 	moment, digest := restore.Format(res.Time), fmt.Sprintf("%016x", uint64(res.Digest))
 	if b.asJSON {
-		console.PrintJSON(b.Stdout, map[string]any{
+		result := map[string]any{
 			"time": moment, "timeline": id.String(), "lsn": res.LSN, "digest": digest,
 			"atEnd": res.AtEnd, "held": true, "spooled": res.Spooled,
-		})
+		}
+		if o := res.Objects; o.Count > 0 {
+			result["objects"] = map[string]any{
+				"timeline": o.Timeline.String(), "count": o.Count, "bytes": o.Bytes, "takenOver": b.takeOver, "missing": o.Missing,
+			}
+		}
+		console.PrintJSON(b.Stdout, result)
 		return
 	}
 	b.Printf("restored to %s\ntimeline %s, record %d, digest %s\n", moment, id, res.LSN, digest)
@@ -213,6 +232,22 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 		say(fmt.Sprintf("The spool has %s from push maintenance, which only a cluster delivers; queend cluster init founds one.",
 			console.Count(res.Spooled, "message")))
 	}
+	if res.Objects.Count > 0 {
+		say(b.objectsText(id, res.Objects))
+	}
 	say("Retention and timers are held. Start the broker, check its data, and then run:")
 	b.Printf("  queend maintenance -release\n")
+}
+
+// objectsText says what the restore has left in the bucket.
+func (b *bucketRestore) objectsText(source queend.ID, o restore.Objects) string {
+	text := fmt.Sprintf("The broker needs this bucket for %s with offloaded messages (%s).", console.Count(o.Count, "object"), console.FormatBytes(o.Bytes))
+	if !b.takeOver {
+		return fmt.Sprintf("%s It has its own copies in %s/; delete that folder if you discard the directory.", text, o.Timeline)
+	}
+	text += fmt.Sprintf(" It has taken them over in place, so keep the folder %s/.", source)
+	if o.Missing > 0 {
+		text += fmt.Sprintf(" The bucket has lost %d of them; queend verify -cold names their messages.", o.Missing)
+	}
+	return text
 }

@@ -13,6 +13,7 @@ type listedTimeline struct {
 	Owner    listedOwner    `json:"owner,omitzero"`
 	Periods  []listedPeriod `json:"periods"`
 	Damaged  []string       `json:"damaged,omitempty"`
+	Unused   bool           `json:"unused,omitempty"`
 }
 
 type listedOwner struct {
@@ -30,7 +31,7 @@ type listedPeriod struct {
 
 func (b *bucketRestore) printTimelines(all []restore.History) {
 	for _, h := range all {
-		t := listedTimeline{Timeline: h.Timeline.String(), Periods: []listedPeriod{}}
+		t := listedTimeline{Timeline: h.Timeline.String(), Periods: []listedPeriod{}, Unused: h.Unused}
 		if o := h.Owner; !o.ID.IsZero() {
 			t.Owner = listedOwner{o.ID.String(), o.Cluster, o.Directory, restore.Format(o.Began)}
 		}
@@ -59,7 +60,9 @@ func (b *bucketRestore) printTimeline(t *listedTimeline) {
 			row("gap", "the records after that are not in the bucket")
 		}
 	}
-	if len(t.Periods) == 0 {
+	if t.Unused {
+		row("period", "none, because its broker has shipped no record yet")
+	} else if len(t.Periods) == 0 {
 		row("period", "none, because no base is complete")
 	}
 	for _, damage := range t.Damaged {

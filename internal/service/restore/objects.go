@@ -1,0 +1,226 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/base/objstore"
+	"queend/internal/base/timeline"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/ship"
+)
+
+// The source of a restore deletes the objects with offloaded messages once it no longer needs them. A state that has
+// messages only there therefore gets its timeline from the restore, and not at its first start. That timeline has copies
+// of the objects, or adopts them (OS31).
+
+// Objects describes what a restore has done about the offloaded messages that are only in the bucket. It is zero if there
+// are none.
+type Objects struct {
+	Timeline queend.ID // that the restore has begun
+	Count    int
+	Bytes    int64
+	Missing  int // of those that were taken over
+
+	mark   timeline.Mark // in source, if they were taken over
+	source queend.ID
+}
+
+// eventsPerRecord bounds the records that change objects.
+const eventsPerRecord = 500
+
+// ownObjects makes the state independent of the source's deletions. It notes in r.objects what it may have written.
+func (r *restorer) ownObjects(ctx context.Context, rebuild *store.Rebuild) error {
+	// The source may have uploaded files of the base. After a take-over nobody else would delete those objects.
+	adopted := func(o *state.Object) bool { return r.TakeOver && o.Timeline == r.timeline.ID }
+	if err := rebuild.RetireObjectFiles(adopted); err != nil {
+		return err
+	}
+	if rebuild.AnyInBucket() == nil {
+		return forgetUnused(rebuild)
+	}
+	owner, err := r.newOwner(rebuild)
+	if err != nil {
+		return err
+	}
+	r.objects = Objects{Timeline: rebuild.MintID(owner.Began.UnixMicro()), source: r.timeline.ID}
+	begin := r.copyObjects
+	if r.TakeOver {
+		begin = r.adoptObjects
+	}
+	err = begin(ctx, rebuild, owner.ID)
+	if err == nil {
+		err = timeline.Timeline{Store: r.timeline.Store, ID: r.objects.Timeline}.Claim(ctx, owner)
+	}
+	if isDenied(err) {
+		return fmt.Errorf("the restored state has offloaded messages, so the restore needs the right to write to the bucket: %w", err)
+	}
+	return err
+}
+
+// newOwner gives the directory its file OWNER.
+func (r *restorer) newOwner(rebuild *store.Rebuild) (owner timeline.Owner, err error) {
+	if owner.Began = r.Now.UTC(); r.Now.IsZero() {
+		owner.Began = time.Now().UTC()
+	}
+	if owner.Directory, err = filepath.Abs(cmp.Or(r.Home, r.Dir)); err != nil {
+		return owner, err
+	}
+	owner.ID, err = (&datadir.Dir{Path: r.Dir}).Owner(func() queend.ID { return rebuild.MintID(owner.Began.UnixMicro()) })
+	return owner, err
+}
+
+// needed lists the objects that are only in the bucket, and counts them in r.objects.
+func (r *restorer) needed(rebuild *store.Rebuild) []state.ObjectInfo {
+	objects := rebuild.ObjectsInBucket()
+	for i := range objects {
+		r.objects.Count, r.objects.Bytes = r.objects.Count+1, r.objects.Bytes+objects[i].Bytes
+	}
+	return objects
+}
+
+// copyObjects begins a timeline that has copies of the objects in use.
+func (r *restorer) copyObjects(ctx context.Context, rebuild *store.Rebuild, owner queend.ID) error {
+	sources := r.needed(rebuild)
+	copies := slices.Clone(sources)
+	r.advance(func(p *Progress) { *p = Progress{Copying: true, Total: r.objects.Bytes} })
+	// A failure lets the running copies end, so that none arrives after Discard.
+	group, failed := errgroup.WithContext(ctx)
+	group.SetLimit(downloads)
+	for i := 0; i < len(copies) && failed.Err() == nil; i++ {
+		copies[i].Timeline = r.objects.Timeline
+		group.Go(func() error { return r.copyObject(ctx, &sources[i], &copies[i]) })
+	}
+	if err := cmp.Or(group.Wait(), ctx.Err()); err != nil {
+		return err
+	}
+	absent, err := store.AbsentObjects(ctx, r.timeline.Store, copies)
+	if err != nil {
+		return err
+	} else if len(absent) > 0 {
+		i := slices.Index(copies, absent[0])
+		return errLost(&sources[i], fmt.Sprintf("does not have its %d bytes", sources[i].Bytes))
+	}
+	if err := applyEach(rebuild, copies, func(o state.ObjectInfo) state.Event { return &state.ObjectSet{ObjectInfo: o} }); err != nil {
+		return err
+	}
+	if err := forgetUnused(rebuild); err != nil {
+		return err
+	}
+	return r.addTimeline(rebuild, owner)
+}
+
+func (r *restorer) copyObject(ctx context.Context, from, to *state.ObjectInfo) error {
+	err := r.timeline.Store.Copy(ctx, store.ObjectKey(from), store.ObjectKey(to))
+	if errors.Is(err, objstore.ErrNotFound) {
+		return errLost(from, "is missing")
+	} else if err == nil {
+		r.advance(func(p *Progress) { p.Bytes += from.Bytes })
+	}
+	return err
+}
+
+func errLost(o *state.ObjectInfo, why string) error {
+	return fmt.Errorf("%w: the object %s with offloaded messages %s; a restore with -take-over gives all other messages",
+		timeline.ErrDamaged, store.ObjectKey(o), why)
+}
+
+// adoptObjects begins a timeline that uses the objects where they are, and will delete them.
+func (r *restorer) adoptObjects(ctx context.Context, rebuild *store.Rebuild, owner queend.ID) error {
+	if err := r.addTimeline(rebuild, owner); err != nil {
+		return err
+	}
+	lineage, err := ship.ReadLineage(rebuild.State)
+	if err != nil {
+		return err
+	}
+	parent := lineage.Ancestors[len(lineage.Ancestors)-1]
+	r.objects.mark = timeline.Mark{Through: parent.Through, User: parent.Heir}
+	if _, err := lineage.Mark(ctx, r.timeline.Store); err != nil {
+		return err
+	}
+	absent, err := store.AbsentObjects(ctx, r.timeline.Store, r.needed(rebuild))
+	r.objects.Missing = len(absent)
+	return err
+}
+
+func (r *restorer) addTimeline(rebuild *store.Rebuild, owner queend.ID) error {
+	rec := state.NewRecord(rebuild.State.LastTimestamp)
+	t := ship.NewTimeline{ID: r.objects.Timeline, Owner: owner, LSN: rebuild.Log.Last() + 1, Adopts: r.TakeOver}
+	if err := ship.AddTimeline(rebuild.State, rec, t); err != nil {
+		return err
+	}
+	return rebuild.Apply(rec.Encoder.Buf)
+}
+
+// forgetUnused leaves the objects without runs to the source. The restored broker would otherwise adopt them, and its mark
+// would keep the source from deleting them.
+func forgetUnused(rebuild *store.Rebuild) error {
+	var unused []queend.FileID
+	for o := range rebuild.State.Objects.All() {
+		if o.Runs == 0 {
+			unused = append(unused, o.Number)
+		}
+	}
+	return applyEach(rebuild, unused, func(number queend.FileID) state.Event { return &state.ObjectGone{Number: number} })
+}
+
+// applyEach applies an event for each item.
+func applyEach[T any](rebuild *store.Rebuild, items []T, event func(T) state.Event) error {
+	for some := range slices.Chunk(items, eventsPerRecord) {
+		rec := state.NewRecord(rebuild.State.LastTimestamp)
+		for _, item := range some {
+			rec.Add(event(item))
+		}
+		if err := rebuild.Apply(rec.Encoder.Buf); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Discard deletes what a restore has written to the bucket, because its directory will not be used. It goes on after ctx
+// has ended, which may be the reason, but gives up at its first failure.
+func (o *Objects) Discard(ctx context.Context, bucket objstore.Store) error {
+	if o.Timeline.IsZero() {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx)
+	source := timeline.Timeline{Store: bucket, ID: o.source}
+	if o.mark.Through != 0 {
+		if err := source.RemoveMark(ctx, o.mark); err != nil {
+			return fmt.Errorf("the bucket may still have a mark of %s in %s, which you can delete: %w", o.Timeline, source.MarksFolder(), err)
+		}
+	}
+	if err := removeTimeline(ctx, timeline.Timeline{Store: bucket, ID: o.Timeline}); err != nil {
+		return fmt.Errorf("the bucket may still have the folder %s/, which you can delete: %w", o.Timeline, err)
+	}
+	return nil
+}
+
+// removeTimeline deletes only what exists, so that it does not fail if the credentials could write nothing.
+func removeTimeline(ctx context.Context, t timeline.Timeline) error {
+	if err := t.Unclaim(ctx); err != nil {
+		return err
+	}
+	copies, err := t.Objects(ctx)
+	if err != nil {
+		return err
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(downloads)
+	for name := range copies {
+		group.Go(func() error { return t.Store.Delete(ctx, t.ObjectKey(name)) })
+	}
+	return group.Wait()
+}
