@@ -14,8 +14,10 @@ import (
 	"gotest.tools/v3/assert"
 	is "gotest.tools/v3/assert/cmp"
 
+	"queend"
 	"queend/internal/base/datadir"
 	"queend/internal/base/objstore"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/fsck"
@@ -350,4 +352,18 @@ func TestTheFilesOfADirectoryWithOffloadedMessagesAreDumped(t *testing.T) {
 	}
 	assert.Assert(t, kinds["objectSet"] > 0 && kinds["coldRunsSet"] > 0 && kinds["damage"] == 0, kinds)
 	assert.DeepEqual(t, dumped(t, coldFiles(t, dir)[0]), map[string]int{"segment": 1, "run": 1, "message": 2})
+}
+
+func TestOS22_AMemberWhoseObjectsAreAllFilesNeedsNoBucket(t *testing.T) {
+	r := newCopiesRig(t, 1)
+	cfg, log := r.cfg, new(engine.StandingLog)
+	cfg.Dir, cfg.Objects = r.backedUp(r.b.Backup).dir, engine.ObjectConfig{}
+	r.must(ConvertToReplica(cfg, func(last queend.LSN) ReplicatedLog {
+		log.Applied(last)
+		return log
+	}))
+	member, err := OpenReplica(cfg, log, 0)
+	r.must(err)
+	assert.Check(t, member.offloader.CheckIfDue())
+	r.must(member.Close(t.Context()))
 }

@@ -80,7 +80,11 @@ func (svc *Service) CheckIfDue() error {
 // inUse reports whether there are offloaded messages, or a queue is to have some.
 func (svc *Service) inUse() (used bool) {
 	svc.Locked(func() {
-		if used = svc.State.Objects.Runs > 0; used || svc.Bucket == nil {
+		if svc.Bucket == nil { // the objects of a backup file are read without one
+			used = svc.store.AnyInBucket() != nil
+			return
+		}
+		if used = svc.State.Objects.Runs > 0; used {
 			return
 		}
 		for _, q := range svc.State.Queues {
