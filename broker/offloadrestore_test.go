@@ -191,6 +191,24 @@ func TestOS31_ALostObjectStopsARestoreButNotATakeOver(t *testing.T) {
 	}
 }
 
+func TestOS32_ABrokerStartsAfterTheTimelineThatItHasAdoptedWasDeleted(t *testing.T) {
+	source := newCopiesRig(t, 1)
+	m, keys := source.moment(), source.bucket.Keys()
+	heir := source.restored(m, takeOver)
+	heir.work(0)
+	for _, key := range keys {
+		heir.bucket.Remove(key)
+	}
+	heir.close()
+	n, _, err := heir.coldDamage(heir.bucket)
+	assert.Assert(t, err == nil && n.Lost == 1, "%+v, %v", n, err)
+	heir.open()
+	_, err = heir.tryPop()
+	assert.ErrorContains(t, err, "is lost")
+	heir.purge(nil)
+	heir.restores(heir.shipped("new"))
+}
+
 // readOnly refuses all writes, as a server's policy does.
 type readOnly struct{ objstore.Store }
 

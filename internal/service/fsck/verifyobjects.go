@@ -187,7 +187,7 @@ func (v *verifier) download(ctx context.Context, bucket objstore.Store, o *state
 			return store.ReadAsObject(bytes.NewReader(data), int64(len(data)), o, fn)
 		}
 		if errors.Is(err, objstore.ErrNotFound) {
-			read, err = noObject, checkTimeline(ctx, bucket, o.Timeline)
+			read, err = noObject, v.checkBucket(ctx, bucket, o)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("offloaded messages cannot be read: %w", err)
@@ -200,14 +200,20 @@ func (v *verifier) download(ctx context.Context, bucket objstore.Store, o *state
 	return nil, nil
 }
 
-// checkTimeline keeps a wrong URL from being taken for the loss of every object (OS32).
-func checkTimeline(ctx context.Context, bucket objstore.Store, id queend.ID) error {
-	switch _, err := (timeline.Timeline{Store: bucket, ID: id}).Owner(ctx); {
-	case errors.Is(err, timeline.ErrMissing):
-		return fmt.Errorf("QUEEN_OBJECT_URL is not their bucket: it has no timeline %s", id)
-	case errors.Is(err, timeline.ErrDamaged):
-		return nil
-	default:
+// checkBucket keeps a wrong URL from being taken for the loss of every object (OS32).
+func (v *verifier) checkBucket(ctx context.Context, bucket objstore.Store, missing *state.ObjectInfo) error {
+	lineage, err := ship.ReadLineage(v.recovered.State)
+	if err != nil {
 		return err
 	}
+	for _, id := range []queend.ID{missing.Timeline, lineage.Timeline} {
+		switch _, err := (timeline.Timeline{Store: bucket, ID: id}).Owner(ctx); {
+		case errors.Is(err, timeline.ErrMissing):
+		case errors.Is(err, timeline.ErrDamaged):
+			return nil
+		default:
+			return err
+		}
+	}
+	return fmt.Errorf("QUEEN_OBJECT_URL is not their bucket: it has no timeline %s", missing.Timeline)
 }

@@ -147,6 +147,10 @@ func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	}
 	shipped := svc.Shipped() // the OWNER comes before the log, so this must be read before that
 	owner, err := t.Owner(ctx)
+	if errors.Is(err, timeline.ErrMissing) && t.ID != r.Timeline { // its own timeline is claimed only in the right bucket
+		t.ID = r.Timeline
+		owner, err = t.Owner(ctx)
+	}
 	switch {
 	case errors.Is(err, timeline.ErrMissing) && offloaded:
 		return fmt.Errorf("%w, but %s is not that bucket: it has no timeline %s", ErrWrongBucket, svc.Config.Objects.URL, t.ID)
