@@ -142,6 +142,12 @@ func TestRowsOfTheContinuousBackup(t *testing.T) {
 	}
 }
 
+func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
+	if out := bench(t, "run", "-quick", "-rows", "40"); !strings.Contains(out, "| offloaded MB |") {
+		t.Errorf("want offloaded messages:\n%s", out)
+	}
+}
+
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
 	if err != nil {

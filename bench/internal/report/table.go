@@ -68,6 +68,8 @@ var columns = []column{
 	{"longest failover s", "failover_max_s", 1, 2},
 	{"restore s", "restore_s", 1, 1},
 	{"peak RSS of the restore MB", "restore_peak_rss_mb", 1, 0},
+	{"offloaded MB", "offloaded_mb", 1, 0},
+	{"peak disk MB", "peak_disk_mb", 1, 0},
 	{"server CPU us/msg", "server_cpu_us_per_msg", 1, 2},
 	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},

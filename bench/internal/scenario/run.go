@@ -42,6 +42,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"limit":    runLimit,
 	"active":   runActiveKeys,
 	"restore":  runRestore,
+	"offload":  runOffload,
 }
 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.
