@@ -80,8 +80,8 @@ func (r *runner) loadInTurns(ctx context.Context, f *scenarioFile, sides ...*loa
 // measureOffloading waits until offloading has come to rest, and compares the disk with the bucket.
 func measureOffloading(ctx context.Context, b *load.Fixture, disk []float64, m load.Metrics) (err error) {
 	const passes = 2500 * time.Millisecond // the row's queue has one each second
-	cold := 0.0
-	for before := -1.0; cold > before && err == nil; {
+	cold, end := 0.0, time.Now().Add(time.Minute)
+	for before := 0.0; err == nil && (cold > before || cold == 0 && time.Now().Before(end)); {
 		time.Sleep(passes)
 		before = cold
 		cold, err = scrape(ctx, b, "queend_offload_cold_bytes")
