@@ -24,7 +24,7 @@ const (
 // bucketSettings lists the variables of continuous backup. Most are read by resolveBucket, and only if there is a
 // bucket. The AWS variables are not listed, so that they are never shown or compared.
 var bucketSettings = []Setting{
-	{Name: "QUEEN_OBJECT_URL", Default: "", Effect: "bucket for continuous backup: s3://bucket/prefix or file:///path",
+	{Name: "QUEEN_OBJECT_URL", Default: "", Effect: "bucket for continuous backup and offloading: s3://bucket/prefix or file:///path",
 		set: text(func(c *Config) *string { return &c.Broker.Objects.URL })},
 	{Name: "QUEEN_OBJECT_ENDPOINT", Default: "", Effect: "URL of the S3 server, which an s3:// bucket needs", set: ignored("")},
 	{Name: "QUEEN_OBJECT_USE_ROLE", Default: "false", Effect: "take the credentials for the bucket from the machine's AWS role", set: ignored("")},
