@@ -81,7 +81,7 @@ OUT       ?= cluster-faults
 CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(abspath $(OUT))"
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
-.PHONY: install uninstall run-cluster conformance-cluster conformance-follower
+.PHONY: install uninstall run-cluster conformance-cluster conformance-follower conformance-offload conformance-offload-short
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
@@ -251,6 +251,13 @@ conformance-cluster: test-broker ## run the black-box suite against clusters of 
 
 conformance-follower: test-broker ## like conformance-cluster, but only through a follower
 	QUEEND_CLUSTER=follower $(PLAIN_BROKER) $(GOTEST) ./test/conformance
+
+# Each push waits for its upload, so fewer tests run at once.
+conformance-offload: ## run the black-box suite against brokers that offload every message at once, with a cache of one chunk
+	QUEEND_OFFLOAD=1 $(GOTEST) -parallel 8 -v ./test/conformance
+
+conformance-offload-short: ## like conformance-offload, for the rules about reading messages
+	QUEEND_OFFLOAD=1 $(GOTEST) -parallel 8 -run '^Test(R[1-9]|R2[0-9]|R3[01]|R4[0-4]|R7[0-3]|R11[0-4]|A3|S[5-7]|S11|SQ3[0-9])_' ./test/conformance
 
 faults: deps test-broker ## run the load tests of known faults at full size: 10 million messages, 100,000 partitions (30 minutes)
 	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile

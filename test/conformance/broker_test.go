@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"gotest.tools/v3/assert"
+
 	"queend/test/harness"
 )
 
@@ -22,7 +24,9 @@ func newBroker(t *testing.T, env ...string) *broker {
 	if externalURL != "" {
 		t.Fatal("this test starts a broker of its own, which QUEEND_URL does not allow")
 	}
-	return &broker{Broker: harness.ForTest(t, env...)}
+	b := &broker{Broker: harness.ForTest(t, env...)}
+	assert.NilError(t, b.offloadIfEager(t.TempDir()))
+	return b
 }
 
 // startBroker starts a broker for one test and waits until it is healthy.
@@ -33,6 +37,7 @@ func startBroker(t *testing.T, env ...string) *broker {
 	var b *broker
 	if clustered {
 		b = memberOf(harness.ClusterForTest(t, env...))
+		assert.NilError(t, b.offloadIfEager(t.TempDir()))
 	} else {
 		b = newBroker(t, env...)
 	}
@@ -53,21 +58,26 @@ func startBroker(t *testing.T, env ...string) *broker {
 // does not happen soon after the last response, the budget leaks.
 func bodiesReleased(base string) error {
 	for end := time.Now().Add(bootLimit); ; time.Sleep(25 * time.Millisecond) {
-		resp, err := httpClient.Get(base + "/metrics/prometheus")
+		page, err := metricsOf(base)
 		if err != nil {
 			return err
 		}
-		page, err := io.ReadAll(resp.Body)
-		if err := errors.Join(err, resp.Body.Close()); err != nil {
-			return err
-		}
-		if strings.Contains(string(page), "\nqueend_request_body_bytes 0\n") {
+		if strings.Contains(page, "\nqueend_request_body_bytes 0\n") {
 			return nil
 		}
 		if time.Now().After(end) {
 			return errors.New("queend_request_body_bytes has not returned to 0")
 		}
 	}
+}
+
+func metricsOf(base string) (string, error) {
+	resp, err := httpClient.Get(base + "/metrics/prometheus")
+	if err != nil {
+		return "", err
+	}
+	page, err := io.ReadAll(resp.Body)
+	return string(page), errors.Join(err, resp.Body.Close())
 }
 
 // Restart restarts the broker on the same directory. vars, if given, replace the environment.

@@ -15,7 +15,7 @@ import (
 // ownWithClock is own for a program whose system clock the test can set, as an offset from the true time.
 func ownWithClock(t *testing.T) (b *broker, e *env, set func(time.Duration)) {
 	b, _ = own(t)
-	program, err := harness.BuildEdited(t.TempDir(), harness.SettableClock())
+	program, err := harness.BuildEdited(t.TempDir(), append(harness.SettableClock(), programEdits()...))
 	assert.NilError(t, err)
 	b.Stop()
 	for _, m := range b.members() {

@@ -13,6 +13,9 @@
 // first run then talks to a follower, and the second to the leader; see cluster_test.go.
 // QUEEND_CLUSTER=follower (make conformance-follower) leaves out the second.
 //
+// With QUEEND_OFFLOAD=1 (make conformance-offload), each broker offloads every message at once; see
+// eager_test.go.
+//
 // With QUEEND_URL set, the tests run against that broker instead, and those that need their own
 // broker fail with an explanation.
 //

@@ -47,6 +47,9 @@ func run(m *testing.M) (code int) {
 		return code
 	}
 	defer func() { check("removing the directory", os.RemoveAll(dir)) }()
+	if !check("building the broker", useEditedProgram(dir)) {
+		return code
+	}
 	settings := []string{"RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000", "QUEEN_SQS_ENABLED=true"}
 	b := &broker{Broker: harness.New(dir, settings...)}
 	if clustered {
@@ -58,7 +61,7 @@ func run(m *testing.M) (code int) {
 		b = memberOf(c)
 	}
 	defer func() { check("the shared broker", b.Close()) }()
-	if !check("starting the shared broker", b.Start()) {
+	if !check("creating a bucket", b.offloadIfEager(dir)) || !check("starting the shared broker", b.Start()) {
 		return code
 	}
 	sharedURL = b.URL
@@ -68,6 +71,7 @@ func run(m *testing.M) (code int) {
 	}
 	code = runAndReport(m)
 	check("the shared broker", bodiesReleased(sharedURL))
+	check("the shared broker", b.readObjectsIfEager())
 	if !b.Running() {
 		fmt.Printf("the shared broker ended by itself:\n%s\n", b.LogTail(40))
 	}

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"strings"
 	"time"
 
 	"queend/test/harness"
@@ -46,6 +47,9 @@ func newPathTransport() *pathTransport {
 // goroutines.
 func (p *pathTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	served := loopRoutes.MatchString(req.URL.EscapedPath()) || loopTargets.MatchString(req.Header.Get("X-Amz-Target"))
+	if eager && (req.URL.Path == "/api/v1/push" || strings.HasPrefix(req.Header.Get("X-Amz-Target"), "AmazonSQS.Send")) {
+		served = false // only a goroutine can wait until the messages are offloaded
+	}
 	if *throughLoop && req.ContentLength <= loopBytes && served {
 		return p.loop.RoundTrip(req)
 	}

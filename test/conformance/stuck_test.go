@@ -9,6 +9,7 @@ import (
 func groupPath(g, q string) string { return "/api/v1/consumer-groups/" + seg(g) + "/queues/" + seg(q) }
 
 func TestS7_AFailingMessageShowsInThePartitionsAndTheDiagnosis(t *testing.T) {
+	localOnly(t, "an offloaded head is left out (OS27)")
 	e := shared(t)
 	q := e.queue()
 	e.push(q, "p", "a", "b")

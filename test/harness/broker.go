@@ -32,6 +32,7 @@ type Broker struct {
 	Data     string   // data directory; if empty, the broker uses its default under Dir
 	LogPath  string   // receives standard output and standard error of every start
 	Env      []string // NAME=value settings; the test's own environment is not inherited
+	Defaults []string // settings that Env overrides, and that stay when a test replaces Env
 	Tracer   []string // command that runs the broker as its only child, such as strace
 	Launcher []string // command that replaces itself with the broker, such as nsenter
 	Program  string   // replaces Binary if not empty
@@ -199,7 +200,7 @@ func (b *Broker) command(args ...string) (cmd *exec.Cmd, err error) {
 	if b.secret != "" {
 		cmd.Env = append(cmd.Env, "QUEEN_RAFT_TOKEN="+b.secret)
 	}
-	cmd.Env = append(cmd.Env, b.Env...)
+	cmd.Env = slices.Concat(cmd.Env, b.Defaults, b.Env)
 	return cmd, nil
 }
 

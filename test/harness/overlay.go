@@ -76,3 +76,38 @@ func SettableClock() []Edit {
 		}`},
 	}
 }
+
+// EagerVariable, if set, makes a program with EagerOffloading offload.
+const EagerVariable = "QUEEND_EAGER"
+
+// EagerOffloading returns edits that make the program offload all messages at once, whatever the options of their
+// queues. A push that a goroutine serves is offloaded before its response, and any other message within a moment.
+//
+// The number of objects then depends on timing, so pops read any number of chunks. With their limit (OS26), the size of
+// every batch would depend on it too.
+func EagerOffloading() []Edit {
+	const open, messages = "broker/open.go", "broker/messages.go"
+	first := func(file, statement string) Edit {
+		return Edit{File: file, Old: statement, New: "defer b.offloadAll()\n" + statement}
+	}
+	return []Edit{
+		{File: open, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
+		{File: open, Old: "\tb.offloader.Start()\n", New: `b.offloader.Eager = os.Getenv("` + EagerVariable + `") != ""
+			b.offloader.Start()
+			b.engine.Every(50*time.Millisecond, nil, b.offloadAll)
+		`},
+		{File: open, Old: "// stopBackground ends", New: `func (b *Broker) offloadAll() error {
+			if !b.offloader.Eager {
+				return nil
+			}
+			_, err := b.store.Flush()
+			return cmp.Or(err, b.offloader.RunIfDue())
+		}
+
+		// stopBackground ends`},
+		{File: "internal/service/consume/popcold.go", Old: "const maxPopFetches = ", New: "const maxPopFetches = 0 * "},
+		first(messages, "return b.producer.Push("),
+		first(messages, "return b.producer.PushMany("),
+		first("broker/receipts.go", "return b.producer.Send("),
+	}
+}
