@@ -39,7 +39,7 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	h.broker = b
 	h.server.Attach(b)
 	t.Cleanup(func() {
-		h.shutdown()
+		assert.Check(t, h.shutdown())
 		assert.Check(t, b.Close(context.Background()))
 	})
 
