@@ -7,9 +7,53 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
+	"testing"
 
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+	"queend/internal/service/offload"
 	"queend/internal/service/restore"
 )
+
+// offloader returns the service that the broker keeps to itself.
+func (h *harness) offloader() *offload.Service {
+	return (*offload.Service)(reflect.ValueOf(h.b).Elem().FieldByName("offloader").UnsafePointer())
+}
+
+// followColdRuns tells the model where the cold runs end. Only retention depends on that.
+func (h *harness) followColdRuns() {
+	svc := h.offloader()
+	svc.Locked(func() {
+		for _, q := range h.m.queues {
+			for _, p := range q.order {
+				p.coldLasts = nil
+				for _, run := range svc.State.Partition(svc.State.Queue(broker.DefaultTenant, q.name), p.name).Cold() {
+					p.coldLasts = append(p.coldLasts, int(run.Last))
+				}
+			}
+		}
+	})
+}
+
+func TestSequencesThatOffloadReadFromTheBucket(t *testing.T) {
+	for seed := range uint64(20) {
+		s, ops, err := generate(seed, 60, func(s *setup) { s.Bucket, s.Offloads = true, true })
+		var status broker.OffloadStatus
+		assert.NilError(t, cmp.Or(err, with(s, func(h *harness) (err error) {
+			for _, o := range ops {
+				err = cmp.Or(err, h.do(o))
+			}
+			status = h.b.OffloadStatus()
+			return err
+		})))
+		if status.Runs > 0 && status.CacheMisses > 0 {
+			return
+		}
+	}
+	t.Fatal("20 sequences have read no offloaded message")
+}
 
 // end compares what no single command does.
 func (h *harness) end() error {
@@ -26,8 +70,12 @@ func (h *harness) verifyBackup() error {
 	if err := h.hangUpAll(); err != nil {
 		return err
 	}
-	h.advance(h.setBack + second) // until a shipment is due by Config.Now
-	err := h.b.Maintain()
+	h.offloader().Eager = false
+	var err error
+	for range 2 { // a round offloads after it has shipped
+		h.advance(h.setBack + second) // until a shipment is due by Config.Now
+		err = cmp.Or(err, h.b.Maintain())
+	}
 	if status := h.b.BucketStatus(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
 		return errors.Join(err, fmt.Errorf("the status of the backup is %+v", status))
 	}

@@ -83,6 +83,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Terms = seed%3 == 0 && !s.Windows
 	s.Individual = seed%7 < 2 && !s.Windows
 	s.Bucket = seed%11 == 0
+	s.Offloads = s.Bucket && seed%55 != 0
 	for _, change := range changes {
 		change(&s)
 	}

@@ -77,6 +77,9 @@ func newSetup(r *rand.Rand) setup {
 
 // next makes one command.
 func (g *gen) next() op {
+	if g.h.Offloads && g.oneIn(8) {
+		return maintainOp{}
+	}
 	if g.h.Terms && g.oneIn(3) {
 		if o := g.outlive(); o != nil {
 			return o
@@ -393,6 +396,9 @@ func (g *gen) configure() op {
 	}
 	if g.h.Terms && !g.oneIn(8) {
 		o.Set = append(o.Set, g.termSettings()...)
+	}
+	if g.h.Offloads && g.oneIn(2) {
+		o.Set = append(o.Set, broker.Setting{Name: "offloadAfterSeconds", Int: pick(g.Rand, int64(0), 1, 60)})
 	}
 	if g.h.Individual {
 		o.Set = append(o.Set, ackMode(pick(g.Rand, "individual", "individual", "individual", "individual", "cumulative")))

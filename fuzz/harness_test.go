@@ -32,6 +32,7 @@ type setup struct {
 	Terms           bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
 	Bucket          bool // the broker has a continuous backup, which is restored in the end
+	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -102,6 +103,7 @@ func (h *harness) open() error {
 		return fmt.Errorf("open: %w", err)
 	}
 	h.b = b
+	h.offloader().Eager = h.Offloads
 	h.m.forgetLosses()
 	h.m.emptyBuckets()
 	return nil
@@ -231,6 +233,7 @@ func (o setBackOp) run(h *harness) error {
 type maintainOp struct{}
 
 func (o maintainOp) run(h *harness) error {
+	h.followColdRuns()
 	if err := h.maintain(); err != nil {
 		return fmt.Errorf("maintain: %w", err)
 	}

@@ -292,6 +292,9 @@ func (m *model) retain() {
 func (m *model) newStart(q *mQueue, p *mPart) int {
 	o := &q.opts
 	older := func(off int, seconds int64) bool {
+		if i, _ := slices.BinarySearch(p.coldLasts, off); i < len(p.coldLasts) {
+			off = p.coldLasts[i] // a cold run expires as a whole (OS27)
+		}
 		return seconds > 0 && p.msgs[off].time < m.clock()-seconds*second
 	}
 	start, slowest := p.start, m.backlogStart(p)

@@ -59,6 +59,8 @@ type mQueue struct {
 }
 
 type mPart struct {
+	coldLasts []int // the last offsets of its cold runs, which the broker chooses
+
 	n       int // order of creation among all
 	q       *mQueue
 	name    string
@@ -300,7 +302,11 @@ func (p *mPart) pending(committed int) int { return max(p.end()-max(committed+1,
 
 // ackWindow returns how long an ack can refer to a transaction ID (R85).
 func (m *model) ackWindow(q *mQueue) int64 {
-	return max(q.opts.DedupWindowSeconds, q.opts.CompletedRetentionSeconds, m.rules.TxnWindow) * second
+	completed := q.opts.CompletedRetentionSeconds
+	if q.opts.OffloadAfterSeconds > 0 { // OS21
+		completed = min(completed, q.opts.OffloadAfterSeconds)
+	}
+	return max(q.opts.DedupWindowSeconds, completed, m.rules.TxnWindow) * second
 }
 
 // lookup finds the lowest offset in [lo, hi] with the id, timestamped since.

@@ -67,6 +67,8 @@ func setOption(o *broker.Options, s broker.Setting) {
 		number(&o.DeadLetterRetentionSeconds, 0)
 	case "spreadPartitions":
 		number(&o.SpreadPartitions, 0)
+	case "offloadAfterSeconds":
+		number(&o.OffloadAfterSeconds, 0)
 	case "priorities":
 		toggle(&o.Priorities, false)
 	case "onExpiry":
