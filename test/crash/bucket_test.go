@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
@@ -62,23 +63,52 @@ func (b *tracedBucket) Delete(ctx context.Context, key string) error {
 	return b.note(key, b.Store.Delete(ctx, key))
 }
 
-// replayChanges applies the whole lines in a buffer to a bucket, and returns how many of them were deletions of a base.
-func replayChanges(t *testing.T, lines *bytes.Buffer, bucket *faultystore.Store) (expired int) {
+// replayChanges applies the whole lines in a buffer to a bucket, and counts the deletions in each folder.
+func replayChanges(t *testing.T, lines *bytes.Buffer, bucket *faultystore.Store, deleted map[string]int) {
 	for bytes.HasSuffix(lines.Bytes(), []byte("\n")) {
 		var c bucketChange
 		must(t, json.Unmarshal(lines.Next(bytes.IndexByte(lines.Bytes(), '\n')+1), &c))
 		if c.Data != nil {
 			bucket.Set(c.Key, c.Data)
-		} else if bucket.Remove(c.Key); filepath.Base(filepath.Dir(c.Key)) == "base" {
-			expired++
+		} else {
+			bucket.Remove(c.Key)
+			deleted[folderOf(c.Key)]++
 		}
 	}
-	return expired
 }
 
-// shipForDays makes the broker ship its log, make bases, and delete the first of them.
+func folderOf(key string) string { return filepath.Base(filepath.Dir(key)) }
+
+// archiveQueue is offloaded. Its last partition is never purged.
+const archiveQueue = "archive"
+
+var archivePartitions = []string{"p0", "p1", "p2"}
+
+func (s *session) fillArchive(round int) {
+	var items []item
+	for i, part := range slices.Concat(archivePartitions, archivePartitions) {
+		items = append(items, item{archiveQueue, part, fmt.Sprintf("archive-%d-%d", round, i)})
+	}
+	s.do(call{Op: "push", Items: items})
+}
+
+// rewriteArchive makes the broker replace the first object, and retire it.
+func (s *session) rewriteArchive() {
+	for _, part := range archivePartitions[:2] {
+		s.do(call{Op: "purge", Queue: archiveQueue, Name: part})
+	}
+	for range 2 {
+		s.advance(3600)
+		s.do(call{Op: "maintain"})
+	}
+}
+
+// shipForDays makes the broker ship its log, make bases, and delete the first of them. It also offloads messages,
+// frees their local copy, rewrites an object and deletes it.
 func shipForDays(s *session) {
+	s.do(call{Op: "configure", Queue: archiveQueue})
 	for base := range 3 {
+		s.fillArchive(base)
 		for round := range 2 {
 			var items []item
 			for i := range 9 {
@@ -89,8 +119,12 @@ func shipForDays(s *session) {
 			s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
 			s.checkpoint()
 		}
+		if base == 1 {
+			s.rewriteArchive()
+		}
 		s.advance(49 * 3600) // more than the bucket keeps
 	}
+	s.do(call{Op: "maintain"})
 	s.do(call{Op: "push", Items: []item{{"work", "p0", "last"}}})
 	s.do(call{Op: "close"})
 }
@@ -100,7 +134,8 @@ func objectConfig(bucket objstore.Store) engine.ObjectConfig {
 }
 
 // TestPowerCutLeavesTheBackupWhole cuts the power of a broker with a bucket after each step. The bucket must never
-// have a record that the disk can lose, and the disk must keep every record that the bucket lacks (OS8, OS11).
+// have a record that the disk can lose, and the disk must keep every record that the bucket lacks (OS8, OS11). Each
+// offloaded message must be in one of the two, and the log must name every object (OS20, OS21).
 func TestPowerCutLeavesTheBackupWhole(t *testing.T) {
 	m := newMount(t, fusedisk.ChangesOnly)
 	for i, mode := range modes {
@@ -127,14 +162,14 @@ func cutWithBucket(s *session) {
 	w := fusedisk.NewState(s.d.Base, s.d.Trace())
 	bucket, seen := faultystore.New(), map[uint64]bool{}
 	var lines bytes.Buffer
-	expired := 0
+	deleted := map[string]int{}
 	for w.At < len(w.Ops) {
 		step := &w.Ops[w.At]
 		w.Step()
 		changed := step.Kind == fusedisk.OpWrite && step.Path == "/"+changesFile
 		if changed {
 			lines.Write(step.Data)
-			expired += replayChanges(s.t, &lines, bucket)
+			replayChanges(s.t, &lines, bucket, deleted)
 			clear(seen)
 		}
 		for i := range fusedisk.Variants {
@@ -157,8 +192,8 @@ func cutWithBucket(s *session) {
 			}
 		}
 	}
-	if expired == 0 {
-		s.t.Error("the script has deleted no base")
+	if deleted["base"] == 0 || deleted["cold"] == 0 {
+		s.t.Errorf("the script has deleted no base, or no offloaded messages: %v", deleted)
 	}
 }
 
@@ -182,11 +217,18 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 		return fmt.Errorf("open: %w", err)
 	}
 	defer func() { err = errors.Join(err, r.b.Close(ctx)) }()
+	if err := checkArchive(r.b, bucket); err != nil {
+		return err
+	}
 	// This record takes the number of the first that was lost.
 	if out := r.do(&call{Op: "push", Items: []item{{"work", "p0", "after-the-cut"}}}); out.Err+out.Refused != "" {
 		return fmt.Errorf("push: %s%s", out.Err, out.Refused)
 	}
-	err = r.b.Maintain()
+	for range 2 { // a round offloads after it has shipped
+		r.ahead.Add(2 * broker.Second)
+		err = cmp.Or(err, r.b.Maintain())
+	}
+	err = cmp.Or(err, checkArchive(r.b, bucket))
 	if status := r.b.BucketStatus(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
 		return errors.Join(err, fmt.Errorf("the status of the backup is %+v", status))
 	}
@@ -203,4 +245,33 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 		err = fmt.Errorf("a restore gives record %d with the digest %x, and the broker has %d with %x", got.LSN, got.Digest, lsn, digest)
 	}
 	return err
+}
+
+// checkArchive reads all retained messages of the archive, and counts the objects.
+func checkArchive(b *broker.Broker, bucket *faultystore.Store) error {
+	for _, part := range archivePartitions {
+		req := broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: archiveQueue, Partition: part, MaxBytes: 1 << 20}}}
+		got, err := b.Fetch(context.Background(), req)
+		if err == nil && got[0].LogStart > 0 && part != archivePartitions[2] {
+			req.Entries[0].Offset = got[0].LogStart
+			got, err = b.Fetch(context.Background(), req)
+		}
+		if err != nil {
+			return fmt.Errorf("reading %s of the archive: %w", part, err)
+		}
+		f := &got[0]
+		if len(f.Records) != int(f.HighWatermark-req.Entries[0].Offset) {
+			return fmt.Errorf("%s of the archive has %d messages from %d to %d", part, len(f.Records), f.LogStart, f.HighWatermark)
+		}
+		for _, m := range f.Records {
+			if want := payload(string(m.TxnID)); string(m.Payload) != want {
+				return fmt.Errorf("%s has the payload %s", m.TxnID, m.Payload)
+			}
+		}
+	}
+	keys := slices.DeleteFunc(bucket.Keys(), func(key string) bool { return folderOf(key) != "cold" })
+	if known := b.OffloadStatus().Objects; len(keys) > known {
+		return fmt.Errorf("the broker knows %d objects, and the bucket has %v", known, keys)
+	}
+	return nil
 }

@@ -32,7 +32,7 @@ type call struct {
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
 	N     int64     // configure: leaseTime; advance and timers: seconds; receipts: a step of receiptScript
 	On    bool      // spool, pause; replay: only to its group
-	Name  string    // see keyedCalls
+	Name  string    // purge: a partition; otherwise see keyedCalls
 	Of    string    // replay: id of the dead letter
 }
 
@@ -264,6 +264,9 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 	}
 	if c.Queue == spreadQueue {
 		req.Settings = append(req.Settings, broker.Setting{Name: "spreadPartitions", Int: spreadPartitions})
+	}
+	if c.Queue == archiveQueue {
+		req.Settings = append(req.Settings, broker.Setting{Name: "offloadAfterSeconds", Int: 1}, broker.Setting{Name: "dedupWindowSeconds", Int: 1})
 	}
 	if c.Queue == termsQueue {
 		req.Settings = append(req.Settings, broker.Setting{Name: "priorities", Bool: true}, broker.Setting{Name: "onExpiry", Text: "deadLetter"})

@@ -28,7 +28,8 @@
 // stays so and completes no other. A send and its key, and the two halves of a redrive, are whole or absent.
 //
 // A broker with a bucket is cut in each mode too, while it ships its log, makes bases and deletes them. The next one
-// must continue the timeline without a fork or a gap, and a restore must give its state.
+// must continue the timeline without a fork or a gap, and a restore must give its state. It also offloads messages,
+// and rewrites and deletes an object. Every retained message must stay readable, and no object may be left unknown.
 //
 // The tests also make each disk operation fail once with an I/O error, and fill the disk at each
 // step. A failed write is half done, and the data of a failed sync never becomes durable, even if

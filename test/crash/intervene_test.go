@@ -27,7 +27,11 @@ func (r *rig) intervene(ctx context.Context, c *call) (err error) {
 			Tenant: tenant, Queue: a.Queue, Group: c.Group, Partition: a.Part, Offset: new(queend.Offset(a.Offset)), DeadLetter: true,
 		})
 	case c.Op == "purge":
-		_, err = r.b.Purge(ctx, broker.PurgeRequest{Tenant: tenant, Queue: c.Queue})
+		req := broker.PurgeRequest{Tenant: tenant, Queue: c.Queue}
+		if c.Name != "" {
+			req.Partition = &c.Name
+		}
+		_, err = r.b.Purge(ctx, req)
 	default:
 		err = fmt.Errorf("unknown call %q", c.Op)
 	}
