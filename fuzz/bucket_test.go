@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -22,7 +23,7 @@ func (h *harness) offloader() *offload.Service {
 	return (*offload.Service)(reflect.ValueOf(h.b).Elem().FieldByName("offloader").UnsafePointer())
 }
 
-// followColdRuns tells the model where the cold runs end. Only retention depends on that.
+// followColdRuns tells the model where the cold runs end. Retention and estimates depend on that.
 func (h *harness) followColdRuns() {
 	svc := h.offloader()
 	svc.Locked(func() {
@@ -35,6 +36,48 @@ func (h *harness) followColdRuns() {
 			}
 		}
 	})
+}
+
+func (p *mPart) isCold(offset int) bool {
+	return len(p.coldLasts) > 0 && offset <= p.coldLasts[len(p.coldLasts)-1]
+}
+
+// backlogIsEstimated reports whether a group starts within a cold run, all of which then counts as its backlog (OS27).
+func (q *mQueue) backlogIsEstimated() bool {
+	for _, p := range q.order {
+		for _, g := range q.groups {
+			last := g.cursor(p).committed
+			if p.cursors[g] == nil && last >= p.start && p.isCold(last) && !slices.Contains(p.coldLasts, last) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isBeyondTheModel reports whether such an estimate may decide which messages a queue takes or keeps. So may the
+// estimated ages of cold messages, once a queue drops its oldest.
+func (h *harness) isBeyondTheModel() bool {
+	for _, q := range h.m.queues {
+		o := &q.opts
+		drops := o.Limited() && o.DropOldest && slices.ContainsFunc(q.order, func(p *mPart) bool { return len(p.coldLasts) > 0 })
+		if drops || (o.Limited() || o.RetentionEnabled && o.CompletedRetentionSeconds > 0) && q.backlogIsEstimated() {
+			return true
+		}
+	}
+	return false
+}
+
+// verifyOffloaded compares all messages if some may have left the disk or the cache. That also fills the cache, without
+// which a pop could return a shorter batch than the model's (OS26).
+func (h *harness) verifyOffloaded(after op) error {
+	_, restarted := after.(restartOp)
+	objects := h.b.OffloadStatus().Objects
+	if objects == h.objects && !restarted || objects == 0 {
+		return nil
+	}
+	h.objects = objects
+	return h.verifyLog()
 }
 
 func TestSequencesThatOffloadReadFromTheBucket(t *testing.T) {

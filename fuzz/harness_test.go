@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,7 @@ type harness struct {
 
 	b       *broker.Broker
 	bucket  *faultystore.Store
+	objects int             // see verifyOffloaded
 	ctx     context.Context // of the current command; canceled if it hangs
 	m       *model
 	parked  []*parkedPop
@@ -94,6 +96,7 @@ func (h *harness) open() error {
 	}
 	if h.Bucket {
 		c.Objects.Store, c.Objects.URL, c.Objects.BackupSeconds = h.bucket, "s3://fuzz", 1
+		c.Objects.CacheBytes = 1 << 30 // see verifyOffloaded
 	}
 	if h.Encrypts {
 		c.EncryptionKey = make([]byte, 32)
@@ -120,10 +123,10 @@ func (h *harness) do(o op) (err error) {
 	var done context.CancelFunc
 	h.ctx, done = context.WithTimeout(context.Background(), patience)
 	defer done()
-	if h.limitsAreUnsure(o) {
+	if h.isBeyondTheModel() || h.limitsAreUnsure(o) {
 		return nil
 	}
-	if err := o.run(h); err != nil {
+	if err := o.run(h); err != nil || h.isBeyondTheModel() {
 		return err
 	}
 	if h.m.dropOverflow() {
@@ -140,7 +143,7 @@ func (h *harness) do(o op) (err error) {
 	if err := h.followVisited(); err != nil {
 		return err
 	}
-	if err := h.verify(); err != nil {
+	if err := cmp.Or(h.verify(), h.verifyOffloaded(o)); err != nil {
 		return err
 	}
 	if failed := h.failed.Load(); failed != nil {
@@ -233,7 +236,7 @@ func (o setBackOp) run(h *harness) error {
 type maintainOp struct{}
 
 func (o maintainOp) run(h *harness) error {
-	h.followColdRuns()
+	defer h.followColdRuns() // a round offloads after its retention
 	if err := h.maintain(); err != nil {
 		return fmt.Errorf("maintain: %w", err)
 	}

@@ -52,6 +52,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 	if len(d.Partitions) != len(q.order) {
 		return fmt.Errorf("%d partitions, want %d", len(d.Partitions), len(q.order))
 	}
+	estimated := q.backlogIsEstimated()
 	for i, p := range q.order {
 		row := &d.Partitions[i]
 		if p.uuid.IsZero() {
@@ -60,12 +61,15 @@ func (h *harness) verifyQueue(q *mQueue) error {
 		if row.Name != p.name || row.ID != p.uuid {
 			return fmt.Errorf("partition %d is %q %s, want %q %s", i, row.Name, row.ID, p.name, p.uuid)
 		}
-		if got, want := row.Counts, h.m.counts(p); got != want {
+		if got, want := row.Counts, h.m.counts(p); got != want && !estimated {
 			return fmt.Errorf("partition %q: counts %+v, want %+v", p.name, got, want)
 		}
 		if err := h.verifyStream(p); err != nil {
 			return err
 		}
+	}
+	if estimated {
+		return nil
 	}
 	for _, g := range q.groups {
 		if err := cmp.Or(h.verifyDepth(g), h.verifyPositions(g), h.verifyExpired(g)); err != nil {
@@ -145,6 +149,9 @@ func (h *harness) verifyDepth(g *mGroup) error {
 		}
 		if want.Pending > 0 && (live || h.m.ready(l, r, next)) {
 			want.Ready = max(l.count(next, next+len(h.m.visible(p, next)))-want.Processing, 0)
+		}
+		if p.isCold(next) { // the ages of those messages are estimates (OS27)
+			want.Ready = min(max(rows[p.name].Ready, 0), want.Pending-want.Processing)
 		}
 		want.Delayed = want.Pending - want.Processing - want.Ready
 		if rows[p.name] != want {
