@@ -2,8 +2,10 @@ package s3
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"sync"
@@ -71,10 +73,34 @@ func awaitBackup(t *testing.T, c *client.Client, producers []*producer) (counts 
 
 var patience = poll.WithTimeout(2 * time.Minute)
 
+// offloadArchive fills a queue that offloads its messages, waits for that, and returns the payloads.
+func offloadArchive(t *testing.T, c *client.Client) (payloads []string) {
+	options := map[string]any{"offloadAfterSeconds": 1, "dedupWindowSeconds": 1}
+	_, err := c.Configure(t.Context(), client.QueueConfig{Queue: "archive", Options: options})
+	assert.NilError(t, err)
+	random, data := rand.NewChaCha8([32]byte{}), make([]byte, 64<<10)
+	var items []client.Item
+	for range 40 {
+		_, err := random.Read(data)
+		assert.NilError(t, err)
+		payloads = append(payloads, `"`+base64.StdEncoding.EncodeToString(data)+`"`)
+		items = append(items, client.Item{Queue: "archive", Payload: json.RawMessage(payloads[len(items)])})
+	}
+	_, err = c.Push(t.Context(), items)
+	assert.NilError(t, err)
+	poll.WaitOn(t, func(poll.LogT) poll.Result {
+		if s, err := c.BucketStatus(t.Context()); s.Offload == nil || s.Offload.ColdBytes == 0 {
+			return poll.Continue("nothing is offloaded: %+v, %v", s.Offload, err)
+		}
+		return poll.Success()
+	}, patience)
+	return payloads
+}
+
 func TestAClusterWhoseDirectoriesAreAllLostIsRestored(t *testing.T) {
 	t.Parallel()
 	url := "s3://" + seaweed.Bucket + "/drill"
-	env := append(seaweed.Start(t).Env(), "QUEEN_OBJECT_URL="+url, "QUEEN_BACKUP_INTERVAL_S=1")
+	env := append(seaweed.Start(t).Env(), "QUEEN_OBJECT_URL="+url, "QUEEN_BACKUP_INTERVAL_S=1", "QUEEN_SEAL_AGE_S=1")
 	lost := harness.ClusterForTest(t, env...)
 	assert.NilError(t, lost.Start())
 	leader, err := lost.Leader()
@@ -90,6 +116,7 @@ func TestAClusterWhoseDirectoriesAreAllLostIsRestored(t *testing.T) {
 	for _, p := range producers {
 		running.Go(func() { p.run(ctx, c) })
 	}
+	archive := offloadArchive(t, c)
 	awaitBackup(t, c, producers)
 	leader.Kill()
 	promised := awaitBackup(t, c, producers)
@@ -121,6 +148,16 @@ func TestAClusterWhoseDirectoriesAreAllLostIsRestored(t *testing.T) {
 		got := int64(len(messages))
 		assert.Assert(t, promised[i] <= got && got <= p.acknowledged.Load()+1, "%d messages, of which %d were promised", got, promised[i])
 	}
+	for len(archive) > 0 {
+		messages, err := c.Pop(t.Context(), client.Pop{Queue: "archive", Batch: 100, AutoAck: true})
+		assert.Assert(t, err == nil && len(messages) > 0, err)
+		for _, m := range messages {
+			assert.Assert(t, string(m.Data) == archive[0])
+			archive = archive[1:]
+		}
+	}
+	status, err := c.BucketStatus(t.Context())
+	assert.Assert(t, err == nil && status.Offload.ColdBytes > 0 && len(status.Offload.Adopted) == 1, "%+v, %v", status.Offload, err)
 	released, err := c.ReleaseHold(t.Context())
 	assert.Assert(t, released && err == nil, err)
 	awaitBackup(t, c, nil)
