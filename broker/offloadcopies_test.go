@@ -367,3 +367,13 @@ func TestOS22_AMemberWhoseObjectsAreAllFilesNeedsNoBucket(t *testing.T) {
 	assert.Check(t, member.offloader.CheckIfDue())
 	r.must(member.Close(t.Context()))
 }
+
+func TestOS31_ABackupFileWithOnlyUnusedObjectsLeavesThemToTheSource(t *testing.T) {
+	source := newCopiesRig(t, 1)
+	source.purge(nil)
+	restored := source.startOn(source.backedUp(source.b.Backup).dir)
+	restored.days(12)
+	assert.Assert(t, restored.b.OffloadStatus().Objects == 0 && len(source.keys("cold/")) == 1)
+	source.days(12)
+	assert.Equal(t, len(source.coldKeys())+len(keysWith(source.bucket, "/users/")), 0)
+}

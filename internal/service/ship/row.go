@@ -72,8 +72,7 @@ func (svc *Service) beginTimeline(owner queend.ID, when func(row) bool) (begun b
 		}
 		id = svc.MintID(rec.Timestamp)
 		svc.SetShipped(lsn - 1)
-		fromBackupFile := len(svc.store.Files.ObjectFiles()) > 0 && svc.store.AnyInBucket() == nil
-		return AddTimeline(svc.State, rec, NewTimeline{ID: id, Owner: owner, LSN: lsn, Adopts: !fromBackupFile})
+		return AddTimeline(svc.State, rec, NewTimeline{ID: id, Owner: owner, LSN: lsn, Adopts: svc.store.AnyInBucket() != nil})
 	})
 	if begun && err == nil {
 		svc.Config.Log.Info("backup: a new timeline begins", "bucket", svc.Config.Objects.URL, "timeline", id.String())
