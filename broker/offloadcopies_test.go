@@ -377,3 +377,26 @@ func TestOS31_ABackupFileWithOnlyUnusedObjectsLeavesThemToTheSource(t *testing.T
 	source.days(12)
 	assert.Equal(t, len(source.coldKeys())+len(keysWith(source.bucket, "/users/")), 0)
 }
+
+func TestOS31_AnUploadGetsNoRunsIfANewTimelineHasBegunMeanwhile(t *testing.T) {
+	r := newOffloadRig(t)
+	r.push("a")
+	r.flushed()
+	var forked atomic.Bool
+	r.faultOn(func(c faultystore.Call) bool {
+		if isColdRead(c) && !forked.Swap(true) {
+			settled(t, r.b)
+			r.startOn(copyDir(t, r.cfg.Dir)).shipped("of the copy")
+			r.push("b")
+			r.b.shipper.Finish(t.Context())
+			_, err := r.b.NewTimeline(t.Context())
+			r.must(err)
+		}
+		return false
+	}, faultystore.None)
+	assert.Check(t, is.ErrorContains(r.tryWork(2*Day), "a new timeline has begun"))
+	r.work(Minute)
+	assert.Assert(t, r.b.OffloadStatus().Runs > 0)
+	r.close()
+	assert.DeepEqual(t, verified(t, r.cfg.Dir), []Damage(nil))
+}

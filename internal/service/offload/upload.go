@@ -2,6 +2,7 @@ package offload
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,11 +11,13 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/internal/service/ship"
 )
 
 var (
 	errNotShipping = errors.New("nothing is offloaded while the log cannot be shipped")
 	errVoterLacks  = errors.New(`nothing is offloaded while a member cannot read the bucket; "queend cluster status" shows which`)
+	errNewTimeline = errors.New("a new timeline has begun during the upload")
 )
 
 // runsPerRecord bounds the time for which a record of runs holds the lock.
@@ -66,12 +69,21 @@ func (svc *Service) makeObject(queue queend.QueueID, size int64, fill func(*stor
 	}
 	svc.change([]queend.FileID{o.Number}, func(o *state.ObjectInfo, _ int64) { o.Bytes = int64(len(data)) })
 	for some := range slices.Chunk(runs, runsPerRecord) {
-		svc.Locked(func() {
-			rec := svc.Begin()
-			rec.Add(&state.ObjectRuns{Number: o.Number, Runs: some})
-			svc.Commit(rec)
-		})
+		if svc.Locked(func() { err = svc.commitRuns(&o, some) }); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// commitRuns refuses if a timeline has begun since the object, which it may not have adopted (OS31). The caller holds the lock.
+func (svc *Service) commitRuns(o *state.ObjectInfo, runs []state.PartitionRun) error {
+	if l, err := ship.ReadLineage(svc.State); err != nil || l.Timeline != o.Timeline {
+		return cmp.Or(err, errNewTimeline)
+	}
+	rec := svc.Begin()
+	rec.Add(&state.ObjectRuns{Number: o.Number, Runs: runs})
+	svc.Commit(rec)
 	return nil
 }
 
@@ -81,7 +93,7 @@ func (svc *Service) upload(o *state.ObjectInfo, data []byte, from int64) error {
 	if id, err := svc.shipper.Publish(svc.ctx, false); err != nil {
 		return err
 	} else if id != o.Timeline {
-		return errors.New("a new timeline has begun during the upload")
+		return errNewTimeline
 	}
 	key := store.ObjectKey(o)
 	if err := svc.Bucket.Put(svc.ctx, key, data); err != nil {
