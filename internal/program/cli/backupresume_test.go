@@ -113,7 +113,8 @@ func TestAnInterruptedBackupResumes(t *testing.T) {
 	out := filepath.Join(dir, "out")
 	for _, limit := range []int64{whole.Size() * 6 / 10, whole.Size() * 5 / 10} {
 		c.limit.Store(limit)
-		if said := s.backupWhenFree(exit.Failure, front, out); !strings.Contains(said, "segment files are kept in "+out+".part") {
+		if said := s.backupWhenFree(exit.Failure, front, out); !strings.Contains(said, "segment files are kept in "+out+".part") ||
+			!strings.Contains(said, "use the URL of the leader") {
 			t.Fatalf("cut at %d of %d bytes: %s", limit, whole.Size(), said)
 		}
 		if _, err := os.Stat(out); err == nil {

@@ -107,7 +107,9 @@ func TestTheBackupOfARunningBrokerNamesALostObjectAndResumes(t *testing.T) {
 	sound, err := os.ReadFile(d.objects[1])
 	assert.NilError(t, err)
 	flipBit(t, d.objects[1], 30)
-	s.contains(s.backupWhenFree(exit.Failure, s.url, d.path("whole")), "could not complete it", filepath.Base(d.objects[1]), "-local-only")
+	said := s.backupWhenFree(exit.Failure, s.url, d.path("whole"))
+	s.contains(said, "could not complete it", filepath.Base(d.objects[1]), "-local-only")
+	assert.Assert(t, !strings.Contains(said, "broke off"), said)
 	d.says("", exit.Failure, "-local-only", "backup", s.url, d.path("none"))
 	d.says("", exit.OK, "leaves out 2 objects", "backup", "-local-only", s.url, d.path("local"))
 

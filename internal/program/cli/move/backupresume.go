@@ -115,7 +115,7 @@ func (s *backupSink) fetch(c *console.Console, url, token string, have *parts, o
 		path += "?localOnly=true"
 	}
 	return source.Stream(context.Background(), path, request, func(body io.Reader) error {
-		_, err := backup.ReadTo(body, backup.Sink{
+		_, err := backup.ReadTo(download{body}, backup.Sink{
 			Begin: s.begin,
 			File:  s.Add,
 			Kept: func(name string, size int64, sum string) error {
@@ -135,4 +135,17 @@ func (s *backupSink) fetch(c *console.Console, url, token string, have *parts, o
 		}
 		return s.w.Close()
 	})
+}
+
+// download is the body of the response. Its errors tell a connection that has broken off from a damaged backup.
+type download struct{ io.Reader }
+
+func (d download) Read(p []byte) (int, error) {
+	n, err := d.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		// It must not wrap io.ErrUnexpectedEOF, which package backup takes for damage.
+		err = fmt.Errorf("the download broke off (%s); a follower or a proxy may have given up while the broker read a slow bucket, "+
+			"so if this happens again, use the URL of the leader itself", err.Error())
+	}
+	return n, err
 }
