@@ -400,3 +400,17 @@ func TestOS31_AnUploadGetsNoRunsIfANewTimelineHasBegunMeanwhile(t *testing.T) {
 	r.close()
 	assert.DeepEqual(t, verified(t, r.cfg.Dir), []Damage(nil))
 }
+
+func TestOS32_ABrokerWhoseBucketIsLostGoesOnWithAnother(t *testing.T) {
+	r := newCopiesRig(t, 2)
+	r.close()
+	lost := *r.rig
+	lost.cfg.Objects.Store = objstore.NewDir(filepath.Join(t.TempDir(), "missing"))
+	between := (&bucketRig{rig: &lost}).startOn(r.cfg.Dir)
+	between.purge(nil)
+	between.close()
+	moved := r.startWith(r.cfg.Dir, faultystore.New())
+	moved.days(12)
+	moved.restores(moved.shipped("new"))
+	assert.Equal(t, moved.b.OffloadStatus().Objects, 0)
+}
