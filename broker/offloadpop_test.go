@@ -160,3 +160,29 @@ func TestOS25_ALostObjectIsReportedAndMarksNoNode(t *testing.T) {
 		})
 	}
 }
+
+func TestOS26_ALostObjectHoldsUpNoPartitionWhosePositionIsInAnother(t *testing.T) {
+	for lost, sound := range []string{"p1", "p0"} {
+		t.Run(sound, func(t *testing.T) {
+			r := newOffloadRig(t)
+			r.pushTo("q", "p0", "before")
+			r.pushTo("q", "p1", "before")
+			r.later(Second)
+			from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano)
+			r.pushKiB("p0", 1100)
+			r.pushTo("q", "p1", "a")
+			r.flushed()
+			r.work(2 * Minute) // only p0 is large enough to go at once
+			r.offload()
+			assert.Equal(t, len(r.coldKeys()), 2)
+			r.bucket.Remove(store.ObjectKey(&r.b.engine.State.Objects.Get(r.part(fmt.Sprint("p", lost)).Cold()[0].File).ObjectInfo))
+
+			subscribe := func(q *PopRequest) { q.Group, q.Mode, q.From, q.Partitions, q.Batch = "g", "", from, 2, 5000 }
+			got, err := r.tryPop(subscribe)
+			r.must(err)
+			assert.Equal(t, got.Messages[0].Partition, sound)
+			_, err = r.tryPop(subscribe)
+			assert.Assert(t, store.IsDamage(err), err)
+		})
+	}
+}

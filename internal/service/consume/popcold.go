@@ -51,9 +51,14 @@ func (p *popPlan) loadLookups() error {
 	}
 	p.lookup.Release()
 	p.heads.Reset()
-	for _, c := range p.picked {
-		if c.cold && c.view == nil && len(c.msgs) == 0 {
+	waiting := slices.DeleteFunc(slices.Clone(p.picked), func(c *candidate) bool {
+		return !c.cold || c.view != nil || c.loaded != nil || len(c.msgs) > 0
+	})
+	for i, c := range waiting {
+		if len(waiting) == 1 || errors.Is(err, store.ErrUnavailable) {
 			p.putAside(c, err)
+		} else if i > 0 { // the lost object may be that of any, so the first tries again alone
+			c.loaded, c.passed = []segment.Message{}, true
 		}
 	}
 	return nil
