@@ -63,6 +63,7 @@ type fetcher struct {
 	stop    context.CancelFunc
 	running chan struct{} // has an element for each call to the bucket
 	health  atomic.Int32  // a bucketHealth
+	noting  sync.Mutex    // keeps the reports of health in the order of its changes
 
 	mu      sync.Mutex
 	pending map[chunkKey]*fetch
@@ -188,6 +189,8 @@ func (f *fetcher) note(err error) {
 	if err != nil {
 		health = bucketDown
 	}
+	f.noting.Lock()
+	defer f.noting.Unlock()
 	if f.health.Swap(health) != health {
 		f.Report(engine.JobObjectRead, err)
 	}

@@ -168,3 +168,32 @@ func TestOS25_WaitsGetShorterWhileTheBucketHangs(t *testing.T) {
 		assert.Assert(r, !r.Jobs.Failing(engine.JobObjectRead))
 	})
 }
+
+// slowError is an error whose examination takes until a channel is closed.
+type slowError struct{ examined, resume chan struct{} }
+
+func (slowError) Error() string { return "the bucket fails" }
+
+func (e slowError) Is(error) bool {
+	select {
+	case e.examined <- struct{}{}:
+	case <-e.resume:
+	}
+	<-e.resume
+	return false
+}
+
+func TestOS25_AFailureThatIsReportedLateEndsWithTheNextSuccess(t *testing.T) {
+	e, err := engine.New(engine.Config{})
+	assert.NilError(t, err)
+	f, failure := newFetcher(e, t.TempDir()), slowError{make(chan struct{}), make(chan struct{})}
+	var reads sync.WaitGroup
+	reads.Go(func() { f.note(failure) })
+	<-failure.examined
+	reads.Go(func() { f.note(nil) })
+	time.Sleep(10 * time.Millisecond) // so that the success overtakes the failure, if it can
+	close(failure.resume)
+	reads.Wait()
+	f.note(nil)
+	assert.Assert(t, !e.Jobs.Failing(engine.JobObjectRead))
+}
