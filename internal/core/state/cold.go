@@ -14,18 +14,34 @@ func (p *Partition) Cold() index.Runs {
 	if len(p.Queue.cold) == 0 {
 		return nil
 	}
-	return p.Queue.cold[p.ID]
+	return p.Queue.cold[p.ID].runs
 }
 
-func (p *Partition) setCold(runs index.Runs) {
+// ColdBytes returns the stored size of those runs.
+func (p *Partition) ColdBytes() int64 { return p.Queue.cold[p.ID].bytes }
+
+// coldRuns keeps the size beside the runs, because there may be too many to add up for each push.
+type coldRuns struct {
+	runs  index.Runs
+	bytes int64
+}
+
+func bytesOf(runs index.Runs) (n int64) {
+	for i := range runs {
+		n += int64(runs[i].Bytes)
+	}
+	return n
+}
+
+func (p *Partition) setCold(runs index.Runs, bytes int64) {
 	q := p.Queue
 	switch {
 	case len(runs) == 0:
 		delete(q.cold, p.ID)
 	case q.cold == nil:
-		q.cold = map[queend.PartitionID]index.Runs{p.ID: runs}
+		q.cold = map[queend.PartitionID]coldRuns{p.ID: {runs, bytes}}
 	default:
-		q.cold[p.ID] = runs
+		q.cold[p.ID] = coldRuns{runs, bytes}
 	}
 }
 
@@ -50,7 +66,7 @@ func (s *State) dropCold(p *Partition, below queend.Offset) {
 	cold := p.Cold()
 	if n := cold.At(below); n > 0 {
 		s.Objects.count(cold[:n], -1)
-		p.setCold(cold[n:])
+		p.setCold(cold[n:], p.ColdBytes()-bytesOf(cold[:n]))
 	}
 }
 
@@ -98,10 +114,11 @@ func (s *State) installCold(p *Partition, run index.Run) bool {
 	s.Objects.count(index.Runs{run}, 1)
 	if i < len(cold) {
 		s.Objects.count(cold[i:i+1], -1)
+		p.setCold(cold, p.ColdBytes()+int64(run.Bytes)-int64(cold[i].Bytes))
 		cold[i] = run
 		return true
 	}
-	p.setCold(cold.Insert(run))
+	p.setCold(cold.Insert(run), p.ColdBytes()+int64(run.Bytes))
 	s.Catalog.Trim(p.Runs(), local, run.Last+1)
 	s.Observer.Offloaded(p)
 	return true
@@ -161,6 +178,6 @@ func (v *ColdRunsSet) decode(d *codec.Decoder) {
 func (v *ColdRunsSet) apply(s *State, _ int64) {
 	if p := s.Partitions.Get(v.Partition); p != nil {
 		s.touchPartition(p)
-		p.setCold(v.Runs)
+		p.setCold(v.Runs, bytesOf(v.Runs))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -91,6 +92,7 @@ func describeCold(t *testing.T, s *State) string {
 	runs, live := map[queend.FileID]int{}, map[queend.FileID]int64{}
 	for p := range s.Partitions.All() {
 		fmt.Fprintln(&text, p.ID, p.Start, p.End, p.Cold())
+		assert.Equal(t, p.ColdBytes(), bytesOf(p.Cold()))
 		next := p.Start
 		for i, run := range p.Cold() {
 			follows := run.First == next || i == 0 && run.First < next
@@ -178,5 +180,25 @@ func TestTheDigestCoversObjectsAndColdRuns(t *testing.T) {
 		d := digest(change)
 		assert.Assert(t, !seen[d] && d == digest(change), "change %d", i)
 		seen[d] = true
+	}
+}
+
+// A queue with maxBytes asks for the size under the lock, at each push and for each message that it drops.
+func TestTheSizeOfALongColdBacklogTakesNoWalkOfItsRuns(t *testing.T) {
+	const runs, size = 200_000, 10
+	s, cold := consumedPartition(), make(index.Runs, runs)
+	for i := range cold {
+		cold[i] = index.Run{File: objectBit, First: queend.Offset(2 * i), Last: queend.Offset(2*i + 1), Bytes: size}
+	}
+	p := s.Partitions.Get(1)
+	p.End, p.Flushed = 2*runs, 2*runs
+	applyEvents(s, &ColdRunsSet{1, cold})
+	for _, from := range []queend.Offset{1, 2, runs - 1, runs + 1, 2*runs - 1, 2 * runs} {
+		assert.Equal(t, p.BytesFrom(from), int64(p.End-from)*size/2)
+	}
+	for began := time.Now(); !p.Empty(); applyEvents(s, &LogStart{Partition: 1, Start: p.Start + 2}) {
+		if got := p.BytesFrom(p.Start); got != p.Retained()*size/2 || time.Since(began) > 20*time.Second {
+			t.Fatalf("%d bytes from offset %d on, after %v", got, p.Start, time.Since(began))
+		}
 	}
 }

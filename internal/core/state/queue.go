@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"queend"
-	"queend/index"
 )
 
 // QueueKey identifies a queue by tenant and name.
@@ -35,7 +34,7 @@ type Queue struct {
 	reservations        map[queend.PartitionID]Reservations              // see Partition.Reservations
 	metadata            map[queend.PartitionID]map[queend.GroupID]string // see Partition.Metadata
 	termEnds            map[queend.PartitionID]TermEnds                  // of the partitions that have messages with terms
-	cold                map[queend.PartitionID]index.Runs                // see Partition.Cold
+	cold                map[queend.PartitionID]coldRuns                  // see Partition.Cold
 	epoch               uint32                                           // see dirtyTracker
 	Local               any                                              // the traffic counters; not logged
 }

@@ -56,7 +56,13 @@ func (s StoredRuns) Overlapping(from, to queend.Offset) index.Runs {
 // whole runs, so a part of one counts by its share of the messages.
 func (p *Partition) BytesFrom(from queend.Offset) (n int64) {
 	runs := p.Stored()
-	for i := runs.At(from); i < runs.Len(); i++ {
+	i := runs.At(from)
+	if cold := runs.cold; i < len(cold)/2 { // it is shorter to subtract what comes before
+		r := &cold[i]
+		n = p.ColdBytes() - bytesOf(cold[:i]) - int64(float64(r.Bytes)*float64(max(from-r.First, 0))/float64(r.Last+1-r.First))
+		i, from = len(cold), p.LocalStart()
+	}
+	for ; i < runs.Len(); i++ {
 		r := runs.Get(i)
 		first := r.First
 		if i > 0 && i == len(runs.cold) { // a merge may have dropped the payloads of its cold part

@@ -196,7 +196,7 @@ func (svc *Service) measure(q *state.Queue, budget *int64) (*measurement, error)
 	svc.eachPartition(q, func(p *state.Partition) {
 		bytes, _ := scan.RetainedBytes(p)
 		m.StoredBytes += bytes
-		m.offloaded += scan.OffloadedBytes(p)
+		m.offloaded += p.ColdBytes()
 		m.retained += p.Retained()
 		if len(groups) == 0 && !p.Empty() {
 			at, _ := p.EstimateTimestamp(p.Start)

@@ -70,7 +70,7 @@ func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*sto
 		bytes, runs := scan.RetainedBytes(p)
 		row.Partitions++
 		row.RetainedBytes += bytes
-		row.OffloadedBytes += scan.OffloadedBytes(p)
+		row.OffloadedBytes += p.ColdBytes()
 		row.Segments += runs
 		row.Counts.Add(v.MessageCounts)
 		if v.claimable {
