@@ -135,7 +135,7 @@ var simMutants = []simMutant{
 	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
 	{"OS20 commit the runs before the upload", []simEdit{
 		{simOffloadDir + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
-		{simOffloadDir + "upload.go", "\t}\n\treturn nil\n}\n\n// upload puts", "}\nreturn svc.upload(&o, data, 0)\n}\n// upload puts"},
+		{simOffloadDir + "upload.go", "\t}\n\treturn nil\n}\n\n// commitRuns", "}\nreturn svc.upload(&o, data, 0)\n}\n// commitRuns"},
 	}},
 	{"OS20 never retire an upload without runs", []simEdit{{simOffloadDir + "cleanup.go", "o.Runs == 0 &&", "o.Runs == 0 && o.Bytes != 0 &&"}}},
 	{"OS21 drop local payloads beyond the cold runs", []simEdit{
