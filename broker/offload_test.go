@@ -372,3 +372,25 @@ func TestOS32_ADirectoryStartsOnlyWithItsBucket(t *testing.T) {
 	r.options(func(o *Options) { o.OffloadAfterSeconds = 0 })
 	r.pop(10).want("a b")
 }
+
+func TestOS23_ASearchOfManyColdRunsKeepsFewInMemory(t *testing.T) {
+	r := newOffloadRig(t, func(c *Config) { c.DedupCacheBytes = 1 })
+	for day := range 40 {
+		r.push(series(fmt.Sprint(day, "-"), 20)...)
+		r.later(Day + Second)
+	}
+	r.offload()
+	r.segmentBytes()
+	r.work(Hour)
+	p := r.part("p")
+	assert.Assert(t, len(p.Cold()) == 40 && len(p.Runs()) == 0, "%d %v", len(p.Cold()), p.Runs())
+	for id, want := range map[string]queend.Offset{"0-3": 3, "8-0": 160, "39-19": 799, "none": queend.NoOffset} {
+		var m store.Match
+		r.must(r.b.store.NewLookup().Plan(func(lookup *store.IDLookup) (ready bool) {
+			assert.Check(t, lookup.LoadedItems() <= 8, lookup.LoadedItems())
+			m, ready = lookup.Find(p, []byte(id), 0, 0, p.End-1)
+			return ready
+		}))
+		assert.Assert(t, m.Found && m.Offset == want || !m.Found && want == queend.NoOffset, "%s: %+v", id, m)
+	}
+}

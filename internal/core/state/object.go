@@ -61,6 +61,13 @@ func (t *ObjectTable) Span() (lowest, highest queend.FileID) {
 	return lowest, highest
 }
 
+// InUse yields the objects that have runs, the oldest first. The table must not change meanwhile.
+func (t *ObjectTable) InUse(yield func(*Object) bool) {
+	if t.Runs > 0 {
+		t.byNumber.Scan(func(_ queend.FileID, o *Object) bool { return o.Runs == 0 || yield(o) })
+	}
+}
+
 // All yields the objects, the oldest first. The table may change meanwhile.
 func (t *ObjectTable) All() iter.Seq[*Object] {
 	return func(yield func(*Object) bool) {

@@ -23,8 +23,8 @@ import (
 
 // ObjectsInBucket returns the objects that have runs and no file. The caller holds the lock.
 func (s *Store) ObjectsInBucket() (objects []state.ObjectInfo) {
-	for o := range s.State.Objects.All() {
-		if o.Runs > 0 && s.Files.InBucket(o.Number) {
+	for o := range s.State.Objects.InUse {
+		if s.Files.InBucket(o.Number) {
 			objects = append(objects, o.ObjectInfo)
 		}
 	}

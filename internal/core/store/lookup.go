@@ -41,6 +41,7 @@ type IDLookup struct {
 	findReads      map[idKey]*findRead
 	indexReads     map[indexKey]*indexRead
 	indexPending   []indexKey
+	coldSearched   map[coldKey]queend.Offset // how far a search of many cold runs has come
 	pinned         []queend.FileID
 }
 
@@ -102,6 +103,7 @@ func (l *IDLookup) reset() {
 	clear(l.timestamps)
 	clear(l.matches)
 	clear(l.indexReads)
+	clear(l.coldSearched)
 }
 
 // clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
@@ -121,8 +123,8 @@ func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi quee
 	if hi-lo < IDChunk {
 		w.few = IDChunk // most acks search such a short range
 	}
-	if cold := p.Cold(); len(cold) > 0 && !l.local && lo < p.LocalIDs() {
-		if m, ready = l.inRuns(p, cold, &w, lo, min(hi, p.LocalIDs()-1)); !ready || m.Found {
+	if len(p.Cold()) > 0 && !l.local && lo < p.LocalIDs() {
+		if m, ready = l.inCold(p, &w, lo, min(hi, p.LocalIDs()-1)); !ready || m.Found {
 			return m, ready
 		}
 	}

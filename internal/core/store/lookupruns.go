@@ -33,6 +33,36 @@ func (l *IDLookup) inRuns(p *state.Partition, runs index.Runs, w *wanted, lo, hi
 	return m, ready
 }
 
+// coldKey is a search for an id in the cold runs of a partition.
+type coldKey struct {
+	partition queend.PartitionID
+	txn       string
+	since     int64
+	lo        queend.Offset
+}
+
+// coldStep is how many cold runs are searched in one round.
+const coldStep = 8
+
+// inCold is inRuns for the cold runs. Their filters may exceed any memory, so it takes a few runs at a time, and keeps
+// only how far it has come.
+func (l *IDLookup) inCold(p *state.Partition, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
+	cold, key := p.Cold(), coldKey{p.ID, string(w.txn), w.since, lo}
+	for rest := cold[cold.At(max(lo, l.coldSearched[key])):]; ; rest = rest[coldStep:] {
+		if len(rest) <= coldStep || rest[coldStep].First > hi {
+			return l.inRuns(p, rest, w, lo, hi)
+		}
+		if m, ready = l.inRuns(p, rest[:coldStep], w, lo, hi); !ready || m.Found {
+			return m, ready
+		}
+		noteRead(&l.coldSearched, key, rest[coldStep].First)
+		for i := range coldStep {
+			delete(l.parts, keyOf(&rest[i], partFilter, 0))
+			delete(l.parts, keyOf(&rest[i], partChunk, 0))
+		}
+	}
+}
+
 // inChunks searches a short range of a run by comparing its ids.
 func (l *IDLookup) inChunks(p *state.Partition, r *index.Run, w *wanted, lo, hi queend.Offset) (m Match, ready bool) {
 	for off := max(lo, r.First); off <= min(hi, r.Last); {

@@ -58,8 +58,8 @@ func (s *segmentFiles) ObjectFiles() []queend.FileID {
 
 // AnyInBucket returns an object whose messages can be read only from the bucket, or nil. The caller holds the lock.
 func (s *Store) AnyInBucket() *state.Object {
-	for o := range s.State.Objects.All() {
-		if o.Runs > 0 && s.Files.InBucket(o.Number) {
+	for o := range s.State.Objects.InUse {
+		if s.Files.InBucket(o.Number) {
 			return o
 		}
 	}
