@@ -186,3 +186,14 @@ func TestOS26_ALostObjectHoldsUpNoPartitionWhosePositionIsInAnother(t *testing.T
 		})
 	}
 }
+
+func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
+	r := newOffloadRig(t)
+	r.offloaded("p", "a")
+	r.fail(isColdRead)
+	r.wantUnavailable()
+	r.fail(nil)
+	r.options(func(o *Options) { o.DelayedProcessing = 30 * 24 * 3600 })
+	r.work(10 * Second)
+	r.pop(1).want("")
+}

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"queend"
@@ -71,12 +72,12 @@ func (p *popPlan) damageError() error {
 			continue
 		}
 		for id, err := range delivery.Of(g).Damaged {
-			if lost := p.svc.State.Partitions.Get(id); lost == nil || lost.Retained() == 0 {
+			if lost := p.svc.State.Partitions.Get(id); lost == nil || lost.Retained() == 0 || p.isOver(err) {
 				delete(delivery.Of(g).Damaged, id)
 				continue
 			}
 			if p.pinned == nil || p.pinned.ID == id {
-				return err
+				return cause(err)
 			}
 		}
 	}
@@ -92,7 +93,11 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		return outcomeNone
 	}
 	if c.damage != nil {
-		markDamaged(c.group, c.partition, c.damage)
+		why := c.damage
+		if errors.Is(why, store.ErrUnavailable) {
+			why = outage{why, now + DamagePause + state.Second}
+		}
+		markDamaged(c.group, c.partition, why)
 		svc.delivery.Arm(c.partition, c.group, now+DamagePause)
 		return outcomeNone
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/store"
 	"queend/segment"
 )
@@ -51,9 +52,11 @@ func (p *popPlan) loadLookups() error {
 	}
 	p.lookup.Release()
 	p.heads.Reset()
-	waiting := slices.DeleteFunc(slices.Clone(p.picked), func(c *candidate) bool {
-		return !c.cold || c.view != nil || c.loaded != nil || len(c.msgs) > 0
-	})
+	waiting := slices.DeleteFunc(slices.Clone(p.picked), func(c *candidate) bool { return !c.cold || c.passed || c.damage != nil })
+	hasRead := func(c *candidate) bool { return c.view != nil || len(c.msgs) > 0 }
+	if likely := slices.DeleteFunc(slices.Clone(waiting), hasRead); len(likely) > 0 {
+		waiting = likely // the others rarely need a lookup again
+	}
 	for i, c := range waiting {
 		if len(waiting) == 1 || errors.Is(err, store.ErrUnavailable) {
 			p.putAside(c, err)
@@ -62,6 +65,28 @@ func (p *popPlan) loadLookups() error {
 		}
 	}
 	return nil
+}
+
+// outage is the error of a partition that pops leave out because the bucket has failed.
+type outage struct {
+	error
+	triedAgainBy int64
+}
+
+func (o outage) Unwrap() error { return o.error }
+
+// cause returns what a pop reports for the error of a partition.
+func cause(err error) error {
+	if errors.Is(err, store.ErrUnavailable) {
+		return store.ErrUnavailable
+	}
+	return err
+}
+
+// isOver reports whether err is an outage that has ended. The partition may have had no claim since for other reasons.
+func (p *popPlan) isOver(err error) bool {
+	o, is := errors.AsType[outage](err)
+	return is && p.svc.Now() >= o.triedAgainBy && !p.svc.Jobs.Failing(engine.JobObjectRead)
 }
 
 // putAside gives up a candidate that could not be read, so that the other partitions are still served.
