@@ -150,6 +150,7 @@ func TestARestoreFromABucketCopiesOffloadedMessagesOrTakesThemOver(t *testing.T)
 	assert.Equal(t, len(d.glob(d.bucket, "*", "cold", "*")), 3)
 	d.says("", exit.OK, "has lost 1 of them", "restore", "-take-over", url, d.path("heir"))
 	assert.Equal(t, len(d.glob(d.bucket, "*", "users", "*")), 1)
+	d.says("", exit.OK, "adopted  another broker uses", "restore", "-list", url)
 	d.says(url, exit.Damaged, "offsets 1 to 1", "verify", "-cold", d.path("heir"))
 	d.serves(d.path("copy"), true)
 }

@@ -20,6 +20,7 @@ type History struct {
 	Periods  []Period       // the oldest first; none before the first base is complete
 	Damage   []error        // of the manifests that were left out
 	Unused   bool           // it has no record yet, as after a restore whose directory has not been started
+	Marked   bool           // another timeline has adopted its offloaded messages, or shares them (OS31)
 
 	unclaimed bool
 	bases     []timeline.Base // without their files
@@ -51,6 +52,10 @@ func survey(ctx context.Context, t timeline.Timeline) (h History, err error) {
 		return h, err
 	}
 	h.unclaimed = errors.Is(err, timeline.ErrMissing)
+	marks, err := t.Marks(ctx)
+	if h.Marked = len(marks) > 0; err != nil {
+		return h, err
+	}
 	if err := h.readBases(ctx, t); err != nil {
 		return h, err
 	}

@@ -14,6 +14,7 @@ type listedTimeline struct {
 	Periods  []listedPeriod `json:"periods"`
 	Damaged  []string       `json:"damaged,omitempty"`
 	Unused   bool           `json:"unused,omitempty"`
+	Adopted  bool           `json:"adopted,omitempty"`
 }
 
 type listedOwner struct {
@@ -31,7 +32,7 @@ type listedPeriod struct {
 
 func (b *bucketRestore) printTimelines(all []restore.History) {
 	for _, h := range all {
-		t := listedTimeline{Timeline: h.Timeline.String(), Periods: []listedPeriod{}, Unused: h.Unused}
+		t := listedTimeline{Timeline: h.Timeline.String(), Periods: []listedPeriod{}, Unused: h.Unused && !h.Marked, Adopted: h.Marked}
 		if o := h.Owner; !o.ID.IsZero() {
 			t.Owner = listedOwner{o.ID.String(), o.Cluster, o.Directory, restore.Format(o.Began)}
 		}
@@ -64,6 +65,9 @@ func (b *bucketRestore) printTimeline(t *listedTimeline) {
 		row("period", "none, because its broker has shipped no record yet")
 	} else if len(t.Periods) == 0 {
 		row("period", "none, because no base is complete")
+	}
+	if t.Adopted {
+		row("adopted", "another broker uses offloaded messages in this folder, so keep it unless that broker is gone")
 	}
 	for _, damage := range t.Damaged {
 		row("damaged", damage)
