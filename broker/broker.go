@@ -91,6 +91,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	b.shipper = ship.New(e, b.store)
+	b.store.CheckBucketWith(b.shipper.CheckBucket)
 	b.offloader = offload.New(e, b.store, b.shipper)
 	return b, nil
 }

@@ -366,6 +366,8 @@ func TestOS32_ADirectoryStartsOnlyWithItsBucket(t *testing.T) {
 	r.push("b")
 	assert.ErrorContains(t, r.tryWork(2*Day), "is not that bucket")
 	assert.Equal(t, len(other.Keys()), 0)
+	r.wantUnavailable()
+	assert.Equal(t, r.b.OffloadStatus().LostObjects, 0, "an operator might skip messages that the right bucket has")
 
 	r.cfg.Objects.Store = own
 	r.reopen()

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,6 +59,8 @@ type fetcher struct {
 	*engine.Engine
 	cache  *chunkCache
 	inline bool // a fetch runs on the goroutine of its request, and none runs ahead
+
+	checkBucket func(context.Context) error // see Store.CheckBucketWith
 
 	ctx     context.Context // ends all fetches
 	stop    context.CancelFunc
@@ -169,6 +172,9 @@ func (f *fetcher) get(ctx context.Context, o *state.ObjectInfo, at, length int64
 		<-f.running
 	case <-limited.Done():
 		err = fmt.Errorf("%s: %w", ObjectKey(o), limited.Err())
+	}
+	if errors.Is(err, objstore.ErrNotFound) && f.checkBucket != nil {
+		err = cmp.Or(f.checkBucket(limited), err)
 	}
 	switch {
 	case ctx.Err() != nil:

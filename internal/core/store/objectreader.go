@@ -190,6 +190,10 @@ func (s *Store) Unavailable(p *state.Partition, off queend.Offset) bool {
 // NoteBucket records the outcome of another read from the bucket, so that reads of objects need not find that out.
 func (s *Store) NoteBucket(err error) { s.objects.note(err) }
 
+// CheckBucketWith sets how to find out that the bucket is a wrong one, in which a missing object is not lost (OS32). It
+// must precede the first read.
+func (s *Store) CheckBucketWith(check func(context.Context) error) { s.objects.checkBucket = check }
+
 // StopFetching ends all waits for the bucket, before the broker closes.
 func (s *Store) StopFetching() { s.objects.stop() }
 
