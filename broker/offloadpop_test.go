@@ -197,3 +197,12 @@ func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
 	r.work(10 * Second)
 	r.pop(1).want("")
 }
+
+func TestOS25_APinnedPopShowsALostObjectToTheDiagnosis(t *testing.T) {
+	r := newOffloadRig(t)
+	r.offloaded("p", "a")
+	r.bucket.Remove(r.coldKeys()[0])
+	_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })
+	assert.Assert(t, store.IsDamage(err), err)
+	assert.Equal(t, string(r.diagnose("g").Findings[0].Cause), "damaged")
+}

@@ -206,6 +206,9 @@ func (p *popPlan) read() error {
 			p.putAside(c, err)
 			continue
 		}
+		if store.IsDamage(err) {
+			p.svc.Locked(func() { markDamaged(c.group, c.partition, err) }) // for the diagnosis
+		}
 		if err != nil {
 			return err
 		}
