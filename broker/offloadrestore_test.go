@@ -98,7 +98,7 @@ func TestOS31_ARestoreLeavesUnusedObjectsToTheSource(t *testing.T) {
 	unused, before := source.moment(), source.bucket.Keys()
 	for _, change := range []func(*restore.Request){func(*restore.Request) {}, takeOver} {
 		dir, res, err := source.tryRestore(t.Context(), unused, change)
-		assert.Assert(t, err == nil && res.Objects == restore.Objects{}, err)
+		assert.Assert(t, err == nil && res.Objects.Timeline.IsZero(), err)
 		assert.DeepEqual(t, source.bucket.Keys(), before)
 		restored := source.startWith(dir, source.bucket.Clone())
 		restored.work(Hour)
@@ -340,4 +340,18 @@ func TestAKeptDirectoryWithOffloadedMessagesOpensAndItsBucketIsRestored(t *testi
 	assert.Assert(t, len(kept.b.OffloadStatus().Kept.Marks) == 0, "it knows the mark in the bucket as its own")
 	assert.DeepEqual(t, kept.messages(), want)
 	assert.DeepEqual(t, r.startOn(dir).messages(), want)
+}
+
+func TestOS31_ATakeOverNamesEveryTimelineThatHasItsObjects(t *testing.T) {
+	r := newCopiesRig(t, 1)
+	first := r.b.BucketStatus().Timeline
+	r.close()
+	r.must(os.Remove(r.cfg.Dir + "/OWNER"))
+	r.open()
+	r.work(Second)
+	r.ship()
+	m := r.moment()
+	_, res, err := r.tryRestore(t.Context(), m, takeOver)
+	r.must(err)
+	assert.DeepEqual(t, res.Objects.Adopted, []queend.ID{first, m.timeline})
 }

@@ -47,7 +47,7 @@ base('offloading shows its size, the folders that matter and a lost object', asy
   await page.route('**/health', (route) => route.fulfill({ json: health }));
   await ui.open('system');
   await expect(ui.value('Objects')).toHaveText('2 objects, 4.0 KiB');
-  await expect(ui.card('Continuous backup').locator('.note')).toHaveText([/1 object from a backup file/, /old\/ .*Do not delete/, /delete the folder new\/users\//, /1.0 KiB/]);
+  await expect(ui.card('Continuous backup').locator('.note')).toHaveText([/1 object from a backup file/, /old\/ .*Do not delete/, /delete only the subfolder new\/users\//, /1.0 KiB/]);
   await expect(ui.main.locator('.banner')).toHaveText([/object <b>k<\/b> is lost/]);
 });
 

@@ -30,7 +30,8 @@ type Objects struct {
 	Timeline queend.ID // that the restore has begun
 	Count    int
 	Bytes    int64
-	Missing  int // of those that were taken over
+	Missing  int         // of those that were taken over
+	Adopted  []queend.ID // the timelines in which those may be
 
 	mark   timeline.Mark // in source, if they were taken over
 	source queend.ID
@@ -143,6 +144,9 @@ func (r *restorer) adoptObjects(ctx context.Context, rebuild *store.Rebuild, own
 	lineage, err := ship.ReadLineage(rebuild.State)
 	if err != nil {
 		return err
+	}
+	for _, a := range lineage.Ancestors {
+		r.objects.Adopted = append(r.objects.Adopted, a.Timeline)
 	}
 	parent := lineage.Ancestors[len(lineage.Ancestors)-1]
 	r.objects.mark = timeline.Mark{Through: parent.Through, User: parent.Heir}

@@ -233,19 +233,23 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 			console.Count(res.Spooled, "message")))
 	}
 	if res.Objects.Count > 0 {
-		say(b.objectsText(id, res.Objects))
+		say(b.objectsText(res.Objects))
 	}
 	say("Retention and timers are held. Start the broker, check its data, and then run:")
 	b.Printf("  queend maintenance -release\n")
 }
 
 // objectsText says what the restore has left in the bucket.
-func (b *bucketRestore) objectsText(source queend.ID, o restore.Objects) string {
+func (b *bucketRestore) objectsText(o restore.Objects) string {
 	text := fmt.Sprintf("The broker needs this bucket for %s with offloaded messages (%s).", console.Count(o.Count, "object"), console.FormatBytes(o.Bytes))
 	if !b.takeOver {
-		return fmt.Sprintf("%s It has its own copies in %s/; delete that folder if you discard the directory.", text, o.Timeline)
+		return fmt.Sprintf("%s It has its own copies in %s/, which a cluster that is made from it needs too. "+
+			"They have not been read; queend verify -cold does that.", text, o.Timeline)
 	}
-	text += fmt.Sprintf(" It has taken them over in place, so keep the folder %s/.", source)
+	text += " It has taken them over in place."
+	for _, id := range o.Adopted {
+		text += fmt.Sprintf(" Keep the folder %s/.", id)
+	}
 	if o.Missing > 0 {
 		text += fmt.Sprintf(" The bucket has lost %d of them; queend verify -cold names their messages.", o.Missing)
 	}

@@ -92,10 +92,10 @@ func (r *Remote) explainOffload(o *client.OffloadStatus) {
 		r.Explain("objects from a backup file that are still in the data directory, until a bucket has them: %d", o.Files)
 	}
 	for _, timeline := range o.Adopted {
-		r.Explain("the folder %s/ has offloaded messages of this broker; do not delete it", timeline)
+		r.Explain("the adopted folder %s/ has offloaded messages of this broker; keep it", timeline)
 	}
 	for _, folder := range o.Marks {
-		r.Explain("another broker uses objects of this one; once it is gone for good, delete the folder %s", folder)
+		r.Explain("another broker uses objects of this one; once it is gone for good, delete only the subfolder %s", folder)
 	}
 	if o.KeptBytes > 0 {
 		r.Explain("%s of objects are kept only for other brokers", console.FormatBytes(o.KeptBytes))
