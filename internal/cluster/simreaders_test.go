@@ -67,19 +67,27 @@ func TestScriptedNothingIsOffloadedWhileAVoterCannotReadOS22(t *testing.T) {
 	}
 }
 
-// The log handler of the simulation tolerates no error here.
 func TestScriptedReportsThatAreNotThereYetAreNoFailureOS22(t *testing.T) {
 	bucketScript(t, func(s *sim, _ *simMember, _ []*simMember) {
-		s.createArchive()
-		for range 4 {
-			s.fillArchive()
-			for _, m := range s.members {
-				m.kill()
+		s.bucket.before = func(p *simProcess, call string) {
+			if call == "GetRange OWNER" && !p.core.leads() {
+				s.sleep(4 * time.Second)
 			}
-			s.now += simDay + time.Minute
-			s.heal()
-			s.awaitOffloaded()
 		}
+		s.fillArchive()
+		s.passDays(1)
+		s.runFor(5 * time.Second)
+		s.createArchive() // whose messages are due at once
+		s.awaitOffloaded()
+
+		s.fillArchive()
+		for _, m := range s.members {
+			m.kill()
+		}
+		s.now += simDay + time.Minute
+		s.heal()
+		s.awaitOffloaded()
+		s.bucket.before = nil
 		s.require(s.reached[simVoterLacks] == 0, "OS22: a leader has reported that it waits for the others")
 	})
 }
