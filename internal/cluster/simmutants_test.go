@@ -148,7 +148,7 @@ var simMutants = []simMutant{
 	{"OS22 hand over before the others have checked", []simEdit{{"bucket.go", "a.since(a.bestAt) >= bucketGrace && ", ""}}},
 	{"OS22 fail while the reports are on their way", []simEdit{{simOffloadDir + "offload.go", "now-svc.lackingAt < reportsWait", "false"}}},
 	{"OS25 a cut body is damage", []simEdit{{"../core/store/chunkfetch.go", "f.note(err)\n\t\treturn nil, ErrUnavailable", "return nil, errObjectMissing"}}},
-	{"OS26 a pop that cannot read is empty", []simEdit{{"../service/consume/popcold.go", "c.damage, r.failed = err, true", "c.passed = true"}}},
+	{"OS26 a pop that cannot read is empty", []simEdit{{"../service/consume/pop.go", "p.failed = p.damageError(); p.failed", "p.failed"}}},
 	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../core/store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
 	{"OS29 retire before the log is shipped", []simEdit{{simOffloadDir + "cleanup.go", "_, unpublished := svc.shipper.Publish(svc.ctx, true)", "var unpublished error"}}},
 	{"OS29 delete without delay", []simEdit{{simOffloadDir + "cleanup.go", " || o.RetiredAt >= horizon", ""}}},
