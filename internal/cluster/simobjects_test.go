@@ -219,6 +219,23 @@ func (s *sim) awaitOffloaded() {
 	})
 }
 
+// awaitRewritten waits until no object is in use that has held purged messages for a day (OS28).
+func (s *sim) awaitRewritten() {
+	s.await(2*time.Minute, "the purged messages are rewritten", func() bool {
+		leader := s.leader()
+		if leader == nil || leader.serving() == nil {
+			return false
+		}
+		b := leader.serving().replica
+		for _, o := range simObjectsOf(b.Broker) {
+			if o.Runs > 0 && o.PurgedAt != 0 && b.Clock().Now()-o.PurgedAt >= state.Day {
+				return false
+			}
+		}
+		return true
+	})
+}
+
 // auditObjectLeaks deletes the archive, and checks that the bucket soon has only objects that are in use (OS29).
 func (s *sim) auditObjectLeaks() {
 	s.deleteArchive()
@@ -259,6 +276,7 @@ func (s *sim) runDays() {
 		s.awaitQuiet()
 		s.do(s.endMaintenance)
 		s.awaitBaseOfToday()
+		s.awaitRewritten()
 	}
 	s.auditMembers()
 	s.do(s.auditMessages)

@@ -70,6 +70,7 @@ func TestScriptedOffloadingIsInterruptedAfterEachStepOS20OS28OS29(t *testing.T) 
 					s.awaitLeader(leader)
 					s.heal()
 					s.awaitOffloaded()
+					s.awaitRewritten()
 					s.awaitBaseOfToday()
 					s.auditMembers()
 				}
@@ -183,11 +184,12 @@ func TestScriptedOffloadingOfAConvertedNodeThatGoesOnRunningOS31(t *testing.T) {
 				s.runFor(time.Second)
 
 				// Each has seen the other by now, so the one that keeps its messages may be cut off for any time.
+				var purger *broker.Broker
 				if strings.Contains(name, "cluster") {
 					node.cut(true)
 					s.deleteArchive()
 					passDays(simBackupDays + 5)
-					s.require(s.leader().serving().replica.OffloadStatus().Kept.Bytes > 0, "the cluster has not come to delete")
+					purger = s.leader().serving().replica.Broker
 					node.cut(false)
 				} else {
 					s.bucket.downUntil = math.MaxInt64
@@ -198,12 +200,14 @@ func TestScriptedOffloadingOfAConvertedNodeThatGoesOnRunningOS31(t *testing.T) {
 						node.write()
 						node.work()
 					}
-					s.require(node.OffloadStatus().Kept.Bytes > 0, "the node has not come to delete")
+					purger = node.Broker
 					s.bucket.downUntil = 0
 				}
+				kept := purger.OffloadStatus().Kept
 				passDays(2)
 				s.require(len(shared) > 0 && !slices.ContainsFunc(shared, func(key string) bool { return s.bucket.Object(key) == nil }),
 					"OS31: an object that both had is deleted")
+				s.require(kept.Bytes > 0, "no deletion has become due")
 				s.auditMembers()
 				s.auditNode("OS31: the single node", node.Broker)
 				node.stop()
