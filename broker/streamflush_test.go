@@ -209,7 +209,7 @@ func TestST57_AStaleFlushYieldsAfterARestart(t *testing.T) {
 		w.flush(stale, CycleSkipped)
 		w.read() // by another runner
 		w.flush(stale, CycleSkipped)
-		w.closes(1)
+		w.closes(2)
 	})
 }
 

@@ -116,7 +116,10 @@ func (all reads) admit(f flush, now int64, forgotten bool) bool {
 		// Its results go to an effect in the runner, which every further tick would repeat.
 		return arrivals > staleFlushes
 	}
-	if forgotten || staleFlushes > 0 {
+	if forgotten {
+		staleFlushes++
+	}
+	if staleFlushes > 0 {
 		repeats = 1
 	}
 	return arrivals > staleFlushes+repeats

@@ -13,6 +13,7 @@ type world struct {
 	changed int64 // the time of the last batch
 	count   int   // 0: the row does not exist
 	lost    bool  // a response was lost, and its flush repeated; ST57 covers only one
+	forgot  bool  // the broker has restarted
 	runners [2]struct {
 		count int  // what it has read; 0 if it has nothing to send
 		sent  bool // a repeat is all that can follow
@@ -39,7 +40,7 @@ func (w world) flush(runner int) (_ world, wrong bool) {
 		f.changed = w.changed
 	}
 	w.reads = slices.Clone(w.reads)
-	if w.reads.admit(f, w.now, false) && w.count > 0 {
+	if w.reads.admit(f, w.now, w.forgot) && w.count > 0 {
 		wrong, w.count = r.count != w.count, 0
 	}
 	if r.sent {
@@ -81,6 +82,16 @@ func TestST57_NoOrderOfReadsFlushesAndRepeatsCommitsAStaleFlush(t *testing.T) {
 	for steps := range 14 { // the shortest order first
 		if found := (world{}).batch().read(0).explore(steps); found != "" {
 			t.Fatal("batch read0 " + found)
+		}
+	}
+}
+
+func TestST57_NoOrderCommitsAFlushFromBeforeARestart(t *testing.T) {
+	w := world{}.batch().read(0)
+	w.reads, w.forgot = nil, true
+	for steps := range 12 {
+		if found := w.explore(steps); found != "" {
+			t.Fatal("batch read0 restart " + found)
 		}
 	}
 }
