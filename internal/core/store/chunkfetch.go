@@ -205,13 +205,13 @@ func (f *fetcher) note(err error) {
 // aheadChunks is how many chunks a sequential read fetches before it needs them.
 const aheadChunks = 3
 
-// fetchAhead fetches the chunks after one that is being read, if the one before it has been read too. A small cache would
-// evict them before their turn.
-func (f *fetcher) fetchAhead(o *state.ObjectInfo, index int64) {
+// fetchAhead fetches the chunks after one that is being read, up to a position, if the one before it has been read too.
+// A small cache would evict them before their turn.
+func (f *fetcher) fetchAhead(o *state.ObjectInfo, index, end int64) {
 	if f.inline || f.cache.capacity < maxFetches || f.health.Load() != bucketWorks || !f.cache.has(chunkKey{o.Number, index - 1}) {
 		return
 	}
-	for next := index + 1; next <= index+aheadChunks && next*chunkBytes < o.Bytes; next++ {
+	for next := index + 1; next <= index+aheadChunks && next*chunkBytes < min(end, o.Bytes); next++ {
 		if !f.cache.has(chunkKey{o.Number, next}) {
 			f.begin(o, next, true)
 		}

@@ -15,7 +15,6 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/test/faultystore"
@@ -27,6 +26,7 @@ type fetchRig struct {
 	*objectReaders
 	object  state.ObjectInfo
 	content []byte
+	runEnd  int64 // of the run that is read
 
 	latency           atomic.Int64 // a time.Duration
 	calls, busy, most atomic.Int64
@@ -43,7 +43,7 @@ func withFetchRig(t *testing.T, chunks, cached int64, test func(r *fetchRig)) {
 		bucket.SetHook(r.delay)
 		e, err := engine.New(engine.Config{Objects: engine.ObjectConfig{Store: bucket, CacheBytes: cached * chunkBytes}})
 		assert.NilError(t, err)
-		r.objectReaders = &objectReaders{fetcher: newFetcher(e, filepath.Join(t.TempDir(), "cache")), lost: map[queend.FileID]error{}}
+		r.objectReaders = newObjectReaders(e, filepath.Join(t.TempDir(), "cache"))
 		defer func() {
 			r.stop()
 			synctest.Wait()
@@ -69,7 +69,7 @@ func (r *fetchRig) delay(ctx context.Context, _ faultystore.Call) faultystore.Fa
 // read reads a part of the object as one request, checks the bytes, and returns how long that took.
 func (r *fetchRig) read(p Patience, at, length int64) (time.Duration, error) {
 	began, b := time.Now(), make([]byte, length)
-	_, err := (&chunkReader{objects: r.objectReaders, object: &r.object, patience: &p}).ReadAt(b, at)
+	_, err := (&chunkReader{objects: r.objectReaders, object: &r.object, intent: intent{patience: &p, runLeft: r.runEnd - at}}).ReadAt(b, at)
 	assert.Check(r, err != nil || bytes.Equal(b, r.content[at:at+length]), "%d bytes at %d", length, at)
 	return time.Since(began), err
 }
@@ -90,16 +90,18 @@ func TestOS24_ReadsShareChunksAndAreLimited(t *testing.T) {
 	})
 }
 
-func TestOS24_ASequentialReadFetchesAhead(t *testing.T) {
+func TestOS24_ASequentialReadFetchesAheadWithinItsRun(t *testing.T) {
 	withFetchRig(t, 20, 16, func(r *fetchRig) {
 		r.latency.Store(int64(100 * time.Millisecond))
 		began := time.Now()
-		for at := int64(0); at < r.object.Bytes; at += 300_000 {
-			_, err := r.read(Patience{}, at, min(300_000, r.object.Bytes-at))
+		r.runEnd = 15*chunkBytes - 1
+		for at := int64(0); at < r.runEnd; at += 300_000 {
+			_, err := r.read(Patience{}, at, min(300_000, r.runEnd-at))
 			assert.NilError(r, err)
 		}
-		assert.Equal(r, r.calls.Load(), int64(20))
-		assert.Assert(r, time.Since(began) <= 800*time.Millisecond, time.Since(began))
+		synctest.Wait()
+		assert.Equal(r, r.calls.Load(), int64(15))
+		assert.Assert(r, time.Since(began) <= 600*time.Millisecond, time.Since(began))
 	})
 }
 
@@ -128,11 +130,11 @@ func TestOS24_ATinyCacheStaysTinyAndCorrect(t *testing.T) {
 func TestOS24_ACacheThatFailsIsReportedAndPassedBy(t *testing.T) {
 	withFetchRig(t, 2, 16, func(r *fetchRig) {
 		assert.NilError(r, os.WriteFile(r.cache.dir, nil, 0o600))
-		_, err := r.read(Patience{}, 0, 10)
+		_, err := r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
 		assert.Assert(r, r.Jobs.Failing(engine.JobObjectCache))
 		assert.NilError(r, os.Remove(r.cache.dir))
-		_, err = r.read(Patience{}, 0, 10)
+		_, err = r.read(Patience{}, 100, 10)
 		assert.NilError(r, err)
 		assert.Assert(r, !r.Jobs.Failing(engine.JobObjectCache))
 	})
@@ -155,14 +157,14 @@ func TestOS25_WaitsGetShorterWhileTheBucketHangs(t *testing.T) {
 			{Patience{}, shortWait, true},
 			{Patience{Hurried: true}, 0, true},
 		} {
-			took, err := r.read(c.patience, 0, 10)
+			took, err := r.read(c.patience, 100, 10)
 			assert.Assert(r, errors.Is(err, ErrUnavailable) && !IsDamage(err), "read %d: %v", i, err)
 			assert.Equal(r, errors.Is(err, ErrNotFetched), c.patience.Hurried, "read %d", i)
 			assert.Equal(r, took, c.took, "read %d", i)
 			assert.Equal(r, r.Jobs.Failing(engine.JobObjectRead), c.down, "read %d", i)
 		}
 		time.Sleep(20 * time.Second)
-		_, err := r.read(Patience{Hurried: true}, 0, 10)
+		_, err := r.read(Patience{Hurried: true}, 100, 10)
 		assert.NilError(r, err, "the chunk has arrived although nobody waited for it")
 		assert.Equal(r, r.calls.Load(), int64(1))
 		assert.Assert(r, !r.Jobs.Failing(engine.JobObjectRead))
@@ -196,4 +198,14 @@ func TestOS25_AFailureThatIsReportedLateEndsWithTheNextSuccess(t *testing.T) {
 	reads.Wait()
 	f.note(nil)
 	assert.Assert(t, !e.Jobs.Failing(engine.JobObjectRead))
+}
+
+func TestOS24_AHeaderIsFetchedOnce(t *testing.T) {
+	withFetchRig(t, 2, 1, func(r *fetchRig) {
+		for _, at := range []int64{0, chunkBytes, 0, chunkBytes} {
+			_, err := r.read(Patience{}, at, 24)
+			assert.NilError(r, err)
+		}
+		assert.Equal(r, r.calls.Load(), int64(2))
+	})
 }

@@ -222,10 +222,10 @@ func (s *segmentFiles) Close() {
 	}
 }
 
-// read calls fn with the reader of a pinned segment file, or of an object. satisfied is as in chunkReader.
-func (s *Store) read(id queend.FileID, p *Patience, satisfied bool, fn func(*segment.Reader) error) error {
+// read calls fn with the reader of a pinned segment file, or of an object.
+func (s *Store) read(id queend.FileID, in intent, fn func(*segment.Reader) error) error {
 	if s.Files.InBucket(id) {
-		return s.objects.use(id, p, satisfied, fn)
+		return s.objects.use(id, in, fn)
 	}
 	return s.Files.use(id, fn)
 }

@@ -321,7 +321,7 @@ func (l *IDLookup) Load() error {
 }
 
 func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
-	err := l.store.read(n.key.file, l.Patience, false, fn)
+	err := l.store.read(n.key.file, intent{patience: l.Patience}, fn)
 	if err != nil && !errors.Is(err, segment.ErrDamaged) && !IsBucketFailure(err) {
 		return fmt.Errorf("segment file %d: %w", n.key.file, err)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"queend"
+	"queend/dedup"
 	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -38,13 +39,30 @@ type objectReaders struct {
 	*fetcher
 	hits, misses atomic.Uint64 // of the cache, once for each chunk in a read
 
+	// Every read begins with the header, which would otherwise cost a whole chunk.
+	headers *dedup.Cache[queend.FileID, []byte]
+
 	lostMu sync.Mutex
 	lost   map[queend.FileID]error
 }
 
+func newObjectReaders(e *engine.Engine, cacheDir string) *objectReaders {
+	const headerBytes = 4 << 20 // enough for about 25,000 objects
+	return &objectReaders{
+		fetcher: newFetcher(e, cacheDir), headers: dedup.NewCache[queend.FileID, []byte](headerBytes), lost: map[queend.FileID]error{},
+	}
+}
+
+// intent is what a read from an object knows of the rest of its request.
+type intent struct {
+	patience  *Patience
+	satisfied bool  // the request has messages to return
+	runLeft   int64 // about how many bytes of the run follow. The next run is another partition's, and may not be read for long.
+}
+
 // use calls fn with the reader of an object. If fn finds damage, it is called once more with chunks that are fetched
 // anew, because the network or the cache may be at fault.
-func (s *objectReaders) use(number queend.FileID, p *Patience, satisfied bool, fn func(*segment.Reader) error) (err error) {
+func (s *objectReaders) use(number queend.FileID, in intent, fn func(*segment.Reader) error) (err error) {
 	var o state.ObjectInfo
 	s.Locked(func() {
 		if found := s.State.Objects.Get(number); found != nil {
@@ -54,11 +72,11 @@ func (s *objectReaders) use(number queend.FileID, p *Patience, satisfied bool, f
 	if o.Number == 0 {
 		return ErrUnavailable // it was deleted during this read, and the next one does not need it
 	}
-	if p == nil {
-		p = new(Patience)
+	if in.patience == nil {
+		in.patience = new(Patience)
 	}
 	for range 2 {
-		chunks := &chunkReader{objects: s, object: &o, patience: p, satisfied: satisfied || p.HasMessages}
+		chunks := &chunkReader{objects: s, object: &o, intent: in}
 		switch err = readAsSegment(chunks, &o, fn); {
 		case chunks.err != nil: // without the place of the read, which does not matter
 			return s.noted(&o, chunks.err)
@@ -67,6 +85,7 @@ func (s *objectReaders) use(number queend.FileID, p *Patience, satisfied bool, f
 		case !errors.Is(err, segment.ErrDamaged):
 			return err
 		}
+		s.headers.Drop(number)
 		for _, index := range chunks.touched {
 			s.cache.forget(chunkKey{number, index})
 		}
@@ -106,10 +125,9 @@ func (s *objectReaders) noted(o *state.ObjectInfo, err error) error {
 
 // chunkReader is the io.ReaderAt of one read from an object.
 type chunkReader struct {
-	objects   *objectReaders
-	object    *state.ObjectInfo
-	patience  *Patience
-	satisfied bool // the request has messages to return
+	objects *objectReaders
+	object  *state.ObjectInfo
+	intent
 
 	touched []int64
 	err     error // of the last chunk
@@ -120,23 +138,31 @@ type chunkReader struct {
 
 // ReadAt needs no check for the end of the object, because a segment.Reader stays within its size.
 func (r *chunkReader) ReadAt(b []byte, at int64) (n int, err error) {
+	if at == 0 {
+		if header, found := r.objects.headers.Get(r.object.Number); found && len(header) == len(b) {
+			return copy(b, header), nil
+		}
+	}
 	for n < len(b) {
 		index, within := (at+int64(n))/chunkBytes, (at+int64(n))%chunkBytes
 		part := b[n:min(len(b), n+int(chunkBytes-within))]
-		if r.err = r.readChunk(index, part, within); r.err != nil {
+		if r.err = r.readChunk(index, part, within, at+r.runLeft); r.err != nil {
 			return n, r.err
 		}
 		n += len(part)
 	}
+	if at == 0 && n <= FileFrame {
+		r.objects.headers.Put(r.object.Number, slices.Clone(b), n+entryBytes)
+	}
 	return n, nil
 }
 
-func (r *chunkReader) readChunk(index int64, b []byte, at int64) error {
+func (r *chunkReader) readChunk(index int64, b []byte, at, runEnd int64) error {
 	s, p := r.objects, r.patience
 	first := !slices.Contains(r.touched, index)
 	if first {
 		r.touched = append(r.touched, index)
-		s.fetchAhead(r.object, index)
+		s.fetchAhead(r.object, index, runEnd)
 	}
 	if r.data == nil || r.index != index {
 		if s.cache.read(chunkKey{r.object.Number, index}, b, at) {
@@ -145,7 +171,7 @@ func (r *chunkReader) readChunk(index int64, b []byte, at int64) error {
 			}
 			return nil
 		}
-		if r.satisfied && p.MaxFetches > 0 && p.fetches >= p.MaxFetches {
+		if (r.satisfied || p.HasMessages) && p.MaxFetches > 0 && p.fetches >= p.MaxFetches {
 			return ErrNotFetched
 		}
 		p.fetches++

@@ -74,7 +74,7 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter,
 	}
-	s.objects = &objectReaders{fetcher: newFetcher(e, dir.Cache()), lost: map[queend.FileID]error{}}
+	s.objects = newObjectReaders(e, dir.Cache())
 	s.indexFiles.store = s
 	if e.Config.Manual {
 		s.rest, s.yield = func(int64) {}, func() {}

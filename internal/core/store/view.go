@@ -93,12 +93,13 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 		if len(out) == cap(out) { // doubling copies less than append's growth
 			out = slices.Grow(out, int(min(v.left, int64(max(want, 2*len(out))))))
 		}
-		n, step := len(out), maxBytes
+		n, step, in := len(out), maxBytes, intent{patience: v.Patience, satisfied: len(out) > 0}
 		if state.IsObject(r.File) {
 			step = min(step, chunkBytes) // a step that lacks a chunk returns nothing
+			in.runLeft = int64(float64(r.Bytes) * float64(r.Last-v.from) / float64(r.Last+1-r.First))
 		}
 		lastStep := step == maxBytes
-		err := v.store.read(r.File, v.Patience, n > 0, func(sr *segment.Reader) error {
+		err := v.store.read(r.File, in, func(sr *segment.Reader) error {
 			more, err := sr.ReadOn(v.Bookmark, out, EntryOf(v.queue, v.part, r), v.from, want, int(max(step, 0)))
 			if err == nil {
 				out = more
