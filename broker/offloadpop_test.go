@@ -199,10 +199,33 @@ func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
 }
 
 func TestOS25_APinnedPopShowsALostObjectToTheDiagnosis(t *testing.T) {
-	r := newOffloadRig(t)
-	r.offloaded("p", "a")
-	r.bucket.Remove(r.coldKeys()[0])
-	_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })
-	assert.Assert(t, store.IsDamage(err), err)
-	assert.Equal(t, string(r.diagnose("g").Findings[0].Cause), "damaged")
+	for _, group := range []string{"all", "g"} { // the position of g is in the object too
+		t.Run(group, func(t *testing.T) {
+			r := newOffloadRig(t)
+			r.offloadedAround()
+			r.bucket.Remove(r.coldKeys()[0])
+			_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = group, true, "p" })
+			assert.Assert(t, store.IsDamage(err), err)
+			assert.Equal(t, string(r.diagnose(group).Findings[0].Cause), "damaged")
+		})
+	}
+}
+
+func TestOS25_ASeekPastALostObjectCountsAlsoWhileAPopReadsIt(t *testing.T) {
+	for _, pinned := range []bool{false, true} {
+		t.Run(fmt.Sprint("pinned=", pinned), func(t *testing.T) {
+			r := newOffloadRig(t)
+			r.offloaded("p", "a")
+			r.bucket.Remove(r.coldKeys()[0])
+			r.bucket.SetHook(func(context.Context, faultystore.Call) faultystore.Fault {
+				r.fail(nil)
+				r.seek("g", SeekTarget{ToEnd: true})
+				return faultystore.None
+			})
+			_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", pinned, "p" })
+			assert.Assert(t, err == nil || store.IsDamage(err), err)
+			assert.Equal(t, r.cursor("g"), queend.Offset(0))
+			r.popAs("g", 1).want("")
+		})
+	}
 }

@@ -64,6 +64,23 @@ func markDamaged(g *state.Group, p *state.Partition, err error) {
 	delivery.Of(g).Damaged[p.ID] = err
 }
 
+// overtaken reports whether the cursor has changed during the candidate's read, so that a seek may have passed the damage.
+func (c *candidate) overtaken() bool { return c.partition.Cursors.Find(c.group.ID) != c.pos.Cursor }
+
+// noteDamage shows the diagnosis the damage with which a pinned pop fails, and returns err.
+func (p *popPlan) noteDamage(err error) error {
+	if p.req.Pinned && store.IsDamage(err) {
+		p.svc.Locked(func() {
+			for _, c := range p.picked {
+				if !c.overtaken() {
+					markDamaged(c.group, c.partition, err)
+				}
+			}
+		})
+	}
+	return err
+}
+
 // damageError returns the error of an unreadable partition, which a pop must report instead of an
 // empty result.
 func (p *popPlan) damageError() error {
@@ -91,6 +108,9 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	c.msgs, c.expired, c.skipTrimmed, c.atLimit = nil, nil, false, false
 	if c.passed || c.partition.Ordinal < 0 || svc.State.Groups[c.group.ID] != c.group || c.group.Paused(now) {
 		return outcomeNone
+	}
+	if c.damage != nil && c.overtaken() {
+		c.damage = nil
 	}
 	if c.damage != nil {
 		why := c.damage

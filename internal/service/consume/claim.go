@@ -190,7 +190,7 @@ func (p *popPlan) read() error {
 		return err
 	}
 	if err := p.loadLookups(); err != nil {
-		return err
+		return p.noteDamage(err)
 	}
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	for _, c := range p.picked {
@@ -206,11 +206,8 @@ func (p *popPlan) read() error {
 			p.putAside(c, err)
 			continue
 		}
-		if store.IsDamage(err) {
-			p.svc.Locked(func() { markDamaged(c.group, c.partition, err) }) // for the diagnosis
-		}
 		if err != nil {
-			return err
+			return p.noteDamage(err)
 		}
 		for i := range msgs {
 			bytes -= int64(len(msgs[i].Payload))
