@@ -209,8 +209,8 @@ func TestST57_AFlushYieldsIfItsRowHasChanged(t *testing.T) {
 			}
 			noEffect(r.commit(closing, r.emit("one")))
 			for ticks := 0; len(r.rows(ripeMinutes(1))) > 0; ticks++ {
-				if ticks == 2 {
-					t.Fatal("two ticks have not closed the window")
+				if ticks == 3 || ticks == 2 && !restarts { // a read from before a restart counts as stale
+					t.Fatal(ticks, "ticks have not closed the window")
 				}
 				r.commit(closing, r.emit("two"))
 			}
