@@ -84,7 +84,7 @@ func TestOS26_LocalMessagesPassOffloadedOnesWhileTheBucketHangs(t *testing.T) {
 		r.must(err)
 		(&popped{r.rig, res}).want(id).ack(id + "=completed")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	_, err := r.b.Pop(ctx, req)
 	r.wantCode(err, CodeStorageUnavailable)

@@ -54,7 +54,7 @@ func (p *popPlan) loadLookups() error {
 	p.heads.Reset()
 	waiting := slices.DeleteFunc(slices.Clone(p.picked), func(c *candidate) bool { return !c.cold || c.passed || c.damage != nil })
 	hasRead := func(c *candidate) bool { return c.view != nil || len(c.msgs) > 0 }
-	if likely := slices.DeleteFunc(slices.Clone(waiting), hasRead); len(likely) > 0 {
+	if likely := slices.DeleteFunc(slices.Clone(waiting), hasRead); len(likely) > 0 && errors.Is(err, store.ErrUnavailable) {
 		waiting = likely // the others rarely need a lookup again
 	}
 	for i, c := range waiting {
