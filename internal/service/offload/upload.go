@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -146,16 +147,21 @@ func (svc *Service) retireFiles() error {
 	if len(svc.store.Files.ObjectFiles()) == 0 {
 		return nil
 	}
-	var own queend.ID // the timeline, once this broker has begun one
-	l, err := svc.lineage()
-	if err == nil && svc.Bucket != nil {
-		var owner queend.ID
-		if owner, err = svc.store.Owner(); owner == l.Owner {
-			own = l.Timeline
-		}
+	var owner queend.ID
+	var err error
+	if svc.Bucket != nil {
+		owner, err = svc.store.Owner()
 	}
+	// This is read in the same hold of the lock as the objects, because a timeline that begins adopts none that have files.
+	lineage := sync.OnceValues(func() (ship.Lineage, error) { return ship.ReadLineage(svc.State) })
 	if err == nil {
-		err = svc.store.RetireObjectFiles(func(o *state.Object) bool { return o.Timeline == own })
+		var unread error
+		err = svc.store.RetireObjectFiles(func(o *state.Object) bool {
+			var l ship.Lineage
+			l, unread = lineage()
+			return unread == nil && l.Owner == owner && o.Timeline == l.Timeline
+		})
+		err = errors.Join(err, unread)
 	}
 	if err != nil {
 		svc.Report(engine.JobDelete, err)
