@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -172,4 +173,12 @@ func (r *bucketRig) shipped(id string) moment {
 	r.later(30 * Second)
 	r.must(r.b.shipper.ShipIfDue())
 	return r.moment()
+}
+
+// pushLarge pushes messages of one MiB.
+func (r *bucketRig) pushLarge(n int) {
+	for range n {
+		r.pushItems([]PushItem{{Queue: "q", Partition: "p", Payload: fmt.Appendf(nil, "%q", strings.Repeat("x", 1<<20))}})
+	}
+	settled(r.T, r.b)
 }
