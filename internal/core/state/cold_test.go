@@ -124,27 +124,7 @@ func TestAChainOfCheckpointsHoldsTheObjectsAndColdRunsOfItsLastCut(t *testing.T)
 				c.apply()
 			}
 		}
-		var chain [][]byte
-		for range 20 {
-			change()
-			want, digest, full, saved := describeCold(t, s), digestOf(s), len(chain) == 0 || c.IntN(8) == 0, c.IntN(3) > 0
-			entries := s.BeginSnapshot()
-			change()
-			rest := s.WalkSnapshot(full, 3, func(more []byte) {
-				entries = append(entries, more...)
-				change()
-			})
-			if s.EndSnapshot(saved); !saved {
-				continue
-			}
-			if full {
-				chain = nil
-			}
-			chain = append(chain, append(entries, rest...))
-			loaded := loadChain(t, chain...)
-			assert.Equal(t, describeCold(t, loaded), want, "seed %d", seed)
-			assert.Equal(t, digestOf(loaded), digest, "seed %d", seed)
-		}
+		checkChains(t, seed, s, c.Rand, change, func(s *State) string { return fmt.Sprint(describeCold(t, s), digestOf(s)) })
 	}
 	for _, what := range []string{"a run is replaced", "an object is gone", "a partition with cold runs is gone", "a queue with cold runs is gone"} {
 		assert.Check(t, reached[what], "in no seed %s", what)

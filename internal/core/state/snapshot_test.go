@@ -2,7 +2,10 @@ package state
 
 import (
 	"encoding/binary"
+	"math/rand/v2"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend"
 )
@@ -54,6 +57,31 @@ func loadChain(t *testing.T, files ...[]byte) *State {
 	}
 	loaded.FinishLoad()
 	return loaded
+}
+
+// checkChains writes bases and deltas of a state that changes meanwhile, and abandons some. After each of the others,
+// the chain must load as the state was at the cut.
+func checkChains(t *testing.T, seed uint64, s *State, r *rand.Rand, change func(), describe func(*State) string) {
+	t.Helper()
+	var chain [][]byte
+	for range 20 {
+		change()
+		want, full, saved := describe(s), len(chain) == 0 || r.IntN(8) == 0, r.IntN(3) > 0
+		entries := s.BeginSnapshot()
+		change()
+		rest := s.WalkSnapshot(full, 3, func(more []byte) {
+			entries = append(entries, more...)
+			change()
+		})
+		if s.EndSnapshot(saved); !saved {
+			continue
+		}
+		if full {
+			chain = nil
+		}
+		chain = append(chain, append(entries, rest...))
+		assert.Equal(t, describe(loadChain(t, chain...)), want, "seed %d", seed)
+	}
 }
 
 // The record that deletes the group may never become durable, and the checkpoint must then be whole.

@@ -49,24 +49,7 @@ func TestAChainOfCheckpointsHoldsTheTablesAsTheyWereAtTheLastCut(t *testing.T) {
 				applyEvents(s, randomChange(r, s))
 			}
 		}
-		var chain [][]byte
-		for range 20 {
-			change()
-			want, full, saved := describeTables(s), len(chain) == 0 || r.IntN(8) == 0, r.IntN(3) > 0
-			entries := s.BeginSnapshot()
-			rest := s.WalkSnapshot(full, 3, func(more []byte) {
-				entries = append(entries, more...)
-				change()
-			})
-			if s.EndSnapshot(saved); !saved {
-				continue
-			}
-			if full {
-				chain = nil
-			}
-			chain = append(chain, append(entries, rest...))
-			assert.Equal(t, describeTables(loadChain(t, chain...)), want, "seed %d", seed)
-		}
+		checkChains(t, seed, s, r, change, describeTables)
 	}
 }
 
