@@ -9,10 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 	is "gotest.tools/v3/assert/cmp"
+	"gotest.tools/v3/poll"
 
 	"queend"
 	"queend/internal/base/datadir"
@@ -378,6 +381,56 @@ func TestOS31_ABackupFileWithOnlyUnusedObjectsLeavesThemToTheSource(t *testing.T
 	assert.Equal(t, len(source.coldKeys())+len(keysWith(source.bucket, "/users/")), 0)
 }
 
+// loseTimeline lets a copy of the broker win a fork, and begins a new timeline.
+func (r *bucketRig) loseTimeline() {
+	r.Helper()
+	settled(r.T, r.b)
+	r.startOn(copyDir(r.T, r.cfg.Dir)).shipped("of the copy")
+	r.push("of the loser")
+	r.b.shipper.Finish(r.Context())
+	_, err := r.b.NewTimeline(r.Context())
+	r.must(err)
+}
+
+// whileOwnerIsRead runs a job, and calls during while that reads OWNER, which is a pipe for this one read.
+func (r *bucketRig) whileOwnerIsRead(job func() error, during func()) {
+	r.Helper()
+	path := filepath.Join(r.cfg.Dir, "OWNER")
+	owner, err := os.ReadFile(path)
+	r.must(errors.Join(err, os.Remove(path), syscall.Mkfifo(path, 0o600)))
+	done := make(chan error, 1)
+	go func() { done <- job() }()
+	var pipe *os.File
+	poll.WaitOn(r, func(poll.LogT) poll.Result {
+		pipe, err = os.OpenFile(path, os.O_WRONLY|syscall.O_NONBLOCK, 0) // fails until it has a reader
+		return poll.Compare(is.Nil(err))
+	}, poll.WithDelay(time.Millisecond))
+	defer func() {
+		_, err := pipe.Write(owner)
+		assert.Check(r, errors.Join(err, pipe.Close(), <-done))
+	}()
+	r.must(errors.Join(os.Remove(path), os.WriteFile(path, owner, 0o600)))
+	during()
+}
+
+func TestOS30_AnUploadedFileStaysIfANewTimelineBeginsBeforeItIsRetired(t *testing.T) {
+	source := newCopiesRig(t, 1)
+	r := source.startWith(source.backedUp(source.b.Backup).dir, faultystore.New())
+	r.must(r.b.shipper.ShipIfDue())
+	var old []string
+	r.whileOwnerIsRead(r.b.offloader.RunIfDue, func() { // between the upload and the retirement
+		old = r.keys("cold/")
+		r.loseTimeline()
+	})
+	assert.Equal(t, len(old), 1)
+	assert.Equal(t, r.b.OffloadStatus().Files, 1)
+
+	r.bucket.Remove(old[0]) // as the winner may, because the object is not adopted
+	r.days(1)
+	assert.Equal(t, r.b.OffloadStatus().Files, 0)
+	r.pop(2).want("a0 b0")
+}
+
 func TestOS31_AnUploadGetsNoRunsIfANewTimelineHasBegunMeanwhile(t *testing.T) {
 	r := newOffloadRig(t)
 	r.push("a")
@@ -385,12 +438,7 @@ func TestOS31_AnUploadGetsNoRunsIfANewTimelineHasBegunMeanwhile(t *testing.T) {
 	var forked atomic.Bool
 	r.faultOn(func(c faultystore.Call) bool {
 		if isColdRead(c) && !forked.Swap(true) {
-			settled(t, r.b)
-			r.startOn(copyDir(t, r.cfg.Dir)).shipped("of the copy")
-			r.push("b")
-			r.b.shipper.Finish(t.Context())
-			_, err := r.b.NewTimeline(t.Context())
-			r.must(err)
+			r.loseTimeline()
 		}
 		return false
 	}, faultystore.None)

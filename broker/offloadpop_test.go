@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
@@ -185,6 +186,61 @@ func TestOS26_ALostObjectHoldsUpNoPartitionWhosePositionIsInAnother(t *testing.T
 			assert.Assert(t, store.IsDamage(err), err)
 		})
 	}
+}
+
+// overtakeNextPop gives p two objects, and makes the group g need a lookup in the second after a pop has read messages
+// from the first: during that read, g is moved there, and p gets a delayed message, so that the pop must find out
+// whether the one at its position is delayed too. onSecond decides each read of the second object.
+func (r *bucketRig) overtakeNextPop(onSecond func(key string) faultystore.Fault) {
+	r.Helper()
+	r.offloaded("p", "a", "b")
+	r.offloaded("p", "c", "d")
+	r.options(func(o *Options) { o.DelayedProcessing = 60 })
+	keys := r.objectKeys()
+	overtake := sync.OnceFunc(func() {
+		_, err := r.b.Seek(r.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: new("p"), To: SeekTarget{Offset: new(queend.Offset(2))}})
+		r.must(err)
+		r.push("delayed")
+	})
+	r.bucket.SetHook(func(_ context.Context, c faultystore.Call) faultystore.Fault {
+		switch c.Key {
+		case keys[0]:
+			overtake()
+		case keys[1]:
+			return onSecond(c.Key)
+		}
+		return faultystore.None
+	})
+}
+
+func TestOS26_ALostObjectIsNotBlamedOnAnotherPartitionThatWaitsForALookup(t *testing.T) {
+	r := newOffloadRig(t)
+	r.pushTo("q", "sound", "before")
+	r.later(Second)
+	from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano)
+	r.pushTo("q", "sound", "x", "y")
+	r.overtakeNextPop(func(key string) faultystore.Fault {
+		r.bucket.Remove(key)
+		return faultystore.None
+	})
+	r.pushTo("q", "sound", "delayed") // so it needs a timestamp after its position, in the same round as p
+
+	subscribe := func(q *PopRequest) { q.Group, q.Mode, q.From, q.Partitions = "g", "", from, 2 }
+	got, err := r.tryPop(subscribe)
+	r.must(err)
+	got.want("x y")
+	_, err = r.tryPop(subscribe)
+	assert.ErrorContains(t, err, r.objectKeys()[1])
+}
+
+func TestOS26_APopDoesNotSpinOnALookupThatFailsAfterItHasReadMessages(t *testing.T) {
+	r := newOffloadRig(t)
+	r.overtakeNextPop(func(string) faultystore.Fault { return faultystore.FailBefore })
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	_, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Batch: 2, Mode: "all"})
+	assert.NilError(t, ctx.Err(), "only its deadline has ended the pop")
+	r.wantCode(err, CodeStorageUnavailable)
 }
 
 func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
