@@ -58,6 +58,12 @@ func AddObjects(objects []state.ObjectInfo, read func(*state.ObjectInfo) ([]byte
 	return nil
 }
 
+// LostByBucket returns the error for an object that is missing from the bucket, or has wrong bytes there. It counts as
+// damage, but does not blame the data directory.
+func LostByBucket(o *state.ObjectInfo) error {
+	return &lostError{fmt.Sprintf("the bucket has lost the object %s with offloaded messages", ObjectKey(o))}
+}
+
 // AdviseLocalOnly completes the error of a backup that cannot read an object.
 func AdviseLocalOnly(err error) error {
 	const advice = `; "queend backup -local-only" makes a backup without the offloaded messages`

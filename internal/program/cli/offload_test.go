@@ -154,3 +154,17 @@ func TestARestoreFromABucketCopiesOffloadedMessagesOrTakesThemOver(t *testing.T)
 	d.says(url, exit.Damaged, "offsets 1 to 1", "verify", "-cold", d.path("heir"))
 	d.serves(d.path("copy"), true)
 }
+
+func TestTheBackupOfADirectoryBlamesTheBucketForALostObject(t *testing.T) {
+	d := newOffloadedDir(t)
+	blames := func(object string) {
+		t.Helper()
+		key := filepath.ToSlash(object[len(d.bucket)+1:])
+		said := d.says(d.config.Objects.URL, exit.Damaged, "the bucket has lost the object "+key, "backup", d.config.Dir, d.path("none"))
+		assert.Assert(t, strings.Contains(said, "-local-only") && !strings.Contains(said, "data directory is damaged"), said)
+	}
+	flipBit(t, d.objects[1], 30)
+	blames(d.objects[1])
+	assert.NilError(t, os.Remove(d.objects[0]))
+	blames(d.objects[0])
+}

@@ -77,7 +77,7 @@ func (v *verifier) objectSource(ctx context.Context, offloaded Offloaded, object
 	read = func(o *state.ObjectInfo) ([]byte, error) {
 		data, err := v.download(ctx, bucket, o)
 		if data == nil && err == nil {
-			err = fmt.Errorf("%w: the object %s with offloaded messages is lost", datadir.ErrDamaged, store.ObjectKey(o))
+			err = store.LostByBucket(o)
 		}
 		return data, err
 	}
