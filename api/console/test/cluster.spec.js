@@ -75,16 +75,17 @@ single('the cluster page explains what the members report', async ({ ui, page, b
       member(1, { state: 'leader', local: true, problem: 'its disk does not finish a write' }),
       member(2, { damaged: true, clockOffsetMs: -700 }),
       member(3, { diverged: true, diskFull: true, lagEntries: 4200, clockOffsetMs: 500 }),
-      member(4, { role: 'learner', state: 'learner', snapshotBytes: 3 << 20, lagEntries: 9000 }),
+      member(4, { role: 'learner', state: 'learner', snapshotBytes: 3 << 20, lagEntries: 9000, bucketError: 's3://orders: <b>denied</b>' }),
     ],
   };
   await page.route(`${ui.url}api/v1/raft/members`, (route) => route.fulfill({ json }));
   await ui.open('system/cluster');
   await expect(finding(ui, '')).toHaveText([
     /Member 1 .* does not finish a write/, /Member 2 .* damaged data.*queend cluster replace/, /Member 3 .* another state/, /Member 3 .* full disk/,
+    /Member 4 .* cannot read the bucket: s3:\/\/orders: <b>denied<\/b>.*queend bucket check/,
     /JWT_ENABLED differs: one value at member 1 and 2, another at 3/, /knows cluster version 2.*queend cluster upgrade/, /Member 2 .* differs by 700 ms/, /Member 3 .* 4,200 entries behind/, /Member 4 .* no vote.*queend cluster add/,
   ]);
-  await expect(ui.column('Members', 7)).toHaveText(['serves this page, its disk does not finish a write', 'damaged', 'digest differs, disk full', '3.0 MiB of a snapshot received']);
+  await expect(ui.column('Members', 7)).toHaveText(['serves this page, its disk does not finish a write', 'damaged', 'digest differs, disk full', 'cannot read the bucket, 3.0 MiB of a snapshot received']);
   await check(ui, 'the cluster page with findings');
   await page.unrouteAll();
 });

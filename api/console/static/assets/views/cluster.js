@@ -53,11 +53,12 @@ const membersCard = ({ self, members }) => card('Members', note(`as member ${sel
 ]));
 
 /** @param {Member} member */
-const notesOf = ({ local, role, reachable, heartbeatAgeMs, damaged, diverged, diskFull, problem, snapshotBytes }) => [
+const notesOf = ({ local, role, reachable, heartbeatAgeMs, damaged, diverged, diskFull, problem, bucketError, snapshotBytes }) => [
   local && 'serves this page',
   !reachable && `${role}, ${heartbeatAgeMs === null ? 'not heard yet' : `last heard ${duration(heartbeatAgeMs / 1000)} ago`}`,
   damaged && 'damaged',
   diverged && 'digest differs',
   diskFull ? 'disk full' : problem,
+  bucketError && 'cannot read the bucket',
   reachable && snapshotBytes > 0 && `${bytes(snapshotBytes)} of a snapshot received`,
 ];

@@ -83,6 +83,12 @@ function ofMember({ members, spare, ready, maxClockSkewMs }, member) {
       severity: 'problem', summary: `${name} cannot be counted on: ${sentence(member.problem)}`, remedy: 'Check its disk, its network and its log. It catches up by itself.',
     },
     member.diskFull && { severity: 'problem', summary: `${name} has a full disk.`, remedy: 'Free some space, or enlarge the disk.' },
+    member.bucketError !== undefined && {
+      severity: 'problem',
+      summary: `${name} cannot read the bucket: ${sentence(member.bucketError)}`,
+      remedy: 'Run this command on its machine, with its settings.',
+      command: 'queend bucket check',
+    },
     Math.abs(member.clockOffsetMs) > maxClockSkewMs && {
       severity: 'notice', summary: `${name} has a clock that differs by ${count(Math.abs(member.clockOffsetMs))} ms.`, remedy: 'Check the time synchronization of both machines.',
     },
