@@ -168,7 +168,7 @@ func TestARestoreRepeatsReadsThatFail(t *testing.T) {
 			}
 			return fault
 		})
-		res, err := restore.Run(t.Context(), restore.Request{Bucket: r.bucket, History: &all[0], Dir: t.TempDir()})
+		res, err := restore.Run(t.Context(), restore.Request{Bucket: r.bucket, History: &all[0], Dir: t.TempDir(), Now: time.Now})
 		assert.Assert(t, err == nil && res.Digest == m.digest, err)
 	}
 }

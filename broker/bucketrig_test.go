@@ -132,7 +132,7 @@ func restoreFrom(t *testing.T, bucket objstore.Store, timeline queend.ID, to tim
 		return "", res, err
 	}
 	dir = t.TempDir()
-	if res, err = restore.Run(t.Context(), restore.Request{Bucket: bucket, History: history, To: to, Dir: dir}); err == nil {
+	if res, err = restore.Run(t.Context(), restore.Request{Bucket: bucket, History: history, To: to, Dir: dir, Now: time.Now}); err == nil {
 		assert.DeepEqual(t, verified(t, dir), []Damage(nil))
 	}
 	return dir, res, err

@@ -32,7 +32,7 @@ func (r *bucketRig) tryRestore(ctx context.Context, m moment, change ...func(*re
 	r.must(err)
 	history, err := restore.Choose(all, m.timeline, m.time)
 	r.must(err)
-	req := restore.Request{Bucket: r.bucket, History: history, To: m.time, Dir: r.TempDir(), Now: time.UnixMicro(r.now)}
+	req := restore.Request{Bucket: r.bucket, History: history, To: m.time, Dir: r.TempDir(), Now: func() time.Time { return time.UnixMicro(r.now) }}
 	for _, f := range change {
 		f(&req)
 	}

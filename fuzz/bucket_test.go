@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -130,7 +131,8 @@ func (h *harness) verifyBackup() error {
 	if err != nil || len(all) != 1 {
 		return errors.Join(err, fmt.Errorf("the bucket has %d timelines", len(all)))
 	}
-	got, err := restore.Run(ctx, restore.Request{Bucket: h.bucket, History: &all[0], Dir: dir})
+	now := func() time.Time { return time.UnixMicro(h.wall.Load()) }
+	got, err := restore.Run(ctx, restore.Request{Bucket: h.bucket, History: &all[0], Dir: dir, Now: now})
 	if err == nil && (got.LSN != lsn || got.Digest != digest) {
 		err = fmt.Errorf("a restore gives record %d with the digest %x, and the broker has %d with %x", got.LSN, got.Digest, lsn, digest)
 	}

@@ -79,7 +79,8 @@ func (s *sim) restore(m simMoment) (dir string, bucket *faultystore.Store) {
 	s.require(err == nil, "OS16: no timeline has record %d: %v", m.lsn, err)
 	dir = s.newDir()
 	s.checkNoError(os.Mkdir(dir, 0o700), "making a directory")
-	got, err := restore.Run(ctx, restore.Request{Bucket: bucket, History: history, To: m.at, Dir: dir, Note: func(damage error) {
+	now := func() time.Time { return time.UnixMicro(simEpoch).Add(s.now) }
+	got, err := restore.Run(ctx, restore.Request{Bucket: bucket, History: history, To: m.at, Dir: dir, Now: now, Note: func(damage error) {
 		s.check(false, "OS16: a base before record %d is not whole: %v", m.lsn, damage)
 	}})
 	s.require(err == nil, "OS16: restoring record %d: %v", m.lsn, err)

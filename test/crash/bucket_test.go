@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"queend/broker"
 	"queend/internal/base/objstore"
@@ -240,7 +241,7 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 	if err != nil || len(all) != 1 {
 		return errors.Join(err, fmt.Errorf("the bucket has %d timelines", len(all)))
 	}
-	got, err := restore.Run(ctx, restore.Request{Bucket: bucket, History: &all[0], Dir: restored})
+	got, err := restore.Run(ctx, restore.Request{Bucket: bucket, History: &all[0], Dir: restored, Now: time.Now})
 	if err == nil && (got.LSN != lsn || got.Digest != digest) {
 		err = fmt.Errorf("a restore gives record %d with the digest %x, and the broker has %d with %x", got.LSN, got.Digest, lsn, digest)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -71,9 +70,7 @@ func (r *restorer) ownObjects(ctx context.Context, rebuild *store.Rebuild) error
 
 // newOwner gives the directory its file OWNER.
 func (r *restorer) newOwner(rebuild *store.Rebuild) (owner timeline.Owner, err error) {
-	if owner.Began = r.Now.UTC(); r.Now.IsZero() {
-		owner.Began = time.Now().UTC()
-	}
+	owner.Began = r.Now().UTC()
 	if owner.Directory, err = filepath.Abs(cmp.Or(r.Home, r.Dir)); err != nil {
 		return owner, err
 	}

@@ -30,14 +30,14 @@ const downloads = 6
 // Request describes a restore.
 type Request struct {
 	Bucket  objstore.Store
-	History *History  // from Survey
-	To      time.Time // zero for the last record in the bucket
-	Dir     string    // an empty directory, which after an error has unusable files
+	History *History         // from Survey
+	To      time.Time        // zero for the last record in the bucket
+	Dir     string           // an empty directory, which after an error has unusable files
+	Now     func() time.Time // the clock, which dates the timeline that a restore may begin
 
 	// These matter only if messages are offloaded (OS31).
-	TakeOver bool      // their objects are adopted, and not copied
-	Home     string    // where the directory will be; "" for Dir
-	Now      time.Time // zero for the time of the system clock
+	TakeOver bool   // their objects are adopted, and not copied
+	Home     string // where the directory will be; "" for Dir
 
 	// Claim is told about how many bytes will be written, and may refuse that. Progress is told what has been done,
 	// and Note of a damaged base that was passed over. Each may be nil, and calls do not overlap.

@@ -143,7 +143,7 @@ func (b *bucketRestore) run(check bool) int {
 	} else if err != nil {
 		return b.failed(ctx, err)
 	}
-	res, err := b.restore(ctx, restore.Request{Bucket: bucket, History: history, To: b.to, TakeOver: b.takeOver})
+	res, err := b.restore(ctx, restore.Request{Bucket: bucket, History: history, To: b.to, Now: time.Now, TakeOver: b.takeOver})
 	if err != nil {
 		return b.failed(ctx, err)
 	}
