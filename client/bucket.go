@@ -7,9 +7,10 @@ type BucketStatus struct {
 	Enabled    bool    `json:"enabled"` // false if the broker has no bucket
 	URL        string  `json:"url,omitempty"`
 	Timeline   string  `json:"timeline,omitempty"`
-	Reaches    string  `json:"reaches,omitempty"` // every write that was acknowledged before this time can be restored
-	LagSeconds float64 `json:"lagSeconds"`        // the age of the oldest record that is not in the bucket
-	BaseAt     string  `json:"baseAt,omitempty"`  // when the newest base was made
+	Checking   bool    `json:"checking,omitempty"` // the broker has not yet found out what the bucket has, as after a start
+	Reaches    string  `json:"reaches,omitempty"`  // every write that was acknowledged before this time can be restored
+	LagSeconds float64 `json:"lagSeconds"`         // the age of the oldest record that is not in the bucket
+	BaseAt     string  `json:"baseAt,omitempty"`   // when the newest base was made
 	BaseBytes  int64   `json:"baseBytes,omitempty"`
 	GapAt      string  `json:"gapAt,omitempty"` // when records were last dropped before their upload
 	Forked     bool    `json:"forked"`          // another broker writes to the timeline, so this one has stopped

@@ -35,6 +35,9 @@ base('without a bucket one line names the setting, and each kind of trouble has 
   await page.reload();
   await expect(ui.value('Reaches')).toHaveText('Waiting for a base.');
   await expect(ui.main.locator('.banner')).toHaveCount(0);
+  json = { ...json, checking: true };
+  await page.reload();
+  await expect(ui.value('Reaches')).toHaveText('Checking the bucket.');
   json = { ...json, forked: true };
   await page.reload();
   await expect(ui.value('Reaches')).toHaveText('Unknown.');

@@ -12,6 +12,7 @@ type bucketPage struct {
 	Enabled   bool          `json:"enabled"`
 	URL       string        `json:"url,omitempty"`
 	Timeline  string        `json:"timeline,omitempty"`
+	Checking  bool          `json:"checking,omitempty"`
 	Reaches   httpx.Instant `json:"reaches,omitempty"`
 	Lag       httpx.Rounded `json:"lagSeconds"`
 	BaseAt    httpx.Instant `json:"baseAt,omitempty"`
@@ -50,7 +51,7 @@ func offloadPageOf(s broker.OffloadStatus) offloadPage {
 
 func bucketPageOf(s broker.BucketStatus, offloaded broker.OffloadStatus) *bucketPage {
 	page := &bucketPage{
-		Enabled: s.URL != "", URL: s.URL, Reaches: httpx.Instant(s.Reaches),
+		Enabled: s.URL != "", URL: s.URL, Checking: s.Checking, Reaches: httpx.Instant(s.Reaches),
 		Lag:    httpx.Rounded(float64(s.Lag) / float64(broker.Second)),
 		BaseAt: httpx.Instant(s.BaseAt), BaseBytes: s.BaseBytes,
 		GapAt: httpx.Instant(s.GapAt), Forked: s.Forked, Error: s.Error, Offload: offloadPageOf(offloaded),

@@ -7,8 +7,11 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	"gotest.tools/v3/assert"
 
 	"queend/api"
 	"queend/broker"
@@ -140,4 +143,13 @@ func TestTheCommandsShowWhatIsOffloaded(t *testing.T) {
 	s.contains(s.stderrOf(exit.Empty, "bucket", "status"), "still in the data directory")
 	s = answering(`{"name":"q","options":{},"retainedBytes":4096,"offloadedBytes":3072}`)
 	s.contains(s.stdoutOf(exit.OK, "queue", "show", "q"), "offloaded", "3.0 KiB")
+}
+
+func TestBucketStatusWaitsForNoBaseThatTheBucketHas(t *testing.T) {
+	d := newOffloadedDir(t)
+	s := newTestBrokerWith(t, d.config, api.Config{}) // its jobs run only in Maintain
+	s.contains(s.stdoutOf(exit.OK, "bucket", "status"), "checking the bucket")
+	assert.NilError(t, s.broker.Maintain())
+	out := s.stdoutOf(exit.OK, "bucket", "status")
+	assert.Assert(t, strings.Contains(out, "newest base") && !strings.Contains(out, "checking"), out)
 }

@@ -21,6 +21,7 @@ type Status struct {
 
 	// Ships is false on a follower, which has none of the following.
 	Ships     bool
+	Checking  bool  // it has not yet found out what the bucket has, as after a start, so Reaches and BaseAt may be 0 despite a base
 	Reaches   int64 // every write that was acknowledged before this can be restored; 0 without a base, and after a fork
 	Lag       int64 // the age of the oldest record that has not been shipped, in microseconds
 	BaseAt    int64 // when the newest base was made
@@ -109,10 +110,11 @@ func (svc *Service) Status() Status {
 		p.reached = now
 	}
 	s.Lag = max(now-cmp.Or(p.reached, p.started, now), 0)
+	s.Checking = p.base.Timeline != r.Timeline && !r.Forked
 	if p.base.Timeline == r.Timeline && p.base.LSN != 0 {
 		s.BaseAt, s.BaseBytes = svc.State.Clock.Wall(p.base.Began), p.base.Bytes
 		if p.base.Since == r.Since && !r.Forked {
-			s.Reaches = p.reached
+			s.Reaches, s.Checking = p.reached, p.reached == 0
 		}
 	}
 	return s

@@ -52,10 +52,13 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	t.Row("bucket", s.URL)
 	t.Row("uploads", state)
 	t.Row("timeline", console.OrDash(s.Timeline))
-	if s.Reaches == "" && s.Error == "" && !s.Forked {
-		t.Row("reaches", console.Yellow.Cell("waiting for a base"))
-	} else {
+	switch {
+	case s.Reaches != "" || s.Error != "" || s.Forked:
 		t.Row("reaches", cmp.Or(s.Reaches, "unknown"))
+	case s.Checking:
+		t.Row("reaches", "checking the bucket")
+	default:
+		t.Row("reaches", console.Yellow.Cell("waiting for a base"))
 	}
 	t.Row("lag", console.FormatAge(s.LagSeconds))
 	if s.BaseAt != "" {

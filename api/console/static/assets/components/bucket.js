@@ -49,7 +49,7 @@ const offloadNotes = ({ offload }) => offload && [
 export const bucketCard = (page) => card('Continuous backup', null, bucketSource(page).view((bucket) => {
   const { enabled, url = '', timeline, reaches, baseAt, baseBytes = 0, offload } = bucket;
   if (!enabled) return [h('p', { class: 'note' }, 'Off. The setting ', code('QUEEN_OBJECT_URL'), ' turns it on.'), offloadNotes(bucket)];
-  const unreached = bucket.error || bucket.forked ? 'Unknown.' : 'Waiting for a base.';
+  const unreached = bucket.error || bucket.forked ? 'Unknown.' : bucket.checking ? 'Checking the bucket.' : 'Waiting for a base.';
   return [warnings(bucket), facts([
     ['Reaches', reaches ? h('time', { datetime: reaches }, dateTime(reaches)) : unreached],
     ['Newest base', baseAt && h('span', {}, when(baseAt), `, ${bytes(baseBytes)}`)],

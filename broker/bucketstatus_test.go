@@ -1,0 +1,33 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/test/faultystore"
+)
+
+func TestTheStatusTellsAnUnreadBaseFromAMissingOne(t *testing.T) {
+	r := newBucketRig(t)
+	want := func(checking, reaches bool) {
+		t.Helper()
+		s := r.b.BucketStatus()
+		assert.Assert(t, s.Checking == checking && (s.Reaches != 0) == reaches, "%+v", s)
+	}
+	r.reopen()
+	want(true, false)
+	r.must(r.b.shipper.ShipIfDue())
+	want(true, false)
+	r.work(0)
+	want(false, true)
+
+	for _, key := range r.keys("base/") {
+		r.bucket.Remove(key)
+	}
+	r.reopen()
+	r.fail(func(c faultystore.Call) bool { return strings.Contains(c.Key, "/file/") })
+	assert.ErrorContains(t, r.tryWork(0), "injected")
+	want(false, false)
+}
