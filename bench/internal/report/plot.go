@@ -33,7 +33,7 @@ func pictures(l RowLine) []picture {
 		}
 	}
 	l.Results = good
-	if len(good) > 1 && good[0].Shape.Rate == 0 {
+	if len(good) > 1 && good[0].Shape.Rate == 0 && good[0].Median["msg_per_s"] > 0 {
 		add("rate", plotRates)
 	}
 	for _, kind := range []string{"push", "e2e", "take"} {
