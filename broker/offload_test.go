@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -310,10 +309,8 @@ func TestOS31_CopiesDoNotDeleteEachOthersObjects(t *testing.T) {
 			}
 
 			reads.close()
-			for _, key := range purges.bucket.Keys() {
-				if slices.ContainsFunc(purges.b.OffloadStatus().Kept.Marks, func(folder string) bool { return strings.HasPrefix(key, folder) }) {
-					purges.bucket.Remove(key)
-				}
+			for _, key := range purges.b.OffloadStatus().Kept.Marks {
+				purges.bucket.Remove(key)
 			}
 			purges.work(Hour)
 			assert.Assert(t, !slices.Contains(purges.coldKeys(), shared[0]), "an operator has said that the other is gone")

@@ -462,3 +462,19 @@ func TestOS32_ABrokerWhoseBucketIsLostGoesOnWithAnother(t *testing.T) {
 	moved.restores(moved.shipped("new"))
 	assert.Equal(t, moved.b.OffloadStatus().Objects, 0)
 }
+
+func TestOS31_TheMarksThatAnOperatorMayDeleteLeaveTheOldTimelineAdopted(t *testing.T) {
+	source := newCopiesRig(t, 1)
+	backup := source.backedUp(source.b.BackupLocal).dir
+	gone, heir := source.startOn(copyDir(t, backup)), source.startOn(backup)
+	gone.work(Second)
+	heir.work(Hour)
+	assert.Equal(t, len(source.keys("users/")), 2)
+	for _, mark := range heir.b.OffloadStatus().Kept.Marks {
+		for _, key := range keysWith(source.bucket, mark) {
+			source.bucket.Remove(key)
+		}
+	}
+	left := source.keys("users/")
+	assert.Assert(t, len(left) == 1 && strings.HasSuffix(left[0], heir.b.BucketStatus().Timeline.String()), left)
+}

@@ -27,7 +27,7 @@ type OffloadStatus struct {
 	EligibleBytes int64    `json:"eligibleBytes"`       // due, and not offloaded yet
 	Files         int      `json:"files,omitempty"`     // objects from a backup file that are still in the data directory
 	Adopted       []string `json:"adopted,omitempty"`   // earlier timelines, whose folders must not be deleted
-	Marks         []string `json:"marks,omitempty"`     // the folders with the marks of other brokers that use the objects
+	Marks         []string `json:"marks,omitempty"`     // the keys of the marks which say that other brokers use the objects
 	KeptBytes     int64    `json:"keptBytes,omitempty"` // of the objects that only those marks keep
 	LostObjects   int      `json:"lostObjects,omitempty"`
 	Lost          []string `json:"lost,omitempty"`  // a text for each of the first 16

@@ -44,13 +44,13 @@ base('without a bucket one line names the setting, and each kind of trouble has 
 });
 
 base('offloading shows its size, the folders that matter and a lost object', async ({ ui, page, broker }) => {
-  const offload = { coldBytes: 2048, objects: 2, objectBytes: 4096, eligibleBytes: 0, files: 1, adopted: ['old'], marks: ['new/users/'], keptBytes: 1024 };
+  const offload = { coldBytes: 2048, objects: 2, objectBytes: 4096, eligibleBytes: 0, files: 1, adopted: ['old'], marks: ['new/users/1-copy'], keptBytes: 1024 };
   const health = { ...await broker.get('/health'), status: 'degraded', lost: ['the object <b>k</b> is lost'] };
   await page.route('**/api/v1/system/bucket', (route) => route.fulfill({ json: { enabled: true, url: 's3://b', forked: false, lagSeconds: 0, offload } }));
   await page.route('**/health', (route) => route.fulfill({ json: health }));
   await ui.open('system');
   await expect(ui.value('Objects')).toHaveText('2 objects, 4.0 KiB');
-  await expect(ui.card('Continuous backup').locator('.note')).toHaveText([/1 object from a backup file/, /old\/ .*Do not delete/, /delete only the subfolder new\/users\//, /1.0 KiB/]);
+  await expect(ui.card('Continuous backup').locator('.note')).toHaveText([/1 object from a backup file/, /old\/ .*Do not delete/, /delete only the mark new\/users\/1-copy/, /1.0 KiB/]);
   await expect(ui.main.locator('.banner')).toHaveText([/object <b>k<\/b> is lost/]);
 });
 

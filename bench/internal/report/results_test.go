@@ -32,7 +32,7 @@ func TestTargetsAreJudged(t *testing.T) {
 
 func TestOnlyARowWithRatesHasTheirPlot(t *testing.T) {
 	for metric, want := range map[string]string{"msg_per_s": "row-rate.svg", "disk_mb": ""} {
-		r := Result{Median: load.Metrics{metric: 1}}
+		r := Result{Median: load.Metrics{metric: 1}, Rounds: []load.Metrics{{metric: 1}}}
 		l := RowLine{Results: []Result{r, r}}
 		l.Name = "row"
 		if got := strings.Join(plotNames(l), " "); got != want {

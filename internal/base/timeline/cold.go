@@ -31,9 +31,6 @@ type Mark struct {
 	User    queend.ID // the timeline of that broker
 }
 
-// MarksFolder returns the folder of the marks, for messages to an operator.
-func (t Timeline) MarksFolder() string { return t.key(marksFolder) }
-
 const (
 	marksFolder = "users/"
 	markText    = "A queend broker uses offloaded messages of this timeline. Its own timeline ends the name of this object.\n"
@@ -41,14 +38,15 @@ const (
 
 // PutMark stores a mark, which may exist already.
 func (t Timeline) PutMark(ctx context.Context, m Mark) error {
-	return t.Store.Put(ctx, t.markKey(m), []byte(markText))
+	return t.Store.Put(ctx, t.MarkKey(m), []byte(markText))
 }
 
 // RemoveMark deletes a mark if it exists.
-func (t Timeline) RemoveMark(ctx context.Context, m Mark) error { return t.remove(ctx, t.markKey(m)) }
+func (t Timeline) RemoveMark(ctx context.Context, m Mark) error { return t.remove(ctx, t.MarkKey(m)) }
 
-func (t Timeline) markKey(m Mark) string {
-	return t.MarksFolder() + padded(uint64(m.Through)) + "-" + m.User.String()
+// MarkKey returns the key of a mark.
+func (t Timeline) MarkKey(m Mark) string {
+	return t.key(marksFolder) + padded(uint64(m.Through)) + "-" + m.User.String()
 }
 
 // Marks returns the marks. One whose user is unreadable has none, and so is nobody's own.

@@ -66,7 +66,7 @@ func LostByBucket(o *state.ObjectInfo) error {
 
 // AdviseLocalOnly completes the error of a backup that cannot read an object.
 func AdviseLocalOnly(err error) error {
-	const advice = `; "queend backup -local-only" makes a backup without the offloaded messages`
+	const advice = `; mend that first, because a backup with -local-only leaves out all offloaded messages`
 	if refusal, ok := errors.AsType[*engine.Refusal](err); ok { // a client sees only its text
 		return engine.Refuse(refusal.Code, refusal.Text+advice)
 	}

@@ -87,7 +87,7 @@ func (d *offloadedDir) serves(dir string, withBucket bool) {
 func TestTheBackupOfADirectoryIncludesOffloadedMessagesOrSaysWhyNot(t *testing.T) {
 	d := newOffloadedDir(t)
 	dir, url := d.config.Dir, d.config.Objects.URL
-	d.says("", exit.Failure, `QUEEN_OBJECT_URL is not set; "queend backup -local-only"`, "backup", dir, d.path("none"))
+	d.says("", exit.Failure, "QUEEN_OBJECT_URL is not set; mend that first, because a backup with -local-only", "backup", dir, d.path("none"))
 	d.says("file://"+t.TempDir(), exit.Failure, "is not their bucket", "backup", dir, d.path("none"))
 	d.says("not a URL", exit.OK, "leaves out 2 objects", "backup", "-local-only", dir, d.path("local"))
 	d.says("", exit.OK, "leaves out 2 objects", "restore", d.path("local"), d.path("from-local"))
@@ -139,13 +139,14 @@ func TestARestoreFromABucketCopiesOffloadedMessagesOrTakesThemOver(t *testing.T)
 	d := newOffloadedDir(t)
 	url := d.config.Objects.URL
 	d.says("", exit.Usage, "-take-over needs the s3://", "restore", "-take-over", "orders.backup", d.path("none"))
+	d.says("", exit.Failure, "a bucket in a directory needs a file:// URL", "restore", d.bucket, d.path("none"))
 	d.says("", exit.Usage, "no -take-over", "restore", "-take-over", "-list", url)
 	d.says("", exit.OK, `"count":2,"missing":0,"takenOver":false`, "restore", "-json", url, d.path("copy"))
 	d.says("", exit.OK, "single node in "+d.path("copy")+",", "restore", "-list", url)
-	d.says("", exit.OK, "shipped no record yet", "restore", "-list", url)
+	d.says("", exit.OK, "unused   its broker has shipped no record yet; keep this folder", "restore", "-list", url)
 
 	assert.NilError(t, os.Remove(d.objects[1]))
-	d.says("", exit.Damaged, "-take-over", "restore", url, d.path("none"))
+	d.says("", exit.Damaged, "once its broker is gone for good, a restore with -take-over", "restore", url, d.path("none"))
 	assert.Equal(t, len(d.glob(d.path("none*"))), 0)
 	assert.Equal(t, len(d.glob(d.bucket, "*", "cold", "*")), 3)
 	d.says("", exit.OK, "has lost 1 of them", "restore", "-take-over", url, d.path("heir"))

@@ -51,7 +51,13 @@ type lostObject struct {
 // objectReading calls a function with the reader of one object.
 type objectReading func(func(*segment.Reader) error) error
 
-var errNoObject = fmt.Errorf("it is missing: %w", segment.ErrDamaged)
+// missingError counts as damage, without saying so.
+type missingError struct{}
+
+func (missingError) Error() string { return "it is missing" }
+func (missingError) Unwrap() error { return segment.ErrDamaged }
+
+var errNoObject error = missingError{}
 
 func noObject(func(*segment.Reader) error) error { return errNoObject }
 

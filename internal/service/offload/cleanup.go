@@ -31,7 +31,7 @@ type cleaned struct {
 // Kept describes the objects that wait to be deleted only because another broker uses them.
 type Kept struct {
 	Bytes int64
-	Marks []string // the folders with the marks of others, also while nothing waits
+	Marks []string // the keys of the marks of others, also while nothing waits
 }
 
 func (svc *Service) cleanUpIfDue(now int64) error {
@@ -79,7 +79,7 @@ func (svc *Service) cleanUp(horizon int64) (done bool, err error) {
 // deleteRetired deletes the objects that were retired before the horizon, and that no other broker uses.
 func (svc *Service) deleteRetired(l *ship.Lineage, shared ship.Sharing, horizon int64) (done bool, err error) {
 	var due []state.ObjectInfo
-	kept := Kept{Marks: shared.Folders}
+	kept := Kept{Marks: shared.Marks}
 	svc.eachObject(func(o *state.Object) bool {
 		switch {
 		case o.RetiredAt == 0 || o.RetiredAt >= horizon:

@@ -129,7 +129,7 @@ func (r *restorer) copyObject(ctx context.Context, from, to *state.ObjectInfo) e
 }
 
 func errLost(o *state.ObjectInfo, why string) error {
-	return fmt.Errorf("%w: the object %s with offloaded messages %s; a restore with -take-over gives all other messages",
+	return fmt.Errorf("%w: the object %s with offloaded messages %s; put it back if you can. Otherwise, once its broker is gone for good, a restore with -take-over gives all other messages",
 		timeline.ErrDamaged, store.ObjectKey(o), why)
 }
 
@@ -200,7 +200,7 @@ func (o *Objects) Discard(ctx context.Context, bucket objstore.Store) error {
 	source := timeline.Timeline{Store: bucket, ID: o.source}
 	if o.mark.Through != 0 {
 		if err := source.RemoveMark(ctx, o.mark); err != nil {
-			return fmt.Errorf("the bucket may still have a mark of %s in %s, which you can delete: %w", o.Timeline, source.MarksFolder(), err)
+			return fmt.Errorf("the bucket may still have the mark %s, which you can delete: %w", source.MarkKey(o.mark), err)
 		}
 	}
 	if err := removeTimeline(ctx, timeline.Timeline{Store: bucket, ID: o.Timeline}); err != nil {

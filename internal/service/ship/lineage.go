@@ -73,14 +73,14 @@ func AddTimeline(s *state.State, rec *state.Record, t NewTimeline) error {
 // Sharing tells which objects other brokers use.
 type Sharing struct {
 	Through queend.FileID // those up to this number; 0 if there are none
-	Folders []string      // with the marks that say so
+	Marks   []string      // the keys of the marks that say so
 }
 
 // Mark leaves the marks of the broker in the bucket, and returns what those of others say.
 func (l *Lineage) Mark(ctx context.Context, bucket objstore.Store) (shared Sharing, err error) {
 	note := func(t timeline.Timeline, others []timeline.Mark) {
-		if len(others) > 0 {
-			shared = Sharing{max(shared.Through, lastThrough(others)), append(shared.Folders, t.MarksFolder())}
+		for _, m := range others {
+			shared = Sharing{max(shared.Through, m.Through), append(shared.Marks, t.MarkKey(m))}
 		}
 	}
 	for _, a := range l.Ancestors {

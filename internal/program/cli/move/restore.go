@@ -73,6 +73,9 @@ func restoreFile(path, dir string, c *console.Console) (p backup.Point, files in
 		return p, 0, err
 	}
 	defer in.Close() //nolint:errcheck // only read from
+	if info, err := in.Stat(); err == nil && info.IsDir() {
+		return p, 0, fmt.Errorf("%s is a directory and no backup file; a bucket in a directory needs a file:// URL", path)
+	}
 	var target *restoreTarget
 	if dir != "" {
 		if target, err = newRestoreTarget(dir); err != nil {

@@ -62,7 +62,7 @@ func (b *bucketRestore) printTimeline(t *listedTimeline) {
 		}
 	}
 	if t.Unused {
-		row("period", "none, because its broker has shipped no record yet")
+		row("unused", "its broker has shipped no record yet; keep this folder while a restored directory needs its offloaded messages")
 	} else if len(t.Periods) == 0 {
 		row("period", "none, because no base is complete")
 	}

@@ -97,8 +97,8 @@ func (r *Remote) explainOffload(o *client.OffloadStatus) {
 	for _, timeline := range o.Adopted {
 		r.Explain("the adopted folder %s/ has offloaded messages of this broker; keep it", timeline)
 	}
-	for _, folder := range o.Marks {
-		r.Explain("another broker uses objects of this one; once it is gone for good, delete only the subfolder %s", folder)
+	for _, key := range o.Marks {
+		r.Explain("another broker uses objects of this one; once it is gone for good, delete only the mark %s, and this note goes within an hour", key)
 	}
 	if o.KeptBytes > 0 {
 		r.Explain("%s of objects are kept only for other brokers", console.FormatBytes(o.KeptBytes))
