@@ -478,3 +478,11 @@ func TestOS31_TheMarksThatAnOperatorMayDeleteLeaveTheOldTimelineAdopted(t *testi
 	left := source.keys("users/")
 	assert.Assert(t, len(left) == 1 && strings.HasSuffix(left[0], heir.b.BucketStatus().Timeline.String()), left)
 }
+
+func TestOS31_TheOriginalNamesItsOwnMarkAsSoonAsItLeavesIt(t *testing.T) {
+	source := newCopiesRig(t, 1)
+	source.startOn(source.backedUp(source.b.BackupLocal).dir).work(Second)
+	source.work(Hour)
+	assert.Equal(t, len(source.keys("users/")), 2)
+	assert.Equal(t, len(source.b.OffloadStatus().Kept.Marks), 2, "the one that is left out would keep the objects too")
+}

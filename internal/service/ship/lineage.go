@@ -108,6 +108,7 @@ func (l *Lineage) Mark(ctx context.Context, bucket objstore.Store) (shared Shari
 	}
 	if need.Through != 0 && !slices.Contains(marks, need) {
 		err = t.PutMark(ctx, need)
+		note(t, []timeline.Mark{need}) // as the next look will
 	}
 	return shared, err
 }
