@@ -101,12 +101,14 @@ linters:
         state:
           <<: *layer
           files: ["!$test", "${base-path}/internal/core/state/*.go"]
-          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/base/codec]
+          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/base/codec,
+            queend/internal/base/where]
         engine:
           <<: *layer
           files: ["!$test", "${base-path}/internal/core/engine/*.go"]
           allow: [queend$, queend/log, queend/sched, queend/internal/base/datadir, queend/internal/base/encryption,
-            queend/internal/base/journal, queend/internal/base/objstore$, queend/internal/core/state]
+            queend/internal/base/journal, queend/internal/base/objstore$, queend/internal/base/where, queend/segment,
+            queend/internal/core/state]
         state-machine-does-no-io:
           list-mode: lax
           files: ["!$test", "${base-path}/internal/core/state/*.go", "${base-path}/index/*.go"]

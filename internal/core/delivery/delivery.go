@@ -64,6 +64,7 @@ type Group struct {
 	Moves    map[queend.PartitionID]Move
 	Hasty    Exhausted // messages that have used up their retries without a delay
 	Expired  uint64    // messages that its cursors have passed because they had expired (FL46)
+	Filtered uint64    // or because they did not match its filter (G7)
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
 	scheduled *scheduled // takes the place of Ready under a flow policy or with priorities; else nil

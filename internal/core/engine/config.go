@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/internal/base/datadir"
 	"queend/internal/base/objstore"
+	"queend/internal/base/where"
 	"queend/internal/core/state"
 	"queend/log"
 )
@@ -57,13 +58,14 @@ type Config struct {
 	EncryptionKey      []byte   // 32 bytes; nil: none
 	OldEncryptionKeys  [][]byte // 32 bytes each; they only decrypt
 	EncryptionRequired bool
-	IV                 io.Reader // randomness of encryption; nil: crypto/rand
-	DiskHighPct        int64     // pushes stop at this disk usage; 0: 85, if under 5 GiB are free
-	DiskLowPct         int64     // they resume below this; 0: 80, or at 6 GiB free if both are 0
-	AdmitBytes         int64     // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
-	AdmitHoldMS        int64     // 0: 15000
-	LogSegmentBytes    int       // size of a log file, 0: 4 MiB
-	SpoolDir           string    // "": the directory spool in Dir
+	IV                 io.Reader    // randomness of encryption; nil: crypto/rand
+	DiskHighPct        int64        // pushes stop at this disk usage; 0: 85, if under 5 GiB are free
+	DiskLowPct         int64        // they resume below this; 0: 80, or at 6 GiB free if both are 0
+	AdmitBytes         int64        // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
+	AdmitHoldMS        int64        // 0: 15000
+	LogSegmentBytes    int          // size of a log file, 0: 4 MiB
+	SpoolDir           string       // "": the directory spool in Dir
+	Where              where.Limits // QUEEN_WHERE_MAX_CONDITIONS, 0: 16; QUEEN_WHERE_MAX_IN, 0: 64
 	// TraceRetentionSeconds is QUEEN_TRACE_RETENTION_S. Zero keeps traces forever.
 	TraceRetentionSeconds int64
 	HistoryDays           int64 // METRICS_RETENTION_DAYS; 0: no history of traffic is kept

@@ -28,6 +28,11 @@ const (
 	CodeNoFlowPolicy     ErrorCode = "no_flow_policy"
 	CodeTooManyOverrides ErrorCode = "too_many_overrides"
 
+	// Only for filters (G3).
+	CodeBadWhere        ErrorCode = "bad_where"
+	CodeWhereMismatch   ErrorCode = "where_mismatch"
+	CodeNoQueueToFilter ErrorCode = "queue_not_found"
+
 	// Only in a cluster (CL17).
 	CodeNoLeader       ErrorCode = "no_leader"
 	CodeOutcomeUnknown ErrorCode = "outcome_unknown"

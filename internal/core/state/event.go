@@ -64,6 +64,7 @@ const (
 	kindObjectsPurged
 	kindObjectGone
 	kindColdRunsSet
+	kindGroupFiltered
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -116,6 +117,7 @@ var eventKinds = [...]struct {
 	kindObjectsPurged:  {"objectsPurged", FormatSteady, func() Event { return new(ObjectsPurged) }},
 	kindObjectGone:     {"objectGone", FormatSteady, func() Event { return new(ObjectGone) }},
 	kindColdRunsSet:    {"coldRunsSet", FormatSteady, func() Event { return new(ColdRunsSet) }},
+	kindGroupFiltered:  {"groupFiltered", FormatSteady, func() Event { return new(GroupFiltered) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -14,6 +14,7 @@ import (
 	"queend"
 	"queend/index"
 	"queend/internal/base/codec"
+	"queend/internal/base/where"
 	"queend/segment"
 )
 
@@ -124,6 +125,7 @@ func format5Events() []Event {
 		&ObjectsPurged{2, 111},
 		&ColdRunsSet{2, index.Runs{coldRun}},
 		&ObjectGone{objectBit | 98},
+		&GroupFiltered{3, exampleFilter},
 	}
 }
 
@@ -212,3 +214,5 @@ func TestAShippedRecordHasEveryEventButTheLocalOnes(t *testing.T) {
 	}
 	assert.Assert(t, shipped.Size() < whole.Size())
 }
+
+var exampleFilter, _ = where.Load(`data.kind in ('paid', 1.5) and headers.shop exists`) //nolint:errcheck // the tests fail on nil

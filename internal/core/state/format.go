@@ -6,8 +6,8 @@ const FormatKeyed = 4
 
 // FormatSteady is the data format that adds steps of the system clock, timers for an instant between two
 // milliseconds, moved bodies of timers, the errors of workers in cursors and dead letters, flow policies, the
-// priorities and lifetimes of messages, the marks of cursors, the annotations of queues, offloaded messages, and the
-// options that OptionTable marks with it.
+// priorities and lifetimes of messages, the marks of cursors, the annotations of queues, offloaded messages, the
+// filters of groups, and the options that OptionTable marks with it.
 const FormatSteady = 5
 
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later

@@ -20,7 +20,8 @@ type Marks struct {
 // MaxDoneRanges bounds Marks.Done, because every claim and ack logs the ranges again.
 const MaxDoneRanges = 1024
 
-// DoneRange is the consecutive messages First to Last, which were completed before an earlier one (A19).
+// DoneRange is the consecutive messages First to Last, which were completed before an earlier one (A19), or do not
+// match the filter of the group (G7).
 type DoneRange struct {
 	First queend.Offset `dump:"first"`
 	Last  queend.Offset `dump:"last"`
@@ -87,10 +88,16 @@ func (m *Marks) ReceivedAt(off queend.Offset) Received {
 
 // WithDone returns the marks after some messages were completed.
 func (m *Marks) WithDone(offsets ...queend.Offset) *Marks {
-	all := append(make([]DoneRange, 0, len(m.DoneFrom(0))+len(offsets)), m.DoneFrom(0)...)
+	ranges := make([]DoneRange, 0, len(offsets)+len(m.DoneFrom(0)))
 	for _, off := range offsets {
-		all = append(all, DoneRange{off, off})
+		ranges = append(ranges, DoneRange{off, off})
 	}
+	return m.WithDoneRanges(ranges)
+}
+
+// WithDoneRanges is WithDone for ranges, which may overlap. It keeps the slice.
+func (m *Marks) WithDoneRanges(all []DoneRange) *Marks {
+	all = append(all, m.DoneFrom(0)...)
 	slices.SortFunc(all, func(a, b DoneRange) int { return cmp.Compare(a.First, b.First) })
 	next := Marks{Done: all[:0]}
 	for _, r := range all {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"queend"
+	"queend/internal/base/where"
 )
 
 // QueueKey identifies a queue by tenant and name.
@@ -83,8 +84,9 @@ type Group struct {
 	Popped bool
 	// PausedUntil is the end of the last pause (see Paused). It is 0 only if there never was one.
 	PausedUntil int64
-	epoch       uint32 // see dirtyTracker
-	Local       any    // the delivery state; not logged
+	Filter      *where.Filter // nil if it receives every message
+	epoch       uint32        // see dirtyTracker
+	Local       any           // the delivery state; not logged
 }
 
 // Event returns the event that would register the group as it is, after change has edited it.

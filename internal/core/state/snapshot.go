@@ -32,6 +32,9 @@ func (g *Group) snapshot(e *codec.Encoder) {
 	if g.PausedUntil != 0 { // also after a resume, which must override an earlier checkpoint
 		e.Entry((&GroupPaused{ID: g.ID, Until: g.PausedUntil}).encode)
 	}
+	if g.Filter != nil {
+		e.Entry((&GroupFiltered{ID: g.ID, Filter: g.Filter}).encode)
+	}
 }
 
 func (l *Label) snapshot(e *codec.Encoder) {

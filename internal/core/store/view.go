@@ -60,6 +60,15 @@ func (v *View) Release() {
 // or an I/O error. If the bucket is unavailable, the messages that could be read come first.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
+// ReadUpTo is Read for at most count messages. It reuses the memory of buf.
+func (v *View) ReadUpTo(buf []segment.Message, count, maxBytes int64) ([]segment.Message, error) {
+	later := max(v.left-count, 0)
+	v.left -= later
+	messages, err := v.readInto(buf, maxBytes)
+	v.left += later
+	return messages, err
+}
+
 // ReadAt is Read for at most count messages from an offset on, whatever their size. It skips the
 // messages before that offset without reading their blocks, and returns none if the view has passed it.
 func (v *View) ReadAt(off queend.Offset, count int) ([]segment.Message, error) {

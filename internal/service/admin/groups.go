@@ -53,6 +53,9 @@ func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMet
 	if g.Paused(rec.Timestamp) {
 		rec.Add(&state.GroupPaused{ID: id, Until: g.PausedUntil})
 	}
+	if g.Filter != nil {
+		rec.Add(&state.GroupFiltered{ID: id, Filter: g.Filter})
+	}
 }
 
 // groupsNamed returns a group's registrations, on one queue or on all in the scope of ctx.

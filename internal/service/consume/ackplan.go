@@ -32,6 +32,9 @@ type ackPlan struct {
 	unread    int   // items that were refused because of the bucket; see runAroundBucket
 	unreadErr error // the last of those failures
 
+	questions []filterQuestion        // that load must answer
+	matching  map[filterQuestion]bool // the answers
+
 	rec     *state.Record
 	ready   bool // false if the plan needs a disk read
 	targets map[delivery.GroupPartition]*ackTarget
@@ -104,12 +107,17 @@ func (b *ackBuffers) release() {
 // begin starts a new attempt. The caller holds the lock.
 func (a *ackPlan) begin() {
 	a.rec = a.svc.Begin()
-	a.ready = true
+	a.ready, a.questions = true, nil
 	a.targets, a.order = map[delivery.GroupPartition]*ackTarget{}, nil
 }
 
 // load reads the data that the last attempt lacked, outside the lock.
-func (a *ackPlan) load() error { return store.LoadBoth(a.lookup, a.messages) }
+func (a *ackPlan) load() error {
+	if err := store.LoadBoth(a.lookup, a.messages); err != nil {
+		return err
+	}
+	return a.answerQuestions()
+}
 
 // finish adds the plan's events to its record, which may still be discarded.
 func (a *ackPlan) finish() {
@@ -270,7 +278,7 @@ func (a *ackPlan) settle(target *ackTarget, ownsLease bool, entries []ackEntry) 
 		}
 	}
 	defer func() { a.buffers.items, a.buffers.verdicts = s.items, s.scratch }()
-	if !a.ready {
+	if a.ready = a.ready && len(a.questions) == 0; !a.ready {
 		return make([]AckResult, len(entries))
 	}
 	out := s.settle()
@@ -360,7 +368,7 @@ func (a *ackPlan) resolve(target *ackTarget, e ackEntry, it *settleItem) {
 		at, found = a.findOffset(target, txn, since, 0, cur.Committed)
 	}
 	it.at = at
-	if !found {
+	if !found || a.filteredOut(target, at) {
 		it.refused = errUnresolvable
 	}
 }
@@ -399,7 +407,9 @@ func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi 
 		return queend.NoOffset, false
 	}
 	if target.batch.covers(since, lo, hi) {
-		return target.batch.find(txn, lo, hi)
+		if at, found := target.batch.find(txn, lo, hi); found || target.batch.offsets == nil {
+			return at, found
+		}
 	}
 	if since > 0 { // the ids of the ack window are on this node (OS21), but a cold run may reach into it
 		lo = max(lo, target.Partition.LocalIDs())

@@ -13,6 +13,9 @@ type batchIDs struct {
 	oldest int64         // the timestamp of the first message, which is the oldest
 	text   []byte        // all ids, concatenated
 	ends   []uint32      // where each id ends in text
+	// offsets are those of a batch with gaps, whose ids are not known. They are nil if it has none.
+	offsets []queend.Offset
+	end     queend.Offset // the offset after the last message
 	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower
 	// indexes were inserted first.
 	slots []uint32
@@ -27,14 +30,13 @@ type cursorKey struct {
 // batchIDBytes bounds the cache of batchIDs. On a miss, the store is searched.
 const batchIDBytes = 16 << 20
 
-// batchIDsOf copies the ids of one or more messages. It returns nil if they exceed the cache, or are not
-// consecutive.
+// batchIDsOf copies the ids of one or more messages. It returns nil if they exceed the cache.
 func batchIDsOf(messages []Delivered) *batchIDs {
 	size := 0
 	for i := range messages {
 		size += len(messages[i].TxnID)
 	}
-	if size > batchIDBytes || int(messages[len(messages)-1].Offset-messages[0].Offset) >= len(messages) {
+	if size > batchIDBytes {
 		return nil
 	}
 	slots := 4
@@ -43,10 +45,14 @@ func batchIDsOf(messages []Delivered) *batchIDs {
 	}
 	both := make([]uint32, len(messages)+slots)
 	b := &batchIDs{
-		from: messages[0].Offset, oldest: messages[0].Time,
+		from: messages[0].Offset, end: messages[len(messages)-1].Offset + 1, oldest: messages[0].Time,
 		text: make([]byte, 0, size), ends: both[:0:len(messages)], slots: both[len(messages):],
 	}
+	hasGaps := int64(b.end-b.from) > int64(len(messages))
 	for i := range messages {
+		if hasGaps {
+			b.offsets = append(b.offsets, messages[i].Offset)
+		}
 		txn := messages[i].TxnID
 		b.text = append(b.text, txn...)
 		b.ends = append(b.ends, uint32(len(b.text)))
@@ -60,11 +66,13 @@ func batchIDsOf(messages []Delivered) *batchIDs {
 }
 
 // size estimates b's memory in bytes.
-func (b *batchIDs) size() int { return 160 + cap(b.text) + 4*(cap(b.ends)+cap(b.slots)) }
+func (b *batchIDs) size() int {
+	return 192 + cap(b.text) + 8*cap(b.offsets) + 4*(cap(b.ends)+cap(b.slots))
+}
 
-// covers reports whether b holds all offsets in [lo, hi] and none is older than since.
+// covers reports whether b spans all offsets in [lo, hi] and none is older than since.
 func (b *batchIDs) covers(since int64, lo, hi queend.Offset) bool {
-	return b != nil && since <= b.oldest && lo >= b.from && hi < b.from+queend.Offset(len(b.ends))
+	return b != nil && since <= b.oldest && lo >= b.from && hi < b.end
 }
 
 // find returns the lowest offset of txn in [lo, hi], which b must cover.
@@ -73,6 +81,9 @@ func (b *batchIDs) find(txn []byte, lo, hi queend.Offset) (queend.Offset, bool) 
 	for at := segment.Hash(txn) & mask; b.slots[at] != 0; at = (at + 1) & mask {
 		i := b.slots[at] - 1
 		off := b.from + queend.Offset(i)
+		if b.offsets != nil {
+			off = b.offsets[i]
+		}
 		if off >= lo && off <= hi && string(b.id(i)) == string(txn) {
 			return off, true
 		}

@@ -32,10 +32,11 @@ type candidate struct {
 	readsAhead  bool              // its first message has expired, so more may have
 	view        *store.View       // the pending or finished read from disk, which starts at from and fills loaded
 	loaded      []segment.Message
-	want        int   // messages requested from view
-	asOf        int64 // the time of the first attempt, by which all attempts judge delayedProcessing
-	cold        bool  // its next message is offloaded
-	passed      bool  // that has not arrived in time, so the partition goes back to the ready queue
+	want        int        // messages requested from view
+	asOf        int64      // the time of the first attempt, by which all attempts judge delayedProcessing
+	cold        bool       // its next message is offloaded
+	passed      bool       // that has not arrived in time, so the partition goes back to the ready queue
+	filtering   *filtering // nil unless its group has a filter
 	// damage is set if its messages are damaged or unavailable.
 	damage error
 }
@@ -46,7 +47,7 @@ type outcome uint8
 const (
 	_            outcome = iota
 	outcomeNone          // nothing to claim now
-	outcomeReady         // msgs, expired, skipTrimmed or atLimit is set
+	outcomeReady         // msgs, expired, skipTrimmed or atLimit is set, or messages do not match the filter
 	outcomeLoad          // the view or the lookup must load first
 )
 
@@ -140,7 +141,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		c.skipTrimmed = c.pos.Committed < c.partition.End-1
 		return readyIf(c.skipTrimmed)
 	}
-	if !c.group.Conflation && c.overDelivered(next) {
+	if !c.group.Conflation && c.group.Filter == nil && c.overDelivered(next) {
 		return outcomeReady
 	}
 	return p.gather(c, next, maxBytes)
@@ -173,6 +174,9 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	from, limit, reserved := next, c.max, c.partition.Reservations()
 	if c.isolated(next) {
 		limit = 1
+	}
+	if c.group.Filter != nil {
+		return p.gatherMatching(c, from, limit, visible, maxBytes)
 	}
 	if c.group.Conflation {
 		var known bool
@@ -209,7 +213,12 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 	if len(marks.DoneFrom(from)) > 0 {
 		c.msgs = slices.DeleteFunc(slices.Clone(c.msgs), func(m segment.Message) bool { return marks.IsDone(m.Offset) })
 	}
-	if v := p.visibleOnly(c, visible); v != outcomeReady || !c.readsAhead && !c.partition.ExpiresFrom(from) {
+	return p.deliverable(c, most, visible, maxBytes)
+}
+
+// deliverable cuts the gathered messages to a batch without those that are delayed or have expired.
+func (p *popPlan) deliverable(c *candidate, most int, visible, maxBytes int64) outcome {
+	if v := p.visibleOnly(c, visible); v != outcomeReady || !c.readsAhead && !c.partition.ExpiresFrom(c.from) {
 		return v
 	}
 	if c.splitExpired(most, p.svc.Now()); len(c.expired) > 0 && !c.readsAhead && !c.group.Conflation {

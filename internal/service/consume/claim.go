@@ -33,6 +33,7 @@ type claimed struct {
 func (p *popPlan) collect() {
 	left := p.limits.batch
 	switch {
+	case p.stopsExamining():
 	case p.req.Pinned:
 		if p.pinned != nil && p.examined < MaxExamined {
 			p.pick(p.pinned, p.group, &left)
@@ -149,10 +150,10 @@ func (p *popPlan) needsDisk() bool {
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
 // lease, so the messages behind its batch stay deliverable, and no other pop may report that there
 // are none (R12). A pop with a lease would withhold one partition anyway, but may leave some of several,
-// and may fail to read from the bucket.
+// and may fail to read from the bucket or find no match.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
-		if (p.req.AutoAck || len(p.picked) > 1 || c.cold) && !p.req.Pinned && !c.counted {
+		if (p.req.AutoAck || len(p.picked) > 1 || c.cold || c.filtering != nil) && !p.req.Pinned && !c.counted {
 			c.counted = true
 			delivery.Of(c.group).Reads.Begin()
 		}
@@ -212,6 +213,9 @@ func (p *popPlan) read() error {
 		for i := range msgs {
 			bytes -= int64(len(msgs[i].Payload))
 		}
+		if c.filtering != nil { // a match keeps the memory of its neighbours
+			bytes -= c.filtering.passedBytes
+		}
 		c.loaded = msgs
 	}
 	return nil
@@ -219,12 +223,16 @@ func (p *popPlan) read() error {
 
 // readFromBookmark reads a candidate's messages, resuming where the previous pop stopped if that
 // position is still cached.
-func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) ([]segment.Message, error) {
+func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment.Message, err error) {
 	key := cursorKey{c.partition.ID, c.group.ID}
 	if at, known := p.svc.bookmarks.Take(key); known {
 		c.view.Bookmark = at
 	}
-	msgs, err := c.view.Read(maxBytes)
+	if c.filtering != nil {
+		msgs, err = p.readMatching(c, maxBytes)
+	} else {
+		msgs, err = c.view.Read(maxBytes)
+	}
 	if at := c.view.Bookmark; at.Inside() {
 		p.svc.bookmarks.Put(key, at, at.Size())
 		c.view.Bookmark = &segment.Bookmark{}
@@ -264,6 +272,10 @@ func (p *popPlan) claim() bool {
 				continue
 			}
 			v = outcomeLoad
+		}
+		if v == outcomeReady && c.filtering != nil && !c.skipTrimmed {
+			p.passUnmatched(rec, c)
+			v = readyIf(len(c.msgs)+len(c.expired) > 0)
 		}
 		if v == outcomeReady && len(c.expired) > 0 {
 			if !p.passExpired(rec, c) {
@@ -368,6 +380,10 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	cur := c.copyCursor()
 	cur.LastDelivery = now
 	last := c.msgs[len(c.msgs)-1].Offset
+	if c.filtering != nil {
+		cur = *cur.Clone()
+		cur.Inflight.Marks = c.markUnmatched()
+	}
 	if p.req.AutoAck {
 		cur.Committed = last
 		if cur.Inflight != nil {

@@ -59,6 +59,7 @@ type PopRequest struct {
 	LeaseSeconds int64  // 0: the queue's lease time
 	Mode         string // subscriptionMode as sent
 	From         string // subscriptionFrom as sent
+	Where        string // a filter, as text or as a JSON list (G1); "": not sent
 	Conflation   bool
 	Autopilot    bool
 	Caller       delivery.Caller

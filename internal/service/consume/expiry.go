@@ -49,14 +49,24 @@ func (p *popPlan) passExpired(rec *state.Record, c *candidate) bool {
 			p.fileExpired(rec, c, &before, m)
 		}
 	}
-	cur := movedPast(&before, c.expired[len(c.expired)-1].Offset)
+	last := c.expired[len(c.expired)-1].Offset
+	if c.filtering != nil { // those that do not match lie between the expired ones, and after them
+		last = c.nextMatch(last+1) - 1
+		delivery.Of(c.group).Filtered += uint64(c.pos.Count(c.group, c.partition, c.from, last+1)) - uint64(len(c.expired))
+	}
+	delivery.Of(c.group).Expired += uint64(len(c.expired))
+	p.pass(rec, c, last)
+	return true
+}
+
+// pass plans moving the cursor of a candidate past the messages up to last, without delivering them.
+func (p *popPlan) pass(rec *state.Record, c *candidate, last queend.Offset) {
+	cur := movedPast(new(c.copyCursor()), last)
 	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
 	c.from = cur.Committed + 1
 	c.pos = delivery.Position{Cursor: cur, Committed: cur.Committed, Next: c.from}
 	p.cursorMoved = true
-	delivery.Of(c.group).Expired += uint64(len(c.expired))
 	traffic.NoteChange(c.partition.Queue)
-	return true
 }
 
 // movedPast returns an unleased cursor after a claim has passed the messages up to last without delivering them.

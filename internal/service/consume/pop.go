@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/base/where"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -29,6 +30,7 @@ type popPlan struct {
 	svc    *Service
 	ctx    context.Context
 	req    *PopRequest
+	filter *where.Filter // of req, or nil
 	lookup *store.IDLookup
 	heads  *store.MessageLoader // messages at their delivery limit (A3)
 	cold   *coldReads           // nil until it meets offloaded messages
@@ -59,6 +61,7 @@ type popPlan struct {
 	failed      error        // a rejection, or the result of damageError
 	cursorMoved bool         // a cursor moved, or a priority fell, without a delivery: try again
 	filed       bool         // messages have become dead letters or were redriven since the last read
+	unmatched   bool         // a cursor has passed messages that did not match its filter
 	examined    int          // ready queue entries that this attempt has examined, up to MaxExamined
 	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn         queend.LSN
@@ -122,7 +125,11 @@ func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, 
 	if err := checkPop(req); err != nil {
 		return nil, err
 	}
-	return &popPlan{svc: svc, ctx: ctx, req: req, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
+	filter, err := svc.parseFilter(req)
+	if err != nil {
+		return nil, err
+	}
+	return &popPlan{svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
 }
 
 func checkPop(r *PopRequest) error {
@@ -282,7 +289,9 @@ func (p *popPlan) attempt() step {
 	if p.req.Wait {
 		p.result.Empty = EmptyTimeout
 	}
-	if p.limited() {
+	if p.stopsExamining() {
+		p.result.Empty = EmptyTimeout
+	} else if p.limited() {
 		p.result.Empty = EmptyLimited
 	}
 	return stepDone
@@ -367,7 +376,7 @@ func (p *popPlan) resolve() (err error) {
 		return err
 	}
 	if p.group == nil || svc.State.Groups[p.group.ID] != p.group {
-		if p.group, err = svc.register(p.req); err != nil {
+		if p.group, err = svc.register(p.req, p.filter); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,9 @@
 package consume
 
 import (
+	"fmt"
+
+	"queend/internal/base/where"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -8,17 +11,22 @@ import (
 
 // register finds or creates the queue and group of a pop (R40, R43). An invalid subscription is
 // rejected only if it would decide where a new group starts.
-func (svc *Service) register(r *PopRequest) (*state.Group, error) {
+func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group, error) {
 	q := svc.State.Queue(r.Tenant, r.Queue)
 	if r.Receive != nil {
 		if err := svc.checkReceive(q, r.Queue); err != nil {
 			return nil, err
 		}
 	}
+	var g *state.Group
 	if q != nil {
-		if g := q.Groups[r.Group]; g != nil && g.Popped {
-			return g, nil
-		}
+		g = q.Groups[r.Group]
+	}
+	if err := checkFilter(r, filter, q, g); err != nil {
+		return nil, err
+	}
+	if g != nil && g.Popped {
+		return g, nil
 	}
 	rec := svc.Begin()
 	if q == nil {
@@ -32,18 +40,59 @@ func (svc *Service) register(r *PopRequest) (*state.Group, error) {
 		q = svc.State.Queue(r.Tenant, r.Queue)
 		rec = svc.Begin()
 	}
-	g := q.Groups[r.Group]
-	if g == nil {
+	var registration *state.GroupSet
+	if g := q.Groups[r.Group]; g == nil {
 		sub, err := svc.subscribe(r, rec.Timestamp)
 		if err != nil {
 			return nil, err
 		}
-		rec.Add(svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation))
-	} else if !g.Popped {
-		rec.Add(g.Activation())
+		registration = svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation)
+	} else {
+		registration = g.Activation()
+	}
+	rec.Add(registration)
+	if filter != nil {
+		rec.Add(&state.GroupFiltered{ID: registration.ID, Filter: filter})
 	}
 	svc.Commit(rec)
 	return q.Groups[r.Group], nil
+}
+
+// parseFilter returns the filter that a pop has sent, or nil.
+func (svc *Service) parseFilter(r *PopRequest) (*where.Filter, error) {
+	filter, err := svc.ParseFilter(r.Where)
+	switch {
+	case filter == nil:
+		return nil, err
+	case r.Discovery:
+		return nil, engine.Refuse(engine.CodeBadRequest, "where needs the pop of one queue")
+	case r.Group == state.QueueMode:
+		return nil, engine.Refuse(engine.CodeBadRequest, "where requires a consumerGroup")
+	}
+	return filter, svc.RequireFormat(state.FormatSteady)
+}
+
+var unregistered state.Group
+
+// checkFilter refuses a pop that does not agree with the filter of its group, or with its having none (G2, G3, G11).
+func checkFilter(r *PopRequest, sent *where.Filter, q *state.Queue, g *state.Group) error {
+	if g == nil {
+		g = &unregistered
+	}
+	switch {
+	case sent == nil && g.Filter == nil:
+	case q == nil:
+		return engine.Refuse(engine.CodeNoQueueToFilter, fmt.Sprintf("there is no queue %q, and a pop with where does not create it", r.Queue))
+	case r.Conflation || g.Conflation && !g.Popped:
+		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with a filter (where)")
+	case sent == nil:
+	case g.Filter == nil && g.Popped:
+		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf("group %q already reads queue %q without a filter; use another group", g.Name, q.Name))
+	case g.Filter != nil && g.Filter.Canonical() != sent.Canonical():
+		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf(
+			"group %q has another filter on queue %q, which must be replaced first: %s", g.Name, q.Name, g.Filter))
+	}
+	return nil
 }
 
 // registerLabel finds or creates the label of a discovery pop, and its group on every queue that

@@ -10,6 +10,7 @@ import (
 
 	"queend"
 	"queend/internal/base/codec"
+	"queend/internal/base/where"
 	"queend/internal/core/state"
 	"queend/segment"
 )
@@ -57,6 +58,9 @@ func plainValue(v reflect.Value) any {
 	case reflect.Pointer:
 		if v.IsNil() {
 			return nil
+		}
+		if f, ok := reflect.TypeAssert[*where.Filter](v); ok {
+			return f.Canonical()
 		}
 		return plainValue(v.Elem())
 	case reflect.Struct:

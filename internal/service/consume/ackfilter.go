@@ -1,0 +1,63 @@
+package consume
+
+import (
+	"queend"
+	"queend/internal/base/where"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// An ack must not name a message that the filter of its group leaves out (G7). The pending messages of the last batch
+// have matched. Any other is read and examined, outside the lock.
+
+// filterQuestion asks whether a message matches a filter.
+type filterQuestion struct {
+	filter    *where.Filter
+	partition *state.Partition
+	offset    queend.Offset
+}
+
+// filteredOut reports whether a message does not match the filter of the target's group. If that is not known yet, it
+// adds a question.
+func (a *ackPlan) filteredOut(target *ackTarget, at queend.Offset) bool {
+	cur := target.cursor
+	if target.Group.Filter == nil || !a.ready || !cur.IsDone(at) && at <= cur.Inflight.SpanEnd() {
+		return false
+	}
+	question := filterQuestion{target.Group.Filter, target.Partition, at}
+	matches, known := a.matching[question]
+	if !known {
+		a.questions = append(a.questions, question)
+	}
+	return known && !matches
+}
+
+// answerQuestions examines one message at a time, because an ack may name very many. One that was removed counts as
+// matching.
+func (a *ackPlan) answerQuestions() error {
+	questions := a.questions
+	if a.questions = nil; a.matching == nil && len(questions) > 0 {
+		a.matching = map[filterQuestion]bool{}
+	}
+	for _, q := range questions {
+		var view *store.View
+		var queue, partition string
+		a.svc.Locked(func() {
+			if p := q.partition; p.Ordinal >= 0 && q.offset >= p.Start {
+				view, queue, partition = a.svc.store.View(p, q.offset, 1), p.Queue.Name, p.Name
+			}
+		})
+		if a.matching[q] = true; view == nil {
+			continue
+		}
+		view.Patience = a.messages.Patience
+		msgs, err := view.Read(0)
+		view.Release()
+		if err != nil {
+			delete(a.matching, q)
+			return err
+		}
+		a.matching[q] = len(msgs) == 0 || a.svc.Matches(q.filter, queue, partition, &msgs[0])
+	}
+	return nil
+}
