@@ -188,7 +188,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/consumer-groups/:group/subscription": {
 		level: "RW", scope: sparesOther, body: `{"subscriptionTimestamp":"2020-01-01"}`,
-		doc: operation{id: "setSubscription"},
+		doc: operation{id: "setSubscription", also: map[int]any{404: admin.NoFilterToReplace{}}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
 		level: "RW", scope: refusesOther,

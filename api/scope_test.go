@@ -219,6 +219,7 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	is(t, permits, "truncated", false)
 	f(limited, "POST", "/traces", `{"transactionId":"t","partitionId":"none","data":1}`)
 	f(limited, "GET", "/messages?queue=theirs.q", "")
+	f(limited, "POST", "/consumer-groups/g/subscription", `{"queue":"theirs.q","where":"data = 1"}`)
 	f(limited, "GET", "/pop/queue/%74heirs.q", "")
 	both := h.as(h.bearer(), "GET", "/pop?namespace=shared&consumerGroup=all&subscriptionMode=all&partitions=2", "")
 	is(t, both, "partitionsClaimed", 2)

@@ -88,6 +88,7 @@ type popAnswer struct {
 	Claimed     int             `json:"partitionsClaimed,omitempty"`
 	Conflation  bool            `json:"conflation,omitempty"`
 	Conflict    bool            `json:"conflationConflict,omitempty"`
+	Filtered    bool            `json:"filtered,omitempty"`
 	Paused      bool            `json:"paused,omitempty"`
 	Autopilot   popKnobs        `json:"autopilot,omitzero"`
 }

@@ -53,6 +53,7 @@ type statusQueuePage struct {
 
 type groupQueue struct {
 	Conflation bool             `json:"conflation"`
+	Where      string           `json:"where,omitempty"`
 	Partitions []groupPartition `json:"partitions"`
 }
 

@@ -45,7 +45,7 @@ func TestAValueThatIsNotUnderstoodIsRefusedByName(t *testing.T) {
 	h.refusedFor("status", "GET", "/api/v1/messages?status=dead", "")
 	h.refusedFor("interval", "GET", "/api/v1/status/analytics?interval=week", "")
 	h.refusedFor("traceNames", "POST", "/api/v1/traces", `{"transactionId":"a","partitionId":"b","data":1,"traceNames":{"a":1}}`)
-	h.refusedFor("where", "GET", "/api/v1/pop/queue/q?consumerGroup=g&where=data.a%3D1", "")
+	h.refusedFor("where", "GET", "/api/v1/pop/queue/q?consumerGroup=g&where=data.a%3D1&where=data.b%3D1", "")
 	h.refusedFor("from", "POST", "/api/v1/configure", `{"queue":"q","from":["other"]}`)
 	h.refusedFor("from", "POST", "/api/v1/configure", `{"queue":"q","options":{"from":["other"]}}`)
 	for _, path := range []string{"/api/v1/pop/queue/q?", "/api/v1/pop/queue/q/partition/p?", "/api/v1/pop?namespace=n&"} {

@@ -36,7 +36,7 @@ type (
 	QueuePartitionsQuery = inspect.QueuePartitionsQuery
 	QueuePartition       = inspect.QueuePartition
 	Loss                 = loss.Loss
-	Expiry               = inspect.Expiry
+	Passed               = inspect.Passed
 )
 
 // GroupPartitions returns a page of the partitions of a queue as one group sees them, and the
@@ -62,7 +62,10 @@ func (b *Broker) Losses() []Loss { return b.losses.All() }
 
 // Expiries counts the expired messages that each group has passed, in the queues of all tenants and since the
 // broker started.
-func (b *Broker) Expiries() []Expiry { return b.inspect.Expiries() }
+func (b *Broker) Expiries() []Passed { return b.inspect.Expiries() }
+
+// FilteredOut is like Expiries, for the messages that did not match the filter of a group.
+func (b *Broker) FilteredOut() []Passed { return b.inspect.FilteredOut() }
 
 // Diagnose explains why the messages of a queue do or do not reach a group.
 func (b *Broker) Diagnose(ctx context.Context, tenant queend.ID, queue, group string) (*Diagnosis, error) {

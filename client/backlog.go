@@ -45,6 +45,7 @@ type GroupBacklog struct {
 	Status           string `json:"status"` // "blocked", "no_worker", "paused", "behind", "flowing" or "idle"
 	Lag              int64  `json:"lag"`
 	OldestAgeSeconds int64  `json:"oldestAgeSeconds"`
+	Where            string `json:"where,omitempty"` // its filter
 }
 
 // Backlog reports the condition of queues and their groups.

@@ -41,6 +41,10 @@ type ConsumeOptions struct {
 	// Queues are consumed in addition to Queue, and take turns at the free places. They imply a
 	// Concurrency of at least 1. [Message.Queue] tells the handler where a message is from.
 	Queues []string
+
+	// Where is the filter of the group, as in [Pop]. Consume returns an error if the group has another one, so
+	// leave it out in workers that should follow a [Client.SetFilter].
+	Where string
 }
 
 const (
@@ -129,6 +133,7 @@ func (s *session) consumeInline(ctx context.Context) error {
 func (s *session) pop(ctx context.Context, p Pop) ([]Message, error) {
 	o := &s.options
 	p.Partition, p.Group, p.Mode, p.Worker, p.LeaseSeconds = o.Partition, o.Group, o.Mode, o.Worker, wholeSeconds(o.Lease)
+	p.Where = o.Where
 	for failures := 1; ctx.Err() == nil; failures++ {
 		messages, err := s.popOnce(ctx, p)
 		switch {

@@ -123,7 +123,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 func transient(err error) bool {
 	var failure *Error
 	if !errors.As(err, &failure) {
-		return !errors.Is(err, errUnusableURL)
+		return !errors.Is(err, errUnusableURL) && !errors.Is(err, errFilterIgnored)
 	}
 	switch failure.Status {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -77,6 +78,9 @@ type Group struct {
 	Consumers         int64
 
 	SubscriptionTimestamp string // "" when it reads from the beginning
+
+	Where           string   // its filter for display, or ""
+	WhereConditions JSONText // the same in the list form, which unlike Where can always be sent again
 }
 
 // GroupOnQueue is the progress of a group on one queue.
@@ -215,6 +219,7 @@ type ImportedGroup struct {
 	Start      string   `json:"start,omitempty"`
 	Conflation bool     `json:"conflation,omitempty"`
 	Cursors    []Cursor `json:"cursors,omitempty"`
+	Where      string   `json:"where,omitempty"` // its filter
 }
 
 // Cursor is the offset of the first message in a partition that a group has not
@@ -251,6 +256,11 @@ type Imported struct {
 
 // Import creates groups, cursors and dead letters in a queue.
 func (c *Client) Import(ctx context.Context, in Import) (Imported, error) {
+	if slices.ContainsFunc(in.Groups, func(g ImportedGroup) bool { return g.Where != "" }) {
+		if err := c.checkFilters(ctx, in.Queue); err != nil {
+			return Imported{}, fmt.Errorf("asking whether the broker has filters: %w", err)
+		}
+	}
 	var out Imported
 	err := c.Post(ctx, Path("internal", "import"), in, &out)
 	return out, err
@@ -386,6 +396,10 @@ type Pop struct {
 	// With either label instead of Queue, the pop claims from all queues that match.
 	Namespace, Task string
 	ByPriority      bool // prefer the queues with a higher option priority
+
+	// Where is a filter such as "data.total > 100". The first pop of a named group stores it, and the group then
+	// receives only the messages that match. The queue must exist.
+	Where string
 }
 
 // popPath returns the path that a pop requests.
@@ -413,6 +427,7 @@ func (c *Client) Pop(ctx context.Context, p Pop) ([]Message, error) {
 type Claimed struct {
 	Messages []Message
 	Paused   bool // there are none because pop maintenance is on
+	Filtered bool // the broker has applied Where
 }
 
 // Claim is Pop that also reports whether pops are paused.
@@ -424,7 +439,7 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	q := queryOf(map[string]string{
 		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "leaseSeconds": numberText(p.LeaseSeconds),
 		"consumerGroup": p.Group, "subscriptionMode": p.Mode, "worker": p.Worker,
-		"perPartition": numberText(p.PerPartition), "namespace": p.Namespace, "task": p.Task,
+		"perPartition": numberText(p.PerPartition), "namespace": p.Namespace, "task": p.Task, "where": strings.TrimSpace(p.Where),
 	})
 	if p.Wait > 0 {
 		q.Set("wait", "true")
@@ -442,6 +457,9 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	}
 	out := Claimed{Paused: answer.header.Get("X-Queen-Empty") == "paused"}
 	err = answer.decode(http.MethodGet, path, &out)
+	if err == nil && q.Has("where") && !out.Filtered {
+		return Claimed{}, errFilterIgnored
+	}
 	return out, err
 }
 

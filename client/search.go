@@ -12,6 +12,7 @@ type Search struct {
 	TransactionID    string
 	Header           string // "name", or "name:value"
 	Contains         string // text in the payload
+	Where            string // a filter, as in [Pop]
 	Group            string // the group for which Status is determined
 	Status           string // "pending", "processing", "completed" or "dead_letter"
 	From, To         time.Time
@@ -34,7 +35,7 @@ func (c *Client) Search(ctx context.Context, s Search) (SearchPage, error) {
 		return SearchPage{}, err
 	}
 	query := queryOf(map[string]string{
-		"partition": s.Partition, "transactionId": s.TransactionID, "header": s.Header, "contains": s.Contains,
+		"partition": s.Partition, "transactionId": s.TransactionID, "header": s.Header, "contains": s.Contains, "where": s.Where,
 		"consumerGroup": s.Group, "status": s.Status, "from": timeText(s.From), "to": timeText(s.To), "after": s.After,
 		"limit": numberText(s.Limit), "scanLimit": cmp.Or(numberText(s.ScanLimit), "100000"), // which makes any request a search
 	})

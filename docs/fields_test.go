@@ -197,7 +197,6 @@ func TestAPINamesEveryFieldOfTheMainResponses(t *testing.T) {
 // otherWords are the words in the text of a route that look like fields, but are values that openapi.json
 // does not list, fields of other routes, or fields that the route refuses.
 var otherWords = map[string]string{
-	"GET /api/v1/pop/queue/:queue":                                "where",
 	"POST /api/v1/configure":                                      "from merge",
 	"GET /api/v1/resources/queues/:queue/partitions":              "name recent",
 	"GET /api/v1/consumer-groups/:group/queues/:queue/partitions": "age name",

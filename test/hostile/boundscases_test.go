@@ -2,6 +2,7 @@ package hostile
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -58,6 +59,9 @@ func pathOf(route, target string) string {
 	}
 	return path + "?" + query
 }
+
+// largestFilter has the most conditions and values, encoded for a query. Only its last condition fails.
+var largestFilter = url.QueryEscape(strings.Repeat("data in ("+strings.Repeat("0,", 63)+"1) and ", 15) + "data = 'nowhere'")
 
 // cases lists the reads first, because the other cases change the state that the reads count.
 func (s *loadedBroker) cases() []boundsCase {
@@ -145,6 +149,7 @@ func (s *loadedBroker) messageCases() []boundsCase {
 		fixed("GET /api/v1/messages", "deep offset", fmt.Sprint("?limit=100&offset=", s.wide), "", `"txnHash"`, 100),
 		fixed("GET /api/v1/messages", "status that none has", "?status=completed", "", `"txnHash"`, 0),
 		fixed("GET /api/v1/messages", "search for a text", "?contains=nowhere", "", `"txnHash"`, 0),
+		fixed("GET /api/v1/messages", "search with the largest filter", "?where="+largestFilter, "", `"txnHash"`, 0),
 		fixed("GET /api/v1/messages", "search for an id", "?transactionId=nowhere", "", `"txnHash"`, 0),
 		{route: "GET /api/v1/messages/{pid}/{txn}", form: "many groups", prepare: func() boundsRequest {
 			m := s.pop("fan", "consumerGroup=f0&batch=1").Messages[0]
@@ -179,6 +184,7 @@ func (s *loadedBroker) popCases() []boundsCase {
 	return []boundsCase{
 		newGroup(queue, "new group", "/api/v1/pop/queue/wide?subscriptionMode=all", 1),
 		newGroup(queue, "new group, nothing to deliver", "/api/v1/pop/queue/wide?subscriptionMode=new", 0),
+		newGroup(queue, "largest filter, no match", "/api/v1/pop/queue/wide?subscriptionMode=all&where="+largestFilter, 0),
 		newGroup("GET /api/v1/pop", "new group on many queues", "/api/v1/pop?namespace=many&subscriptionMode=all", 1),
 		{route: queue, form: "after a seek to the end", prepare: func() boundsRequest {
 			s.must(200, "POST", "/api/v1/consumer-groups/w2/queues/wide/seek", `{"timestamp":"2000-01-01"}`)
@@ -321,6 +327,10 @@ func (s *loadedBroker) adminCases() []boundsCase {
 			return boundsRequest{"/api/v1/configure", []byte(`{"queue":"scratch"}`), `"configured":true`, 1}
 		}},
 		fixed("POST "+group+"/subscription", "many queues", "everywhere", `{"subscriptionTimestamp":"2000-01-01"}`, fmt.Sprintf(`"rowsUpdated":%d}`, s.queues+1), 1),
+		{route: "POST " + group + "/subscription", form: "new filter, all partitions", prepare: func() boundsRequest {
+			s.pop("wide", "consumerGroup=filtered&subscriptionMode=all&batch=1&where=data+exists")
+			return boundsRequest{"/api/v1/consumer-groups/filtered/subscription", []byte(`{"queue":"wide","where":"data = 1"}`), `"where":"set"`, 1}
+		}, after: func() { s.must(200, "DELETE", "/api/v1/consumer-groups/filtered", "") }},
 		fixed("POST "+group+"/queues/{queue}/seek", "all partitions, by time", "w3 wide", `{"timestamp":"`+s.between+`"}`, fmt.Sprintf(`"partitionsUpdated":%d,`, s.wide), 1),
 		fixed("POST "+group+"/queues/{queue}/partitions/{partition}/seek", "new group", "sought wide 0", `{}`, `"updated":true`, 1),
 		fixed("POST "+group+"/queues/{queue}/pause", "", "w3 wide", `{}`, `"paused":true`, 1),

@@ -9,22 +9,30 @@ import (
 	"queend/broker"
 )
 
+// subscriptionSet has At and Rows for a new start, and Queue and Where for a new filter.
 type subscriptionSet struct {
-	Success bool   `json:"success"`
-	Group   string `json:"consumerGroup"`
-	At      string `json:"newTimestamp"`
-	Rows    int    `json:"rowsUpdated"`
+	Success bool    `json:"success"`
+	Group   string  `json:"consumerGroup"`
+	At      string  `json:"newTimestamp,omitempty"`
+	Rows    *int    `json:"rowsUpdated,omitempty"`
+	Queue   *string `json:"queueName,omitempty"`
+	Where   string  `json:"where,omitempty"`
 }
 
 type subscriptionBody struct {
-	At jsonscan.Value `json:"subscriptionTimestamp" schema:"string"`
+	At    jsonscan.Value `json:"subscriptionTimestamp,omitempty" schema:"string"`
+	Queue *string        `json:"queue,omitempty"`
+	Where filterText     `json:"where,omitempty" schema:"any"`
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/subscription", httpx.ReadWrite, httpx.Filtered,
 	httpx.AnswerBody("subscription", setSubscription), httpx.Strict|httpx.OptionalBody,
-	httpx.Audit{Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated", Effect: "rowsUpdated"})
+	httpx.Audit{Action: "group.subscription", Details: "subscriptionTimestamp rowsUpdated queue", Effect: "rowsUpdated"})
 
 func setSubscription(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*subscriptionSet, error) {
+	if body.Queue != nil || body.Where != "" {
+		return setFilter(ctx, r, body)
+	}
 	text := httpx.ScalarText(body.At)
 	if strings.TrimSpace(text) == "" {
 		return nil, httpx.Invalid("subscriptionTimestamp is required")
@@ -35,7 +43,7 @@ func setSubscription(ctx context.Context, r *httpx.Request, body *subscriptionBo
 	}
 	group := groupParam(r)
 	rows, err := r.Broker.SetSubscription(ctx, r.Tenant, group, at)
-	return &subscriptionSet{true, group, text, rows}, err
+	return &subscriptionSet{Success: true, Group: group, At: text, Rows: &rows}, err
 }
 
 type groupDeleted struct {

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"math"
 	"strconv"
@@ -31,6 +32,10 @@ type GroupRow struct {
 	Created           httpx.Instant  `json:"subscriptionCreatedAt"`
 	Conflation        bool           `json:"conflation"`
 	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
+
+	// The filter as text, and in the list form. Only the latter can express every filter.
+	Where      string          `json:"where,omitempty"`
+	Conditions json.RawMessage `json:"whereConditions,omitempty"`
 }
 
 var _ = Routes.Add("GET /api/v1/consumer-groups", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listGroups),
@@ -53,7 +58,7 @@ func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
 		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
 		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / broker.Second,
 		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.InstantOf(clock, g.Created),
-		Conflation: g.Conflation, Consumers: g.Consumers,
+		Conflation: g.Conflation, Consumers: g.Consumers, Where: g.Where, Conditions: json.RawMessage(g.Conditions),
 	}
 	if g.Since >= 0 {
 		row.Since = new(httpx.InstantOf(clock, g.Since))
@@ -126,7 +131,11 @@ func getGroup(r *httpx.Request) {
 					return err
 				}
 				open = new(q.Queue)
-				o.Buf = fmt.Appendf(httpx.AppendString(o.Buf, q.Queue), `:{"conflation":%t,"partitions":[`, q.Conflation)
+				o.Buf = fmt.Appendf(httpx.AppendString(o.Buf, q.Queue), `:{"conflation":%t`, q.Conflation)
+				if q.Where != "" {
+					o.Buf = httpx.AppendText(o.Buf, "where", q.Where)
+				}
+				o.Text(`,"partitions":[`)
 			}
 			return httpx.AppendEach(o, q.Partitions, appendGroupPartition)
 		})

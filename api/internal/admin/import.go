@@ -53,11 +53,14 @@ type importedGroup struct {
 	Mode       string                                          `json:"mode,omitempty"`
 	Start      *httpx.Time                                     `json:"start,omitempty"`
 	Conflation bool                                            `json:"conflation,omitempty"`
+	Where      filterText                                      `json:"where,omitempty" schema:"any"`
 	Cursors    httpx.List[importedCursor, broker.ImportCursor] `json:"cursors,omitempty"`
 }
 
 func (g importedGroup) Check() (broker.ImportGroup, error) {
-	out := broker.ImportGroup{Name: g.Name, Mode: g.Mode, Start: -1, Conflation: g.Conflation, Cursors: g.Cursors}
+	out := broker.ImportGroup{
+		Name: g.Name, Mode: g.Mode, Start: -1, Conflation: g.Conflation, Where: string(g.Where), Cursors: g.Cursors,
+	}
 	if g.Start != nil {
 		out.Start = int64(*g.Start)
 	}

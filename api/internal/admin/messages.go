@@ -18,7 +18,7 @@ var messageStatuses = []string{"pending", "processing", "completed", "dead_lette
 
 var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx.Answer("messages", listMessages),
 	httpx.Params("queue partition namespace ns task status from:time to:time transactionId header contains "+
-		"consumerGroup scanLimit:integer after")+httpx.PageParams)
+		"where consumerGroup scanLimit:integer after")+httpx.PageParams)
 
 // listMessages follows docs/rules/rules.md, S6.
 func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {

@@ -14,7 +14,7 @@ const (
 )
 
 // searchParameters are those of GET /api/v1/messages that make it a search.
-var searchParameters = []string{"transactionId", "header", "contains", "consumerGroup", "scanLimit", "after"}
+var searchParameters = []string{"transactionId", "header", "contains", "where", "consumerGroup", "scanLimit", "after"}
 
 // searchMessages serves a search, with the filters that a listing has too. It is strict about its
 // parameters, because an ignored or empty one would present other messages as matches.
@@ -23,9 +23,9 @@ func searchMessages(ctx context.Context, r *httpx.Request, filter broker.Message
 	search := broker.SearchQuery{
 		MessagesQuery: filter, Group: q.Text("consumerGroup", ""), After: q.Text("after", ""),
 		TxnID: q.Text("transactionId", ""), Header: string(q.Args.Peek("header")), Contains: string(q.Args.Peek("contains")),
-		Budget: int(min(max(q.Int("scanLimit", scanLimit), 1), maxScanLimit)),
+		Where: string(q.Args.Peek("where")), Budget: int(min(max(q.Int("scanLimit", scanLimit), 1), maxScanLimit)),
 	}
-	q.RequireValues("transactionId", "header", "contains", "consumerGroup")
+	q.RequireValues("transactionId", "header", "contains", "where", "consumerGroup")
 	if filter.Offset > 0 {
 		q.Reject("offset", "a search is continued with after")
 	}

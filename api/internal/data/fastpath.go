@@ -238,7 +238,10 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 		e.ctx.Response.SetConnectionClose()
 	}
 	r.Finish()
-	a := pendingResponse{Timing: r.Timing(began), client: clientOf(r), limit: commitTimeout(r), origin: r.Origin, leased: r.Leased}
+	a := pendingResponse{
+		Timing: r.Timing(began), client: clientOf(r), limit: commitTimeout(r),
+		origin: r.Origin, leased: r.Leased, where: r.SentWhere,
+	}
 	if path != "" {
 		a.Path = path
 	}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -17,7 +18,7 @@ import (
 // popParams are the parameters of all three pop routes (docs/rules/rules.md, S4).
 const popParams httpx.Params = "batch:integer partitions:integer wait:boolean timeout:integer autoAck:boolean " +
 	"commitOnDelivery:boolean leaseSeconds:integer consumerGroup subscriptionMode subscriptionFrom " +
-	"conflation:boolean autopilot:boolean worker perPartition:integer"
+	"conflation:boolean autopilot:boolean worker perPartition:integer where"
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
 	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
@@ -49,7 +50,7 @@ func popTraits(r *httpx.Request) httpx.Traits {
 	asked := time.Duration(popTimeoutMS(&q)) * time.Millisecond
 	t := httpx.Traits{Timeout: asked + r.Server.PushTimeout + popMargin, Leases: !autoAck(&q), Refuse: popFailed}
 	if q.Bool("wait", false) {
-		t.Wait, t.Abandon, t.Abandoned = cmp.Or(asked, r.Server.PushTimeout), AbandonPoll, AnsweredAsAbandoned
+		t.Wait, t.Abandon, t.Abandoned = cmp.Or(asked, r.Server.PushTimeout), abandonUnread, AnsweredAsAbandoned
 	}
 	return t
 }
@@ -149,7 +150,19 @@ func MayDeliver(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult)
 func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
 
 // AbandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
-func AbandonPoll(r *httpx.Request) { r.NoContent(EmptyHeader, string(broker.EmptyNothing)) }
+func AbandonPoll(r *httpx.Request) {
+	if r.SentWhere {
+		popEmptyFiltered(r, broker.EmptyNothing)
+		return
+	}
+	r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+}
+
+// abandonUnread is AbandonPoll for a pop whose handler has not run, as on a follower.
+func abandonUnread(r *httpx.Request) {
+	r.SentWhere = whereOf(&r.Query) != ""
+	AbandonPoll(r)
+}
 
 // AnsweredAsAbandoned recognizes the response of AbandonPoll.
 func AnsweredAsAbandoned(r *httpx.Request) bool {
@@ -163,14 +176,27 @@ func autoAck(q *httpx.Query) bool {
 	return auto || commit
 }
 
+// whereOf returns the filter of a pop, or "" if it is blank (G1). It may have line breaks, which Query.Text refuses.
+func whereOf(q *httpx.Query) string {
+	text := q.Args.Peek("where")
+	if len(bytes.TrimSpace(text)) == 0 {
+		return ""
+	}
+	return string(text)
+}
+
 // readPop reads the query parameters into req. An absent batch stays 0, which means the default; a
 // batch below 1 becomes 1.
 func readPop(r *httpx.Request, req *broker.PopRequest) {
 	q := &r.Query
 	req.Tenant = r.Tenant
-	if q.Has("where") { // ignoring it would deliver, and consume, what the client has filtered out
-		q.Reject("where", "filters are not supported by this broker")
+	if q.Has("where") {
+		req.Where = whereOf(q)
+		if len(q.Args.PeekMulti("where")) > 1 { // ignoring one would deliver what the client has filtered out
+			q.Reject("where", "sent more than once; join the conditions with and")
+		}
 	}
+	r.SentWhere = req.Where != ""
 	if q.Has("batch") {
 		req.Batch = int(min(max(q.Int("batch", 1), 1), 1<<30))
 	}
@@ -227,7 +253,7 @@ func popFailed(r *httpx.Request, err error) {
 	writePopError(r, status, code, text)
 }
 
-// popEmpty responds 204 with the reason (A8), or 200 with the body that conflation requires
+// popEmpty responds 204 with the reason (A8), or 200 with the body that conflation or a filter requires
 // (docs/rules/rules.md, S4 and S20).
 func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 	reason := cmp.Or(res.Empty, broker.EmptyNothing)
@@ -235,6 +261,8 @@ func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 		reason = broker.EmptyTimeout
 	}
 	switch {
+	case req.Where != "":
+		popEmptyFiltered(r, reason)
 	case res.Empty == broker.EmptyPaused && req.Conflation:
 		r.SetHeader(EmptyHeader, string(reason))
 		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
@@ -251,6 +279,19 @@ func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 	default:
 		r.NoContent(EmptyHeader, string(reason))
 	}
+}
+
+// popEmptyFiltered responds to an empty pop that has sent a filter. SDKs take a 204 for the response of a broker
+// that ignores filters (G3).
+func popEmptyFiltered(r *httpx.Request, reason broker.EmptyReason) {
+	r.SetHeader(EmptyHeader, string(reason))
+	r.WriteJSON(200, func(dst []byte) []byte {
+		dst = append(dst, `{"success":true,"messages":[],"partitionsClaimed":0,"filtered":true`...)
+		if reason == broker.EmptyPaused {
+			dst = httpx.AppendBool(dst, "paused", true)
+		}
+		return append(dst, '}')
+	})
 }
 
 // EmptyHeader is the response header that gives the reason for an empty pop.
@@ -290,6 +331,9 @@ func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *brok
 	})
 	dst = httpx.AppendInt(dst, "partitionsClaimed", int64(res.Claimed))
 	dst = appendConflation(dst, res)
+	if req.Where != "" {
+		dst = httpx.AppendBool(dst, "filtered", true)
+	}
 	if a := res.Autopilot; a != nil {
 		dst = fmt.Appendf(dst, `,"autopilot":{"partitions":%d,"batch":%d,"waitMs":%d}`, a.Partitions, a.Batch, a.WaitMS)
 	}

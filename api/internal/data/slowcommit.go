@@ -56,6 +56,7 @@ type pendingResponse struct {
 	limit  time.Duration // the request's timeout; 0 if the response does not depend on the log
 	origin string        // see httpx.Request
 	leased bool          // likewise
+	where  bool          // its SentWhere
 }
 
 // sendHeld sends the responses of a connection that left the loop before their commit had
@@ -96,6 +97,7 @@ func failHeld(s *httpx.Server, c *transport.Conn, a *pendingResponse, err error)
 		popFailed(r, err)
 	default:
 		c.UndoResponse()
+		r.SentWhere = a.where
 		AbandonPoll(r)
 	}
 	r.Finish()

@@ -74,7 +74,8 @@ func tooLarge(r *Request) {
 // statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules/rules.md, S1).
 func statusOf(code broker.ErrorCode) int {
 	switch code {
-	case broker.CodeBadRequest, broker.CodeClusterVersion, broker.CodeTooManyOverrides, codeBadBody, codeTooManyItems:
+	case broker.CodeBadRequest, broker.CodeClusterVersion, broker.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
+		broker.CodeBadWhere, broker.CodeWhereMismatch, broker.CodeNoQueueToFilter:
 		return fasthttp.StatusBadRequest
 	case "forbidden":
 		return fasthttp.StatusForbidden

@@ -42,6 +42,7 @@ type Request struct {
 	RequestID     RequestID // set by the first call of ID
 	Code          string    // error code of the response, for metrics
 	RequestedWait int64     // how long the client asked a long poll to wait, microseconds
+	SentWhere     bool      // a pop has a filter, which even an empty response must confirm
 
 	notices      *[]notice // for warnings; nil if there is none
 	prioritiesOf string    // the queue that NoteTerms has asked about last

@@ -147,6 +147,8 @@ var (
 
 	groupExpired = counter("queen_group_expired_total",
 		"Messages that the group has passed because their ttlSeconds were over.", "queue", "group")
+	groupFiltered = counter("queen_group_filtered_total",
+		"Messages that the group has passed because they did not match its filter.", "queue", "group")
 	removedUnconsumed = counter("queend_removed_unconsumed_messages_total",
 		"Messages that an option of the queue removed before the group had consumed them.", "queue", "group", "reason")
 )

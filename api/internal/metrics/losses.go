@@ -28,10 +28,10 @@ func lossMetrics(losses []broker.Loss) (out []prometheus.Metric) {
 	return out
 }
 
-// expiryMetrics returns the series of expired messages.
-func expiryMetrics(expiries []broker.Expiry) (out []prometheus.Metric) {
+// passedMetrics returns the series of a family that counts the messages which groups have passed.
+func passedMetrics(f *family, counts []broker.Passed) (out []prometheus.Metric) {
 	sums := map[[2]string]uint64{} // over tenants
-	for _, x := range expiries {
+	for _, x := range counts {
 		sums[[2]string{x.Queue, x.Group}] += x.Messages
 	}
 	var all []series
@@ -39,7 +39,7 @@ func expiryMetrics(expiries []broker.Expiry) (out []prometheus.Metric) {
 		all = append(all, series{key[0], key[1], float64(n)})
 	}
 	for _, s := range highest(all) {
-		out = append(out, groupExpired.sample(s.value, s.queue, s.group))
+		out = append(out, f.sample(s.value, s.queue, s.group))
 	}
 	return out
 }

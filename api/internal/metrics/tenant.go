@@ -23,8 +23,10 @@ func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	stats := slices.DeleteFunc(c.broker.QueueStats(), func(q broker.QueueStats) bool { return c.hides(q.Tenant) })
 	gauges := slices.DeleteFunc(c.broker.Gauges(), func(q broker.QueueGauges) bool { return c.hides(q.Tenant) })
 	losses := slices.DeleteFunc(c.broker.Losses(), func(l broker.Loss) bool { return c.hides(l.Tenant) })
-	expiries := slices.DeleteFunc(c.broker.Expiries(), func(x broker.Expiry) bool { return c.hides(x.Tenant) })
-	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses), expiryMetrics(expiries))
+	hidden := func(p broker.Passed) bool { return c.hides(p.Tenant) }
+	expired, filtered := slices.DeleteFunc(c.broker.Expiries(), hidden), slices.DeleteFunc(c.broker.FilteredOut(), hidden)
+	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses),
+		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered))
 	for _, metric := range all {
 		to <- metric
 	}

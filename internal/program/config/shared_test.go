@@ -31,6 +31,8 @@ func TestMembersCompareWhatTheirSettingsMean(t *testing.T) {
 	f("JWT_SECRET=a,b", "JWT_SECRET=b,a", false)
 	f("JWT_SECRET=a", "JWT_SECRET=a JWT_ENABLED=true", false)
 	f("", "JWT_SKIP_PATHS=", false)
+	f("", "QUEEN_WHERE_MAX_CONDITIONS=17", false)
+	f("", "QUEEN_WHERE_MAX_IN=65", false)
 	f("QUEEN_MAX_BODY_BYTES=1000", "QUEEN_MAX_BODY_BYTES=1001", false)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/base/where"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
@@ -41,6 +42,7 @@ type ImportGroup struct {
 	Start      int64  // start time in partitions without a cursor, in microseconds; negative: their beginning
 	Conflation bool
 	Cursors    []ImportCursor
+	Where      string // its filter in either form, or ""
 }
 
 // ImportCursor is where a group resumes in a partition.
@@ -85,6 +87,10 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	if err != nil {
 		return Imported{}, err
 	}
+	filters, err := svc.parseFilters(in.Groups)
+	if err != nil {
+		return Imported{}, err
+	}
 	release, err := svc.Admit(ctx, size)
 	if err != nil {
 		return Imported{}, err
@@ -103,7 +109,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 		default:
 			p := importPlan{svc: svc, rec: svc.Begin(), queue: q, partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
-			if out, err = p.plan(&in, envelopes); err == nil {
+			if out, err = p.plan(&in, filters, envelopes); err == nil {
 				lsn = svc.Commit(p.rec)
 			}
 		}
@@ -113,6 +119,33 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	}
 	return out, svc.Await(ctx, lsn)
 }
+
+// parseFilters returns the filter of each group, or nil.
+func (svc *Service) parseFilters(groups []ImportGroup) ([]*where.Filter, error) {
+	filters, size := make([]*where.Filter, len(groups)), 0
+	for i := range groups {
+		g := &groups[i]
+		filter, err := svc.ParseFilter(g.Where)
+		switch size += len(g.Where); {
+		case err != nil:
+			return nil, err
+		case filter == nil:
+			continue
+		case size > maxImportedFilters:
+			return nil, engine.Refuse(engine.CodeBadRequest, "too large: the filters of one import must fit into 1 MiB")
+		case g.Name == state.QueueMode || g.Conflation:
+			return nil, engine.Refuse(engine.CodeBadRequest, "where needs a named group without conflation")
+		}
+		if err := svc.RequireFormat(state.FormatSteady); err != nil {
+			return nil, err
+		}
+		filters[i] = filter
+	}
+	return filters, nil
+}
+
+// maxImportedFilters bounds the bytes of the filters in an import, which are parsed again under the lock.
+const maxImportedFilters = 1 << 20
 
 // encryptLetters encrypts the payloads of the dead letters outside the lock, if the queue requires
 // that. Where an envelope is nil, the plan encrypts the payload or refuses it.
@@ -139,7 +172,7 @@ func (in *Import) check() (size int64, err error) {
 				return 0, err
 			}
 		}
-		size += int64(64 * (1 + len(g.Cursors)))
+		size += int64(64*(1+len(g.Cursors)) + len(g.Where))
 	}
 	for i := range in.Letters {
 		l := &in.Letters[i]
@@ -173,9 +206,9 @@ type importPlan struct {
 	out         Imported
 }
 
-func (p *importPlan) plan(in *Import, envelopes [][]byte) (Imported, error) {
+func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byte) (Imported, error) {
 	for i := range in.Groups {
-		if err := p.group(&in.Groups[i]); err != nil {
+		if err := p.group(&in.Groups[i], filters[i]); err != nil {
 			return p.out, err
 		}
 	}
@@ -211,7 +244,7 @@ func (p *importPlan) partition(name string) *state.Partition {
 	return p.partitions[name]
 }
 
-func (p *importPlan) group(in *ImportGroup) error {
+func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
 	var id queend.GroupID
 	if known := p.queue.Groups[in.Name]; known == nil {
 		id = p.register(in)
@@ -220,6 +253,9 @@ func (p *importPlan) group(in *ImportGroup) error {
 		if !known.Popped {
 			p.rec.Add(known.Activation())
 		}
+	}
+	if err := p.filter(id, in, filter); err != nil {
+		return err
 	}
 	for _, c := range in.Cursors {
 		at := p.partition(c.Partition)
@@ -237,6 +273,20 @@ func (p *importPlan) group(in *ImportGroup) error {
 		p.rec.Add(&state.CursorSet{Partition: at.ID, Cursor: cur})
 		p.out.Cursors++
 		p.out.Missed += int64(max(at.Start-c.Next, 0))
+	}
+	return nil
+}
+
+// filter plans the filter of a group, if it has one. A group that would receive other messages is refused (G14).
+func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Filter) error {
+	known := p.queue.Groups[in.Name]
+	switch {
+	case filter == nil:
+	case known == nil, known.Filter == nil && !known.Popped && !known.Conflation:
+		p.rec.Add(&state.GroupFiltered{ID: id, Filter: filter})
+	case known.Filter == nil || known.Filter.Canonical() != filter.Canonical():
+		return engine.Refuse(engine.CodeWhereMismatch,
+			fmt.Sprintf("group %q exists on queue %q with another filter or without one", in.Name, p.queue.Name))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/base/where"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/loss"
@@ -86,6 +87,9 @@ type GroupBacklog struct {
 	Status      Status
 	Waiting     int   // long polls
 	PausedUntil int64 // 0 unless the group is paused for a limited time
+
+	Where  string // its filter for display, or ""
+	filter *where.Filter
 }
 
 // listedGroups is how many groups and losses a queue has in a report that is not about that queue alone.
@@ -128,6 +132,9 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 		if query.Queue == nil {
 			row.Groups = row.Groups[:min(len(row.Groups), listedGroups)]
 			row.Losses = row.Losses[:min(len(row.Losses), listedGroups)]
+		}
+		for i := range row.Groups { // without the lock, and only for the groups that are listed
+			row.Groups[i].Where = row.Groups[i].filter.String()
 		}
 	}
 	return report, svc.AwaitAll(ctx)
@@ -187,7 +194,7 @@ func (svc *Service) fillBacklog(row *QueueBacklog, q *state.Queue, now int64) {
 		if g == nil {
 			continue // deleted since the measurement
 		}
-		one := GroupBacklog{GroupGauges: m.Groups[i]}
+		one := GroupBacklog{GroupGauges: m.Groups[i], filter: g.Filter}
 		if one.Paused = g.Paused(now); one.Paused {
 			one.PausedUntil = pauseEnd(g)
 		}

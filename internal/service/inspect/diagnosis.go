@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/base/where"
 	"queend/internal/core/capacity"
 	"queend/internal/core/delivery"
 	"queend/internal/core/loss"
@@ -42,6 +43,7 @@ const (
 	CauseRemovedUnconsumed  Cause = "removed_unconsumed"
 	CauseImmediateRetries   Cause = "immediate_retries"
 	CauseNoBucket           Cause = "no_bucket"
+	CauseFiltered           Cause = "filtered"
 	CauseHealthy            Cause = "healthy"
 )
 
@@ -95,6 +97,8 @@ type evidence struct {
 	queue, group                    string
 	options                         state.Options
 	conflation                      bool
+	filter                          *where.Filter
+	filteredOut                     int64 // messages since the broker started
 	start                           int64 // the group gets the messages pushed from this time on
 	paused                          bool
 	pauseEnd                        int64
@@ -150,6 +154,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 	svc.Locked(func() {
 		e.clock, e.now, e.brokerStarted = &svc.State.Clock, svc.Now(), svc.delivery.Started
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
+		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)
 		if v.passed.partitions > 0 {
 			e.start = g.SeedFor(v.passed.example.partition)
 		}

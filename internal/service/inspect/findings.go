@@ -28,7 +28,7 @@ func (e *evidence) findings() (found []Finding) {
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.processingDelayed, e.windowOpen, e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
-		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.healthy,
+		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
 	} {
 		if f := rule(found); f != nil {
 			found = append(found, *f)
@@ -138,6 +138,21 @@ func (e *evidence) noBucket([]Finding) *Finding {
 		Summary: "The queue has offloadAfterSeconds, but the broker has no bucket, so its messages stay on the disk.",
 		Remedy:  "Start the broker with QUEEN_OBJECT_URL, or set offloadAfterSeconds to 0.",
 	}
+}
+
+// filtered explains why a group gets fewer messages than are pushed, or than the other findings count (G15).
+func (e *evidence) filtered([]Finding) *Finding {
+	if e.filter == nil {
+		return nil
+	}
+	f := &Finding{Cause: CauseFiltered, Severity: SeverityNotice, Messages: e.filteredOut}
+	f.Summary = fmt.Sprintf("The group receives only the messages that match the filter %.500q. It has passed over %s since the broker started.",
+		e.filter, count(e.filteredOut, "other"))
+	if e.lag > 0 {
+		f.Summary += " A message counts as waiting until a pop has examined it, even if it does not match."
+	}
+	f.Remedy = "If the group misses messages, search with the filter to check it. A missing field matches no condition, and a number never equals a string."
+	return f
 }
 
 func (e *evidence) messageFailing([]Finding) *Finding {
@@ -442,7 +457,7 @@ func (e *evidence) pushesSpooled([]Finding) *Finding {
 }
 
 // asides are the causes whose notices do not explain why a message waits now.
-var asides = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket}
+var asides = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket, CauseFiltered}
 
 func (e *evidence) healthy(found []Finding) *Finding {
 	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(asides, f.Cause) }) {

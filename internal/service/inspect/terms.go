@@ -3,12 +3,11 @@ package inspect
 import (
 	"fmt"
 
-	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 )
 
-// This file has what priorities add to the diagnosis (FL38), and lifetimes to the metrics (FL46).
+// This file has what priorities add to the diagnosis (FL38).
 
 // applyPriorities notes whether a ready partition is outranked. The caller holds the lock.
 func (s *standing) applyPriorities(g *state.Group, now int64) {
@@ -35,28 +34,4 @@ func (e *evidence) starved(found []Finding) *Finding {
 	f.Remedy = "Priority is strict, so this lasts as long as the urgent work. Add workers, give fewer messages " +
 		"a high priority, or move the other work to a queue with its own workers."
 	return f
-}
-
-// Expiry counts the expired messages that a group has passed since the broker started.
-type Expiry struct {
-	Tenant       queend.ID
-	Queue, Group string
-	Messages     uint64
-}
-
-// Expiries returns the counts above 0, for all tenants. Unlike gauges they need no walk over partitions, so they
-// are always current.
-func (svc *Service) Expiries() (all []Expiry) {
-	svc.Locked(func() {
-		pace := pacer{svc: svc, now: svc.Now()}
-		for _, q := range svc.State.Queues {
-			for _, g := range q.Groups {
-				if n := delivery.Of(g).Expired; n > 0 {
-					all = append(all, Expiry{q.Tenant, q.Name, g.Name, n})
-				}
-			}
-			pace.step(1 + len(q.Groups))
-		}
-	})
-	return all
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/base/where"
 	"queend/internal/core/delivery"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
@@ -37,6 +38,8 @@ type GroupRow struct {
 	Created           int64  // registration, microseconds
 	Conflation        bool
 	Consumers         int // waiting pops
+
+	Where, Conditions string // its filter for display and in the canonical form, or ""
 }
 
 // ScanConsumerGroups passes a page of groups to visit in batches, which visit must not keep.
@@ -101,13 +104,18 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		return row, err
 	}
 	at, found, err := oldest.run(svc)
+	var filter *where.Filter
 	svc.Locked(func() {
 		row.Mode, row.Since, row.Created, row.Conflation = g.Mode, g.Start, g.Created, g.Conflation
 		row.Consumers = delivery.CountParked(g)
+		filter = g.Filter
 		if found {
 			row.MaxTimeLag = max(svc.Now()-at, 0)
 		}
 	})
+	if filter != nil {
+		row.Where, row.Conditions = filter.String(), filter.Canonical()
+	}
 	if row.MaxTimeLag > laggingAfter {
 		row.State = GroupLagging
 	}

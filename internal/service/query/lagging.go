@@ -144,6 +144,7 @@ func (s *lagSearch) keep() error {
 type QueueLag struct {
 	Queue      string
 	Conflation bool
+	Where      string   // its filter for display, or ""
 	Partitions []LagRow // in creation order
 }
 
@@ -152,7 +153,7 @@ type QueueLag struct {
 func (svc *Service) ScanGroup(ctx context.Context, tenant queend.ID, name string, page scan.Page, visit func(*QueueLag) error) error {
 	for _, g := range svc.groupsOfTenant(ctx, tenant, &name) {
 		part := QueueLag{Queue: g.Queue.Name}
-		svc.Locked(func() { part.Conflation = g.Conflation })
+		svc.Locked(func() { part.Conflation, part.Where = g.Conflation, g.Filter.String() })
 		err := svc.scanner.Partitions(ctx, g.Queue, page, func(lookup *store.IDLookup, p *state.Partition) bool {
 			now := svc.Now()
 			s, ready := progressOf(lookup, g, p, now)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"queend/internal/base/where"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
@@ -22,6 +23,7 @@ type SearchQuery struct {
 	TxnID    string
 	Header   string // "name" or "name:value"
 	Contains string // in the payload
+	Where    string // a filter in either form
 	Group    string // search only its queues, and give the status that a message has for it
 
 	Budget int    // the most messages to examine; with TxnID, the most lookups. At least 1
@@ -48,11 +50,15 @@ func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	if err != nil {
 		return nil, err
 	}
+	filter, err := svc.ParseFilter(q.Where)
+	if err != nil {
+		return nil, err
+	}
 	queues, err := svc.searchedQueues(ctx, &q)
 	if err != nil {
 		return nil, err
 	}
-	s := &search{SearchQuery: &q, room: svc.scanner.NewPageBudget(), page: SearchPage{MessagesPage: MessagesPage{Messages: []Message{}}}}
+	s := &search{SearchQuery: &q, filter: filter, room: svc.scanner.NewPageBudget(), page: SearchPage{MessagesPage: MessagesPage{Messages: []Message{}}}}
 	if deadline, ok := ctx.Deadline(); ok {
 		halfway, cancel := context.WithTimeout(context.Background(), time.Until(deadline)/2)
 		defer cancel()
@@ -102,13 +108,14 @@ func (svc *Service) searchedQueues(ctx context.Context, q *SearchQuery) ([]*stat
 // search is one page of a search in progress.
 type search struct {
 	*SearchQuery
-	merge pageSearch // also gives the status of messages, and holds the time range
-	page  SearchPage
-	room  scan.PageBudget
-	full  bool            // the page takes no more messages
-	bytes int             // bytes of payloads and headers examined so far
-	at    position        // how far the search has come
-	late  <-chan struct{} // closed half-way to the deadline; nil without a deadline
+	filter *where.Filter // of Where, or nil
+	merge  pageSearch    // also gives the status of messages, and holds the time range
+	page   SearchPage
+	room   scan.PageBudget
+	full   bool            // the page takes no more messages
+	bytes  int             // bytes of payloads and headers examined so far
+	at     position        // how far the search has come
+	late   <-chan struct{} // closed half-way to the deadline; nil without a deadline
 }
 
 func (s *search) stopped() bool {
@@ -192,7 +199,7 @@ func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches [
 	}, func(got indexed[segment.Message]) bool {
 		m := &got.value
 		s.bytes += len(m.Payload) + len(m.Headers)
-		if s.matches(m) {
+		if s.matches(refs[got.index].partition, m) {
 			matches = append(matches, got.index)
 		}
 		if s.bytes >= maxSearchBytes {
@@ -203,8 +210,11 @@ func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches [
 	return matches, n, err
 }
 
-func (s *search) matches(m *segment.Message) bool {
+func (s *search) matches(p *state.Partition, m *segment.Message) bool {
 	if m.Time < s.merge.from || m.Time >= s.merge.to || s.Header != "" && !hasHeader(m.Headers, s.Header) {
+		return false
+	}
+	if s.filter != nil && !s.merge.svc.Matches(s.filter, p.Queue.Name, p.Name, m) {
 		return false
 	}
 	if s.Contains == "" {

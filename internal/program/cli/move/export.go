@@ -21,7 +21,7 @@ import (
 
 // exportLine is one line of an export. Kind determines which fields are set.
 type exportLine struct {
-	Kind          string          `json:"kind"` // queue, flow, flowKey, message, deadLetter, group, kv, timer or empty
+	Kind          string          `json:"kind"` // queue, flow, flowKey, message, deadLetter, group, filteredGroup, kv, timer or empty
 	Queue         string          `json:"queue"`
 	Namespace     string          `json:"namespace,omitempty"`
 	Task          string          `json:"task,omitempty"`
@@ -53,6 +53,7 @@ type exportLine struct {
 	Start      string          `json:"start,omitempty"`
 	Conflation bool            `json:"conflation,omitempty"`
 	Cursors    []client.Cursor `json:"cursors,omitempty"`
+	Where      string          `json:"where,omitempty"`
 
 	// Fields of a flow policy, and of one of its keys, which has Key too.
 	Policy   *client.FlowPolicy  `json:"policy,omitempty"`
@@ -358,9 +359,14 @@ func (e *exporter) groups(queues []string) error {
 			}
 			e.groupNames = append(e.groupNames, g.Name)
 		}
+		kind := "group"
+		if g.Where != "" {
+			kind = "filteredGroup" // an older import stops at this kind, but would ignore an unknown member
+		}
 		if err := e.line(exportLine{
-			Kind: "group", Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
+			Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
 			Conflation: g.Conflation, Cursors: e.cursors(g.QueueName, cursors[g.Name][g.QueueName]),
+			Where: cmp.Or(string(g.WhereConditions), g.Where),
 		}); err != nil {
 			return err
 		}

@@ -216,6 +216,11 @@ func (m *importer) line(text []byte) error {
 		return m.queue(&v)
 	case "group":
 		return m.group(&v)
+	case "filteredGroup":
+		if v.Where == "" {
+			return errors.New("the filteredGroup has no where")
+		}
+		return m.group(&v)
 	case "flow":
 		return m.flow(&v)
 	case "empty":
@@ -511,7 +516,7 @@ func (m *importer) storeDeadLetters() error {
 
 // group creates a group and sets its cursors to the new offsets.
 func (m *importer) group(v *exportLine) error {
-	g := client.ImportedGroup{Name: v.Group, Mode: v.Mode, Start: v.Start, Conflation: v.Conflation}
+	g := client.ImportedGroup{Name: v.Group, Mode: v.Mode, Start: v.Start, Conflation: v.Conflation, Where: v.Where}
 	cursors := slices.Clone(v.Cursors)
 	for i := range cursors {
 		c := &cursors[i]
@@ -525,13 +530,22 @@ func (m *importer) group(v *exportLine) error {
 	return err
 }
 
-func (m *importer) sendImport(in client.Import) error { return m.postImport(in.Queue, in) }
+func (m *importer) sendImport(in client.Import) error {
+	out, err := remote.Request(m.Remote, m.Import, in)
+	m.countImported(in.Queue, out)
+	return err
+}
 
 func (m *importer) postImport(queue string, body any) error {
 	ctx, cancel := m.Context(0)
 	defer cancel()
 	var out client.Imported
 	err := m.Post(ctx, "/internal/import", body, &out)
+	m.countImported(queue, out)
+	return err
+}
+
+func (m *importer) countImported(queue string, out client.Imported) {
 	m.created.Groups += out.Groups
 	m.created.Cursors += out.Cursors
 	m.created.DeadLetters += out.DeadLetters
@@ -539,7 +553,6 @@ func (m *importer) postImport(queue string, body any) error {
 	if m.resumed[queue] {
 		m.missed += out.Missed
 	}
-	return err
 }
 
 // span maps count consecutive offsets from source in the export to target in the

@@ -48,10 +48,11 @@ func ForwardCommand(c *console.Console) *cli.Command {
 		`Posts the payload of each message to a URL, in the order of each partition, until
 it is stopped. A 2xx completes the message. It is tried again without a limit
 while there is no connection, and after a 429 or 503 with Retry-After. Any other
-response, or a timeout, charges the queue's retry budget.`)
+response, or a timeout, charges the queue's retry budget.`+filterHelp)
 	f.StringFlag(&f.to, "to", "the `URL` to post to (required)")
 	f.StringFlag(&f.options.Group, "group", "consumer group (default: the queue's own group)")
 	f.StringFlag(&f.options.Mode, "mode", "where a new group starts: new or all")
+	f.StringFlag(&f.options.Where, "where", groupWhereUsage)
 	f.StringFlag(&f.secretFile, "secret-file", "sign requests as Standard Webhooks, with the secret in this `FILE`")
 	f.IntFlag(&f.options.Concurrency, "concurrency", "how many partitions have a request open at once")
 	f.DurationFlag(&f.requestTimeout, "request-timeout", "timeout of each request to the endpoint")
@@ -84,7 +85,7 @@ func (f *forwarder) run() int {
 // prepare validates the flags, and sets up the endpoint.
 func (f *forwarder) prepare() (err error) {
 	f.options.Queue = f.Arg(0)
-	if err := cmp.Or(f.NotEmpty("group", "secret-file"), command.OneOf("mode", f.options.Mode, "new", "all"),
+	if err := cmp.Or(f.NotEmpty("group", "where", "secret-file"), command.OneOf("mode", f.options.Mode, "new", "all"),
 		command.InRange("concurrency", f.options.Concurrency, 1, 10_000)); err != nil {
 		return err
 	}
@@ -154,7 +155,8 @@ func (f *forwarder) fail(m client.Message, cause error) error {
 	return client.FailAfter(backoff(m.Attempt), cause)
 }
 
-// readOptions finds out whether the queue has a retry delay. One that does not exist yet has none.
+// readOptions finds out whether the queue has a retry delay. One that does not exist yet has none, but
+// a pop with a filter would not create it.
 func (f *forwarder) readOptions() error {
 	ctx, cancel := f.Context(0)
 	defer cancel()
@@ -164,7 +166,7 @@ func (f *forwarder) readOptions() error {
 	if err == nil {
 		err = json.Unmarshal(detail.Options, &options)
 	}
-	if err != nil && !errors.Is(err, client.ErrNotFound) {
+	if err != nil && (!errors.Is(err, client.ErrNotFound) || f.options.Where != "") {
 		return err
 	}
 	f.queueDelays = options.RedeliveryDelayMs > 0

@@ -14,10 +14,10 @@ import (
 )
 
 func GroupCommand(c *console.Console) *cli.Command {
-	return command.NewParent(c, "group", "list, show, move, pause, limit or delete consumer groups",
+	return command.NewParent(c, "group", "list, show, move, pause, filter, limit or delete consumer groups",
 		"Lists the consumer groups, or works on one. The group of pops that name none is\ncalled "+client.DefaultGroup+".",
 		GroupsCommand(c, "group list"), groupShowCommand(c), groupSeekCommand(c), groupPauseCommand(c),
-		groupResumeCommand(c), groupFlowCommand(c), groupKeysCommand(c), groupOverrideCommand(c),
+		groupResumeCommand(c), groupFilterCommand(c), groupFlowCommand(c), groupKeysCommand(c), groupOverrideCommand(c),
 		groupSkipCommand(c), groupDeleteCommand(c))
 }
 

@@ -23,6 +23,7 @@ var groupColumns = console.Columns{
 	{"STATE", "Lagging if AGE is high, else Stable, or Dead if it has never consumed a message"},
 	{"STARTS", "where it starts in a partition: all, new or timestamp"},
 	{"STATUS", "whether its messages move; queend why gives the reason"},
+	{"WHERE", "the first 60 characters of its filter; shown if a group has one"},
 }
 
 // GroupsCommand returns the command that is called both "groups" and "group list".
@@ -73,16 +74,20 @@ func (r *Remote) printGroups(groups []client.Group) {
 		t.Row(g.Name, g.QueueName, console.Detail(g.PartitionCursors), console.Detail(g.PartitionsWithLag),
 			console.Highlight(console.Yellow, g.TotalLag), fmt.Sprintf("%.0fs", g.MaxTimeLag),
 			console.Detail(g.Consumers), console.Detail(state), console.Detail(g.SubscriptionMode),
-			statusStyles[status].Cell(status))
+			statusStyles[status].Cell(status), console.Optional(console.Truncate(g.Where, 60)))
 	}
 	t.Flush()
 }
 
 // groupJSON returns a row of that table for -json.
 func groupJSON(g client.Group) map[string]any {
-	return map[string]any{
+	row := map[string]any{
 		"group": g.Name, "queue": g.QueueName, "cursors": g.PartitionCursors, "partitionsBehind": g.PartitionsWithLag,
 		"lag": g.TotalLag, "lagSeconds": g.MaxTimeLag, "waiting": g.Consumers, "state": g.State,
 		"starts": g.SubscriptionMode, "conflation": g.Conflation,
 	}
+	if g.Where != "" {
+		row["where"] = g.Where
+	}
+	return row
 }

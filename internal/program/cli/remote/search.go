@@ -16,12 +16,13 @@ func SearchCommand(c *console.Console) *cli.Command {
 	r := New(c, "search", "QUEUE", "find messages by id, header or content",
 		`Finds the stored messages that match all flags, newest first, without claiming them.
 It goes on until it has found -n or has examined the whole queue. Exits with 6 if
-there are none.`+command.TimeHelp+peekColumns.Help("Columns"))
+there are none.`+filterHelp+command.TimeHelp+peekColumns.Help("Columns"))
 	var s client.Search
 	n := 20
 	r.StringFlag(&s.TransactionID, "id", "the message has this transaction `ID`")
 	r.StringFlag(&s.Header, "header", "it has the header `NAME[=VALUE]`")
 	r.StringFlag(&s.Contains, "contains", "its payload contains this `TEXT`")
+	r.StringFlag(&s.Where, "where", "it matches this `FILTER`")
 	r.StringFlag(&s.Partition, "partition", "it is in this partition")
 	r.StringFlag(&s.Status, "status", "it is pending, processing, completed or dead_letter")
 	r.StringFlag(&s.Group, "group", "determine the status for this group alone")
@@ -30,7 +31,7 @@ there are none.`+command.TimeHelp+peekColumns.Help("Columns"))
 	r.IntFlag(&n, "n", "maximum number of messages")
 	return r.Action(1, 1, func() int {
 		err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), command.OneOf("status", s.Status, messageStatuses...),
-			r.NotEmpty("id", "header", "contains", "partition", "status", "group"))
+			r.NotEmpty("id", "header", "contains", "where", "partition", "status", "group"))
 		if err != nil {
 			return r.UsageError(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
+	"queend/internal/base/where"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
 	"queend/internal/program/exit"
@@ -26,6 +27,8 @@ import (
 type tailer struct {
 	*Remote
 	queue, partition string
+	where            string
+	filter           *where.Filter // of where, or nil
 	n, count         int
 	once             bool
 	positions        map[string]*tailPosition // by partition
@@ -51,8 +54,9 @@ func TailCommand(c *console.Console) *cli.Command {
 	t := &tailer{positions: map[string]*tailPosition{}, n: 10}
 	t.Remote = New(c, "tail", "QUEUE", "follow the messages of a queue",
 		`Prints the last messages of each partition of a queue, then new messages as they
-arrive, until interrupted. Claims nothing and moves no cursor.`)
+arrive, until interrupted. Claims nothing and moves no cursor.`+filterHelp)
 	t.StringFlag(&t.partition, "partition", "follow only this partition")
+	t.StringFlag(&t.where, "where", "print only those of these messages that match this `FILTER`")
 	t.IntFlag(&t.n, "n", "number of stored messages of each partition to start with")
 	t.IntFlag(&t.count, "count", "exit after this many messages; 0 means never")
 	t.BoolFlag(&t.once, "once", "exit when there are no more messages")
@@ -60,9 +64,14 @@ arrive, until interrupted. Claims nothing and moves no cursor.`)
 }
 
 func (t *tailer) run() int {
-	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32))
+	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32),
+		t.NotEmpty("where"))
 	if err != nil {
 		return t.UsageError(err)
+	}
+	// Reads by offset take no filter, so it is applied here, and the broker's limits do not concern it.
+	if t.filter, err = where.Parse(t.where, where.Limits{Conditions: math.MaxInt, In: math.MaxInt}); err != nil {
+		return t.UsageError(fmt.Errorf("-where: %w", err))
 	}
 	t.queue = t.Arg(0)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -222,7 +231,7 @@ func (t *tailer) rewind(ctx context.Context, names []string) (rewound map[string
 }
 
 // round reads once from every partition and prints the messages. It returns the number
-// of messages printed plus positions moved, or -1 once -count is reached.
+// of messages read plus positions moved, or -1 once -count is reached.
 func (t *tailer) round(ctx context.Context) (n int, err error) {
 	wait := tailWait
 	if t.once || len(t.names) > maxPositions {
@@ -278,6 +287,13 @@ func (t *tailer) pause(ctx context.Context) error {
 	}
 }
 
+// selects reports whether a message matches -where.
+func (t *tailer) selects(f *client.Fetched, rec *client.Record) bool {
+	return t.filter == nil || t.filter.Matches(&where.Message{
+		Queue: f.Queue, Partition: f.Partition, TxnID: []byte(rec.TransactionID), Headers: rec.Headers, Payload: rec.Payload,
+	})
+}
+
 // printFetched prints the messages read from a partition and advances its position.
 func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enough bool) {
 	switch f.Error {
@@ -299,6 +315,10 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 	for i := range f.Records {
 		rec := &f.Records[i]
 		at.advance(rec)
+		n++
+		if !t.selects(f, rec) {
+			continue
+		}
 		t.printed++
 		if t.JSON {
 			t.PrintJSON(struct {
@@ -310,7 +330,6 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 			t.Printf("%s\n", console.Escape(fmt.Sprintf("%s %s/%d %s %s",
 				rec.Time, f.Partition, rec.Offset, rec.TransactionID, console.Compact(rec.Payload))))
 		}
-		n++
 		if t.count > 0 {
 			if t.count--; t.count == 0 {
 				return n, true

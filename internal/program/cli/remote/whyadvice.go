@@ -57,6 +57,8 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{a.partitions(), workers}
 	case "started_late":
 		return []suggestion{a.onGroup("To deliver all stored messages", "seek", "-to", "beginning")}
+	case "filtered":
+		return []suggestion{{"To see the newest messages", a.r.commandLine("peek", nil, a.Queue)}}
 	case "queue_full":
 		args := []string{a.Queue}
 		for _, name := range []string{"maxMessages", "maxBytes"} {

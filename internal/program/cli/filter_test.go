@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/program/exit"
+)
+
+// idsFrom runs a command line with -json, and returns the transaction ids that it prints.
+func (s *testBroker) idsFrom(line string) string {
+	s.Helper()
+	var ids []string
+	for _, m := range s.lines(s.do(line + " -json")) {
+		ids = append(ids, m["transactionId"].(string))
+	}
+	return strings.Join(ids, " ")
+}
+
+func TestSearchAndTailTakeAFilter(t *testing.T) {
+	t.Parallel()
+	s := withBacklog(t)
+	s.do("push q -partition r -id u -header shop=eu 4")
+	for _, command := range []string{"search q", "tail q -once"} {
+		for _, filter := range []string{"data>3", "headers.shop='eu'", "partition='r'", "transactionId='u'"} {
+			assert.Equal(t, s.idsFrom(command+" -where "+filter), "u", filter)
+		}
+		s.refused(exit.Usage, command+" -where=", "-where is empty")
+	}
+	assert.Equal(t, s.idsFrom("tail q -partition p -count 1 -where data>1"), "t-2")
+	s.refused(exit.Usage, "tail q -where data>", "at position 6")
+	s.refused(exit.Failure, "search q -where data>", "at position 6")
+}
+
+func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {
+	t.Parallel()
+	s := withBacklog(t)
+	assert.Assert(t, !strings.Contains(s.do("groups"), "WHERE"))
+	assert.Equal(t, s.idsFrom("pop q -group f -mode all -ack -where data>1"), "t-2")
+	s.contains(s.do("group show f"), "WHERE", "data > 1")
+	s.contains(s.do("why q -group f"), "data > 1")
+	s.refused(exit.Failure, "forward q -to http://127.0.0.1:1/ -group f -where data>0", "another filter")
+	s.refused(exit.Failure, "group filter g q data=1", "has no filter")
+	s.refused(exit.Failure, "group filter q f data=1", "the group comes before the queue")
+	s.do("group filter f q data=4")
+	assert.Equal(t, s.lines(s.do("group list -group f -json"))[0]["where"], "data = 4")
+	s.do("push q -partition p -id u 4")
+	assert.Equal(t, s.idsFrom("pop q -group f"), "u")
+}
+
+func TestAnExportKeepsAFilterThatOnlyTheListFormCanExpress(t *testing.T) {
+	t.Parallel()
+	source, target := newTestBroker(t), newTestBroker(t)
+	source.do(`push q -id t {"a/b":[1]} {"a/b":[2]} {"a/b":[1]}`)
+	assert.Equal(t, source.idsFrom(`pop q -group f -mode all -ack -where [["data.a/b","=",[1]]]`), "t-1")
+	export := source.do("export")
+	source.contains(export, `"kind":"filteredGroup"`)
+	target.importLines(export)
+	assert.Equal(t, stripTimes(target.do("export")), stripTimes(export))
+	assert.Equal(t, target.idsFrom("pop q -group f -n 9"), "t-3")
+
+	unfiltered := newTestBroker(t)
+	unfiltered.refused(exit.Empty, "pop q -group f")
+	_, stderr := unfiltered.run(exit.Failure, export, "import")
+	unfiltered.contains(stderr, "with another filter or without one")
+}
