@@ -1,9 +1,11 @@
-// One consumer group on one queue: why it is stuck, its partitions, its flow policy and its workers.
+// One consumer group on one queue: why it is stuck, its filter, its partitions, its flow policy and its workers.
 
+import { changeFilter } from '../actions/filter.js';
 import { deleteGroup, pauseGroup, resumeGroup, seekGroup } from '../actions/group.js';
 import { badge, staleNote } from '../components/badge.js';
-import { button, note, pageHead } from '../components/page.js';
+import { button, card, code, link, note, pageHead } from '../components/page.js';
 import { get } from '../lib/api.js';
+import { h } from '../lib/dom.js';
 import { duration, groupName, plural } from '../lib/format.js';
 import { href, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
@@ -39,8 +41,20 @@ export function groupView(page, at) {
       ]),
     }),
     findingsCard(page, at),
+    summary.extra((g) => g?.where && filterCard(at, g.where)),
     partitionsCard(page, at),
     flowCard(page, at),
     workerCards(page, at),
   ];
 }
+
+/**
+ * @param {GroupOnQueue} at
+ * @param {string} where
+ */
+const filterCard = (at, where) => card('Filter', may('work') && button('Change the filter', () => changeFilter(at, where), 'small'),
+  h('div', { class: 'card-body stack' },
+    h('p', {}, code(where)),
+    h('p', {},
+      note('The group receives only the messages that match. Those that no pop has examined yet count as waiting. '),
+      link(href(['messages'], { by: 'where', text: where, queue: at.queue }), 'Search the matching messages'))));

@@ -20,7 +20,10 @@ const SCAN = 25_000;
 const PATIENCE = 10_000;
 
 /** @type {import('../components/form.js').Choices} */
-const KINDS = [['contains', 'Payload contains'], ['transactionId', 'Transaction id is'], ['header', 'Header (name:value)']];
+const KINDS = [
+  ['contains', 'Payload contains'], ['transactionId', 'Transaction id is'], ['header', 'Header (name:value)'],
+  ['where', 'Filter (data.total > 100)'],
+];
 
 /** @param {Page} page */
 export function messagesView(page) {
