@@ -407,7 +407,8 @@ func (a *ackPlan) findOffset(target *ackTarget, txn []byte, since int64, lo, hi 
 		return queend.NoOffset, false
 	}
 	if target.batch.covers(since, lo, hi) {
-		if at, found := target.batch.find(txn, lo, hi); found || target.batch.offsets == nil {
+		// A gap may have the id too. That matters only if no pending message has it.
+		if at, found := target.batch.find(txn, lo, hi); target.batch.offsets == nil || found && !target.cursor.IsDone(at) {
 			return at, found
 		}
 	}

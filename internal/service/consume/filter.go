@@ -26,6 +26,8 @@ const (
 	maxGaps = state.MaxDoneRanges / 2
 	// filterPatience is how long a pop that does not wait looks for a match.
 	filterPatience = 5 * state.Second
+	// filterGrace is how long every pop does, even if it has been woken at its timeout.
+	filterGrace = 20 * state.Millisecond
 )
 
 // filtering is the examination of a candidate's messages. Those that match become candidate.loaded.
@@ -72,13 +74,13 @@ func (c *candidate) nextMatch(off queend.Offset) queend.Offset {
 	return c.filtering.end
 }
 
-// readMatching examines a candidate's view until enough messages match. Its steps grow, so that a filter that most
-// messages match reads little more than the batch. The caller does not hold the lock.
+// readMatching examines a candidate's view up to the first match that it does not want. Its steps grow, so that a filter
+// that most messages match reads little more than the batch. The caller does not hold the lock.
 func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.Message, err error) {
 	f, gaps := c.filtering, len(c.filtering.marks.DoneFrom(c.from))
 	matches, maxBytes = []segment.Message{}, min(maxBytes, maxFilteredBytes)
 	var read []segment.Message
-	for step := min(c.want, filterStep); ; step = min(4*step, filterStep) {
+	for step := min(c.want+1, filterStep); ; step = min(4*step, filterStep) {
 		if read, err = c.view.ReadUpTo(read, int64(step), maxBytes); err != nil {
 			if f.end > c.from && (store.IsDamage(err) || store.IsBucketFailure(err)) {
 				err = nil // the next claim gets the error
@@ -90,9 +92,10 @@ func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.
 			maxBytes -= int64(len(m.Payload))
 			done := f.marks.IsDone(m.Offset)
 			if !done && p.svc.Matches(f.filter, f.queue, f.partition, m) {
-				if matches, f.end = append(matches, *m), m.Offset+1; len(matches) == c.want {
+				if len(matches) == c.want {
 					return matches, nil
 				}
+				matches, f.end = append(matches, *m), m.Offset+1
 				continue
 			}
 			if n := len(matches); !done && n > 0 && matches[n-1].Offset == m.Offset-1 {
@@ -113,7 +116,7 @@ func (p *popPlan) passUnmatched(rec *state.Record, c *candidate) {
 	if first := c.nextMatch(c.from); first > c.from {
 		delivery.Of(c.group).Filtered += uint64(c.pos.Count(c.group, c.partition, c.from, first))
 		p.pass(rec, c, first-1)
-		p.unmatched = true
+		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
 	}
 }
 
@@ -134,12 +137,12 @@ func (c *candidate) markUnmatched() *state.Marks {
 
 // stopsExamining reports whether the pop has spent its time on messages that did not match. The next goes on from there.
 func (p *popPlan) stopsExamining() bool {
-	if !p.unmatched {
+	if p.passingSince == 0 {
 		return false
 	}
 	end := p.deadline
 	if !p.req.Wait {
 		end = p.startedAt + filterPatience
 	}
-	return p.svc.Now() >= end || p.svc.delivery.Closing
+	return p.svc.Now() >= max(end, p.passingSince+filterGrace) || p.svc.delivery.Closing
 }

@@ -42,30 +42,30 @@ type popPlan struct {
 	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
 	yielded   bool            // the pop has waited for such a read
 
-	worker      *delivery.Worker
-	waiter      *delivery.Waiter
-	deadline    int64 // when the pop stops waiting, in microseconds
-	startedAt   int64 // when the pop began; minPopWaitTime counts from then
-	slept       bool  // the pop has waited for messages, so it does not also wait for a full batch (R52)
-	filling     bool  // the pop has begun to wait for a full batch
-	fillEnd     int64 // when that wait ends
-	group       *state.Group
-	pinned      *state.Partition
-	label       *state.Label
-	limits      popLimits
-	picked      []*candidate
-	spare       *candidate   // an unused candidate, for reuse
-	unswept     *state.Group // a group whose ready queue a sweep is still filling, or nil
-	reading     bool         // some of picked wait for a read from disk
-	rounds      int          // calls of requestMoreReads so far, up to maxRounds
-	failed      error        // a rejection, or the result of damageError
-	cursorMoved bool         // a cursor moved, or a priority fell, without a delivery: try again
-	filed       bool         // messages have become dead letters or were redriven since the last read
-	unmatched   bool         // a cursor has passed messages that did not match its filter
-	examined    int          // ready queue entries that this attempt has examined, up to MaxExamined
-	leaseEnd    int64        // the earliest end of the lease on a claimed partition, or 0
-	lsn         queend.LSN
-	result      PopResult
+	worker       *delivery.Worker
+	waiter       *delivery.Waiter
+	deadline     int64 // when the pop stops waiting, in microseconds
+	startedAt    int64 // when the pop began; minPopWaitTime counts from then
+	slept        bool  // the pop has waited for messages, so it does not also wait for a full batch (R52)
+	filling      bool  // the pop has begun to wait for a full batch
+	fillEnd      int64 // when that wait ends
+	group        *state.Group
+	pinned       *state.Partition
+	label        *state.Label
+	limits       popLimits
+	picked       []*candidate
+	spare        *candidate   // an unused candidate, for reuse
+	unswept      *state.Group // a group whose ready queue a sweep is still filling, or nil
+	reading      bool         // some of picked wait for a read from disk
+	rounds       int          // calls of requestMoreReads so far, up to maxRounds
+	failed       error        // a rejection, or the result of damageError
+	cursorMoved  bool         // a cursor moved, or a priority fell, without a delivery: try again
+	filed        bool         // messages have become dead letters or were redriven since the last read
+	passingSince int64        // when it first passed messages that did not match a filter, since it last parked; or 0
+	examined     int          // ready queue entries that this attempt has examined, up to MaxExamined
+	leaseEnd     int64        // the earliest end of the lease on a claimed partition, or 0
+	lsn          queend.LSN
+	result       PopResult
 }
 
 type popLimits struct {
@@ -393,6 +393,7 @@ func (p *popPlan) resolve() (err error) {
 // wake-up is lost.
 func (p *popPlan) park() step {
 	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
+	p.passingSince = 0
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)
 	switch {
