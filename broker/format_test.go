@@ -388,7 +388,7 @@ func opensWhole(t *testing.T, path string) {
 		return int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, prefix) })))
 	}
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
-	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+11*five || got.AckFailed != 4+2*two+2*five {
+	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+14*five || got.AckFailed != 4+2*two+2*five {
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()

@@ -39,6 +39,11 @@ func steadyInventory(s *state.State) (lines []string) {
 		if q.Annotations != nil {
 			add("annotations of %q %q", q.Name, q.Annotations)
 		}
+		for _, g := range q.Groups {
+			if g.Filter != nil {
+				add("filter of %q on %q %s", g.Name, q.Name, g.Filter.Canonical())
+			}
+		}
 		for _, f := range q.Flows {
 			add("flow of %q on %q %+v", f.Group, q.Name, *f.Policy)
 			for _, key := range f.KeysFrom("", f.KeyCount()) {
@@ -60,7 +65,27 @@ func (r *rig) populateFormat5(stage string) {
 	r.populateWorkerErrors("errors-" + stage)
 	r.populateJobs("jobs-" + stage)
 	r.populateReceipts("receipts-" + stage)
+	r.populateFilter("filter-" + stage)
 	r.populateClock("clock-" + stage)
+}
+
+// populateFilter makes a filtered group that has leased the first and the third of three messages.
+func (r *rig) populateFilter(queue string) {
+	r.pushTo(queue, "p", "a", "x", "b")
+	r.popReq(func(q *PopRequest) {
+		q.Queue, q.Group, q.Where = queue, "g", `data in ('a', 'b', 1.5, null) and transactionId !prefix 'é''s'`
+	})
+}
+
+func TestTheFiltersInTheSampleOfFormat5StillWork(t *testing.T) {
+	t.Parallel()
+	r := formatRig(t, unpack(t, filepath.Join(formats, "5", "killed.tar.gz")))
+	r.maintenance(false)
+	r.pass(Hour)
+	for _, queue := range []string{"filter-base", "filter-delta", "filter-log"} {
+		r.pushTo(queue, "p", "y")
+		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group = queue, "g" })}).want("a b")
+	}
 }
 
 // populateJobs makes a spread queue with a flow policy, and messages, a timer and a dead letter with terms.

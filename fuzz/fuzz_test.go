@@ -82,6 +82,9 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Flow = seed%10 == 4 || seed%10 == 7 || seed%10 == 9 || seed%20 == 3
 	s.Terms = seed%3 == 0 && !s.Windows
 	s.Individual = seed%7 < 2 && !s.Windows
+	if s.Filters = seed%13 < 3 && !s.Windows; s.Filters {
+		s.PopMaxBytes = 0 // the rules leave open how far a claim then examines
+	}
 	s.Bucket = seed%11 == 0
 	s.Offloads = s.Bucket && seed%55 != 0
 	for _, change := range changes {

@@ -43,6 +43,9 @@ func newGen(r *rand.Rand, h *harness) *gen {
 	if h.Terms && !h.Spread {
 		g.queues, g.parts, g.early = g.queues[:min(len(g.queues), 2)], slices.Clone(partNames), max(g.early, 2)
 	}
+	if h.Filters {
+		g.groups, g.early = append([]string{"all"}, g.groups[:min(len(g.groups), 2)]...), max(g.early, 1)
+	}
 	if h.Individual {
 		g.early = max(g.early, len(g.queues))
 	}
@@ -93,6 +96,8 @@ func (g *gen) next() op {
 	switch {
 	case g.h.Flow && (g.oneIn(8) || len(g.flows()) == 0 && len(g.h.m.queues) > 0 && g.oneIn(2)):
 		return g.flow()
+	case g.h.Filters && g.oneIn(20):
+		return setFilterOp{pick(g.Rand, g.queues...), g.group(), g.between(1, len(filters)-1)}
 	case g.h.Terms && g.oneIn(20):
 		return g.terms()
 	case g.h.Windows && !g.oneIn(4):
@@ -257,6 +262,9 @@ func (g *gen) pop() op {
 		c.Wait, c.TimeoutMS = true, pick(g.Rand, int64(1000), 5000, 20000)
 	} else if g.oneIn(4) && !c.Discovery {
 		g.unusual(&c)
+	}
+	if g.h.Filters {
+		g.addFilter(&c)
 	}
 	return popOp{c}
 }

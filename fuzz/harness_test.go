@@ -32,6 +32,7 @@ type setup struct {
 	Flow            bool // groups have flow policies
 	Terms           bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
+	Filters         bool // most named groups have a filter
 	Bucket          bool // the broker has a continuous backup, which is restored in the end
 	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
 }

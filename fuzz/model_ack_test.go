@@ -186,6 +186,8 @@ func (m *model) settle(c *ackCall, now int64) settled {
 		offs[i], results[i].Error = m.offsetOf(c, i, r, now)
 		switch {
 		case results[i].Error != "":
+		case c.unmatched(offs[i]) && (r.isDone(offs[i]) || offs[i] > r.lastSpan()):
+			results[i].Error = errUnresolvable
 		case !r.isDone(offs[i]):
 			note(verdicts, offs[i], &c.items[i])
 			results[i].Success = true

@@ -8,7 +8,8 @@ import (
 	"queend/broker"
 )
 
-// mMarks are the offsets above a cursor that are done, because their queue has had individual acks (A19).
+// mMarks are the offsets above a cursor that are done, because their queue has had individual acks (A19), or their
+// group has a filter (G7).
 type mMarks map[int]bool
 
 // maxPassed is how many done messages may lie inside a batch.
@@ -69,6 +70,11 @@ func (q *mQueue) mayHaveMarks() bool {
 			if r.marks != nil {
 				return true
 			}
+		}
+	}
+	for _, g := range q.groups {
+		if g.filter != 0 {
+			return true
 		}
 	}
 	return q.opts.AckIndividually

@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,7 @@ type popCall struct {
 	LeaseSeconds int64
 	Sub          subscription
 	Conflation   bool
+	Where        int // in filters
 	Autopilot    bool
 	Wait         bool
 	TimeoutMS    int64
@@ -45,10 +47,11 @@ type offer struct {
 	priority int32 // after the heads (FL36)
 }
 
-// head is a first message that has expired (FL44), or else reached its delivery limit (A3).
+// head is a first message that has expired (FL44), does not match (G7), or else has reached its delivery limit (A3).
 type head struct {
-	off     int
-	expired bool
+	off       int
+	expired   bool
+	unmatched bool
 }
 
 // prepare registers the group of a pop and returns the group-partitions it may claim.
@@ -59,6 +62,7 @@ func (m *model) prepare(c *popCall) []groupPartition {
 		groups = m.covered(mLabelKey{c.NS, c.Task, c.Group})
 	} else {
 		groups = append(groups, m.register(c.Queue, c.Group, c.Sub, c.Conflation))
+		groups[0].filter = cmp.Or(groups[0].filter, c.Where)
 	}
 	var gps []groupPartition
 	for _, g := range groups {
@@ -105,7 +109,15 @@ func (m *model) offer(l groupPartition) offer {
 		if l.g.conflation {
 			visible = visible[max(len(visible)-1, 0):]
 		}
-		if len(visible) == 0 {
+		isolated := l.p.q.opts.MaxDeliveries > 0 && (r.redelivers(next) || 0 < r.isolate && next <= r.isolate)
+		if l.unmatched(next) && (len(visible) > 0 || passing && !l.excludes(next-1)) {
+			if o.heads = append(o.heads, head{off: next, unmatched: true}); isolated {
+				least = min(least, 1)
+			}
+			r, passing = r.withoutExpired(next), true
+			continue
+		}
+		if visible = slices.DeleteFunc(visible, l.unmatched); len(visible) == 0 {
 			break
 		}
 		if limit := l.p.q.opts.MaxDeliveries; limit > 0 && r.headOff == visible[0] && r.headCount >= limit {
@@ -113,11 +125,11 @@ func (m *model) offer(l groupPartition) offer {
 			r, passing = m.withoutHead(r, visible[0]), false
 			continue
 		}
-		if l.p.q.opts.MaxDeliveries > 0 && (r.redelivers(next) || 0 < r.isolate && next <= r.isolate) {
+		if isolated {
 			visible, least = visible[:1], min(least, 1)
 		}
 		if expired(visible[0]) {
-			o.heads = append(o.heads, head{visible[0], true})
+			o.heads = append(o.heads, head{off: visible[0], expired: true})
 			r, passing = r.withoutExpired(visible[0]), true
 			continue
 		}
@@ -176,6 +188,10 @@ func (m *model) withoutHead(r *mCursor, off int) *mCursor {
 // fileHead passes a first message that cannot be delivered.
 func (m *model) fileHead(l groupPartition, first head) {
 	r, off := l.g.cursor(l.p), first.off
+	if first.unmatched {
+		l.g.set(l.p, r.withoutExpired(off), m.timestamp())
+		return
+	}
 	if first.expired {
 		m.passExpired(l, off)
 		return
@@ -367,6 +383,7 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 	r := old.clone()
 	from, last := cl.offs[0], cl.offs[len(cl.msgs)-1]
 	r.lastDelivery = now
+	cl.markUnmatched(r, from, last)
 	attempt := int64(1)
 	if c.AutoAck {
 		r.committed = last

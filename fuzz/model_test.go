@@ -97,6 +97,7 @@ type mGroup struct {
 	seedMax     int // partitions up to this number existed at registration
 	popped      bool
 	pausedUntil int64
+	filter      int             // in filters
 	expired     uint64          // messages that it has passed since the broker started (FL46)
 	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
 }

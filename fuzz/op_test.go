@@ -187,6 +187,9 @@ func (o popOp) run(h *harness) error {
 		return h.park(c)
 	}
 	res, err := h.b.Pop(h.ctx, c.request())
+	if code := h.m.filterRefusal(&c); code != "" {
+		return wantRefusal("pop", err, code)
+	}
 	if q := h.m.queues[c.Queue]; c.Sub.From == unreadableTime && c.Group != broker.QueueMode && (q == nil || q.groups[c.Group] == nil) {
 		if refusal, ok := errors.AsType[*broker.Refusal](err); !ok || refusal.Code != broker.CodeBadRequest {
 			return fmt.Errorf("a group was registered with a time that is none (error: %v)", err)

@@ -32,7 +32,7 @@ func (c *popCall) request() broker.PopRequest {
 		Tenant: broker.DefaultTenant, Discovery: c.Discovery, Namespace: c.NS, Task: c.Task, Queue: c.Queue,
 		Pinned: c.Pinned, Partition: c.Part, Group: c.Group, Batch: c.Batch, Partitions: c.Partitions, Wait: c.Wait,
 		TimeoutMS: c.TimeoutMS, AutoAck: c.AutoAck, LeaseSeconds: c.LeaseSeconds, Mode: c.Sub.Mode, From: c.Sub.From,
-		Conflation: c.Conflation, Autopilot: c.Autopilot, PerPartition: c.PerPartition,
+		Conflation: c.Conflation, Autopilot: c.Autopilot, PerPartition: c.PerPartition, Where: filters[c.Where].text,
 	}
 }
 
@@ -212,7 +212,7 @@ func (h *harness) quiesce() error {
 // unparked names a queue and group with pops that are not yet registered as waiters, or that a
 // discovery pop has yet to register again.
 func (h *harness) unparked() (string, error) {
-	if (h.Flow || h.Terms) && h.b.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
+	if (h.Flow || h.Terms || h.Filters) && h.b.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
 		return "some group", nil
 	}
 	want := map[[2]string]int{}

@@ -36,6 +36,7 @@ import (
 //	simtimers_test.go     timers, and transactions with riders
 //	simflow_test.go       flow policies, and workers under their limits
 //	simterms_test.go      priorities and lifetimes
+//	simfilter_test.go     a filtered group
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
@@ -182,6 +183,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditDeliveries)
 	s.do(s.auditTimers)
 	s.do(s.auditTerms)
+	s.do(s.auditFilter)
 	s.do(s.auditReceipts)
 	if s.bucket != nil {
 		s.auditBackup(simRestoresPerSeed)
@@ -252,7 +254,7 @@ var simMustReach = []string{
 	"flushes", "merges", "checkpoints", "compactions", "digests compared", "kills during a storage job", simCutTakeovers,
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
-	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired",
+	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired", "messages filtered out",
 	"messages completed out of order", "timeouts changed", "messages redriven",
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",

@@ -125,6 +125,7 @@ func (s *sim) startClients() (stop func()) {
 		s.do(s.createLimitedQueue)
 		s.do(s.createUrgentQueue)
 		s.do(s.createMailbox)
+		s.do(s.createFilteredGroup)
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
@@ -133,6 +134,7 @@ func (s *sim) startClients() (stop func()) {
 		every(600*time.Millisecond, s.changeSidePolicy)
 		every(200*time.Millisecond, s.useTerms)
 		every(200*time.Millisecond, s.useReceipts)
+		every(400*time.Millisecond, s.useFilter)
 	}
 	every(200*time.Millisecond, s.produce)
 	every(120*time.Millisecond, s.consume)

@@ -65,6 +65,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	c.checkInterventions(string(format))
 	c.checkKeyed(string(format))
 	c.checkFlow(string(format))
+	c.checkFilter()
 	c.checkReceipts(string(format))
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {

@@ -82,6 +82,7 @@ func work(s *session, rounds int) {
 			got = s.do(call{Op: "pop", Queue: spreadQueue, Group: "g", Batch: 2})
 			s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
 			s.useFlow()
+			s.useFilter()
 		}
 		s.do(call{Op: "maintain"})
 		if round%3 == 2 {

@@ -1,0 +1,139 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+	"queend/internal/base/datadir"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+)
+
+// The model test compares filters with the other features. These tests have the sizes and settings that it lacks.
+
+// matching pops as the group g, whose filter matches the messages that begin with an a.
+func (r *rig) matching(n int) *popped {
+	r.Helper()
+	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch, q.Group, q.Where = n, "g", "data prefix 'a'" })}
+}
+
+func (r *rig) filteredOut() (n uint64) {
+	r.b.engine.Locked(func() { n = delivery.Of(r.part("p").Queue.Groups["g"]).Filtered })
+	return n
+}
+
+func TestG2_TheFirstFilterRaisesTheFormat(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a")
+	format := func() int {
+		format, err := datadir.ReadFormat(r.cfg.Dir)
+		r.must(err)
+		return format
+	}
+	_, err := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
+	r.wantCode(err, CodeBadWhere)
+	assert.Assert(t, format() < state.FormatSteady)
+	r.matching(1).want("a")
+	assert.Equal(t, format(), state.FormatSteady)
+}
+
+func TestG7_AnAckOfAMessageThatDoesNotMatchChangesNothing(t *testing.T) {
+	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
+		r.push("x0", "a1", "x2", "a3", "x4", "a5", "x6")
+		settle()
+		got := r.matching(2).want("a1 a3")
+		r.said(got.ack("x0=completed x2=dlq x4=completed"), "ghost")
+		r.said(got.ack("a1=dlq a3=dlq"), "dlq")
+		r.said(r.leaseless("g", "x6=completed a3=completed"), "ghost noop")
+		assert.Equal(r.T, r.cursor("g"), queend.Offset(4))
+		assert.Equal(r.T, r.filteredOut(), uint64(3))
+	})
+}
+
+func TestG8_APopGoesOnThroughSeveralClaims(t *testing.T) {
+	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
+		r.push(series("x", 25_000)...)
+		r.push("a")
+		settle()
+		before := r.b.engine.Log.Last()
+		r.matching(1).want("a")
+		assert.Equal(r.T, r.b.engine.Log.Last()-before, queend.LSN(4), "the registration, and one record for each 10,000")
+		assert.Equal(r.T, r.filteredOut(), uint64(25_000))
+	})
+}
+
+func TestG8_AClaimExaminesAtMost16MiB(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a0")
+	for range 20 {
+		_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", Payload: bytes.Repeat([]byte("1"), 1<<20)}})
+		r.must(err)
+	}
+	r.push("a1")
+	r.matching(2).want("a0").ack("a0=completed")
+	assert.Equal(t, r.cursor("g"), queend.Offset(15))
+	r.matching(2).want("a1")
+}
+
+func TestG8_APopThatFindsNoMatchEndsInTime(t *testing.T) {
+	t.Parallel()
+	var step int64
+	r := newRig(t)
+	r.push(series("x", 45_000)...)
+	r.push("a")
+	now := r.cfg.Now
+	r.cfg.Now = func() int64 { r.later(step); return now() }
+	r.cfg.Manual = true
+	r.reopen()
+	step = Second / 2
+	assert.Equal(t, r.matching(1).want("").Empty, EmptyTimeout)
+	assert.Assert(t, r.cursor("g") > 0)
+	step = 0
+	r.matching(1).want("a")
+}
+
+func TestG6_ABatchEndsBeforeTooManyGaps(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	var ids []string
+	for i := range 600 {
+		ids = append(ids, fmt.Sprint("a", i), fmt.Sprint("x", i))
+	}
+	r.push(ids...)
+	for attempt := 1; attempt <= 2; attempt++ {
+		assert.Equal(t, len(r.matching(1000).attempt(attempt).Messages), 513)
+		r.pass(Hour)
+	}
+	r.said(r.matching(1000).ack("a512=completed"), "ok")
+	assert.Equal(t, string(r.matching(1000).Messages[0].TxnID), "a513")
+}
+
+func TestW13_AWrongKeyPassesNoMessage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r.push("x0", "a1", "x2", "a3", "x4")
+	r.matching(1).want("a1").ack("a1=completed")
+	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
+	r.reopen()
+	assert.Assert(t, strings.Contains(string(r.matching(5).want("a3 x4").Messages[0].Payload), "authTag"))
+}
+
+func TestG8_AFilterReadsOffloadedMessages(t *testing.T) {
+	r := newOffloadRig(t)
+	r.offloaded("p", "x0", "a1")
+	r.offloaded("p", "x2", "a3")
+	r.fail(everyCall)
+	_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+	r.wantCode(err, CodeStorageUnavailable)
+	r.fail(nil)
+	r.pass(Minute)
+	r.matching(5).want("a1 a3")
+}

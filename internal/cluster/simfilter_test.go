@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"queend/broker"
+)
+
+// simSorted is a queue whose group simFiltered has one of simFilters. The payload of a message is its kind: both
+// filters match 0, one matches 1, and none matches 2.
+const simSorted, simFiltered = "sorted", "some"
+
+var simFilters = []string{"data = 0", "data in (0, 1)"}
+
+func (s *sim) createFilteredGroup() {
+	s.filtered = map[string]bool{}
+	s.check(s.configure(simSorted) == simDone, "%s cannot be created", simSorted)
+	s.mustRequest("register a filtered group", func(ctx context.Context, b *simBroker) error {
+		_, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simSorted, Group: simFiltered, Mode: "all", Where: simFilters[0]})
+		return err
+	})
+}
+
+func (s *sim) pushKinds(kinds ...int) simOutcome {
+	var items []broker.PushItem
+	for _, kind := range kinds {
+		s.serial++
+		items = append(items, broker.PushItem{Queue: simSorted, Partition: "p", TxnID: fmt.Append(nil, s.serial), Payload: fmt.Append(nil, kind)})
+	}
+	return s.request("push for a filter", func(ctx context.Context, b *simBroker) error {
+		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+		return err
+	})
+}
+
+func (s *sim) setFilter(text string) simOutcome {
+	return s.request("set a filter", func(ctx context.Context, b *simBroker) error {
+		return b.replica.SetFilter(ctx, broker.DefaultTenant, simSorted, simFiltered, text)
+	})
+}
+
+// completeMatches pops a batch and acks its first messages. It returns the offsets of the batch.
+func (s *sim) completeMatches(send simSender, acked int) (offsets []string) {
+	var res *broker.PopResult
+	outcome := send("filtered pop", func(ctx context.Context, b *simBroker) (err error) {
+		res, err = b.replica.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simSorted, Group: simFiltered, Batch: 3, LeaseSeconds: 1})
+		return err
+	})
+	if outcome != simDone || len(res.Messages) == 0 {
+		return nil
+	}
+	for _, m := range res.Messages {
+		s.check(string(m.Payload) != "2", "G6: %s is delivered, although no filter matches it", m.TxnID)
+		s.filtered[string(m.TxnID)], offsets = true, append(offsets, fmt.Sprint(m.Offset))
+	}
+	send("filtered ack", func(ctx context.Context, b *simBroker) error {
+		_, err := b.replica.Ack(ctx, broker.DefaultTenant, simFiltered, simAckItems(res, res.Messages[:min(acked, len(res.Messages))], broker.Completed))
+		return err
+	})
+	return offsets
+}
+
+func (s *sim) useFilter() {
+	switch {
+	case s.chance(0.1):
+		s.setFilter(simPick(s, simFilters))
+	case s.chance(0.5):
+		s.completeMatches(s.request, simPick(s, []int{1, 3, 3}))
+	default:
+		s.pushKinds(s.random.IntN(3), s.random.IntN(3), s.random.IntN(3))
+	}
+}
+
+// auditFilter checks that the group has passed no message that both filters match without a delivery (G7).
+func (s *sim) auditFilter() {
+	if s.filtered == nil {
+		return
+	}
+	s.mustRequest("read filtered messages", func(ctx context.Context, b *simBroker) error {
+		at := []broker.StoredPosition{{Queue: simSorted, Partition: "p"}}
+		if err := b.replica.ReadPositions(ctx, broker.DefaultTenant, simFiltered, at); err != nil {
+			return err
+		}
+		got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: simSorted, Partition: "p", MaxBytes: 1 << 20}}})
+		for i := 0; err == nil && i < len(got[0].Records); i++ {
+			if m := &got[0].Records[i]; m.Offset < at[0].Offset && !s.filtered[string(m.TxnID)] {
+				s.check(string(m.Payload) != "0", "G7: %s matches, but was passed", m.TxnID)
+				s.reach("messages filtered out")
+			}
+		}
+		return err
+	})
+}
+
+// The new leader knows the filter and what it has passed from following the log, and after the restart from a checkpoint.
+func TestScriptedANewLeaderKeepsToTheFilterG4G10(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
+			script(t, func(s *sim, first *simMember, _ []*simMember) {
+				s.do(func() {
+					s.createFilteredGroup()
+					s.check(s.pushKinds(0, 0, 1) == simDone, "a push has failed")
+					s.completeMatches(s.request, 1)
+					s.check(s.setFilter(simFilters[1]) == simDone && s.pushKinds(2, 1) == simDone, "a request has failed")
+				})
+				s.runFor(10 * time.Second)
+				s.depose(first)
+				if s.reconnect(); restart {
+					for _, m := range s.members {
+						m.stop()
+					}
+					s.heal()
+				}
+				next := s.awaitAgreement()
+				s.do(func() {
+					got := strings.Join(s.completeMatches(s.to(next.serving()), 3), " ")
+					s.check(got == "1 4", "G4, G10: the new leader has delivered the offsets %q", got)
+					s.auditFilter()
+				})
+			})
+		})
+	}
+}
