@@ -2,6 +2,7 @@ package api
 
 import (
 	"queend/api/internal/admin"
+	"queend/api/internal/ephemeral"
 	"queend/api/internal/reports"
 	"queend/api/internal/streams"
 )
@@ -316,6 +317,39 @@ var routeCases = map[string]routeCase{
 	"POST /streams/v1/cycle": {
 		level: "RW", scope: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`, unaudited: "traffic",
 		doc: operation{id: "streamCycle", body: cycleBody{}, ok: cycleAnswer{}},
+	},
+	"POST /api/v1/ephemeral/push": {
+		level: "WO", scope: refusesOther, body: `{"queue":":queue","messages":[{"payload":1}]}`, unaudited: "traffic",
+		doc: operation{id: "pushEphemeral", ok: ephemeralPushed{}, status: 201},
+	},
+	"GET /api/v1/ephemeral/pop": {
+		level: "RW", scope: refusesOther, query: "queue=:queue", unaudited: "traffic",
+		doc: operation{id: "popEphemeral", ok: ephemeralPopped{}},
+	},
+	"POST /api/v1/ephemeral/ack": {
+		level: "RW", scope: refusesOther, body: `{"queue":":queue","acks":[]}`, unaudited: "traffic",
+		doc: operation{id: "ackEphemeral", ok: ephemeralAcked{}},
+	},
+	"POST /api/v1/ephemeral/configure": {
+		level: "RW", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "configureEphemeral", status: 201},
+	},
+	"POST /api/v1/ephemeral/reset": {
+		level: "RW", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "resetEphemeral"},
+	},
+	"DELETE /api/v1/ephemeral/queue/:queue": {
+		level: "RW", scope: refusesOther, doc: operation{id: "deleteEphemeral"},
+	},
+	"GET /api/v1/ephemeral/queues": {
+		level: "RO", scope: hidesOther, doc: operation{id: "listEphemeral", ok: ephemeral.EphemeralQueues{}},
+	},
+	"GET /api/v1/ephemeral/queues/:queue/depth": {
+		level: "RO", scope: refusesOther, doc: operation{id: "ephemeralDepth"},
+	},
+	"GET /api/v1/system/ephemeral": {
+		level: "ADM", scope: refusesAll, doc: operation{id: "getEphemeralSwitch"},
+	},
+	"POST /api/v1/system/ephemeral": {
+		level: "ADM", scope: refusesAll, body: `{"enabled":true}`, doc: operation{id: "setEphemeralSwitch"},
 	},
 	"GET /api/v1/resources/streams": {
 		level: "RO", scope: hidesOther, doc: operation{id: "listQueries"},

@@ -69,6 +69,7 @@ func (h *teams) addTeam(name string) *strings.Replacer {
 	h.as(token, "POST", "/traces", `{"transactionId":"dead","partitionId":"`+pid+`","data":1,"traceNames":["n","`+name+`"]}`)
 	h.as(token, "PUT", "/kv/"+queue+"/k", `{"value":1,"forever":true}`)
 	h.as(token, "POST", "/timers", `[{"op":"schedule","queue":"`+queue+`","timerKey":"k","txn":"t","delayMs":1e6,"payload":""}]`)
+	h.as(token, "POST", "/ephemeral/push", `{"queue":"`+queue+`","messages":[{"payload":1}]}`)
 	var query map[string]any
 	registered := h.do("POST", "/streams/v1/queries", `{"name":"`+queue+`","source_queue":"`+queue+`","config_hash":"h"}`, "Authorization", token)
 	if err := json.Unmarshal([]byte(registered.body), &query); err != nil {
@@ -141,6 +142,7 @@ func TestListingsHideTheQueuesOfOthers(t *testing.T) {
 	all, with := h.view(unlimited, mine), h.view(limited, mine)
 	h.as(unlimited, "DELETE", "/resources/queues/theirs.brief", "")
 	h.as(unlimited, "DELETE", "/resources/queues/theirs.q", "")
+	h.as(unlimited, "DELETE", "/ephemeral/queue/theirs.q", "")
 	for name, without := range h.view(limited, mine) {
 		switch {
 		case with[name] != without || strings.Contains(without, "theirs"):

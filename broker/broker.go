@@ -18,6 +18,7 @@ import (
 	"queend/internal/service/admin"
 	"queend/internal/service/consume"
 	"queend/internal/service/deadletter"
+	"queend/internal/service/ephemeral"
 	"queend/internal/service/inspect"
 	"queend/internal/service/kv"
 	"queend/internal/service/lock"
@@ -50,6 +51,7 @@ type Broker struct {
 	locks       *lock.Service
 	timers      *timer.Service
 	streams     *stream.Service
+	ephemeral   *ephemeral.Service
 	query       *query.Service
 	inspect     *inspect.Service
 	admin       *admin.Service
@@ -86,6 +88,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.locks = lock.New(e, b.rows)
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
 	b.streams = stream.New(e, b.rows, b.consumer)
+	b.ephemeral = ephemeral.New(e, b.rows)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)

@@ -33,6 +33,11 @@ const (
 
 	CodeStorageUnavailable = engine.CodeStorageUnavailable
 
+	CodeEphemeralBadRequest  = engine.CodeEphemeralBadRequest
+	CodeEphemeralNotFound    = engine.CodeEphemeralNotFound
+	CodeEphemeralUnavailable = engine.CodeEphemeralUnavailable
+	CodeEphemeralDisabled    = engine.CodeEphemeralDisabled
+
 	CodeNoLeader       = engine.CodeNoLeader
 	CodeOutcomeUnknown = engine.CodeOutcomeUnknown
 	CodeClusterVersion = engine.CodeClusterVersion

@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/state"
 	"queend/internal/service/keycheck"
 )
 
@@ -76,6 +77,7 @@ func (b *Broker) restore() {
 func (b *Broker) startPlanning() {
 	b.engine.NoteClockStep()
 	b.streams.Start()
+	b.ephemeral.Load()
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
 	b.shipper.Lead()
@@ -88,6 +90,7 @@ func (b *Broker) startBackground() {
 	b.store.Start()
 	b.shipper.Start()
 	b.offloader.Start()
+	b.ephemeral.Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
@@ -170,11 +173,20 @@ func (b *Broker) maintainHistory() {
 }
 
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.
-func (b *Broker) StopWaiting() { b.delivery.StopWaiting() }
+func (b *Broker) StopWaiting() {
+	b.delivery.StopWaiting()
+	b.ephemeral.StopWaiting()
+}
 
 // Tick advances the timing wheel, which ends leases and delays, and returns when it is next due. The
 // broker calls it by itself unless Config.Manual is set.
-func (b *Broker) Tick() (next int64) { return b.engine.Tick() }
+func (b *Broker) Tick() (next int64) {
+	next = b.engine.Tick()
+	if due := b.ephemeral.Tick(); due != state.Never {
+		next = min(next, due+b.engine.ClockLead())
+	}
+	return next
+}
 
 // NewID returns a new UUIDv7.
 func (b *Broker) NewID() (id queend.ID) { return b.engine.NewID() }

@@ -15,8 +15,8 @@ import (
 	"queend/broker"
 )
 
-// FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions and key-value
-// calls that are small and wait for nothing but the log, which is most traffic. All requests of one loop
+// FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions, ephemeral traffic and
+// key-value calls that are small and wait for nothing but the log, which is most traffic. All requests of one loop
 // iteration form a commit batch (a broker.Turn): they share one commit, and their responses are sent
 // after it. It runs the same handlers as the goroutines do.
 //
@@ -37,12 +37,14 @@ type FastPath struct {
 	reader   *bufio.Reader
 	pending  []pendingResponse // responses of this batch
 	commit   *commit           // of this batch, between Commit and End
+	urgent   bool              // the batch has a response that needs no commit
 }
 
 // loopClient is the fast path's state for one connection.
 type loopClient struct {
 	conn   *eventloop.Conn
 	poll   *poll
+	parked *parked
 	undo   func() // runs if the response cannot be written
 	served int    // requests since it came to the loop
 
@@ -90,12 +92,25 @@ func (e *FastPath) beginTurn() bool {
 	return b != nil && b == e.broker
 }
 
+// giveBroker sets the broker of r, and the commit batch if it needs one. It returns false if the loop has none.
+func (e *FastPath) giveBroker(r *httpx.Request) bool {
+	if r.Route.Is(httpx.InMemory) {
+		r.Broker = e.server.Broker.Load() // nil on a member of a cluster
+		return r.Broker != nil
+	}
+	if !e.beginTurn() {
+		return false
+	}
+	r.Broker, r.Turn = e.broker, e.turn
+	return true
+}
+
 // CanWait reports whether the batch has only acks whose delay holds up no message. When consumers
 // keep up, an ack follows each push, and committing it alone would keep the disk busy when the next
 // push arrives; so the loop may wait a millisecond for that push. An ack never waits if its
 // partition has more messages or its group has no other pop parked, because its response is what
 // lets the consumer continue.
-func (e *FastPath) CanWait() bool { return e.turn != nil && e.turn.CanWait() }
+func (e *FastPath) CanWait() bool { return e.turn != nil && !e.urgent && e.turn.CanWait() }
 
 // Commit returns the call that makes the batch durable.
 func (e *FastPath) Commit() (call func(), patience time.Duration) {
@@ -112,7 +127,7 @@ func (e *FastPath) Commit() (call func(), patience time.Duration) {
 // connections leave the loop with them instead (see sendHeld), so End never fails.
 func (e *FastPath) End() error {
 	open := e.commit
-	e.commit = nil
+	e.commit, e.urgent = nil, false
 	if open != nil && open.result() == nil {
 		open = nil
 	}
@@ -152,7 +167,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 	if end+length > len(in) {
 		return 0, eventloop.More
 	}
-	if !e.beginTurn() {
+	if !e.giveBroker(r) {
 		return 0, eventloop.Hand
 	}
 	e.ctx.Request.SetBodyRaw(in[end : end+length])
@@ -162,7 +177,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		client = &loopClient{conn: c}
 		c.State = client
 	}
-	r.Broker, r.Turn, r.LoopConn = e.broker, e.turn, c
+	r.LoopConn = c
 	func() {
 		defer r.RecoverPanic()
 		if r.AcceptHead(length, nil) {
@@ -174,6 +189,9 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		return 0, eventloop.Hand
 	case client.poll != nil:
 		client.poll.began = began
+		return end, eventloop.Wait
+	case client.parked != nil:
+		client.parked.began = began
 		return end, eventloop.Wait
 	}
 	return end, e.queueResponse(r, began, "")
@@ -251,6 +269,7 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 		return out
 	})
 	e.pending = append(e.pending, a)
+	e.urgent = e.urgent || r.Route.Is(httpx.InMemory)
 	a.client.served++
 	return next
 }
@@ -266,11 +285,11 @@ func appendResponse(dst []byte, resp *fasthttp.Response) []byte {
 	return append(append(slices.Grow(dst, len(head)+len(body)), head...), body...)
 }
 
-// commitTimeout returns how long the response of r may wait for the log, or 0 for an error
-// response that does not depend on it. A failed precondition does, because it shows a version.
+// commitTimeout returns how long the response of r may wait for the log, or 0 for a
+// response that does not depend on it, like most errors. A failed precondition does, because it shows a version.
 func commitTimeout(r *httpx.Request) time.Duration {
 	switch status := r.Ctx.Response.StatusCode(); {
-	case status >= fasthttp.StatusBadRequest && status != fasthttp.StatusPreconditionFailed:
+	case status >= fasthttp.StatusBadRequest && status != fasthttp.StatusPreconditionFailed, r.Route.Is(httpx.InMemory):
 		return 0
 	case r.Route.Is(httpx.Claims):
 		return r.PopTimeout
@@ -283,6 +302,9 @@ func commitTimeout(r *httpx.Request) time.Duration {
 // Resume retries a parked long poll.
 func (e *FastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	client := c.State.(*loopClient)
+	if client.parked != nil {
+		return e.continueParked(client, false)
+	}
 	q := client.poll
 	if q == nil || !e.beginTurn() {
 		return eventloop.Wait
@@ -309,7 +331,10 @@ func (e *FastPath) finishPoll(client *loopClient, res *broker.PopResult, err err
 // Gone ends the long poll of a client that has hung up. It gets an empty response, as on a
 // goroutine, since it may have closed only its sending side.
 func (e *FastPath) Gone(c *eventloop.Conn) {
-	if client := c.State.(*loopClient); client.poll != nil { // Serve has set it
+	switch client := c.State.(*loopClient); { // Serve has set it
+	case client.parked != nil:
+		e.continueParked(client, true)
+	case client.poll != nil:
 		client.poll.Leave()
 		e.finishPoll(client, client.poll.Empty(), nil)
 	}

@@ -141,7 +141,7 @@ func MayDeliver(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult)
 	}
 	r.Leased = req.Wait && !res.LeaseID.IsZero()
 	b := r.Broker // the fast path reuses r
-	onWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
+	OnWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
 	return true
 }
 
@@ -392,9 +392,9 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 	return append(dst, '}')
 }
 
-// onWriteFailure registers undo to run if the response cannot be written, so that claimed messages
+// OnWriteFailure registers undo to run if the response cannot be written, so that claimed messages
 // are released (R11). It runs at most once, on the goroutine that serves the connection.
-func onWriteFailure(r *httpx.Request, undo func()) {
+func OnWriteFailure(r *httpx.Request, undo func()) {
 	if r.LoopConn != nil {
 		clientOf(r).undo = undo
 		return

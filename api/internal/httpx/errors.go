@@ -75,21 +75,23 @@ func tooLarge(r *Request) {
 func statusOf(code broker.ErrorCode) int {
 	switch code {
 	case broker.CodeBadRequest, broker.CodeClusterVersion, broker.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
-		broker.CodeBadWhere, broker.CodeWhereMismatch, broker.CodeNoQueueToFilter:
+		broker.CodeBadWhere, broker.CodeWhereMismatch, broker.CodeNoQueueToFilter,
+		broker.CodeEphemeralBadRequest:
 		return fasthttp.StatusBadRequest
 	case "forbidden":
 		return fasthttp.StatusForbidden
-	case broker.CodeNotFound:
+	case broker.CodeNotFound, broker.CodeEphemeralNotFound:
 		return fasthttp.StatusNotFound
 	case broker.CodeConflict, broker.CodeNoFlowPolicy:
 		return fasthttp.StatusConflict
 	case broker.CodeNameTooLong:
 		return fasthttp.StatusRequestEntityTooLarge
-	case broker.CodeOverloaded, broker.CodeQueueFull:
+	case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeRateLimited:
 		return fasthttp.StatusTooManyRequests
 	case broker.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
-	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable:
+	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
+		broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusInternalServerError
@@ -112,7 +114,8 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 		switch refused.Code {
 		case broker.CodeOverloaded, broker.CodeQueueFull:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
-		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable:
+		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
+			broker.CodeRateLimited, broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled:
 			r.SetHeader("Retry-After", "1")
 		}
 		return statusOf(refused.Code), string(refused.Code), refused.Text

@@ -57,7 +57,7 @@ func (r *Request) AcceptHead(length int, badPath error) bool {
 func WithBroker(handler func(*Request)) func(*Request) {
 	return func(r *Request) {
 		switch m := r.Server.Member.Load(); {
-		case r.Turn != nil: // the fast path has set the broker of its commit batch
+		case r.Turn != nil || r.LoopConn != nil: // the fast path has set the broker
 		case m != nil && r.Route.Is(Local):
 			r.Broker = m.Local()
 		case m != nil:

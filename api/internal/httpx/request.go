@@ -15,7 +15,7 @@ import (
 	"queend/broker"
 )
 
-// Request is one HTTP request and its response. A handler must not block when Turn is set, because
+// Request is one HTTP request and its response. A handler must not block when Turn or LoopConn is set, because
 // it then runs on an event loop. The Request and every byte slice obtained from it are valid only
 // until the handler returns; strings may be kept.
 type Request struct {

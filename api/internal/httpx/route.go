@@ -75,6 +75,10 @@ const (
 	// Claims marks a route that leases messages. On the fast path it may park, and its claim may have to be undone.
 	Claims
 
+	// InMemory marks a route of the fast path that needs no log, and so no commit batch. A member of a cluster
+	// serves it on a goroutine, where it can wait for proof of its lead.
+	InMemory
+
 	// ManyItems marks a body whose decoded items may need many times its size. The request waits until that
 	// memory is free.
 	ManyItems

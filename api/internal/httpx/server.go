@@ -212,7 +212,8 @@ func (r *Request) countStreak(body *transport.Upload) {
 	if c := transport.Underlying(r.Ctx.Conn()); c != nil {
 		header := &r.Ctx.Request.Header
 		m := r.Server.Member.Load()
-		serves := m == nil || m.Route().Broker != nil || r.FitsBundle(body.Length) && r.Server.BundlePool() != nil
+		serves := m == nil || m.Route().Broker != nil && !r.Route.Is(InMemory) ||
+			r.FitsBundle(body.Length) && r.Server.BundlePool() != nil
 		c.CountRequest(r.Route.Is(FastPath) && serves &&
 			header.IsHTTP11() && !header.IsHead() && !header.ConnectionClose() && body.Length != transport.ChunkedLength &&
 			body.Length <= transport.FastPathBytes && !body.Expects && r.coding == nil)

@@ -105,7 +105,8 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- clockOffset.sample(seconds(b.Clock().Status().Offset))
 	s, bucket := b.Stats(), b.BucketStatus()
 	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
-		keyedMetrics(b), bucketMetrics(bucket, s.Health.Held), offloadMetrics(bucket, b.OffloadStatus())) {
+		keyedMetrics(b), ephemeralMetrics(b.EphemeralStats()),
+		bucketMetrics(bucket, s.Health.Held), offloadMetrics(bucket, b.OffloadStatus())) {
 		to <- metric
 	}
 }

@@ -85,6 +85,8 @@ type Config struct {
 	TimersMaxOps          int   // QUEEN_TIMERS_MAX_OPS_PER_CALL, 0: 256
 	TimersMaxAttempts     int64 // QUEEN_SWEEPER_MAX_ATTEMPTS, 0: 5
 
+	Ephemeral EphemeralConfig
+
 	Objects ObjectConfig // the bucket of the continuous backup and of offloaded messages
 
 	// Manual starts no goroutines. The caller then calls Tick, Maintain and DrainSpool.
@@ -93,6 +95,37 @@ type Config struct {
 	StatDisk func(dir string) (used, total uint64, err error)
 	// OnFail is called once if the log fails. The process must then end.
 	OnFail func(error)
+}
+
+// EphemeralConfig holds the limits and defaults of ephemeral queues. The names of its variables begin with
+// QUEEN_EPHEMERAL_.
+type EphemeralConfig struct {
+	MaxBytes       int64 // MAX_BYTES, 0: 256 MiB
+	MaxQueues      int   // MAX_QUEUES, 0: 100,000
+	QueueMaxBytes  int64 // QUEUE_MAX_BYTES, 0: 16 MiB
+	QueueMaxLength int64 // QUEUE_MAX_LENGTH, 0: 10,000
+	LeaseSeconds   int64 // LEASE_S, 0: 30
+	RetryLimit     int64 // RETRY_LIMIT, 0: 5
+	PopMaxBytes    int64 // POP_MAX_BYTES, 0: 16 MiB
+	Rate           Rate  // RATE and BURST, in messages
+
+	ImplicitIdleSeconds int64 // IMPLICIT_IDLE_S, 0: 300; negative: never
+	ImplicitTTLSeconds  int64 // IMPLICIT_TTL_S, 0: 600; negative: never
+
+	// OnShrink, if set, is called when the queues have released megabytes of memory. It must not block.
+	OnShrink func()
+}
+
+func (c *EphemeralConfig) fill() {
+	orDefault(&c.MaxBytes, 256<<20)
+	orDefault(&c.MaxQueues, 100_000)
+	orDefault(&c.QueueMaxBytes, 16<<20)
+	orDefault(&c.QueueMaxLength, 10_000)
+	orDefault(&c.LeaseSeconds, 30)
+	orDefault(&c.RetryLimit, 5)
+	orDefault(&c.PopMaxBytes, 16<<20)
+	orDefault(&c.ImplicitIdleSeconds, 300)
+	orDefault(&c.ImplicitTTLSeconds, 600)
 }
 
 // ObjectConfig holds the settings of object storage, which is off without a Store.
@@ -148,6 +181,7 @@ func (c *Config) fill() {
 	orDefault(&c.TimersMaxPayloadBytes, 1<<20)
 	orDefault(&c.TimersMaxOps, 256)
 	orDefault(&c.TimersMaxAttempts, 5)
+	c.Ephemeral.fill()
 	orDefault(&c.Objects.BackupSeconds, 10)
 	orDefault(&c.Objects.BackupDays, 7)
 	orDefault(&c.Objects.CacheBytes, 1<<30)

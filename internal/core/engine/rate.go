@@ -19,9 +19,10 @@ type Rate struct {
 type RateKind uint8
 
 const (
-	RateRead     RateKind = iota // Config.KVReadRate
-	RateWrite                    // Config.KVWriteRate, which counts locks and timers too
-	RateTxnWrite                 // Config.KVTxnWriteRate
+	RateRead      RateKind = iota // Config.KVReadRate
+	RateWrite                     // Config.KVWriteRate, which counts locks and timers too
+	RateTxnWrite                  // Config.KVTxnWriteRate
+	rateEphemeral                 // Config.Ephemeral.Rate
 )
 
 // rates has a token bucket for each tenant and kind of call. Its lock is never held while another one
@@ -40,13 +41,20 @@ type bucketKey struct {
 // Allow counts a call, and returns a *Rejection if the tenant is over its rate.
 func (e *Engine) Allow(tenant queend.ID, kind RateKind) error {
 	limit := [...]Rate{e.Config.KVReadRate, e.Config.KVWriteRate, e.Config.KVTxnWriteRate}[kind]
-	if limit.PerSecond == 0 || e.rates.take(bucketKey{tenant, kind}, limit, time.UnixMicro(e.Config.Now())) {
+	if limit.PerSecond == 0 || e.rates.take(bucketKey{tenant, kind}, limit, time.UnixMicro(e.Config.Now()), 1) {
 		return nil
 	}
 	return Reject(CodeRateLimited, string(CodeRateLimited), "the tenant may make %d such calls a second", limit.PerSecond)
 }
 
-func (r *rates) take(key bucketKey, limit Rate, now time.Time) bool {
+// AllowEphemeral counts the messages of a push to an ephemeral queue, unless the tenant is over its rate. A push of
+// more than the burst needs a full bucket.
+func (e *Engine) AllowEphemeral(tenant queend.ID, messages int) bool {
+	limit := e.Config.Ephemeral.Rate
+	return limit.PerSecond == 0 || e.rates.take(bucketKey{tenant, rateEphemeral}, limit, time.UnixMicro(e.Config.Now()), messages)
+}
+
+func (r *rates) take(key bucketKey, limit Rate, now time.Time, n int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	bucket := r.buckets[key]
@@ -58,7 +66,7 @@ func (r *rates) take(key bucketKey, limit Rate, now time.Time) bool {
 		bucket = rate.NewLimiter(rate.Limit(limit.PerSecond), limit.Burst)
 		r.buckets[key] = bucket
 	}
-	return bucket.AllowN(now, 1)
+	return bucket.AllowN(now, min(n, bucket.Burst()))
 }
 
 // prune forgets the buckets that are full, because a new one behaves the same.

@@ -33,6 +33,12 @@ const (
 	CodeWhereMismatch   ErrorCode = "where_mismatch"
 	CodeNoQueueToFilter ErrorCode = "queue_not_found"
 
+	// Only for ephemeral queues.
+	CodeEphemeralBadRequest  ErrorCode = "ephemeral_bad_request"
+	CodeEphemeralNotFound    ErrorCode = "ephemeral_queue_not_found"
+	CodeEphemeralUnavailable ErrorCode = "ephemeral_unavailable"
+	CodeEphemeralDisabled    ErrorCode = "ephemeral_disabled"
+
 	// Only in a cluster (CL17).
 	CodeNoLeader       ErrorCode = "no_leader"
 	CodeOutcomeUnknown ErrorCode = "outcome_unknown"

@@ -6,15 +6,19 @@ import (
 	"math"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
 // memoryShares caps the defaults of these settings at the memory limit divided by the
 // given number. Together with the budgets for request bodies they leave about half of
-// the limit, less what the key-value store uses, for partitions, cursors and the garbage
-// collector. The tail counts twice, because it may double while it is flushed.
-var memoryShares = map[string]int64{"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8}
+// the limit, less what the key-value store and ephemeral queues use, for partitions, cursors
+// and the garbage collector. The tail counts twice, because it may double while it is flushed.
+var memoryShares = map[string]int64{
+	"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8,
+	"QUEEN_EPHEMERAL_MAX_BYTES": 8,
+}
 
 // memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
 // 0 when there is none.
@@ -38,7 +42,11 @@ func (c *Config) fitMemory(limit int64) error {
 			continue
 		}
 		usual, err := strconv.ParseInt(v.Default, 10, 64)
-		if fitted := max(limit/share/mebi, 1); err == nil && fitted < usual {
+		fitted := max(limit/share/mebi, 1)
+		if strings.HasSuffix(v.Name, "_BYTES") {
+			fitted *= mebi
+		}
+		if err == nil && fitted < usual {
 			v.Text, v.Source = strconv.FormatInt(fitted, 10), FromMemoryLimit
 			err = v.set(c, v.Text)
 		}

@@ -109,7 +109,8 @@ const mebi = 1 << 20
 
 const defaultPort = "6632"
 
-// settings lists the variables other than keyedSettings, bucketSettings, QUEEN_RAFT_* and JWT_*, in the order of the help.
+// settings lists the variables other than keyedSettings, ephemeralSettings, bucketSettings, QUEEN_RAFT_* and JWT_*,
+// in the order of the help.
 var settings = []Setting{
 	{Name: "PORT", Default: defaultPort, Effect: "TCP port of the HTTP API",
 		set: number(0, func(c *Config) *int64 { return &c.Port })},
@@ -223,7 +224,7 @@ var settings = []Setting{
 // Settings returns every variable. Each secret is followed by its _FILE form, which is
 // listed only for display: lookup reads it together with the secret.
 func Settings() (all []Setting) {
-	for _, s := range slices.Concat(settings, keyedSettings, bucketSettings, clusterSettings, jwtSettings) {
+	for _, s := range slices.Concat(settings, keyedSettings, ephemeralSettings, bucketSettings, clusterSettings, jwtSettings) {
 		all = append(all, s)
 		if s.Secret {
 			all = append(all, Setting{Name: s.Name + FileSuffix, Effect: "file to read " + s.Name + " from", set: ignored("")})

@@ -35,7 +35,7 @@ func (c *Config) shared() cluster.Settings {
 		} else if !v.Secret {
 			text = canonical(text)
 		}
-		// The other settings that follow the memory limit size buffers, and do not limit what can be stored.
+		// The other settings that follow the memory limit size buffers, and do not limit what can be stored durably.
 		tuning := v.Source == FromMemoryLimit && v.Name != "QUEEN_KV_MAX_MB"
 		if v.isShared() && v.Source != FromDefault && !tuning && text != canonical(v.Default) {
 			sum := sha256.Sum256([]byte(text))

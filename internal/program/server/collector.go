@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"queend/internal/program/config"
@@ -42,6 +43,7 @@ type pacer struct {
 	peaks     [peakPeriods]uint64 // the largest goal of each period, the newest first
 	allocated uint64              // cumulative bytes at the end of the last period
 	quiet     int                 // consecutive quiet periods
+	shrunk    atomic.Bool         // much has been freed without a request, so heapStats.live is too high
 }
 
 // heapStats holds the runtime's memory statistics, in bytes.
@@ -79,6 +81,10 @@ func (p *pacer) endPeriod(h heapStats) (giveBack bool) {
 		p.quiet = 0
 	}
 	p.allocated = h.allocated
+	if p.quiet >= quietPeriods && p.shrunk.Swap(false) {
+		clear(p.peaks[:])
+		return true
+	}
 	if p.quiet != quietPeriods {
 		return false
 	}
@@ -87,15 +93,15 @@ func (p *pacer) endPeriod(h heapStats) (giveBack bool) {
 }
 
 // paceCollector runs a pacer until the process ends, unless the operator has tuned the
-// collector with GOGC or GOMEMLIMIT.
-func paceCollector() {
+// collector with GOGC or GOMEMLIMIT. onShrink tells it that much memory has become garbage.
+func paceCollector() (onShrink func()) {
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
-		return
+		return nil
 	}
+	p := &pacer{percent: 100}
 	collections := make(chan struct{}, 1)
 	notifyCollections(collections)
 	go func() {
-		p := pacer{percent: 100}
 		var collected heapStats
 		for periods := time.Tick(pacePeriod); ; {
 			select {
@@ -112,6 +118,7 @@ func paceCollector() {
 			}
 		}
 	}()
+	return func() { p.shrunk.Store(true) }
 }
 
 // notifyCollections sends to the channel now and soon after each collection, without
