@@ -114,7 +114,7 @@ type outcome struct {
 var rulePrefix = regexp.MustCompile(`^Test(([A-Z]+)[0-9]+)_`)
 
 // ruleKinds are the letters of rules, in the order of the report.
-var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST", "FL", "W", "G", "SQ", "OS"}
+var ruleKinds = []string{"R", "A", "S", "F", "K", "T", "X", "L", "ST", "FL", "W", "G", "SQ", "OS", "E"}
 
 // record notes the outcome of t under its own rule and those it also covers.
 func record(t *testing.T, also ...string) {
@@ -146,6 +146,7 @@ var ruleSpans = [][3]any{
 	{"R", 80, 83}, {"R", 85, 85}, {"R", 90, 94}, {"R", 100, 103}, {"R", 110, 114}, {"R", 120, 121}, {"A", 1, 10},
 	{"K", 1, 24}, {"T", 1, 19}, {"X", 1, 17}, {"L", 1, 12}, {"ST", 1, 58}, {"FL", 1, 18},
 	{"FL", 20, 21}, {"FL", 23, 25}, {"FL", 27, 29}, {"FL", 31, 52}, {"W", 1, 14}, {"G", 1, 15},
+	{"E", 1, 17}, {"E", 19, 25},
 }
 
 // printReport writes one line per rule, and with a filter only those that ran.

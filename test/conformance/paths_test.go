@@ -26,7 +26,7 @@ import (
 var throughLoop = flag.Bool("loop", false, "send requests through the event loop; set by the suite itself")
 
 // loopRoutes are the paths that the event loop serves, for bodies up to loopBytes.
-var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|pop|pop/queue/[^/]*(/partition/[^/]*)?)$`)
+var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|ephemeral/(push|pop|ack)|pop|pop/queue/[^/]*(/partition/[^/]*)?)$`)
 
 // loopTargets are the values of X-Amz-Target for which it does the same.
 var loopTargets = regexp.MustCompile(`^AmazonSQS\.(Send|Receive|Delete|Change)Message`)
