@@ -369,7 +369,7 @@ func (g *gen) setting() broker.Setting {
 	case 12:
 		return number("maxWaitTimeSeconds", 0, 20, 100)
 	case 13:
-		return number("minPopWaitTime", 0, 3000)
+		return number("minPopWaitTime", 0, longestFillMS)
 	case 14:
 		return number("dedupWindowSeconds", 0, 5, 60, 3600)
 	case 15:

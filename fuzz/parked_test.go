@@ -14,6 +14,9 @@ import (
 // does not fail the test.
 const patience = 5 * time.Second
 
+// longestFillMS is the highest minPopWaitTime of any sequence.
+const longestFillMS = 3000
+
 // parkedPop is a pop that waits in a goroutine of its own.
 type parkedPop struct {
 	call   popCall
@@ -255,7 +258,7 @@ func (h *harness) syncHeads() (wrong string, err error) {
 		if err := h.followHeads(h.m.offers(h.m.prepare(&p.call))); err != nil {
 			return "", err
 		}
-		if p.filling(h.m) || p.unsure {
+		if p.filling(h.m) || p.unsure && h.m.clock() < p.look+longestFillMS*millisecond {
 			h.m.skipTrimmed(h.m.prepare(&p.call), false)
 			continue
 		}
