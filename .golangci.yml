@@ -31,8 +31,8 @@ linters:
               desc: only tests may import the test harness
         black-box-suites:
           list-mode: lax
-          files: ["**/test/conformance/*.go", "**/test/harness/*.go"]
-          allow: [queend/test/harness]
+          files: ["**/test/conformance/*.go", "**/test/harness/*.go", "**/test/binaryform/*.go"]
+          allow: [queend/test/harness, queend/test/binaryform]
           deny:
             - pkg: queend
               desc: these packages know the broker only as a program

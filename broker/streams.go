@@ -42,7 +42,7 @@ const MaxCycleItems = stream.MaxItems
 // context.
 var ErrStreamScope = stream.ErrScope
 
-// SetMessageID makes a cycle store an item under the given message id, unless that is zero.
+// SetMessageID makes a push, a transaction or a cycle store an item under the given message id, unless that is zero.
 func SetMessageID(it *PushItem, id queend.ID) { produce.SetID(it, id) }
 
 // RegisterStream creates or updates a query. A conflict of hashes is an outcome, not an error.

@@ -109,13 +109,13 @@ func hasImportRule(linter, dir string) bool {
 
 // What rules.md has: a heading per rule, addition and section, a row per fault.
 var (
-	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[RASKTXL]|[WGE]|ST|FL|SQ)\d+) `)
+	ruleHeading    = regexp.MustCompile(`(?m)^#+ ((?:[BRASKTXL]|[WGE]|ST|FL|SQ)\d+) `)
 	foldedRules    = regexp.MustCompile(`(?m)^#+ SQ(\d+) to SQ(\d+) `)
 	faultRow       = regexp.MustCompile(`(?m)^\| (F\d+) \| [^|]+ \| ([^|]+) \|$`)
-	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[RASFKTXL]|[WGE]|ST|FL|SQ)\d+)_\w+)\(`)
+	testOfARule    = regexp.MustCompile(`(?m)^func Test(((?:[BRASFKTXL]|[WGE]|ST|FL|SQ)\d+)_\w+)\(`)
 	testOfAnything = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 	coversOthers   = regexp.MustCompile(`(?:shared|covers|record)\(t((?:, "[A-Z]+\d+")+)\)`)
-	citation       = regexp.MustCompile(`\b(?:[RASFKTXL]|[WGE]|ST|FL|SQ)\d+\b`)
+	citation       = regexp.MustCompile(`\b(?:[BRASFKTXL]|[WGE]|ST|FL|SQ)\d+\b`)
 )
 
 // TestEveryCitedRuleIsInRules: whoever meets the number of a rule, an
@@ -215,7 +215,7 @@ func TestFaultsNameTheirTests(t *testing.T) {
 func inRules(t *testing.T) map[string]bool {
 	t.Helper()
 	text := ""
-	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules", "flow-rules", "filter-rules", "sqs-rules", "ephemeral-rules"} {
+	for _, page := range []string{"rules", "kv-rules", "timer-rules", "position-rules", "stream-rules", "flow-rules", "filter-rules", "sqs-rules", "binary-rules", "ephemeral-rules"} {
 		text += read(t, "rules/"+page+".md")
 	}
 	found := map[string]bool{}

@@ -68,6 +68,21 @@ func Valid(text []byte) error {
 	return s.End()
 }
 
+// Nested returns the one JSON value that text must be. The value is going to be put inside other objects
+// and arrays, whose levels count towards MaxDepth.
+func Nested(text []byte, levels uint8) (Value, error) {
+	s, err := New(text)
+	if err != nil {
+		return Value{}, err
+	}
+	s.depth = int(levels)
+	v, err := s.Value()
+	if err != nil {
+		return Value{}, err
+	}
+	return v, s.End()
+}
+
 // Kind returns the kind of the value at the scanner, judged by its first byte.
 func (s *Scanner) Kind() Kind {
 	if s.pos == len(s.text) {

@@ -13,6 +13,15 @@ import (
 // maxDelayMS is the longest delay before a retry (A2): one day.
 const maxDelayMS = 86400000
 
+// ackCall has the members that apply to all acks of a request.
+type ackCall struct {
+	group  string
+	counts bool // the response counts the results instead of listing them (B8)
+}
+
+// wantsCounts reads the member answer. Other values are ignored, as the whole member was by earlier versions.
+func wantsCounts(v jsonscan.Value) bool { return httpx.ScalarText(v) == "counts" }
+
 var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAck),
 	httpx.FastPath|httpx.Awaits)
 
@@ -20,9 +29,9 @@ var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.P
 func serveAck(r *httpx.Request) {
 	s, err := httpx.ScanObject(r.JSONBody(), httpx.ErrObject)
 	items := make([]broker.AckItem, 1)
-	group := ""
+	var call ackCall
 	if err == nil {
-		err = decodeAck(&s, r.Top(), &items[0], &broker.AckItem{}, &group)
+		err = decodeAck(&s, r.Top(), &items[0], &broker.AckItem{}, &call)
 	}
 	if err == nil {
 		err = s.End()
@@ -31,7 +40,7 @@ func serveAck(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
-	applyAcks(r, group, items)
+	applyAcks(r, call, items)
 }
 
 // ErrGroupOfItem rejects an item that names a group but would be applied to queue mode.
@@ -43,12 +52,12 @@ var _ = Routes.Add("POST /api/v1/ack/batch", httpx.ReadWrite, httpx.ByHandler, h
 	httpx.FastPath|httpx.Awaits|httpx.ManyItems)
 
 func serveAckBatch(r *httpx.Request) {
-	group, items, err := decodeAckBatch(r.JSONBody(), r.Top())
+	call, items, err := decodeAckBatch(r.JSONBody(), r.Top())
 	if err != nil {
 		r.BadBody(err)
 		return
 	}
-	applyAcks(r, group, items)
+	applyAcks(r, call, items)
 }
 
 // typicalAckBytes is the approximate size of a batch item in the body. It is no larger than a
@@ -65,10 +74,10 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 
 // decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group. If
 // the batch names none, items that name one are marked as refused.
-func decodeAckBatch(body []byte, top httpx.Place) (group string, items []broker.AckItem, err error) {
+func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
-		return "", nil, err
+		return call, nil, err
 	}
 	found := false
 	var naming []int // items that name a group
@@ -81,7 +90,11 @@ func decodeAckBatch(body []byte, top httpx.Place) (group string, items []broker.
 			if err != nil {
 				return err
 			}
-			group, err = groupField(v)
+			call.group, err = groupField(v)
+			return err
+		case "answer":
+			v, err := s.Value()
+			call.counts = wantsCounts(v)
 			return err
 		case "acknowledgments":
 			if s.Kind() != jsonscan.Array {
@@ -96,10 +109,10 @@ func decodeAckBatch(body []byte, top httpx.Place) (group string, items []broker.
 				}
 				items = append(items, broker.AckItem{})
 				it := &items[len(items)-1]
-				own := ""
+				var own ackCall
 				err := decodeAck(&s, at, it, before, &own)
-				named.add(own)
-				if group == "" && own != "" && own != broker.QueueMode {
+				named.add(own.group)
+				if call.group == "" && own.group != "" && own.group != broker.QueueMode {
 					naming = append(naming, i)
 				}
 				before = it
@@ -115,15 +128,15 @@ func decodeAckBatch(body []byte, top httpx.Place) (group string, items []broker.
 	if err == nil && !found {
 		err = errAcknowledgments
 	}
-	if named.differFrom(cmp.Or(group, broker.QueueMode)) {
+	if named.differFrom(cmp.Or(call.group, broker.QueueMode)) {
 		at.Ignore("consumerGroup", jsonscan.String)
 	}
-	if group == "" {
+	if call.group == "" {
 		for _, i := range naming {
 			items[i].Refused = ErrGroupOfItem
 		}
 	}
-	return group, items, err
+	return call, items, err
 }
 
 // groupsOfItems sums up the groups that the items of a batch name. SDKs repeat that of the batch.
@@ -153,9 +166,9 @@ func groupField(v jsonscan.Value) (string, error) {
 	return string(text), nil
 }
 
-// decodeAck decodes the ack item at s, and the group it names. An invalid member refuses the item,
-// not the request. Strings equal to those of before are reused to avoid allocations.
-func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, group *string) error {
+// decodeAck decodes the ack item at s, and what it says about the call. An invalid member refuses the
+// item, not the request. Strings equal to those of before are reused to avoid allocations.
+func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, call *ackCall) error {
 	*it = broker.AckItem{Signal: broker.Completed, DelayMS: -1}
 	if s.Kind() != jsonscan.Object {
 		it.Refused = "must be an object"
@@ -165,7 +178,7 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 	err := s.Object(func(key []byte) error {
 		v, err := s.Value()
 		if err == nil && v.Kind != jsonscan.Null {
-			setAck(it, at, key, v, before, group)
+			setAck(it, at, key, v, before, call)
 		}
 		return err
 	})
@@ -179,14 +192,16 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 	return err
 }
 
-func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, before *broker.AckItem, group *string) {
+func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, before *broker.AckItem, call *ackCall) {
 	switch string(key) {
 	case "transactionId":
 		it.TxnID = ackText(it, key, v)
 	case "partitionId":
 		it.Partition = sameText(ackText(it, key, v), before.Partition)
 	case "consumerGroup":
-		*group = sameText(ackText(it, key, v), *group)
+		call.group = sameText(ackText(it, key, v), call.group)
+	case "answer":
+		call.counts = wantsCounts(v)
 	case "leaseId":
 		it.Lease = sameText(ackText(it, key, v), before.Lease)
 	case "status":
@@ -237,7 +252,7 @@ func signalOf(v jsonscan.Value) broker.Signal {
 }
 
 // applyAcks passes the items to the broker and writes the response.
-func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
+func applyAcks(r *httpx.Request, call ackCall, items []broker.AckItem) {
 	if !mayAck(r, items) {
 		return
 	}
@@ -245,12 +260,16 @@ func applyAcks(r *httpx.Request, group string, items []broker.AckItem) {
 	if r.Turn != nil {
 		ack = r.Turn.Ack
 	}
-	results, err := ack(r.Server.Statements.For(r), r.Tenant, group, items)
+	results, err := ack(r.Server.Statements.For(r), r.Tenant, call.group, items)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
 		return
 	}
 	if err != nil {
 		r.Refuse(err, "ack")
+		return
+	}
+	if call.counts {
+		r.WriteJSON(200, func(dst []byte) []byte { return appendAckCounts(dst, results) })
 		return
 	}
 	if shouldStream(r, len(results)) {

@@ -63,7 +63,7 @@ const maxPooledItems = StreamedItems
 const pushResultBytes = 192
 
 var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(servePush),
-	httpx.FastPath|httpx.Awaits|httpx.ManyItems, httpx.TraitsFunc(pushTraits))
+	httpx.FastPath|httpx.Awaits|httpx.ManyItems, httpx.TraitsFunc(pushTraits), binaryPush)
 
 // servePush follows docs/rules/rules.md, S4.
 func servePush(r *httpx.Request) {
@@ -78,15 +78,25 @@ func servePush(r *httpx.Request) {
 		r.BadBody(err)
 		return
 	}
-	if !mayUseAll(r, items, func(it *broker.PushItem) string { return it.Queue }) {
+	scratch.store(r)
+}
+
+// allowed checks the items against the token, and responds if it refuses one.
+func (s *pushScratch) allowed(r *httpx.Request) bool {
+	return mayUseAll(r, s.items, func(it *broker.PushItem) string { return it.Queue })
+}
+
+// store carries out a decoded push, and writes the response.
+func (s *pushScratch) store(r *httpx.Request) {
+	if !s.allowed(r) {
 		return
 	}
 	ctx := r.Server.Pushes.For(r)
-	if shouldStream(r, len(items)) {
-		pushMany(r, ctx, items)
+	if shouldStream(r, len(s.items)) {
+		pushMany(r, ctx, s.items)
 		return
 	}
-	results, err := scratch.push(ctx, r)
+	results, err := s.push(ctx, r)
 	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
 		return
 	}

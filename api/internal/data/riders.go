@@ -69,6 +69,7 @@ type transactionAnswer struct {
 	broker.TxnOutcome
 	clock      broker.Clock
 	operations int
+	counts     bool // the results of the operations are counted, not listed
 	riders     broker.Riders
 	ridden     broker.RiderResults
 }
@@ -81,14 +82,24 @@ func (a *transactionAnswer) changes(r *httpx.Request, err error) []httpx.Change 
 	return append(kv.Changes(r, a.riders.KV, &a.ridden.KV, err), timers.Changes(r, a.riders.Timers, a.ridden.Timers, err)...)
 }
 
+// unlisted returns how many results at the start are left out.
+func (a *transactionAnswer) unlisted() int {
+	if a.counts {
+		return a.operations
+	}
+	return 0
+}
+
+// count returns how many results are listed.
 func (a *transactionAnswer) count() int {
 	if !a.Success {
 		return 0
 	}
-	return a.operations + countRiders(&a.riders)
+	return a.operations + countRiders(&a.riders) - a.unlisted()
 }
 
-func (a *transactionAnswer) appendResult(dst []byte, index int) []byte {
+func (a *transactionAnswer) appendResult(dst []byte, listed int) []byte {
+	index := a.unlisted() + listed
 	if index < a.operations {
 		return appendTxnResult(dst, index, &a.Results[index])
 	}
@@ -107,6 +118,11 @@ func (a *transactionAnswer) appendResult(dst []byte, index int) []byte {
 }
 
 func (a *transactionAnswer) append(dst []byte) []byte {
+	return append(httpx.AppendList(a.appendHead(dst), a.count(), a.appendResult), '}')
+}
+
+// appendHead appends all that precedes the array of results.
+func (a *transactionAnswer) appendHead(dst []byte) []byte {
 	dst = append(dst, `{"transactionId":"`...)
 	dst = httpx.AppendBool(append(a.ID.Append(dst), '"'), "success", a.Success)
 	if !a.Success {
@@ -115,5 +131,8 @@ func (a *transactionAnswer) append(dst []byte) []byte {
 	if lost := a.ridden.KV.Lost; lost >= 0 {
 		dst = kv.AppendLost(httpx.AppendBool(dst, "ok", false), a.operations+lost, &a.ridden.KV.Results[lost])
 	}
-	return append(httpx.AppendList(httpx.AppendKey(dst, "results"), a.count(), a.appendResult), '}')
+	if a.Success && a.counts {
+		dst = appendTxnCounts(dst, a.Results)
+	}
+	return httpx.AppendKey(dst, "results")
 }

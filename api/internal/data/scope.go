@@ -35,10 +35,16 @@ func mayTransact(r *httpx.Request, ops []broker.TxnOp) bool {
 	if !r.Scope().Limited() {
 		return true
 	}
+	var before *broker.PushItem // a binary body can give one long name to very many items
 	for _, op := range ops {
-		if op.Push != nil && !r.MayUse(op.Push.Queue) || op.Ack != nil && !r.MayUsePartition(op.Ack.Partition, true) {
+		switch {
+		case op.Ack != nil && !r.MayUsePartition(op.Ack.Partition, true):
+			return false
+		case op.Push == nil, before != nil && op.Push.Queue == before.Queue:
+		case !r.MayUse(op.Push.Queue):
 			return false
 		}
+		before = op.Push
 	}
 	return true
 }

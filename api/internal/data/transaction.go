@@ -19,12 +19,13 @@ type transactionBody struct {
 	required []string
 	riders   broker.Riders
 	found    bool // it has the array "operations", or that of a rider
+	counts   bool // the response counts the operations instead of listing them
 }
 
 var errOperations = errors.New("operations must be an array")
 
 var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(transact),
-	httpx.Awaits|httpx.ManyItems,
+	httpx.Awaits|httpx.ManyItems, binaryTransaction,
 	httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release timer.schedule timer.cancel"})
 
 // transact follows docs/rules/rules.md, S4.
@@ -34,10 +35,16 @@ func transact(r *httpx.Request) {
 		badTransaction(r, err)
 		return
 	}
+	applyTransaction(r, &body)
+}
+
+// applyTransaction carries out a decoded transaction, and writes the response.
+func applyTransaction(r *httpx.Request, body *transactionBody) {
 	if !mayTransact(r, body.ops) || !mayRide(r, &body.riders) {
 		return
 	}
-	a := &transactionAnswer{clock: r.Clock(), operations: len(body.ops), riders: body.riders}
+	a := &transactionAnswer{clock: r.Clock(), operations: len(body.ops), riders: body.riders, counts: body.counts}
+	var err error
 	a.TxnOutcome, a.ridden, err = r.Broker.TransactionWith(r.Server.Statements.For(r), r.Tenant, r.Producer, body.ops, body.required, body.riders)
 	var rejected *broker.Rejection
 	switch {
@@ -52,7 +59,7 @@ func transact(r *httpx.Request) {
 	case err != nil, !audited:
 	case shouldStream(r, a.count()):
 		copyIDs(a.operations, func(i int) *[]byte { return &a.Results[i].TxnID })
-		streamList(r, 200, `{"transactionId":"`+a.ID.String()+`","success":true,"results":`, "}", a.count(), a.appendResult)
+		streamList(r, 200, string(a.appendHead(nil)), "}", a.count(), a.appendResult)
 	default:
 		r.WriteJSON(200, a.append)
 	}
@@ -115,9 +122,18 @@ func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
 // decodeTransaction decodes a transaction; its operations alias body.
 func decodeTransaction(body []byte, top httpx.Place, b *broker.Broker) (transactionBody, error) {
 	var t transactionBody
+	err := t.read(body, top, b)
+	if err == nil && !t.found {
+		err = errOperations
+	}
+	return t, err
+}
+
+// read adds the members of a JSON object, none of which is required.
+func (t *transactionBody) read(body []byte, top httpx.Place, b *broker.Broker) error {
 	s, err := httpx.ScanObject(body, errOperations)
 	if err != nil {
-		return t, err
+		return err
 	}
 	err = s.Object(func(key []byte) (err error) {
 		switch name := string(key); name {
@@ -133,13 +149,10 @@ func decodeTransaction(body []byte, top httpx.Place, b *broker.Broker) (transact
 		top.Ignore(string(key), s.Kind())
 		return nil
 	})
-	if err == nil {
-		err = s.End()
+	if err != nil {
+		return err
 	}
-	if err == nil && !t.found {
-		err = errOperations
-	}
-	return t, err
+	return s.End()
 }
 
 func (t *transactionBody) readOperations(s *jsonscan.Scanner, at httpx.Place) error {
@@ -235,14 +248,14 @@ func (t *transactionBody) addInlineItem(v jsonscan.Value, at httpx.Place) error 
 
 func (t *transactionBody) addAck(v jsonscan.Value, at httpx.Place) error {
 	s := v.Scanner()
-	it, group := &broker.AckItem{}, ""
-	if err := decodeAck(&s, at, it, &broker.AckItem{}, &group); err != nil {
+	it, call := &broker.AckItem{}, ackCall{}
+	if err := decodeAck(&s, at, it, &broker.AckItem{}, &call); err != nil {
 		return err
 	}
 	if it.Refused != "" {
 		return errors.New(it.Refused)
 	}
-	return t.add(broker.TxnOp{Ack: it, Group: group})
+	return t.add(broker.TxnOp{Ack: it, Group: call.group})
 }
 
 func (t *transactionBody) add(op broker.TxnOp) error {

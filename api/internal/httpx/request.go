@@ -37,6 +37,7 @@ type Request struct {
 
 	token  string            // see authorization
 	coding *transport.Coding // Content-Encoding of the body; nil for none
+	upload *transport.Upload // holds the memory of the body; nil on the fast path
 	Origin string            // the allowed CORS origin that sent the request, or ""
 
 	RequestID     RequestID // set by the first call of ID

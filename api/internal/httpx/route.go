@@ -39,6 +39,7 @@ type Route struct {
 	Audit  Audit
 	Family Family
 	Traits TraitsFunc // nil means the zero Traits
+	binary BinaryForm
 
 	Vocabulary *spelling.Vocabulary // the names that it reads; nil means no warnings about others
 
@@ -108,7 +109,7 @@ func (p Params) has(name string) bool {
 // of its own, or long polls.
 type TraitsFunc func(r *Request) Traits
 
-// Option is a Flag, Params, an Audit, a Family or a TraitsFunc.
+// Option is a Flag, Params, an Audit, a Family, a TraitsFunc or a BinaryForm.
 type Option interface{ applyTo(*Route) }
 
 func (f Flag) applyTo(c *Route)       { c.Flags |= f }
@@ -133,6 +134,9 @@ func (t *Table) Add(name string, level Level, scoping Scoping, handler Handler, 
 	}
 	if c.Is(ManyItems) {
 		c.Serve = reserving(c.Serve)
+	}
+	if c.binary.Serve != nil {
+		c.Serve = c.binary.or(c.Serve)
 	}
 	*t = append(*t, c)
 	return struct{}{}

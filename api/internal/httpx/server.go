@@ -128,7 +128,7 @@ func (s *Server) Start(routes []Route) error {
 		ReduceMemoryUsage:            true,
 		NoDefaultServerHeader:        true,
 		NoDefaultContentType:         true,
-		DisablePreParseMultipartForm: true, // every body is JSON, whatever its Content-Type
+		DisablePreParseMultipartForm: true, // no body is a form, whatever its Content-Type
 		CloseOnShutdown:              true,
 	}
 	s.Process.Start(s.Now)
@@ -161,6 +161,7 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()
+	r.upload = &body
 	began := s.Now()
 	consumed := false // an unread rest of the body would be taken for the next request
 	defer func() {

@@ -96,6 +96,7 @@ var (
 // Requests.
 var (
 	refusedRequests = countedLive(counter("queend_refused_total", "Requests that were refused, by the part of the API and the code of the answer.", "operation", "reason"))
+	binaryRequests  = countedLive(counter("queend_binary_requests_total", "Requests with a binary body that were not refused.", "operation"))
 	requestWarnings = countedLive(counter("queend_request_warnings_total", "Warnings about ignored members and parameters, by the part of the API and the name that was meant.", "operation", "name"))
 	requestSeconds  = countedLive(histogram("queend_request_seconds", "Time to answer, without requests that may wait.", "operation"))
 	bodyBytes       = gauge("queend_request_body_bytes", "Memory that requests are charged for their bodies and the items in them.")

@@ -34,6 +34,7 @@ type Registry struct {
 	gatherer  *prometheus.Registry
 	refused   *prometheus.CounterVec   // by operation and reason
 	warnings  *prometheus.CounterVec   // by operation and name
+	binary    *prometheus.CounterVec   // by operation
 	seconds   *prometheus.HistogramVec // by operation
 	started   time.Time
 	broker    func() *broker.Broker // returns nil while no state is loaded
@@ -49,12 +50,12 @@ type Registry struct {
 func NewRegistry(currentBroker func() *broker.Broker, bodyBytes func() int64) *Registry {
 	m := &Registry{
 		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker, bodyBytes: bodyBytes,
-		refused: refusedRequests.counterVec(), warnings: requestWarnings.counterVec(),
+		refused: refusedRequests.counterVec(), warnings: requestWarnings.counterVec(), binary: binaryRequests.counterVec(),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: requestSeconds.Name, Help: requestSeconds.Help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
 		}, requestSeconds.labels),
 	}
-	m.gatherer.MustRegister(m, m.refused, m.warnings, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	m.gatherer.MustRegister(m, m.refused, m.warnings, m.binary, m.seconds, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
 
@@ -77,6 +78,9 @@ func (m *Registry) CountError(operation, reason string) {
 func (m *Registry) CountWarning(operation, name string) {
 	m.warnings.WithLabelValues(operation, name).Inc()
 }
+
+// CountBinary counts a request with a binary body that was not refused.
+func (m *Registry) CountBinary(operation string) { m.binary.WithLabelValues(operation).Inc() }
 
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
 func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(broker.CodeRetry)) }

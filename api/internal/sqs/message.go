@@ -176,14 +176,8 @@ func (m *message) stored() (payload, headers []byte, err error) {
 
 // isPayload reports whether a body can be stored as it is.
 func isPayload(body []byte) bool {
-	if len(bytes.TrimSpace(body)) < len(body) || jsonscan.Valid(body) != nil {
-		return false
-	}
-	const deepest = jsonscan.MaxDepth - payloadDepth
-	if len(body) <= 2*deepest || bytes.Count(body, []byte("["))+bytes.Count(body, []byte("{")) <= deepest {
-		return true
-	}
-	return jsonscan.Valid(slices.Concat(bytes.Repeat([]byte("["), payloadDepth), body, bytes.Repeat([]byte("]"), payloadDepth))) == nil
+	v, err := jsonscan.Nested(body, payloadDepth)
+	return err == nil && len(v.Raw) == len(body)
 }
 
 // appendMember adds a text to a JSON object, which is nil at first.

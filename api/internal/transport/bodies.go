@@ -30,6 +30,7 @@ const (
 	OtherBytes  = 128 << 20 // size of the budget Other
 
 	itemBytes  = 1 << 10 // memory of one item while it is processed, beyond its bytes in the body
+	fewItems   = 2048    // up to this many are not charged, since a small body of JSON can have as many
 	itemsBytes = 1 << 30 // size of the budget Items
 )
 
@@ -57,9 +58,20 @@ func (b *Bodies) ReserveItems(body []byte) (s *Share, ok bool) {
 	if len(body) <= SmallBody {
 		return nil, true
 	}
-	items := int64(bytes.Count(body, []byte("{")))
+	return b.reserveItems(bytes.Count(body, []byte("{")))
+}
+
+// ReserveCounted is ReserveItems for a known number of items.
+func (b *Bodies) ReserveCounted(items int) (s *Share, ok bool) {
+	if items <= fewItems {
+		return nil, true
+	}
+	return b.reserveItems(items)
+}
+
+func (b *Bodies) reserveItems(items int) (s *Share, ok bool) {
 	s = &Share{Budget: &b.Items}
-	return s, b.resize(s, min(items*itemBytes, b.Items.Size))
+	return s, b.resize(s, min(int64(items)*itemBytes, b.Items.Size))
 }
 
 // resize waits until s holds the given total, and returns false on timeout or shutdown. The caller

@@ -200,6 +200,12 @@ func (u *Upload) charge(size int, large bool) error {
 	return nil
 }
 
+// Extend waits until the request may hold a total of more bytes beside the body that Read has set.
+func (u *Upload) Extend(more int) error {
+	size := cap(u.ctx.Request.Body()) + more
+	return u.charge(size, size > LargeBody)
+}
+
 // Release drops the body and returns its memory to the budget.
 func (u *Upload) Release() {
 	u.ctx.Request.ResetBody()

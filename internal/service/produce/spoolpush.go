@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,8 +12,8 @@ import (
 	"queend/segment"
 )
 
-// spoolPush writes items durably to the spool during push maintenance (R120). They get their ids
-// now, and items that could not be stored later fail now.
+// spoolPush writes items durably to the spool during push maintenance (R120). Those without an id
+// get one now, and items that could not be stored later fail now.
 func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
 	terms, err := svc.spoolTerms(ctx, tenant, items)
 	if err != nil {
@@ -54,7 +55,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 	results := make([]PushResult, len(items))
 	for i := range items {
 		id = svc.NextMessageID(id, 0)
-		it, m := &items[i], svc.spoolMessage(&items[i], id, producer)
+		it, m := &items[i], svc.spoolMessage(&items[i], cmp.Or(items[i].id, id), producer)
 		terms[i].SetOn(m)
 		results[i] = PushResult{Status: PushBuffered, ID: m.ID, TxnID: m.TxnID, Queue: it.Queue, Offset: queend.NoOffset}
 		if reason := svc.spoolable(m, encrypts[i]); reason != "" {

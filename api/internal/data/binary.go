@@ -1,0 +1,57 @@
+package data
+
+import (
+	"errors"
+
+	"queend/api/internal/binarybody"
+	"queend/api/internal/httpx"
+	"queend/broker"
+)
+
+// The handlers here only decode. What follows is the code of the JSON forms (docs/rules/binary-rules.md).
+
+var (
+	binaryPush        = httpx.BinaryForm{Magic: binarybody.PushMagic, Serve: serveBinaryPush}
+	binaryTransaction = httpx.BinaryForm{Magic: binarybody.TransactionMagic, Serve: serveBinaryTransaction}
+)
+
+func serveBinaryPush(r *httpx.Request, memory *httpx.Allowance) {
+	scratch := pushScratches.Get().(*pushScratch)
+	defer scratch.release()
+	body, err := binarybody.DecodePush(scratch.items, r.Body(), memory)
+	switch {
+	case errors.Is(err, httpx.ErrResponded):
+	case err != nil:
+		r.BadBody(err)
+	case body.Counts:
+		scratch.items = body.Items
+		scratch.storeAndCount(r)
+	default:
+		scratch.items = body.Items
+		scratch.store(r)
+	}
+}
+
+func serveBinaryTransaction(r *httpx.Request, memory *httpx.Allowance) {
+	body, err := decodeBinaryTransaction(r.Body(), memory, r.Top(), r.Broker)
+	switch {
+	case errors.Is(err, httpx.ErrResponded):
+	case err != nil:
+		badTransaction(r, err)
+	default:
+		applyTransaction(r, &body)
+	}
+}
+
+// decodeBinaryTransaction puts the pushes after the operations of the head (B5).
+func decodeBinaryTransaction(text []byte, memory binarybody.Memory, top httpx.Place, b *broker.Broker) (t transactionBody, err error) {
+	body, err := binarybody.DecodeTransaction(text, memory)
+	if err == nil && len(body.Head) > 0 {
+		err = t.read(body.Head, top, b)
+	}
+	for i := 0; i < len(body.Items) && err == nil; i++ {
+		err = t.add(broker.TxnOp{Push: &body.Items[i]})
+	}
+	t.counts = body.Counts
+	return t, err
+}
