@@ -148,6 +148,15 @@ func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
 	}
 }
 
+func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "41,42,43")
+	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb", "| queend-filtered |"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
 	if err != nil {

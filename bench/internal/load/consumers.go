@@ -131,7 +131,7 @@ func (c *ConsumerPool) done() {
 const DrainWait = 200 * time.Millisecond
 
 // MeasureDrain consumes all stored messages and returns the metrics of that run, in which a
-// message counts once for each group.
+// message counts once for each group, and also if a filter has passed over it.
 func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, error) {
 	if w, ok := b.System.(Worker); ok {
 		return b.measureWorker(w)
@@ -150,7 +150,12 @@ func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, e
 	if err := c.Work(ctx); err != nil {
 		return nil, err
 	}
-	f, err := m.Stop(b.Checker.Total.Load()-before, c.last.Load())
+	n := b.Checker.Total.Load() - before
+	if b.Shape.Filtered {
+		n = b.Total - b.drained
+	}
+	b.drained = b.Total
+	f, err := m.Stop(n, c.last.Load())
 	if err == nil {
 		c.takes.Into(f, "take")
 	}

@@ -38,6 +38,7 @@ type Shape struct {
 	Tokens      bool     `json:"tokens,omitempty"`          // every request carries an RS256 token
 	Keys        bool     `json:"keys,omitempty"`            // each message is written to the key-value store, under a key of its own
 	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
+	Filtered    bool     `json:"filtered,omitempty"`        // the consumers' group has Filter
 	TLS         bool     `json:"tls,omitempty"`
 	Bucket      bool     `json:"bucket,omitempty"` // the broker keeps a continuous backup in a directory beside its data
 
@@ -68,6 +69,7 @@ type Fixture struct {
 	Clock   *clock
 	Sent    []uint32 // acknowledged messages by partition; only one feeder at a time writes a partition
 	Total   int64    // sum of the above
+	drained int64    // Total at the end of the last MeasureDrain
 	Checker *checker // checks the messages that consumers receive; it has every partition once for each group
 }
 
@@ -75,6 +77,7 @@ type Fixture struct {
 func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fixture, error) {
 	partitions := max(s.Partitions, s.Traffic)
 	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions*s.groups(), sys.Ordered())}
+	b.Checker.filtered = s.Filtered
 	if err := sys.Server().Start(ctx); err != nil {
 		return nil, err
 	}
@@ -86,7 +89,12 @@ func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fi
 }
 
 // deliveries returns how many messages all groups together must receive.
-func (b *Fixture) deliveries() int64 { return b.Total * int64(b.Shape.groups()) }
+func (b *Fixture) deliveries() int64 {
+	if b.Shape.Filtered {
+		return countMatches(b.Sent)
+	}
+	return b.Total * int64(b.Shape.groups())
+}
 
 // CheckDelivered checks that every group has received exactly the acknowledged messages.
 func (b *Fixture) CheckDelivered() error {
@@ -314,6 +322,11 @@ func (m *meter) Stop(n, end int64) (Metrics, error) {
 
 // MeasurePush runs the feeders and returns the metrics of that run.
 func (b *Fixture) MeasurePush(ctx context.Context, feeders []*Feeder, p Pace) (Metrics, error) {
+	return b.measureRun(ctx, feeders, p, "push")
+}
+
+// measureRun is MeasurePush with a prefix for the names of its latencies.
+func (b *Fixture) measureRun(ctx context.Context, feeders []*Feeder, p Pace, latency string) (Metrics, error) {
 	m, err := b.Meter()
 	if err != nil {
 		return nil, err
@@ -325,7 +338,7 @@ func (b *Fixture) MeasurePush(ctx context.Context, feeders []*Feeder, p Pace) (M
 	}
 	f, err := m.Stop(b.Total-before, 0)
 	if err == nil {
-		lat.Into(f, "push")
+		lat.Into(f, latency)
 	}
 	return f, err
 }

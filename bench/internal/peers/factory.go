@@ -1,10 +1,11 @@
 // Package peers implements [load.System] for everything that bench measures: queend itself, the
-// floor (an HTTP server that only appends and syncs), NATS JetStream, the streams of Valkey or
-// Redis, BullMQ and PostgreSQL. To add a system, write its constructor and list it in [Makers].
+// floor (an HTTP server that only appends and syncs), NATS with and without JetStream, the streams
+// of Valkey or Redis, BullMQ and PostgreSQL. To add a system, list its constructor in [Makers].
 package peers
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -24,6 +25,9 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 	"queend":                 newQueend,
 	sqsName:                  newQueendSQS,
 	BeforeName:               newBefore,
+	"queend-ephemeral":       ephemeralMailboxes.newSystem,
+	"queend-durable":         durableMailboxes.newSystem,
+	"nats-core":              newNATSCalls,
 	"floor":                  newFloor,
 	"nats-always":            func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAlways) },
 	"nats-always-atomic":     func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAtomic) },
@@ -55,6 +59,8 @@ func Supports(name string, s load.Shape) error {
 	switch {
 	case size < load.MinPayloadBytes || size > load.MaxPayloadBytes:
 		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
+	case s.Filtered && (name != "queend" || s.Groups > 1 || s.Jobs):
+		return errors.New("filtered applies only to one group of queend, without jobs")
 	case name == "queend" || name == BeforeName:
 		return nil
 	case name == sqsName && (s.Pools || s.Policy != nil || s.Options != nil):

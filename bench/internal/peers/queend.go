@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -52,11 +53,11 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 		return nil, err
 	}
 	if s.Bucket {
-		url, err := makeBucket(dir)
+		bucket, err := makeBucket(dir)
 		if err != nil {
 			return nil, err
 		}
-		access.env = append(access.env, "QUEEN_OBJECT_URL="+url)
+		access.env = append(access.env, "QUEEN_OBJECT_URL="+bucket)
 	}
 	p, err := process.NewBroker(w.Binary, dir, append(access.env, env...)...)
 	if err != nil {
@@ -146,6 +147,10 @@ func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (loa
 	default:
 		path += "&batch=" + strconv.Itoa(how.Batch) + "&partitions=" + strconv.Itoa(max(1, how.TakeFrom))
 	}
+	if q.shape.Filtered {
+		path += "&where=" + url.QueryEscape(load.Filter)
+		c.filtered = true
+	}
 	if how.Wait > 0 {
 		path += "&wait=true&timeout=" + strconv.FormatInt(how.Wait.Milliseconds(), 10)
 	}
@@ -165,6 +170,7 @@ type queendConsumer struct {
 	ack          []byte // the request
 	sent         int    // items of the ack in flight; 0 if there is none
 	limit        time.Duration
+	filtered     bool // an empty pop then has a body
 
 	read  func(body []byte, in *load.Intake) (n int, err error) // checks the messages of a pop and builds ack
 	acked func(body []byte) int                                 // counts the successes in the response to an ack
@@ -189,6 +195,8 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 	case err != nil:
 		return err
 	case status == 204, status == 200 && string(body) == "{}": // the second is an empty receive of the SQS API
+		return nil
+	case status == 200 && c.filtered && bytes.Contains(body, noMessages):
 		return nil
 	case status != 200:
 		return fmt.Errorf("a pop was answered %d: %.300s", status, body)
@@ -230,6 +238,7 @@ var (
 	dataKey        = []byte(`"data":`)
 	partitionIDKey = []byte(`"partitionId":"`)
 	leaseKey       = []byte(`"leaseId":"`)
+	noMessages     = []byte(`"messages":[]`)
 	successWord    = []byte(`"success":true`)
 )
 

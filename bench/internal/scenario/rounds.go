@@ -113,6 +113,12 @@ func (r *runner) newContender(ctx context.Context, f *scenarioFile, e rowEntry) 
 		return s, err
 	}
 	defer s.disconnect()
+	if f.Kind == "calls" {
+		if _, err := s.measureCalls(ctx, seconds(f.WarmUp)); err != nil {
+			s.Void = fmt.Sprintf("warming up: %v", err)
+		}
+		return s, b.Server().Pause()
+	}
 	if err := b.Run(ctx, s.feeders, load.Pace{Time: seconds(f.WarmUp), Rate: b.Shape.Rate}, nil); err != nil {
 		s.Void = fmt.Sprintf("warming up: %v", err)
 		return s, nil
@@ -165,7 +171,9 @@ func (s *contender) turn(ctx context.Context, f *scenarioFile, d time.Duration) 
 // measure applies the load that the kind of the row calls for.
 func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duration) (load.Metrics, error) {
 	switch f.Kind {
-	case "consume", "held":
+	case "calls":
+		return s.measureCalls(ctx, d)
+	case "consume", "held", "filtered":
 		if err := s.Run(ctx, s.feeders, load.Pace{Messages: int64(s.Fixture.Shape.Backlog)}, nil); err != nil {
 			return nil, err
 		}
@@ -192,6 +200,8 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		s.Checked, err = s.Verify(ctx, len(s.Sent))
 	case "filled":
 		s.Checked, err = s.checkFilled(ctx)
+	case "calls":
+		s.Checked = s.Total // each caller has checked its replies
 	case "fair", "active":
 		s.Checked, err = drainRest(ctx, s.Fixture)
 	default:

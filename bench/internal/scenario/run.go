@@ -43,6 +43,9 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"active":   runActiveKeys,
 	"restore":  runRestore,
 	"offload":  runOffload,
+	"calls":    measureRounds,
+	"inboxes":  runInboxes,
+	"filtered": measureRounds,
 }
 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.
