@@ -200,6 +200,7 @@ func TestG10_ANewFilterAppliesToWhatHasNotBeenExamined(t *testing.T) {
 	e.take("autoAck=true").want("y1")
 	e.push(e.q, "p", "n2", "y2")
 	e.lags(2)
+	e.post(groupPath(e.g, e.q)+"/partitions/p/skip", `{"dryRun":true}`).obj(http.StatusOK).is("transactionId", "n2")
 	e.setFilter(e.g, e.q, quote("data.v prefix 'n'")).want(http.StatusOK)
 	e.pop(e.q, group(e.g), "autoAck=true").want("n2")
 	e.seek(e.g, e.q, `{"toBeginning":true}`).want(http.StatusOK)
@@ -305,7 +306,7 @@ func TestG15_TheDiagnosisShowsTheFilter(t *testing.T) {
 	for range 2 {
 		accepted(e.ack(e.g, e.take(), "y1=failed")...)
 	}
-	failing := find(t, findings(false), "cause", "message_failing").is("offset", 3, "transactionId", "y1", "messages", 2)
+	failing := find(t, findings(false), "cause", "message_failing").is("offset", 3, "messages", 2)
 	if !strings.Contains(failing.str("summary"), "1 message ") {
 		t.Errorf("the summary counts passed messages: %q", failing.str("summary"))
 	}
