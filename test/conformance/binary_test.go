@@ -25,7 +25,7 @@ func (e *env) postUndocumented(path, body string) reply {
 	if err != nil {
 		e.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer resp.Body.Close() //nolint:errcheck // only read from
 	text, err := io.ReadAll(resp.Body)
 	if err != nil {
 		e.Fatal(err)
