@@ -153,7 +153,7 @@ func (r *runner) read() ([]*scenarioFile, error) {
 }
 
 // measure runs the rows one after the other and reports each as it is done.
-func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []string, out io.Writer) error {
+func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []string, out io.Writer) (failure error) {
 	dir, remove, err := r.Workspace()
 	if err != nil {
 		return err
@@ -169,7 +169,7 @@ func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []strin
 		if err != nil {
 			return err
 		}
-		defer file.Close()
+		defer func() { failure = errors.Join(failure, file.Close()) }()
 		lines = file
 	}
 	if err := report.WriteLine(io.MultiWriter(lines, out), machine); err != nil {
@@ -206,7 +206,7 @@ func (r *runner) row(ctx context.Context, f *scenarioFile, dir, at string) (repo
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return line, err
 	}
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dir) //nolint:errcheck // the whole workspace is removed after the last row
 	step := *r
 	step.Dir, step.progress = dir, r.progress
 	step.at = at
