@@ -31,6 +31,11 @@ var clientSchemas = map[string]any{
 	"ConfigureAnswer":     client.Configured{},
 	"DeadLettersAnswer":   client.DeadLetters{},
 	"DiagnosisPage":       client.Diagnosis{},
+	"EphemeralAck":        client.EphemeralAck{},
+	"EphemeralDepth":      client.EphemeralDepth{},
+	"EphemeralMessage":    client.EphemeralMessage{},
+	"EphemeralOutcome":    client.EphemeralOutcome{},
+	"EphemeralQueue":      client.EphemeralQueue{},
 	"FetchEntry":          client.Position{},
 	"FetchedEntry":        client.Fetched{},
 	"FlowKeys":            client.FlowKeyPage{},
@@ -88,7 +93,7 @@ var clientSchemas = map[string]any{
 
 // notJSON lists the structs of package client that never pass through encoding/json as they are.
 const notJSON = `AuditQuery BacklogQuery Client Committed Config ConsumeOptions Error Health Lock PartitionQuery Pop
-	FlowKeyQuery QueueConfig QueuePurge Search Seek Subscription TimerQuery TimerSelection Transaction WorkQuery`
+	EphemeralPop FlowKeyQuery QueueConfig QueuePurge Search Seek Subscription TimerQuery TimerSelection Transaction WorkQuery`
 
 // clientFields collects the members of client types, and whether some schema of the type has each of them. A type
 // may serve several routes, and then has the members of all.

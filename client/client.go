@@ -165,7 +165,7 @@ func (r response) decode(method, path string, out any) error {
 }
 
 func (c *Client) call(ctx context.Context, method, path string, query url.Values, body any) (response, error) {
-	isRead := method == http.MethodGet && !strings.HasPrefix(path, api("pop"))
+	isRead := method == http.MethodGet && !strings.HasPrefix(path, api("pop")) && !strings.HasPrefix(path, api("ephemeral", "pop"))
 	return c.send(ctx, isRead, method, path, query, body)
 }
 

@@ -118,6 +118,9 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 	}
 }
 
+// lastingRefusals are the codes of a 503 that has changed nothing, and that a quick retry would get too.
+var lastingRefusals = []string{"maintenance", "kv_disabled", "timers_disabled", "ephemeral_disabled", "ephemeral_unavailable"}
+
 // transient reports whether err is a failure of the network or of a proxy, or a response
 // of a broker that is starting, overloaded or waiting for its disk.
 func transient(err error) bool {
@@ -130,7 +133,7 @@ func transient(err error) bool {
 		http.StatusBadGateway, http.StatusGatewayTimeout:
 		return true
 	case http.StatusServiceUnavailable:
-		return failure.Code != "maintenance" && failure.Code != "kv_disabled" && failure.Code != "timers_disabled"
+		return !slices.Contains(lastingRefusals, failure.Code)
 	}
 	return false
 }

@@ -441,12 +441,12 @@ func TestE24_TheSwitchIsDurable(t *testing.T) {
 
 func TestE25_AFullBrokerCanBeEmptied(t *testing.T) {
 	_, e := own(t, "QUEEN_EPHEMERAL_MAX_BYTES=65536")
-	r := e.ring().add(strings.Repeat("1 ", 250))
+	r := e.ring().add(strings.Repeat("1 ", 200))
 	r.send("push", messagesOf(strings.Repeat("1 ", 50))).obj(503).is("code", "ephemeral_unavailable")
-	leased := r.get(r.popPath("batch=250")).obj(200).list("messages")
-	assert.Assert(t, len(leased) > 0 && len(leased) < 250, len(leased))
+	leased := r.get(r.popPath("batch=200")).obj(200).list("messages")
+	assert.Assert(t, len(leased) > 0 && len(leased) < 200, len(leased))
 	assert.Assert(t, e.get(ephemeralAPI+"queues").obj(200).num("cellBytes") <= 65536)
 	r.get(r.popPath("")).obj(503).is("code", "ephemeral_unavailable")
-	r.take("batch=250&autoAck=true", strings.TrimSpace(strings.Repeat("1 ", 250-len(leased))))
+	r.take("batch=200&autoAck=true", strings.TrimSpace(strings.Repeat("1 ", 200-len(leased))))
 	r.add(strings.Repeat("1 ", 50))
 }

@@ -28,6 +28,7 @@ const VIEWS = {
     ['state?namespace=carts', 'eu/alice', ['eu/alice', 'Delete']],
     ['state/locks', 'export', ['Release']],
     ['state/streams', 'totals'],
+    ['state/ephemeral', 'presence', ['Reset', 'Delete']],
   ],
   'system': [
     ['system', 'Healthy', ['Turn pop maintenance on']],

@@ -20,6 +20,7 @@ const OFFERS = {
   'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Fire now', 'Cancel the timer'], admin: [] },
   'state?namespace=carts': { work: ['Delete'], admin: [] },
   'state/locks': { work: ['Release'], admin: [] },
+  'state/ephemeral': { work: ['Reset', 'Delete'], admin: [] },
   'system': {
     work: [],
     admin: ['Turn push maintenance on', 'Turn pop maintenance on', 'Turn the key-value store off', 'Turn timer scheduling off', 'Turn timer firing off'],

@@ -52,6 +52,19 @@ func TestTheHeapKeepsItsSizeWhileFlushesComeAndGo(t *testing.T) {
 	}
 }
 
+func TestMemoryThatIsFreedWithoutRequestsIsReturnedOnceTheBrokerIsQuiet(t *testing.T) {
+	var p pacer
+	p.shrunk.Store(true)
+	for period := 1; period <= 3*quietPeriods; period++ {
+		if period == 2*quietPeriods {
+			p.shrunk.Store(true)
+		}
+		if got := p.endPeriod(heapStats{}); got != (period == quietPeriods || period == 2*quietPeriods) {
+			t.Errorf("period %d returns memory: %v", period, got)
+		}
+	}
+}
+
 func TestEveryCollectionIsNotified(t *testing.T) {
 	collections := make(chan struct{}, 1)
 	notifyCollections(collections)

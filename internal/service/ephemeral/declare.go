@@ -69,18 +69,20 @@ func (svc *Service) Configure(ctx context.Context, tenant queend.ID, name string
 	return svc.change(ctx, func(w *kv.Writer) error {
 		w.Set(declarationKey(tenant, name), kv.Sealed{Value: string(value)}, state.Never)
 		return svc.engine.DiskRefusal()
-	}, func() error {
-		if svc.off {
-			return errDisabled
-		}
-		q, err := svc.open(queueKey(tenant, name))
-		if err != nil {
-			return err
-		}
-		q.declared, q.options = true, options.inForce(svc.limits)
-		svc.used(q, svc.now())
-		return nil
-	})
+	}, func() error { return svc.applyDeclaration(queueKey(tenant, name), options) })
+}
+
+func (svc *Service) applyDeclaration(key string, options Options) error {
+	if svc.off {
+		return errDisabled
+	}
+	q, err := svc.open(key)
+	if err != nil {
+		return err
+	}
+	q.declared, q.options = true, options.inForce(svc.limits)
+	svc.used(q, svc.now())
+	return nil
 }
 
 // Delete removes a queue and its declaration, and ends its waiting pops (E17).

@@ -14,8 +14,8 @@ import (
 const (
 	queueBytes      = 960
 	groupBytes      = 160
-	partitionBytes  = 448
-	messageBytes    = 208
+	partitionBytes  = 512
+	messageBytes    = 256
 	cursorBytes     = 96
 	deliveryBytes   = 256
 	deliveriesBytes = 1280

@@ -16,12 +16,13 @@ export async function fillShop(broker) {
   return `messages/${partitionId}/bad-1`;
 }
 
-/** Adds a recurring timer, a row, a permit and a stream query. */
+/** Adds a recurring timer, a row, a permit, a stream query and an ephemeral queue. */
 export async function fillState(broker) {
   await broker.schedule('orders', ['daily'], '{"report":1}', { cron: '0 9 * * *', timeZone: 'Europe/Rome', headers: { shop: 'eu' } });
   await broker.put('carts', ['eu/alice'], JSON.stringify({ items: 'x'.repeat(300) }));
   await broker.lock('acquire', 'export', { owner: 'exporter-1', ttlSeconds: 3600 });
   await broker.post('/streams/v1/queries', { name: 'totals', source_queue: 'orders', sink_queue: 'mail', config_hash: '1' });
+  await broker.post('ephemeral/push', { queue: 'presence', messages: [{ payload: 'ada' }] });
 }
 
 /** Adds the group mailer to the queue mail, with a flow policy whose only key is paused. */

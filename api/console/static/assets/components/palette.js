@@ -19,6 +19,7 @@ const PAGES = [
   ['Keys', 'page', href(['state'])],
   ['Locks', 'page', href(['state', 'locks'])],
   ['Streams', 'page', href(['state', 'streams'])],
+  ['Ephemeral queues', 'page', href(['state', 'ephemeral'])],
   ['System', 'page', href(['system'])],
   ['Cluster', 'page', href(['system', 'cluster'])],
   ['Audit trail', 'page', href(['system', 'audit'])],

@@ -1,8 +1,10 @@
-// What the broker stores for workers besides messages: keys, locks and the state of streams.
+// What the broker stores for workers besides durable messages: keys, locks and the state of streams. Ephemeral
+// queues are here too, because they share no page with durable ones.
 
 import { featureNotices } from '../components/features.js';
 import { pageHead, tabs } from '../components/page.js';
 import { href } from '../lib/route.js';
+import { ephemeralTab } from './ephemeral.js';
 import { keysTab, locksTab } from './keys.js';
 import { streamsTab } from './streams.js';
 
@@ -10,6 +12,7 @@ const TABS = [
   { name: '', label: 'Keys', view: keysTab },
   { name: 'locks', label: 'Locks', view: locksTab },
   { name: 'streams', label: 'Streams', view: streamsTab },
+  { name: 'ephemeral', label: 'Ephemeral', view: ephemeralTab },
 ];
 
 /**

@@ -1,0 +1,31 @@
+package cli
+
+import (
+	"testing"
+
+	"queend/internal/program/exit"
+)
+
+func TestEphemeralQueuesAreManagedWithConsent(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.refused(exit.Empty, "ephemeral list", "no ephemeral queues")
+	s.refused(exit.Failure, "ephemeral show q", `no ephemeral queue "q"`)
+	s.refused(exit.Usage, "ephemeral configure q -policy never", "dropOldest")
+	s.refused(exit.Usage, "ephemeral configure q -retry-limit 0", "-retry-limit")
+	s.refused(exit.Failure, "ephemeral configure q -max-length -1", "maxLength")
+	s.do("ephemeral configure q -max-length 2 -policy dropOldest -ttl 1h -lease 2m -retry-limit 3 -window-ms 4 -window-count 5 -max-bytes 99")
+	s.refused(exit.Empty, "ephemeral pop q -group g", "no messages")
+	s.refused(exit.Failure, "ephemeral push q 1 word", "payload 2", "-text")
+	s.contains(s.stdoutOf(exit.OK, "ephemeral", "push", "-text", "-partition", "\u009b", "q", "a", "b", "c"), "pushed 3 messages")
+	s.contains(s.do("ephemeral list -json"), `"depth":2`, `"bounds":1`,
+		`{"maxBytes":99,"maxLength":2,"policy":"dropOldest","ttlSeconds":3600,"leaseSeconds":120,"retryLimit":3,"windowBuffer":{"ms":4,"count":5}}`)
+	s.contains(s.do("ephemeral list"), "declared", "DROPPED")
+	s.contains(s.do("ephemeral pop q -group g -ack"), `\u009b`, `"b"`)
+	s.contains(s.do("ephemeral show q"), "1 pending message", "SKIPPED")
+	s.refused(exit.Usage, "ephemeral reset q", "holds 1 message", "add -yes")
+	s.contains(s.do("ephemeral delete q -dry-run"), `would delete ephemeral queue "q"`)
+	s.contains(s.do("ephemeral reset q -yes"), "dropped 1 message")
+	s.do("ephemeral delete q -yes")
+	s.refused(exit.Failure, "ephemeral delete q -yes", "no ephemeral queue")
+}
