@@ -294,7 +294,9 @@ func TestTheTablesOfErrorsHaveTheCodesOfTheBroker(t *testing.T) {
 	source := programSource(t)
 	listed := fieldsIn(column(read(t, apiPage), 1, "Status"))
 	reportMissing(t, "api.md", listed, "the code", setOf(submatches(`"([a-z_]+)"`, source)))
-	maps.Copy(listed, fieldsIn(column(read(t, "rules/kv-rules.md"), 1, "Status")))
+	for _, page := range []string{"rules/kv-rules.md", "rules/ephemeral-rules.md"} {
+		maps.Copy(listed, fieldsIn(column(read(t, page), 1, "Status")))
+	}
 	declared := setOf(submatches(`ErrorCode = "(\w+)"`, source))
 	if len(declared) == 0 {
 		t.Fatal("the code declares no ErrorCode")

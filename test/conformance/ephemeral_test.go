@@ -408,7 +408,7 @@ func TestE22_EmptyQueuesMakeRoomOldestFirst(t *testing.T) {
 
 func TestE23_TenantsAndTokensKeepToTheirQueues(t *testing.T) {
 	_, e := own(t, "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret, "QUEEN_TENANCY_HEADER=true",
-		"QUEEN_EPHEMERAL_RATE=1", "QUEEN_EPHEMERAL_BURST=1000")
+		"QUEEN_KV_TRUSTED_PROXY=true", "QUEEN_EPHEMERAL_RATE=1", "QUEEN_EPHEMERAL_BURST=1000")
 	admin, limited := e.as(`{"role":"admin"}`), e.as(`{"role":"admin","queues":["mine.*"]}`)
 	tenant := admin.with("X-Queen-Tenant", "0190a000-0000-7000-8000-000000000007")
 	ring{admin, "theirs"}.add("1")

@@ -49,7 +49,7 @@ var _ = Routes.Add("GET /api/v1/ephemeral/queues", httpx.ReadOnly, httpx.Filtere
 
 func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	after, limit := r.Query.Text("after", ""), r.Query.Limit(math.MaxInt32, math.MaxInt32)
-	b, tenant, limited := r.Broker, r.Tenant, r.Scope().Limited()
+	b, tenant, seesAll := r.Broker, r.Tenant, !r.Scope().Limited() && r.NamedTenant() == nil
 	return func(ctx context.Context, o *httpx.Output) error {
 		var end listingEnd
 		o.Text(`{"queues":[`)
@@ -66,7 +66,7 @@ func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 			end.Count++
 			end.CellBytes += q.Memory
 		}
-		if !limited { // the total would tell a limited token about other queues
+		if seesAll { // the total would tell anybody else about the queues of others
 			end.CellBytes = b.EphemeralStats().Bytes
 		}
 		o.Text("]")

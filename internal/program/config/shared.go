@@ -23,6 +23,16 @@ func (s *Setting) isShared() bool {
 	return hasEffect && !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
 }
 
+// sharedName is the name of a setting's digest. Those of ephemeral queues have one together, because older members
+// refuse a larger report.
+func (s *Setting) sharedName() string {
+	const family = "QUEEN_EPHEMERAL_"
+	if strings.HasPrefix(s.Name, family) {
+		return family + "*"
+	}
+	return s.Name
+}
+
 // shared returns what a member compares with the others.
 func (c *Config) shared() cluster.Settings {
 	digests := cluster.Settings{}
@@ -38,8 +48,11 @@ func (c *Config) shared() cluster.Settings {
 		// The other settings that follow the memory limit size buffers, and do not limit what can be stored durably.
 		tuning := v.Source == FromMemoryLimit && v.Name != "QUEEN_KV_MAX_MB"
 		if v.isShared() && v.Source != FromDefault && !tuning && text != canonical(v.Default) {
+			if v.sharedName() != v.Name {
+				text = v.Name + "=" + text
+			}
 			sum := sha256.Sum256([]byte(text))
-			digests[v.Name] = binary.BigEndian.Uint32(sum[:])
+			digests[v.sharedName()] ^= binary.BigEndian.Uint32(sum[:])
 		}
 	}
 	return digests

@@ -33,6 +33,8 @@ func TestMembersCompareWhatTheirSettingsMean(t *testing.T) {
 	f("", "JWT_SKIP_PATHS=", false)
 	f("", "QUEEN_WHERE_MAX_CONDITIONS=17", false)
 	f("", "QUEEN_WHERE_MAX_IN=65", false)
+	f("QUEEN_EPHEMERAL_RATE=7", "QUEEN_EPHEMERAL_BURST=7", false)
+	f("QUEEN_EPHEMERAL_RATE=7 QUEEN_EPHEMERAL_LEASE_S=1", "QUEEN_EPHEMERAL_RATE=7 QUEEN_EPHEMERAL_LEASE_S=2", false)
 	f("QUEEN_MAX_BODY_BYTES=1000", "QUEEN_MAX_BODY_BYTES=1001", false)
 }
 
@@ -40,7 +42,7 @@ func TestAllSharedSettingsFitIntoAReport(t *testing.T) {
 	all := cluster.Settings{}
 	for _, s := range Settings() {
 		if s.isShared() {
-			all[s.Name] = math.MaxUint32
+			all[s.sharedName()] = math.MaxUint32
 		}
 	}
 	text, err := json.Marshal(all)

@@ -45,12 +45,13 @@ func Complete(c *console.Console, words ...string) cli.ShellCompleteFunc {
 
 // AuditActions completes the flag -action. A test compares it with the routes.
 var AuditActions = []string{
-	"backup", "bucket.timeline", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer", "cluster.upgrade",
-	"cluster.voters", "dlq.delete", "dlq.replay", "flow.delete", "flow.override", "flow.pause", "flow.resume",
-	"flow.set", "group.delete", "group.pause", "group.resume", "group.seek", "group.skip", "group.subscription",
-	"kv.delete", "kv.incr", "kv.put", "lock.acquire", "lock.release", "lock.renew", "maintenance.pop",
-	"maintenance.push", "maintenance.release", "maintenance.switches", "queue.configure", "queue.delete", "queue.import",
-	"queue.purge", "spool.clear", "timer.cancel", "timer.fire", "timer.purge", "timer.schedule",
+	"backup", "bucket.timeline", "cluster.add", "cluster.promote", "cluster.remove", "cluster.transfer",
+	"cluster.upgrade", "cluster.voters", "dlq.delete", "dlq.replay", "ephemeral.configure", "ephemeral.delete",
+	"ephemeral.reset", "flow.delete", "flow.override", "flow.pause", "flow.resume", "flow.set", "group.delete",
+	"group.pause", "group.resume", "group.seek", "group.skip", "group.subscription", "kv.delete", "kv.incr", "kv.put",
+	"lock.acquire", "lock.release", "lock.renew", "maintenance.ephemeral", "maintenance.pop", "maintenance.push",
+	"maintenance.release", "maintenance.switches", "queue.configure", "queue.delete", "queue.import", "queue.purge",
+	"spool.clear", "timer.cancel", "timer.fire", "timer.purge", "timer.schedule",
 }
 
 // flagValues returns the values of a flag, or some examples if it takes a time.
