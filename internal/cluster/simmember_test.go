@@ -108,7 +108,7 @@ func (m *simMember) config(p *simProcess) Config {
 			return wall + int64(float64((m.sim.now-began).Microseconds())*m.rate)
 		},
 		StatDisk: func(string) (used, total uint64, err error) {
-			if m.diskFull {
+			if p.foundDiskFull = m.diskFull; m.diskFull {
 				p.seen.round.diskFull = true
 				return 99<<30 - m.reserveLeft, 100 << 30, nil
 			}

@@ -274,6 +274,9 @@ func (s *sim) runDays() {
 		s.heal()
 		clients.stop()
 		s.awaitQuiet()
+		for slices.ContainsFunc(s.members, func(m *simMember) bool { return m.process != nil && m.process.foundDiskFull }) {
+			s.runFor(2 * time.Second) // until its next check, of which the others must hear
+		}
 		s.do(s.endMaintenance)
 		s.awaitBaseOfToday()
 		s.awaitRewritten()

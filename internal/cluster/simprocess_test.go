@@ -25,6 +25,8 @@ type simProcess struct {
 	seen simObserved
 
 	maintaining atomic.Bool // the running task is in Maintain
+
+	foundDiskFull bool // at its last check
 }
 
 // simBroker is a tenure, which requests may keep after its end.
