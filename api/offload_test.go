@@ -123,6 +123,7 @@ func TestOS25_RoutesThatNeedAFailingBucketAnswer503(t *testing.T) {
 func TestOS27_NoOtherReadingRouteReadsAnObject(t *testing.T) {
 	h := newOffloadingServer(t)
 	h.ask(200, "POST", "/api/v1/configure", `{"queue":"q","mode":"merge","options":{"delayedProcessing":200000}}`) // ages now decide states
+	h.ask(201, "POST", "/api/v1/ephemeral/configure", `{"queue":"q"}`)
 	h.failReads()
 	requests := []string{
 		"GET /api/v1/resources/queues/:queue/depth?group=:group", "GET /api/v1/consumer-groups/lagging?minLagSeconds=1",
