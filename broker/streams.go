@@ -43,7 +43,7 @@ const MaxCycleItems = stream.MaxItems
 var ErrStreamScope = stream.ErrScope
 
 // SetMessageID makes a push, a transaction or a cycle store an item under the given message id, unless that is zero.
-func SetMessageID(it *PushItem, id queend.ID) { produce.SetID(it, id) }
+func SetMessageID(it *PushItem, id queend.ID) { produce.SetClientsID(it, id) }
 
 // RegisterStream creates or updates a query. A conflict of hashes is an outcome, not an error.
 func (b *Broker) RegisterStream(ctx context.Context, tenant queend.ID, req StreamRegistration) (StreamRegistered, error) {

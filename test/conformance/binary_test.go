@@ -221,9 +221,27 @@ func TestB11_AMessageWithoutATransactionID(t *testing.T) {
 	push(q, "").is("status", "queued")
 	push(q, "").is("status", "duplicate")
 	push(q, chosenIDText).is("status", "duplicate")
-	spread := e.spreadQueue(100)
-	push(spread, chosenIDText).is("partition", "~0")
-	push(spread, chosenIDText).is("partition", "~1")
+	spread := e.spreadQueue(10_000)
+	partition := push(spread, "").is("status", "queued").str("partition")
+	push(spread, chosenIDText).is("status", "duplicate", "partition", partition)
+	e.pushItems(item(spread, "", chosenIDText, "1"))[0].is("status", "duplicate", "partition", partition)
+}
+
+func TestB11_ARepeatMeetsItsOriginalThroughTheSpool(t *testing.T) {
+	_, e := own(t)
+	q := e.spreadQueue(10_000)
+	frame := binaryItems(q, "", "")
+	e.maintenance("maintenance", true)
+	for range 2 {
+		e.pushBinary(form.Framed, frame...).arr(http.StatusCreated)[0].is("status", "buffered")
+	}
+	e.pushItems(item(q, "last", "a", "1"))
+	e.maintenance("maintenance", false)
+	e.eventually("the spool is drained", func() bool { return e.retained(q) >= 2 })
+	e.pushBinary(form.Framed, frame...).arr(http.StatusCreated)[0].is("status", "duplicate")
+	if stored := e.retained(q); stored != 2 {
+		t.Errorf("%d messages are stored, want 2", stored)
+	}
 }
 
 func TestB12_Headers(t *testing.T) {

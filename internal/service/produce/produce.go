@@ -63,6 +63,7 @@ type PushItem struct {
 	Delay        *Delay    // nil: none
 	Terms        Terms
 	id           queend.ID // the message id; zero: a new one is minted
+	clientsID    bool      // see SetClientsID
 	encrypted    bool      // Payload is already encrypted
 	byClient     bool      // the client, not the broker, has encrypted Payload
 	confidential bool      // see MarkConfidential
@@ -83,6 +84,9 @@ func KeepPartition(it *PushItem) { it.placed = true }
 
 // SetID makes a push store an item under a message id that was promised earlier.
 func SetID(it *PushItem, id queend.ID) { it.id = id }
+
+// SetClientsID is SetID for an id that the client has chosen, and so may send again.
+func SetClientsID(it *PushItem, id queend.ID) { it.id, it.clientsID = id, true }
 
 func (it PushItem) delayed() bool  { return it.Delay != nil }
 func (it PushItem) hasTerms() bool { return it.Terms != Terms{} }

@@ -42,12 +42,12 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
 	var id queend.ID
-	encrypts := make([]bool, len(items))
+	encrypts, partitions := make([]bool, len(items)), make([]string, len(items))
 	svc.Locked(func() {
 		svc.lastSpooled = max(svc.Begin().Timestamp, svc.lastSpooled+1)
 		id = svc.NextMessageID(id, svc.lastSpooled)
 		for i := range items {
-			encrypts[i] = svc.State.Encrypts(tenant, items[i].Queue)
+			encrypts[i], partitions[i] = svc.State.Encrypts(tenant, items[i].Queue), svc.spooledPartition(tenant, &items[i])
 		}
 	})
 	var recs []byte
@@ -62,7 +62,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
 			continue
 		}
-		recs = spool.AppendRecord(recs, tenant, it.Queue, it.Partition, m)
+		recs = spool.AppendRecord(recs, tenant, it.Queue, partitions[i], m)
 		spooled++
 	}
 	if spooled == 0 {

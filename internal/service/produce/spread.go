@@ -24,11 +24,36 @@ func (it *PushItem) poolOf(o *state.Options) (pool string, spread bool) {
 	return o.PoolFor(it.Partition)
 }
 
-// hasOwnTxn reports whether a client has given the item its transaction id. An item from a timer or the spool
-// always has one, which otherwise is the text of its message id.
-func (it *PushItem) hasOwnTxn() bool {
+// txnIsID reports whether the transaction id is the text of the message id.
+func (it *PushItem) txnIsID() bool {
 	var text [36]byte
-	return len(it.TxnID) > 0 && (it.id.IsZero() || !bytes.Equal(it.id.Append(text[:0]), it.TxnID))
+	return !it.id.IsZero() && bytes.Equal(it.id.Append(text[:0]), it.TxnID)
+}
+
+// placedByTxn reports whether the transaction id decides the partition in a pool (FL3), for which a client must have
+// chosen it. An item from a timer or the spool always has one, which otherwise is the text of its message id.
+func (it *PushItem) placedByTxn(o *state.Options) bool {
+	return o.DedupWindowSeconds > 0 && len(it.TxnID) > 0 && (it.clientsID || !it.txnIsID())
+}
+
+// partitionOfTxn is how stored messages are found again, so it must never change (FL3).
+func (it *PushItem) partitionOfTxn(o *state.Options, pool string) string {
+	return state.PoolMember(pool, int(xxhash.Sum64(it.TxnID)%uint64(o.SpreadPartitions)))
+}
+
+// spooledPartition returns the partition that the spool record of an item names. The record does not say who chose
+// its message id, so an item that this id places is placed now (B11). The caller holds the lock.
+func (svc *Service) spooledPartition(tenant queend.ID, it *PushItem) string {
+	if !it.clientsID || !it.txnIsID() {
+		return it.Partition
+	}
+	if live := svc.State.Queue(tenant, it.Queue); live != nil {
+		q := plannedQueue{name: live.Name, opts: &live.Options}
+		if pool, spreads := it.poolOf(q.opts); spreads && !q.poolTooLong(pool) && it.placedByTxn(q.opts) {
+			return it.partitionOfTxn(q.opts, pool)
+		}
+	}
+	return it.Partition
 }
 
 // partitionFor returns the name of the partition that gets an item. Unless the transaction id decides it, each
@@ -37,9 +62,8 @@ func (p *PushPlan) partitionFor(q *plannedQueue, it *PushItem) string {
 	pool, spreads := it.poolOf(q.opts)
 	switch {
 	case !spreads || q.poolTooLong(pool): // noteChoice fails the item in the second case
-	case it.hasOwnTxn() && q.opts.DedupWindowSeconds > 0:
-		// Stored messages are found again by this hash, so it must never change (FL3).
-		return state.PoolMember(pool, int(xxhash.Sum64(it.TxnID)%uint64(q.opts.SpreadPartitions)))
+	case it.placedByTxn(q.opts):
+		return it.partitionOfTxn(q.opts, pool)
 	case !it.delayed():
 		return state.PoolMember(pool, p.chooser(q, pool).Next())
 	}
