@@ -17,11 +17,15 @@ func (svc *Service) EncryptAhead(tenant queend.ID, items iter.Seq[*PushItem]) (e
 		return nil
 	}
 	encrypts := map[string]bool{}
+	var queue string
+	var required, known bool
 	for it := range items {
-		required, known := encrypts[it.Queue]
-		if !known {
-			required = svc.Encrypts(tenant, it.Queue)
-			encrypts[it.Queue] = required
+		if !known || it.Queue != queue { // a binary body can give one long name to very many items
+			queue = it.Queue
+			if required, known = encrypts[queue]; !known {
+				required, known = svc.Encrypts(tenant, queue), true
+				encrypts[queue] = required
+			}
 		}
 		if !required || it.encrypted {
 			continue
