@@ -137,3 +137,23 @@ func TestG8_AFilterReadsOffloadedMessages(t *testing.T) {
 	r.pass(Minute)
 	r.matching(5).want("a1 a3")
 }
+
+func TestG5_AReplayToTheGroupIsDeliveredAlthoughItsIDHasChanged(t *testing.T) {
+	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
+		pop := func() *popped {
+			return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId prefix 'a'" })}
+		}
+		r.push("a")
+		r.said(pop().want("a").ack("a=dlq"), "dlq")
+		r.push("x0")
+		id := r.page().Letters[0].ID
+		_, err := r.b.ReplayByID(r.Context(), DefaultTenant, id, ReplayTarget{OnlyGroup: true}, nil)
+		r.must(err)
+		r.push("x1")
+		settle()
+		replayed := "dlq:" + id.String()
+		got := pop().want(replayed)
+		r.said(got.ack(replayed+"=completed"), "ok")
+		r.said(r.leaseless("g", replayed+"=completed"), "noop")
+	})
+}

@@ -34,7 +34,7 @@ func (msg *mMsg) pad() *string {
 
 // unmatched reports whether the filter of the group leaves a retained message out.
 func (l groupPartition) unmatched(off int) bool {
-	return l.p.start <= off && off < l.p.end() && !filters[l.g.filter].matches(l.p.msgs[off])
+	return l.p.start <= off && off < l.p.end() && l.p.msgs[off].only != l.g.name && !filters[l.g.filter].matches(l.p.msgs[off])
 }
 
 // markUnmatched marks what a claim has examined without delivering it: all up to the next match after its batch (G6).

@@ -24,6 +24,9 @@ func (a *ackPlan) filteredOut(target *ackTarget, at queend.Offset) bool {
 	if target.Group.Filter == nil || !a.ready || !cur.IsDone(at) && at <= cur.Inflight.SpanEnd() {
 		return false
 	}
+	if own := target.Partition.Reservations().Within(at, at+1); len(own) > 0 && own[0].Group == target.Group.Name {
+		return false // G5
+	}
 	question := filterQuestion{target.Group.Filter, target.Partition, at}
 	matches, known := a.matching[question]
 	if !known {

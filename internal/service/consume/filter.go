@@ -34,9 +34,10 @@ const (
 type filtering struct {
 	filter           *where.Filter
 	queue, partition string
-	marks            *state.Marks  // of the cursor; done messages are not examined
-	end              queend.Offset // every message before it has been examined
-	passedBytes      int64         // of the payloads that did not match
+	marks            *state.Marks       // of the cursor; done messages are not examined
+	own              state.Reservations // the replays to this group alone, which it gets whether or not they match (G5)
+	end              queend.Offset      // every message before it has been examined
+	passedBytes      int64              // of the payloads that did not match
 }
 
 // gatherMatching is gather for a filtered group, whose batch has at most a number of messages.
@@ -49,8 +50,12 @@ func (p *popPlan) gatherMatching(c *candidate, from queend.Offset, most int, vis
 		c.loadedFor != c.pos.Cursor || want > c.want && len(c.loaded) == c.want {
 		c.release()
 		c.from, c.loadedFor, c.want = from, c.pos.Cursor, want
-		c.filtering = &filtering{filter: c.group.Filter, queue: part.Queue.Name, partition: part.Name, marks: c.pos.Cursor.Marks(), end: from}
-		c.view = p.svc.store.View(part, from, int64(part.Reservations().Until(c.group.Name, from, min(from+maxFiltered, part.End))-from))
+		until := part.Reservations().Until(c.group.Name, from, min(from+maxFiltered, part.End))
+		c.filtering = &filtering{
+			filter: c.group.Filter, queue: part.Queue.Name, partition: part.Name, marks: c.pos.Cursor.Marks(),
+			own: slices.Clone(part.Reservations().Within(from, until)), end: from,
+		}
+		c.view = p.svc.store.View(part, from, int64(until-from))
 		return outcomeLoad
 	}
 	if len(c.loaded) > 0 && c.loaded[0].Offset == from && c.overDelivered(from) {
@@ -91,7 +96,7 @@ func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.
 			m := &read[i]
 			maxBytes -= int64(len(m.Payload))
 			done := f.marks.IsDone(m.Offset)
-			if !done && p.svc.Matches(f.filter, f.queue, f.partition, m) {
+			if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 || p.svc.Matches(f.filter, f.queue, f.partition, m)) {
 				if len(matches) == c.want {
 					return matches, nil
 				}
