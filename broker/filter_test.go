@@ -157,3 +157,17 @@ func TestG5_AReplayToTheGroupIsDeliveredAlthoughItsIDHasChanged(t *testing.T) {
 		r.said(r.leaseless("g", replayed+"=completed"), "noop")
 	})
 }
+
+func TestW13_AWrongKeyPassesNoReplayedDeadLetter(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r.push("a")
+	r.matching(1).want("a").ack("a=dlq")
+	id := r.page().Letters[0].ID
+	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
+	r.must(err)
+	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
+	r.reopen()
+	r.matching(1).want("dlq:" + id.String())
+}

@@ -3,7 +3,6 @@ package engine
 import (
 	"cmp"
 
-	"queend/internal/base/encryption"
 	"queend/internal/base/where"
 	"queend/segment"
 )
@@ -25,7 +24,7 @@ func (e *Engine) ParseFilter(text string) (*where.Filter, error) {
 // a wrong key would otherwise make a group pass it for good. The caller must not hold the lock.
 func (e *Engine) Matches(f *where.Filter, queue, partition string, m *segment.Message) bool {
 	payload, decrypted := e.Keys.Decrypt(m.Payload)
-	if !decrypted && encryption.EncryptedByBroker(m) {
+	if !decrypted && m.Encrypted && !m.Gone { // also a replayed dead letter, unlike encryption.EncryptedByBroker
 		return true
 	}
 	return f.Matches(&where.Message{Queue: queue, Partition: partition, TxnID: m.TxnID, Headers: m.Headers, Payload: payload})
