@@ -12,6 +12,7 @@ import (
 	"queend/internal/base/datadir"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
+	"queend/internal/service/consume"
 )
 
 // The model test compares filters with the other features. These tests have the sizes and settings that it lacks.
@@ -170,4 +171,19 @@ func TestW13_AWrongKeyPassesNoReplayedDeadLetter(t *testing.T) {
 	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
 	r.reopen()
 	r.matching(1).want("dlq:" + id.String())
+}
+
+func TestG4_AWaitingPopWithTheOldFilterIsRefusedAndPassesItsWakeUpOn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("x0")
+	r.matching(1).want("")
+	stale := r.parkPoll(func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+	following := r.parkPoll(func(q *PopRequest) { q.Group = "g" })
+	r.must(r.b.SetFilter(t.Context(), DefaultTenant, "q", "g", "data prefix 'x'"))
+	r.push("x1")
+	_, _, err := r.b.consumer.PollInBatch(new(consume.Batch), stale.poll)
+	r.wantCode(err, CodeWhereMismatch)
+	assert.Equal(t, following.woken, 1)
+	following.poll.Leave()
 }

@@ -379,6 +379,8 @@ func (p *popPlan) resolve() (err error) {
 		if p.group, err = svc.register(p.req, p.filter); err != nil {
 			return err
 		}
+	} else if err := checkFilter(p.req, p.filter, p.group.Queue, p.group); err != nil {
+		return err // the filter has been replaced (G4)
 	}
 	p.pinned = nil
 	if p.req.Pinned {
