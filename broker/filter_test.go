@@ -2,9 +2,12 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -186,4 +189,27 @@ func TestG4_AWaitingPopWithTheOldFilterIsRefusedAndPassesItsWakeUpOn(t *testing.
 	r.wantCode(err, CodeWhereMismatch)
 	assert.Equal(t, following.woken, 1)
 	following.poll.Leave()
+}
+
+func TestG8_APopEndsInTimeWhileAnotherKeepsExamining(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("x")
+	r.matching(1).want("")
+	reads := &delivery.Of(r.part("p").Queue.Groups["g"]).Reads
+	r.b.engine.Locked(reads.Begin)
+	var other sync.WaitGroup
+	defer other.Wait()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	other.Go(func() {
+		for ctx.Err() == nil {
+			r.later(Second)
+			r.b.engine.Locked(func() { reads.End(); reads.Begin() })
+			time.Sleep(time.Millisecond)
+		}
+	})
+	res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g"})
+	r.must(err)
+	assert.Equal(t, res.Empty, EmptyTimeout)
 }

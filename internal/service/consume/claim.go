@@ -168,6 +168,9 @@ func (p *popPlan) nextOtherRead() <-chan struct{} {
 	}
 	for _, g := range p.groups() {
 		if ended := delivery.Of(g).Reads.NextEnd(); ended != nil {
+			if g.Filter != nil { // the other pop may go from one read to the next for as long as nothing matches (G8)
+				p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
+			}
 			return ended
 		}
 	}

@@ -61,7 +61,7 @@ type popPlan struct {
 	failed       error        // a rejection, or the result of damageError
 	cursorMoved  bool         // a cursor moved, or a priority fell, without a delivery: try again
 	filed        bool         // messages have become dead letters or were redriven since the last read
-	passingSince int64        // when it first passed messages that did not match a filter, since it last parked; or 0
+	passingSince int64        // when it began to pass unmatched messages, or to wait for a pop that does; 0 after parking
 	examined     int          // ready queue entries that this attempt has examined, up to MaxExamined
 	leaseEnd     int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn          queend.LSN
@@ -275,7 +275,7 @@ func (p *popPlan) attempt() step {
 		p.slept = true
 		return p.park()
 	}
-	if !p.req.Wait {
+	if !p.req.Wait && !p.stopsExamining() {
 		if p.otherRead = p.nextOtherRead(); p.otherRead != nil {
 			p.yielded = true
 			return stepRead
