@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -212,4 +213,26 @@ func TestG8_APopEndsInTimeWhileAnotherKeepsExamining(t *testing.T) {
 	res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g"})
 	r.must(err)
 	assert.Equal(t, res.Empty, EmptyTimeout)
+}
+
+func TestG7_ARepeatedAckIsNotPlannedAgainForEachPartition(t *testing.T) {
+	t.Parallel()
+	var readings atomic.Int64 // of the clock, which each attempt reads
+	r := newRig(t)
+	var pushes []PushItem
+	for _, part := range series("p", 64) {
+		pushes = append(pushes, PushItem{Queue: "q", Partition: part, TxnID: []byte("a"), Payload: []byte(`"a"`)})
+	}
+	r.pushItems(pushes)
+	now := r.cfg.Now
+	r.cfg.Now, r.cfg.Manual = func() int64 { readings.Add(1); return now() }, true
+	r.reopen()
+	var items []AckItem
+	for _, m := range r.matching(64).Messages {
+		items = append(items, ackCallOf(t, m.PartitionUUID, "", "a=completed")...)
+	}
+	r.ackItems("g", items)
+	readings.Store(0)
+	r.said(r.ackItems("g", items), "noop")
+	assert.Assert(t, readings.Load() < 32, "%d readings", readings.Load())
 }

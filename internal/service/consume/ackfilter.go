@@ -18,10 +18,10 @@ type filterQuestion struct {
 }
 
 // filteredOut reports whether a message does not match the filter of the target's group. If that is not known yet, it
-// adds a question.
+// adds a question. The offset means nothing while the lookup is pending.
 func (a *ackPlan) filteredOut(target *ackTarget, at queend.Offset) bool {
 	cur := target.cursor
-	if target.Group.Filter == nil || !a.ready || !cur.IsDone(at) && at <= cur.Inflight.SpanEnd() {
+	if target.Group.Filter == nil || a.lookup.Pending() || !cur.IsDone(at) && at <= cur.Inflight.SpanEnd() {
 		return false
 	}
 	if own := target.Partition.Reservations().Within(at, at+1); len(own) > 0 && own[0].Group == target.Group.Name {
@@ -43,6 +43,9 @@ func (a *ackPlan) answerQuestions() error {
 		a.matching = map[filterQuestion]bool{}
 	}
 	for _, q := range questions {
+		if _, known := a.matching[q]; known { // the ack names the message more than once
+			continue
+		}
 		var view *store.View
 		var queue, partition string
 		a.svc.Locked(func() {
