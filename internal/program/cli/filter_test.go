@@ -40,6 +40,8 @@ func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {
 	assert.Assert(t, !strings.Contains(s.do("groups"), "WHERE"))
 	assert.Equal(t, s.idsFrom("pop q -group f -mode all -ack -where data>1"), "t-2")
 	s.contains(s.do("group show f"), "WHERE", "data > 1")
+	_, notes := s.run(exit.OK, "", "group", "show", "f", "q")
+	s.contains(notes, "the group has the filter data > 1")
 	s.contains(s.do("why q -group f"), "data > 1")
 	s.refused(exit.Failure, "forward q -to http://127.0.0.1:1/ -group f -where data>0", "another filter")
 	s.refused(exit.Failure, "group filter g q data=1", "has no filter")

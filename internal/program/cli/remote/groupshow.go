@@ -60,6 +60,13 @@ func groupShowCommand(c *console.Console) *cli.Command {
 			return r.UsageError(err)
 		}
 		q.Subscription = r.subscription()
+		g, err := r.findSubscription(q.Subscription)
+		if err != nil {
+			return r.Failed(err)
+		}
+		if g.Where != "" {
+			r.Note("the group has the filter %s", g.Where)
+		}
 		rows, err := collect(r, n, func(after string, limit int) ([]client.GroupPartition, string, error) {
 			q.After, q.Limit = after, limit
 			page, err := Request(r, r.GroupPartitions, q)
