@@ -236,3 +236,19 @@ func TestG7_ARepeatedAckIsNotPlannedAgainForEachPartition(t *testing.T) {
 	r.said(r.ackItems("g", items), "noop")
 	assert.Assert(t, readings.Load() < 32, "%d readings", readings.Load())
 }
+
+func TestG7_ACycleAcksTheDeliveredMessageAlthoughAGapHasItsID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.push("a0")
+	r.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a1"), Payload: []byte(`"x"`)}})
+	r.push("a1")
+	lease := r.matching(2).want("a0 a1").LeaseID
+	r.reopen() // forgets the ids of the batch
+	at := r.registerStream(DefaultTenant, "n", "h")
+	at.Partition = r.part("p").UUID.String()
+	ack := &CycleAck{TxnID: []byte("a1"), Lease: lease.String(), KeepLease: true}
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "g", Ack: ack}, CycleCommitted)
+	assert.Equal(t, r.cursor("g"), queend.Offset(2))
+}

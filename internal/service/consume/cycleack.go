@@ -118,10 +118,10 @@ func (x *cyclePlan) findMessage(target *ackTarget) (at queend.Offset, found bool
 		if cur.Inflight.Conflated {
 			first = cur.Inflight.BatchEnd
 		}
-		at, found = a.findOffset(target, txn, 0, first, cur.Inflight.BatchEnd)
+		at, found = a.findPending(target, txn, 0, first, cur.Inflight.BatchEnd)
 	}
 	if !found {
-		at, found = a.findOffset(target, txn, 0, cur.Committed+1, x.source.End-1)
+		at, found = a.findPending(target, txn, 0, cur.Committed+1, x.source.End-1)
 	}
 	local := x.source.LocalIDs() // any completed message with the id will do, so the bucket comes last
 	if !found {
