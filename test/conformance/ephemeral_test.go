@@ -291,6 +291,14 @@ func TestE14_AWindowCollectsMessages(t *testing.T) {
 	r.atLeast(begun, 100*time.Millisecond, "the window ended")
 }
 
+func TestE14_ANewDeclarationAppliesToWaitingPops(t *testing.T) {
+	r := shared(t).ring().declare(`{"windowBuffer":{"count":3}}`).add("1")
+	all, pinned := r.await("g", "batch=9&timeout=300000"), r.await("h", "batch=9&timeout=300000&partition=Default")
+	r.declare("{}")
+	r.delivered(all.wait(10*time.Second), "1")
+	r.delivered(pinned.wait(10*time.Second), "1")
+}
+
 func TestE15_ADeclarationSurvivesARestartAndMessagesDoNot(t *testing.T) {
 	b, e := own(t)
 	r, deleted := e.ring().declare(`{"ttlSeconds":500}`), e.ring().declare("{}")

@@ -66,10 +66,12 @@ func (svc *Service) Configure(ctx context.Context, tenant queend.ID, name string
 	if err != nil {
 		return err
 	}
+	key := queueKey(tenant, name)
+	defer svc.wakeLines(key) // their window may have changed (E14)
 	return svc.change(ctx, func(w *kv.Writer) error {
 		w.Set(declarationKey(tenant, name), kv.Sealed{Value: string(value)}, state.Never)
 		return svc.engine.DiskRefusal()
-	}, func() error { return svc.applyDeclaration(queueKey(tenant, name), options) })
+	}, func() error { return svc.applyDeclaration(key, options) })
 }
 
 func (svc *Service) applyDeclaration(key string, options Options) error {

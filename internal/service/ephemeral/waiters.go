@@ -82,6 +82,20 @@ func (svc *Service) wakeGroups(q *queue, partition string) {
 	}
 }
 
+// wakeLines wakes the first pop of every line of a queue. It takes the lock.
+func (svc *Service) wakeLines(key string) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	q, found := svc.queues.Get(key)
+	if !found {
+		return
+	}
+	for at := svc.firstParked(q, "", 0); at.poll != nil; at = svc.firstParked(q, at.partition, at.group+1) {
+		svc.wake(at.poll)
+		svc.yield(1)
+	}
+}
+
 // wakeRemoved wakes all pops of a queue that has been removed. It may release the lock.
 func (svc *Service) wakeRemoved(q *queue) {
 	for at := svc.firstParked(q, "", 0); at.poll != nil; at = svc.firstParked(q, "", 0) {
