@@ -145,8 +145,11 @@ func TestWithTokensTheTokenDecidesAndAPreflightNeedsNone(t *testing.T) {
 func TestPopsAreNeverCached(t *testing.T) {
 	onBothPaths(t, asItIs, func(t *testing.T, h *testServer, c *rawConn) {
 		h.push("q", "a")
-		for _, path := range []string{"/queue/q", "/queue/q", "/queue/q/partition/p", "?namespace=n", "?batch=x", "/queue/q?wait=true&timeout=1"} {
-			c.send(request11("GET", "/api/v1/pop"+path, ""))
+		for _, path := range []string{
+			"pop/queue/q", "pop/queue/q", "pop/queue/q/partition/p", "pop?namespace=n", "pop?batch=x", "pop/queue/q?wait=true&timeout=1",
+			"ephemeral/pop?queue=q", "ephemeral/pop?queue=q&wait=true&timeout=1",
+		} {
+			c.send(request11("GET", "/api/v1/"+path, ""))
 			if got := readResponse(t, c.from); got.header.Get("Cache-Control") != "no-store" {
 				t.Errorf("%s: %d %v", path, got.status, got.header)
 			}

@@ -168,7 +168,7 @@ func (r *Request) preflight() {
 
 // setBrowserHeaders adds the CORS and cache headers that every response needs, including errors.
 func (r *Request) setBrowserHeaders() {
-	if r.Route != nil && r.Route.Operation == "pop" {
+	if r.Route != nil && r.Route.Is(Claims) && r.Route.Method == "GET" {
 		r.SetHeader("Cache-Control", "no-store") // a pop is a GET, but must never be served from a cache
 	}
 	if o := &r.Server.Origins; o.all || len(o.origins) > 0 {
