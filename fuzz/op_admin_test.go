@@ -224,7 +224,8 @@ func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, que
 		}
 		return nil
 	}
-	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup {
+	g := h.m.group(queue, l.group)
+	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup || g != nil && g.filter != 0 && g.q == l.q { // G5
 		msg.only = l.group
 	}
 	want := mPushed{status: broker.PushQueued, msg: msg}

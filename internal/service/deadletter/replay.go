@@ -218,6 +218,13 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	return err
 }
 
+// reserves reports whether the message is only for the group that gave up on it. So it is if that has a filter, which
+// might otherwise pass it over because of its new transaction id (G5).
+func (r *replay) reserves() bool {
+	g := r.chosen.Queue.Groups[r.chosen.Group]
+	return r.to.OnlyGroup || g != nil && g.Filter != nil && r.item.Queue == g.Queue.Name
+}
+
 func (r *replay) move() (replayStep, []byte, error) {
 	rec := r.svc.Begin()
 	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
@@ -237,7 +244,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
 	}
 	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
-	if r.to.OnlyGroup {
+	if r.reserves() {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}
 	r.lsn = r.svc.Commit(rec)
