@@ -252,3 +252,30 @@ func TestG7_ACycleAcksTheDeliveredMessageAlthoughAGapHasItsID(t *testing.T) {
 	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "g", Ack: ack}, CycleCommitted)
 	assert.Equal(t, r.cursor("g"), queend.Offset(2))
 }
+
+func TestG5_AReplayReachesItsFilteredGroupAndNoOther(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a")
+	r.popAs("other", 1).want("a").ack("a=completed")
+	pop := func() *popped {
+		return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId = 'a'" })}
+	}
+	pop().want("a").ack("a=dlq")
+	replayed, err := r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)
+	r.must(err)
+	pop().want(string(replayed.Push.TxnID))
+	r.popAs("other", 1).want("")
+}
+
+func TestG6_PartitionsWithoutAMatchLeaveRoomForOthers(t *testing.T) {
+	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
+		r.options(func(o *Options) { o.SpreadPartitions, o.DedupWindowSeconds = 100, 0 })
+		for i := range 10 {
+			r.pushTo("q", "", append(series(fmt.Sprint("x", i, "-"), 9), fmt.Sprint("a", i))...)
+		}
+		settle()
+		r.matching(4).want("a0 a1 a2 a3")
+		r.matching(7).want("a4 a5 a6 a7 a8 a9")
+	})
+}

@@ -29,9 +29,8 @@ type claimed struct {
 	messages  int // how many of PopResult.Messages are from this partition
 }
 
-// collect takes candidates from the ready queues, oldest first, until they could fill the pop.
-func (p *popPlan) collect() {
-	left := p.limits.batch
+// collect takes candidates from the ready queues, oldest first, until they could yield a number of messages.
+func (p *popPlan) collect(left int) {
 	switch {
 	case p.stopsExamining():
 	case p.req.Pinned:
@@ -94,6 +93,10 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
 	p.spare = c
+	if p.refills > 0 && p.hasPicked(part, g) { // a push has made it ready again
+		p.svc.delivery.Reserve(&c.taking, 0, false)
+		return
+	}
 	if !p.limit(c, *left) {
 		p.svc.delivery.Hold(&c.taking)
 		return

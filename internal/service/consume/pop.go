@@ -62,6 +62,8 @@ type popPlan struct {
 	cursorMoved  bool         // a cursor moved, or a priority fell, without a delivery: try again
 	filed        bool         // messages have become dead letters or were redriven since the last read
 	passingSince int64        // when it began to pass unmatched messages, or to wait for a pop that does; 0 after parking
+	refills      int          // calls of refill that have collected, since it last parked
+	refillEnd    int64        // when it stops that
 	examined     int          // ready queue entries that this attempt has examined, up to MaxExamined
 	leaseEnd     int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn          queend.LSN
@@ -334,9 +336,10 @@ func (p *popPlan) take() outcome {
 	for {
 		fresh := !p.reading
 		if fresh {
-			p.collect()
+			p.collect(p.limits.batch)
 		} else {
 			p.requestMoreReads()
+			p.refill()
 		}
 		p.reading = false
 		if !p.needsDisk() && p.claim() {
@@ -395,7 +398,7 @@ func (p *popPlan) resolve() (err error) {
 // wake-up is lost.
 func (p *popPlan) park() step {
 	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
-	p.passingSince = 0
+	p.passingSince, p.refills = 0, 0
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)
 	switch {

@@ -1,0 +1,60 @@
+package consume
+
+import (
+	"slices"
+
+	"queend/internal/core/state"
+)
+
+// maxRefills bounds the rounds of refill, as filterGrace does its time.
+const maxRefills = 256
+
+// refill collects more candidates after a read has shown that those of a filtered group leave the batch short. They
+// were chosen by their backlog, of which little may match (G6).
+func (p *popPlan) refill() {
+	filtered := func(c *candidate) bool { return c.filtering != nil }
+	if p.limits.partitions == 1 || p.needsDisk() || !slices.ContainsFunc(p.picked, filtered) {
+		return
+	}
+	if p.refills == 0 {
+		p.refillEnd = p.svc.Now() + filterGrace
+	}
+	if p.refills == maxRefills || p.svc.Now() >= p.refillEnd {
+		return
+	}
+	if left, bytes := p.dropUnmatched(); left > 0 && bytes < p.svc.Config.PopMaxBytes {
+		p.refills++
+		p.collect(left)
+	}
+}
+
+// dropUnmatched passes and drops the candidates without a match. It returns how many messages the others leave for the
+// batch, and how many bytes they hold.
+func (p *popPlan) dropUnmatched() (left int, bytes int64) {
+	rec := p.svc.Begin()
+	left = p.limits.batch
+	p.picked = slices.DeleteFunc(p.picked, func(c *candidate) bool {
+		if c.filtering != nil {
+			bytes += c.filtering.passedBytes
+		}
+		for i := range c.loaded {
+			bytes += int64(len(c.loaded[i].Payload))
+		}
+		if left <= 0 || !p.limit(c, left) || p.prepare(c, p.svc.Config.PopMaxBytes) != outcomeReady {
+			return false
+		}
+		if c.filtering == nil || len(c.msgs)+len(c.expired) > 0 || c.atLimit || c.skipTrimmed {
+			left -= len(c.msgs)
+			return false
+		}
+		p.passUnmatched(rec, c)
+		p.drop(c, 0)
+		return true
+	})
+	p.svc.Commit(rec)
+	return left, bytes
+}
+
+func (p *popPlan) hasPicked(part *state.Partition, g *state.Group) bool {
+	return slices.ContainsFunc(p.picked, func(c *candidate) bool { return c.partition == part && c.group == g })
+}
