@@ -87,3 +87,12 @@ func TestARequestGetsItsReplyOrTheReasonWhyNot(t *testing.T) {
 	r.is(err, ErrNotFound)
 	r.is(c.Respond(t.Context(), "", nil), ErrBadRequest)
 }
+
+func TestARequestWhoseInboxCouldNotExistIsNotSent(t *testing.T) {
+	r := newRig(t)
+	queue := strings.Repeat("q", 480)
+	_, err := r.direct.Request(t.Context(), queue, []byte("1"))
+	r.is(err, ErrBadRequest)
+	_, err = r.direct.EphemeralDepth(t.Context(), queue, "")
+	r.is(err, ErrNotFound)
+}

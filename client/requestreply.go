@@ -35,6 +35,9 @@ func (c *Client) pushEnvelope(ctx context.Context, queue string, e envelope) err
 	return c.PushEphemeral(ctx, queue, "", payload)
 }
 
+// maxEphemeralName is the broker's limit, in bytes.
+const maxEphemeralName = 512
+
 // Request sends a payload to an ephemeral queue that [Client.Respond] serves, and returns the reply. It waits until
 // ctx ends, or for 30 seconds if that has no deadline. A request is handled at most once. After an error it may have
 // been handled, or may yet be.
@@ -47,6 +50,9 @@ func (c *Client) Request(ctx context.Context, queue string, payload json.RawMess
 		defer cancel()
 	}
 	inbox := inboxPrefix(queue) + rand.Text()
+	if over := len(inbox) - maxEphemeralName; over > 0 {
+		return nil, fmt.Errorf("%w: the name of a queue for requests has at most %d bytes", ErrBadRequest, len(queue)-over)
+	}
 	if err := c.pushEnvelope(ctx, queue, envelope{ReplyTo: inbox, Data: payload}); err != nil {
 		return nil, err
 	}
@@ -121,7 +127,7 @@ func (c *Client) answer(ctx context.Context, queue string, payload json.RawMessa
 	if errors.Is(err, ErrTooLarge) || errors.Is(err, ErrOverloaded) {
 		err = once.pushEnvelope(ctx, request.ReplyTo, envelope{Error: "its reply was refused: " + err.Error()})
 	}
-	if errors.Is(err, ErrBadRequest) || errors.Is(err, ErrOverloaded) { // the caller has chosen the inbox
+	if errors.Is(err, ErrBadRequest) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrOverloaded) { // the caller has chosen the inbox
 		return nil
 	}
 	return err
