@@ -104,12 +104,16 @@ func TestB2_BodiesThatAreRefused(t *testing.T) {
 	q := e.queue()
 	whole, frame := form.Push(form.IDs, binaryItems(q, "p", "a", "b")...), form.Frame(binaryItems(q, "", "a")[0])
 	for body, cause := range map[string]string{
-		whole[:len(whole)-1]: "groups[0]: items[1]: it ends", whole + "x": "follow the last group",
-		"QPB1\x14" + whole[5:]: "flags 20", "QPB1\x09" + whole[5:]: "exclude each other",
+		whole[:len(whole)-1]: "groups[0]: items[1]: it ends", whole + "x": "1 byte follows the last group",
+		"QPB1\x14" + whole[5:]: "no flag 16", "QPB1\x09" + whole[5:]: "exclude each other",
 		form.OneGroup(q, 1, form.Compress(frame+frame)):             "follow its last message",
 		form.OneGroup(q, 0, "\x28\xb5\x2f\xfd\x00\x38\x01\x00\x00"): "does not declare its size",
 	} {
 		e.postUndocumented("/api/v1/push", body).badBody(cause)
+	}
+	e.postUndocumented("/api/v1/push", form.Transaction(0, "", binaryItems(q, "p", "a")...)).badBody("send it to POST /api/v1/transaction")
+	if text := e.postUndocumented("/api/v1/transaction", whole).obj(http.StatusBadRequest).str("error"); !strings.Contains(text, "send it to POST /api/v1/push") {
+		t.Errorf("a push as a transaction: %s", text)
 	}
 	e.popNone(q)
 }

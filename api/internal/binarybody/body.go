@@ -22,6 +22,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"queend/api/internal/httpx"
 	"queend/broker"
@@ -39,6 +41,8 @@ const (
 	flagCounts
 	flagIDs
 	flagFramed
+
+	pushFlags = flagZstd | flagCounts | flagIDs | flagFramed
 )
 
 // Memory grants what a body needs beyond its own bytes. Its errors end the decoding, and are returned unchanged.
@@ -73,8 +77,8 @@ func DecodePush(buffer []broker.PushItem, body []byte, memory Memory) (Body, err
 	switch {
 	case in.short:
 		return Body{}, errShort
-	case d.flags&^(flagZstd|flagCounts|flagIDs|flagFramed) != 0:
-		return Body{}, fmt.Errorf("the flags %d of the binary push are not known", d.flags)
+	case d.flags&^pushFlags != 0:
+		return Body{}, unknownFlags("push", d.flags&^pushFlags)
 	case d.flags&flagZstd != 0 && d.flags&flagFramed != 0:
 		return Body{}, errors.New("the flags 1 and 8 exclude each other")
 	}
@@ -90,10 +94,19 @@ func DecodeTransaction(body []byte, memory Memory) (Body, error) {
 	case in.short:
 		return Body{}, errShort
 	case flags&^flagCounts != 0:
-		return Body{}, fmt.Errorf("the flags %d of the binary transaction are not known", flags)
+		return Body{}, unknownFlags("transaction", flags&^flagCounts)
 	}
 	d := decoder{Body: Body{Head: head}, flags: flags | flagFramed, groups: in.rest}
 	return d.decode(nil, memory)
+}
+
+// unknownFlags names each bit of flags by its value.
+func unknownFlags(form string, flags byte) error {
+	var values []string
+	for ; flags != 0; flags &= flags - 1 {
+		values = append(values, strconv.Itoa(int(flags&-flags)))
+	}
+	return fmt.Errorf("a binary %s has no flag %s", form, strings.Join(values, " or "))
 }
 
 func (d *decoder) decode(buffer []broker.PushItem, memory Memory) (Body, error) {

@@ -59,10 +59,11 @@ func TestBadBodiesAreRefusedWithTheirCause(t *testing.T) {
 	declaring := func(size int) string { return rawZstd("\xa0"+form.U32(size), frame) }
 	headers := func(block string) string { return withFrame("\x08", form.S16(block)+"1") }
 
-	f("QPB1\x10"+groups, "flags 16")
+	f("QPB1\x52"+groups, "push has no flag 16 or 64")
 	f("QPB1\x09"+groups, "exclude each other")
-	f(form.Transaction(form.Framed, ""), "flags 8")
-	f("QPB1\x00"+groups+"x", "1 bytes follow the last group")
+	f(form.Transaction(form.Framed|form.Counts, ""), "transaction has no flag 8")
+	f("QPB1\x00"+groups+"x", "1 byte follows the last group")
+	f("QPB1\x00"+groups+"xx", "2 bytes follow the last group")
 	f("QPB1\x00"+form.U32(httpx.MaxItems+1), "at most 1,000,000")
 	f("QPB1\x01"+form.U32(len(groups)+1)+form.Compress(groups), "does not inflate")
 	f("QPB1\x01"+form.U32(len(groups)-1)+form.Compress(groups), "does not inflate")
@@ -80,7 +81,7 @@ func TestBadBodiesAreRefusedWithTheirCause(t *testing.T) {
 	f(withFrame("\x04", "1"), "flags 4")
 	f(headers(""), "empty")
 	f(headers(form.U16(2)+form.Header("a", "")), "headers: it ends")
-	f(headers(form.U16(1)+form.Header("a", "")+"x"), "follow the last header")
+	f(headers(form.U16(1)+form.Header("a", "")+"x"), "1 byte follows the last header")
 	f(headers(form.U16(2)+form.Header("b", "")+form.Header("a", "")), "sorted")
 	f(headers(form.U16(2)+form.Header("a", "")+form.Header("a", "")), "sorted")
 	f(headers(form.U16(1)+form.Header("a", "\xff")), "not UTF-8")

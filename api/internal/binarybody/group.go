@@ -38,7 +38,7 @@ func (d *decoder) eachGroup(visit func(g group, in *reader) error) error {
 		}
 	}
 	if len(in.rest) > 0 {
-		return fmt.Errorf("%d bytes follow the last group", len(in.rest))
+		return in.leftOver("the last group")
 	}
 	return nil
 }
@@ -82,7 +82,7 @@ func (d *decoder) eachMessage(visit func(g group, i uint64, m message) error) er
 			}
 		}
 		if len(frames.rest) > 0 {
-			return fmt.Errorf("%d bytes follow its last message", len(frames.rest))
+			return frames.leftOver("its last message")
 		}
 		return nil
 	})

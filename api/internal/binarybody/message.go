@@ -83,7 +83,7 @@ func (m *message) appendHeaders(dst []byte) ([]byte, error) {
 		before, separator = name, ','
 	}
 	if len(in.rest) > 0 {
-		return dst, fmt.Errorf("%d bytes follow the last header", len(in.rest))
+		return dst, in.leftOver("the last header")
 	}
 	return append(dst, '}'), nil
 }

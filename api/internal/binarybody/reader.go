@@ -3,6 +3,7 @@ package binarybody
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 )
 
 var errShort = errors.New("it ends before the length that it declares")
@@ -47,3 +48,11 @@ func (r *reader) u32() uint64 {
 
 func (r *reader) s16() []byte { return r.take(r.u16()) }
 func (r *reader) s32() []byte { return r.take(r.u32()) }
+
+// leftOver returns the error for the unread bytes, which follow what should have been the end.
+func (r *reader) leftOver(end string) error {
+	if len(r.rest) == 1 {
+		return errors.New("1 byte follows " + end)
+	}
+	return fmt.Errorf("%d bytes follow %s", len(r.rest), end)
+}

@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bytes"
 	"errors"
 
 	"queend/api/internal/binarybody"
@@ -14,6 +15,17 @@ var (
 	binaryPush        = httpx.BinaryForm{Magic: binarybody.PushMagic, Serve: serveBinaryPush}
 	binaryTransaction = httpx.BinaryForm{Magic: binarybody.TransactionMagic, Serve: serveBinaryTransaction}
 )
+
+// nameRoute replaces the error of a JSON decoder if the body is the binary form of another route.
+func nameRoute(body []byte, err error) error {
+	switch {
+	case bytes.HasPrefix(body, []byte(binarybody.PushMagic)):
+		return errors.New("it is a binary push; send it to POST /api/v1/push")
+	case bytes.HasPrefix(body, []byte(binarybody.TransactionMagic)):
+		return errors.New("it is a binary transaction; send it to POST /api/v1/transaction")
+	}
+	return err
+}
 
 func serveBinaryPush(r *httpx.Request, memory *httpx.Allowance) {
 	scratch := pushScratches.Get().(*pushScratch)

@@ -75,7 +75,7 @@ func servePush(r *httpx.Request) {
 	items, err := decodePush(scratch.items, &scratch.names, r.JSONBody(), r.Top())
 	scratch.items = items
 	if err != nil {
-		r.BadBody(err)
+		r.BadBody(nameRoute(r.Body(), err))
 		return
 	}
 	scratch.store(r)

@@ -32,7 +32,7 @@ var _ = Routes.Add("POST /api/v1/transaction", httpx.ReadWrite, httpx.ByHandler,
 func transact(r *httpx.Request) {
 	body, err := decodeTransaction(r.JSONBody(), r.Top(), r.Broker)
 	if err != nil {
-		badTransaction(r, err)
+		badTransaction(r, nameRoute(r.Body(), err))
 		return
 	}
 	applyTransaction(r, &body)
