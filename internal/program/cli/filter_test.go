@@ -30,6 +30,8 @@ func TestSearchAndTailTakeAFilter(t *testing.T) {
 		s.refused(exit.Usage, command+" -where=", "-where is empty")
 	}
 	assert.Equal(t, s.idsFrom("tail q -partition p -count 1 -where data>1"), "t-2")
+	_, notes := s.run(exit.OK, "", "tail", "q", "-once", "-partition", "r", "-where", "data>9")
+	s.contains(notes, "read 1 message, and none matches -where")
 	s.refused(exit.Usage, "tail q -where data>", "at position 6")
 	s.refused(exit.Failure, "search q -where data>", "at position 6")
 }
@@ -42,7 +44,7 @@ func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {
 	s.contains(s.do("group show f"), "WHERE", "data > 1")
 	_, notes := s.run(exit.OK, "", "group", "show", "f", "q")
 	s.contains(notes, "the group has the filter data > 1")
-	s.contains(s.do("why q -group f"), "data > 1")
+	s.contains(s.do("why q -group f"), "queend search q -where 'data > 1'")
 	s.refused(exit.Failure, "forward q -to http://127.0.0.1:1/ -group f -where data>0", "another filter")
 	s.refused(exit.Failure, "group filter g q data=1", "has no filter")
 	s.refused(exit.Failure, "group filter q f data=1", "the group comes before the queue")
@@ -50,6 +52,20 @@ func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {
 	assert.Equal(t, s.lines(s.do("group list -group f -json"))[0]["where"], "data = 4")
 	s.do("push q -partition p -id u 4")
 	assert.Equal(t, s.idsFrom("pop q -group f"), "u")
+}
+
+func TestWhyOffersASearchWithTheFilter(t *testing.T) {
+	t.Parallel()
+	for _, filter := range []string{`data.a='$(false)'`, `[["data.a/b","=",[1]]]`} {
+		s := newTestBroker(t)
+		s.do(`push q -id t {"a":"$(false)","a/b":[1]} 2`)
+		s.do("pop q -group f -mode all -n 9 -ack -where " + filter)
+		commands, _ := s.commandsFor("filtered", "q")
+		assert.Equal(t, len(commands), 1)
+		s.contains(s.do("why q -group f"), commands[0])
+		found := s.lines(s.stdoutOf(exit.OK, append(splitInBash(t, commands[0])[1:], "-json")...))
+		assert.Assert(t, len(found) == 1 && found[0]["transactionId"] == "t-1", found)
+	}
 }
 
 func TestAnExportKeepsAFilterThatOnlyTheListFormCanExpress(t *testing.T) {

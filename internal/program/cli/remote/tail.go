@@ -33,8 +33,8 @@ type tailer struct {
 	once             bool
 	positions        map[string]*tailPosition // by partition
 	names            []string                 // the partitions, in the order of discovery
-	printed          int
-	gone             bool // the queue is known not to exist at the moment
+	printed, skipped int                      // messages that have and have not matched
+	gone             bool                     // the queue is known not to exist at the moment
 }
 
 // tailPosition is the read position in one partition.
@@ -70,7 +70,7 @@ func (t *tailer) run() int {
 		return t.UsageError(err)
 	}
 	// Reads by offset take no filter, so it is applied here, and the broker's limits do not concern it.
-	if t.filter, err = where.Parse(t.where, where.Limits{Conditions: math.MaxInt, In: math.MaxInt}); err != nil {
+	if t.filter, err = where.Parse(t.where, anyFilter); err != nil {
 		return t.UsageError(fmt.Errorf("-where: %w", err))
 	}
 	t.queue = t.Arg(0)
@@ -80,7 +80,11 @@ func (t *tailer) run() int {
 	if err != nil && ctx.Err() == nil {
 		return t.QueueFailed(t.queue, err)
 	}
-	if t.once && t.printed == 0 {
+	switch {
+	case !t.once || t.printed > 0:
+	case t.skipped > 0:
+		t.Note("read %s, and none matches -where; queend search examines the whole queue", console.Count(t.skipped, "message"))
+	default:
 		t.explainEmpty("messages", t.queue, t.partition)
 	}
 	return exit.OK
@@ -317,6 +321,7 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 		at.advance(rec)
 		n++
 		if !t.selects(f, rec) {
+			t.skipped++
 			continue
 		}
 		t.printed++

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v3"
 
@@ -96,7 +97,12 @@ func (r *Remote) why(queue, group string) error {
 		} else if err != nil {
 			return r.nameMissingGroup(s, err)
 		}
-		d, advice := diagnosis{Diagnosis: found}, advisor{r, s, settings}
+		if g.Where == "" && slices.ContainsFunc(found.Findings, func(f client.Finding) bool { return f.Cause == "filtered" }) {
+			if g, err = r.findSubscription(s); err != nil { // -group has only named it
+				return err
+			}
+		}
+		d, advice := diagnosis{Diagnosis: found}, advisor{r, s, settings, filterArgument(&g)}
 		stray := found.NeverConsumed && state.OrQueueMode(s.Group) != state.QueueMode // nobody has typed that name
 		for _, f := range found.Findings {
 			commands := advice.commandsFor(&f)

@@ -2,8 +2,10 @@ package remote
 
 import (
 	"fmt"
+	"math"
 
 	"queend/client"
+	"queend/internal/base/where"
 )
 
 // suggestion is a command for the user to paste.
@@ -17,6 +19,7 @@ type advisor struct {
 	r *Remote
 	client.Subscription
 	options options // of the queue
+	where   string  // the filter of the group
 }
 
 // commandsFor returns the commands that fix a finding. Where only a change to the workers
@@ -58,7 +61,7 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 	case "started_late":
 		return []suggestion{a.onGroup("To deliver all stored messages", "seek", "-to", "beginning")}
 	case "filtered":
-		return []suggestion{{"To see the newest messages", a.r.commandLine("peek", nil, a.Queue)}}
+		return []suggestion{{"To see the messages that match", a.r.commandLine("search", []string{"-where", a.where}, a.Queue)}}
 	case "queue_full":
 		args := []string{a.Queue}
 		for _, name := range []string{"maxMessages", "maxBytes"} {
@@ -118,6 +121,19 @@ func (a advisor) onGroup(purpose, subcommand string, flags ...string) suggestion
 
 func (a advisor) configure(purpose string, options ...string) suggestion {
 	return suggestion{purpose, a.r.commandLine("queue configure", nil, append([]string{a.Queue}, options...)...)}
+}
+
+// anyFilter has no limits, for a filter that is not checked on behalf of the broker.
+var anyFilter = where.Limits{Conditions: math.MaxInt, In: math.MaxInt}
+
+// filterArgument returns a group's filter as a value of -where: its text if that means the same, or else its list form.
+func filterArgument(g *client.Group) string {
+	text, textErr := where.Parse(g.Where, anyFilter)
+	list, listErr := where.Parse(string(g.WhereConditions), anyFilter)
+	if textErr == nil && listErr == nil && text != nil && list != nil && text.Canonical() == list.Canonical() {
+		return g.Where
+	}
+	return string(g.WhereConditions)
 }
 
 // offsetOf returns "" for a finding without an offset, which makes a command refuse to run.
