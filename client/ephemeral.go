@@ -181,7 +181,8 @@ type EphemeralDepth struct {
 		Pending int64  `json:"pending"`
 		Skipped int64  `json:"skipped"` // dropped before the group had read them
 	} `json:"groups"`
-	Truncated bool `json:"truncated"` // there are more groups
+	Truncated bool             `json:"truncated"` // there are more groups
+	Options   EphemeralOptions `json:"options"`   // in force
 }
 
 // EphemeralDepth counts the messages that a group has not finished, or with "" all. The error for an unknown

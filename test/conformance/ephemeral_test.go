@@ -161,6 +161,27 @@ func TestE2_APushIsAllOrNothingAndExact(t *testing.T) {
 	r.take("batch=9", exact+" null")
 }
 
+func TestE2_AMisplacedNameIsRefused(t *testing.T) {
+	r := shared(t).ring()
+	f := func(got reply, cause string) {
+		t.Helper()
+		text := got.obj(400).is("code", "ephemeral_bad_request").str("error")
+		assert.Assert(t, strings.Contains(text, cause), text)
+	}
+	f(r.get(r.popPath("consumerGroup=g")), "call it group")
+	f(r.get(ephemeralAPI+"queues/q/depth?consumerGroup=g"), "call it group")
+	f(r.send("ack", `"consumerGroup":"g","acks":[]`), "call it group")
+	f(r.send("ack", `"acks":[{"id":"x","group":"g"}]`), "beside acks")
+	f(r.send("push", `"messages":[{"payload":1,"partition":"p"}]`), "beside messages")
+	f(r.send("push", `"messages":[{"payload":1,"ttlSeconds":5}]`), "ttlSeconds is an option of the queue")
+	f(r.send("push", `"ttlSeconds":5`, messagesOf("1")), "ttlSeconds is an option of the queue")
+	for _, option := range r.ring().add("1").depth("").at("options").keys() {
+		f(r.send("configure", quote(option)+":5"), option+" belongs in options")
+	}
+	assert.Assert(t, !r.exists())
+	r.send("push", `"newer":1,"messages":[{"payload":1,"partition":null,"newer":1}]`).want(201)
+}
+
 func TestE3_AGroupSharesAndEachGroupGetsAll(t *testing.T) {
 	r := shared(t).ring().add("1 2")
 	r.take("group=a", "1")
@@ -237,6 +258,17 @@ func TestE10_AFullQueueRejectsOrDropsItsOldest(t *testing.T) {
 	r.listed().at("drops").is("bounds", 3)
 	r.depth("").at("groups", 0).is("group", "g", "pending", 3, "skipped", 2)
 	r.take("group=g&batch=9", "4 5 6")
+}
+
+func TestE10_TheRefusalSaysWhetherThePushCanEverFit(t *testing.T) {
+	r := shared(t).ring().declare(`{"maxLength":2,"maxBytes":4}`).add("1")
+	for payloads, want := range map[string]string{
+		"1 2": "(messages: 2, bytes: 2) does not fit now", "1 2 3": "(messages: 3, bytes: 3) can never fit",
+		"111 22": "(messages: 2, bytes: 5) can never fit", "55555": "can never fit: it has a payload of 5 bytes",
+	} {
+		text := r.send("push", messagesOf(payloads)).obj(429).is("code", "queue_full").str("error")
+		assert.Assert(t, strings.Contains(text, want), text)
+	}
 }
 
 func TestE11_OldMessagesAreDropped(t *testing.T) {

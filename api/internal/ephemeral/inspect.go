@@ -85,6 +85,7 @@ type ephemeralDepth struct {
 	Partitions        []ephemeralPartition `json:"partitions"`
 	Groups            []ephemeralGroup     `json:"groups"`
 	Truncated         bool                 `json:"truncated"`
+	Options           ephemeralOptions     `json:"options"`
 }
 
 type ephemeralPartition struct {
@@ -103,7 +104,7 @@ var _ = Routes.Add("GET /api/v1/ephemeral/queues/:queue/depth", httpx.ReadOnly, 
 	httpx.Answer("depth", depth), httpx.Params("group"))
 
 func depth(ctx context.Context, r *httpx.Request) (*ephemeralDepth, error) {
-	queue, group := r.Param("queue"), optionalParam(&r.Query, "group")
+	queue, group := r.Param("queue"), groupParam(&r.Query)
 	if err := r.Query.Err(); err != nil {
 		return nil, invalid(err)
 	}
@@ -118,6 +119,7 @@ func depthPage(queue string, group *string, d *broker.EphemeralDepth) *ephemeral
 	page := &ephemeralDepth{
 		Queue: queue, Group: group, Tier: tier(d.Declared), Pending: d.Pending, Bytes: d.Bytes, Truncated: d.Truncated,
 		Partitions: make([]ephemeralPartition, len(d.Partitions)), Groups: make([]ephemeralGroup, len(d.Groups)),
+		Options: optionsInForce(&d.Options),
 	}
 	for i, p := range d.Partitions {
 		page.Partitions[i] = ephemeralPartition(p)

@@ -24,7 +24,7 @@ const (
 
 func readPop(q *httpx.Query) broker.EphemeralPop {
 	req := broker.EphemeralPop{
-		Queue: q.Text("queue", ""), Partition: optionalParam(q, "partition"), Group: optionalParam(q, "group"),
+		Queue: q.Text("queue", ""), Partition: optionalParam(q, "partition"), Group: groupParam(q),
 		Batch: int(min(max(q.Int("batch", 1), 1), 1<<30)),
 	}
 	auto, commit := q.Bool("autoAck", false), q.Bool("commitOnDelivery", false)

@@ -39,6 +39,10 @@ type Field struct {
 // Decoder is a type that decodes itself. Its errors name the member.
 type Decoder interface{ Decode(f Field) error }
 
+// Refuser is a struct that refuses some unknown members, because ignoring them would do harm. Refusal returns nil
+// for the others.
+type Refuser interface{ Refusal(key string) error }
+
 // Decode decodes the body into a pointer to a struct, as the flags of the route say.
 func (r *Request) Decode(into any) error { return r.decode(into, r.Route.Flags) }
 
@@ -80,6 +84,9 @@ func (p Place) Decode(object []byte, into any, strict bool) error {
 			p.Ignore(string(key), v.Kind) // even if it is refused, for a warning with the right spelling
 			if strict {
 				return fmt.Errorf("%.64s is not known to this route", key)
+			}
+			if refuser, ok := into.(Refuser); ok && v.Kind != jsonscan.Null {
+				return refuser.Refusal(string(key))
 			}
 			return nil
 		case v.Kind == jsonscan.Null && !members[i].has("null"):

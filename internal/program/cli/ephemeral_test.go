@@ -29,3 +29,13 @@ func TestEphemeralQueuesAreManagedWithConsent(t *testing.T) {
 	s.do("ephemeral delete q -yes")
 	s.refused(exit.Failure, "ephemeral delete q -yes", "no ephemeral queue")
 }
+
+func TestEphemeralCommandsPrintTheOptionsInForce(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.refused(exit.Usage, "ephemeral configure q -max-bytes 1MB", "such as 512MiB")
+	s.contains(s.do("ephemeral configure q -max-bytes 1MiB -max-length 99999 -ttl 1m"), "-max-bytes 1048576 -max-length 10000 -policy reject -ttl 60")
+	s.contains(s.do("ephemeral configure q -window-ms 4"), "-max-bytes 16777216", "-ttl 0")
+	s.contains(s.do("ephemeral show q"), "-lease 30 -retry-limit 5 -window-ms 4 -window-count 0")
+	s.contains(s.do("ephemeral configure q -max-length 99999 -json"), `"maxLength":10000`)
+}

@@ -83,6 +83,7 @@ type Depth struct {
 	Partitions []PartitionDepth
 	Groups     []GroupDepth // the first 1,000 by name, or the one that was asked for
 	Truncated  bool         // there are more groups
+	Options    Options      // in force
 }
 
 // PartitionDepth is Depth for one partition that holds messages.
@@ -152,7 +153,7 @@ func (q *queue) standing(g *group, m *message) (unread, pending bool) {
 }
 
 func (q *queue) depth(g *group) *Depth {
-	depth := &Depth{Declared: q.declared}
+	depth := &Depth{Declared: q.declared, Options: q.options}
 	q.partitions.Scan(func(name string, p *partition) bool {
 		own := PartitionDepth{Name: name}
 		p.messages.Scan(func(_ uint64, m *message) bool {

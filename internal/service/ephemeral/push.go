@@ -109,14 +109,26 @@ func (svc *Service) admit(key string, b *batch, now int64) error {
 	case o.Policy == DropOldest && b.largest <= o.MaxBytes:
 		cost -= q.displacedBy(b)
 	default:
-		return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf(
-			"the push does not fit: the queue holds %d of at most %d messages, and %d of at most %d bytes",
-			q.length(), o.MaxLength, q.bytes, o.MaxBytes))
+		return engine.Refuse(engine.CodeQueueFull, q.whyFull(b))
 	}
 	if !svc.fits(cost, forPushes) {
 		return svc.errNoMemory()
 	}
 	return nil
+}
+
+// whyFull explains the refusal of a batch, and tells whether a retry can succeed.
+func (q *queue) whyFull(b *batch) string {
+	o, length := &q.options, int64(len(b.messages))
+	size := fmt.Sprintf("the push (messages: %d, bytes: %d)", length, b.bytes)
+	switch {
+	case b.largest > o.MaxBytes:
+		return fmt.Sprintf("%s can never fit: it has a payload of %d bytes, and maxBytes is %d", size, b.largest, o.MaxBytes)
+	case !o.holds(length, b.bytes):
+		return fmt.Sprintf("%s can never fit: maxLength is %d and maxBytes is %d; split it", size, o.MaxLength, o.MaxBytes)
+	}
+	return fmt.Sprintf("%s does not fit now: the queue holds %d of at most %d messages, and %d of at most %d bytes",
+		size, q.length(), o.MaxLength, q.bytes, o.MaxBytes)
 }
 
 // displacedBy returns the cost of the messages that a batch which does not fit would drop, its own included.

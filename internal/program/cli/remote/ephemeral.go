@@ -59,8 +59,8 @@ var ephemeralGroupColumns = console.Columns{
 }
 
 func ephemeralShowCommand(c *console.Console) *cli.Command {
-	r := New(c, "ephemeral show", "NAME", "show the depth and the groups of an ephemeral queue",
-		"Shows what a queue holds, and its first 1,000 groups. -json has the partitions too."+
+	r := New(c, "ephemeral show", "NAME", "show the depth, options and groups of an ephemeral queue",
+		"Shows what a queue holds, its options in force, and its first 1,000 groups. -json has\nthe partitions too."+
 			ephemeralGroupColumns.Help("Columns"))
 	var group string
 	r.StringFlag(&group, "group", "count only what the group of this `NAME` has not finished")
@@ -71,6 +71,7 @@ func ephemeralShowCommand(c *console.Console) *cli.Command {
 		}
 		r.Result(depth, "%s: %s, %s in %s", describeEphemeral(depth), depth.Tier, console.FormatBytes(depth.Bytes),
 			console.Count(depth.Pending, "pending message"))
+		r.printEphemeralOptions(depth.Options)
 		if !r.JSON && len(depth.Groups) > 0 {
 			t := r.NewTable(ephemeralGroupColumns)
 			for _, g := range depth.Groups {
@@ -91,6 +92,14 @@ func (r *Remote) ephemeralDepth(group string) (client.EphemeralDepth, error) {
 	})
 }
 
+// printEphemeralOptions prints them as flags, because a configure must repeat those that are to stay.
+func (r *Remote) printEphemeralOptions(o client.EphemeralOptions) {
+	if !r.JSON {
+		r.Printf("options in force:\n  -max-bytes %d -max-length %d -policy %s -ttl %d\n", o.MaxBytes, o.MaxLength, console.Escape(o.Policy), o.TTLSeconds)
+		r.Printf("  -lease %d -retry-limit %d -window-ms %d -window-count %d\n", o.LeaseSeconds, o.RetryLimit, o.WindowBuffer.MS, o.WindowBuffer.Count)
+	}
+}
+
 func describeEphemeral(d client.EphemeralDepth) string {
 	return fmt.Sprintf("ephemeral queue %q", d.Queue)
 }
@@ -98,9 +107,10 @@ func describeEphemeral(d client.EphemeralDepth) string {
 func ephemeralConfigureCommand(c *console.Console) *cli.Command {
 	r := New(c, "ephemeral configure", "NAME", "declare an ephemeral queue",
 		`Declares a queue, or replaces its declaration: an option that is not given returns to
-its default. The declaration survives a restart, and the messages do not.`)
+its default. The declaration survives a restart, and the messages do not. Prints the
+options in force, in which a value above the broker's ceiling is lowered to it.`)
 	var o client.EphemeralOptions
-	r.IntFlag(&o.MaxBytes, "max-bytes", "most bytes of payloads that it holds")
+	r.sizeFlag(&o.MaxBytes, "max-bytes", "most `BYTES` of payloads that it holds, or a size such as 1MiB")
 	r.IntFlag(&o.MaxLength, "max-length", "most messages that it holds")
 	r.StringFlag(&o.Policy, "policy", "what it does when it is full: reject or dropOldest")
 	r.SecondsFlag(&o.TTLSeconds, "ttl", "drop messages after these `SECONDS`, or a span such as 5m")
@@ -121,7 +131,13 @@ its default. The declaration survives a restart, and the messages do not.`)
 		if err := r.ConfigureEphemeral(ctx, r.Arg(0), o); err != nil {
 			return r.Failed(err)
 		}
-		return r.Result(map[string]any{"queue": r.Arg(0), "options": o}, "declared ephemeral queue %q", r.Arg(0))
+		depth, err := r.ephemeralDepth(client.DefaultGroup) // one group is counted faster than all
+		if err != nil {
+			return r.Failed(fmt.Errorf("the queue is declared, but its options cannot be read: %w", err))
+		}
+		r.Result(map[string]any{"queue": depth.Queue, "options": depth.Options}, "declared %s", describeEphemeral(depth))
+		r.printEphemeralOptions(depth.Options)
+		return exit.OK
 	})
 }
 
@@ -158,8 +174,9 @@ var ephemeralPopColumns = console.Columns{
 func ephemeralPopCommand(c *console.Console) *cli.Command {
 	r := New(c, "ephemeral pop", "NAME", "take messages from an ephemeral queue",
 		`Takes and prints messages. Without -ack they are leased, and come back when the lease
-expires. The pop creates its queue and its group, for which the queue then keeps every
-message. Exits with 6 if there are no messages.`+ephemeralPopColumns.Help("Columns"))
+expires: no command acks them later, only POST /api/v1/ephemeral/ack does. The pop
+creates its queue and its group, for which the queue then keeps every message. Exits
+with 6 if there are no messages.`+ephemeralPopColumns.Help("Columns"))
 	p := client.EphemeralPop{Batch: 1}
 	r.StringFlag(&p.Partition, "partition", "take only from this partition")
 	r.StringFlag(&p.Group, "group", "`NAME` of the consumer group (default: the queue's own group)")

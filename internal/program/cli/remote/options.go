@@ -147,3 +147,15 @@ func parseSize(text string) (int64, error) {
 	}
 	return 0, fmt.Errorf("%q is not a whole number of bytes, KiB, MiB, GiB or TiB, such as 512MiB", text)
 }
+
+// sizeFlag stores a number of bytes in *p. It reads a plain number or a size.
+func (r *Remote) sizeFlag(p *int, name, usage string) {
+	r.EachFlag(name, usage, func(text string) error {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			n, err = parseSize(text)
+		}
+		*p = int(min(n, math.MaxInt))
+		return err
+	})
+}
