@@ -78,8 +78,8 @@ func canonical(conditions []condition) string {
 	return "[" + strings.Join(objects, ",") + "]"
 }
 
-// String returns the filter for display (W12), or "" for nil. It is in the text form, unless a field or a value
-// needs the list form.
+// String returns the filter for display (W12), or "" for nil. Parse cannot read it back if a field or a value needs
+// the list form.
 func (f *Filter) String() string {
 	if f == nil {
 		return ""
