@@ -253,19 +253,18 @@ func TestG7_ACycleAcksTheDeliveredMessageAlthoughAGapHasItsID(t *testing.T) {
 	assert.Equal(t, r.cursor("g"), queend.Offset(2))
 }
 
-func TestG5_AReplayReachesItsFilteredGroupAndNoOther(t *testing.T) {
+func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.push("a")
-	r.popAs("other", 1).want("a").ack("a=completed")
-	pop := func() *popped {
-		return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId = 'a'" })}
-	}
-	pop().want("a").ack("a=dlq")
-	replayed, err := r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)
+	r.matching(1).want("a").ack("a=dlq")
+	id := r.page().Letters[0].ID
+	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{Payload: `"x"`}, nil)
+	r.wantCode(err, CodeBadRequest)
+	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
 	r.must(err)
-	pop().want(string(replayed.Push.TxnID))
-	r.popAs("other", 1).want("")
+	r.matching(1).want("dlq:" + id.String())
+	r.popAs("other", 2).want("a dlq:" + id.String())
 }
 
 func TestG6_PartitionsWithoutAMatchLeaveRoomForOthers(t *testing.T) {

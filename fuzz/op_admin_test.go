@@ -203,7 +203,7 @@ func (o replayOp) run(h *harness) error {
 		got, err = h.b.ReplayByID(h.ctx, broker.DefaultTenant, l.id, to, o.Producer)
 	}
 	switch {
-	case o.OnlyGroup && l.q.groups[l.group] == nil:
+	case o.OnlyGroup && l.q.groups[l.group] == nil, !o.OnlyGroup && l.passedOver(queue, txn, o.Payload):
 		return wantRefusal("replay", err, broker.CodeBadRequest)
 	case h.m.rejects([]pushItem{{Queue: queue, Part: part, Txn: txn}}, false):
 		return wantRefusal("replay", err, broker.CodeQueueFull)
@@ -224,8 +224,7 @@ func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, que
 		}
 		return nil
 	}
-	g := h.m.group(queue, l.group)
-	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup || g != nil && g.filter != 0 && g.q == l.q { // G5
+	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup {
 		msg.only = l.group
 	}
 	want := mPushed{status: broker.PushQueued, msg: msg}
@@ -268,6 +267,10 @@ func (o deadLettersOp) run(h *harness) error {
 		limit = 1000
 	}
 	for _, l := range chosen[:min(limit, len(chosen))] {
+		if l.passedOver(l.q.name, "dlq:"+l.id.String(), "") {
+			want.Failed++
+			continue
+		}
 		if h.m.rejects([]pushItem{{Queue: l.q.name, Part: l.part.name, Txn: "dlq:" + l.id.String()}}, false) {
 			break
 		}

@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/base/encryption"
+	"queend/internal/base/where"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -51,6 +52,7 @@ type replay struct {
 	chosen        *state.DeadLetter // the dead letter from which item was made
 	byBroker      bool              // the broker, not a client, has encrypted that dead letter's payload
 	item          produce.PushItem
+	filter        *where.Filter // that item must match, or nil
 	releaseBudget func()
 	out           Replayed
 	lsn           queend.LSN
@@ -195,6 +197,10 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	if !r.freshTxnID {
 		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)
 	}
+	r.filter = nil
+	if g := dl.Queue.Groups[dl.Group]; g != nil && !r.to.OnlyGroup && r.item.Queue == dl.Queue.Name {
+		r.filter = g.Filter
+	}
 	r.out = Replayed{Partition: r.item.Partition, Group: dl.Group, LetterID: dl.ID, OriginalTxn: d.TxnID}
 }
 
@@ -209,6 +215,9 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 		}
 	}
 	r.item.Payload = payload
+	if err := r.checkFilter(); err != nil {
+		return err
+	}
 	if r.releaseBudget != nil {
 		r.releaseBudget()
 		r.releaseBudget = nil
@@ -218,11 +227,16 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	return err
 }
 
-// reserves reports whether the message is only for the group that gave up on it. So it is if that has a filter, which
-// might otherwise pass it over because of its new transaction id (G5).
-func (r *replay) reserves() bool {
-	g := r.chosen.Queue.Groups[r.chosen.Group]
-	return r.to.OnlyGroup || g != nil && g.Filter != nil && r.item.Queue == g.Queue.Name
+// checkFilter refuses a replay that the group which gave up on the message would pass over, so that it would be neither
+// a dead letter nor delivered (G5).
+func (r *replay) checkFilter() error {
+	it := &r.item
+	m := where.Message{Queue: it.Queue, Partition: it.Partition, TxnID: it.TxnID, Headers: it.Headers, Payload: it.Payload}
+	if r.filter == nil || r.filter.Matches(&m) || encryption.IsEnvelope(it.Payload) {
+		return nil
+	}
+	return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
+		"the replay, with its new transaction id, does not match the filter of group %q; with onlyGroup that group gets it anyway", r.out.Group))
 }
 
 func (r *replay) move() (replayStep, []byte, error) {
@@ -244,7 +258,7 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
 	}
 	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
-	if r.reserves() {
+	if r.to.OnlyGroup {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}
 	r.lsn = r.svc.Commit(rec)
