@@ -95,10 +95,21 @@ func abandonInbox(ctx context.Context, c *client.Caller, n int) error {
 	return err
 }
 
-func countInboxes(ctx context.Context, b *load.Fixture) (int, error) {
-	var listing struct{ Count int }
-	err := ask(ctx, b, ephemeralPath+"/queues", &listing)
-	return listing.Count, err
+// countInboxes reads small pages, because a long response comes in chunks, which the load's client does not read.
+func countInboxes(ctx context.Context, b *load.Fixture) (n int, err error) {
+	c := client.Caller{Target: b.Server().Target}
+	defer c.Close()
+	for after := ""; ; {
+		var page struct {
+			Queues    []struct{ Queue string }
+			Truncated bool
+		}
+		err = c.Ask(ctx, "GET", ephemeralPath+"/queues?limit=100"+after, nil, 200, &page)
+		if n += len(page.Queues); err != nil || !page.Truncated {
+			return n, err
+		}
+		after = "&after=" + page.Queues[len(page.Queues)-1].Queue
+	}
 }
 
 // awaitExpiry waits until the broker has no inbox. While the last one exists it asks only for that, because
