@@ -278,3 +278,23 @@ func TestG6_PartitionsWithoutAMatchLeaveRoomForOthers(t *testing.T) {
 		r.matching(7).want("a4 a5 a6 a7 a8 a9")
 	})
 }
+
+func TestG5_AReplayByAddressNeedsOnlyGroupIfTheFilterReadsItsUnknownID(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a")
+	(&popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId !prefix '0'" })}).ack("a=dlq")
+	_, err := r.b.ReplayByAddressTo(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"), ReplayTarget{}, nil)
+	r.wantCode(err, CodeBadRequest)
+}
+
+func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a0", "a1", "a2", "a3")
+	r.matching(4).ack("a0=dlq a1=dlq a2=dlq a3=dlq")
+	r.must(r.b.SetFilter(t.Context(), DefaultTenant, "q", "g", "data >= 'a2'"))
+	got, err := r.b.ReplayDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q"), Limit: 1}, false, nil)
+	r.must(err)
+	assert.Equal(t, got, ReplaySummary{Matched: 4, Replayed: 1, Failed: 2, Remaining: 3})
+}

@@ -53,7 +53,11 @@ func (l groupPartition) markUnmatched(r *mCursor, from, last int) {
 // passedOver reports whether the group of a dead letter would not receive its replay (G5).
 func (l *mDeadLetter) passedOver(queue, txn, payload string) bool {
 	g := l.q.groups[l.group]
-	return g != nil && queue == l.q.name && !filters[g.filter].matches(&mMsg{txn: txn, payload: orText(payload, l.msg.payload)})
+	if g == nil || queue != l.q.name {
+		return false
+	}
+	f := filters[g.filter]
+	return txn == "" && strings.Contains(f.text, "transactionId") || !f.matches(&mMsg{txn: txn, payload: orText(payload, l.msg.payload)})
 }
 
 // filterRefusal returns the code with which a pop is refused because of a filter, or "" (G2, G3, G11).

@@ -266,7 +266,10 @@ func (o deadLettersOp) run(h *harness) error {
 	if limit <= 0 {
 		limit = 1000
 	}
-	for _, l := range chosen[:min(limit, len(chosen))] {
+	for _, l := range chosen {
+		if want.Replayed+want.Duplicates == limit {
+			break
+		}
 		if l.passedOver(l.q.name, "dlq:"+l.id.String(), "") {
 			want.Failed++
 			continue

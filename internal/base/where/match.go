@@ -27,6 +27,11 @@ func (f *Filter) Matches(m *Message) bool {
 	return true
 }
 
+// ReadsTxnID reports whether Matches depends on the transaction id.
+func (f *Filter) ReadsTxnID() bool {
+	return slices.ContainsFunc(f.conditions, func(c condition) bool { return c.field.source == inTxnID })
+}
+
 // of returns the field's value. It does not use the paths of gjson, in which characters of a name would have a meaning.
 func (f *field) of(m *Message) (v gjson.Result) {
 	switch f.source {

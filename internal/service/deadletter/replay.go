@@ -232,12 +232,17 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 func (r *replay) checkFilter() error {
 	it := &r.item
 	m := where.Message{Queue: it.Queue, Partition: it.Partition, TxnID: it.TxnID, Headers: it.Headers, Payload: it.Payload}
-	if r.filter == nil || r.filter.Matches(&m) || encryption.IsEnvelope(it.Payload) {
+	if r.filter == nil || encryption.IsEnvelope(it.Payload) {
 		return nil
 	}
-	return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
-		"the replay, with its new transaction id, does not match the filter of group %q; with onlyGroup that group gets it anyway", r.out.Group))
+	if r.freshTxnID && r.filter.ReadsTxnID() || !r.filter.Matches(&m) { // a fresh id is not known yet
+		return errPassedOver
+	}
+	return nil
 }
+
+var errPassedOver = engine.Refuse(engine.CodeBadRequest,
+	"the filter of the dead letter's group might pass over the replay, which has a new transaction id; with onlyGroup the group gets it anyway")
 
 func (r *replay) move() (replayStep, []byte, error) {
 	rec := r.svc.Begin()

@@ -47,11 +47,10 @@ func (svc *Service) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySu
 	}
 	messages := svc.store.NewLoader()
 	for some := range selection.Batches() {
-		some = some[:min(len(some), left)]
 		for i, dl := range some {
 			r := svc.replayOf(query.Tenant, dl.ID, req.Producer)
 			r.messages, r.to.OnlyGroup = messages, req.OnlyGroup
-			err := svc.readAhead(messages, some[i:])
+			err := svc.readAhead(messages, some[i:][:min(left, len(some)-i)])
 			if err == nil {
 				err = r.run(ctx)
 			}
@@ -60,9 +59,12 @@ func (svc *Service) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySu
 			} else if stop {
 				return sum, svc.AwaitAll(ctx)
 			}
-		}
-		if left -= len(some); left <= 0 {
-			break
+			if err != errPassedOver { // those stay the oldest, and would use up the limit of every call
+				left--
+			}
+			if left == 0 || err == errPassedOver && ctx.Err() != nil {
+				return sum, svc.AwaitAll(ctx)
+			}
 		}
 	}
 	return sum, svc.AwaitAll(ctx)

@@ -59,6 +59,7 @@ func (l *dlqOptions) reportReplay(sum client.Replay) int {
 		fmt.Fprintf(l.Stdout, "%d replayed, %d duplicates, %d failed, %d remain\n", sum.Replayed, sum.Duplicates, sum.Failed, sum.Remaining)
 	}
 	if sum.Failed > 0 {
+		l.Explain("replay one that has failed with -id to see why; a group with a filter may need -only-group")
 		return exit.Failure
 	}
 	return exit.OK
