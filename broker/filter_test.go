@@ -259,9 +259,12 @@ func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 	r.push("a")
 	r.matching(1).want("a").ack("a=dlq")
 	id := r.page().Letters[0].ID
-	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{Payload: `"x"`}, nil)
-	r.wantCode(err, CodeBadRequest)
-	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
+	const likeCiphertext = `{"encrypted":"AAAA","iv":"AAAAAAAAAAAAAAAAAAAAAA==","authTag":"AAAAAAAAAAAAAAAAAAAAAA=="}`
+	for _, payload := range []string{`"x"`, likeCiphertext} {
+		_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{Payload: payload}, nil)
+		r.wantCode(err, CodeBadRequest)
+	}
+	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
 	r.must(err)
 	r.matching(1).want("dlq:" + id.String())
 	r.popAs("other", 2).want("a dlq:" + id.String())

@@ -207,15 +207,16 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 // prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
 // be decrypted is pushed unchanged (R103, S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload := []byte(r.to.Payload)
+	payload, ciphertext := []byte(r.to.Payload), false
 	if len(payload) == 0 {
 		var decrypted bool
 		if payload, decrypted = r.svc.Keys.Decrypt(stored); !decrypted && encryption.IsEnvelope(stored) {
 			produce.MarkEncrypted(&r.item, r.byBroker)
+			ciphertext = r.byBroker
 		}
 	}
 	r.item.Payload = payload
-	if err := r.checkFilter(); err != nil {
+	if err := r.checkFilter(ciphertext); err != nil {
 		return err
 	}
 	if r.releaseBudget != nil {
@@ -229,13 +230,12 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 
 // checkFilter refuses a replay that the group which gave up on the message would pass over, so that it would be neither
 // a dead letter nor delivered (G5).
-func (r *replay) checkFilter() error {
-	it := &r.item
-	m := where.Message{Queue: it.Queue, Partition: it.Partition, TxnID: it.TxnID, Headers: it.Headers, Payload: it.Payload}
-	if r.filter == nil || encryption.IsEnvelope(it.Payload) {
+func (r *replay) checkFilter(ciphertext bool) error {
+	if r.filter == nil {
 		return nil
 	}
-	if r.freshTxnID && r.filter.ReadsTxnID() || !r.filter.Matches(&m) { // a fresh id is not known yet
+	m := segment.Message{TxnID: r.item.TxnID, Headers: r.item.Headers, Payload: r.item.Payload, Encrypted: ciphertext}
+	if r.freshTxnID && r.filter.ReadsTxnID() || !r.svc.Matches(r.filter, r.item.Queue, r.item.Partition, &m) { // a fresh id is not known yet
 		return errPassedOver
 	}
 	return nil
