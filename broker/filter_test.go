@@ -301,3 +301,15 @@ func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
 	r.must(err)
 	assert.Equal(t, got, ReplaySummary{Matched: 4, Replayed: 1, Failed: 2, Remaining: 3})
 }
+
+func TestG5_AReplayIsCheckedAsItWillBeDeliveredAlthoughTheKeyOpensItsPayload(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r.push("a")
+	r.matching(1).want("a").ack("a=dlq")
+	ciphertext, err := r.b.engine.Keys.Encrypt([]byte(`"a"`))
+	r.must(err)
+	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{Payload: string(ciphertext)}, nil)
+	r.wantCode(err, CodeBadRequest)
+}

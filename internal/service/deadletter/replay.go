@@ -238,6 +238,11 @@ func (r *replay) checkFilter(ciphertext bool) error {
 	if r.freshTxnID && r.filter.ReadsTxnID() || !r.svc.Matches(r.filter, r.item.Queue, r.item.Partition, &m) { // a fresh id is not known yet
 		return errPassedOver
 	}
+	// Matches has decrypted the payload if it could. A claim does not if the push encrypts it once more.
+	asItIs := where.Message{Queue: r.item.Queue, Partition: r.item.Partition, TxnID: m.TxnID, Headers: m.Headers, Payload: m.Payload}
+	if !ciphertext && !r.filter.Matches(&asItIs) {
+		return errPassedOver
+	}
 	return nil
 }
 
