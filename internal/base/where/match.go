@@ -88,10 +88,10 @@ func (c *condition) holds(v gjson.Result) bool {
 	case opExists:
 		return true
 	case opEqual, opNotEqual:
-		return equal(v, c.value) == (c.op == opEqual)
+		return isOneOf(v, c.value) == (c.op == opEqual)
 	case opIn:
 		values, _ := c.value.([]any)
-		return slices.ContainsFunc(values, func(want any) bool { return equal(v, want) })
+		return isOneOf(v, values...)
 	case opPrefix, opNotPrefix:
 		prefix, _ := c.value.(string)
 		return v.Type == gjson.String && strings.HasPrefix(v.Str, prefix) == (c.op == opPrefix)
@@ -116,47 +116,4 @@ func compare(v gjson.Result, with any) (order int, ordered bool) {
 		return strings.Compare(v.Str, with), v.Type == gjson.String
 	}
 	return 0, false
-}
-
-func equal(v gjson.Result, want any) bool {
-	switch want := want.(type) {
-	case nil:
-		return v.Type == gjson.Null
-	case bool:
-		return v.IsBool() && v.Bool() == want
-	case []any:
-		return v.IsArray() && equalElements(v, want)
-	case map[string]any:
-		return v.IsObject() && equalMembers(v, want)
-	}
-	order, ordered := compare(v, want)
-	return ordered && order == 0
-}
-
-func equalElements(v gjson.Result, want []any) bool {
-	n, same := 0, true
-	v.ForEach(func(_, element gjson.Result) bool {
-		same = n < len(want) && equal(element, want[n])
-		n++
-		return same
-	})
-	return same && n == len(want)
-}
-
-func equalMembers(v gjson.Result, want map[string]any) bool {
-	members, known := make(map[string]gjson.Result, len(want)), true
-	v.ForEach(func(name, member gjson.Result) bool {
-		_, known = want[name.Str]
-		members[name.Str] = member
-		return known
-	})
-	if !known || len(members) != len(want) {
-		return false
-	}
-	for name, member := range members {
-		if !equal(member, want[name]) {
-			return false
-		}
-	}
-	return true
 }

@@ -2,6 +2,7 @@ package where
 
 import (
 	"encoding/json"
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -106,6 +107,20 @@ func TestConditions(t *testing.T) {
 	}
 }
 
+// BenchmarkAListOfObjects shows that the cost of a large payload does not grow with the number of values (W10).
+func BenchmarkAListOfObjects(b *testing.B) {
+	m := &Message{Payload: []byte(`{"a":{"a":[` + strings.Repeat("0,", 1<<19) + `0]}}`)}
+	for _, values := range []int{1, 64} {
+		f, err := Load(`[["data","in",[` + strings.Repeat(`{"a":{"a":[1]}},`, values) + `0]]]`)
+		assert.NilError(b, err)
+		b.Run(fmt.Sprint("values=", values), func(b *testing.B) {
+			for b.Loop() {
+				assert.Assert(b, !f.Matches(m))
+			}
+		})
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(`data.kind in ('paid', "it''s") and data.total > -1e2 and headers.a exists`)
 	f.Add(`[["data.a b","!=",{"a":[1,null]}],{"field":"queue","op":"prefix","value":"\ud800"}]`)
@@ -129,6 +144,9 @@ func FuzzParse(f *testing.F) {
 func FuzzEqual(f *testing.F) {
 	f.Add(`{"a":[1,{"b":"\u00e9\"\\"}, [ ] ],"":{ },"a\n":-0}`, `{"":{},"a\n":0,"a":[1.0,{"b":"é\"\\"},[]]}`)
 	f.Add(`[true,null]`, `[true,false]`)
+	f.Add(`{"a":[[[1,2,3,4]]],"a":[]}`, `{"a":[]}`)
+	f.Add(`[1,2,3,4]`, `[1,2]`)
+	f.Add(`[[[[]]]]`, `[null]`)
 	f.Fuzz(func(t *testing.T, payload, value string) {
 		var got, want any
 		both := payload + value
@@ -138,7 +156,7 @@ func FuzzEqual(f *testing.F) {
 		}
 		data := field{source: inPayload}
 		v := data.of(&Message{Payload: []byte(payload)})
-		assert.Assert(t, equal(v, got))
-		assert.Equal(t, equal(v, want), reflect.DeepEqual(got, want))
+		assert.Assert(t, isOneOf(v, got) && isOneOf(v, want, got))
+		assert.Equal(t, isOneOf(v, want), reflect.DeepEqual(got, want))
 	})
 }
