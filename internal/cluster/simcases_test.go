@@ -59,6 +59,18 @@ func (s *sim) depose(leader *simMember) *simMember {
 	return s.awaitLeader(leader)
 }
 
+// replaceLeader lets the followers catch up and deposes the leader. With restart, all members then start again.
+func (s *sim) replaceLeader(leader *simMember, restart bool) {
+	s.runFor(10 * time.Second)
+	s.depose(leader)
+	if s.reconnect(); restart {
+		for _, m := range s.members {
+			m.stop()
+		}
+		s.heal()
+	}
+}
+
 // transfer makes a member the leader.
 func (s *sim) transfer(to *simMember) {
 	c := s.awaitAgreement().process.core

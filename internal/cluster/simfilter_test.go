@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"queend/broker"
 )
@@ -107,14 +106,7 @@ func TestScriptedANewLeaderKeepsToTheFilterG4G10(t *testing.T) {
 					s.completeMatches(s.request, 1)
 					s.check(s.setFilter(simFilters[1]) == simDone && s.pushKinds(2, 1) == simDone, "a request has failed")
 				})
-				s.runFor(10 * time.Second)
-				s.depose(first)
-				if s.reconnect(); restart {
-					for _, m := range s.members {
-						m.stop()
-					}
-					s.heal()
-				}
+				s.replaceLeader(first, restart)
 				next := s.awaitAgreement()
 				s.do(func() {
 					got := strings.Join(s.completeMatches(s.to(next.serving()), 3), " ")

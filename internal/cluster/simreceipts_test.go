@@ -273,14 +273,7 @@ func TestScriptedANewLeaderHonoursReceiptsSQ37SQ38(t *testing.T) {
 					s.require(len(held) == 4, "a receive has %d messages", len(held))
 					s.settleLetter(s.request, held[1], true, 0)
 				})
-				s.runFor(10 * time.Second)
-				s.depose(first)
-				if s.reconnect(); restart {
-					for _, m := range s.members {
-						m.stop()
-					}
-					s.heal()
-				}
+				s.replaceLeader(first, restart)
 				next := s.to(s.awaitAgreement().serving())
 				s.do(func() {
 					s.sendLetter("m1", held[1].key)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"queend"
 	"queend/broker"
@@ -146,14 +145,7 @@ func TestScriptedANewLeaderKeepsToTheTermsFL37FL43(t *testing.T) {
 						s.check(s.pushWithTerms(simUrgentPartitions[i%3], terms) == simDone, "a push has failed")
 					}
 				})
-				s.runFor(10 * time.Second)
-				s.depose(first)
-				if s.reconnect(); restart {
-					for _, m := range s.members {
-						m.stop()
-					}
-					s.heal()
-				}
+				s.replaceLeader(first, restart)
 				next := s.awaitAgreement()
 				s.do(func() {
 					var order []string
