@@ -2,7 +2,7 @@ package config
 
 import "cmp"
 
-// maxEphemeralLength bounds the time for which one request holds the lock of the ephemeral queues.
+// maxEphemeralLength bounds the time that one request takes to count or drop the messages of a queue.
 const maxEphemeralLength = 1_000_000
 
 // ephemeralSettings lists the variables of ephemeral queues.

@@ -82,14 +82,13 @@ func (svc *Service) GiveBack(req *PopRequest, messages []Message) {
 	})
 }
 
-// eachLease calls end for each of some messages on which a group has a running lease.
+// eachLease calls end for each of some messages on which a group has a running lease. It may release the lock
+// before the first.
 func (svc *Service) eachLease(key, group string, seqs []uint64, end func(q *queue, i int, d delivery)) {
-	q, found := svc.queues.Get(key)
-	if !found {
+	q, now := svc.upToDate(key)
+	if q == nil {
 		return
 	}
-	now := svc.now()
-	svc.expire(q, now)
 	g := q.group(cmp.Or(group, state.QueueMode))
 	for i, seq := range seqs {
 		m, held := q.messages.Get(seq)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"strconv"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -34,11 +35,14 @@ func declarationKey(tenant queend.ID, name string) state.Key {
 	return k
 }
 
-// Load creates the declared queues and reads the switch. A member of a cluster calls it when it begins to lead.
-// Every declared queue is created, even if the limits have been lowered since.
+// Load begins a run: it creates the declared queues and reads the switch. A member of a cluster calls it when it
+// begins to lead. Every declared queue is created, even if the limits have been lowered since.
 func (svc *Service) Load() {
 	var rows state.View[state.Row]
-	svc.engine.Locked(func() { rows = svc.engine.State.Rows.Frozen() })
+	svc.engine.Locked(func() {
+		rows = svc.engine.State.Rows.Frozen()
+		svc.run = strconv.FormatUint(svc.engine.Config.Rand.Uint64(), 16)
+	})
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
 	_, svc.off = rows.Get(offRow)

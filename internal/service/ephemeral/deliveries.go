@@ -16,11 +16,12 @@ type delivery struct {
 	until    int64 // the end of the lease; 0 if it has come back
 }
 
-// deliveries has each delivery of a queue in all, and in one of the other trees.
+// deliveries has each delivery of a queue in all, and either in leased or in both of the other trees.
 type deliveries struct {
-	all      *btree.BTreeG[delivery] // by message and group
-	leased   *btree.BTreeG[delivery] // by until
-	returned *btree.BTreeG[delivery] // by group and message
+	all        *btree.BTreeG[delivery] // by message and group
+	leased     *btree.BTreeG[delivery] // by until
+	returned   *btree.BTreeG[delivery] // by group and message
+	returnedIn *btree.BTreeG[delivery] // by group, partition and message
 }
 
 func byMessage(a, b delivery) bool {
@@ -35,33 +36,49 @@ func byGroup(a, b delivery) bool {
 	return cmp.Or(cmp.Compare(a.group.id, b.group.id), cmp.Compare(a.message.seq, b.message.seq)) < 0
 }
 
-func (t *deliveries) treeOf(d delivery) *btree.BTreeG[delivery] {
-	if d.until == 0 {
-		return t.returned
+func byPartition(a, b delivery) bool {
+	return cmp.Or(cmp.Compare(a.group.id, b.group.id), cmp.Compare(a.message.partitionID, b.message.partitionID),
+		cmp.Compare(a.message.seq, b.message.seq)) < 0
+}
+
+func (t *deliveries) list(d delivery) {
+	if d.until != 0 {
+		t.leased.Set(d)
+		return
 	}
-	return t.leased
+	t.returned.Set(d)
+	t.returnedIn.Set(d)
+}
+
+func (t *deliveries) unlist(d delivery) {
+	if d.until != 0 {
+		t.leased.Delete(d)
+		return
+	}
+	t.returned.Delete(d)
+	t.returnedIn.Delete(d)
 }
 
 // setDelivery adds or replaces the delivery of a message to a group.
 func (q *queue) setDelivery(d delivery) {
 	if q.deliveries == nil {
-		q.deliveries = &deliveries{newTree(byMessage), newTree(byLeaseEnd), newTree(byGroup)}
+		q.deliveries = &deliveries{newTree(byMessage), newTree(byLeaseEnd), newTree(byGroup), newTree(byPartition)}
 		q.charge(deliveriesBytes)
 	}
 	t := q.deliveries
 	if old, replaced := t.all.Set(d); replaced {
-		t.treeOf(old).Delete(old)
+		t.unlist(old)
 	} else {
 		q.charge(deliveryBytes)
 	}
-	t.treeOf(d).Set(d)
+	t.list(d)
 }
 
 // removeDelivery removes a delivery that the queue has.
 func (q *queue) removeDelivery(d delivery) {
 	t := q.deliveries
 	t.all.Delete(d)
-	t.treeOf(d).Delete(d)
+	t.unlist(d)
 	q.charge(-deliveryBytes)
 	if t.all.Len() == 0 {
 		q.deliveries = nil
@@ -86,16 +103,21 @@ func (t *deliveries) firstDue() (d delivery, due int64, found bool) {
 	return d, d.until, found
 }
 
-// beforeAll sorts before every message.
-var beforeAll = new(message)
-
-// returnedTo yields the deliveries that have come back to a group, oldest message first.
-func (q *queue) returnedTo(g *group) iter.Seq[delivery] {
+// returnedTo yields the deliveries that have come back to a group in one partition, or with nil in all, oldest message
+// first. It begins at the oldest message that is held, and so after those that were dropped.
+func (q *queue) returnedTo(g *group, only *partition) iter.Seq[delivery] {
 	return func(yield func(delivery) bool) {
-		if q.deliveries != nil {
-			first := delivery{message: beforeAll, group: g}
-			q.deliveries.returned.Ascend(first, func(d delivery) bool { return d.group == g && yield(d) })
+		if q.deliveries == nil || q.length() == 0 {
+			return
 		}
+		tree, first := q.deliveries.returned, q.oldest()
+		if only != nil {
+			tree = q.deliveries.returnedIn
+			_, first, _ = only.messages.Min()
+		}
+		tree.Ascend(delivery{message: first, group: g}, func(d delivery) bool {
+			return d.group == g && (only == nil || d.message.partition == only) && yield(d)
+		})
 	}
 }
 

@@ -104,10 +104,28 @@ func (q *queue) oldestExpires() int64 {
 	return q.oldest().pushedAt + q.options.TTLSeconds*state.Second
 }
 
-// expire drops the messages that are too old (E11) and ends the leases that have run out (E7). The number of leases
-// grows with that of the groups, so it leaves the rest of many to the alarm. It returns the number of its steps.
+// upToDate returns a queue that has no message that is too old, or nil, and the time. It may release the lock.
+func (svc *Service) upToDate(key string) (q *queue, now int64) {
+	for ; ; svc.yield(messagesPerHold) {
+		q, _ = svc.queues.Get(key)
+		if now = svc.now(); q == nil {
+			return nil, now
+		}
+		svc.expire(q, now)
+		svc.changed(q)
+		if q.oldestExpires() > now {
+			return q, now
+		}
+	}
+}
+
+// expire drops the messages that are too old (E11), and then ends the leases that have run out (E7). It leaves the
+// rest of many to its next call or to the alarm. It returns the number of its steps.
 func (svc *Service) expire(q *queue, now int64) (steps int) {
 	for ; q.oldestExpires() <= now; steps++ {
+		if steps == messagesPerHold {
+			return steps
+		}
 		q.remove(q.oldest())
 		q.drops.TTL++
 		svc.totals.Drops.TTL++

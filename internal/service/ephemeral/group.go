@@ -47,15 +47,16 @@ func (g *group) unreadFrom(p *partition) uint64 {
 }
 
 // available yields what a pop of one partition, or with "" of all, can have: first the messages that have come
-// back, then the unread ones in the order of their pushes. The queue must not change meanwhile.
+// back, then the unread ones in the order of their pushes. The queue must not change meanwhile. After
+// passing many messages that pops of single partitions have read, it gives up and yields a delivery without a message.
 func (q *queue) available(g *group, partition string) iter.Seq[delivery] {
 	return func(yield func(delivery) bool) {
 		only, found := q.partitions.Get(partition)
 		if partition != "" && !found {
 			return
 		}
-		for d := range q.returnedTo(g) {
-			if !d.message.gone() && (only == nil || d.message.partition == only) && !yield(d) {
+		for d := range q.returnedTo(g, only) {
+			if !yield(d) {
 				return
 			}
 		}
@@ -63,10 +64,30 @@ func (q *queue) available(g *group, partition string) iter.Seq[delivery] {
 		if only != nil {
 			messages, from = &only.messages, g.unreadFrom(only)
 		}
+		passed := 0
 		messages.Ascend(from, func(seq uint64, m *message) bool {
-			return seq < g.unreadFrom(m.partition) || yield(delivery{message: m, group: g})
+			if seq >= g.unreadFrom(m.partition) {
+				return yield(delivery{message: m, group: g})
+			}
+			if passed++; passed > messagesPerHold {
+				yield(delivery{})
+			}
+			return passed <= messagesPerHold
 		})
 	}
+}
+
+// passRead moves a group up to its first unread message, or reports that it has stopped on the way.
+func (q *queue) passRead(g *group) (done bool) {
+	steps := 0
+	q.messages.Ascend(g.next, func(seq uint64, m *message) bool {
+		if seq >= g.unreadFrom(m.partition) {
+			return false
+		}
+		g.next, steps = seq+1, steps+1
+		return steps < messagesPerHold
+	})
+	return steps < messagesPerHold
 }
 
 // markRead moves a group past the first unread message of the queue, or if pinned of the message's partition.

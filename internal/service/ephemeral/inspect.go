@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"maps"
+	"slices"
 	"strings"
 
 	"queend"
@@ -102,7 +104,7 @@ type GroupDepth struct {
 const maxListedGroups = 1000
 
 // Depth describes a queue, as a group sees it unless that is "". A group that has not popped yet would get every
-// message. Each group is counted in a hold of the lock of its own.
+// message. Each group is counted at a moment of its own.
 func (svc *Service) Depth(ctx context.Context, tenant queend.ID, name, group string) (*Depth, error) {
 	if err := checkName("queue", name); err != nil {
 		return nil, err
@@ -110,29 +112,45 @@ func (svc *Service) Depth(ctx context.Context, tenant queend.ID, name, group str
 	if err := checkOptionalName("group", group); err != nil {
 		return nil, err
 	}
-	svc.mu.Lock()
-	defer svc.mu.Unlock()
-	q, found := svc.queues.Get(queueKey(tenant, name))
-	if !found {
+	depth, partitions, err := svc.count(ctx, queueKey(tenant, name), group)
+	if err != nil {
+		return nil, err
+	}
+	if depth == nil {
 		return nil, engine.Refuse(engine.CodeEphemeralNotFound, fmt.Sprintf("there is no ephemeral queue %q", name))
 	}
-	svc.expire(q, svc.now())
-	svc.changed(q)
-	depth := q.depth(q.group(group))
-	names := []string{group}
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		p := partitions[name]
+		depth.Partitions = append(depth.Partitions, *p)
+		depth.Pending += p.Pending
+		depth.Bytes += p.Bytes
+	}
+	return depth, nil
+}
+
+// count is the part of Depth that needs the lock. It returns nil if there is no such queue.
+func (svc *Service) count(ctx context.Context, key, group string) (*Depth, map[string]*PartitionDepth, error) {
+	svc.mu.Lock()
+	defer svc.mu.Unlock()
+	q, _ := svc.upToDate(key)
+	if q == nil {
+		return nil, nil, nil
+	}
+	depth, names := &Depth{Declared: q.declared, Options: q.options}, []string{group}
 	if group == "" {
 		names, depth.Truncated = q.firstGroups(), q.groups.Len() > maxListedGroups
 	}
+	partitions := svc.partitionDepths(q, q.group(group))
 	for _, name := range names {
 		if g := q.group(name); g != nil {
-			depth.Groups = append(depth.Groups, q.groupDepth(name, g))
+			depth.Groups = append(depth.Groups, svc.groupDepth(q, name, g))
 		}
 		svc.yield(1 + q.messages.Len())
 		if ctx.Err() != nil {
-			return nil, engine.ErrReadDeadline
+			return nil, nil, engine.ErrReadDeadline
 		}
 	}
-	return depth, nil
+	return depth, partitions, nil
 }
 
 func (q *queue) firstGroups() (names []string) {
@@ -152,28 +170,44 @@ func (q *queue) standing(g *group, m *message) (unread, pending bool) {
 	return false, pending
 }
 
-func (q *queue) depth(g *group) *Depth {
-	depth := &Depth{Declared: q.declared, Options: q.options}
-	q.partitions.Scan(func(name string, p *partition) bool {
-		own := PartitionDepth{Name: name}
-		p.messages.Scan(func(_ uint64, m *message) bool {
-			if _, pending := q.standing(g, m); pending {
-				own.Pending++
-				own.Bytes += int64(len(m.payload))
+// walk visits the messages that a queue has now, unless they go meanwhile. It may release the lock. It begins with the
+// newest, because pops and drops change the oldest.
+func (svc *Service) walk(q *queue, visit func(*message)) {
+	for from := svc.serial; ; svc.yield(messagesPerHold) {
+		steps := 0
+		q.messages.Descend(from, func(seq uint64, m *message) bool {
+			if from, steps = seq, steps+1; steps <= messagesPerHold {
+				visit(m)
 			}
-			return true
+			return steps <= messagesPerHold
 		})
-		depth.Partitions = append(depth.Partitions, own)
-		depth.Pending += own.Pending
-		depth.Bytes += own.Bytes
-		return true
-	})
-	return depth
+		if steps <= messagesPerHold {
+			return
+		}
+	}
 }
 
-func (q *queue) groupDepth(name string, g *group) GroupDepth {
-	depth := GroupDepth{Name: name, Skipped: q.pushed - g.passed}
-	q.messages.Scan(func(_ uint64, m *message) bool {
+func (svc *Service) partitionDepths(q *queue, g *group) map[string]*PartitionDepth {
+	depths := map[string]*PartitionDepth{}
+	svc.walk(q, func(m *message) {
+		own := depths[m.partition.name]
+		if own == nil {
+			own = &PartitionDepth{Name: m.partition.name}
+			depths[own.Name] = own
+		}
+		if _, pending := q.standing(g, m); pending {
+			own.Pending++
+			own.Bytes += int64(len(m.payload))
+		}
+	})
+	return depths
+}
+
+// groupDepth subtracts a message twice from Skipped if the group reads it after the walk has visited it. So Skipped
+// may be too low, but it never shows a loss that has not happened.
+func (svc *Service) groupDepth(q *queue, name string, g *group) GroupDepth {
+	depth, resets := GroupDepth{Name: name, Skipped: q.pushed}, q.resets
+	svc.walk(q, func(m *message) {
 		unread, pending := q.standing(g, m)
 		if unread {
 			depth.Skipped--
@@ -181,7 +215,10 @@ func (q *queue) groupDepth(name string, g *group) GroupDepth {
 		if pending {
 			depth.Pending++
 		}
-		return true
 	})
+	if q.removed || q.resets != resets {
+		return GroupDepth{Name: name}
+	}
+	depth.Skipped = max(depth.Skipped-g.passed, 0)
 	return depth
 }

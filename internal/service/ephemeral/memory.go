@@ -17,8 +17,8 @@ const (
 	partitionBytes  = 512
 	messageBytes    = 256
 	cursorBytes     = 96
-	deliveryBytes   = 256
-	deliveriesBytes = 1280
+	deliveryBytes   = 352
+	deliveriesBytes = 1600
 
 	// claimBytes is the most that delivering one message can add.
 	claimBytes = cursorBytes + deliveryBytes + deliveriesBytes
@@ -81,17 +81,25 @@ func (svc *Service) open(key string) (*queue, error) {
 	if q, found := svc.queues.Get(key); found {
 		return q, nil
 	}
+	if err := svc.admitQueue(key); err != nil {
+		return nil, err
+	}
+	return svc.create(key), nil
+}
+
+// admitQueue makes room for a new queue, or refuses it.
+func (svc *Service) admitQueue(key string) error {
 	if svc.queues.Len() >= svc.limits.MaxQueues && !svc.evict() {
-		return nil, engine.Refuse(engine.CodeEphemeralUnavailable, fmt.Sprintf(
+		return engine.Refuse(engine.CodeEphemeralUnavailable, fmt.Sprintf(
 			"there are too many ephemeral queues: delete some, or raise QUEEN_EPHEMERAL_MAX_QUEUES above %d",
 			svc.limits.MaxQueues))
 	}
 	for evicted := 0; !svc.fits(queueCost(key), forPushes); evicted++ {
 		if evicted == stepsPerHold || !svc.evict() {
-			return nil, svc.errNoMemory()
+			return svc.errNoMemory()
 		}
 	}
-	return svc.create(key), nil
+	return nil
 }
 
 func (svc *Service) create(key string) *queue {

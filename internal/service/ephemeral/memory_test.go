@@ -32,6 +32,15 @@ func TestTheCountedBytesCoverTheHeap(t *testing.T) {
 		"partitions":     func(r *rig, i string) { r.add("q", i, "1"); r.take(PopRequest{Queue: "q", Partition: i}) },
 		"groups":         func(r *rig, i string) { r.take(PopRequest{Queue: "q", Group: i}) },
 		"leases":         func(r *rig, i string) { r.add("q", "", "1"); r.take(PopRequest{Queue: "q", Group: i, Batch: 9}) },
+		"returned messages": func(r *rig, i string) {
+			r.add("q", "", "1")
+			pop := PopRequest{Tenant: tenant, Queue: "q", Group: i, Batch: 9}
+			r.GiveBack(&pop, r.take(pop))
+		},
+		"inboxes with a returned message": func(r *rig, i string) {
+			r.add(i, "", "1")
+			r.GiveBack(&PopRequest{Tenant: tenant, Queue: i}, r.take(PopRequest{Queue: i}))
+		},
 		"drained partitions": func(r *rig, i string) {
 			r.add("q", i, slices.Repeat([]string{"1"}, 30)...)
 			r.take(PopRequest{Queue: "q", Partition: i, Batch: 29, AutoAck: true})
@@ -96,4 +105,20 @@ func TestAPayloadIsCopied(t *testing.T) {
 	assert.NilError(t, r.Push(t.Context(), &PushRequest{Tenant: tenant, Queue: "q", Payloads: [][]byte{buffer}}))
 	buffer[0] = '2'
 	assert.Equal(t, payloadsOf(r.take(PopRequest{Queue: "q"})), "1")
+}
+
+func TestARefusedPushUsesNoneOfTheRate(t *testing.T) {
+	r := newRig(t, engine.EphemeralConfig{MaxBytes: 1 << 16, MaxQueues: 1, Rate: engine.Rate{PerSecond: 1, Burst: 2}})
+	r.declare("q", Options{MaxLength: 2})
+	assert.ErrorContains(t, r.tryPush("q", "", "1", "2", "3"), "can never fit")
+	assert.ErrorContains(t, r.tryPush("q", "", strings.Repeat("1", 1<<16)), "memory")
+	assert.ErrorContains(t, r.tryPush("other", "", "1"), "too many")
+	r.off = true
+	assert.ErrorContains(t, r.tryPush("q", "", "1"), "switched off")
+	r.off = false
+	r.add("q", "", "1", "2")
+
+	r.limits.MaxQueues = 2
+	assert.ErrorContains(t, r.tryPush("other", "", "1"), "a second")
+	assert.Equal(t, r.Stats().Queues, 1)
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/core/engine"
 )
 
 func FuzzParseID(f *testing.F) {
@@ -18,4 +20,11 @@ func FuzzParseID(f *testing.F) {
 		seq, otherRun := svc.parseID(svc.messageID(n))
 		assert.Assert(t, seq == n && !otherRun)
 	})
+}
+
+func TestIdsDependOnlyOnTheGivenRandomness(t *testing.T) {
+	a, b := newRig(t, engine.EphemeralConfig{}), newRig(t, engine.EphemeralConfig{})
+	assert.Equal(t, a.messageID(1), b.messageID(1))
+	b.Load()
+	assert.Assert(t, a.messageID(1) != b.messageID(1))
 }

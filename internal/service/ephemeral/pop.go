@@ -132,13 +132,11 @@ func (p *Poll) attempt() (messages []Message, done bool, err error) {
 	svc := p.svc
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
-	now := svc.now()
-	if err := p.join(now); err != nil || p.queue.removed {
+	now, err := p.catchUp()
+	if err != nil || p.queue.removed {
 		p.end(now)
 		return nil, true, err
 	}
-	svc.unpark(p)
-	svc.expire(p.queue, now)
 	found, full := p.collect()
 	if until := p.waitsUntil(len(found), full, now); until > now {
 		svc.park(p, until)
@@ -148,6 +146,23 @@ func (p *Poll) attempt() (messages []Message, done bool, err error) {
 	messages, err = p.claim(found, now)
 	p.end(now)
 	return messages, true, err
+}
+
+// catchUp joins the queue, and passes the messages that are too old or that the group has read. It returns the time at
+// which that is done. It may release the lock.
+func (p *Poll) catchUp() (now int64, err error) {
+	for svc := p.svc; ; svc.yield(messagesPerHold) {
+		now = svc.now()
+		if err := p.join(now); err != nil || p.queue.removed {
+			return now, err
+		}
+		svc.unpark(p)
+		svc.expire(p.queue, now)
+		if p.queue.oldestExpires() > now && p.queue.passRead(p.group) {
+			return now, nil
+		}
+		svc.used(p.queue, now)
+	}
 }
 
 // join checks that the pop may go on. At its first attempt it opens the queue and the group (E1, E5).
@@ -177,10 +192,13 @@ func (p *Poll) join(now int64) error {
 	return nil
 }
 
-// collect returns what the pop would deliver now, and whether a response has no room for more (E13).
+// collect returns what the pop would deliver now, and whether the response can have no more (E13).
 func (p *Poll) collect() (found []delivery, full bool) {
 	var size int64
 	for d := range p.queue.available(p.group, p.request.Partition) {
+		if d.message == nil {
+			return found, true
+		}
 		size += int64(len(d.message.payload))
 		if len(found) > 0 && size > p.svc.limits.PopMaxBytes {
 			return found, true

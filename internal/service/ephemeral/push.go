@@ -50,14 +50,10 @@ func (svc *Service) Push(ctx context.Context, req *PushRequest) error {
 	if err := svc.confirmLead(ctx); err != nil {
 		return err
 	}
-	if !svc.engine.AllowEphemeral(req.Tenant, len(req.Payloads)) {
-		return engine.Refuse(engine.CodeRateLimited,
-			fmt.Sprintf("the tenant may push %d ephemeral messages a second", svc.limits.Rate.PerSecond))
-	}
-	return svc.push(queueKey(req.Tenant, req.Queue), newBatch(req))
+	return svc.push(req.Tenant, queueKey(req.Tenant, req.Queue), newBatch(req))
 }
 
-func (svc *Service) push(key string, b *batch) error {
+func (svc *Service) push(tenant queend.ID, key string, b *batch) error {
 	svc.mu.Lock()
 	defer svc.mu.Unlock()
 	if svc.off {
@@ -69,38 +65,52 @@ func (svc *Service) push(key string, b *batch) error {
 	if b.bytes <= svc.limits.QueueMaxBytes {
 		svc.makeRoom(b.cost + queueCost(key))
 	}
-	now := svc.now()
-	if err := svc.admit(key, b, now); err != nil {
+	q, now := svc.upToDate(key)
+	if err := svc.admit(q, key, b); err != nil {
 		return err
 	}
-	q, err := svc.open(key)
-	if err != nil {
-		return err
+	if !svc.engine.AllowEphemeral(tenant, len(b.messages)) { // last, so that a refused push uses none of the rate
+		return engine.Refuse(engine.CodeRateLimited,
+			fmt.Sprintf("the tenant may push %d ephemeral messages a second", svc.limits.Rate.PerSecond))
 	}
-	p := q.openPartition(b.partition)
+	if q == nil {
+		q = svc.create(key)
+	}
+	p := q.openPartition(b.partition, svc.nextSerial())
 	for _, m := range b.messages {
-		m.seq, m.pushedAt, m.partition = svc.nextSerial(), now, p
+		m.seq, m.pushedAt, m.partition, m.partitionID = svc.nextSerial(), now, p, p.id
 		q.add(m)
 	}
-	for !q.options.holds(q.length(), q.bytes) {
-		q.remove(q.oldest())
-		q.drops.Bounds++
-		svc.totals.Drops.Bounds++
+	for !svc.displace(q, now) {
+		svc.yield(messagesPerHold)
+		now = svc.now()
 	}
-	svc.used(q, now)
 	svc.wakeGroups(q, "")
 	svc.wakeGroups(q, b.partition)
 	return nil
 }
 
-// admit refuses a batch that the bounds of its queue (E10) or of the broker do not allow. It creates nothing.
-func (svc *Service) admit(key string, b *batch, now int64) error {
-	q, found := svc.queues.Get(key)
-	cost := b.cost
-	if found {
-		svc.expire(q, now)
-		svc.changed(q)
-	} else {
+// displace ends a push: it drops the messages that are beyond the bounds (E10), or reports that it has left some.
+func (svc *Service) displace(q *queue, now int64) (done bool) {
+	if q.removed {
+		return true
+	}
+	defer svc.used(q, now)
+	for steps := 0; q.options.Policy == DropOldest && !q.options.holds(q.length(), q.bytes); steps++ {
+		if steps == messagesPerHold {
+			return false
+		}
+		q.remove(q.oldest())
+		q.drops.Bounds++
+		svc.totals.Drops.Bounds++
+	}
+	return true
+}
+
+// admit refuses a batch that the bounds of its queue (E10) or of the broker do not allow. q is nil for a new queue.
+func (svc *Service) admit(q *queue, key string, b *batch) error {
+	cost, isNew := b.cost, q == nil
+	if isNew {
 		q = &queue{options: Options{}.inForce(svc.limits)}
 		cost += queueCost(key)
 	}
@@ -111,8 +121,11 @@ func (svc *Service) admit(key string, b *batch, now int64) error {
 	default:
 		return engine.Refuse(engine.CodeQueueFull, q.whyFull(b))
 	}
-	if !svc.fits(cost, forPushes) {
+	if cost > 0 && !svc.fits(cost, forPushes) {
 		return svc.errNoMemory()
+	}
+	if isNew {
+		return svc.admitQueue(key)
 	}
 	return nil
 }
@@ -131,15 +144,18 @@ func (q *queue) whyFull(b *batch) string {
 		size, q.length(), o.MaxLength, q.bytes, o.MaxBytes)
 }
 
-// displacedBy returns the cost of the messages that a batch which does not fit would drop, its own included.
+// displacedBy returns the cost of the messages that a batch which does not fit would drop, its own included. It stops
+// counting at the cost of the batch, so the size of the push bounds its time.
 func (q *queue) displacedBy(b *batch) (cost int64) {
 	length, size := q.length()+int64(len(b.messages)), q.bytes+b.bytes
-	drop := func(_ uint64, m *message) (more bool) {
+	more := true
+	drop := func(_ uint64, m *message) bool {
 		length, size, cost = length-1, size-int64(len(m.payload)), cost+messageCost(m.payload)
-		return !q.options.holds(length, size)
+		more = cost < b.cost && !q.options.holds(length, size)
+		return more
 	}
 	q.messages.Scan(drop)
-	for i := 0; !q.options.holds(length, size); i++ {
+	for i := 0; more; i++ {
 		drop(0, b.messages[i])
 	}
 	return cost

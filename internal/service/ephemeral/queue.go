@@ -38,17 +38,19 @@ type queue struct {
 
 // message is shared by all groups. Its payload never changes, so responses may read it without the lock.
 type message struct {
-	seq       uint64
-	pushedAt  int64
-	payload   []byte
-	partition *partition // nil once the message has left the queue
-	finished  int        // the number of groups that are past it
+	seq         uint64
+	pushedAt    int64
+	payload     []byte
+	partition   *partition // nil once the message has left the queue
+	partitionID uint64     // outlasts partition, because deliveries are sorted by it
+	finished    int        // the number of groups that are past it
 }
 
 func (m *message) gone() bool { return m.partition == nil }
 
 // partition exists while it has messages.
 type partition struct {
+	id       uint64
 	name     string
 	messages btree.Map[uint64, *message]
 	// cursors has, by group id, the seq at which pops of only this partition continue. Others use group.next.
@@ -73,10 +75,10 @@ func (q *queue) oldest() *message {
 }
 
 // openPartition returns a partition, to which the caller must then add a message.
-func (q *queue) openPartition(name string) *partition {
+func (q *queue) openPartition(name string, id uint64) *partition {
 	p, found := q.partitions.Get(name)
 	if !found {
-		p = &partition{name: strings.Clone(name), messages: *btree.NewMap[uint64, *message](treeDegree)}
+		p = &partition{id: id, name: strings.Clone(name), messages: *btree.NewMap[uint64, *message](treeDegree)}
 		q.partitions.Set(p.name, p)
 		q.charge(partitionCost(name))
 	}

@@ -1,6 +1,7 @@
 package ephemeral
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -21,9 +22,10 @@ var tenant = state.DefaultTenant
 
 func newRig(t testing.TB, limits engine.EphemeralConfig) *rig {
 	r := &rig{t: t, clock: state.Day}
-	e, err := engine.New(engine.Config{Now: func() int64 { return r.clock }, Ephemeral: limits})
+	e, err := engine.New(engine.Config{Now: func() int64 { return r.clock }, Rand: rand.New(rand.NewPCG(1, 2)), Ephemeral: limits})
 	assert.NilError(t, err)
 	r.Service = New(e, nil)
+	r.Load()
 	return r
 }
 
@@ -116,6 +118,7 @@ func (r *rig) checkMemory() {
 		})
 		if t := q.deliveries; t != nil {
 			assert.Equal(r.t, t.all.Len(), t.leased.Len()+t.returned.Len())
+			assert.Equal(r.t, t.returnedIn.Len(), t.returned.Len())
 			cost += deliveriesBytes + deliveryBytes*int64(t.all.Len())
 		}
 		assert.Equal(r.t, q.memory, cost)

@@ -20,9 +20,7 @@ import (
 	"container/list"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"runtime"
-	"strconv"
 	"sync"
 
 	"github.com/tidwall/btree"
@@ -38,8 +36,9 @@ type Service struct {
 	rows   *kv.Service
 	limits *engine.EphemeralConfig
 	now    func() int64  // Config.Now, because Engine.Now needs the state lock
-	run    string        // random, and part of every message id
+	run    string        // drawn by Load, and part of every message id
 	signal chan struct{} // wakes the goroutine that calls Tick
+	pause  func()        // what yield does without the lock
 
 	mu        sync.Mutex                // guards the rest; may be taken under the state lock
 	queues    btree.Map[string, *queue] // by queueKey
@@ -48,7 +47,7 @@ type Service struct {
 	lines     *btree.BTreeG[place]      // the parked pops
 	deadlines *btree.BTreeG[*Poll]      // the same pops, by wakeAt
 	nextTick  int64                     // Tick runs at this time or earlier
-	serial    uint64                    // the last number that a message, queue, group or pop has got
+	serial    uint64                    // the last number that a message, queue, partition, group or pop has got
 	totals    Stats
 	peak      int64 // of totals.Bytes, since OnShrink was last called
 	work      int   // see yield
@@ -59,8 +58,8 @@ type Service struct {
 // New returns a Service. Call Load before it serves requests.
 func New(e *engine.Engine, rows *kv.Service) *Service {
 	return &Service{
-		engine: e, rows: rows, limits: &e.Config.Ephemeral, now: e.Config.Now,
-		run: strconv.FormatUint(rand.Uint64(), 16), signal: make(chan struct{}, 1), nextTick: state.Never,
+		engine: e, rows: rows, limits: &e.Config.Ephemeral, now: e.Config.Now, pause: runtime.Gosched,
+		signal: make(chan struct{}, 1), nextTick: state.Never,
 		alarms: newTree(alarmsFirst), lines: newTree(place.before), deadlines: newTree(wakesFirst),
 	}
 }
@@ -80,6 +79,10 @@ func (svc *Service) nextSerial() uint64 {
 // stepsPerHold is how many entities a long job handles before it lets others have the lock.
 const stepsPerHold = 512
 
+// messagesPerHold is the same for a walk over the messages of a queue. It is as many as one request may have, so a
+// queue of the default length is always walked in one hold.
+const messagesPerHold = maxItems
+
 // yield counts steps of work, and releases the lock for a moment after enough of them. The caller must not rely on
 // anything that it has read before.
 func (svc *Service) yield(steps int) {
@@ -89,7 +92,7 @@ func (svc *Service) yield(steps int) {
 	}
 	svc.work = 0
 	svc.mu.Unlock()
-	runtime.Gosched()
+	svc.pause()
 	svc.mu.Lock()
 }
 
