@@ -23,7 +23,7 @@ func TestBenchIsBoundedAndLeavesNothingBehind(t *testing.T) {
 	}
 	s.contains(s.do("maintenance -push on"), "push maintenance   on", "pop maintenance    off")
 	s.refused(exit.Failure, "bench", "pushes are paused")
-	s.contains(s.do("maintenance -push off -json"), `{"buffered":0,"pop":false,"push":false,"kvEnabled":true,"timersScheduleEnabled":true,"timersFireEnabled":true}`)
+	s.contains(s.do("maintenance -push off -json"), `{"buffered":0,"pop":false,"push":false,"kvEnabled":true,"timersScheduleEnabled":true,"timersFireEnabled":true,"ephemeralEnabled":true}`)
 	if after := s.snapshot(); after != before {
 		t.Errorf("%s\n%s", before, after)
 	}

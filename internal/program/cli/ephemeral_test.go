@@ -39,3 +39,14 @@ func TestEphemeralCommandsPrintTheOptionsInForce(t *testing.T) {
 	s.contains(s.do("ephemeral show q"), "-lease 30 -retry-limit 5 -window-ms 4 -window-count 0")
 	s.contains(s.do("ephemeral configure q -max-length 99999 -json"), `"maxLength":10000`)
 }
+
+func TestMaintenanceSwitchesEphemeralQueues(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.refused(exit.Usage, "maintenance -ephemeral off", "enabled or disabled")
+	s.do("maintenance -ephemeral disabled")
+	s.contains(s.do("maintenance"), "ephemeral queues   disabled", "key-value store    enabled")
+	s.refused(exit.Failure, "ephemeral push q 1", "ephemeral_disabled")
+	s.contains(s.do("maintenance -ephemeral enabled"), "ephemeral queues   enabled")
+	s.do("ephemeral push q 1")
+}

@@ -20,9 +20,10 @@ are named. During push maintenance, pushes are buffered on disk and reach their
 queues when it ends. During pop maintenance, no messages are delivered.
 queend spool shows the buffered pushes that were set aside.
 
-Three more switches are enabled by default. While one is disabled, the calls of the
+Four more switches are enabled by default. While one is disabled, the calls of the
 key-value store and of locks are refused, or new timers are refused, or timers that
-are due wait. The table has them if one is named or disabled, and -json always.
+are due wait, or ephemeral queues cannot be used. The table has them if one is named
+or disabled, and -json always.
 
 A broker that was restored from a bucket holds retention and timers until -release.
 Then messages that are too old are removed, and overdue timers fire at once.`)
@@ -33,16 +34,16 @@ Then messages that are too old are removed, and overdue timers fire at once.`)
 	switchFlag(r.Command, &change.KV, "kv", "the key-value store and locks")
 	switchFlag(r.Command, &change.TimersSchedule, "timers-schedule", "the scheduling of timers")
 	switchFlag(r.Command, &change.TimersFire, "timers-fire", "the firing of timers")
+	var ephemeral *bool
+	switchFlag(r.Command, &ephemeral, "ephemeral", "ephemeral queues")
 	var release bool
 	r.BoolFlag(&release, "release", "end the hold of a restored broker")
 	return r.Action(0, 0, func() int {
 		if err := cmp.Or(r.NotEmpty("push", "pop"), command.OneOf("push", push, "on", "off"), command.OneOf("pop", pop, "on", "off")); err != nil {
 			return r.UsageError(err)
 		}
-		var switches *client.Switches // stays nil for a broker that has none
-		if s, err := Request(r, r.SetSwitches, change); err == nil {
-			switches = &s
-		} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
+		switches, err := r.switchFeatures(change, ephemeral)
+		if err != nil {
 			return r.Failed(err)
 		}
 		if release {
@@ -56,7 +57,7 @@ Then messages that are too old are removed, and overdue timers fire at once.`)
 		if err != nil {
 			return r.Failed(err)
 		}
-		r.printMaintenance(m, switches, change != client.SwitchChange{}, release)
+		r.printMaintenance(m, switches, change != client.SwitchChange{} || ephemeral != nil, release)
 		return exit.OK
 	})
 }
@@ -73,14 +74,44 @@ func switchFlag(cmd *command.Command, p **bool, name, what string) {
 	})
 }
 
-func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switches, changed, released bool) {
+// features has nil for the switches that an older broker lacks.
+type features struct {
+	*client.Switches
+	Ephemeral *bool `json:"ephemeralEnabled,omitempty"`
+}
+
+// switchFeatures sets each switch that is not nil, and returns the resulting state.
+func (r *Remote) switchFeatures(change client.SwitchChange, ephemeral *bool) (f features, err error) {
+	if s, err := Request(r, r.SetSwitches, change); err == nil {
+		f.Switches = &s
+	} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
+		return f, err
+	}
+	enabled, err := Read(r, func(ctx context.Context) (bool, error) {
+		if ephemeral == nil {
+			return r.EphemeralEnabled(ctx)
+		}
+		return *ephemeral, r.SetEphemeralEnabled(ctx, *ephemeral)
+	})
+	if ephemeral == nil && errors.Is(err, client.ErrNotFound) {
+		return f, nil
+	}
+	f.Ephemeral = &enabled
+	return f, err
+}
+
+func (f features) allEnabled() bool {
+	return f.KV && f.TimersSchedule && f.TimersFire && (f.Ephemeral == nil || *f.Ephemeral)
+}
+
+func (r *Remote) printMaintenance(m client.Maintenance, switches features, changed, released bool) {
 	if r.JSON {
 		r.PrintJSON(struct {
 			Buffered int64 `json:"buffered"`
 			Pop      bool  `json:"pop"`
 			Push     bool  `json:"push"`
 			Held     bool  `json:"held,omitempty"`
-			*client.Switches
+			features
 		}{m.BufferedMessages, m.PopMaintenanceMode, m.MaintenanceMode, m.Held, switches})
 		return
 	}
@@ -92,11 +123,14 @@ func (r *Remote) printMaintenance(m client.Maintenance, switches *client.Switche
 	if m.Held || released {
 		t.Row("hold after a restore", state[m.Held])
 	}
-	if switches != nil && (changed || !switches.KV || !switches.TimersSchedule || !switches.TimersFire) {
+	if switches.Switches != nil && (changed || !switches.allEnabled()) {
 		state = map[bool]console.Styled{true: console.Green.Cell("enabled"), false: console.Yellow.Cell("disabled")}
 		t.Row("key-value store", state[switches.KV])
 		t.Row("timer scheduling", state[switches.TimersSchedule])
 		t.Row("timer firing", state[switches.TimersFire])
+		if switches.Ephemeral != nil {
+			t.Row("ephemeral queues", state[*switches.Ephemeral])
+		}
 	}
 	t.Flush()
 	if m.Held {
