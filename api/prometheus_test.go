@@ -94,7 +94,7 @@ func TestMetricsInJSON(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b")
 	page := h.ask(200, "GET", "/metrics", "")
-	keys(t, page, "uptime requests messages memory cpu")
+	keys(t, page, "uptime requests messages binaryRequests memory cpu")
 	is(t, at(t, page, "requests"), "total", 1)
 	is(t, at(t, page, "messages"), "total", 2)
 	if rss := at(t, page, "memory", "rss").(float64); rss < 1<<20 {

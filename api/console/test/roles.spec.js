@@ -23,7 +23,7 @@ const OFFERS = {
   'state/ephemeral': { work: ['Reset', 'Delete'], admin: [] },
   'system': {
     work: [],
-    admin: ['Turn push maintenance on', 'Turn pop maintenance on', 'Turn the key-value store off', 'Turn timer scheduling off', 'Turn timer firing off'],
+    admin: ['Turn push maintenance on', 'Turn pop maintenance on', 'Turn the key-value store off', 'Turn timer scheduling off', 'Turn timer firing off', 'Turn ephemeral queues off'],
   },
 };
 

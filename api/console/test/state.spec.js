@@ -110,11 +110,13 @@ test('a feature that is off has a notice, and its refusal is not taken for an ou
   await expect(ui.dialog.locator('.banner')).toHaveText('an operator has switched the key-value store off.');
 
   await broker.post('system/kv-timers', { timersSchedule: false, timersFire: false });
+  await broker.post('system/ephemeral', { enabled: false });
   await ui.open();
-  for (const name of ['the key-value store', 'timer scheduling', 'timer firing']) {
+  for (const name of ['the key-value store', 'timer scheduling', 'timer firing', 'ephemeral queues']) {
     await ui.button(`Turn ${name} on`).click();
     await ui.confirm('Turn on');
   }
   await expect(ui.main.locator('.banner')).toHaveCount(0);
   expect(Object.values(await broker.get('system/kv-timers'))).toEqual([true, true, true]);
+  expect(await broker.get('system/ephemeral')).toEqual({ ephemeralEnabled: true });
 });

@@ -4,6 +4,9 @@ import { sh } from './support/shell.js';
 
 const KEY = '5a'.repeat(32);
 
+/** One message with the payload 1 for the partition p of the queue b. */
+const BINARY_PUSH = 'QPB1\0\x01\0\0\0\x01\0b\x01\0p\x01\0\0\0\x01\0\0\x001';
+
 test.use({ settings: { QUEEN_ENCRYPTION_KEY: KEY, JWT_SECRET: SECRET, QUEEN_TAIL_MB: '48' } });
 
 test('push maintenance spools a push until it is turned off', async ({ ui, broker }) => {
@@ -22,7 +25,9 @@ test('push maintenance spools a push until it is turned off', async ({ ui, broke
 
 test('pop maintenance stops deliveries, and the overview offers to end it', async ({ ui, broker }) => {
   await broker.push('orders', 'p', ['a']);
+  await broker.post('push', BINARY_PUSH);
   await ui.open('system');
+  await expect(ui.value('Requests')).toHaveText('1'); // the push in JSON does not count
   await ui.button('Turn pop maintenance on').click();
   await ui.confirm('Turn on');
   expect(await broker.consume('orders', 'g')).toEqual([]);

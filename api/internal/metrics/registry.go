@@ -35,6 +35,7 @@ type Registry struct {
 	refused   *prometheus.CounterVec   // by operation and reason
 	warnings  *prometheus.CounterVec   // by operation and name
 	binary    *prometheus.CounterVec   // by operation
+	binaries  atomic.Uint64            // the sum of binary, which cannot be read
 	seconds   *prometheus.HistogramVec // by operation
 	started   time.Time
 	broker    func() *broker.Broker // returns nil while no state is loaded
@@ -80,7 +81,13 @@ func (m *Registry) CountWarning(operation, name string) {
 }
 
 // CountBinary counts a request with a binary body that was not refused.
-func (m *Registry) CountBinary(operation string) { m.binary.WithLabelValues(operation).Inc() }
+func (m *Registry) CountBinary(operation string) {
+	m.binary.WithLabelValues(operation).Inc()
+	m.binaries.Add(1)
+}
+
+// BinaryRequests returns the number of those requests.
+func (m *Registry) BinaryRequests() uint64 { return m.binaries.Load() }
 
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
 func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(broker.CodeRetry)) }

@@ -22,6 +22,7 @@ type metricsPage struct {
 	Uptime   httpx.Rounded `json:"uptime"` // seconds
 	Requests metered       `json:"requests"`
 	Messages metered       `json:"messages"`
+	Binary   metered       `json:"binaryRequests"`
 	Memory   struct {
 		RSS       int64  `json:"rss"`
 		HeapUsed  uint64 `json:"heapUsed"`
@@ -38,7 +39,7 @@ var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Answer("m
 
 func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
-	page := metricsPage{Uptime: httpx.Rounded(seconds)}
+	page := metricsPage{Uptime: httpx.Rounded(seconds), Binary: meteredOf(r.Server.Metrics.BinaryRequests(), seconds)}
 	if r.Broker != nil {
 		c := r.Broker.Stats().Counters
 		page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)

@@ -53,6 +53,12 @@ export const FEATURES = /** @type {const} */ ([
     on: 'Timers fire again, and those that are overdue fire at once.',
     off: 'While it is off, timers that are due wait, and so do delayed pushes.',
   },
+  {
+    id: 'ephemeral',
+    name: 'ephemeral queues',
+    on: 'Clients can use ephemeral queues again.',
+    off: 'While they are off, their pushes, pops, acks and configures are refused. They keep their messages, and can be listed, reset and deleted.',
+  },
 ]);
 
 /**
@@ -60,11 +66,12 @@ export const FEATURES = /** @type {const} */ ([
  * @param {boolean} enabled
  */
 export function switchFeature({ id, name, on, off }, enabled) {
+  const request = id === 'ephemeral' ? call('post', '/api/v1/system/ephemeral', {}, { enabled }) : call('post', '/api/v1/system/kv-timers', {}, { [id]: enabled });
   const word = enabled ? 'on' : 'off';
   openAction({
     title: `Turn ${name} ${word}`,
     confirm: `Turn ${word}`,
     danger: !enabled,
-    plan: () => simplePlan(enabled ? on : off, call('post', '/api/v1/system/kv-timers', {}, { [id]: enabled }), `Turned ${name} ${word}.`),
+    plan: () => simplePlan(enabled ? on : off, request, `Turned ${name} ${word}.`),
   });
 }

@@ -9,7 +9,8 @@ import { banner, button } from './page.js';
 
 /** @param {Page} page */
 export const featureSource = (page) => new Source(page, async (signal) => {
-  const switches = await get('/api/v1/system/kv-timers', {}, signal);
+  const [keyed, ephemeral] = await Promise.all([get('/api/v1/system/kv-timers', {}, signal), get('/api/v1/system/ephemeral', {}, signal)]);
+  const switches = { ...keyed, ...ephemeral };
   return FEATURES.map((feature) => ({ feature, on: switches[`${feature.id}Enabled`] }));
 }, 5);
 

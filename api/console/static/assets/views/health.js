@@ -5,11 +5,11 @@ import { badge } from '../components/badge.js';
 import { bucketCard, holdBanner } from '../components/bucket.js';
 import { featureSource } from '../components/features.js';
 import { meter } from '../components/meter.js';
-import { banner, button, card, facts, when } from '../components/page.js';
+import { banner, button, card, facts, note, when } from '../components/page.js';
 import { clusterLink, sentence } from '../components/states.js';
 import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { plural } from '../lib/format.js';
+import { count, plural } from '../lib/format.js';
 import { identity, ownsBroker } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 
@@ -70,6 +70,7 @@ export function healthTab(page) {
   const source = new Source(page, loadHealth, 5);
   return [
     source.view((health) => [healthProblems(health), h('div', { class: 'columns' }, brokerCard(health, healthBadge(health)), callerCard())]),
+    binaryCard(page),
     ownsBroker() && [bucketCard(page), maintenanceCard(page), featuresCard(page)],
   ];
 }
@@ -93,6 +94,15 @@ const callerCard = () => card('Your access', null, facts([
   ['Queues', identity.queues ? identity.queues.join(', ') || 'none' : 'all'],
   ['Expires', identity.expiresAt && when(identity.expiresAt)],
 ]));
+
+/** @param {Page} page */
+function binaryCard(page) {
+  const source = new Source(page, (signal) => get('/metrics', {}, signal), 5);
+  return card('Binary pushes', null, source.view(({ binaryRequests }) => [
+    facts([['Requests', count(binaryRequests.total)]]),
+    note('Pushes and transactions with a binary body that this process has accepted since its start. In a cluster, the leader counts them.'),
+  ]));
+}
 
 /** @param {Page} page */
 function maintenanceCard(page) {
