@@ -20,7 +20,22 @@ func (s *loadedBroker) ephemeralCases() []boundsCase {
 	on := func(route, form, target, body, want string, count int) boundsCase {
 		return full(route, form, fixed(route, form, target, body, want, count).prepare)
 	}
+	most := s.items / 10 * 8 // tiny messages that fit into the default memory
+	long := func(route, form string, request func() boundsRequest) boundsCase {
+		return boundsCase{route: route, form: form, after: remove, prepare: func() boundsRequest {
+			s.post(api+"push", `{"queue":"ring","messages":`, most, n, func(int) string { return `{"payload":1}` })
+			return request()
+		}}
+	}
 	return []boundsCase{
+		long("POST "+api+"push", "that displaces 800,000 messages", func() boundsRequest {
+			s.must(201, "POST", api+"configure", `{"queue":"ring","options":{"policy":"dropOldest","maxLength":1}}`)
+			return boundsRequest{api + "push", []byte(`{"queue":"ring","messages":[{"payload":1}]}`), `"pushed":1`, 1}
+		}),
+		long("GET "+api+"queues/{queue}/depth", "800,000 messages", func() boundsRequest {
+			s.must(200, "GET", api+"pop?queue=ring&group=g", "")
+			return boundsRequest{api + "queues/ring/depth", nil, fmt.Sprintf(`"pending":%d,`, most), 3}
+		}),
 		full("POST "+api+"push", "that displaces a full queue", func() boundsRequest {
 			s.must(201, "POST", api+"configure", fmt.Sprintf(`{"queue":"ring","options":{"policy":"dropOldest","maxLength":%d}}`, n))
 			return boundsRequest{api + "push", push, fmt.Sprintf(`"pushed":%d`, n), 1}

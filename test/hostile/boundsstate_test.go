@@ -46,7 +46,8 @@ type loadedBroker struct {
 }
 
 func newLoadedBroker(t testing.TB, l layout, env ...string) *loadedBroker {
-	env = append(env, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("5a", 32), "QUEEN_STMT_TIMEOUT_MS=60000", "QUEEN_SQS_ENABLED=true")
+	env = append(env, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("5a", 32), "QUEEN_STMT_TIMEOUT_MS=60000", "QUEEN_SQS_ENABLED=true",
+		"QUEEN_EPHEMERAL_QUEUE_MAX_LENGTH=1000000")
 	s := &loadedBroker{node: start(t, env...), layout: l, bystander: &http.Client{Transport: &http.Transport{}, Timeout: patience}}
 	t.Cleanup(s.bystander.CloseIdleConnections)
 	s.fill(l.wide, func(i int) string { return tinyItem("wide", i) })
