@@ -57,7 +57,7 @@ func (r *rig) depthOf(group string) *Depth {
 
 func (r *rig) holdsSome() {
 	held := r.Stats().Messages
-	assert.Assert(r.t, held > 1 && held < long, "it holds %d messages", held)
+	assert.Check(r.t, held > 1 && held < long, "it holds %d messages", held)
 }
 
 func TestManyMessagesExpireInSteps(t *testing.T) {
