@@ -47,8 +47,11 @@ CHECK_ONLY = -trimpath -gcflags='all=-N -l -dwarf=false'
 GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
-# They start in this order, so the slowest comes first.
-PACKAGES = $$($(GO) list ./internal/cluster ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3))$$')
+# They start in this order, so the slowest come first.
+PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3))$$')
+
+# The slow packages mostly wait, for timeouts or for the disk, so make test runs one more than there are cores.
+AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
 # A pattern of package tests that make test leaves out.
 SKIP =
@@ -135,7 +138,7 @@ run-cluster: build ## start a cluster of three members on this machine, with the
 	./packaging/run-cluster ./bin/queend ./queen-cluster
 
 test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
-	$(PLAIN_BROKER) $(GOTEST) -skip '$(SKIP)' $(PACKAGES)
+	$(PLAIN_BROKER) $(GOTEST) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
