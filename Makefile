@@ -150,14 +150,15 @@ test-all: deps test-race test-broker test-console test-s3 ## run all that make t
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
 
 # The race detector makes tests several times slower, so it leaves out those that make their calls
-# from one goroutine and run without it elsewhere: the packages fuzz and segment, the exhaustive
-# tests of broker, store and dedup, and the simulation of a cluster. It also leaves out
+# from one goroutine and run without it elsewhere: the packages fuzz and segment, the tests that are
+# EXHAUSTIVE or BULKY, and the simulation of a cluster. It also leaves out
 # test/operator, whose changes internal/cluster makes too, and the commands and the examples of the
 # docs, which mostly send one request at a time. The suites use real timeouts, which expire if the
 # CPU is saturated, so they run one at a time and conformance runs fewer tests at once.
-EXHAUSTIVE = ^Test(StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|DeadLettersThatExceedARecord|RandomMomentsAreRestored|Simulated|Scripted|ASeedAlways|ABrokenSnapshot)
+EXHAUSTIVE = StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|DeadLettersThatExceedARecord|RandomMomentsAreRestored|Simulated|Scripted|ASeedAlways|ABrokenSnapshot
+BULKY      = TheAuditTrailKeepsItsNewest|FL4_ALargePush|AStagedPushIsOneRecord|F16IdleThings|ALargeBusyQueueKeeps|ConfigureEndsVeryManyDelays|AnImportThatExceedsARecord|ARequestHasAtMostAMillion|TheTypesOfTheClient|ABuildOfSeveralBatches|FindsEveryOffsetOf|ANewHashAsks|AnEntryCostsAtMost40
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
-	$(RACE_BROKER) $(GOTEST) -race -skip '$(EXHAUSTIVE)' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
+	$(RACE_BROKER) $(GOTEST) -race -skip '^Test($(EXHAUSTIVE)|$(BULKY))' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race ./test/linear
 
