@@ -56,6 +56,11 @@ AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 # A pattern of package tests that make test leaves out.
 SKIP =
 
+# A directory in memory, which speeds up the model tests and the package tests with the race detector.
+# The other tests need a real disk, for direct I/O, the page cache and the share of it that is used.
+MEMORY_DIR ?=
+IN_MEMORY   = $(if $(MEMORY_DIR),TMPDIR="$(MEMORY_DIR)")
+
 # The tests of test/hostile whose load grows to full size with QUEEND_FAULTS=1.
 FAULTS = ^Test(EmptyPops|OneUnread|IdleQueues|ManyBusy|IdlePartitions|RetentionOfAHot|ABrokerThatStarts|AConsumerAmong|TenTimes)
 
@@ -89,7 +94,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
-.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3
+.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3 test-model test-packaging
 
 # The tools that check the Python examples. Their directory names the versions, so a change installs them again.
 RUFF = 0.16.9
@@ -143,9 +148,8 @@ test: test-broker ## run the package tests, the conformance suite and the exampl
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-race test-broker test-console test-s3 ## run all that make test leaves out: race detector, console, S3, hostile, linear, fuzz, packaging, bench
+test-all: deps test-race test-broker test-console test-s3 test-model test-packaging ## run all that make test leaves out: race detector, console, S3, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
-	$(GOTEST) ./fuzz ./packaging
 	cd test/compat && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...
 
@@ -158,9 +162,15 @@ test-all: deps test-race test-broker test-console test-s3 ## run all that make t
 EXHAUSTIVE = StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|DeadLettersThatExceedARecord|RandomMomentsAreRestored|Simulated|Scripted|ASeedAlways|ABrokenSnapshot
 BULKY      = TheAuditTrailKeepsItsNewest|FL4_ALargePush|AStagedPushIsOneRecord|F16IdleThings|ALargeBusyQueueKeeps|ConfigureEndsVeryManyDelays|AnImportThatExceedsARecord|ARequestHasAtMostAMillion|TheTypesOfTheClient|ABuildOfSeveralBatches|FindsEveryOffsetOf|ANewHashAsks|AnEntryCostsAtMost40
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker
-	$(RACE_BROKER) $(GOTEST) -race -skip '^Test($(EXHAUSTIVE)|$(BULKY))' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
+	$(IN_MEMORY) $(RACE_BROKER) $(GOTEST) -race -skip '^Test($(EXHAUSTIVE)|$(BULKY))' $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator)')
 	$(RACE_BROKER) $(GOTEST) -race -parallel 8 ./test/conformance
 	$(RACE_BROKER) $(GOTEST) -race ./test/linear
+
+test-model: ## compare the broker with a model of its rules, on random operations
+	$(IN_MEMORY) $(GOTEST) ./fuzz
+
+test-packaging: ## build a release, and install and run what it contains
+	$(GOTEST) ./packaging
 
 test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
 	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
