@@ -2,6 +2,7 @@ package ephemeral
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -129,4 +130,15 @@ func TestAPopPassesInStepsWhatPopsOfAPartitionHaveRead(t *testing.T) {
 	pop := PopRequest{Queue: "q", Batch: 9}
 	assert.Equal(t, payloadsOf(r.take(pop)), "2")
 	r.interrupted(func() { assert.Equal(t, payloadsOf(r.take(pop)), "3") }, func() {})
+}
+
+func TestTheMemoryIsWithinItsBoundBetweenTheStepsOfAPush(t *testing.T) {
+	t.Parallel()
+	const large = 5 << 20
+	r := newRig(t, engine.EphemeralConfig{MaxBytes: 15 << 19, QueueMaxLength: long, QueueMaxBytes: large})
+	r.fill("p")
+	r.declare("q", Options{Policy: DropOldest})
+	r.pause = r.checkMemory
+	r.add("q", "", strings.Repeat("1", large))
+	assert.Equal(t, r.Stats().Drops, Drops{Bounds: long})
 }

@@ -122,3 +122,14 @@ func TestARefusedPushUsesNoneOfTheRate(t *testing.T) {
 	assert.ErrorContains(t, r.tryPush("other", "", "1"), "a second")
 	assert.Equal(t, r.Stats().Queues, 1)
 }
+
+func TestAFullRingTakesAPushWhenTheMemoryIsFull(t *testing.T) {
+	r := newRig(t, engine.EphemeralConfig{MaxBytes: 1 << 16})
+	r.declare("ring", Options{MaxLength: 2, Policy: DropOldest})
+	r.add("ring", "", "1", "2")
+	for r.tryPush("other", "", "1") == nil {
+	}
+	r.take(PopRequest{Queue: "other"})
+	r.add("ring", "", "3")
+	r.checkMemory()
+}

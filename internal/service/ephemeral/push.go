@@ -73,6 +73,7 @@ func (svc *Service) push(tenant queend.ID, key string, b *batch) error {
 		return engine.Refuse(engine.CodeRateLimited,
 			fmt.Sprintf("the tenant may push %d ephemeral messages a second", svc.limits.Rate.PerSecond))
 	}
+	before := svc.totals.Bytes
 	if q == nil {
 		q = svc.create(key)
 	}
@@ -81,7 +82,7 @@ func (svc *Service) push(tenant queend.ID, key string, b *batch) error {
 		m.seq, m.pushedAt, m.partition, m.partitionID = svc.nextSerial(), now, p, p.id
 		q.add(m)
 	}
-	for !svc.displace(q, now) {
+	for !svc.displace(q, now, before) {
 		svc.yield(messagesPerHold)
 		now = svc.now()
 	}
@@ -90,14 +91,15 @@ func (svc *Service) push(tenant queend.ID, key string, b *batch) error {
 	return nil
 }
 
-// displace ends a push: it drops the messages that are beyond the bounds (E10), or reports that it has left some.
-func (svc *Service) displace(q *queue, now int64) (done bool) {
+// displace ends a push: it drops the messages that are beyond the bounds (E10), or reports that it has left some. It
+// does not leave those whose memory the push was admitted against; before is the memory that was in use until then.
+func (svc *Service) displace(q *queue, now, before int64) (done bool) {
 	if q.removed {
 		return true
 	}
 	defer svc.used(q, now)
 	for steps := 0; q.options.Policy == DropOldest && !q.options.holds(q.length(), q.bytes); steps++ {
-		if steps == messagesPerHold {
+		if steps >= messagesPerHold && (svc.totals.Bytes <= before || svc.fits(0, forPushes)) {
 			return false
 		}
 		q.remove(q.oldest())
@@ -113,6 +115,8 @@ func (svc *Service) admit(q *queue, key string, b *batch) error {
 	if isNew {
 		q = &queue{options: Options{}.inForce(svc.limits)}
 		cost += queueCost(key)
+	} else if _, exists := q.partitions.Get(b.partition); exists {
+		cost -= partitionCost(b.partition)
 	}
 	switch o := &q.options; {
 	case o.holds(q.length()+int64(len(b.messages)), q.bytes+b.bytes):
