@@ -80,24 +80,26 @@ type features struct {
 	Ephemeral *bool `json:"ephemeralEnabled,omitempty"`
 }
 
-// switchFeatures sets each switch that is not nil, and returns the resulting state.
+// switchFeatures sets each switch that is not nil, and returns the resulting state. The newest switch comes first, so
+// that a broker which lacks it changes nothing.
 func (r *Remote) switchFeatures(change client.SwitchChange, ephemeral *bool) (f features, err error) {
-	if s, err := Request(r, r.SetSwitches, change); err == nil {
-		f.Switches = &s
-	} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
-		return f, err
-	}
 	enabled, err := Read(r, func(ctx context.Context) (bool, error) {
 		if ephemeral == nil {
 			return r.EphemeralEnabled(ctx)
 		}
 		return *ephemeral, r.SetEphemeralEnabled(ctx, *ephemeral)
 	})
-	if ephemeral == nil && errors.Is(err, client.ErrNotFound) {
-		return f, nil
+	if err == nil {
+		f.Ephemeral = &enabled
+	} else if ephemeral != nil || !errors.Is(err, client.ErrNotFound) {
+		return f, err
 	}
-	f.Ephemeral = &enabled
-	return f, err
+	if s, err := Request(r, r.SetSwitches, change); err == nil {
+		f.Switches = &s
+	} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
+		return f, err
+	}
+	return f, nil
 }
 
 func (f features) allEnabled() bool {
