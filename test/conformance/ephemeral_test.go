@@ -169,6 +169,8 @@ func TestE2_AMisplacedNameIsRefused(t *testing.T) {
 		assert.Assert(t, strings.Contains(text, cause), text)
 	}
 	f(r.get(r.popPath("consumerGroup=g")), "call it group")
+	f(r.get(r.popPath("where=data%3D1")), "no filters")
+	f(r.get(r.popPath("leaseSeconds=1")), "an option of the queue")
 	f(r.get(ephemeralAPI+"queues/q/depth?consumerGroup=g"), "call it group")
 	f(r.send("ack", `"consumerGroup":"g","acks":[]`), "call it group")
 	f(r.send("ack", `"acks":[{"id":"x","group":"g"}]`), "beside acks")

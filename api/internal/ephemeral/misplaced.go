@@ -25,6 +25,16 @@ func groupParam(q *httpx.Query) string {
 	return optionalParam(q, "group")
 }
 
+// refuseDurableParams refuses what only a pop of a durable queue can do.
+func refuseDurableParams(q *httpx.Query) {
+	if q.Has("where") {
+		q.Reject("where", "ephemeral queues have no filters")
+	}
+	if q.Has("leaseSeconds") {
+		q.Reject("leaseSeconds", "it is an option of the queue; set it with configure")
+	}
+}
+
 func (ephemeralAckBody) Refusal(key string) error {
 	if key == durableGroup {
 		return errors.New(key + ": " + useGroup)

@@ -55,6 +55,7 @@ type popper struct {
 
 func pop(r *httpx.Request) {
 	p := &popper{request: readPop(&r.Query)}
+	refuseDurableParams(&r.Query)
 	if err := r.Query.Err(); err != nil {
 		r.Refuse(invalid(err), "pop")
 		return
