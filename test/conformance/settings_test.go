@@ -110,8 +110,7 @@ func TestS1_FullDiskRefusesGrowingWritesOnly(t *testing.T) {
 		}
 	}
 	if used < 3 {
-		t.Logf("the disk of this machine is used to %v %%: the gate cannot be set below that", used)
-		return
+		t.Skipf("the disk of this machine is used to %v %%: the gate cannot be set below that", used)
 	}
 	b.Stop()
 	e = b.Restart(t, "QUEEN_DISK_HIGH_PCT=2", "QUEEN_DISK_LOW_PCT=1")
