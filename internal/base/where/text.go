@@ -122,6 +122,9 @@ func (p *parser) scalar() (any, error) {
 			return p.quoted(quote[0])
 		}
 	}
+	if p.accept("[") || p.accept("{") {
+		return nil, errors.New(`an array or an object needs the list form, such as [["data.tags","=",["a"]]]`)
+	}
 	word := p.take(func(r rune) bool { return inWord(r) || r == '+' })
 	switch lower := strings.ToLower(word); {
 	case lower == "null":

@@ -50,6 +50,7 @@ func TestAMistakeIsRefusedWithItsPosition(t *testing.T) {
 		`data.a in (1]`:            `at position 13: expected "," or ")"`,
 		`data.a in 1`:              `at position 11: expected a list`,
 		`data.a in (1,2,3,4)`:      `at position 11: in has more than 3 values`,
+		`data.a = [1]`:             `at position 10: an array or an object needs the list form`,
 		`data.a = 01`:              `at position 10: expected a string`,
 		`data.a = 1e999`:           `at position 10: a number is too large`,
 		`data.a < true`:            `at position 10: < needs a number or a string`,

@@ -247,7 +247,8 @@ func (r *replay) checkFilter(ciphertext bool) error {
 }
 
 var errPassedOver = engine.Refuse(engine.CodeBadRequest,
-	"the filter of the dead letter's group might pass over the replay, which has a new transaction id; with onlyGroup the group gets it anyway")
+	"the replay, with its payload, partition and new transaction id, is not certain to match the filter of the dead letter's group; "+
+		"a replay to that group alone (onlyGroup) is delivered anyway")
 
 func (r *replay) move() (replayStep, []byte, error) {
 	rec := r.svc.Begin()
