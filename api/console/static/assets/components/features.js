@@ -17,7 +17,10 @@ export const featureSource = (page) => new Source(page, async (signal) => {
     }),
   ]);
   const switches = { ...keyed, ...ephemeral };
-  return FEATURES.map((feature) => ({ feature, on: switches[`${feature.id}Enabled`] })).filter(({ on }) => on !== undefined);
+  return FEATURES.flatMap((feature) => {
+    const on = switches[`${feature.id}Enabled`];
+    return on === undefined ? [] : [{ feature, on }];
+  });
 }, 5);
 
 /**
