@@ -57,6 +57,7 @@ AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 SKIP =
 
 # A directory in memory, which speeds up the model tests and the package tests with the race detector.
+# There the tests of cached reads skip, and before Linux 6.6 those of the direct writer; make test runs them.
 # The other tests need a real disk, for direct I/O, the page cache and the share of it that is used.
 MEMORY_DIR ?=
 IN_MEMORY   = $(if $(MEMORY_DIR),TMPDIR="$(MEMORY_DIR)")
