@@ -31,7 +31,7 @@ linters:
               desc: only tests may import the test harness
         black-box-suites:
           list-mode: lax
-          files: ["**/test/conformance/*.go", "**/test/harness/*.go", "**/test/binaryform/*.go"]
+          files: ["**/test/conformance/*.go", "**/test/upgrade/*.go", "**/test/harness/*.go", "**/test/binaryform/*.go"]
           allow: [queend/test/harness, queend/test/binaryform]
           deny:
             - pkg: queend

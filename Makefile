@@ -24,7 +24,7 @@ PREFIX  ?= /usr/local
 INSTALL ?= install
 INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 
-# The commit whose exported Go API must keep working.
+# The commits whose exported Go API must keep working, and from whose programs make upgrades starts.
 RELEASED ?= 9fb4cdf 68b3f63
 
 # The commit that make bench-guard compares with. It stays fixed, so that small losses add up.
@@ -48,7 +48,7 @@ GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest come first.
-PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3))$$')
+PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3|upgrade))$$')
 
 # The slow packages mostly wait, for timeouts or for the disk, so make test runs one more than there are cores.
 AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
@@ -91,7 +91,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 
 .PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
 .PHONY: install uninstall run-cluster conformance-cluster conformance-follower conformance-offload conformance-offload-short
-.PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress deps deps-bench
+.PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress upgrades deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
@@ -309,6 +309,14 @@ cluster-faults-init: deps-cluster ## cut the power after every step of convertin
 
 cluster-faults-planted: deps-cluster ## plant five bugs, and check that cluster-faults catches each (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
+
+upgrades: test-broker $(RELEASED:%=bin/released/queend-%) ## upgrade directories and a cluster of the programs in RELEASED under load, and go back
+	QUEEND_RELEASED="$(CURDIR)/bin/released" $(PLAIN_BROKER) $(GOTEST) ./test/upgrade
+
+bin/released/queend-%:
+	set -e; source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; \
+	  git archive -o "$$source/tree.tar" $*; tar -xf "$$source/tree.tar" -C "$$source"; \
+	  cd "$$source"; $(QUICK_BUILD) -trimpath -o "$(CURDIR)/$@" ./cmd/queend
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
 	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear

@@ -34,11 +34,17 @@ var ErrTimeout = errors.New("timed out")
 // NewCluster prepares the directories of size members under dir, with "queend cluster init" and
 // "queend cluster join". It starts nothing. The caller must call Close, also after an error.
 func NewCluster(dir string, size int, env ...string) (*Cluster, error) {
+	return newCluster(dir, size, "", env)
+}
+
+func newCluster(dir string, size int, program string, env []string) (*Cluster, error) {
 	secret := make([]byte, 32)
 	rand.Read(secret)
 	c := &Cluster{Secret: hex.EncodeToString(secret)}
 	for i := range size {
-		if err := c.Add(New(filepath.Join(dir, "member"+strconv.Itoa(i+1)), env...)); err != nil {
+		b := New(filepath.Join(dir, "member"+strconv.Itoa(i+1)), env...)
+		b.Program = program
+		if err := c.Add(b); err != nil {
 			return c, err
 		}
 	}
@@ -68,10 +74,16 @@ func (c *Cluster) Add(b *Broker) error {
 // closes the cluster and, if the test has failed, prints the ends of the logs.
 func ClusterForTest(t testing.TB, env ...string) *Cluster {
 	t.Helper()
+	return ClusterOfProgram(t, "", env...)
+}
+
+// ClusterOfProgram is ClusterForTest for members that are prepared with, and run, a [Broker.Program].
+func ClusterOfProgram(t testing.TB, program string, env ...string) *Cluster {
+	t.Helper()
 	if err := trackSources(); err != nil {
 		t.Fatal(err)
 	}
-	c, err := NewCluster(t.TempDir(), 3, env...)
+	c, err := newCluster(t.TempDir(), 3, program, env)
 	t.Cleanup(func() {
 		if err := c.Close(); err != nil {
 			t.Error(err)

@@ -1,0 +1,244 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/test/harness"
+)
+
+// cluster has three members that were founded by the program of 0.2.0, and a load that uses all of them.
+type cluster struct {
+	*harness.Cluster
+	t    *testing.T
+	old  string
+	c    *client
+	load *load
+
+	steps        int
+	checkSamples func() // of those that were stored after the previous step
+}
+
+func startCluster(t *testing.T) *cluster {
+	t.Parallel()
+	c := &cluster{t: t, old: release2.program(t)}
+	c.Cluster = harness.ClusterOfProgram(t, c.old, settings...)
+	assert.NilError(t, c.Start())
+	c.c = newClient(t, c.Members...)
+	c.load, c.checkSamples = newLoad(c.c, true), storeSamples(c.c, "first", true)
+	return c
+}
+
+// step changes the cluster under load. Afterwards it must continue from the samples of the previous step,
+// and its members must agree, whichever programs they run.
+func (c *cluster) step(change func()) {
+	c.t.Helper()
+	c.steps++
+	c.load.during(func() {
+		change()
+		assert.NilError(c.t, c.AwaitHealthy())
+	})
+	c.checkSamples()
+	c.checkSamples = storeSamples(c.c, fmt.Sprint("step", c.steps), true)
+	assert.NilError(c.t, c.AwaitEqualDigests())
+}
+
+func (c *cluster) restart(b *harness.Broker, program string) {
+	c.t.Helper()
+	c.t.Logf("member %d restarts with the old program: %t", slices.Index(c.Members, b)+1, program == c.old)
+	c.step(func() {
+		stop(c.t, b)
+		b.Program = program
+		assert.NilError(c.t, c.Start())
+	})
+}
+
+// crash is like restart, but leaves a log that the next program has to replay.
+func (c *cluster) crash(b *harness.Broker, program string) {
+	c.t.Helper()
+	c.t.Logf("member %d is killed, and starts with the old program: %t", slices.Index(c.Members, b)+1, program == c.old)
+	c.step(func() {
+		b.Kill()
+		b.Program = program
+		assert.NilError(c.t, c.Start())
+	})
+}
+
+// replace makes a new member of a follower, to which the leader has to send a snapshot.
+func (c *cluster) replace(b, leader *harness.Broker, program string) {
+	c.t.Helper()
+	c.step(func() {
+		stop(c.t, b)
+		b.Program = program
+		run(c.t, b, 0, "", "cluster", "replace", "-advertise", c.addressOf(b), "-peer", c.addressOf(leader))
+		assert.NilError(c.t, c.Start())
+		await(c.t, "the new member is a voter", func() bool { return c.view(leader).Spare == 1 })
+	})
+	assert.Equal(c.t, c.view(b).LeaderID, c.view(leader).Self)
+}
+
+func (c *cluster) addressOf(b *harness.Broker) string { return c.Peers[slices.Index(c.Members, b)] }
+
+type view struct {
+	Self, LeaderID        uint64
+	Spare, ClusterVersion int
+}
+
+func (c *cluster) view(b *harness.Broker) (v view) {
+	c.t.Helper()
+	newClient(c.t, b).must("GET /api/v1/raft/members", nil, &v)
+	return v
+}
+
+// transfer makes a member the leader, and waits until every member can pass a request on to it.
+func (c *cluster) transfer(leader *harness.Broker) {
+	c.t.Helper()
+	id := c.view(leader).Self
+	await(c.t, "the member takes the lead", func() bool { // it is refused until the leader has heard that it is current
+		code, _, err := leader.Command("cluster", "transfer", strconv.FormatUint(id, 10))
+		return code == 0 && err == nil
+	})
+	for _, b := range c.Members {
+		await(c.t, "all follow it", func() bool {
+			return c.view(b).LeaderID == id && newClient(c.t, b).try("GET /api/v1/resources/namespaces", nil, nil) == nil
+		})
+	}
+	await(c.t, "it hears all", func() bool { return c.view(leader).Spare == 1 })
+}
+
+func (c *cluster) lead(b *harness.Broker) {
+	c.t.Helper()
+	c.step(func() { c.transfer(b) })
+}
+
+// finish checks the copy of each member: by making it the leader, which serves all reads, and with queend verify.
+func (c *cluster) finish() {
+	for _, b := range c.Members {
+		c.transfer(b)
+		c.load.check()
+	}
+	c.checkSamples()
+	assert.NilError(c.t, c.AwaitEqualDigests())
+	c.Stop()
+	for _, b := range c.Members {
+		verify(c.t, b)
+	}
+}
+
+func TestCL25_AClusterIsUpgradedAndTakenBackUnderLoad(t *testing.T) {
+	c := startCluster(t)
+	first, second, third := c.Members[0], c.Members[1], c.Members[2]
+
+	c.lead(first)
+	c.restart(second, current)
+	c.crash(third, current)
+	c.lead(second)
+	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
+	c.restart(first, current)
+
+	c.crash(second, c.old) // the leader
+	c.lead(third)
+	c.restart(first, c.old)
+	c.restart(third, c.old)
+
+	c.lead(first)
+	c.crash(first, current)
+	c.restart(second, current)
+	c.restart(third, current)
+	c.finish()
+}
+
+func TestCL13_SnapshotsPassBetweenTheVersions(t *testing.T) {
+	c := startCluster(t)
+	first, second, third := c.Members[0], c.Members[1], c.Members[2]
+
+	c.lead(first)
+	c.replace(second, first, current)
+	c.lead(second)
+	c.replace(third, second, c.old)
+	c.lead(third)
+	c.restart(second, c.old) // on a directory that only the current program has written
+	c.finish()
+}
+
+func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
+	c := startCluster(t)
+	first, second := c.Members[0], c.Members[1]
+	c.restart(second, current)
+
+	spooled := &load{t: t}
+	for _, queue := range []string{"spooled", "secrets"} {
+		spooled.workers = append(spooled.workers, &producer{c: c.c, queue: queue, partition: "spooled", spooled: true})
+	}
+	for _, leaders := range [][2]*harness.Broker{{first, second}, {second, first}} {
+		c.transfer(leaders[0])
+		c.c.setMaintenance(true)
+		spooled.during(func() { c.transfer(leaders[1]) })
+		c.c.setMaintenance(false)
+		spooled.check()
+	}
+	c.finish()
+}
+
+// laterFeatures need cluster version 3. They use the queue "later", which exists.
+var laterFeatures = []struct {
+	request string
+	body    any
+}{
+	{"POST /api/v1/configure", object{"queue": "jitter", "options": object{"redeliveryJitterPercent": 10}}},
+	{"POST /api/v1/configure", object{"queue": "spread", "options": object{"spreadPartitions": 4}}},
+	{"POST /api/v1/configure", object{"queue": "urgent", "options": object{"priorities": true}}},
+	{"POST /api/v1/configure", object{"queue": "expiry", "options": object{"onExpiry": "deadLetter"}}},
+	{"POST /api/v1/configure", object{"queue": "single", "options": object{"ackMode": "individual"}}},
+	{"POST /api/v1/configure", object{"queue": "cold", "options": object{"offloadAfterSeconds": 3600}}},
+	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600}}}},
+	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600, "delayMs": 3600_000}}}},
+	{"PUT /api/v1/consumer-groups/limited/queues/later/flow", object{"concurrency": 1}},
+	{"GET /api/v1/pop/queue/later?consumerGroup=filtered&where=data.kind%3D1", nil},
+}
+
+func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.T) {
+	c := startCluster(t)
+	first, second, third := c.Members[0], c.Members[1], c.Members[2]
+	c.c.push("later", "a")
+	checkRefused := func(through ...*harness.Broker) {
+		t.Helper()
+		for _, b := range through {
+			for _, f := range laterFeatures {
+				err := newClient(t, b).try(f.request, f.body, nil)
+				for _, want := range []string{"status 400", `"cluster_version"`, "queend cluster upgrade"} {
+					assert.ErrorContains(t, err, want, "%+v", f)
+				}
+			}
+		}
+	}
+
+	c.restart(first, current)
+	c.lead(first)
+	checkRefused(first)
+	c.restart(second, current)
+	c.restart(third, current)
+	checkRefused(c.Members...)
+	c.restart(third, c.old) // the refusals have left nothing that it cannot read
+	c.restart(third, current)
+	c.lead(first)
+	assert.Equal(t, c.view(first).ClusterVersion, 2)
+
+	c.step(func() { run(t, second, 0, "the cluster version is 3", "cluster", "upgrade") })
+	lockedOut := func() {
+		stop(t, third)
+		checkRefusal(t, third, c.old, "the cluster has version 3")
+		third.Program = current
+		assert.NilError(t, c.Start())
+	}
+	c.step(lockedOut)
+	for _, f := range laterFeatures {
+		c.c.must(f.request, f.body, nil)
+	}
+	c.step(lockedOut)
+	c.finish()
+}
