@@ -2,6 +2,7 @@
 FROM scratch
 ARG TARGETARCH=amd64
 COPY queend-linux-${TARGETARCH} /queend
+COPY queend-linux-${TARGETARCH}.THIRD-PARTY.txt /THIRD-PARTY.txt
 # An empty directory: a volume takes its owner from it.
 COPY --chown=65532:65532 queen-data /queen-data
 USER 65532:65532

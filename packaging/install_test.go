@@ -79,6 +79,7 @@ func TestTheDebInstallsAndItsRemovalKeepsTheData(t *testing.T) {
 	assert.Assert(t, cmp.Contains(run(t, root, "gzip", "-dc", "usr/share/man/man1/queend.1.gz"), ".TH QUEEND 1"))
 	assert.Assert(t, cmp.Contains(read(t, root+"/usr/share/bash-completion/completions/queend"), "complete "))
 	assert.Assert(t, cmp.Contains(read(t, root+"/usr/share/zsh/vendor-completions/_queend"), "#compdef queend"))
+	assert.Assert(t, read(t, root+"/usr/share/doc/queend/THIRD-PARTY.txt") == read(t, filepath.Join(release(t), native+".THIRD-PARTY.txt")))
 	assert.Equal(t, run(t, root, "stat", "-c", "%a", "etc/queend/queend.env"), "600\n")
 	unit := read(t, root+"/usr/lib/systemd/system/queend.service")
 	assert.Assert(t, cmp.Contains(unit, "\nExecStart=/usr/bin/queend\n"))

@@ -6,7 +6,7 @@ version: ${PACKAGE_VERSION}
 version_schema: none
 section: net
 priority: optional
-maintainer: The queend maintainers
+maintainer: ${PACKAGE_MAINTAINER}
 description: |-
   message broker with ordered partitions
   queend is a message broker in one binary that keeps its data in one directory.
@@ -24,11 +24,22 @@ contents:
   - {src: queend.bash, dst: /usr/share/bash-completion/completions/queend, file_info: {mode: 0644}}
   - {src: _queend, dst: /usr/share/zsh/vendor-completions/_queend, packager: deb, file_info: {mode: 0644}}
   - {src: _queend, dst: /usr/share/zsh/site-functions/_queend, packager: rpm, file_info: {mode: 0644}}
+  - {src: THIRD-PARTY.txt, dst: /usr/share/doc/queend/THIRD-PARTY.txt, packager: deb, file_info: {mode: 0644}}
+  - {dst: /usr/share/licenses/queend, type: dir, packager: rpm, file_info: {mode: 0755}}
+  - {src: THIRD-PARTY.txt, dst: /usr/share/licenses/queend/THIRD-PARTY.txt, type: license, packager: rpm, file_info: {mode: 0644}}
+  - {src: changelog.gz, dst: /usr/share/doc/queend/changelog.gz, packager: deb, file_info: {mode: 0644}}
+  - {src: NEWS.gz, dst: /usr/share/doc/queend/NEWS.gz, packager: deb, file_info: {mode: 0644}}
+  - {src: lintian-overrides, dst: /usr/share/lintian/overrides/queend, packager: deb, file_info: {mode: 0644}}
 
 scripts:
   postinstall: scripts/postinstall
-  preremove: scripts/preremove
   postremove: scripts/postremove
+
+overrides:
+  deb:
+    scripts: {preremove: scripts/preremove-deb}
+  rpm:
+    scripts: {preremove: scripts/preremove-rpm}
 
 rpm:
   # The default is the name of the build machine, which would differ between builds.

@@ -269,7 +269,7 @@ func TestTheImageIsACopyOfAStaticProgram(t *testing.T) {
 			t.Errorf("the Dockerfile has %s", line)
 		}
 	}
-	for _, want := range []string{"FROM scratch\n", "\nUSER 65532:65532\n", "\nENTRYPOINT [\"/queend\"]\n"} {
+	for _, want := range []string{"FROM scratch\n", "}.THIRD-PARTY.txt /THIRD-PARTY.txt\n", "\nUSER 65532:65532\n", "\nENTRYPOINT [\"/queend\"]\n"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the Dockerfile has no %q", want)
 		}

@@ -69,7 +69,7 @@ func TestAReleaseIsWhole(t *testing.T) {
 		want = append(want, name+".cdx.json", checkArchive(t, dist, system, arch))
 		checkBillOfMaterials(t, filepath.Join(dist, name+".cdx.json"))
 		if system == "linux" {
-			want = append(want, name, name+".deb", name+".rpm")
+			want = append(want, name, name+".THIRD-PARTY.txt", name+".deb", name+".rpm")
 			checkStatic(t, filepath.Join(dist, name), arch)
 		}
 	}
@@ -82,13 +82,13 @@ func TestAReleaseIsWhole(t *testing.T) {
 func checkArchive(t *testing.T, dist, system, arch string) (archive string) {
 	t.Helper()
 	name, dir := "queend-"+system+"-"+arch, t.TempDir()
-	program, want := "queend", "_queend queend queend.1 queend.bash"
+	program, want := "queend", "THIRD-PARTY.txt _queend queend queend.1 queend.bash"
 	archive, unpack := name+".tar.gz", []string{"tar", "-xzf"}
 	switch system {
 	case "linux":
 		want += " queend.env queend.service queend.sysusers"
 	case "windows":
-		program, want, archive, unpack = "queend.exe", "queend.exe", name+".zip", []string{"unzip"}
+		program, want, archive, unpack = "queend.exe", "THIRD-PARTY.txt queend.exe", name+".zip", []string{"unzip"}
 	}
 	run(t, dir, append(unpack, filepath.Join(dist, archive))...)
 	assert.DeepEqual(t, strings.Fields(run(t, dir, "env", "LC_ALL=C", "ls", name)), strings.Fields(want))
@@ -97,6 +97,7 @@ func checkArchive(t *testing.T, dist, system, arch string) (archive string) {
 	for _, setting := range []debug.BuildSetting{{Key: "GOOS", Value: system}, {Key: "GOARCH", Value: arch}} {
 		assert.Assert(t, slices.Contains(info.Settings, setting), "%s was built with %v", archive, info.Settings)
 	}
+	checkLicenses(t, read(t, filepath.Join(dir, name, "THIRD-PARTY.txt")), info)
 	return archive
 }
 
