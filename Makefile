@@ -95,7 +95,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
-.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3 test-model test-packaging
+.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3 test-model test-packaging test-deb test-kubernetes
 
 # The tools that check the Python examples. Their directory names the versions, so a change installs them again.
 RUFF = 0.16.9
@@ -106,6 +106,10 @@ PYTHON_TOOLS   = bin/ruff-$(RUFF)-mypy-$(MYPY)
 # The S3 server of test/s3.
 SEAWEEDFS = 4.18
 WEED      = bin/seaweedfs-$(SEAWEEDFS)
+
+# The validator of test-kubernetes. It contains the schemas of Kubernetes 1.23 to 1.30.
+KUBECTL_VALIDATE = v0.0.4
+VALIDATOR        = bin/kubectl-validate-$(KUBECTL_VALIDATE)
 
 # Arguments for Playwright, such as the name of a test file.
 CONSOLE_TESTS ?=
@@ -172,6 +176,15 @@ test-model: ## compare the broker with a model of its rules, on random operation
 
 test-packaging: ## build a release, and install and run what it contains
 	$(GOTEST) ./packaging
+
+test-deb: ## run lintian, and install, upgrade and purge the .deb in a new Debian root (needs root, lintian and mmdebstrap)
+	$(GOTEST) -v -run '^TestDebian' ./packaging -debian -targets linux/$$($(GO) env GOARCH)
+
+test-kubernetes: $(VALIDATOR) ## validate packaging/kubernetes.yaml with kubectl-validate, without a cluster
+	$(GOTEST) -v -run '^TestKubernetes' ./packaging -validator "$(CURDIR)/$(VALIDATOR)/kubectl-validate"
+
+$(VALIDATOR):
+	GOBIN="$(CURDIR)/$@" $(GO) install $(CHECK_ONLY) sigs.k8s.io/kubectl-validate@$(KUBECTL_VALIDATE)
 
 test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
 	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
