@@ -30,6 +30,7 @@ func Run(_ context.Context, args []string, out io.Writer) error {
 	in := flags.String("in", "bench-report/results.jsonl", "results of runs, separated by commas; of a row that is there twice the last counts")
 	page := flags.String("page", "", "Markdown page to write the tables into, between its marks; printed if empty")
 	plots := flags.String("plots", "", "directory for the plots, below that of the page; none if empty")
+	readme := flags.String("readme", "", "Markdown page to write the table of headline figures into, between its marks")
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return err
@@ -40,6 +41,15 @@ func Run(_ context.Context, args []string, out io.Writer) error {
 	for path := range strings.SplitSeq(*in, ",") {
 		if err := d.read(path); err != nil {
 			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	if *readme != "" {
+		table, err := d.Headlines()
+		if err == nil {
+			err = writeBetweenMarks(*readme, table)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return d.publish(*page, *plots, out)
@@ -125,6 +135,11 @@ func (d *Data) publish(page, plots string, out io.Writer) error {
 			return err
 		}
 	}
+	return writeBetweenMarks(page, d.Markdown(link))
+}
+
+// writeBetweenMarks replaces the generated part of a page.
+func writeBetweenMarks(page, generated string) error {
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -134,5 +149,5 @@ func (d *Data) publish(page, plots string, out io.Writer) error {
 	if !ok || !ok2 {
 		return fmt.Errorf("%s has no place for results", page)
 	}
-	return os.WriteFile(page, []byte(before+ResultsBegin+d.Markdown(link)+ResultsEnd+after), 0o644)
+	return os.WriteFile(page, []byte(before+ResultsBegin+generated+ResultsEnd+after), 0o644)
 }

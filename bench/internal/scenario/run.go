@@ -86,7 +86,7 @@ func (r *runner) main(ctx context.Context, name string, args []string, out io.Wr
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	flags.StringVar(&r.out, "out", "", "directory for the report: results.jsonl, report.md and plots; none if empty")
 	flags.StringVar(&r.files, "scenarios", "", "directory of scenario files instead of those that come along")
-	flags.StringVar(&r.rows, "rows", r.rows, "only these rows, by number or name, separated by commas")
+	flags.StringVar(&r.rows, "rows", r.rows, "only these rows, by number or name, separated by commas; all is every row but the soak")
 	flags.StringVar(&r.systems, "systems", r.systems, "only these systems, separated by commas")
 	flags.StringVar(&r.Before, "before", "", "another binary of the broker, measured beside the first in rows 1 to 6, 14 to 21, 26 and 28")
 	flags.StringVar(&r.NodeDir, "node", "bench/node", "directory of the driver of the Node.js workers")

@@ -1,0 +1,30 @@
+package report
+
+import (
+	"strings"
+	"testing"
+
+	"queend/bench/internal/load"
+)
+
+func TestTheHeadlinesAreRoundedAndNeedEveryRow(t *testing.T) {
+	d := &Data{Machines: []MachineLine{{Cores: 2}}}
+	result := func(entry string, rate, p50 float64) Result {
+		found := load.Metrics{"msg_per_s": rate, "e2e_p50_us": p50}
+		return Result{Entry: entry, Median: found, Rounds: []load.Metrics{found}}
+	}
+	for _, h := range headlines {
+		if _, err := d.Headlines(); err == nil || !strings.HasSuffix(err.Error(), "row "+h.row) {
+			t.Errorf("without row %s: %v", h.row, err)
+		}
+		d.Rows = append(d.Rows, RowLine{Row: h.row, Results: []Result{result("queend", 1_249_000, 704), result(h.other, 996, 18_400)}})
+	}
+	table, err := d.Headlines()
+	if err != nil || !strings.Contains(table, "| 1,200,000 msg/s | 1,000 msg/s |") || !strings.Contains(table, "| 0.7 ms | 18 ms |") {
+		t.Errorf("%v:\n%s", err, table)
+	}
+	d.Machines[0].Quick = true
+	if _, err := d.Headlines(); err == nil {
+		t.Error("a quick run has headlines")
+	}
+}
