@@ -371,8 +371,8 @@ deps-bench: ## install Redis, PostgreSQL and BullMQ, which bench compares queend
 bench-tool: ## build bin/bench, the benchmark program
 	$(GO) build -C bench -o ../bin/bench .
 
-bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md except the soak test and the restore; results go to bench-report
-	./bin/bench run -out bench-report -limit 1h
+bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md that needs one node and little disk, or ROWS; results go to bench-report
+	./bin/bench run -rows "$(ROWS)" -out bench-report -limit 2h
 
 bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
 	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
@@ -388,16 +388,16 @@ pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guid
 	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
 	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys 37b-queend-sqs)
 
-bench-soak: build bench-tool ## run for 30 minutes at 60 % of the maximum rate; results go to bench-report/soak
-	./bin/bench run -rows 13 -out bench-report/soak -limit 1h
+bench-soak: build bench-tool ## run a mixed load for 100 minutes at half of the maximum rate; results go to bench-report/soak
+	./bin/bench run -rows 13 -out bench-report/soak -limit 2h
 
 bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/results/cluster-results.md); results go to bench-report/cluster
 	./bin/bench run -rows 22,23,24,25 -out bench-report/cluster -limit 1h
 
 comma := ,
-bench-page: bench-tool ## write the results of bench and bench-soak into docs/results/benchmark-results.md
+bench-page: bench-tool ## write the results of bench and bench-soak into docs/results/benchmark-results.md and the README
 	./bin/bench report -in bench-report/results.jsonl$(addprefix $(comma),$(wildcard bench-report/soak/results.jsonl)) \
-	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks
+	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks -readme README.md
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
 	./bin/bench real

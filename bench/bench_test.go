@@ -90,8 +90,8 @@ func TestRowsOfTheBrokerAlone(t *testing.T) {
 	if strings.Contains(out, `"void"`) {
 		t.Errorf("a row is void:\n%s", out)
 	}
-	if !strings.Contains(out, `"e2e_p99_against_young"`) {
-		t.Errorf("the soak is not compared with a young broker:\n%s", out)
+	if strings.Contains(out, "| not known |") || !strings.Contains(out, "| jobs |") {
+		t.Errorf("a target or a load of the soak is not measured:\n%s", out)
 	}
 	for _, name := range []string{"many-take.svg", "growth-partitions.svg", "soak-memory.svg", "soak-stolen.svg"} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Contains(text, []byte("</svg>")) {

@@ -37,6 +37,7 @@ type Shape struct {
 	DedupOff    bool     `json:"dedup_off,omitempty"`       // the queue has a dedupWindowSeconds of 0
 	Tokens      bool     `json:"tokens,omitempty"`          // every request carries an RS256 token
 	Keys        bool     `json:"keys,omitempty"`            // each message is written to the key-value store, under a key of its own
+	KeySeconds  int      `json:"key_seconds,omitempty"`     // how long such a key lives; 0 means an hour
 	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
 	Filtered    bool     `json:"filtered,omitempty"`        // the consumers' group has Filter
 	TLS         bool     `json:"tls,omitempty"`
@@ -75,12 +76,17 @@ type Fixture struct {
 
 // NewFixture starts the system and prepares it for the load.
 func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fixture, error) {
-	partitions := max(s.Partitions, s.Traffic)
-	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions*s.groups(), sys.Ordered())}
-	b.Checker.filtered = s.Filtered
 	if err := sys.Server().Start(ctx); err != nil {
 		return nil, err
 	}
+	return OpenFixture(ctx, sys, name, dir, s)
+}
+
+// OpenFixture is NewFixture for a system whose server is running.
+func OpenFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fixture, error) {
+	partitions := max(s.Partitions, s.Traffic)
+	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions*s.groups(), sys.Ordered())}
+	b.Checker.filtered = s.Filtered
 	if err := sys.Open(ctx, partitions); err != nil {
 		b.End()
 		return nil, fmt.Errorf("%w\n%s", err, sys.Server().LogTail(10))

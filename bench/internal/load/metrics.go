@@ -89,6 +89,18 @@ func (l *latencies) Add(d time.Duration, n int64) {
 func (l *latencies) Into(f Metrics, prefix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.into(f, prefix)
+}
+
+// MoveInto is Into and Reset in one step, so that no latency is lost between them.
+func (l *latencies) MoveInto(f Metrics, prefix string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.into(f, prefix)
+	l.hist.Reset()
+}
+
+func (l *latencies) into(f Metrics, prefix string) {
 	if l.hist.TotalCount() == 0 {
 		return
 	}

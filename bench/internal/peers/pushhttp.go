@@ -2,6 +2,7 @@ package peers
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -81,8 +82,9 @@ func formOf(s load.Shape) requestForm {
 	}
 	switch {
 	case s.Keys:
+		put := fmt.Sprintf(`{"op":"put","ttlSeconds":%d,"ns":"`, cmp.Or(s.KeySeconds, 3600))
 		return requestForm{
-			path: "/api/v1/kv", head: `{"operations":[`, before: [4]string{`{"op":"put","ttlSeconds":3600,"ns":"`, `","key":"`, `/`, `","value":`},
+			path: "/api/v1/kv", head: `{"operations":[`, before: [4]string{put, `","key":"`, `/`, `","value":`},
 			status: 200, verdict: []byte(`"applied":true`),
 		}
 	case s.DelayMS > 0:

@@ -20,7 +20,11 @@ import (
 const loadGroup = "workers"
 
 // FlowPath is the route of that group's flow policy.
-const FlowPath = "/api/v1/consumer-groups/" + loadGroup + "/queues/" + Queue + "/flow"
+var FlowPath = flowPath(Queue)
+
+func flowPath(queue string) string {
+	return "/api/v1/consumer-groups/" + loadGroup + "/queues/" + queue + "/flow"
+}
 
 // Queend is the broker under test.
 type Queend struct {
@@ -105,7 +109,7 @@ func (q *Queend) Open(ctx context.Context, _ int) error {
 	if err != nil {
 		return err
 	}
-	return c.Ask(ctx, "PUT", FlowPath, policy, 200, &struct{}{})
+	return c.Ask(ctx, "PUT", flowPath(q.queue), policy, 200, &struct{}{})
 }
 
 // dialConsumer connects a consumer that does not have its requests yet.
@@ -348,6 +352,13 @@ func eachPayload(body []byte, size int, message func([]byte) error) error {
 		}
 		body = body[size:]
 	}
+}
+
+// Beside returns the same broker with another load, which has a queue of its own.
+func (q *Queend) Beside(queue string, s load.Shape) load.System {
+	other := &Queend{pusherHTTP: newPusher(q.process, s), env: q.env, shape: s}
+	other.queue, other.tokens = queue, q.tokens
+	return other
 }
 
 // otherQueue is the broker with its producers directed to a different queue.

@@ -21,19 +21,20 @@ func (q *Queend) Producer(ctx context.Context, batch int) (load.Producer, error)
 	if !q.shape.Jobs {
 		return q.pusherHTTP.Producer(ctx, batch)
 	}
-	return &jobProducer{Caller: client.Caller{Target: q.process.Target}, ctx: ctx, shape: q.shape}, nil
+	return &jobProducer{Caller: client.Caller{Target: q.process.Target}, ctx: ctx, queue: q.queue, shape: q.shape}, nil
 }
 
 // jobProducer pushes items without IDs, and lets the broker choose their partitions.
 type jobProducer struct {
 	client.Caller
 	ctx   context.Context
+	queue string
 	shape load.Shape
 }
 
 func (p *jobProducer) Push(items []load.Slot, at int64) error {
 	payload := p.shape.PayloadTemplate()
-	return PushItems(p.ctx, &p.Caller, len(items), func(dst []byte, i int) []byte {
+	return PushItems(p.ctx, &p.Caller, p.queue, len(items), func(dst []byte, i int) []byte {
 		if p.shape.Pools {
 			dst = fmt.Appendf(dst, `"partition":"%s/~",`, load.PartitionName(int(items[i].Partition)))
 		}
@@ -42,11 +43,11 @@ func (p *jobProducer) Push(items []load.Slot, at int64) error {
 	})
 }
 
-// PushItems pushes n items to Queue in one request. fields appends the other fields of an item.
-func PushItems(ctx context.Context, c *client.Caller, n int, fields func(dst []byte, i int) []byte) error {
+// PushItems pushes n items to a queue in one request. fields appends the other fields of an item.
+func PushItems(ctx context.Context, c *client.Caller, queue string, n int, fields func(dst []byte, i int) []byte) error {
 	body := []byte(`{"items":[`)
 	for i := range n {
-		body = append(fields(append(body, `{"queue":"`+Queue+`",`...), i), "},"...)
+		body = append(fields(append(body, `{"queue":"`+queue+`",`...), i), "},"...)
 	}
 	status, answer, err := c.Call(ctx, "POST", "/api/v1/push", append(body[:len(body)-1], "]}"...))
 	if err == nil && bytes.Count(answer, []byte(`"status":"queued"`)) != n {

@@ -52,24 +52,14 @@ func TestBadScenariosAreRefused(t *testing.T) {
 	}
 }
 
-func TestASoakMissesItsTargetsOnlyByGrowing(t *testing.T) {
-	rows, err := readScenarios("", false)
-	if err == nil {
-		rows, err = pick(rows, "soak")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	for drift, flat := range map[float64]bool{0.21: true, 1.14: true, 1.16: false} {
-		found := load.Metrics{"rss_mb_drift": drift, "disk_mb_drift": drift, "e2e_p99_against_young": drift}
-		l := report.RowLine{Results: []report.Result{{Rounds: []load.Metrics{found}, Median: found}}}
-		if l.Judge(rows[0].Targets); len(l.Checks) != len(found) {
-			t.Fatalf("%d targets", len(l.Checks))
-		}
-		for _, c := range l.Checks {
-			if c.Met != flat || c.Want != "<= 1.15" {
-				t.Errorf("a drift of %g: %+v", drift, c)
-			}
+func TestFlatnessLeavesOutTheFirstWindow(t *testing.T) {
+	for want, values := range map[[2]float64][]float64{
+		{1, 1}:     {1, 900, 10, 10, 10, 10, 10, 10, 10, 10},
+		{1, 3}:     {1, 5, 10, 10, 10, 30, 10, 10, 10, 10},
+		{1.5, 1.2}: {1, 5, 8, 8, 10, 10, 10, 10, 12, 12},
+	} {
+		if drift, peak := flatness(values); [2]float64{drift, peak} != want {
+			t.Errorf("%v has a drift of %g and a peak of %g", values, drift, peak)
 		}
 	}
 }
@@ -125,6 +115,9 @@ func TestRowsArePickedByNumberAndName(t *testing.T) {
 	rows, err := readScenarios("", false)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if all, err := pick(slices.Clone(rows), "all"); err != nil || len(all) != len(rows)-1 {
+		t.Errorf("all is %d of %d rows (%v)", len(all), len(rows), err)
 	}
 	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || slices.ContainsFunc(rows, func(f *scenarioFile) bool { return f.Name == "soak" }) {
 		t.Errorf("all rows: %d, %v", len(rows), err)

@@ -23,7 +23,7 @@ func holdPartitions(ctx context.Context, b *load.Fixture) error {
 		return err
 	}
 	for first := 0; first < b.Shape.Held; first += callOperations {
-		err := peers.PushItems(ctx, &c, min(callOperations, b.Shape.Held-first), func(dst []byte, i int) []byte {
+		err := peers.PushItems(ctx, &c, peers.Queue, min(callOperations, b.Shape.Held-first), func(dst []byte, i int) []byte {
 			return fmt.Appendf(dst, `"partition":"held/%d","payload":0`, first+i)
 		})
 		if err != nil {

@@ -2,110 +2,134 @@ package scenario
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
-	"queend/bench/internal/client"
 	"queend/bench/internal/load"
-	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
 )
 
 const (
-	soakShare    = 0.6 // fraction of the maximum rate at which the soak runs
-	soakSlices   = 30  // the soak is divided into this many intervals, one point each
-	soakCeilings = 18  // how often the maximum rate is measured
+	soakShare    = 0.5 // fraction of the ceiling at which the soak runs
+	soakPoints   = 100 // the soak is divided into this many intervals
+	soakWindows  = 5   // and it lasts this many times as long as messages, ids and keys are kept
+	soakCeilings = 18  // how often the ceiling is measured
 )
 
-// runSoak finds the maximum rate of simultaneous pushing and consuming, runs at 60 % of it for
-// a long time with retention on, and compares the end with the beginning.
+// runSoak gives one broker the loads of all entries together. The first runs at a share of its ceiling, which another
+// broker has shown, and the others at their rates.
 func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
-	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
-		if err := retainBriefly(ctx, b); err != nil {
+	var ceilings []float64
+	results, err := r.withMix(ctx, f, func(ctx context.Context, m *mix) (err error) {
+		ceilings, err = r.measureCeilings(ctx, m, seconds(f.WarmUp))
+		return err
+	})
+	if err != nil || results[0].Void != "" {
+		return results, err
+	}
+	return r.withMix(ctx, f, func(ctx context.Context, m *mix) error {
+		if err := r.soak(ctx, m, seconds(f.Seconds)/soakPoints, soakShare*load.Median(ceilings)); err != nil {
 			return err
 		}
-		slice := seconds(f.Seconds) / soakSlices
-		how := b.Shape.Consumption(min(time.Second, max(slice, load.DrainWait)))
-		feeders, err := b.Connect(ctx, b.Shape.Flow())
-		if err != nil {
-			return err
-		}
-		defer load.CloseFeeders(feeders)
-		tops, err := measureCeilings(ctx, b, r, feeders, seconds(f.WarmUp), how)
-		if err != nil {
-			return err
-		}
-		ceiling := load.Median(tops)
-		rate := soakShare * ceiling
-		var points []load.Metrics
-		for i := range soakSlices {
-			p, err := b.MeasureBoth(ctx, feeders, load.Pace{Time: slice, Rate: rate}, how)
-			if err != nil {
-				return err
-			}
-			if err := measureFootprint(b, p, b.Total, "message"); err != nil {
-				return err
-			}
-			delete(p, "disk_bytes_per_message") // retention has deleted most of them
-			p["x"] = float64(i+1) * slice.Minutes()
-			points = append(points, p)
-			r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.1f %% stolen",
-				i+1, soakSlices, rate, p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["stolen_pct"])
-		}
-		found.Series = map[string][]load.Metrics{"minutes": points}
-		found.Rounds = points
-		found.Median = load.Medians(points)
-		delete(found.Median, "x")
-		found.Median["ceiling_msg_per_s"] = load.Round4(ceiling)
-		found.Median["ceiling_lowest_msg_per_s"] = load.Round4(slices.Min(tops))
-		found.Median["ceiling_highest_msg_per_s"] = load.Round4(slices.Max(tops))
-		for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
-			found.Median[name+"_drift"] = drift(points, name)
-		}
-		if err := r.againstYoung(ctx, b, slice, rate, found.Median); err != nil {
-			return err
-		}
-		found.Checked = b.Checker.Total.Load()
-		return b.Checker.Complete(b.Sent)
+		found := m.results[0].Median
+		found["ceiling_msg_per_s"] = load.Round4(load.Median(ceilings))
+		found["ceiling_lowest_msg_per_s"] = load.Round4(slices.Min(ceilings))
+		found["ceiling_highest_msg_per_s"] = load.Round4(slices.Max(ceilings))
+		return nil
 	})
 }
 
-// retainBriefly configures retention so that the stored messages reach their steady size within
-// two minutes. Their ids stay for the default deduplication window.
-func retainBriefly(ctx context.Context, b *load.Fixture) error {
-	c := client.Caller{Target: b.Server().Target}
-	defer c.Close()
-	return c.Configure(ctx, peers.Queue, `{"leaseTime":60,"retentionEnabled":true,"completedRetentionSeconds":60}`)
-}
-
-// measureCeilings measures the maximum rate of simultaneous pushing and consuming several
-// times, each for the given duration.
-func measureCeilings(ctx context.Context, b *load.Fixture, r *runner, feeders []*load.Feeder, each time.Duration, how load.Consumption) ([]float64, error) {
-	var found []float64
-	for i := range 1 + soakCeilings {
-		top, err := b.MeasureBoth(ctx, feeders, load.Pace{Time: each}, how)
+// measureCeilings measures several times how fast the first load can be pushed and consumed beside the others.
+func (r *runner) measureCeilings(ctx context.Context, m *mix, each time.Duration) (rates []float64, err error) {
+	for range 1 + soakCeilings {
+		began := time.Now()
+		found, err := m.measure(ctx, each, 0)
+		if err == nil {
+			err = m.loads[0].CatchUp(ctx)
+		}
 		if err != nil {
 			return nil, err
 		}
-		r.say("ceiling %.0f msg/s", top["msg_per_s"])
-		if i > 0 { // the first warms up
-			found = append(found, top["msg_per_s"])
-		}
+		rates = append(rates, found[0]["messages"]/time.Since(began).Seconds())
+		r.say("ceiling %.0f msg/s", rates[len(rates)-1])
 	}
-	return found, nil
+	return rates[1:], nil // the first warms up
 }
 
-// drift returns the ratio of the last sixth of the points to the second sixth. In a 30-minute
-// soak, that compares the last five minutes with minutes five to ten.
-func drift(points []load.Metrics, name string) float64 {
-	n := len(points) / 6
-	var early, late []float64
-	for i := range n {
-		early = append(early, points[n+i][name])
-		late = append(late, points[len(points)-n+i][name])
+// soak runs the loads, and fills in their results.
+func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration, rate float64) error {
+	for i := range soakPoints {
+		found, err := m.measure(ctx, interval, rate)
+		if err != nil {
+			return err
+		}
+		p := found[0]
+		p["x"] = float64(i+1) * interval.Minutes()
+		if err := measureState(ctx, m.loads[0].Fixture, p); err != nil {
+			return err
+		}
+		for n := range found {
+			m.results[n].Rounds = append(m.results[n].Rounds, found[n])
+		}
+		r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.0f runs, %.1f %% stolen",
+			i+1, soakPoints, p["msg_per_s"], p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["runs"], p["stolen_pct"])
 	}
-	if load.Median(early) == 0 {
-		return 0
+	for n := range m.results {
+		summarizeSoak(&m.results[n], n == 0)
 	}
-	return load.Round4(load.Median(late) / load.Median(early))
+	if at, err := scrape(ctx, m.loads[0].Fixture, "queend_backup_gap_timestamp_seconds"); err != nil || at != 0 {
+		return errors.Join(err, errors.New("the continuous backup is not known to be without a gap"))
+	}
+	return m.finish(ctx)
+}
+
+// measureState adds the size of the broker's state, and the lag of its backup.
+func measureState(ctx context.Context, b *load.Fixture, p load.Metrics) (err error) {
+	if err := measureFootprint(b, p, b.Total, "message"); err != nil {
+		return err
+	}
+	delete(p, "disk_bytes_per_message") // retention deletes them
+	for name, series := range map[string]string{"runs": "queend_segment_runs", "backup_lag_s": "queend_backup_lag_seconds"} {
+		if p[name], err = scrape(ctx, b, series); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// summarizeSoak computes the figures of one load from its points. The first load also has those of the whole broker.
+func summarizeSoak(result *report.Result, first bool) {
+	points := result.Rounds
+	found := load.Medians(points[soakPoints/soakWindows:])
+	result.Median = found
+	found["p99_highest_us"] = max(slices.Max(valuesOf(points, "push_p99_us")), slices.Max(valuesOf(points, "e2e_p99_us")))
+	if !first {
+		for _, name := range []string{"server_cpu_us_per_msg", "loader_cpu_us_per_msg", "written_bytes_per_msg", "rss_mb", "stolen_pct"} {
+			delete(found, name)
+		}
+		return
+	}
+	delete(found, "x")
+	result.Series = map[string][]load.Metrics{"minutes": points}
+	for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
+		found[name+"_drift"], found[name+"_peak"] = flatness(valuesOf(points, name))
+	}
+}
+
+// flatness leaves out the first window, which fills. drift compares the medians of the last window and the second, and
+// peak the highest value with the median of all.
+func flatness(values []float64) (drift, peak float64) {
+	window := len(values) / soakWindows
+	full := values[window:]
+	drift = load.Median(full[len(full)-window:]) / load.Median(full[:window])
+	return load.Round4(drift), load.Round4(slices.Max(full) / load.Median(full))
+}
+
+func valuesOf(points []load.Metrics, name string) (values []float64) {
+	for _, p := range points {
+		values = append(values, p[name])
+	}
+	return values
 }

@@ -1,0 +1,61 @@
+package load
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Steady is a load whose consumers go on from one measurement to the next, so that the system gets no rest.
+type Steady struct {
+	*Fixture
+	feeders   []*Feeder
+	consumers *ConsumerPool
+	ended     chan error // gets the result of the consumers
+}
+
+// StartSteady connects the producers and starts the consumers. If those fail, it calls fail.
+func (b *Fixture) StartSteady(ctx context.Context, fail context.CancelCauseFunc) (*Steady, error) {
+	feeders, err := b.Connect(ctx, b.Shape.Flow())
+	if err != nil {
+		return nil, err
+	}
+	consumers, err := b.ConnectConsumers(ctx, b.Shape.Consumption(time.Second))
+	if err != nil {
+		CloseFeeders(feeders)
+		return nil, err
+	}
+	s := &Steady{Fixture: b, feeders: feeders, consumers: consumers, ended: make(chan error, 1)}
+	go func() {
+		err := consumers.Work(ctx)
+		if err != nil {
+			fail(err)
+		}
+		s.ended <- err
+	}()
+	return s, nil
+}
+
+// Measure pushes as p says. Its end-to-end latencies are those of the messages that have arrived since the last call.
+func (s *Steady) Measure(ctx context.Context, p Pace) (Metrics, error) {
+	f, err := s.MeasurePush(ctx, s.feeders, p)
+	if err == nil {
+		s.consumers.Ends.MoveInto(f, "e2e")
+	}
+	return f, err
+}
+
+// CatchUp waits until every pushed message has been delivered.
+func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitForAll(ctx, s.ended) }
+
+// Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages.
+func (s *Steady) Finish() error {
+	s.consumers.want(s.deliveries())
+	return errors.Join(<-s.ended, s.CheckDelivered())
+}
+
+// Disconnect closes the connections of the producers and the consumers.
+func (s *Steady) Disconnect() {
+	CloseFeeders(s.feeders)
+	s.consumers.Close()
+}
