@@ -110,7 +110,8 @@ func deadLetter(c *client, queue string) func() {
 		c.must("GET /api/v1/dlq?queue="+queue, nil, &list)
 		assert.Equal(c.t, len(list.Messages), 1)
 		got := list.Messages[0]
-		assert.DeepEqual(c.t, []string{got.TransactionID, got.Data, got.ConsumerGroup, got.ErrorMessage}, []string{"a", "a", "g", "broken"})
+		fields := []string{got.TransactionID, got.Data, got.ConsumerGroup, got.ErrorMessage}
+		assert.DeepEqual(c.t, fields, []string{"a", "a", "g", "broken"})
 		c.pop(queue, "consumerGroup=g")
 		c.must("POST /api/v1/dlq/"+got.ID+"/replay", nil, nil)
 		assert.Equal(c.t, c.fetch(queue, "Default")[1].Payload, "a")
@@ -123,7 +124,8 @@ func duplicates(c *client, queue string) func() {
 	first := c.push(queue, ids...)
 	return func() {
 		for i, again := range c.push(queue, ids...) {
-			assert.Assert(c.t, again.Status == "duplicate" && again.MessageID == first[i].MessageID, "%+v after %+v", again, first[i])
+			assert.Equal(c.t, again.Status, "duplicate", ids[i])
+			assert.Equal(c.t, again.MessageID, first[i].MessageID)
 		}
 		for i, m := range c.pop(queue, "", ids...) {
 			assert.Equal(c.t, m.ID, first[i].MessageID)
