@@ -49,6 +49,7 @@ func TestCL25_ARollingUpgradeCanBeUndoneUntilTheVersionIsRaised(t *testing.T) {
 	c.run(third, 1, "upgrade its program first", "cluster", "upgrade")
 	restart(first, old) // it has led with the new program
 	lead(first)
+	c.run(second, 1, "upgrade its program first", "cluster", "upgrade")
 	c.checkMessages(first)
 
 	restart(first, next)

@@ -38,6 +38,7 @@ func startCluster(t *testing.T) *cluster {
 func (c *cluster) step(change func()) {
 	c.t.Helper()
 	c.steps++
+	c.t.Log("step", c.steps) // a failure of a worker does not show where the test was
 	c.load.during(func() {
 		change()
 		assert.NilError(c.t, c.AwaitHealthy())
@@ -49,23 +50,25 @@ func (c *cluster) step(change func()) {
 
 func (c *cluster) restart(b *harness.Broker, program string) {
 	c.t.Helper()
-	c.t.Logf("member %d restarts with the old program: %t", slices.Index(c.Members, b)+1, program == c.old)
 	c.step(func() {
 		stop(c.t, b)
-		b.Program = program
-		assert.NilError(c.t, c.Start())
+		c.start(b, program)
 	})
 }
 
 // crash is like restart, but leaves a log that the next program has to replay.
 func (c *cluster) crash(b *harness.Broker, program string) {
 	c.t.Helper()
-	c.t.Logf("member %d is killed, and starts with the old program: %t", slices.Index(c.Members, b)+1, program == c.old)
 	c.step(func() {
 		b.Kill()
-		b.Program = program
-		assert.NilError(c.t, c.Start())
+		c.start(b, program)
 	})
+}
+
+func (c *cluster) start(b *harness.Broker, program string) {
+	c.t.Helper()
+	b.Program = program
+	assert.NilError(c.t, c.Start())
 }
 
 // replace makes a new member of a follower, to which the leader has to send a snapshot.
@@ -136,6 +139,8 @@ func TestCL25_AClusterIsUpgradedAndTakenBackUnderLoad(t *testing.T) {
 	c.lead(first)
 	c.restart(second, current)
 	c.crash(third, current)
+	c.transfer(first)
+	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
 	c.lead(second)
 	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
 	c.restart(first, current)
@@ -232,8 +237,7 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 	lockedOut := func() {
 		stop(t, third)
 		checkRefusal(t, third, c.old, "the cluster has version 3")
-		third.Program = current
-		assert.NilError(t, c.Start())
+		c.start(third, current)
 	}
 	c.step(lockedOut)
 	for _, f := range laterFeatures {

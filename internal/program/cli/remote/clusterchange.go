@@ -179,10 +179,29 @@ func ClusterUpgradeCommand(c *console.Console) *cli.Command {
 refused while a member is unreachable or runs an older program. Afterwards no
 member can go back to an older program.`)
 	return r.Action(0, 0, func() int {
+		view, err := Read(r, r.Cluster)
+		if err == nil {
+			err = checkLeaderUpgraded(&view)
+		}
+		if err != nil {
+			return r.Failed(err)
+		}
 		result, err := Read(r, r.UpgradeCluster)
 		if err != nil {
 			return r.Failed(err)
 		}
 		return r.Result(result, "the cluster version is %d, the highest that the leader's program knows", result.Version)
 	})
+}
+
+// checkLeaderUpgraded fails if other members know a later version, but the leader does not. Such a leader
+// would report success, because the cluster already has the highest version that it knows.
+func checkLeaderUpgraded(view *client.Cluster) error {
+	leader := findMember(view, view.Leader)
+	knowsMore := func(m client.ClusterMember) bool { return m.MaxVersion > leader.MaxVersion }
+	if leader.MaxVersion == view.Version && slices.ContainsFunc(view.Members, knowsMore) {
+		return fmt.Errorf("the leader, member %d at %s, knows only version %d: upgrade its program first",
+			leader.ID, leader.Address, leader.MaxVersion)
+	}
+	return nil
 }
