@@ -75,6 +75,16 @@ test('a key at its rate says until when, and an override frees it', async ({ ui,
   expect((await broker.get(`${FLOW}/keys`)).keys[0].override).toEqual({ weight: 3, lifted: ['rate'] });
 });
 
+test('a hold that is about to end is not shown as past', async ({ ui, page, broker }) => {
+  await broker.setFlow('mail', 'mailer', { keySeparator: '/', perKey: { rate: HOURLY } });
+  await broker.push('mail', 'acme/1', ['a1', 'a2']);
+  await broker.consume('mail', 'mailer');
+  const [{ until }] = (await broker.get(`${FLOW}/keys`)).keys;
+  await page.clock.setFixedTime(Date.parse(until) - 200);
+  await ui.open(MAILER);
+  await expect(ui.row('Keys', 'acme')).toContainText('At its rate ends in a moment');
+});
+
 test('a key with markup in its name is overridden, paused, and resumed from the diagnosis', async ({ ui, page, broker }) => {
   const key = '<i>a</i> /../%2F#?';
   await broker.setFlow('mail', 'mailer', { keySeparator: '|' });

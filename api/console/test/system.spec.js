@@ -59,6 +59,14 @@ test('the audit trail lists changes, the newest first', async ({ ui, page, broke
   await expect(ui.rows('Audit trail')).toHaveText([/retryLimit: 5/]);
 });
 
+test('the audit trail shows nested details as JSON', async ({ ui, broker }) => {
+  await broker.configure('mail', {});
+  await broker.setFlow('mail', 'mailer', { keySeparator: '<b>', perKey: { rate: { messages: 5, perSeconds: 60, burst: 2 } } });
+  await ui.open('system/audit');
+  await expect(ui.column('Audit trail', 5).first())
+    .toHaveText('keySeparator: <b>, perKey: {"rate":{"messages":5,"perSeconds":60,"burst":2}}');
+});
+
 test('the API reference has every route, with a command that runs', async ({ ui, page, broker }) => {
   const { paths } = await broker.get('/openapi.json');
   const routes = ui.main.locator('details');

@@ -1,7 +1,7 @@
 // The parts that pages are made of.
 
 import { h } from '../lib/dom.js';
-import { clip, dateTime, NONE, relative } from '../lib/format.js';
+import { clip, dateTime, NONE, relative, upcoming } from '../lib/format.js';
 
 /**
  * Returns the head of a page, and names the browser's tab after it.
@@ -78,8 +78,14 @@ export const note = (content) => h('span', { class: 'note' }, content);
 /** @param {string} text an id, or other text that people compare character by character */
 export const code = (text) => h('code', {}, text);
 
-/** @param {string | null | undefined} time */
-export const when = (time) => (time ? h('time', { datetime: time, title: dateTime(time) }, relative(time)) : NONE);
+/**
+ * @param {string | null | undefined} time
+ * @param {(time: string) => string} [describe]
+ */
+export const when = (time, describe = relative) => (time ? h('time', { datetime: time, title: dateTime(time) }, describe(time)) : NONE);
+
+/** @param {string | null | undefined} time at which something is to happen */
+export const whenDue = (time) => when(time, upcoming);
 
 /**
  * @param {'problem' | 'notice'} severity

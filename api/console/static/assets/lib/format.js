@@ -44,12 +44,16 @@ export function duration(seconds) {
 /**
  * Says how long ago a time was, or in how long it will be.
  * @param {string} time
+ * @param {string} [near] the words for a time that is too close to tell on which side of now it is
  */
-export function relative(time) {
+export function relative(time, near = 'just now') {
   const seconds = (Date.now() - Date.parse(time)) / 1000;
-  if (Math.abs(seconds) < 1.5) return 'just now';
+  if (Math.abs(seconds) < 1.5) return near;
   return seconds > 0 ? `${duration(seconds)} ago` : `in ${duration(-seconds)}`;
 }
+
+/** @param {string} time at which something is to happen */
+export const upcoming = (time) => relative(time, 'in a moment');
 
 /** @param {string} time */
 export const dateTime = (time) => new Date(time).toLocaleString('en-GB', { dateStyle: 'medium', timeStyle: 'long' });

@@ -48,5 +48,5 @@ const detailsOf = ({ details }) =>
  */
 function textOf(name, value) {
   if (name === 'payload') return JSON.parse(String(value));
-  return name === 'changes' ? JSON.stringify(value) : String(value);
+  return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }

@@ -2,7 +2,7 @@
 
 import { editPolicy, overrideKey, pauseKey, removePolicy, resumeKey } from '../actions/flow.js';
 import { badge } from '../components/badge.js';
-import { button, card, code, facts, note, when } from '../components/page.js';
+import { button, card, code, facts, note, whenDue } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, table } from '../components/table.js';
 import { get } from '../lib/api.js';
@@ -63,7 +63,7 @@ const policyFacts = (flow) => facts([
  */
 const keyTable = (at, keys) => table('Keys', keys, [
   { title: 'Key', style: 'name', cell: (k) => k.key || note('(empty)') },
-  { title: 'Held', cell: (k) => (k.heldBy ? [badge(k.heldBy), k.until && [' ', note(['ends ', when(k.until)])]] : NONE) },
+  { title: 'Held', cell: (k) => (k.heldBy ? [badge(k.heldBy), k.until && [' ', note(['ends ', whenDue(k.until)])]] : NONE) },
   { title: 'Ready', style: 'number', help: 'Partitions that wait for a worker or a limit', cell: (k) => count(k.ready) },
   { title: 'Leased', style: 'number wide', cell: (k) => count(k.leased) },
   { title: 'Tokens', style: 'number wide', help: 'Messages that its rate allows now', cell: (k) => (k.tokens === null ? NONE : count(k.tokens)) },

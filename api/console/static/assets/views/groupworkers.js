@@ -1,7 +1,7 @@
 // Who consumes for a group, and who holds what.
 
 import { releaseLease } from '../actions/group.js';
-import { button, card, note, when } from '../components/page.js';
+import { button, card, note, when, whenDue } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, table } from '../components/table.js';
 import { get } from '../lib/api.js';
@@ -35,7 +35,7 @@ export function workerCards(page, { queue, group }) {
         { title: 'Partition', style: 'name', cell: (l) => l.partition },
         { title: 'Worker', style: 'name wide', cell: holderOf },
         { title: 'Taken', style: 'number', cell: (l) => when(l.since) },
-        { title: 'Expires', style: 'number wide', cell: (l) => when(l.until) },
+        { title: 'Expires', style: 'number wide', cell: (l) => whenDue(l.until) },
         may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => button('Release', () => releaseLease(l.leaseId, holderOf(l), l.partition), 'small') },
       ]))));
 }

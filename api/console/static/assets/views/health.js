@@ -5,7 +5,7 @@ import { badge } from '../components/badge.js';
 import { bucketCard, holdBanner } from '../components/bucket.js';
 import { featureSource } from '../components/features.js';
 import { meter } from '../components/meter.js';
-import { banner, button, card, facts, note, when } from '../components/page.js';
+import { banner, button, card, facts, note, whenDue } from '../components/page.js';
 import { clusterLink, sentence } from '../components/states.js';
 import { APIError, get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
@@ -92,7 +92,7 @@ const callerCard = () => card('Your access', null, facts([
   ['Subject', identity.subject],
   ['Roles', identity.roles.join(', ') || 'none'],
   ['Queues', identity.queues ? identity.queues.join(', ') || 'none' : 'all'],
-  ['Expires', identity.expiresAt && when(identity.expiresAt)],
+  ['Expires', identity.expiresAt && whenDue(identity.expiresAt)],
 ]));
 
 /** @param {Page} page */

@@ -3,7 +3,7 @@
 import { deleteRow, releasePermit } from '../actions/rows.js';
 import { openDialog } from '../components/dialog.js';
 import { filters } from '../components/form.js';
-import { button, card, code, facts, link, when } from '../components/page.js';
+import { button, card, code, facts, link, when, whenDue } from '../components/page.js';
 import { payloadLine, payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, offsetPager, PAGE, pageOf, table } from '../components/table.js';
@@ -53,7 +53,7 @@ function noRows({ params }, otherwise) {
 }
 
 /** @param {KVRow} row */
-const expiry = ({ expiresAt }) => (expiresAt ? when(expiresAt) : 'never');
+const expiry = ({ expiresAt }) => (expiresAt ? whenDue(expiresAt) : 'never');
 
 /**
  * @param {Page} page

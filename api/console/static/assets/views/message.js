@@ -7,7 +7,7 @@ import { empty } from '../components/states.js';
 import { table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, dateTime, groupName, relative } from '../lib/format.js';
+import { clip, dateTime, groupName, relative, upcoming } from '../lib/format.js';
 import { groupHref, href, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
@@ -46,7 +46,7 @@ const details = (m) => facts([
   ['Partition', link(href(['messages'], { queue: m.queue, partition: m.partition }), m.partition)],
   ['Offset', m.offset],
   ['Pushed', [dateTime(m.createdAt), ' ', note(relative(m.createdAt))]],
-  ['Expires', m.expiresAt && [dateTime(m.expiresAt), ' ', note(relative(m.expiresAt))]],
+  ['Expires', m.expiresAt && [dateTime(m.expiresAt), ' ', note(upcoming(m.expiresAt))]],
   ['Priority', m.priority],
   ['Pushed by', m.producerSub],
   ['Transaction id', code(clip(m.transactionId, 1000))],

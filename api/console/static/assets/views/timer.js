@@ -8,7 +8,7 @@ import { payloadView } from '../components/payload.js';
 import { empty } from '../components/states.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, dateTime, duration, relative } from '../lib/format.js';
+import { clip, dateTime, duration, upcoming } from '../lib/format.js';
 import { href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -62,7 +62,7 @@ function decodedJSON(base64) {
 const details = (t) => facts([
   ['Queue', link(queueHref(t.queue), t.queue)],
   ['Partition', t.partition],
-  ['Due', t.deliverAt && [dateTime(t.deliverAt), ' ', note(relative(t.deliverAt))]],
+  ['Due', t.deliverAt && [dateTime(t.deliverAt), ' ', note(upcoming(t.deliverAt))]],
   ['Repeats', t.cron && [code(t.cron), ' ', note(t.timeZone)]],
   ['Priority', t.priority],
   ['Lifetime', t.ttlSeconds && [duration(t.ttlSeconds), ' ', note('from its firing')]],

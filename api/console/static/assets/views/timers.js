@@ -4,7 +4,7 @@ import { cancelTimer, cancelTimers, fireTimer } from '../actions/timers.js';
 import { holdNotice } from '../components/bucket.js';
 import { featureNotices } from '../components/features.js';
 import { filters } from '../components/form.js';
-import { button, card, code, errorStart, link, note, pageHead, when } from '../components/page.js';
+import { button, card, code, errorStart, link, note, pageHead, whenDue } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, offsetPager, PAGE, pageOf, table } from '../components/table.js';
 import { get } from '../lib/api.js';
@@ -40,7 +40,7 @@ function queuesCard(page) {
     queues.length === 0 ? noTimers() : table('Queues', pageOf(page, queues), [
       { title: 'Queue', style: 'name', cell: ({ queue }) => link(timersHref(queue), h('b', {}, queueName(queue))) },
       { title: 'Timers', style: 'number', cell: (q) => count(q.timers) },
-      { title: 'Next due', style: 'number', cell: (q) => when(q.nextDeliverAt) },
+      { title: 'Next due', style: 'number', cell: (q) => whenDue(q.nextDeliverAt) },
     ]),
     offsetPager(page, source, queues.length),
   ]));
@@ -63,7 +63,7 @@ function timersCard(page, queue) {
   return card('Pending', search, source.view(({ rows = [], nextAfter = null }) => [
     rows.length === 0 ? noRows(page) : table('Timers', rows, [
       { title: 'Key', style: 'name', cell: (t) => link(href(['timers', queue, t.timerKey]), code(t.timerKey)) },
-      { title: 'Due', cell: (t) => when(t.deliverAt) },
+      { title: 'Due', cell: (t) => whenDue(t.deliverAt) },
       { title: 'Partition', style: 'name wide', cell: (t) => t.partition },
       { title: 'Repeats', style: 'name wide', cell: (t) => (t.cron ? [code(t.cron), ' ', note(t.timeZone)] : NONE) },
       { title: 'Attempts', style: 'number wide', help: 'Failed attempts to push the message', cell: (t) => (t.attempts ? count(t.attempts) : NONE) },
