@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -117,6 +118,29 @@ func expect(t *testing.T, status int, text, url, body string, headers ...string)
 
 func pushTo(queue, payload string) string {
 	return fmt.Sprintf(`{"items":[{"queue":%q,"payload":%q}]}`, queue, payload)
+}
+
+func TestNginxOutwaitsEveryLongPoll(t *testing.T) {
+	t.Parallel()
+	const diskWait = 65 * time.Second // the most that the broker adds to the wait of a poll
+	directive := regexp.MustCompile(`proxy_read_timeout (\w+);`).FindStringSubmatch(read(t, "../packaging/nginx.conf"))
+	timeout, err := time.ParseDuration(directive[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	waits := regexp.MustCompile(`(?m)^\| .timeout. .*milliseconds, up to ([\d,]+)`).FindAllStringSubmatch(read(t, "reference/api.md"), -1)
+	if len(waits) < 2 {
+		t.Fatalf("found %q in the API reference, want the waits of durable and of ephemeral pops", waits)
+	}
+	for _, wait := range waits {
+		ms, err := strconv.Atoi(strings.ReplaceAll(wait[1], ",", ""))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if longest := time.Duration(ms)*time.Millisecond + diskWait; timeout <= longest {
+			t.Errorf("nginx gives up after %v, but a pop can take %v", timeout, longest)
+		}
+	}
 }
 
 func TestNginxInFrontOfTwoClusters(t *testing.T) {
