@@ -117,6 +117,12 @@ func TestConfigureWarnsOfWhatWillNotWorkAsExpected(t *testing.T) {
 		{`{"encryptionEnabled":true}`, `"options":{"leaseTime":5}`, "encryptionEnabled is now off"},
 		{`{"retentionEnabled":true,"retentionSeconds":9}`, `"options":{"leaseTime":5}`, "retention is now off"},
 		{`{"maxWaitTimeSeconds":9}`, `"options":{"leaseTime":5}`, "maxWaitTimeSeconds is now off"},
+		{`{"ackMode":"individual"}`, `"options":{"leaseTime":5}`, "ackMode is now cumulative"},
+		{`{"ackMode":"individual"}`, `"options":{"ackMode":"individual"}`, ""},
+		{`{"redeliveryJitterPercent":9}`, `"options":{"redeliveryDelayMs":5}`, "redeliveryJitterPercent is now off"},
+		{`{"priorities":true}`, `"options":{"leaseTime":5}`, "priorities is now off"},
+		{`{"onExpiry":"deadLetter"}`, `"options":{"leaseTime":5}`, "onExpiry is now drop"},
+		{`{"offloadAfterSeconds":9}`, `"options":{"leaseTime":5}`, "offloadAfterSeconds is now off"},
 		{`{"encryptionEnabled":true}`, `"mode":"merge","options":{"encryptionEnabled":false}`, ""},
 	} {
 		h.ask(200, "POST", "/api/v1/configure", fmt.Sprintf(`{"queue":"q%d","options":%s}`, i, row.before))

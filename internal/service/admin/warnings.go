@@ -52,6 +52,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)
+		warn(before.AckIndividually && !after.AckIndividually, "ackMode is now cumulative"+remedy)
+		warn(before.RedeliveryJitterPercent > 0 && after.RedeliveryJitterPercent == 0, "redeliveryJitterPercent is now off"+remedy)
 		warn(before.Limited() && !after.Limited(), "the backlog is no longer limited (maxMessages, maxBytes)"+remedy)
 		warn(before.DeadLetterRetentionSeconds > 0 && after.DeadLetterRetentionSeconds == 0, "deadLetterRetentionSeconds is now off"+remedy)
 	}
