@@ -91,12 +91,12 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 		return 0, fmt.Errorf("flush: %w", err)
 	}
 	s.indexFlushed(ids)
-	p.flushed()
 	s.step("segments written")
 	for i := range files {
-		lsn = s.install(&files[i], nil)
+		lsn = s.install(&files[i], nil, p.spread)
 		s.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
+	p.flushed()
 	s.Locked(func() { s.dropTailIDs(drop) })
 	s.lastFlush = lsn
 	s.step("flushed")

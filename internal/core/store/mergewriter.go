@@ -77,7 +77,7 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 		return false, err
 	}
 	s.step("merge written")
-	s.install(&f, m.files)
+	s.install(&f, m.files, pace)
 	*m = rest
 	done = len(m.partitions)+len(m.large) == 0
 	s.Locked(func() {

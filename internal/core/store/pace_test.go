@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"gotest.tools/v3/assert"
+
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -82,6 +84,31 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
+	r := newStoreRig(t, func(c *engine.Config) {
+		still, ticks := c.Now, new(atomic.Int64)
+		c.Now = func() int64 { return still() + ticks.Add(state.Millisecond) }
+	})
+	r.InstallStep = 1
+	rests := 0
+	r.rest = func(int64) {
+		if len(r.installing) > 0 {
+			rests++
+		}
+	}
+	for round := range mergeFiles {
+		for _, queue := range []string{"a", "b", "c"} {
+			r.push(queue, 10, fmt.Sprint(round))
+		}
+		r.flushRate.rest, rests = maxRest, 0
+		r.mustFlush()
+		assert.Equal(t, rests, 2, "a flush")
+	}
+	r.flushRate.rest, rests = maxRest, 0
+	r.must(r.MergeIfDue())
+	assert.Equal(t, rests, 2, "a merge")
 }
 
 func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {

@@ -90,8 +90,14 @@ func (s *Store) trySegment(pace func(int), fill func(*segment.Writer) error) (ou
 // records if there are many, and returns the LSN of the last. replaces lists the sources of a merge.
 // A crash in between is harmless: some partitions use the new file, and the others keep their old
 // runs or tails.
-func (s *Store) install(f *writtenFile, replaces []queend.FileID) (lsn queend.LSN) {
+//
+// It calls pace between the records. Releasing the lock is not enough: each request would then wait for a record or
+// two, and an event loop for as many as it has requests.
+func (s *Store) install(f *writtenFile, replaces []queend.FileID, pace func(int)) (lsn queend.LSN) {
 	for rest, first := f.runs, true; first || len(rest) > 0; first = false {
+		if !first {
+			pace(0)
+		}
 		s.Locked(func() {
 			part := rest[:min(s.InstallStep, len(rest))]
 			if len(replaces) > 0 {
