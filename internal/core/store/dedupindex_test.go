@@ -118,6 +118,20 @@ func TestFruitlessReadsOfOneRunCallForAnIndex(t *testing.T) {
 	}
 }
 
+// The ranges of such runs rule out almost every id, until they are joined and the index has become expensive to build.
+func TestRandomIDsCallForAnIndexWhileEachRunHasOne(t *testing.T) {
+	r := newStoreRig(t)
+	var p *state.Partition
+	for run := range 3 {
+		p = r.push("q", 5, queend.ID{byte(100 + run)}.String())
+		r.mustFlush()
+	}
+	r.findNew(p, queend.ID{1}.String())
+	if r.must(r.IndexIfDue()); r.index == nil {
+		t.Error("no index was built")
+	}
+}
+
 func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 	r := newStoreRig(t)
 	rising := func(n int) string { return queend.ID{1, 2, 3, byte(n >> 8), byte(n)}.String() }
