@@ -141,7 +141,8 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 	return due
 }
 
-// Run does one round of retention for the listed partitions, in short holds of the lock.
+// Run does one round of retention for the listed partitions, in short holds of the lock. A long round rests between
+// them, but not beyond the time of the next.
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
@@ -175,12 +176,18 @@ func (svc *Service) Run() {
 		svc.Due, svc.idle = nil, nil
 	})
 	var failed error
+	rest := svc.store.SharedWithin(svc.Config.RetentionMS * state.Millisecond)
 	for step := range slices.Chunk(due, retainStep) {
 		failed = cmp.Or(failed, svc.retainStep(step))
+		if len(step) == retainStep {
+			rest()
+		}
 	}
 	svc.Report(engine.JobRetention, failed)
 	for step := range slices.Chunk(idle, retainStep) {
-		svc.cleanUp(step)
+		if svc.cleanUp(step); len(step) == retainStep {
+			rest()
+		}
 	}
 }
 

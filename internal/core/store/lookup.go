@@ -288,8 +288,10 @@ func (l *IDLookup) Load() error {
 	}
 	for key, n := range l.timeReads {
 		if err := l.read(n, func(r *segment.Reader) error {
-			off, err := firstInRun(r, &n, key.at)
-			l.times[key] = off
+			off, stamp, err := firstInRun(r, &n, key.at)
+			if l.times[key] = off; err == nil && off <= n.run.Last {
+				l.timestamps[state.Address{Partition: n.owner, Offset: off}] = stamp // retention asks for it next
+			}
 			return err
 		}); err != nil {
 			return err

@@ -10,8 +10,8 @@ import (
 )
 
 // firstInRun returns the first offset of a run whose timestamp is at or after a time, or Last+1.
-// It is a binary search, since timestamps rise with offsets.
-func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) {
+// It is a binary search, since timestamps rise with offsets. It also returns the timestamp of that offset, if the run has it.
+func firstInRun(r *segment.Reader, n *runRead, at int64) (off queend.Offset, stamp int64, err error) {
 	e := n.entry()
 	lo, hi := n.run.First, n.run.Last+1 // the result is in [lo, hi]
 	for lo < hi {
@@ -20,16 +20,16 @@ func firstInRun(r *segment.Reader, n *runRead, at int64) (queend.Offset, error) 
 			case len(times):
 				lo = max(lo, first+queend.Offset(i))
 			case 0:
-				hi = min(hi, first)
+				hi, stamp = min(hi, first), times[0]
 			default:
-				lo, hi = first+queend.Offset(i), first+queend.Offset(i)
+				lo, hi, stamp = first+queend.Offset(i), first+queend.Offset(i), times[i]
 			}
 		})
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
 	}
-	return lo, nil
+	return lo, stamp, nil
 }
 
 // FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.
@@ -87,6 +87,11 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 	case off >= p.TailFrom():
 		return p.Tail.TimeAt(off), true
 	}
+	if l != nil {
+		if t, ready = l.timestamps[state.Address{Partition: p.ID, Offset: off}]; ready {
+			return t, true
+		}
+	}
 	runs := p.Stored()
 	r := runs.Get(runs.At(off))
 	switch {
@@ -96,21 +101,13 @@ func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready
 		t, _ = p.EstimateTimestamp(off)
 		return t, true
 	case l != nil && r.Last-r.First < fewIDs:
-		return l.timestampInShortRun(p, r, off)
+		// A listing of a million small partitions would fill the id cache with entries that are used once.
+		noteRead(&l.timestampReads, state.Address{Partition: p.ID, Offset: off}, l.newRead(p, r, keyOf(r, 0, 0)))
+		return 0, false
 	}
 	ids, i, ok := l.chunk(p, r, off)
 	if !ok {
 		return 0, false
 	}
 	return ids.Time(i), true
-}
-
-// timestampInShortRun is TimeAt without the id cache. A listing of a million small partitions
-// would fill the cache with entries that are used once.
-func (l *IDLookup) timestampInShortRun(p *state.Partition, r *index.Run, off queend.Offset) (t int64, ready bool) {
-	at := state.Address{Partition: p.ID, Offset: off}
-	if t, ready = l.timestamps[at]; !ready {
-		noteRead(&l.timestampReads, at, l.newRead(p, r, keyOf(r, 0, 0)))
-	}
-	return t, ready
 }

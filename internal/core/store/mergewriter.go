@@ -200,6 +200,6 @@ func (s *Store) copyPart(w mergeWriter, part *mergePart) error {
 // firstNeeded returns the first offset of a run whose id must be kept. It always keeps the last,
 // because only retention drops whole runs.
 func firstNeeded(r *segment.Reader, source *runRead, part *mergePart) (queend.Offset, error) {
-	from, err := firstInRun(r, source, part.cutoff)
+	from, _, err := firstInRun(r, source, part.cutoff)
 	return max(min(from, part.start, part.leased, source.run.Last), source.run.First), err
 }

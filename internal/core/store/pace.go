@@ -64,6 +64,17 @@ func (p *pacer) share() {
 	}
 }
 
+// SharedWithin returns a function for a job to call between its steps, so that it uses a fixed share of one CPU. It stops
+// resting once the job has lasted some microseconds.
+func (s *Store) SharedWithin(limit int64) (rest func()) {
+	p := s.pacer()
+	return func() {
+		if s.Config.Now()-p.began < limit {
+			p.share()
+		}
+	}
+}
+
 func (p *pacer) pause(least int64) {
 	worked := p.store.Config.Now() - p.rested
 	p.worked += worked

@@ -111,6 +111,18 @@ func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
 	assert.Equal(t, rests, 2, "a merge")
 }
 
+func TestASharedJobRestsOnlyWithinItsLimit(t *testing.T) {
+	r := newStoreRig(t)
+	var rests []int64
+	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
+	rest := r.SharedWithin(10 * state.Millisecond)
+	for range 4 {
+		r.time.Add(2 * state.Millisecond)
+		rest()
+	}
+	assert.DeepEqual(t, rests, []int64{compactRest * 2 * state.Millisecond})
+}
+
 func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
 	for _, c := range []struct {
 		messages int
