@@ -69,8 +69,9 @@ func Median(values []float64) float64 {
 // latencies is a histogram of durations from 1 us to 2 minutes, with three significant digits.
 // It is safe for concurrent use.
 type latencies struct {
-	mu   sync.Mutex
-	hist *hdrhistogram.Histogram
+	mu    sync.Mutex
+	hist  *hdrhistogram.Histogram
+	moved *hdrhistogram.Histogram // by the last MoveInto
 }
 
 func NewLatencies() *latencies {
@@ -97,7 +98,15 @@ func (l *latencies) MoveInto(f Metrics, prefix string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.into(f, prefix)
+	l.moved = hdrhistogram.Import(l.hist.Export())
 	l.hist.Reset()
+}
+
+// Restore adds again what the last MoveInto has taken.
+func (l *latencies) Restore() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hist.Merge(l.moved)
 }
 
 func (l *latencies) into(f Metrics, prefix string) {

@@ -48,10 +48,14 @@ func (s *Steady) Measure(ctx context.Context, p Pace) (Metrics, error) {
 // CatchUp waits until every pushed message has been delivered.
 func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitForAll(ctx, s.ended) }
 
-// Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages.
-func (s *Steady) Finish() error {
+// Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages. It adds
+// their latencies to last, which must be the result of the last measurement.
+func (s *Steady) Finish(last Metrics) error {
 	s.consumers.want(s.deliveries())
-	return errors.Join(<-s.ended, s.CheckDelivered())
+	err := <-s.ended
+	s.consumers.Ends.Restore()
+	s.consumers.Ends.Into(last, "e2e")
+	return errors.Join(err, s.CheckDelivered())
 }
 
 // Disconnect closes the connections of the producers and the consumers.

@@ -43,16 +43,14 @@ func Run(_ context.Context, args []string, out io.Writer) error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	}
-	if *readme != "" {
-		table, err := d.Headlines()
-		if err == nil {
-			err = writeBetweenMarks(*readme, table)
-		}
-		if err != nil {
-			return err
-		}
+	if err := d.publish(*page, *plots, out); err != nil || *readme == "" {
+		return err
 	}
-	return d.publish(*page, *plots, out)
+	table, err := d.Headlines()
+	if err != nil {
+		return fmt.Errorf("%s is unchanged: %w", *readme, err)
+	}
+	return writeBetweenMarks(*readme, table)
 }
 
 // read adds the lines of a file.

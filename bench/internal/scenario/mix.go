@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,7 +57,7 @@ func (r *runner) withMix(ctx context.Context, f *scenarioFile, work func(context
 func (f scenarioFile) keeping(seconds int) *scenarioFile {
 	options := map[string]any{"retentionEnabled": true, "retentionSeconds": seconds, "dedupWindowSeconds": seconds}
 	maps.Copy(options, f.Options)
-	f.Options, f.KeySeconds = options, seconds
+	f.Options, f.KeySeconds = options, cmp.Or(f.KeySeconds, seconds)
 	return &f
 }
 
@@ -110,20 +111,26 @@ func (m *mix) measure(ctx context.Context, d time.Duration, rate float64) ([]loa
 	return found, g.Wait()
 }
 
-// finish accounts for all messages, and for the keys that cannot have expired.
-func (m *mix) finish(ctx context.Context) (err error) {
+// finish accounts for all messages, and for the keys that cannot have expired. The loads do that together, because
+// keys expire while timers are awaited.
+func (m *mix) finish(ctx context.Context) error {
+	var g errgroup.Group
 	for n, l := range m.loads {
-		if l.Shape.Keys {
-			m.results[n].Checked, err = m.checkKeys(ctx, l)
-		} else {
-			err = l.Finish()
-			m.results[n].Checked = l.Checker.Total.Load()
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", m.results[n].Entry, err)
-		}
+		g.Go(func() (err error) {
+			result := &m.results[n]
+			if l.Shape.Keys {
+				result.Checked, err = m.checkKeys(ctx, l)
+			} else {
+				err = l.Finish(result.Rounds[len(result.Rounds)-1])
+				result.Checked = l.Checker.Total.Load()
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", result.Entry, err)
+			}
+			return nil
+		})
 	}
-	return nil
+	return g.Wait()
 }
 
 // checkKeys reads all keys, and returns how many of them had to be there.
@@ -136,8 +143,10 @@ func (m *mix) checkKeys(ctx context.Context, l *load.Steady) (checked int64, err
 	})
 	lifetime := time.Duration(l.Shape.KeySeconds) * time.Second
 	young := slices.IndexFunc(m.marks, func(k mark) bool { return time.Since(k.at) < lifetime })
-	if err != nil || young < 0 {
+	if err != nil {
 		return 0, err
+	} else if young < 0 {
+		return 0, errors.New("all keys may have expired before they were read")
 	}
 	for partition, seq := range m.marks[young].sent[l] {
 		for ; seq < l.Sent[partition]; seq, checked = seq+1, checked+1 {

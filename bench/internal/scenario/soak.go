@@ -73,16 +73,19 @@ func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration, rate 
 		for n := range found {
 			m.results[n].Rounds = append(m.results[n].Rounds, found[n])
 		}
-		r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms, RSS %.0f MB, disk %.0f MB, %.0f runs, %.1f %% stolen",
-			i+1, soakPoints, p["msg_per_s"], p["e2e_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["runs"], p["stolen_pct"])
-	}
-	for n := range m.results {
-		summarizeSoak(&m.results[n], n == 0)
+		r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms (push %.1f), RSS %.0f MB, disk %.0f MB, %.0f runs, %.1f %% stolen",
+			i+1, soakPoints, p["msg_per_s"], p["e2e_p99_us"]/1000, p["push_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["runs"], p["stolen_pct"])
 	}
 	if at, err := scrape(ctx, m.loads[0].Fixture, "queend_backup_gap_timestamp_seconds"); err != nil || at != 0 {
 		return errors.Join(err, errors.New("the continuous backup is not known to be without a gap"))
 	}
-	return m.finish(ctx)
+	if err := m.finish(ctx); err != nil {
+		return err
+	}
+	for n := range m.results {
+		summarizeSoak(&m.results[n], n == 0)
+	}
+	return nil
 }
 
 // measureState adds the size of the broker's state, and the lag of its backup.
@@ -112,6 +115,7 @@ func summarizeSoak(result *report.Result, first bool) {
 		return
 	}
 	delete(found, "x")
+	found["backup_lag_highest_s"] = slices.Max(valuesOf(points, "backup_lag_s"))
 	result.Series = map[string][]load.Metrics{"minutes": points}
 	for _, name := range []string{"rss_mb", "disk_mb", "e2e_p99_us"} {
 		found[name+"_drift"], found[name+"_peak"] = flatness(valuesOf(points, name))
