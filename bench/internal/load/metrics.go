@@ -83,7 +83,7 @@ func (l *latencies) Add(d time.Duration, n int64) {
 	us := min(max(d.Microseconds(), 1), l.hist.HighestTrackableValue())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.hist.RecordValues(us, n) // us is within the range
+	_ = l.hist.RecordValues(us, n) //nolint:errcheck // us is within the range
 }
 
 // Into stores the percentiles in f, under names that begin with prefix.
