@@ -48,13 +48,15 @@ func (s *Steady) Measure(ctx context.Context, p Pace) (Metrics, error) {
 // CatchUp waits until every pushed message has been delivered.
 func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitForAll(ctx, s.ended) }
 
-// Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages. It adds
-// their latencies to last, which must be the result of the last measurement.
+// Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages. If their
+// latencies raise the p99 of the last measurement, it changes that in last.
 func (s *Steady) Finish(last Metrics) error {
 	s.consumers.want(s.deliveries())
 	err := <-s.ended
 	s.consumers.Ends.Restore()
-	s.consumers.Ends.Into(last, "e2e")
+	together := Metrics{}
+	s.consumers.Ends.Into(together, "e2e")
+	last["e2e_p99_us"] = max(last["e2e_p99_us"], together["e2e_p99_us"])
 	return errors.Join(err, s.CheckDelivered())
 }
 

@@ -111,26 +111,23 @@ func (m *mix) measure(ctx context.Context, d time.Duration, rate float64) ([]loa
 	return found, g.Wait()
 }
 
-// finish accounts for all messages, and for the keys that cannot have expired. The loads do that together, because
-// keys expire while timers are awaited.
-func (m *mix) finish(ctx context.Context) error {
-	var g errgroup.Group
+// finish accounts for all messages, and for the keys that cannot have expired. Keys come last, because reading them
+// would delay the messages.
+func (m *mix) finish(ctx context.Context) (err error) {
 	for n, l := range m.loads {
-		g.Go(func() (err error) {
-			result := &m.results[n]
-			if l.Shape.Keys {
-				result.Checked, err = m.checkKeys(ctx, l)
-			} else {
-				err = l.Finish(result.Rounds[len(result.Rounds)-1])
-				result.Checked = l.Checker.Total.Load()
-			}
-			if err != nil {
+		if result := &m.results[n]; !l.Shape.Keys {
+			if err := l.Finish(result.Rounds[len(result.Rounds)-1]); err != nil {
 				return fmt.Errorf("%s: %w", result.Entry, err)
 			}
-			return nil
-		})
+			result.Checked = l.Checker.Total.Load()
+		}
 	}
-	return g.Wait()
+	for n, l := range m.loads {
+		if l.Shape.Keys && err == nil {
+			m.results[n].Checked, err = m.checkKeys(ctx, l)
+		}
+	}
+	return err
 }
 
 // checkKeys reads all keys, and returns how many of them had to be there.
