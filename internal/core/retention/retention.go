@@ -142,7 +142,7 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 }
 
 // Run does one round of retention for the listed partitions, in short holds of the lock. A long round rests between
-// them, but not beyond the time of the next.
+// them until it has lasted one interval.
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()

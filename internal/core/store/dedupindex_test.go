@@ -144,6 +144,7 @@ func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 	}
 	r.restart() // forgets the ranges of the runs
 	r.findNew(r.State.Partitions.Get(id), rising(1000))
+	r.findNew(r.State.Partitions.Get(id), queend.ID{1, 2, 2}.String()) // one that was made long before
 	if r.must(r.IndexIfDue()); r.index != nil {
 		t.Error("an index was built")
 	}

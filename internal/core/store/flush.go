@@ -93,7 +93,10 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	s.indexFlushed(ids)
 	s.step("segments written")
 	for i := range files {
-		lsn = s.install(&files[i], nil, p.spread)
+		lsn = s.install(&files[i], nil, func(n int) {
+			s.Admission.Changed() // each record shrinks the tails, for which pushes may be waiting
+			p.spread(n)
+		})
 		s.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
 	p.flushed()

@@ -178,6 +178,11 @@ func (w *wanted) excludedBy(r *index.Run) bool {
 	return w.hasSortKey && segment.Range{Low: r.Low, High: r.High}.Excludes(w.sortKey)
 }
 
+// seemsRandomTo reports whether the id is further below a run's range than a late UUIDv7 can be: 35 years.
+func (w *wanted) seemsRandomTo(r *index.Run) bool {
+	return w.sortKey < r.Low && r.Low-w.sortKey > 1<<56
+}
+
 // fewIDs is the number of ids up to which they take less memory than their filter.
 const fewIDs = 16
 

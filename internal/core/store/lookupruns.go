@@ -14,7 +14,7 @@ func (l *IDLookup) inRuns(p *state.Partition, runs index.Runs, w *wanted, lo, hi
 	for i := max(runs.At(lo), runs.SinceTime(w.since)); i < len(runs) && runs[i].First <= hi; i++ {
 		r := &runs[i]
 		if w.excludedBy(r) {
-			if w.sortKey < r.Low { // the ids do not rise, so the run will have to be searched once it is longer
+			if w.seemsRandomTo(r) { // so the run will have to be searched once it is longer
 				w.searches++
 			}
 			continue
@@ -29,7 +29,7 @@ func (l *IDLookup) inRuns(p *state.Partition, runs index.Runs, w *wanted, lo, hi
 		if ready = ready && ok; ready && got.Found {
 			return got, true
 		}
-		if ok && (!w.excludedBy(r) || w.sortKey < r.Low) { // the search may have learned the run's range
+		if ok && (!w.excludedBy(r) || w.seemsRandomTo(r)) { // the search may have learned the run's range
 			w.searches++
 		}
 	}
