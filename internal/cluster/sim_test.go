@@ -66,6 +66,8 @@ func simulate(t *testing.T, seed uint64, script func(*sim)) *sim {
 
 // simulateBare runs a script that begins without members.
 func simulateBare(t *testing.T, seed uint64, script func(*sim)) (s *sim) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // switching goroutines is then much cheaper
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	s = &sim{
 		seed: seed, scripted: seed == simScriptSeed,
 		random: rand.New(rand.NewPCG(seed, 0)), root: simTempDir(t), history: fnv.New64a(), printed: os.Getenv("SIM_SEED") != "",
@@ -296,8 +298,6 @@ func simSeeds(t *testing.T) (first, last uint64) {
 
 // runSeeds runs a subtest for each seed, and returns what they have reached.
 func runSeeds(t *testing.T, first, last uint64, run func(*testing.T, uint64) *sim) map[string]int {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // switching goroutines is then much cheaper
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	reached, failed := map[string]int{}, 0
 	for seed := first; seed <= last && failed < simMaxFailures; seed++ {
 		passed := t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -349,5 +349,13 @@ func TestASeedAlwaysGivesTheSameHistory(t *testing.T) {
 		assert.Check(t, runs[0] == runs[1], "seed %d has given two histories", seed)
 		assert.Check(t, !histories[runs[0]], "seed %d has given the history of another", seed)
 		histories[runs[0]] = true
+	}
+}
+
+// skipIfShort leaves a test that takes several seconds to make test-full.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too long for -short; make test-full runs it")
 	}
 }

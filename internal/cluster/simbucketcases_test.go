@@ -61,6 +61,7 @@ func (s *sim) restoreWindow(b *simBroker) {
 }
 
 func TestScriptedCallsOfADeposedLeaderArriveDaysLateOS10(t *testing.T) {
+	skipIfShort(t)
 	// After two days the key of an upload is taken. After four it has expired, and is free again.
 	for name, late := range map[string]struct {
 		call string
@@ -205,6 +206,7 @@ func TestScriptedClocksThatAreSetForwardMakeNothingExpireOS16(t *testing.T) {
 }
 
 func TestScriptedKillAfterEachCallOfABaseAndOfItsDeletionsOS16(t *testing.T) {
+	skipIfShort(t)
 	bucketScript(t, func(s *sim, _ *simMember, _ []*simMember) {
 		s.passDays(simBackupDays + 1) // from now on each day deletes a base
 		kills := map[string]int{}     // after how many calls of each kind

@@ -40,6 +40,7 @@ func simOffloadStep(call string) string {
 
 // A leader that is cut off goes on for a while, with records that are never committed.
 func TestScriptedOffloadingIsInterruptedAfterEachStepOS20OS28OS29(t *testing.T) {
+	skipIfShort(t)
 	for name, interrupt := range map[string]func(*sim, *simMember){
 		"kill": func(_ *sim, m *simMember) { m.kill() }, "partition": func(s *sim, m *simMember) { s.isolate(m) },
 	} {

@@ -287,6 +287,7 @@ func TestScriptedLeaderWhoseFlushesFailHandsOverAndStaysUnfitCL29(t *testing.T) 
 }
 
 func TestScriptedFullFollowerHearsOfADeletionThatFreesItsDiskCL28(t *testing.T) {
+	skipIfShort(t)
 	for name, reserveLeft := range map[string]uint64{"by entries": 3 << 30, "by a snapshot": 0} {
 		t.Run(name, func(t *testing.T) {
 			script(t, func(s *sim, leader *simMember, followers []*simMember) {

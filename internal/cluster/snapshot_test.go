@@ -61,6 +61,7 @@ func keepWriting(t *testing.T, b *broker.Broker) (stop func() (written int, peak
 // SNAPSHOT_MB sets the size. The heap is judged only then, because make cluster-snapshot runs this
 // test alone.
 func TestABrokenSnapshotResumesWhileWritesGoOn(t *testing.T) {
+	skipIfShort(t)
 	megabytes, err := strconv.Atoi(cmp.Or(os.Getenv("SNAPSHOT_MB"), "96"))
 	assert.NilError(t, err)
 	first, b := startAlone(t, func(c *broker.Config) { c.LogSegmentBytes, c.TailBytes, c.SegmentBytes = 0, 16<<20, 8<<20 })
