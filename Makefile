@@ -53,11 +53,11 @@ PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./test/operator ./log
 # The slow packages mostly wait, for timeouts or for the disk, so make test runs one more than there are cores.
 AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 
-# A pattern of package tests that make test leaves out.
+# A pattern of package tests that make test and make test-full leave out.
 SKIP =
 
 # A directory in memory, which speeds up the model tests and the package tests with the race detector.
-# There the tests of cached reads skip, and before Linux 6.6 those of the direct writer; make test runs them.
+# There the tests of cached reads skip, and before Linux 6.6 those of the direct writer; make test-full runs them.
 # The other tests need a real disk, for direct I/O, the page cache and the share of it that is used.
 MEMORY_DIR ?=
 IN_MEMORY   = $(if $(MEMORY_DIR),TMPDIR="$(MEMORY_DIR)")
@@ -89,7 +89,7 @@ SEED      ?=
 OUT       ?= cluster-faults
 CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(abspath $(OUT))"
 
-.PHONY: help build release run clean test test-all test-race test-broker test-broker-race lint api-check
+.PHONY: help build release run clean test test-full test-all test-race test-broker test-broker-race lint api-check
 .PHONY: install uninstall run-cluster conformance-cluster conformance-follower conformance-offload conformance-offload-short
 .PHONY: golden fuzz fuzz-short conformance faults crash crash-short linear stress upgrades deps deps-bench
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
@@ -147,13 +147,17 @@ run: build ## build the broker and start it with its data in ./queen-data
 run-cluster: build ## start a cluster of three members on this machine, with their data in ./queen-cluster
 	./packaging/run-cluster ./bin/queend ./queen-cluster
 
-test: test-broker ## run the package tests, the conformance suite and the examples in the docs; needs only Go
-	$(PLAIN_BROKER) $(GOTEST) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
+# With -short, the longest tests run fewer seeds or cases, or skip.
+test: SHORT = -short
+test: ## run the package tests, the longest in short forms, the conformance suite and the examples in the docs; needs only Go
+test-full: ## like test, with every test at full size
+test test-full: test-broker
+	$(PLAIN_BROKER) $(GOTEST) $(SHORT) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-race test-broker test-console test-s3 test-model test-packaging ## run all that make test leaves out: race detector, console, S3, hostile, linear, fuzz, packaging, bench
+test-all: deps test-full test-race test-broker test-console test-s3 test-model test-packaging ## run all that make test leaves out: test-full, race detector, console, S3, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
 	cd test/compat && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...

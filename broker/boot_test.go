@@ -14,7 +14,11 @@ import (
 
 func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	seeds := uint64(4)
+	if testing.Short() {
+		seeds = 1
+	}
+	for seed := range seeds {
 		c := newClock()
 		b := openTest(t, testConfig(t.TempDir(), c))
 		w := &world{b: b, r: rand.New(rand.NewPCG(seed, 7))}

@@ -84,6 +84,7 @@ func TestNoLogIsKeptForABucketThatHasNeverWorked(t *testing.T) {
 }
 
 func TestAFullDiskDropsTheUnshippedLogAndANewBaseFollows(t *testing.T) {
+	skipIfShort(t)
 	r := newBucketRig(t)
 	before := r.shipped("a")
 	r.fail(everyCall)

@@ -19,6 +19,7 @@ import (
 )
 
 func TestRandomMomentsAreRestoredAcrossFaultsAndRestarts(t *testing.T) {
+	skipIfShort(t)
 	r := newBucketRig(t, func(c *Config) { c.TailBytes, c.CheckpointBytes, c.SealAgeSeconds = 8<<10, 4<<10, 60 })
 	r.settings("q", "retentionEnabled=true", "completedRetentionSeconds=600", "dedupWindowSeconds=60")
 	random, faults := rand.New(rand.NewPCG(5, 5)), rand.New(rand.NewPCG(6, 6))

@@ -252,6 +252,7 @@ func TestHeadersBoundAPopAsPayloadsDo(t *testing.T) {
 }
 
 func TestConfigureEndsVeryManyDelaysInSeveralRecords(t *testing.T) {
+	skipIfShort(t)
 	const n = admin.MaxAtomicDelays + 1
 	r, ctx := newRig(t), context.Background()
 	r.options(func(o *Options) { o.RedeliveryDelayMS = 3_600_000 })
@@ -294,6 +295,7 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 
 // Each dead letter is a copy of its message, so a small request can ask for a huge record.
 func TestDeadLettersThatExceedARecordAreSplitOrRefused(t *testing.T) {
+	skipIfShort(t)
 	const n, size = 5, 52 << 20
 	r := newRig(t, func(c *Config) { c.AdmitBytes = -1 })
 	ctx, payload := context.Background(), make([]byte, size)

@@ -141,11 +141,11 @@ var kinds = []string{"FORMAT", "LOCK", "wal/clean", "wal/0*/*", "segments/*", "c
 
 // For any damage, a start either fails and names the file, or has all data, or serves the readable
 // part and reports the rest. Verify reports the damage, verify and a dry repair change nothing,
-// and a repair loses only what it reports.
+// and a repair loses only what it reports. With -short, every fifth case runs.
 func TestEveryDamageOfEveryFile(t *testing.T) {
 	t.Parallel()
 	r, want := everyKind(t)
-	outcomes := map[string]int{}
+	outcomes, cases := map[string]int{}, 0
 	for _, kind := range kinds {
 		files, err := filepath.Glob(filepath.Join(r.cfg.Dir, kind))
 		if err != nil || len(files) == 0 {
@@ -157,6 +157,9 @@ func TestEveryDamageOfEveryFile(t *testing.T) {
 				continue // the first, one between and the last
 			}
 			for _, h := range harms() {
+				if cases++; testing.Short() && cases%5 != 0 {
+					continue
+				}
 				rel, err := filepath.Rel(r.cfg.Dir, file)
 				r.must(err)
 				dir := copyDir(t, r.cfg.Dir)

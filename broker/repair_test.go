@@ -69,6 +69,7 @@ func TestRepairOfAHealthyDirectoryDoesNothing(t *testing.T) {
 // After a random bit flip, the repaired directory verifies, starts, and is unchanged unless the
 // repair reported a loss. If no repair is known, nothing changes.
 func TestRepairLosesOnlyWhatItSays(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	c := newClock()
 	dir, want := storedWorld(t, c)

@@ -291,3 +291,11 @@ func sortedIDs(messages []Delivered) string {
 	slices.Sort(ids)
 	return strings.Join(ids, " ")
 }
+
+// skipIfShort leaves a test that takes several seconds to make test-full.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("too long for -short; make test-full runs it")
+	}
+}

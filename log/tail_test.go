@@ -41,9 +41,13 @@ func TestTornTailAtEveryByteIsCut(t *testing.T) {
 	must(t, err)
 	crashed := d.crash(t)
 	path := crashed.segmentPath(1, 1)
+	stride := 1
+	if testing.Short() {
+		stride = 5
+	}
 	for name, tear := range tearings {
 		t.Run(name, func(t *testing.T) {
-			for at := int(last.Offset); at < len(whole); at++ {
+			for at := int(last.Offset); at < len(whole); at += stride {
 				torn := tear(bytes.Clone(whole), at)
 				must(t, os.RemoveAll(crashed.root))
 				must(t, os.MkdirAll(crashed.c.Dir+"/"+numberName(1), dirPerm))
