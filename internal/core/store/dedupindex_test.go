@@ -142,11 +142,15 @@ func TestIDsThatRiseAreNeverIndexed(t *testing.T) {
 		}
 		r.mustFlush()
 	}
-	r.restart() // forgets the ranges of the runs
-	r.findNew(r.State.Partitions.Get(id), rising(1000))
-	r.findNew(r.State.Partitions.Get(id), queend.ID{1, 2, 2}.String()) // one that was made long before
-	if r.must(r.IndexIfDue()); r.index != nil {
-		t.Error("an index was built")
+	late := queend.ID{1, 2, 2}.String() // made long before the others
+	for _, lookups := range [][]string{{rising(1000), late}, {late}} {
+		r.restart() // forgets the ranges of the runs
+		for _, txn := range lookups {
+			r.findNew(r.State.Partitions.Get(id), txn)
+		}
+		if r.must(r.IndexIfDue()); r.index != nil {
+			t.Errorf("an index was built after looking for %v", lookups)
+		}
 	}
 }
 

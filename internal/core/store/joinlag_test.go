@@ -128,7 +128,7 @@ func TestAJoinThatLagsGetsEverySecondTurn(t *testing.T) {
 }
 
 // waitingPush returns once a push waits for the write budget.
-func (r *joinRig) waitingPush() <-chan error {
+func (r *storeRig) waitingPush() <-chan error {
 	admitted := make(chan error, 1)
 	go func() {
 		release, err := r.Admit(r.T.Context(), 1)

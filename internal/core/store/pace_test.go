@@ -111,6 +111,25 @@ func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
 	assert.Equal(t, rests, 2, "a merge")
 }
 
+func TestAPushIsAdmittedAsSoonAsAnInstallHasMadeRoom(t *testing.T) {
+	const budget = 1 << 10
+	r := newStoreRig(t, func(c *engine.Config) { c.AdmitBytes, c.TailBytes = budget, budget })
+	r.InstallStep = 1
+	r.push("large", 10*budget, "m")
+	r.push("b", 10, "m")
+	r.push("c", 10, "m")
+	admitted := r.waitingPush()
+	var waiting []int
+	r.OnStep = func(step string) {
+		if step == "runs announced" {
+			waiting = append(waiting, r.Admission.Stats().Waiting)
+		}
+	}
+	r.mustFlush()
+	assert.NilError(t, <-admitted)
+	assert.DeepEqual(t, waiting, []int{1, 0, 0})
+}
+
 func TestASharedJobRestsOnlyWithinItsLimit(t *testing.T) {
 	r := newStoreRig(t)
 	var rests []int64
