@@ -53,7 +53,9 @@ func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitFor
 func (s *Steady) Finish(last Metrics) error {
 	s.consumers.want(s.deliveries())
 	err := <-s.ended
-	s.consumers.Ends.Restore()
+	if s.Shape.DelayMS == 0 { // without a delay, too few are left for a p99 of their own
+		s.consumers.Ends.Restore()
+	}
 	together := Metrics{}
 	s.consumers.Ends.Into(together, "e2e")
 	last["e2e_p99_us"] = max(last["e2e_p99_us"], together["e2e_p99_us"])

@@ -18,6 +18,9 @@ import (
 	"queend/bench/internal/report"
 )
 
+// shortestKeySeconds lets keys outlive the delay of the last timers, after which they are read.
+const shortestKeySeconds = 90
+
 // mix is the loads of all entries of a soak, each on its own queue of one broker.
 type mix struct {
 	loads   []*load.Steady
@@ -57,7 +60,7 @@ func (r *runner) withMix(ctx context.Context, f *scenarioFile, work func(context
 func (f scenarioFile) keeping(seconds int) *scenarioFile {
 	options := map[string]any{"retentionEnabled": true, "retentionSeconds": seconds, "dedupWindowSeconds": seconds}
 	maps.Copy(options, f.Options)
-	f.Options, f.KeySeconds = options, cmp.Or(f.KeySeconds, seconds)
+	f.Options, f.KeySeconds = options, cmp.Or(f.KeySeconds, max(seconds, shortestKeySeconds))
 	return &f
 }
 
@@ -114,20 +117,22 @@ func (m *mix) measure(ctx context.Context, d time.Duration, rate float64) ([]loa
 // finish accounts for all messages, and for the keys that cannot have expired. Keys come last, because reading them
 // would delay the messages.
 func (m *mix) finish(ctx context.Context) (err error) {
-	for n, l := range m.loads {
-		if result := &m.results[n]; !l.Shape.Keys {
-			if err := l.Finish(result.Rounds[len(result.Rounds)-1]); err != nil {
-				return fmt.Errorf("%s: %w", result.Entry, err)
+	for _, keys := range []bool{false, true} {
+		for n, l := range m.loads {
+			switch result := &m.results[n]; {
+			case l.Shape.Keys != keys:
+			case keys:
+				result.Checked, err = m.checkKeys(ctx, l)
+			default:
+				err = l.Finish(result.Rounds[len(result.Rounds)-1])
+				result.Checked = l.Checker.Total.Load()
 			}
-			result.Checked = l.Checker.Total.Load()
+			if err != nil {
+				return fmt.Errorf("%s: %w", m.results[n].Entry, err)
+			}
 		}
 	}
-	for n, l := range m.loads {
-		if l.Shape.Keys && err == nil {
-			m.results[n].Checked, err = m.checkKeys(ctx, l)
-		}
-	}
-	return err
+	return nil
 }
 
 // checkKeys reads all keys, and returns how many of them had to be there.
