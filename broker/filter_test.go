@@ -122,8 +122,7 @@ func TestG6_ABatchEndsBeforeTooManyGaps(t *testing.T) {
 
 func TestW13_AWrongKeyPassesNoMessage(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := encryptedRig(t)
 	r.push("x0", "a1", "x2", "a3", "x4")
 	r.matching(1).want("a1").ack("a1=completed")
 	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
@@ -165,8 +164,7 @@ func TestG5_AReplayToTheGroupIsDeliveredAlthoughItsIDHasChanged(t *testing.T) {
 
 func TestW13_AWrongKeyPassesNoReplayedDeadLetter(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := encryptedRig(t)
 	r.push("a")
 	r.matching(1).want("a").ack("a=dlq")
 	id := r.page().Letters[0].ID
@@ -304,8 +302,7 @@ func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
 
 func TestG5_AReplayIsCheckedAsItWillBeDeliveredAlthoughTheKeyOpensItsPayload(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := encryptedRig(t)
 	r.push("a")
 	r.matching(1).want("a").ack("a=dlq")
 	ciphertext, err := r.b.engine.Keys.Encrypt([]byte(`"a"`))
