@@ -115,6 +115,12 @@ func (l *fifoLedger) work(ctx context.Context, url string, all bool) error {
 	return err
 }
 
+func (l *fifoLedger) deletedOutOfOrder() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.outOfOrder > 0
+}
+
 // receive checks that it gets no message that was deleted before it began.
 func (l *fifoLedger) receive(ctx context.Context, url string) ([]fifoReceived, error) {
 	l.mu.Lock()

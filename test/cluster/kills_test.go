@@ -93,12 +93,13 @@ func (c *loaded) awaitPushes(n int) {
 func (c *loaded) finish() {
 	c.t.Helper()
 	c.awaitPushes(100)
+	// It needs two messages of a group in one batch, so a short run may not have had one yet.
+	assert.Assert(c.t, eventually(patience, c.fifo.deletedOutOfOrder), "no message was deleted out of order")
 	c.stop()
 	c.clients.Wait()
 	assert.NilError(c.t, c.AwaitHealthy())
 	assert.NilError(c.t, c.audit(c.t.Context(), c.urls[0]))
 	assert.NilError(c.t, c.fifo.audit(c.t.Context(), c.urls[0]))
-	assert.Assert(c.t, c.fifo.outOfOrder > 0, "no message was deleted out of order")
 	assert.NilError(c.t, c.AwaitEqualDigests())
 	assert.Assert(c.t, c.reads > 0 && c.consumed != [ledgerParts]int{}, "nothing was read or consumed")
 	c.t.Logf("%d of %d messages acknowledged, %d reads, consumed through %v; the digests are equal", c.acked, len(c.messages), c.reads, c.consumed)
