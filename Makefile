@@ -56,6 +56,9 @@ AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 # A pattern of package tests that make test and make test-full leave out.
 SKIP =
 
+# With -short, the longest tests run fewer seeds or cases, or skip.
+SHORT = -short
+
 # A directory in memory, which speeds up the model tests and the package tests with the race detector.
 # There the tests of cached reads skip, and before Linux 6.6 those of the direct writer; make test-full runs them.
 # The other tests need a real disk, for direct I/O, the page cache and the share of it that is used.
@@ -147,9 +150,8 @@ run: build ## build the broker and start it with its data in ./queen-data
 run-cluster: build ## start a cluster of three members on this machine, with their data in ./queen-cluster
 	./packaging/run-cluster ./bin/queend ./queen-cluster
 
-# With -short, the longest tests run fewer seeds or cases, or skip.
-test: SHORT = -short
-test: ## run the package tests, the longest in short forms, the conformance suite and the examples in the docs; needs only Go
+test-full: SHORT =
+test: ## run the package tests, the conformance suite and the examples in the docs, the longest in short forms; needs only Go
 test-full: ## like test, with every test at full size
 test test-full: test-broker
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
