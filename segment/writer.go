@@ -177,6 +177,7 @@ func (w *Writer) End() error {
 	}
 	low, high, shared := r.bounds.cut()
 	r.low, r.high, r.shared = low, high[shared:], shared
+	w.footer, w.entries = doubleIfFull(w.footer), doubleIfFull(w.entries)
 	at := len(w.footer)
 	w.footer = appendHead(w.footer, &r.head)
 	size := len(w.footer) - at
@@ -188,6 +189,15 @@ func (w *Writer) End() error {
 	e.Bytes = w.pos - r.start + uint64(len(w.footer)-at)
 	w.entries = append(w.entries, e)
 	return nil
+}
+
+// doubleIfFull doubles the capacity of a slice that is nearly full. With the smaller steps of append, a file of
+// 100,000 runs would allocate five times the size of its footer.
+func doubleIfFull[T any](s []T) []T {
+	if len(s) < cap(s)-cap(s)/16 {
+		return s
+	}
+	return slices.Grow(s, len(s))
 }
 
 // Size returns the size that the file would have with the runs that have ended.
