@@ -78,12 +78,12 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
 	defer func() { s.Report(engine.JobFlush, err) }()
-	spans, drop := s.takeTails()
+	p := s.pacer()
+	spans, drop := s.takeTails(p)
 	if len(spans) == 0 {
 		s.Locked(func() { s.dropTailIDs(drop) })
 		return s.lastFlush, nil
 	}
-	p := s.pacer()
 	ids := newFlushBatch(spans)
 	files, err := s.writeSpans(p, spans, ids)
 	if err != nil {
@@ -109,8 +109,8 @@ func (s *Store) Flush() (lsn queend.LSN, err error) {
 
 // takeTails returns the listed tails and clears the list. It also returns the generations of
 // State.TailIDs that these tails cover. Messages that are pushed meanwhile go into this flush or
-// the next.
-func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
+// the next. It rests between its holds of the lock, for the same reason as install.
+func (s *Store) takeTails(pacer *pacer) (spans []tailSpan, drop []uint64) {
 	var list []*state.Partition
 	s.Locked(func() {
 		list, s.tails = s.tails, nil
@@ -129,6 +129,9 @@ func (s *Store) takeTails() (spans []tailSpan, drop []uint64) {
 				}
 			}
 		})
+		if len(part) == snapshotStep {
+			pacer.spread(0)
+		}
 	}
 	// A file that is too large to be merged must be compressed now.
 	var total int64
@@ -191,7 +194,7 @@ func (s *Store) writeSpans(p *pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 		}
 		return err
 	}
-	var shared []tailSpan
+	shared := make([]tailSpan, 0, len(spans))
 	for i := range spans {
 		if spans[i].tail.Bytes < ownFileBytes {
 			shared = append(shared, spans[i])

@@ -100,11 +100,11 @@ func (p *pacer) yield(n int) {
 	}
 }
 
-// flushRate tracks how often flushes have been needed recently.
+// flushRate tracks how much of the time the recent flushes have needed.
 type flushRate struct {
-	flushed int64    // when the last flush began
-	between [4]int64 // the intervals between the last flushes, the newest first
-	rest    float64  // rest per unit of working time, for all jobs
+	flushed int64      // when the last flush began
+	allowed [4]float64 // the rests for which the last flushes had time, the newest first
+	rest    float64    // rest per unit of working time, for all jobs
 }
 
 // flushed ends a flush, and sets how much the next jobs rest.
@@ -114,15 +114,15 @@ func (p *pacer) flushed() {
 	p.store.Locked(func() { t.rest = rest })
 }
 
-// next returns the rest that makes a flush take half of the interval between flushes. Under full
-// load that is zero, which keeps the tails small. It uses the shortest recent interval, because
-// load can return at once.
+// next returns the rest that makes a flush take half of the time since the one before. Under full
+// load that is zero, which keeps the tails small. It uses the shortest rest of the recent flushes,
+// because load can return at once. Intervals alone would not do: a checkpoint causes an early flush,
+// which also has less to write.
 func (t *flushRate) next(began, worked int64) float64 {
-	copy(t.between[1:], t.between[:])
-	t.between[0] = began - t.flushed
-	t.flushed = began
-	spare := slices.Min(t.between[:])/2 - worked
-	return min(max(float64(spare)/float64(max(worked, 1)), 0), maxRest)
+	spare := (began-t.flushed)/2 - worked
+	copy(t.allowed[1:], t.allowed[:])
+	t.allowed[0], t.flushed = min(max(float64(spare)/float64(max(worked, 1)), 0), maxRest), began
+	return slices.Min(t.allowed[:])
 }
 
 // headroom scales the rests. It is 1 up to the tail size that triggers a flush, and falls to 0 at

@@ -33,6 +33,8 @@ func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
 		{"the load has come", 1, state.Second / 2, state.Second / 4, 0},
 		{"and may come back", 3, state.Minute, state.Second / 4, 0},
 		{"it stayed away", 1, state.Minute, state.Second / 4, maxRest},
+		{"an early flush for a checkpoint", 1, state.Second / 2, state.Second / 20, maxRest},
+		{"and a full one after it", 1, state.Minute, state.Second / 4, maxRest},
 		{"no time was measured", 1, 0, 0, 0},
 	} {
 		if got := flushes(c.n, c.every, c.worked); got != c.rest {
@@ -56,11 +58,14 @@ func TestAFullTailLeavesNoTimeToRest(t *testing.T) {
 	rig.State.TailBytes.Store(0)
 }
 
+// tickingClock makes a millisecond pass whenever the time is read.
+func tickingClock(c *engine.Config) {
+	still, ticks := c.Now, new(atomic.Int64)
+	c.Now = func() int64 { return still() + ticks.Add(state.Millisecond) }
+}
+
 func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
-	rig := newStoreRig(t, func(c *engine.Config) {
-		still, ticks := c.Now, new(atomic.Int64)
-		c.Now = func() int64 { return still() + ticks.Add(state.Millisecond) }
-	})
+	rig := newStoreRig(t, tickingClock)
 	s := rig.Store
 	var rests []int64
 	s.rest = func(d int64) { rests = append(rests, d) }
@@ -87,10 +92,7 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 }
 
 func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
-	r := newStoreRig(t, func(c *engine.Config) {
-		still, ticks := c.Now, new(atomic.Int64)
-		c.Now = func() int64 { return still() + ticks.Add(state.Millisecond) }
-	})
+	r := newStoreRig(t, tickingClock)
 	r.InstallStep = 1
 	rests := 0
 	r.rest = func(int64) {
@@ -109,6 +111,22 @@ func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
 	r.flushRate.rest, rests = maxRest, 0
 	r.must(r.MergeIfDue())
 	assert.Equal(t, rests, 2, "a merge")
+}
+
+func TestAFlushRestsWhileItTakesManyTails(t *testing.T) {
+	r := newStoreRig(t, tickingClock)
+	var last *state.Partition
+	for queue := range 2*snapshotStep + 1 {
+		last = r.push(fmt.Sprint(queue), 10, "m")
+	}
+	rests := 0
+	r.flushRate.rest, r.rest = maxRest, func(int64) {
+		if last.AwaitsFlush {
+			rests++
+		}
+	}
+	r.mustFlush()
+	assert.Equal(t, rests, 2)
 }
 
 func TestAPushIsAdmittedAsSoonAsAnInstallHasMadeRoom(t *testing.T) {
