@@ -28,11 +28,7 @@ type logJob struct {
 	// Config.Now, and the bytes that the log had written, when the last shipment began. 0 makes the next one due.
 	began    int64
 	logBytes uint64
-	rest     func() // of that shipment
 }
-
-// restingTime is for how long a shipment leaves most of its CPU to requests. A longer one has fallen behind.
-const restingTime = state.Second
 
 // ShipIfDue ships the new records once per interval, and whenever they fill an object (OS8).
 func (svc *Service) ShipIfDue() error {
@@ -106,7 +102,7 @@ func (svc *Service) Publish(ctx context.Context, look bool) (queend.ID, error) {
 // only when an upload finds its key taken.
 func (svc *Service) ship(ctx context.Context, look bool) error {
 	j := &svc.log
-	j.began, j.logBytes, j.rest = svc.Config.Now(), svc.Log.Stats().Bytes, svc.store.SharedWithin(restingTime)
+	j.began, j.logBytes = svc.Config.Now(), svc.Log.Stats().Bytes
 	// The first timeline waits for a bucket that works, because the log is kept for it. A later one begins at once, so
 	// that its start tells a restore from when on there were two histories.
 	probeErr := svc.probe(ctx)
@@ -217,7 +213,6 @@ func (svc *Service) encode(h timeline.Header, last queend.LSN) (_ timeline.Heade
 	var invalid error
 	var first, latest int64
 	err = svc.store.ReadLog(log.Span{First: h.First, Last: last}, func(lsn queend.LSN, raw []byte) bool {
-		svc.log.rest()
 		rec, format, err := state.WithoutLocal(raw)
 		if err == nil {
 			latest, err = state.RecordTimestamp(rec)
