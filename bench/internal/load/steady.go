@@ -56,9 +56,9 @@ func (s *Steady) Finish(last Metrics) error {
 	if s.Shape.DelayMS == 0 { // without a delay, too few are left for a p99 of their own
 		s.consumers.Ends.Restore()
 	}
-	together := Metrics{}
-	s.consumers.Ends.Into(together, "e2e")
-	last["e2e_p99_us"] = max(last["e2e_p99_us"], together["e2e_p99_us"])
+	overall := Metrics{}
+	s.consumers.Ends.Into(overall, "e2e")
+	last["e2e_p99_us"] = max(last["e2e_p99_us"], overall["e2e_p99_us"])
 	return errors.Join(err, s.CheckDelivered())
 }
 

@@ -14,7 +14,7 @@ import (
 const (
 	soakShare    = 0.5 // fraction of the ceiling at which the soak runs
 	soakPoints   = 100 // the soak is divided into this many intervals
-	soakWindows  = 5   // and it lasts this many times as long as messages, ids and keys are kept
+	soakWindows  = 5   // and it lasts this many times as long as messages and ids are kept
 	soakCeilings = 18  // how often the ceiling is measured
 )
 
