@@ -155,7 +155,7 @@ test: ## run the package tests, the conformance suite and the examples in the do
 test-full: ## like test, with every test at full size
 test test-full: test-broker
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
-	$(PLAIN_BROKER) $(GOTEST) ./test/conformance ./docs
+	$(PLAIN_BROKER) $(GOTEST) $(SHORT) ./test/conformance ./docs
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.

@@ -65,7 +65,7 @@ func run(m *testing.M) (code int) {
 		return code
 	}
 	sharedURL = b.URL
-	if !*throughLoop && !followerOnly {
+	if !*throughLoop && !followerOnly && !testing.Short() {
 		wait := startLoopRun()
 		defer func() { check("through the event loop", wait()) }()
 	}
