@@ -48,7 +48,7 @@ GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest come first.
-PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3|upgrade))$$')
+PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./internal/program/cli ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3|upgrade))$$')
 
 # The slow packages mostly wait, for timeouts or for the disk, so make test runs one more than there are cores.
 AT_ONCE = $$(($$(getconf _NPROCESSORS_ONLN) + 1))
