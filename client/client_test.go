@@ -1,10 +1,12 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -134,6 +136,26 @@ func TestCL17_OnlyACodeThatSaysNothingWasDoneMakesAnyRequestSafeToRepeat(t *test
 			if calls != wantCalls || (err == nil) != (calls == 2) || !verbatim && err != nil && !errors.Is(err, ErrOutcomeUnknown) {
 				t.Errorf("%s, verbatim %v: %v after %d calls", code, verbatim, err, calls)
 			}
+		}
+	}
+}
+
+func TestATimeoutDuringARetryNamesTheRefusalBeforeIt(t *testing.T) {
+	for _, verbatim := range []bool{true, false} {
+		var calls atomic.Int32
+		ctx, expire := context.WithCancelCause(t.Context())
+		c := answering(t, func(w http.ResponseWriter, r *http.Request) {
+			if calls.Add(1) > 1 {
+				expire(context.DeadlineExceeded)
+				<-r.Context().Done()
+			}
+			http.Error(w, `{"error":"e","code":"no_leader"}`, http.StatusServiceUnavailable)
+		})
+		c.verbatim, c.after = verbatim, func(time.Duration) <-chan time.Time { return time.After(0) }
+		_, err := c.Call(ctx, http.MethodGet, "/api/v1/status", nil, nil)
+		_, refused := errors.AsType[*Error](err)
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "no_leader") || refused {
+			t.Errorf("verbatim %v: %v", verbatim, err)
 		}
 	}
 }

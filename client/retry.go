@@ -60,6 +60,7 @@ func (a *addresses) leave(failed int64) {
 
 // retryIfAsked makes the attempts of a call for a verbatim client.
 func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []byte) (response, error) {
+	var before error
 	for attempt := 1; ; attempt++ {
 		address := c.urls.inUse.Load()
 		req, err := c.request(ctx, c.urls.all[address], method, path, body)
@@ -71,9 +72,19 @@ func (c *Client) retryIfAsked(ctx context.Context, method, path string, body []b
 			c.urls.leave(address) // for the next call
 		}
 		if wait == 0 || attempt == c.attempts || !c.sleep(ctx, wait) {
-			return reply, err
+			return reply, withEarlierFailure(err, before)
 		}
+		before = err
 	}
+}
+
+// withEarlierFailure adds the failure of the previous attempt to a timeout, which by itself names no cause. It does not
+// wrap that failure, because the last attempt may have been carried out.
+func withEarlierFailure(err, before error) error {
+	if before == nil || !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return fmt.Errorf("%w; previous attempt: %s", err, before.Error())
 }
 
 // retry makes the attempts of a call for a client that is not verbatim.
@@ -83,6 +94,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 	}
 	uncertain := false   // an attempt may have been carried out
 	var unusable []int64 // the addresses that failed because of their TLS settings
+	var before error
 	for attempt := 1; ; attempt++ {
 		address := c.urls.inUse.Load()
 		req, err := c.request(ctx, c.urls.all[address], method, path, body)
@@ -94,6 +106,9 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 			return reply, nil
 		}
 		mismatch := tlsMismatch(err)
+		if ctx.Err() != nil {
+			err = withEarlierFailure(err, before)
+		}
 		if mismatch != "" && !slices.Contains(unusable, address) {
 			unusable = append(unusable, address)
 		}
@@ -106,6 +121,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 			uncertain = uncertain || wait == 0 && !neverSent(err)
 			if attempt < c.attempts && (repeatable || !uncertain) {
 				if c.sleep(ctx, max(wait, backoff(attempt))) {
+					before = err
 					continue
 				}
 				err = fmt.Errorf("%w; last attempt: %w", ctx.Err(), err)
