@@ -22,8 +22,11 @@ type Warning struct {
 
 // features has, by their folded names, what a client may expect of a route that has nothing like it.
 var features = map[string]Warning{
-	"dryrun": {"dryRun", "this route has no dry run"},
-	"cron":   {"cron", "only a timer can recur: use POST /api/v1/timers"},
+	"dryrun":    {"dryRun", "this route has no dry run"},
+	"cron":      {"cron", "only a timer can recur: use POST /api/v1/timers"},
+	"where":     {"where", "this route has no filter"},
+	"delayms":   {"delayMs", "this route cannot delay a message"},
+	"deliverat": {"deliverAt", "this route cannot delay a message"},
 }
 
 // Explain returns the warning for an ignored name, unless it resembles nothing that the route has.

@@ -57,6 +57,7 @@ var synonyms = byStem(map[string]string{
 	"subscriptionMode":  "mode subscription autoOffsetReset",
 	"subscriptionFrom":  "from since startFrom",
 	"conflation":        "conflate",
+	"where":             "filter selector",
 	"worker":            "workerId workerName",
 	"retryLimit":        "retries maxRetries maxAttempts",
 	"deadLetterQueue":   "dlq",
