@@ -197,7 +197,7 @@ func readHead(t *tar.Reader) (Point, error) {
 		return b.Point, err
 	}
 	if err != nil || h.Name != headName {
-		return b.Point, errors.New("this is no backup of queend")
+		return b.Point, errors.New("this is no backup of queend; a compressed one must be unpacked first, and an export needs queend import")
 	}
 	if err := json.NewDecoder(t).Decode(&b); err != nil {
 		return b.Point, fmt.Errorf("%w: %s: %w", ErrDamaged, headName, err)

@@ -97,6 +97,8 @@ func TestAckTakesIdsOrTheOutputOfPop(t *testing.T) {
 	s.contains(s.stdoutWithInput(exit.OK, popped, "ack"), "2 acknowledged, 0 rejected")
 	s.contains(s.do("group show g q"), "idle")
 	s.stdoutWithInput(exit.Empty, "", "ack")
+	_, advice := s.run(exit.Failure, "CREATED  PARTITION\n", "ack")
+	s.contains(advice, "pop -json")
 
 	s.do("pop q")
 	s.refused(exit.Failure, "ack q t-1 -partition p -lease 00000000-0000-4000-8000-000000000000", `"t-1": rejected`)

@@ -116,7 +116,7 @@ func Compact(payload json.RawMessage) string {
 func (c *Console) Fail(name string, err error) int {
 	c.PrintError("queend "+name, "%v", err)
 	if errors.Is(err, broker.ErrLocked) {
-		fmt.Fprintln(c.Stderr, "A directory in use changes while it is read. Stop the broker, or look at a copy.")
+		fmt.Fprintln(c.Stderr, "A directory in use changes while it is read. Stop the broker, or give its URL to queend backup and restore that elsewhere.")
 	}
 	return exit.CodeOf(err)
 }

@@ -88,7 +88,9 @@ func (a *ackOptions) check() error {
 // fromInput reads all messages before any is acknowledged.
 func (a *ackOptions) fromInput() (acks []client.Ack, err error) {
 	for value, err := range console.SplitArrays(console.JSONValues(a.Stdin)) {
-		if err != nil {
+		if errors.Is(err, console.ErrNotJSON) {
+			return nil, fmt.Errorf("%w; pipe the output of pop -json into this command", err)
+		} else if err != nil {
 			return nil, err
 		}
 		var m struct{ TransactionID, PartitionID, LeaseID, ConsumerGroup string }
