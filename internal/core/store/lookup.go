@@ -35,7 +35,7 @@ type IDLookup struct {
 	partReads      map[idKey]runRead
 	times          map[timeKey]queend.Offset
 	timeReads      map[timeKey]runRead
-	timestamps     map[state.Address]int64 // of messages in short runs
+	timestamps     map[state.Address]int64 // of the messages that earlier reads have found
 	timestampReads map[state.Address]runRead
 	matches        map[findKey][]segment.Match
 	findReads      map[idKey]*findRead

@@ -65,7 +65,7 @@ func (p *pacer) share() {
 }
 
 // SharedWithin returns a function for a job to call between its steps, so that it uses a fixed share of one CPU. It stops
-// resting once the job has lasted some microseconds.
+// resting once the job has lasted limit microseconds.
 func (s *Store) SharedWithin(limit int64) (rest func()) {
 	p := s.pacer()
 	return func() {

@@ -1,0 +1,61 @@
+package retention
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
+	"queend/internal/core/loss"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/log"
+)
+
+// newService returns a service with one partition. A millisecond passes whenever it reads the time.
+func newService(t *testing.T) (svc *Service, p *state.Partition) {
+	var now atomic.Int64
+	now.Store(1_700_000_000 * state.Second)
+	e, err := engine.New(engine.Config{
+		Dir: t.TempDir(), Now: func() int64 { return now.Add(state.Millisecond) }, Sync: log.SyncNever, RetentionMS: 60_000,
+	})
+	assert.NilError(t, err)
+	dir, err := datadir.Open(e.Config.Dir)
+	assert.NilError(t, err)
+	st := store.New(e, dir, nil)
+	svc = New(e, st, loss.New(e))
+	assert.NilError(t, st.Recover(func() error { return nil }))
+	e.StartWheel()
+	t.Cleanup(func() {
+		assert.Check(t, st.CloseLog())
+		st.Close()
+	})
+	e.Locked(func() {
+		rec := e.Begin()
+		q := e.AddQueue(rec, state.DefaultTenant, "q")
+		rec.Add(q)
+		rec.Add(&state.PartitionNew{ID: e.State.ReservePartition(rec), Queue: q.ID, UUID: e.MintID(rec.Timestamp), Name: "p"})
+		e.Commit(rec)
+		p = e.State.Partition(e.State.Queue(state.DefaultTenant, "q"), "p")
+	})
+	return svc, p
+}
+
+func TestARoundRestsOnlyAfterAFullStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		svc, p := newService(t)
+		for name, list := range map[string]*[]*state.Partition{"due": &svc.Due, "idle": &svc.idle} {
+			for _, n := range []int{retainStep - 1, retainStep} {
+				svc.Locked(func() { *list = slices.Repeat([]*state.Partition{p}, n) })
+				began := time.Now() // in the bubble, it advances only during a sleep
+				svc.Run()
+				assert.Check(t, time.Since(began) > 0 == (n == retainStep), "%d %s partitions", n, name)
+			}
+		}
+	})
+}
