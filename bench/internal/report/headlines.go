@@ -25,13 +25,16 @@ var headlines = []headline{
 	{"jobs without ids, one Node.js worker with a concurrency of 64; on Valkey with BullMQ", "31", "bullmq", "msg_per_s", asRate},
 }
 
-// Headlines returns the README's table. It fails unless all its rows were measured at full size.
+// Headlines returns the README's table. It fails unless all its rows were measured at full size, on one build.
 func (d *Data) Headlines() (string, error) {
 	if len(d.Machines) == 0 || slices.ContainsFunc(d.Machines, func(m MachineLine) bool { return m.Quick }) {
 		return "", errors.New("the headlines need a run without -quick")
 	}
 	var b strings.Builder
 	m := d.Machines[0]
+	if slices.ContainsFunc(d.Machines, func(other MachineLine) bool { return other.Versions["queend"] != m.Versions["queend"] }) {
+		return "", errors.New("the headlines need runs of one build of queend")
+	}
 	fmt.Fprintf(&b, "Measured with %s on %d cores (%s), which also ran the load generator.\n\n", m.Versions["queend"], m.Cores, m.CPU)
 	b.WriteString("| Load | queend | Valkey streams, `appendfsync always` |\n| --- | ---: | ---: |\n")
 	for _, h := range headlines {

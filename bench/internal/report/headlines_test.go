@@ -23,7 +23,11 @@ func TestTheHeadlinesAreRoundedAndNeedEveryRow(t *testing.T) {
 	if err != nil || !strings.Contains(table, "| 1,200,000 msg/s | 1,000 msg/s |") || !strings.Contains(table, "| 0.7 ms | 18 ms |") {
 		t.Errorf("%v:\n%s", err, table)
 	}
-	d.Machines[0].Quick = true
+	d.Machines = append(d.Machines, MachineLine{Versions: map[string]string{"queend": "another"}})
+	if _, err := d.Headlines(); err == nil {
+		t.Error("runs of two builds have headlines")
+	}
+	d.Machines = []MachineLine{{Quick: true}}
 	if _, err := d.Headlines(); err == nil {
 		t.Error("a quick run has headlines")
 	}

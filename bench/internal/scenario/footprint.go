@@ -76,23 +76,23 @@ func (r *runner) one(ctx context.Context, f *scenarioFile, work func(b *load.Fix
 	return []report.Result{found}, err
 }
 
-// alone starts the system of an entry, calls work and stops the system. An error of work voids
-// the result.
+// alone starts the system of an entry, calls work and stops the system. An error of work or of the
+// stop voids the result.
 func (r *runner) alone(ctx context.Context, f *scenarioFile, e rowEntry, work func(b *load.Fixture, found *report.Result) error) (report.Result, error) {
 	b, found, err := r.setUp(ctx, f, e)
 	if err != nil || b == nil {
 		return found, err
 	}
 	defer b.End()
-	if err := work(b, &found); err != nil {
+	if err = work(b, &found); err == nil {
+		err = b.Quit()
+	}
+	if err != nil {
 		if ctx.Err() != nil {
 			return found, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
 		found.Void = fmt.Sprintf("%v\n%s", err, b.Server().LogTail(5))
 		return found, nil
-	}
-	if err := b.Quit(); err != nil {
-		return found, err
 	}
 	found.Profile, err = r.keepProfile(b.Server(), f.Row, found.Entry)
 	return found, err

@@ -157,5 +157,8 @@ func (m *mix) checkKeys(ctx context.Context, l *load.Steady) (checked int64, err
 			}
 		}
 	}
+	if checked == 0 {
+		return 0, errors.New("no key was young enough to be checked")
+	}
 	return checked, nil
 }
