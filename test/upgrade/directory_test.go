@@ -22,7 +22,7 @@ type node struct {
 // forEachRelease runs a test for each release, once with SIGTERM and once with SIGKILL.
 func forEachRelease(t *testing.T, test func(*testing.T, *node)) {
 	t.Parallel()
-	for _, r := range []release{release1, release2} {
+	for _, r := range releases {
 		for _, ending := range []string{"stopped", "killed"} {
 			t.Run(r.version+"/"+ending, func(t *testing.T) {
 				t.Parallel()

@@ -10,6 +10,7 @@ package upgrade
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +38,17 @@ type release struct {
 var (
 	release1 = release{version: "0.1.0", commit: "9fb4cdf"}
 	release2 = release{version: "0.2.0", commit: "68b3f63", keyed: true}
+	releases = []release{release1, release2}
 )
+
+func TestEveryReleasedProgramIsKnown(t *testing.T) {
+	built, err := filepath.Glob(release{commit: "*"}.program(t))
+	assert.NilError(t, err)
+	for _, program := range built {
+		assert.Check(t, slices.ContainsFunc(releases, func(r release) bool { return r.program(t) == program }), "no test starts %s", program)
+	}
+	assert.Equal(t, len(built), len(releases))
+}
 
 func (r release) program(t *testing.T) string {
 	t.Helper()
