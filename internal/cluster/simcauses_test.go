@@ -49,6 +49,7 @@ type simObserved struct {
 	round        simBackupRound
 
 	coldReads, coldFailures int
+	lastColdRead            time.Duration
 	flipped                 []string // the objects that it has misread
 }
 

@@ -129,11 +129,18 @@ func (s *sim) auditBackup(restores int) {
 	}
 	dir, bucket := s.restore(simMoment{lsn: b.digested})
 	node := s.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(bucket)})
-	for p, end := range s.ledger.ends {
+	for p, seen := range s.ledger.ends {
+		end := simEndOf(b.replica.Broker, p) // later than seen, if a push with an unknown outcome was purged before any read
 		got, err := s.readPartition(context.Background(), node, p)
-		s.require(err == nil && got == end, "OS14: the restored %v does not have its %d messages: %v", p, end, err)
+		s.require(err == nil && got == end && got >= seen, "OS14: the restored %v ends at %d, the leader's at %d, and clients saw %d: %v", p, got, end, seen, err)
 	}
 	s.require(node.Close(context.Background()) == nil, "a restored node cannot be closed")
+}
+
+func simEndOf(b *broker.Broker, p simPartition) (end queend.Offset) {
+	svc := offloaderOf(b)
+	svc.Locked(func() { end = svc.State.Partition(svc.State.Queue(broker.DefaultTenant, p.queue), p.name).End })
+	return end
 }
 
 const simRestores = "bucket: restores to a random moment"
