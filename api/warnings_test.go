@@ -99,7 +99,7 @@ func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
 		`member "cron" is ignored; only a timer can recur: use POST /api/v1/timers`, meant("member", "dueInstant", "deliverAt"))
 	h.warns("GET /timers/q?prefix=a", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
 	h.warns("GET /timers/q?prefix=a&mode=count")
-	h.warns("GET /dlq?queue=q&where=data=5", `parameter "where" is ignored; this route has no filter`)
+	h.warns("GET /dlq?queue=q&where=data=5", `parameter "where" is ignored; this route takes no filter expression`)
 	h.warns("GET /pop/queue/q?consumerGroup=g&filter=data=5", meant("parameter", "filter", "where"))
 	h.warns(`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,"delayMs":5,"deliverAt":"2030-01-01T00:00:00Z"}]}`,
 		`member "delayMs" is ignored; this route cannot delay a message`, `member "deliverAt" is ignored; this route cannot delay a message`)

@@ -24,7 +24,7 @@ type Warning struct {
 var features = map[string]Warning{
 	"dryrun":    {"dryRun", "this route has no dry run"},
 	"cron":      {"cron", "only a timer can recur: use POST /api/v1/timers"},
-	"where":     {"where", "this route has no filter"},
+	"where":     {"where", "this route takes no filter expression"},
 	"delayms":   {"delayMs", "this route cannot delay a message"},
 	"deliverat": {"deliverAt", "this route cannot delay a message"},
 }
