@@ -88,7 +88,7 @@ bucket of QUEEN_OBJECT_URL.`)
 			err = s.fromBroker(c, config.CleanValue(cmd.Arg(0)), cmd.Arg(1), token)
 		} else {
 			err = writeNew(cmd.Arg(1), func(out io.Writer) error { return s.fromDirectory(c, cmd.Arg(0), out) }, nil)
-			if errors.Is(err, fs.ErrNotExist) && strings.Contains(cmd.Arg(0), ":") {
+			if _, absent := os.Stat(cmd.Arg(0)); err != nil && errors.Is(absent, fs.ErrNotExist) && strings.Contains(cmd.Arg(0), ":") {
 				err = fmt.Errorf("%w; the URL of a broker begins with http:// or https://", err)
 			}
 		}
