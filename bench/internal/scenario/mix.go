@@ -37,6 +37,7 @@ type mark struct {
 // withMix starts a broker with the loads of a row, calls work, and removes the broker.
 func (r *runner) withMix(ctx context.Context, f *scenarioFile, work func(context.Context, *mix) error) ([]report.Result, error) {
 	f, m := f.keeping(int(math.Ceil(f.Seconds/soakWindows))), &mix{}
+	measured := false // even if the broker then stops badly
 	first, err := r.alone(ctx, f, f.Entries[0], func(b *load.Fixture, found *report.Result) error {
 		ctx, fail := context.WithCancelCause(ctx)
 		defer m.disconnect()
@@ -46,11 +47,12 @@ func (r *runner) withMix(ctx context.Context, f *scenarioFile, work func(context
 		}
 		m.results[0] = *found
 		err := work(ctx, m)
-		*found = m.results[0]
-		return errors.Join(err, context.Cause(ctx))
+		*found, err = m.results[0], errors.Join(err, context.Cause(ctx))
+		measured = err == nil
+		return err
 	})
 	results := []report.Result{first}
-	if first.Void == "" && len(m.results) > 0 {
+	if measured {
 		results = append(results, m.results[1:]...)
 	}
 	return results, errors.Join(err, os.RemoveAll(r.entryDir(f.Entries[0])))
