@@ -51,7 +51,8 @@ func (s *sim) checkLeases() {
 func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simOrders[0].queue, Group: group, Batch: 1 + s.random.IntN(8), LeaseSeconds: seconds}
 	l := &simLease{}
-	var reading time.Duration // a pop that waits for the bucket begins its lease that much later, at most
+	// A pop that waits for the bucket begins its lease later. Reads are not told apart, so any of the member counts.
+	var reading time.Duration
 	outcome := send("pop", func(ctx context.Context, b *simBroker) (err error) {
 		if s.network.rough && s.chance(0.5) {
 			reading = 0
