@@ -103,6 +103,15 @@ func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
 	h.warns("GET /pop/queue/q?consumerGroup=g&filter=data=5", meant("parameter", "filter", "where"))
 	h.warns(`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,"delayMs":5,"deliverAt":"2030-01-01T00:00:00Z"}]}`,
 		`member "delayMs" is ignored; this route cannot delay a message`, `member "deliverAt" is ignored; this route cannot delay a message`)
+	durable := func(kind, sent, name string) string {
+		return fmt.Sprintf("%s %q is ignored; only the route for durable queues has %q", kind, sent, name)
+	}
+	h.warns(`POST /ephemeral/push {"queue":"q","priority":1,"messages":[{"payload":1,"headers":{},"ttl":5,"transactionId":"a","colour":1}]}`,
+		durable("member", "priority", "priority"), durable("member", "headers", "headers"), durable("member", "ttl", "ttlSeconds"),
+		durable("member", "transactionId", "transactionId"))
+	h.warns("GET /ephemeral/pop?queue=q&filter=data=5&lease_seconds=5&subscriptionMode=all&colour=1",
+		durable("parameter", "filter", "where"), durable("parameter", "lease_seconds", "leaseSeconds"),
+		durable("parameter", "subscriptionMode", "subscriptionMode"))
 	for _, header := range []string{"If-Match", "If-None-Match"} {
 		got := h.do("POST", "/api/v1/kv", `[{"op":"get","ns":"n","key":"k"}]`, header, "*")
 		if got.status != http.StatusOK || !strings.Contains(warningsOf(got), header) {

@@ -51,6 +51,11 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 	if route := v.longer[sent.Name]; route != "" && sent.Place == Query && m.likeness != sameLetters {
 		return Warning{sent.Name, fmt.Sprintf("%s %s here; it belongs in the path: %s", subject, verb, route)}, true
 	}
+	if m.likeness == unlike && v.durable != nil {
+		// The places of that route have other names, so the search starts at one that is related to all.
+		m = v.durable.closest(v.durable.find(Query), name, refused)
+		return Warning{m.name, fmt.Sprintf("%s %s; only the route for durable queues has %q", subject, verb, m.name)}, m.likeness != unlike
+	}
 	switch {
 	case m.likeness == unlike:
 		return w, false

@@ -24,6 +24,13 @@ type Vocabulary struct {
 	parameters []string
 	places     []*place          // the query, and then those of the body, the outermost first
 	longer     map[string]string // routes that continue this one's path, by their last parameter
+	durable    *Vocabulary       // see durableRoutes
+}
+
+// durableRoutes has, for a route of ephemeral queues, the route that does the same with durable ones and has more names.
+var durableRoutes = map[string]string{
+	"POST /api/v1/ephemeral/push": "POST /api/v1/push",
+	"GET /api/v1/ephemeral/pop":   "GET /api/v1/pop/queue/{queue}",
 }
 
 // place is the query, or one kind of object in a body.
@@ -79,6 +86,9 @@ func Load(openAPI []byte) (map[string]*Vocabulary, error) {
 			}
 			all[strings.ToUpper(method)+" "+path] = v
 		}
+	}
+	for route, v := range all {
+		v.durable = all[durableRoutes[route]]
 	}
 	return all, nil
 }
