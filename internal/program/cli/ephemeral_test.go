@@ -35,6 +35,18 @@ func TestEphemeralQueuesAreManagedWithConsent(t *testing.T) {
 	s.refused(exit.Failure, "ephemeral delete q -yes", "no ephemeral queue")
 }
 
+func TestCommandsForDurableQueuesPointToAnEphemeralOneOfThatName(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("ephemeral push q 1")
+	const hint = "an ephemeral queue has that name"
+	for _, command := range []string{"why", "queue show", "search", "tail -once"} {
+		s.refused(exit.Failure, command+" q", `queue "q" does not exist`, hint)
+		_, notes := s.run(exit.Failure, "", strings.Fields(command+" other")...)
+		assert.Assert(t, !strings.Contains(notes, hint), notes)
+	}
+}
+
 func TestEphemeralCommandsPrintTheOptionsInForce(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)

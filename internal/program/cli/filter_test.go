@@ -27,13 +27,21 @@ func TestSearchAndTailTakeAFilter(t *testing.T) {
 		for _, filter := range []string{"data>3", "headers.shop='eu'", "partition='r'", "transactionId='u'"} {
 			assert.Equal(t, s.idsFrom(command+" -where "+filter), "u", filter)
 		}
-		s.refused(exit.Usage, command+" -where=", "-where is empty")
 	}
 	assert.Equal(t, s.idsFrom("tail q -partition p -count 1 -where data>1"), "t-2")
 	_, notes := s.run(exit.OK, "", "tail", "q", "-once", "-partition", "r", "-where", "data>9")
 	s.contains(notes, "read 1 message, and none matches -where")
-	s.refused(exit.Usage, "tail q -where data>", "at position 6")
-	s.refused(exit.Failure, "search q -where data>", "at position 6")
+}
+
+func TestABadFilterIsAUsageErrorOfEveryCommand(t *testing.T) {
+	t.Parallel()
+	s := withBacklog(t)
+	for _, command := range []string{"search q", "tail q -once", "pop q -group f", "forward q -to http://127.0.0.1:1/ -group f"} {
+		s.refused(exit.Usage, command+" -where=", "-where: it is empty")
+		s.refused(exit.Usage, command+" -where data>", "at position 6")
+		s.refused(exit.Usage, command+" -where data>1 -where data<3", "join the conditions with and")
+	}
+	s.refused(exit.Usage, "group filter f q data>", "at position 6")
 }
 
 func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {

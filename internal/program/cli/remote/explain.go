@@ -30,7 +30,7 @@ func (r *Remote) missing(queue, partition string) string {
 	case err != nil:
 		return ""
 	case found[0].Error == unknownQueue:
-		return unknownQueueError(queue).Error()
+		return r.noSuchQueue(queue).Error()
 	case partition != "" && found[0].HighWatermark == 0:
 		return fmt.Sprintf("queue %q has no partition %q that ever had a message", queue, partition)
 	}

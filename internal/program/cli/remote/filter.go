@@ -2,10 +2,15 @@ package remote
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
 
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
+	"queend/internal/base/where"
 	"queend/internal/program/cli/console"
 )
 
@@ -17,19 +22,40 @@ such as "data.kind in ('paid', 'refunded') and data.total > 100".`
 
 const groupWhereUsage = "the group's `FILTER`, which its first pop stores"
 
+// anyFilter has no limits, because only the broker knows its own.
+var anyFilter = where.Limits{Conditions: math.MaxInt, In: math.MaxInt}
+
+// filterFlag adds -where.
+func (r *Remote) filterFlag(p *string, usage string) {
+	r.EachFlag("where", usage, func(text string) error {
+		switch {
+		case *p != "": // ignoring one would return what the user has filtered out
+			return errors.New("it is given more than once; join the conditions with and")
+		case strings.TrimSpace(text) == "": // as from an unset shell variable
+			return errors.New("it is empty; give it a value or leave it out")
+		}
+		*p = text
+		_, err := where.Parse(text, anyFilter)
+		return err
+	})
+}
+
 func groupFilterCommand(c *console.Console) *cli.Command {
 	r := New(c, "group filter", "GROUP QUEUE FILTER", "replace the filter of a group",
 		`Replaces the filter that a group got with its first pop. The new one applies to all
 messages that the group has not examined yet. Pops that send the old one are rejected.`+filterHelp)
 	return r.Action(3, 3, func() int {
-		s, where := r.subscription(), r.Arg(2)
+		s, filter := r.subscription(), r.Arg(2)
+		if _, err := where.Parse(filter, anyFilter); err != nil {
+			return r.UsageError(fmt.Errorf("the filter: %w", err))
+		}
 		_, err := Request(r, func(ctx context.Context, s client.Subscription) (struct{}, error) {
-			return struct{}{}, r.SetFilter(ctx, s, where)
+			return struct{}{}, r.SetFilter(ctx, s, filter)
 		}, s)
 		if err != nil {
 			return r.Failed(r.nameMissingGroup(s, err))
 		}
-		return r.Result(map[string]string{"group": s.Group, "queue": s.Queue, "where": where},
+		return r.Result(map[string]string{"group": s.Group, "queue": s.Queue, "where": filter},
 			"group %q has the new filter on queue %q", s.Group, s.Queue)
 	})
 }

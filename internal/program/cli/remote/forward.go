@@ -52,7 +52,7 @@ response, or a timeout, charges the queue's retry budget.`+filterHelp)
 	f.StringFlag(&f.to, "to", "the `URL` to post to (required)")
 	f.StringFlag(&f.options.Group, "group", "consumer group (default: the queue's own group)")
 	f.StringFlag(&f.options.Mode, "mode", "where a new group starts: new or all")
-	f.StringFlag(&f.options.Where, "where", groupWhereUsage)
+	f.filterFlag(&f.options.Where, groupWhereUsage)
 	f.StringFlag(&f.secretFile, "secret-file", "sign requests as Standard Webhooks, with the secret in this `FILE`")
 	f.IntFlag(&f.options.Concurrency, "concurrency", "how many partitions have a request open at once")
 	f.DurationFlag(&f.requestTimeout, "request-timeout", "timeout of each request to the endpoint")
@@ -85,7 +85,7 @@ func (f *forwarder) run() int {
 // prepare validates the flags, and sets up the endpoint.
 func (f *forwarder) prepare() (err error) {
 	f.options.Queue = f.Arg(0)
-	if err := cmp.Or(f.NotEmpty("group", "where", "secret-file"), command.OneOf("mode", f.options.Mode, "new", "all"),
+	if err := cmp.Or(f.NotEmpty("group", "secret-file"), command.OneOf("mode", f.options.Mode, "new", "all"),
 		command.InRange("concurrency", f.options.Concurrency, 1, 10_000)); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 	r.StringFlag(&p.Partition, "partition", "claim only from this partition")
 	r.StringFlag(&p.Group, "group", "consumer group (default: the queue's own group)")
 	r.StringFlag(&p.Mode, "mode", "where a new group starts: new or all")
-	r.StringFlag(&p.Where, "where", groupWhereUsage)
+	r.filterFlag(&p.Where, groupWhereUsage)
 	r.StringFlag(&p.Worker, "worker", "the `NAME` under which leases and workers list this pop")
 	r.IntFlag(&p.Batch, "n", "maximum number of messages")
 	r.IntFlag(&p.Partitions, "partitions",
@@ -45,7 +45,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 		// The broker would treat an unknown mode as "all".
 		if err := cmp.Or(command.OneOf("mode", p.Mode, "new", "all"), command.InRange("n", p.Batch, 1, 100_000),
 			inRangeIfSet("partitions", p.Partitions, 64), inRangeIfSet("per-partition", p.PerPartition, 100_000),
-			command.InRange("lease", p.LeaseSeconds, 0, math.MaxInt32), r.NotEmpty("where")); err != nil {
+			command.InRange("lease", p.LeaseSeconds, 0, math.MaxInt32)); err != nil {
 			return r.UsageError(err)
 		}
 		p.Queue, p.Wait = r.Arg(0), min(p.Wait, time.Minute)

@@ -24,9 +24,19 @@ func QueueCommand(c *console.Console) *cli.Command {
 func (r *Remote) findQueue(name string) (client.QueueDetail, error) {
 	q, err := Request(r, r.QueueSummary, name)
 	if errors.Is(err, client.ErrNotFound) {
-		err = unknownQueueError(name)
+		err = r.noSuchQueue(name)
 	}
 	return q, err
+}
+
+// noSuchQueue returns an unknownQueueError, with a hint if an ephemeral queue has the name.
+func (r *Remote) noSuchQueue(name string) error {
+	ctx, cancel := r.Context(0)
+	defer cancel()
+	if _, err := r.EphemeralDepth(ctx, name, ""); err == nil {
+		return fmt.Errorf("%w (an ephemeral queue has that name, see queend ephemeral show)", unknownQueueError(name))
+	}
+	return unknownQueueError(name)
 }
 
 // unknownQueueError is the name of a queue that does not exist.
@@ -151,7 +161,7 @@ an encrypted queue comes back encrypted.`+ConfirmHelp)
 			case err != nil:
 				return r.Failed(err)
 			case !existed:
-				return r.Failed(unknownQueueError(name))
+				return r.Failed(r.noSuchQueue(name))
 			}
 			return r.Result(report, "deleted queue %q", name)
 		})
@@ -171,5 +181,5 @@ func (r *Remote) deleteWithTimers(name string, report map[string]any) int {
 	case cancelled > 0:
 		return r.Result(report, "cancelled %s of queue %q, which does not exist", countTimers(cancelled), name)
 	}
-	return r.Failed(unknownQueueError(name))
+	return r.Failed(r.noSuchQueue(name))
 }

@@ -22,7 +22,7 @@ there are none.`+filterHelp+command.TimeHelp+peekColumns.Help("Columns"))
 	r.StringFlag(&s.TransactionID, "id", "the message has this transaction `ID`")
 	r.StringFlag(&s.Header, "header", "it has the header `NAME[=VALUE]`")
 	r.StringFlag(&s.Contains, "contains", "its payload contains this `TEXT`")
-	r.StringFlag(&s.Where, "where", "it matches this `FILTER`")
+	r.filterFlag(&s.Where, "it matches this `FILTER`")
 	r.StringFlag(&s.Partition, "partition", "it is in this partition")
 	r.StringFlag(&s.Status, "status", "it is pending, processing, completed or dead_letter")
 	r.StringFlag(&s.Group, "group", "determine the status for this group alone")
@@ -31,7 +31,7 @@ there are none.`+filterHelp+command.TimeHelp+peekColumns.Help("Columns"))
 	r.IntFlag(&n, "n", "maximum number of messages")
 	return r.Action(1, 1, func() int {
 		err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), command.OneOf("status", s.Status, messageStatuses...),
-			r.NotEmpty("id", "header", "contains", "where", "partition", "status", "group"))
+			r.NotEmpty("id", "header", "contains", "partition", "status", "group"))
 		if err != nil {
 			return r.UsageError(err)
 		}

@@ -56,7 +56,7 @@ func TailCommand(c *console.Console) *cli.Command {
 		`Prints the last messages of each partition of a queue, then new messages as they
 arrive, until interrupted. Claims nothing and moves no cursor.`+filterHelp)
 	t.StringFlag(&t.partition, "partition", "follow only this partition")
-	t.StringFlag(&t.where, "where", "print only those of these messages that match this `FILTER`")
+	t.filterFlag(&t.where, "print only those of these messages that match this `FILTER`")
 	t.IntFlag(&t.n, "n", "number of stored messages of each partition to start with")
 	t.IntFlag(&t.count, "count", "exit after this many messages; 0 means never")
 	t.BoolFlag(&t.once, "once", "exit when there are no more messages")
@@ -64,8 +64,7 @@ arrive, until interrupted. Claims nothing and moves no cursor.`+filterHelp)
 }
 
 func (t *tailer) run() int {
-	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32),
-		t.NotEmpty("where"))
+	err := cmp.Or(command.InRange("n", t.n, 0, math.MaxInt32), command.InRange("count", t.count, 0, math.MaxInt32))
 	if err != nil {
 		return t.UsageError(err)
 	}

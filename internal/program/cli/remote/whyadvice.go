@@ -2,7 +2,6 @@ package remote
 
 import (
 	"fmt"
-	"math"
 
 	"queend/client"
 	"queend/internal/base/where"
@@ -122,9 +121,6 @@ func (a advisor) onGroup(purpose, subcommand string, flags ...string) suggestion
 func (a advisor) configure(purpose string, options ...string) suggestion {
 	return suggestion{purpose, a.r.commandLine("queue configure", nil, append([]string{a.Queue}, options...)...)}
 }
-
-// anyFilter has no limits, for a filter that is not checked on behalf of the broker.
-var anyFilter = where.Limits{Conditions: math.MaxInt, In: math.MaxInt}
 
 // filterArgument returns a group's filter as a value of -where: its text if that means the same, or else its list form.
 func filterArgument(g *client.Group) string {
