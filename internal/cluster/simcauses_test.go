@@ -49,7 +49,6 @@ type simObserved struct {
 	round        simBackupRound
 
 	coldReads, coldFailures int
-	lastColdRead            time.Duration
 	flipped                 []string // the objects that it has misread
 }
 

@@ -51,17 +51,17 @@ func (s *sim) checkLeases() {
 func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simOrders[0].queue, Group: group, Batch: 1 + s.random.IntN(8), LeaseSeconds: seconds}
 	l := &simLease{}
-	// A pop that waits for the bucket begins its lease later. Reads are not told apart, so any of the member counts.
-	var reading time.Duration
 	outcome := send("pop", func(ctx context.Context, b *simBroker) (err error) {
 		if s.network.rough && s.chance(0.5) {
-			reading = 0
 			return s.poll(b, &req, l)
 		}
-		began := s.now
 		l.until = b.process.leaseEnd(seconds)
+		req := req
+		req.StillThere = func() bool { // the pop has waited for the read of another, and its lease begins only now
+			l.until = b.process.leaseEnd(seconds)
+			return true
+		}
 		l.PopResult, err = b.replica.Pop(ctx, req)
-		reading = max(b.process.seen.lastColdRead-began, 0)
 		return err
 	})
 	if outcome != simDone || len(l.Messages) == 0 {
@@ -69,7 +69,7 @@ func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 	}
 	l.simCursor, l.from = simCursor{group, simPartition{req.Queue, l.Messages[0].Partition}}, s.now
 	s.trace("lease on %v from offset %d until %v", l.simCursor, l.Messages[0].Offset, l.until)
-	s.check(s.now < l.until+reading+simRounding, "CL16: a pop was granted a lease that had ended at %v", l.until+reading)
+	s.check(s.now < l.until+simRounding, "CL16: a pop was granted a lease that had ended at %v", l.until)
 	s.leases[l.simCursor] = append(s.leases[l.simCursor], l)
 	for _, m := range l.Messages {
 		s.observeMessage(l.partition, m.Message)

@@ -132,7 +132,6 @@ func (c *simBucketClient) readChunk(ctx context.Context, key string, offset, len
 	b.SetHook(func(context.Context, faultystore.Call) faultystore.Fault { return fault })
 	defer b.SetHook(nil)
 	data, err := b.GetRange(ctx, key, offset, length)
-	p.seen.lastColdRead = s.now
 	if p.seen.coldReads++; err != nil {
 		p.seen.coldFailures++
 	}
