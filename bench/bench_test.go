@@ -15,6 +15,7 @@ import (
 	"queend/bench/internal/report"
 )
 
+// Most rows last for a fixed time, so their tests run in parallel. Those that check a rate or a delay do not.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && (os.Args[1] == peers.ServeFloorName || os.Args[1] == peers.ServeNATSName) {
 		main() // this process was started to be a floor or a peer
@@ -34,6 +35,7 @@ func bench(t *testing.T, args ...string) string {
 }
 
 func TestRealRecordsComeBackWholeInOrderAndOnce(t *testing.T) {
+	t.Parallel()
 	benchtest.NeedRecords(t, audit.RecordsDir)
 	t.Log("\n" + bench(t, "real"))
 }
@@ -44,6 +46,7 @@ func TestTwentyKillsLoseNothing(t *testing.T) {
 }
 
 func TestRatioComparesWithTheFloor(t *testing.T) {
+	t.Parallel()
 	out := bench(t, "ratio", "-rounds", "1", "-seconds", "0.2")
 	for _, name := range []string{"push-1", "push-100"} {
 		if !strings.Contains(out, `"name":"`+name+`"`) {
@@ -55,6 +58,7 @@ func TestRatioComparesWithTheFloor(t *testing.T) {
 // The push and push-and-consume rows work on the broker and on all installed peers. A row
 // checks its own messages and is void if they are wrong. make bench-quick runs all rows.
 func TestRowsOnEverySystem(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	out := bench(t, "run", "-quick", "-rows", "2,6a", "-out", dir)
 	if strings.Contains(out, `"void"`) {
@@ -85,6 +89,7 @@ func TestRowsOnEverySystem(t *testing.T) {
 
 // Rows about the broker alone draw their plots.
 func TestRowsOfTheBrokerAlone(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	out := bench(t, "run", "-quick", "-rows", "8,12,13", "-systems", "queend", "-out", dir)
 	if strings.Contains(out, `"void"`) {
@@ -102,6 +107,7 @@ func TestRowsOfTheBrokerAlone(t *testing.T) {
 
 // The broker refuses a wrong token or certificate, and a wrong verdict or delivery voids a row.
 func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
+	t.Parallel()
 	out := bench(t, "run", "-quick", "-rows", "15,17,18,19,20b,21", "-before", benchtest.Binary)
 	for _, entry := range []string{"queend-17m", "queend-tls-rs256", "queend-sdk", "queend-10-groups"} {
 		if !strings.Contains(out, "| "+entry+" |") || !strings.Contains(out, "| "+entry+"-before |") {
@@ -112,6 +118,7 @@ func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
 
 // make bench-quick runs row 31, for which it installs BullMQ.
 func TestTheNodeWorkerIsMeasured(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip(err)
 	}
@@ -131,24 +138,28 @@ func TestRowsOfFlowPolicies(t *testing.T) {
 }
 
 func TestRowsOfTheSQSAPI(t *testing.T) {
+	t.Parallel()
 	if out := bench(t, "run", "-quick", "-rows", "37"); strings.Count(out, "| queend-sqs |") < 2 {
 		t.Errorf("want a standard queue and a FIFO queue:\n%s", out)
 	}
 }
 
 func TestRowsOfTheContinuousBackup(t *testing.T) {
+	t.Parallel()
 	if out := bench(t, "run", "-quick", "-rows", "38b,39"); !strings.Contains(out, "| queend-bucket |") || !strings.Contains(out, "| restore s |") {
 		t.Errorf("want a broker with a bucket, and a restore:\n%s", out)
 	}
 }
 
 func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
+	t.Parallel()
 	if out := bench(t, "run", "-quick", "-rows", "40"); !strings.Contains(out, "| offloaded MB |") {
 		t.Errorf("want offloaded messages:\n%s", out)
 	}
 }
 
 func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
+	t.Parallel()
 	out := bench(t, "run", "-quick", "-rows", "41,42,43")
 	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb", "| queend-filtered |"} {
 		if !strings.Contains(out, want) {
@@ -158,6 +169,7 @@ func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
 }
 
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
+	t.Parallel()
 	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
 	if err != nil {
 		t.Fatal(err)
@@ -186,6 +198,7 @@ func TestAClusterIsMeasuredThroughAFollowerAndAfterAKill(t *testing.T) {
 
 // Neither limit depends on the speed of the machine, because the broker is compared with itself.
 func TestTheGuardFailsOnlyAboveItsLimit(t *testing.T) {
+	t.Parallel()
 	args := []string{"guard", "-before", benchtest.Binary, "-pairs", "1", "-turns", "4"}
 	if out := bench(t, append(args, "-most", "100")...); strings.Count(out, "times the earlier broker") != 4 {
 		t.Errorf("want four rows:\n%s", out)
@@ -208,6 +221,7 @@ func TestTheGuardNamesABadFlag(t *testing.T) {
 }
 
 func TestProfilesAreFetched(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()
 		bench(t, "run", "-quick", "-rows", "2", "-systems", "queend", "-profile", mode, "-out", dir)
