@@ -103,6 +103,34 @@ func TestTheDebInstallsAndItsRemovalKeepsTheData(t *testing.T) {
 	b.stop()
 }
 
+func TestPostinstallWarnsIfItCannotCreateTheUserInAnotherRoot(t *testing.T) {
+	// PATH has no systemd-sysusers, and the commands for the running system only report their call.
+	bin := t.TempDir()
+	assert.NilError(t, os.Symlink(have(t, "grep"), filepath.Join(bin, "grep")))
+	for _, name := range []string{"getent", "useradd", "systemctl"} {
+		assert.NilError(t, os.WriteFile(filepath.Join(bin, name), []byte("#!/bin/sh\necho \"$0 was called\" >&2\nexit 1\n"), 0o700))
+	}
+	root := t.TempDir()
+	f := func(want string) {
+		t.Helper()
+		var stderr strings.Builder
+		script := exec.Command("scripts/postinstall", "configure")
+		script.Env, script.Stderr = []string{"PATH=" + bin, "DPKG_ROOT=" + root}, &stderr
+		err := script.Run()
+		assert.NilError(t, err, stderr.String())
+		assert.Equal(t, stderr.String(), want)
+	}
+	warning := "systemd-sysusers is missing: create the user queend in " + root + " before you start the broker\n"
+	f(warning) // the root has no etc/passwd yet
+
+	assert.NilError(t, os.Mkdir(root+"/etc", 0o700))
+	assert.NilError(t, os.WriteFile(root+"/etc/passwd", []byte("queend-old:x:998:998:::\nold-queend:x:997:997:::\n"), 0o600))
+	f(warning)
+
+	assert.NilError(t, os.WriteFile(root+"/etc/passwd", []byte("root:x:0:0:::\nqueend:x:999:999:::\n"), 0o600))
+	f("")
+}
+
 func TestTheEnvironmentFileNamesSettingsThatExist(t *testing.T) {
 	known := run(t, ".", queend(t), "man")
 	settings := regexp.MustCompile(`(?m)^#?(\w+)=`).FindAllStringSubmatch(read(t, "queend.env"), -1)
