@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"compress/gzip"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -103,9 +104,22 @@ func TestNamesStayBelowTheDirectory(t *testing.T) {
 }
 
 func TestAnotherFileIsNoBackup(t *testing.T) {
-	if _, _, err := read([]byte("something else")); err == nil || !strings.Contains(err.Error(), "no backup") {
+	data, _ := written(t)
+	var compressed bytes.Buffer
+	zip := gzip.NewWriter(&compressed)
+	_, err := zip.Write(data)
+	if err := errors.Join(err, zip.Close()); err != nil {
 		t.Fatal(err)
 	}
+	f := func(file []byte, want string) {
+		t.Helper()
+		if _, _, err := read(file); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	f([]byte("something else"), "no backup")
+	f(compressed.Bytes(), "a compressed one must be unpacked first")
+	f(bytes.Repeat([]byte(`{"queue":"q","payload":1}`+"\n"), 100), "an export needs queend import")
 }
 
 func TestWhatAReaderHasIsNamedAndNotSent(t *testing.T) {

@@ -91,6 +91,23 @@ func TestADirectoryInUseIsNotBackedUp(t *testing.T) {
 	}
 }
 
+func TestABackupAsksForASchemeOnlyIfAMissingSourceLooksLikeAnAddress(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.Mkdir("data:1", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	f := func(source, out string, want bool) {
+		t.Helper()
+		code, _, stderr := start(t, nil, "backup", source, out)
+		if code != exit.Failure || strings.Contains(stderr, "begins with http:// or https://") != want {
+			t.Errorf("backup %s %s: exit %d, %s", source, out, code, stderr)
+		}
+	}
+	f("127.0.0.1:1", "backup", true)
+	f("missing", "backup", false)
+	f("data:1", "missing/backup", false)
+}
+
 func TestARunningBrokerIsBackedUp(t *testing.T) {
 	s := newTestBroker(t)
 	s.stdoutOf(exit.OK, "push", "-id", "t", "q", "1", "2")
