@@ -198,7 +198,7 @@ func (o restartOp) run(h *harness) error {
 	if o.Crash {
 		from := h.dir()
 		h.used++
-		if err := os.CopyFS(h.dir(), os.DirFS(from)); err != nil {
+		if err := copyLive(h.dir(), from); err != nil {
 			return err
 		}
 	}
@@ -212,6 +212,20 @@ func (o restartOp) run(h *harness) error {
 	}
 	h.wall.Add(-o.Back)
 	return h.open()
+}
+
+// copyLive copies the directory of an idle broker. Its log may still be preparing the next file, and renames
+// that when it is done, so a copy that misses a file begins again.
+func copyLive(to, from string) (err error) {
+	for range 10 {
+		if err = os.CopyFS(to, os.DirFS(from)); !errors.Is(err, os.ErrNotExist) {
+			break
+		}
+		if err := os.RemoveAll(to); err != nil {
+			return err
+		}
+	}
+	return err
 }
 
 // advanceOp advances the clock by MS plus a millisecond, so that no deadline coincides with another

@@ -45,6 +45,7 @@ type offer struct {
 	least    int   // how many of offs a pop gets for sure if nothing limits it
 	due      int   // how many of offs a pop with room for them must take; see setDue
 	priority int32 // after the heads (FL36)
+	hadHeads bool  // earlier in this command: of several pops that respond together, any may have passed them
 }
 
 // head is a first message that has expired (FL44), does not match (G7), or else has reached its delivery limit (A3).
@@ -90,7 +91,7 @@ func (m *model) offers(gps []groupPartition) (all []offer) {
 // One claim may pass expired messages and go on behind them, or leave that to the next. The rules thus leave open
 // whether windowBuffer and the isolation of A3 judge by the expired message or by the one after it.
 func (m *model) offer(l groupPartition) offer {
-	o := offer{groupPartition: l}
+	o := offer{groupPartition: l, hadHeads: l.g.passedBy[l.p] == m.command}
 	r := l.g.cursor(l.p).clone()
 	if r.live(m.clock()) {
 		return o

@@ -100,6 +100,7 @@ type mGroup struct {
 	filter      int             // in filters
 	expired     uint64          // messages that it has passed since the broker started (FL46)
 	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
+	passedBy    map[*mPart]int  // the command during which some pop has last passed heads of a partition
 }
 
 type mLabelKey struct{ ns, task, group string }

@@ -311,6 +311,10 @@ func (h *harness) followHeads(offers []offer) error {
 				break
 			}
 			h.m.fileHead(o.groupPartition, head)
+			if o.g.passedBy == nil {
+				o.g.passedBy = map[*mPart]int{}
+			}
+			o.g.passedBy[o.p] = h.m.command
 		}
 	}
 	return nil

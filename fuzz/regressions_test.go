@@ -247,3 +247,30 @@ func TestA19_AMarkDoesNotIsolateTheFirstMessage(t *testing.T) {
 	agrees(t, onDisk, options(number("maxDeliveries", 3), ackMode("individual")), pushes("p1", 4), popping("all"),
 		acks("all", "p1", broker.Completed, 1), giveBackOp{}, popping("all"))
 }
+
+func TestX14_APositionAfterItsCursorWasForgottenKeepsNoDelivery(t *testing.T) {
+	s, at := onDisk, broker.Position{Queue: "q", Partition: "p1", Group: "all"}
+	s.Keyed = true
+	forget := at
+	forget.Forget = true
+	agrees(t, s, options(number("windowBuffer", 3)), pushes("p1", 1), advanceOp{3000}, popping("all"),
+		txnOp{Riders: riders{Positions: []broker.Position{forget, at}}})
+}
+
+func TestFL37_APopMayLeaveAPartitionWhoseHeadsItPassesBesideAnotherPop(t *testing.T) {
+	s := onDisk
+	s.Terms, s.TailBytes, s.SegmentBytes, s.CheckpointBytes = true, 4000, 4000, 2000
+	waiting := func(batch, partitions int, timeoutMS int64) op {
+		return popping("all", func(c *popCall) { c.Batch, c.Partitions, c.Wait, c.TimeoutMS = batch, partitions, true, timeoutMS })
+	}
+	push := func(part string, items ...pushItem) op {
+		for i := range items {
+			items[i].Queue, items[i].Part = "q", part
+		}
+		return pushOp{Items: items}
+	}
+	agrees(t, s, options(number("delayedProcessing", 10), broker.Setting{Name: "priorities", Bool: true}, broker.Setting{Name: "onExpiry", Text: "deadLetter"}),
+		push("p0", pushItem{}, pushItem{}, pushItem{Priority: 1, TTL: 1}),
+		push("p1", pushItem{Priority: 5, TTL: 1}, pushItem{Priority: 5, TTL: 1}, pushItem{}), waiting(1, 2, 20_000),
+		push("p2", pushItem{TTL: 1}, pushItem{Priority: 9}, pushItem{}), waiting(10, 64, 1000), advanceOp{65_000})
+}

@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -83,7 +82,7 @@ func (r *sqsRig) restart(crash bool) error {
 	if from := r.config.Dir; crash {
 		cancel()
 		r.config.Dir = filepath.Join(r.base, fmt.Sprint(r.opened))
-		if err := os.CopyFS(r.config.Dir, os.DirFS(from)); err != nil {
+		if err := copyLive(r.config.Dir, from); err != nil {
 			return err
 		}
 	}

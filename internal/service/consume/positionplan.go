@@ -24,6 +24,7 @@ type positionPlan struct {
 
 	activated map[queend.GroupID]bool
 	metadata  map[cursorKey]string // the metadata that the record has set so far
+	forgotten map[cursorKey]bool
 }
 
 // nameInQueue identifies a partition or a group.
@@ -36,7 +37,7 @@ func (svc *Service) newPositionPlan(tenant queend.ID, rec *state.Record) *positi
 	return &positionPlan{
 		svc: svc, tenant: tenant, rec: rec,
 		queues: map[string]queend.QueueID{}, partitions: map[nameInQueue]queend.PartitionID{}, groups: map[nameInQueue]queend.GroupID{},
-		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{},
+		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{}, forgotten: map[cursorKey]bool{},
 	}
 }
 
@@ -82,7 +83,7 @@ func (x *positionPlan) set(at cursorKey, pos *Position) {
 	cur := state.Cursor{Group: at.group, Committed: pos.Offset - 1}
 	metadata, planned := x.metadata[at]
 	if p := x.svc.State.Partitions.Get(at.partition); p != nil {
-		if old := p.Cursors.Find(at.group); old != nil {
+		if old := p.Cursors.Find(at.group); old != nil && !x.forgotten[at] {
 			cur.LastDelivery = old.LastDelivery
 		}
 		if !planned {
@@ -100,7 +101,7 @@ func (x *positionPlan) set(at cursorKey, pos *Position) {
 func (x *positionPlan) forget(at cursorKey) {
 	if at.partition != 0 && at.group != 0 {
 		x.rec.Add(&state.CursorGone{Partition: at.partition, Group: at.group})
-		x.metadata[at] = ""
+		x.metadata[at], x.forgotten[at] = "", true
 	}
 }
 
