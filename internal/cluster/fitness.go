@@ -25,6 +25,8 @@ const (
 	whyFull    = "its disk is nearly full"
 	whyBacklog = "its flushes do not keep up"
 	whyBehind  = "it does not keep up with the log"
+
+	whyUnmeasured = "its pace is not known yet"
 )
 
 // fitness is what a member knows of its own trouble. It outlasts the broker that has found it, so that a

@@ -10,13 +10,19 @@ type pace struct {
 	mark     uint64 // the last committed entry at markedAt
 	markedAt int64
 	took     int64 // to reach the mark before
+	measured bool  // there was such a mark; until then, took is too long for anyone to count on the member
 }
 
 // note takes the last entry that the member has, and the last one that is committed.
 func (p *pace) note(has, head uint64, now int64) {
 	if has >= p.mark {
-		*p = pace{mark: head, markedAt: now, took: now - p.markedAt}
+		*p = pace{mark: head, markedAt: now, took: now - p.markedAt, measured: p.markedAt != 0}
 	}
+}
+
+// isNew reports whether the member has not yet had the time to show its pace.
+func (p *pace) isNew(now int64) bool {
+	return !p.measured && (p.markedAt == 0 || time.Duration(now-p.markedAt)*time.Microsecond <= keepUpLimit)
 }
 
 func (p *pace) lag(now int64) time.Duration {

@@ -137,10 +137,12 @@ func (ps *peers) problemOf(id uint64, r *report) string {
 		return r.Trouble
 	case r.DiskFull: // an older program reports nothing else
 		return whyFull
-	case ps.isBehind(id, r):
-		return whyBehind
+	case !ps.isBehind(id, r):
+		return ""
+	case ps.of(id).applying.isNew(ps.now()):
+		return whyUnmeasured
 	}
-	return ""
+	return whyBehind
 }
 
 func (ps *peers) isFit(id uint64) bool { return ps.problemOf(id, &ps.of(id).report) == "" }

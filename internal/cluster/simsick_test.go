@@ -169,6 +169,22 @@ func TestScriptedFollowerThatGetsNoEntriesIsNoSpareCL28(t *testing.T) {
 	})
 }
 
+func TestScriptedRestartedMemberBlamesNoOtherCL28(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		s.runFor(2 * keepUpLimit)
+		restarted := followers[0]
+		restarted.stop()
+		restarted.start()
+		for began := s.now; s.now < began+time.Second; s.runFor(time.Millisecond) {
+			s.mustPush(leader)
+			for _, m := range restarted.process.core.status().Members {
+				s.require(m.Problem != whyBehind, "CL28: %v says of %d that %s", restarted, m.ID, m.Problem)
+			}
+		}
+		s.require(restarted.process.core.status().Spare == 1, "the restarted member knows of no spare")
+	})
+}
+
 func TestScriptedFollowerCatchesUpFromTheDiskOfALeaderThatHasRestartedCL30(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		followers[0].stop()
