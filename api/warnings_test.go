@@ -106,11 +106,15 @@ func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
 	durable := func(kind, sent, name string) string {
 		return fmt.Sprintf("%s %q is ignored; only the route for durable queues has %q", kind, sent, name)
 	}
+	option := func(kind, sent, name string) string {
+		return fmt.Sprintf("%s %q is ignored; %q is an option of the queue, for POST /api/v1/ephemeral/configure", kind, sent, name)
+	}
+	h.warns(`POST /ephemeral/push {"queue":"q","items":[{"payload":1}]}`, `unknown member "items" is not recognized; did you mean "messages"?`)
 	h.warns(`POST /ephemeral/push {"queue":"q","priority":1,"messages":[{"payload":1,"headers":{},"ttl":5,"transactionId":"a","colour":1}]}`,
-		durable("member", "priority", "priority"), durable("member", "headers", "headers"), durable("member", "ttl", "ttlSeconds"),
+		durable("member", "priority", "priority"), durable("member", "headers", "headers"), option("member", "ttl", "ttlSeconds"),
 		durable("member", "transactionId", "transactionId"))
 	h.warns("GET /ephemeral/pop?queue=q&filter=data=5&lease_seconds=5&subscriptionMode=all&colour=1",
-		durable("parameter", "filter", "where"), durable("parameter", "lease_seconds", "leaseSeconds"),
+		durable("parameter", "filter", "where"), option("parameter", "lease_seconds", "leaseSeconds"),
 		durable("parameter", "subscriptionMode", "subscriptionMode"))
 	for _, header := range []string{"If-Match", "If-None-Match"} {
 		got := h.do("POST", "/api/v1/kv", `[{"op":"get","ns":"n","key":"k"}]`, header, "*")

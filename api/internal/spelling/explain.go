@@ -52,9 +52,7 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 		return Warning{sent.Name, fmt.Sprintf("%s %s here; it belongs in the path: %s", subject, verb, route)}, true
 	}
 	if m.likeness == unlike && v.durable != nil {
-		// The places of that route have other names, so the search starts at one that is related to all.
-		m = v.durable.closest(v.durable.find(Query), name, refused)
-		return Warning{m.name, fmt.Sprintf("%s %s; only the route for durable queues has %q", subject, verb, m.name)}, m.likeness != unlike
+		return v.explainEphemeral(subject+" "+verb, name, refused)
 	}
 	switch {
 	case m.likeness == unlike:
@@ -65,6 +63,15 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 		return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q?", subject, verb, m.name)}, true
 	}
 	return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q %s?", subject, verb, m.name, m.place.phrase)}, true
+}
+
+// explainEphemeral completes the warning for a name that resembles nothing in a route of ephemeral queues.
+func (v *Vocabulary) explainEphemeral(text string, name word, refused bool) (w Warning, ok bool) {
+	if m := v.options.closest(&name, refused); m.likeness != unlike {
+		return Warning{m.name, fmt.Sprintf("%s; %q is an option of the queue, for %s", text, m.name, configureEphemeral)}, true
+	}
+	m := v.durable.closest(v.durable.find(Query), name, refused) // from the query, closest examines every place
+	return Warning{m.name, fmt.Sprintf("%s; only the route for durable queues has %q", text, m.name)}, m.likeness != unlike
 }
 
 // find returns the place with a name. That of a body which the route does not read has no words.

@@ -28,6 +28,7 @@ var synonyms = byStem(map[string]string{
 	"value":           payloadNames,
 	"headers":         "attributes messageAttributes properties metadata",
 	"items":           "messages",
+	"messages":        "items",
 	"operations":      "ops",
 	"acknowledgments": "acks items",
 	"kv":              "guard guards",

@@ -24,7 +24,10 @@ type Vocabulary struct {
 	parameters []string
 	places     []*place          // the query, and then those of the body, the outermost first
 	longer     map[string]string // routes that continue this one's path, by their last parameter
-	durable    *Vocabulary       // see durableRoutes
+
+	// Only for the routes in durableRoutes.
+	durable *Vocabulary
+	options *place // of an ephemeral queue
 }
 
 // durableRoutes has, for a route of ephemeral queues, the route that does the same with durable ones and has more names.
@@ -32,6 +35,8 @@ var durableRoutes = map[string]string{
 	"POST /api/v1/ephemeral/push": "POST /api/v1/push",
 	"GET /api/v1/ephemeral/pop":   "GET /api/v1/pop/queue/{queue}",
 }
+
+const configureEphemeral = "POST /api/v1/ephemeral/configure"
 
 // place is the query, or one kind of object in a body.
 type place struct {
@@ -88,7 +93,9 @@ func Load(openAPI []byte) (map[string]*Vocabulary, error) {
 		}
 	}
 	for route, v := range all {
-		v.durable = all[durableRoutes[route]]
+		if v.durable = all[durableRoutes[route]]; v.durable != nil {
+			v.options = all[configureEphemeral].find("options")
+		}
 	}
 	return all, nil
 }
