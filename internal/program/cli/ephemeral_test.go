@@ -45,6 +45,7 @@ func TestCommandsForDurableQueuesPointToAnEphemeralOneOfThatName(t *testing.T) {
 		_, notes := s.run(exit.Failure, "", strings.Fields(command+" other")...)
 		assert.Assert(t, !strings.Contains(notes, hint), notes)
 	}
+	s.refused(exit.Empty, "pop q", "this pop has created it", hint)
 }
 
 func TestEphemeralCommandsPrintTheOptionsInForce(t *testing.T) {

@@ -31,17 +31,20 @@ func TestSearchAndTailTakeAFilter(t *testing.T) {
 	assert.Equal(t, s.idsFrom("tail q -partition p -count 1 -where data>1"), "t-2")
 	_, notes := s.run(exit.OK, "", "tail", "q", "-once", "-partition", "r", "-where", "data>9")
 	s.contains(notes, "read 1 message, and none matches -where")
+	_, notes = s.run(exit.OK, "", "tail", "q", "-once", "-n", "0")
+	s.contains(notes, `no new messages in queue "q"`)
 }
 
 func TestABadFilterIsAUsageErrorOfEveryCommand(t *testing.T) {
 	t.Parallel()
 	s := withBacklog(t)
 	for _, command := range []string{"search q", "tail q -once", "pop q -group f", "forward q -to http://127.0.0.1:1/ -group f"} {
-		s.refused(exit.Usage, command+" -where=", "-where: it is empty")
+		s.refused(exit.Usage, command+" -where=", "-where: it has no condition")
 		s.refused(exit.Usage, command+" -where data>", "at position 6")
 		s.refused(exit.Usage, command+" -where data>1 -where data<3", "join the conditions with and")
 	}
 	s.refused(exit.Usage, "group filter f q data>", "at position 6")
+	s.refused(exit.Usage, "group filter f q []", "it has no condition")
 }
 
 func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {

@@ -132,7 +132,10 @@ func (r *Remote) notePausedKeys(s client.Subscription) {
 // exit code.
 func (r *Remote) QueueFailed(queue string, err error) int {
 	if text := r.missing(queue, ""); text != "" {
-		r.Note("%s: %v", text, err)
+		if !errors.Is(err, client.ErrNotFound) {
+			text += ": " + err.Error()
+		}
+		r.Note("%s", text)
 		r.NotePauses()
 		return exit.Failure
 	}

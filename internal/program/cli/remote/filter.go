@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/urfave/cli/v3"
 
@@ -25,17 +24,22 @@ const groupWhereUsage = "the group's `FILTER`, which its first pop stores"
 // anyFilter has no limits, because only the broker knows its own.
 var anyFilter = where.Limits{Conditions: math.MaxInt, In: math.MaxInt}
 
+func parseFilter(text string) (*where.Filter, error) {
+	filter, err := where.Parse(text, anyFilter)
+	if err == nil && filter == nil { // as from an unset shell variable
+		err = errors.New("it has no condition")
+	}
+	return filter, err
+}
+
 // filterFlag adds -where.
 func (r *Remote) filterFlag(p *string, usage string) {
 	r.EachFlag("where", usage, func(text string) error {
-		switch {
-		case *p != "": // ignoring one would return what the user has filtered out
+		if *p != "" { // ignoring one would return what the user has filtered out
 			return errors.New("it is given more than once; join the conditions with and")
-		case strings.TrimSpace(text) == "": // as from an unset shell variable
-			return errors.New("it is empty; give it a value or leave it out")
 		}
 		*p = text
-		_, err := where.Parse(text, anyFilter)
+		_, err := parseFilter(text)
 		return err
 	})
 }
@@ -46,7 +50,7 @@ func groupFilterCommand(c *console.Console) *cli.Command {
 messages that the group has not examined yet. Pops that send the old one are rejected.`+filterHelp)
 	return r.Action(3, 3, func() int {
 		s, filter := r.subscription(), r.Arg(2)
-		if _, err := where.Parse(filter, anyFilter); err != nil {
+		if _, err := parseFilter(filter); err != nil {
 			return r.UsageError(fmt.Errorf("the filter: %w", err))
 		}
 		_, err := Request(r, func(ctx context.Context, s client.Subscription) (struct{}, error) {

@@ -60,7 +60,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 		if len(messages) == 0 {
 			missing, pauses := r.missing(p.Queue, p.Partition), r.pauses()
 			if unknown && r.missing(p.Queue, "") == "" {
-				missing = fmt.Sprintf("queue %q did not exist; this pop has created it", p.Queue)
+				missing = fmt.Sprintf("queue %q did not exist; this pop has created it%s", p.Queue, r.ephemeralHint(p.Queue))
 			}
 			if claimed.Paused {
 				pauses = cmp.Or(pauses, PopsPaused)

@@ -29,14 +29,18 @@ func (r *Remote) findQueue(name string) (client.QueueDetail, error) {
 	return q, err
 }
 
-// noSuchQueue returns an unknownQueueError, with a hint if an ephemeral queue has the name.
 func (r *Remote) noSuchQueue(name string) error {
+	return fmt.Errorf("%w%s", unknownQueueError(name), r.ephemeralHint(name))
+}
+
+// ephemeralHint returns a clause for a message about an unknown queue if an ephemeral one has its name, or else "".
+func (r *Remote) ephemeralHint(name string) string {
 	ctx, cancel := r.Context(0)
 	defer cancel()
-	if _, err := r.EphemeralDepth(ctx, name, ""); err == nil {
-		return fmt.Errorf("%w (an ephemeral queue has that name, see queend ephemeral show)", unknownQueueError(name))
+	if _, err := r.EphemeralDepth(ctx, name, ""); err != nil {
+		return ""
 	}
-	return unknownQueueError(name)
+	return " (an ephemeral queue has that name, see queend ephemeral show)"
 }
 
 // unknownQueueError is the name of a queue that does not exist.

@@ -83,6 +83,8 @@ func (t *tailer) run() int {
 	case !t.once || t.printed > 0:
 	case t.skipped > 0:
 		t.Note("read %s, and none matches -where; queend search examines the whole queue", console.Count(t.skipped, "message"))
+	case t.n == 0:
+		t.explainEmpty("new messages", t.queue, t.partition)
 	default:
 		t.explainEmpty("messages", t.queue, t.partition)
 	}
