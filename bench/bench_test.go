@@ -159,7 +159,6 @@ func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
 }
 
 func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
-	t.Parallel()
 	out := bench(t, "run", "-quick", "-rows", "41,42,43")
 	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb", "| queend-filtered |"} {
 		if !strings.Contains(out, want) {
