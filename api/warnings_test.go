@@ -107,8 +107,10 @@ func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
 		return fmt.Sprintf("%s %q is ignored; only the route for durable queues has %q", kind, sent, name)
 	}
 	option := func(kind, sent, name string) string {
-		return fmt.Sprintf("%s %q is ignored; %q is an option of the queue, for POST /api/v1/ephemeral/configure", kind, sent, name)
+		return fmt.Sprintf("%s %q is ignored; set the queue's option %q with POST /api/v1/ephemeral/configure", kind, sent, name)
 	}
+	h.warns(`POST /ephemeral/push {"queue":"q","options":{"ttlSeconds":1},"messages":[{"payload":1}]}`,
+		`member "options" is ignored; set the queue's options with POST /api/v1/ephemeral/configure`)
 	h.warns(`POST /ephemeral/push {"queue":"q","items":[{"payload":1}]}`, `unknown member "items" is not recognized; did you mean "messages"?`)
 	h.warns(`POST /ephemeral/push {"queue":"q","priority":1,"messages":[{"payload":1,"headers":{},"ttl":5,"transactionId":"a","colour":1}]}`,
 		durable("member", "priority", "priority"), durable("member", "headers", "headers"), option("member", "ttl", "ttlSeconds"),

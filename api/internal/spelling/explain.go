@@ -67,8 +67,11 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 
 // explainEphemeral completes the warning for a name that resembles nothing in a route of ephemeral queues.
 func (v *Vocabulary) explainEphemeral(text string, name word, refused bool) (w Warning, ok bool) {
+	if name.folded == v.options.name {
+		return Warning{v.options.name, fmt.Sprintf("%s; set the queue's options with %s", text, configureEphemeral)}, true
+	}
 	if m := v.options.closest(&name, refused); m.likeness != unlike {
-		return Warning{m.name, fmt.Sprintf("%s; %q is an option of the queue, for %s", text, m.name, configureEphemeral)}, true
+		return Warning{m.name, fmt.Sprintf("%s; set the queue's option %q with %s", text, m.name, configureEphemeral)}, true
 	}
 	m := v.durable.closest(v.durable.find(Query), name, refused) // from the query, closest examines every place
 	return Warning{m.name, fmt.Sprintf("%s; only the route for durable queues has %q", text, m.name)}, m.likeness != unlike
