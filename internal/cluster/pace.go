@@ -10,7 +10,7 @@ type pace struct {
 	mark     uint64 // the last committed entry at markedAt
 	markedAt int64
 	took     int64 // to reach the mark before
-	measured bool  // there was such a mark; until then, took is too long for anyone to count on the member
+	measured bool  // took lies between two marks; before that it is meaningless and very large
 }
 
 // note takes the last entry that the member has, and the last one that is committed.

@@ -172,17 +172,31 @@ func TestScriptedFollowerThatGetsNoEntriesIsNoSpareCL28(t *testing.T) {
 func TestScriptedRestartedMemberBlamesNoOtherCL28(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		s.runFor(2 * keepUpLimit)
-		restarted := followers[0]
+		restarted, unsure := followers[0], false
 		restarted.stop()
 		restarted.start()
 		for began := s.now; s.now < began+time.Second; s.runFor(time.Millisecond) {
 			s.mustPush(leader)
 			for _, m := range restarted.process.core.status().Members {
 				s.require(m.Problem != whyBehind, "CL28: %v says of %d that %s", restarted, m.ID, m.Problem)
+				unsure = unsure || m.Problem == whyUnmeasured
 			}
 		}
+		s.require(unsure, "the restarted member has known every pace from the start")
 		s.require(restarted.process.core.status().Spare == 1, "the restarted member knows of no spare")
 	})
+}
+
+func TestAMemberThatNeverReachesItsFirstMarkDoesNotStayNew(t *testing.T) {
+	const began = 1 << 40
+	var p pace
+	for passed, want := time.Duration(0), true; want; passed += time.Second {
+		now := began + passed.Microseconds()
+		p.note(1, 9, now)
+		if want = passed <= keepUpLimit; p.isNew(now) != want {
+			t.Fatalf("after %v, isNew is %t", passed, !want)
+		}
+	}
 }
 
 func TestScriptedFollowerCatchesUpFromTheDiskOfALeaderThatHasRestartedCL30(t *testing.T) {
