@@ -169,8 +169,8 @@ test-all: deps test-full test-race test-broker test-console test-s3 test-model t
 # EXHAUSTIVE or BULKY, and the simulation of a cluster. It also leaves out
 # test/operator, whose changes internal/cluster makes too, and the commands and the examples of the
 # docs, which mostly send one request at a time. The suites use real timeouts, which expire if the
-# CPU is saturated, so they run one at a time and conformance runs fewer tests at once. Conformance runs only
-# through the event loop, because the tests of api cover the same routes on goroutines.
+# CPU is saturated, so they run one at a time and conformance runs fewer tests at once. Conformance
+# runs only through the event loop, because the tests of api cover the same routes on goroutines.
 EXHAUSTIVE = StateSurvivesAKillAtAnyStep|EveryDamageOfEveryFile|RepairLosesOnly|.*AgreesWithAPlainList|DirectoriesOfEveryFormat|DeadLettersThatExceedARecord|RandomMomentsAreRestored|Simulated|Scripted|ASeedAlways|ABrokenSnapshot
 BULKY      = TheAuditTrailKeepsItsNewest|FL4_ALargePush|AStagedPushIsOneRecord|F16IdleThings|ALargeBusyQueueKeeps|ConfigureEndsVeryManyDelays|AnImportThatExceedsARecord|ARequestHasAtMostAMillion|TheTypesOfTheClient|ABuildOfSeveralBatches|FindsEveryOffsetOf|ANewHashAsks|AnEntryCostsAtMost40
 test-race: test-broker-race ## run the package tests, conformance and linear with the race detector, also in the broker

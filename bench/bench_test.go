@@ -158,6 +158,7 @@ func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
 	}
 }
 
+// It runs alone, because row 42 must list its inboxes before they expire.
 func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "41,42,43")
 	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb", "| queend-filtered |"} {

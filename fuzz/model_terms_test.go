@@ -46,7 +46,7 @@ func (p *mPart) priorityFrom(from int) (highest int32) {
 }
 
 // mayBePutBack reports whether a pop may choose a partition and then leave it to the next one: its first messages
-// have to go first, or it has an urgent message from before the start of its group.
+// have or had to go first, or it has an urgent message from before the start of its group.
 func (o *offer) mayBePutBack() bool {
 	return len(o.heads) > 0 || o.hadHeads || o.p.cursors[o.g] == nil && o.p.priorityFrom(0) > o.priority
 }

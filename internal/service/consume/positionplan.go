@@ -24,7 +24,7 @@ type positionPlan struct {
 
 	activated map[queend.GroupID]bool
 	metadata  map[cursorKey]string // the metadata that the record has set so far
-	forgotten map[cursorKey]bool
+	forgotten map[cursorKey]bool   // the cursors that it has removed
 }
 
 // nameInQueue identifies a partition or a group.
