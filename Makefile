@@ -261,11 +261,12 @@ golden: ## rewrite the golden files, api/openapi.json and the tables of settings
 	$(GO) test ./api -run OpenAPIDocumentMatches -update
 	$(GO) test ./docs -run 'Test(Configuration|Options)Lists' -update
 
+# By default, a worker spends up to a minute on shrinking each input that reaches new code.
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)
 	@set -e; for file in $$(grep -rl --include='*_test.go' '^func Fuzz' . | sort); do \
 	  for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\)(.*/\1/p' $$file); do \
 	    echo "== $$file $$target"; \
-	    $(GO) test -C $$(dirname $$file) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -parallel 2; \
+	    $(GO) test -C $$(dirname $$file) -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x -parallel 2; \
 	  done; done
 
 # Compiling with coverage instrumentation takes far longer than 1,000 runs, which gain little from it.
