@@ -70,7 +70,7 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 
 // Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
 // damaged since it was read back. It ends early if the disk is nearly full while it keeps a segment file from being
-// deleted (OS13). Only one may run at a time.
+// deleted, and rests between its reads of those files (OS13). Only one may run at a time.
 func (s *Store) Base(ctx context.Context, to BackupSink) error {
 	l := s.newBackup(baseDir)
 	l.isBase = true
@@ -218,6 +218,9 @@ func (l *liveBackup) sendState(to BackupSink) error {
 
 func (l *liveBackup) sendSegments(to BackupSink) error {
 	dir := l.store.dir
+	if l.isBase {
+		to = restingSink{to, l.store.SharedWithin(baseRestsFor)}
+	}
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
 		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"io"
 	"slices"
 
 	"queend/internal/core/state"
@@ -73,6 +74,32 @@ func (s *Store) SharedWithin(limit int64) (rest func()) {
 			p.share()
 		}
 	}
+}
+
+// baseRestsFor is how long a base of the continuous backup keeps to its share. Verifying a gigabyte of short runs takes
+// a CPU for half a minute, which a busy broker cannot spare at once. The limit bounds the delay of a very large base.
+const baseRestsFor = state.Hour
+
+// restingSink calls rest before each read of the files that it passes on.
+type restingSink struct {
+	BackupSink
+	rest func()
+}
+
+// Add needs a file, as addFile passes it.
+func (s restingSink) Add(name string, size int64, r io.Reader) error {
+	file := restingFile{&readAhead{file: r.(io.ReaderAt)}, s.rest}
+	return s.BackupSink.Add(name, size, io.NewSectionReader(file, 0, size))
+}
+
+type restingFile struct {
+	file io.ReaderAt
+	rest func()
+}
+
+func (f restingFile) ReadAt(b []byte, at int64) (int, error) {
+	f.rest()
+	return f.file.ReadAt(b, at)
 }
 
 func (p *pacer) pause(least int64) {
