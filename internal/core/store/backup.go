@@ -42,7 +42,8 @@ type liveBackup struct {
 	chain  []*os.File
 	pinned []queend.FileID
 	log    string // the directory with the copy of the log
-	isBase bool   // see Store.Base
+
+	isBase, rests bool // see Store.Base
 
 	isFile, localOnly bool               // see Store.Backup
 	objects           []state.ObjectInfo // those that a file gets from the bucket
@@ -70,10 +71,10 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 
 // Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
 // damaged since it was read back. It ends early if the disk is nearly full while it keeps a segment file from being
-// deleted, and rests between its reads of those files (OS13). Only one may run at a time.
-func (s *Store) Base(ctx context.Context, to BackupSink) error {
+// deleted (OS13). Unless it is urgent, it rests while it sends the segment files. Only one may run at a time.
+func (s *Store) Base(ctx context.Context, to BackupSink, urgent bool) error {
 	l := s.newBackup(baseDir)
-	l.isBase = true
+	l.isBase, l.rests = true, !urgent
 	return l.run(ctx, to)
 }
 
@@ -218,8 +219,8 @@ func (l *liveBackup) sendState(to BackupSink) error {
 
 func (l *liveBackup) sendSegments(to BackupSink) error {
 	dir := l.store.dir
-	if l.isBase {
-		to = restingSink{to, l.store.SharedWithin(baseRestsFor)}
+	if l.rests {
+		to = l.store.resting(to)
 	}
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
 		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {

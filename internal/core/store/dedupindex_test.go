@@ -463,7 +463,7 @@ func TestACompactionRestsForItsOwnWorkAndNotWhileItIsBehind(t *testing.T) {
 		before := worked.Load()
 		r.must(r.compactIndex())
 		work, rest := worked.Load()-before, rested.Load()
-		if rest > compactRest*work || rest > 0 != wantRest || len(r.indexFilePaths()) != 1 {
+		if rest > shareRest*work || rest > 0 != wantRest || len(r.indexFilePaths()) != 1 {
 			t.Errorf("%d generations became %d with %d us of work and %d of rest",
 				generations, len(r.indexFilePaths()), work, rest)
 		}

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"io"
 	"slices"
 
 	"queend/internal/core/state"
@@ -51,9 +50,9 @@ func (p *pacer) spread(int) { p.pause(0) }
 func (p *pacer) pace(n int) { p.pause(int64(n) * state.Second / paceBytes) }
 
 const (
-	// compactRest is how long a compaction of the dedup index rests, as a multiple of the time worked.
-	// A large one works for seconds, and requests on a small machine cannot spare a CPU for that long.
-	compactRest = 3
+	// shareRest is how long a job with a fixed share rests, as a multiple of the time worked. Such a job
+	// may work for seconds or minutes, and requests on a small machine cannot spare a CPU for that long.
+	shareRest = 3
 	// shareStep is the least work between two such rests, because a sleep costs CPU time too.
 	shareStep = state.Millisecond
 )
@@ -61,7 +60,7 @@ const (
 // share rests whatever the load. A job that calls it often uses a fixed share of one CPU.
 func (p *pacer) share() {
 	if worked := p.store.Config.Now() - p.rested; worked >= shareStep {
-		p.pause(compactRest * min(worked, longStep))
+		p.pause(shareRest * min(worked, longStep))
 	}
 }
 
@@ -74,32 +73,6 @@ func (s *Store) SharedWithin(limit int64) (rest func()) {
 			p.share()
 		}
 	}
-}
-
-// baseRestsFor is how long a base of the continuous backup keeps to its share. Verifying a gigabyte of short runs takes
-// a CPU for half a minute, which a busy broker cannot spare at once. The limit bounds the delay of a very large base.
-const baseRestsFor = state.Hour
-
-// restingSink calls rest before each read of the files that it passes on.
-type restingSink struct {
-	BackupSink
-	rest func()
-}
-
-// Add needs a file, as addFile passes it.
-func (s restingSink) Add(name string, size int64, r io.Reader) error {
-	file := restingFile{&readAhead{file: r.(io.ReaderAt)}, s.rest}
-	return s.BackupSink.Add(name, size, io.NewSectionReader(file, 0, size))
-}
-
-type restingFile struct {
-	file io.ReaderAt
-	rest func()
-}
-
-func (f restingFile) ReadAt(b []byte, at int64) (int, error) {
-	f.rest()
-	return f.file.ReadAt(b, at)
 }
 
 func (p *pacer) pause(least int64) {

@@ -1,20 +1,13 @@
 package store
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"gotest.tools/v3/assert"
 
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 )
 
@@ -164,7 +157,7 @@ func TestASharedJobRestsOnlyWithinItsLimit(t *testing.T) {
 		r.time.Add(2 * state.Millisecond)
 		rest()
 	}
-	assert.DeepEqual(t, rests, []int64{compactRest * 2 * state.Millisecond})
+	assert.DeepEqual(t, rests, []int64{shareRest * 2 * state.Millisecond})
 }
 
 func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
@@ -196,38 +189,4 @@ func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
 	if rest > state.Second/2 {
 		t.Errorf("it rests for %d us, and the tail fills meanwhile", rest)
 	}
-}
-
-// slowSink works for two milliseconds before each of two reads of a segment file, as a base verifies and uploads it.
-type slowSink struct{ rig *storeRig }
-
-func (slowSink) Begin(Moment) error { return nil }
-
-func (s slowSink) Add(name string, size int64, r io.Reader) error {
-	if !strings.HasPrefix(name, "segments/") {
-		return nil
-	}
-	want, err := os.ReadFile(filepath.Join(s.rig.Config.Dir, name))
-	assert.NilError(s.rig.T, err)
-	for _, r := range []io.Reader{io.NewSectionReader(r.(io.ReaderAt), 0, size), r} {
-		s.rig.time.Add(2 * state.Millisecond)
-		got, err := io.ReadAll(r)
-		assert.NilError(s.rig.T, err)
-		assert.Assert(s.rig.T, bytes.Equal(got, want), name)
-	}
-	return nil
-}
-
-func TestOnlyABaseRestsBetweenItsReadsOfSegmentFiles(t *testing.T) {
-	r := newStoreRig(t)
-	r.spool = &spool.Spool{}
-	r.push("q", 2000, numberedIDs("m", 100)...)
-	r.mustFlush()
-	var rests []int64
-	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
-
-	assert.NilError(t, r.Snapshot(t.Context(), slowSink{r}))
-	assert.Equal(t, len(rests), 0)
-	assert.NilError(t, r.Base(t.Context(), slowSink{r}))
-	assert.DeepEqual(t, rests, slices.Repeat([]int64{compactRest * 2 * state.Millisecond}, 2))
 }

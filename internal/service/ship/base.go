@@ -29,6 +29,9 @@ type baseJob struct {
 	segments map[string][]timeline.Part
 }
 
+// continues reports whether the log in the bucket continues the newest base. If not, the present cannot be restored.
+func (j *baseJob) continues(p position) bool { return j.newest.Since >= p.since }
+
 const (
 	// minLogBytes is the least log that justifies a base before a day has passed.
 	minLogBytes = 1 << 30
@@ -101,7 +104,7 @@ func newestBase(ctx context.Context, t timeline.Timeline) (timeline.Base, error)
 // system clock was set back, a restore also needs a new base to find the times that it shows again.
 func (svc *Service) baseDue(p position) bool {
 	newest := &svc.base.newest
-	if newest.Since < p.since {
+	if !svc.base.continues(p) {
 		return true
 	}
 	setBack := slices.ContainsFunc(svc.State.Clock.Steps(), func(s state.Step) bool { return s.To < s.From && s.At > newest.Began })
@@ -122,7 +125,7 @@ func (svc *Service) makeBase(ctx context.Context) error {
 	if err := u.findParts(&j.newest); err != nil {
 		return err
 	}
-	if err := svc.store.Base(ctx, u); err != nil {
+	if err := svc.store.Base(ctx, u, !j.continues(before)); err != nil {
 		return err
 	}
 	j.segments = u.segments

@@ -1,0 +1,44 @@
+package store
+
+import (
+	"io"
+
+	"queend/internal/core/state"
+)
+
+// A base of the continuous backup verifies every new segment file. For a gigabyte of short runs that takes a CPU for
+// half a minute, in which the consumers of a busy broker would fall behind.
+
+// baseRestsFor is how long one attempt at a base keeps to its share of a CPU, which bounds the delay of a large one.
+const baseRestsFor = state.Hour
+
+// resting returns a sink that rests before each read of a file, unless the disk needs the files that the base pins.
+func (s *Store) resting(to BackupSink) BackupSink {
+	share := s.SharedWithin(baseRestsFor)
+	return restingSink{to, func() {
+		if !s.DiskIsTight() {
+			share()
+		}
+	}}
+}
+
+type restingSink struct {
+	BackupSink
+	rest func()
+}
+
+// Add passes on r, which must be an io.ReaderAt, behind a read-ahead buffer. That is not safe for concurrent use.
+func (s restingSink) Add(name string, size int64, r io.Reader) error {
+	file := restingFile{&readAhead{file: r.(io.ReaderAt)}, s.rest}
+	return s.BackupSink.Add(name, size, io.NewSectionReader(file, 0, size))
+}
+
+type restingFile struct {
+	file io.ReaderAt
+	rest func()
+}
+
+func (f restingFile) ReadAt(b []byte, at int64) (int, error) {
+	f.rest()
+	return f.file.ReadAt(b, at)
+}

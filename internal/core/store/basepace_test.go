@@ -1,0 +1,59 @@
+package store
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/core/spool"
+	"queend/internal/core/state"
+)
+
+// slowSink works for two milliseconds before each of two reads of a segment file, as a base verifies and uploads it.
+type slowSink struct{ rig *storeRig }
+
+func (slowSink) Begin(Moment) error { return nil }
+
+func (s slowSink) Add(name string, size int64, r io.Reader) error {
+	if !strings.HasPrefix(name, "segments/") {
+		return nil
+	}
+	want, err := os.ReadFile(filepath.Join(s.rig.Config.Dir, name))
+	assert.NilError(s.rig.T, err)
+	for _, r := range []io.Reader{io.NewSectionReader(r.(io.ReaderAt), 0, size), r} {
+		s.rig.time.Add(2 * state.Millisecond)
+		got, err := io.ReadAll(r)
+		assert.NilError(s.rig.T, err)
+		assert.Assert(s.rig.T, bytes.Equal(got, want), name)
+	}
+	return nil
+}
+
+func TestABaseRestsUnlessItIsUrgentOrTheDiskIsTight(t *testing.T) {
+	r := newStoreRig(t)
+	r.spool = &spool.Spool{}
+	r.push("q", 2000, numberedIDs("m", 100)...)
+	r.mustFlush()
+	r.setDiskFull(false)
+	var rests []int64
+	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
+
+	assert.NilError(t, r.Snapshot(t.Context(), slowSink{r}))
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, true))
+	assert.Equal(t, len(rests), 0)
+
+	const rest = shareRest * 2 * state.Millisecond
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, false))
+	assert.DeepEqual(t, rests, []int64{rest, rest})
+
+	r.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
+	r.CheckDisk()
+	assert.Assert(t, r.DiskIsTight() && !r.DiskIsFull())
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, false))
+	assert.Equal(t, len(rests), 2)
+}
