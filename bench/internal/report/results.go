@@ -75,11 +75,11 @@ func (l *RowLine) Judge(targets []Goal) {
 func (t Goal) want() string {
 	switch {
 	case t.Min != nil && t.Max != nil:
-		return fmt.Sprintf("%g to %g", *t.Min, *t.Max)
+		return decimal(*t.Min) + " to " + decimal(*t.Max)
 	case t.Min != nil:
-		return fmt.Sprintf(">= %g", *t.Min)
+		return ">= " + decimal(*t.Min)
 	case t.Max != nil:
-		return fmt.Sprintf("<= %g", *t.Max)
+		return "<= " + decimal(*t.Max)
 	}
 	return ""
 }

@@ -40,3 +40,15 @@ func TestOnlyARowWithRatesHasTheirPlot(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeFiguresHaveNoExponent(t *testing.T) {
+	limit, large := 2e6, load.Metrics{"x": 31260671}
+	l := RowLine{Results: []Result{{Entry: "a", Rounds: []load.Metrics{large}, Median: large}}}
+	l.Judge([]Goal{{Metric: "x", Max: &limit}})
+	page := (&Data{Rows: []RowLine{l}}).Markdown("")
+	for _, want := range []string{"| <= 2000000 | 31260671 |", "a: x 31260671."} {
+		if !strings.Contains(page, want) {
+			t.Errorf("no %q in:\n%s", want, page)
+		}
+	}
+}

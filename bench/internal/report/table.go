@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"queend/bench/internal/peers"
@@ -110,12 +111,15 @@ func (m MachineLine) markdown(b *strings.Builder) {
 	b.WriteString("\n\n")
 }
 
+// decimal formats a number without an exponent.
+func decimal(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+
 // summary lists all targets.
 func (d *Data) summary(b *strings.Builder) {
 	b.WriteString("| Row | Target | Wanted | Measured | |\n| --- | --- | --- | --- | --- |\n")
 	for _, row := range d.Rows {
 		for _, c := range row.Checks {
-			got, mark := fmt.Sprintf("%g", c.Got), "missed"
+			got, mark := decimal(c.Got), "missed"
 			switch {
 			case c.Why != "":
 				got, mark = c.Why, "not known"
@@ -191,7 +195,7 @@ func (l *RowLine) others(b *strings.Builder) {
 		for _, name := range slices.Sorted(maps.Keys(r.Median)) {
 			known := slices.ContainsFunc(columns, func(c column) bool { return c.metric == name })
 			if !known && !slices.ContainsFunc(jsonOnlySuffixes, func(s string) bool { return strings.HasSuffix(name, s) }) {
-				parts = append(parts, fmt.Sprintf("%s %g", name, r.Median[name]))
+				parts = append(parts, name+" "+decimal(r.Median[name]))
 			}
 		}
 		if len(parts) > 0 && r.valid() {
