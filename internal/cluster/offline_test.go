@@ -83,16 +83,18 @@ func TestVerifyNamesEveryDamagedOrMissingFileOfAMember(t *testing.T) {
 	}
 }
 
+// emptyLogAfter returns a change that leaves a replica with a Raft log that has no entries, and ends with a record.
+func emptyLogAfter(lsn queend.LSN) func(member.Dir, string) error {
+	return func(_ member.Dir, replica string) error {
+		dir := member.RaftLog(replica)
+		base, _, _, err := raftlog.Verify(dir)
+		base.LSN = lsn
+		return errors.Join(err, os.RemoveAll(dir), raftlog.Create(dir, base))
+	}
+}
+
 func TestVerifyFindsWholeFilesThatDisagreeAsAStartDoes(t *testing.T) {
 	t.Parallel()
-	emptyLogAfter := func(lsn queend.LSN) func(member.Dir, string) error {
-		return func(_ member.Dir, replica string) error {
-			dir := member.RaftLog(replica)
-			base, _, _, err := raftlog.Verify(dir)
-			base.LSN = lsn
-			return errors.Join(err, os.RemoveAll(dir), raftlog.Create(dir, base))
-		}
-	}
 	for want, change := range map[string]func(d member.Dir, replica string) error{
 		"the vote has term 1":                func(d member.Dir, _ string) error { return raftlog.WriteVote(d.Vote(), raftlog.Vote{Term: 1}) },
 		"the Raft log ends with record 1":    emptyLogAfter(1),
@@ -109,6 +111,42 @@ func TestVerifyFindsWholeFilesThatDisagreeAsAStartDoes(t *testing.T) {
 		_, _, err := openOffline(t, dir)
 		assert.Assert(t, err != nil, want)
 	}
+}
+
+// shortenLog makes the Raft log of a stopped member end with the first record.
+func shortenLog(t *testing.T, m *testMember) {
+	t.Helper()
+	dir := member.Dir{Path: m.config.Broker.Dir}
+	replica, err := dir.Replica()
+	assert.NilError(t, err)
+	assert.NilError(t, emptyLogAfter(1)(dir, replica))
+}
+
+func TestVerifyAcceptsASnapshotThatIsAheadOfItsEntry(t *testing.T) {
+	t.Parallel()
+	m := newTestMember(t)
+	single, err := broker.Open(m.config.Broker)
+	assert.NilError(t, err)
+	push(t, single, 0, 10)
+	assert.NilError(t, single.Close(t.Context()))
+	_, _, err = Init(m.config.Broker, m.address) // converts the files as the receiver of a snapshot does
+	assert.NilError(t, err)
+	shortenLog(t, m)
+
+	assert.Equal(t, damageIn(t, m.config.Broker.Dir), "")
+	_, err = Recover(m.config.Broker, nil) // which loads the state, but has no leader to complete the log
+	assert.ErrorContains(t, err, "the member stopped right after a snapshot")
+}
+
+func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
+	t.Parallel()
+	m, b := startAlone(t, func(*broker.Config) {})
+	push(t, b, 0, 10)
+	push(t, b, 10, 20)
+	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
+	m.stop()
+	shortenLog(t, m)
+	assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
 }
 
 func TestVerifyAcceptsAMemberThatHasNotJoinedAndRefusesOneThatRuns(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
+	"queend/internal/base/checkpoint"
 	"queend/internal/base/datadir"
 	"queend/internal/base/journal"
 	"queend/internal/base/member"
@@ -162,11 +163,17 @@ func (m *memberVerifier) replay() error {
 	if err := raftlog.Read(m.raftDir, m.entry); err != nil {
 		return err
 	}
-	if m.last < needed {
+	if m.last < needed && !m.standsAt(needed) {
 		m.replayErr = cmp.Or(m.replayErr, fmt.Errorf("%w: the Raft log ends with record %d, but the checkpoint and the storage journal prove that %d was committed",
 			datadir.ErrDamaged, m.last, needed))
 	}
 	return nil
+}
+
+// standsAt reports whether every checkpoint chain ends at an LSN. They do while a member has applied nothing
+// since its snapshot, whose state may be a few records ahead of its Raft log. The leader sends those again.
+func (m *memberVerifier) standsAt(lsn queend.LSN) bool {
+	return !slices.ContainsFunc(m.found.Chains, func(c checkpoint.Chain) bool { return c.LSN() != lsn })
 }
 
 // entry replays the records of an entry. Those that may yet be replaced are only decoded.
