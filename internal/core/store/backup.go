@@ -43,7 +43,8 @@ type liveBackup struct {
 	pinned []queend.FileID
 	log    string // the directory with the copy of the log
 
-	isBase, rests bool // see Store.Base
+	isBase bool // see Store.Base
+	urgent func() bool
 
 	isFile, localOnly bool               // see Store.Backup
 	objects           []state.ObjectInfo // those that a file gets from the bucket
@@ -71,10 +72,10 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 
 // Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
 // damaged since it was read back. It ends early if the disk is nearly full while it keeps a segment file from being
-// deleted (OS13). Unless it is urgent, it rests while it sends the segment files. Only one may run at a time.
-func (s *Store) Base(ctx context.Context, to BackupSink, urgent bool) error {
+// deleted (OS13). While it is not urgent, it rests between reads of segment files. Only one may run at a time.
+func (s *Store) Base(ctx context.Context, to BackupSink, urgent func() bool) error {
 	l := s.newBackup(baseDir)
-	l.isBase, l.rests = true, !urgent
+	l.isBase, l.urgent = true, urgent
 	return l.run(ctx, to)
 }
 
@@ -219,8 +220,8 @@ func (l *liveBackup) sendState(to BackupSink) error {
 
 func (l *liveBackup) sendSegments(to BackupSink) error {
 	dir := l.store.dir
-	if l.rests {
-		to = l.store.resting(to)
+	if l.isBase {
+		to = l.store.resting(to, l.urgent)
 	}
 	for files := l.store.Files; len(l.pinned) > 0; l.pinned = l.pinned[1:] {
 		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {

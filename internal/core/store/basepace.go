@@ -12,11 +12,12 @@ import (
 // baseRestsFor is how long one attempt at a base keeps to its share of a CPU, which bounds the delay of a large one.
 const baseRestsFor = state.Hour
 
-// resting returns a sink that rests before each read of a file, unless the disk needs the files that the base pins.
-func (s *Store) resting(to BackupSink) BackupSink {
+// resting returns a sink that rests before each read of a file, unless the base is urgent or the disk needs the files
+// that it pins.
+func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
 	share := s.SharedWithin(baseRestsFor)
 	return restingSink{to, func() {
-		if !s.DiskIsTight() {
+		if !urgent() && !s.DiskIsTight() {
 			share()
 		}
 	}}

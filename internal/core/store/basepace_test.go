@@ -34,7 +34,7 @@ func (s slowSink) Add(name string, size int64, r io.Reader) error {
 	return nil
 }
 
-func TestABaseRestsUnlessItIsUrgentOrTheDiskIsTight(t *testing.T) {
+func TestABaseRestsForAnHourUnlessItIsUrgentOrTheDiskIsTight(t *testing.T) {
 	r := newStoreRig(t)
 	r.spool = &spool.Spool{}
 	r.push("q", 2000, numberedIDs("m", 100)...)
@@ -42,18 +42,29 @@ func TestABaseRestsUnlessItIsUrgentOrTheDiskIsTight(t *testing.T) {
 	r.setDiskFull(false)
 	var rests []int64
 	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
+	never := func() bool { return false }
 
 	assert.NilError(t, r.Snapshot(t.Context(), slowSink{r}))
-	assert.NilError(t, r.Base(t.Context(), slowSink{r}, true))
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, func() bool { return true }))
 	assert.Equal(t, len(rests), 0)
 
 	const rest = shareRest * 2 * state.Millisecond
-	assert.NilError(t, r.Base(t.Context(), slowSink{r}, false))
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
 	assert.DeepEqual(t, rests, []int64{rest, rest})
 
+	rests = nil
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, func() bool { return len(rests) > 0 }))
+	assert.DeepEqual(t, rests, []int64{rest})
+
+	rests = nil
+	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(state.Hour) }
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
+	assert.DeepEqual(t, rests, []int64{rest})
+
+	rests = nil
 	r.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
 	r.CheckDisk()
 	assert.Assert(t, r.DiskIsTight() && !r.DiskIsFull())
-	assert.NilError(t, r.Base(t.Context(), slowSink{r}, false))
-	assert.Equal(t, len(rests), 2)
+	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
+	assert.Equal(t, len(rests), 0)
 }

@@ -112,6 +112,12 @@ func (svc *Service) baseDue(p position) bool {
 	return p.nextKey > newest.LSN+1 && (setBack || long || svc.now()-newest.Began >= state.Day)
 }
 
+// baseUrgent reports whether the present cannot be restored from the newest base. That may begin during an attempt.
+func (svc *Service) baseUrgent() bool {
+	p := svc.snapshot().position
+	return p.ID != svc.base.newest.Timeline || !svc.base.continues(p)
+}
+
 // makeBase uploads the base that follows the newest one. The manifest comes last, and only when the bucket has
 // accepted the log through its record. A base is therefore always a state of the history in the bucket.
 func (svc *Service) makeBase(ctx context.Context) error {
@@ -125,7 +131,7 @@ func (svc *Service) makeBase(ctx context.Context) error {
 	if err := u.findParts(&j.newest); err != nil {
 		return err
 	}
-	if err := svc.store.Base(ctx, u, !j.continues(before)); err != nil {
+	if err := svc.store.Base(ctx, u, svc.baseUrgent); err != nil {
 		return err
 	}
 	j.segments = u.segments
