@@ -113,40 +113,54 @@ func TestVerifyFindsWholeFilesThatDisagreeAsAStartDoes(t *testing.T) {
 	}
 }
 
-// shortenLog makes the Raft log of a stopped member end with the first record.
-func shortenLog(t *testing.T, m *testMember) {
+// memberAheadOfItsLog returns a stopped member with the files of an installed snapshot that has more records than
+// its entry.
+func memberAheadOfItsLog(t *testing.T) (m *testMember, replica string) {
 	t.Helper()
-	dir := member.Dir{Path: m.config.Broker.Dir}
-	replica, err := dir.Replica()
-	assert.NilError(t, err)
-	assert.NilError(t, emptyLogAfter(1)(dir, replica))
-}
-
-func TestVerifyAcceptsASnapshotThatIsAheadOfItsEntry(t *testing.T) {
-	t.Parallel()
-	m := newTestMember(t)
+	m = newTestMember(t)
 	single, err := broker.Open(m.config.Broker)
 	assert.NilError(t, err)
 	push(t, single, 0, 10)
 	assert.NilError(t, single.Close(t.Context()))
 	_, _, err = Init(m.config.Broker, m.address) // converts the files as the receiver of a snapshot does
 	assert.NilError(t, err)
-	shortenLog(t, m)
+	replica = matching(t, m.config.Broker.Dir, "replica/*")[0]
+	assert.NilError(t, emptyLogAfter(1)(member.Dir{}, replica))
+	return m, replica
+}
 
-	assert.Equal(t, damageIn(t, m.config.Broker.Dir), "")
-	_, err = Recover(m.config.Broker, nil) // which loads the state, but has no leader to complete the log
+func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
+	t.Parallel()
+	m, _ := memberAheadOfItsLog(t)
+	var found []broker.Damage
+	assert.NilError(t, broker.Verify(m.config.Broker.Dir, func(d broker.Damage) { found = append(found, d) }))
+	assert.Assert(t, len(found) == 1 && found[0].Moot && strings.Contains(found[0].Text, "right after a snapshot"), found)
+
+	_, err := Recover(m.config.Broker, nil) // which loads the state, but has no leader to complete the log
 	assert.ErrorContains(t, err, "the member stopped right after a snapshot")
 }
 
 func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 	t.Parallel()
-	m, b := startAlone(t, func(*broker.Config) {})
-	push(t, b, 0, 10)
-	push(t, b, 10, 20)
-	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
-	m.stop()
-	shortenLog(t, m)
-	assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
+	t.Run("by the checkpoints", func(t *testing.T) {
+		m, b := startAlone(t, func(*broker.Config) {})
+		push(t, b, 0, 10)
+		push(t, b, 10, 20)
+		assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
+		m.stop()
+		assert.NilError(t, emptyLogAfter(1)(member.Dir{}, matching(t, m.config.Broker.Dir, "replica/*")[0]))
+		assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
+	})
+	t.Run("by the end mark, if all checkpoints have one state, as on an idle member", func(t *testing.T) {
+		longer, _ := startAlone(t, func(*broker.Config) {})
+		assert.NilError(t, longer.core.disk.log.Vouch())
+		longer.stop()
+		mark, err := os.ReadFile(matching(t, longer.config.Broker.Dir, "replica/*/raft/end")[0])
+		assert.NilError(t, err)
+		m, replica := memberAheadOfItsLog(t)
+		assert.NilError(t, os.WriteFile(filepath.Join(member.RaftLog(replica), "end"), mark, 0o600))
+		assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
+	})
 }
 
 func TestVerifyAcceptsAMemberThatHasNotJoinedAndRefusesOneThatRuns(t *testing.T) {

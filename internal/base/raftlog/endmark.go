@@ -25,6 +25,8 @@ const (
 	endMagic    = "\xb7qen"
 	endMinBytes = 25
 	endMaxBytes = 512
+	// noEntry is the index in the mark of a log that is not known to be whole.
+	noEntry = math.MaxUint64
 	// stampDelay is how long the system may take to date a write. If it takes longer, the mark does not count.
 	stampDelay = 200 * time.Millisecond
 )
@@ -88,7 +90,7 @@ func (l *Log) KeepEndMark(machine Machine) (err error) {
 	if err := errors.Join(readErr, statErr); err != nil {
 		return err
 	}
-	next := EndMark{Index: math.MaxUint64, Boot: l.machine.Boot} // no log has this entry
+	next := EndMark{Index: noEntry, Boot: l.machine.Boot}
 	if m, err := decodeEndMark(data); err == nil && changedAt.Sub(time.UnixMicro(m.WrittenAt)) < stampDelay && l.proves(m) {
 		l.whole.Store(true)
 		next = l.endMark(false)

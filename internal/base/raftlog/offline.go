@@ -1,12 +1,14 @@
 package raftlog
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"queend/internal/base/datadir"
 	"queend/log"
 )
 
@@ -62,6 +64,15 @@ func IsEndMark(head string) bool { return strings.HasPrefix(head, endMagic) }
 
 // ReadEndMark returns the end mark in a file.
 func ReadEndMark(path string) (EndMark, error) { return readFile(path, decodeEndMark) }
+
+// ConfirmedIndex returns the entry that the end mark of the closed log in dir names, or 0 if it has no mark that does.
+func ConfirmedIndex(dir string) (uint64, error) {
+	m, err := ReadEndMark(filepath.Join(dir, endName))
+	if errors.Is(err, datadir.ErrDamaged) || m.Index == noEntry { // a crash may leave the mark torn or missing
+		return 0, nil
+	}
+	return m.Index, err
+}
 
 // ReadBaseFile returns the base in a file, and the number of the record after which replay begins.
 func ReadBaseFile(path string) (Base, uint64, error) {

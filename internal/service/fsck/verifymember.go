@@ -61,9 +61,10 @@ func (v *verifier) identity(dir member.Dir) error {
 type memberVerifier struct {
 	*verifier
 	raftDir   string
-	raftWhole bool // the Raft log has passed its own checks, and the next three fields are known
+	raftWhole bool // the Raft log has passed its own checks, and the next four fields are known
 	base      raftlog.Base
 	commit    uint64
+	lastIndex uint64
 	lastTerm  uint64
 
 	locals []localRecord // the journal's records after the checkpoint that are not replayed yet
@@ -102,7 +103,7 @@ func (m *memberVerifier) raftLog() error {
 	}
 	m.reportLog(r)
 	if len(r.Damages) == 0 {
-		m.base, _, m.commit, err = raftlog.Verify(m.raftDir)
+		m.base, m.lastIndex, m.commit, err = raftlog.Verify(m.raftDir)
 		m.raftWhole, m.lastTerm = err == nil, m.base.Term
 	}
 	return errors.Join(m.reportDamage(m.raftDir, err), m.mark(files))
@@ -163,17 +164,28 @@ func (m *memberVerifier) replay() error {
 	if err := raftlog.Read(m.raftDir, m.entry); err != nil {
 		return err
 	}
-	if m.last < needed && !m.standsAt(needed) {
-		m.replayErr = cmp.Or(m.replayErr, fmt.Errorf("%w: the Raft log ends with record %d, but the checkpoint and the storage journal prove that %d was committed",
-			datadir.ErrDamaged, m.last, needed))
+	if m.last < needed {
+		return m.shortLog(needed)
 	}
 	return nil
 }
 
-// standsAt reports whether every checkpoint chain ends at an LSN. They do while a member has applied nothing
-// since its snapshot, whose state may be a few records ahead of its Raft log. The leader sends those again.
-func (m *memberVerifier) standsAt(lsn queend.LSN) bool {
-	return !slices.ContainsFunc(m.found.Chains, func(c checkpoint.Chain) bool { return c.LSN() != lsn })
+// shortLog judges a Raft log that ends before a committed record. A snapshot may have a few records more than its
+// entry, which the leader sends again. Until then the member applies nothing, so all chains end with that record.
+// Those of an idle member do so too, and then only the end mark can show that entries are lost.
+func (m *memberVerifier) shortLog(needed queend.LSN) error {
+	confirmed, err := raftlog.ConfirmedIndex(m.raftDir)
+	if err != nil {
+		return err
+	}
+	if confirmed > m.lastIndex || slices.ContainsFunc(m.found.Chains, func(c checkpoint.Chain) bool { return c.LSN() != needed }) {
+		m.replayErr = cmp.Or(m.replayErr, fmt.Errorf("%w: the Raft log ends with record %d, but the checkpoint and the storage journal prove that %d was committed",
+			datadir.ErrDamaged, m.last, needed))
+		return nil
+	}
+	m.report(Damage{File: m.raftDir, Offset: -1, Moot: true, Text: fmt.Sprintf(
+		"the Raft log ends with record %d and the state with %d, which is normal only right after a snapshot", m.last, needed)})
+	return nil
 }
 
 // entry replays the records of an entry. Those that may yet be replaced are only decoded.
