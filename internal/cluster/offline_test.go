@@ -131,13 +131,29 @@ func memberAheadOfItsLog(t *testing.T) (m *testMember, replica string) {
 
 func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
 	t.Parallel()
-	m, _ := memberAheadOfItsLog(t)
-	var found []broker.Damage
-	assert.NilError(t, broker.Verify(m.config.Broker.Dir, func(d broker.Damage) { found = append(found, d) }))
-	assert.Assert(t, len(found) == 1 && found[0].Moot && strings.Contains(found[0].Text, "right after a snapshot"), found)
+	m, replica := memberAheadOfItsLog(t)
+	assertNoted := func(mark string) {
+		t.Helper()
+		var found []broker.Damage
+		assert.NilError(t, broker.Verify(m.config.Broker.Dir, func(d broker.Damage) { found = append(found, d) }))
+		assert.Assert(t, len(found) == 1 && found[0].Moot && strings.Contains(found[0].Text, "right after a snapshot"), "%s: %v", mark, found)
+	}
+	assertNoted("no end mark")
+	log, err := newCore(m.config, nil).openLog(replica)
+	assert.NilError(t, err)
+	assert.NilError(t, log.KeepEndMark(m.config.machine()))
+	assertNoted("the mark of a log that is not known to be whole")
+	assert.NilError(t, errors.Join(log.Vouch(), log.Close()))
+	assertNoted("a mark that names the last entry")
+	mark := filepath.Join(member.RaftLog(replica), "end")
+	flipByte(t, mark, 12)
+	assertNoted("a torn mark")
 
-	_, err := Recover(m.config.Broker, nil) // which loads the state, but has no leader to complete the log
+	_, err = Recover(m.config.Broker, nil) // which loads the state, but has no leader to complete the log
 	assert.ErrorContains(t, err, "the member stopped right after a snapshot")
+
+	assert.NilError(t, errors.Join(os.Remove(mark), os.Mkdir(mark, 0o700)))
+	assert.ErrorContains(t, broker.Verify(m.config.Broker.Dir, func(broker.Damage) {}), "is a directory")
 }
 
 func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {

@@ -27,7 +27,7 @@ type Damage struct {
 	File   string // "" if it concerns no single file
 	Offset int64  // bytes from the start of File; -1: not known
 	Text   string
-	// Moot means that startup truncates or ignores these bytes and loses no acknowledged data.
+	// Moot means that startup copes with this, and that nothing shows a loss of acknowledged data.
 	Moot bool
 }
 

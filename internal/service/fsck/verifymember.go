@@ -184,7 +184,7 @@ func (m *memberVerifier) shortLog(needed queend.LSN) error {
 		return nil
 	}
 	m.report(Damage{File: m.raftDir, Offset: -1, Moot: true, Text: fmt.Sprintf(
-		"the Raft log ends with record %d and the state with %d, which is normal only right after a snapshot", m.last, needed)})
+		"the Raft log ends with record %d and the state with %d, which is normal right after a snapshot; otherwise replace the member", m.last, needed)})
 	return nil
 }
 
