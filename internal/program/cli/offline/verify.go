@@ -110,7 +110,7 @@ func printObjects(w io.Writer, n fsck.Objects) {
 
 func printVerdict(w io.Writer, damages, moot int, inBucket bool) {
 	if moot > 0 {
-		fmt.Fprintf(w, "%s: a start copes with that, nothing that was answered is lost\n", console.Count(moot, "note"))
+		fmt.Fprintf(w, "%s: a start copes with that, and nothing shows a loss of answered writes\n", console.Count(moot, "note"))
 	}
 	if damages == 0 {
 		fmt.Fprintln(w, "no damage")
