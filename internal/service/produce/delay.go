@@ -62,9 +62,13 @@ func (svc *Service) CheckHorizon(delay int64) error {
 }
 
 // CheckTimerPayload refuses a size that is too large for the payload of a timer.
-func (svc *Service) CheckTimerPayload(size int) error {
+func (svc *Service) CheckTimerPayload(size int) error { return svc.checkPayload("a timer", size) }
+
+// checkPayload is CheckTimerPayload with the caller's name for what has the payload.
+func (svc *Service) checkPayload(subject string, size int) error {
 	if limit := svc.Config.TimersMaxPayloadBytes; size > limit {
-		return engine.Reject(engine.CodePayloadTooLarge, ReasonPayloadTooLarge, "the payload of a timer may have at most %d bytes (QUEEN_TIMERS_MAX_PAYLOAD_BYTES)", limit)
+		return engine.Reject(engine.CodePayloadTooLarge, ReasonPayloadTooLarge,
+			"the payload of %s may have at most %d bytes (QUEEN_TIMERS_MAX_PAYLOAD_BYTES)", subject, limit)
 	}
 	return nil
 }
@@ -86,7 +90,7 @@ func (svc *Service) checkDelayed(it *PushItem, now int64) error {
 	if err := svc.CheckHorizon(svc.Remaining(*it.Delay, now)); err != nil {
 		return err
 	}
-	if err := svc.CheckTimerPayload(len(it.Payload)); err != nil {
+	if err := svc.checkPayload("a message with a delay", len(it.Payload)); err != nil {
 		return err
 	}
 	return svc.CheckScheduling()
