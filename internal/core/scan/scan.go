@@ -39,13 +39,14 @@ func StepFor(q *state.Queue) int {
 // Partitions calls visit under the lock for a page of a queue's partitions, in the order of their
 // creation. It releases the lock now and then, so different partitions may be seen at different
 // moments (F47), and deleted ones are left out. If the lookup must load first, visit must keep
-// nothing and return false, and is then called again. The lookup reads no object (OS27).
+// nothing and return false, and is then called again. The lookup reads no object (OS27), and
+// estimates within damaged runs.
 //
 // afterHold, which may be nil, runs without the lock after each hold, and at least once.
 func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit func(*store.IDLookup, *state.Partition) (ready bool), afterHold func() error) error {
 	next, left := s.positionOf(q, page.Offset), PageEnd(page)-max(page.Offset, 0)
 	var buf []*state.Partition
-	reused := s.store.NewLocalLookup()
+	reused := s.store.NewTolerantLookup()
 	for more := true; more; {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"sync"
@@ -21,6 +22,7 @@ import (
 type segmentFiles struct {
 	dir   *datadir.Dir
 	limit int
+	log   *slog.Logger
 
 	opening sync.Mutex // guards this block; never taken under the state lock
 	ended   bool       // no further file may be opened; see Store.EndJobs
@@ -48,13 +50,13 @@ type openFile struct {
 // maxOpenSegments bounds the cache. It also uses at most an eighth of the descriptor limit.
 const maxOpenSegments = 512
 
-func newSegmentFiles(dir *datadir.Dir) *segmentFiles {
+func newSegmentFiles(dir *datadir.Dir, log *slog.Logger) *segmentFiles {
 	limit := uint64(maxOpenSegments)
 	if files, err := platform.OpenFileLimit(); err == nil {
 		limit = min(limit, files/8)
 	}
 	return &segmentFiles{
-		dir: dir, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{}, damagedFiles: map[queend.FileID]bool{},
+		dir: dir, log: log, limit: int(max(limit, 4)), open: map[queend.FileID]*openFile{}, damagedFiles: map[queend.FileID]bool{},
 		objectFiles: map[queend.FileID]bool{},
 	}
 }
@@ -70,13 +72,18 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 }
 
 // noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
+// It logs the first damage of each file, because some readers continue without failing.
 func (s *segmentFiles) noted(id queend.FileID, err error) error {
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.path(id), err)
 		s.NoteDamage(err.Error())
 		s.mu.Lock()
-		defer s.mu.Unlock()
+		known := s.damagedFiles[id]
 		s.damagedFiles[id] = true
+		s.mu.Unlock()
+		if !known {
+			s.log.Error("storage: a segment file is damaged", "error", err)
+		}
 	}
 	return err
 }

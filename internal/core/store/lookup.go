@@ -29,7 +29,9 @@ import (
 type IDLookup struct {
 	Patience *Patience // for offloaded messages
 
-	local          bool // see NewLocalLookup
+	local          bool               // see NewLocalLookup
+	tolerant       bool               // see NewTolerantLookup
+	damaged        map[idKey]struct{} // the runs that a tolerant lookup could not read
 	store          *Store
 	parts          map[idKey]any
 	partReads      map[idKey]runRead
@@ -81,10 +83,16 @@ func (s *Store) NewLookupUntil(ctx context.Context) *IDLookup {
 // run's first retained offset. TimeAt estimates, and Find searches only the ids that are on this node.
 func (s *Store) NewLocalLookup() *IDLookup { return &IDLookup{store: s, local: true} }
 
+// NewTolerantLookup returns a local lookup that also estimates within a run that turns out to be damaged. It is for
+// describing queues, groups and partitions. No change of the state may depend on its results.
+func (s *Store) NewTolerantLookup() *IDLookup {
+	return &IDLookup{store: s, local: true, tolerant: true}
+}
+
 // Release unpins the files of the noted reads, and drops what was loaded.
 func (l *IDLookup) Release() {
 	l.unpin()
-	*l = IDLookup{store: l.store, local: l.local, Patience: l.Patience}
+	*l = IDLookup{store: l.store, local: l.local, tolerant: l.tolerant, Patience: l.Patience}
 }
 
 func (l *IDLookup) unpin() {
@@ -104,6 +112,7 @@ func (l *IDLookup) reset() {
 	clear(l.matches)
 	clear(l.indexReads)
 	clear(l.coldSearched)
+	clear(l.damaged)
 }
 
 // clearReads forgets the noted reads. It keeps the maps, because a scan may load for every
@@ -287,7 +296,7 @@ func (l *IDLookup) Load() error {
 			return part, size, err
 		})
 		if err != nil {
-			return err
+			return l.failed(&n, err)
 		}
 		l.parts[key] = part
 	}
@@ -299,7 +308,7 @@ func (l *IDLookup) Load() error {
 			}
 			return err
 		}); err != nil {
-			return err
+			return l.failed(&n, err)
 		}
 	}
 	for at, n := range l.timestampReads {
@@ -308,7 +317,7 @@ func (l *IDLookup) Load() error {
 				l.timestamps[at] = times[at.Offset-first]
 			})
 		}); err != nil {
-			return err
+			return l.failed(&n, err)
 		}
 	}
 	for _, n := range l.findReads {
@@ -323,6 +332,18 @@ func (l *IDLookup) Load() error {
 			return err
 		}
 	}
+	l.clearReads()
+	return nil
+}
+
+// failed returns the result of Load after a read has failed. A tolerant lookup remembers a damaged run instead, and the
+// next round notes the remaining reads again. A run that fails twice is needed by a query that cannot estimate.
+func (l *IDLookup) failed(n *runRead, err error) error {
+	run := keyOf(&n.run, 0, 0)
+	if _, again := l.damaged[run]; again || !l.tolerant || !IsDamage(err) {
+		return err
+	}
+	noteRead(&l.damaged, run, struct{}{})
 	l.clearReads()
 	return nil
 }

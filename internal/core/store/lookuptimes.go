@@ -77,7 +77,13 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 }
 
 // avoids reports whether the lookup, which may be nil, estimates instead of reading a run.
-func (l *IDLookup) avoids(r *index.Run) bool { return l != nil && l.local && state.IsObject(r.File) }
+func (l *IDLookup) avoids(r *index.Run) bool {
+	if l == nil || !l.local {
+		return false
+	}
+	_, damaged := l.damaged[keyOf(r, 0, 0)]
+	return damaged || state.IsObject(r.File)
+}
 
 // TimeAt returns the timestamp of the message at off, which must be retained.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {

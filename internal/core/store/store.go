@@ -70,7 +70,7 @@ type Store struct {
 // New returns the store of a locked data directory. Call Recover next.
 func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 	s := &Store{
-		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir), ids: newIDCache(e.Config.DedupCacheBytes),
+		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter,
 	}

@@ -179,7 +179,7 @@ func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
 			some[i] = o.candidates[i].partition
 		}
 		o.candidates = o.candidates[n:]
-		err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		err = svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
 			some = slices.DeleteFunc(some, func(p *state.Partition) bool { return p.Ordinal < 0 || o.readExact(svc, lookup, p) })
 			return len(some) == 0
 		})

@@ -147,7 +147,7 @@ func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	}
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
-		err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
+		err := svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
 			if x.partition.Ordinal < 0 {
 				return true
 			}
