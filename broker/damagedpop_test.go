@@ -35,6 +35,24 @@ func TestADamagedPartitionDoesNotKeepPopsFromTheOthers(t *testing.T) {
 	}
 }
 
+func TestADamagedMessageAtItsDeliveryLimitDoesNotKeepPopsFromTheOthers(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
+	r.pushTo("q", "bad", "a", "b")
+	r.pop(1).want("a")
+	r.flushed()
+	path := byName(t, filepath.Join(r.cfg.Dir, "segments"))[0]
+	r.close()
+	flip(t, path, 100)
+	r.open()
+	r.pass(61 * Second)
+	r.pushTo("q", "good", "c")
+	r.pop(9).want("c")
+	if damaged := r.b.Health().Damaged; len(damaged) != 1 {
+		t.Errorf("health names %q", damaged)
+	}
+}
+
 func TestAPopWithNothingButDamageFails(t *testing.T) {
 	r := brokenPartition(t)
 	for _, req := range []PopRequest{

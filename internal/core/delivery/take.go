@@ -68,6 +68,16 @@ func (d *Dispatcher) EndTaking(t *Taking, delivered int) {
 	}
 }
 
+// Turn returns what RestoreTurn needs if the pop claims nothing of the partition. It must precede EndTaking.
+func (t *Taking) Turn() flow.Turn { return t.grant.Turn() }
+
+// RestoreTurn gives a key its turn back, once its unclaimed partition is among the ready ones again.
+func (d *Dispatcher) RestoreTurn(turn flow.Turn) {
+	if turn != (flow.Turn{}) {
+		turn.Restore(d.Now())
+	}
+}
+
 // Refund returns the tokens of a claim, before the record that undoes it.
 func (d *Dispatcher) Refund(p *state.Partition, g *state.Group, messages int, claimed int64) {
 	if s := Of(g).scheduled; s != nil {

@@ -96,6 +96,32 @@ func (g *Grant) End(delivered int, now int64) {
 	s.place(k, now)
 }
 
+// Turn is the place of a key among the others. The zero value is that of no key.
+type Turn struct {
+	scheduler *Scheduler
+	key       string
+	priority  uint8
+	at        float64
+}
+
+// Turn returns the turn that the key of the grant would have without it.
+func (g *Grant) Turn() Turn {
+	if !g.Held() {
+		return Turn{}
+	}
+	s, k := g.scheduler, g.key
+	return Turn{s, k.name, k.priority, k.turn - float64(g.reserved)/float64(s.flow.RulesOf(k.name).Weight)}
+}
+
+// Restore gives a key its turn back after a pop has returned a partition unclaimed. If the grant held its last ready
+// partition, token or place, the key has joined again behind the others, and could do so after every pop (FL16).
+func (t Turn) Restore(now int64) {
+	if k := t.scheduler.keys[t.key]; k != nil && k.priority == t.priority && k.turn > t.at {
+		k.turn = t.at
+		t.scheduler.place(k, now)
+	}
+}
+
 // Refund returns the tokens of a claim that is undone (FL23).
 func (s *Scheduler) Refund(p *state.Partition, messages int, claimed, now int64) {
 	k := s.activate(p)

@@ -152,6 +152,3 @@ func (l *MessageLoader) read(s *loadRange) error {
 	}
 	return nil
 }
-
-// Pending reports whether Load has something to read.
-func (l *MessageLoader) Pending() bool { return len(l.want) > 0 }

@@ -20,13 +20,15 @@ type candidate struct {
 	group       *state.Group
 	taking      delivery.Taking
 	max         int  // the most messages to claim
+	passesOnly  bool // it was picked with nothing to deliver, so nothing is reserved for it
 	counted     bool // its read is counted in the group's Reads
 	loadedFor   *state.Cursor
 	pos         delivery.Position
-	from        queend.Offset // first message of the claim
-	skipTrimmed bool          // nothing is retained for the group: move the cursor to the end (R9)
-	atLimit     bool          // the first message has reached the delivery limit (A3)
-	headAt      queend.Offset // the offset of that message
+	from        queend.Offset    // first message of the claim
+	skipTrimmed bool             // nothing is retained for the group: move the cursor to the end (R9)
+	atLimit     bool             // the first message has reached the delivery limit (A3)
+	headAt      queend.Offset    // the offset of that message
+	head        *segment.Message // that message, if the queue keeps dead letters
 	msgs        []segment.Message
 	expired     []segment.Message // the expired messages before msgs (FL44)
 	readsAhead  bool              // its first message has expired, so more may have
@@ -141,9 +143,6 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		c.skipTrimmed = c.pos.Committed < c.partition.End-1
 		return readyIf(c.skipTrimmed)
 	}
-	if !c.group.Conflation && c.group.Filter == nil && c.overDelivered(next) {
-		return outcomeReady
-	}
 	return p.gather(c, next, maxBytes)
 }
 
@@ -187,9 +186,9 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		if from < next {
 			return p.armForDelayed(c, next)
 		}
-		if c.overDelivered(from) {
-			return outcomeReady
-		}
+	}
+	if c.overDelivered(from) {
+		return p.gatherHead(c)
 	}
 	most := limit
 	if c.readsAhead {
@@ -214,6 +213,26 @@ func (p *popPlan) gather(c *candidate, next queend.Offset, maxBytes int64) outco
 		c.msgs = slices.DeleteFunc(slices.Clone(c.msgs), func(m segment.Message) bool { return marks.IsDone(m.Offset) })
 	}
 	return p.deliverable(c, most, visible, maxBytes)
+}
+
+// gatherHead finds the message that has reached the delivery limit, for its dead letter. It is read before the claim,
+// because a pop that has claimed other partitions reads no more.
+func (p *popPlan) gatherHead(c *candidate) outcome {
+	switch {
+	case !state.FilesDeadLetters(&c.partition.Queue.Options):
+	case c.partition.InTail(c.headAt):
+		c.head = new(c.partition.Tail.Message(c.headAt))
+	case len(c.loaded) > 0 && c.loaded[0].Offset == c.headAt:
+		c.head = &c.loaded[0]
+	case c.loaded != nil && c.from == c.headAt && c.loadedFor == c.pos.Cursor:
+		return outcomeNone
+	default:
+		c.release()
+		c.from, c.loadedFor, c.want = c.headAt, c.pos.Cursor, 1
+		c.view = p.svc.store.View(c.partition, c.headAt, 1)
+		return outcomeLoad
+	}
+	return outcomeReady
 }
 
 // deliverable cuts the gathered messages to a batch without those that are delayed or have expired.

@@ -107,10 +107,13 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 		p.svc.delivery.Reserve(&c.taking, 0, false)
 		return
 	case outcomeLoad:
-		n = min(c.max, c.atMost())
+		if !c.atLimit {
+			n = min(c.max, c.atMost())
+		}
 	case outcomeReady:
 		n = len(c.msgs)
 	}
+	c.passesOnly = n == 0
 	p.svc.delivery.Reserve(&c.taking, n, !p.req.Pinned)
 	*left -= n
 	p.picked, p.spare = append(p.picked, c), nil
@@ -147,7 +150,7 @@ func (c *candidate) atMost() int {
 
 func (p *popPlan) needsDisk() bool {
 	unread := func(c *candidate) bool { return c.view != nil && c.loaded == nil }
-	return p.lookup.Pending() || p.heads.Pending() || slices.ContainsFunc(p.picked, unread)
+	return p.lookup.Pending() || slices.ContainsFunc(p.picked, unread)
 }
 
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
@@ -246,12 +249,17 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment
 	return msgs, err
 }
 
-// returnCandidates puts the candidates that are still ready back into their ready queues.
+// returnCandidates puts the candidates that are still ready back into their ready queues. Their keys keep
+// their turns (FL16), except after a slow read from the bucket, which must make way for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
 	for _, c := range p.picked {
+		turn := c.taking.Turn()
 		p.drop(c, 0)
 		if c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group {
 			p.svc.delivery.UpdateReadiness(c.partition, c.group)
+			if !c.passed {
+				p.svc.delivery.RestoreTurn(turn)
+			}
 		}
 	}
 	p.picked = p.picked[:0]
@@ -266,18 +274,20 @@ func (p *popPlan) claim() bool {
 	rest := p.picked[:0]
 	var taken, spent []*candidate
 	for _, c := range p.picked {
-		if left <= 0 || bytes <= 0 || other <= 0 || c.passed || !p.limit(c, left) {
+		fits := left > 0 && bytes > 0 && other > 0 && p.limit(c, left)
+		if c.passed || !fits && !c.passesOnly {
 			rest = append(rest, c)
 			continue
 		}
+		if !fits { // passing takes no token, no place and no room in the batch (FL23)
+			c.max = 1
+		}
 		v := p.prepare(c, bytes)
 		if v == outcomeReady && c.atLimit {
-			if svc.deadLetterHead(rec, p.heads, c.partition, c.group, c.pos.Cursor, c.headAt) {
-				p.cursorMoved = true
-				p.drop(c, 0)
-				continue
-			}
-			v = outcomeLoad
+			svc.deadLetterHead(rec, c)
+			p.cursorMoved = true
+			p.drop(c, 0)
+			continue
 		}
 		if v == outcomeReady && c.filtering != nil && !c.skipTrimmed {
 			p.passUnmatched(rec, c)
@@ -289,6 +299,10 @@ func (p *popPlan) claim() bool {
 				continue
 			}
 			v = readyIf(len(c.msgs) > 0)
+		}
+		if v == outcomeReady && len(c.msgs) > 0 && !fits {
+			rest = append(rest, c)
+			continue
 		}
 		if v == outcomeReady && len(c.msgs) > 0 && p.isSpent(c, &c.msgs[0]) {
 			spent = append(spent, c)
@@ -490,30 +504,23 @@ func (p *popPlan) decrypt() {
 // deliveryLimit is the error of a dead letter that was never acked (A3).
 const deliveryLimit = "delivery limit reached"
 
-// deadLetterHead moves an unleased cursor past head, which has reached the delivery limit (A3).
-// The message is filed, or dropped if the queue keeps no dead letters. ready is false if it must
-// be loaded first.
-func (svc *Service) deadLetterHead(rec *state.Record, messages *store.MessageLoader, p *state.Partition, g *state.Group, cur *state.Cursor, head queend.Offset) (ready bool) {
+// deadLetterHead moves the cursor of a candidate past its head, which has reached the delivery limit (A3).
+// The message is filed, or dropped if the queue keeps no dead letters.
+func (svc *Service) deadLetterHead(rec *state.Record, c *candidate) {
+	cur := c.pos.Cursor
 	next := cur.Clone()
-	next.Committed = head
+	next.Committed = c.headAt
 	next.Inflight.Release()
 	next.Inflight.Retry, next.Inflight.NotBefore = 0, 0
 	next.Inflight.ResetAttempts()
-	if state.FilesDeadLetters(&p.Queue.Options) {
-		m, found, ready := messages.Get(p, head)
-		if !ready {
-			return false
-		}
-		if found {
-			svc.deadLetters.File(rec, g.Name, p, &deadletter.Entry{Message: m, Failure: deadletter.Failure{
-				At: head, Text: deliveryLimit, LastError: cur.LastError(head),
-				Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
-			}})
-		}
+	if state.FilesDeadLetters(&c.partition.Queue.Options) && !c.head.Gone {
+		svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *c.head, Failure: deadletter.Failure{
+			At: c.headAt, Text: deliveryLimit, LastError: cur.LastError(c.headAt),
+			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
+		}})
 	}
 	next.Normalize()
-	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
-	return true
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *next})
 }
 
 func countDelivered(t *traffic.Traffic, now int64, msgs []segment.Message, autoAck bool) {

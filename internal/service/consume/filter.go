@@ -59,7 +59,7 @@ func (p *popPlan) gatherMatching(c *candidate, from queend.Offset, most int, vis
 		return outcomeLoad
 	}
 	if len(c.loaded) > 0 && c.loaded[0].Offset == from && c.overDelivered(from) {
-		return outcomeReady
+		return p.gatherHead(c)
 	}
 	c.msgs = c.loaded[:min(want, len(c.loaded))]
 	v := p.deliverable(c, most, visible, maxBytes)

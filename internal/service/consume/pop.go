@@ -32,8 +32,7 @@ type popPlan struct {
 	req    *PopRequest
 	filter *where.Filter // of req, or nil
 	lookup *store.IDLookup
-	heads  *store.MessageLoader // messages at their delivery limit (A3)
-	cold   *coldReads           // nil until it meets offloaded messages
+	cold   *coldReads // nil until it meets offloaded messages
 
 	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
 	unwatch func()
@@ -131,7 +130,7 @@ func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, 
 	if err != nil {
 		return nil, err
 	}
-	return &popPlan{svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), heads: svc.store.NewLoader(), unwatch: func() {}}, nil
+	return &popPlan{svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), unwatch: func() {}}, nil
 }
 
 func checkPop(r *PopRequest) error {

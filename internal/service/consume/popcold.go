@@ -44,14 +44,12 @@ func (p *popPlan) loadLookups() error {
 	first := slices.IndexFunc(p.picked, func(c *candidate) bool { return c.cold })
 	if first >= 0 {
 		p.lookup.Patience = p.patienceFor(p.picked[first])
-		p.heads.Patience = p.lookup.Patience
 	}
-	err := store.LoadBoth(p.lookup, p.heads)
+	err := p.lookup.Load()
 	if first < 0 || p.req.Pinned || !store.IsBucketFailure(err) {
 		return err
 	}
 	p.lookup.Release()
-	p.heads.Reset()
 	waiting := slices.DeleteFunc(slices.Clone(p.picked), func(c *candidate) bool { return !c.cold || c.passed || c.damage != nil })
 	hasRead := func(c *candidate) bool { return c.view != nil || len(c.msgs) > 0 }
 	if likely := slices.DeleteFunc(slices.Clone(waiting), hasRead); len(likely) > 0 && errors.Is(err, store.ErrUnavailable) {

@@ -1,0 +1,149 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// A pop of several partitions may choose one and then put it back. These tests check that this cannot go on for as
+// long as other partitions have work.
+
+// scarce are the policies under which one claim uses up what the group, or the key a, may have.
+var scarce = map[string]FlowPolicy{
+	"rate":            {Rate: FlowRate{Messages: 1}},
+	"concurrency":     {Concurrency: 1},
+	"key rate":        {PerKey: KeyLimits{Rate: FlowRate{Messages: 1}}},
+	"key concurrency": {PerKey: KeyLimits{Concurrency: 1}},
+}
+
+// underScarcity runs a test under each scarce policy, in memory and on disk. Its partition has a key of its own
+// if the limit is the group's, and else the key a.
+func underScarcity(t *testing.T, test func(r *rig, part string, settle func())) {
+	t.Parallel()
+	for name, policy := range scarce {
+		part := "c/p"
+		if policy.PerKey != (KeyLimits{}) {
+			part = "a/p"
+		}
+		t.Run(name, func(t *testing.T) {
+			inMemoryAndOnDisk(t, func(r *rig, settle func()) {
+				r.options(func(o *Options) { o.LeaseTime, o.FileExpired = 60, true })
+				r.setFlow(policy)
+				test(r, part, settle)
+			})
+		})
+	}
+}
+
+// work pops n times, each with full buckets, completes all messages and returns their ids. No pop may be empty.
+func (r *rig) work(n int, change ...func(*PopRequest)) (ids []string) {
+	r.Helper()
+	for range n {
+		r.pass(2 * Second)
+		res := r.popReq(change...)
+		assert.Assert(r.T, len(res.Messages) > 0, "an empty pop after %v", ids)
+		for _, m := range res.Messages {
+			ids = append(ids, string(m.TxnID))
+			r.ackItems(res.Group, ackCallOf(r.T, m.PartitionUUID, res.LeaseID.String(), string(m.TxnID)+"=completed"))
+		}
+	}
+	return ids
+}
+
+func TestFL46_AnExpiredMessageIsPassedAlthoughTheSamePopUsesUpALimit(t *testing.T) {
+	for _, priority := range []int32{0, 9} {
+		t.Run(fmt.Sprint("priority ", priority), func(t *testing.T) {
+			underScarcity(t, func(r *rig, part string, settle func()) {
+				r.options(func(o *Options) { o.Priorities = true })
+				r.pushWith(Terms{TTLSeconds: 10, Priority: priority}, part, "x")
+				r.pushKey("a", 20)
+				settle()
+				r.pass(11 * Second)
+				r.work(2)
+				assert.Equal(r.T, r.deadLetters(), "x:expired")
+			})
+		})
+	}
+}
+
+func TestFL16_AMessageBehindManyExpiredOnesGetsItsTurn(t *testing.T) {
+	underScarcity(t, func(r *rig, part string, settle func()) {
+		r.pushWith(shortLived, part, series("x", 600)...)
+		r.pushTo("q", part, "live")
+		r.pushKey("a", 4)
+		settle()
+		r.pass(11 * Second)
+		var got []string
+		for i := range 20 {
+			got = append(got, r.work(1)...)
+			r.pushTo("q", fmt.Sprint("a/more", i), "a")
+		}
+		assert.Assert(r.T, slices.Contains(got, "live"), got)
+	})
+}
+
+func TestFL46_AFilteredGroupPassesMessagesAlthoughALimitIsUsedUp(t *testing.T) {
+	underScarcity(t, func(r *rig, part string, settle func()) {
+		status, err := r.b.Flow(r.Context(), ofQueueMode)
+		r.must(err)
+		_, err = r.b.SetFlow(r.Context(), FlowTarget{Tenant: DefaultTenant, Queue: "q", Group: "g"}, *status.Policy)
+		r.must(err)
+		r.pushTo("q", part, "unmatched")
+		r.pushWith(shortLived, part, "a-expired")
+		r.pushKey("a", 20)
+		settle()
+		r.pass(11 * Second)
+		r.work(2, func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+		assert.Equal(r.T, r.deadLetters(), "a-expired:expired")
+	})
+}
+
+func TestA3_TheLimitIsAppliedAlthoughTheSamePopUsesUpAFlowLimit(t *testing.T) {
+	underScarcity(t, testDeliveryLimitAmongOtherWork)
+}
+
+func TestA3_TheLimitIsAppliedAlthoughOtherPartitionsHaveWork(t *testing.T) {
+	inMemoryAndOnDisk(t, func(r *rig, settle func()) { testDeliveryLimitAmongOtherWork(r, "p", settle) })
+}
+
+func testDeliveryLimitAmongOtherWork(r *rig, part string, settle func()) {
+	r.options(func(o *Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
+	r.pushTo("q", part, "x")
+	r.pop(1).want("x")
+	settle()
+	r.pass(61 * Second)
+	r.pushKey("a", 20)
+	r.work(2, func(q *PopRequest) { q.Batch = 2 })
+	assert.Equal(r.T, r.deadLetters(), "x:delivery limit reached")
+}
+
+func TestFL16_AKeyKeepsItsTurnIfTheResponseIsFull(t *testing.T) {
+	t.Parallel()
+	for name, small := range map[string]struct {
+		limits     KeyLimits
+		partitions int
+	}{
+		"its last partition": {KeyLimits{Weight: 1}, 1},
+		"its last token":     {KeyLimits{Rate: FlowRate{Messages: 1}}, 30},
+		"its last place":     {KeyLimits{Concurrency: 1}, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+			r.options(func(o *Options) { o.LeaseTime, o.FileExpired = 60, true })
+			r.setFlow(FlowPolicy{})
+			r.overrideKey("small", small.limits)
+			r.pop(1).want("")
+			r.pushKey("a", 30)
+			r.pushKey("b", 30)
+			r.pushKey("small", small.partitions)
+			r.pushWith(shortLived, "late/0", "x")
+			r.pass(11 * Second)
+			got := r.work(4)
+			assert.Assert(t, slices.Contains(got, "small"), got)
+			assert.Equal(t, r.deadLetters(), "x:expired")
+		})
+	}
+}
