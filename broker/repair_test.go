@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -172,6 +173,68 @@ func TestRepairCutsADamagedLogAndCountsWhatFollows(t *testing.T) {
 		t.Fatalf("%+v", m)
 	}
 	r.push("e")
+}
+
+func TestRepairSaysThatAMissingEndOfTheLogMayHaveHeldRecords(t *testing.T) {
+	// kill closes the log, so the mark of an orderly stop is among its files.
+	for how, unknown := range map[string]bool{"wal": true, "wal/*": true, "wal/0*": false} {
+		r := newRig(t)
+		r.push("a")
+		r.reopen()
+		r.push("b")
+		r.must(r.b.engine.AwaitAll(t.Context()))
+		kill(t, r.b)
+		r.b = nil
+		names, err := filepath.Glob(filepath.Join(r.cfg.Dir, how))
+		r.must(err)
+		for _, name := range names {
+			r.must(os.RemoveAll(name))
+		}
+		losses := strings.Join(repaired(t, r.cfg.Dir).Losses, "\n")
+		if losses == "" || strings.Contains(losses, "the end of the log is missing") != unknown {
+			t.Errorf("%s: %q", how, losses)
+		}
+	}
+}
+
+func TestAStartWarnsOfALogGenerationThatHasLostItsFiles(t *testing.T) {
+	var logged strings.Builder
+	r := newRig(t, func(c *Config) {
+		c.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
+	r.push("a")
+	r.reopen()
+	kill(t, r.b)
+	r.must(os.Remove(newestLog(t, r.cfg.Dir)))
+	r.open()
+	r.close()
+	if !strings.Contains(logged.String(), "the newest generation had no readable record") {
+		t.Fatal(logged.String())
+	}
+}
+
+func TestVerifyAndRepairCallInternalQueuesByTheirPurpose(t *testing.T) {
+	r := historyRig(t, withHistory(90))
+	r.push("a")
+	r.audit("purge")
+	r.trace("p", "a", "{}")
+	r.reopen() // a stop stores the traffic of the current minute
+	r.flushed()
+	r.close()
+	for _, name := range byName(t, filepath.Join(r.cfg.Dir, "segments")) {
+		flip(t, name, -5)
+	}
+	damages := ""
+	for _, d := range verified(t, r.cfg.Dir) {
+		damages += d.Text + "\n"
+	}
+	for _, text := range []string{damages, strings.Join(repaired(t, r.cfg.Dir).Losses, "\n")} {
+		for _, want := range []string{"traces", "traffic history", "audit trail"} {
+			if !strings.Contains(text, want) || strings.Contains(text, `\x00`) {
+				t.Errorf("want %q, and no internal name: %s", want, text)
+			}
+		}
+	}
 }
 
 // newestLog is the last file of the log.

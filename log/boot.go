@@ -20,6 +20,7 @@ type Recovery struct {
 	Copied      int        // records rewritten because nothing proved them durable
 	Cut         int64      // bytes of a torn tail moved to quarantine
 	CutFile     string     // the quarantine file with the first of them, if any
+	Dropped     int        // generations at the end that held no valid group, and were removed
 }
 
 // boot is the state of recovery in Open: it replays the log and repairs a torn tail.

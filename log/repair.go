@@ -19,8 +19,9 @@ func (b *boot) cut() error {
 		if err := b.files.removeAll(g.path); err != nil {
 			return err
 		}
+		b.rec.Dropped++
 	}
-	if len(b.chain.hollow) > 0 {
+	if b.rec.Dropped > 0 {
 		if err := b.files.syncDir(b.c.Dir); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"queend"
@@ -60,6 +61,26 @@ func (s *State) SpoolPartitions() (pending, failed *Partition) {
 // IsInternal reports whether the queue belongs to the broker, and must be hidden from clients.
 func (q *Queue) IsInternal() bool {
 	return q.Name == TracesQueue || q.Name == HistoryQueue || q.Name == SpoolQueue || q.Name == TimersQueue
+}
+
+// Label names the partition in a message to an operator. That of an internal queue is named by its purpose.
+func (p *Partition) Label() string {
+	switch q := p.Queue; {
+	case q.Name == TimersQueue:
+		return "payloads of timers"
+	case q.Name == TracesQueue:
+		return "traces"
+	case q.Name == SpoolQueue:
+		return "spool of " + p.Name + " pushes"
+	case q.Name == HistoryQueue && p.Name == HistoryPartition:
+		return "traffic history"
+	case q.Name == HistoryQueue: // the audit trails share the name of that queue
+		return "audit trail of tenant " + p.Name
+	case p.Name == DeadLetterPartitionName:
+		return fmt.Sprintf("queue %q, dead letters", q.Name)
+	default:
+		return fmt.Sprintf("queue %q, partition %q", q.Name, p.Name)
+	}
 }
 
 // OrQueueMode returns the group, or QueueMode if it is empty.

@@ -199,7 +199,7 @@ func (s *State) follows(ev Event) error {
 		return nil
 	}
 	if p := s.Partitions.Get(v.Partition); p != nil && v.First > p.End {
-		return fmt.Errorf("queue %q, partition %q: messages %d to %d are missing", p.Queue.Name, p.Name, p.End, v.First-1)
+		return fmt.Errorf("%s: messages %d to %d are missing", p.Label(), p.End, v.First-1)
 	}
 	return nil
 }

@@ -120,10 +120,16 @@ func (s *Store) openChecked(c log.Config, check func() error, open func(log.Conf
 		return fmt.Errorf("%w: %w", datadir.ErrDamaged, err)
 	case errors.Is(err, log.ErrWriter):
 		return fmt.Errorf("QUEEN_WAL_WRITER=direct: %w; use auto or tidwall", err)
-	case err == nil && rec.Cut > 0:
+	case err != nil:
+		return err
+	}
+	if rec.Dropped > 0 {
+		s.Config.Log.Warn("log: the newest generation had no readable record and was removed; if it once had any, they are lost", "dir", c.Dir, "last", rec.Last)
+	}
+	if rec.Cut > 0 {
 		s.Config.Log.Warn("log: the tail was torn and has been cut", "bytes", rec.Cut, "kept", rec.CutFile)
 	}
-	return err
+	return nil
 }
 
 // raiseFormat brings the FORMAT file up to the records that the log is about to write.

@@ -22,7 +22,7 @@ func (r *Recovery) CheckConsistent() error {
 func (r *Recovery) CheckHoles() error {
 	for p := range r.State.Partitions.All() {
 		if why := r.hole(p); why != "" {
-			return fmt.Errorf("%w: queue %q, partition %q: %s", datadir.ErrDamaged, p.Queue.Name, p.Name, why)
+			return fmt.Errorf("%w: %s: %s", datadir.ErrDamaged, p.Label(), why)
 		}
 	}
 	return nil

@@ -286,6 +286,10 @@ func (r *Repair) planLog(t *restorePoint) {
 			"log records %d to %d, %d in all; %d of them can be read and stay in quarantine, but do not fit on what is before them",
 			t.last+1, t.highest, t.highest-t.last, t.stranded))
 	}
+	if t.report.Last < t.highest && !t.report.Clean { // only an orderly stop records where the log ended
+		r.Losses = append(r.Losses, fmt.Sprintf(
+			"whatever was written after record %d, because the end of the log is missing; a backup may have it", t.highest))
+	}
 	var more [][]byte
 	what := fmt.Sprintf("cut the log behind record %d", t.last)
 	switch {

@@ -111,14 +111,13 @@ func (l *partitionLoss) addEvents(rec *state.Record) {
 // text describes the loss, or returns "" if the messages had been removed or offloaded, or if they
 // are the bodies of timers, which are listed one by one.
 func (l *partitionLoss) text() string {
-	where := fmt.Sprintf("queue %q, partition %q", l.partition.Queue.Name, l.partition.Name)
 	if l.partition == l.partition.Queue.DeadLetterPartition {
 		return fmt.Sprintf("queue %q: %d dead letters", l.partition.Queue.Name, l.deadLetters)
 	}
 	if l.end <= l.start || l.partition.Queue.Name == state.TimersQueue {
 		return ""
 	}
-	text := fmt.Sprintf("%s: messages %d to %d", where, l.start, l.end-1)
+	text := fmt.Sprintf("%s: messages %d to %d", l.partition.Label(), l.start, l.end-1)
 	if i := slices.IndexFunc(l.bad, func(r damagedRun) bool { return state.IsObject(r.run.File) }); i >= 0 {
 		text += fmt.Sprintf(", unless you copy %s from the backup file instead", filepath.ToSlash(new(datadir.Dir).ObjectFile(l.bad[i].run.File)))
 	}

@@ -102,10 +102,7 @@ func (r *damagedRun) isSpare() bool {
 }
 
 func (r *damagedRun) name() string {
-	if r.partition.Queue.Name == state.TimersQueue {
-		return "payloads of timers"
-	}
-	return fmt.Sprintf("queue %q, partition %q, offsets %d to %d", r.partition.Queue.Name, r.partition.Name, r.run.First, r.run.Last)
+	return fmt.Sprintf("%s, offsets %d to %d", r.partition.Label(), r.run.First, r.run.Last)
 }
 
 // damagedRuns returns the damaged runs in use in a file, by partition and offset. If the file is
