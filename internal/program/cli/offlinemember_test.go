@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -26,5 +27,11 @@ func TestVerifyAndDumpAcceptAMemberWhichRepairBackupAndRestoreRefuse(t *testing.
 		if code, out, text := start(t, nil, args...); code != exit.OK || out != want {
 			t.Errorf("%v: exit %d, %q, %q", args, code, out, text)
 		}
+	}
+	if err := os.WriteFile(filepath.Join(dir, "VOTE"), []byte("spoiled"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if code, out, _ := start(t, nil, "verify", dir); code != exit.Damaged || !strings.Contains(out, "queend cluster replace") || strings.Contains(out, "repair") {
+		t.Errorf("verify of a damaged member: exit %d, %q", code, out)
 	}
 }

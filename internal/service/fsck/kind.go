@@ -36,6 +36,12 @@ func kindOf(dir string) (dirKind, error) {
 	return singleDir, nil
 }
 
+// IsMember reports whether dir is the directory of a cluster's member, even a damaged one.
+func IsMember(dir string) (bool, error) {
+	kind, err := kindOf(dir)
+	return kind == memberDir, err
+}
+
 // refuseMember returns datadir.ErrMember for a member's directory or its replica. advice continues a
 // sentence about the directory.
 func refuseMember(dir, advice string) error {

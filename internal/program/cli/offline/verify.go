@@ -69,11 +69,15 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 		if err != nil {
 			return c.Fail("verify", err)
 		}
+		member, err := fsck.IsMember(cmd.Arg(0))
+		if err != nil {
+			return c.Fail("verify", err)
+		}
 		if asJSON {
 			printObjects(c.Stderr, objects)
 		} else {
 			printObjects(c.Stdout, objects)
-			printVerdict(c.Stdout, damages, moot, objects.Lost > 0)
+			printVerdict(c.Stdout, damages, moot, advice(member, objects.Lost > 0))
 		}
 		if damages > 0 {
 			return exit.Damaged
@@ -108,7 +112,7 @@ func printObjects(w io.Writer, n fsck.Objects) {
 	}
 }
 
-func printVerdict(w io.Writer, damages, moot int, inBucket bool) {
+func printVerdict(w io.Writer, damages, moot int, advice string) {
 	if moot > 0 {
 		fmt.Fprintf(w, "%s: a start copes with that, and nothing shows a loss of answered writes\n", console.Count(moot, "note"))
 	}
@@ -116,9 +120,17 @@ func printVerdict(w io.Writer, damages, moot int, inBucket bool) {
 		fmt.Fprintln(w, "no damage")
 		return
 	}
-	advice := "queend repair says what can be done"
-	if inBucket {
-		advice = "put the lost objects back or purge their messages, and use queend repair for damage in the directory"
-	}
 	fmt.Fprintf(w, "%s; %s\n", console.Count(damages, "damaged place"), advice)
+}
+
+// advice says what to do about damage.
+func advice(member, inBucket bool) string {
+	text := "queend repair says what can be done"
+	if member {
+		text = "queend cluster replace replaces this member"
+	}
+	if inBucket {
+		text = "put the lost objects back or purge their messages; for damage in the directory, " + text
+	}
+	return text
 }
