@@ -2,6 +2,8 @@ package broker
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -136,8 +138,8 @@ func TestFL16_AKeyKeepsItsTurnIfTheResponseIsFull(t *testing.T) {
 			r.setFlow(FlowPolicy{})
 			r.overrideKey("small", small.limits)
 			r.pop(1).want("")
-			r.pushKey("a", 30)
-			r.pushKey("b", 30)
+			r.pushKey("a", 100) // more than one pop can choose
+			r.pushKey("b", 100)
 			r.pushKey("small", small.partitions)
 			r.pushWith(shortLived, "late/0", "x")
 			r.pass(11 * Second)
@@ -146,4 +148,41 @@ func TestFL16_AKeyKeepsItsTurnIfTheResponseIsFull(t *testing.T) {
 			assert.Equal(t, r.deadLetters(), "x:expired")
 		})
 	}
+}
+
+func TestFL16_AKeyKeepsItsTurnAlthoughThePopHasChosenItsLastUrgentPartition(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+	r.options(func(o *Options) { o.LeaseTime, o.Priorities = 60, true })
+	r.setFlow(FlowPolicy{})
+	r.pop(1).want("")
+	for i := range 100 {
+		r.pushWith(Terms{Priority: 9}, fmt.Sprint("a/", i), "a")
+		r.pushWith(Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+	}
+	r.pushWith(Terms{Priority: 9}, "small/0", "urgent")
+	r.pushWith(Terms{}, "small/1", "later")
+	got := r.work(4)
+	assert.Assert(t, slices.Contains(got, "urgent"), got)
+}
+
+func TestFL16_AKeyWhosePopFailsDoesNotKeepItsTurn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.options(func(o *Options) { o.LeaseTime = 60 })
+	r.setFlow(FlowPolicy{})
+	r.pushTo("q", "unreadable/0", "x")
+	r.flushed()
+	r.reopen()
+	path := byName(t, filepath.Join(r.cfg.Dir, "segments"))[0]
+	r.must(os.Remove(path))
+	r.must(os.Symlink(path, path)) // opening it fails, with an error that is not damage
+	r.pushKey("a", 10)
+	delivered := 0
+	for range 10 {
+		if res, err := r.b.Pop(r.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all"}); err == nil {
+			delivered += len(res.Messages)
+		}
+	}
+	assert.Equal(t, delivered, 5)
 }

@@ -9,6 +9,14 @@ type Grant struct {
 	scheduler *Scheduler
 	key       *key
 	usage
+	before standing // of the key, when the partition was chosen
+}
+
+// standing is the place of a key among the others.
+type standing struct {
+	priority uint8
+	turn     float64
+	arrival  uint64
 }
 
 // Held reports whether the grant holds anything.
@@ -48,6 +56,7 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 		s.dequeue(k, p)
 	}
 	if n > 0 && !g.Held() {
+		g.before = standing{k.priority, k.turn, k.arrival}
 		s.arrivals++
 		k.turn, k.arrival = max(k.turn, s.virtual[k.priority]), s.arrivals
 		if inTurn {
@@ -74,9 +83,8 @@ func (s *Scheduler) hold(g *Grant, k *key, want usage) {
 		u.promised += want.promised - g.promised
 		u.reserved += want.reserved - g.reserved
 	}
-	*g = Grant{}
-	if want.reserved > 0 {
-		*g = Grant{s, k, want}
+	if *g = (Grant{s, k, want, g.before}); want.reserved == 0 {
+		*g = Grant{}
 	}
 }
 
@@ -96,12 +104,11 @@ func (g *Grant) End(delivered int, now int64) {
 	s.place(k, now)
 }
 
-// Turn is the place of a key among the others. The zero value is that of no key.
+// Turn is what a key gets back if a pop has no room for its partition. The zero value is that of no key.
 type Turn struct {
 	scheduler *Scheduler
 	key       string
-	priority  uint8
-	at        float64
+	standing
 }
 
 // Turn returns the turn that the key of the grant would have without it.
@@ -110,14 +117,18 @@ func (g *Grant) Turn() Turn {
 		return Turn{}
 	}
 	s, k := g.scheduler, g.key
-	return Turn{s, k.name, k.priority, k.turn - float64(g.reserved)/float64(s.flow.RulesOf(k.name).Weight)}
+	t := Turn{s, k.name, g.before}
+	if k.priority == t.priority { // other pops may have served the key since
+		t.turn = k.turn - float64(g.reserved)/float64(s.flow.RulesOf(k.name).Weight)
+	}
+	return t
 }
 
 // Restore gives a key its turn back after a pop has returned a partition unclaimed. If the grant held its last ready
 // partition, token or place, the key has joined again behind the others, and could do so after every pop (FL16).
 func (t Turn) Restore(now int64) {
-	if k := t.scheduler.keys[t.key]; k != nil && k.priority == t.priority && k.turn > t.at {
-		k.turn = t.at
+	if k := t.scheduler.keys[t.key]; k != nil && k.priority == t.priority {
+		k.turn, k.arrival = min(k.turn, t.turn), min(k.arrival, t.arrival)
 		t.scheduler.place(k, now)
 	}
 }

@@ -249,15 +249,16 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment
 	return msgs, err
 }
 
-// returnCandidates puts the candidates that are still ready back into their ready queues. Their keys keep
-// their turns (FL16), except after a slow read from the bucket, which must make way for other partitions (OS26).
+// returnCandidates puts the candidates that are still ready back into their ready queues. If the response
+// has no room for them, their keys keep their turns (FL16). A failed read, or a slow one from the bucket, must make way
+// for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
 	for _, c := range p.picked {
 		turn := c.taking.Turn()
 		p.drop(c, 0)
 		if c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group {
 			p.svc.delivery.UpdateReadiness(c.partition, c.group)
-			if !c.passed {
+			if len(p.result.Messages) > 0 && !c.passed {
 				p.svc.delivery.RestoreTurn(turn)
 			}
 		}
