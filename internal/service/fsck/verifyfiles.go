@@ -102,6 +102,9 @@ func (r *damagedRun) isSpare() bool {
 }
 
 func (r *damagedRun) name() string {
+	if r.partition.Queue.IsInternal() { // its offsets mean nothing to an operator
+		return r.partition.Label()
+	}
 	return fmt.Sprintf("%s, offsets %d to %d", r.partition.Label(), r.run.First, r.run.Last)
 }
 
