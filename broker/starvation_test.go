@@ -186,3 +186,49 @@ func TestFL16_AKeyWhosePopFailsDoesNotKeepItsTurn(t *testing.T) {
 	}
 	assert.Equal(t, delivered, 5)
 }
+
+func TestFL17_AKeyWithOnePartitionGetsItsShareOfFullResponsesWithAutoAck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+	r.options(func(o *Options) { o.LeaseTime = 60 })
+	r.setFlow(FlowPolicy{})
+	r.pop(1).want("")
+	r.pushTo("q", "a/0", "1", "2", "3", "4", "5")
+	r.pushKey("b", 100)
+	keys := ""
+	for range 8 {
+		for _, m := range r.popReq(func(q *PopRequest) { q.PerPartition, q.AutoAck = 1, true }).Messages {
+			keys += m.Partition[:1]
+		}
+	}
+	assert.Equal(t, keys, "abababab")
+}
+
+// The partitions that a pop returns must not count for their key, nor against it.
+func TestFL17_SharesFollowTheWeightsIfEveryResponseIsFull(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		weight, partitions int // of the key a
+		lessUrgent         bool
+		chosen             int // by each pop
+	}{
+		{1, 2, true, 64}, {1, 4, true, 64}, {1, 8, true, 4}, {1, 8, false, 64},
+		{10, 100, false, 1}, {10, 100, false, 4}, {10, 100, false, 64}, {10, 4, true, 64}, {3, 1, true, 64},
+	} {
+		r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+		r.options(func(o *Options) { o.LeaseTime, o.Priorities = 60, true })
+		r.setFlow(FlowPolicy{})
+		r.overrideKey("a", KeyLimits{Weight: int64(c.weight)})
+		r.pop(1).want("")
+		for i := range 100 {
+			r.pushWith(Terms{Priority: 9}, fmt.Sprint("a/", i%c.partitions), fmt.Sprint("a", i))
+			r.pushWith(Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+		}
+		if c.lessUrgent {
+			r.pushWith(Terms{}, "a/later", "later")
+		}
+		got := r.work(44, func(q *PopRequest) { q.Partitions, q.PerPartition = c.chosen, 1 })
+		toB, want := len(slices.DeleteFunc(got, func(id string) bool { return id != "b" })), 44/(1+c.weight)
+		assert.Check(t, toB >= want-1 && toB <= want+1, "%+v: b got %d of 44, want %d", c, toB, want)
+	}
+}

@@ -15,8 +15,10 @@ type Grant struct {
 // standing is the place of a key among the others.
 type standing struct {
 	priority uint8
+	charged  int32
 	turn     float64
 	arrival  uint64
+	virtual  float64 // the time of its priority
 }
 
 // Held reports whether the grant holds anything.
@@ -56,9 +58,10 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 		s.dequeue(k, p)
 	}
 	if n > 0 && !g.Held() {
-		g.before = standing{k.priority, k.turn, k.arrival}
+		k.turn = max(k.turn, s.virtual[k.priority])
+		g.before = standing{k.priority, k.charged, k.turn, k.arrival, s.virtual[k.priority]}
 		s.arrivals++
-		k.turn, k.arrival = max(k.turn, s.virtual[k.priority]), s.arrivals
+		k.arrival = s.arrivals
 		if inTurn {
 			s.virtual[k.priority], s.served[k.priority] = k.turn, now
 		}
@@ -74,7 +77,13 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 
 // charge moves the turn of a key by a number of messages.
 func (s *Scheduler) charge(k *key, messages int) {
-	k.turn += float64(messages) / float64(s.flow.RulesOf(k.name).Weight)
+	k.turn += s.share(k, messages)
+	k.charged += int32(messages)
+}
+
+// share returns the virtual time that a number of messages cost a key.
+func (s *Scheduler) share(k *key, messages int) float64 {
+	return float64(messages) / float64(s.flow.RulesOf(k.name).Weight)
 }
 
 // hold replaces what a grant holds.
@@ -118,18 +127,19 @@ func (g *Grant) Turn() Turn {
 	}
 	s, k := g.scheduler, g.key
 	t := Turn{s, k.name, g.before}
-	if k.priority == t.priority { // other pops may have served the key since
-		t.turn = k.turn - float64(g.reserved)/float64(s.flow.RulesOf(k.name).Weight)
-	}
+	t.turn += s.share(k, int(k.charged-t.charged-g.reserved)) // what its other grants have cost since
 	return t
 }
 
 // Restore gives a key its turn back after a pop has returned a partition unclaimed. If the grant held its last ready
 // partition, token or place, the key has joined again behind the others, and could do so after every pop (FL16).
+// The virtual time goes back too, or the next pop would raise all keys to it and erase their shares (FL17).
 func (t Turn) Restore(now int64) {
-	if k := t.scheduler.keys[t.key]; k != nil && k.priority == t.priority {
-		k.turn, k.arrival = min(k.turn, t.turn), min(k.arrival, t.arrival)
-		t.scheduler.place(k, now)
+	s := t.scheduler
+	if k := s.keys[t.key]; k != nil && k.priority == t.priority {
+		k.turn, k.arrival = t.turn, min(k.arrival, t.arrival)
+		s.virtual[k.priority] = min(s.virtual[k.priority], t.virtual)
+		s.place(k, now)
 	}
 }
 

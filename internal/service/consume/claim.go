@@ -330,6 +330,10 @@ func (p *popPlan) claim() bool {
 		}
 	}
 	p.picked = rest
+	delivers := len(p.result.Messages) > 0
+	if delivers { // first, because a partition that the commit makes ready again takes its turn from the virtual time
+		p.returnCandidates()
+	}
 	p.conclude(rec, lease)
 	for _, c := range taken {
 		p.drop(c, len(c.msgs))
@@ -340,11 +344,7 @@ func (p *popPlan) claim() bool {
 	if len(spent) > 0 {
 		svc.producer.Capacity.MakeRoom()
 	}
-	if len(p.result.Messages) > 0 {
-		p.returnCandidates()
-		return true
-	}
-	return false
+	return delivers
 }
 
 // add plans the claim of a candidate.
