@@ -15,10 +15,9 @@ type Grant struct {
 // standing is the place of a key among the others.
 type standing struct {
 	priority uint8
-	charged  int32
-	turn     float64
+	turn     float64 // without the messages that grants hold
 	arrival  uint64
-	virtual  float64 // the time of its priority
+	advance  float64 // by which choosing the key has moved the virtual time
 }
 
 // Held reports whether the grant holds anything.
@@ -59,10 +58,11 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 	}
 	if n > 0 && !g.Held() {
 		k.turn = max(k.turn, s.virtual[k.priority])
-		g.before = standing{k.priority, k.charged, k.turn, k.arrival, s.virtual[k.priority]}
+		g.before = standing{priority: k.priority, turn: k.turn - s.share(k, int(k.reserved)), arrival: k.arrival}
 		s.arrivals++
 		k.arrival = s.arrivals
 		if inTurn {
+			g.before.advance = k.turn - s.virtual[k.priority]
 			s.virtual[k.priority], s.served[k.priority] = k.turn, now
 		}
 	}
@@ -78,7 +78,6 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 // charge moves the turn of a key by a number of messages.
 func (s *Scheduler) charge(k *key, messages int) {
 	k.turn += s.share(k, messages)
-	k.charged += int32(messages)
 }
 
 // share returns the virtual time that a number of messages cost a key.
@@ -127,18 +126,19 @@ func (g *Grant) Turn() Turn {
 	}
 	s, k := g.scheduler, g.key
 	t := Turn{s, k.name, g.before}
-	t.turn += s.share(k, int(k.charged-t.charged-g.reserved)) // what its other grants have cost since
+	t.turn += s.share(k, int(k.reserved-g.reserved))
 	return t
 }
 
 // Restore gives a key its turn back after a pop has returned a partition unclaimed. If the grant held its last ready
 // partition, token or place, the key has joined again behind the others, and could do so after every pop (FL16).
 // The virtual time goes back too, or the next pop would raise all keys to it and erase their shares (FL17).
+// What other pops have advanced meanwhile stays, so the key gains at most its next turn.
 func (t Turn) Restore(now int64) {
 	s := t.scheduler
 	if k := s.keys[t.key]; k != nil && k.priority == t.priority {
 		k.turn, k.arrival = t.turn, min(k.arrival, t.arrival)
-		s.virtual[k.priority] = min(s.virtual[k.priority], t.virtual)
+		s.virtual[k.priority] -= t.advance
 		s.place(k, now)
 	}
 }

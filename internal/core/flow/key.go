@@ -42,8 +42,6 @@ type key struct {
 	heap  *keyHeap // the heap that it is in, or nil
 	index int32    // its position there
 
-	charged int32 // the messages by which its turn has moved; it wraps around, so only differences count
-
 	pause, crowding holdEnd // of its pause, and of its time at its concurrency
 
 	ownRate bool // an override set its rate when it was last placed
