@@ -232,3 +232,31 @@ func TestFL17_SharesFollowTheWeightsIfEveryResponseIsFull(t *testing.T) {
 		assert.Check(t, toB >= want-1 && toB <= want+1, "%+v: b got %d of 44, want %d", c, toB, want)
 	}
 }
+
+func TestFL16_APartitionKeepsItsPlaceIfTheResponseIsFull(t *testing.T) {
+	t.Parallel()
+	for name, policy := range map[string]*FlowPolicy{"no policy": nil, "one key": {}} {
+		for _, autoAck := range []bool{false, true} {
+			for chosen := 2; chosen <= 5; chosen++ {
+				r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+				r.options(func(o *Options) { o.LeaseTime = 60 })
+				if policy != nil {
+					r.setFlow(*policy)
+				}
+				r.pop(1).want("")
+				for _, name := range []string{"p", "q", "r", "s"} {
+					r.pushTo("q", "a/"+name, series(name, 3)...)
+				}
+				order := ""
+				for range 12 {
+					res := r.popReq(func(q *PopRequest) { q.Partitions, q.PerPartition, q.AutoAck = chosen, 1, autoAck })
+					m := res.Messages[0]
+					if order += m.Partition[2:]; !autoAck {
+						r.ackItems(res.Group, ackCallOf(t, m.PartitionUUID, res.LeaseID.String(), string(m.TxnID)+"=completed"))
+					}
+				}
+				assert.Check(t, order == "pqrspqrspqrs", "%s, autoAck %v, %d chosen: %s", name, autoAck, chosen, order)
+			}
+		}
+	}
+}

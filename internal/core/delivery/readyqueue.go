@@ -1,6 +1,10 @@
 package delivery
 
-import "queend/internal/core/state"
+import (
+	"slices"
+
+	"queend/internal/core/state"
+)
 
 // ReadyQueue is the FIFO of partitions that appear ready for one group, each at most once. A pop
 // checks every entry that it takes, so a stale entry is harmless, but a missing one would stall
@@ -27,6 +31,26 @@ func (r *ReadyQueue) add(p *state.Partition) {
 func (r *ReadyQueue) has(p *state.Partition) bool {
 	word := int(p.Ordinal / 64)
 	return p.Ordinal >= 0 && word < len(r.in) && r.in[word]&(1<<(p.Ordinal%64)) != 0
+}
+
+// frontRoom is how many places putFirst makes at once, so that it seldom moves all entries.
+const frontRoom = 64
+
+// putFirst moves p to the front, if it is queued. It searches from the end, where a returned partition is.
+func (r *ReadyQueue) putFirst(p *state.Partition) {
+	if !r.has(p) {
+		return
+	}
+	at := len(r.items) - 1
+	for r.items[at] != p {
+		at--
+	}
+	r.items = slices.Delete(r.items, at, at+1)
+	if r.head == 0 {
+		r.items, r.head = slices.Insert(r.items, 0, make([]*state.Partition, frontRoom)...), frontRoom
+	}
+	r.head--
+	r.items[r.head] = p
 }
 
 // Take removes and returns the first partition that still exists, or nil.

@@ -78,6 +78,15 @@ func (d *Dispatcher) RestoreTurn(turn flow.Turn) {
 	}
 }
 
+// PutFirst gives an unclaimed partition its place back, if it is among the ready ones again.
+func (t *Taking) PutFirst() {
+	if s := Of(t.Group).scheduled; s != nil {
+		s.PutFirst(t.Partition, t.priority)
+		return
+	}
+	Of(t.Group).Ready.putFirst(t.Partition)
+}
+
 // Refund returns the tokens of a claim, before the record that undoes it.
 func (d *Dispatcher) Refund(p *state.Partition, g *state.Group, messages int, claimed int64) {
 	if s := Of(g).scheduled; s != nil {

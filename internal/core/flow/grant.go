@@ -14,10 +14,11 @@ type Grant struct {
 
 // standing is the place of a key among the others.
 type standing struct {
-	priority uint8
-	turn     float64 // without the messages that grants hold
-	arrival  uint64
-	advance  float64 // by which choosing the key has moved the virtual time
+	priority   uint8
+	deliveries uint32
+	turn       float64 // without the messages that grants hold
+	arrival    uint64
+	from, to   float64 // the virtual time before and after the choice; to is 0 unless the key was chosen in turn
 }
 
 // Held reports whether the grant holds anything.
@@ -58,12 +59,14 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 	}
 	if n > 0 && !g.Held() {
 		k.turn = max(k.turn, s.virtual[k.priority])
-		g.before = standing{priority: k.priority, turn: k.turn - s.share(k, int(k.reserved)), arrival: k.arrival}
+		g.before = standing{
+			priority: k.priority, deliveries: k.deliveries, turn: k.turn - s.share(k, int(k.reserved)), arrival: k.arrival,
+			from: s.virtual[k.priority],
+		}
 		s.arrivals++
 		k.arrival = s.arrivals
 		if inTurn {
-			g.before.advance = k.turn - s.virtual[k.priority]
-			s.virtual[k.priority], s.served[k.priority] = k.turn, now
+			g.before.to, s.virtual[k.priority], s.served[k.priority] = k.turn, k.turn, now
 		}
 	}
 	want := usage{reserved: int32(n)}
@@ -106,6 +109,10 @@ func (g *Grant) End(delivered int, now int64) {
 	if delivered > 0 {
 		s.buckets.add(&k.bucket, s.flow.RulesOf(k.name).Rate, -float64(delivered), now)
 		s.buckets.add(&s.buckets.group, s.flow.Policy.Rate.OrNil(), -float64(delivered), now)
+		k.deliveries++
+		priority := g.before.priority
+		s.settled[priority] = max(s.settled[priority], g.before.to)
+		s.virtual[priority] = max(s.virtual[priority], g.before.to)
 	}
 	s.charge(k, delivered-int(g.reserved))
 	s.hold(g, k, usage{})
@@ -116,6 +123,7 @@ func (g *Grant) End(delivered int, now int64) {
 type Turn struct {
 	scheduler *Scheduler
 	key       string
+	spent     bool // another pop has delivered from the key since the choice
 	standing
 }
 
@@ -125,21 +133,31 @@ func (g *Grant) Turn() Turn {
 		return Turn{}
 	}
 	s, k := g.scheduler, g.key
-	t := Turn{s, k.name, g.before}
+	t := Turn{s, k.name, k.deliveries != g.before.deliveries, g.before}
 	t.turn += s.share(k, int(k.reserved-g.reserved))
 	return t
 }
 
 // Restore gives a key its turn back after a pop has returned a partition unclaimed. If the grant held its last ready
 // partition, token or place, the key has joined again behind the others, and could do so after every pop (FL16).
-// The virtual time goes back too, or the next pop would raise all keys to it and erase their shares (FL17).
-// What other pops have advanced meanwhile stays, so the key gains at most its next turn.
+// The virtual time goes back too, or the next pop would raise all keys to it and erase their shares (FL17). It does
+// not go back before a delivery, which would give credit to the keys that have waited (FL18).
 func (t Turn) Restore(now int64) {
 	s := t.scheduler
-	if k := s.keys[t.key]; k != nil && k.priority == t.priority {
+	s.virtual[t.priority] = max(min(s.virtual[t.priority], t.from), s.settled[t.priority])
+	if k := s.keys[t.key]; k != nil && k.priority == t.priority && !t.spent {
 		k.turn, k.arrival = t.turn, min(k.arrival, t.arrival)
-		s.virtual[k.priority] -= t.advance
 		s.place(k, now)
+	}
+}
+
+// PutFirst moves a partition to the front of its key's list, if it is ready with that priority.
+func (s *Scheduler) PutFirst(p *state.Partition, priority uint8) {
+	if s.Has(p) && s.PriorityOf(p) == priority {
+		k := s.keys[s.KeyOf(p)]
+		s.dequeue(k, p)
+		s.enqueue(k, p, priority)
+		k.first[priority] = p.Ordinal
 	}
 }
 

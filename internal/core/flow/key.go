@@ -42,6 +42,8 @@ type key struct {
 	heap  *keyHeap // the heap that it is in, or nil
 	index int32    // its position there
 
+	deliveries uint32 // counts the grants that have delivered
+
 	pause, crowding holdEnd // of its pause, and of its time at its concurrency
 
 	ownRate bool // an override set its rate when it was last placed

@@ -50,6 +50,7 @@ type Scheduler struct {
 
 	virtual  [priorities]float64 // the turn that was served last
 	served   [priorities]int64   // when that was
+	settled  [priorities]float64 // the latest turn whose messages have been delivered
 	heaviest int64               // the highest weight that was seen under this policy
 	arrivals uint64
 }

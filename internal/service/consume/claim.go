@@ -249,10 +249,11 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment
 	return msgs, err
 }
 
-// returnCandidates puts the candidates that are still ready back into their ready queues. If the response
-// has no room for them, their keys keep their turns (FL16). A failed read, or a slow one from the bucket, must make way
-// for other partitions (OS26).
+// returnCandidates puts the candidates that are still ready back into their ready queues. If the response has no
+// room for them, they keep their places and their keys keep their turns (FL16). A failed read, or a slow one from the
+// bucket, must make way for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
+	first := p.picked[:0]
 	for _, c := range p.picked {
 		turn := c.taking.Turn()
 		p.drop(c, 0)
@@ -260,8 +261,12 @@ func (p *popPlan) returnCandidates() {
 			p.svc.delivery.UpdateReadiness(c.partition, c.group)
 			if len(p.result.Messages) > 0 && !c.passed {
 				p.svc.delivery.RestoreTurn(turn)
+				first = append(first, c)
 			}
 		}
+	}
+	for _, c := range slices.Backward(first) {
+		c.taking.PutFirst()
 	}
 	p.picked = p.picked[:0]
 }
