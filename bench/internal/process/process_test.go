@@ -2,6 +2,7 @@ package process
 
 import (
 	"os"
+	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -29,5 +30,15 @@ func TestAServerThatIsGoneIsReportedWithHowItEnded(t *testing.T) {
 	<-p.Exited
 	if tail := p.LogTail(5); !strings.HasSuffix(tail, "the process has ended: signal: killed") {
 		t.Errorf("of a server that was killed: %q", tail)
+	}
+}
+
+func TestAPeakWithoutASampleIsAnError(t *testing.T) {
+	cmd := exec.Command("true")
+	if err := cmd.Run(); err != nil {
+		t.Fatal(err)
+	}
+	if peak, err := PeakRSS(cmd.Process.Pid); err == nil {
+		t.Errorf("a process that has ended has a peak of %d", peak)
 	}
 }

@@ -151,6 +151,24 @@ func ProcNumber(path, name string) (int64, error) {
 	return 0, fmt.Errorf("%s has no %s", path, name)
 }
 
+// PeakRSS samples the peak resident bytes of a process until it has ended, so it misses only the
+// growth after the last sample. Rusage.Maxrss would include the peak of this program, because Go
+// starts children with vfork.
+func PeakRSS(pid int) (int64, error) {
+	var peak int64
+	for {
+		kb, err := ProcNumber(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:")
+		if err != nil { // a process that has ended has no VmHWM, even before it is waited for
+			if peak == 0 {
+				return 0, fmt.Errorf("no sample of the peak memory: %w", err)
+			}
+			return peak, nil
+		}
+		peak = max(peak, kb<<10)
+		time.Sleep(2 * time.Millisecond)
+	}
+}
+
 // pids returns the IDs of the process and its descendants.
 func (p *Process) pids() (found []int) {
 	if p.Members != nil {

@@ -1,15 +1,17 @@
 package scenario
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
-	"syscall"
 	"time"
 
 	"queend/bench/internal/load"
 	"queend/bench/internal/peers"
+	"queend/bench/internal/process"
 	"queend/bench/internal/report"
 )
 
@@ -53,12 +55,18 @@ func measureRestore(ctx context.Context, b *load.Fixture) (load.Metrics, error) 
 	program, _, _ := b.Server().Args("")
 	cmd := exec.CommandContext(ctx, program, "restore", url, b.Server().DataDir())
 	cmd.Env = []string{}
+	var out bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &out
 	began := time.Now()
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("queend restore: %w\n%s", err, out)
+	if err := cmd.Start(); err != nil {
+		return nil, fmt.Errorf("queend restore: %w", err)
+	}
+	peak, err := process.PeakRSS(cmd.Process.Pid)
+	if err := cmp.Or(cmd.Wait(), err); err != nil {
+		return nil, fmt.Errorf("queend restore: %w\n%s", err, &out)
 	}
 	return load.Metrics{
 		"restore_s":           load.Round4(time.Since(began).Seconds()),
-		"restore_peak_rss_mb": load.Round4(float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) / 1024),
+		"restore_peak_rss_mb": load.Round4(float64(peak) / (1 << 20)),
 	}, nil
 }

@@ -1,0 +1,35 @@
+package scenario
+
+import (
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"queend/bench/internal/load"
+	"queend/bench/internal/peers"
+)
+
+func TestThePeakMemoryOfARestoreIsItsOwn(t *testing.T) {
+	large, err := syscall.Mmap(-1, 0, 256<<20, syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_POPULATE)
+	if err == nil {
+		err = syscall.Munmap(large)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The script holds 16 MB for a moment, and releases them before it ends.
+	dir := t.TempDir()
+	script := filepath.Join(dir, "queend")
+	if err := os.WriteFile(script, []byte("#!/bin/sh\nx=$(printf %16777216s)\nunset x\nsleep 0.3\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	system, err := peers.Makers["queend"](&peers.Factory{Binary: script}, dir, load.Shape{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m, err := measureRestore(t.Context(), &load.Fixture{System: system})
+	if peak := m["restore_peak_rss_mb"]; err != nil || peak < 16 || peak > 128 {
+		t.Errorf("the peak is %g MB, want 16 to 128 (%v)", peak, err)
+	}
+}
