@@ -25,6 +25,7 @@ func (p *Process) startMembers(ctx context.Context) error {
 		}
 		addr, err := m.Spawn()
 		if err != nil {
+			p.Kill()
 			return err
 		}
 		m.Target.Set(addr)
