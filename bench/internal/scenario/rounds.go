@@ -37,10 +37,10 @@ func measureRounds(ctx context.Context, r *runner, f *scenarioFile) ([]report.Re
 	for _, e := range f.Entries {
 		r.say("starting %s", e.name())
 		s, err := r.newContender(ctx, f, e)
+		contenders = append(contenders, s) // its server may be running even after an error
 		if err != nil {
 			return nil, err
 		}
-		contenders = append(contenders, s)
 	}
 	if err := r.takeTurns(ctx, f, contenders); err != nil {
 		return nil, err

@@ -152,7 +152,8 @@ func (r *runner) read() ([]*scenarioFile, error) {
 	return rows, nil
 }
 
-// measure runs the rows one after the other and reports each as it is done.
+// measure runs the rows one after the other and reports each as it is done. A row that fails is
+// left out of the report, and its error is returned after the other rows have run.
 func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []string, out io.Writer) (failure error) {
 	dir, remove, err := r.Workspace()
 	if err != nil {
@@ -176,24 +177,30 @@ func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []strin
 		return err
 	}
 	found := &report.Data{Machines: []report.MachineLine{machine}}
+	var failed []error
 	for i, f := range rows {
-		line, err := r.row(ctx, f, filepath.Join(dir, f.Name), fmt.Sprintf("row %d/%d %s", i+1, len(rows), f.Name))
-		if err != nil {
-			return fmt.Errorf("%s: %w", f.Name, err)
+		if ctx.Err() != nil {
+			failed = append(failed, fmt.Errorf("stopped before %s: %w", f.Name, context.Cause(ctx)))
+			break
 		}
-		if err := report.WriteLine(io.MultiWriter(lines, out), line); err != nil {
-			return err
+		line, err := r.row(ctx, f, filepath.Join(dir, f.Name), fmt.Sprintf("row %d/%d %s", i+1, len(rows), f.Name))
+		if err == nil {
+			err = report.WriteLine(io.MultiWriter(lines, out), line)
+		}
+		if err != nil {
+			r.progress.say("%s failed: %v", f.Name, err)
+			r.progress.end() // or the next step would overwrite it on a terminal
+			failed = append(failed, fmt.Errorf("%s: %w", f.Name, err))
+			continue
 		}
 		found.Rows = append(found.Rows, line)
 	}
 	r.progress.end()
 	fmt.Fprintf(out, "\n%s", found.Markdown(""))
 	if r.out != "" {
-		if err := found.Write(r.out); err != nil {
-			return err
-		}
+		failed = append(failed, found.Write(r.out))
 	}
-	return found.Void()
+	return errors.Join(append(failed, found.Void())...)
 }
 
 // row measures one row in a directory of its own.
