@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"queend/bench/internal/load"
 )
@@ -44,6 +45,12 @@ type Result struct {
 
 // valid reports whether the result has usable metrics.
 func (r *Result) valid() bool { return r.Missing == "" && r.Void == "" && len(r.Rounds) > 0 }
+
+// voidSummary returns the first line of Void. The rest is the server's log, which does not fit in a table.
+func (r *Result) voidSummary() string {
+	line, _, _ := strings.Cut(r.Void, "\n")
+	return line
+}
 
 // check is a target and whether it was met.
 type check struct {
@@ -93,7 +100,7 @@ func (l *RowLine) entry(name string) (*Result, error) {
 		case r.Missing != "":
 			return nil, fmt.Errorf("%s is missing: %s", name, r.Missing)
 		case !r.valid():
-			return nil, fmt.Errorf("%s is void: %s", name, r.Void)
+			return nil, fmt.Errorf("%s is void: %s", name, r.voidSummary())
 		default:
 			return r, nil
 		}

@@ -52,3 +52,12 @@ func TestLargeFiguresHaveNoExponent(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportShowsOnlyTheFirstLineOfWhyAResultIsVoid(t *testing.T) {
+	l := RowLine{Results: []Result{{Entry: "a", Void: "a gap\nthe server's log"}}}
+	l.Judge([]Goal{{Metric: "x"}})
+	page := (&Data{Rows: []RowLine{l}}).Markdown("")
+	if strings.Contains(page, "server's log") || !strings.Contains(page, "| a is void: a gap | not known |") || !strings.Contains(page, "| a | void: a gap |") {
+		t.Errorf("want only the first line in both tables:\n%s", page)
+	}
+}

@@ -172,8 +172,7 @@ func (l *RowLine) table(b *strings.Builder) {
 			fmt.Fprintf(b, " missing: %s |%s\n", r.Missing, strings.Repeat(" |", len(shown)))
 			continue
 		case r.Void != "":
-			text, _, _ := strings.Cut(r.Void, "\n")
-			fmt.Fprintf(b, " void: %s |%s\n", text, strings.Repeat(" |", len(shown)))
+			fmt.Fprintf(b, " void: %s |%s\n", r.voidSummary(), strings.Repeat(" |", len(shown)))
 			continue
 		}
 		for _, c := range shown {
