@@ -260,3 +260,27 @@ func TestFL16_APartitionKeepsItsPlaceIfTheResponseIsFull(t *testing.T) {
 		}
 	}
 }
+
+func TestFL41_AQueueKeepsItsTurnIfTheResponseOfADiscoveryPopIsFull(t *testing.T) {
+	t.Parallel()
+	for _, byPriority := range []bool{false, true} {
+		for partitions := 1; partitions <= 2; partitions++ { // of each queue
+			for chosen := 2; chosen <= 6; chosen++ {
+				r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+				for _, queue := range []string{"n.a", "n.b", "n.c"} {
+					for p := range partitions {
+						r.pushTo(queue, fmt.Sprint(p), series("m", 9)...)
+					}
+				}
+				got := map[string]int{}
+				for range 9 {
+					got[r.popReq(func(q *PopRequest) {
+						q.Discovery, q.Namespace, q.ByPriority, q.AutoAck = true, "n", byPriority, true
+						q.Partitions, q.PerPartition = chosen, 1
+					}).Messages[0].Queue]++
+				}
+				assert.Check(t, got["n.a"] == 3 && got["n.b"] == 3, "byPriority %v, %d of %d: %v", byPriority, chosen, partitions, got)
+			}
+		}
+	}
+}

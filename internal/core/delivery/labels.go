@@ -102,3 +102,20 @@ func (d *Dispatcher) TakeTurn(g *state.Group) {
 	d.turns++
 	Of(g).turn = d.turns
 }
+
+// QueueTurn is the place of a group among those of a label, before a pop chooses it. The zero value is that of no group.
+type QueueTurn struct {
+	label *Label
+	next  int
+	turn  uint64
+}
+
+// TurnOf returns the place of a group.
+func (l *Label) TurnOf(g *state.Group) QueueTurn { return QueueTurn{l, l.Next, Of(g).turn} }
+
+// Restore gives the group its place back.
+func (t QueueTurn) Restore(g *state.Group) {
+	if t.label != nil {
+		t.label.Next, Of(g).turn = t.next, t.turn
+	}
+}

@@ -19,6 +19,7 @@ type candidate struct {
 	partition   *state.Partition
 	group       *state.Group
 	taking      delivery.Taking
+	queueTurn   delivery.QueueTurn
 	max         int  // the most messages to claim
 	passesOnly  bool // it was picked with nothing to deliver, so nothing is reserved for it
 	counted     bool // its read is counted in the group's Reads

@@ -42,6 +42,7 @@ func (p *popPlan) collect(left int) {
 			if left <= 0 || len(p.picked) >= p.limits.partitions {
 				return
 			}
+			p.queueTurn = delivery.OfLabel(p.label).TurnOf(g)
 			p.svc.delivery.TakeTurn(g)
 			p.collectFrom(g, &left)
 		}
@@ -51,8 +52,9 @@ func (p *popPlan) collect(left int) {
 			if left <= 0 || len(p.picked) >= p.limits.partitions {
 				return
 			}
-			label.Next = (label.Next + 1) % len(label.Groups)
-			p.collectFrom(label.Groups[label.Next], &left)
+			next := (label.Next + 1) % len(label.Groups)
+			p.queueTurn, label.Next = label.TurnOf(label.Groups[next]), next
+			p.collectFrom(label.Groups[next], &left)
 		}
 	default:
 		p.collectFrom(p.group, &left)
@@ -92,7 +94,7 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 		c = new(candidate)
 	}
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
-	p.spare = c
+	c.queueTurn, p.spare = p.queueTurn, c
 	if p.refills > 0 && p.hasPicked(part, g) { // a push has made it ready again
 		p.svc.delivery.Reserve(&c.taking, 0, false)
 		return
@@ -250,8 +252,8 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment
 }
 
 // returnCandidates puts the candidates that are still ready back into their ready queues. If the response has no
-// room for them, they keep their places and their keys keep their turns (FL16). A failed read, or a slow one from the
-// bucket, must make way for other partitions (OS26).
+// room for them, they go to the front, and their keys and queues keep their turns (FL16, FL41). A failed read, or a slow
+// one from the bucket, must make way for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
 	first := p.picked[:0]
 	for _, c := range p.picked {
@@ -267,6 +269,9 @@ func (p *popPlan) returnCandidates() {
 	}
 	for _, c := range slices.Backward(first) {
 		c.taking.PutFirst()
+		if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
+			c.queueTurn.Restore(c.group)
+		}
 	}
 	p.picked = p.picked[:0]
 }

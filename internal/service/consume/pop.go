@@ -51,6 +51,7 @@ type popPlan struct {
 	group        *state.Group
 	pinned       *state.Partition
 	label        *state.Label
+	queueTurn    delivery.QueueTurn // of the label's group that collect has reached
 	limits       popLimits
 	picked       []*candidate
 	spare        *candidate   // an unused candidate, for reuse
