@@ -284,3 +284,29 @@ func TestFL41_AQueueKeepsItsTurnIfTheResponseOfADiscoveryPopIsFull(t *testing.T)
 		}
 	}
 }
+
+func TestR46_AQueueWithManyExpiredMessagesDoesNotKeepItsTurn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	var items []PushItem
+	for p := range 20 { // more than one pop can pass
+		for _, id := range series("x", 1000) {
+			item := itemWith(shortLived, fmt.Sprint(p), id)
+			item.Queue = "n.b"
+			items = append(items, item)
+		}
+	}
+	discover := func(q *PopRequest) {
+		q.Discovery, q.Namespace, q.AutoAck, q.Partitions, q.PerPartition = true, "n", true, 32, 1
+	}
+	r.popReq(discover) // the label then gets its queues in the order of their creation
+	r.pushTo("n.a", "p", "waiting") // the first pop begins with the second queue
+	_, err := r.storeEitherWay(items)
+	r.must(err)
+	for p := range 12 {
+		r.pushTo("n.c", fmt.Sprint(p), series("m", 2)...)
+	}
+	r.pass(11 * Second)
+	assert.Equal(t, r.popReq(discover).Messages[0].Queue, "n.c")
+	assert.Equal(t, r.popReq(discover).Messages[0].Queue, "n.a")
+}

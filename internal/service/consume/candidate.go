@@ -22,6 +22,7 @@ type candidate struct {
 	queueTurn   delivery.QueueTurn
 	max         int  // the most messages to claim
 	passesOnly  bool // it was picked with nothing to deliver, so nothing is reserved for it
+	noRoom      bool // the response was full when the claim reached it
 	counted     bool // its read is counted in the group's Reads
 	loadedFor   *state.Cursor
 	pos         delivery.Position

@@ -269,7 +269,7 @@ func (p *popPlan) returnCandidates() {
 	}
 	for _, c := range slices.Backward(first) {
 		c.taking.PutFirst()
-		if !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
+		if c.noRoom && !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
 			c.queueTurn.Restore(c.group)
 		}
 	}
@@ -286,6 +286,7 @@ func (p *popPlan) claim() bool {
 	var taken, spent []*candidate
 	for _, c := range p.picked {
 		fits := left > 0 && bytes > 0 && other > 0 && p.limit(c, left)
+		c.noRoom = !fits
 		if c.passed || !fits && !c.passesOnly {
 			rest = append(rest, c)
 			continue
