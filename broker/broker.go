@@ -51,7 +51,7 @@ type Broker struct {
 	locks       *lock.Service
 	timers      *timer.Service
 	streams     *stream.Service
-	ephemeral   *ephemeral.Service
+	ephemeral   any // see ephemeralOf
 	query       *query.Service
 	inspect     *inspect.Service
 	admin       *admin.Service

@@ -77,7 +77,7 @@ func (b *Broker) restore() {
 func (b *Broker) startPlanning() {
 	b.engine.NoteClockStep()
 	b.streams.Start()
-	b.ephemeral.Load()
+	ephemeralOf(b).Load()
 	b.telemetry.InitTraces()
 	b.telemetry.InitHistory()
 	b.shipper.Lead()
@@ -90,7 +90,7 @@ func (b *Broker) startBackground() {
 	b.store.Start()
 	b.shipper.Start()
 	b.offloader.Start()
-	b.ephemeral.Start()
+	ephemeralOf(b).Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
@@ -175,14 +175,14 @@ func (b *Broker) maintainHistory() {
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.
 func (b *Broker) StopWaiting() {
 	b.delivery.StopWaiting()
-	b.ephemeral.StopWaiting()
+	ephemeralOf(b).StopWaiting()
 }
 
 // Tick advances the timing wheel, which ends leases and delays, and returns when it is next due. The
 // broker calls it by itself unless Config.Manual is set.
 func (b *Broker) Tick() (next int64) {
 	next = b.engine.Tick()
-	if due := b.ephemeral.Tick(); due != state.Never {
+	if due := ephemeralOf(b).Tick(); due != state.Never {
 		next = min(next, due+b.engine.ClockLead())
 	}
 	return next

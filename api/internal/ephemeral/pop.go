@@ -50,7 +50,7 @@ func popTraits(r *httpx.Request) httpx.Traits {
 // popper serves one pop. On an event loop it is the data.Waiter.
 type popper struct {
 	request broker.EphemeralPop
-	poll    *broker.EphemeralPoll
+	poll    broker.EphemeralPoll
 }
 
 func pop(r *httpx.Request) {

@@ -20,7 +20,9 @@ type backlog struct {
 }
 
 func newBacklog() *backlog {
-	return &backlog{Scheduler: New(&state.Flow{Policy: &state.FlowPolicy{KeySeparator: "/"}}, new(FullBuckets()))}
+	f := state.NewFlow(nil, "")
+	f.Policy = &state.FlowPolicy{KeySeparator: "/"}
+	return &backlog{Scheduler: New(f, new(FullBuckets()))}
 }
 
 func (b *backlog) add(name string, priority uint8) *state.Partition {

@@ -65,7 +65,9 @@ func New(f *state.Flow, buckets *Buckets) *Scheduler {
 
 // WithoutPolicy returns a scheduler that only follows priorities.
 func WithoutPolicy() *Scheduler {
-	s := New(&state.Flow{Policy: &state.FlowPolicy{}}, new(FullBuckets()))
+	f := state.NewFlow(nil, "")
+	f.Policy = &state.FlowPolicy{}
+	s := New(f, new(FullBuckets()))
 	s.keyless = true
 	return s
 }

@@ -7,15 +7,13 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/tidwall/btree"
-
 	"queend"
 )
 
 // DeadLetterList holds dead letters in the order in which they were filed. It finds the n-th one
 // in logarithmic time, so the cost of a page does not depend on its offset. The zero value is
 // empty.
-type DeadLetterList struct{ tree *btree.BTreeG[*DeadLetter] }
+type DeadLetterList struct{ tree tree[*DeadLetter] }
 
 // FiledBefore is the order of a DeadLetterList.
 func FiledBefore(x, y *DeadLetter) bool {
@@ -27,7 +25,7 @@ func FiledBefore(x, y *DeadLetter) bool {
 
 func (s *DeadLetterList) Add(l *DeadLetter) {
 	if s.tree == nil {
-		s.tree = btree.NewBTreeGOptions(FiledBefore, btree.Options{NoLocks: true})
+		s.tree = newTree(FiledBefore)
 	}
 	s.tree.Load(l) // Load is fastest for appending, which is the usual case
 }

@@ -3,8 +3,6 @@ package state
 import (
 	"cmp"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // Flow is the flow policy of one group on one queue, with the settings of single keys. It names its
@@ -16,8 +14,8 @@ type Flow struct {
 	Policy *FlowPolicy
 	Local  any // the buckets; not logged
 
-	keys   btree.Map[string, *FlowKey] // copy-on-write, so that a checkpoint can read it in steps
-	pauses *btree.BTreeG[keyPause]     // the stored pauses, in the order in which they end
+	keys   sortedMap[string, *FlowKey] // copy-on-write, so that a checkpoint can read it in steps
+	pauses tree[keyPause]              // the stored pauses, in the order in which they end
 	epoch  uint32                      // see dirtyTracker
 }
 
@@ -27,9 +25,10 @@ type keyPause struct {
 	key   string
 }
 
-func newFlow(q *Queue, group string) *Flow {
+// NewFlow returns a flow that has no policy yet.
+func NewFlow(q *Queue, group string) *Flow {
 	endsFirst := func(a, b keyPause) bool { return a.until < b.until || a.until == b.until && a.key < b.key }
-	return &Flow{Queue: q, Group: group, pauses: btree.NewBTreeGOptions(endsFirst, btree.Options{NoLocks: true})}
+	return &Flow{Queue: q, Group: group, keys: newSortedMap[string, *FlowKey](), pauses: newTree(endsFirst)}
 }
 
 // FlowPolicy limits the deliveries of a group, and shares them among keys. Zero means no limit.

@@ -3,8 +3,6 @@ package state
 import (
 	"iter"
 
-	"github.com/tidwall/btree"
-
 	"queend"
 	"queend/index"
 	"queend/internal/base/codec"
@@ -40,7 +38,7 @@ type Object struct {
 
 // ObjectTable holds the objects in the order of their numbers, and their totals.
 type ObjectTable struct {
-	byNumber         btree.Map[queend.FileID, *Object]
+	byNumber         sortedMap[queend.FileID, *Object]
 	Runs             int
 	Bytes, LiveBytes int64
 }

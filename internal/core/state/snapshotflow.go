@@ -1,10 +1,6 @@
 package state
 
-import (
-	"github.com/tidwall/btree"
-
-	"queend/internal/base/codec"
-)
+import "queend/internal/base/codec"
 
 // A flow is one entity of a checkpoint, with all its keys. They are too many to encode in one hold of the lock,
 // so saving a flow writes its policy and freezes its keys, which the walk then writes in steps.
@@ -12,12 +8,12 @@ import (
 // frozenKeys are the keys of a flow as they were at the cut.
 type frozenKeys struct {
 	flow FlowRef
-	keys *btree.Map[string, *FlowKey]
+	keys sortedMap[string, *FlowKey]
 }
 
 func (s *State) snapshotFlow(e *codec.Encoder, f *Flow) {
 	e.Entry((&FlowSet{f.Ref(), *f.Policy}).encode)
-	s.tracker.flowKeys = append(s.tracker.flowKeys, frozenKeys{f.Ref(), f.keys.Copy()})
+	s.tracker.flowKeys = append(s.tracker.flowKeys, frozenKeys{f.Ref(), copyOfMap(f.keys)})
 }
 
 func (s *State) touchFlow(f *Flow) {

@@ -89,6 +89,7 @@ func New() *State {
 		Groups:       map[queend.GroupID]*Group{},
 		Labels:       map[LabelKey]*Label{},
 		DeadLetters:  map[queend.ID]*DeadLetter{},
+		Objects:      ObjectTable{byNumber: newSortedMap[queend.FileID, *Object]()},
 		Rows:         newTable(unpackRow),
 		Timers:       newTable(unpackTimer),
 		TimerBodies:  map[queend.PartitionID]int64{},

@@ -5,15 +5,13 @@ import (
 	"sort"
 	"strings"
 
-	"github.com/tidwall/btree"
-
 	"queend"
 )
 
 // View reads rows or timers in the byte order of their keys. The strings that it returns point into
 // the table, and stay valid whatever happens to it.
 type View[T any] struct {
-	tree   *btree.BTreeG[packed]
+	tree   tree[packed]
 	unpack func(packed) T
 }
 
@@ -25,25 +23,21 @@ type Table[T any] struct {
 	View[T]
 	Bytes int64 // of all items, with an estimate for the tree
 
-	changed tableChanges          // the changes since the last checkpoint began
-	held    []tableChanges        // earlier changes, kept until a checkpoint has saved them
-	atCut   *btree.BTreeG[packed] // the content of the checkpoint in progress
+	changed tableChanges   // the changes since the last checkpoint began
+	held    []tableChanges // earlier changes, kept until a checkpoint has saved them
+	atCut   tree[packed]   // the content of the checkpoint in progress
 }
 
 // tableChanges lists the keys that a checkpoint must look at.
 type tableChanges struct {
-	set     *btree.BTreeG[packed] // the keys that were set, each once however often it was written
-	deleted []packed              // the deleted keys, without fields; a list, because a burst of timers deletes many
+	set     tree[packed] // the keys that were set, each once however often it was written
+	deleted []packed     // the deleted keys, without fields; a list, because a burst of timers deletes many
 }
 
 func noChanges() tableChanges { return tableChanges{set: newTree(byKey)} }
 
 // itemOverhead estimates the bytes that the tree and the allocator add to an item.
 const itemOverhead = 32
-
-func newTree(less func(a, b packed) bool) *btree.BTreeG[packed] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
-}
 
 func byKey(a, b packed) bool { return a.sortKey() < b.sortKey() }
 
@@ -53,7 +47,7 @@ func newTable[T any](unpack func(packed) T) Table[T] {
 
 // Frozen returns the table as it is now, in constant time. The caller holds the state lock, but
 // needs no lock to read the result.
-func (t *Table[T]) Frozen() View[T] { return View[T]{t.tree.Copy(), t.unpack} }
+func (t *Table[T]) Frozen() View[T] { return View[T]{copyOf(t.tree), t.unpack} }
 
 // Len returns the number of items of all tenants.
 func (v View[T]) Len() int { return v.tree.Len() }
@@ -150,7 +144,7 @@ func (p packed) size() int64 {
 
 // cut fixes the content of a checkpoint.
 func (t *Table[T]) cut() {
-	t.atCut = t.tree.Copy()
+	t.atCut = copyOf(t.tree)
 	if t.changed.set.Len()+len(t.changed.deleted) > 0 {
 		t.held, t.changed = append(t.held, t.changed), noChanges()
 	}

@@ -14,8 +14,8 @@ import (
 //
 // Invariant: heads holds the first item of each queue in all.
 type firingOrder struct {
-	all   *btree.BTreeG[packed] // all timers, ordered by queue and then by time of firing
-	heads *btree.BTreeG[packed] // the first timer of each queue, ordered by time of firing
+	all   tree[packed] // all timers, ordered by queue and then by time of firing
+	heads tree[packed] // the first timer of each queue, ordered by time of firing
 }
 
 func newFiringOrder() firingOrder { return firingOrder{newTree(byQueueAndFiring), newTree(byFiring)} }
@@ -45,7 +45,7 @@ func (p packed) inQueue(queueKey string) bool { return strings.HasPrefix(p.sortK
 
 // head returns the first timer of the queue of an item from that item on, or "".
 func (o firingOrder) head(from packed) (first packed) {
-	o.all.Ascend(from, func(p packed) bool {
+	concrete(o.all).Ascend(from, func(p packed) bool {
 		if p.inQueue(from.queueKey()) {
 			first = p
 		}
@@ -98,12 +98,12 @@ func (s *State) FirstTimers() iter.Seq2[int64, Timer] {
 // lock, but needs no lock to read the result.
 func (s *State) TimersByFiring(q QueueKey) iter.Seq2[int64, Timer] {
 	start := queueStart(Key{Tenant: q.Tenant, Space: q.Name})
-	return merged(s.delayed.all.Copy(), s.named.all.Copy(), start, s.Clock.Offset())
+	return merged(copyOf(s.delayed.all), copyOf(s.named.all), start, s.Clock.Offset())
 }
 
 // merged yields the timers of two trees in the order of firing: all, or those of the queue that begins
 // at start.
-func merged(delayed, named *btree.BTreeG[packed], start packed, offset int64) iter.Seq2[int64, Timer] {
+func merged(delayed, named tree[packed], start packed, offset int64) iter.Seq2[int64, Timer] {
 	return func(yield func(int64, Timer) bool) {
 		a, b := newLane(delayed, start, 0), newLane(named, start, offset)
 		defer a.items.Release()
@@ -129,8 +129,8 @@ type lane struct {
 	offset int64  // the time of its items minus steady time
 }
 
-func newLane(tree *btree.BTreeG[packed], start packed, offset int64) *lane {
-	l := &lane{items: tree.Iter(), offset: offset}
+func newLane(timers tree[packed], start packed, offset int64) *lane {
+	l := &lane{items: concrete(timers).Iter(), offset: offset}
 	if start == "" {
 		l.load(l.items.First())
 	} else {

@@ -100,7 +100,7 @@ func (o PartitionOrder) rank(s *standing) ranked {
 }
 
 // pageAfter returns an empty page that begins after a bookmark, or at the beginning for "".
-func (o PartitionOrder) pageAfter(after string, limit int) (*firstRows[ranked], error) {
+func pageAfter(o PartitionOrder, after string, limit int) (*firstRows[ranked], error) {
 	page := newFirstRows(limit, byRank)
 	if after != "" {
 		b, err := parseBookmark(after, string(o), 1)
@@ -123,7 +123,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		return nil, "", err
 	}
 	q.Sort = cmp.Or(q.Sort, ByLag)
-	page, err := q.Sort.pageAfter(q.After, q.Limit)
+	page, err := pageAfter(q.Sort, q.After, q.Limit)
 	if err != nil {
 		return nil, "", err
 	}

@@ -48,7 +48,7 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 		return nil, "", errNoQueue(query.Queue)
 	}
 	order := cmp.Or(query.Sort, ByBacklog)
-	page, err := order.pageAfter(query.After, query.Limit)
+	page, err := pageAfter(order, query.After, query.Limit)
 	if err != nil {
 		return nil, "", err
 	}
