@@ -20,8 +20,7 @@ type backlog struct {
 }
 
 func newBacklog() *backlog {
-	f := state.NewFlow(nil, "")
-	f.Policy = &state.FlowPolicy{KeySeparator: "/"}
+	f := state.NewFlow(nil, "", &state.FlowPolicy{KeySeparator: "/"})
 	return &backlog{Scheduler: New(f, new(FullBuckets()))}
 }
 

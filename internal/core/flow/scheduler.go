@@ -65,9 +65,7 @@ func New(f *state.Flow, buckets *Buckets) *Scheduler {
 
 // WithoutPolicy returns a scheduler that only follows priorities.
 func WithoutPolicy() *Scheduler {
-	f := state.NewFlow(nil, "")
-	f.Policy = &state.FlowPolicy{}
-	s := New(f, new(FullBuckets()))
+	s := New(state.NewFlow(nil, "", &state.FlowPolicy{}), new(FullBuckets()))
 	s.keyless = true
 	return s
 }

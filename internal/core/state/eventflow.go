@@ -82,7 +82,7 @@ func (v *FlowSet) apply(s *State, _ int64) {
 		if q.Flows == nil {
 			q.Flows = map[string]*Flow{}
 		}
-		f = NewFlow(q, v.Group)
+		f = NewFlow(q, v.Group, nil)
 		q.Flows[v.Group] = f
 	}
 	s.touchFlow(f)

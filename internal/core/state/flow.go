@@ -25,10 +25,10 @@ type keyPause struct {
 	key   string
 }
 
-// NewFlow returns a flow that has no policy yet.
-func NewFlow(q *Queue, group string) *Flow {
+// NewFlow returns a flow without settings for single keys.
+func NewFlow(q *Queue, group string, policy *FlowPolicy) *Flow {
 	endsFirst := func(a, b keyPause) bool { return a.until < b.until || a.until == b.until && a.key < b.key }
-	return &Flow{Queue: q, Group: group, keys: newSortedMap[string, *FlowKey](), pauses: newTree(endsFirst)}
+	return &Flow{Queue: q, Group: group, Policy: policy, keys: newSortedMap[string, *FlowKey](), pauses: newTree(endsFirst)}
 }
 
 // FlowPolicy limits the deliveries of a group, and shares them among keys. Zero means no limit.
