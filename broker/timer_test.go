@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"log/slog"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -198,6 +199,23 @@ func TestATimerWithADamagedBodyStaysAndBlocksNoOther(t *testing.T) {
 	assert.Equal(t, page.Timers[0].Attempts, int64(8))
 	assert.Assert(t, strings.Contains(page.Timers[0].LastError, "cannot be read"), page.Timers[0].LastError)
 	assert.Equal(t, r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "bad"})[0].Status, TimerCancelled)
+}
+
+func TestAReadThatFailsOnlyBecauseTheLeadIsLostIsNotLogged(t *testing.T) {
+	var logged strings.Builder
+	r := newRig(t, func(c *Config) {
+		c.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	})
+	r.applyTimers(timerOp("k", Minute))
+	r.flushed()
+	r.reopen()
+	r.b.store.EndJobs()
+	_, err := r.b.PeekTimer(r.Context(), DefaultTenant, "q", "k")
+	assert.ErrorContains(t, err, "the leader has changed")
+	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "k"})
+	assert.Equal(t, logged.String(), "")
+	kill(t, r.b)
+	r.b = nil
 }
 
 func TestARecurringTimerFiresOncePerSlotAndSkipsMissedOnes(t *testing.T) {

@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"sync"
 )
@@ -75,6 +77,13 @@ func (e *Engine) Report(j Job, err error) {
 		e.Config.Log.Error("storage: "+jobNames[j]+" failed and will be tried again", "error", err)
 	case before != nil:
 		e.Config.Log.Info("storage: " + jobNames[j] + " works again")
+	}
+}
+
+// LogFailure logs an error, unless its only cause is that the member has lost the lead.
+func (e *Engine) LogFailure(level slog.Level, text string, err error, args ...any) {
+	if !errors.Is(err, ErrRetired) {
+		e.Config.Log.Log(context.Background(), level, text, append(args, "error", err)...)
 	}
 }
 

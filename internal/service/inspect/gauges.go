@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"math"
 	"runtime"
 	"slices"
@@ -117,7 +118,7 @@ func (svc *Service) RefreshGauges() {
 
 func (svc *Service) measureInBackground(q *state.Queue) {
 	if _, err := svc.measure(q, new(int64(math.MaxInt64))); err != nil {
-		svc.Config.Log.Warn("the backlog of a queue could not be measured", "queue", q.Name, "error", err)
+		svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be measured", err, "queue", q.Name)
 	}
 }
 

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
 	"slices"
 
@@ -52,7 +53,7 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	for _, g := range groups {
 		var lag int64
 		if _, err := svc.walk(context.Background(), g, "", func(s *standing, _ int64) { lag += s.lag }); err != nil {
-			svc.Config.Log.Warn("the backlog of a queue could not be sampled", "queue", q.Name, "error", err)
+			svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue", q.Name)
 			return
 		}
 		backlog = max(backlog, lag)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"log/slog"
 	"slices"
 
 	"queend"
@@ -44,7 +45,7 @@ func (svc *Service) readBodies(timers []state.Timer) []stored {
 		left = left[n:]
 	}
 	if failed != nil {
-		svc.Config.Log.Error("timers: reading payloads failed", "error", failed)
+		svc.LogFailure(slog.LevelError, "timers: reading payloads failed", failed)
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 
 	"queend"
@@ -258,7 +259,7 @@ func (c *Call) Load() error {
 	}
 	for t := range c.svc.withBodies(c.missing) {
 		if t.err != nil {
-			c.svc.Config.Log.Warn("a timer is cancelled without its transaction id", "queue", t.Space, "timerKey", t.Name, "error", t.err)
+			c.svc.LogFailure(slog.LevelWarn, "a timer is cancelled without its transaction id", t.err, "queue", t.Space, "timerKey", t.Name)
 		}
 		c.loaded[t.Body] = cancelled{bytes.Clone(t.body.TxnID), t.body.Cron}
 	}
