@@ -299,7 +299,7 @@ func TestR46_AQueueWithManyExpiredMessagesDoesNotKeepItsTurn(t *testing.T) {
 	discover := func(q *PopRequest) {
 		q.Discovery, q.Namespace, q.AutoAck, q.Partitions, q.PerPartition = true, "n", true, 32, 1
 	}
-	r.popReq(discover) // the label then gets its queues in the order of their creation
+	r.popReq(discover)              // the label then gets its queues in the order of their creation
 	r.pushTo("n.a", "p", "waiting") // the first pop begins with the second queue
 	_, err := r.storeEitherWay(items)
 	r.must(err)

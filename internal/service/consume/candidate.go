@@ -22,7 +22,7 @@ type candidate struct {
 	queueTurn   delivery.QueueTurn
 	max         int  // the most messages to claim
 	passesOnly  bool // it was picked with nothing to deliver, so nothing is reserved for it
-	noRoom      bool // the response was full when the claim reached it
+	noRoom      bool // the claim found no room for it in the response, or within the limits
 	counted     bool // its read is counted in the group's Reads
 	loadedFor   *state.Cursor
 	pos         delivery.Position

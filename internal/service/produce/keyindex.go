@@ -36,19 +36,23 @@ func (svc *Service) keyIndexOf(q *state.Queue) *keyIndex {
 		x = &keyIndex{space: keySpace(q), seed: maphash.MakeSeed()}
 		svc.keyIndexes[q.ID] = x
 	}
-	if x.built {
-		return x
+	if x.built = x.built || x.buildStep(svc.State); !x.built {
+		return nil
 	}
+	return x
+}
+
+// buildStep adds the next rows, and reports whether they were the last.
+func (x *keyIndex) buildStep(s *state.State) bool {
 	left := int64(indexStep)
-	for row := range svc.State.Rows.WithPrefix(x.space, x.last) {
+	for row := range s.Rows.WithPrefix(x.space, x.last) {
 		if left <= 0 {
-			return nil
+			return false
 		}
 		x.add(&row)
 		x.last, left = strings.Clone(row.Name), left-row.Size()
 	}
-	x.built = true
-	return x
+	return true
 }
 
 func (x *keyIndex) add(row *state.Row) {
