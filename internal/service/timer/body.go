@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/produce"
@@ -41,7 +42,7 @@ func (svc *Service) readBodies(timers []state.Timer) []stored {
 		for n < len(left) && left[n].Body.Partition == left[0].Body.Partition {
 			n++
 		}
-		failed = cmp.Or(failed, svc.readPartition(left[:n]))
+		failed = firstFailure(failed, svc.readPartition(left[:n]))
 		left = left[n:]
 	}
 	if failed != nil {
@@ -89,7 +90,7 @@ func (svc *Service) readPartition(timers []*stored) (failed error) {
 			n++
 		}
 		done, err := readAdjacent(view, timers[:n])
-		timers, failed = timers[done:], cmp.Or(failed, err)
+		timers, failed = timers[done:], firstFailure(failed, err)
 	}
 	return failed
 }
@@ -104,7 +105,7 @@ func readAdjacent(view *store.View, timers []*stored) (done int, failed error) {
 	switch {
 	case failed != nil && len(timers) > 1:
 		done, err := readAdjacent(view, timers[:1])
-		return done, cmp.Or(err, failed)
+		return done, firstFailure(err, failed)
 	case len(messages) == 0:
 		timers[0].err, timers[0].retry = unreadable(cmp.Or(failed, errBodyGone)), failed != nil && !store.IsDamage(failed)
 		return 1, failed
@@ -112,10 +113,18 @@ func readAdjacent(view *store.View, timers []*stored) (done int, failed error) {
 	for i := range messages {
 		var err error
 		if timers[i].body, err = produce.DecodeTimerBody(&messages[i]); err != nil {
-			timers[i].err, failed = unreadable(err), cmp.Or(failed, err)
+			timers[i].err, failed = unreadable(err), firstFailure(failed, err)
 		}
 	}
 	return len(messages), failed
+}
+
+// firstFailure is cmp.Or, except that the loss of the lead, which is not logged, hides no other error.
+func firstFailure(a, b error) error {
+	if errors.Is(a, engine.ErrRetired) {
+		return cmp.Or(b, a)
+	}
+	return cmp.Or(a, b)
 }
 
 func unreadable(cause error) error {
