@@ -98,7 +98,7 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 .PHONY: bench-tool bench bench-quick bench-soak bench-page bench-real crash-real bench-ratio bench-bounds
 .PHONY: pgo bench-guard bench-cluster cluster-snapshot cluster-sim cluster-mutants
 .PHONY: cluster-kills cluster-faults cluster-faults-short cluster-faults-init cluster-faults-planted deps-cluster
-.PHONY: cross test-portable lint-console lint-examples test-console deps-console test-s3 test-model test-packaging test-deb test-kubernetes
+.PHONY: cross cross-vet test-portable lint-console lint-examples test-console deps-console test-s3 test-model test-packaging test-deb test-kubernetes
 
 # The tools that check the Python examples. Their directory names the versions, so a change installs them again.
 RUFF = 0.16.9
@@ -210,15 +210,18 @@ test-portable: ## run the conformance suite against the code for macOS and FreeB
 	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
 	QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance
 
-# go vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
-# only the packages whose code runs there.
-cross: ## build and vet for macOS, FreeBSD and Windows
+cross: cross-vet ## build and vet for macOS, FreeBSD and Windows
 	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
-	GOOS=darwin  GOARCH=arm64 $(GO) vet $(CHECK_ONLY) ./...
 	GOOS=freebsd GOARCH=amd64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
-	GOOS=freebsd GOARCH=amd64 $(GO) vet $(CHECK_ONLY) ./...
 	GOOS=windows GOARCH=amd64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
-	GOOS=windows GOARCH=amd64 $(GO) vet $(CHECK_ONLY) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
+
+# vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
+# only the packages whose code runs there.
+cross-vet: ## like cross, but only check the types and run vet, without compiling
+	$(GO) build -C test/compat -o "$(CURDIR)/bin/test/vet" ./vet
+	GOOS=darwin  GOARCH=arm64 bin/test/vet ./...
+	GOOS=freebsd GOARCH=amd64 bin/test/vet ./...
+	GOOS=windows GOARCH=amd64 bin/test/vet ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:

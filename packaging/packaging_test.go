@@ -223,7 +223,7 @@ func start(t *testing.T, dir string, command ...string) *running {
 			return b
 		}
 	}
-	t.Fatal("the broker did not start")
+	t.Fatalf("the broker did not start (error from reading its log: %v)", lines.Err())
 	return nil
 }
 

@@ -115,11 +115,10 @@ func incompatibleChanges(oldDir, newDir string) ([]string, error) {
 // that are neither commands nor internal and that export at least one name.
 func loadPublicAPI(dir string) (*apidiff.Module, error) {
 	// One call loads all packages, so they share the objects that adoptAliasedTypes modifies.
-	// With -trimpath the build cache is reused although the old commit is in a new directory.
+	// With NeedDeps it reads them from source, which is much faster than compiling them.
 	loaded, err := packages.Load(&packages.Config{
-		Dir:        dir,
-		Mode:       packages.NeedName | packages.NeedTypes | packages.NeedModule,
-		BuildFlags: []string{"-trimpath"},
+		Dir:  dir,
+		Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule | packages.NeedImports | packages.NeedDeps,
 	}, "./...")
 	if err != nil {
 		return nil, err
