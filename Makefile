@@ -367,8 +367,8 @@ deps-cluster: ## install iproute2 and nftables from Debian if they are missing (
 
 # Unlike the tools of deps, these are not optional: without them the console would go untested.
 deps-console: ## install Chromium, curl and jq from Debian if they are missing (needs root); CHROMIUM names another browser
-	@test -n "$$CHROMIUM" || command -v chromium >/dev/null || \
-	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends chromium; } || \
+	@test -n "$$CHROMIUM" || { command -v chromium-headless-shell || command -v chromium; } >/dev/null || \
+	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends chromium-headless-shell; } || \
 	  { echo "chromium is missing: put it on PATH, or set CHROMIUM to its path"; exit 1; }
 	@{ command -v curl && command -v jq; } >/dev/null || { apt-get update -qq && apt-get install -y -qq curl jq; } || \
 	  { echo "curl or jq is missing: the tests run the commands that the console offers"; exit 1; }

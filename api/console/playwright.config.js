@@ -11,8 +11,9 @@ function isProgram(path) {
   }
 }
 
-// Without an executablePath, Playwright would ask to download a browser.
-const onPath = process.env.PATH.split(delimiter).map((directory) => join(directory, 'chromium'));
+// Without an executablePath, Playwright would ask to download a browser. The headless shell is
+// Chromium without its user interface, and needs less CPU time.
+const onPath = ['chromium-headless-shell', 'chromium'].flatMap((name) => process.env.PATH.split(delimiter).map((directory) => join(directory, name)));
 const chromium = (process.env.CHROMIUM ? [process.env.CHROMIUM] : onPath).find(isProgram);
 if (!chromium) throw new Error('The tests need Chromium. Put chromium on PATH, or set CHROMIUM to the path of the program.');
 
