@@ -28,7 +28,7 @@ type stored struct {
 var errBodyGone = errors.New("it is no longer stored")
 
 // readBodies returns each timer with its body or an error. It reads them in the order of their
-// addresses, so that each block is decompressed once. It logs the first failed read, because a
+// addresses, so that each block is decompressed once. It logs the firstFailure of the reads, because a
 // repeated read may succeed and hide the error. The caller must not hold the lock.
 func (svc *Service) readBodies(timers []state.Timer) []stored {
 	all, left := make([]stored, len(timers)), make([]*stored, len(timers))
@@ -71,8 +71,8 @@ func (svc *Service) withBodies(timers []state.Timer) iter.Seq[*stored] {
 	}
 }
 
-// readPartition is readBodies for sorted timers whose bodies are in one partition. It returns the error of
-// the first read that has failed.
+// readPartition is readBodies for sorted timers whose bodies are in one partition. It returns the
+// firstFailure of its reads.
 func (svc *Service) readPartition(timers []*stored) (failed error) {
 	first, last := timers[0].Body, timers[len(timers)-1].Body
 	var view *store.View
