@@ -43,6 +43,9 @@ QUICK_BUILD = $(GO) build -buildvcs=false -pgo=off
 # Code that is compiled only to check it needs no optimization, which takes half of the time.
 CHECK_ONLY = -trimpath -gcflags='all=-N -l -dwarf=false'
 
+# The program of cross-vet looks for the go command on PATH.
+VET = PATH="$$($(GO) env GOROOT)/bin:$$PATH" bin/test/vet
+
 # make lint runs vet.
 GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
@@ -219,9 +222,9 @@ cross: cross-vet ## build and vet for macOS, FreeBSD and Windows
 # only the packages whose code runs there.
 cross-vet: ## like cross, but only check the types and run vet, without compiling
 	$(GO) build -C test/compat -o "$(CURDIR)/bin/test/vet" ./vet
-	GOOS=darwin  GOARCH=arm64 bin/test/vet ./...
-	GOOS=freebsd GOARCH=amd64 bin/test/vet ./...
-	GOOS=windows GOARCH=amd64 bin/test/vet ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
+	GOOS=darwin  GOARCH=arm64 $(VET) ./...
+	GOOS=freebsd GOARCH=amd64 $(VET) ./...
+	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
 # Without version control information these report the version "dev", which the docs show.
 test-broker:

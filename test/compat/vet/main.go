@@ -1,5 +1,6 @@
-// Vet makes the checks of go vet, but reads all packages from source. The go command would first
-// compile them, which takes minutes for each system of `make cross-vet` and gives no further result.
+// Vet checks types and runs the vet analyzers of golang.org/x/tools, which may be newer than those of
+// go vet. It reads all packages from source, whereas go vet first compiles them, which takes minutes
+// for each system of `make cross-vet`. It therefore misses errors that only compiling or linking finds.
 package main
 
 import (
