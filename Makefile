@@ -405,12 +405,12 @@ pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guid
 bench-soak: build bench-tool ## run a mixed load for 100 minutes at half of the maximum rate; results go to bench-report/soak
 	./bin/bench run -rows 13 -out bench-report/soak -limit 2h
 
-bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node (docs/results/cluster-results.md); results go to bench-report/cluster
+bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node; results go to bench-report/cluster
 	./bin/bench run -rows 22,23,24,25 -out bench-report/cluster -limit 1h
 
-comma := ,
-bench-page: bench-tool ## write the results of bench and bench-soak into docs/results/benchmark-results.md and the README
-	./bin/bench report -in bench-report/results.jsonl$(addprefix $(comma),$(wildcard bench-report/soak/results.jsonl)) \
+bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots and the README's table from the output kept in docs/results/benchmarks
+	rm -f docs/results/benchmarks/*.svg
+	./bin/bench report -in docs/results/benchmarks/results.jsonl,docs/results/benchmarks/soak.jsonl \
 	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks -readme README.md
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records

@@ -235,6 +235,40 @@ func TestProfilesAreFetched(t *testing.T) {
 	}
 }
 
+func TestThePublishedFiguresAreThoseOfTheKeptOutput(t *testing.T) {
+	dir := t.TempDir()
+	pages := []string{"docs/results/benchmark-results.md", "README.md"}
+	published := map[string][]byte{}
+	for _, page := range pages {
+		text, err := os.ReadFile(filepath.Join("..", page))
+		if err != nil {
+			t.Fatal(err)
+		}
+		published[page] = text
+		if err := os.WriteFile(filepath.Join(dir, filepath.Base(page)), text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := report.Run(t.Context(), []string{
+		"-in", "../docs/results/benchmarks/results.jsonl,../docs/results/benchmarks/soak.jsonl",
+		"-page", filepath.Join(dir, "benchmark-results.md"),
+		"-plots", filepath.Join(dir, "benchmarks"),
+		"-readme", filepath.Join(dir, "README.md"),
+	}, t.Output())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		generated, err := os.ReadFile(filepath.Join(dir, filepath.Base(page)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(generated, published[page]) {
+			t.Errorf("%s differs from what make bench-page generates", page)
+		}
+	}
+}
+
 func TestUsageListsTheScenarios(t *testing.T) {
 	var out, errOut bytes.Buffer
 	if code := run(context.Background(), nil, &out, &errOut); code != 0 {
