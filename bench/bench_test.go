@@ -235,7 +235,7 @@ func TestProfilesAreFetched(t *testing.T) {
 	}
 }
 
-func TestThePublishedFiguresAreThoseOfTheKeptOutput(t *testing.T) {
+func TestThePublishedTablesAreThoseOfTheKeptOutput(t *testing.T) {
 	dir := t.TempDir()
 	pages := []string{"docs/results/benchmark-results.md", "README.md"}
 	published := map[string][]byte{}
