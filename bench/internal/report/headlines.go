@@ -22,6 +22,7 @@ var headlines = []headline{
 	{"the same, each message to another of 10,000 partitions", "14", peers.ValkeyName, "msg_per_s", asRate},
 	{"pops and acks of 100 messages, 8 consumers", "5", peers.ValkeyName, "msg_per_s", asRate},
 	{"median time from push to consumer at 20,000 msg/s", "6a", peers.ValkeyName, "e2e_p50_us", asMilliseconds},
+	{"p99 of that time", "6a", peers.ValkeyName, "e2e_p99_us", asMilliseconds},
 	{"jobs without ids, one Node.js worker with a concurrency of 64; on Valkey with BullMQ", "31", "bullmq", "msg_per_s", asRate},
 }
 

@@ -138,6 +138,9 @@ func (l *RowLine) markdown(b *strings.Builder, dir string) {
 	if l.Rounds != 1 {
 		rounds = fmt.Sprintf("medians of %d rounds", l.Rounds)
 	}
+	if slices.ContainsFunc(l.Results, func(r Result) bool { return r.Series["minutes"] != nil }) {
+		rounds = "medians of the intervals with full windows, in " + rounds
+	}
 	fmt.Fprintf(b, "### Row %s: %s\n\n`%s`: %s", l.Row, l.Title, l.Command, rounds)
 	if l.Seconds > 0 {
 		fmt.Fprintf(b, " of %g s", l.Seconds)
