@@ -73,6 +73,9 @@ func (o *configureOptions) run() int {
 	}
 	config := client.QueueConfig{Queue: o.Arg(0), Options: named, Merge: true, DryRun: true}
 	planned, err := o.configure(config, before)
+	if err == nil {
+		err = checkSupported(named, planned.Warnings)
+	}
 	if err != nil {
 		return o.Failed(err)
 	}
@@ -93,6 +96,16 @@ func (o *configureOptions) run() int {
 		o.warn(planned)
 	}
 	return o.consent.run(planned.describe("create", "change", "change nothing in")+removals, planned, apply)
+}
+
+// checkSupported fails if an option is set that the broker lacks. An older broker only warns, and would apply the others.
+func checkSupported(named options, warnings []string) error {
+	for _, name := range named.names() {
+		if named[name] != nil && slices.Contains(warnings, name+" is ignored: there is no such option") {
+			return fmt.Errorf("the broker has no option %s, so nothing was changed; upgrade it, and in a cluster all members", name)
+		}
+	}
+	return nil
 }
 
 // current returns the options of the queue, or nil if it is to be created.
