@@ -51,6 +51,7 @@ func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {
 	t.Parallel()
 	s := withBacklog(t)
 	assert.Assert(t, !strings.Contains(s.do("groups"), "WHERE"))
+	assert.Assert(t, strings.HasSuffix(s.do("groups -group unknown"), "STATUS\n"))
 	assert.Equal(t, s.idsFrom("pop q -group f -mode all -ack -where data>1"), "t-2")
 	s.contains(s.do("group show f"), "WHERE", "data > 1")
 	_, notes := s.run(exit.OK, "", "group", "show", "f", "q")

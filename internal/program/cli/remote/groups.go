@@ -67,7 +67,11 @@ func (r *Remote) printGroups(groups []client.Group) {
 		}
 		return
 	}
-	t, known := r.NewTable(groupColumns), r.statusesOf(groups)
+	cols := groupColumns
+	if len(groups) == 0 {
+		cols = cols[:len(cols)-1] // only a row can mark WHERE as optional
+	}
+	t, known := r.NewTable(cols), r.statusesOf(groups)
 	for _, g := range groups {
 		state := map[string]console.Style{"Lagging": console.Yellow, "Dead": console.Red}[g.State].Cell(g.State)
 		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
