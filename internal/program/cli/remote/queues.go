@@ -10,7 +10,7 @@ import (
 // The meanings of columns that several tables have.
 const (
 	messagesMeaning   = "stored messages, including those that were consumed"
-	pendingMeaning    = "messages that the slowest group has still to receive"
+	pendingMeaning    = "messages that the slowest group has still to complete"
 	processingMeaning = "messages that workers hold under a lease"
 	sizeMeaning       = "the size of the stored messages"
 )
