@@ -162,7 +162,7 @@ test test-full: test-broker
 
 # test/hostile asserts limits on the broker's memory, CPU time and latency, so it runs alone
 # and without the race detector. The peers of bench take minutes to compile with -race.
-test-all: deps test-full test-race test-broker test-console test-s3 test-model test-packaging ## run all that make test leaves out: test-full, race detector, console, S3, hostile, linear, fuzz, packaging, bench
+test-all: deps test-full test-race test-broker test-console test-s3 test-model test-packaging ## run the slower suites: test-full, race detector, console, S3, hostile, linear, fuzz, packaging, bench
 	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
 	cd test/compat && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) -p 1 ./...

@@ -23,7 +23,7 @@ import (
 // for each path: this process uses a new connection for every request, and a second process sends
 // its pushes, pops, acks and their SQS actions on connections of the loop. The two run concurrently,
 // which adds little time because most tests wait.
-var throughLoop = flag.Bool("loop", false, "run only through the event loop; without it, the suite starts such a run beside its own")
+var throughLoop = flag.Bool("loop", false, "run only through the event loop; without it or -short, the suite starts such a run beside its own")
 
 // loopRoutes are the paths that the event loop serves, for bodies up to loopBytes.
 var loopRoutes = regexp.MustCompile(`^/api/v1/(push|ack|ack/batch|ephemeral/(push|pop|ack)|pop|pop/queue/[^/]*(/partition/[^/]*)?)$`)

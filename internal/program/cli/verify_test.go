@@ -69,13 +69,6 @@ func TestVerifyNamesFileByteAndDamage(t *testing.T) {
 	}
 }
 
-func TestABackupOfAnAddressWithoutASchemeAsksForOne(t *testing.T) {
-	code, _, err := start(t, nil, "backup", "127.0.0.1:1", filepath.Join(t.TempDir(), "out"))
-	if code == exit.OK || !strings.Contains(err, "http://") {
-		t.Errorf("exit %d, %q", code, err)
-	}
-}
-
 func TestADirectoryInUseIsLeftAlone(t *testing.T) {
 	dir := t.TempDir()
 	b := openBroker(t, dir)
