@@ -52,6 +52,15 @@ func TestImportReadsFilesAsProgramsSaveThem(t *testing.T) {
 	}
 }
 
+func TestImportNamesOnceAnOptionThatTheBrokerLacks(t *testing.T) {
+	const export = `{"kind":"queue","queue":"a","options":{"ofALaterVersion":1}}
+{"kind":"queue","queue":"b","options":{"ofALaterVersion":2}}`
+	_, notes := newTestBroker(t).run(exit.OK, export, "import", "-partial")
+	if want := `the broker has no option "ofALaterVersion"`; strings.Count(notes, want) != 1 {
+		t.Errorf("want %q once in %q", want, notes)
+	}
+}
+
 func TestACutExportIsNoticed(t *testing.T) {
 	export, s := twoGroups(t), newTestBroker(t)
 	for at := range len(export) - 1 {

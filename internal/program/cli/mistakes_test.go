@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -59,6 +61,40 @@ func TestAFailureToConnectNamesTheSetting(t *testing.T) {
 	if advice := remote.NextStep(fmt.Errorf("get: %w", &net.OpError{Op: "dial"})); !strings.Contains(advice, "-url or QUEEND_URL") {
 		t.Error(advice)
 	}
+}
+
+func TestAMissingRoutePointsToTheVersionOfTheBroker(t *testing.T) {
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error":"Not Found","code":"no_such_route"}`, http.StatusNotFound)
+	}))
+	defer older.Close()
+	s := &testBroker{T: t, url: older.URL}
+	const advice = "the broker may be older than this command"
+	s.refused(exit.Failure, "spool list", advice)
+	s.refused(exit.Failure, "queue show q", advice)
+	_, said := s.run(exit.Failure, `{"kind":"queue","queue":"q"}`, "import", "-partial")
+	s.contains(said, advice)
+}
+
+func TestAMissingRouteIsNotTakenForAMissingGroup(t *testing.T) {
+	s := newTestBroker(t)
+	s.do("push q 1")
+	s.do("pop q -group known -mode all")
+	current, err := url.Parse(s.url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(current)
+	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/flow") || strings.Contains(r.URL.Path, "/diagnos") {
+			r.URL.Path, r.URL.RawPath = "/api/v1/unknown", ""
+		}
+		proxy.ServeHTTP(w, r)
+	}))
+	defer older.Close()
+	s.url = older.URL
+	s.refused(exit.Failure, "group flow g q -rate 3", "no_such_route")
+	s.refused(exit.Failure, "why q", "no_such_route")
 }
 
 func TestACommaInAQueuePatternGetsAWarning(t *testing.T) {

@@ -40,6 +40,7 @@ type importer struct {
 	seed    maphash.Seed
 
 	options             map[string]json.RawMessage // by queue, as imported
+	unknownOptions      map[string]bool            // those that the broker lacks
 	deadLetters         client.Import              // the pending batch of dead letters
 	deadLetterLocations []string
 	flowKeys            flowKeyBatch
@@ -72,7 +73,7 @@ func ImportCommand(c *console.Console) *cli.Command {
 	m := &importer{
 		stored: map[partitionName]spans{}, seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
 		statusCounts: map[string]int{}, resumed: map[string]bool{}, spread: map[string]*spreadQueue{},
-		termsImport: termsImport{withoutPriorities: map[string]bool{}},
+		termsImport: termsImport{withoutPriorities: map[string]bool{}}, unknownOptions: map[string]bool{},
 	}
 	m.Remote = remote.New(c, "import", "", "load the output of export into a broker",
 		`Reads an export from the standard input. Creates the queues with their options,
@@ -92,7 +93,7 @@ func (m *importer) run() int {
 	m.progress.End()
 	m.report()
 	if err != nil {
-		m.Note("%v", err)
+		m.Note("%v%s", err, remote.NextStep(err))
 	}
 	if len(m.retentionOff) > 0 {
 		m.Note("retention stays off for %s, %q the first, until an import succeeds; so do the limits",
@@ -263,8 +264,8 @@ func (m *importer) queue(v *exportLine) error {
 		return err
 	}
 	for _, text := range warnings {
-		// The other warnings also applied to the source queue, or concern the retention that
-		// was just turned off.
+		// configure has reported unknown options. The other warnings also applied to the source
+		// queue, or concern the retention that was just turned off.
 		if strings.Contains(text, "encryption") {
 			m.Note("queue %q: %s", v.Queue, text)
 		}
@@ -305,6 +306,12 @@ func (m *importer) configure(body map[string]any) (warnings []string, err error)
 	defer cancel()
 	var reply struct{ Warnings []string }
 	err = m.Post(ctx, "/api/v1/configure", body, &reply)
+	for _, name := range remote.UnknownOptions(reply.Warnings) {
+		if !m.unknownOptions[name] {
+			m.unknownOptions[name] = true
+			m.Note("the broker has no option %q, so the queues are imported without it", name)
+		}
+	}
 	return reply.Warnings, err
 }
 

@@ -100,12 +100,22 @@ func (o *configureOptions) run() int {
 
 // checkSupported fails if an option is set that the broker lacks. An older broker only warns, and would apply the others.
 func checkSupported(named options, warnings []string) error {
-	for _, name := range named.names() {
-		if named[name] != nil && slices.Contains(warnings, name+" is ignored: there is no such option") {
+	for _, name := range UnknownOptions(warnings) {
+		if named[name] != nil {
 			return fmt.Errorf("the broker has no option %s, so nothing was changed; upgrade it, and in a cluster all members", name)
 		}
 	}
 	return nil
+}
+
+// UnknownOptions returns the options that the broker lacks, according to its warnings about a configure request.
+func UnknownOptions(warnings []string) (names []string) {
+	for _, text := range warnings {
+		if name, found := strings.CutSuffix(text, " is ignored: there is no such option"); found {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // current returns the options of the queue, or nil if it is to be created.

@@ -39,7 +39,7 @@ func (r *Remote) missing(queue, partition string) string {
 
 // nameMissing replaces a 404 with an error that names the unknown queue or partition.
 func (r *Remote) nameMissing(queue, partition string, err error) error {
-	if errors.Is(err, client.ErrNotFound) {
+	if lacksResource(err) {
 		if text := r.missing(queue, partition); text != "" {
 			return errors.New(text)
 		}
@@ -132,7 +132,7 @@ func (r *Remote) notePausedKeys(s client.Subscription) {
 // exit code.
 func (r *Remote) QueueFailed(queue string, err error) int {
 	if text := r.missing(queue, ""); text != "" {
-		if !errors.Is(err, client.ErrNotFound) {
+		if !lacksResource(err) {
 			text += ": " + err.Error()
 		}
 		r.Note("%s", text)

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -45,7 +44,7 @@ func (r *Remote) findSubscription(s client.Subscription) (client.Group, error) {
 
 // nameMissingGroup replaces a 404 with an error that names the unknown queue or group.
 func (r *Remote) nameMissingGroup(s client.Subscription, err error) error {
-	if !errors.Is(err, client.ErrNotFound) {
+	if !lacksResource(err) {
 		return err
 	}
 	_, unknown := r.findSubscription(s)

@@ -30,7 +30,7 @@ and delayed messages.`+command.TimeHelp+ConfirmHelp)
 		}
 		purge.Queue, purge.DryRun = r.Arg(0), true
 		planned, err := Request(r, r.PurgeQueue, purge)
-		if errors.Is(err, client.ErrNotFound) {
+		if lacksResource(err) {
 			timers, _ := r.pendingTimers(purge.Queue)
 			r.noteTimersStay(purge.Queue, timers.Timers, "each will push to the queue when it is due")
 		}

@@ -23,7 +23,7 @@ func QueueCommand(c *console.Console) *cli.Command {
 // findQueue reads a queue, and returns an error that names it if it does not exist.
 func (r *Remote) findQueue(name string) (client.QueueDetail, error) {
 	q, err := Request(r, r.QueueSummary, name)
-	if errors.Is(err, client.ErrNotFound) {
+	if lacksResource(err) {
 		err = r.noSuchQueue(name)
 	}
 	return q, err

@@ -180,8 +180,20 @@ func NextStep(err error) string {
 	if errors.Is(err, client.ErrUnauthorized) {
 		return "; put a valid token in QUEEND_TOKEN (queend token create makes one)"
 	}
+	if lacksRoute(err) {
+		return "; the broker may be older than this command, or the path of its URL is wrong"
+	}
 	return ""
 }
+
+// lacksRoute reports whether the broker does not know the route of a request.
+func lacksRoute(err error) bool {
+	failure, ok := errors.AsType[*client.Error](err)
+	return ok && failure.Code == "no_such_route"
+}
+
+// lacksResource reports whether the broker knows the route of a request, but not the thing that it names.
+func lacksResource(err error) bool { return errors.Is(err, client.ErrNotFound) && !lacksRoute(err) }
 
 // PrintJSON prints one object on a line.
 func (r *Remote) PrintJSON(v any) { console.PrintJSON(r.Stdout, v) }

@@ -21,8 +21,8 @@ remove or pass over messages ask before they do.
 
 Without QUEUE it lists the groups whose backlog needs attention, the worst first.
 
-The exit code is 0 whatever is found. With -json, "healthy" is false for a group
-that has a problem.`
+If the queue and the group exist, the exit code is 0 whatever is found. With -json,
+"healthy" is false for a group that has a problem.`
 
 func WhyCommand(c *console.Console) *cli.Command {
 	r := New(c, "why", "[QUEUE]", "explain why a queue is stuck, and how to fix it",
@@ -92,7 +92,7 @@ func (r *Remote) why(queue, group string) error {
 	for i, g := range groups {
 		s := client.Subscription{Queue: queue, Group: g.Name}
 		found, err := Request(r, r.Diagnose, s)
-		if errors.Is(err, client.ErrNotFound) && group == "" {
+		if lacksResource(err) && group == "" {
 			continue // deleted since it was listed
 		} else if err != nil {
 			return r.nameMissingGroup(s, err)
