@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -85,8 +86,9 @@ func TestAMissingRouteIsNotTakenForAMissingGroup(t *testing.T) {
 		t.Fatal(err)
 	}
 	proxy := httputil.NewSingleHostReverseProxy(current)
+	lacking := regexp.MustCompile(`/(flow|diagnosis|purge)$`)
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/flow") || strings.Contains(r.URL.Path, "/diagnos") {
+		if lacking.MatchString(r.URL.Path) {
 			r.URL.Path, r.URL.RawPath = "/api/v1/unknown", ""
 		}
 		proxy.ServeHTTP(w, r)
@@ -95,6 +97,7 @@ func TestAMissingRouteIsNotTakenForAMissingGroup(t *testing.T) {
 	s.url = older.URL
 	s.refused(exit.Failure, "group flow g q -rate 3", "no_such_route")
 	s.refused(exit.Failure, "why q", "no_such_route")
+	s.refused(exit.Failure, "queue purge missing -yes", "no_such_route")
 }
 
 func TestACommaInAQueuePatternGetsAWarning(t *testing.T) {

@@ -166,7 +166,7 @@ func (f *forwarder) readOptions() error {
 	if err == nil {
 		err = json.Unmarshal(detail.Options, &options)
 	}
-	if err != nil && (!errors.Is(err, client.ErrNotFound) || f.options.Where != "") {
+	if err != nil && (!lacksResource(err) || f.options.Where != "") {
 		return err
 	}
 	f.queueDelays = options.RedeliveryDelayMs > 0

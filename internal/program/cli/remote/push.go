@@ -44,7 +44,7 @@ UTF-16. If the input is a single array of several lines, each element becomes a
 message. With -delay or -at, each message waits as a timer until it is due. Exits
 with 1 if a message was not stored.`)
 	p.StringFlag(&p.partition, "partition", "partition to push to (default: Default)")
-	p.StringFlag(&p.id, "id", "transaction id; with -1, -2, ... added unless there is one PAYLOAD")
+	p.StringFlag(&p.id, "id", "transaction id; gets the suffixes -1, -2, ... unless exactly one PAYLOAD is given")
 	p.BoolFlag(&p.text, "text", "treat payloads as text and store them as JSON strings")
 	p.StringFlag(&p.arrays, "arrays", "for arrays in the standard input: split pushes the elements, keep pushes each array whole")
 	headerFlag(p.Command, &p.headers)
