@@ -47,6 +47,8 @@ func TestAMistakeIsAnsweredWithTheNextStep(t *testing.T) {
 		}
 	}
 	s.refused(exit.Failure, "group pause q g", "the group comes before the queue")
+	s.refused(exit.Failure, "leases -group typo", `group "typo"`)
+	s.refused(exit.Failure, "workers -group typo", `group "typo"`)
 	s.contains(s.do("group seek g q -to 2199-01-01 -dry-run"), "to the end (2199-01-01T00:00:00Z is in the future)")
 	s.contains(s.do("dlq purge q -dry-run"), "0 would be deleted\n")
 	s.do("pop q -group g -lease 2h")

@@ -37,9 +37,9 @@ func (r *Remote) missing(queue, partition string) string {
 	return ""
 }
 
-// nameMissing replaces a 404 with an error that names the unknown queue or partition.
+// nameMissing replaces a 404 with an error that names the unknown queue or partition, if a queue was given.
 func (r *Remote) nameMissing(queue, partition string, err error) error {
-	if lacksResource(err) {
+	if queue != "" && lacksResource(err) {
 		if text := r.missing(queue, partition); text != "" {
 			return errors.New(text)
 		}
