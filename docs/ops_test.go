@@ -171,6 +171,7 @@ func TestDashboardIsWhole(t *testing.T) {
 // TestPrometheusTakesTheRules has the program check the alerts, run their
 // tests, and parse what the dashboard asks.
 func TestPrometheusTakesTheRules(t *testing.T) {
+	t.Parallel()
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is missing; make deps installs it")
