@@ -77,6 +77,9 @@ func TestAMissingRoutePointsToTheVersionOfTheBroker(t *testing.T) {
 	s.refused(exit.Failure, "queue show q", advice)
 	_, said := s.run(exit.Failure, `{"kind":"queue","queue":"q"}`, "import", "-partial")
 	s.contains(said, advice)
+	if said := s.stderrOf(exit.Failure, "forward", "q", "-to", older.URL); strings.Contains(said, "posting the messages") {
+		t.Errorf("forward has started without the options of the queue:\n%s", said)
+	}
 }
 
 func TestAMissingRouteIsNotTakenForAMissingGroup(t *testing.T) {
