@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -23,7 +24,7 @@ const runTime = 30 * time.Second
 // noRaceDelay stops a program built with -race from sleeping for a second at exit.
 const noRaceDelay = "GORACE=atexit_sleep_ms=0"
 
-func TestMain(m *testing.M) { os.Exit(harness.Run(4, m.Run)) }
+func TestMain(m *testing.M) { os.Exit(harness.Run(max(4, runtime.GOMAXPROCS(0)), m.Run)) }
 
 // program returns the path of the broker.
 func program(t *testing.T) string {
