@@ -25,7 +25,7 @@ INSTALL ?= install
 INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 
 # The commits whose exported Go API must keep working, and from whose programs make upgrades starts.
-RELEASED ?= 9fb4cdf 68b3f63
+RELEASED ?= 9fb4cdf 68b3f63 79253ef9
 
 # The commit that make bench-guard compares with. It stays fixed, so that small losses add up.
 GUARD ?= a05677c

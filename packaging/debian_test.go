@@ -15,7 +15,7 @@ import (
 var debian = flag.Bool("debian", false, "run the tests that need root, lintian, mmdebstrap and a Debian mirror")
 
 // The release from whose package the upgrade starts.
-const previousCommit, previousVersion = "68b3f63", "v0.2.0"
+const previousCommit, previousVersion = "79253ef9", "v0.3.0"
 
 // debUnderTest returns the package of this checkout.
 func debUnderTest(t *testing.T) string {

@@ -2,7 +2,7 @@
 // earlier commits. It prints every incompatible change in a public package and exits with
 // status 1 if there is one. Run it with `make api-check`, which is part of `make lint`, or:
 //
-//	go run -C test/compat . 9fb4cdf 68b3f63
+//	go run -C test/compat . 9fb4cdf 68b3f63 79253ef9
 //
 // The comparison is done by golang.org/x/exp/apidiff. The stock apidiff command is not used
 // because it matches a type from another package by import path and name only. When a type

@@ -38,7 +38,8 @@ type release struct {
 var (
 	release1 = release{version: "0.1.0", commit: "9fb4cdf"}
 	release2 = release{version: "0.2.0", commit: "68b3f63", keyed: true}
-	releases = []release{release1, release2}
+	release3 = release{version: "0.3.0", commit: "79253ef9", keyed: true}
+	releases = []release{release1, release2, release3}
 )
 
 func TestEveryReleasedProgramIsKnown(t *testing.T) {
