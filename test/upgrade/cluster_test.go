@@ -233,10 +233,10 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 	c.lead(first)
 	assert.Equal(t, c.view(first).ClusterVersion, 2)
 
-	c.step(func() { run(t, second, 0, "the cluster version is 3", "cluster", "upgrade") })
+	c.step(func() { run(t, second, 0, "the cluster version is 4", "cluster", "upgrade") })
 	lockedOut := func() {
 		stop(t, third)
-		checkRefusal(t, third, c.old, "the cluster has version 3")
+		checkRefusal(t, third, c.old, "the cluster has version 4")
 		c.start(third, current)
 	}
 	c.step(lockedOut)

@@ -10,6 +10,9 @@ const FormatKeyed = 4
 // filters of groups, and the options that OptionTable marks with it.
 const FormatSteady = 5
 
+// FormatJobs is the data format that adds the suspicion that a message crashes its worker.
+const FormatJobs = 6
+
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
 // long as it uses none of the newer features.
