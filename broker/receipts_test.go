@@ -128,7 +128,7 @@ func TestATimeoutThatAWorkerCutsShortIsNoExpiry(t *testing.T) {
 	}
 }
 
-func TestALateReceiptHoldsUntilTheNextClaim(t *testing.T) {
+func TestALateReceiptBeginsItsTimeoutAgainUntilTheNextClaim(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	first := r.receive(1, 0)
@@ -136,9 +136,9 @@ func TestALateReceiptHoldsUntilTheNextClaim(t *testing.T) {
 	r.receive(1, 10).want("")
 	r.pass(11 * Second)
 	second := r.receive(1, 0).want("a")
-	first.settles(true, "a a=5", ReceiptStale, ReceiptStale)
+	first.settles(true, "a=5", ReceiptStale)
 	second.settles(true, "a=5", ReceiptApplied)
-	first.settles(true, "a a=0", ReceiptStale, ReceiptApplied)
+	first.settles(true, "a=0", ReceiptApplied)
 	r.setFlow(FlowPolicy{Concurrency: 1})
 	second.settles(true, "a=5 a", ReceiptStale, ReceiptApplied)
 	r.pop(10).want("b")
@@ -236,4 +236,16 @@ func TestAnOldReceiptLeavesTheLeaseOfAPopAlone(t *testing.T) {
 	r.said(p.ack("a=retry"), "ok")
 	r.receive(1, 10).counts("2")
 	old.settles(true, "a=0", ReceiptApplied)
+}
+
+func TestAnOldReceiptCompletesOnlyItsMessageInTheBatchOfAPop(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	old := r.receive(3, 0)
+	p := r.pop(3).want("a b c")
+	old.settles(true, "a", ReceiptApplied)
+	r.pop(3).want("")
+	r.said(p.ack("b=retry"), "ok")
+	old.settles(true, "c", ReceiptApplied)
+	r.pop(3).want("b").attempt(3)
 }

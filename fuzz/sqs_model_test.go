@@ -151,7 +151,7 @@ func (h *sqsHandle) delete(now int64) string {
 	case !h.q.has(h.m):
 	case h.q.fifo && (h.m.handle != h || h.m.hiddenUntil <= now):
 		return sqsInvalid
-	case h.m.handle == h:
+	default:
 		h.q.remove(h.m)
 	}
 	return ""

@@ -260,8 +260,6 @@ func TestSQ41_OldHandles(t *testing.T) {
 	q.receive()
 	q.expire(old)
 	last := q.receive("a")[0]
-	q.delete(old)
-	q.counts("0", "1", "0")
 	q.expire(old)
 	q.counts("1", "0", "0")
 	c.failsWith("MessageNotInflight", q.tryHide(old, 1))
@@ -274,6 +272,21 @@ func TestSQ41_OldHandles(t *testing.T) {
 	ordered.expire(old)
 	c.failsWith("InvalidParameterValue", ordered.tryDelete(old))
 	c.failsWith("InvalidParameterValue", ordered.tryHide(old, 1))
+}
+
+func TestSQ41_AnEarlierHandleDeletesOnAStandardQueue(t *testing.T) {
+	q := shared(t).sqs().standard()
+	q.send("", "slow")
+	first := q.receive("slow")[0]
+	q.expire(first)
+	second := q.receive("slow")[0]
+	q.delete(first)
+	q.counts("0", "0", "0")
+
+	q.send("", "next") // it takes the same partition
+	q.receive("next")
+	q.delete(second, first)
+	q.counts("0", "1", "0")
 }
 
 func TestSQ42_ASpentMessageMovesToTheTarget(t *testing.T) {

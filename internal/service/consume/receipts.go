@@ -28,8 +28,8 @@ type SettleRequest struct {
 	Tenant  queend.ID
 	Queue   string
 	Changes []ReceiptChange
-	// Late accepts a receipt whose timeout has ended, as long as its partition has not been claimed since. After
-	// that, the receipt can still change the timeout of a later delivery while that lasts.
+	// Late lets any receipt of a message complete it, or a job that outlasts its timeout would run for ever. A late
+	// receipt can also begin its timeout again until the next claim, and change that of a later delivery.
 	Late bool
 	// MaxSeconds is how long after its receive a timeout may end.
 	MaxSeconds int64
@@ -121,19 +121,20 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
 	f := target.cursor.InflightOrZero()
 	r := f.Marks.ReceivedAt(change.Offset)
-	if !target.cursor.HasLease() || r.Count == 0 || change.Offset > f.BatchEnd {
+	switch {
+	case r.Count == 0:
 		return false
-	}
-	switch last, live := f.Lease == change.Lease, x.rec.Timestamp < f.LeaseUntil-r.Early; {
-	case last && live:
+	case x.req.Late && change.Complete:
 		return true
-	case !x.req.Late:
+	case !target.cursor.HasLease() || change.Offset > f.BatchEnd:
 		return false
-	case change.Complete:
-		return last
-	default:
-		return live || last && target.Partition.Queue.Flows[state.QueueMode] == nil
 	}
+	last, live := f.Lease == change.Lease, x.rec.Timestamp < f.LeaseUntil-r.Early
+	if !x.req.Late {
+		return last && live
+	}
+	mayBeginAgain := last && target.Partition.Queue.Flows[state.QueueMode] == nil
+	return live || mayBeginAgain
 }
 
 func (x *receiptPlan) completeAll() {
@@ -143,9 +144,10 @@ func (x *receiptPlan) completeAll() {
 	target := x.completing
 	cur := target.cursor.Clone()
 	cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)
-	if cur.PassMarks(); cur.Committed >= cur.Inflight.BatchEnd {
+	cur.PassMarks()
+	if cur.Committed >= cur.Inflight.SpanEnd() {
 		cur.Inflight.EndBatch()
-	} else {
+	} else if cur.HasLease() {
 		retime(cur.Inflight, queend.NoOffset, 0)
 	}
 	cur.Normalize()
@@ -186,7 +188,7 @@ func retime(f *state.Inflight, off queend.Offset, end int64) {
 		}
 		shift = min(shift, batch[i].Early)
 	}
-	if len(batch) == 0 {
+	if shift == state.Never { // no message has a timeout, as under the lease of an ordinary pop
 		return
 	}
 	for i := range batch {
