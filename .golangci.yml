@@ -87,7 +87,8 @@ linters:
           <<: *layer
           files: ["!$test", "${base-path}/api/**"]
           allow: [queend$, queend/log, queend/segment, queend/auth, queend/backup, queend/broker,
-            queend/internal/base/platform, queend/internal/base/crontab, queend/internal/cluster$, queend/api]
+            queend/internal/base/platform, queend/internal/base/crontab, queend/internal/base/sqsheader,
+            queend/internal/cluster$, queend/api]
         program:
           <<: *layer
           files: ["!$test", "${base-path}/internal/program/**"]

@@ -312,15 +312,6 @@ func TestACompleteListOfQueuesIsReturnedAfterItsDeadline(t *testing.T) {
 
 func TestTheErrorForATooLargeDelayedMessageNamesTheDelay(t *testing.T) {
 	h := served(t, withSQS)
-	h.begin(sqsJSON("CreateQueue", "")).expect(200)
-	send := func(size int) *rawConn {
-		return h.begin(sqsJSON("SendMessage", `,"DelaySeconds":3,"MessageBody":"`+strings.Repeat("x", size)+`"`))
-	}
-	send(1<<20 - 2).expect(200)
-	got := send(1 << 20).expect(400).body
-	for _, want := range []string{"InvalidParameterValue", "a message with a delay may have at most 1048576 bytes", "as a JSON string"} {
-		assert.Check(t, cmp.Contains(got, want))
-	}
-	got = h.do(http.MethodPost, "/api/v1/push", `{"items":[{"queue":"q","delayMs":3,"payload":"`+strings.Repeat("x", 1<<20)+`"}]}`).body
+	got := h.do(http.MethodPost, "/api/v1/push", `{"items":[{"queue":"q","delayMs":3,"payload":"`+strings.Repeat("x", 1<<20)+`"}]}`).body
 	assert.Check(t, cmp.Contains(got, "a message with a delay may have at most 1048576 bytes"))
 }

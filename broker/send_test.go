@@ -141,3 +141,14 @@ func TestKeysAreFoundInEveryGenerationAfterARestart(t *testing.T) {
 	}
 	assert.Assert(t, r.sent("p/early")[0].ID != early.ID)
 }
+
+func TestAttributesInAPayloadRaiseTheFormat(t *testing.T) {
+	r := newRig(t)
+	r.annotate(map[string]string{"a": "1"})
+	for _, step := range [][2]string{{`{"sqs.text":"true"}`, "5"}, {`{"sqs.packed":"true"}`, "6"}} {
+		items := []PushItem{{Payload: []byte("1"), Headers: []byte(step[0])}}
+		_, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: items})
+		r.must(err)
+		r.wantFormat(step[1])
+	}
+}

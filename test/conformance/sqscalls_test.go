@@ -127,6 +127,8 @@ func (q sqsQueue) set(pairs ...string) error {
 	return errorOf(q.sdk.SetQueueAttributes(q.Context(), &sqs.SetQueueAttributesInput{QueueUrl: q.url, Attributes: textMap(pairs)}))
 }
 
+func (q sqsQueue) arn() string { return "arn:aws:sqs:eu-west-1:000000000000:" + q.name }
+
 // policy returns a RedrivePolicy with this queue as the target.
 func (q sqsQueue) policy(receives string) string {
 	return `{"deadLetterTargetArn": "arn:aws:sqs:eu-west-1:000000000000:` + q.name + `", "maxReceiveCount": ` + receives + `}`

@@ -92,13 +92,38 @@ func TestSQ21_BadAttributesAreRefused(t *testing.T) {
 		eleven[strconv.Itoa(i)] = good
 	}
 	for _, bad := range []sqsAttributes{
-		eleven, {".a": good}, {"a..b": good}, {"a b": good}, {"AWS.a": good}, {"sqs.text": good}, {strings.Repeat("a", 257): good},
+		eleven, {".a": good}, {"a..b": good}, {"a b": good}, {"AWS.a": good}, {strings.Repeat("a", 257): good},
 		{"a": textAttribute("Text", "1")}, {"a": textAttribute("String", "")}, {"a": textAttribute("Number", "one")},
-		{"a": textAttribute("String", "\x01")}, {"a": textAttribute("String", strings.Repeat("x", 16<<10))},
+		{"a": textAttribute("String", "\x01")}, {"a": textAttribute("String", strings.Repeat("x", 1<<20))},
 	} {
 		q.failsWith("InvalidParameterValue", errorOf(q.trySend(sqs.SendMessageInput{MessageAttributes: bad})))
 	}
 	q.receive()
+}
+
+func TestSQ21_AttributesCountOnlyAgainstTheSizeOfTheMessage(t *testing.T) {
+	e := shared(t)
+	target := e.sqs().standard()
+	q := e.sqs().standard("VisibilityTimeout", "0", "RedrivePolicy", target.policy("1"))
+	sent := q.sendOne(sqs.SendMessageInput{DelaySeconds: 1, MessageAttributes: sqsAttributes{
+		"trace": textAttribute("String.json", strings.Repeat(`"`, 1_000_000)), "kind": textAttribute("Number", "7"),
+		"dump": {DataType: new("Binary"), BinaryValue: make([]byte, 40_000)}, "sqs.source": textAttribute("String", "a"),
+	}})
+	m := q.receiveWith(sqs.ReceiveMessageInput{WaitTimeSeconds: 20, MessageAttributeNames: []string{"All"}}, "x")[0]
+	assert.Equal(t, *m.MD5OfMessageAttributes, *sent.MD5OfMessageAttributes)
+	popped := e.pop(q.name, all("queen")).msgs[0]
+	popped.at("headers").is("kind", "7", "sqs.packed", "true")
+	popped.at("data").is("body", "x")
+	q.receive()
+	m = target.receive("x")[0]
+	assert.Equal(t, *m.MD5OfMessageAttributes, *sent.MD5OfMessageAttributes)
+	assert.Equal(t, m.Attributes["DeadLetterQueueSourceArn"], q.arn())
+}
+
+func TestSQ19_TheLargestBodyCanBeDelayed(t *testing.T) {
+	q := shared(t).sqs().standard("DelaySeconds", "900")
+	q.send("", strings.Repeat(`"`, 1<<20))
+	q.counts("0", "0", "1")
 }
 
 func TestSQ25_Duplicates(t *testing.T) {
@@ -303,10 +328,12 @@ func TestSQ42_ASpentMessageMovesToTheTarget(t *testing.T) {
 	assert.Equal(t, *m.MessageId+*m.MD5OfMessageAttributes, *sent.MessageId+*sent.MD5OfMessageAttributes)
 	for name, want := range map[string]string{
 		"MessageGroupId": "g", "ApproximateReceiveCount": "3", "SentTimestamp": before.Attributes["SentTimestamp"],
-		"DeadLetterQueueSourceArn": q.attributes()["QueueArn"],
+		"DeadLetterQueueSourceArn": q.attributes()["QueueArn"], "MessageDeduplicationId": *sent.MessageId,
 	} {
 		assert.Equal(t, m.Attributes[name], want, name)
 	}
+	q.sendOne(sqs.SendMessageInput{MessageGroupId: new("g"), MessageDeduplicationId: m.MessageId})
+	q.receive("x")
 }
 
 func TestSQ43_TheTarget(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"queend/api/jsonscan"
 	"queend/broker"
+	"queend/internal/base/sqsheader"
 	"queend/segment"
 )
 
@@ -19,11 +20,26 @@ const (
 var errHeaderType = errors.New("must be an object of strings")
 
 // CheckHeaders validates the headers of a message (A1). The error continues the word "headers".
+//
+// The origin of an SQS dead letter is beyond the limits, so that every message has room for it and can still be
+// imported (SQ42).
 func CheckHeaders(v jsonscan.Value) error {
+	err := checkHeaders(v, MaxHeaderBytes, maxHeaderKeys)
+	if err == nil || checkHeaders(v, MaxHeaderBytes+sqsheader.MaxOriginBytes, maxHeaderKeys+2) != nil {
+		return err
+	}
+	source, rest := sqsheader.CutOrigin(v.Raw)
+	if source == "" || rest == nil {
+		return err
+	}
+	return checkHeaders(jsonscan.Value{Raw: rest, Kind: jsonscan.Object}, MaxHeaderBytes, maxHeaderKeys)
+}
+
+func checkHeaders(v jsonscan.Value, maxBytes, maxKeys int) error {
 	if v.Kind != jsonscan.Object {
 		return errHeaderType
 	}
-	if len(v.Raw) > MaxHeaderBytes {
+	if len(v.Raw) > maxBytes {
 		return errors.New("are larger than 16 KiB")
 	}
 	keys := 0
@@ -35,7 +51,7 @@ func CheckHeaders(v jsonscan.Value) error {
 		}
 		return nil
 	})
-	if err == nil && keys > maxHeaderKeys {
+	if err == nil && keys > maxKeys {
 		return errors.New("have more than 64 keys")
 	}
 	return err

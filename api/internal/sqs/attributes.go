@@ -19,6 +19,7 @@ func (q queue) isFIFO() bool { return strings.HasSuffix(q.Name, fifoSuffix) }
 
 // An attribute that no queue option holds is the annotation of its name after ownPrefix. These are the others.
 const (
+	ownPrefix          = "sqs."
 	modifiedAnnotation = ownPrefix + "LastModifiedTimestamp"
 	targetAnnotation   = ownPrefix + "deadLetterTargetArn"
 	receivesAnnotation = ownPrefix + "maxReceiveCount"

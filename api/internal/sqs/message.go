@@ -15,16 +15,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-)
-
-// The headers that keep what a message of queend has no place for (SQ20, SQ22, SQ24, SQ42).
-const (
-	ownPrefix      = "sqs."
-	textHeader     = ownPrefix + "text"     // the payload is the body as a JSON string
-	typesHeader    = ownPrefix + "types"    // a JSON object with the types other than String
-	traceHeader    = ownPrefix + "trace"    // AWSTraceHeader
-	sourceHeader   = ownPrefix + "source"   // the queue from which it was moved to a dead-letter queue
-	receivesHeader = ownPrefix + "receives" // how often it was received before that
+	"queend/internal/base/sqsheader"
 )
 
 const (
@@ -116,8 +107,8 @@ func checkAttributeName(name []byte) error {
 		reason = "Attribute name can contain A-Z, a-z, 0-9, underscore (_), hyphen (-), and period (.) characters."
 	case name[0] == '.' || name[len(name)-1] == '.' || bytes.Contains(name, []byte("..")):
 		reason = "It cannot begin or end with a period, or have two in a row."
-	case startsWith("aws.") || startsWith("amazon.") || bytes.HasPrefix(name, []byte(ownPrefix)):
-		reason = "The prefixes AWS., Amazon. and sqs. are reserved."
+	case startsWith("aws.") || startsWith("amazon."):
+		reason = "The prefixes AWS. and Amazon. are reserved."
 	default:
 		return nil
 	}
@@ -151,27 +142,32 @@ func (m *message) stored() (payload, headers []byte, err error) {
 	payload = m.body
 	if !isPayload(m.body) {
 		payload = httpx.AppendString(make([]byte, 0, len(m.body)+len(m.body)/16+2), m.body)
-		headers = appendMember(headers, []byte(textHeader), []byte("true"))
+		headers = appendMember(headers, []byte(sqsheader.Text), []byte("true"))
 	}
+	headers = appendHeaders(headers, m.attributes, m.trace)
+	if len(headers) > httpx.MaxHeaderBytes || slices.ContainsFunc(m.attributes, hasOwnPrefix) {
+		return m.packed()
+	}
+	return payload, headers, nil
+}
+
+// appendHeaders adds attributes and a trace, which may be nil, to headers.
+func appendHeaders(headers []byte, attributes []typedValue, trace []byte) []byte {
 	var types []byte
-	for i := range m.attributes {
-		v := &m.attributes[i]
+	for i := range attributes {
+		v := &attributes[i]
 		headers = appendMember(headers, v.name, v.encoded())
 		if string(v.dataType) != "String" {
 			types = appendMember(types, v.name, v.dataType)
 		}
 	}
 	if types != nil {
-		headers = appendMember(headers, []byte(typesHeader), types)
+		headers = appendMember(headers, []byte(sqsheader.Types), types)
 	}
-	if m.trace != nil {
-		headers = appendMember(headers, []byte(traceHeader), m.trace)
+	if trace != nil {
+		headers = appendMember(headers, []byte(sqsheader.Trace), trace)
 	}
-	if len(headers) > httpx.MaxHeaderBytes {
-		err = invalidParameter.with("The message attributes take %d bytes as headers, and this broker stores at most %d.",
-			len(headers), httpx.MaxHeaderBytes)
-	}
-	return payload, headers, err
+	return headers
 }
 
 // isPayload reports whether a body can be stored as it is.
@@ -215,37 +211,45 @@ func loadMessage(payload, headers []byte) (m message) {
 	if len(headers) == 0 {
 		return message{body: bodyOf(payload, false)}
 	}
-	var isText bool
+	var isText, isPacked bool
 	var types map[string]string
 	var sent []attribute
 	eachHeader(headers, func(name, value []byte) {
 		switch string(name) {
-		case textHeader:
+		case sqsheader.Text:
 			isText = true
-		case typesHeader:
+		case sqsheader.Packed:
+			isPacked = true
+		case sqsheader.Types:
 			if json.Unmarshal(value, &types) != nil {
 				types = nil
 			}
-		case traceHeader:
+		case sqsheader.Trace:
 			m.trace = value
-		case sourceHeader:
+		case sqsheader.Source:
 			m.source = value
-		case receivesHeader:
+		case sqsheader.Receives:
 			m.receives = countIn(value)
 		default:
 			sent = append(sent, attribute{name: bytes.Clone(name), dataType: []byte("String"), text: value, binary: value})
 		}
 	})
-	for _, a := range sent {
-		if dataType, ok := types[string(a.name)]; ok {
-			a.dataType = []byte(dataType)
+	for i := range sent {
+		if dataType, ok := types[string(sent[i].name)]; ok {
+			sent[i].dataType = []byte(dataType)
 		}
+	}
+	if isPacked {
+		m.body, sent = unpack(payload, sent)
+	} else {
+		m.body = bodyOf(payload, isText)
+	}
+	for _, a := range sent {
 		if v, err := a.typed(); err == nil && checkAttributeName(a.name) == nil {
 			m.attributes = append(m.attributes, v)
 		}
 	}
 	slices.SortFunc(m.attributes, compareNames)
-	m.body = bodyOf(payload, isText)
 	return m
 }
 
@@ -271,20 +275,20 @@ func countIn(text []byte) int64 {
 }
 
 // redriven returns the headers of a message that leaves a queue for its dead-letter queue. They stay as they are if
-// they have no room for more.
+// the result could not be imported.
 func redriven(headers []byte, source string, receives int64) []byte {
 	var edited []byte
 	eachHeader(headers, func(name, value []byte) {
 		switch string(name) {
-		case receivesHeader:
+		case sqsheader.Receives:
 			receives += countIn(value)
-		case sourceHeader:
+		case sqsheader.Source:
 		default:
 			edited = appendMember(edited, name, value)
 		}
 	})
-	edited = appendMember(edited, []byte(sourceHeader), []byte(source))
-	edited = appendMember(edited, []byte(receivesHeader), strconv.AppendInt(nil, receives, 10))
+	edited = appendMember(edited, []byte(sqsheader.Source), []byte(source))
+	edited = appendMember(edited, []byte(sqsheader.Receives), strconv.AppendInt(nil, receives, 10))
 	if httpx.CheckHeaders(jsonscan.Value{Raw: edited, Kind: jsonscan.Object}) != nil {
 		return headers
 	}

@@ -10,12 +10,15 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/internal/base/sqsheader"
 )
 
 // FuzzSentMessage checks that a receiver gets what was sent, and that queend's own API accepts what is stored.
 func FuzzSentMessage(f *testing.F) {
 	f.Add(`{"a": 1}`, "n", "Number.x", "1.5")
 	f.Add("\"text\"\r", "é", `Binary."`, "AAE=")
+	f.Add("1", "sqs.text", "String", "\u2028")
+	f.Add("<", "large", "Binary", strings.Repeat("AAAA", 5000))
 	f.Fuzz(func(t *testing.T, body, name, dataType, value string) {
 		e := entry{body: []byte(body), messageAttributes: []attribute{{[]byte(name), []byte(dataType), []byte(value), []byte(value)}}}
 		sent, err := e.message()
@@ -23,9 +26,7 @@ func FuzzSentMessage(f *testing.F) {
 			return
 		}
 		payload, headers, err := sent.stored()
-		if err != nil {
-			return
-		}
+		assert.NilError(t, err)
 		assert.NilError(t, jsonscan.Valid(payload))
 		assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: headers, Kind: jsonscan.Object}))
 		got := loadMessage(payload, headers)
@@ -37,6 +38,8 @@ func FuzzSentMessage(f *testing.F) {
 func FuzzStoredMessage(f *testing.F) {
 	f.Add("[\"\ufffe\r\"]", `{"a":"\u0001","b":"\r"}`)
 	f.Add(`"\u0000\ud800]]>"`, `{"sqs.text":"","sqs.types":"{\"a\":\"Binary\"}","a":"?"}`)
+	f.Add(`{"body":"\u0000","attributes":[{"name":"a","type":"String","value":"\r"},{}]}`, `{"sqs.packed":""}`)
+	f.Add(`{"body":1}`, `{"sqs.packed":""}`)
 	f.Fuzz(func(t *testing.T, payload, headers string) {
 		if jsonscan.Valid([]byte(payload)) != nil || strings.TrimSpace(payload) != payload {
 			return
@@ -56,9 +59,14 @@ func FuzzStoredMessage(f *testing.F) {
 	})
 }
 
-func TestRedrivingAddsUpTheReceivesIfTheHeadersHaveRoom(t *testing.T) {
+func TestRedrivingAddsUpTheReceivesEvenInFullHeaders(t *testing.T) {
 	m := loadMessage(nil, redriven(redriven([]byte(`{"a":"1"}`), "first", 2), "second", 3))
 	assert.Assert(t, string(m.source) == "second" && m.receives == 5 && len(m.attributes) == 1)
 	full := `{"a":"` + strings.Repeat("x", httpx.MaxHeaderBytes-20) + `"}`
-	assert.Equal(t, string(redriven([]byte(full), "q", 1)), full)
+	moved := redriven([]byte(full), "q", 1)
+	assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: moved, Kind: jsonscan.Object}))
+	source, rest := sqsheader.CutOrigin(moved)
+	assert.Equal(t, source+string(rest), "q"+full)
+	moved = appendMember(moved, []byte("one more"), []byte("header"))
+	assert.ErrorContains(t, httpx.CheckHeaders(jsonscan.Value{Raw: moved, Kind: jsonscan.Object}), "16 KiB")
 }

@@ -228,7 +228,7 @@ func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
 	add("ApproximateFirstReceiveTimestamp", func() []byte { return number(clock.Wall(first) / broker.Millisecond) })
 	if w.queue.isFIFO() {
 		add("MessageGroupId", func() []byte { return []byte(d.Partition) })
-		add("MessageDeduplicationId", func() []byte { return d.TxnID })
+		add("MessageDeduplicationId", func() []byte { return deduplicationID(d, m) })
 		add("SequenceNumber", func() []byte { return appendSequenceNumber(nil, createdAt, d.Offset) })
 	} else {
 		add("MessageGroupId", func() []byte { return []byte(tenantOf(d.Partition)) })
@@ -238,6 +238,14 @@ func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
 		add(sourceAttributeName, func() []byte { return []byte(w.endpoint.arn(string(m.source))) })
 	}
 	return w.system
+}
+
+// deduplicationID gives a dead letter its message id. With that of the original, sending it back would store nothing.
+func deduplicationID(d broker.Delivered, m *message) []byte {
+	if m.source != nil {
+		return d.ID.Append(nil)
+	}
+	return d.TxnID
 }
 
 // sentAt returns the wall time at which a message was sent. A delayed or redriven message is stored later than that,

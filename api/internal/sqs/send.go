@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -134,9 +133,6 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		store = c.Turn.Send
 	}
 	sent, err := store(c.ctx, &req)
-	if rejected, ok := errors.AsType[*broker.Rejection](err); ok && rejected.Code == broker.CodePayloadTooLarge {
-		rejected.Detail += "; with DelaySeconds, a body that is not JSON counts as a JSON string, with its quotes and escapes"
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,10 @@ const FormatSteady = 5
 // FormatJobs is the data format that adds the suspicion that a message crashes its worker.
 const FormatJobs = 6
 
+// PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because
+// an older version would deliver that payload as the body.
+var PackedRow = Key{Tenant: DefaultTenant, Space: "\x00format", Name: "packed"}
+
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
 // long as it uses none of the newer features.
@@ -20,6 +24,10 @@ func formatOf(kind byte, ev Event) int {
 	switch ev := ev.(type) {
 	case *QueueSet:
 		return ev.Options.Format()
+	case *RowSet:
+		if ev.Key == PackedRow {
+			return FormatJobs
+		}
 	case *Pushed:
 		if ev.hasTerms {
 			return FormatSteady

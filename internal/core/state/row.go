@@ -94,3 +94,8 @@ func (s *State) ReserveVersion(rec *Record) int64 {
 	rec.Versions++
 	return s.LastVersion + rec.Versions
 }
+
+// NewRow returns the event with which a record sets one of the broker's own rows.
+func (s *State) NewRow(rec *Record, key Key, value string, expires int64) *RowSet {
+	return &RowSet{Row{Key: key, Version: s.ReserveVersion(rec), Expires: expires, Updated: rec.Timestamp, Value: value}}
+}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -61,12 +62,22 @@ func (svc *Service) CheckHorizon(delay int64) error {
 	return nil
 }
 
-// CheckTimerPayload refuses a size that is too large for the payload of a timer.
-func (svc *Service) CheckTimerPayload(size int) error { return svc.checkPayload("a timer", size) }
+// CheckTimerPayload refuses a size that is too large for the payload of a timer with these headers.
+func (svc *Service) CheckTimerPayload(size int, headers []byte) error {
+	return svc.checkPayload("a timer", size, headers)
+}
+
+// escapedGrowth bounds by what factor the quotes and escapes of JSON enlarge an SQS message. Its sender knows nothing
+// of them, so they must not keep it from being delayed (SQ19).
+const escapedGrowth = 3
 
 // checkPayload is CheckTimerPayload with the caller's name for what has the payload.
-func (svc *Service) checkPayload(subject string, size int) error {
-	if limit := svc.Config.TimersMaxPayloadBytes; size > limit {
+func (svc *Service) checkPayload(subject string, size int, headers []byte) error {
+	limit := svc.Config.TimersMaxPayloadBytes
+	if size > limit && sqsheader.IsEscaped(headers) {
+		limit *= escapedGrowth
+	}
+	if size > limit {
 		return engine.Reject(engine.CodePayloadTooLarge, ReasonPayloadTooLarge,
 			"the payload of %s may have at most %d bytes (QUEEN_TIMERS_MAX_PAYLOAD_BYTES)", subject, limit)
 	}
@@ -90,7 +101,7 @@ func (svc *Service) checkDelayed(it *PushItem, now int64) error {
 	if err := svc.CheckHorizon(svc.Remaining(*it.Delay, now)); err != nil {
 		return err
 	}
-	if err := svc.checkPayload("a message with a delay", len(it.Payload)); err != nil {
+	if err := svc.checkPayload("a message with a delay", len(it.Payload), it.Headers); err != nil {
 		return err
 	}
 	return svc.CheckScheduling()

@@ -50,6 +50,9 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		return nil, err
 	}
 	defer release()
+	if err := svc.allowPacked(ctx, r.Items); err != nil {
+		return nil, err
+	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
 	for err = errIndexing; err == errIndexing; {
 		svc.Locked(func() { err = x.commit() })
@@ -72,6 +75,9 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 	if err := r.prepare(); err != nil {
 		return nil, err
+	}
+	if anyPacked(r.Items) {
+		return nil, engine.ErrMustWait
 	}
 	size, err := checkItems(r.Items)
 	if err = cmp.Or(err, svc.DiskRefusal()); err != nil {

@@ -124,7 +124,7 @@ func (svc *Service) checkOp(i int, op *Op) error {
 	if op.Instant {
 		svc.Locked(func() { delay = svc.producer.Remaining(op.delay(), svc.Now()) })
 	}
-	return cmp.Or(svc.producer.CheckHorizon(delay), svc.producer.CheckTimerPayload(len(op.Payload)))
+	return cmp.Or(svc.producer.CheckHorizon(delay), svc.producer.CheckTimerPayload(len(op.Payload), op.Headers))
 }
 
 // inflater fails instead of growing its destination, which bounds the memory of a call.
@@ -141,7 +141,7 @@ func (svc *Service) inflate(i int, compressed, scratch []byte) ([]byte, error) {
 	payload, err := decoder.DecodeAll(compressed, scratch[:0])
 	switch {
 	case errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return nil, svc.producer.CheckTimerPayload(len(scratch) + 1)
+		return nil, svc.producer.CheckTimerPayload(len(scratch)+1, nil)
 	case err != nil:
 		return nil, badOp(i, "payloadZstd is set, but the payload is not zstd: %v", err)
 	}
