@@ -72,8 +72,8 @@ func TestEverySQSActionAsksForItsRole(t *testing.T) {
 		"GetQueueAttributes ListQueues ListQueueTags ListDeadLetterSourceQueues":                               "read-only read-write admin",
 		"SendMessage SendMessageBatch":                                                                         "write-only read-write admin",
 		"ReceiveMessage DeleteMessage DeleteMessageBatch ChangeMessageVisibility ChangeMessageVisibilityBatch": "read-write admin",
-		"CreateQueue SetQueueAttributes TagQueue UntagQueue":                                                   "read-write admin",
-		"PurgeQueue DeleteQueue":                                                                               "admin",
+		"CreateQueue SetQueueAttributes TagQueue UntagQueue AddPermission RemovePermission":                    "read-write admin",
+		"PurgeQueue DeleteQueue": "admin",
 	} {
 		for action := range strings.FieldsSeq(actions) {
 			for _, request := range protocols {

@@ -131,7 +131,7 @@ func (q sqsQueue) arn() string { return "arn:aws:sqs:eu-west-1:000000000000:" + 
 
 // policy returns a RedrivePolicy with this queue as the target.
 func (q sqsQueue) policy(receives string) string {
-	return `{"deadLetterTargetArn": "arn:aws:sqs:eu-west-1:000000000000:` + q.name + `", "maxReceiveCount": ` + receives + `}`
+	return `{"deadLetterTargetArn":"` + q.arn() + `","maxReceiveCount":` + receives + `}`
 }
 
 func (q sqsQueue) purge() error {

@@ -238,7 +238,6 @@ func TestSQ18_PurgingAndDeletingLeaveNothing(t *testing.T) {
 func TestSQ47_WhatIsRefused(t *testing.T) {
 	e := shared(t)
 	q := e.sqs().standard("Policy", "", "SqsManagedSseEnabled", "false")
-	e.failsWith("UnsupportedOperation", errorOf(q.sdk.RemovePermission(t.Context(), &sqs.RemovePermissionInput{QueueUrl: q.url, Label: new("l")})))
 	e.sqsRaw("POST", "/", "Action=Publish&Version=2010-03-31", http.StatusBadRequest, "UnsupportedOperation")
 	for _, name := range []string{"Policy", "RedriveAllowPolicy", "KmsMasterKeyId"} {
 		e.failsWith("InvalidAttributeValue", q.set("DelaySeconds", "9", name, "{}"))
@@ -261,4 +260,57 @@ func TestSQ47_ABrokerWithAKeyEncryptsNewQueues(t *testing.T) {
 	q.shows("SqsManagedSseEnabled", "true")
 	q.send("", "a")
 	q.receive("a")
+}
+
+func TestSQ47_AKMSKeyStandsForTheKeyOfTheBroker(t *testing.T) {
+	const kms, managed = "KmsMasterKeyId", "SqsManagedSseEnabled"
+	_, e := own(t, sqsOn, "QUEEN_ENCRYPTION_KEY="+testKey)
+	q := e.sqs().create("q", kms, "alias/aws/sqs", managed, "false")
+	q.shows(kms, "alias/aws/sqs", managed, "false")
+	e.post("/api/v1/configure", `{"queue":"q","mode":"merge"}`).obj(http.StatusOK).at("options").is("encryptionEnabled", true)
+	e.failsWith("InvalidAttributeName", q.set(kms, "other", managed, "true"))
+	assert.NilError(t, q.set(kms, "", managed, "true"))
+	q.shows(kms, "", managed, "true")
+	assert.NilError(t, errors.Join(q.set(kms, "other"), q.set(kms, "")))
+	q.shows(kms, "", managed, "false")
+}
+
+func TestSQ47_APolicyIsStoredUnlessItDenies(t *testing.T) {
+	e := shared(t)
+	q := e.sqs().standard("Policy", `{"Statement": {"Sid": "first", "Effect": "Allow"}}`)
+	assert.ErrorContains(t, q.set("Policy", `{"Statement":[{"Effect":"Allow"},{"Effect":"Deny"}]}`), "would not enforce")
+	q.shows("Policy", `{"Statement":{"Sid":"first","Effect":"Allow"}}`)
+	remove := func(label string) error {
+		return errorOf(q.sdk.RemovePermission(t.Context(), &sqs.RemovePermissionInput{QueueUrl: q.url, Label: &label}))
+	}
+	e.sqsRaw("POST", "/", "Action=AddPermission&Label=l&AWSAccountId.1=1&ActionName.1=A&ActionName.2=B&QueueUrl="+q.name, 200)
+	again := sqs.AddPermissionInput{QueueUrl: q.url, Label: new("l"), AWSAccountIds: []string{"2"}, Actions: []string{"*"}}
+	assert.ErrorContains(t, errorOf(q.sdk.AddPermission(t.Context(), &again)), "Already exists")
+	assert.NilError(t, remove("first"))
+	q.shows("Policy", `{"Statement":[{"Action":["SQS:A","SQS:B"],"Effect":"Allow","Principal":{"AWS":"arn:aws:iam::1:root"},`+
+		`"Resource":"arn:aws:sqs:us-east-1:000000000000:`+q.name+`","Sid":"l"}]}`)
+	assert.NilError(t, remove("l"))
+	q.shows("Policy", "")
+	e.failsWith("InvalidParameterValue", remove("l"))
+}
+
+func TestSQ43_ATargetChoosesItsSources(t *testing.T) {
+	const allow = "RedriveAllowPolicy"
+	c := shared(t).sqs()
+	listed, other := c.at(c.queue()), c.standard()
+	byQueue := `{"redrivePermission":"byQueue","sourceQueueArns":["` + listed.arn() + `"]}`
+	target := c.standard(allow, " "+byQueue)
+	for _, bad := range []string{
+		"[", `{"redrivePermission":"byQueue"}`, `{"redrivePermission":"byQueue","sourceQueueArns":["q"]}`,
+		strings.Replace(byQueue, "byQueue", "allowAll", 1),
+	} {
+		c.failsWith("InvalidAttributeValue", target.set(allow, bad))
+	}
+	target.shows(allow, byQueue)
+	for _, next := range []string{"denyAll", "allowAll"} {
+		c.create(listed.name, "RedrivePolicy", target.policy("1"))
+		assert.ErrorContains(t, other.set("RedrivePolicy", target.policy("1")), allow)
+		assert.NilError(t, target.set(allow, `{"redrivePermission":"`+next+`"}`))
+	}
+	assert.NilError(t, other.set("RedrivePolicy", target.policy("1")))
 }

@@ -48,7 +48,7 @@ var switchedOff = httpx.DialectRoute("sqs", httpx.Public, func(r *httpx.Request)
 
 func init() {
 	for _, name := range []string{ // SQ47
-		"AddPermission", "RemovePermission", "StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks",
+		"StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks",
 	} {
 		add(name, httpx.AnyToken, func(*call) error { return unsupported.with("This broker does not support %s.", name) })
 	}

@@ -2,6 +2,7 @@ package sqs
 
 import (
 	"bytes"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strconv"
@@ -33,6 +34,8 @@ type queueAttribute struct {
 	low, high int64    // the range of a number
 	words     []string // or else the allowed values
 	fifoOnly  bool
+	// problem is set for a JSON document. It says why one is invalid, or returns "".
+	problem func(text []byte) string
 
 	// These replace the annotation. get may return "" to fall back on it.
 	get func(q queue) string
@@ -107,22 +110,21 @@ var (
 			e.annotate(receivesAnnotation, strings.TrimLeft(formatInt(policy.MaxReceives), "0"))
 		},
 	}
+	redriveAllow = &queueAttribute{name: "RedriveAllowPolicy", problem: allowPolicyProblem}
+	accessPolicy = &queueAttribute{name: "Policy", problem: accessPolicyProblem}
 )
 
-const maxRetentionSeconds = 1_209_600
+const (
+	maxRetentionSeconds = 1_209_600
+	maxTextBytes        = 20 << 10 // of an attribute that is a text or a document
+)
 
-// queueAttributes has all of them. Those without a range or words would promise a protection that the broker does
-// not give, so they take only "" (SQ48).
+// queueAttributes has all of them.
 var queueAttributes = []*queueAttribute{
 	visibilityTimeout, maximumMessageSize, retentionPeriod, delaySeconds, waitTimeSeconds, redrive,
 	fifoQueue, contentBased, deduplicationScope, throughputLimit,
-	{
-		name: "SqsManagedSseEnabled", words: booleans,
-		get: func(q queue) string { return strconv.FormatBool(q.Options.EncryptionEnabled) },
-		set: func(e *queueEdit, value string) { e.toggle("encryptionEnabled", value == "true") },
-	},
+	redriveAllow, accessPolicy, managedEncryption, kmsKey,
 	{name: "KmsDataKeyReusePeriodSeconds", low: 60, high: 86_400},
-	{name: "KmsMasterKeyId"}, {name: "Policy"}, {name: "RedriveAllowPolicy"},
 }
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
@@ -181,8 +183,6 @@ func (c *call) assignments(q queue) ([]assignment, error) {
 			err = unknownAttribute(p.name)
 		case a == redrive:
 			value, err = c.checkRedrivePolicy(q, p.value)
-		case a.name == "SqsManagedSseEnabled" && bytes.EqualFold(p.value, []byte("true")) && !c.Broker.CanEncrypt():
-			err = invalidAttributeValue.with("Invalid value for the parameter %s. Reason: The broker has no key (QUEEN_ENCRYPTION_KEY).", a.name)
 		default:
 			value, err = a.check(string(p.value))
 		}
@@ -191,30 +191,47 @@ func (c *call) assignments(q queue) ([]assignment, error) {
 		}
 		all[i] = assignment{a, value}
 	}
-	return all, nil
+	return all, c.checkEncryption(all)
 }
 
 func (a *queueAttribute) check(value string) (string, error) {
-	const invalid = "Invalid value for the parameter %s."
 	switch {
 	case a.high > 0:
 		n, err := strconv.ParseInt(value, 10, 64)
 		if err != nil || n < a.low || n > a.high {
-			return "", invalidAttributeValue.with(invalid+" Reason: Must be an integer from %d to %d.", a.name, a.low, a.high)
+			return "", a.invalid("Must be an integer from " + formatInt(a.low) + " to " + formatInt(a.high) + ".")
 		}
 		return formatInt(n), nil
 	case a == fifoQueue && !strings.EqualFold(value, "true"):
-		return "", invalidAttributeValue.with(invalid+" Reason: Modifying queue type is not supported.", a.name)
+		return "", a.invalid("Modifying queue type is not supported.")
 	case a.words != nil:
 		i := slices.IndexFunc(a.words, func(word string) bool { return strings.EqualFold(word, value) })
 		if i < 0 {
-			return "", invalidAttributeValue.with(invalid+" Reason: Must be %s.", a.name, strings.Join(a.words, " or "))
+			return "", a.invalid("Must be " + strings.Join(a.words, " or ") + ".")
 		}
 		return a.words[i], nil
-	case value != "":
-		return "", invalidAttributeValue.with(invalid+" Reason: This broker would not enforce it.", a.name)
+	case len(value) > maxTextBytes || !isAllowed([]byte(value)):
+		return "", a.invalid("Must be a text of at most 20 KiB.")
+	case a.problem != nil && value != "":
+		return a.checkDocument([]byte(value))
 	}
-	return "", nil
+	return value, nil
+}
+
+// checkDocument returns a JSON document without white space, as SQS shows it.
+func (a *queueAttribute) checkDocument(text []byte) (string, error) {
+	var compact bytes.Buffer
+	if json.Compact(&compact, text) != nil {
+		return "", a.invalid("Must be JSON.")
+	}
+	if problem := a.problem(text); problem != "" {
+		return "", a.invalid(problem)
+	}
+	return compact.String(), nil
+}
+
+func (a *queueAttribute) invalid(reason string) error {
+	return invalidAttributeValue.with("Invalid value for the parameter %s. Reason: %s", a.name, reason)
 }
 
 // queueEdit collects the changes of a queue.

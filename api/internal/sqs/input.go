@@ -19,10 +19,11 @@ type input struct {
 	queueURL, queueName           []byte
 	prefix, nextToken, maxResults []byte
 	maxMessages, waitSeconds      []byte
+	label                         []byte
 
 	attributes, tags                               []pair
 	attributeNames, messageAttributeNames, tagKeys [][]byte
-	systemAttributeNames                           [][]byte
+	systemAttributeNames, accounts, actionNames    [][]byte
 
 	entry           // of an action on one message
 	entries []entry // of an action on a batch
@@ -56,6 +57,8 @@ func (in *input) scalar(name []byte) *[]byte {
 		return &in.queueName
 	case "QueueNamePrefix":
 		return &in.prefix
+	case "Label":
+		return &in.label
 	case "NextToken":
 		return &in.nextToken
 	case "MaxResults":

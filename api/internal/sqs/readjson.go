@@ -47,6 +47,10 @@ func (in *input) readMember(s *jsonscan.Scanner, key []byte) error {
 		return readTexts(s, key, &in.systemAttributeNames)
 	case "MessageAttributeNames":
 		return readTexts(s, key, &in.messageAttributeNames)
+	case "AWSAccountIds":
+		return readTexts(s, key, &in.accounts)
+	case "Actions":
+		return readTexts(s, key, &in.actionNames)
 	case "TagKeys":
 		return readTexts(s, key, &in.tagKeys)
 	}

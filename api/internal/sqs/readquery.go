@@ -67,6 +67,10 @@ func (in *input) field(name []byte) (*[]byte, error) {
 		return element(&in.systemAttributeNames, i)
 	case "MessageAttributeName":
 		return element(&in.messageAttributeNames, i)
+	case "AWSAccountId":
+		return element(&in.accounts, i)
+	case "ActionName":
+		return element(&in.actionNames, i)
 	case "TagKey":
 		return element(&in.tagKeys, i)
 	}

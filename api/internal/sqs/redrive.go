@@ -3,6 +3,7 @@ package sqs
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -36,13 +37,13 @@ func (*API) Target(annotations map[string]string) string { return policyIn(annot
 
 func (p redrivePolicy) target() string { return queueOfARN(p.ARN) }
 
-// String returns the value of the attribute RedrivePolicy.
+// String returns the value of the attribute RedrivePolicy. It has no spaces, because Terraform compares it as text.
 func (p redrivePolicy) String() string {
 	if p.ARN == "" {
 		return ""
 	}
-	text := httpx.AppendString([]byte(`{"deadLetterTargetArn": `), p.ARN)
-	return string(text) + `, "maxReceiveCount": ` + formatInt(p.MaxReceives) + "}"
+	text := httpx.AppendString([]byte(`{"deadLetterTargetArn":`), p.ARN)
+	return string(text) + `,"maxReceiveCount":` + formatInt(p.MaxReceives) + "}"
 }
 
 // maxPolicyBytes is more than a policy with the longest name of a queue needs.
@@ -86,10 +87,51 @@ func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
 			return "", err
 		case target.isFIFO() != q.isFIFO():
 			problem = "Dead-letter queue must be same type of queue as the source."
+		case !target.allowsSource(q.Name) && !c.redrivesTo(q.Name, target.Name):
+			problem = "The RedriveAllowPolicy of the dead-letter queue does not allow this source queue."
 		}
 	}
 	if problem != "" {
 		return "", invalidValue(redrive.name, text, problem)
 	}
 	return p.String(), nil
+}
+
+// redrivesTo reports whether a queue exists and has a dead-letter queue already. An application that declares its
+// queues at each start must still start after the RedriveAllowPolicy has changed.
+func (c *call) redrivesTo(name, target string) bool {
+	setup, err := c.Broker.QueueSetup(c.Tenant, name)
+	return err == nil && policyIn(setup.Annotations).target() == target
+}
+
+// allowPolicy says which queues may name a queue as their dead-letter queue (SQ43).
+type allowPolicy struct {
+	Permission string   `json:"redrivePermission"`
+	Sources    []string `json:"sourceQueueArns"`
+}
+
+const maxAllowedSources = 10
+
+func allowPolicyProblem(text []byte) string {
+	var p allowPolicy
+	switch {
+	case json.Unmarshal(text, &p) != nil:
+		return "It must be an object with redrivePermission, and for byQueue the list sourceQueueArns."
+	case !slices.Contains([]string{"allowAll", "denyAll", "byQueue"}, p.Permission):
+		return "redrivePermission must be allowAll, denyAll or byQueue."
+	case (p.Permission == "byQueue") != (len(p.Sources) > 0), len(p.Sources) > maxAllowedSources:
+		return "sourceQueueArns must have 1 to 10 queues with byQueue, and none otherwise."
+	case slices.ContainsFunc(p.Sources, func(arn string) bool { return queueOfARN(arn) == "" }):
+		return "An element of sourceQueueArns is no ARN."
+	}
+	return ""
+}
+
+func (q queue) allowsSource(name string) bool {
+	var p allowPolicy
+	if json.Unmarshal([]byte(q.value(redriveAllow)), &p) != nil { // the queue has no such policy
+		return true
+	}
+	listed := slices.ContainsFunc(p.Sources, func(arn string) bool { return queueOfARN(arn) == name })
+	return listed || p.Permission == "allowAll"
 }
