@@ -91,7 +91,7 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 			b.set(s.partition, s.from+1)
 			continue
 		}
-		time, known := lookup.TimeAt(s.partition, s.from)
+		time, known := svc.timeOf(lookup, s)
 		if !known {
 			break
 		}
@@ -107,6 +107,16 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 		svc.Commit(rec)
 	}
 	return !b.overflows()
+}
+
+// timeOf returns the timestamp of a share's first message. After a failed read it estimates, or one damaged block would
+// keep the queue from ever dropping again.
+func (svc *Service) timeOf(lookup *store.IDLookup, s *share) (time int64, known bool) {
+	if !svc.readFailed {
+		return lookup.TimeAt(s.partition, s.from)
+	}
+	time, _ = s.partition.EstimateTimestamp(s.from)
+	return time, true
 }
 
 func (b *backlog) overflows() bool {

@@ -13,7 +13,10 @@ import (
 // retainStep examines some partitions, and logs their changes.
 func (svc *Service) retainStep(step []*state.Partition) error {
 	err := svc.tryStep(step, true)
-	// A damaged file must still expire, even if it is needed to count exactly what a group loses.
+	if half := len(step) / 2; err != nil && half > 0 { // an unreadable partition must not hold up the others
+		return cmp.Or(svc.retainStep(step[:half]), svc.retainStep(step[half:]))
+	}
+	// An unreadable file must still expire, even if it is needed to count exactly what a group loses.
 	if err != nil && svc.tryStep(step, false) != nil {
 		svc.Locked(func() { svc.Due = append(svc.Due, step...) })
 	}
@@ -24,7 +27,7 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 // messages to the leader (CL7).
 func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
-	return svc.store.NewLocalLookup().Plan(func(lookup *store.IDLookup) bool {
+	return svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
 		local := rec // a single node logs both kinds of events together
 		if svc.Replica != nil {

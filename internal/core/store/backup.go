@@ -29,6 +29,10 @@ var (
 	errBaseYields  = errors.New("the disk is nearly full, so the base has let go of files that can be deleted")
 )
 
+// ErrHasCopy accompanies the damage that a BackupSink has found in a segment file, if the sink has a sound copy of that
+// file. The backup then goes on.
+var ErrHasCopy = errors.New("the backup keeps its earlier copy")
+
 // These directories hold the copy of the log while a backup or a base is sent.
 const (
 	backupDir = "backup.tmp"
@@ -227,7 +231,8 @@ func (l *liveBackup) sendSegments(to BackupSink) error {
 		if l.isBase && l.store.DiskIsFull() && slices.ContainsFunc(l.pinned, files.IsRetired) {
 			return errBaseYields
 		}
-		if err := addFile(dir.Path, files.path(l.pinned[0]), to); err != nil {
+		err := files.noted(l.pinned[0], addFile(dir.Path, files.path(l.pinned[0]), to))
+		if err != nil && !errors.Is(err, ErrHasCopy) {
 			return err
 		}
 		files.Unpin(l.pinned[0])

@@ -74,21 +74,31 @@ func (s *segmentFiles) use(id queend.FileID, fn func(*segment.Reader) error) err
 // noted returns the result of reading a file. It keeps a report of damage, and adds the file's name to it.
 // It logs the first damage of each file, because some readers continue without failing.
 func (s *segmentFiles) noted(id queend.FileID, err error) error {
+	if !isUnreadable(err) {
+		return err
+	}
 	if IsDamage(err) {
 		err = fmt.Errorf("%s: %w", s.path(id), err)
 		s.NoteDamage(err.Error())
-		s.mu.Lock()
-		known := s.damagedFiles[id]
-		s.damagedFiles[id] = true
-		s.mu.Unlock()
-		if !known {
-			s.log.Error("storage: a segment file is damaged", "error", err)
-		}
+	}
+	s.mu.Lock()
+	known := s.damagedFiles[id]
+	s.damagedFiles[id] = true
+	s.mu.Unlock()
+	if !known && IsDamage(err) {
+		s.log.Error("storage: a segment file is damaged", "error", err)
 	}
 	return err
 }
 
-// isDamaged reports whether a read has found damage in a file since the start.
+// isUnreadable reports whether an error is damage, or that of a bad sector. The latter is not reported as damage,
+// because a disk that fails for a moment gives the same error.
+func isUnreadable(err error) bool {
+	failed, ok := errors.AsType[*os.PathError](err)
+	return IsDamage(err) || (ok && failed.Op == "read")
+}
+
+// isDamaged reports whether a read has found a part of a file unreadable since the start.
 func (s *segmentFiles) isDamaged(id queend.FileID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -101,8 +101,8 @@ func (s *Store) creditJoin(part *mergePart) {
 func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
 	catalog := s.State.Catalog.Files
 	short := min(tier.runBytes, s.Config.SegmentBytes/4) // no run grows beyond a file
-	files := slices.DeleteFunc(s.installedFiles(), func(id queend.FileID) bool {
-		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs) || s.Files.isDamaged(id)
+	files := slices.DeleteFunc(s.soundFiles(), func(id queend.FileID) bool {
+		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs)
 	})
 	if len(files) < tier.factor { // adjacent runs are in different files
 		return nil
@@ -158,6 +158,11 @@ func (s *Store) survey(files []queend.FileID) *survey {
 	if runs*runMemory < s.Config.SegmentBytes/4 {
 		return &survey{}
 	}
+	return s.findRuns(files)
+}
+
+// findRuns is survey for any number of runs. The caller holds the lock, which is released in between.
+func (s *Store) findRuns(files []queend.FileID) *survey {
 	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
 	visited := 0
 	for p := range s.State.Partitions.All() {

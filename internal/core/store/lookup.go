@@ -84,7 +84,7 @@ func (s *Store) NewLookupUntil(ctx context.Context) *IDLookup {
 func (s *Store) NewLocalLookup() *IDLookup { return &IDLookup{store: s, local: true} }
 
 // NewTolerantLookup returns a local lookup that also estimates within a run that turns out to be damaged. It is for
-// describing queues, groups and partitions. No change of the state may depend on its results.
+// descriptions and for retention, which an estimate only delays. No delivery may depend on its results.
 func (s *Store) NewTolerantLookup() *IDLookup {
 	return &IDLookup{store: s, local: true, tolerant: true}
 }

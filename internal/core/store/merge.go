@@ -51,13 +51,17 @@ func (s *Store) MergeIfDue() (err error) {
 			s.Report(engine.JobDiskCheck, unknown)
 		}
 		var files []queend.FileID
+		var damaged *merge
 		s.Locked(func() {
 			s.dropUnused()
 			s.planJoin(space)
+			damaged = s.chooseSalvage(space.Free / 2)
 			files = s.chooseMerge(space)
 		})
 		joinsTurn := round == 0 || round%2 == 0 && s.Admission.JoinLags() // other merges cannot stop a join
 		switch {
+		case damaged != nil:
+			err = s.salvage(damaged)
 		case s.join.merge != nil && (len(files) == 0 || joinsTurn):
 			err = s.continueJoin()
 		case len(files) > 0:
@@ -76,14 +80,21 @@ func (s *Store) MergeIfDue() (err error) {
 // mergeAll runs a merge of some files to its end.
 func (s *Store) mergeAll(files []queend.FileID) error {
 	partitions, err := s.partitionsIn(files)
-	m := &merge{files: files, partitions: partitions}
-	for done := false; err == nil && !done; {
-		done, err = s.advance(m)
+	if err == nil {
+		err = s.finish(&merge{files: files, partitions: partitions})
 	}
 	if err != nil {
 		return fmt.Errorf("merge of segment files %v: %w", files, err)
 	}
 	return nil
+}
+
+// finish writes all that is left of a merge.
+func (s *Store) finish(m *merge) (err error) {
+	for done := false; err == nil && !done; {
+		done, err = s.advance(m)
+	}
+	return err
 }
 
 // partitionsIn returns the partitions that the footers of some files name, in ascending order.
@@ -120,7 +131,7 @@ func (s *Store) dropUnused() {
 func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 	var dead []*index.File
 	tiers := map[int][]*index.File{}
-	for _, id := range s.installedFiles() {
+	for _, id := range s.soundFiles() {
 		switch f := s.State.Catalog.Files[id]; {
 		case s.join.merge.reads(f.ID):
 		case 2*(f.Dead+f.ExpiredIDs) >= f.Bytes:

@@ -22,6 +22,7 @@ type merge struct {
 	partitions []queend.PartitionID // not yet visited, in ascending order
 	large      []queend.PartitionID // visited, and waiting for files of their own
 	overdue    bool                 // it rests only to keep to paceBytes, or it would fall further behind the flushes
+	partial    bool                 // it leaves some runs in the sources
 }
 
 // reads reports whether a file is a source of m, which may be nil.
@@ -83,7 +84,7 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 	s.Locked(func() {
 		s.dropUnused()
 		for _, id := range m.files {
-			if done && s.State.Catalog.Files[id] != nil {
+			if done && !m.partial && s.State.Catalog.Files[id] != nil {
 				err = fmt.Errorf("segment file %d has more runs in use than the merge has copied", id)
 			}
 		}

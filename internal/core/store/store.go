@@ -47,9 +47,10 @@ type Store struct {
 	// Only one job of each kind runs at a time.
 	checkpointing, flushing, merging, indexing, backingUp sync.Mutex
 
-	checkpoints checkpoints // under checkpointing
-	lastFlush   queend.LSN  // the last record of the last flush, or 0; under flushing
-	join        joinState   // under merging
+	checkpoints checkpoints             // under checkpointing
+	lastFlush   queend.LSN              // the last record of the last flush, or 0; under flushing
+	join        joinState               // under merging
+	salvageAt   map[queend.FileID]int64 // when each damaged file has its next salvage; under merging
 	made        checkpointsMade
 	indexFiles  indexFiles
 	periodic    atomic.Pointer[PeriodicDigest]
@@ -72,7 +73,7 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 	s := &Store{
 		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
-		IndexAfter: indexAfter,
+		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{},
 	}
 	s.objects = newObjectReaders(e, dir.Cache())
 	s.indexFiles.store = s

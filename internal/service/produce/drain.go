@@ -8,6 +8,7 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // The limits of one drained log record.
@@ -162,6 +163,12 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 		return err
 	}
 	defer release()
+	return d.store(ctx, all)
+}
+
+// store is push within the write budget. It halves records whose duplicate check runs into damage, to find those
+// that fail.
+func (d *drain) store(ctx context.Context, all []*spooledItem) error {
 	tenant, last := all[0].Tenant, all[len(all)-1]
 	var producer *string
 	if first := all[0]; first.Message.HasProducer {
@@ -173,7 +180,16 @@ func (d *drain) push(all []*spooledItem, size int64) error {
 			items[i] = rec.item
 		}
 		results, _, err := d.svc.storePush(ctx, tenant, producer, items, func(rec *state.Record) { d.source.advance(rec, last.End) })
-		if err != nil {
+		switch {
+		case store.IsDamage(err) && len(all) > 1:
+			if err := d.store(ctx, all[:len(all)/2]); err != nil {
+				return err
+			}
+			all = all[len(all)/2:]
+			continue
+		case store.IsDamage(err) && len(all) == 1:
+			results = []PushResult{{Status: PushFailed, Error: "it cannot be checked for a duplicate: " + err.Error()}}
+		case err != nil:
 			return err
 		}
 		taken, err := d.setAsideFailed(all, results)

@@ -131,6 +131,9 @@ func (svc *Service) makeBase(ctx context.Context) error {
 	if err := u.findParts(&j.newest); err != nil {
 		return err
 	}
+	if svc.Replica == nil && j.continues(before) { // otherwise the same name may have been that of another file
+		u.earlier = j.newest.Files
+	}
 	if err := svc.store.Base(ctx, u, svc.baseUrgent); err != nil {
 		return err
 	}
@@ -163,6 +166,7 @@ type upload struct {
 
 	parts           map[string]timeline.Part   // those that the base may name, by their sums
 	known, segments map[string][]timeline.Part // baseJob.segments before and after this base
+	earlier         []timeline.File            // those of the previous base, which can stand in for damaged ones
 }
 
 // findParts lists the parts that need no upload: those of the previous base, and those of earlier attempts (OS13).
@@ -184,16 +188,26 @@ func (u *upload) Begin(m store.Moment) error {
 
 func (u *upload) Add(name string, size int64, r io.Reader) (err error) {
 	parts := u.known[name]
-	if parts == nil || slices.ContainsFunc(parts, func(p timeline.Part) bool { return u.parts[p.Sum()] != p }) {
-		if parts, err = u.send(name, size, r); err != nil {
+	if !u.has(parts) {
+		parts, err = u.send(name, size, r)
+	}
+	if err != nil {
+		i := slices.IndexFunc(u.earlier, func(f timeline.File) bool { return f.Name == name })
+		if !store.IsDamage(err) || i < 0 || !u.has(u.earlier[i].Parts) {
 			return fmt.Errorf("%s: %w", name, err)
 		}
+		parts, err = u.earlier[i].Parts, fmt.Errorf("%w; %w", err, store.ErrHasCopy)
 	}
 	if isSegment(name) {
 		u.segments[name] = parts
 	}
 	u.base.Files = append(u.base.Files, timeline.File{Name: name, Parts: parts})
-	return nil
+	return err
+}
+
+// has reports whether the parts of a file are known, and all in the bucket.
+func (u *upload) has(parts []timeline.Part) bool {
+	return parts != nil && !slices.ContainsFunc(parts, func(p timeline.Part) bool { return u.parts[p.Sum()] != p })
 }
 
 // send uploads the parts of a file that the bucket lacks. It verifies a segment file first, because otherwise the
