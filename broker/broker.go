@@ -20,6 +20,7 @@ import (
 	"queend/internal/service/deadletter"
 	"queend/internal/service/ephemeral"
 	"queend/internal/service/inspect"
+	"queend/internal/service/keycheck"
 	"queend/internal/service/kv"
 	"queend/internal/service/lock"
 	"queend/internal/service/offload"
@@ -57,6 +58,7 @@ type Broker struct {
 	admin       *admin.Service
 	telemetry   *telemetry.Service
 	shipper     *ship.Service
+	keys        *keycheck.Service
 	offloader   *offload.Service
 }
 
@@ -95,6 +97,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	b.shipper = ship.New(e, b.store)
 	b.store.CheckBucketWith(b.shipper.CheckBucket)
+	b.keys = keycheck.New(e, b.store, b.spool)
 	b.offloader = offload.New(e, b.store, b.shipper)
 	return b, nil
 }

@@ -99,6 +99,9 @@ func TestAWrongOrMissingKeyIsNoticedAtTheStart(t *testing.T) {
 			r.wantKeysFit(false)
 			r.wantKeysFit(true, 1)
 			r.wantKeysFit(true, 3, 2, 1)
+			if needs := r.checkKeys(2, 1).ByKey; needs[0].Count != 0 || needs[1].Count == 0 {
+				t.Errorf("the keys are needed for %v", needs)
+			}
 		})
 	}
 }

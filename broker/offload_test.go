@@ -201,7 +201,7 @@ func TestOS21_IdsLeaveTheDiskAlthoughMessagesAreRetainedForLong(t *testing.T) {
 	assert.Equal(t, reads.Load(), int64(0))
 }
 
-func TestOS27_AStartRetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
+func TestOS27_RetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
 	r := newOffloadRig(t, func(c *Config) { c.EncryptionKey = make([]byte, 32) })
 	r.setEncryption(true)
 	r.push("a")
@@ -209,8 +209,8 @@ func TestOS27_AStartRetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
 	r.push("b")
 	r.consumeAll()
 	r.offload()
-	reads := r.countColdReads()
 	r.reopen()
+	reads := r.countColdReads()
 	r.push("c")
 	r.flushed()
 	r.pop(10).want("c").ack("c=completed")

@@ -8,7 +8,6 @@ import (
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
-	"queend/internal/service/keycheck"
 )
 
 // Config holds the settings of a broker. Dir and Now are required.
@@ -54,7 +53,7 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 
 // checkSettings checks that the broker has the keys and the bucket that its data needs.
 func (b *Broker) checkSettings() error {
-	return cmp.Or(keycheck.Check(b.engine, b.store, b.spool), b.shipper.CheckStart())
+	return cmp.Or(b.keys.Check(), b.shipper.CheckStart())
 }
 
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
@@ -93,6 +92,7 @@ func (b *Broker) startBackground() {
 	ephemeralOf(b).Start()
 	b.engine.Every(time.Second, b.spool.Signal, b.DrainSpool)
 	b.engine.Every(time.Second, nil, b.engine.FollowClock)
+	b.engine.Every(time.Second, nil, b.keys.FinishIfDue)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
 	b.engine.Every(time.Second, nil, b.timers.Compact)
 	b.engine.Every(time.Second, nil, func() error {
@@ -119,6 +119,7 @@ func (b *Broker) startBackground() {
 func (b *Broker) stopBackground() {
 	b.shipper.Stop()
 	b.offloader.Stop()
+	b.keys.Stop()
 	b.store.StopFetching()
 	b.engine.StopBackground()
 }

@@ -92,19 +92,33 @@ func (k *Keyring) Encrypt(payload []byte) ([]byte, error) {
 // Decrypt returns the original payload. It returns stored unchanged if that is not an envelope or
 // no key decrypts it (R101).
 func (k *Keyring) Decrypt(stored []byte) (payload []byte, decrypted bool) {
+	payload, _, decrypted = k.open(stored)
+	return payload, decrypted
+}
+
+// Len returns the number of keys.
+func (k *Keyring) Len() int { return len(k.ciphers) }
+
+// KeyOf returns the index of the first key that decrypts an envelope.
+func (k *Keyring) KeyOf(stored []byte) (index int, found bool) {
+	_, index, found = k.open(stored)
+	return index, found
+}
+
+func (k *Keyring) open(stored []byte) (payload []byte, index int, decrypted bool) {
 	keys := k.ciphers
 	if len(keys) == 0 {
-		return stored, false
+		return stored, 0, false
 	}
 	var e envelope
 	if !e.parse(stored) {
-		return stored, false
+		return stored, 0, false
 	}
 	text, err1 := base64.StdEncoding.DecodeString(e.Encrypted)
 	iv, err2 := base64.StdEncoding.DecodeString(e.IV)
 	tag, err3 := base64.StdEncoding.DecodeString(e.AuthTag)
 	if err1 != nil || err2 != nil || err3 != nil || len(iv) != ivBytes || len(tag) != tagBytes {
-		return stored, false
+		return stored, 0, false
 	}
 	encrypted := append(text, tag...)
 	for i, key := range keys {
@@ -113,10 +127,10 @@ func (k *Keyring) Decrypt(stored []byte) (payload []byte, decrypted bool) {
 			into = encrypted[:0] // a failed attempt wipes its output, so only the last may work in place
 		}
 		if payload, err := key.Open(into, iv[:nonceBytes], encrypted, nil); err == nil {
-			return payload, true
+			return payload, i, true
 		}
 	}
-	return stored, false
+	return stored, 0, false
 }
 
 // DecryptMessage decrypts m's payload in place, and counts a failure if the broker encrypted it.

@@ -247,6 +247,17 @@ func (s *Store) read(id queend.FileID, in intent, fn func(*segment.Reader) error
 	return s.Files.use(id, fn)
 }
 
+// ReadIfLocal calls fn with the reader of a segment file or of an object's file. It does nothing for an object that is
+// only in the bucket.
+func (s *Store) ReadIfLocal(id queend.FileID, fn func(*segment.Reader) error) error {
+	s.Files.Pin(id)
+	defer s.Files.Unpin(id)
+	if s.Files.InBucket(id) {
+		return nil
+	}
+	return s.Files.use(id, fn)
+}
+
 // FileRetired marks a file for deletion once the record that retires it is synced. That
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.

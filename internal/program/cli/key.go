@@ -14,6 +14,7 @@ import (
 	"queend/internal/base/platform"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
+	"queend/internal/program/cli/offline"
 	"queend/internal/program/config"
 	"queend/internal/program/exit"
 )
@@ -41,7 +42,8 @@ func keyCommand(c *console.Console) *cli.Command {
 		}
 		return exit.OK
 	})
-	return command.NewParent(c, "key", "rotate the encryption key", "Works on the keys of encrypted queues.", rotate)
+	return command.NewParent(c, "key", "rotate and check the encryption keys", "Works on the keys of encrypted queues.",
+		rotate, offline.KeyCheckCommand(c))
 }
 
 // rotateKey replaces a key file atomically and durably, because a lost key loses every

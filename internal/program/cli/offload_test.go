@@ -169,3 +169,18 @@ func TestTheBackupOfADirectoryBlamesTheBucketForALostObject(t *testing.T) {
 	assert.NilError(t, os.Remove(d.objects[0]))
 	blames(d.objects[0])
 }
+
+func TestKeyCheckCallsNoKeyUnneededUnlessItHasReadTheBucket(t *testing.T) {
+	d := newOffloadedDir(t)
+	keys := "QUEEN_ENCRYPTION_KEY=" + strings.Repeat("1", 64) + "," + strings.Repeat("2", 64)
+	f := func(url string, wantCode int, want string) {
+		t.Helper()
+		code, stdout, stderr := start(t, []string{keys, "QUEEN_OBJECT_URL=" + url}, "key", "check", d.config.Dir)
+		assert.Equal(t, code, wantCode, stdout+stderr)
+		assert.Assert(t, is.Contains(stdout, want))
+	}
+	f(d.config.Objects.URL, exit.OK, "key 2: not needed")
+	f("", exit.Failure, "key 2: may be needed")
+	flipBit(t, d.objects[0], 30)
+	f(d.config.Objects.URL, exit.Failure, "key 2: may be needed")
+}

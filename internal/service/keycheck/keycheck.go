@@ -1,228 +1,206 @@
-// Package keycheck detects a wrong or missing encryption key by decrypting a sample of the stored
-// data at startup. The data directory does not record its keys. Sampling needs no new format, and
-// a key can be dropped once its last message is deleted. Offloaded messages are left out (OS27).
+// Package keycheck finds out which encryption keys the stored data needs. Envelopes do not name their key, so it
+// decrypts them. [Scan.All] reads everything, for an operator who wants to destroy a key. A start has less time:
+// [Service.Check] reads a sample, and logs what it has left out.
 package keycheck
 
 import (
-	"errors"
-	"fmt"
-	"iter"
-	"slices"
+	"math"
+	"os"
 
 	"queend"
+	"queend/index"
 	"queend/internal/base/encryption"
-	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
-	"queend/internal/service/deadletter"
-	"queend/internal/service/produce"
-	"queend/internal/service/telemetry"
 	"queend/segment"
 )
 
-// Bounds of a sample. Encrypted and other queues are sampled separately.
-const (
-	SamplePartitions   = 256
-	sampleMessages     = 1024 // messages in the whole sample
-	samplePerPartition = 32
-	sampleBytes        = 64 << 20 // bytes of payload in the whole sample
-)
-
-type checker struct {
-	*engine.Engine
-	store *store.Store
-	spool *spool.Spool
+// Tally counts things, and describes the first for an operator.
+type Tally struct {
+	Count int64  `json:"count"`
+	First string `json:"first,omitempty"`
 }
 
-// Check runs at startup, before anything on disk changes. It fails only if encryption is required.
-func Check(e *engine.Engine, st *store.Store, sp *spool.Spool) error {
-	c := &checker{e, st, sp}
-	where := c.sampleRows()
-	if where == "" {
-		where = c.sampleFiles()
+// Add counts one more.
+func (t *Tally) Add(describe func() string) {
+	if t.Count == 0 {
+		t.First = describe()
 	}
-	switch {
-	case where == "":
-	case c.Config.EncryptionRequired:
-		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", c.Keys.KeyError(), where)
-	default:
-		c.Keys.NoteUndecryptable(where)
-	}
-	return nil
+	t.Count++
 }
 
-// sampleFiles names the first stored message that does not decrypt, or returns "".
-func (c *checker) sampleFiles() (where string) {
-	wanted := c.Config.EncryptionKey != nil
-	for _, q := range c.State.Queues {
-		wanted = wanted || q.Options.EncryptionEnabled
-	}
-	if !wanted {
-		return "" // a broker that does not use encryption starts without these reads
-	}
-	if where = c.sampleQueues(true); where == "" {
-		where = c.sampleQueues(false) // the option may have been switched off since
-	}
-	if where == "" {
-		where = c.sampleSpool()
-	}
-	return where
+// Report counts encrypted values by the key that they need.
+type Report struct {
+	ByKey []Tally // in the order of the keyring
+	// No key decrypts the values in Missing and Doubtful. The latter must not prevent a start: a client may have
+	// encrypted them, or they were set aside for that very reason.
+	Missing, Doubtful Tally
+	Unread            Tally // the reads that have failed
 }
 
-// sampleQueues samples either the encrypted queues, traces, timers and the spool of a cluster, or the
-// other queues. It names the first message that does not decrypt, or returns "".
-func (c *checker) sampleQueues(encrypting bool) (where string) {
-	parts := c.chooseSample(encrypting)
-	budget := sampleBytes
-	for _, p := range parts {
-		count := min(sampleMessages/len(parts), samplePerPartition)
-		for i := range evenly(int64(p.End-p.LocalStart()), int64(count)) {
-			off := p.LocalStart() + queend.Offset(i)
-			v := c.store.View(p, off, 1)
-			msgs, err := v.Read(0)
-			v.Release()
-			if err != nil { // Damage must not prevent the start.
-				c.Config.Log.Warn("a message could not be read to check the encryption key", "error", err)
-				break
-			}
-			for k := range msgs {
-				if !c.decrypts(p, &msgs[k]) {
-					return describeMessageAt(p, off)
-				}
-				if budget -= len(msgs[k].Payload); budget < 0 {
-					return ""
-				}
-			}
-		}
-	}
-	return ""
+// Scan decrypts the data of a state that does not change meanwhile.
+type Scan struct {
+	State *state.State
+	Keys  *encryption.Keyring
+	Spool *spool.Spool
+	// Open calls fn with the reader of a segment file or an object.
+	Open func(id queend.FileID, fn func(*segment.Reader) error) error
+
+	report Report
+	budget int64 // the bytes that may still be examined
 }
 
-// chooseSample puts the partitions with the oldest and newest message first, because keys change
-// over time.
-func (c *checker) chooseSample(encrypting bool) []*state.Partition {
-	var all []*state.Partition
-	var oldest, newest *state.Partition
-	_, setAside := c.State.SpoolPartitions() // these often failed because of their key, so they are left out
-	for p := range c.State.Partitions.All() {
-		if p.LocalStart() >= p.End || p == setAside || p.Queue.Name == state.HistoryQueue || (p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()) != encrypting {
-			continue
-		}
-		all = append(all, p)
-		if oldest == nil || oldestBound(p) < oldestBound(oldest) {
-			oldest = p
-		}
-		if newest == nil || p.LastPush > newest.LastPush {
-			newest = p
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-	chosen := slices.Compact([]*state.Partition{oldest, newest})
-	for i := range evenly(int64(len(all)), SamplePartitions) {
-		if p := all[i]; p != oldest && p != newest {
-			chosen = append(chosen, p)
-		}
-	}
-	return chosen
+// All examines every stored value.
+func (s *Scan) All() Report {
+	s.begin(math.MaxInt64)
+	s.walk()
+	return s.report
 }
 
-// oldestBound bounds the oldest timestamp of a nonempty partition from above, without a read.
-func oldestBound(p *state.Partition) int64 {
-	_, latest := p.TimestampBounds(p.LocalStart())
-	return latest
+func (s *Scan) begin(budget int64) {
+	s.report, s.budget = Report{ByKey: make([]Tally, s.Keys.Len())}, budget
 }
 
-// describeMessageAt names a message for an operator.
-func describeMessageAt(p *state.Partition, off queend.Offset) string {
-	switch {
-	case p.Queue.Name == state.TracesQueue:
-		return "a trace"
-	case p.Queue.Name == state.SpoolQueue:
-		return "a spooled push"
-	case p.Queue.Name == state.TimersQueue:
-		return "a timer"
-	case p == p.Queue.DeadLetterPartition:
-		return fmt.Sprintf("a dead letter of queue %q", p.Queue.Name)
-	}
-	return fmt.Sprintf("queue %q, partition %q, offset %d", p.Queue.Name, p.Name, off)
-}
+// charge takes an item off the budget. Even an empty one costs time.
+func (s *Scan) charge(bytes int) { s.budget -= int64(bytes) + 4<<10 }
 
-// evenly yields at most count numbers below n, evenly spaced. The first and the
-// last come before the others.
-func evenly(n, count int64) iter.Seq[int64] {
-	return func(yield func(int64) bool) {
-		count = min(count, n)
-		if count == 0 || !yield(0) {
+func (s *Scan) spent() bool { return s.budget < 0 }
+
+// walk examines values until the budget is spent. It opens each file once, because an object must be downloaded.
+func (s *Scan) walk() {
+	s.spoolFiles(math.MaxInt64)
+	s.setAsideFiles()
+	for row := range s.State.Rows.From(state.Key{}) {
+		if s.spent() {
 			return
 		}
-		for i := count - 1; i > 0; i-- {
-			if !yield(i * (n - 1) / (count - 1)) {
-				return
-			}
+		s.row(&row)
+	}
+	var files []queend.FileID
+	stretches := map[queend.FileID][]stretch{}
+	for p := range s.State.Partitions.All() {
+		if s.spent() {
+			return
 		}
+		if p.Queue.Name == state.HistoryQueue {
+			continue
+		}
+		s.workerErrors(p)
+		s.tail(p, max(p.Start, p.Flushed), p.End)
+		for _, x := range stretchesOf(p, p.Start, p.End) {
+			if stretches[x.run.File] == nil {
+				files = append(files, x.run.File)
+			}
+			stretches[x.run.File] = append(stretches[x.run.File], x)
+			s.charge(0)
+		}
+	}
+	for _, id := range files {
+		s.read(id, stretches[id]...)
 	}
 }
 
-// decrypts reports whether the keys decrypt every part of m that the broker encrypted.
-func (c *checker) decrypts(p *state.Partition, m *segment.Message) bool {
-	if p.Queue.Name == state.SpoolQueue {
-		rec, err := spool.Decode(m.Payload)
-		if err != nil {
-			return true // not a key problem
-		}
-		m = &rec.Message
-	}
-	if !encryption.EncryptedByBroker(m) {
-		return true
-	}
-	stored := m.Payload
-	switch {
-	case p.Queue.Name == state.TracesQueue:
-		var tr telemetry.Trace
-		if telemetry.DecodeTrace(&tr, stored) != nil {
-			return true // not a key problem
-		}
-		stored = tr.Data
-	case p.Queue.Name == state.TimersQueue:
-		body, err := produce.DecodeTimerBody(m)
-		if err != nil || c.State.TimerBodies[p.ID] == 0 {
-			return true // a partition that no timer needs stays for a while
-		}
-		stored = body.Payload
-	case p == p.Queue.DeadLetterPartition:
-		var body deadletter.Body
-		if c.State.DeadLetters[m.ID] == nil || body.Decode(stored) != nil {
-			return true // a deleted dead letter stays in the partition for a while
-		}
-		if encryption.IsEnvelope([]byte(c.Keys.DecryptText(body.Text))) {
-			return false // the error text may have another key than the payload
-		}
-		stored = body.Payload
-	}
-	_, decrypted := c.Keys.Decrypt(stored)
-	return decrypted
+// stretch is the messages [from, end) of a run.
+type stretch struct {
+	partition *state.Partition
+	run       index.Run
+	from, end queend.Offset
 }
 
-// sampleSpool checks the undrained records of the first and last spool file.
-func (c *checker) sampleSpool() (where string) {
-	files, err := c.spool.Files()
-	files = slices.DeleteFunc(files, func(n uint64) bool { return n < c.State.SpoolPosition.File })
-	for i := range evenly(int64(len(files)), 2) {
-		path, from := c.spool.Path(files[i]), spool.ResumeOffset(c.State.SpoolPosition, files[i])
-		err = errors.Join(err, spool.Read(path, func(at int64, _ []byte, rec *spool.Record) {
-			if where != "" || rec == nil || at < from || !rec.Message.Encrypted {
-				return
+// stretchesOf returns the flushed messages among the retained ones in [from, end).
+func stretchesOf(p *state.Partition, from, end queend.Offset) (all []stretch) {
+	end = min(end, p.Flushed)
+	if from >= end {
+		return nil
+	}
+	for _, run := range p.Stored().Overlapping(from, end-1) {
+		if from < end { // a local run may overlap the cold ones
+			all = append(all, stretch{p, run, from, min(run.Last+1, end)})
+		}
+		from = run.Last + 1
+	}
+	return all
+}
+
+// The bounds of one read.
+const (
+	readMessages = 1000
+	readBytes    = 256 << 10
+)
+
+// next reads the first few messages of the stretch.
+func (x *stretch) next(r *segment.Reader) ([]segment.Message, error) {
+	entry := store.EntryOf(x.partition.Queue.ID, x.partition.ID, &x.run)
+	return r.Messages(entry, x.from, int(min(x.end-x.from, readMessages)), readBytes)
+}
+
+// read examines some stretches of one file.
+func (s *Scan) read(file queend.FileID, stretches ...stretch) {
+	if s.spent() {
+		return
+	}
+	s.noteUnread(s.Open(file, func(r *segment.Reader) error {
+		for _, x := range stretches {
+			for x.from < x.end && !s.spent() {
+				messages, err := x.next(r)
+				if err != nil {
+					return err
+				}
+				for i := range messages {
+					s.message(x.partition, &messages[i])
+				}
+				x.from += queend.Offset(len(messages))
 			}
-			if _, decrypted := c.Keys.Decrypt(rec.Message.Payload); !decrypted {
-				where = fmt.Sprintf("a spooled push to queue %q", rec.Queue)
+		}
+		return nil
+	}))
+}
+
+// tail examines the messages in [from, end), if the first is in the tail.
+func (s *Scan) tail(p *state.Partition, from, end queend.Offset) {
+	for m := range p.CurrentTail().Messages(from) {
+		if m.Offset >= end || s.spent() {
+			return
+		}
+		s.message(p, &m)
+	}
+}
+
+func (s *Scan) noteUnread(err error) {
+	if err != nil {
+		s.report.Unread.Add(err.Error)
+	}
+}
+
+// spoolFiles examines the undrained records in at most count files of a single node's spool.
+func (s *Scan) spoolFiles(count int64) {
+	files, err := s.Spool.Files()
+	s.noteUnread(err)
+	for len(files) > 0 && files[0] < s.State.SpoolPosition.File {
+		files = files[1:]
+	}
+	for i := range evenly(int64(len(files)), count) {
+		if s.spent() {
+			return
+		}
+		from := spool.ResumeOffset(s.State.SpoolPosition, files[i])
+		s.noteUnread(spool.Read(s.Spool.Path(files[i]), func(at int64, _ []byte, rec *spool.Record) {
+			if rec != nil && at >= from {
+				s.spooled(rec, &s.report.Missing)
 			}
 		}))
 	}
-	if err != nil {
-		c.Config.Log.Warn("the spool could not be read to check the encryption key", "error", err)
+}
+
+func (s *Scan) setAsideFiles() {
+	ids, err := s.Spool.ListFailed()
+	s.noteUnread(err)
+	for i := 0; i < len(ids) && !s.spent(); i++ {
+		raw, err := os.ReadFile(s.Spool.FailedPath(ids[i]))
+		s.noteUnread(err)
+		if rec, err := spool.Decode(raw); err == nil { // no key helps with a damaged record
+			s.spooled(rec, &s.report.Doubtful)
+		}
 	}
-	return where
 }

@@ -1,0 +1,117 @@
+package keycheck
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/internal/base/encryption"
+	"queend/internal/core/spool"
+	"queend/internal/core/state"
+	"queend/internal/service/deadletter"
+	"queend/internal/service/produce"
+	"queend/internal/service/telemetry"
+	"queend/segment"
+)
+
+// This file lists the values that the broker encrypts. One that cannot be decoded is left out, because no key helps.
+
+// value counts a value for the key that decrypts it, or else in otherwise, which is nil if it need not be encrypted.
+func (s *Scan) value(stored []byte, otherwise *Tally, describe func() string) {
+	if key, found := s.Keys.KeyOf(stored); found {
+		s.report.ByKey[key].Add(describe)
+	} else if otherwise != nil {
+		otherwise.Add(describe)
+	}
+}
+
+// text is value for an error text, which is encrypted if it looks so.
+func (s *Scan) text(stored string, otherwise *Tally, describe func() string) {
+	if encryption.IsEnvelope([]byte(stored)) {
+		s.value([]byte(stored), otherwise, describe)
+	}
+}
+
+func (s *Scan) isEncrypted(row *state.Row) bool {
+	return row.Encrypted && row.Live(s.State.LastTimestamp)
+}
+
+func (s *Scan) row(row *state.Row) {
+	if s.isEncrypted(row) {
+		s.charge(len(row.Value))
+		s.value([]byte(row.Value), &s.report.Missing, func() string { return "the key-value store" })
+	}
+}
+
+func (s *Scan) workerErrors(p *state.Partition) {
+	for cur := range p.Cursors.All() {
+		if errs := cur.InflightOrZero().Errors; errs != nil {
+			for _, e := range errs.List {
+				s.charge(len(e.Text))
+				s.text(e.Text, &s.report.Doubtful, func() string { return "the last error of " + describeAt(p, e.First) })
+			}
+		}
+	}
+}
+
+func (s *Scan) spooled(rec *spool.Record, otherwise *Tally) {
+	s.charge(rec.Size)
+	if !rec.Message.Encrypted {
+		otherwise = nil
+	}
+	s.value(rec.Message.Payload, otherwise, func() string { return fmt.Sprintf("a spooled push to queue %q", rec.Queue) })
+}
+
+func (s *Scan) message(p *state.Partition, m *segment.Message) {
+	s.charge(len(m.Payload))
+	describe := func() string { return describeAt(p, m.Offset) }
+	var otherwise *Tally
+	if encryption.EncryptedByBroker(m) {
+		otherwise = &s.report.Missing
+	} else if m.Encrypted {
+		otherwise = &s.report.Doubtful
+	}
+	switch {
+	case m.Gone:
+	case p.Queue.Name == state.SpoolQueue:
+		otherwise = &s.report.Missing
+		if _, setAside := s.State.SpoolPartitions(); p == setAside {
+			otherwise = &s.report.Doubtful
+		}
+		if rec, err := spool.Decode(m.Payload); err == nil {
+			s.spooled(rec, otherwise)
+		}
+	case p.Queue.Name == state.TracesQueue:
+		var tr telemetry.Trace
+		if telemetry.DecodeTrace(&tr, m.Payload) == nil {
+			s.value(tr.Data, otherwise, describe)
+		}
+	case p.Queue.Name == state.TimersQueue:
+		body, err := produce.DecodeTimerBody(m)
+		if err == nil && s.State.TimerBodies[p.ID] > 0 { // a partition that no timer needs stays for a while
+			s.value(body.Payload, otherwise, describe)
+		}
+	case p == p.Queue.DeadLetterPartition:
+		var body deadletter.Body
+		if s.State.DeadLetters[m.ID] != nil && body.Decode(m.Payload) == nil { // so does a deleted dead letter
+			s.value(body.Payload, otherwise, describe)
+			s.text(body.Text, cmp.Or(otherwise, &s.report.Doubtful), describe)
+			s.text(body.LastError, &s.report.Doubtful, describe)
+		}
+	default:
+		s.value(m.Payload, otherwise, describe)
+	}
+}
+
+// describeAt names a message for an operator.
+func describeAt(p *state.Partition, off queend.Offset) string {
+	switch {
+	case p.Queue.Name == state.TracesQueue:
+		return "a trace"
+	case p.Queue.Name == state.TimersQueue:
+		return "a timer"
+	case p == p.Queue.DeadLetterPartition:
+		return fmt.Sprintf("a dead letter of queue %q", p.Queue.Name)
+	}
+	return fmt.Sprintf("queue %q, partition %q, offset %d", p.Queue.Name, p.Name, off)
+}
