@@ -88,6 +88,7 @@ linters:
           files: ["!$test", "${base-path}/api/**"]
           allow: [queend$, queend/log, queend/segment, queend/auth, queend/backup, queend/broker,
             queend/internal/base/platform, queend/internal/base/crontab, queend/internal/base/sqsheader,
+            queend/internal/base/origin, queend/internal/base/typo, queend/internal/base/where,
             queend/internal/cluster$, queend/api]
         program:
           <<: *layer

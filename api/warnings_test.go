@@ -37,13 +37,13 @@ func meant(kind, sent, known string) string {
 func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
 	h := served(t)
 	for known, attempts := range map[string]string{
-		"delayMs":       "delayms DelayMs delay_ms delay-ms DELAY_MS delay delaySeconds delay_secs delayInMinutes dealyMs delayMss deliverAfter",
+		"delayMs":       "delayms DelayMs delay_ms delay-ms DELAY_MS delay delaySeconds delay_secs delayInMinutes dealyMs initialDelaySeconds delayMss deliverAfter",
 		"deliverAt":     "deliver_at deliveryAt runAt scheduled_at notBefore",
 		"partition":     "Partition partiton partitions partitionKey key",
 		"transactionId": "transaction_id transactionID tranactionid idempotencyKey txn jobId",
-		"headers":       "header attributes",
+		"headers":       "header attributes messageHeaders",
 		"ttlSeconds":    "ttl ttlMs ttl_seconds expiresIn expiresAt expiration timeToLive",
-		"priority":      "Priority priorty",
+		"priority":      "Priority priorty priorityLevel jobPriority",
 	} {
 		for sent := range strings.FieldsSeq(attempts) {
 			h.warns(`POST /push {"items":[{"queue":"q","payload":1,"`+sent+`":1}]}`, meant("member", sent, known))
@@ -54,6 +54,11 @@ func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
 		"timeoutMs": "timeout", "limit": "batch", "batchSize": "batch", "leaseTime": "leaseSeconds", "lease": "leaseSeconds",
 	} {
 		h.warns("GET /pop/queue/none?"+sent+"=1", meant("parameter", sent, known))
+	}
+	for _, sent := range []string{"timeZoneId", "time_zone_name", "zoneId", "cronTimezone"} {
+		timer := `{"op":"schedule","queue":"q","timerKey":"k","txn":"t","payload":"MQ==","cron":"@daily","` + sent + `":"UTC"}`
+		h.warns(`POST /timers [`+timer+`]`, meant("member", sent, "timeZone"))
+		h.warns(`POST /transaction {"operations":[],"timers":[`+timer+`]}`, meant("member", sent, "timeZone"))
 	}
 	h.warns("GET /resources/queues/q/depth?consumerGroup=g", meant("parameter", "consumerGroup", "group"))
 	h.warns(`PUT /kv/n/k {"value":1,"forever":true,"version":1,"ttl":5}`, meant("member", "version", "expect"), meant("member", "ttl", "ttlSeconds"))

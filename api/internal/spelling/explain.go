@@ -123,7 +123,7 @@ func (v *Vocabulary) closest(here *place, sent word, refused bool) match {
 			continue
 		}
 		// Only the very same name elsewhere beats a similar one in the right place.
-		if m := p.closest(&sent, refused); m.likeness < best.likeness && (!own || m.likeness == sameLetters) {
+		if m := p.closest(&sent, refused); m.likeness < min(best.likeness, qualified) && (!own || m.likeness == sameLetters) {
 			best = m
 		}
 	}
@@ -137,7 +137,7 @@ func (p *place) closest(sent *word, refused bool) match {
 		l := known.likenessOf(sent)
 		// An accepted request has its required members, so a synonym beside them is no attempt at one.
 		// Clients that ack with a whole message send id beside transactionId, for example.
-		if l == synonym && known.required && !refused {
+		if (l == synonym || l == qualified) && known.required && !refused {
 			continue
 		}
 		if l < best.likeness {

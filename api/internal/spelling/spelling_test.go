@@ -19,25 +19,6 @@ func load(t testing.TB) map[string]*Vocabulary {
 	return all
 }
 
-func TestATypoIsFewSlipsForTheLengthOfTheName(t *testing.T) {
-	f := func(sent, known string, want bool) {
-		t.Helper()
-		if isTypo(sent, known) != want {
-			t.Errorf("%s for %s: %t", sent, known, !want)
-		}
-	}
-	f("keys", "key", true)
-	f("mix", "max", false)
-	f("form", "from", true)
-	f("code", "mode", false)
-	f("", "mode", false)
-	f("imeout", "timeout", true)
-	f("timeuot", "timeout", true)
-	f("timeup", "timeout", false)
-	f("consumrgrop", "consumergroup", true)
-	f("consumerid", "consumergroup", false)
-}
-
 func TestEverySynonymStandsForANameOfSomeRoute(t *testing.T) {
 	stems := map[string]bool{}
 	for _, v := range load(t) {
@@ -80,5 +61,18 @@ func FuzzWarningsArePrintable(f *testing.F) {
 func BenchmarkLoad(b *testing.B) {
 	for b.Loop() {
 		load(b)
+	}
+}
+
+func TestEveryOptionalNameIsRecognizedWithAQualifier(t *testing.T) {
+	for route, v := range load(t) {
+		for _, p := range v.places {
+			for _, w := range p.words {
+				_, ok := v.Explain(Ignored{w.stem + "Value", p.name}, false)
+				if !ok && !w.required && len(w.stem) > 2 {
+					t.Errorf("%s: %s", route, w.name)
+				}
+			}
+		}
 	}
 }

@@ -3,14 +3,17 @@ package spelling
 import (
 	"slices"
 	"strings"
+
+	"queend/internal/base/typo"
 )
 
 // word is a name in the forms in which it is compared.
 type word struct {
 	name     string
-	folded   string // in lower case, without separators
-	stem     string // folded, without a unit of time
-	required bool   // a request without this member is refused
+	folded   string   // in lower case, without separators
+	stem     string   // folded, without a unit of time
+	cores    []string // the stem without a qualifier
+	required bool     // a request without this member is refused
 }
 
 var separators = strings.NewReplacer("_", "", "-", "", ".", "", " ", "", "[]", "")
@@ -18,6 +21,11 @@ var separators = strings.NewReplacer("_", "", "-", "", ".", "", " ", "", "[]", "
 // units end the names of times. A unit comes before those that are its own ending.
 var units = strings.Fields("milliseconds microseconds nanoseconds seconds second millis micros nanos msecs msec " +
 	"minutes hours days secs sec mins ms")
+
+// qualifiers are words that begin or end a name without changing what it means, as in timeZoneId or isRequired.
+var qualifiers = strings.Fields("id ids name names key value level count size limit number num list string str text " +
+	"json expression expr pattern spec time timestamp date utc iso duration period interval enabled enable flag " +
+	"is use with max initial default custom target message msg job queue timer cron schedule lock iana")
 
 func newWord(name string) word {
 	w := word{name: name, folded: separators.Replace(strings.ToLower(name))}
@@ -28,7 +36,18 @@ func newWord(name string) word {
 			break
 		}
 	}
+	for _, qualifier := range qualifiers {
+		for _, core := range []string{strings.TrimPrefix(w.stem, qualifier), strings.TrimSuffix(w.stem, qualifier)} {
+			if core != w.stem && len(core) > 2 {
+				w.cores = append(w.cores, core)
+			}
+		}
+	}
 	return w
+}
+
+func (known *word) isCalled(stem string) bool {
+	return stem == known.stem || slices.Contains(synonyms[known.stem], stem)
 }
 
 // likeness says how a name that was sent relates to a known one. A lower one is more certain.
@@ -38,7 +57,8 @@ const (
 	sameLetters likeness = iota // at most the case and the separators differ
 	otherUnit
 	synonym
-	typo
+	misspelled
+	qualified // the known name or a synonym, with a word before or after it
 	unlike
 )
 
@@ -50,36 +70,10 @@ func (known *word) likenessOf(sent *word) likeness {
 		return otherUnit
 	case slices.Contains(synonyms[known.stem], sent.stem), sent.folded+"id" == known.folded:
 		return synonym
-	case isTypo(sent.folded, known.folded), isTypo(sent.stem, known.stem):
-		return typo
+	case typo.Of(sent.folded, known.folded), typo.Of(sent.stem, known.stem):
+		return misspelled
+	case slices.ContainsFunc(sent.cores, known.isCalled), slices.Contains(known.cores, sent.stem):
+		return qualified
 	}
 	return unlike
-}
-
-// isTypo allows the more slips the longer the known name is. A short name is one slip away from
-// many other words, such as mode from code, so it must keep its first letter.
-func isTypo(sent, known string) bool {
-	switch {
-	case len(known) >= 10:
-		return withinEdits(sent, known, 2)
-	case len(known) >= 6:
-		return withinEdits(sent, known, 1)
-	case len(known) >= 4:
-		return withinEdits(sent, known, 1) && sent[0] == known[0]
-	}
-	return sent == known+"s"
-}
-
-// withinEdits reports whether at most n insertions, deletions, replacements or swaps of neighbours
-// turn a into b.
-func withinEdits(a, b string, n int) bool {
-	for a != "" && b != "" && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	if a == "" || b == "" || n == 0 {
-		return len(a)+len(b) <= n
-	}
-	swapped := len(a) > 1 && len(b) > 1 && a[0] == b[1] && a[1] == b[0]
-	return swapped && withinEdits(a[2:], b[2:], n-1) ||
-		withinEdits(a[1:], b[1:], n-1) || withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1)
 }

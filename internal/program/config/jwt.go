@@ -61,6 +61,16 @@ func setSkipPaths(c *Config, text string) error {
 	return nil
 }
 
+// unusedTokenKeys warns of keys without the switch, which may have been forgotten or given some other name.
+func unusedTokenKeys(env Environment) (notices []string) {
+	for _, name := range []string{"JWT_SECRET", "JWT_PUBLIC_KEY", "JWT_JWKS_URL"} {
+		if env.Get("JWT_ENABLED") == "" && env.Get(name)+env.Get(name+FileSuffix) != "" {
+			notices = append(notices, name+" is set but JWT_ENABLED is not, so no token is required")
+		}
+	}
+	return notices
+}
+
 // check builds a verifier once, so that a missing or unusable key stops the start.
 func (j *JWT) check() error {
 	if !j.Enabled {

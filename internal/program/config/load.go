@@ -13,7 +13,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"syscall"
@@ -62,11 +61,7 @@ const pollPrefix = "POP_WAIT_"
 func Parse(environ []string) (*Config, error) {
 	c := &Config{hotlist: true, dedupOn: true, cleanup: true}
 	env := NewEnvironment(environ)
-	for _, name := range slices.Sorted(maps.Keys(env)) {
-		if strings.HasPrefix(name, pollPrefix) {
-			c.Notices = append(c.Notices, name+" is ignored: parked pops are woken, never polled")
-		}
-	}
+	c.Notices = env.unknownVariables()
 	for _, s := range Settings() {
 		v, err := c.read(env, s)
 		if err != nil && !s.member {
@@ -75,6 +70,7 @@ func Parse(environ []string) (*Config, error) {
 		c.member.invalid = cmp.Or(c.member.invalid, err)
 		c.Values = append(c.Values, v)
 	}
+	c.Notices = append(c.Notices, unusedTokenKeys(env)...)
 	c.member.tokenFile = env.Get("QUEEN_RAFT_TOKEN"+FileSuffix) != ""
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
@@ -114,6 +110,9 @@ func Load(environ []string, data string) (*Config, error) {
 	}
 	c, err := Parse(environ)
 	if err != nil {
+		for _, notice := range NewEnvironment(environ).unknownVariables() { // one of them may be the cause
+			err = fmt.Errorf("%w (%s)", err, notice)
+		}
 		return nil, err
 	}
 	limit, err := memoryLimit()

@@ -76,7 +76,11 @@ func (r *Remote) connect() int {
 	}
 	base, origin := config.CleanValue(r.url), "-url"
 	if base == "" {
-		base, origin = cmp.Or(config.NewEnvironment(r.Environ).Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
+		env := config.NewEnvironment(r.Environ)
+		base, origin = cmp.Or(env.Get("QUEEND_URL"), defaultURL), "QUEEND_URL"
+		for _, notice := range env.Misspellings(origin) { // the command would silently act on another broker
+			r.Note("%s", notice)
+		}
 	}
 	if r.Client, err = OpenClient(r.Console, base, token, nil); err != nil {
 		return r.UsageError(fmt.Errorf("%s: %w", origin, err))

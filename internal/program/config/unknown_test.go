@@ -1,0 +1,63 @@
+package config
+
+import (
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+func noticesOf(t *testing.T, environ ...string) string {
+	t.Helper()
+	c, err := Parse(environ)
+	assert.NilError(t, err)
+	return strings.Join(c.Notices, "\n")
+}
+
+func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
+	for meant, names := range map[string]string{
+		"JWT_ENABLED":          "JWT_ENABLE jwt_enabled JTW_ENABLED QUEEN_JWT_ENABLED ENABLED_JWT JWT-ENABLED",
+		"QUEEN_DATA_DIR":       "QUEEND_DATA_DIR DATA_DIR QUEEN_DATADIR QEEN_DATA_DIR",
+		"QUEEN_ENCRYPTION_KEY": "QUEEN_ENCRYPTION_KEYS ENCRYPTION_KEY",
+		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT",
+		"RETENTION_INTERVAL":   "RETENTION_INTERVAL_SECONDS",
+		"PORT":                 "QUEEN_PORT QUEEND_PORT PROT port",
+		"AWS_ACCESS_KEY_ID":    "AWS_ACCESS_KEY",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			assert.Equal(t, noticesOf(t, name+"=hidden"), name+" is ignored; did you mean "+meant+"?")
+		}
+	}
+	assert.Equal(t, noticesOf(t, "QUEEN_AUTH=hidden"), "QUEEN_AUTH is ignored: there is no such setting")
+	for _, line := range []string{"JWT_SECRET: hidden==", "export JWT_SECRET=hidden"} {
+		assert.Equal(t, noticesOf(t, line), "JWT_SECRET is ignored: its line does not have the form NAME=VALUE")
+	}
+}
+
+func TestEverySettingIsRecognizedWithoutItsLastLetter(t *testing.T) {
+	for _, s := range Settings() {
+		assert.Check(t, nearest(s.Name[:len(s.Name)-1], knownVariables()) != "", s.Name)
+	}
+}
+
+func TestTheVariablesOfOtherProgramsGetNoNotice(t *testing.T) {
+	assert.Equal(t, noticesOf(t, strings.Fields(`PATH=x HOME=x HOST=x PWD=x _=x =C: LOGNAME=x TOKEN=x URL=x CONSOLE=x
+		XDG_DATA_DIRS=x SSL_CERT_FILE=x AWS_DEFAULT_OUTPUT=x AWS_CA_BUNDLE=x QUEEND_URL=x QUEEN_TOKEN=x
+		QUEEND_PORT=tcp://10.0.0.1:6632 QUEEN_SERVICE_HOST=x QUEEN_SERVICE_PORT_HTTP=1 QUEEN_PORT_6632_TCP_ADDR=x`)...), "")
+}
+
+func TestAMisspellingIsNamedWhenItStopsTheStart(t *testing.T) {
+	_, err := Load([]string{"JWT_ENABLED=true", "JWT_SECERT=hidden"}, "")
+	assert.ErrorContains(t, err, "JWT_SECERT is ignored; did you mean JWT_SECRET?")
+}
+
+func TestAKeyForTokensWithoutTheSwitchGetsANotice(t *testing.T) {
+	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden"), "JWT_SECRET is set but JWT_ENABLED is not, so no token is required")
+	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden", "JWT_ENABLED=false"), "")
+}
+
+func TestMisspellingsAreThoseOfOneVariableThatIsNotSet(t *testing.T) {
+	env := NewEnvironment([]string{"QUEEN_URL=x", "QUEEND_TOKN=x", "QUEEND_TOKEN=x"})
+	assert.DeepEqual(t, env.Misspellings("QUEEND_URL"), []string{"QUEEN_URL is ignored; did you mean QUEEND_URL?"})
+	assert.Equal(t, len(env.Misspellings("QUEEND_TOKEN")), 0)
+}
