@@ -48,6 +48,22 @@ func TestG2_TheFirstFilterRaisesTheFormat(t *testing.T) {
 	assert.Equal(t, format(), state.FormatSteady)
 }
 
+func TestG2_APopMakesARoundedFilterExact(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("a")
+	pop := func(filter string, wantFormat int) error {
+		_, refused := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Where: filter})
+		format, err := datadir.ReadFormat(r.cfg.Dir)
+		r.must(err)
+		assert.Equal(t, format, wantFormat)
+		return refused
+	}
+	r.must(pop("data = 1.2345678901234568e18", state.FormatSteady))
+	r.must(pop("data = 1234567890123456789", state.FormatJobs))
+	r.wantCode(pop("data = 1234567890123456790", state.FormatJobs), CodeWhereMismatch)
+}
+
 func TestG7_AnAckOfAMessageThatDoesNotMatchChangesNothing(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
 		r.push("x0", "a1", "x2", "a3", "x4", "a5", "x6")

@@ -194,3 +194,29 @@ func TestW14_HeaderNamesMatchExactly(t *testing.T) {
 		e.selects(fmt.Sprintf("headers.%s = '7'", name), ids)
 	}
 }
+
+func TestW8_ExistsFalseSelectsTheMessagesWithoutTheField(t *testing.T) {
+	e := withSamples(shared(t))
+	e.selects(`data.kind exists and data.vip !exists`, "a c")
+	e.selects(`[["data.kind","exists",true],["data.vip","exists",false]]`, "a c")
+}
+
+func TestW15_ADoubtfulFilterGetsAWarningWhereverItIsSent(t *testing.T) {
+	e := withFilter(shared(t), `{}`, "y1")
+	const filter = `headers.version = 2 and queue = 'other'`
+	imported := `{"queue":` + quote(e.q) + `,"groups":[{"name":"imported","where":` + quote(filter) + `}]}`
+	for route, header := range map[string]http.Header{
+		"pop":         e.get(popPath(e.q, all(e.g), where(filter))).header,
+		"long poll":   e.get(popPath(e.q, all(e.g), where(filter), patiently(50))).header,
+		"search":      e.get("/api/v1/messages?queue=" + e.q + "&" + where(filter)).header,
+		"replacement": e.setFilter(e.g, e.q, quote(filter)).header,
+		"import":      e.post("/internal/import", imported).header,
+	} {
+		if got := header.Values("X-Queen-Warning"); len(got) != 2 || !strings.Contains(got[0], "headers.version = 2") {
+			t.Errorf("%s: %q", route, got)
+		}
+	}
+	if got := e.get(groupPath(e.g, e.q) + "/diagnosis").json().text(); !strings.Contains(got, "in quotes") {
+		t.Errorf("the diagnosis is %s", got)
+	}
+}

@@ -35,6 +35,7 @@ func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*
 	case !r.MayUse(*body.Queue):
 		return nil, httpx.ErrResponded
 	}
+	r.WarnOfFilter(string(body.Where), *body.Queue)
 	group := groupParam(r)
 	r.AuditDetails = map[string]any{"where": httpx.ShortDetail(string(body.Where))}
 	err := r.Broker.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))

@@ -45,6 +45,11 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 	}
 	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
 	out, err := r.Broker.Import(ctx, in)
+	if err == nil { // the filters are then of a bounded size
+		for i := range in.Groups {
+			r.WarnOfFilter(in.Groups[i].Where, in.Queue)
+		}
+	}
 	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed, len(in.FlowKeys)}, err
 }
 

@@ -32,6 +32,7 @@ func searchMessages(ctx context.Context, r *httpx.Request, filter broker.Message
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
+	r.WarnOfFilter(search.Where, q.Text("queue", ""))
 	page, err := r.Broker.SearchMessages(ctx, search)
 	if err != nil {
 		r.Refuse(err, "search")

@@ -192,6 +192,7 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	req.Tenant = r.Tenant
 	if q.Has("where") {
 		req.Where = whereOf(q)
+		r.WarnOfFilter(req.Where, req.Queue)
 		if len(q.Args.PeekMulti("where")) > 1 { // ignoring one would deliver what the client has filtered out
 			q.Reject("where", "sent more than once; join the conditions with and")
 		}

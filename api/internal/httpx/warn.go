@@ -9,6 +9,7 @@ import (
 
 	"queend/api/internal/spelling"
 	"queend/api/jsonscan"
+	"queend/internal/base/where"
 )
 
 // Most routes ignore members and parameters that they do not know, and must keep doing so. A client
@@ -54,6 +55,13 @@ func (p Place) Ignore(name string, kind jsonscan.Kind) {
 func (p Place) Warn(name, text string) {
 	if p.request != nil {
 		p.note(name, text)
+	}
+}
+
+// WarnOfFilter adds the warnings about a filter on a queue, or on all queues if that is "".
+func (r *Request) WarnOfFilter(filter, queue string) {
+	for _, text := range where.Warnings(filter, queue) {
+		r.Top().Warn("where", text)
 	}
 }
 

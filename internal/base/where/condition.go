@@ -7,11 +7,14 @@ import (
 	"strings"
 )
 
-// condition compares one field with a value, which is nil, a bool, a float64, a string, a []any or a map[string]any.
+// condition compares one field with a value, which is nil, a bool, a float64, a largeInteger, a string, a []any or
+// a map[string]any.
 type condition struct {
 	field field
 	op    operator
 	value any
+
+	misread string // a warning about its spelling, which the canonical form does not keep
 }
 
 // operator is an operator in its canonical spelling.
@@ -26,9 +29,12 @@ const (
 	opAtLeast   operator = ">="
 	opIn        operator = "in"
 	opExists    operator = "exists"
+	opAbsent    operator = "!exists"
 	opPrefix    operator = "prefix"
 	opNotPrefix operator = "!prefix"
 )
+
+func (op operator) takesValue() bool { return op != opExists && op != opAbsent }
 
 func parseOperator(word string) (operator, error) {
 	switch op := operator(strings.ToLower(word)); op {
@@ -36,10 +42,10 @@ func parseOperator(word string) (operator, error) {
 		return opEqual, nil
 	case "<>":
 		return opNotEqual, nil
-	case opEqual, opNotEqual, opLess, opAtMost, opGreater, opAtLeast, opIn, opExists, opPrefix, opNotPrefix:
+	case opEqual, opNotEqual, opLess, opAtMost, opGreater, opAtLeast, opIn, opExists, opAbsent, opPrefix, opNotPrefix:
 		return op, nil
 	}
-	return "", fmt.Errorf("%.40q is no operator: use =, !=, <, <=, >, >=, in, exists, prefix or !prefix", word)
+	return "", fmt.Errorf("%.40q is no operator: use =, !=, <, <=, >, >=, in, exists, !exists, prefix or !prefix", word)
 }
 
 // field is a part of a message.
@@ -106,11 +112,12 @@ func indexOf(part string) int {
 // checkValue refuses a value with which the operator could never hold.
 func (c *condition) checkValue(limits Limits) error {
 	_, isString := c.value.(string)
-	_, isNumber := c.value.(float64)
+	_, isFloat := c.value.(float64)
+	_, isInteger := c.value.(largeInteger)
 	values, isList := c.value.([]any)
 	switch c.op {
 	case opLess, opAtMost, opGreater, opAtLeast:
-		if !isString && !isNumber {
+		if !isString && !isFloat && !isInteger {
 			return fmt.Errorf("%s needs a number or a string", c.op)
 		}
 	case opPrefix, opNotPrefix:
@@ -123,7 +130,7 @@ func (c *condition) checkValue(limits Limits) error {
 		} else if len(values) > limits.In {
 			return fmt.Errorf("%s has more than %d values (QUEEN_WHERE_MAX_IN)", c.op, limits.In)
 		}
-	case opEqual, opNotEqual, opExists:
+	case opEqual, opNotEqual, opExists, opAbsent:
 	}
 	if depthOf(c.value) > maxDepth {
 		return fmt.Errorf("the value is nested more than %d levels deep", maxDepth)

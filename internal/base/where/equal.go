@@ -1,7 +1,7 @@
 package where
 
 import (
-	"reflect"
+	"maps"
 	"slices"
 
 	"github.com/tidwall/gjson"
@@ -15,7 +15,22 @@ func isOneOf(v gjson.Result, values ...any) bool {
 	}
 	d := decoder{parts: partsIn(values)}
 	got := d.decode(v, depthOf(values)-1)
-	return d.parts >= 0 && slices.ContainsFunc(values, func(want any) bool { return reflect.DeepEqual(got, want) })
+	return d.parts >= 0 && slices.ContainsFunc(values, func(want any) bool { return equals(got, want) })
+}
+
+// equals compares a result of decode with the value of a condition.
+func equals(got, want any) bool {
+	switch got := got.(type) {
+	case gjson.Result:
+		return equalsScalar(got, want)
+	case []any:
+		elements, ok := want.([]any)
+		return ok && slices.EqualFunc(got, elements, equals)
+	case map[string]any:
+		members, ok := want.(map[string]any)
+		return ok && maps.EqualFunc(got, members, equals)
+	}
+	return false
 }
 
 func equalsScalar(v gjson.Result, want any) bool {
@@ -35,7 +50,7 @@ type decoder struct{ parts int }
 func (d *decoder) decode(v gjson.Result, depth int) any {
 	switch {
 	case v.Type != gjson.JSON:
-		return v.Value()
+		return v // v.Value would round a number
 	case depth < 0:
 		d.parts = -1
 		return nil

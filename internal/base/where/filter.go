@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 )
@@ -45,7 +45,7 @@ func Parse(text string, limits Limits) (*Filter, error) {
 	if err != nil || len(conditions) == 0 {
 		return nil, err
 	}
-	f := &Filter{conditions, canonical(conditions)}
+	f := newFilter(conditions)
 	if len(f.canonical) > MaxBytes {
 		return nil, errTooLong
 	}
@@ -54,24 +54,19 @@ func Parse(text string, limits Limits) (*Filter, error) {
 
 var errTooLong = fmt.Errorf("it is longer than %d bytes, as it was sent or as a list of objects", MaxBytes)
 
-// Load reads a stored filter, to which the present limits do not apply.
-func Load(canonical string) (*Filter, error) {
-	f, err := Parse(canonical, Limits{Conditions: math.MaxInt, In: math.MaxInt})
-	if err == nil && f == nil {
-		return nil, errors.New("it has no conditions")
-	}
-	return f, err
+func newFilter(conditions []condition) *Filter {
+	return &Filter{conditions, listOf(conditions, toCanonicalJSON)}
 }
 
 // Canonical returns the JSON by which two filters are the same or not (W11). It is part of the data format.
 func (f *Filter) Canonical() string { return f.canonical }
 
-func canonical(conditions []condition) string {
+func listOf(conditions []condition, encode func(value any) string) string {
 	objects := make([]string, len(conditions))
 	for i := range conditions {
 		c, value := &conditions[i], ""
-		if c.op != opExists {
-			value = `,"value":` + toJSON(c.value)
+		if c.op.takesValue() {
+			value = `,"value":` + encode(c.value)
 		}
 		objects[i] = `{"field":` + toJSON(c.field.name) + `,"op":"` + string(c.op) + `"` + value + `}`
 	}
@@ -93,7 +88,7 @@ func (f *Filter) String() string {
 
 func (c *condition) String() string {
 	text := c.field.name + " " + string(c.op)
-	if c.op == opExists {
+	if !c.op.takesValue() {
 		return text
 	}
 	values, isList := c.value.([]any)
@@ -113,7 +108,17 @@ func display(value any) string {
 	if s, ok := value.(string); ok {
 		return "'" + quoter.Replace(s) + "'"
 	}
-	return toJSON(value)
+	return toCanonicalJSON(value)
+}
+
+// toCanonicalJSON writes a large float with an exponent, so that it is not read back as an exact number.
+func toCanonicalJSON(value any) string {
+	return toJSON(replaceAll(value, func(n float64) any {
+		if isLarge(n) {
+			return json.Number(strconv.FormatFloat(n, 'e', -1, 64))
+		}
+		return n
+	}))
 }
 
 // toJSON writes the members of an object in the order of their names.

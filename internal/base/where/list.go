@@ -1,6 +1,8 @@
 package where
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -31,9 +33,9 @@ func parseList(text string, limits Limits) ([]condition, error) {
 }
 
 func (c *condition) decode(raw json.RawMessage, limits Limits) error {
-	var element any
-	if json.Unmarshal(raw, &element) != nil { // its syntax has been checked
-		return errOutOfRange
+	element, err := decodeValue(raw)
+	if err != nil {
+		return err
 	}
 	parts, err := partsOf(element)
 	if err != nil {
@@ -47,14 +49,34 @@ func (c *condition) decode(raw json.RawMessage, limits Limits) error {
 	if c.field, err = parseField(name); err != nil {
 		return err
 	}
-	if c.op, err = parseOperator(word); err != nil || c.op == opExists {
+	if c.op, err = parseOperator(word); err != nil {
 		return err
 	}
-	c.value = parts[2]
+	switch value := parts[2]; {
+	case c.op.takesValue():
+		c.value = value
+	case value == false && c.op == opExists:
+		c.op = opAbsent
+	case value == false:
+		c.op = opExists
+	case value != nil && value != true:
+		c.misread = "ignores its value, which is neither true nor false"
+	}
 	return c.checkValue(limits)
 }
 
-var errOutOfRange = errors.New("a number is too large for a 64-bit float")
+// decodeValue decodes JSON into the types of a condition's value.
+func decodeValue(raw json.RawMessage) (value any, err error) {
+	d := json.NewDecoder(bytes.NewReader(raw))
+	d.UseNumber()
+	err = d.Decode(&value)
+	value = replaceAll(value, func(text json.Number) any {
+		n, invalid := parseNumber(string(text))
+		err = cmp.Or(err, invalid)
+		return n
+	})
+	return value, err
+}
 
 // partsOf returns the field, the operator and the value of an element.
 func partsOf(element any) (parts [3]any, err error) {

@@ -46,7 +46,11 @@ func (f *field) of(m *Message) (v gjson.Result) {
 	case inPayload:
 		v = gjson.Parse(view(m.Payload))
 	}
-	for _, s := range f.path {
+	return follow(v, f.path)
+}
+
+func follow(v gjson.Result, path []step) gjson.Result {
+	for _, s := range path {
 		v = s.into(v)
 	}
 	return v
@@ -82,11 +86,11 @@ func (s step) into(v gjson.Result) (found gjson.Result) {
 
 func (c *condition) holds(v gjson.Result) bool {
 	if !v.Exists() {
-		return false // W8
+		return c.op == opAbsent // W8
 	}
 	switch c.op {
-	case opExists:
-		return true
+	case opExists, opAbsent:
+		return c.op == opExists
 	case opEqual, opNotEqual:
 		return isOneOf(v, c.value) == (c.op == opEqual)
 	case opIn:
@@ -112,6 +116,8 @@ func compare(v gjson.Result, with any) (order int, ordered bool) {
 	switch with := with.(type) {
 	case float64:
 		return cmp.Compare(v.Num, with), v.Type == gjson.Number
+	case largeInteger:
+		return compareExactly(v, with), v.Type == gjson.Number
 	case string:
 		return strings.Compare(v.Str, with), v.Type == gjson.String
 	}

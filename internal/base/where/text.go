@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -13,7 +12,7 @@ import (
 // parser reads the text form (W2, W4 to W7):
 //
 //	filter    = condition { "and" condition }
-//	condition = field "exists" | field "in" list | field operator scalar
+//	condition = field ( "exists" | "!exists" ) | field "in" list | field operator scalar
 //	list      = "(" [ scalar { "," scalar } ] ")"    also with [ ]
 //	scalar    = string | number | "true" | "false" | "null"
 type parser struct {
@@ -21,6 +20,8 @@ type parser struct {
 	limits Limits
 	at     int // the next byte to read
 	token  int // the first byte of what an error is about
+
+	misread string // for the condition that is being read
 }
 
 func parseText(text string, limits Limits) ([]condition, error) {
@@ -66,7 +67,7 @@ func (p *parser) condition() (c condition, err error) {
 	if c.field, err = parseField(name); err != nil {
 		return c, err
 	}
-	if c.op, err = p.operator(); err != nil || c.op == opExists {
+	if c.op, err = p.operator(); err != nil || !c.op.takesValue() {
 		return c, err
 	}
 	p.skipSpace()
@@ -80,6 +81,7 @@ func (p *parser) condition() (c condition, err error) {
 		return c, err
 	}
 	p.token = start
+	c.misread, p.misread = p.misread, ""
 	return c, c.checkValue(p.limits)
 }
 
@@ -134,11 +136,7 @@ func (p *parser) scalar() (any, error) {
 	case !json.Valid([]byte(word)):
 		return nil, p.expected("a string in quotes, a number, true, false or null")
 	}
-	n, err := strconv.ParseFloat(word, 64)
-	if err != nil {
-		return nil, errOutOfRange
-	}
-	return n, nil
+	return parseNumber(word)
 }
 
 // quoted reads a string after its opening quote.
@@ -151,6 +149,9 @@ func (p *parser) quoted(quote byte) (string, error) {
 		} else if b == quote {
 			p.at++
 			return string(s), nil
+		}
+		if b == '\\' && !strings.ContainsRune(`\'"`, rune(p.text[p.at])) {
+			p.misread = "has lost a backslash, which only takes the next character literally"
 		}
 		s = append(s, p.text[p.at])
 	}

@@ -27,6 +27,7 @@ func TestBothFormsGiveOneCanonicalFormAndOneText(t *testing.T) {
 		`data.kind in ('paid', 1, null) and data.total > 100`,
 		"data.kind IN[\"paid\",1.0,NULL]AND\ndata.total>1e2 ", ` [["data.kind","In",["p\u0061id",1,null]],{"value":100,"op":">","field":"data.total"}]`)
 	f(`[{"field":"headers.X-a.b","op":"exists"}]`, `headers.X-a.b exists`, `[["headers.X-a.b","exists",{"ignored":1}]]`)
+	f(`[{"field":"data.a","op":"!exists"}]`, `data.a !exists`, `[["data.a","exists",false]]`)
 	f(`[{"field":"data","op":"=","value":null}]`, `data = null`, `data==null`, `[["data","=="]]`)
 	f(`[{"field":"queue","op":"!=","value":"it's \\ n<é"}]`, `queue != 'it''s \\ n<é'`, `queue<>"it's \\ \n<\é"`)
 	f(`[{"field":"partition","op":"!prefix","value":""}]`, `partition !prefix ''`, `partition !PREFIX""`)
@@ -130,8 +131,14 @@ func FuzzParse(f *testing.F) {
 		if err != nil || parsed == nil {
 			return
 		}
-		stored, err := Load(parsed.Canonical())
+		stored, err := Load(parsed.Stored())
 		assert.NilError(t, err)
+		for _, warning := range Warnings(text, "q") {
+			assert.Assert(t, !strings.ContainsFunc(warning, func(r rune) bool { return r < ' ' || r > '~' }))
+		}
+		for i := range parsed.conditions {
+			parsed.conditions[i].misread = ""
+		}
 		assert.Assert(t, reflect.DeepEqual(stored, parsed))
 		if strings.TrimSpace(text)[0] != '[' {
 			shown, err := Parse(parsed.String(), limits)

@@ -215,4 +215,5 @@ func TestAShippedRecordHasEveryEventButTheLocalOnes(t *testing.T) {
 	assert.Assert(t, shipped.Size() < whole.Size())
 }
 
-var exampleFilter, _ = where.Load(`data.kind in ('paid', 1.5) and headers.shop exists`) //nolint:errcheck // the tests fail on nil
+var exampleFilter, _ = where.Load( //nolint:errcheck // the tests fail on nil
+	`[["data.kind","in",["paid",1.5]],["headers.shop","exists"]]`)

@@ -28,6 +28,8 @@ func formatOf(kind byte, ev Event) int {
 		if ev.Key == PackedRow {
 			return FormatJobs
 		}
+	case *GroupFiltered:
+		return FilterFormat(ev.Filter)
 	case *Pushed:
 		if ev.hasTerms {
 			return FormatSteady

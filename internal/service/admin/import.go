@@ -136,7 +136,7 @@ func (svc *Service) parseFilters(groups []ImportGroup) ([]*where.Filter, error) 
 		case g.Name == state.QueueMode || g.Conflation:
 			return nil, engine.Refuse(engine.CodeBadRequest, "where needs a named group without conflation")
 		}
-		if err := svc.RequireFormat(state.FormatSteady); err != nil {
+		if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
 			return nil, err
 		}
 		filters[i] = filter
@@ -284,7 +284,7 @@ func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Fi
 	case filter == nil:
 	case known == nil, known.Filter == nil && !known.Popped && !known.Conflation:
 		p.rec.Add(&state.GroupFiltered{ID: id, Filter: filter})
-	case known.Filter == nil || known.Filter.Canonical() != filter.Canonical():
+	case known.Filter == nil || !filter.AgreesWith(known.Filter):
 		return engine.Refuse(engine.CodeWhereMismatch,
 			fmt.Sprintf("group %q exists on queue %q with another filter or without one", in.Name, p.queue.Name))
 	}

@@ -26,7 +26,13 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 		return nil, err
 	}
 	if g != nil && g.Popped {
+		svc.makeFilterExact(g, filter)
 		return g, nil
+	}
+	if filter != nil {
+		if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
+			return nil, err
+		}
 	}
 	rec := svc.Begin()
 	if q == nil {
@@ -56,6 +62,17 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	}
 	svc.Commit(rec)
 	return q.Groups[r.Group], nil
+}
+
+// makeFilterExact replaces a filter whose numbers were stored rounded by the one that a pop has sent (G2), which must
+// agree with it. A cluster that has not been upgraded goes on with the rounded one.
+func (svc *Service) makeFilterExact(g *state.Group, sent *where.Filter) {
+	if sent == nil || sent.Canonical() == g.Filter.Canonical() || svc.RequireFormat(state.FormatJobs) != nil {
+		return
+	}
+	rec := svc.Begin()
+	rec.Add(&state.GroupFiltered{ID: g.ID, Filter: sent})
+	svc.Commit(rec)
 }
 
 // parseFilter returns the filter that a pop has sent, or nil.
@@ -88,7 +105,7 @@ func checkFilter(r *PopRequest, sent *where.Filter, q *state.Queue, g *state.Gro
 	case sent == nil:
 	case g.Filter == nil && g.Popped:
 		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf("group %q already reads queue %q without a filter; use another group", g.Name, q.Name))
-	case g.Filter != nil && g.Filter.Canonical() != sent.Canonical():
+	case g.Filter != nil && !sent.AgreesWith(g.Filter):
 		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf(
 			"group %q has another filter on queue %q, which must be replaced first: %s", g.Name, q.Name, g.Filter))
 	}

@@ -73,6 +73,9 @@ func (t *tailer) run() int {
 		return t.UsageError(fmt.Errorf("-where: %w", err))
 	}
 	t.queue = t.Arg(0)
+	for _, warning := range where.Warnings(t.where, t.queue) {
+		t.Note("-where: %s", warning)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	err = t.follow(ctx)
