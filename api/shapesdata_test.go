@@ -65,6 +65,7 @@ type poppedMessage struct {
 	Group       string     `json:"consumerGroup"`
 	Attempt     int        `json:"deliveryAttempt"`
 	Headers     object     `json:"headers,omitempty"`
+	OriginalID  string     `json:"originalId,omitempty"`
 	Priority    int64      `json:"priority,omitempty"`
 	Expires     moment     `json:"expiresAt,omitempty"`
 }

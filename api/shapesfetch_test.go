@@ -14,6 +14,7 @@ type fetchRecord struct {
 	Payload     anything `json:"payload"`
 	At          moment   `json:"ts"`
 	Headers     object   `json:"headers,omitempty"`
+	OriginalID  string   `json:"originalId,omitempty"`
 	Priority    int64    `json:"priority,omitempty"`
 	Expires     moment   `json:"expiresAt,omitempty"`
 }

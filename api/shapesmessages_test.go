@@ -21,6 +21,7 @@ type storedMessage struct {
 	Data        anything   `json:"data"`
 	Payload     anything   `json:"payload"`
 	Headers     object     `json:"headers,omitempty"`
+	OriginalID  string     `json:"originalId,omitempty"`
 	Priority    int64      `json:"priority,omitempty"`
 	Expires     moment     `json:"expiresAt,omitempty"`
 	Namespace   string     `json:"namespace"`
@@ -101,6 +102,7 @@ type deadLetterRow struct {
 	Attempts    int64     `json:"attempts"`
 	Original    *string   `json:"originalProducerSub"`
 	Headers     object    `json:"headers,omitempty"`
+	OriginalID  string    `json:"originalId,omitempty"`
 	Priority    int64     `json:"priority,omitempty"`
 	Encrypted   bool      `json:"isEncrypted,omitempty"`
 }

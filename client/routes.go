@@ -371,6 +371,7 @@ type Message struct {
 	Data          json.RawMessage `json:"data"`
 	Priority      int             `json:"priority,omitempty"`
 	ExpiresAt     string          `json:"expiresAt,omitempty"`
+	OriginalID    string          `json:"originalId,omitempty"` // of a replayed dead letter: its ID before any replay
 }
 
 // Messages lists the newest messages of a queue, newest first. partition and

@@ -5,6 +5,7 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/base/origin"
 )
 
 // holders lists the group-partitions that hold this lease while it is live.
@@ -132,6 +133,7 @@ func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string
 	}
 	msg := m.store(it, producer, now)
 	msg.payload, msg.headers, msg.trace = l.msg.payload, l.msg.headers, l.msg.trace
+	msg.headers = string(origin.Add([]byte(msg.headers), l.msg.id))
 	m.dropDeadLetters([]*mDeadLetter{l})
 	return msg
 }

@@ -76,9 +76,7 @@ func appendDeadLetter(dst []byte, clock broker.Clock, l *broker.DeadLetter) []by
 	if l.LastError != "" {
 		dst = httpx.AppendText(dst, "lastError", l.LastError)
 	}
-	if l.Headers != nil {
-		dst = httpx.AppendRaw(dst, "headers", l.Headers)
-	}
+	dst = httpx.AppendHeaders(dst, l.Headers)
 	dst = httpx.AppendPriority(dst, l.Priority)
 	if l.Encrypted {
 		dst = httpx.AppendBool(dst, "isEncrypted", true)

@@ -80,9 +80,7 @@ func appendMessage(dst []byte, clock broker.Clock, m *broker.Message) []byte {
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))
 	dst = httpx.AppendRaw(dst, "data", m.Payload)
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
-	if m.Headers != nil {
-		dst = httpx.AppendRaw(dst, "headers", m.Headers)
-	}
+	dst = httpx.AppendHeaders(dst, m.Headers)
 	return httpx.AppendTerms(dst, &m.Message, clock.CreatedAt(m.PartitionUUID, m.Time))
 }
 

@@ -153,9 +153,7 @@ func appendRecord(dst []byte, m *segment.Message) []byte {
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
 	dst = httpx.AppendTime(dst, "ts", m.Time, httpx.LayoutMicros)
-	if m.Headers != nil {
-		dst = httpx.AppendRaw(dst, "headers", m.Headers)
-	}
+	dst = httpx.AppendHeaders(dst, m.Headers)
 	return append(httpx.AppendTerms(dst, m, m.Time), '}')
 }
 

@@ -384,9 +384,7 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 		dst = httpx.AppendInt(dst, "deliveryAttempt", int64(m.Attempt))
 	}
 	w.lease = span{at, len(dst)}
-	if m.Headers != nil {
-		dst = httpx.AppendRaw(dst, "headers", m.Headers)
-	}
+	dst = httpx.AppendHeaders(dst, m.Headers)
 	if m.Priority != 0 || m.TTLSeconds != 0 {
 		dst = httpx.AppendTerms(dst, m.Message, w.clock.CreatedAt(m.PartitionUUID, m.Time))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"queend/api/jsonscan"
 	"queend/broker"
+	"queend/internal/base/origin"
 	"queend/internal/base/sqsheader"
 	"queend/segment"
 )
@@ -95,6 +96,21 @@ func (p Place) NoteTerms(queue string, terms broker.Terms) {
 	if r.prioritiesOf = queue; !r.Broker.HasPriorities(r.Tenant, queue) {
 		p.Warn("priority", "priority has no effect unless the queue has the option priorities")
 	}
+}
+
+// AppendHeaders appends headers and originalId if a message has them (A1, S6).
+func AppendHeaders(dst, stored []byte) []byte {
+	if stored == nil {
+		return dst
+	}
+	own, id := origin.Split(stored)
+	if own != nil {
+		dst = AppendRaw(dst, "headers", own)
+	}
+	if !id.IsZero() {
+		dst = AppendText(dst, "originalId", id.String())
+	}
+	return dst
 }
 
 // AppendTerms appends priority and expiresAt if a message has them (FL40, FL42). createdAt is in wall time.

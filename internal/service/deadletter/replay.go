@@ -7,6 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/base/encryption"
+	"queend/internal/base/origin"
 	"queend/internal/base/where"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -185,7 +186,8 @@ func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
 // describe builds the item to push, except for its payload.
 func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = dl, m.Encrypted
-	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Headers: m.Headers, Terms: produce.TermsOf(m)}
+	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Terms: produce.TermsOf(m)}
+	r.item.Headers = origin.Add(m.Headers, d.MessageID)
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
