@@ -88,12 +88,12 @@ func (f *forwarding) run(q string, flags ...string) *forwarding {
 	return f
 }
 
-// next waits for the next request, and checks its transaction id.
+// next waits for the next request, and checks its transaction id unless id is empty.
 func (f *forwarding) next(id string) webhook {
 	f.Helper()
 	select {
 	case hook := <-f.requests:
-		if got := hook.Header.Get("X-Queen-Transaction-Id"); got != id {
+		if got := hook.Header.Get("X-Queen-Transaction-Id"); id != "" && got != id {
 			f.Fatalf("%s was posted, want %s", got, id)
 		}
 		return hook
@@ -132,13 +132,15 @@ func TestFL48_EachMessageIsOnePost(t *testing.T) {
 	e.pushItems(`{"queue":` + quote(q) + `,"partition":"a b/é+","transactionId":"x%y","payload":` + payload +
 		`,"headers":{"traceparent":"` + trace + `","tracestate":"a=1\r\nX-Own: 1","X-Own":"1","Authorization":"x"}}`)
 	f := e.newForwarding()
-	hook := f.run(q, "-to", strings.Replace(f.endpoint, "//", "//ada:secret@", 1)+"/hooks?k=v").next("x%25y")
+	hook := f.run(q, "-to", strings.Replace(f.endpoint, "//", "//ada:secret@", 1)+"/hooks?k=v",
+		"-header", "X-Key: a, b=c", "-header", "user-agent=shop:1").next("x%25y")
 	if got := hook.Method + " " + hook.RequestURI + " " + hook.body; got != "POST /hooks?k=v "+payload {
 		t.Errorf("got %s", got)
 	}
 	for name, want := range map[string]string{
 		"Content-Type": "application/json", "X-Queen-Queue": q, "X-Queen-Partition": "a%20b%2F%C3%A9%2B", "X-Queen-Attempt": "1",
 		"Authorization": "Basic YWRhOnNlY3JldA==", "traceparent": trace, "tracestate": "", "X-Own": "", "webhook-id": "",
+		"X-Key": "a, b=c", "User-Agent": "shop:1",
 	} {
 		if got := hook.Header.Get(name); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
@@ -148,22 +150,103 @@ func TestFL48_EachMessageIsOnePost(t *testing.T) {
 	e.eventually("the ack", func() bool { return e.pending(q, "g") == 0 })
 }
 
-// The tests of examples check signatures with the specification's JavaScript library too.
-func TestFL49_RequestsAreSigned(t *testing.T) {
-	e := shared(t)
-	q, key, file := e.queue(), []byte("twenty-four bytes of key"), filepath.Join(t.TempDir(), "secret")
-	if err := os.WriteFile(file, []byte("whsec_"+base64.StdEncoding.EncodeToString(key)+"\n"), 0o600); err != nil {
-		t.Fatal(err)
+// secretFile returns the path of a file with these keys.
+func (e *env) secretFile(keys ...string) string {
+	var text []byte
+	for _, key := range keys {
+		text = append(text, "whsec_"+base64.StdEncoding.EncodeToString([]byte(key))+"\r\n"...)
 	}
+	path := filepath.Join(e.TempDir(), "secret")
+	if err := os.WriteFile(path, text, 0o600); err != nil {
+		e.Fatal(err)
+	}
+	return path
+}
+
+const webhookKey = "twenty-four bytes of key"
+
+// The tests of examples check signatures with the specification's JavaScript library too.
+func TestFL49_RequestsAreSignedWithEachSecret(t *testing.T) {
+	e := shared(t)
+	q, keys := e.queue(), []string{webhookKey, webhookKey + "2", webhookKey + "3"}
 	e.push(q, "p", "m")
 	id := e.pop(q).msgs[0].str("id")
-	hook := e.newForwarding().run(q, "-secret-file", file).next("m")
-	mac := hmac.New(sha256.New, key)
-	mac.Write([]byte(id + "." + hook.Header.Get("webhook-timestamp") + "." + hook.body))
-	want := "v1," + base64.StdEncoding.EncodeToString(mac.Sum(nil))
-	if hook.Header.Get("webhook-id") != id || hook.Header.Get("webhook-signature") != want {
-		t.Errorf("got %v, want the id %s and the signature %s", hook.Header, id, want)
+	f := e.newForwarding().run(q, "-secret-file", e.secretFile(keys[:2]...), "-secret-file", e.secretFile(keys[2]))
+	hook := f.next("m")
+	var want []string
+	for _, key := range keys {
+		mac := hmac.New(sha256.New, []byte(key))
+		mac.Write([]byte(id + "." + hook.Header.Get("webhook-timestamp") + "." + hook.body))
+		want = append(want, "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
 	}
+	if hook.Header.Get("webhook-id") != id || hook.Header.Get("webhook-signature") != strings.Join(want, " ") {
+		t.Errorf("got %v, want the id %s and the signatures %s", hook.Header, id, want)
+	}
+}
+
+func TestFL49_AnEventKeepsItsIDThroughEveryReplay(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.configure(q, `{"retryLimit":0}`)
+	e.push(q, "p", "m")
+	f := e.newForwarding().run(q, "-secret-file", e.secretFile(webhookKey))
+	hook := f.next("m")
+	id := hook.Header.Get("webhook-id")
+	for _, replay := range [][2]string{
+		{"/dlq/ID/replay", `{}`},
+		{"/messages/ADDRESS/retry", `{"onlyGroup":true}`},
+		{"/dlq/replay", `{"queue":` + quote(q) + `}`},
+		{"/dlq/ID/replay", `{"partition":"other","payload":2}`},
+	} {
+		hook.answer(400)
+		f.deadLetterSays(q, "the endpoint responded with status 400")
+		letter := e.dlq(q)[0]
+		address := letter.str("partitionId") + "/" + seg(letter.str("transactionId"))
+		path := strings.NewReplacer("ID", letter.str("id"), "ADDRESS", address).Replace(replay[0])
+		e.post("/api/v1"+path, replay[1]).obj(http.StatusOK)
+		hook = f.next("")
+		if got := hook.Header.Get("webhook-id"); got != id {
+			t.Fatalf("after %s the id is %s, want %s", replay, got, id)
+		}
+	}
+}
+
+func TestFL50_GoneEndsTheCommandAndKeepsTheMessages(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.configure(q, `{"retryLimit":0,"maxDeliveries":1}`)
+	e.push(q, "p", "a", "b")
+	f := e.newForwarding().run(q, "-concurrency", "1")
+	f.next("a").answer(410)
+	err := f.process.Wait()
+	if f.process.ProcessState.ExitCode() != 1 || len(f.requests) > 0 || !strings.Contains(f.output.String(), "410 Gone") {
+		t.Errorf("%v after %d more requests", err, len(f.requests))
+	}
+	e.pop(q, group("g"), patiently(30_000)).want("a")
+}
+
+func TestFL53_MessagesWaitForTheEndpointWithoutACharge(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.configure(q, `{"retryLimit":0,"maxDeliveries":1}`)
+	e.push(q, "a", "a1")
+	f := e.newForwarding().run(q, "-concurrency", "2")
+	shows := func(state string) {
+		e.eventually(state, func() bool {
+			return strings.Contains(e.get(groupPath("g", q)+"/partitions").json().text(), `"state":"`+state+`"`)
+		})
+	}
+	f.next("a1").answer(429)
+	f.next("a1").answer(503, "Retry-After", "3600")
+	shows("retry_delay")
+	e.push(q, "b", "b1")
+	shows("leased")
+	e.eventually("the next long poll", func() bool { return e.longPolls(q) == 1 })
+	f.terminate()
+	if output := f.exits(); !strings.HasSuffix(output, "0 of 2 attempts succeeded\n") {
+		t.Errorf("printed %s", output)
+	}
+	e.pop(q, group("g"), patiently(30_000)).want("b1")
 }
 
 func TestFL50_APartitionHasOneRequestAtATime(t *testing.T) {
@@ -193,8 +276,8 @@ func TestFL50_RetryAfterChargesNothing(t *testing.T) {
 		hook = f.next("m")
 		e.atLeast(asked, time.Second, "the delay")
 	}
-	hook.answer(429)
-	f.deadLetterSays(q, "the endpoint responded with status 429")
+	hook.answer(422)
+	f.deadLetterSays(q, "the endpoint responded with status 422")
 }
 
 func TestFL50_ATimeoutFails(t *testing.T) {

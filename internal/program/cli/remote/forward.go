@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/signal"
 	"sync"
@@ -30,11 +29,14 @@ const (
 // forwarder is the forward command, a worker whose handler posts each message to an endpoint.
 type forwarder struct {
 	*Remote
-	options        client.ConsumeOptions
-	to, secretFile string
-	requestTimeout time.Duration
+	options              client.ConsumeOptions
+	to                   string
+	secretFiles, headers []string
+	requestTimeout       time.Duration
 
 	endpoint            *endpoint
+	throttle            *throttle
+	stop                context.CancelCauseFunc
 	attempts, delivered atomic.Int64
 
 	mu          sync.Mutex
@@ -46,14 +48,15 @@ func ForwardCommand(c *console.Console) *cli.Command {
 	f := &forwarder{requestTimeout: 30 * time.Second, options: client.ConsumeOptions{Concurrency: 16, Worker: "forward"}}
 	f.Remote = New(c, "forward", "QUEUE", "deliver messages as HTTP requests",
 		`Posts the payload of each message to a URL, in the order of each partition, until
-it is stopped. A 2xx completes the message. It is tried again without a limit
-while there is no connection, and after a 429 or 503 with Retry-After. Any other
-response, or a timeout, charges the queue's retry budget.`+filterHelp)
+it is stopped. A 2xx completes the message. While the endpoint is down or overloaded,
+the command slows down and charges no retry budget. A message that fails on its own
+is charged, and in the end becomes a dead letter. A 410 ends the command.`+filterHelp)
 	f.StringFlag(&f.to, "to", "the `URL` to post to (required)")
 	f.StringFlag(&f.options.Group, "group", "consumer group (default: the queue's own group)")
 	f.StringFlag(&f.options.Mode, "mode", "where a new group starts: new or all")
 	f.filterFlag(&f.options.Where, groupWhereUsage)
-	f.StringFlag(&f.secretFile, "secret-file", "sign requests as Standard Webhooks, with the secret in this `FILE`")
+	f.ListFlag(&f.secretFiles, "secret-file", "sign requests as Standard Webhooks, with each secret in this `FILE`")
+	f.ListFlag(&f.headers, "header", "add the header `NAME:VALUE` to each request")
 	f.IntFlag(&f.options.Concurrency, "concurrency", "how many partitions have a request open at once")
 	f.DurationFlag(&f.requestTimeout, "request-timeout", "timeout of each request to the endpoint")
 	return f.Action(1, 1, f.run)
@@ -72,11 +75,17 @@ func (f *forwarder) run() int {
 	// A second Ctrl-C ends the process at once. A second SIGTERM must not, because timeout(1) sends two.
 	defer context.AfterFunc(ctx, func() { signal.Reset(os.Interrupt) })()
 
+	ctx, f.stop = context.WithCancelCause(ctx)
+	defer f.stop(nil)
+
 	f.Note("posting the messages of %q to %s", f.options.Queue, f.endpoint.url.Host)
 	f.noteStart(f.options.Queue, f.options.Group, f.options.Mode)
 	f.options.OnError = func(err error) { f.Note("%v", err) }
 	if err := f.Consume(ctx, f.options, f.deliver); err != nil {
 		return f.Failed(err)
+	}
+	if errors.Is(context.Cause(ctx), errGone) {
+		return f.Failed(fmt.Errorf("%w; the messages stay in the queue", errGone))
 	}
 	attempts, delivered := f.attempts.Load(), f.delivered.Load()
 	return f.Result(map[string]int64{"delivered": delivered, "attempts": attempts}, "%d of %d attempts succeeded", delivered, attempts)
@@ -85,7 +94,7 @@ func (f *forwarder) run() int {
 // prepare validates the flags, and sets up the endpoint.
 func (f *forwarder) prepare() (err error) {
 	f.options.Queue = f.Arg(0)
-	if err := cmp.Or(f.NotEmpty("group", "secret-file"), command.OneOf("mode", f.options.Mode, "new", "all"),
+	if err := cmp.Or(f.NotEmpty("group"), command.OneOf("mode", f.options.Mode, "new", "all"),
 		command.InRange("concurrency", f.options.Concurrency, 1, 10_000)); err != nil {
 		return err
 	}
@@ -98,46 +107,59 @@ func (f *forwarder) prepare() (err error) {
 	if f.endpoint, err = newEndpoint(f.to, f.options.Concurrency); err != nil {
 		return fmt.Errorf("-to: %w", err)
 	}
-	if f.secretFile == "" {
-		return nil
+	if f.endpoint.headers, err = parseHeaders(f.headers); err != nil {
+		return fmt.Errorf("-header: %w", err)
 	}
-	if f.endpoint.signer, err = readSigner(f.secretFile); err != nil {
-		return fmt.Errorf("-secret-file: %w", err)
+	for _, path := range f.secretFiles {
+		signers, err := readSigners(path)
+		if err != nil {
+			return fmt.Errorf("-secret-file: %w", err)
+		}
+		f.endpoint.signers = append(f.endpoint.signers, signers...)
 	}
+	f.throttle = newThrottle(f.options.Concurrency)
 	return nil
 }
 
-// deliver posts m, and turns the outcome into its ack (FL50, FL51).
+// deliver posts m when the throttle allows it, and turns the result into its ack (FL50, FL51).
 func (f *forwarder) deliver(handling context.Context, m client.Message) error {
-	// A shutdown lets the request finish. A lost lease does not, because another worker may have the partition.
-	ctx, cancel := context.WithTimeout(client.LeaseContext(handling), f.requestTimeout)
+	waiting, cancel := untilExpiry(handling, m)
 	defer cancel()
-
-	f.attempts.Add(1)
-	response, err := f.endpoint.post(ctx, m)
-	switch {
-	case err == nil:
-	case errors.Is(ctx.Err(), context.Canceled):
-		return err
-	case errors.Is(err, errNoConnection):
-		return client.RetryAfter(backoff(m.Attempt), err)
-	case ctx.Err() != nil:
-		return f.fail(m, fmt.Errorf("no response within %v", f.requestTimeout))
-	default:
-		return f.fail(m, fmt.Errorf("no response: %w", err))
+	a, err := f.throttle.begin(waiting, m.ID)
+	if err != nil {
+		return client.RetryAfter(time.Millisecond, errors.New("it was not sent")) // 0 would mean the queue's delay
 	}
 
-	status := response.StatusCode
-	if status/100 == 2 {
+	// A shutdown lets the request finish. A lost lease does not, because another worker may have the partition.
+	leased := client.LeaseContext(handling)
+	f.attempts.Add(1)
+	r := f.endpoint.try(leased, m, f.requestTimeout)
+	if errors.Is(r.err, errGone) {
+		f.stop(errGone) // before the throttle lets the next message go
+		r.err = client.RetryAfter(time.Millisecond, errGone)
+	}
+	switch charged := f.throttle.end(leased, a, r); {
+	case r.outcome == accepted:
 		f.delivered.Add(1)
 		return nil
+	case r.outcome == abandoned:
+		return r.err
+	case !charged:
+		return client.RetryAfter(cmp.Or(r.retryAfter, backoff(m.Attempt)), r.err)
+	case r.retryAfter > 0:
+		return client.FailAfter(r.retryAfter, r.err)
 	}
-	err = fmt.Errorf("the endpoint responded with status %d", status)
-	delay, asked := retryAfter(response.Header.Get("Retry-After"), time.Now())
-	if asked && (status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable) {
-		return client.RetryAfter(delay, err)
+	return f.fail(m, r.err)
+}
+
+// untilExpiry returns a context that ends when m expires, so that it is not posted late. It lasts at least a second,
+// because the broker has just delivered m, and this machine's clock may be ahead.
+func untilExpiry(ctx context.Context, m client.Message) (context.Context, context.CancelFunc) {
+	expiry, err := time.Parse(time.RFC3339Nano, m.ExpiresAt)
+	if err != nil { // it has no lifetime
+		return context.WithCancel(ctx)
 	}
-	return f.fail(m, err)
+	return context.WithTimeout(ctx, max(time.Until(expiry), time.Second))
 }
 
 // fail charges the retry budget. Without any delay, a short fault of the endpoint would spend all of it.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,11 +50,11 @@ func TestASecretFileIsReadAsEditorsSaveIt(t *testing.T) {
 	sign := func(text string) (string, error) {
 		path := filepath.Join(t.TempDir(), "secret")
 		assert.NilError(t, os.WriteFile(path, []byte(text), 0o600))
-		signer, err := readSigner(path)
+		signers, err := readSigners(path)
 		if err != nil {
 			return "", err
 		}
-		return signer.Sign("msg_p5jXN8AQM9LWM0D4loKWxJek", time.Unix(1614265330, 0), []byte(`{"test": 2432232314}`))
+		return signers[0].Sign("msg_p5jXN8AQM9LWM0D4loKWxJek", time.Unix(1614265330, 0), []byte(`{"test": 2432232314}`))
 	}
 	utf16 := "\xff\xfe" + strings.Join(strings.Split(secret+"\r\n", ""), "\x00") + "\x00"
 	for _, text := range []string{secret, secret + "\n", "\ufeff" + secret + "\r\n", utf16, `"` + secret + `"`, secret[6:]} {
@@ -96,4 +97,47 @@ func TestARequestOnAConnectionThatWasClosedIsRepeated(t *testing.T) {
 	assert.NilError(t, post())
 	assert.NilError(t, post())
 	assert.Equal(t, requests.Load(), int64(3))
+}
+
+func TestAnAttemptPostsAMessageAtMostTwice(t *testing.T) {
+	const connections = 8
+	var requests atomic.Int64
+	var arrived, answered sync.WaitGroup
+	arrived.Add(connections)
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if requests.Add(1) > connections {
+			panic(http.ErrAbortHandler)
+		}
+		arrived.Done()
+		arrived.Wait()
+	}))
+	defer server.Close()
+	e, err := newEndpoint(server.URL, connections)
+	assert.NilError(t, err)
+	e.headers = http.Header{"Idempotency-Key": {"invites net/http to repeat"}}
+	try := func() outcome { return e.try(t.Context(), client.Message{Data: []byte("1")}, time.Minute).outcome }
+	for range connections {
+		answered.Go(func() { assert.Check(t, try() == accepted) })
+	}
+	answered.Wait()
+	assert.Equal(t, try(), unclear)
+	assert.Equal(t, requests.Load(), int64(connections+2))
+}
+
+func TestABadHeaderIsRefusedWithoutItsValue(t *testing.T) {
+	for _, line := range []string{"hidden", "hidden=", "A b: hidden", ": hidden", "A: hidden\nB: c", "Webhook-ID: hidden"} {
+		_, err := parseHeaders([]string{line})
+		assert.Check(t, err != nil && !strings.Contains(err.Error(), "hidden"), "%q: %v", line, err)
+	}
+}
+
+func FuzzParseHeaders(f *testing.F) {
+	f.Add("Authorization: Bearer a=\r")
+	f.Fuzz(func(t *testing.T, line string) {
+		headers, err := parseHeaders([]string{line})
+		assert.Equal(t, err == nil, len(headers) == 1)
+		for name, values := range headers {
+			assert.Assert(t, !strings.ContainsAny(name+values[0], "\r\n\x00"))
+		}
+	})
 }

@@ -1,10 +1,8 @@
 package remote
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +13,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
@@ -26,15 +23,18 @@ import (
 // endpoint makes the requests of forward. Any part of its URL except the host may be a credential, so no
 // error contains more than the host.
 type endpoint struct {
-	url    *url.URL
-	signer *standardwebhooks.Webhook // nil without a secret
+	url     *url.URL
+	headers http.Header // of -header
+	signers []*standardwebhooks.Webhook
 
 	// An http.Client would follow redirects, and put the URL into its errors.
-	transport *http.Transport
+	pooled, fresh *http.Transport
 }
 
 // errNoConnection marks the error of a request that has not reached the endpoint.
 var errNoConnection = errors.New("no connection")
+
+var errGone = errors.New("the endpoint responded with 410 Gone, so it wants no more requests")
 
 func newEndpoint(address string, concurrency int) (*endpoint, error) {
 	u, err := url.Parse(config.CleanValue(address))
@@ -50,24 +50,65 @@ func newEndpoint(address string, concurrency int) (*endpoint, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = concurrency, concurrency
 	transport.MaxResponseHeaderBytes, transport.DisableCompression = 1<<20, true
-	return &endpoint{url: u, transport: transport}, nil
+	fresh := transport.Clone()
+	fresh.DisableKeepAlives = true
+	return &endpoint{url: u, pooled: transport, fresh: fresh}, nil
 }
 
-func readSigner(path string) (*standardwebhooks.Webhook, error) {
-	secret, err := config.ReadSecret(path)
-	if err != nil {
-		return nil, err
-	}
-	// The library would join several lines into one key.
-	signer, err := standardwebhooks.NewWebhook(secret)
-	if err != nil || strings.ContainsFunc(secret, unicode.IsSpace) {
-		return nil, fmt.Errorf("%q must hold only the secret: one line of base64, which may begin with whsec_", path)
-	}
-	return signer, nil
+// postResult is the end of one attempt.
+type postResult struct {
+	outcome    outcome
+	err        error         // the cause, unless the message was accepted
+	retryAfter time.Duration // 0 unless the endpoint has asked for a delay
 }
 
-// post sends m, and returns the response with its body closed.
+// try makes one attempt to deliver m.
+func (e *endpoint) try(ctx context.Context, m client.Message, timeout time.Duration) postResult {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	response, err := e.post(ctx, m)
+	switch {
+	case err == nil:
+		return resultOfResponse(response)
+	case errors.Is(ctx.Err(), context.Canceled):
+		return postResult{outcome: abandoned, err: err}
+	case errors.Is(err, errNoConnection):
+		return postResult{outcome: unreachable, err: err}
+	case ctx.Err() != nil:
+		return postResult{outcome: unclear, err: fmt.Errorf("no response within %v", timeout)}
+	}
+	return postResult{outcome: unclear, err: fmt.Errorf("no response: %w", err)}
+}
+
+func resultOfResponse(response *http.Response) postResult {
+	status := response.StatusCode
+	if status == http.StatusGone {
+		return postResult{outcome: abandoned, err: errGone}
+	}
+	delay, asked := retryAfter(response.Header.Get("Retry-After"), time.Now())
+	return postResult{outcomeOf(status, asked), fmt.Errorf("the endpoint responded with status %d", status), delay}
+}
+
+// post sends m, and returns the response with its body closed. If a connection that was used before breaks, the
+// endpoint may just have closed it as idle, so m is sent once more, on a new one.
 func (e *endpoint) post(ctx context.Context, m client.Message) (*http.Response, error) {
+	var mayBeStale atomic.Bool
+	traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GotConn:              func(info httptrace.GotConnInfo) { mayBeStale.Store(info.Reused) },
+		GotFirstResponseByte: func() { mayBeStale.Store(false) },
+	})
+	response, err := e.postThrough(traced, e.pooled, m)
+	if err == nil || !mayBeStale.Load() || ctx.Err() != nil {
+		return response, err
+	}
+	response, again := e.postThrough(ctx, e.fresh, m)
+	if errors.Is(again, errNoConnection) {
+		return nil, err // m may have crashed the endpoint
+	}
+	return response, again
+}
+
+func (e *endpoint) postThrough(ctx context.Context, t *http.Transport, m client.Message) (*http.Response, error) {
 	var connected atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { connected.Store(false) },
@@ -77,7 +118,7 @@ func (e *endpoint) post(ctx context.Context, m client.Message) (*http.Response, 
 	if err != nil {
 		return nil, err
 	}
-	response, err := e.transport.RoundTrip(request)
+	response, err := t.RoundTrip(request)
 	if err != nil && !connected.Load() {
 		return nil, fmt.Errorf("%w: %w", errNoConnection, err)
 	}
@@ -88,63 +129,6 @@ func (e *endpoint) post(ctx context.Context, m client.Message) (*http.Response, 
 	_, _ = io.CopyN(io.Discard, response.Body, 64<<10) //nolint:errcheck // a failure only costs the connection
 	_ = response.Body.Close()                          //nolint:errcheck // only read from
 	return response, nil
-}
-
-// request builds the request for m (FL48, FL49).
-func (e *endpoint) request(ctx context.Context, m client.Message) (*http.Request, error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "", bytes.NewReader(m.Data))
-	if err != nil {
-		return nil, err
-	}
-	request.URL = e.url
-	request.Header = http.Header{
-		"Content-Type":           {"application/json"},
-		"User-Agent":             {"queend"},
-		"X-Queen-Queue":          {percentEncode(m.Queue)},
-		"X-Queen-Partition":      {percentEncode(m.Partition)},
-		"X-Queen-Transaction-Id": {percentEncode(m.TransactionID)},
-		"X-Queen-Attempt":        {strconv.FormatInt(m.Attempt, 10)},
-		// This is not sent. It lets net/http repeat the request if the endpoint has just closed the idle
-		// connection that it chose, which would otherwise charge the retry budget.
-		"Idempotency-Key": nil,
-	}
-	if user := e.url.User; user != nil {
-		password, _ := user.Password()
-		request.SetBasicAuth(user.Username(), password)
-	}
-	if err := addTraceContext(request.Header, m.Headers); err != nil {
-		return nil, err
-	}
-	if e.signer == nil {
-		return request, nil
-	}
-	now := time.Now()
-	signature, err := e.signer.Sign(m.ID, now, m.Data)
-	request.Header.Set(standardwebhooks.HeaderWebhookID, m.ID)
-	request.Header.Set(standardwebhooks.HeaderWebhookTimestamp, strconv.FormatInt(now.Unix(), 10))
-	request.Header.Set(standardwebhooks.HeaderWebhookSignature, signature)
-	return request, err
-}
-
-// percentEncode leaves only the unreserved characters of a URL, so every decoder reads the same text.
-func percentEncode(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
-
-// addTraceContext passes on the two headers of W3C Trace Context. It drops a value that is not printable
-// ASCII, with which the request could never be sent.
-func addTraceContext(to http.Header, headers json.RawMessage) error {
-	if len(headers) == 0 {
-		return nil
-	}
-	var all map[string]string
-	if err := json.Unmarshal(headers, &all); err != nil {
-		return fmt.Errorf("the headers of the message: %w", err)
-	}
-	for _, name := range []string{"traceparent", "tracestate"} {
-		if value := all[name]; value != "" && !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
-			to.Set(name, value)
-		}
-	}
-	return nil
 }
 
 // retryAfter reads a Retry-After header, which has seconds or a date. The delay is at least a second, so

@@ -1,0 +1,124 @@
+package remote
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	maxProbePause = 10 * time.Second
+	verdictWait   = time.Second // how long an unclear failure waits for the outcomes of the other open requests
+	windowGrowth  = 0.25        // with each answer
+)
+
+// throttle decides when forward may send a request (FL53). Messages wait for it under their leases, which keeps the
+// worker from claiming more and costs them no delivery.
+type throttle struct {
+	concurrency float64
+	turn        chan struct{} // held by the message that is next, so that a change wakes only one
+
+	mu         sync.Mutex
+	blame      blame
+	changed    chan struct{} // closed and replaced when a request ends
+	open       int
+	window     float64 // how many requests may be open
+	slowedAt   time.Time
+	probePause time.Duration // after slowedAt; 0 unless the endpoint is down
+	askedUntil time.Time     // by Retry-After
+}
+
+func newThrottle(concurrency int) *throttle {
+	return &throttle{
+		concurrency: float64(concurrency), window: float64(concurrency),
+		turn: make(chan struct{}, 1), changed: make(chan struct{}), blame: newBlame(),
+	}
+}
+
+// begin waits until a message may be sent. Unless ctx has ended first, the caller must call end.
+func (t *throttle) begin(ctx context.Context, id string) (attempt, error) {
+	select {
+	case t.turn <- struct{}{}:
+		defer func() { <-t.turn }()
+	case <-ctx.Done():
+		return attempt{}, ctx.Err()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for ctx.Err() == nil {
+		switch pause := max(time.Until(t.askedUntil), time.Until(t.slowedAt.Add(t.probePause))); {
+		case pause > 0:
+			t.awaitChange(ctx, time.After(pause))
+		case t.open >= int(t.window):
+			t.awaitChange(ctx, nil)
+		default:
+			t.open++
+			return t.blame.begin(id, time.Now()), nil
+		}
+	}
+	return attempt{}, ctx.Err()
+}
+
+// awaitChange releases the lock until a request ends, or ctx does, or the alarm rings.
+func (t *throttle) awaitChange(ctx context.Context, alarm <-chan time.Time) {
+	changed := t.changed
+	t.mu.Unlock()
+	defer t.mu.Lock()
+	select {
+	case <-changed:
+	case <-alarm:
+	case <-ctx.Done():
+	}
+}
+
+// end takes the result of a request, and reports whether the message is charged for it.
+func (t *throttle) end(ctx context.Context, a attempt, r postResult) (charged bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	t.open--
+	close(t.changed)
+	t.changed = make(chan struct{})
+
+	if r.outcome == abandoned {
+		return false
+	}
+	if r.outcome == accepted || r.outcome == rejected {
+		t.blame.answered(a, now)
+		t.window, t.probePause = min(t.window+windowGrowth, t.concurrency), 0
+		return r.outcome == rejected
+	}
+	s := t.blame.failed(a, r.outcome, now)
+	if !t.blame.singledOut(s) { // one message must not keep holding up the others
+		t.slowDown(a, r, now)
+	}
+	if r.outcome == unclear {
+		t.awaitEvidence(ctx, a)
+	}
+	return t.blame.charges(s, r.outcome)
+}
+
+func (t *throttle) slowDown(a attempt, r postResult, now time.Time) {
+	if until := now.Add(r.retryAfter); r.outcome == postponed && until.After(t.askedUntil) {
+		t.askedUntil, t.window = until, 1
+	}
+	isNews := !a.began.Before(t.slowedAt) // requests that were open together count once
+	switch down := t.blame.endpointDown(); {
+	// Unclear failures may be a run of bad messages, and longer pauses would keep the good ones behind it waiting.
+	case down && (t.probePause == 0 || r.outcome == unclear):
+		t.slowedAt, t.window, t.probePause = now, 1, time.Second
+	case down && isNews:
+		t.slowedAt, t.probePause = now, min(2*t.probePause, maxProbePause)
+	case !down && isNews && r.outcome != unclear:
+		t.slowedAt, t.window = now, max(t.window/2, 1)
+	}
+}
+
+// awaitEvidence keeps the first messages that meet an outage from being charged for it.
+func (t *throttle) awaitEvidence(ctx context.Context, a attempt) {
+	ctx, cancel := context.WithTimeout(ctx, verdictWait)
+	defer cancel()
+	for t.open > 0 && t.blame.streak[a.id] && !t.blame.endpointDown() && ctx.Err() == nil {
+		t.awaitChange(ctx, nil)
+	}
+}

@@ -1,0 +1,153 @@
+package remote
+
+import (
+	"strconv"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gotest.tools/v3/assert"
+)
+
+// forwardDay sends messages through a throttle on a simulated clock, with the default concurrency and retry limit.
+type forwardDay struct {
+	messages   int
+	gap        time.Duration // between their pushes
+	retryAfter time.Duration // in each response
+	status     func(message int, at time.Duration) int
+}
+
+type forwardTotals struct {
+	requests, charges, dead int
+	lastDelivery, end       time.Duration
+}
+
+func (d forwardDay) run(t *testing.T) (got forwardTotals) {
+	synctest.Test(t, func(t *testing.T) {
+		throttle, places, start := newThrottle(16), make(chan struct{}, 16), time.Now()
+		var mu sync.Mutex
+		count := func(n *int) {
+			mu.Lock()
+			defer mu.Unlock()
+			*n++
+		}
+		try := func(message int) (delivered, charged bool) {
+			places <- struct{}{}
+			defer func() { <-places }()
+			a, err := throttle.begin(t.Context(), strconv.Itoa(message))
+			assert.Check(t, err)
+			time.Sleep(20*time.Millisecond + time.Duration(message))
+			mu.Lock()
+			r := postResult{outcome: outcomeOf(d.status(message, time.Since(start)), d.retryAfter > 0), retryAfter: d.retryAfter}
+			got.requests++
+			if r.outcome == accepted {
+				got.lastDelivery = time.Since(start)
+			}
+			mu.Unlock()
+			return r.outcome == accepted, throttle.end(t.Context(), a, r)
+		}
+		var all sync.WaitGroup
+		for message := range d.messages {
+			all.Go(func() {
+				for attempt, charges := int64(1), 0; charges <= 3; attempt++ {
+					delivered, charged := try(message)
+					if delivered {
+						return
+					}
+					if charged {
+						charges++
+						count(&got.charges)
+					}
+					time.Sleep(max(backoff(attempt), d.retryAfter))
+				}
+				count(&got.dead)
+			})
+			time.Sleep(d.gap + time.Microsecond)
+		}
+		all.Wait()
+		got.end = time.Since(start)
+	})
+	return got
+}
+
+func failIf(fails bool, status int) int {
+	if fails {
+		return status
+	}
+	return 200
+}
+
+func TestAnOutageIsProbedAndChargesNoMessage(t *testing.T) {
+	for status, probes := range map[int]int{429: 60, 502: 60, 503: 60, 504: 60, 500: 600, 404: 600, 401: 600} {
+		got := forwardDay{messages: 300, status: func(_ int, at time.Duration) int {
+			return failIf(at > 50*time.Millisecond && at < 10*time.Minute, status)
+		}}.run(t)
+		assert.Check(t, got.charges == 0 && got.requests < 340+probes && got.end < 11*time.Minute, "%d: %+v", status, got)
+	}
+}
+
+func TestAnEndpointThatComesAndGoesMakesNoDeadLetters(t *testing.T) {
+	for _, status := range []int{429, 500, 503} {
+		got := forwardDay{messages: 600, gap: time.Second, status: func(_ int, at time.Duration) int {
+			return failIf(at%time.Minute > 15*time.Second, status)
+		}}.run(t)
+		assert.Check(t, got.dead == 0, "%d: %+v", status, got)
+	}
+}
+
+func TestARateLimitChargesNoMessage(t *testing.T) {
+	for _, status := range []int{429, 503} {
+		for _, perSecond := range []int{1, 10, 50} {
+			used := map[time.Duration]int{}
+			got := forwardDay{messages: 500, status: func(_ int, at time.Duration) int {
+				used[at/time.Second]++
+				return failIf(used[at/time.Second] > perSecond, status)
+			}}.run(t)
+			fastest := 500 * time.Second / time.Duration(perSecond)
+			assert.Check(t, got.charges == 0 && got.end < 3*fastest, "%d at %d: %+v", status, perSecond, got)
+		}
+	}
+}
+
+func TestRetryAfterHoldsBackEveryMessage(t *testing.T) {
+	got := forwardDay{messages: 100, retryAfter: time.Minute, status: func(_ int, at time.Duration) int {
+		return failIf(at < 90*time.Second, 429)
+	}}.run(t)
+	assert.Equal(t, got.requests, 16+1+100)
+	assert.Equal(t, got.charges, 0)
+}
+
+func TestBadMessagesBecomeDeadLettersAndDoNotHoldUpTraffic(t *testing.T) {
+	for _, status := range []int{400, 404, 429, 500, 502} {
+		got := forwardDay{messages: 3000, gap: 200 * time.Millisecond, status: func(message int, _ time.Duration) int {
+			return failIf(message < 100 && message%20 == 0, status)
+		}}.run(t)
+		assert.Check(t, got.dead == 5 && got.end < 601*time.Second, "%d: %+v", status, got)
+	}
+}
+
+func TestBadMessagesBecomeDeadLettersWithoutFurtherTraffic(t *testing.T) {
+	f := func(status, bad, good int, within time.Duration) {
+		t.Helper()
+		got := forwardDay{messages: bad + good, status: func(message int, _ time.Duration) int {
+			return failIf(message < bad, status)
+		}}.run(t)
+		assert.Check(t, got.dead == bad && got.end < within && got.lastDelivery < time.Minute, "%+v", got)
+	}
+	f(500, 1, 0, time.Minute)
+	f(422, 50, 0, time.Minute)
+	f(500, 10, 40, time.Minute)
+	f(500, 40, 40, 3*time.Minute)
+	f(502, 1, 5, 2*time.Minute)
+	f(502, 1, 0, 70*time.Minute)
+	f(429, 1, 0, 73*time.Hour)
+}
+
+func TestTheMemoryOfFailuresIsBounded(t *testing.T) {
+	b, now := newBlame(), time.Unix(1e9, 0)
+	for i := range maxSuspects + 10 {
+		b.failed(b.begin(strconv.Itoa(i), now), unclear, now)
+	}
+	assert.Assert(t, len(b.suspects) <= maxSuspects+1 && len(b.streak) <= maxSuspects+1)
+}
