@@ -56,7 +56,8 @@ func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
 		h.warns("GET /pop/queue/none?"+sent+"=1", meant("parameter", sent, known))
 	}
 	for _, sent := range []string{"timeZoneId", "time_zone_name", "zoneId", "cronTimezone"} {
-		timer := `{"op":"schedule","queue":"q","timerKey":"k","txn":"t","payload":"MQ==","cron":"@daily","` + sent + `":"UTC"}`
+		timer := `{"op":"schedule","queue":"q","timerKey":"k","txn":"t","payload":"MQ==","cron":"@daily",` +
+			`"` + sent + `":"UTC"}`
 		h.warns(`POST /timers [`+timer+`]`, meant("member", sent, "timeZone"))
 		h.warns(`POST /transaction {"operations":[],"timers":[`+timer+`]}`, meant("member", sent, "timeZone"))
 	}

@@ -152,7 +152,8 @@ func (e *evidence) filtered([]Finding) *Finding {
 	if e.lag > 0 {
 		f.Summary += " A message counts as waiting until a pop has examined it, even if it does not match."
 	}
-	f.Remedy = "If the group misses messages, search with the filter to check it. A missing field matches only !exists, and a number never equals a string."
+	f.Remedy = "If the group misses messages, search with the filter to check it. " +
+		"A missing field matches only !exists, and a number never equals a string."
 	if warnings := where.Warnings(e.filter.Canonical(), ""); len(warnings) > 0 {
 		f.Remedy = "Correct the filter, and seek back for the messages that it has passed: " + warnings[0] + "."
 	}

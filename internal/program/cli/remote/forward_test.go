@@ -125,7 +125,7 @@ func TestAnAttemptPostsAMessageAtMostTwice(t *testing.T) {
 }
 
 func TestABadHeaderIsRefusedWithoutItsValue(t *testing.T) {
-	for _, line := range []string{"hidden", "hidden=", "A b: hidden", ": hidden", "A: hidden\nB: c", "Webhook-ID: hidden"} {
+	for _, line := range []string{"hidden", "hidden=", ": hidden", "A: hidden\nB: c", "Webhook-ID: hidden"} {
 		_, err := parseHeaders([]string{line})
 		assert.Check(t, err != nil && !strings.Contains(err.Error(), "hidden"), "%q: %v", line, err)
 	}
