@@ -34,6 +34,6 @@ func (c *Client) SetFilter(ctx context.Context, s Subscription, where string) er
 // checkFilters fails unless the broker knows filters. It precedes a request in which an older one would ignore them.
 // A search refuses the parameters that it does not know.
 func (c *Client) checkFilters(ctx context.Context, queue string) error {
-	_, err := c.Search(ctx, Search{Queue: queue, Where: "transactionId = 0", ScanLimit: 1})
+	_, err := c.Search(ctx, Search{Queue: queue, Where: "transactionId = ''", ScanLimit: 1})
 	return err
 }

@@ -111,6 +111,9 @@ func (f *forwarder) prepare() (err error) {
 		return fmt.Errorf("-header: %w", err)
 	}
 	for _, path := range f.secretFiles {
+		if path == "" {
+			return errors.New("-secret-file is empty; give it a value or leave it out")
+		}
 		signers, err := readSigners(path)
 		if err != nil {
 			return fmt.Errorf("-secret-file: %w", err)
