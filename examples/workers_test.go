@@ -60,16 +60,20 @@ func inBothLanguages(t *testing.T, test func(*workerRig), settings ...string) {
 	} {
 		t.Run(l.program, func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(l.program); err != nil {
-				t.Skip(err)
-			}
-			r := &workerRig{T: t, language: l, broker: harness.ForTest(t, settings...), jobs: make(chan job, 1000)}
-			r.broker.KeepPort = true
-			check(t, r.broker.Start())
-			r.connect()
-			test(r)
+			test(newWorkerRig(t, l, settings...))
 		})
 	}
+}
+
+func newWorkerRig(t *testing.T, l language, settings ...string) *workerRig {
+	if _, err := exec.LookPath(l.program); err != nil {
+		t.Skip(err)
+	}
+	r := &workerRig{T: t, language: l, broker: harness.ForTest(t, settings...), jobs: make(chan job, 1000)}
+	r.broker.KeepPort = true
+	check(t, r.broker.Start())
+	r.connect()
+	return r
 }
 
 func (r *workerRig) connect() {

@@ -5,10 +5,10 @@
 //
 // Run as a program, it prints the jobs of a queue: node worker.mjs QUEUE
 
+import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import https from 'node:https';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
 
 /**
  * @typedef {object} Job
@@ -23,7 +23,8 @@ import { pathToFileURL } from 'node:url';
  */
 
 /**
- * Returning completes the job. Throwing fails it, which charges the queue's retry budget.
+ * Returning completes the job, once the promises and generators in the result have run. Throwing fails it, which
+ * charges the queue's retry budget.
  * @callback Handler
  * @param {Job} job
  * @param {{ readonly signal: AbortSignal }} lease its signal aborts when another worker may have been given the job
@@ -49,6 +50,7 @@ const MAX_DELAY_MS = 86_400_000; // and of a retry delay
 const POLL_MS = 20_000;
 const REQUEST_MS = 30_000; // after this much silence a connection counts as dead
 const POP_GRACE_MS = 250; // a shutdown waits this long for a response that may be on its way
+const NOT_CALLED = 'the handler returned a function instead of calling it';
 
 /** Thrown by a handler, this delivers the job again after a delay, without charging the retry budget. */
 export class RetryLater extends Error {
@@ -163,7 +165,9 @@ class Worker {
   async #outcomeOf(job, lost) {
     if (this.stop.aborted) return { status: 'retry' }; // it has arrived during the shutdown
     try {
-      await this.handle(job, lost); // a signal is costly, and is made only if the handler reads it
+      const result = await this.handle(job, lost); // a signal is costly, and is made only if the handler reads it
+      if (typeof result === 'function') throw new TypeError(NOT_CALLED);
+      if (result !== undefined) await finish(result, new Set());
       return { status: 'completed' };
     } catch (thrown) {
       const error = String(thrown instanceof Error ? thrown.message : thrown).slice(0, 4096).toWellFormed();
@@ -200,6 +204,28 @@ class Worker {
     }
     this.#acking = undefined;
   }
+}
+
+/**
+ * Runs the work that a handler has returned instead of doing it, such as the promises of items.map(async ...). It waits
+ * for all of that, also after an error, so that a retry does not overlap with it.
+ * @param {any} value @param {Set<unknown>} seen because a result may contain itself @returns {Promise<void>}
+ */
+async function finish(value, seen) {
+  if (value === null || typeof value !== 'object' || seen.has(value)) return;
+  seen.add(value);
+  if (typeof value.then === 'function') return finish(await value, seen);
+  if (typeof value.next === 'function' && typeof value.return === 'function') { // a generator, even a compiled one
+    for await (const item of value) await finish(item, seen);
+    return;
+  }
+  const isList = Array.isArray(value) || value instanceof Set || value instanceof Map;
+  if (!isList && Object.getPrototypeOf(value) !== Object.prototype) return;
+  const members = isList ? [...value.values()] : Object.values(value);
+  const outcomes = await Promise.allSettled(members.map((member) => finish(member, seen)));
+  const failure = outcomes.find((outcome) => outcome.status === 'rejected');
+  if (failure) throw failure.reason;
+  if (isList && members.some((member) => typeof member === 'function')) throw new TypeError(NOT_CALLED);
 }
 
 /** The lease that the jobs of one pop share. It is renewed after each third of its length, while one of them runs. */
@@ -316,11 +342,20 @@ function backOff(failures, mostMs = Infinity) {
   return sleep(Math.min(Math.min(100 * 2 ** failures, 2000) * (1 - Math.random() / 2), mostMs));
 }
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+/** In a bundle import.meta names the application, so this looks at the text: a bundle goes on after the last line. */
+function runsAsProgram() {
+  const main = process.argv[1];
+  return main?.endsWith('worker.mjs') && /\n\/\/ The end of worker\.mjs\.\s*$/.test(readFileSync(main, 'utf8'));
+}
+
+if (runsAsProgram()) {
   const stop = new AbortController();
   process.on('SIGTERM', () => stop.abort());
   process.once('SIGINT', () => stop.abort()); // a second Ctrl-C ends the process at once
-  await work({ queue: process.argv[2], group: 'printer', signal: stop.signal }, (job) => {
+  // An await here would break CommonJS builds. A rejection still ends the process with an error.
+  work({ queue: process.argv[2], group: 'printer', signal: stop.signal }, (job) => {
     console.log(`${job.partition}: ${JSON.stringify(job.data)}`);
   });
 }
+
+// The end of worker.mjs.

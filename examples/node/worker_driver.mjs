@@ -7,13 +7,38 @@ const stop = new AbortController();
 process.once('SIGTERM', () => stop.abort());
 
 const options = { queue: 'q/é', group: 'g', concurrency: Number(concurrency), leaseSeconds: Number(leaseSeconds) };
-await work({ ...options, signal: stop.signal }, async (job, { signal: leaseLost }) => {
-  const outcome = await (await fetch(test, { method: 'POST', body: job.transactionId })).text();
+
+/** @param {string} body */
+const ask = async (body) => (await fetch(test, { method: 'POST', body })).text();
+
+/** The work that the handler returns instead of doing it. */
+async function rest() {
+  if (await ask('rest') === 'fail') throw new Error('the rest has failed');
+}
+
+/** @type {Record<string, () => unknown>} */
+const deferred = {
+  awaitable: () => ({ then: (/** @type {any} */ done, /** @type {any} */ fail) => rest().then(done, fail) }),
+  future: () => [rest()],
+  nested: () => ({ all: new Set([[rest()]]) }),
+  *generator() { yield rest(); },
+  async *asyncGenerator() { yield await rest(); },
+  function: () => rest,
+  data() {
+    const result = { rows: [1, null, 'text'], itself: {} };
+    result.itself = result;
+    return result;
+  },
+};
+
+work({ ...options, signal: stop.signal }, async (job, { signal: leaseLost }) => {
+  const outcome = await ask(job.transactionId);
   if (outcome === 'fail') throw new Error('declined \ud800');
   if (outcome === 'dead') throw new DeadLetter('hopeless');
   if (outcome === 'later') throw new RetryLater(300);
   if (outcome === 'await loss') {
     if (!leaseLost.aborted) await new Promise((resolve) => leaseLost.addEventListener('abort', resolve));
-    await fetch(test, { method: 'POST', body: `lost ${job.partition}` });
+    await ask(`lost ${job.partition}`);
   }
+  return deferred[outcome]?.();
 });

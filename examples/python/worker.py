@@ -7,8 +7,11 @@
 Run as a program, it prints the jobs of a queue: python3 worker.py QUEUE
 """
 
+import asyncio
 import contextlib
+import functools
 import http.client
+import inspect
 import itertools
 import json
 import logging
@@ -20,8 +23,8 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable
+from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from queue import SimpleQueue
 from typing import Any
@@ -77,9 +80,11 @@ class _Lease:
 class Worker:
     """Passes the jobs of a queue to handle, at least once each, and those of a partition one at a time and in order.
 
-    handle runs in up to concurrency threads. Returning completes the job. Raising fails it, which charges the queue's
-    retry budget. A new group starts at the oldest message, and the default is the queue's own group. lease_seconds is
-    how long the jobs of a dead worker wait. url and token default to QUEEND_URL and QUEEND_TOKEN.
+    handle runs in up to concurrency threads, or if it is async, in one event loop that the worker starts. Returning
+    completes the job. Raising fails it, which charges the queue's retry budget.
+
+    A new group starts at the oldest message, and the default is the queue's own group. lease_seconds is how long the
+    jobs of a dead worker wait. url and token default to QUEEND_URL and QUEEND_TOKEN.
     """
 
     def __init__(
@@ -103,6 +108,7 @@ class Worker:
         self._stop_requests: SimpleQueue[None] = SimpleQueue()  # unlike an Event, it is safe in a signal handler
         self._stopping = threading.Event()
         self._drained = threading.Event()  # no job runs, and none will start
+        self._deferred = _Deferred()
 
         self._changed = threading.Condition()  # guards the members below, and the running jobs of the leases
         self._taken = 0  # the places of the jobs that run, or whose acks have not been sent
@@ -118,8 +124,8 @@ class Worker:
 
         It finishes and acks the running jobs before it returns or raises Refused. A worker runs only once.
         """
-        with ThreadPoolExecutor(3) as background, ThreadPoolExecutor(self._concurrency) as handlers:
-            loops = [background.submit(self._poll, handlers)]
+        with ThreadPoolExecutor(4) as background, ThreadPoolExecutor(self._concurrency) as handlers:
+            loops = [background.submit(self._poll, handlers), background.submit(self._deferred.serve)]
             loops += [background.submit(self._send_acks), background.submit(self._renew_leases)]
             for loop in loops:
                 loop.add_done_callback(lambda _: self.stop())
@@ -131,6 +137,7 @@ class Worker:
                     time.sleep(POP_GRACE_SECONDS)
                     self._pops.hang_up()
                 handlers.shutdown()
+                self._deferred.close()
                 self._announce(self._drained)
         for connection in (self._pops, self._acks, self._renewals):
             connection.close()
@@ -188,7 +195,7 @@ class Worker:
         if self._stopping.is_set():  # it has arrived during the shutdown
             return {"status": "retry"}
         try:
-            self._handle(job)
+            self._deferred.finish(self._handle(job))
         except RetryLater as later:
             return {"status": "retry", "error": _text(later), "delayMs": later.delay_ms}
         except BaseException as error:  # even SystemExit would end only this call, and leave the job leased
@@ -247,6 +254,58 @@ class Worker:
             if job := lease.running.get(partition):
                 log.warning("the lease of job %r is lost: %s", job.transaction_id, problem)
                 job.lease_lost.set()
+
+
+class _Deferred:
+    """Runs the work that a handler returns instead of doing it, so that no job is completed before it has run."""
+
+    def __init__(self) -> None:
+        self._loop = asyncio.new_event_loop()  # one for all jobs, because clients and locks belong to a loop
+        self._closed = self._loop.create_future()
+
+    def serve(self) -> None:
+        with contextlib.closing(self._loop):
+            while not self._closed.done():
+                with contextlib.suppress(SystemExit, KeyboardInterrupt):  # of a handler, whose job fails with it
+                    self._loop.run_until_complete(self._closed)
+
+    def close(self) -> None:
+        self._loop.call_soon_threadsafe(self._closed.set_result, None)
+
+    def finish(self, result: object) -> None:
+        """Runs all of result, also after an error, and then raises the first."""
+        found, errors = [result], []
+        seen: set[int] = set()  # a container may contain itself
+        for value in found:
+            if id(value) in seen:
+                continue
+            seen.add(id(value))
+            try:
+                found.extend(self._run(value))
+            except BaseException as error:
+                errors.append(error)
+        if errors:
+            raise errors[0]
+
+    def _run(self, value: object) -> Iterable[object]:
+        """Returns the results or the members of value."""
+        if inspect.isawaitable(value) or isinstance(value, AsyncGenerator):
+            return asyncio.run_coroutine_threadsafe(self._results(value), self._loop).result()
+        if isinstance(value, Future):
+            return [value.result()]
+        if isinstance(value, dict):
+            return value.values()
+        if isinstance(value, Generator | map | filter | itertools.starmap | itertools.chain | list | tuple | set):
+            return value
+        if isinstance(value, threading.Thread):
+            value.join()  # raises if it was not started
+        elif inspect.isroutine(value) or isinstance(value, functools.partial):
+            raise TypeError("the handler returned a function instead of calling it")
+        return []
+
+    @staticmethod
+    async def _results(value: Awaitable[object] | AsyncGenerator[object, None]) -> list[object]:
+        return [item async for item in value] if isinstance(value, AsyncGenerator) else [await value]
 
 
 class _Connection:
