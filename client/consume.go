@@ -68,7 +68,7 @@ const (
 // that partition's messages, which the broker delivers again. It backs off and continues while the
 // broker is unreachable.
 //
-// When ctx ends, Consume waits for the running handlers, acks what is done, releases the rest and
+// When ctx ends, Consume waits for the running handlers, acks what is done, hands the rest back and
 // returns nil. It returns an error if the broker rejects a pop for a lasting reason, such as an invalid
 // token. A panic of the handler also acks what is done, and then continues up the stack. With
 // Concurrency it therefore ends the program.

@@ -158,6 +158,31 @@ func TestShutdownAcksWhatIsDoneAndReleasesTheRest(t *testing.T) {
 	r.pop("", "a2 a3") // a failure would have made a2 a dead letter
 }
 
+func TestAShutdownDoesNotCountTowardsTheDeliveryLimit(t *testing.T) {
+	r := newRig(t)
+	r.configure("q", map[string]any{"maxDeliveries": 1})
+	r.push("a1")
+	w := r.consume(r.direct, ConsumeOptions{Lease: time.Hour})
+	call := w.next("a1")
+	w.cancel()
+	receive(r, call.ctx.Done())
+	call.result <- call.ctx.Err()
+	r.ok(receive(r, w.done))
+	r.pop("", "a1")
+}
+
+func TestAPanicCountsOnlyAgainstItsOwnMessage(t *testing.T) {
+	r := newRig(t)
+	r.configure("q", map[string]any{"maxDeliveries": 1})
+	r.push("a1 b1")
+	defer func() {
+		r.equal(recover(), "bug")
+		r.pop("", "b1")
+	}()
+	crash := func(context.Context, Message) error { panic("bug") }
+	r.ok(r.direct.Consume(t.Context(), ConsumeOptions{Queue: "q", Partitions: 2}, crash))
+}
+
 func TestAPanicSettlesTheBatch(t *testing.T) {
 	r := newRig(t)
 	r.push("a1 a2")

@@ -48,18 +48,26 @@ func (s *session) newRuns(ctx context.Context, parts ...[]Message) []*run {
 // do handles the messages, and settles them also if the handler panics.
 func (r *run) do(ctx context.Context) {
 	var acks []Ack
-	finished := false
-	defer func() { r.settle(ctx, acks, finished) }()
+	rest, panicked := r.messages, false
 	failed := map[string]bool{} // by partition id
+	defer func() {
+		if panicked { // its partition is released instead, which counts towards a delivery limit
+			failed[rest[0].PartitionID] = true
+		}
+		r.settle(ctx, append(acks, r.handBack(rest, failed)...), !panicked && !r.lost())
+	}()
 	for i, m := range r.messages {
 		if failed[m.PartitionID] {
 			continue // completing m would also complete the message that failed
 		}
+		rest = r.messages[i:]
 		if r.working.Err() != nil || r.lease.remaining() <= 0 {
 			return
 		}
 		hand := &inHand{run: r, message: m, later: r.messages[i+1:]}
+		panicked = true // unless the handler returns
 		err := r.handle(context.WithValue(r.working, inHandKey{}, hand), m)
+		panicked = false
 		switch {
 		case hand.completed.Load(): // which has also completed the earlier messages of the partition
 			acks = slices.DeleteFunc(acks, func(ack Ack) bool { return ack.PartitionID == m.PartitionID })
@@ -76,7 +84,20 @@ func (r *run) do(ctx context.Context) {
 			r.report(fmt.Errorf("message %q: %w", m.TransactionID, err))
 		}
 	}
-	finished = true
+	rest = nil
+}
+
+func (r *run) lost() bool { return r.leased.Err() != nil || r.lease.remaining() <= 0 }
+
+// handBack returns a retry for the first unhandled message of each partition that is not settled otherwise. A release
+// would count against the delivery limit, so a few shutdowns would make a dead letter of a long job.
+func (r *run) handBack(unhandled []Message, settled map[string]bool) (acks []Ack) {
+	for _, m := range unhandled {
+		if !settled[m.PartitionID] && !r.lost() {
+			acks, settled[m.PartitionID] = append(acks, m.Ack(r.options.Group, AckRetry)), true
+		}
+	}
+	return acks
 }
 
 // settle sends the acks of a run. The last run also releases whatever is still leased, because a lease
