@@ -101,6 +101,7 @@ func (b *Broker) startBackground() {
 		return nil
 	})
 	b.engine.Every(time.Minute, b.capacity.Signal, b.capacity.Run)
+	b.engine.Every(time.Second, nil, b.capacity.Expire)
 	b.engine.Every(time.Duration(b.engine.Config.RetentionMS)*time.Millisecond, nil, func() error {
 		b.retention.Run()
 		return nil
@@ -151,6 +152,7 @@ func (b *Broker) Maintain() error {
 	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.timers.Compact(), b.capacity.Run(), b.store.FlushIfDue())
 	b.sweep()
 	b.retention.Run()
+	err = cmp.Or(err, b.capacity.Expire())
 	b.losses.Log(false)
 	err = cmp.Or(err, b.store.MergeIfDue(), b.store.IndexIfDue(), b.store.CheckpointIfDue(b.engine.Config.Now()))
 	b.store.DeleteRetiredFiles()

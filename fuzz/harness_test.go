@@ -109,6 +109,7 @@ func (h *harness) open() error {
 	h.b = b
 	h.offloader().Eager = h.Offloads
 	h.m.forgetLosses()
+	h.m.recallDeliveries()
 	h.m.emptyBuckets()
 	return nil
 }
@@ -257,6 +258,9 @@ func (o maintainOp) run(h *harness) error {
 	}
 	h.m.retain()
 	for _, q := range h.m.queues {
+		if err := h.followExpiry(q); err != nil {
+			return err
+		}
 		var candidates []*mPart
 		for _, p := range q.order {
 			if h.m.mayGo(p) {

@@ -82,7 +82,7 @@ func (h *harness) limitsAreUnsure(o op) bool {
 		if q.opts.MaxMessages == 0 {
 			continue
 		}
-		if slices.ContainsFunc(q.order, h.m.backlogIsUnsure) {
+		if slices.ContainsFunc(q.order, h.m.backlogIsUnsure) || slices.ContainsFunc(q.order, h.m.backlogHasExpired) {
 			return true
 		}
 		if q.opts.DropOldest && (len(h.parked) > 0 || q.firedTogether || q.mayHaveMarks()) {
@@ -90,4 +90,31 @@ func (h *harness) limitsAreUnsure(o op) bool {
 		}
 	}
 	return false
+}
+
+// backlogHasExpired reports whether a partition has messages that may or may not take room (FL46).
+func (m *model) backlogHasExpired(p *mPart) bool {
+	return slices.ContainsFunc(p.msgs[m.backlogStart(p):], func(msg *mMsg) bool { return msg.expiry() <= m.clock() })
+}
+
+// followExpiry passes the expired messages that the broker has passed to make room in a queue (FL46).
+func (h *harness) followExpiry(q *mQueue) error {
+	if q.opts.MaxMessages == 0 || q.opts.FileExpired {
+		return nil
+	}
+	now := h.m.clock() + millisecond // the records of the other jobs advance the broker's time
+	for _, g := range h.m.poppedGroups(q) {
+		for _, p := range q.order {
+			o, r := offer{groupPartition: groupPartition{g, p}}, g.cursor(p)
+			for off := o.next(r); !r.live(now) && off < p.end() && p.msgs[off].expiry() <= now; off++ {
+				if !r.isDone(off) && !o.excludes(off) {
+					o.heads = append(o.heads, head{off: off, expired: true})
+				}
+			}
+			if err := h.followHeads([]offer{o}); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -20,14 +20,17 @@ type backlog struct {
 	refusedAt int64
 }
 
-// share is the part of a backlog that is in one partition: its messages from an offset on.
+// share is the part of a backlog that is in one partition: its messages from an offset on, without those that
+// are known to have expired.
 type share struct {
 	Size
 	partition *state.Partition
-	from      queend.Offset
-	time      int64 // a lower bound of the timestamp at from
-	exact     bool  // time is that timestamp
-	index     int   // the position in backlog.oldest
+	from, end queend.Offset
+	lifetimes *lifetimes // nil until Expire has read some
+	readAfter int64      // when Expire may read again after a failure
+	time      int64      // a lower bound of the timestamp at from
+	exact     bool       // time is that timestamp
+	index     int        // the position in backlog.oldest
 }
 
 // set records that the backlog of a partition begins at an offset.
@@ -49,18 +52,25 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 		return
 	case from < s.from:
 		b.setTime(s, p.Created, false)
+		s.lifetimes = nil
 	case from > s.from:
 		s.exact = false
 	}
-	size := Size{Messages: int64(p.End - from)}
+	var size Size
+	unread := from
+	if l := s.lifetimes; l != nil {
+		l.forgetBefore(from)
+		size.Messages, unread = l.Messages, l.end
+	}
+	size.Messages += int64(p.End - unread)
 	if b.queue.Options.MaxBytes > 0 {
-		size.Bytes = p.BytesFrom(from)
+		size.Bytes = s.lifetimes.storedBytes(p) + p.BytesFrom(unread)
 		// A flush must not charge the backlog for the consumed messages that share its run.
-		if end := s.from + queend.Offset(s.Messages); s.Bytes > 0 && from >= s.from && p.InTail(end) {
-			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(end))
+		if s.Bytes > 0 && from >= s.from && p.InTail(s.end) {
+			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(s.end))
 		}
 	}
-	s.from, s.Size = from, size
+	s.from, s.end, s.Size = from, p.End, size
 	b.Add(size)
 }
 

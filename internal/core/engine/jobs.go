@@ -24,7 +24,7 @@ const (
 	JobLogSpare                 // preallocate log files
 	JobDiskCheck                // measure the free disk space
 	JobDedupIndex               // build and compact the dedup index
-	JobOverflow                 // read message times to decide what a full queue drops
+	JobOverflow                 // read message times to decide what a full queue drops, or what has expired in it
 	JobTimers                   // read the bodies of timers that are due
 	JobBackupLog                // ship the log to the bucket
 	JobBackupBase               // upload bases, and delete what has expired in the bucket

@@ -41,6 +41,9 @@ func (p *Partition) PriorityFrom(from queend.Offset) uint8 {
 	return 0
 }
 
+// HasTerms reports whether a retained message of the queue has terms.
+func (q *Queue) HasTerms() bool { return len(q.termEnds) > 0 }
+
 // ExpiresFrom reports whether a message from an offset on has a lifetime.
 func (p *Partition) ExpiresFrom(from queend.Offset) bool {
 	return p.Queue.termEnds[p.ID].Expiring > from

@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// fillWithExpiring pushes messages of 1 kB that live for a minute until the queue is full, and returns their number.
+func (r *rig) fillWithExpiring(partitions int) (n int) {
+	for ; ; n++ {
+		_, err := r.b.Push(r.Context(), DefaultTenant, nil, []PushItem{{
+			Queue: "q", Partition: strings.Repeat("p", 1+n%partitions),
+			Payload: fmt.Appendf(nil, `"%1000d"`, n), Terms: Terms{TTLSeconds: 60},
+		}})
+		if err != nil {
+			r.wantCode(err, CodeQueueFull)
+			return n
+		}
+	}
+}
+
+func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(r *rig){
+		"no group":             func(*rig) {},
+		"no worker":            func(r *rig) { r.popAs("g", 1) },
+		"a paused group":       func(r *rig) { r.popAs("g", 1); r.pause("q", "g", 0) },
+		"dead letters":         func(r *rig) { r.popAs("g", 1); r.options(func(o *Options) { o.FileExpired = true }) },
+		"behind a living one":  func(r *rig) { r.popAs("g", 1); r.push("living") },
+		"behind a lease":       func(r *rig) { r.push("living"); r.popReq(func(q *PopRequest) { q.LeaseSeconds = 86400 }) },
+		"behind a retry delay": func(r *rig) { r.push("living"); r.pop(1).ack("living=retry~86400000") },
+	} {
+		for _, limit := range []string{"maxMessages=10", "maxBytes=11000"} {
+			t.Run(name+"/"+limit, func(t *testing.T) {
+				r := newRig(t)
+				r.settings("q", limit)
+				prepare(r)
+				for round := range 6 {
+					n := r.fillWithExpiring(2)
+					assert.Assert(t, n == 9 || n == 10, "round %d had room for %d", round, n)
+					r.pass(59 * Second)
+					r.must(r.b.capacity.Expire())
+					if round <= 3 { // from then on, the older messages are compressed
+						assert.Equal(t, r.fillWithExpiring(2), 0)
+					}
+					if round == 3 {
+						r.reopen()
+					}
+					r.pass(2 * Second)
+					r.must(r.b.Maintain())
+				}
+			})
+		}
+	}
+}
+
+func TestFL46_FreeingRoomLosesNoLivingMessageAndNoDeadLetter(t *testing.T) {
+	for onExpiry, letters := range map[string]int{"drop": 0, "deadLetter": 9} {
+		r := newRig(t)
+		r.settings("q", "maxMessages=4", "onExpiry="+onExpiry)
+		r.popAs("g", 1)
+		r.fillWithExpiring(1)
+		r.options(func(o *Options) { o.MaxMessages = 10 })
+		r.push("living")
+		r.fillWithExpiring(1)
+		r.pass(2 * Minute)
+		r.must(r.b.Maintain())
+		if letters == 0 {
+			assert.Equal(t, int(r.cursor("g")), 3)
+		}
+		r.popAs("g", 10).want("living").ack("living=completed")
+		r.popAs("g", 10).want("")
+		assert.Equal(t, len(r.page().Letters), letters)
+		assert.Equal(t, r.fillWithExpiring(1), 10)
+	}
+}

@@ -1,0 +1,170 @@
+package capacity
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/core/traffic"
+	"queend/segment"
+)
+
+// A claim finds out that a message has expired, but a queue fills up exactly when nobody claims. So the lifetimes in a
+// crowded queue are read in the background (FL46).
+
+const (
+	// What one read takes of a partition.
+	readMessages = 4096
+	readBytes    = 1 << 20
+	// readPause is how long a partition is left alone after a read has failed.
+	readPause = state.Minute
+)
+
+// Expire frees the room of the expired messages in crowded queues. An unreadable partition does not stop it.
+func (svc *Service) Expire() (err error) {
+	if !svc.Plans() {
+		return nil
+	}
+	due := svc.dueForExpiry()
+	for _, id := range due {
+		err = cmp.Or(err, svc.expire(id))
+	}
+	if len(due) > 0 {
+		svc.Report(engine.JobOverflow, err)
+	}
+	return err
+}
+
+// dueForExpiry lists the partitions with lifetimes that are unread or over, in order, so that a simulation writes the
+// same records in every run.
+func (svc *Service) dueForExpiry() (due []queend.PartitionID) {
+	svc.Locked(func() {
+		now, seen := svc.Now(), 0
+		for _, b := range slices.Collect(maps.Values(svc.backlogs)) {
+			svc.update(b)
+			if !b.queue.HasTerms() || !b.crowded(now) {
+				continue
+			}
+			for id, s := range b.shares {
+				someExpired := s.lifetimes != nil && s.lifetimes.nextExpiry <= now
+				if someExpired || s.needsRead(now) {
+					due = append(due, id)
+				}
+				seen++
+				if seen%engine.SweepStep == 0 {
+					svc.Unlocked(func() {})
+				}
+			}
+		}
+	})
+	slices.Sort(due)
+	return due
+}
+
+// crowded reports whether the backlog has half of a limit, or has turned a push away lately.
+func (b *backlog) crowded(now int64) bool {
+	o := &b.queue.Options
+	return exceeds(2*b.Messages, o.MaxMessages) || exceeds(2*b.Bytes, o.MaxBytes) || now-b.refusedAt < refusalMemory
+}
+
+// unread returns the first offset whose lifetime is not known.
+func (s *share) unread() queend.Offset {
+	if s.lifetimes == nil {
+		return s.from
+	}
+	return s.lifetimes.end
+}
+
+func (s *share) needsRead(now int64) bool {
+	return now >= s.readAfter && s.partition.ExpiresFrom(s.unread())
+}
+
+// withShare calls do under the lock, if the partition still has a backlog that is counted.
+func (svc *Service) withShare(id queend.PartitionID, do func(*backlog, *share)) {
+	svc.Locked(func() {
+		svc.countChanged()
+		if p := svc.State.Partitions.Get(id); p != nil {
+			if b := svc.backlogs[p.Queue]; b != nil && b.shares[id] != nil {
+				do(b, b.shares[id])
+			}
+		}
+	})
+}
+
+// expire reads the lifetimes of the messages that a partition has now, and then frees what has expired.
+func (svc *Service) expire(id queend.PartitionID) (err error) {
+	var end queend.Offset
+	svc.withShare(id, func(_ *backlog, s *share) { end = s.partition.End })
+	for more := true; more && !svc.Stopping(); {
+		more, err = svc.readLifetimes(id, end)
+	}
+	svc.withShare(id, func(b *backlog, s *share) {
+		if err != nil {
+			s.readAfter = svc.Now() + readPause
+		}
+		if s.lifetimes != nil {
+			s.lifetimes.forgetExpired(svc.Now())
+			b.set(s.partition, s.from)
+			svc.passExpired(s)
+		}
+	})
+	return err
+}
+
+// readLifetimes reads the next messages of a partition before an offset, and reports whether there were any.
+func (svc *Service) readLifetimes(id queend.PartitionID, end queend.Offset) (more bool, err error) {
+	var view *store.View
+	svc.withShare(id, func(_ *backlog, s *share) {
+		if s.unread() < end && s.needsRead(svc.Now()) {
+			view = svc.store.View(s.partition, s.unread(), readMessages)
+		}
+	})
+	if view == nil {
+		return false, nil
+	}
+	defer view.Release()
+	messages, err := view.Read(readBytes)
+	svc.withShare(id, func(_ *backlog, s *share) { s.noteLifetimes(messages, svc.Now()) })
+	return len(messages) > 0, err
+}
+
+func (s *share) noteLifetimes(messages []segment.Message, now int64) {
+	if s.lifetimes == nil {
+		s.lifetimes = &lifetimes{end: s.from, nextExpiry: state.Never}
+	}
+	for i := range messages {
+		if m := &messages[i]; m.Offset == s.lifetimes.end { // a cursor may have moved during the read
+			s.lifetimes.add(m, now)
+		}
+	}
+}
+
+// passExpired moves the groups past the expired messages that are next for them, so that retention can remove those.
+// Dead letters are left to the claim, which knows the filter of its group.
+func (svc *Service) passExpired(s *share) {
+	p := s.partition
+	frozen := svc.State.PopMaintenance || svc.State.Held() || !svc.Plans()
+	if p.Queue.Options.FileExpired || frozen {
+		return
+	}
+	rec := svc.Begin()
+	byID := func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) }
+	for _, g := range slices.SortedFunc(p.Queue.ActiveGroups, byID) {
+		pos, exact := delivery.PositionOf(nil, g, p)
+		known := exact && pos.Next >= s.from // a new group may begin before what has been read
+		next := s.lifetimes.nextLiving(pos.Next)
+		if !known || next == pos.Next || pos.Cursor.Leased(rec.Timestamp) {
+			continue
+		}
+		delivery.Of(g).Expired += uint64(pos.Count(g, p, pos.Next, next))
+		cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID})
+		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
+		traffic.NoteChange(p.Queue)
+	}
+	svc.Commit(rec)
+}
