@@ -160,7 +160,7 @@ func TestTheMarksOfRemovedMessagesAreForgotten(t *testing.T) {
 		r.expire()
 	}
 	marks := r.part("p").Cursors.Find(1).Marks()
-	assert.Assert(t, len(marks.Done)+len(marks.Received) <= 2, "%+v", marks)
+	assert.Assert(t, marks == nil, "%+v", marks)
 }
 
 func TestAReceiveCreatesNoQueue(t *testing.T) {

@@ -276,7 +276,10 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 func (m *model) retain() {
 	for _, q := range m.queues {
 		for _, p := range q.order {
-			m.remove(p, m.newStart(q, p))
+			if start := m.newStart(q, p); start > p.start {
+				m.remove(p, start)
+				m.discard(p, start, false)
+			}
 		}
 	}
 	m.deadLetters = slices.DeleteFunc(m.deadLetters, func(l *mDeadLetter) bool {

@@ -67,7 +67,7 @@ func (m *model) withOverestimates(c *popCall, gps []groupPartition, offers []off
 		if i := slices.IndexFunc(offers, func(o offer) bool { return o.groupPartition == l }); i >= 0 && !offers[i].mayBePutBack() {
 			deliverable = len(offers[i].offs)
 		}
-		if estimate := c.mostFrom(l.p, m.estimate(l)); estimate > deliverable {
+		if estimate := c.mostFrom(l.p, m.estimate(l)); estimate > deliverable || m.mayBeIsolated(l) {
 			taken = append(slices.DeleteFunc(taken, func(u use) bool { return u.groupPartition == l }), use{l, estimate})
 		}
 	}
@@ -80,7 +80,7 @@ func (m *model) checkEmptyReason(c *popCall, gps []groupPartition, offers []offe
 	case len(res.Messages) > 0 || c.Wait: // the state may have changed since a parked pop has looked
 	case limited && len(m.unheld(c, gps)) == len(gps):
 		return errors.New("the pop is limited, but no partition is held")
-	case !limited && slices.ContainsFunc(offers, func(o offer) bool { return o.least > 0 }):
+	case !limited && slices.ContainsFunc(offers, func(o offer) bool { return o.least > 0 && !m.mayBeIsolated(o.groupPartition) }):
 		return fmt.Errorf("the pop is empty for the reason %q, but partitions are held", res.Empty)
 	}
 	return nil

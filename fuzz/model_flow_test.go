@@ -182,6 +182,14 @@ func anyKey(string) bool { return true }
 // allowance bounds the messages that the limits let a pop claim from a group-partition, besides what it has
 // taken already (FL20, FL21, FL24, FL31).
 func (m *model) allowance(c *popCall, l groupPartition, taken []use) (least, most int) {
+	least, most = m.flowAllowance(c, l, taken)
+	if m.mayBeIsolated(l) {
+		least = 0
+	}
+	return least, most
+}
+
+func (m *model) flowAllowance(c *popCall, l groupPartition, taken []use) (least, most int) {
 	f := l.g.flow()
 	if f == nil {
 		return noLimit, noLimit

@@ -49,6 +49,9 @@ func (m *model) release(lease queend.ID) int {
 	for _, l := range all {
 		r := l.p.cursors[l.g].clone()
 		r.endLease()
+		if l.p.q.opts.MaxDeliveries == 0 {
+			r.survived(0)
+		}
 		l.g.set(l.p, r, now)
 	}
 	return len(all)

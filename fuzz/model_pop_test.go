@@ -96,6 +96,7 @@ func (m *model) offer(l groupPartition) offer {
 	if r.live(m.clock()) {
 		return o
 	}
+	r = r.retained(l.p)
 	expired := func(off int) bool { return l.p.msgs[off].expiry() <= m.clock() }
 	for least, passing := noLimit, false; passing || m.ready(l, r, l.next(r)); {
 		next := l.next(r)
@@ -115,15 +116,15 @@ func (m *model) offer(l groupPartition) offer {
 			if o.heads = append(o.heads, head{off: next, unmatched: true}); isolated {
 				least = min(least, 1)
 			}
-			r, passing = r.withoutExpired(next), true
+			r, passing = r.passed(next), true
 			continue
 		}
 		if visible = slices.DeleteFunc(visible, l.unmatched); len(visible) == 0 {
 			break
 		}
-		if limit := l.p.q.opts.MaxDeliveries; limit > 0 && r.headOff == visible[0] && r.headCount >= limit {
+		if r.headOff == visible[0] && m.atLimit(l) {
 			o.heads = append(o.heads, head{off: visible[0]})
-			r, passing = m.withoutHead(r, visible[0]), false
+			r, passing = r.passed(visible[0]), false
 			continue
 		}
 		if isolated {
@@ -131,7 +132,7 @@ func (m *model) offer(l groupPartition) offer {
 		}
 		if expired(visible[0]) {
 			o.heads = append(o.heads, head{off: visible[0], expired: true})
-			r, passing = r.withoutExpired(visible[0]), true
+			r, passing = r.passed(visible[0]), true
 			continue
 		}
 		if end := slices.IndexFunc(visible, expired); end >= 0 {
@@ -171,26 +172,11 @@ func (m *model) visible(p *mPart, next int) (offs []int) {
 
 func (r *mCursor) redelivers(next int) bool { return r.attempts > 0 && next <= r.spanEnd }
 
-// withoutHead returns the cursor after the removal of a message at its delivery limit.
-func (m *model) withoutHead(r *mCursor, off int) *mCursor {
-	next := r.clone()
-	next.committed = off
-	next.endLease()
-	next.retry, next.notBefore = 0, 0
-	next.forgetSpan()
-	next.passMarks()
-	if next.isolate <= next.committed {
-		next.isolate = 0
-	}
-	next.headOff, next.headCount = 0, 0
-	return next
-}
-
 // fileHead passes a first message that cannot be delivered.
 func (m *model) fileHead(l groupPartition, first head) {
 	r, off := l.g.cursor(l.p), first.off
 	if first.unmatched {
-		l.g.set(l.p, r.withoutExpired(off), m.timestamp())
+		l.g.set(l.p, r.passed(off), m.timestamp())
 		return
 	}
 	if first.expired {
@@ -200,7 +186,7 @@ func (m *model) fileHead(l groupPartition, first head) {
 	if l.p.q.opts.DeadLetterQueue || l.p.q.opts.DLQAfterMaxRetries {
 		m.file(l, pendingDeadLetter{off, "delivery limit reached", r.lastError(off), r.retry, r.headCount})
 	}
-	l.g.set(l.p, m.withoutHead(r, off), m.timestamp())
+	l.g.set(l.p, r.passed(off), m.timestamp())
 }
 
 // skipTrimmed moves the cursors of partitions without retained messages to their ends (R9). A
@@ -211,8 +197,7 @@ func (m *model) skipTrimmed(gps []groupPartition, sure bool) {
 		switch {
 		case r.live(m.clock()) || l.next(r) < l.p.end() || r.committed >= l.p.end()-1:
 		case sure:
-			r.committed = l.p.end() - 1
-			l.g.set(l.p, r, m.clock())
+			l.g.set(l.p, r.passed(l.p.end()-1), m.clock())
 			delete(l.g.unsure, l.p)
 		default:
 			if l.g.unsure == nil {
@@ -317,7 +302,7 @@ func (m *model) checkAnswer(gps []groupPartition, offers []offer, claims []claim
 		return nil
 	}
 	for _, o := range offers {
-		if o.mayBePutBack() && total > 0 {
+		if (o.mayBePutBack() || m.mayBeIsolated(o.groupPartition)) && total > 0 {
 			return nil // it counts toward the partition limit
 		}
 	}
@@ -380,19 +365,14 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 	for _, head := range cl.heads {
 		m.fileHead(cl.groupPartition, head)
 	}
-	old := cl.g.cursor(cl.p)
+	old := cl.g.cursor(cl.p).retained(cl.p)
 	r := old.clone()
 	from, last := cl.offs[0], cl.offs[len(cl.msgs)-1]
 	r.lastDelivery = now
 	cl.markUnmatched(r, from, last)
 	attempt := int64(1)
 	if c.AutoAck {
-		r.committed = last
-		keep := r.retry
-		r.endLease()
-		r.forgetSpan()
-		r.retryFor, r.errors = 0, nil
-		r.retry, r.notBefore, r.isolate, r.headOff, r.headCount = keep, 0, 0, 0, 0
+		r = r.passed(last)
 	} else {
 		m.countDelivery(cl.groupPartition, r, from, last, cl.g.conflation)
 		r.lease, r.until, r.batchEnd = lease, now+leaseLength(c, cl.p.q)*second, last
@@ -400,6 +380,9 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 		attempt = r.attempts
 	}
 	cl.g.set(cl.p, r, now)
+	if !c.AutoAck {
+		cl.noteDelivery(r)
+	}
 	m.takeTokens(cl.groupPartition, len(cl.msgs))
 	for i := range cl.msgs {
 		if err := cl.p.msgs[cl.offs[i]].matches(&cl.msgs[i], attempt); err != nil {
@@ -419,11 +402,11 @@ func (m *model) countDelivery(l groupPartition, r *mCursor, from, last int, conf
 		if r.isolate < from {
 			r.isolate = 0
 		}
-		if r.headOff != from {
-			r.headOff, r.headCount = from, 0
-		}
-		r.headCount++
 	}
+	if r.headOff != from {
+		r.headOff, r.headCount = from, 0
+	}
+	r.headCount++
 	// A conflated claim begins at the cursor, whichever message it delivers.
 	again = again || conflated && r.redelivers(l.next(r))
 	if !again || m.rules.Canary {

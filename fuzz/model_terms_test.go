@@ -80,22 +80,37 @@ func (msg *mMsg) expiry() int64 {
 	return msg.time + int64(msg.terms.TTLSeconds)*second
 }
 
-// withoutExpired returns the cursor after it has passed an expired message (FL44). The rest of its batch is still
-// a redelivery.
-func (r *mCursor) withoutExpired(off int) *mCursor {
+// passed returns the cursor after it has passed the messages up to an offset without an ack (R9). The rest of their
+// batch is still a redelivery.
+func (r *mCursor) passed(off int) *mCursor {
 	next := r.clone()
-	next.committed, next.retry, next.notBefore = off, 0, 0
+	next.committed = off
 	next.endLease()
 	next.passMarks()
+	if next.retryFor <= next.committed {
+		next.retry, next.notBefore = 0, 0
+	}
 	if next.spanEnd <= next.committed {
 		next.forgetSpan()
 	}
 	return next
 }
 
+// retained returns the cursor without what it knows of removed messages (R9).
+func (r *mCursor) retained(p *mPart) *mCursor {
+	idle := mCursor{
+		committed: r.committed, lastDelivery: r.lastDelivery,
+		settled: r.settled, settledFrom: r.settledFrom, settledTo: r.settledTo,
+	}
+	if *r == idle || r.committed+1 >= p.start || r.spanStart >= p.start {
+		return r
+	}
+	return r.passed(p.start - 1)
+}
+
 // passExpired moves a group past an expired message (FL44, FL45).
 func (m *model) passExpired(l groupPartition, off int) {
-	r := l.g.cursor(l.p)
+	r := l.g.cursor(l.p).retained(l.p)
 	if l.p.q.opts.FileExpired {
 		f := pendingDeadLetter{off: off, text: "expired", last: r.lastError(off)}
 		if r.redelivers(off) {
@@ -104,7 +119,7 @@ func (m *model) passExpired(l groupPartition, off int) {
 		m.file(l, f)
 	}
 	l.g.expired++
-	l.g.set(l.p, r.withoutExpired(off), m.timestamp())
+	l.g.set(l.p, r.passed(off), m.timestamp())
 }
 
 // endDelayAtExpiry shortens the retry delay of a cursor to the life of the message that it waits for (FL44).

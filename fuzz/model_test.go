@@ -100,6 +100,7 @@ type mGroup struct {
 	filter      int             // in filters
 	expired     uint64          // messages that it has passed since the broker started (FL46)
 	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
+	deliveries  []*mDelivery    // those that can show which message crashes workers (A3)
 	passedBy    map[*mPart]int  // the command during which some pop has last passed heads of a partition
 }
 
@@ -272,6 +273,7 @@ func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 		r.retryFor = 0
 	}
 	r.errors = r.errors.keep(func(e mError) bool { return e.last > r.committed })
+	groupPartition{g, p}.followDelivery(r, now)
 	p.cursors[g] = r
 	p.lastUse = now
 }

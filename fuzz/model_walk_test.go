@@ -130,8 +130,8 @@ func (w *walk) next(own bool, now int64) *mCursor {
 
 // interrupt releases the lease after a signal (R25, R26, A2).
 func (w *walk) interrupt(r *mCursor, now int64) {
-	if !r.lease.IsZero() && r.headCount > 0 { // this delivery was acknowledged (A3)
-		r.headCount--
+	if !r.lease.IsZero() {
+		r.survived(w.o.MaxDeliveries)
 	}
 	r.endLease()
 	w.noteErrors(r)

@@ -73,11 +73,13 @@ func (o skipOp) run(h *harness) error {
 	if err != nil || int(got.Offset) != head || string(got.TxnID) != l.p.msgs[head].txn {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
 	}
+	r = r.retained(l.p).clone()
 	if o.DeadLetter {
 		h.m.file(l, pendingDeadLetter{head, "skipped by an operator", r.lastError(head), r.retry, r.attempts})
 	}
 	l.g.popped = true
-	l.g.set(l.p, &mCursor{committed: head, lastDelivery: r.lastDelivery, errors: r.errors, marks: r.marks}, h.m.timestamp())
+	r.forgetSpan()
+	l.g.set(l.p, r.passed(head), h.m.timestamp())
 	delete(l.g.unsure, l.p)
 	return nil
 }
@@ -121,9 +123,9 @@ func (o purgeOp) run(h *harness) error {
 func (m *model) discard(p *mPart, start int, endLeases bool) {
 	p.start = start
 	for g, r := range p.cursors {
-		idle := mCursor{committed: r.committed, lastDelivery: r.lastDelivery, settled: r.settled, settledFrom: r.settledFrom, settledTo: r.settledTo}
-		if *r != idle && r.committed < start-1 && r.lastSpan() < start && (endLeases || !r.live(m.clock())) {
-			g.set(p, &mCursor{committed: start - 1, lastDelivery: r.lastDelivery, marks: r.marks}, m.timestamp())
+		leaseStays := r.live(m.clock()) && (!endLeases || r.lastSpan() >= start)
+		if next := r.retained(p); next != r && !leaseStays {
+			g.set(p, next, m.timestamp())
 		}
 	}
 }

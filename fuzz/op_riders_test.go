@@ -55,6 +55,7 @@ func (m *model) setPosition(pos broker.Position, partsBefore int) {
 	q := m.queues[pos.Queue]
 	if pos.Forget {
 		if p, g := m.find(pos.Queue, pos.Partition), q.groups[pos.Group]; p != nil && g != nil {
+			groupPartition{g, p}.followDelivery(&mCursor{}, m.clock())
 			delete(p.cursors, g)
 			delete(p.metadata, g)
 			delete(g.unsure, p)

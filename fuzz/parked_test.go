@@ -215,7 +215,7 @@ func (h *harness) quiesce() error {
 // unparked names a queue and group with pops that are not yet registered as waiters, or that a
 // discovery pop has yet to register again.
 func (h *harness) unparked() (string, error) {
-	if (h.Flow || h.Terms || h.Filters) && h.b.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
+	if h.b.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
 		return "some group", nil
 	}
 	want := map[[2]string]int{}

@@ -17,7 +17,7 @@ type partitionStanding struct {
 	End         int64          `json:"endOffset"`
 	Lag         int64          `json:"lag"`
 	OldestAge   *int64         `json:"oldestAgeSeconds"`
-	State       string         `json:"state" enum:"ready leased retry_delay delayed window key_paused rate_limited concurrency_limited paused damaged storage_unavailable idle"`
+	State       string         `json:"state" enum:"ready leased retry_delay delayed window isolated key_paused rate_limited concurrency_limited paused damaged storage_unavailable idle"`
 	Until       *httpx.Instant `json:"until"`
 	Head        headMessage    `json:"head,omitzero"`
 	Priority    int64          `json:"priority,omitempty"`
@@ -28,7 +28,7 @@ type partitionStanding struct {
 }
 
 var partitionStates = []string{
-	"ready", "leased", "retry_delay", "delayed", "window", "key_paused", "rate_limited", "concurrency_limited",
+	"ready", "leased", "retry_delay", "delayed", "window", "isolated", "key_paused", "rate_limited", "concurrency_limited",
 	"paused", "damaged", "storage_unavailable", "idle",
 }
 

@@ -68,6 +68,7 @@ type Group struct {
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
 	scheduled *scheduled // takes the place of Ready under a flow policy or with priorities; else nil
+	isolation *isolation // nil while no message is suspected of crashing a worker
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

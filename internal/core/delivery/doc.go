@@ -20,6 +20,8 @@
 //	waiter.go, fetchwaiters.go        parked pops and fetches
 //	labels.go                         pops that discover their queues
 //	leases.go                         the partitions that each lease holds
+//	isolation.go, trials.go           keeping apart the messages that may crash their workers
+//	suspectline.go                    the order in which those take turns
 //	workers.go, failures.go           what the diagnosis knows of workers and their failures
 //	moves.go, ackrate.go              how cursors have moved, and how fast acks come
 //	recent.go                         the bounded map that keeps those from growing

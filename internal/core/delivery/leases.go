@@ -49,6 +49,7 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	}
 	for _, g := range p.Queue.Groups {
 		delete(Of(g).Hints, p.ID)
+		d.forgetTrials(p, g)
 		if s := Of(g).scheduled; s != nil {
 			s.Update(p, flow.Standing{}, d.Now())
 			d.offer(s, d.Now())

@@ -10,6 +10,7 @@ import (
 func (d *Dispatcher) Restore() {
 	d.Started = d.Now()
 	d.restoreFlows()
+	d.restoreTrials()
 	for _, l := range d.State.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
 		d.noteScope(l)
@@ -85,6 +86,8 @@ func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur 
 	if cur == nil {
 		delete(Of(g).Hints, p.ID) // it may hold the offset of the cursor instead of the implied one
 	}
+	followTrials(p, g, old, cur)
+	d.callSuspects(g)
 	d.UpdateReadiness(p, g)
 }
 

@@ -9,10 +9,11 @@ import (
 type Readiness uint8
 
 const (
-	_       Readiness = iota
-	Idle              // no messages
-	Waiting           // messages that become deliverable at a known time
-	Ready             // deliverable messages, or only a disk read can tell
+	_        Readiness = iota
+	Idle               // no messages
+	Waiting            // messages that become deliverable at a known time
+	Ready              // deliverable messages, or only a disk read can tell
+	Isolated           // a message that waits for others which may have crashed a worker too (A3)
 )
 
 // UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
@@ -25,24 +26,36 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	if p.Ordinal < 0 {
 		return
 	}
-	status, due := d.ReadinessOf(p, g, now)
+	status := d.Examine(p, g, now)
 	s := Of(g).scheduled
 	if s != nil {
 		s.Update(p, flow.Standing{Ready: status == Ready, Priority: PriorityOf(g, p), Leased: p.Cursors.Find(g.ID).Leased(now)}, now)
 		WatchPinned(p, g)
 		d.offer(s, now)
 	}
-	switch status {
-	case Ready:
-		if s == nil {
-			Of(g).Ready.add(p)
-			d.wakeFor(anyPop, g, p)
-		}
-	case Waiting:
-		d.Arm(p, g, due)
-	case Idle:
+	switch {
+	case status == Ready && s == nil:
+		Of(g).Ready.add(p)
+		d.wakeFor(anyPop, g, p)
+	case status == Idle:
 		Of(g).Alarms.mute(p.Ordinal)
 	}
+}
+
+// Examine returns the readiness of a partition. If it has to wait, it will be examined again when that is over.
+func (d *Dispatcher) Examine(p *state.Partition, g *state.Group, now int64) Readiness {
+	own := Of(g)
+	if own.isolation != nil {
+		d.expireTrial(p, g, now)
+	}
+	status, due := d.ReadinessOf(p, g, now)
+	if own.isolation != nil {
+		d.lineUp(p, g, status, now)
+	}
+	if due != 0 {
+		d.Arm(p, g, due)
+	}
+	return status
 }
 
 // PriorityOf returns the priority of a partition for a group (FL36).
@@ -51,6 +64,9 @@ func PriorityOf(g *state.Group, p *state.Partition) uint8 {
 		return 0
 	}
 	pos, _ := PositionOf(nil, g, p)
+	if pos.yields(g) {
+		return 0
+	}
 	return p.PriorityFrom(pos.Next)
 }
 
@@ -65,7 +81,7 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 	}
 }
 
-// ReadinessOf returns the readiness of a partition, and for Waiting when to examine it again. It
+// ReadinessOf returns the readiness of a partition, and if it has to wait, when to examine it again. It
 // uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
 	if cur := p.Cursors.Find(g.ID); cur.Leased(now) {
@@ -85,6 +101,9 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 	due := d.VisibleAt(p, pos, first, known)
 	if due > now {
 		return Waiting, due
+	}
+	if until := pos.IsolatedUntil(g, p); until > now {
+		return Isolated, until
 	}
 	return Ready, 0
 }
@@ -107,7 +126,7 @@ func nextLeaseCheck(until, now int64) int64 {
 // R51, A2). If the timestamp is not known, the result is never too late.
 func (d *Dispatcher) VisibleAt(p *state.Partition, pos Position, first int64, known bool) int64 {
 	o := &p.Queue.Options
-	due := pos.Cursor.InflightOrZero().NotBefore
+	due := pos.Cursor.Within(p.Start).InflightOrZero().NotBefore
 	if !known {
 		// The message is no newer than the last push.
 		if p.LastPush+max(o.DelayedProcessing, o.WindowBuffer)*state.Second > d.Now() {

@@ -83,7 +83,9 @@ func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start 
 		if g.Conflation { // it would have passed over all but the newest anyway
 			from = max(from, p.Reservations().Previous(g.Name, p.End-1))
 		}
-		if pos.Cursor.Leased(now) {
+		if pos.Cursor.Leased(now) && pos.Cursor.HidesOnlyBefore(start) { // the lease ends with this removal
+			c.settle(p, g, pos.Cursor)
+		} else if pos.Cursor.Leased(now) {
 			afterBatch := max(from, pos.Cursor.Inflight.BatchEnd+1)
 			c.awaitLease(p, g, pos, from, min(start, afterBatch), reason)
 			from = afterBatch

@@ -5,6 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
 	"queend/internal/core/loss"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -107,7 +108,7 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 		}
 	}
 	if start > p.Start {
-		rec.Add(&state.LogStart{Partition: p.ID, Start: start})
+		engine.Discard(rec, p, start, false)
 	}
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0

@@ -108,6 +108,15 @@ func (f *Inflight) Release() {
 	f.BatchEnd, f.Conflated = 0, false
 }
 
+// Uncount notes that the last delivery was not lost. A message that a worker has survived is below the delivery
+// limit, even if others have made it lose more deliveries than that (A3).
+func (f *Inflight) Uncount(o *Options) {
+	if o.MaxDeliveries > 0 {
+		f.HeadAttempts = min(f.HeadAttempts, o.MaxDeliveries)
+	}
+	f.HeadAttempts = max(f.HeadAttempts-1, 0)
+}
+
 // ResetAttempts forgets the last delivered batch.
 func (f *Inflight) ResetAttempts() { f.AttemptStart, f.AttemptEnd, f.Attempts = 0, 0, 0 }
 

@@ -64,8 +64,8 @@ func TestOneCommandMakesAQueueForJobs(t *testing.T) {
 	s := newTestBroker(t)
 	out, warnings := s.run(exit.OK, "", "queue", "configure", "q", "-create", "-jobs", "retryLimit=4")
 	assert.Equal(t, warnings, "")
-	assert.Equal(t, out, `created queue "q": redeliveryDelayMaxMs 300000, redeliveryDelayMs 1000, redeliveryJitterPercent 25, `+
-		"retryLimit 4, retryScope message, spreadPartitions 10000\n")
+	assert.Equal(t, out, `created queue "q": maxDeliveries 5, redeliveryDelayMaxMs 300000, redeliveryDelayMs 1000, `+
+		"redeliveryJitterPercent 25, retryLimit 4, retryScope message, spreadPartitions 10000\n")
 	s.contains(s.do("queue configure plain -create"), `created queue "plain"`+"\n")
 }
 

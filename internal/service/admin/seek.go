@@ -167,11 +167,8 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
 		ready = s.count(lookup, p, off, sum) && known && ready
-		next := state.Cursor{Group: id, Committed: off - 1}
 		old := p.Cursors.Find(id)
-		if old != nil {
-			next.LastDelivery = old.LastDelivery
-		}
+		next := old.SetTo(id, off)
 		if ready && (old == nil || *old != next) {
 			ev = state.CursorSet{Partition: p.ID, Cursor: next}
 			rec.Add(&ev)

@@ -129,20 +129,16 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 }
 
 func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.Entry) {
-	rec, next := x.svc.Begin(), state.Cursor{Group: g.ID, Committed: entry.At}
+	rec := x.svc.Begin()
 	if !g.Popped {
 		rec.Add(g.Activation())
 	}
-	if old := p.Cursors.Find(g.ID); old != nil {
-		inflight := old.Clone().Inflight
-		next.LastDelivery, entry.Retries, entry.Attempts = old.LastDelivery, inflight.Retry, inflight.Attempts
-		entry.LastError = old.LastError(entry.At)
-		next.Inflight = &state.Inflight{Errors: inflight.Errors, Marks: inflight.Marks} // those of later messages stay
-		next.Normalize()
-	}
+	cur := cmp.Or(p.Cursors.Find(g.ID).Within(p.Start), &state.Cursor{Group: g.ID}).Clone()
+	entry.Retries, entry.Attempts, entry.LastError = cur.Inflight.Retry, cur.Inflight.Attempts, cur.LastError(entry.At)
+	cur.Inflight.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
 	if x.req.DeadLetter {
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
 	}
-	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: next})
+	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(entry.At)})
 	x.svc.Commit(rec)
 }

@@ -126,10 +126,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		svc.delivery.Arm(c.partition, c.group, now+DamagePause)
 		return outcomeNone
 	}
-	if status, due := svc.delivery.ReadinessOf(c.partition, c.group, now); status != delivery.Ready {
-		if status == delivery.Waiting {
-			svc.delivery.Arm(c.partition, c.group, due)
-		}
+	if svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
 		return outcomeNone
 	}
 	pos, exact := delivery.PositionOf(p.lookup, c.group, c.partition)
@@ -157,11 +154,8 @@ func readyIf(ok bool) outcome {
 
 // overDelivered records and reports whether message first has reached the delivery limit (A3).
 func (c *candidate) overDelivered(first queend.Offset) bool {
-	limit, inflight := c.partition.Queue.Options.MaxDeliveries, c.pos.Cursor.InflightOrZero()
-	if limit <= 0 {
-		return false
-	}
-	c.atLimit, c.headAt = inflight.HeadOffset == first && inflight.HeadAttempts >= limit, first
+	c.atLimit = c.pos.AtLimit(c.group, c.partition) && c.pos.Cursor.Inflight.HeadOffset == first
+	c.headAt = first
 	return c.atLimit
 }
 
@@ -380,9 +374,5 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) outcome {
 		return outcomeReady
 	}
 	delivery.Of(c.group).SetHint(c.partition.ID, hint)
-	status, due := svc.delivery.ReadinessOf(c.partition, c.group, svc.Now())
-	if status == delivery.Waiting {
-		svc.delivery.Arm(c.partition, c.group, due)
-	}
-	return readyIf(status == delivery.Ready)
+	return readyIf(svc.delivery.Examine(c.partition, c.group, svc.Now()) == delivery.Ready)
 }

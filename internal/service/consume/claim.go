@@ -361,14 +361,11 @@ func (p *popPlan) claim() bool {
 // add plans the claim of a candidate.
 func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 	if c.skipTrimmed {
-		p.cursorMoved = true
-		cur := c.copyCursor()
-		cur.Committed = c.partition.End - 1
-		cur.Normalize()
-		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
+		p.pass(rec, c, c.partition.End-1)
 		return
 	}
 	cur := p.claimedCursor(rec.Timestamp, c, lease)
+	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
 	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
 	rec.Totals.PopMessages += uint64(len(c.msgs))
 	var traffic traffic.Traffic
@@ -389,17 +386,18 @@ func (p *popPlan) add(rec *state.Record, c *candidate, lease queend.ID) {
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
 	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	p.result.Claimed++
-	p.result.giveBack = append(p.result.giveBack, claimed{c.partition, c.group, c.pos.Cursor, len(c.msgs)})
+	before := c.pos.Cursor.Within(c.partition.Start)
+	p.result.giveBack = append(p.result.giveBack, claimed{c.partition, c.group, before, len(c.msgs)})
 	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
 		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
 	}
 }
 
-// copyCursor returns a deep copy of the candidate's stored or implied cursor.
+// copyCursor returns a deep copy of the candidate's stored or implied cursor, without the state of removed messages.
 func (c *candidate) copyCursor() state.Cursor {
 	cur := state.Cursor{Group: c.group.ID, Committed: c.pos.Committed}
 	if c.pos.Cursor != nil {
-		cur = *c.pos.Cursor
+		cur = *c.pos.Cursor.Within(c.partition.Start)
 		if cur.Inflight != nil {
 			cur.Inflight = new(*cur.Inflight)
 		}
@@ -417,11 +415,10 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 		cur.Inflight.Marks = c.markUnmatched()
 	}
 	if p.req.AutoAck {
-		cur.Committed = last
 		if cur.Inflight != nil {
-			cur.Inflight = &state.Inflight{Retry: cur.Inflight.Retry, Marks: cur.Inflight.Marks}
-			cur.Normalize()
+			return *cur.Passed(last)
 		}
+		cur.Committed = last
 		return cur
 	}
 	if cur.Inflight == nil {
@@ -446,21 +443,26 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 }
 
 // countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
-// Under a delivery limit it also counts the delivery of the first message, which an ack takes back (A3).
+// It also counts the delivery of the first message as lost, until an ack takes that back (A3). For a receive an
+// expiry is the usual way to fail, so it counts only under a delivery limit.
 func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
 	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
-	if c.partition.Queue.Options.MaxDeliveries > 0 {
+	limited := c.partition.Queue.Options.MaxDeliveries > 0
+	if limited {
 		if again {
 			inflight.Isolate = max(inflight.Isolate, inflight.AttemptEnd)
 		}
 		if inflight.Isolate < c.from {
 			inflight.Isolate = 0
 		}
-		if inflight.HeadOffset == c.from {
-			inflight.HeadAttempts++
-		} else {
-			inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
-		}
+	}
+	switch {
+	case !limited && p.req.Receive != nil:
+		inflight.HeadOffset, inflight.HeadAttempts = 0, 0
+	case inflight.HeadOffset == c.from:
+		inflight.HeadAttempts++
+	default:
+		inflight.HeadOffset, inflight.HeadAttempts = c.from, 1
 	}
 	// A conflated claim delivers only the newest message, but it begins at the cursor.
 	if again || c.group.Conflation && c.pos.Redelivers() {
@@ -520,19 +522,13 @@ const deliveryLimit = "delivery limit reached"
 // The message is filed, or dropped if the queue keeps no dead letters.
 func (svc *Service) deadLetterHead(rec *state.Record, c *candidate) {
 	cur := c.pos.Cursor
-	next := cur.Clone()
-	next.Committed = c.headAt
-	next.Inflight.Release()
-	next.Inflight.Retry, next.Inflight.NotBefore = 0, 0
-	next.Inflight.ResetAttempts()
 	if state.FilesDeadLetters(&c.partition.Queue.Options) && !c.head.Gone {
 		svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *c.head, Failure: deadletter.Failure{
 			At: c.headAt, Text: deliveryLimit, LastError: cur.LastError(c.headAt),
 			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
 		}})
 	}
-	next.Normalize()
-	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *next})
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur.Passed(c.headAt)})
 }
 
 func countDelivered(t *traffic.Traffic, now int64, msgs []segment.Message, autoAck bool) {

@@ -61,25 +61,12 @@ func (p *popPlan) passExpired(rec *state.Record, c *candidate) bool {
 
 // pass plans moving the cursor of a candidate past the messages up to last, without delivering them.
 func (p *popPlan) pass(rec *state.Record, c *candidate, last queend.Offset) {
-	cur := movedPast(new(c.copyCursor()), last)
+	cur := new(c.copyCursor()).Passed(last)
 	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur})
 	c.from = cur.Committed + 1
 	c.pos = delivery.Position{Cursor: cur, Committed: cur.Committed, Next: c.from}
 	p.cursorMoved = true
 	traffic.NoteChange(c.partition.Queue)
-}
-
-// movedPast returns an unleased cursor after a claim has passed the messages up to last without delivering them.
-func movedPast(before *state.Cursor, last queend.Offset) *state.Cursor {
-	cur := before.Clone()
-	cur.Committed = last
-	cur.Inflight.Release()
-	cur.Inflight.Retry, cur.Inflight.NotBefore = 0, 0
-	if cur.PassMarks(); cur.Inflight.AttemptEnd <= cur.Committed {
-		cur.Inflight.ResetAttempts()
-	}
-	cur.Normalize()
-	return cur
 }
 
 // examine counts a message that is passed instead of delivered towards MaxExamined.

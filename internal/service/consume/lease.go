@@ -55,6 +55,9 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 		svc.eachLive(rec.Timestamp, tenant, lease, func(p *state.Partition, cur *state.Cursor) {
 			next := cur.Clone()
 			next.Inflight.Release()
+			if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
+				next.Inflight.Uncount(o)
+			}
 			next.Normalize()
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 			released++

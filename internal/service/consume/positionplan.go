@@ -80,17 +80,17 @@ func (x *positionPlan) set(at cursorKey, pos *Position) {
 		x.rec.Add(g.Activation())
 		x.activated[g.ID] = true
 	}
-	cur := state.Cursor{Group: at.group, Committed: pos.Offset - 1}
+	var old *state.Cursor
 	metadata, planned := x.metadata[at]
 	if p := x.svc.State.Partitions.Get(at.partition); p != nil {
-		if old := p.Cursors.Find(at.group); old != nil && !x.forgotten[at] {
-			cur.LastDelivery = old.LastDelivery
+		if !x.forgotten[at] {
+			old = p.Cursors.Find(at.group)
 		}
 		if !planned {
 			metadata = p.Metadata(at.group)
 		}
 	}
-	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: cur})
+	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, pos.Offset)})
 	if metadata != pos.Metadata {
 		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: pos.Metadata})
 		x.metadata[at] = pos.Metadata

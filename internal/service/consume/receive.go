@@ -85,7 +85,7 @@ func (p *popPlan) redrive(c *candidate) {
 				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
 			})
 		}
-		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *movedPast(cur, m.Offset)})
+		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur.Passed(m.Offset)})
 		p.lsn = svc.Commit(rec)
 		p.examine(m)
 	}

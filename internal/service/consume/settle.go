@@ -290,7 +290,7 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 // retry delay (R25, R26, A2).
 func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []verdict) {
 	if !inflight.Lease.IsZero() { // otherwise an earlier request has ended this delivery
-		inflight.HeadAttempts = max(inflight.HeadAttempts-1, 0) // it does not count towards the delivery limit (A3)
+		inflight.Uncount(s.opts)
 	}
 	inflight.Release()
 	inflight.NotBefore = 0

@@ -35,6 +35,7 @@ const (
 	CauseRetryDelay         Cause = "retry_delay"
 	CauseDelayed            Cause = "delayed"
 	CauseWindow             Cause = "window"
+	CauseIsolated           Cause = "isolated"
 	CauseKeyPaused          Cause = "key_paused"
 	CauseRateLimited        Cause = "rate_limited"
 	CauseConcurrencyLimited Cause = "concurrency_limited"

@@ -27,7 +27,7 @@ func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.processingDelayed, e.windowOpen, e.keyPaused, e.atRate, e.atConcurrency,
+		e.retryDelayed, e.processingDelayed, e.windowOpen, e.suspected, e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
 		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
 	} {
@@ -430,6 +430,21 @@ func (e *evidence) processingDelayed([]Finding) *Finding {
 func (e *evidence) windowOpen([]Finding) *Finding {
 	reason := "the queue's windowBuffer collects the messages of a partition for " + count(e.options.WindowBuffer, "second") + " to deliver them together"
 	return e.heldBack(&e.window, CauseWindow, reason, "Wait, or lower windowBuffer, which also applies to the messages that are already stored.")
+}
+
+func (e *evidence) suspected([]Finding) *Finding {
+	t := &e.isolated
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, CauseIsolated, SeverityNotice)
+	f.Summary = fmt.Sprintf("Leases have ended without an ack, so their messages take turns, in case one of them "+
+		"crashes its worker. That holds up %s in %s.", count(t.messages, "message"), count(t.partitions, "partition"))
+	f.Remedy = "Check whether the workers crash or hang. Each ack lets more of these messages run at once."
+	if e.options.MaxDeliveries == 0 {
+		f.Remedy += " Set the queue's maxDeliveries to have the broker give up on a message that is never acked."
+	}
+	return f
 }
 
 func (e *evidence) queueFull([]Finding) *Finding {

@@ -20,8 +20,9 @@ const (
 	Damaged    PartitionState = "damaged"
 	Paused     PartitionState = "paused" // the group is paused, or pop maintenance is on
 	RetryDelay PartitionState = "retry_delay"
-	Delayed    PartitionState = "delayed" // by delayedProcessing
-	Window     PartitionState = "window"  // by windowBuffer
+	Delayed    PartitionState = "delayed"  // by delayedProcessing
+	Window     PartitionState = "window"   // by windowBuffer
+	Isolated   PartitionState = "isolated" // from other messages that may have crashed a worker
 
 	KeyPaused          = PartitionState(flow.KeyPaused)
 	RateLimited        = PartitionState(flow.Rate)
@@ -103,6 +104,9 @@ func (s *standing) blocked(now int64) bool {
 // if the lag or the state rests on an estimate that a load would replace. The caller holds the lock.
 func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (sure bool) {
 	pos, sure := delivery.PositionOf(lookup, g, p)
+	if !pos.Cursor.Leased(now) {
+		pos.Cursor = pos.Cursor.Within(p.Start)
+	}
 	*s = standing{partition: p, cursor: pos.Cursor, head: pos.Next, lag: pos.Lag(g, p), state: Idle}
 	if s.lag > 0 {
 		s.oldest, s.exact = p.EstimateTimestamp(s.head)
@@ -151,7 +155,10 @@ func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Posit
 		return Paused, pauseEnd(g)
 	}
 	due := svc.delivery.VisibleAt(s.partition, pos, s.oldest, true)
+	isolated := pos.IsolatedUntil(g, s.partition)
 	switch delay := g.Queue.Options.DelayedProcessing * state.Second; {
+	case due <= now && isolated > now:
+		return Isolated, isolated
 	case due <= now:
 		return Ready, 0
 	case s.inflight().NotBefore > now:

@@ -21,9 +21,10 @@ type survey struct {
 	ready       tally // the head that has waited longest for a worker
 	outranked   tally // the same, among the ready ones that have been passed over for a minute
 	leased      tally // the lease under which the cursor has been still for longest
-	retryDelay  tally // the delay that ends first; the same for delayed and window
+	retryDelay  tally // the delay that ends first; the same for delayed, window and isolated
 	delayed     tally
 	window      tally
+	isolated    tally
 	damaged     tally // the largest lag
 	unavailable tally // the largest lag
 	failing     tally // a blocked one with the most failures
@@ -121,6 +122,8 @@ func (v *survey) add(s *standing, now int64) {
 		}
 	case Delayed:
 		v.delayed.add(s, s.lag, -s.until)
+	case Isolated:
+		v.isolated.add(s, s.lag, -s.until)
 	case Window:
 		v.window.add(s, s.lag, -s.until)
 	}

@@ -31,7 +31,7 @@ says so and asks. Without a terminal it then needs -yes.`
 
 // jobOptions are the options that -jobs sets. The console's dialog for a new queue sets the same.
 var jobOptions = options{
-	"spreadPartitions": 10_000, "retryScope": "message", "retryLimit": 10,
+	"spreadPartitions": 10_000, "retryScope": "message", "retryLimit": 10, "maxDeliveries": 5,
 	"redeliveryDelayMs": 1000, "redeliveryDelayMaxMs": 300_000, "redeliveryJitterPercent": 25,
 }
 

@@ -34,6 +34,7 @@ var partitionStates = console.Columns{
 	{"retry_delay", "it waits after a failure"},
 	{"delayed", "the option delayedProcessing holds it back"},
 	{"window", "the option windowBuffer holds it back"},
+	{"isolated", "it takes turns with others that may have crashed a worker"},
 	{"key_paused", "its key is paused"},
 	{"rate_limited", "the rate of its key or of the group has no token left"},
 	{"concurrency_limited", "its key or the group has as many leases as it may"},

@@ -10,7 +10,7 @@ import { timersAndDelayed } from './timers.js';
 
 /** The options of a queue for jobs. queend queue configure -jobs sets the same. */
 const JOB_OPTIONS = {
-  spreadPartitions: 10_000, retryScope: 'message', retryLimit: 10,
+  spreadPartitions: 10_000, retryScope: 'message', retryLimit: 10, maxDeliveries: 5,
   redeliveryDelayMs: 1000, redeliveryDelayMaxMs: 300_000, redeliveryJitterPercent: 25,
 };
 

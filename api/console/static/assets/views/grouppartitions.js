@@ -16,8 +16,8 @@ import { Source } from '../lib/source.js';
 import { holderOf } from './groupworkers.js';
 
 const STATES = [
-  'ready', 'leased', 'retry_delay', 'delayed', 'window', 'key_paused', 'rate_limited', 'concurrency_limited', 'paused',
-  'damaged', 'storage_unavailable', 'idle',
+  'ready', 'leased', 'retry_delay', 'delayed', 'window', 'isolated', 'key_paused', 'rate_limited',
+  'concurrency_limited', 'paused', 'damaged', 'storage_unavailable', 'idle',
 ];
 
 /**

@@ -1,0 +1,168 @@
+package delivery
+
+import (
+	"queend"
+	"queend/internal/core/state"
+)
+
+// A message that crashes its worker takes along all others that the worker holds, of whatever partition or pop. The
+// broker cannot tell which leases share a process, so it keeps the suspects apart in time, for the whole group (A3).
+//
+// A delivery is lost if its lease ends without an ack, and a suspect is a message that has lost one:
+//
+//   - Suspects with one loss all run together, because most crashes have nothing to do with a message.
+//   - Suspects with more run only beside those with as many. One goes first, and each ack lets more follow. The next
+//     crash therefore hits fewer messages, until it hits one alone. Only such a message is given up.
+//   - Nobody waits for the others without end, because a job may take hours.
+//
+// Other messages never wait. The losses are counted in the cursors, and all else is derived from their changes.
+
+// isolation keeps the suspects of one group apart. A group has none while there is nothing to keep.
+type isolation struct {
+	trials  map[queend.PartitionID]trial
+	alone   map[queend.PartitionID]bool // the partitions whose last trial was lost, and no other with it
+	waiting suspectLine
+
+	unsuspected, lostOnce, lostAgain cohort // the trials, by their earlier losses
+	round                            round  // of lostAgain
+}
+
+// trial is a lease whose end tells something about a message.
+type trial struct {
+	losses int64 // of its first message, before this delivery
+	began  int64
+}
+
+// cohort counts some of the trials.
+type cohort struct {
+	running  int
+	planned  int   // by the claim that is about to be committed
+	since    int64 // when it last ceased to be empty
+	lastLoss int64
+}
+
+func (c *cohort) size() int { return c.running + c.planned }
+
+// quietSince reports whether every trial that has run since a time was acked.
+func (c *cohort) quietSince(at int64) bool { return c.running == 0 && c.lastLoss <= at }
+
+// round is the turn of the suspects with a certain number of losses, which is at least 2.
+type round struct {
+	losses int64
+	acked  int   // trials since it began, or since the last loss
+	until  int64 // when other suspects stop waiting for it
+}
+
+// width returns how many trials may run at once. It grows more slowly for more losses, which make a crash likelier.
+func (r *round) width() int {
+	switch r.losses {
+	case 2:
+		return 1 + r.acked
+	case 3:
+		return 1 + r.acked/4
+	}
+	return 1 + r.acked/16
+}
+
+func (x *isolation) cohortOf(losses int64) *cohort {
+	switch losses {
+	case 0:
+		return &x.unsuspected
+	case 1:
+		return &x.lostOnce
+	}
+	return &x.lostAgain
+}
+
+// maxDoublings keeps patience from overflowing.
+const maxDoublings = 10
+
+// patience returns for how long a suspect is kept apart from others, given the length of its lease. It doubles with
+// each loss, so that it outlasts every job in the end. A queue without a delivery limit gets little, because its
+// workers may let leases expire on purpose.
+func patience(o *state.Options, losses, lease int64) int64 {
+	if o.MaxDeliveries == 0 {
+		return lease / 2
+	}
+	return max(lease, state.Minute) << min(max(losses-1, 0), maxDoublings)
+}
+
+// heldUntil returns until when at the latest the running trials keep a suspect waiting, or 0.
+func (x *isolation) heldUntil(losses, patience int64) int64 {
+	switch running := x.lostAgain.size(); {
+	case running > 0 && losses == x.round.losses && running < x.round.width():
+		return 0
+	case running > 0:
+		return x.round.until
+	case losses > 1 && x.lostOnce.size() > 0:
+		return x.lostOnce.since + patience
+	}
+	return 0
+}
+
+// room returns how many suspects with some losses could begin now, but at most a number.
+func (x *isolation) room(losses int64, most int) int {
+	switch {
+	case x.heldUntil(losses, state.Minute) != 0:
+		return 0
+	case losses == 1:
+		return most
+	case losses == x.round.losses:
+		return min(x.round.width()-x.lostAgain.size(), most)
+	}
+	return 1
+}
+
+// join returns the cohort of a trial, in which the caller counts it. The first of a cohort sets its terms.
+func (x *isolation) join(t trial, patience int64) *cohort {
+	c := x.cohortOf(t.losses)
+	if c.size() > 0 {
+		return c
+	}
+	c.since = t.began
+	if c == &x.lostAgain {
+		if t.losses != x.round.losses {
+			x.round = round{losses: t.losses}
+		}
+		x.round.until = t.began + patience
+	}
+	return c
+}
+
+// end removes the trial of a partition.
+func (x *isolation) end(p queend.PartitionID) trial {
+	t := x.trials[p]
+	delete(x.trials, p)
+	x.cohortOf(t.losses).running--
+	return t
+}
+
+// acked ends a trial whose worker has survived it.
+func (x *isolation) acked(p queend.PartitionID) {
+	if x.end(p).losses == x.round.losses {
+		x.round.acked++
+	}
+}
+
+// lost ends a trial without an ack at a time, and reports whether no other message can be to blame. Before its second
+// loss a message is no more suspect than any other.
+func (x *isolation) lost(p queend.PartitionID, at, patience int64) (alone bool) {
+	t := x.end(p)
+	alone = x.lostOnce.quietSince(t.began) && x.lostAgain.quietSince(t.began)
+	if t.losses < 2 {
+		alone = alone && x.unsuspected.quietSince(t.began)
+	} else {
+		x.round.acked, x.round.until = 0, at+patience
+	}
+	x.noteLoss(t.losses, at)
+	return alone
+}
+
+func (x *isolation) noteLoss(losses, at int64) {
+	c := x.cohortOf(losses)
+	c.lastLoss = max(c.lastLoss, at)
+}
+
+func (x *isolation) empty() bool {
+	return len(x.trials)+len(x.alone)+len(x.waiting.places)+x.lostOnce.planned+x.lostAgain.planned == 0
+}

@@ -1,0 +1,215 @@
+package delivery
+
+import (
+	"slices"
+
+	"queend"
+	"queend/internal/core/state"
+)
+
+// This file connects the isolation of a group with its cursors and its ready partitions.
+
+const (
+	// maxCalled is how many suspects are made ready at once, which fills the largest pop. Each claim calls the next.
+	maxCalled = 64
+	// recheckHeld is how often a held suspect is examined again. Those before it in the line may never be claimed,
+	// because their key is paused or no worker asks for their partition.
+	recheckHeld = 5 * state.Second
+)
+
+func isolationOf(g *state.Group) *isolation {
+	if Of(g).isolation == nil {
+		Of(g).isolation = &isolation{trials: map[queend.PartitionID]trial{}, alone: map[queend.PartitionID]bool{}}
+	}
+	return Of(g).isolation
+}
+
+// losses returns how many deliveries the next message has lost, if the partition has no live lease.
+func (pos Position) losses() int64 {
+	if f := pos.Cursor.InflightOrZero(); f.HeadOffset >= pos.Next {
+		return f.HeadAttempts
+	}
+	return 0
+}
+
+// AtLimit reports whether the message at the cursor's HeadOffset is to be given up: it has lost all the deliveries
+// that the queue allows, and the last one alone.
+func (pos Position) AtLimit(g *state.Group, p *state.Partition) bool {
+	limit, x := p.Queue.Options.MaxDeliveries, Of(g).isolation
+	return x != nil && limit > 0 && pos.losses() >= limit && x.alone[p.ID]
+}
+
+// IsolatedUntil returns until when at the latest the next message waits for other suspects, or 0.
+func (pos Position) IsolatedUntil(g *state.Group, p *state.Partition) int64 {
+	x := Of(g).isolation
+	if x == nil || pos.losses() == 0 || pos.AtLimit(g, p) {
+		return 0
+	}
+	return x.heldUntil(pos.losses(), patience(&p.Queue.Options, pos.losses(), leaseLength(pos.Cursor)))
+}
+
+// yields reports whether the next message must give way to a suspect with fewer losses, whatever its priority.
+func (pos Position) yields(g *state.Group) bool {
+	x := Of(g).isolation
+	return x != nil && pos.losses() > 1 && pos.losses() > x.waiting.fewestLosses()
+}
+
+// leaseLength includes the extensions. The cursor may be nil.
+func leaseLength(cur *state.Cursor) int64 {
+	f := cur.InflightOrZero()
+	return f.LeaseUntil - f.Claimed
+}
+
+// trialOf describes the last delivery of a cursor, and says whether it is a trial. Under a limit of 1 or 2 every
+// delivery is, because a message reaches that limit before it is kept apart.
+func trialOf(g *state.Group, cur *state.Cursor) (t trial, is bool) {
+	t = trial{losses: max(cur.Inflight.HeadAttempts-1, 0), began: cur.LastDelivery}
+	limit := g.Queue.Options.MaxDeliveries
+	return t, t.losses > 0 || limit == 1 || limit == 2
+}
+
+// join adds the trial of a claim to its cohort. old is the cursor before the claim, and may be nil.
+func join(g *state.Group, t trial, old, cur *state.Cursor) *cohort {
+	lease := max(leaseLength(old), leaseLength(cur))
+	return isolationOf(g).join(t, patience(&g.Queue.Options, t.losses, lease))
+}
+
+// PlanTrial counts a claim that is not committed yet, so that the same pop takes no suspect that must stay apart from it.
+func PlanTrial(g *state.Group, old, cur *state.Cursor) {
+	if !cur.HasLease() {
+		return
+	}
+	if t, _ := trialOf(g, cur); t.losses > 0 {
+		join(g, t, old, cur).planned++
+	}
+}
+
+func beginTrial(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	t, is := trialOf(g, cur)
+	if !is {
+		return
+	}
+	x := isolationOf(g)
+	if _, begun := x.trials[p.ID]; !begun {
+		c := join(g, t, old, cur)
+		c.running, c.planned = c.running+1, max(c.planned-1, 0)
+		x.trials[p.ID] = t
+	}
+}
+
+func loseTrial(p *state.Partition, g *state.Group, cur *state.Cursor, at int64) {
+	x, f := Of(g).isolation, cur.Inflight
+	if cur.HasLease() {
+		at = min(at, f.LeaseUntil)
+	}
+	alone := x.lost(p.ID, at, patience(&g.Queue.Options, f.HeadAttempts, leaseLength(cur)))
+	if alone && f.AttemptStart == f.AttemptEnd {
+		x.alone[p.ID] = true
+	}
+}
+
+// followTrials begins and ends the trial of a partition after cur has replaced old. Either may be nil.
+func followTrials(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	now, was, is := p.LastUse, old.InflightOrZero(), cur.InflightOrZero()
+	if x := Of(g).isolation; x != nil {
+		stillCounted := is.HeadAttempts > 0 && is.HeadAttempts == was.HeadAttempts && is.HeadOffset == was.HeadOffset
+		_, onTrial := x.trials[p.ID]
+		switch {
+		case !onTrial || is.Lease == was.Lease:
+		case stillCounted || !old.Leased(now):
+			loseTrial(p, g, old, now)
+		default:
+			x.acked(p.ID)
+		}
+		if !stillCounted || cur.Leased(now) {
+			delete(x.alone, p.ID)
+		}
+		x.waiting.remove(p.ID)
+	}
+	claimed := cur.HasLease() && is.Claimed == now // even for no time at all
+	if claimed || cur.Leased(now) {
+		beginTrial(p, g, old, cur)
+	}
+}
+
+// expireTrial ends the trial of a partition if its lease has expired, for which there is no event.
+func (d *Dispatcher) expireTrial(p *state.Partition, g *state.Group, now int64) {
+	cur := p.Cursors.Find(g.ID)
+	if _, onTrial := Of(g).isolation.trials[p.ID]; onTrial && !cur.Leased(now) {
+		loseTrial(p, g, cur, now)
+		d.callSuspects(g)
+	}
+}
+
+// lineUp keeps a partition in the line of suspects for as long as only isolation or a pop is missing.
+func (d *Dispatcher) lineUp(p *state.Partition, g *state.Group, status Readiness, now int64) {
+	switch x := Of(g).isolation; status {
+	case Isolated:
+		x.waiting.hold(p, p.Cursors.Find(g.ID).Inflight.HeadAttempts)
+		d.Arm(p, g, now+recheckHeld)
+	case Ready:
+		x.waiting.noteReady(p.ID)
+	case Idle, Waiting:
+		x.waiting.remove(p.ID)
+	}
+}
+
+// callSuspects puts the suspects whose turn it is before all ready partitions. Behind a backlog, each step of a round
+// would take as long as that backlog.
+func (d *Dispatcher) callSuspects(g *state.Group) {
+	switch x := Of(g).isolation; {
+	case x == nil:
+	case x.empty():
+		Of(g).isolation = nil
+	case len(x.waiting.places) > 0:
+		losses := x.waiting.fewestLosses()
+		for _, p := range slices.Backward(x.waiting.heldAmongFirst(x.room(losses, maxCalled), losses)) {
+			d.UpdateReadiness(p, g)
+			(&Taking{Partition: p, Group: g, priority: PriorityOf(g, p)}).PutFirst()
+		}
+	}
+}
+
+// forgetTrials is for a partition that is being deleted.
+func (d *Dispatcher) forgetTrials(p *state.Partition, g *state.Group) {
+	x := Of(g).isolation
+	if x == nil {
+		return
+	}
+	if _, onTrial := x.trials[p.ID]; onTrial {
+		x.end(p.ID)
+	}
+	delete(x.alone, p.ID)
+	x.waiting.remove(p.ID)
+	d.callSuspects(g)
+}
+
+// restoreTrials derives the trials from the cursors, so that a message is given up even if it ends the broker with its
+// worker. If the group has had a delivery since a loss, the cursors may no longer show what else was lost at that time.
+// Such a message is tried again.
+func (d *Dispatcher) restoreTrials() {
+	lastDelivery := map[queend.GroupID]int64{}
+	var unacked []GroupPartition
+	for p := range d.State.Partitions.All() {
+		for cur := range p.Cursors.All() {
+			lastDelivery[cur.Group] = max(lastDelivery[cur.Group], cur.LastDelivery)
+			limit := p.Queue.Options.MaxDeliveries
+			released := limit > 0 && cur.InflightOrZero().HeadAttempts >= limit // a nack leaves fewer
+			if !released && !cur.HasLease() {
+				continue
+			}
+			if g := d.State.Groups[cur.Group]; g != nil {
+				unacked = append(unacked, GroupPartition{p, g})
+			}
+		}
+	}
+	for _, at := range unacked {
+		cur := at.Partition.Cursors.Find(at.Group.ID)
+		end := max(cur.Inflight.LeaseUntil, cur.LastDelivery+1)
+		if end > lastDelivery[cur.Group] {
+			beginTrial(at.Partition, at.Group, nil, cur)
+		} else if t, is := trialOf(at.Group, cur); is {
+			isolationOf(at.Group).noteLoss(t.losses, end)
+		}
+	}
+}
