@@ -48,7 +48,7 @@ type Config struct {
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
 	Processors  int   // CPUs available, which sets the number of event loops; 0 means all
-	MemoryBytes int64 // memory limit of the process, which bounds the budgets of request bodies; 0 means none
+	MemoryBytes int64 // memory limit of the process, which bounds the budgets of bodies and reads; 0 means none
 }
 
 // SQS configures the API of Amazon SQS, which is served on the same port.
@@ -123,7 +123,8 @@ func newServer(c Config, table httpx.Table) (*Server, error) {
 		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
 		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest, MaxClockSkew: c.MaxClockSkew,
 		Dialect: (*sqs.API)(&c.SQS), PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
-		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
+		MemoryBytes: c.MemoryBytes,
+		Bodies:      transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}
 	core.Settings = make([]httpx.Setting, len(c.Settings))
 	for i, s := range c.Settings {

@@ -404,7 +404,7 @@ func TestAParkedHandlerLearnsThatItsClientHungUp(t *testing.T) {
 
 func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	inner := listen(t)
-	m := metrics.NewRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 })
+	m := metrics.NewRegistry(func() *broker.Broker { return nil }, func() int64 { return 0 }, func() int64 { return 0 })
 	l := transport.NewListener(inner, &transport.Slots{Limit: 1}, m.CountRefusedConnection)
 	defer l.Close() //nolint:errcheck // test socket
 	accepted := make(chan net.Conn)

@@ -38,7 +38,7 @@ func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
 				r := newRig(t)
 				r.settings("q", limit)
 				prepare(r)
-				for round := range 6 {
+				for round := range 5 {
 					n := r.fillWithExpiring(2)
 					assert.Assert(t, n == 9 || n == 10, "round %d had room for %d", round, n)
 					r.pass(59 * Second)

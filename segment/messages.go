@@ -30,6 +30,28 @@ func (r *Reader) ReadOn(at *Bookmark, out []Message, e Entry, from queend.Offset
 	return out, err
 }
 
+// PayloadSize returns the size of the payload with which [Reader.ReadOn] would begin, without decoding it. After an
+// error, at is empty.
+func (r *Reader) PayloadSize(at *Bookmark, e Entry, from queend.Offset) (size int, err error) {
+	defer func() {
+		if err != nil {
+			at.Release()
+		}
+	}()
+	if err := at.enter(r, e); err != nil {
+		return 0, err
+	}
+	for st := range at.head.overlapping(from, e.Last) {
+		c, err := at.columns(r, st)
+		if err != nil || max(from, st.first) < at.head.entry.PayloadFrom {
+			return 0, err
+		}
+		i := max(from-st.first, 0)
+		return int(c.payloads[i+1] - c.payloads[i]), nil
+	}
+	return 0, nil
+}
+
 func (r *Reader) readOn(at *Bookmark, out []Message, e Entry, from queend.Offset, limit, maxBytes int) ([]Message, error) {
 	before := len(out)
 	if err := at.enter(r, e); err != nil {

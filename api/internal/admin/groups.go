@@ -71,7 +71,7 @@ func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
 const maxLagging = 1_000_000
 
 var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.Filtered,
-	httpx.Answer("lagging", listLagging), httpx.Params("minLagSeconds:integer")+httpx.PageParams)
+	httpx.Answer("lagging", listLagging), httpx.Bulky, httpx.Params("minLagSeconds:integer")+httpx.PageParams)
 
 func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)

@@ -37,7 +37,7 @@ type queuesPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("queues", listQueues),
-	httpx.Params("queue namespace task")+httpx.PageParams)
+	httpx.Bulky, httpx.Params("queue namespace task")+httpx.PageParams)
 
 func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 	filter := r.QueueQuery()
@@ -218,7 +218,7 @@ type busyPartitionsPage struct {
 const maxBusyPartitions = 100_000
 
 var _ = Routes.Add("GET /api/v1/resources/partitions", httpx.ReadOnly, httpx.Filtered,
-	httpx.Answer("partitions", busyPartitions), httpx.Params("queue")+httpx.PageParams)
+	httpx.Answer("partitions", busyPartitions), httpx.Bulky, httpx.Params("queue")+httpx.PageParams)
 
 func busyPartitions(ctx context.Context, r *httpx.Request) (*busyPartitionsPage, error) {
 	queue := r.Query.Optional("queue")

@@ -134,7 +134,7 @@ func appendPage(dst []byte, total, limit, offset int) []byte {
 }
 
 var _ = Routes.Add("GET /api/v1/traces/names", httpx.ReadOnly, httpx.Filtered, httpx.Answer("trace names", traceNames),
-	httpx.PageParams)
+	httpx.Bulky, httpx.PageParams)
 
 func traceNames(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	limit, offset := r.Query.Page(50, 10000)

@@ -13,6 +13,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 	"queend/broker"
+	"queend/internal/base/membudget"
 )
 
 // FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions, ephemeral traffic and
@@ -43,6 +44,7 @@ type FastPath struct {
 // loopClient is the fast path's state for one connection.
 type loopClient struct {
 	conn   *eventloop.Conn
+	memory *membudget.Share
 	poll   *poll
 	parked *parked
 	undo   func() // runs if the response cannot be written
@@ -177,7 +179,10 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		client = &loopClient{conn: c}
 		c.State = client
 	}
-	r.LoopConn = c
+	if client.memory == nil {
+		client.memory = e.server.Reads.NewShare()
+	}
+	r.LoopConn, r.Memory = c, client.memory
 	func() {
 		defer r.RecoverPanic()
 		if r.AcceptHead(length, nil) {
@@ -266,6 +271,7 @@ func (e *FastPath) queueResponse(r *httpx.Request, began int64, path string) eve
 	r.LoopConn.Append(func(dst []byte) []byte {
 		out := appendResponse(dst, &e.ctx.Response)
 		a.size = len(out) - len(dst)
+		r.KeepResponse(len(out))
 		return out
 	})
 	e.pending = append(e.pending, a)
@@ -343,10 +349,11 @@ func (e *FastPath) Gone(c *eventloop.Conn) {
 // Answered runs after a response is sent. If the write failed, it releases the claimed messages.
 func (e *FastPath) Answered(c *eventloop.Conn, written bool) {
 	client, _ := c.State.(*loopClient)
-	if client == nil || client.undo == nil {
+	if client == nil {
 		return
 	}
-	if !written {
+	client.memory.Release()
+	if !written && client.undo != nil {
 		client.undo()
 	}
 	client.undo = nil
@@ -360,10 +367,12 @@ func (e *FastPath) Leave(c *eventloop.Conn, fd int, in, out []byte) {
 	}
 	own := e.listener.TakeBack(c, in, client.served)
 	own.Undo, own.Bundled = client.undo, client.bundled
+	own.Memory.Store(client.memory)
 	s := e.server
 	e.handed.Go(func() {
 		if !own.Attach(fd) {
 			own.UndoResponse()
+			client.memory.Release()
 			e.Closed()
 			return
 		}

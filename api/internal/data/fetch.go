@@ -92,7 +92,8 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 		MinBytes: body.MinBytes, MaxBytes: limitOr(body.MaxBytes, 0, math.MaxInt64),
 	}
 	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
-	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.Server.StatementTimeout+time.Duration(q.MaxWaitMS)*time.Millisecond))
+	timeout := r.Server.StatementTimeout + time.Duration(q.MaxWaitMS)*time.Millisecond
+	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	q.MaxWaitMS = min(q.MaxWaitMS, r.WaitLeft(q.MaxWaitMS))
 	out, err := r.Broker.Fetch(ctx, q)
@@ -240,7 +241,7 @@ func (e changedRequest) Check() (broker.ChangedEntry, error) {
 }
 
 var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler,
-	httpx.AnswerBody("partitions changed", partitionsChanged))
+	httpx.AnswerBody("partitions changed", partitionsChanged), httpx.Bulky)
 
 func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody) (httpx.Streamed, error) {
 	if body.Entries == nil {

@@ -73,7 +73,7 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 		BeginPoll(r, req, respondPop)
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(r.PopTimeout))
+	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(r.PopTimeout))
 	defer cancel()
 	if req.Wait {
 		req.TimeoutMS = r.WaitLeft(req.TimeoutMS)
@@ -91,6 +91,7 @@ type PopResponder func(r *httpx.Request, req *broker.PopRequest, res *broker.Pop
 // the request to the next leader.
 func BeginPoll(r *httpx.Request, req broker.PopRequest, respond PopResponder) {
 	q := &poll{req: req, respond: respond}
+	q.req.Context = r.Metered(context.Background())
 	if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
 		c := r.LoopConn
 		q.req.StillThere = func() bool { return !c.HungUp() }

@@ -35,7 +35,7 @@ func countRiders(riders *broker.Riders) int {
 }
 
 func mayRide(r *httpx.Request, riders *broker.Riders) bool {
-	return kv.MayUse(r, riders.KV) &&
+	return kv.MayUse(r, riders.KV) && kv.Reserve(r, riders.KV) &&
 		mayUseAll(r, riders.Timers, func(op *broker.TimerOp) string { return op.Queue }) &&
 		mayUseAll(r, riders.Positions, func(p *broker.Position) string { return p.Queue })
 }

@@ -74,7 +74,7 @@ func pop(r *httpx.Request) {
 func (p *popper) serveOnGoroutine(r *httpx.Request) {
 	req := &p.request
 	timeout := time.Duration(req.WaitMS)*time.Millisecond + r.Server.StatementTimeout
-	ctx, cancel := context.WithTimeout(context.Background(), r.TimeLeft(timeout))
+	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	if req.WaitMS > 0 {
 		req.WaitMS, req.Watch = r.WaitLeft(req.WaitMS), r.WatchHangup
@@ -92,6 +92,7 @@ func (p *popper) serveOnLoop(r *httpx.Request) {
 	if conn := r.LoopConn; p.request.WaitMS > 0 {
 		p.request.StillThere = func() bool { return !conn.HungUp() }
 	}
+	p.request.Context = r.Metered(context.Background())
 	var err error
 	if p.poll, err = r.Broker.BeginEphemeralPop(&p.request, r.LoopConn.Wake); err != nil {
 		r.Refuse(err, "pop")

@@ -146,6 +146,9 @@ func (p *Pool) receive(c *conn, ctx *fasthttp.RequestCtx) error {
 		length = 0
 	}
 	streamed := length == transport.ChunkedLength || length > wholeBytes
+	if client := transport.Underlying(ctx.Conn()); client != nil && !streamed && length > 0 {
+		streamed = !client.Memory.Load().Try(int64(length))
+	}
 	switch {
 	case streamed:
 	case length < 0:

@@ -27,9 +27,9 @@ func (s *sharedDeadline) For(r *Request) context.Context {
 	}
 	left := r.TimeLeft(s.d)
 	if s.d-left <= s.d/64 {
-		return s.From(time.Now())
+		return r.Metered(s.From(time.Now()))
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), left)
+	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), left)
 	context.AfterFunc(ctx, cancel)
 	return ctx
 }

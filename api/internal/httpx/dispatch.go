@@ -300,6 +300,7 @@ func (d *dispatcher) replaceResponse(err error) {
 // resetResponse discards all that an attempt has left in the request. It ends a streamed response.
 func (r *Request) resetResponse() {
 	r.Ctx.Response.Reset()
+	r.Memory.Release()
 	r.Ctx.Response.Header.SetNoDefaultContentType(true)
 	r.Code, r.Unchanged, r.AuditDetails, r.Query.bad, r.notices, r.prioritiesOf = "", false, nil, nil, nil, ""
 }

@@ -85,7 +85,7 @@ func (s *Server) Progress(reading string) string {
 
 // serve runs a handler with the broker that the request has been given.
 func (r *Request) serve(handler func(*Request)) {
-	if !r.readTenant() || !r.withinScope() {
+	if !r.readTenant() || !r.withinScope() || !r.reserveForRoute() {
 		return
 	}
 	r.noteUnread()

@@ -13,6 +13,7 @@ import (
 	"queend/api/internal/transport"
 	"queend/auth"
 	"queend/broker"
+	"queend/internal/base/membudget"
 )
 
 // Request is one HTTP request and its response. A handler must not block when Turn or LoopConn is set, because
@@ -24,6 +25,7 @@ type Request struct {
 	Route  *Route
 	Query  Query
 
+	Memory   *membudget.Share // for what it reads, and for its response
 	Broker   *broker.Broker
 	Tenant   queend.ID
 	Producer *string     // subject of the caller's token, nil without one

@@ -83,6 +83,8 @@ const (
 	// ManyItems marks a body whose decoded items may need many times its size. The request waits until that
 	// memory is free.
 	ManyItems
+	// Bulky marks a route that collects many rows before it responds. The request waits for that memory too.
+	Bulky
 	// Strict refuses parameters and members that the route does not know; strict.go has the reason.
 	// Like the two flags below, it takes effect in Answer and in Request.Decode.
 	Strict

@@ -29,7 +29,7 @@ const (
 func (r *Request) Scope() queend.Scope { return r.Caller.Queues }
 
 func (r *Request) scopedContext() context.Context {
-	return broker.WithScope(context.Background(), r.Scope())
+	return broker.WithScope(r.Metered(context.Background()), r.Scope())
 }
 
 // withinScope makes the checks that need no handler. It returns false if it has written an error

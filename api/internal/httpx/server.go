@@ -18,6 +18,7 @@ import (
 	"queend/api/internal/metrics"
 	"queend/api/internal/transport"
 	"queend/broker"
+	"queend/internal/base/membudget"
 )
 
 const (
@@ -40,6 +41,7 @@ type Server struct {
 	Log              *slog.Logger
 	Now              func() int64 // microseconds since 1970
 	Bodies           *transport.Bodies
+	MemoryBytes      int64       // the memory limit of the process, or 0
 	Auth             *AuthPolicy // nil disables authentication
 	Origins          OriginList
 	Dialect          Dialect
@@ -63,6 +65,7 @@ type Server struct {
 	// Set by Start.
 	HTTP               fasthttp.Server
 	Slots              *transport.Slots
+	Reads              *membudget.Budget // the memory of reads and responses
 	Hostname           string
 	Hangups            *transport.HangupWatcher
 	Metrics            *metrics.Registry
@@ -104,7 +107,8 @@ func (s *Server) Start(routes []Route) error {
 	s.Hostname, _ = os.Hostname() //nolint:errcheck // it is only displayed or compared, and may be empty
 	s.idPrefix = fmt.Sprintf("%08x-", rand.Uint32())
 	s.Pushes.d, s.Statements.d = s.PushTimeout, s.StatementTimeout
-	s.Metrics = metrics.NewRegistry(s.local, s.Bodies.Held)
+	s.Reads = s.newReadBudget()
+	s.Metrics = metrics.NewRegistry(s.local, s.Bodies.Held, s.Reads.Held)
 	for i := range routes {
 		r := &routes[i]
 		r.Operation = operationOf(r.Pattern)
@@ -156,8 +160,15 @@ func (s *Server) EndShutdown() {
 // Serve handles a request on the goroutine of its connection.
 func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 	r := &Request{Ctx: ctx, Server: s, Query: Query{Args: ctx.QueryArgs()}}
-	if c := transport.Underlying(ctx.Conn()); c != nil && c.Forwarded() {
-		r.MarkForwarded()
+	if c := transport.Underlying(ctx.Conn()); c != nil {
+		r.Memory = c.Memory.Load()
+		if r.Memory == nil {
+			r.Memory = s.Reads.NewShare()
+			c.Memory.Store(r.Memory)
+		}
+		if c.Forwarded() {
+			r.MarkForwarded()
+		}
 	}
 	body := s.Bodies.NewUpload(ctx)
 	defer body.Release()
@@ -171,6 +182,9 @@ func (s *Server) Serve(ctx *fasthttp.RequestCtx) {
 			ctx.SetConnectionClose()
 		}
 		r.Finish()
+		if !ctx.Response.IsBodyStream() { // a stream still needs what the request has read
+			r.KeepResponse(len(ctx.Response.Body()))
+		}
 		if r.Route != nil {
 			a := r.Timing(began)
 			s.Observe(&a)

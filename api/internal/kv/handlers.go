@@ -40,7 +40,7 @@ func checkNoQuery(r *httpx.Request) error {
 
 // run carries out operations. If ok is false it has set the response, or r.MustWait.
 func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
-	if !MayUse(r, ops) {
+	if !MayUse(r, ops) || !Reserve(r, ops) {
 		return out, false
 	}
 	call, audited := r.Broker.KV, hasAudited(r, ops)
@@ -60,6 +60,26 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 	return out, err == nil && recorded
 }
 
+// The sizes of values are known only after a call, when it is too late to refuse it. So it is charged for large ones.
+const (
+	largeValue   = 64 << 10
+	sharedValues = 64 // that fit into what getMany and getPrefix may read together
+)
+
+// Reserve is Request.Reserve for the values that operations may return.
+func Reserve(r *httpx.Request, ops []broker.KVOp) bool {
+	var single, shared int64
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != broker.KVPut || op.Expect != nil {
+			single++
+		}
+		shared += int64(len(op.Keys)) + min(max(op.Limit, 0), sharedValues)
+	}
+	values := single + min(shared, sharedValues)
+	return values <= 1 || r.Reserve(values*largeValue)
+}
+
 // respondLost reports a required precondition that has failed (K16).
 func respondLost(r *httpx.Request, out *broker.KVOutcome) {
 	r.WriteJSON(200, func(dst []byte) []byte {
@@ -68,7 +88,7 @@ func respondLost(r *httpx.Request, out *broker.KVOutcome) {
 }
 
 var _ = Routes.Add("POST /api/v1/resources/kv/list", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(listKeys),
-	httpx.FamilyKV)
+	httpx.Bulky, httpx.FamilyKV)
 
 func listKeys(r *httpx.Request) {
 	q, err := decodeListing(r.JSONBody(), r.Top())

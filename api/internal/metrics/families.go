@@ -100,6 +100,7 @@ var (
 	requestWarnings = countedLive(counter("queend_request_warnings_total", "Warnings about ignored members and parameters, by the part of the API and the name that was meant.", "operation", "name"))
 	requestSeconds  = countedLive(histogram("queend_request_seconds", "Time to answer, without requests that may wait.", "operation"))
 	bodyBytes       = gauge("queend_request_body_bytes", "Memory that requests are charged for their bodies and the items in them.")
+	readMemory      = gauge("queend_read_memory_bytes", "Memory that requests are charged for their reads and responses.")
 )
 
 // Totals since the data directory was created.

@@ -40,6 +40,7 @@ type Registry struct {
 	started   time.Time
 	broker    func() *broker.Broker // returns nil while no state is loaded
 	bodyBytes func() int64
+	readBytes func() int64
 
 	// Only a member of a cluster uses these.
 	cluster            atomic.Pointer[func() cluster.Status]
@@ -48,9 +49,10 @@ type Registry struct {
 }
 
 // NewRegistry returns a registry with queend's metrics and the standard ones of a Go process.
-func NewRegistry(currentBroker func() *broker.Broker, bodyBytes func() int64) *Registry {
+func NewRegistry(currentBroker func() *broker.Broker, bodyBytes, readBytes func() int64) *Registry {
 	m := &Registry{
-		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker, bodyBytes: bodyBytes,
+		gatherer: prometheus.NewRegistry(), started: time.Now(), broker: currentBroker,
+		bodyBytes: bodyBytes, readBytes: readBytes,
 		refused: refusedRequests.counterVec(), warnings: requestWarnings.counterVec(), binary: binaryRequests.counterVec(),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: requestSeconds.Name, Help: requestSeconds.Help, Buckets: prometheus.ExponentialBuckets(0.0005, 2.5, 12),
@@ -106,6 +108,7 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	to <- uptimeSeconds.sample(m.Uptime().Seconds())
 	to <- residentBytes.sample(float64(platform.ResidentMemory()))
 	to <- bodyBytes.sample(float64(m.bodyBytes()))
+	to <- readMemory.sample(float64(m.readBytes()))
 	for _, metric := range m.raftMetrics() {
 		to <- metric
 	}

@@ -91,7 +91,7 @@ func (c *call) pop(req *broker.PopRequest) (*broker.PopResult, error) {
 	if !req.Wait {
 		return c.Broker.Pop(c.ctx, *req)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), c.TimeLeft(c.PopTimeout))
+	ctx, cancel := context.WithTimeout(c.Metered(context.Background()), c.TimeLeft(c.PopTimeout))
 	defer cancel()
 	req.TimeoutMS = min(req.TimeoutMS, c.WaitLeft(req.TimeoutMS))
 	req.Watch, req.StillThere = c.WatchHangup, func() bool { return !c.ClientGone() }

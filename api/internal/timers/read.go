@@ -65,7 +65,7 @@ func appendTimer(dst []byte, t *broker.Timer) []byte {
 const defaultPageTimers = 100
 
 var _ = Routes.Add("GET /api/v1/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", listOrCount),
-	httpx.FamilyTimers, httpx.Params("after limit:integer mode prefix"))
+	httpx.Bulky, httpx.FamilyTimers, httpx.Params("after limit:integer mode prefix"))
 
 // listOrCount lists or counts the timers of a queue (T14).
 func listOrCount(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {

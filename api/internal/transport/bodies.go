@@ -12,7 +12,7 @@ import (
 // bodies have their own budget, so that they cannot starve the others.
 type Bodies struct {
 	MaxBytes    int           // of one body, both as sent and after decompression
-	hold        time.Duration // how long a request may wait for memory
+	Hold        time.Duration // how long a request may wait for memory
 	ReadTimeout time.Duration // for a request head, and for each step of progress of a body
 
 	Large budget
@@ -38,7 +38,7 @@ const (
 // each budget to a fraction of it. A request larger than its budget is still served, but alone.
 func NewBodies(limit int, memory int64, hold, readTimeout time.Duration) *Bodies {
 	b := &Bodies{
-		MaxBytes: limit, hold: hold, ReadTimeout: readTimeout, stop: make(chan struct{}),
+		MaxBytes: limit, Hold: hold, ReadTimeout: readTimeout, stop: make(chan struct{}),
 		Large: budget{Size: int64(limit+1) * LargeBodies, overdraft: true}, // a buffer has one spare byte
 		Other: budget{Size: OtherBytes, overdraft: true},
 		Items: budget{Size: itemsBytes},
@@ -83,7 +83,7 @@ func (b *Bodies) resize(s *Share, bytes int64) bool {
 		return true
 	default:
 	}
-	hold := time.NewTimer(b.hold)
+	hold := time.NewTimer(b.Hold)
 	defer hold.Stop()
 	select {
 	case <-granted:

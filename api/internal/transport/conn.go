@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"queend/internal/base/membudget"
 )
 
 // Conn is an accepted connection while fasthttp serves it on a goroutine. It counts against the
@@ -16,6 +18,9 @@ type Conn struct {
 	listener *Listener
 	session  *session // nil unless the listener has added TLS
 	linger   atomic.Bool
+
+	// Memory is charged for the current request until its response is written. It is nil before the first.
+	Memory atomic.Pointer[membudget.Share]
 
 	mu     sync.Mutex // a shutdown closes idle connections from another goroutine
 	closed bool       // by Close, or by the move to an event loop
@@ -100,6 +105,7 @@ func LingerOn(c net.Conn) {
 
 // Close closes the connection and frees its slot in the listener.
 func (c *Conn) Close() error {
+	c.Memory.Load().Release()
 	c.mu.Lock()
 	closed := c.closed
 	c.closed = true

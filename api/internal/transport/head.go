@@ -11,6 +11,7 @@ import (
 // an event loop; it then returns io.EOF so that fasthttp lets go.
 func (c *Conn) Read(b []byte) (int, error) {
 	c.Undo = nil
+	c.Memory.Load().Release()
 	// fasthttp waits for the first byte of a request with a buffer of one byte.
 	idle := len(b) == 1 && !c.head.begun
 	if len(c.ahead.have) == 0 {

@@ -1,8 +1,10 @@
 package scan
 
 import (
+	"context"
 	"math"
 
+	"queend/internal/base/membudget"
 	"queend/internal/core/store"
 )
 
@@ -29,16 +31,19 @@ func Within[T any](all []T, p Page) []T {
 type PageBudget struct {
 	payload, other int64 // remaining bytes
 	started        bool
+	memory         *membudget.Share
 }
 
-func (s *Scanner) NewPageBudget() PageBudget {
-	return PageBudget{payload: s.Config.PopMaxBytes, other: store.MaxPageOtherBytes}
+// NewPageBudget returns a budget that also keeps the request charged for its rows, after ReadEach has let go of them.
+func (s *Scanner) NewPageBudget(ctx context.Context) PageBudget {
+	return PageBudget{payload: s.Config.PopMaxBytes, other: store.MaxPageOtherBytes, memory: membudget.From(ctx)}
 }
 
 // Fits charges a row to the budget, and reports whether it fits. The first row always does.
 func (p *PageBudget) Fits(payload, other int) bool {
 	p.payload -= int64(payload)
 	p.other -= int64(other)
+	p.memory.Add(2 * int64(payload+other))
 	first := !p.started
 	p.started = true
 	return first || p.payload >= 0 && p.other >= 0

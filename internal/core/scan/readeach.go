@@ -22,6 +22,7 @@ const (
 func ReadEach[K, T any](ctx context.Context, s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
 	lookup, messages := s.store.NewLookupUntil(ctx), s.store.NewLoader()
 	defer lookup.Release()
+	defer messages.Reset()
 	messages.Budget, messages.Patience = ReadChunkBytes, lookup.Patience
 	got := make([]T, 0, min(len(keys), ReadChunk))
 	n := ReadChunk
@@ -47,6 +48,9 @@ func ReadEach[K, T any](ctx context.Context, s *Scanner, keys []K, read func(*st
 	}
 	for len(keys) > 0 {
 		if err := s.Plan(step, load); err != nil {
+			return err
+		}
+		if err := messages.ReserveCopies(); err != nil {
 			return err
 		}
 		for _, value := range got {

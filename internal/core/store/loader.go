@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/base/membudget"
 	"queend/internal/core/state"
 	"queend/segment"
 )
@@ -18,8 +19,10 @@ type MessageLoader struct {
 	kept  []segment.Message     // not in the map, which would allocate for each
 
 	scratch []segment.Message // the buffer for reads
+	charged int64             // to the request, since Reset
+	given   int64             // the bytes that Get has returned since the last Load
 
-	Patience *Patience // for offloaded messages
+	Patience *Patience // for offloaded messages; its context also has the memory of the request
 	Budget   int64     // Load stops at this many bytes; 0: no limit
 	Loaded   int64     // bytes loaded since Reset
 }
@@ -35,7 +38,9 @@ func (l *MessageLoader) Get(p *state.Partition, off queend.Offset) (m segment.Me
 		return m, false, true
 	}
 	if p.InTail(off) {
-		return p.Tail.Message(off), true, true
+		m = p.Tail.Message(off)
+		l.given += textBytes(&m)
+		return m, true, true
 	}
 	at := state.Address{Partition: p.ID, Offset: off}
 	i, ready := l.have[at]
@@ -46,6 +51,7 @@ func (l *MessageLoader) Get(p *state.Partition, off queend.Offset) (m segment.Me
 	if i < 0 {
 		return m, false, true
 	}
+	l.given += textBytes(&l.kept[i])
 	return l.kept[i], !l.kept[i].Gone, true
 }
 
@@ -59,7 +65,28 @@ func (l *MessageLoader) Has(p *state.Partition, off queend.Offset) bool {
 func (l *MessageLoader) Reset() {
 	clear(l.have)
 	clear(l.kept)
+	clear(l.scratch)
 	l.want, l.kept, l.Loaded = l.want[:0], l.kept[:0], 0
+	l.meter().Share.Add(-l.charged)
+	l.charged, l.given = 0, 0
+}
+
+func (l *MessageLoader) meter() Meter {
+	if l.Patience == nil {
+		return Meter{}
+	}
+	return Meter{Share: membudget.From(l.Patience.Context)}
+}
+
+// ReserveCopies waits for the memory to decrypt and to encode the messages that a plan has got, as far as they fit
+// into one response. The caller must not hold the lock.
+func (l *MessageLoader) ReserveCopies() error {
+	bytes := 2 * min(l.given, l.store.Config.PopMaxBytes)
+	if err := l.meter().Share.Take(bytes); err != nil {
+		return err
+	}
+	l.charged += bytes
+	return nil
 }
 
 // Full reports whether the budget is used up.
@@ -74,6 +101,7 @@ type loadRange struct {
 
 // Load reads the messages that Get has noted. The caller must not hold the lock.
 func (l *MessageLoader) Load() error {
+	l.given = 0
 	if len(l.want) == 0 {
 		return nil
 	}
@@ -90,7 +118,7 @@ func (l *MessageLoader) Load() error {
 		for i := range fetches {
 			if p := l.store.State.Partitions.Get(fetches[i].Partition); p != nil {
 				fetches[i].v = l.store.View(p, fetches[i].Offset, fetches[i].count)
-				fetches[i].v.Patience = l.Patience
+				fetches[i].v.Patience, fetches[i].v.Meter = l.Patience, l.meter()
 			}
 		}
 	})
@@ -133,7 +161,8 @@ func (l *MessageLoader) read(s *loadRange) error {
 		if messages, err = s.v.readInto(l.scratch, cmp.Or(l.Budget, l.store.Config.PopMaxBytes)); err != nil {
 			return err
 		}
-		l.scratch = messages
+		s.v.Bookmark.Release() // or each range would keep a decoded block
+		l.scratch, l.charged = messages, l.charged+s.v.Meter.Cost(messages)
 	}
 	if l.have == nil {
 		l.have = map[state.Address]int{}

@@ -11,6 +11,7 @@
 package store
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ import (
 // that take the state lock only for short steps, and never while they read or write.
 type Store struct {
 	*engine.Engine
+	decoding  chan struct{} // has an element for each step that a view decodes
 	spool     *spool.Spool
 	dir       *datadir.Dir
 	wal       *log.Log // Log, on a single node
@@ -74,6 +76,7 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		wake: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield, WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{},
+		decoding: make(chan struct{}, stepsPerCore*runtime.GOMAXPROCS(0)),
 	}
 	s.objects = newObjectReaders(e, dir.Cache())
 	s.indexFiles.store = s

@@ -24,6 +24,7 @@ type View struct {
 	Bookmark    *segment.Bookmark // the read position, which a later view may continue from
 	OtherBudget int64             // Read stops after this many bytes of ids and headers
 	Patience    *Patience         // for offloaded messages
+	Meter       Meter
 }
 
 // View returns a view of at most limit messages, beginning at from or at the first retained one.
@@ -56,8 +57,8 @@ func (v *View) Release() {
 }
 
 // Read returns the next messages, up to maxBytes of payload but at least one, and none at the end
-// of the view. Callers must not change their slices. Errors are damage (IsDamage), or wrap ErrUnavailable
-// or an I/O error. If the bucket is unavailable, the messages that could be read come first.
+// of the view. Callers must not change their slices. Errors are damage (IsDamage) or a refusal of memory, or wrap
+// ErrUnavailable or an I/O error. If the bucket is unavailable, the messages that could be read come first.
 func (v *View) Read(maxBytes int64) ([]segment.Message, error) { return v.readInto(nil, maxBytes) }
 
 // ReadUpTo is Read for at most count messages. It reuses the memory of buf.
@@ -89,6 +90,7 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 	if out == nil {
 		out = []segment.Message{} // to a pop, nil means not read yet
 	}
+	most := int64(readStep)
 	for i := 0; i < len(v.runs); {
 		r := &v.runs[i]
 		if v.left <= 0 || r.Last < v.from {
@@ -98,30 +100,40 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 		if v.OtherBudget <= 0 && len(out) > 0 {
 			return out, nil
 		}
-		want := int(min(v.left, readStep))
+		want := int(min(v.left, most))
 		if len(out) == cap(out) { // doubling copies less than append's growth
 			out = slices.Grow(out, int(min(v.left, int64(max(want, 2*len(out))))))
 		}
-		n, step, in := len(out), maxBytes, intent{patience: v.Patience, satisfied: len(out) > 0}
+		n, step, in := len(out), min(maxBytes, stepBytes), intent{patience: v.Patience, satisfied: len(out) > 0}
 		if state.IsObject(r.File) {
-			step = min(step, chunkBytes) // a step that lacks a chunk returns nothing
 			in.runLeft = int64(float64(r.Bytes) * float64(r.Last-v.from) / float64(r.Last+1-r.First))
 		}
 		lastStep := step == maxBytes
-		err := v.store.read(r.File, in, func(sr *segment.Reader) error {
-			more, err := sr.ReadOn(v.Bookmark, out, EntryOf(v.queue, v.part, r), v.from, want, int(max(step, 0)))
-			if err == nil {
-				out = more
-			}
-			return err
-		})
+		more, lacks, err := v.decode(out, r, in, want, step)
 		if n > 0 && errors.Is(err, ErrUnavailable) {
 			return out, nil
 		} else if err != nil {
 			return nil, err
 		}
+		if lacks > 0 {
+			switch {
+			case v.Meter.Partial && n > 0:
+				return out, nil
+			case v.Meter.Partial && want > 1:
+				most = 1
+			default:
+				v.Bookmark.Release()
+				if err := v.Meter.Share.Wait(lacks); err != nil {
+					return nil, err
+				}
+			}
+			continue
+		}
+		out = more
 		got := out[n:]
 		if n > 0 && len(got) > 0 && int64(len(got[0].Payload)) > maxBytes {
+			v.Meter.Share.Add(-v.Meter.Cost(got))
+			clear(got)
 			return out[:n], nil
 		}
 		for i := range got {
@@ -134,7 +146,7 @@ func (v *View) readInto(buf []segment.Message, maxBytes int64) ([]segment.Messag
 			return out, nil
 		}
 	}
-	return v.readTail(out, maxBytes), nil
+	return v.readTail(out, maxBytes)
 }
 
 // maxPrealloc is the most messages that Read allocates space for in advance.
@@ -160,18 +172,21 @@ func ChargeOther(msgs []segment.Message, budget *int64) []segment.Message {
 }
 
 // readTail appends messages from the tail.
-func (v *View) readTail(out []segment.Message, maxBytes int64) []segment.Message {
+func (v *View) readTail(out []segment.Message, maxBytes int64) ([]segment.Message, error) {
+	n := len(out)
 	for m := range v.tail.Messages(v.from) {
-		if v.left <= 0 || len(out) > 0 && (int64(len(m.Payload)) > maxBytes || v.OtherBudget <= 0) {
+		full := int64(len(m.Payload)) > maxBytes || v.OtherBudget <= 0
+		if int64(len(out)-n) >= v.left || (full && len(out) > 0) {
 			break
 		}
 		maxBytes -= int64(len(m.Payload))
 		v.OtherBudget -= otherBytes(&m)
 		out = append(out, m)
-		v.from++
-		v.left--
 	}
-	return out
+	out, err := v.Meter.takeFromTail(out, n)
+	v.from += queend.Offset(len(out) - n)
+	v.left -= int64(len(out) - n)
+	return out, err
 }
 
 // EntryOf converts a run to the form that package segment uses.

@@ -39,7 +39,7 @@ type candidate struct {
 	want        int        // messages requested from view
 	asOf        int64      // the time of the first attempt, by which all attempts judge delayedProcessing
 	cold        bool       // its next message is offloaded
-	passed      bool       // that has not arrived in time, so the partition goes back to the ready queue
+	passed      bool       // the bucket was slow or memory short, so the partition goes back to the ready queue
 	filtering   *filtering // nil unless its group has a filter
 	// damage is set if its messages are damaged or unavailable.
 	damage error

@@ -198,6 +198,10 @@ func (p *popPlan) read() error {
 		case <-p.ctx.Done():
 		}
 	}
+	defer func() { p.yielded = p.yielded || p.meter.Share.Waited() }()
+	if err := p.awaitMemory(); err != nil {
+		return err
+	}
 	if err := p.awaitRoom(); err != nil {
 		return err
 	}
@@ -205,11 +209,17 @@ func (p *popPlan) read() error {
 		return p.noteDamage(err)
 	}
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
+	hasRead := false
 	for _, c := range p.picked {
 		if c.view == nil || c.loaded != nil {
 			continue
 		}
-		if c.view.OtherBudget = other; c.cold {
+		if hasRead && !p.mayReadFurther() {
+			c.loaded, c.passed = []segment.Message{}, true
+			continue
+		}
+		c.view.OtherBudget, c.view.Meter = other, p.meter
+		if c.cold {
 			c.view.Patience = p.patienceFor(c)
 		}
 		msgs, err := p.readFromBookmark(c, max(bytes, 0))
@@ -224,10 +234,10 @@ func (p *popPlan) read() error {
 		for i := range msgs {
 			bytes -= int64(len(msgs[i].Payload))
 		}
-		if c.filtering != nil { // a match keeps the memory of its neighbours
+		if c.filtering != nil { // which bounds the work of one read
 			bytes -= c.filtering.passedBytes
 		}
-		c.loaded = msgs
+		c.loaded, hasRead = msgs, hasRead || len(msgs) > 0
 	}
 	return nil
 }
@@ -248,6 +258,7 @@ func (p *popPlan) readFromBookmark(c *candidate, maxBytes int64) (msgs []segment
 		p.svc.bookmarks.Put(key, at, at.Size())
 		c.view.Bookmark = &segment.Bookmark{}
 	}
+	c.view.Bookmark.Release() // or each candidate would keep a decoded block
 	return msgs, err
 }
 
@@ -328,6 +339,10 @@ func (p *popPlan) claim() bool {
 		case outcomeLoad:
 			rest = append(rest, c)
 		case outcomeReady:
+			if !p.afford(c) {
+				rest = append(rest, c)
+				continue
+			}
 			taken = append(taken, c)
 			c.msgs = store.ChargeOther(c.msgs, &other)
 			svc.delivery.Reserve(&c.taking, len(c.msgs), false)

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"context"
 	"queend"
 	"queend/dedup"
 	"queend/internal/core/delivery"
@@ -69,6 +70,9 @@ type PopRequest struct {
 	// for a full batch or for another pop's read. Either may be nil.
 	Watch      func() (gone <-chan struct{}, stop func())
 	StillThere func() bool
+
+	// Context, if set, has the values for a pop that never blocks, and so is given no other context.
+	Context context.Context
 }
 
 // EmptyReason says why a pop has no messages (A8).

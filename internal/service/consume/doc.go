@@ -12,6 +12,7 @@
 //
 //	pop.go, popfill.go, autopilot.go   a pop: claiming or waiting, and the size of its batch
 //	candidate.go, claim.go             what one partition can deliver, and taking it
+//	popmemory.go                       the memory of its messages
 //	register.go, subscription.go       the first pop of a group, and where the group starts
 //	ack.go, ackplan.go, batchids.go    an ack: finding the messages that it names
 //	settle.go                          the cursor after an ack, retries and dead letters

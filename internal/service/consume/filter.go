@@ -38,6 +38,7 @@ type filtering struct {
 	own              state.Reservations // the replays to this group alone, which it gets whether or not they match (G5)
 	end              queend.Offset      // every message before it has been examined
 	passedBytes      int64              // of the payloads that did not match
+	gaps             int                // the ranges of marks that the cursor would have
 }
 
 // gatherMatching is gather for a filtered group, whose batch has at most a number of messages.
@@ -82,7 +83,8 @@ func (c *candidate) nextMatch(off queend.Offset) queend.Offset {
 // readMatching examines a candidate's view up to the first match that it does not want. Its steps grow, so that a filter
 // that most messages match reads little more than the batch. The caller does not hold the lock.
 func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.Message, err error) {
-	f, gaps := c.filtering, len(c.filtering.marks.DoneFrom(c.from))
+	f := c.filtering
+	f.gaps = len(f.marks.DoneFrom(c.from))
 	matches, maxBytes = []segment.Message{}, min(maxBytes, maxFilteredBytes)
 	var read []segment.Message
 	for step := min(c.want+1, filterStep); ; step = min(4*step, filterStep) {
@@ -93,27 +95,40 @@ func (p *popPlan) readMatching(c *candidate, maxBytes int64) (matches []segment.
 			return matches, err
 		}
 		for i := range read {
-			m := &read[i]
-			maxBytes -= int64(len(m.Payload))
-			done := f.marks.IsDone(m.Offset)
-			if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 || p.svc.Matches(f.filter, f.queue, f.partition, m)) {
-				if len(matches) == c.want {
-					return matches, nil
-				}
-				matches, f.end = append(matches, *m), m.Offset+1
-				continue
-			}
-			if n := len(matches); !done && n > 0 && matches[n-1].Offset == m.Offset-1 {
-				if gaps++; gaps > maxGaps {
-					return matches, nil
-				}
-			}
-			f.end, f.passedBytes = m.Offset+1, f.passedBytes+int64(len(m.Payload))
+			maxBytes -= int64(len(read[i].Payload))
 		}
-		if len(read) < step || maxBytes <= 0 || c.view.OtherBudget <= 0 {
+		before, full := len(matches), false
+		matches, full = p.appendMatching(c, matches, read)
+		p.keepOnly(matches[before:], read)
+		spent := maxBytes <= 0 || c.view.OtherBudget <= 0
+		if full || spent || len(read) < step || !p.mayReadFurther() {
 			return matches, nil
 		}
 	}
+}
+
+// appendMatching examines the messages of one step, and reports whether the batch has ended among them.
+func (p *popPlan) appendMatching(c *candidate, matches, read []segment.Message) (_ []segment.Message, full bool) {
+	f := c.filtering
+	for i := range read {
+		m := &read[i]
+		done := f.marks.IsDone(m.Offset)
+		if !done && (len(f.own.Within(m.Offset, m.Offset+1)) > 0 || p.svc.Matches(f.filter, f.queue, f.partition, m)) {
+			if len(matches) == c.want {
+				return matches, true
+			}
+			matches, f.end = append(matches, *m), m.Offset+1
+			continue
+		}
+		if n := len(matches); !done && n > 0 && matches[n-1].Offset == m.Offset-1 {
+			f.gaps++
+			if f.gaps > maxGaps {
+				return matches, true
+			}
+		}
+		f.end, f.passedBytes = m.Offset+1, f.passedBytes+int64(len(m.Payload))
+	}
+	return matches, false
 }
 
 // passUnmatched plans moving the cursor to the first match of a candidate, whose claim then begins there.

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 
@@ -46,6 +47,7 @@ func (poll *Poll) Empty() *PopResult {
 func (poll *Poll) end() {
 	poll.plan.svc.Locked(poll.plan.finish)
 	poll.plan.lookup.Release()
+	poll.plan.meter.Share.Release() // a read may have outlasted its connection
 }
 
 // The states of a poll's reading goroutine.
@@ -57,7 +59,7 @@ const (
 
 // BeginPoll begins a pop that commit batches carry out.
 func (svc *Service) BeginPoll(req *PopRequest, onWake func()) (*Poll, error) {
-	p, err := svc.newPopPlan(context.Background(), req)
+	p, err := svc.newPopPlan(cmp.Or(req.Context, context.Background()), req)
 	if err != nil {
 		return nil, err
 	}

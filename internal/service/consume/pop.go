@@ -32,6 +32,8 @@ type popPlan struct {
 	req    *PopRequest
 	filter *where.Filter // of req, or nil
 	lookup *store.IDLookup
+	meter  store.Meter
+	lacks  int64      // the memory without which the last attempt could claim no message, or 0
 	cold   *coldReads // nil until it meets offloaded messages
 
 	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
@@ -39,7 +41,7 @@ type popPlan struct {
 	onWake  func() // set only for a Poll
 
 	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
-	yielded   bool            // the pop has waited for such a read
+	yielded   bool            // the pop has waited for such a read, or for memory
 
 	worker       *delivery.Worker
 	waiter       *delivery.Waiter
@@ -131,7 +133,10 @@ func (svc *Service) newPopPlan(ctx context.Context, req *PopRequest) (*popPlan, 
 	if err != nil {
 		return nil, err
 	}
-	return &popPlan{svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), unwatch: func() {}}, nil
+	return &popPlan{
+		svc: svc, ctx: ctx, req: req, filter: filter, lookup: svc.store.NewLookup(), meter: meterOf(ctx, req),
+		unwatch: func() {},
+	}, nil
 }
 
 func checkPop(r *PopRequest) error {
@@ -336,6 +341,7 @@ func (p *popPlan) take() outcome {
 	for {
 		fresh := !p.reading
 		if fresh {
+			p.meter.Share.Restart()
 			p.collect(p.limits.batch)
 		} else {
 			p.requestMoreReads()
@@ -351,6 +357,9 @@ func (p *popPlan) take() outcome {
 			return outcomeLoad
 		}
 		p.returnCandidates()
+		if p.lacks > 0 {
+			return outcomeLoad
+		}
 		if fresh && !p.cursorMoved {
 			return outcomeNone
 		}
@@ -399,6 +408,7 @@ func (p *popPlan) resolve() (err error) {
 func (p *popPlan) park() step {
 	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
 	p.passingSince, p.refills = 0, 0
+	p.meter.Share.Release()
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)
 	switch {

@@ -60,7 +60,7 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 		return DeadLetterPage{}, err
 	}
 	chosen, total := selection.page(q.Limit, q.Offset)
-	page, budget := DeadLetterPage{Total: total}, svc.scanner.NewPageBudget()
+	page, budget := DeadLetterPage{Total: total}, svc.scanner.NewPageBudget(ctx)
 	err = svc.readDeadLetters(ctx, chosen, func(d DeadLetter) bool {
 		if !budget.Fits(len(d.Payload), len(d.Error)+len(d.LastError)+len(d.TxnID)+len(d.Headers)) {
 			return false

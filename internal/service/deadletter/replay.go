@@ -109,6 +109,7 @@ func (r *replay) run(ctx context.Context) error {
 	r.lookup = r.svc.store.NewLookup()
 	if r.messages == nil {
 		r.messages = r.svc.store.NewLoader()
+		r.messages.Patience = &store.Patience{Context: ctx}
 	}
 	defer r.lookup.Release()
 	defer func() {

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/base/membudget"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -23,6 +24,9 @@ type PopRequest struct {
 	StillThere func() bool
 	// Watch, if set, is called when Pop first has to wait. gone is closed when the client hangs up.
 	Watch func() (gone <-chan struct{}, stop func())
+
+	// Context, if set, has the values for a pop that never blocks, and so is given no other context.
+	Context context.Context
 }
 
 // Message is a delivered message. Its payload must not be changed.
@@ -41,6 +45,7 @@ type Poll struct {
 	request  PopRequest
 	onWake   func()
 	deadline int64
+	memory   *membudget.Share
 
 	// The service's lock guards the rest.
 	queue     *queue // nil before the first attempt and after the last
@@ -54,7 +59,7 @@ type Poll struct {
 // Pop returns up to a batch of messages. It returns none if its wait ends first, or if its client has gone.
 func (svc *Service) Pop(ctx context.Context, req *PopRequest) ([]Message, error) {
 	woken := make(chan struct{}, 1)
-	p, err := svc.newPoll(req, func() { engine.Notify(woken) })
+	p, err := svc.newPoll(ctx, req, func() { engine.Notify(woken) })
 	if err != nil {
 		return nil, err
 	}
@@ -92,16 +97,16 @@ func (svc *Service) BeginPop(req *PopRequest, onWake func()) (*Poll, error) {
 	if svc.engine.Replica != nil {
 		return nil, engine.ErrMustWait
 	}
-	return svc.newPoll(req, onWake)
+	return svc.newPoll(req.Context, req, onWake)
 }
 
-func (svc *Service) newPoll(req *PopRequest, onWake func()) (*Poll, error) {
+func (svc *Service) newPoll(ctx context.Context, req *PopRequest, onWake func()) (*Poll, error) {
 	err := cmp.Or(checkName("queue", req.Queue), checkOptionalName("partition", req.Partition),
 		checkOptionalName("group", req.Group))
 	if err != nil {
 		return nil, err
 	}
-	p := &Poll{svc: svc, request: *req, onWake: onWake}
+	p := &Poll{svc: svc, request: *req, onWake: onWake, memory: membudget.From(ctx)}
 	p.deadline = svc.now() + min(max(req.WaitMS, 0), maxWaitMS)*state.Millisecond
 	p.request.Batch = min(max(req.Batch, 1), maxItems)
 	p.request.Group = cmp.Or(req.Group, state.QueueMode)
@@ -143,9 +148,22 @@ func (p *Poll) attempt() (messages []Message, done bool, err error) {
 		svc.used(p.queue, now)
 		return nil, false, nil
 	}
-	messages, err = p.claim(found, now)
-	p.end(now)
+	defer p.end(now)
+	affordable := membudget.Afford(p.memory, found, responseBytes)
+	if len(affordable) == 0 && len(found) > 0 {
+		return nil, true, engine.Refuse(engine.CodeOverloaded, "too many large responses at once")
+	}
+	messages, err = p.claim(affordable, now)
 	return messages, true, err
+}
+
+// responseBytes estimates the memory of a response, which is copied once on its way out.
+func responseBytes(found []delivery) (n int64) {
+	const described = 128 // bytes for each message besides its payload
+	for _, d := range found {
+		n += 2 * int64(len(d.message.payload)+described)
+	}
+	return n
 }
 
 // catchUp joins the queue, and passes the messages that are too old or that the group has read. It returns the time at

@@ -136,7 +136,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 	}); err != nil {
 		return nil, "", err
 	}
-	budget, keys := svc.scanner.NewPageBudget(), page.rows()
+	budget, keys := svc.scanner.NewPageBudget(ctx), page.rows()
 	for i, r := range keys {
 		if ctx.Err() != nil {
 			return nil, "", engine.ErrReadDeadline

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"queend"
+	"queend/internal/base/membudget"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -92,6 +93,8 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 		if x.bytes >= max(r.MinBytes, 1) || x.full || x.failed || !waits {
 			break
 		}
+		x.out = nil // the next round reads them again
+		membudget.From(ctx).Release()
 		select {
 		case <-x.waiter.Signal:
 		case <-ctx.Done():
@@ -172,7 +175,9 @@ func (x *pendingFetch) read(ctx context.Context) error {
 		room := most - x.bytes
 		want := min(max(x.req.Entries[i].MaxBytes, 1), maxFetchBytes, left, room)
 		v.OtherBudget, v.Patience = other, patience
+		v.Meter = store.Meter{Share: membudget.From(ctx), Copies: 1}
 		msgs, err := v.Read(want)
+		v.Bookmark.Release() // or each entry would keep a decoded block
 		other = v.OtherBudget
 		if err != nil {
 			return err

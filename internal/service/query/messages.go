@@ -75,7 +75,7 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 	if err := w.find(ctx, queues); err != nil {
 		return nil, err
 	}
-	budget := svc.scanner.NewPageBudget()
+	budget := svc.scanner.NewPageBudget(ctx)
 	err := scan.ReadEach(ctx, svc.scanner, w.page, w.detail, func(m Message) bool {
 		m.WasEncrypted = svc.Keys.DecryptMessage(&m.Message)
 		if !budget.Fits(len(m.Payload), len(m.TxnID)+len(m.Headers)) {
@@ -227,6 +227,9 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	}
 	if d == nil {
 		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
+	}
+	if err := messages.ReserveCopies(); err != nil {
+		return nil, err
 	}
 	d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
 	d.WasEncrypted = svc.Keys.DecryptMessage(&d.Message.Message)

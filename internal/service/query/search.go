@@ -58,7 +58,7 @@ func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	if err != nil {
 		return nil, err
 	}
-	s := &search{SearchQuery: &q, filter: filter, room: svc.scanner.NewPageBudget(), page: SearchPage{MessagesPage: MessagesPage{Messages: []Message{}}}}
+	s := &search{SearchQuery: &q, filter: filter, room: svc.scanner.NewPageBudget(ctx), page: SearchPage{MessagesPage: MessagesPage{Messages: []Message{}}}}
 	if deadline, ok := ctx.Deadline(); ok {
 		halfway, cancel := context.WithTimeout(context.Background(), time.Until(deadline)/2)
 		defer cancel()

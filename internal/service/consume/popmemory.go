@@ -1,0 +1,65 @@
+package consume
+
+import (
+	"bytes"
+	"context"
+
+	"queend/internal/base/membudget"
+	"queend/internal/core/store"
+	"queend/segment"
+)
+
+// A pop has the memory for its response before it claims, so a refusal changes nothing. When memory is short it takes a
+// smaller batch, and it waits only for that of its first message.
+
+func meterOf(ctx context.Context, req *PopRequest) store.Meter {
+	m := store.Meter{Share: membudget.From(ctx), Copies: 2, Partial: true}
+	if req.Receive != nil {
+		m.Copies = 6 // its response escapes the payloads
+	}
+	return m
+}
+
+// afford cuts the messages of a candidate to those that there is memory for, and reports whether any is left.
+func (p *popPlan) afford(c *candidate) bool {
+	if c.loaded != nil || len(c.msgs) == 0 { // a view has charged for what it has read
+		return true
+	}
+	all := c.msgs
+	c.msgs = membudget.Afford(p.meter.Share, all, p.meter.Cost)
+	if len(c.msgs) == 0 {
+		p.lacks, c.noRoom = max(p.lacks, p.meter.Cost(all[:1])), true
+	}
+	return len(c.msgs) > 0
+}
+
+// awaitMemory waits for what the last attempt has lacked. The caller does not hold the lock.
+func (p *popPlan) awaitMemory() error {
+	lacks := p.lacks
+	p.lacks = 0
+	if lacks == 0 || p.reading {
+		return nil
+	}
+	p.meter.Share.Restart()
+	return p.meter.Share.Wait(lacks)
+}
+
+// furtherRead is the memory that must be available for a pop with messages to read more.
+const furtherRead = 256 << 10
+
+func (p *popPlan) mayReadFurther() bool { return p.meter.Share.Secure(furtherRead) }
+
+// keepOnly returns the memory of messages that a filter has examined, if few of them have matched. Those are copied,
+// because they would keep the memory of their neighbours.
+func (p *popPlan) keepOnly(matches, examined []segment.Message) {
+	if 2*len(matches) >= len(examined) {
+		return
+	}
+	for i := range matches {
+		m := &matches[i]
+		m.Payload, m.TxnID = bytes.Clone(m.Payload), bytes.Clone(m.TxnID)
+		m.Headers, m.Producer = bytes.Clone(m.Headers), bytes.Clone(m.Producer)
+	}
+	p.meter.Share.Add(p.meter.Cost(matches) - p.meter.Cost(examined))
+	clear(examined)
+}
