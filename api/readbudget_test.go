@@ -46,15 +46,19 @@ func withReadBudget(t *testing.T, hold time.Duration, test func(h *testServer, c
 			c.send(request11("POST", "/api/v1/ephemeral/push", `{"queue":"large","messages":[{`+payload(100_000)+`}]}`))
 			c.expect(201)
 			if strings.HasSuffix(name, "disk") {
-				c.send(request11("POST", "/api/v1/internal/backup", "")) // which flushes
+				c.send(request11("POST", "/internal/backup", "")) // which flushes
 				c.expect(200)
 			}
 			assert.NilError(t, c.conn.Close())
-			if strings.HasPrefix(name, "loop") {
-				test(h, h.fast)
-			} else {
-				test(h, h.connect)
-			}
+			test(h, func() *rawConn {
+				c := h.connect()
+				if strings.HasPrefix(name, "loop") {
+					c.send(pushOf("first", 1))
+					c.expect(201)
+					h.awaitGoroutineConns(0)
+				}
+				return c
+			})
 			h.awaitNoReads()
 		})
 	}

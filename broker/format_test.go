@@ -282,6 +282,7 @@ func writeFormat(t *testing.T, to string) {
 	r.populate(func(stage string) {
 		r.populateFormat2(stage)
 		r.populateFormat5(stage)
+		r.populateFormat6(stage)
 		r.populateFormat4(stage)
 	})
 	want := r.inventory()
@@ -388,7 +389,8 @@ func opensWhole(t *testing.T, path string) {
 		return int64(len(slices.DeleteFunc(slices.Clone(want), func(line string) bool { return !strings.HasPrefix(line, prefix) })))
 	}
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
-	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+14*five || got.AckFailed != 4+2*two+2*five {
+	six := count(`queue "exact-`)
+	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+14*five+4*six || got.AckFailed != 4+2*two+2*five {
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()

@@ -19,6 +19,7 @@ var filters = []struct {
 	{`[["transactionId","in",["a","b","c"]]]`, func(m *mMsg) bool { return slices.Contains([]string{"a", "b", "c"}, m.txn) }},
 	{`data.pad != ''`, func(m *mMsg) bool { pad := m.pad(); return pad != nil && *pad != "" }},
 	{`transactionId !prefix 'd' and data exists`, func(m *mMsg) bool { return !strings.HasPrefix(m.txn, "d") }},
+	{`data.pad !exists`, func(m *mMsg) bool { return m.pad() == nil }},
 }
 
 // pad returns a member of the payload, or nil if it has none.

@@ -13,7 +13,7 @@ import (
 // filters match 0, one matches 1, and none matches 2.
 const simSorted, simFiltered = "sorted", "some"
 
-var simFilters = []string{"data = 0", "data in (0, 1)"}
+var simFilters = []string{"data = 0", "data in (0, 1) and headers.none !exists"}
 
 func (s *sim) createFilteredGroup() {
 	s.filtered = map[string]bool{}

@@ -43,7 +43,7 @@ func (r *rig) filterStep(ctx context.Context, step int64) (err error) {
 	case pushMixed:
 		push("a0", "x1", "a2", "b3", "a4")
 	case claimMatches:
-		pop.Where = "transactionId prefix 'a'"
+		pop.Where = "transactionId prefix 'a' and headers.none !exists" // which needs format 6
 		_, err = r.b.Pop(ctx, pop)
 	case widenFilter:
 		err = r.b.SetFilter(ctx, broker.DefaultTenant, filteredQueue, "g", "transactionId !prefix 'x'")

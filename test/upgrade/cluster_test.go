@@ -11,7 +11,7 @@ import (
 	"queend/test/harness"
 )
 
-// cluster has three members that were founded by the program of 0.2.0, and a load that uses all of them.
+// cluster has three members that were founded by a released program, and a load that uses all of them.
 type cluster struct {
 	*harness.Cluster
 	t    *testing.T
@@ -23,9 +23,9 @@ type cluster struct {
 	checkSamples func() // of those that were stored after the previous step
 }
 
-func startCluster(t *testing.T) *cluster {
+func startCluster(t *testing.T, r release) *cluster {
 	t.Parallel()
-	c := &cluster{t: t, old: release2.program(t)}
+	c := &cluster{t: t, old: r.program(t)}
 	c.Cluster = harness.ClusterOfProgram(t, c.old, settings...)
 	assert.NilError(t, c.Start())
 	c.c = newClient(t, c.Members...)
@@ -133,7 +133,13 @@ func (c *cluster) finish() {
 }
 
 func TestCL25_AClusterIsUpgradedAndTakenBackUnderLoad(t *testing.T) {
-	c := startCluster(t)
+	t.Parallel()
+	for _, r := range []release{release2, release3} {
+		t.Run(r.version, func(t *testing.T) { upgradeAndGoBack(t, startCluster(t, r)) })
+	}
+}
+
+func upgradeAndGoBack(t *testing.T, c *cluster) {
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 
 	c.lead(first)
@@ -158,7 +164,7 @@ func TestCL25_AClusterIsUpgradedAndTakenBackUnderLoad(t *testing.T) {
 }
 
 func TestCL13_SnapshotsPassBetweenTheVersions(t *testing.T) {
-	c := startCluster(t)
+	c := startCluster(t, release2)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 
 	c.lead(first)
@@ -171,7 +177,7 @@ func TestCL13_SnapshotsPassBetweenTheVersions(t *testing.T) {
 }
 
 func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
-	c := startCluster(t)
+	c := startCluster(t, release2)
 	first, second := c.Members[0], c.Members[1]
 	c.restart(second, current)
 
@@ -189,7 +195,9 @@ func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
 	c.finish()
 }
 
-// laterFeatures need cluster version 3. They use the queue "later", which exists.
+const needsFormat6 = "GET /api/v1/pop/queue/later?consumerGroup=exact&where=data.kind+!exists"
+
+// laterFeatures need cluster version 3 or 4. They use the queue "later", which exists.
 var laterFeatures = []struct {
 	request string
 	body    any
@@ -204,10 +212,11 @@ var laterFeatures = []struct {
 	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600, "delayMs": 3600_000}}}},
 	{"PUT /api/v1/consumer-groups/limited/queues/later/flow", object{"concurrency": 1}},
 	{"GET /api/v1/pop/queue/later?consumerGroup=filtered&where=data.kind%3D1", nil},
+	{needsFormat6, nil},
 }
 
 func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.T) {
-	c := startCluster(t)
+	c := startCluster(t, release2)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 	c.c.push("later", "a")
 	checkRefused := func(through ...*harness.Broker) {

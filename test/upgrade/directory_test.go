@@ -85,8 +85,9 @@ func TestADirectoryOfAReleaseOpensWhole(t *testing.T) {
 		checkNew()
 		l.check()
 
+		n.c.push("later", "a")
+		n.c.must(needsFormat6, nil, nil)
 		stop(t, n.Broker)
-		// The samples have retried a message with an error text, which needs format 5.
 		checkRefusal(t, n.Broker, old, "written by a newer version of queend")
 		verify(t, n.Broker)
 	})

@@ -1,0 +1,37 @@
+package broker
+
+import (
+	"path/filepath"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/base/datadir"
+)
+
+// populateFormat6 stores what format 6 adds: a filter that selects one of three messages, and a packed SQS message.
+func (r *rig) populateFormat6(stage string) {
+	queue := "exact-" + stage
+	r.settings(queue)
+	r.popReq(func(q *PopRequest) {
+		q.Queue, q.Group, q.Where = queue, "g", "data.id = 1234567890123456789 and data.test !exists"
+	})
+	r.pushItems([]PushItem{
+		{Queue: queue, TxnID: []byte("neighbour"), Payload: []byte(`{"id":1234567890123456790}`)},
+		{Queue: queue, TxnID: []byte("test"), Payload: []byte(`{"id":1234567890123456789,"test":1}`)},
+		{Queue: queue, TxnID: []byte("match"), Payload: []byte(`{"id":1234567890123456789}`)},
+		{Queue: queue, TxnID: []byte("packed"), Payload: []byte(`{"body":"b"}`), Headers: []byte(`{"sqs.packed":"1"}`)},
+	})
+}
+
+func TestTheFiltersInTheSampleOfFormat6StillWork(t *testing.T) {
+	t.Parallel()
+	dir := unpack(t, filepath.Join(formats, "6", "killed.tar.gz"))
+	format, err := datadir.ReadFormat(dir)
+	assert.NilError(t, err)
+	assert.Equal(t, format, 6)
+	r := formatRig(t, dir)
+	for _, queue := range []string{"exact-base", "exact-delta", "exact-log"} {
+		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group = queue, "g" })}).want("match")
+	}
+}
