@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -67,16 +68,19 @@ func TestWhileSQSIsOffItsRequestsHaveNoRoute(t *testing.T) {
 
 func TestEverySQSActionAsksForItsRole(t *testing.T) {
 	h := served(t, withSQS, withTokens(t, "/", "/000000000000/"))
+	const arn = "arn:aws:sqs:r:0:q"
+	handle := base64.StdEncoding.EncodeToString([]byte(`{"taskId":"1","sourceArn":"` + arn + `"}`))
+	ofTask := []string{`,"SourceArn":"` + arn + `","TaskHandle":"` + handle + `"`, "&SourceArn=" + arn + "&TaskHandle=" + handle}
 	for actions, roles := range map[string]string{
 		"GetQueueUrl": "read-only write-only read-write admin",
-		"GetQueueAttributes ListQueues ListQueueTags ListDeadLetterSourceQueues":                               "read-only read-write admin",
-		"SendMessage SendMessageBatch":                                                                         "write-only read-write admin",
-		"ReceiveMessage DeleteMessage DeleteMessageBatch ChangeMessageVisibility ChangeMessageVisibilityBatch": "read-write admin",
-		"CreateQueue SetQueueAttributes TagQueue UntagQueue AddPermission RemovePermission":                    "read-write admin",
+		"GetQueueAttributes ListQueues ListQueueTags ListDeadLetterSourceQueues ListMessageMoveTasks": "read-only read-write admin",
+		"SendMessage SendMessageBatch": "write-only read-write admin",
+		"ReceiveMessage DeleteMessage DeleteMessageBatch ChangeMessageVisibility ChangeMessageVisibilityBatch":                         "read-write admin",
+		"CreateQueue SetQueueAttributes TagQueue UntagQueue AddPermission RemovePermission StartMessageMoveTask CancelMessageMoveTask": "read-write admin",
 		"PurgeQueue DeleteQueue": "admin",
 	} {
 		for action := range strings.FieldsSeq(actions) {
-			for _, request := range protocols {
+			for i, request := range protocols {
 				h.begin(request(action, "")).fault(403, "InvalidClientTokenId")
 				for role := range mayReach {
 					c := h.begin(request(action, "", signedWith(signedToken(t, jwt.MapClaims{"role": role}))))
@@ -84,7 +88,7 @@ func TestEverySQSActionAsksForItsRole(t *testing.T) {
 					assert.Equal(t, strings.Contains(got.body, "AccessDenied"), !strings.Contains(roles, role), "%s as %s: %s", action, role, got.body)
 				}
 				if action != "ListQueues" {
-					h.begin(request(action, "", limitedTo(t, "mine.*"))).fault(403, "AccessDenied")
+					h.begin(request(action, ofTask[i], limitedTo(t, "mine.*"))).fault(403, "AccessDenied")
 				}
 			}
 		}

@@ -26,6 +26,7 @@ import (
 	"queend/internal/service/offload"
 	"queend/internal/service/produce"
 	"queend/internal/service/query"
+	"queend/internal/service/redrive"
 	"queend/internal/service/ship"
 	"queend/internal/service/stream"
 	"queend/internal/service/telemetry"
@@ -48,6 +49,7 @@ type Broker struct {
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 	consumer    *consume.Service
+	redrives    *redrive.Service
 	rows        *kv.Service
 	locks       *lock.Service
 	timers      *timer.Service
@@ -86,6 +88,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity, b.spread)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
+	b.redrives = redrive.New(e, b.store, scanner, b.producer)
 	b.rows = kv.New(e)
 	b.locks = lock.New(e, b.rows)
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)

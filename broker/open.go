@@ -95,6 +95,7 @@ func (b *Broker) startBackground() {
 	b.engine.Every(time.Second, nil, b.keys.FinishIfDue)
 	b.engine.Every(time.Second, b.timers.Signal, b.timers.Fire)
 	b.engine.Every(time.Second, nil, b.timers.Compact)
+	b.engine.Every(time.Second, b.redrives.Signal, b.redrives.Run)
 	b.engine.Every(time.Second, nil, func() error {
 		b.sweep()
 		b.losses.Log(false)
@@ -149,7 +150,8 @@ func (b *Broker) Close(ctx context.Context) error {
 // unless Config.Manual is set.
 func (b *Broker) Maintain() error {
 	b.engine.CheckDisk()
-	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.timers.Compact(), b.capacity.Run(), b.store.FlushIfDue())
+	err := cmp.Or(b.engine.FollowClock(), b.timers.Fire(), b.timers.Compact(), b.redrives.Run())
+	err = cmp.Or(err, b.capacity.Run(), b.store.FlushIfDue())
 	b.sweep()
 	b.retention.Run()
 	err = cmp.Or(err, b.capacity.Expire())

@@ -8,6 +8,7 @@ import (
 	"queend/internal/service/admin"
 	"queend/internal/service/consume"
 	"queend/internal/service/produce"
+	"queend/internal/service/redrive"
 )
 
 // What an API needs whose clients settle each message by itself, such as that of Amazon SQS
@@ -22,6 +23,7 @@ type (
 	ReceiptChange = consume.ReceiptChange
 	ReceiptStatus = consume.ReceiptStatus
 	SettleRequest = consume.SettleRequest
+	MoveTask      = redrive.Task
 )
 
 // The values of ReceiptStatus.
@@ -64,4 +66,19 @@ func (b *Broker) ForgetSendKeys(ctx context.Context, tenant queend.ID, queue str
 // Settle completes single messages that a pop with Receive has delivered, or sets the ends of their timeouts.
 func (b *Broker) Settle(ctx context.Context, r *SettleRequest) ([]ReceiptStatus, error) {
 	return b.consumer.Settle(ctx, r)
+}
+
+// StartMove begins to move the messages of a dead-letter queue in the background, and returns the id of that task.
+func (b *Broker) StartMove(ctx context.Context, tenant queend.ID, source string, task MoveTask) (string, error) {
+	return b.redrives.Start(ctx, tenant, source, task)
+}
+
+// MoveTasks returns the last ten tasks of a queue, the newest first.
+func (b *Broker) MoveTasks(ctx context.Context, tenant queend.ID, source string) ([]MoveTask, error) {
+	return b.redrives.List(ctx, tenant, source)
+}
+
+// CancelMove ends a running task, and returns how many messages it has moved.
+func (b *Broker) CancelMove(ctx context.Context, tenant queend.ID, source, id string) (int64, error) {
+	return b.redrives.Cancel(ctx, tenant, source, id)
 }

@@ -23,13 +23,13 @@ type sqsQueue struct {
 }
 
 type sqsMessage struct {
-	id, body, group string
-	sequence        string
-	sentAt, dueAt   int64
-	receives        int64
-	firstReceived   int64
-	hiddenUntil     int64
-	handle          *sqsHandle // of its last delivery, if that was a receive
+	id, body, group   string
+	sequence, dedupID string // "" if the model does not know it
+	sentAt, dueAt     int64
+	receives          int64
+	firstReceived     int64
+	hiddenUntil       int64
+	handle            *sqsHandle // of its last delivery, if that was a receive
 }
 
 type sqsHandle struct {
@@ -142,6 +142,9 @@ func (q *sqsQueue) redrive(m *sqsMessage) {
 	q.remove(m)
 	moved := *m
 	moved.handle, moved.sequence, moved.firstReceived = nil, "", 0
+	if q.fifo {
+		moved.dedupID = m.id
+	}
 	q.deadLetters.messages = append(q.deadLetters.messages, &moved)
 }
 

@@ -31,6 +31,7 @@ type sqsPlay struct {
 	source, target *sqsQueue // the target takes what the source redrives
 	handles        []*sqsHandle
 	sent           int
+	task           *sqsTask // the last one
 	trace          []string
 }
 
@@ -54,7 +55,7 @@ func (p *sqsPlay) play(length int) error {
 	steps := slices.Concat(
 		slices.Repeat([]func() error{p.send, p.receive, p.receive, p.delete, p.changeVisibility, p.wait}, 8),
 		slices.Repeat([]func() error{p.send, p.maintain}, 4),
-		[]func() error{p.pop, p.pop, p.reopen, p.reconfigure, p.discard},
+		[]func() error{p.pop, p.pop, p.reopen, p.reconfigure, p.discard, p.startMove, p.startMove, p.startMove, p.cancelMove},
 	)
 	for range length {
 		if err := p.step(pick(p.Rand, steps...)); err != nil {
@@ -159,6 +160,7 @@ func (p *sqsPlay) send() error {
 			m.body = "m" + dedupID
 		case q.fifo:
 			e["MessageDeduplicationId"] = dedupID
+			m.dedupID = dedupID
 		case p.oneIn(4):
 			seconds := pick(p.Rand, int64(0), 1, 10)
 			e["DelaySeconds"], m.dueAt = seconds, now+seconds*second
@@ -186,6 +188,7 @@ type sqsReceived struct {
 	MessageID, ReceiptHandle, Body string
 	Attributes                     struct {
 		MessageGroupID, SequenceNumber string
+		MessageDeduplicationID         string
 		Receives                       int64 `json:"ApproximateReceiveCount,string"`
 		FirstReceived                  int64 `json:"ApproximateFirstReceiveTimestamp,string"`
 		Sent                           int64 `json:"SentTimestamp,string"`
@@ -229,6 +232,9 @@ func (p *sqsPlay) receiveFrom(q *sqsQueue, most int, seconds int64) error {
 
 func (m *sqsMessage) matches(got *sqsReceived) error {
 	a := &got.Attributes
+	if m.dedupID != "" && a.MessageDeduplicationID != m.dedupID {
+		return fmt.Errorf("%s has the deduplication id %s, want %s", m.body, a.MessageDeduplicationID, m.dedupID)
+	}
 	if got.Body != m.body || a.MessageGroupID != m.group || a.Receives != m.receives || m.sequence != "" && a.SequenceNumber != m.sequence ||
 		a.Sent != m.sentAt/millisecond || a.FirstReceived != m.firstReceived/millisecond {
 		return fmt.Errorf("got %+v, want %+v", *got, *m)
@@ -347,10 +353,10 @@ func (p *sqsPlay) wait() error {
 	return p.advance(seconds * second)
 }
 
-// maintain flushes, writes a checkpoint and removes completed messages, as far as each is due.
+// maintain flushes, writes a checkpoint, runs the move task and removes completed messages, as far as each is due.
 func (p *sqsPlay) maintain() error {
 	p.note("maintain")
-	return p.b.Maintain()
+	return cmp.Or(p.b.Maintain(), p.followMoves())
 }
 
 func (p *sqsPlay) reopen() error {

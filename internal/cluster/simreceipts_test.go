@@ -292,3 +292,44 @@ func TestScriptedANewLeaderHonoursReceiptsSQ37SQ38(t *testing.T) {
 		})
 	}
 }
+
+func TestScriptedANewLeaderGoesOnWithAMoveTaskSQ50(t *testing.T) {
+	script(t, func(s *sim, first *simMember, _ []*simMember) {
+		var want []string
+		s.do(func() {
+			s.createMailbox()
+			for range 40 {
+				key := s.newLetter()
+				s.sendLetter("m0", key)
+				want = append(want, string(simPayload(key)))
+			}
+			s.mustRequest("start a move", func(ctx context.Context, b *simBroker) error {
+				task := broker.MoveTask{Destination: simRedriven, PerSecond: 2}
+				_, err := b.replica.StartMove(ctx, broker.DefaultTenant, simMailbox, task)
+				return err
+			})
+		})
+		s.replaceLeader(first, false)
+		s.awaitAgreement()
+		got := s.movedLetters()
+		s.require(len(got) > 0 && len(got) < len(want), "the leader has changed after %d moves", len(got))
+		s.runFor(time.Minute)
+		got = s.movedLetters()
+		s.check(slices.Equal(got, want), "SQ50: the task has moved %v", got)
+	})
+}
+
+// movedLetters returns the payloads in the first partition of simRedriven.
+func (s *sim) movedLetters() (payloads []string) {
+	entries := []broker.FetchEntry{{Queue: simRedriven, Partition: "m0", MaxBytes: 1 << 20}}
+	s.do(func() {
+		s.mustRequest("read letters", func(ctx context.Context, b *simBroker) error {
+			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: entries})
+			for i := 0; err == nil && i < len(got[0].Records); i++ {
+				payloads = append(payloads, string(got[0].Records[i].Payload))
+			}
+			return err
+		})
+	})
+	return payloads
+}

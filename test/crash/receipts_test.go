@@ -27,7 +27,7 @@ type receiptState struct {
 	keys     string // that make a send a duplicate
 	ready    string // the messages, each with its receive count
 	hidden   int64  // messages with a timeout that outlasts the test
-	redriven string
+	redriven string // the messages, and the count of the move task
 }
 
 // receiptScript has every call of TestPowerCutWhileMessagesHaveReceipts, with the state that it leaves. N is a
@@ -57,6 +57,8 @@ var receiptScript = []struct {
 	{"forget-keys", "", 0, receiptState{"second", "", "", 0, "d"}},
 	{"edit", "", 0, receiptState{"", "", "", 0, "d"}},
 	{op: "checkpoint"},
+	{"start-move", "", 0, receiptState{"", "", "", 0, "d, 0 moved"}},
+	{"maintain", "", 0, receiptState{"", "", "new0", 0, ", 1 moved"}},
 }
 
 func TestPowerCutWhileMessagesHaveReceipts(t *testing.T) {
@@ -98,6 +100,11 @@ func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
 	case "receive":
 		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, broker.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
 		return err
+	case "start-move":
+		_, err = r.b.StartMove(ctx, broker.DefaultTenant, redrivenQueue, broker.MoveTask{Destination: receiptsQueue})
+		return err
+	case "maintain":
+		return r.b.Maintain()
 	case "forget-keys":
 		return r.b.ForgetSendKeys(ctx, broker.DefaultTenant, receiptsQueue)
 	default:
@@ -152,7 +159,7 @@ func (h *history) possibleReceipts() []receiptState {
 }
 
 // checkReceipts checks that each step is whole or absent: a message with its key, and a redrive with its cursor
-// (SQ27, SQ38, SQ42). format is the text of the image's FORMAT file.
+// (SQ27, SQ38, SQ42, SQ50). format is the text of the image's FORMAT file.
 func (c *checker) checkReceipts(format string) {
 	var got receiptState
 	setup, err := c.r.b.QueueSetup(broker.DefaultTenant, receiptsQueue)
@@ -181,10 +188,14 @@ func (c *checker) readReceipts(setup broker.QueueSetup) receiptState {
 	}
 	for _, m := range receive(receiptsQueue, "p") {
 		count, _ := m.Receives()
-		got.ready = strings.TrimSpace(fmt.Sprintf("%s %s%d", got.ready, m.TxnID, count-1))
+		name := strings.Replace(string(m.TxnID), m.ID.String(), "new", 1)
+		got.ready = strings.TrimSpace(fmt.Sprintf("%s %s%d", got.ready, name, count-1))
 	}
 	for _, m := range receive(redrivenQueue, "p") {
 		got.redriven += string(m.TxnID)
+	}
+	if tasks, err := c.r.b.MoveTasks(ctx, broker.DefaultTenant, redrivenQueue); c.must("tasks", err) && tasks != nil {
+		got.redriven += fmt.Sprintf(", %d moved", tasks[0].Moved)
 	}
 	c.must("send", c.r.send(ctx, "again", letters))
 	for _, m := range receive(receiptsQueue, "again") {

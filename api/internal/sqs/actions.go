@@ -46,14 +46,6 @@ var switchedOff = httpx.DialectRoute("sqs", httpx.Public, func(r *httpx.Request)
 	refuse(r, notEnabled.with("The SQS API of this broker is off. Start it with QUEEN_SQS_ENABLED=true."))
 })
 
-func init() {
-	for _, name := range []string{ // SQ47
-		"StartMessageMoveTask", "CancelMessageMoveTask", "ListMessageMoveTasks",
-	} {
-		add(name, httpx.AnyToken, func(*call) error { return unsupported.with("This broker does not support %s.", name) })
-	}
-}
-
 // snsVersion is the parameter Version in the requests of SNS, which has the same Query protocol.
 const snsVersion = "2010-03-31"
 

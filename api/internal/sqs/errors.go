@@ -44,6 +44,7 @@ var (
 	invalidID             = prefixed("InvalidBatchEntryId")
 	batchTooLong          = prefixed("BatchRequestTooLong")
 	unsupported           = prefixed("UnsupportedOperation")
+	noSuchResource        = faultKind{name: "ResourceNotFoundException", status: fasthttp.StatusNotFound}
 	notEnabled            = faultKind{name: "OptInRequired", status: fasthttp.StatusNotFound}
 	invalidToken          = faultKind{name: "InvalidClientTokenId", status: fasthttp.StatusForbidden}
 	accessDenied          = faultKind{name: "AccessDenied", status: fasthttp.StatusForbidden}
@@ -144,6 +145,11 @@ func notFound(r *httpx.Request) *fault {
 
 // errNoSuchQueue equals the broker's error for a missing queue, so that both take the same way.
 var errNoSuchQueue = &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}
+
+func isNotFound(err error) bool {
+	refused, ok := errors.AsType[*broker.Refusal](err)
+	return ok && refused.Code == broker.CodeNotFound
+}
 
 func writeFault(r *httpx.Request, f *fault) {
 	status, party := cmp.Or(f.status, fasthttp.StatusBadRequest), "Sender"

@@ -19,7 +19,8 @@ type input struct {
 	queueURL, queueName           []byte
 	prefix, nextToken, maxResults []byte
 	maxMessages, waitSeconds      []byte
-	label                         []byte
+	sourceARN, destinationARN     []byte
+	perSecond, taskHandle, label  []byte
 
 	attributes, tags                               []pair
 	attributeNames, messageAttributeNames, tagKeys [][]byte
@@ -57,6 +58,14 @@ func (in *input) scalar(name []byte) *[]byte {
 		return &in.queueName
 	case "QueueNamePrefix":
 		return &in.prefix
+	case "SourceArn":
+		return &in.sourceARN
+	case "DestinationArn":
+		return &in.destinationARN
+	case "MaxNumberOfMessagesPerSecond":
+		return &in.perSecond
+	case "TaskHandle":
+		return &in.taskHandle
 	case "Label":
 		return &in.label
 	case "NextToken":

@@ -147,6 +147,12 @@ func (o *output) boolean(name string, value bool) {
 	o.close(name)
 }
 
+func (o *output) number(name string, value int64) {
+	o.open(name)
+	o.buf = strconv.AppendInt(o.buf, value, 10)
+	o.close(name)
+}
+
 // object writes the members of a value that is a structure.
 func (o *output) object(members func()) {
 	if o.xml {

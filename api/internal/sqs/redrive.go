@@ -2,13 +2,11 @@ package sqs
 
 import (
 	"encoding/json"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
 )
 
 // redrivePolicy says where a message goes that was received too often (SQ42). The zero value is no policy.
@@ -80,8 +78,8 @@ func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
 	p, problem := parseRedrivePolicy(text)
 	if p.ARN != "" {
 		target, err := c.queueNamed(p.target())
-		switch refused, _ := errors.AsType[*broker.Refusal](err); {
-		case refused != nil && refused.Code == broker.CodeNotFound:
+		switch {
+		case isNotFound(err):
 			problem = "Dead letter target does not exist."
 		case err != nil:
 			return "", err

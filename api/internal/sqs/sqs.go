@@ -6,7 +6,7 @@
 //	sqs.go                      recognizes it, and finds its token and the endpoint that it has called
 //	actions.go                  picks the action, which has a route of its own for roles and metrics
 //	readjson.go, readquery.go   decode either protocol into an input (input.go)
-//	queues.go, tags.go, send.go, receive.go, settle.go   are the actions
+//	queues.go, tags.go, policy.go, send.go, receive.go, settle.go, movetasks.go   are the actions
 //	output.go, errors.go        write the response in the request's protocol
 //
 // The actions share attributes.go (those of a queue), message.go (how a message is stored), batch.go and

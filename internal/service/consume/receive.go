@@ -6,7 +6,6 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
-	"queend/internal/service/produce"
 	"queend/segment"
 )
 
@@ -95,12 +94,9 @@ func (p *popPlan) redrive(c *candidate) {
 
 // pushRedriven adds the push of a spent message to a record, or says why it cannot (SQ43).
 func (p *popPlan) pushRedriven(rec *state.Record, from *state.Partition, m *segment.Message, receives int64) error {
-	to := produce.PushItem{Queue: p.req.Receive.RedriveTo, Partition: from.Name, Headers: m.Headers}
-	if from.InPool() {
-		to.Partition, _, _ = state.SplitPoolMember(from.Name)
-	}
+	headers := m.Headers
 	if edit := p.req.Receive.Redriven; edit != nil {
-		to.Headers = edit(m.Headers, receives)
+		headers = edit(headers, receives)
 	}
-	return p.svc.producer.PlanCopy(rec, p.req.Tenant, m, to)
+	return p.svc.producer.PlanCopy(rec, from, m, p.req.Receive.RedriveTo, headers)
 }

@@ -3,31 +3,66 @@ package produce
 import (
 	"errors"
 
-	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
 )
 
-// PlanCopy adds a stored message to a record again, with its ids and its producer, and with the queue, partition
-// and headers of to. The queue must exist, and does not take it for a duplicate. After an error the record has no
+// PlanCopy adds a stored message to a record again, with its ids and its producer, but for another queue and with
+// other headers. The queue must exist, and does not take it for a duplicate. After an error the record has no
 // new event. The caller holds the lock, and calls Capacity.MakeRoom after the commit.
-func (svc *Service) PlanCopy(rec *state.Record, tenant queend.ID, m *segment.Message, to PushItem) error {
-	if q := svc.State.Queue(tenant, to.Queue); q == nil || q.IsInternal() {
-		return engine.NoSuchQueue(to.Queue)
+func (svc *Service) PlanCopy(
+	rec *state.Record, from *state.Partition, m *segment.Message, queue string, headers []byte,
+) error {
+	p, err := svc.planCopy(rec, from, m, &PushItem{Queue: queue, Headers: headers, id: m.ID, TxnID: m.TxnID})
+	if err == nil {
+		err = p.CheckRoom()
+	}
+	if err == nil {
+		p.Finish()
+	}
+	return err
+}
+
+// ErrNoRoom means that a queue can take a message once its backlog is smaller.
+var ErrNoRoom = errors.New("the queue is full")
+
+// PlanReturn is PlanCopy for a message that gets new ids. It can wait, so no queue drops another message for it.
+func (svc *Service) PlanReturn(
+	rec *state.Record, from *state.Partition, m *segment.Message, queue string, headers []byte,
+) error {
+	p, err := svc.planCopy(rec, from, m, &PushItem{Queue: queue, Headers: headers})
+	if err != nil {
+		return err
+	}
+	err = p.checkRoom(false)
+	if err == nil {
+		p.Finish()
+	} else if !p.NeverFits() {
+		return ErrNoRoom
+	}
+	return err
+}
+
+// planCopy completes an item from a stored message, and plans it for the same partition or pool of its queue.
+func (svc *Service) planCopy(
+	rec *state.Record, from *state.Partition, m *segment.Message, to *PushItem,
+) (*PushPlan, error) {
+	if q := svc.State.Queue(from.Queue.Tenant, to.Queue); q == nil || q.IsInternal() {
+		return nil, engine.NoSuchQueue(to.Queue)
+	}
+	to.Partition = from.Name
+	if from.InPool() {
+		to.Partition, _, _ = state.SplitPoolMember(from.Name)
 	}
 	if err := engine.CheckNames(to.Queue, to.Partition, ""); err != nil {
-		return err
+		return nil, err
 	}
-	to.id, to.TxnID, to.TraceID, to.Payload, to.encrypted, to.unchecked = m.ID, m.TxnID, m.TraceID, m.Payload, m.Encrypted, true
-	p := svc.NewPushPlan(rec, nil, tenant, nil)
+	to.TraceID, to.Payload, to.encrypted, to.unchecked = m.TraceID, m.Payload, m.Encrypted, true
+	p := svc.NewPushPlan(rec, nil, from.Queue.Tenant, nil)
 	p.producer, p.hasProducer = m.Producer, m.HasProducer
-	if out, _ := p.Add(&to); out.failed() {
-		return errors.New(out.Error)
+	if out, _ := p.Add(to); out.failed() {
+		return nil, errors.New(out.Error)
 	}
-	if err := p.CheckRoom(); err != nil {
-		return err
-	}
-	p.Finish()
-	return nil
+	return p, nil
 }

@@ -1,0 +1,131 @@
+package redrive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"queend"
+	"queend/internal/base/sqsheader"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+	"queend/internal/service/produce"
+	"queend/segment"
+)
+
+// visit moves the next messages of a partition, and reports whether the task is done with it.
+func (r *run) visit(id queend.PartitionID, left *budget) (done bool, err error) {
+	msgs, err := r.read(id, *left)
+	if store.IsDamage(err) {
+		r.refusal = cmp.Or(r.refusal, "Some messages are damaged.")
+		return true, nil
+	} else if err != nil {
+		return false, err
+	}
+	var size int64
+	for i := range msgs {
+		size += int64(len(msgs[i].Payload) + len(msgs[i].Headers))
+	}
+	release, err := r.svc.Admit(context.Background(), size)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	before := r.Moved
+	gone, err := r.at(id, func(from place) { done = r.moveAll(from, msgs) })
+	left.messages -= r.Moved - before
+	left.bytes -= size
+	return done || gone, err
+}
+
+// place is where the group stands in a partition of the source.
+type place struct {
+	delivery.Position
+	partition *state.Partition
+	group     *state.Group
+}
+
+// at calls use under the lock, unless no message may move now or the partition is gone.
+func (r *run) at(id queend.PartitionID, use func(place)) (gone bool, err error) {
+	err = r.svc.store.NewLookup().Plan(func(lookup *store.IDLookup) bool {
+		p, g := r.svc.State.Partitions.Get(id), r.group()
+		gone = p == nil
+		if gone || g == nil {
+			return true
+		}
+		pos, exact := delivery.PositionOf(lookup, g, p)
+		if exact {
+			use(place{pos, p, g})
+		}
+		return exact
+	})
+	return gone, err
+}
+
+// read returns the next messages of a partition.
+func (r *run) read(id queend.PartitionID, most budget) ([]segment.Message, error) {
+	var view *store.View
+	_, err := r.at(id, func(from place) { view = r.svc.store.View(from.partition, from.Next, most.messages) })
+	if view == nil {
+		return nil, err
+	}
+	defer view.Release()
+	return view.Read(most.bytes)
+}
+
+// moveAll moves those of the messages that are still next in line, and reports whether the task is done with their
+// partition. The caller holds the lock.
+func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
+	for i := range msgs {
+		m := &msgs[i]
+		switch {
+		case m.Offset != from.Next:
+			continue
+		case m.Time > r.Started: // it may have been moved and failed again, so that the task would never end
+			return true
+		case from.Cursor.Leased(r.svc.Now()): // its receiver may yet delete it
+			return false
+		}
+		refusal, full := r.move(from, m)
+		if full {
+			return false
+		}
+		if refusal != "" {
+			r.refusal = cmp.Or(r.refusal, refusal)
+			return true
+		}
+		from.Position, _ = delivery.PositionOf(nil, from.group, from.partition) // exact, because it has a cursor
+	}
+	return from.Next >= from.partition.End
+}
+
+// move commits the move of one message, unless that is refused for good, or the destination is full for now.
+func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
+	svc, source := r.svc, from.partition.Queue
+	origin, headers := sqsheader.CutOrigin(m.Headers)
+	destination := cmp.Or(r.Destination, origin)
+	switch {
+	case destination == "":
+		return "CouldNotDetermineMessageSource", false
+	case r.Destination == "" && !slices.Contains(r.Origins, origin):
+		return "A message is from a queue that no longer has this dead-letter queue, or that the token may not use.", false
+	case svc.State.Queue(source.Tenant, destination) == nil:
+		return "AWS.SimpleQueueService.NonExistentQueue", false
+	}
+	rec := svc.Begin()
+	err := svc.producer.PlanReturn(rec, from.partition, m, destination, headers)
+	if errors.Is(err, produce.ErrNoRoom) {
+		return "", true
+	} else if err != nil {
+		return err.Error(), false
+	}
+	cursor := cmp.Or(from.Cursor, &state.Cursor{Group: from.group.ID})
+	rec.Add(&state.CursorSet{Partition: from.partition.ID, Cursor: *cursor.Passed(m.Offset)})
+	r.Moved++
+	rec.Add(svc.State.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
+	svc.Commit(rec)
+	return "", false
+}
