@@ -32,6 +32,7 @@ type sqsPlay struct {
 	handles        []*sqsHandle
 	sent           int
 	task           *sqsTask // the last one
+	attemptAt      int64    // the time of the last receive with an attempt id, which is that id
 	trace          []string
 }
 
@@ -54,7 +55,7 @@ func (p *sqsPlay) play(length int) error {
 	}
 	steps := slices.Concat(
 		slices.Repeat([]func() error{p.send, p.receive, p.receive, p.delete, p.changeVisibility, p.wait}, 8),
-		slices.Repeat([]func() error{p.send, p.maintain}, 4),
+		slices.Repeat([]func() error{p.send, p.maintain, p.repeatReceive}, 4),
 		[]func() error{p.pop, p.pop, p.reopen, p.reconfigure, p.discard, p.startMove, p.startMove, p.startMove, p.cancelMove},
 	)
 	for range length {
@@ -207,6 +208,9 @@ func (p *sqsPlay) receiveFrom(q *sqsQueue, most int, seconds int64) error {
 	} else {
 		request["VisibilityTimeout"] = seconds
 	}
+	if p.oneIn(2) {
+		request["ReceiveRequestAttemptId"], p.attemptAt = fmt.Sprint(now), now
+	}
 	var got struct{ Messages []sqsReceived }
 	spent := q.spent(now)
 	if err := cmp.Or(p.must("ReceiveMessage", q.name, request, &got), p.followRedrives(q, spent)); err != nil {
@@ -226,6 +230,29 @@ func (p *sqsPlay) receiveFrom(q *sqsQueue, most int, seconds int64) error {
 		m.handle = &sqsHandle{got.Messages[i].ReceiptHandle, q, m, now}
 		p.handles = append(p.handles, m.handle)
 		err = cmp.Or(err, m.matches(&got.Messages[i]))
+	}
+	return err
+}
+
+// repeatReceive sends the last attempt id again, if that must repeat some messages (SQ36).
+func (p *sqsPlay) repeatReceive() error {
+	now := p.now.Load()
+	want := slices.DeleteFunc(slices.Clone(p.handles), func(h *sqsHandle) bool {
+		return h.receivedAt != p.attemptAt || h.m.handle != h || !h.q.has(h.m) || h.m.hiddenUntil <= now
+	})
+	if len(want) == 0 || !p.source.fifo || now > p.attemptAt+sqsDedupWindow {
+		return nil
+	}
+	p.note("repeat the last attempt")
+	var got struct{ Messages []sqsReceived }
+	request := object{"ReceiveRequestAttemptId": fmt.Sprint(p.attemptAt), "AttributeNames": []string{"All"}}
+	err := p.must("ReceiveMessage", want[0].q.name, request, &got)
+	same := func(m sqsReceived, h *sqsHandle) bool { return m.ReceiptHandle == h.text && h.m.matches(&m) == nil }
+	if err == nil && !slices.EqualFunc(got.Messages, want, same) {
+		err = fmt.Errorf("the repetition of %d messages is %+v", len(want), got.Messages)
+	}
+	for _, h := range want {
+		h.m.hiddenUntil = now + h.q.timeout*second
 	}
 	return err
 }

@@ -229,6 +229,29 @@ func TestSQ35_TheCountBelongsToTheMessage(t *testing.T) {
 	assert.Equal(t, again[0].Attributes["ApproximateFirstReceiveTimestamp"], first["ApproximateFirstReceiveTimestamp"])
 }
 
+func TestSQ35_ARepeatedAttemptGetsTheSameMessagesAfterARestart(t *testing.T) {
+	b, e := own(t, sqsOn, "QUEEN_ENCRYPTION_KEY="+testKey)
+	q := e.sqs().fifo("VisibilityTimeout", "600")
+	q.send("g", "a", "b")
+	q.send("h", "c")
+	in := sqs.ReceiveMessageInput{
+		MaxNumberOfMessages: 10, ReceiveRequestAttemptId: new("first"),
+		MessageSystemAttributeNames: []types.MessageSystemAttributeName{"All"},
+	}
+	lost := q.receiveWith(in, "a", "b", "c")
+	b.Stop()
+	q = b.Restart(t).sqs().at(q.name)
+	q.receiveWith(sqs.ReceiveMessageInput{ReceiveRequestAttemptId: new("second")})
+	for i, m := range q.receiveWith(in, "a", "b", "c") {
+		assert.Equal(t, *m.ReceiptHandle, *lost[i].ReceiptHandle)
+		assert.DeepEqual(t, m.Attributes, lost[i].Attributes)
+	}
+	q.delete(lost[0])
+	q.expire(lost[1:]...)
+	q.receive("b", "c")
+	q.receiveWith(in)
+}
+
 func TestSQ37_AHandleWorksAfterARestartAndOnEveryMember(t *testing.T) {
 	b, e := own(t, sqsOn)
 	q := e.sqs().create("q", "VisibilityTimeout", "600")

@@ -16,11 +16,11 @@ const (
 type input struct {
 	action, version []byte // only in the Query protocol
 
-	queueURL, queueName           []byte
-	prefix, nextToken, maxResults []byte
-	maxMessages, waitSeconds      []byte
-	sourceARN, destinationARN     []byte
-	perSecond, taskHandle, label  []byte
+	queueURL, queueName               []byte
+	prefix, nextToken, maxResults     []byte
+	maxMessages, waitSeconds, attempt []byte
+	sourceARN, destinationARN         []byte
+	perSecond, taskHandle, label      []byte
 
 	attributes, tags                               []pair
 	attributeNames, messageAttributeNames, tagKeys [][]byte
@@ -66,6 +66,8 @@ func (in *input) scalar(name []byte) *[]byte {
 		return &in.perSecond
 	case "TaskHandle":
 		return &in.taskHandle
+	case "ReceiveRequestAttemptId":
+		return &in.attempt
 	case "Label":
 		return &in.label
 	case "NextToken":

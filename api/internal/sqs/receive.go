@@ -46,6 +46,9 @@ func receiveMessage(c *call) error {
 	if err != nil {
 		return err
 	}
+	if c.Turn != nil && req.Receive.Attempt != "" { // repeating a result may need the disk
+		return broker.ErrMustWait
+	}
 	c.RequestedWait = req.TimeoutMS * broker.Millisecond
 	c.PopTimeout = time.Duration(req.TimeoutMS)*time.Millisecond + c.Server.PushTimeout
 	w := c.newReceiver(q)
@@ -82,6 +85,9 @@ func (c *call) popRequest(q queue) (broker.PopRequest, error) {
 			MaxReceives: policy.MaxReceives, RedriveTo: policy.target(),
 			Redriven: func(headers []byte, receives int64) []byte { return redriven(headers, q.Name, receives) },
 		}
+	}
+	if q.isFIFO() {
+		req.Receive.Attempt = string(c.in.attempt)
 	}
 	return req, cmp.Or(err1, err2, err3)
 }

@@ -508,6 +508,7 @@ const maxLeaseSeconds = 100 * 365 * 24 * 3600
 func (p *popPlan) conclude(rec *state.Record, lease queend.ID) {
 	if len(p.result.Messages) > 0 {
 		rec.Totals.PopRequests++
+		p.noteReceive(rec, lease)
 		if !p.req.AutoAck {
 			p.result.LeaseID = lease
 		}

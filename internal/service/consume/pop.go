@@ -95,6 +95,9 @@ func (svc *Service) Pop(ctx context.Context, req PopRequest) (*PopResult, error)
 		return nil, err
 	}
 	defer p.lookup.Release()
+	if res, err := p.repeatReceive(); res != nil || err != nil {
+		return res, err
+	}
 	if err := p.run(); err != nil {
 		return nil, err
 	}
@@ -151,6 +154,9 @@ func checkPop(r *PopRequest) error {
 	}
 	if r.Receive != nil && (r.Discovery || r.AutoAck || r.Group != state.QueueMode || r.Batch < 1 || r.Batch > maxReceived) {
 		return engine.Refuse(engine.CodeBadRequest, "a receive leases 1 to 10 messages of one queue for its default group")
+	}
+	if r.Receive != nil && len(r.Receive.Attempt) > maxAttemptBytes {
+		return engine.Refuse(engine.CodeBadRequest, "the attempt id of a receive may have at most 128 bytes")
 	}
 	if err := checkWorker(r.Caller.Worker); err != nil {
 		return err

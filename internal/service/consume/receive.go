@@ -19,6 +19,8 @@ type Receive struct {
 	RedriveTo   string
 	// Redriven returns the headers with which such a message is stored there. It runs under the state lock.
 	Redriven func(headers []byte, receives int64) []byte
+	// Attempt, unless it is "", names the receive, so that Pop can repeat a result that was lost (SQ36).
+	Attempt string
 }
 
 // maxReceived bounds the batch of a receive, and thereby the histories that a cursor keeps.
