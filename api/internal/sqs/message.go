@@ -145,7 +145,7 @@ func (m *message) stored() (payload, headers []byte, err error) {
 		headers = appendMember(headers, []byte(sqsheader.Text), []byte("true"))
 	}
 	headers = appendHeaders(headers, m.attributes, m.trace)
-	if len(headers) > httpx.MaxHeaderBytes || slices.ContainsFunc(m.attributes, hasOwnPrefix) {
+	if tooLarge(headers) || slices.ContainsFunc(m.attributes, hasOwnPrefix) {
 		return m.packed()
 	}
 	return payload, headers, nil

@@ -18,6 +18,7 @@ func FuzzSentMessage(f *testing.F) {
 	f.Add(`{"a": 1}`, "n", "Number.x", "1.5")
 	f.Add("\"text\"\r", "é", `Binary."`, "AAE=")
 	f.Add("1", "sqs.text", "String", "\u2028")
+	f.Add("1", "escaped", "String", strings.Repeat("\u2028", 5000))
 	f.Add("<", "large", "Binary", strings.Repeat("AAAA", 5000))
 	f.Fuzz(func(t *testing.T, body, name, dataType, value string) {
 		e := entry{body: []byte(body), messageAttributes: []attribute{{[]byte(name), []byte(dataType), []byte(value), []byte(value)}}}
@@ -28,7 +29,8 @@ func FuzzSentMessage(f *testing.F) {
 		payload, headers, err := sent.stored()
 		assert.NilError(t, err)
 		assert.NilError(t, jsonscan.Valid(payload))
-		assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: headers, Kind: jsonscan.Object}))
+		imported := strings.ReplaceAll(string(headers), "\u2028", `\u2028`) // as encoding/json writes it
+		assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: []byte(imported), Kind: jsonscan.Object}))
 		got := loadMessage(payload, headers)
 		assert.Assert(t, reflect.DeepEqual(got, sent), "%q\n%q", got, sent)
 	})

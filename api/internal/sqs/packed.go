@@ -23,6 +23,12 @@ type packedAttribute struct {
 	Value string `json:"value"` // in base64 if it is binary
 }
 
+// tooLarge reports whether headers exceed their limit, or would in an import, which escapes two more characters.
+func tooLarge(headers []byte) bool {
+	escaped := bytes.Count(headers, []byte("\u2028")) + bytes.Count(headers, []byte("\u2029"))
+	return len(headers)+escaped*(len(`\u2028`)-len("\u2028")) > httpx.MaxHeaderBytes
+}
+
 func hasOwnPrefix(v typedValue) bool { return bytes.HasPrefix(v.name, []byte(sqsheader.Prefix)) }
 
 // packed is stored for a message that needs a packedPayload. The smallest attributes stay headers, where filters and
@@ -36,14 +42,14 @@ func (m *message) packed() (payload, headers []byte, err error) {
 	var kept []typedValue
 	for _, v := range slices.SortedStableFunc(slices.Values(m.attributes), bySize) {
 		kept = append(kept, v)
-		if hasOwnPrefix(v) || len(headersWith(kept)) > httpx.MaxHeaderBytes {
+		if hasOwnPrefix(v) || tooLarge(headersWith(kept)) {
 			kept = kept[:len(kept)-1]
 			a := packedAttribute{string(v.name), string(v.dataType), string(v.encoded())}
 			content.Attributes = append(content.Attributes, a)
 		}
 	}
 	headers = headersWith(kept)
-	if len(headers) > httpx.MaxHeaderBytes {
+	if tooLarge(headers) {
 		return nil, nil, invalidParameter.with("Message system attribute '%s' is too long.", traceAttributeName)
 	}
 	var text bytes.Buffer
