@@ -63,6 +63,8 @@ func TestSQ49_DeadLettersReturnToTheirQueues(t *testing.T) {
 	other.receive("a")
 	m := one.receive("a", "b")[0]
 	assert.Assert(t, *m.MessageId != *before.MessageId)
+	assert.Equal(t, attributeNames(m), "")
+	c.pop(one.name, all("queen")).msgs[2].is("originalId", *before.MessageId)
 	assert.Equal(t, m.Attributes["ApproximateReceiveCount"]+m.Attributes["DeadLetterQueueSourceArn"], "1")
 }
 

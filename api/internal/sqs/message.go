@@ -274,8 +274,7 @@ func countIn(text []byte) int64 {
 	return int64(n)
 }
 
-// redriven returns the headers of a message that leaves a queue for its dead-letter queue. They stay as they are if
-// the result could not be imported.
+// redriven returns the headers of a message that leaves a queue for its dead-letter queue.
 func redriven(headers []byte, source string, receives int64) []byte {
 	var edited []byte
 	eachHeader(headers, func(name, value []byte) {
@@ -288,9 +287,5 @@ func redriven(headers []byte, source string, receives int64) []byte {
 		}
 	})
 	edited = appendMember(edited, []byte(sqsheader.Source), []byte(source))
-	edited = appendMember(edited, []byte(sqsheader.Receives), strconv.AppendInt(nil, receives, 10))
-	if httpx.CheckHeaders(jsonscan.Value{Raw: edited, Kind: jsonscan.Object}) != nil {
-		return headers
-	}
-	return edited
+	return appendMember(edited, []byte(sqsheader.Receives), strconv.AppendInt(nil, receives, 10))
 }

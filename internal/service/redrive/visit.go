@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"queend"
+	"queend/internal/base/origin"
 	"queend/internal/base/sqsheader"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
@@ -105,18 +106,18 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
-	origin, headers := sqsheader.CutOrigin(m.Headers)
-	destination := cmp.Or(r.Destination, origin)
+	home, headers := sqsheader.CutOrigin(m.Headers)
+	destination := cmp.Or(r.Destination, home)
 	switch {
 	case destination == "":
 		return "CouldNotDetermineMessageSource", false
-	case r.Destination == "" && !slices.Contains(r.Origins, origin):
+	case r.Destination == "" && !slices.Contains(r.Origins, home):
 		return "A message is from a queue that no longer has this dead-letter queue, or that the token may not use.", false
 	case svc.State.Queue(source.Tenant, destination) == nil:
 		return "AWS.SimpleQueueService.NonExistentQueue", false
 	}
 	rec := svc.Begin()
-	err := svc.producer.PlanReturn(rec, from.partition, m, destination, headers)
+	err := svc.producer.PlanReturn(rec, from.partition, m, destination, origin.Add(headers, m.ID))
 	if errors.Is(err, produce.ErrNoRoom) {
 		return "", true
 	} else if err != nil {
