@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/segment"
 )
 
 // A receive with an Attempt logs its result as a row, because responses are lost mostly when a broker fails (SQ36).
@@ -52,9 +53,14 @@ func (p *popPlan) repeatReceive() (*PopResult, error) {
 		return nil, err
 	}
 	renewal := SettleRequest{Tenant: p.req.Tenant, Queue: p.req.Queue, MaxSeconds: maxLeaseSeconds}
+	var memory int64
 	for _, m := range earlier {
+		memory += p.meter.Cost([]segment.Message{*m.Message})
 		receipt := Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: lease}
 		renewal.Changes = append(renewal.Changes, ReceiptChange{Receipt: receipt, Seconds: p.req.LeaseSeconds})
+	}
+	if err := p.meter.Share.Take(memory); err != nil {
+		return nil, err
 	}
 	statuses, err := p.svc.Settle(p.ctx, &renewal)
 	for i, status := range statuses {
