@@ -74,9 +74,9 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 	return s.newBackup(backupDir).run(ctx, to)
 }
 
-// Base is Snapshot for the continuous backup. It writes a whole checkpoint, because an older one may have been
-// damaged since it was read back. It ends early if the disk is nearly full while it keeps a segment file from being
-// deleted (OS13). While it is not urgent, it rests between reads of segment files. Only one may run at a time.
+// Base is Snapshot for the continuous backup. It ends early if the disk is nearly full while it keeps a segment file
+// from being deleted (OS13). While it is not urgent, it rests between reads of segment files. Only one may run at a
+// time.
 func (s *Store) Base(ctx context.Context, to BackupSink, urgent func() bool) error {
 	l := s.newBackup(baseDir)
 	l.isBase, l.urgent = true, urgent
@@ -118,7 +118,8 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 	s := l.store
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
-	if err := s.checkpoint(l.isBase, true); err != nil {
+	whole := l.isBase || l.isFile // an older checkpoint may have been damaged since it was read back
+	if err := s.checkpoint(whole, true); err != nil {
 		return err
 	}
 	chains := s.checkpoints.chains

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"queend/api"
 	"queend/broker"
 	"queend/internal/program/exit"
 )
@@ -123,4 +124,22 @@ func TestARunningBrokerIsBackedUp(t *testing.T) {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	s.stdoutOf(exit.Failure, "backup", "http://127.0.0.1:1", filepath.Join(t.TempDir(), "none"))
+}
+
+func TestABackupThatCannotBeRestoredIsNotApproved(t *testing.T) {
+	dir, segment := dataDir(t)
+	flipBit(t, segment, 30)
+	s, out := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{}), filepath.Join(t.TempDir(), "b")
+	s.contains(s.stderrOf(exit.Damaged, "backup", s.url, out), "was damaged in the broker")
+	s.contains(s.stderrOf(exit.Damaged, "restore", "-check", out), "was damaged in the broker")
+	s.stderrOf(exit.Damaged, "restore", out, t.TempDir())
+}
+
+func TestVerifyAndBackupSayThatTheyLeaveOutASpoolElsewhere(t *testing.T) {
+	dir, _ := dataDir(t)
+	for _, args := range [][]string{{"verify", dir}, {"backup", dir, filepath.Join(t.TempDir(), "b")}} {
+		if _, _, said := start(t, []string{"FILE_BUFFER_DIR=" + t.TempDir()}, args...); !strings.Contains(said, "not read") {
+			t.Errorf("%s says %q", args[0], said)
+		}
+	}
 }

@@ -67,8 +67,8 @@ func BackupCommand(c *console.Console) *cli.Command {
 log record in it. The source is a data directory that is not in use, which is
 verified first, or the URL of a running broker. If a download is interrupted,
 the segment files received are kept in OUT.part and the same command resumes it.
-Exits with 3 and makes no backup if there is damage, and with 4 if the directory
-is in use. It writes nothing if the backup does not fit on the disk of OUT.
+Exits with 3 if there is damage, and with 4 if the directory is in use.
+It writes nothing if the backup does not fit on the disk of OUT.
 
 The backup includes offloaded messages. Those of a directory are read from the
 bucket of QUEEN_OBJECT_URL.`)
@@ -81,7 +81,8 @@ bucket of QUEEN_OBJECT_URL.`)
 	return cmd.Action(2, 2, func() int {
 		s := &backupSink{c: c, path: cmd.Arg(1), localOnly: localOnly, progress: c.Progress()}
 		var err error
-		if strings.Contains(cmd.Arg(0), "://") {
+		running := strings.Contains(cmd.Arg(0), "://")
+		if running {
 			if token, err = remote.Token(c, token); err != nil {
 				return cmd.UsageError(err)
 			}
@@ -97,6 +98,11 @@ bucket of QUEEN_OBJECT_URL.`)
 			return c.Fail("backup", err)
 		}
 		noteLeftOut(cmd, s.point)
+		if !running {
+			offline.NoteOuterSpool(cmd, cmd.Arg(0))
+		} else if code := checkSegments(cmd, cmd.Arg(1)); code != exit.OK {
+			return code
+		}
 		if asJSON {
 			console.PrintJSON(c.Stdout,
 				map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})

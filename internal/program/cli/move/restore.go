@@ -57,6 +57,11 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 			return c.Fail("restore", err)
 		}
 		noteLeftOut(cmd, p)
+		if check {
+			if code := checkSegments(cmd, cmd.Arg(0)); code != exit.OK {
+				return code
+			}
+		}
 		if asJSON {
 			console.PrintJSON(c.Stdout, map[string]any{"files": files, "point": p})
 			return exit.OK

@@ -48,6 +48,9 @@ func (b *bucketRestore) printTimelines(all []restore.History) {
 			b.printTimeline(&t)
 		}
 	}
+	if !b.asJSON {
+		b.Printf("not read: the files of the bases and most of the log; only a restore shows that a period is whole\n")
+	}
 }
 
 // printTimeline uses no table, which would cut off the ids and times that the user must copy.
