@@ -51,6 +51,7 @@ type Seek struct {
 	ToEnd       bool      // skip all stored messages
 	ToBeginning bool      // continue with the oldest stored message
 	Offset      *int64    // continue with this message of Partition
+	OnlyBack    bool      // leave the partitions in which the group has not passed the target
 	DryRun      bool      // only report the effect
 }
 
@@ -81,11 +82,14 @@ func (c *Client) Seek(ctx context.Context, s Seek) (Moved, error) {
 	if len(body) != 1 {
 		return Moved{}, fmt.Errorf("%w: a seek needs exactly one of Time, ToEnd, ToBeginning and Offset", ErrBadRequest)
 	}
-	if err := c.checkNewMembers(ctx, s.DryRun || s.ToBeginning || s.Offset != nil); err != nil {
+	if err := c.checkNewMembers(ctx, s.DryRun || s.OnlyBack || s.ToBeginning || s.Offset != nil); err != nil {
 		return Moved{}, err
 	}
 	if s.DryRun {
 		body["dryRun"] = true
+	}
+	if s.OnlyBack {
+		body["onlyBack"] = true
 	}
 	route := []string{"seek"}
 	if s.Partition != "" {

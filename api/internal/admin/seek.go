@@ -19,6 +19,7 @@ type SeekRequest struct {
 	ToEnd       bool     `json:"toEnd,omitempty"`
 	ToBeginning bool     `json:"toBeginning,omitempty"`
 	At          seekTime `json:"timestamp,omitempty" schema:"string"`
+	OnlyBack    bool     `json:"onlyBack,omitempty"`
 	DryRun      bool     `json:"dryRun,omitempty"`
 }
 
@@ -56,6 +57,7 @@ func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *s
 	}
 	return r.Broker.Seek(ctx, broker.SeekRequest{
 		Tenant: r.Tenant, Group: groupParam(r), Queue: r.Param("queue"), Partition: on, To: to, DryRun: b.DryRun,
+		OnlyBack: b.OnlyBack,
 	})
 }
 
@@ -100,7 +102,7 @@ type queueSought struct {
 
 var seekAudit = httpx.Audit{
 	Action:  "group.seek",
-	Details: "seekToEnd toBeginning timestamp offset partitionsUpdated repeated skipped groupCreated dryRun",
+	Details: "seekToEnd toBeginning timestamp offset onlyBack partitionsUpdated repeated skipped groupCreated dryRun",
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, httpx.ByPath,

@@ -29,6 +29,7 @@ type SeekRequest struct {
 	Queue     string
 	Partition *string // nil: all
 	To        SeekTarget
+	OnlyBack  bool // a partition in which the group has not passed the target stays as it is
 	DryRun    bool // only count
 }
 
@@ -166,6 +167,13 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
+		if s.req.OnlyBack && !sum.GroupCreated {
+			pos, exact := delivery.PositionOf(lookup, q.Groups[s.req.Group], p)
+			ready = ready && known && exact
+			if pos.Next <= off {
+				continue
+			}
+		}
 		ready = s.count(lookup, p, off, sum) && known && ready
 		old := p.Cursors.Find(id)
 		next := old.SetTo(id, off)

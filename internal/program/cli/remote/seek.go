@@ -16,14 +16,15 @@ func groupSeekCommand(c *console.Console) *cli.Command {
 	r := New(c, "group seek", "GROUP QUEUE", "rewind a group, or move it forward",
 		`Moves a group to another position in a queue, and ends its leases there:
 
-  queend group seek billing orders -to 1h
+  queend group seek billing orders -to 1h -only-back
 
 Each partition continues with its first message that was pushed at or after that
-time, so a partition in which the group lags further behind moves forward.`+command.TimeHelp+ConfirmHelp)
+time. Without -only-back, one in which the group lags further moves forward.`+command.TimeHelp+ConfirmHelp)
 	var seek client.Seek
 	var to string
 	r.StringFlag(&to, "to", "move to this `TIME`, or to the beginning or the end")
 	r.StringFlag(&seek.Partition, "partition", "move only in this partition")
+	r.BoolFlag(&seek.OnlyBack, "only-back", "pass over no message where the group lags behind the target")
 	r.OffsetFlag(&seek.Offset, "move to this `OFFSET` of the partition")
 	g := r.guard()
 	return r.Action(2, 2, func() int {
