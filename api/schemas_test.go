@@ -27,7 +27,8 @@ type schemas struct {
 // of returns the schema of a type as encoding/json marshals it.
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch t {
-	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[reports.BucketTime]():
+	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[httpx.ExactInstant](),
+		reflect.TypeFor[reports.BucketTime]():
 		return map[string]any{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[queend.ID]():
 		return map[string]any{"type": "string", "format": "uuid"}

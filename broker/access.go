@@ -50,3 +50,9 @@ func (b *Broker) LeasedQueues(tenant queend.ID, lease string) []string {
 func WithScope(ctx context.Context, scope queend.Scope) context.Context {
 	return engine.WithScope(ctx, scope)
 }
+
+// WithChangeTime returns a context in which Purge and DeleteQueue set *at to the last steady time before their change,
+// for AuditEntry.At.
+func WithChangeTime(ctx context.Context, at *int64) context.Context {
+	return engine.WithChangeTime(ctx, at)
+}

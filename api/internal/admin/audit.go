@@ -12,17 +12,17 @@ import (
 
 // auditEntry is one administrative change.
 type auditEntry struct {
-	ID        string          `json:"id"`
-	At        httpx.Instant   `json:"time"`
-	Action    string          `json:"action"`
-	Subject   *string         `json:"subject"`
-	Address   string          `json:"address"`
-	Request   string          `json:"requestId"`
-	Queue     *string         `json:"queue"`
-	Group     *string         `json:"consumerGroup"`
-	Partition *string         `json:"partition"`
-	Details   json.RawMessage `json:"details"`
-	Uncertain bool            `json:"uncertain,omitempty"`
+	ID        string             `json:"id"`
+	At        httpx.ExactInstant `json:"time"`
+	Action    string             `json:"action"`
+	Subject   *string            `json:"subject"`
+	Address   string             `json:"address"`
+	Request   string             `json:"requestId"`
+	Queue     *string            `json:"queue"`
+	Group     *string            `json:"consumerGroup"`
+	Partition *string            `json:"partition"`
+	Details   json.RawMessage    `json:"details"`
+	Uncertain bool               `json:"uncertain,omitempty"`
 }
 
 type auditPage struct {
@@ -57,8 +57,8 @@ func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	page := auditPage{Entries: make([]auditEntry, len(found.Entries))}
 	for i, a := range found.Entries {
 		page.Entries[i] = auditEntry{
-			strconv.FormatInt(a.Number, 10), httpx.InstantOf(r.Clock(), a.At), a.Action, a.Subject, a.Address, a.Request,
-			a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
+			strconv.FormatInt(a.Number, 10), httpx.ExactInstant(r.Clock().Wall(a.At)), a.Action, a.Subject, a.Address,
+			a.Request, a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
 		}
 	}
 	if found.Next > 0 {

@@ -67,6 +67,7 @@ func (r *Request) record(entry broker.AuditEntry) bool {
 	if entry.Uncertain {
 		cancel() // an error response promises nothing, and must not wait for a stalled disk again
 	}
+	entry.At = r.changeAt
 	err := r.Broker.RecordAudit(ctx, r.Tenant, entry)
 	if err == nil || entry.Uncertain {
 		return true

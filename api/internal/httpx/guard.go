@@ -89,6 +89,9 @@ func (r *Request) serve(handler func(*Request)) {
 		return
 	}
 	r.noteUnread()
+	if r.Broker != nil && (r.Turn == nil || r.Route.Audit != Audit{}) { // a Dialect makes entries without that mark
+		r.changeAt = r.Clock().Now() - 1
+	}
 	if r.Route.Audit.Action != "" && !r.Route.Is(Steers) {
 		r.serveAudited(handler)
 	} else {

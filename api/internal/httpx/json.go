@@ -195,6 +195,14 @@ func (at Instant) MarshalJSON() ([]byte, error) {
 	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMillis+`"`), nil
 }
 
+// ExactInstant is an Instant that marshals with its microseconds.
+type ExactInstant Instant
+
+// MarshalJSON implements json.Marshaler.
+func (at ExactInstant) MarshalJSON() ([]byte, error) {
+	return time.UnixMicro(int64(at)).UTC().AppendFormat(nil, `"`+LayoutMicros+`"`), nil
+}
+
 // Rounded is a number that marshals with at most two decimals.
 type Rounded float64
 

@@ -47,6 +47,7 @@ type Request struct {
 	RequestedWait int64     // how long the client asked a long poll to wait, microseconds
 	SentWhere     bool      // a pop has a filter, which even an empty response must confirm
 
+	changeAt     int64     // the time for an audit entry, which precedes the change
 	notices      *[]notice // for warnings; nil if there is none
 	prioritiesOf string    // the queue that NoteTerms has asked about last
 

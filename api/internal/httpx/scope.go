@@ -29,7 +29,11 @@ const (
 func (r *Request) Scope() queend.Scope { return r.Caller.Queues }
 
 func (r *Request) scopedContext() context.Context {
-	return broker.WithScope(r.Metered(context.Background()), r.Scope())
+	ctx := broker.WithScope(r.Metered(context.Background()), r.Scope())
+	if r.changeAt != 0 && r.Route.Audit.Action != "" {
+		return broker.WithChangeTime(ctx, &r.changeAt)
+	}
+	return ctx
 }
 
 // withinScope makes the checks that need no handler. It returns false if it has written an error

@@ -33,7 +33,7 @@ type PurgeResult struct {
 // It writes one record for each hold of the lock. A crash can therefore leave a large queue partly
 // purged, which a repeated request completes.
 func (svc *Service) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error) {
-	x := purger{svc: svc, req: r}
+	x := purger{svc: svc, ctx: ctx, req: r}
 	for lookup := svc.store.NewLookupUntil(ctx); !x.done && x.refused == nil; {
 		if err := lookup.Plan(x.step); err != nil {
 			return PurgeResult{}, err
@@ -48,6 +48,8 @@ func (svc *Service) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, err
 // purger is a purge in progress.
 type purger struct {
 	svc     *Service
+	ctx     context.Context
+	began   int64 // the timestamp of the first step
 	req     PurgeRequest
 	queue   *state.Queue // nil before the first step
 	next    int          // the index in queue.Order at which the next step begins
@@ -60,12 +62,20 @@ type purger struct {
 func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	parts, end := x.partitions()
 	rec, sum := x.svc.Begin(), x.result
+	if x.next == 0 {
+		x.began = rec.Timestamp
+		engine.NoteChangeTime(x.ctx, rec)
+	}
+	cutoff := x.began // no restore of one moment could bring back what is pushed between the steps
+	if x.req.Before != nil {
+		cutoff = min(cutoff, x.svc.State.Clock.Cutoff(*x.req.Before))
+	}
 	ready = true
 	for _, p := range parts {
 		start := p.End
-		if x.req.Before != nil {
+		if cutoff <= p.LastPush {
 			var known bool
-			start, known = lookup.FirstAt(p, x.svc.State.Clock.Cutoff(*x.req.Before))
+			start, known = lookup.FirstAt(p, cutoff)
 			ready = ready && known
 		}
 		if ready && start > p.Start {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 )
@@ -32,6 +33,9 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 		rec := svc.Begin()
 		if q := svc.State.Queue(tenant, name); q != nil && !q.IsInternal() {
 			existed = true
+			if large == nil {
+				engine.NoteChangeTime(ctx, rec)
+			}
 			svc.producer.NoteDeletion(rec, q)
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}

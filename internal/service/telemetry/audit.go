@@ -39,16 +39,16 @@ func (svc *Service) RecordAudit(ctx context.Context, tenant queend.ID, entry Aud
 	svc.Config.Log.Info("audit", fields...)
 	payload := entry.encode()
 	var lsn queend.LSN
-	svc.Locked(func() { lsn = svc.appendAudit(tenant, payload) })
+	svc.Locked(func() { lsn = svc.appendAudit(tenant, payload, entry.At) })
 	return svc.Await(ctx, lsn)
 }
 
 // appendAudit stores an encoded entry and trims the trail. The caller holds the lock.
-func (svc *Service) appendAudit(tenant queend.ID, payload []byte) queend.LSN {
+func (svc *Service) appendAudit(tenant queend.ID, payload []byte, at int64) queend.LSN {
 	p := svc.ensureAuditPartition(tenant)
 	rec := svc.Begin()
 	id := svc.MintID(rec.Timestamp)
-	rec.AddMessage(p.ID, p.End, &segment.Message{ID: id, TxnID: id.Append(nil), Payload: payload})
+	rec.AddMessage(p.ID, p.End, &segment.Message{ID: id, TxnID: auditTxnID(id, at), Payload: payload})
 	if start := p.End + 1 - AuditEntriesKept; start > p.Start {
 		rec.Add(&state.LogStart{Partition: p.ID, Start: start})
 	}
@@ -83,7 +83,7 @@ type AuditQuery struct {
 
 func (q *AuditQuery) matches(a *AuditEntry) bool {
 	same := func(wanted, got *string) bool { return wanted == nil || got != nil && *got == *wanted }
-	return (q.Action == "" || a.Action == q.Action) && (q.To == 0 || a.At < q.To) &&
+	return (q.Action == "" || a.Action == q.Action) && a.At >= q.From && (q.To == 0 || a.At < q.To) &&
 		same(q.Subject, a.Subject) && same(q.Queue, a.Queue) && same(q.Group, a.Group)
 }
 

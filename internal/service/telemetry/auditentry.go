@@ -1,6 +1,7 @@
 package telemetry
 
 import (
+	"strconv"
 	"strings"
 
 	"queend"
@@ -11,7 +12,7 @@ import (
 // AuditEntry describes one administrative change. A nil text is not known or does not apply.
 type AuditEntry struct {
 	Number  int64 // from 1, in the order of the tenant's entries; set when the entry is read
-	At      int64 // microseconds; set when the entry is read
+	At      int64 // just before the change, in microseconds; 0 stands for the time at which it is recorded
 	Action  string
 	Subject *string // of the caller's token
 	Address string  // of the caller
@@ -52,8 +53,17 @@ func (a *AuditEntry) encode() []byte {
 	return append(e.Buf, a.Details...)
 }
 
+// auditTxnID returns the transaction id of an entry's message. It holds AuditEntry.At, where older versions ignore it.
+func auditTxnID(id queend.ID, at int64) []byte {
+	return strconv.AppendInt(append(id.Append(nil), '@'), at, 10)
+}
+
 func decodeAudit(m *segment.Message) (AuditEntry, error) {
 	a := AuditEntry{Number: auditNumber(m.Offset), At: m.Time}
+	_, began, _ := strings.Cut(string(m.TxnID), "@")
+	if at, err := strconv.ParseInt(began, 10, 64); err == nil && at != 0 {
+		a.At = min(a.At, at)
+	}
 	d := codec.Decoder{Buf: m.Payload}
 	if v := d.Byte(); d.Err == nil && v != auditVersion {
 		d.Fail("unknown version of an audit entry")
