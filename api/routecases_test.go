@@ -419,6 +419,14 @@ var routeCases = map[string]routeCase{
 	"POST /internal/import": {
 		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "importState"},
 	},
+	"POST /internal/import/messages": {
+		level: "ADM", scope: refusesOther, body: `{"items":[{"queue":":queue","payload":1}]}`,
+		unaudited: "traffic", doc: operation{id: "importMessages"},
+	},
+	"POST /internal/export/done": {
+		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
+		doc: operation{id: "listCompletions"},
+	},
 	"GET /api/v1/raft/status": {
 		level: "RO", scope: allowsAll, doc: operation{id: "raftStatus"},
 	},

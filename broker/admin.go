@@ -24,6 +24,10 @@ type (
 	ImportCursor      = admin.ImportCursor
 	ImportLetter      = admin.ImportLetter
 	Imported          = admin.Imported
+	MessageImport     = admin.MessageImport
+	ImportMessage     = admin.ImportMessage
+	ImportedMessage   = admin.ImportedMessage
+	Completions       = admin.Completions
 	MaintenanceStatus = admin.MaintenanceStatus
 	SeekTarget        = admin.SeekTarget
 	SeekRequest       = admin.SeekRequest
@@ -105,6 +109,17 @@ func (b *Broker) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
 // Purge removes messages from a queue, whether they were consumed or not.
 func (b *Broker) Purge(ctx context.Context, r PurgeRequest) (PurgeResult, error) {
 	return b.admin.Purge(ctx, r)
+}
+
+// ImportMessages stores exported messages, and marks them as done for the groups that have completed them. It also
+// returns how many cursors that has created.
+func (b *Broker) ImportMessages(ctx context.Context, in MessageImport) ([]ImportedMessage, int, error) {
+	return b.admin.ImportMessages(ctx, in)
+}
+
+// Completions returns what the groups have completed of a partition, for an export.
+func (b *Broker) Completions(ctx context.Context, tenant queend.ID, queue, partition string) (Completions, error) {
+	return b.admin.Completions(ctx, tenant, queue, partition)
 }
 
 // Import creates the groups, cursors and dead letters that an export holds, atomically.

@@ -257,3 +257,17 @@ func TestS3_AnImportIsThereForItsGroups(t *testing.T) {
 	}
 	e.post("/internal/import", `{"queue":`+quote(e.queue())+`}`).want(http.StatusNotFound)
 }
+
+func TestS3_AnImportedMessageIsDoneOnlyForTheGroupsThatCompletedIt(t *testing.T) {
+	_, e := own(t)
+	q := e.queue()
+	e.push(q, "p", "live")
+	e.post("/internal/import", `{"queue":`+quote(q)+`,"groups":[{"name":"g"},{"name":"h"}]}`).want(http.StatusOK)
+	at := `{"queue":` + quote(q) + `,"partition":"p"`
+	body := `{"items":[` + at + `,"transactionId":"old","payload":1,"done":["g"]}]}`
+	e.post("/internal/import/messages", body).obj(http.StatusOK).is("cursors", 1)
+	done := e.post("/internal/export/done", at+"}").obj(http.StatusOK).list("done")
+	done[0].is("consumerGroup", "g", "first", 1, "last", 1)
+	e.pop(q, "consumerGroup=g&batch=9").want("live")
+	e.pop(q, "consumerGroup=h&batch=9").want("live", "old")
+}

@@ -157,6 +157,7 @@ func (s *loadedBroker) messageCases() []boundsCase {
 			return boundsRequest{"/api/v1/messages/" + m.PartitionID + "/" + m.Txn, nil, `"consumed":`, s.groups}
 		}},
 		fixed("POST /api/v1/fetch", "most entries", "", entries(`"offset":0`), `"ts"`, 2*min(s.wide, 1024)),
+		fixed("POST /internal/export/done", "", "", `{"queue":"wide","partition":"0"}`, `"done"`, 1),
 		fixed("POST /api/v1/fetch/offsets", "most entries", "", entries(`"timestamp":"`+s.between+`"`), `"offset":1,`, min(s.wide, 1024)),
 		fixed("POST /api/v1/partitions/changed", "most entries", "", entries(`"limit":1000`), `"lastOffset"`, min(s.wide, 1024)*min(s.wide, 1000)),
 		fixed("GET /api/v1/traces/{pid}/{txn}", "large traces", "p t", "", `"event_type"`, s.traces),
@@ -274,6 +275,9 @@ func (s *loadedBroker) atomicCases() []boundsCase {
 		transaction("most items, a new partition each", s.items, spread),
 		letters("10,000 dead letters", s.items/100),
 		letters("largest body", s.items/2),
+		{route: "POST /internal/import/messages", form: "most items", after: s.dropScratch, prepare: func() boundsRequest {
+			return boundsRequest{"/internal/import/messages", listOf(`{"items":`, 1000, spread, "}"), `"queued"`, 1000}
+		}},
 	}
 }
 

@@ -27,6 +27,7 @@ b","payload":1}]}`, "{\"items\":[{\"queue\":\"a\tb\",\"payload\":1}]}", `{"items
 var bodyRoutes = []string{
 	"/api/v1/push", "/api/v1/ack", "/api/v1/ack/batch", "/api/v1/transaction", "/api/v1/configure",
 	"/api/v1/lease/x/extend", "/api/v1/fetch", "/api/v1/fetch/offsets", "/api/v1/partitions/changed",
+	"/internal/import/messages", "/internal/export/done",
 	"/api/v1/dlq/replay", "/api/v1/traces", "/api/v1/consumer-groups/g/subscription",
 	"/api/v1/consumer-groups/g/queues/q/seek", "/api/v1/consumer-groups/g/queues/q/partitions/p/seek",
 	"/api/v1/system/maintenance", "/api/v1/system/maintenance/pop",

@@ -75,13 +75,17 @@ func (g importedGroup) Check() (broker.ImportGroup, error) {
 type importedCursor struct {
 	Partition string `json:"partition,omitempty"`
 	Next      *int64 `json:"next"`
+	From      *int64 `json:"from,omitempty"`
 }
 
 func (c importedCursor) Check() (broker.ImportCursor, error) {
 	if c.Next == nil || *c.Next < 0 {
 		return broker.ImportCursor{}, errors.New("next is required and not negative")
 	}
-	return broker.ImportCursor{Partition: c.Partition, Next: queend.Offset(*c.Next)}, nil
+	if c.From != nil && (*c.From < 0 || *c.From > *c.Next) {
+		return broker.ImportCursor{}, errors.New("from must be between 0 and next")
+	}
+	return broker.ImportCursor{Partition: c.Partition, Next: queend.Offset(*c.Next), From: (*queend.Offset)(c.From)}, nil
 }
 
 type importedLetter struct {

@@ -84,7 +84,7 @@ func statusOf(code broker.ErrorCode) int {
 		return fasthttp.StatusNotFound
 	case broker.CodeConflict, broker.CodeNoFlowPolicy:
 		return fasthttp.StatusConflict
-	case broker.CodeNameTooLong:
+	case broker.CodeNameTooLong, broker.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge
 	case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeRateLimited:
 		return fasthttp.StatusTooManyRequests

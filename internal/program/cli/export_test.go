@@ -130,7 +130,7 @@ func firstDifference(want, got string) string {
 var contract = regexp.MustCompile(`^(GET /health|GET /api/v1/(resources/queues(/[^/]*)?|dlq|system/maintenance|consumer-groups(/[^/]*)?)|POST /api/v1/fetch)$`)
 
 // optional are the listings that an export tries, and can do without.
-var optional = regexp.MustCompile(`^(GET /api/v1/(resources/(timers|kv/namespaces|streams|queues/[^/]*/flows)|timers/[^/]*)|POST /api/v1/consumer-groups/positions)$`)
+var optional = regexp.MustCompile(`^(GET /api/v1/(resources/(timers|kv/namespaces|streams|queues/[^/]*/flows)|timers/[^/]*)|POST /api/v1/consumer-groups/positions|POST /internal/export/done)$`)
 
 func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	from, to := newTestBroker(t), newTestBroker(t)
@@ -172,9 +172,7 @@ func TestAnImportIntoAQueueInUseTranslatesCursors(t *testing.T) {
 	from.stdoutOf(exit.OK, "pop", "-partition", "p", "-group", "g", "-mode", "all", "-n", "2", "-ack", "q")
 	to.stdoutOf(exit.OK, "push", "-partition", "p", "-id", "mine", "q", "0", "0")
 	to.stdoutWithInput(exit.OK, from.stdoutOf(exit.OK, "export"), "import")
-	if got := to.lines(to.stdoutOf(exit.OK, "pop", "-json", "-group", "g", "q")); len(got) != 1 || got[0]["transactionId"] != "t-3" || got[0]["offset"] != 4.0 {
-		t.Errorf("%v", got)
-	}
+	assert.Equal(t, to.drain("g"), "0 0 3")
 }
 
 func TestAnImportStopsAtAnInvalidLine(t *testing.T) {
@@ -194,7 +192,7 @@ func TestAnImportKeepsAnnotationsAndSkipsNothingBeforeAMark(t *testing.T) {
 	from.contains(from.do("groups -json"), `"lag":2`)
 	to.importLines(from.do("export"))
 	to.contains(to.do("export"), `"annotations":{"tag":"<ü>"}`)
-	if got := to.lines(to.do("pop q -n 3 -json")); len(got) != 3 {
+	if got := to.lines(to.do("pop q -n 3 -json")); len(got) != 2 || got[0]["data"] != 1.0 || got[1]["data"] != 3.0 {
 		t.Errorf("%v", got)
 	}
 }
@@ -264,7 +262,7 @@ func TestAnImportKeepsAQueueSpreadUnlessAMessageWouldMove(t *testing.T) {
 
 func TestAnInterruptedImportNamesTheQueueThatItLeavesUnspread(t *testing.T) {
 	t.Parallel()
-	to := newTestBroker(t)
+	to := newTestBroker(t).asOlder()
 	const part = `{"kind":"queue","queue":"q","options":{"spreadPartitions":10},"first":true}` + "\n" +
 		`{"kind":"message","queue":"q","partition":"x~","transactionId":"t","payload":"stored"}`
 	_, stderr := to.run(exit.Failure, part, "import")

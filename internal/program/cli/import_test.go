@@ -14,7 +14,7 @@ import (
 
 // unmarked makes an export look like one of a version that wrote no marks.
 func unmarked(export string) string {
-	return regexp.MustCompile(`,"(first|last)":true|,"lines":\d+`).ReplaceAllString(export, "")
+	return regexp.MustCompile(`,"(first|last)":true|,"lines":\d+`).ReplaceAllString(older(export), "")
 }
 
 // twoGroups returns an export of five messages, which the group fast has

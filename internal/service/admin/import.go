@@ -8,8 +8,10 @@ import (
 
 	"queend"
 	"queend/internal/base/where"
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 	"queend/internal/service/deadletter"
 	"queend/internal/service/produce"
 	"queend/segment"
@@ -49,6 +51,9 @@ type ImportGroup struct {
 type ImportCursor struct {
 	Partition string
 	Next      queend.Offset // first message that is not done
+	// With From, only the messages from there up to Next are done, also for a cursor that exists. A partition may then
+	// be listed several times in a row.
+	From *queend.Offset
 }
 
 // ImportLetter is a dead letter.
@@ -99,7 +104,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 	var lsn queend.LSN
 	var out Imported
 	envelopes := svc.encryptLetters(&in)
-	svc.Locked(func() {
+	unread := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
 		q := svc.State.Queue(in.Tenant, in.Queue)
 		switch {
 		case svc.State.Maintenance:
@@ -107,14 +112,22 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 		case q == nil || q.IsInternal():
 			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
 		default:
-			p := importPlan{svc: svc, rec: svc.Begin(), queue: q, partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{}}
+			p := importPlan{
+				cursorPlan: cursorPlan{svc: svc, lookup: lookup}, rec: svc.Begin(), queue: q,
+				partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{},
+			}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
-			if out, err = p.plan(&in, filters, envelopes); err == nil {
+			out, err = p.plan(&in, filters, envelopes)
+			if p.unready {
+				return false
+			}
+			if err == nil {
 				lsn = svc.Commit(p.rec)
 			}
 		}
+		return true
 	})
-	if err != nil {
+	if err = cmp.Or(unread, err); err != nil {
 		return Imported{}, err
 	}
 	return out, svc.Await(ctx, lsn)
@@ -143,6 +156,11 @@ func (svc *Service) parseFilters(groups []ImportGroup) ([]*where.Filter, error) 
 	}
 	return filters, nil
 }
+
+var (
+	errLongTxnID      = engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+	errImportTooLarge = engine.Refuse(engine.CodeBadRequest, "too large: what an import stores must fit into 255 MiB")
+)
 
 // maxImportedFilters bounds the bytes of the filters in an import, which are parsed again under the lock.
 const maxImportedFilters = 1 << 20
@@ -181,7 +199,7 @@ func (in *Import) check() (size int64, err error) {
 			return 0, err
 		}
 		if len(l.TxnID) > produce.MaxTxnBytes {
-			return 0, engine.Refuse(engine.CodeBadRequest, "transactionId is longer than 65535 bytes")
+			return 0, errLongTxnID
 		}
 		size += int64(len(l.Payload) + len(l.Headers) + len(l.TxnID) + len(l.Error) + 128)
 	}
@@ -198,7 +216,7 @@ func (in *Import) check() (size int64, err error) {
 
 // importPlan builds the record of an import.
 type importPlan struct {
-	svc         *Service
+	cursorPlan
 	rec         *state.Record
 	queue       *state.Queue
 	partitions  map[string]*state.Partition // the partitions that rec creates, by name
@@ -212,6 +230,10 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 			return p.out, err
 		}
 	}
+	var err error
+	if p.out.Cursors, err = p.finish(p.rec); err != nil {
+		return p.out, err
+	}
 	for i := range in.Letters {
 		if err := p.deadLetter(&in.Letters[i], envelopes[i]); err != nil {
 			return p.out, err
@@ -224,7 +246,7 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 		return p.out, err
 	}
 	if p.rec.Size() > engine.MaxAtomicRecord {
-		return p.out, engine.Refuse(engine.CodeBadRequest, "too large: what an import stores must fit into 255 MiB")
+		return p.out, errImportTooLarge
 	}
 	return p.out, nil
 }
@@ -240,39 +262,38 @@ func (p *importPlan) partition(name string) *state.Partition {
 	}
 	ev := p.svc.NewPartition(p.rec, p.queue.ID, name)
 	p.rec.Add(ev)
-	p.partitions[name] = &state.Partition{Queue: p.queue, Name: name, PartitionMeta: &state.PartitionMeta{ID: ev.ID}}
+	p.partitions[name] = plannedPartition(p.queue, name, ev.ID)
 	return p.partitions[name]
 }
 
 func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
-	var id queend.GroupID
-	if known := p.queue.Groups[in.Name]; known == nil {
-		id = p.register(in)
-	} else {
-		id = known.ID
-		if !known.Popped {
-			p.rec.Add(known.Activation())
-		}
+	g := p.queue.Groups[in.Name]
+	if g == nil {
+		g = p.register(in)
+	} else if !g.Popped {
+		p.rec.Add(g.Activation())
 	}
-	if err := p.filter(id, in, filter); err != nil {
+	if err := p.filter(g.ID, in, filter); err != nil {
 		return err
 	}
-	for _, c := range in.Cursors {
+	for i, c := range in.Cursors {
 		at := p.partition(c.Partition)
 		if c.Next < 0 || c.Next > at.End {
 			return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("partition %q has no place %d for a cursor, it ends at %d", at.Name, c.Next, at.End))
 		}
-		if at.Cursors.Find(id) != nil {
+		change, first := p.of(g, at)
+		isNew, last := change.before.Cursor == nil, i == len(in.Cursors)-1 || in.Cursors[i+1].Partition != c.Partition
+		if first && !isNew {
 			p.out.Known++
-			continue
+		} else if last && isNew {
+			p.out.Missed += int64(max(at.Start-c.Next, 0))
 		}
-		cur := state.Cursor{Group: id, Committed: c.Next - 1}
-		if c.Next > at.Start {
-			cur.LastDelivery = p.rec.Timestamp // it has consumed something, and is not listed as dead
+		if c.From != nil {
+			change.complete(*c.From, c.Next)
+		} else if isNew {
+			change.before = delivery.Position{Committed: min(at.Start, c.Next) - 1}
+			change.complete(0, c.Next)
 		}
-		p.rec.Add(&state.CursorSet{Partition: at.ID, Cursor: cur})
-		p.out.Cursors++
-		p.out.Missed += int64(max(at.Start-c.Next, 0))
 	}
 	return nil
 }
@@ -292,25 +313,28 @@ func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Fi
 }
 
 // register plans a group that the queue does not have.
-func (p *importPlan) register(in *ImportGroup) queend.GroupID {
+func (p *importPlan) register(in *ImportGroup) *state.Group {
 	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.State.Clock.Steady(in.Start)}
 	switch {
 	case in.Name == state.QueueMode || in.Start < 0:
 		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
 	case in.Mode != "new" && in.Mode != "all":
 		sub.Mode = "timestamp"
+	default:
+		sub.Seed = min(sub.Seed, p.rec.Timestamp) // the clock of the source may be ahead
 	}
 	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.rec.Add(ev)
 	p.out.Groups++
-	return ev.ID
+	g := &state.Group{}
+	g.ID, g.Name, g.Conflation, g.Seed, g.Start = ev.ID, ev.Name, ev.Conflation, sub.Seed, sub.Seed
+	return g
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	if in.ID.IsZero() {
 		in.ID = p.svc.MintID(p.rec.Timestamp)
-	}
-	if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil {
+	} else if p.deadLetters[in.ID] || p.svc.State.DeadLetters[in.ID] != nil || p.wasReplayed(in) {
 		p.out.Known++
 		return nil
 	}
@@ -333,6 +357,17 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	p.deadLetters[in.ID] = true
 	p.out.Letters++
 	return nil
+}
+
+// wasReplayed reports whether the partition of a dead letter has its replay, which a second one would repeat.
+func (p *importPlan) wasReplayed(in *ImportLetter) bool {
+	at := p.partition(in.Partition)
+	if at.End == 0 {
+		return false
+	}
+	replay, ready := p.lookup.Find(at, in.ID.Append([]byte("dlq:")), state.BeforeAll, 0, at.End-1)
+	p.unready = p.unready || !ready
+	return replay.Found
 }
 
 func (p *importPlan) flowKeys(keys []ImportFlowKey) error {

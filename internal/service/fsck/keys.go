@@ -46,7 +46,7 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 		return report, err
 	}
 	if v.objects == nil || v.replayErr != nil {
-		return report, fmt.Errorf("%w: no key was checked, because the state cannot be read: %s", datadir.ErrDamaged, damage.First)
+		return report, fmt.Errorf("%w: no key could be checked: %s", datadir.ErrDamaged, damage.First)
 	}
 	scan := keycheck.Scan{
 		State: v.recovered.State, Keys: keys,

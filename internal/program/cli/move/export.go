@@ -8,11 +8,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
+	"queend/broker"
 	"queend/client"
 	"queend/internal/program/cli/console"
 	"queend/internal/program/cli/remote"
@@ -38,6 +41,11 @@ type exportLine struct {
 	Priority      int             `json:"priority,omitempty"`
 
 	Annotations map[string]string `json:"annotations,omitempty"` // of a queue
+
+	// See exportdone.go.
+	Groups    []client.ImportedGroup `json:"groups,omitzero"`     // of a queue
+	Done      []string               `json:"done,omitempty"`      // the groups that have completed a message
+	OnlyGroup string                 `json:"onlyGroup,omitempty"` // the group that a message was replayed to
 
 	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
@@ -96,6 +104,14 @@ type exporter struct {
 	pending    *exportLine             // the newest line; it is written once it is known whether it is the last
 	ends       map[partitionName]int64 // next offset of the partitions that were exported
 
+	// The flags that narrow an export:
+	onlyPartition string
+	before        time.Time
+
+	lacksCompletions bool                              // see completions
+	announced        map[string][]client.ImportedGroup // by queue
+	seen             map[string]contents               // of each queue, before it was read
+
 	timers, keys int
 	ciphertexts  int             // timers whose payload is encrypted
 	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
@@ -115,11 +131,14 @@ state of streams are left out. Takes no lease and moves no cursor. Covers one te
 that of -tenant, or else the default tenant.`)
 	var queue string
 	r.StringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
+	e := &exporter{Remote: r, ends: map[partitionName]int64{}, unprotected: map[string]bool{}, seen: map[string]contents{}}
+	r.StringFlag(&e.onlyPartition, "partition", "leave out the messages of all other partitions")
+	r.TimeFlag(&e.before, "before", "leave out the messages that were pushed at or after this `TIME`")
 	return r.Action(0, 0, func() int {
-		e := &exporter{
-			Remote: r, out: bufio.NewWriterSize(c.Stdout, 1<<20), progress: c.Progress(),
-			toTerminal: console.IsTerminal(c.Stdout), ends: map[partitionName]int64{}, unprotected: map[string]bool{},
+		if err := r.NotEmpty("partition"); err != nil {
+			return r.UsageError(err)
 		}
+		e.out, e.progress, e.toTerminal = bufio.NewWriterSize(c.Stdout, 1<<20), c.Progress(), console.IsTerminal(c.Stdout)
 		err := e.all(queue)
 		if err == nil {
 			err = e.finish()
@@ -143,6 +162,7 @@ that of -tenant, or else the default tenant.`)
 // noteOmissions warns about data in the broker that the export does not cover.
 func (e *exporter) noteOmissions() {
 	e.NotePauses()
+	e.noteChanges()
 	if e.Tenant != "" {
 		return
 	}
@@ -153,6 +173,37 @@ func (e *exporter) noteOmissions() {
 		e.Note("only the default tenant was exported, and it is not known whether there are others: %v", err)
 	case has:
 		e.Note("this broker has tenants, and only the default tenant was exported; export each with -tenant, or use queend backup")
+	}
+}
+
+// contents changes when a queue gets a message, or gains or loses dead letters.
+type contents struct {
+	newest      string
+	deadLetters int64
+}
+
+func contentsOf(q *client.QueueDetail) contents {
+	c := contents{deadLetters: q.Totals.DeadLetter}
+	for _, p := range q.Partitions {
+		if p.NewestMessage != nil {
+			c.newest = max(c.newest, *p.NewestMessage)
+		}
+	}
+	return c
+}
+
+// noteChanges warns those who would delete the source that it has more than the export.
+func (e *exporter) noteChanges() {
+	for _, name := range slices.Sorted(maps.Keys(e.seen)) {
+		q, err := remote.Request(e.Remote, e.Queue, name)
+		if err != nil {
+			e.Note("it is not known whether queue %q has changed during the export: %v", name, err)
+			return
+		}
+		if now, then := contentsOf(&q), e.seen[name]; now.newest > then.newest || now.deadLetters != then.deadLetters {
+			e.Note("queue %q has changed during the export, which may lack its newest messages; "+
+				"stop its producers and export again before you delete it", name)
+		}
 	}
 }
 
@@ -239,13 +290,23 @@ func (e *exporter) queue(name string) error {
 		return err
 	}
 	delete(e.unprotected, name)
-	if err := e.line(exportLine{Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options, Annotations: q.Annotations}); err != nil {
+	e.seen[name] = contentsOf(&q)
+	v := exportLine{
+		Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options, Annotations: q.Annotations,
+	}
+	if v.Groups, err = e.announce(name); err != nil {
+		return err
+	}
+	if err := e.line(v); err != nil {
 		return err
 	}
 	if err := e.flows(name); err != nil {
 		return err
 	}
 	for _, p := range q.Partitions {
+		if e.onlyPartition != "" && p.Name != e.onlyPartition {
+			continue
+		}
 		if err := e.partition(name, p.Name); err != nil {
 			return fmt.Errorf("partition %q: %w", p.Name, err)
 		}
@@ -256,9 +317,13 @@ func (e *exporter) queue(name string) error {
 // partition writes the messages that the partition held at the first read, except
 // those that retention removes in the meantime.
 func (e *exporter) partition(queue, name string) error {
+	done, reserved, err := e.completions(queue, name)
+	if err != nil {
+		return err
+	}
 	var at, end int64
 	for first := true; first || at < end; first = false {
-		f, err := e.read(client.Position{Queue: queue, Partition: name, Offset: at})
+		f, err := fetch(e.Remote, client.Position{Queue: queue, Partition: name, Offset: at})
 		switch {
 		case err != nil:
 			return err
@@ -275,16 +340,14 @@ func (e *exporter) partition(queue, name string) error {
 			e.ends[partitionName{queue, name}] = end
 		}
 		for _, rec := range f.Records {
-			if rec.Offset >= end {
+			if rec.Offset >= end || e.isTooNew(&rec) {
 				return nil
 			}
 			e.messages++
 			at = rec.Offset + 1
-			if err := e.line(exportLine{
-				Kind: "message", Queue: queue, Partition: name, TransactionID: rec.TransactionID,
-				Payload: rec.Payload, Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time,
-				Priority: rec.Priority, ExpiresAt: rec.ExpiresAt,
-			}); err != nil {
+			v := messageLine(queue, name, &rec)
+			v.Done, v.OnlyGroup = done.at(rec.Offset), cmp.Or(reserved.at(rec.Offset)...)
+			if err := e.line(v); err != nil {
 				return err
 			}
 		}
@@ -296,10 +359,25 @@ func (e *exporter) partition(queue, name string) error {
 	return nil
 }
 
-func (e *exporter) read(from client.Position) (client.Fetched, error) {
-	ctx, cancel := e.Context(0)
+func (e *exporter) isTooNew(rec *client.Record) bool {
+	if e.before.IsZero() {
+		return false
+	}
+	pushed, valid := broker.ParseTime(rec.Time)
+	return valid && pushed >= e.before.UnixMicro()
+}
+
+func messageLine(queue, partition string, rec *client.Record) exportLine {
+	return exportLine{
+		Kind: "message", Queue: queue, Partition: partition, TransactionID: rec.TransactionID, Payload: rec.Payload,
+		Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time, Priority: rec.Priority, ExpiresAt: rec.ExpiresAt,
+	}
+}
+
+func fetch(r *remote.Remote, from client.Position) (client.Fetched, error) {
+	ctx, cancel := r.Context(0)
 	defer cancel()
-	found, err := e.Fetch(ctx, []client.Position{from}, 0)
+	found, err := r.Fetch(ctx, []client.Position{from}, 0)
 	if err == nil && len(found) != 1 {
 		err = fmt.Errorf("%d answers to one question", len(found))
 	}
@@ -359,15 +437,9 @@ func (e *exporter) groups(queues []string) error {
 			}
 			e.groupNames = append(e.groupNames, g.Name)
 		}
-		kind := "group"
-		if g.Where != "" {
-			kind = "filteredGroup" // an older import stops at this kind, but would ignore an unknown member
-		}
-		if err := e.line(exportLine{
-			Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
-			Conflation: g.Conflation, Cursors: e.cursors(g.QueueName, cursors[g.Name][g.QueueName]),
-			Where: cmp.Or(string(g.WhereConditions), g.Where),
-		}); err != nil {
+		v := groupLine(g)
+		v.Cursors = e.cursors(g.QueueName, cursors[g.Name][g.QueueName])
+		if err := e.line(v); err != nil {
 			return err
 		}
 	}

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 )
@@ -14,6 +15,14 @@ type exportMarks struct {
 	unmarked bool // there were lines outside of marks
 	lines    int  // since the latest first line
 	lacking  int  // lines that are missing between a first and a last one
+}
+
+// parse decodes and checks the next line.
+func (m *exportMarks) parse(text []byte) (v exportLine, err error) {
+	if err := json.Unmarshal(text, &v); err != nil {
+		return v, fmt.Errorf("not a line of an export: %w", err)
+	}
+	return v, m.observe(&v)
 }
 
 // observe checks the next line.

@@ -63,6 +63,9 @@ func (m *importer) flow(v *exportLine) error {
 	if v.Policy == nil {
 		return errors.New(`the flow has no "policy"`)
 	}
+	if keeps, err := m.keepsFlow(v); keeps || err != nil {
+		return err
+	}
 	ctx, cancel := m.Context(0)
 	defer cancel()
 	_, err := m.SetFlow(ctx, client.Subscription{Queue: v.Queue, Group: v.Group}, *v.Policy)
@@ -82,6 +85,9 @@ type flowKeyBatch struct {
 // addFlowKey adds the override of a key to the batch, and its pause unless that has ended.
 func (m *importer) addFlowKey(v *exportLine) error {
 	k := client.ImportedFlowKey{Group: v.Group, Key: v.Key, Override: v.Override, Paused: v.Paused}
+	if m.overridden[flowKeyName{v.Queue, v.Group, v.Key}] {
+		k.Override = nil
+	}
 	if v.Until != "" {
 		until, err := timeOfMember("until", v.Until)
 		if err != nil {

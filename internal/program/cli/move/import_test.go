@@ -1,6 +1,9 @@
 package move
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestSpansSayWhereMessagesAre(t *testing.T) {
 	var s spans
@@ -8,9 +11,11 @@ func TestSpansSayWhereMessagesAre(t *testing.T) {
 	for _, x := range [][2]int64{{10, 0}, {11, 1}, {12, 2}, {14, 3}, {15, 1}, {16, 4}, {17, 9}} {
 		s = append(s, span{x[0], x[1], 1}).mergeLast()
 	}
-	for source, want := range map[int64]int64{9: 0, 10: 0, 11: 1, 13: 3, 14: 3, 15: 4, 16: 4, 17: 5, 18: 10, 99: 10} {
-		if got := s.translateCursor(source); got != want {
-			t.Errorf("next of %d is %d, want %d", source, got, want)
+	for source, want := range map[int64]spans{
+		10: nil, 11: {{10, 0, 1}}, 14: {{10, 0, 3}}, 16: {{10, 0, 3}, {14, 3, 1}}, 99: s,
+	} {
+		if got := s.before(source); !slices.Equal(got, want) {
+			t.Errorf("before %d are %v, want %v", source, got, want)
 		}
 	}
 	for source, want := range map[int64]int64{9: -1, 10: 0, 12: 2, 13: -1, 14: 3, 15: -1, 17: 9, 18: -1} {
@@ -19,7 +24,7 @@ func TestSpansSayWhereMessagesAre(t *testing.T) {
 			t.Errorf("%d is at %v, want %d", source, got, want)
 		}
 	}
-	if got := spans(nil).translateCursor(5); got != 0 {
-		t.Errorf("nothing is at %d", got)
+	if got := plainCursor("p", s).Next; got != 5 {
+		t.Errorf("a plain cursor is at %d, and not at the first message of a producer", got)
 	}
 }

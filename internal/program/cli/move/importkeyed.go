@@ -24,8 +24,8 @@ type keyedImport struct {
 	lastDue  time.Time     // of the last timer that was sent
 	lastLate time.Duration // the most by which that timer will be late
 
-	scheduled, missedSlots       int
-	keys, knownKeys, expiredKeys int
+	scheduled, knownTimers, missedSlots int
+	keys, knownKeys, expiredKeys        int
 }
 
 // dueTimer is a timer whose delay is computed when it is sent.
@@ -153,6 +153,12 @@ func (m *importer) addTimer(v *exportLine, size int) error {
 	t, err := timerOfLine(v)
 	if err != nil {
 		return err
+	}
+	if known, err := m.knowsTimer(&t); err != nil {
+		return err
+	} else if known {
+		m.knownTimers++
+		return nil
 	}
 	if err := m.setSpreading(v.Queue, true); err != nil { // it may fire at once
 		return err

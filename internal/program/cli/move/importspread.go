@@ -9,7 +9,7 @@ import (
 	"queend/internal/core/state"
 )
 
-// A spread queue would scatter the messages of a partition named "Default" or "x~", and its cursors would be wrong.
+// A spread queue would scatter plain pushes to a partition named "Default" or "x~", and its cursors would be wrong.
 // Spreading is turned off only for a queue that has such messages, and only until its timers. Otherwise a timer of
 // an earlier import could fire into another partition than its repetition, which would then not be a duplicate.
 
@@ -30,7 +30,7 @@ func (m *importer) noteSpread(queue string, partitions json.RawMessage) bool {
 
 // keepPartition turns spreading off if it would move a message.
 func (m *importer) keepPartition(v *exportLine) error {
-	if _, moves := (&state.Options{SpreadPartitions: 1}).PoolFor(v.Partition); !moves {
+	if _, moves := (&state.Options{SpreadPartitions: 1}).PoolFor(v.Partition); !moves || !m.plainPushes {
 		return nil
 	}
 	return m.setSpreading(v.Queue, false)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"queend/client"
 	"queend/internal/core/state"
 )
 
@@ -45,15 +44,15 @@ func (m *importer) setPriorities(queue string, on bool) error {
 
 // pushExpiring pushes messages with what is left of their lifetimes. One that has expired is pushed too, because
 // groups may have yet to pass it, or to make it a dead letter. It gets the shortest lifetime.
-func (m *importer) pushExpiring(items []client.Item, from []origin) ([]client.Pushed, error) {
+func (m *importer) pushExpiring(items []message) ([]messageResult, error) {
 	expired := false
 	for i := range items {
-		if expires := from[i].expires; !expires.IsZero() {
+		if expires := items[i].expires; !expires.IsZero() {
 			items[i].TTLSeconds = int(min(secondsUntil(expires), state.MaxTTLSeconds))
 			expired = expired || time.Until(expires) <= 0
 		}
 	}
-	results, err := m.pushExact(items)
+	results, err := m.send(items)
 	if expired {
 		m.settledAt = time.Now().Add(time.Second)
 	}

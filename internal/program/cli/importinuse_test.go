@@ -1,0 +1,242 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/program/exit"
+)
+
+// older makes an export look like one of version 0.3.0, whose messages do not name groups.
+func older(export string) string {
+	return regexp.MustCompile(`,"(done|groups)":\[[^\]]*\]`).ReplaceAllString(export, "")
+}
+
+// through returns the broker behind a proxy, which answers 404 unless pass returns true.
+func (s *testBroker) through(pass func(path string) bool) *testBroker {
+	target, err := url.Parse(s.url)
+	assert.NilError(s, err)
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if pass(r.URL.Path) {
+			proxy.ServeHTTP(w, r)
+		} else {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	s.Cleanup(front.Close)
+	return &testBroker{s.T, front.URL, s.broker}
+}
+
+// asOlder returns the broker without the route for importing messages.
+func (s *testBroker) asOlder() *testBroker {
+	return s.through(func(path string) bool { return path != "/internal/import/messages" })
+}
+
+// drain completes all that a group gets of q, and returns the payloads.
+func (s *testBroker) drain(group string) string {
+	var got []string
+	for {
+		code, out, _ := start(s.T, nil, "pop", "q", "-url", s.url, "-group", group, "-mode=all", "-n=99", "-ack", "-json")
+		if code != exit.OK {
+			assert.Check(s, code == exit.Empty)
+			return strings.Join(got, " ")
+		}
+		for _, m := range s.lines(out) {
+			got = append(got, fmt.Sprint(m["data"]))
+		}
+	}
+}
+
+// halfDone returns a broker on which the group g has completed 1 and 2, but not 3 and 4.
+func halfDone(t *testing.T, options string) *testBroker {
+	s := newTestBroker(t)
+	s.do("queue configure q -create -yes " + options)
+	s.do("push q -id m 1 2 3 4")
+	s.do("pop q -group g -mode all -n 2 -ack")
+	return s
+}
+
+func TestAWorkerThatPopsBetweenAllRequestsOfAnImportGetsNothingCompleted(t *testing.T) {
+	t.Parallel()
+	export := halfDone(t, "").do("export")
+	for _, text := range []string{export, older(export)} {
+		to, got := newTestBroker(t), make(chan string, 100)
+		to.through(func(string) bool {
+			got <- to.drain("g")
+			return true
+		}).importLines(text)
+		close(got)
+		all := ""
+		for some := range got {
+			all += some
+		}
+		assert.Equal(t, all+to.drain("g"), "3 4")
+	}
+}
+
+func TestAnImportKeepsALeaseAndPassesNoMessageOfAProducer(t *testing.T) {
+	t.Parallel()
+	export, to := halfDone(t, "").do("export"), newTestBroker(t)
+	to.do("push q 10")
+	reusedID := map[string]any{"queue": "q", "transactionId": "m-1", "payload": 11}
+	to.post("/api/v1/push", map[string]any{"items": []any{reusedID}})
+	held := to.lines(to.do("pop q -group g -mode all -json"))[0]
+	to.importLines(export)
+	assert.Equal(t, to.drain("g"), "")
+	to.post("/api/v1/ack", held)
+	assert.Equal(t, to.drain("g"), "11 3 4")
+}
+
+func TestAnImportIntoAnOlderBrokerPassesNoMessageOfAProducer(t *testing.T) {
+	t.Parallel()
+	export, empty, used := halfDone(t, "").do("export"), newTestBroker(t), newTestBroker(t)
+	empty.asOlder().importLines(export)
+	assert.Equal(t, empty.drain("g"), "3 4")
+	used.do("push q 10")
+	_, said := used.asOlder().run(exit.OK, export, "import")
+	used.contains(said, "may deliver completed messages again")
+	assert.Equal(t, used.drain("g"), "10 1 2 3 4")
+}
+
+func TestAnImportCanBeInterruptedAnywhereAndRepeatedWithoutADedupWindow(t *testing.T) {
+	t.Parallel()
+	from, to := halfDone(t, "dedupWindowSeconds=0"), newTestBroker(t)
+	from.do("push q -id m 5 6")
+	export, cut := from.do("export"), ""
+	for i, line := range strings.SplitAfter(export, "\n")[:7] {
+		cut += line
+		to.run(exit.Failure, cut, "import")
+		to.do(fmt.Sprint("push q ", 10+i))
+	}
+	to.importLines(export)
+	assert.Equal(t, to.drain("g"), "10 11 12 3 13 4 14 5 15 6 16")
+	to.importLines(export)
+	assert.Equal(t, to.drain("g"), "")
+}
+
+func TestASecondExportAddsWhatHasHappenedSinceTheFirst(t *testing.T) {
+	t.Parallel()
+	from, to := halfDone(t, ""), newTestBroker(t)
+	first, said := from.through(func(path string) bool {
+		if strings.HasSuffix(path, "/dlq") {
+			from.do("push q 5")
+		}
+		return true
+	}).run(exit.OK, "", "export")
+	from.contains(said, `queue "q" has changed during the export`)
+	to.importLines(first)
+	from.do("pop q -group g -ack")
+	to.importLines(from.do("export"))
+	assert.Equal(t, to.drain("g"), "4 5")
+}
+
+func TestAnImportRepeatsNoReplay(t *testing.T) {
+	t.Parallel()
+	from, to, third := halfDone(t, ""), newTestBroker(t), newTestBroker(t)
+	from.do("group skip g q Default -offset 2 -dead-letter -yes")
+	export := from.do("export")
+	to.importLines(export)
+	to.do("dlq replay q -only-group")
+	to.importLines(export)
+	to.stdoutOf(exit.Empty, "dlq", "list", "q")
+	third.importLines(to.do("export"))
+	assert.Equal(t, third.drain("g")+", "+third.drain("other"), "4 3, 1 2 3 4")
+}
+
+func TestAnImportKeepsTheSettingsAndTimersOfAQueueInUse(t *testing.T) {
+	t.Parallel()
+	from, to := halfDone(t, "leaseTime=7 retryLimit=8"), newTestBroker(t)
+	to.do("queue configure q -create retryLimit=9")
+	to.do("push q 10")
+	for i, s := range []*testBroker{from, to} {
+		s.do(fmt.Sprint("group flow g -queue q -concurrency ", 20+i))
+		s.do(fmt.Sprint("timer schedule q k -delay 1h ", 30+i))
+	}
+	_, said := to.run(exit.OK, from.do("export"), "import")
+	to.contains(said, "keeps its own retryLimit;", "keeps its own flow policy", "left out 1 timer")
+	to.contains(to.do("export"), `"leaseTime":7`, `"retryLimit":9`, `"concurrency":21`, `"payload":31`)
+	to.run(exit.OK, from.do("export"), "import", "-overwrite")
+	to.contains(to.do("export"), `"retryLimit":8`, `"concurrency":20`, `"payload":30`)
+}
+
+func TestAnImportDoesNotFireATimerAgain(t *testing.T) {
+	t.Parallel()
+	const timer = `{"kind":"timer","queue":"q","key":"k","transactionId":"t","payload":1,` +
+		`"deliverAt":"2020-01-01T00:00:00Z"}`
+	s := newTestBroker(t)
+	s.do("queue configure q -create dedupWindowSeconds=0")
+	for _, want := range []string{"1", ""} {
+		s.run(exit.OK, timer, "import", "-partial")
+		assert.NilError(t, s.broker.Maintain())
+		assert.Equal(t, s.drain("g"), want)
+	}
+}
+
+func TestAnImportMakesNoQueueDropOrConflateTheMessagesOfAProducer(t *testing.T) {
+	t.Parallel()
+	f := func(exported, own, want string, conflation bool) {
+		t.Helper()
+		export := halfDone(t, exported).do("export")
+		to, pass := newAging(t)
+		to.do("queue configure q -create -yes " + own)
+		group := map[string]any{"name": "g", "conflation": conflation}
+		to.post("/internal/import", map[string]any{"queue": "q", "groups": []any{group}})
+		to.do("push q 10 11 12")
+		pass(100)
+		_, said := to.run(exit.Failure, export, "import", "-timeout", "3s") // it waits that long for the group
+		to.contains(said, want)
+		pass(1)
+		got := to.drain("g")
+		assert.Assert(t, strings.HasPrefix(got, "10 11 12") || (conflation && got == "12"), got)
+		to.importLines(export)
+		assert.Assert(t, strings.HasSuffix(got+to.drain("g"), "4"))
+	}
+	f("maxMessages=4 overflow=dropOldest", "", "would now remove pending messages", false)
+	f("maxWaitTimeSeconds=60", "", "would now remove pending messages", false)
+	f("", "maxMessages=3 overflow=dropOldest", "is full", false)
+	f("", "", "conflates", true)
+}
+
+func TestUndoingAPurgeRestoresOnlyWhatWasRemoved(t *testing.T) {
+	t.Parallel()
+	s := halfDone(t, "")
+	s.do("push q -partition kept 5")
+	export := s.do("export")
+	assert.Assert(t, !strings.Contains(s.do("export -partition Default"), `"payload":5`))
+	assert.Assert(t, !strings.Contains(s.do("export -before 1h"), `"payload"`))
+	s.do("queue purge q -partition Default -yes")
+	assert.Equal(t, s.drain("g"), "5")
+	_, said := s.run(exit.OK, export, "import")
+	s.contains(said, "left out 4 messages", "-purged")
+	for _, want := range []string{"3 4", ""} {
+		s.run(exit.OK, export, "import", "-purged")
+		assert.Equal(t, s.drain("g"), want)
+	}
+}
+
+func TestUndoingADeletionGivesAGroupWhatItHasMissedSince(t *testing.T) {
+	t.Parallel()
+	s := halfDone(t, "")
+	s.do("timer schedule q cancelled -delay 1h 0")
+	export := s.do("export")
+	s.do("queue delete q -yes")
+	s.do("timer cancel q cancelled -yes")
+	s.do("push q 10")
+	s.stdoutOf(exit.Empty, "pop", "q", "-group", "g", "-mode", "new")
+	s.do("push q 11")
+	for _, want := range []string{"11 3 4 10", ""} {
+		s.run(exit.OK, export, "import", "-deleted")
+		assert.Equal(t, s.drain("g"), want)
+	}
+	assert.Equal(t, s.drain("other"), "10 11 1 2 3 4")
+	s.stdoutOf(exit.Empty, "timer", "list", "q")
+}

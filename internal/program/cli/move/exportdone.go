@@ -1,0 +1,107 @@
+package move
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+
+	"queend/client"
+	"queend/internal/program/cli/remote"
+)
+
+// An import must know who has completed a message when it stores it, or a worker would get it again. So the line of a
+// queue announces its groups, and the line of a message names those that are done with it. The lines of the groups
+// still come last, for older versions.
+
+// groupRange is the messages First to Last of a partition, for one group.
+type groupRange struct {
+	Group       string `json:"consumerGroup"`
+	First, Last int64
+}
+
+// groupRanges finds the ranges that contain an offset, for rising offsets.
+type groupRanges struct {
+	ahead, open []groupRange
+}
+
+func newGroupRanges(all []groupRange) *groupRanges {
+	slices.SortFunc(all, func(a, b groupRange) int { return cmp.Compare(a.First, b.First) })
+	return &groupRanges{ahead: all}
+}
+
+// at returns the groups of those ranges, sorted.
+func (r *groupRanges) at(offset int64) (groups []string) {
+	for len(r.ahead) > 0 && r.ahead[0].First <= offset {
+		r.open, r.ahead = append(r.open, r.ahead[0]), r.ahead[1:]
+	}
+	r.open = slices.DeleteFunc(r.open, func(x groupRange) bool { return x.Last < offset })
+	for _, x := range r.open {
+		groups = append(groups, x.Group)
+	}
+	slices.Sort(groups)
+	return groups
+}
+
+// completions is what the groups will not get of a partition.
+type completions struct{ Done, Reserved, Missed []groupRange }
+
+func readCompletions(r *remote.Remote, queue, partition string) (found completions, err error) {
+	ctx, cancel := r.Context(0)
+	defer cancel()
+	err = r.Post(ctx, "/internal/export/done", map[string]string{"queue": queue, "partition": partition}, &found)
+	return found, err
+}
+
+// completions returns who has completed the messages of a partition, and whom they are reserved for. Both are empty
+// for a server that cannot tell.
+func (e *exporter) completions(queue, partition string) (done, reserved *groupRanges, err error) {
+	var reply completions
+	if !e.lacksCompletions {
+		reply, err = readCompletions(e.Remote, queue, partition)
+	}
+	if lacksRoute(err) {
+		e.lacksCompletions, err = true, nil
+	}
+	return newGroupRanges(reply.Done), newGroupRanges(reply.Reserved), err
+}
+
+// lacksRoute reports whether an error means that the server has no such route, or none for this token.
+func lacksRoute(err error) bool {
+	return slices.ContainsFunc([]int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusForbidden},
+		func(status int) bool { return remote.HasStatus(err, status) })
+}
+
+// announce returns the groups for the line of a queue. It returns nil only if the messages will not name them.
+func (e *exporter) announce(queue string) ([]client.ImportedGroup, error) {
+	if _, _, err := e.completions(queue, ""); err != nil || e.lacksCompletions {
+		return nil, err
+	}
+	if e.announced == nil {
+		groups, err := remote.Read(e.Remote, e.Groups)
+		if err != nil {
+			return nil, err
+		}
+		e.announced = map[string][]client.ImportedGroup{}
+		for i := range groups {
+			v := groupLine(&groups[i])
+			e.announced[v.Queue] = append(e.announced[v.Queue], v.importedGroup())
+		}
+	}
+	return append([]client.ImportedGroup{}, e.announced[queue]...), nil
+}
+
+// groupLine returns the line of a group, without its cursors.
+func groupLine(g *client.Group) exportLine {
+	kind := "group"
+	if g.Where != "" {
+		kind = "filteredGroup" // an older import stops at this kind, but would ignore an unknown member
+	}
+	return exportLine{
+		Kind: kind, Queue: g.QueueName, Group: g.Name, Mode: g.SubscriptionMode, Start: g.SubscriptionTimestamp,
+		Conflation: g.Conflation, Where: cmp.Or(string(g.WhereConditions), g.Where),
+	}
+}
+
+func (v *exportLine) importedGroup() client.ImportedGroup {
+	return client.ImportedGroup{Name: v.Group, Mode: v.Mode, Start: v.Start, Conflation: v.Conflation, Where: v.Where}
+}

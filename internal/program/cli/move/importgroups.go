@@ -1,0 +1,95 @@
+package move
+
+import (
+	"queend/client"
+	"queend/internal/program/cli/remote"
+)
+
+// cursorsPerRequest is the maximum number of cursors that one request sets.
+const cursorsPerRequest = 50_000
+
+// cursor says that a group has completed the messages from From up to Next, or without From all before Next.
+type cursor struct {
+	Partition string `json:"partition"`
+	From      *int64 `json:"from,omitempty"`
+	Next      int64  `json:"next"`
+}
+
+// groupsOf returns the groups that must exist before the messages of a queue are stored.
+func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
+	used, err := m.usedQueue(v.Queue)
+	switch {
+	case err != nil, v.Merge, v.Last:
+		return nil, err
+	case m.plainPushes && used != nil:
+		m.Note("queue %q is in use, and a broker of this version may deliver completed messages again", v.Queue)
+		return nil, nil
+	case m.plainPushes:
+		return nil, nil
+	case v.Groups != nil && m.marks.partial: // the filter may have dropped the line of a group
+		return nil, nil
+	case v.Groups != nil:
+		return v.Groups, nil
+	case used != nil && m.ahead == nil:
+		err = m.readAhead()
+	}
+	if m.ahead == nil {
+		return nil, err
+	}
+	return m.ahead.groups[v.Queue], err
+}
+
+// register creates groups one by one, because the filters of a request are limited in size.
+func (m *importer) register(queue string, groups ...client.ImportedGroup) error {
+	for i := range groups {
+		if err := m.sendImport(client.Import{Queue: queue, Groups: groups[i : i+1]}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// group creates a group with its cursors, which pass the copies of the messages that it has completed.
+func (m *importer) group(v *exportLine) error {
+	g := struct {
+		client.ImportedGroup
+		Cursors []cursor `json:"cursors,omitempty"`
+	}{ImportedGroup: v.importedGroup()}
+	if v.Where != "" && m.plainPushes { // the client checks that the broker has filters
+		if err := m.register(v.Queue, g.ImportedGroup); err != nil {
+			return err
+		}
+	}
+	limit := remote.BatchLimit(cursorsPerRequest)
+	_, err := limit.Send(len(v.Cursors), func(from, to int) error {
+		g.Cursors = nil
+		for _, c := range v.Cursors[from:to] {
+			g.Cursors = append(g.Cursors, m.translate(v.Queue, c)...)
+		}
+		return m.postImport(v.Queue, map[string]any{"queue": v.Queue, "groups": []any{g}})
+	})
+	if err != nil {
+		return err
+	}
+	return m.appendMissed(v)
+}
+
+// translate returns what an exported cursor means in the importing broker.
+func (m *importer) translate(queue string, c client.Cursor) (all []cursor) {
+	copies := m.partition(queue, c.Partition).copies
+	done := copies.before(c.Next)
+	if m.plainPushes {
+		return []cursor{plainCursor(c.Partition, done)}
+	}
+	for _, x := range done {
+		all = append(all, cursor{c.Partition, &x.target, x.target + x.count})
+	}
+	if len(all) > 0 {
+		return all
+	}
+	first := int64(0)
+	if len(copies) > 0 {
+		first = copies[0].target
+	}
+	return []cursor{{c.Partition, &first, first}}
+}

@@ -1,0 +1,58 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// Completions says which messages of a partition each group will not get, as of one moment.
+type Completions struct {
+	Start    queend.Offset      // the first retained message
+	Groups   []GroupCompletions // by name
+	Reserved []state.Reservation
+}
+
+// GroupCompletions says that a group has completed all messages before Next, and those in Done.
+type GroupCompletions struct {
+	Name string
+	Next queend.Offset
+	Done []state.DoneRange
+	// Joined is the first message after its registration in the mode "new". It is 0 for any other group, and for one
+	// that conflates.
+	Joined queend.Offset
+}
+
+// Completions returns nothing for a partition that does not exist.
+func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, partition string) (Completions, error) {
+	var out Completions
+	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
+		out, ready = Completions{}, true
+		p := svc.State.PartitionNamed(tenant, queue, cmp.Or(partition, state.DefaultPartition))
+		if p == nil || p.Queue.IsInternal() {
+			return true
+		}
+		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
+		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
+			g := p.Queue.Groups[name]
+			pos, exact := delivery.PositionOf(lookup, g, p)
+			one := GroupCompletions{Name: name, Next: pos.Next, Done: pos.Cursor.Marks().DoneFrom(pos.Next)}
+			if g.Mode == "new" && !g.Conflation {
+				last, known := store.ImpliedOffset(g, p, lookup)
+				one.Joined, exact = min(last+1, pos.Next), exact && known
+			}
+			out.Groups, ready = append(out.Groups, one), ready && exact
+		}
+		return ready
+	})
+	if err != nil {
+		return Completions{}, err
+	}
+	return out, svc.AwaitAll(ctx)
+}

@@ -1,0 +1,109 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// cursorPlan marks imported messages as done. A cursor never moves past any other message, and keeps its lease, so
+// producers and workers can go on during an import.
+type cursorPlan struct {
+	svc     *Service
+	lookup  *store.IDLookup
+	changes []*cursorChange
+	byKey   map[cursorKey]*cursorChange
+	unready bool // the lookup must load first
+}
+
+type cursorKey struct {
+	partition queend.PartitionID
+	group     queend.GroupID
+}
+
+// cursorChange is what an import does to one cursor.
+type cursorChange struct {
+	partition *state.Partition
+	group     *state.Group
+	before    delivery.Position
+	done      []state.DoneRange
+}
+
+// of returns the change of a cursor, which is created if it does not exist. The group and the partition may be planned
+// ones.
+func (c *cursorPlan) of(g *state.Group, p *state.Partition) (change *cursorChange, first bool) {
+	key := cursorKey{p.ID, g.ID}
+	if known := c.byKey[key]; known != nil {
+		return known, false
+	}
+	change = &cursorChange{partition: p, group: g, before: delivery.Position{Committed: queend.NoOffset}}
+	if p.End > 0 || p.Cursors.Find(g.ID) != nil {
+		var exact bool
+		change.before, exact = delivery.PositionOf(c.lookup, g, p)
+		c.unready = c.unready || !exact
+	}
+	if c.byKey == nil {
+		c.byKey = map[cursorKey]*cursorChange{}
+	}
+	c.byKey[key], c.changes = change, append(c.changes, change)
+	return change, true
+}
+
+// complete marks the messages [from, end). Those that have been delivered are left to their worker.
+func (x *cursorChange) complete(from, end queend.Offset) {
+	from = max(from, x.before.Committed+1, x.before.Cursor.InflightOrZero().SpanEnd()+1)
+	if from < end {
+		x.done = append(x.done, state.DoneRange{First: from, Last: end - 1})
+	}
+}
+
+// after returns the changed cursor.
+func (x *cursorChange) after(now int64) *state.Cursor {
+	cur := cmp.Or(x.before.Cursor, &state.Cursor{Group: x.group.ID, Committed: x.before.Committed}).Clone()
+	if len(x.done) > 0 {
+		if x.before.Cursor == nil {
+			cur.LastDelivery = now // it has consumed something, and is not listed as dead
+		}
+		x.complete(0, x.before.Next) // what has been removed must not leave a gap
+		cur.Inflight.Marks = cur.Marks().WithDoneRanges(x.done)
+	}
+	cur.PassMarks()
+	if x.group.Conflation { // it takes the newest message, whatever its marks say
+		cur.Inflight.Marks = x.before.Cursor.Marks()
+	}
+	cur.Normalize()
+	return cur
+}
+
+// finish adds the cursors to a record, and counts the new ones.
+func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
+	for _, x := range c.changes {
+		if x.before.Cursor == nil {
+			created++
+		} else if len(x.done) == 0 {
+			continue
+		}
+		cur := x.after(rec.Timestamp)
+		if len(cur.Marks().DoneFrom(0)) > max(state.MaxDoneRanges, len(x.before.Cursor.Marks().DoneFrom(0))) {
+			return 0, mustCatchUp(x.group, x.partition, "has too many pending messages between completed ones")
+		}
+		rec.Add(&state.CursorSet{Partition: x.partition.ID, Cursor: *cur})
+	}
+	return created, c.svc.RequireFormat(rec.Format)
+}
+
+func mustCatchUp(g *state.Group, p *state.Partition, why string) error {
+	return engine.Refuse(engine.CodeQueueFull, fmt.Sprintf(
+		"on partition %q of queue %q, group %q %s; let it catch up, and repeat the import",
+		p.Name, p.Queue.Name, g.Name, why))
+}
+
+// plannedPartition stands for a partition that a record creates.
+func plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
+	return &state.Partition{Queue: q, Name: name, PartitionMeta: &state.PartitionMeta{ID: id}}
+}
