@@ -95,6 +95,10 @@ func splitName(name string) nameParts {
 	return nameParts{"", words}
 }
 
+func (n nameParts) sortedWords() string {
+	return strings.Join(slices.Sorted(slices.Values(n.words)), "")
+}
+
 // likeness says how a name relates to a known one. A lower one is more certain.
 type likeness uint8
 
@@ -112,13 +116,13 @@ func (n nameParts) likenessTo(known nameParts) likeness {
 		common++
 	}
 	isGeneric := n.prefix == "" && len(n.words) < 2 // such as TOKEN, which is probably for another program
-	hasSameWords := len(letters) == len(knownLetters) &&
-		slices.Equal(slices.Sorted(slices.Values(n.words)), slices.Sorted(slices.Values(known.words)))
+	sorted, knownSorted := n.sortedWords(), known.sortedWords()
+	hasTypo := typo.Of(letters, knownLetters) || typo.Of(sorted, knownSorted)
 	isForAWS := common > 0 && n.words[0] == "AWS" // whose tools read many more variables
 	switch {
-	case !isGeneric && hasSameWords:
+	case !isGeneric && sorted == knownSorted:
 		return sameWords
-	case !isGeneric && typo.Of(letters, knownLetters), typo.Of(n.prefix+letters, known.prefix+knownLetters):
+	case !isGeneric && hasTypo, typo.Of(n.prefix+letters, known.prefix+knownLetters):
 		return misspelled
 	case !isForAWS && common >= 2 && common >= max(len(n.words), len(known.words))-1:
 		return otherEnding

@@ -16,7 +16,7 @@ func noticesOf(t *testing.T, environ ...string) string {
 
 func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
 	for meant, names := range map[string]string{
-		"JWT_ENABLED":          "JWT_ENABLE jwt_enabled JTW_ENABLED QUEEN_JWT_ENABLED ENABLED_JWT JWT-ENABLED",
+		"JWT_ENABLED":          "JWT_ENABLE jwt_enabled JTW_ENABLED QUEEN_JWT_ENABLED ENABLED_JWT ENABLE_JWT JWT-ENABLED",
 		"QUEEN_DATA_DIR":       "QUEEND_DATA_DIR DATA_DIR QUEEN_DATADIR QEEN_DATA_DIR",
 		"QUEEN_ENCRYPTION_KEY": "QUEEN_ENCRYPTION_KEYS ENCRYPTION_KEY",
 		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT",
