@@ -103,6 +103,17 @@ func (f *forwarding) next(id string) webhook {
 	}
 }
 
+// overtake lets a message of another partition through, which shows that the endpoint works.
+func (f *forwarding) overtake(q string) {
+	f.Helper()
+	f.push(q, "other", "good")
+	hook := f.next("")
+	for hook.Header.Get("X-Queen-Transaction-Id") != "good" {
+		hook = f.next("")
+	}
+	hook.answer(200)
+}
+
 func (f *forwarding) terminate() {
 	f.Helper()
 	if err := f.process.Process.Signal(syscall.SIGTERM); err != nil {
@@ -285,7 +296,10 @@ func TestFL50_ATimeoutFails(t *testing.T) {
 	q := e.queue()
 	e.configure(q, `{"retryLimit":0}`)
 	e.push(q, "p", "m")
-	e.newForwarding().run(q, "-request-timeout", "500ms").deadLetterSays(q, "no response within 500ms")
+	f := e.newForwarding().run(q, "-request-timeout", "500ms")
+	f.next("m")
+	f.overtake(q)
+	f.deadLetterSays(q, "no response within 500ms")
 }
 
 func TestFL51_ARedirectFailsWithADelayThatDoubles(t *testing.T) {
@@ -295,6 +309,7 @@ func TestFL51_ARedirectFailsWithADelayThatDoubles(t *testing.T) {
 	e.push(q, "p", "m")
 	f := e.newForwarding().run(q)
 	hook := f.next("m")
+	f.overtake(q)
 	for _, delay := range []time.Duration{time.Second, 2 * time.Second} {
 		failed := time.Now()
 		hook.answer(307, "Location", "/moved")
@@ -314,10 +329,13 @@ func TestFL51_TheQueuesOwnDelayApplies(t *testing.T) {
 	e.configure(q, `{"redeliveryDelayMs":2500}`)
 	e.push(q, "p", "m")
 	f := e.newForwarding().run(q)
-	hook, failed := f.next("m"), time.Now()
-	hook.answer(500)
-	f.next("m")
-	e.atLeast(failed, 2500*time.Millisecond, "the delay")
+	hook := f.next("m")
+	for _, status := range []int{500, 400} { // only the second is charged
+		failed := time.Now()
+		hook.answer(status)
+		hook = f.next("m")
+		e.atLeast(failed, 2500*time.Millisecond, "the delay")
+	}
 }
 
 func TestFL51_AnEndpointThatIsDownCreatesNoDeadLetters(t *testing.T) {

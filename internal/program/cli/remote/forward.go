@@ -40,7 +40,7 @@ type forwarder struct {
 	attempts, delivered atomic.Int64
 
 	mu          sync.Mutex
-	queueDelays bool // the queue has a retry delay
+	queueDelay  time.Duration // its redeliveryDelayMs
 	optionsRead time.Time
 }
 
@@ -141,18 +141,19 @@ func (f *forwarder) deliver(handling context.Context, m client.Message) error {
 		f.stop(errGone) // before the throttle lets the next message go
 		r.err = client.RetryAfter(time.Millisecond, errGone)
 	}
-	switch charged := f.throttle.end(leased, a, r); {
+	v := f.throttle.end(leased, a, r)
+	switch {
 	case r.outcome == accepted:
 		f.delivered.Add(1)
 		return nil
 	case r.outcome == abandoned:
 		return r.err
-	case !charged:
-		return client.RetryAfter(cmp.Or(r.retryAfter, backoff(m.Attempt)), r.err)
+	case !v.charged && (r.outcome != unclear || r.retryAfter > 0):
+		return client.RetryAfter(cmp.Or(r.retryAfter, v.delay(m.Attempt)), r.err)
 	case r.retryAfter > 0:
 		return client.FailAfter(r.retryAfter, r.err)
 	}
-	return f.fail(m, r.err)
+	return f.fail(m, v, r.err)
 }
 
 // untilExpiry returns a context that ends when m expires, so that it is not posted late. It lasts at least a second,
@@ -165,8 +166,8 @@ func untilExpiry(ctx context.Context, m client.Message) (context.Context, contex
 	return context.WithTimeout(ctx, max(time.Until(expiry), time.Second))
 }
 
-// fail charges the retry budget. Without any delay, a short fault of the endpoint would spend all of it.
-func (f *forwarder) fail(m client.Message, cause error) error {
+// fail returns the ack for a failure that may be the fault of m, so that the queue's retry delay applies.
+func (f *forwarder) fail(m client.Message, v verdict, cause error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.optionsRead) > optionsMaxAge {
@@ -174,13 +175,17 @@ func (f *forwarder) fail(m client.Message, cause error) error {
 			cause = fmt.Errorf("%w; the queue's options could not be read again: %w", cause, err)
 		}
 	}
-	if f.queueDelays {
+	delay := v.delay(m.Attempt)
+	if !v.charged {
+		return client.RetryAfter(max(delay, min(f.queueDelay, maxBackoff)), cause)
+	}
+	if f.queueDelay > 0 {
 		return client.FailAfter(0, cause)
 	}
-	return client.FailAfter(backoff(m.Attempt), cause)
+	return client.FailAfter(delay, cause)
 }
 
-// readOptions finds out whether the queue has a retry delay. One that does not exist yet has none, but
+// readOptions reads the retry delay of the queue. One that does not exist yet has none, but
 // a pop with a filter would not create it.
 func (f *forwarder) readOptions() error {
 	ctx, cancel := f.Context(0)
@@ -194,7 +199,7 @@ func (f *forwarder) readOptions() error {
 	if err != nil && (!lacksResource(err) || f.options.Where != "") {
 		return err
 	}
-	f.queueDelays = options.RedeliveryDelayMs > 0
+	f.queueDelay = time.Duration(options.RedeliveryDelayMs) * time.Millisecond
 	return nil
 }
 

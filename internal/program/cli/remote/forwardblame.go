@@ -1,7 +1,9 @@
 package remote
 
 import (
+	"cmp"
 	"maps"
+	"math"
 	"net/http"
 	"time"
 )
@@ -16,7 +18,7 @@ const (
 	unclear                    // either of the two may be at fault
 	unavailable                // the endpoint is probably down, but a proxy says the same if one message crashes it
 	limited                    // the endpoint wants fewer requests
-	postponed                  // the endpoint has said when to come back
+	postponed                  // the endpoint is unavailable, and has said when to come back
 	unreachable                // the endpoint has not seen the message
 )
 
@@ -27,7 +29,7 @@ func outcomeOf(status int, hasRetryAfter bool) outcome {
 	switch {
 	case status/100 == 2:
 		return accepted
-	case hasRetryAfter && (isUnavailable || status == http.StatusTooManyRequests):
+	case hasRetryAfter && isUnavailable:
 		return postponed
 	case isUnavailable:
 		return unavailable
@@ -46,6 +48,11 @@ const (
 	calmAnswers    = 5 // answers in a row after which a failure is a strike
 	maxStrikes     = 5
 
+	gracePeriod     = 25 * time.Second // an outage that is shorter charges no message
+	gracePerMessage = 10 * time.Second // the more messages fail, the less likely it is that all of them are bad
+	graceGrowth     = 3                // with each scapegoat
+	delayPerSuspect = 4 * time.Second  // few suspects are retried soon, and many leave room for fresh messages
+
 	lonePatience = time.Hour      // with the only message that finds the endpoint unavailable
 	maxPatience  = 72 * time.Hour // with any message; Standard Webhooks suggests retrying for about as long
 
@@ -63,12 +70,29 @@ type blame struct {
 
 	witness                attempt   // of the messages that were answered at their first try, the one that began last
 	witnessed, recoveredAt time.Time // when such a message, and when a suspect, was last answered
+
+	stalledAt  time.Time // the last answer, first unclear failure of a message, or choice of a scapegoat
+	scapegoats int       // since the streak began
 }
 
 type suspect struct {
 	first, last time.Time // the start of its first failed request, and the end of its last
 	failures    int       // since any suspect has recovered
 	strikes     int
+	charges     int64
+	wasUnclear  bool // one of its failures was
+	isScapegoat bool
+}
+
+// verdict is what a failure means for its message.
+type verdict struct {
+	charged  bool          // against its retry budget
+	maxDelay time.Duration // limits the backoff, unless it is 0
+}
+
+// delay returns how long the message waits after the given delivery attempt.
+func (v verdict) delay(attempt int64) time.Duration {
+	return min(backoff(attempt), cmp.Or(v.maxDelay, maxBackoff))
 }
 
 // attempt is one request for a message.
@@ -89,6 +113,7 @@ func (b *blame) endpointDown() bool { return len(b.streak) >= outageMessages }
 func (b *blame) answered(a attempt, now time.Time) {
 	b.calm++
 	clear(b.streak)
+	b.stalledAt = now
 	if b.suspects[a.id] != nil {
 		// Its failures were the endpoint's fault, so those of the other suspects may have been too.
 		delete(b.suspects, a.id)
@@ -102,15 +127,24 @@ func (b *blame) answered(a attempt, now time.Time) {
 }
 
 // failed notes a failure, and returns what is known of its message.
-func (b *blame) failed(a attempt, o outcome, now time.Time) suspect {
+func (b *blame) failed(a attempt, o outcome, now time.Time) *suspect {
 	b.forget(now)
+	if len(b.streak) == 0 {
+		b.scapegoats = 0
+	}
 	s := b.suspects[a.id]
 	if s == nil {
 		s = &suspect{first: a.began}
 		b.suspects[a.id] = s
 	}
 	if b.recoveredAt.After(s.last) {
-		s.failures = 0
+		s.failures, s.isScapegoat = 0, false
+	}
+	if o == unclear && !s.wasUnclear {
+		s.wasUnclear = true
+		if a.began.After(b.stalledAt) {
+			b.stalledAt = a.began
+		}
 	}
 	s.failures++
 	if a.calm {
@@ -118,13 +152,12 @@ func (b *blame) failed(a attempt, o outcome, now time.Time) suspect {
 	}
 	s.last, b.calm = now, 0
 	// Several bad messages that are left over after the good ones must not look like an outage.
-	overtaken := b.witness.began.After(s.first) && b.witness.began.After(b.recoveredAt)
-	if o == unclear && overtaken && s.failures > 1 {
+	if o == unclear && b.overtaken(s) && s.failures > 1 {
 		delete(b.streak, a.id)
 	} else {
 		b.streak[a.id] = true
 	}
-	return *s
+	return s
 }
 
 func (b *blame) forget(now time.Time) {
@@ -135,21 +168,56 @@ func (b *blame) forget(now time.Time) {
 }
 
 // singledOut reports whether a message alone keeps failing, although another has got through since it was first sent.
-func (b *blame) singledOut(s suspect) bool {
+func (b *blame) singledOut(s *suspect) bool {
 	othersPass := b.witnessed.After(s.first) && b.witnessed.After(b.recoveredAt)
 	return othersPass && s.failures >= loneFailures && len(b.streak) <= 1
 }
 
-// charges reports whether the last failure of a message counts against its retry budget.
-func (b *blame) charges(s suspect, o outcome) bool {
-	failingFor := s.last.Sub(s.first)
+// overtaken reports whether a message that was sent later has got through, and no suspect has recovered since.
+func (b *blame) overtaken(s *suspect) bool {
+	return b.witness.began.After(s.first) && b.witness.began.After(b.recoveredAt)
+}
+
+// judge gives the verdict on a failure that has been noted.
+func (b *blame) judge(a attempt, s *suspect, o outcome) verdict {
+	if !b.atFault(a, s, o) {
+		if o != unclear {
+			return verdict{}
+		}
+		if a.began.Sub(b.stalledAt) < b.stallPatience() {
+			return verdict{maxDelay: time.Duration(len(b.suspects)) * delayPerSuspect}
+		}
+		s.isScapegoat, b.stalledAt = true, s.last
+		b.scapegoats++
+	}
+	s.charges++
+	return verdict{charged: true, maxDelay: backoff(s.charges)}
+}
+
+// stallPatience returns how long the same messages may fail before one becomes a scapegoat. Bad messages at the head of
+// every partition look like an outage, and only giving one up brings a fresh message that can tell the two apart.
+func (b *blame) stallPatience() time.Duration {
+	grace := max(gracePeriod, time.Duration(len(b.streak))*gracePerMessage)
+	return grace * time.Duration(math.Pow(graceGrowth, float64(b.scapegoats)))
+}
+
+func (b *blame) atFault(a attempt, s *suspect, o outcome) bool {
+	failingFor := a.began.Sub(s.first)
+	graceIsOver := failingFor >= gracePeriod
+	failsAlone := len(b.streak) == 0 || len(b.streak) == 1 && b.streak[a.id]
 	switch {
-	case o == unreachable || o == postponed:
+	case o == unreachable:
 		return false
 	case s.strikes >= maxStrikes || failingFor >= maxPatience:
 		return true
+	case o == limited:
+		return false
+	case o == postponed:
+		return b.singledOut(s) && graceIsOver
 	case o == unavailable:
-		return b.singledOut(s) || (len(b.streak) <= 1 && failingFor >= lonePatience)
+		return b.singledOut(s) || failsAlone && failingFor >= lonePatience
+	case s.isScapegoat:
+		return true
 	}
-	return o == unclear && !b.endpointDown()
+	return b.overtaken(s) && !b.endpointDown() && (failsAlone || graceIsOver)
 }

@@ -71,8 +71,8 @@ func (t *throttle) awaitChange(ctx context.Context, alarm <-chan time.Time) {
 	}
 }
 
-// end takes the result of a request, and reports whether the message is charged for it.
-func (t *throttle) end(ctx context.Context, a attempt, r postResult) (charged bool) {
+// end takes the result of a request, and returns what it means for the message.
+func (t *throttle) end(ctx context.Context, a attempt, r postResult) verdict {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -81,12 +81,12 @@ func (t *throttle) end(ctx context.Context, a attempt, r postResult) (charged bo
 	t.changed = make(chan struct{})
 
 	if r.outcome == abandoned {
-		return false
+		return verdict{}
 	}
 	if r.outcome == accepted || r.outcome == rejected {
 		t.blame.answered(a, now)
 		t.window, t.probePause = min(t.window+windowGrowth, t.concurrency), 0
-		return r.outcome == rejected
+		return verdict{charged: r.outcome == rejected}
 	}
 	s := t.blame.failed(a, r.outcome, now)
 	if !t.blame.singledOut(s) { // one message must not keep holding up the others
@@ -95,11 +95,12 @@ func (t *throttle) end(ctx context.Context, a attempt, r postResult) (charged bo
 	if r.outcome == unclear {
 		t.awaitEvidence(ctx, a)
 	}
-	return t.blame.charges(s, r.outcome)
+	return t.blame.judge(a, s, r.outcome)
 }
 
 func (t *throttle) slowDown(a attempt, r postResult, now time.Time) {
-	if until := now.Add(r.retryAfter); r.outcome == postponed && until.After(t.askedUntil) {
+	asksForPause := r.retryAfter > 0 && r.outcome != unclear
+	if until := now.Add(r.retryAfter); asksForPause && until.After(t.askedUntil) {
 		t.askedUntil, t.window = until, 1
 	}
 	isNews := !a.began.Before(t.slowedAt) // requests that were open together count once

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"strconv"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 // forwardDay sends messages through a throttle on a simulated clock, with the default concurrency and retry limit.
 type forwardDay struct {
 	messages   int
+	partitions int           // 0 gives each message its own
 	gap        time.Duration // between their pushes
 	retryAfter time.Duration // in each response
 	status     func(message int, at time.Duration) int
@@ -32,7 +34,7 @@ func (d forwardDay) run(t *testing.T) (got forwardTotals) {
 			defer mu.Unlock()
 			*n++
 		}
-		try := func(message int) (delivered, charged bool) {
+		try := func(message int) (delivered bool, v verdict) {
 			places <- struct{}{}
 			defer func() { <-places }()
 			a, err := throttle.begin(t.Context(), strconv.Itoa(message))
@@ -48,18 +50,24 @@ func (d forwardDay) run(t *testing.T) (got forwardTotals) {
 			return r.outcome == accepted, throttle.end(t.Context(), a, r)
 		}
 		var all sync.WaitGroup
+		finished := make([]chan struct{}, d.messages)
 		for message := range d.messages {
+			finished[message] = make(chan struct{})
 			all.Go(func() {
+				defer close(finished[message])
+				if d.partitions > 0 && message >= d.partitions {
+					<-finished[message-d.partitions]
+				}
 				for attempt, charges := int64(1), 0; charges <= 3; attempt++ {
-					delivered, charged := try(message)
+					delivered, v := try(message)
 					if delivered {
 						return
 					}
-					if charged {
+					if v.charged {
 						charges++
 						count(&got.charges)
 					}
-					time.Sleep(max(backoff(attempt), d.retryAfter))
+					time.Sleep(cmp.Or(d.retryAfter, v.delay(attempt)))
 				}
 				count(&got.dead)
 			})
@@ -135,13 +143,60 @@ func TestBadMessagesBecomeDeadLettersWithoutFurtherTraffic(t *testing.T) {
 		}}.run(t)
 		assert.Check(t, got.dead == bad && got.end < within && got.lastDelivery < time.Minute, "%+v", got)
 	}
-	f(500, 1, 0, time.Minute)
+	f(500, 1, 0, 45*time.Second)
 	f(422, 50, 0, time.Minute)
 	f(500, 10, 40, time.Minute)
 	f(500, 40, 40, 3*time.Minute)
 	f(502, 1, 5, 2*time.Minute)
 	f(502, 1, 0, 70*time.Minute)
 	f(429, 1, 0, 73*time.Hour)
+}
+
+func TestAnOutageWithFewPartitionsCostsFewMessages(t *testing.T) {
+	f := func(status int, outage time.Duration, maxDead int) {
+		t.Helper()
+		for partitions := 1; partitions <= 4; partitions++ {
+			got := forwardDay{messages: 50, partitions: partitions, status: func(_ int, at time.Duration) int {
+				return failIf(at > 50*time.Millisecond && at < outage, status)
+			}}.run(t)
+			assert.Check(t, got.charges <= 4*maxDead && got.dead <= maxDead, "%d partitions: %+v", partitions, got)
+		}
+	}
+	f(500, 24*time.Second, 0)
+	f(401, 24*time.Second, 0)
+	f(500, 90*time.Second, 1)
+	f(500, time.Hour, 4)
+	f(429, 50*time.Minute, 0)
+	f(503, 50*time.Minute, 0)
+}
+
+func TestAMessageThatIsOvertakenAsAnOutageBeginsIsNotGivenUp(t *testing.T) {
+	got := forwardDay{messages: 6, partitions: 2, status: func(message int, at time.Duration) int {
+		return failIf(message != 1 && at < 20*time.Second, 500)
+	}}.run(t)
+	assert.Equal(t, got.dead, 0)
+}
+
+func TestBadMessagesAtTheHeadOfEveryPartitionAreGivenUp(t *testing.T) {
+	for partitions, within := range map[int]time.Duration{1: 8 * time.Minute, 3: 70 * time.Second} {
+		got := forwardDay{messages: 9, partitions: partitions, status: func(message int, _ time.Duration) int {
+			return failIf(message < 3, 500)
+		}}.run(t)
+		assert.Check(t, got.dead == 3 && got.end < within, "%d partitions: %+v", partitions, got)
+	}
+}
+
+func TestRetryAfterDoesNotKeepAMessageForEver(t *testing.T) {
+	f := func(status, good int, retryAfter, from, to time.Duration) {
+		t.Helper()
+		got := forwardDay{messages: 1 + good, retryAfter: retryAfter, status: func(message int, at time.Duration) int {
+			return failIf(message == 0 && at < to, status)
+		}}.run(t)
+		assert.Check(t, got.dead == 1 && got.end > from, "%+v", got)
+	}
+	f(503, 5, time.Second, 25*time.Second, time.Minute)
+	f(503, 0, time.Hour, 72*time.Hour, 80*time.Hour)
+	f(429, 5, time.Hour, 72*time.Hour, 80*time.Hour)
 }
 
 func TestTheMemoryOfFailuresIsBounded(t *testing.T) {
