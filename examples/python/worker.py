@@ -9,7 +9,6 @@ Run as a program, it prints the jobs of a queue: python3 worker.py QUEUE
 
 import asyncio
 import contextlib
-import functools
 import http.client
 import inspect
 import itertools
@@ -23,7 +22,8 @@ import socket
 import sys
 import threading
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable
+from collections import deque
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable, Iterator, MappingView, Set
 from concurrent.futures import Future, ThreadPoolExecutor
 from dataclasses import dataclass
 from queue import SimpleQueue
@@ -293,13 +293,14 @@ class _Deferred:
             return asyncio.run_coroutine_threadsafe(self._results(value), self._loop).result()
         if isinstance(value, Future):
             return [value.result()]
-        if isinstance(value, dict):
-            return value.values()
-        if isinstance(value, Generator | map | filter | itertools.starmap | itertools.chain | list | tuple | set):
+        if isinstance(value, dict):  # a record may have callbacks
+            return [member for member in value.values() if not callable(member)]
+        lazy = isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools")  # no file or cursor
+        if isinstance(value, Iterable) and (lazy or isinstance(value, list | tuple | Set | deque | MappingView)):
             return value
         if isinstance(value, threading.Thread):
             value.join()  # raises if it was not started
-        elif inspect.isroutine(value) or isinstance(value, functools.partial):
+        elif callable(value):
             raise TypeError("the handler returned a function instead of calling it")
         return []
 

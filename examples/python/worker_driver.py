@@ -29,7 +29,7 @@ async def async_generator() -> AsyncIterator[None]:
 
 
 def data() -> object:
-    result: list[object] = [1, None, "text"]
+    result: list[object] = [1, None, "text", {"callback": print}, sys.stdout]
     result.append(result)
     return result
 
@@ -38,7 +38,7 @@ DEFERRED: dict[str, Callable[[], object]] = {
     "awaitable": lambda: asyncio.to_thread(rest),
     "future": lambda: ThreadPoolExecutor().submit(rest),
     "nested": lambda: {"all": [asyncio.sleep(0, result=asyncio.to_thread(rest))]},
-    "generator": lambda: (step() for step in [rest]),
+    "generator": lambda: enumerate(step() for step in [rest]),
     "asyncGenerator": async_generator,
     "function": lambda: rest,
     "data": data,
