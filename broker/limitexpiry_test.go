@@ -77,3 +77,20 @@ func TestFL46_FreeingRoomLosesNoLivingMessageAndNoDeadLetter(t *testing.T) {
 		assert.Equal(t, r.fillWithExpiring(1), 10)
 	}
 }
+
+func TestFL46_ARestartDropsNoLivingMessageForExpiredOnes(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "maxMessages=3")
+	r.push("a")
+	r.fillWithExpiring(1)
+	r.options(func(o *Options) { o.DropOldest = true })
+	r.pass(2 * Minute)
+	r.must(r.b.Maintain())
+	r.push("b")
+	r.reopen()
+	r.push("c")
+	r.must(r.b.Maintain())
+	assert.Equal(t, int(r.part("p").Start), 0)
+	r.push("d")
+	r.pop(10).want("b c d")
+}

@@ -14,6 +14,7 @@ type backlog struct {
 	shares map[queend.PartitionID]*share // by partition; a partition without a backlog has no share
 	oldest shareHeap                     // the same shares, as a heap by the time of their first message
 	stale  bool                          // the groups have changed, so every share may be wrong
+	unread bool                          // it may count expired messages that it had left out before a restart, an election or a seek
 	listed bool                          // it is in Service.overfull
 
 	refused   Size // the last push that found no room
@@ -52,6 +53,7 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 		return
 	case from < s.from:
 		b.setTime(s, p.Created, false)
+		b.unread = b.unread || s.lifetimes != nil
 		s.lifetimes = nil
 	case from > s.from:
 		s.exact = false

@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -38,10 +39,12 @@ const lookupRounds = 256
 func (svc *Service) Run() (err error) {
 	lookup := svc.store.NewLocalLookup()
 	defer lookup.Release()
+	var unreadable error // which must not stop the dropping
 	for more, round := svc.Plans(), 1; more && err == nil && !svc.Stopping(); round++ {
 		if round%lookupRounds == 0 {
 			lookup.Release()
 		}
+		unreadable = cmp.Or(unreadable, svc.readUnread())
 		svc.Locked(func() {
 			for _, b := range svc.overfull {
 				svc.ContinueSweep(b)
@@ -52,6 +55,7 @@ func (svc *Service) Run() (err error) {
 		err = lookup.Load()
 	}
 	svc.Locked(func() { svc.readFailed = err != nil })
+	err = cmp.Or(err, unreadable)
 	svc.Report(engine.JobOverflow, err)
 	return err
 }
@@ -70,7 +74,7 @@ func (svc *Service) dropOverflow(lookup *store.IDLookup) {
 // own time is exact, and so only the timestamps that decide the order are read.
 func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 	svc.update(b)
-	if svc.IsSweeping(b) {
+	if svc.IsSweeping(b) || b.unread {
 		return false // the count may be too high
 	}
 	starts := map[queend.PartitionID]queend.Offset{}

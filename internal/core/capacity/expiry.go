@@ -28,6 +28,7 @@ const (
 // Expire frees the room of the expired messages in crowded queues. An unreadable partition does not stop it.
 func (svc *Service) Expire() (err error) {
 	if !svc.Plans() {
+		svc.Locked(svc.markUnread)
 		return nil
 	}
 	due := svc.dueForExpiry()
@@ -37,6 +38,30 @@ func (svc *Service) Expire() (err error) {
 	if len(due) > 0 {
 		svc.Report(engine.JobOverflow, err)
 	}
+	return err
+}
+
+func (svc *Service) markUnread() {
+	for q, b := range svc.backlogs {
+		b.unread = q.HasTerms()
+	}
+}
+
+// readUnread is Expire for Run, which would otherwise drop living messages to make room for expired ones.
+func (svc *Service) readUnread() error {
+	var unread []*backlog
+	svc.Locked(func() {
+		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.IsSweeping(b) })
+	})
+	if len(unread) == 0 {
+		return nil
+	}
+	err := svc.Expire()
+	svc.Locked(func() {
+		for _, b := range unread {
+			b.unread = svc.Stopping()
+		}
+	})
 	return err
 }
 

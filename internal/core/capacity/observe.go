@@ -13,6 +13,7 @@ func (svc *Service) Restore() {
 			svc.ContinueSweep(svc.backlogs[q])
 		}
 	}
+	svc.markUnread()
 }
 
 // QueueChanging detaches the backlog of a queue, which may be about to be deleted.
