@@ -59,6 +59,8 @@ func TestA3_OnlyTheJobsThatCrashWorkersAreGivenUp(t *testing.T) {
 		"slow restarts":           func(c *crashRun) { c.downtime = 600 },
 		"with the broker":         func(c *crashRun) { c.brokerCrashesToo, c.bad, c.mostCrashes = true, 2, 8 },
 		"no limit":                func(c *crashRun) { c.limit, c.traffic, c.mostCrashes = 0, true, 8 },
+		"no limit, long jobs":     func(c *crashRun) { c.limit, c.good, c.longest, c.mostCrashes = 0, 8, 100, 12 },
+		"bad jobs in a backlog":   func(c *crashRun) { c.limit, c.good, c.bad, c.places = 3, 200, 10, 4 },
 		"no limit, slow restarts": func(c *crashRun) { c.limit, c.downtime, c.mostCrashes = 0, 60, 8 },
 		"no limit, urgent":        func(c *crashRun) { c.limit, c.downtime, c.urgentBad, c.mostCrashes = 0, 7, true, 8 },
 	} {
@@ -139,7 +141,7 @@ func (c *crashRun) finishOrRenew(j runningJob) (finished bool) {
 		delete(c.open, string(j.TxnID))
 		return true
 	}
-	if c.second%(crashLease/2) == 0 {
+	if c.second%(crashLease/3) == 0 {
 		_, _, err := c.b.Extend(c.Context(), DefaultTenant, j.lease, crashLease)
 		c.must(err)
 	}
@@ -196,11 +198,11 @@ func TestA3_NewJobsNeverWaitForSuspects(t *testing.T) {
 }
 
 func TestA3_ALongJobDoesNotHoldTheOtherSuspectsForEver(t *testing.T) {
-	for limit, patience := range map[int64]int64{0: 15 * Second, 5: 2 * Minute} {
+	for _, limit := range []int64{0, 5} {
 		r := killedRig(t, limit, 3, 2)
 		_, _, err := r.b.Extend(t.Context(), DefaultTenant, r.takeAll()[0].Lease, 86400)
 		r.must(err)
-		r.pass(patience - Second)
+		r.pass(2*Minute - Second)
 		r.pop(10).want("")
 		r.pass(2 * Second)
 		assert.Equal(t, len(r.takeAll()), 2)
@@ -222,4 +224,28 @@ func TestA3_TheDiagnosisNamesTheIsolation(t *testing.T) {
 	r := killedRig(t, 0, 3, 2)
 	r.takeAll()
 	r.wantFindings("", "leases_expiring:problem message_unacked:problem isolated:notice", "keep expiring")
+}
+
+func TestA3_WithoutALimitLeasesMayExpireOnPurpose(t *testing.T) {
+	r := killedRig(t, 0, 3, 2)
+	assert.Equal(t, len(r.takeAll()), 1)
+	r.pass(16 * Second)
+	assert.Equal(t, len(r.takeAll()), 2)
+
+	for range 4 {
+		for _, id := range series("j", 3) {
+			pinned := r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "pinned", true, id })
+			(&popped{r, pinned}).want(id)
+		}
+		r.pass(Minute)
+	}
+}
+
+func TestA3_ASuspectIsNotGivenUpForTheCrashOfANewJob(t *testing.T) {
+	r := killedRig(t, 3, 1, 2)
+	r.push("bad")
+	r.pop(10).want("j0 bad")
+	r.pass(Minute)
+	assert.Equal(t, len(r.takeAll()), 1)
+	r.wantDeadLetters("")
 }

@@ -7,19 +7,21 @@ import "slices"
 
 // mDelivery is one lease on one partition.
 type mDelivery struct {
-	p        *mPart
-	losses   int64 // of its first message, before it
-	from, to int64
-	single   bool // it had one message
-	acked    bool
-	ended    bool // its cursor no longer has the lease
-	counts   bool // it is the last loss of the message that is next in its partition
+	p               *mPart
+	losses          int64 // of its first message, before it
+	from, to        int64
+	single          bool // it had one message
+	acked           bool
+	ended           bool // its cursor no longer has the lease
+	blamed          bool // the delivery before it was lost alone
+	judged, crowded bool // it is lost, and the group had other leases then
+	counts          bool // it is the last loss of the message that is next in its partition
 }
 
-func (l groupPartition) noteDelivery(r *mCursor) {
+func (l groupPartition) noteDelivery(r *mCursor, blamed bool) {
 	d := &mDelivery{
 		p: l.p, losses: max(r.headCount-1, 0), from: r.lastDelivery, to: max(r.until, r.lastDelivery+1),
-		single: r.spanStart == r.spanEnd, ended: r.lease.IsZero(), counts: true,
+		single: r.spanStart == r.spanEnd, ended: r.lease.IsZero(), counts: true, blamed: blamed,
 	}
 	if limit := l.p.q.opts.MaxDeliveries; d.losses > 0 || limit == 1 || limit == 2 {
 		l.g.deliveries = append(l.g.deliveries, d)
@@ -28,6 +30,7 @@ func (l groupPartition) noteDelivery(r *mCursor) {
 
 // followDelivery is called before a cursor is replaced.
 func (l groupPartition) followDelivery(r *mCursor, now int64) {
+	l.g.judge(now)
 	old, known := l.g.cursor(l.p), false
 	sameCount := r.headCount > 0 && r.headCount == old.headCount && r.headOff == old.headOff
 	for _, d := range l.g.deliveries {
@@ -39,11 +42,27 @@ func (l groupPartition) followDelivery(r *mCursor, now int64) {
 			d.to, known = r.until, true
 		default:
 			d.acked, d.to, d.ended = now < d.to && !sameCount, min(d.to, now), true
+			known = true
 		}
 		d.counts = d.counts && sameCount
 	}
-	if !known && r.lease == old.lease && r.live(now) { // the limit may have changed
-		l.noteDelivery(r)
+	l.g.judge(now)
+	switch {
+	case known || !old.live(now):
+	case r.lease == old.lease: // the limit may have changed
+		l.noteDelivery(r, false)
+	case sameCount: // a first delivery is released
+		l.g.deliveries = append(l.g.deliveries, &mDelivery{p: l.p, from: now, to: now, ended: true})
+	}
+}
+
+// judge notes for the deliveries that have just ended whether other partitions are leased.
+func (g *mGroup) judge(now int64) {
+	for _, d := range g.deliveries {
+		if !d.judged && d.to <= now {
+			d.judged = true
+			d.crowded = slices.ContainsFunc(g.q.order, func(p *mPart) bool { return p != d.p && !g.cursor(p).lease.IsZero() })
+		}
 	}
 }
 
@@ -57,7 +76,7 @@ func (m *model) recallDeliveries() {
 				r := g.cursor(p)
 				last = max(last, r.lastDelivery)
 				if limit := q.opts.MaxDeliveries; !r.lease.IsZero() || (limit > 0 && r.headCount >= limit) {
-					groupPartition{g, p}.noteDelivery(r)
+					groupPartition{g, p}.noteDelivery(r, r.headCount > limit)
 				}
 			}
 			for _, d := range g.deliveries {
@@ -70,17 +89,31 @@ func (m *model) recallDeliveries() {
 // atLimit reports whether the counted message of a partition without a live lease must be given up.
 func (m *model) atLimit(l groupPartition) bool {
 	limit := l.p.q.opts.MaxDeliveries
+	_, surely := m.lostAlone(l)
+	return surely && limit > 0 && l.g.cursor(l.p).headCount >= limit
+}
+
+// lostAlone reports whether no other suspect was lost with the last delivery of a partition, and whether that is enough.
+func (m *model) lostAlone(l groupPartition) (alone, surely bool) {
+	l.g.judge(m.clock())
 	i := slices.IndexFunc(l.g.deliveries, func(d *mDelivery) bool { return d.p == l.p && d.counts })
-	if limit == 0 || l.g.cursor(l.p).headCount < limit || i < 0 {
-		return false
+	if i < 0 {
+		return false, false
 	}
 	last := l.g.deliveries[i]
-	return last.single && !slices.ContainsFunc(l.g.deliveries, func(other *mDelivery) bool {
-		suspected := other.losses > 0 || last.losses < 2
-		overlaps := other.from < last.to && other.to > last.from
-		cleared := other.acked && other.to < last.to
-		return other != last && suspected && overlaps && !cleared
-	})
+	lostWith := func(leastLosses int64) bool {
+		return slices.ContainsFunc(l.g.deliveries, func(other *mDelivery) bool {
+			overlaps := other.from <= last.to && other.to > last.from
+			cleared := other.acked && other.to < last.to
+			return other != last && other.losses >= leastLosses && overlaps && !cleared
+		})
+	}
+	if last.losses < 2 {
+		alone = last.single && !lostWith(0)
+		return alone, alone
+	}
+	alone = last.single && !lostWith(1)
+	return alone, alone && (last.blamed || (!last.crowded && !lostWith(0)))
 }
 
 // mayBeIsolated reports whether a partition may have to wait for another suspect.

@@ -375,13 +375,17 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 		r = r.passed(last)
 	} else {
 		m.countDelivery(cl.groupPartition, r, from, last, cl.g.conflation)
+		if c.Pinned && cl.p.q.opts.MaxDeliveries == 0 {
+			r.headCount = 0
+		}
 		r.lease, r.until, r.batchEnd = lease, now+leaseLength(c, cl.p.q)*second, last
 		r.conflated, r.notBefore = cl.g.conflation, 0
 		attempt = r.attempts
 	}
+	blamed, _ := m.lostAlone(cl.groupPartition)
 	cl.g.set(cl.p, r, now)
 	if !c.AutoAck {
-		cl.noteDelivery(r)
+		cl.noteDelivery(r, blamed && old.headCount > 2)
 	}
 	m.takeTokens(cl.groupPartition, len(cl.msgs))
 	for i := range cl.msgs {

@@ -68,6 +68,7 @@ type Group struct {
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
 	scheduled *scheduled // takes the place of Ready under a flow policy or with priorities; else nil
+	leased    int        // its cursors with a lease, live or expired
 	isolation *isolation // nil while no message is suspected of crashing a worker
 }
 

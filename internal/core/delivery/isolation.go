@@ -20,7 +20,7 @@ import (
 // isolation keeps the suspects of one group apart. A group has none while there is nothing to keep.
 type isolation struct {
 	trials  map[queend.PartitionID]trial
-	alone   map[queend.PartitionID]bool // the partitions whose last trial was lost, and no other with it
+	blame   map[queend.PartitionID]blame // for the last trial of each partition, if that was lost
 	waiting suspectLine
 
 	unsuspected, lostOnce, lostAgain cohort // the trials, by their earlier losses
@@ -31,7 +31,17 @@ type isolation struct {
 type trial struct {
 	losses int64 // of its first message, before this delivery
 	began  int64
+	blamed bool // for its previous loss
 }
+
+// blame says how surely a message has caused the loss of its delivery.
+type blame uint8
+
+const (
+	shared  blame = iota // another suspect may have
+	likely               // only a message in its first delivery may have
+	certain              // no other may have, or it was likely twice in a row
+)
 
 // cohort counts some of the trials.
 type cohort struct {
@@ -77,14 +87,26 @@ func (x *isolation) cohortOf(losses int64) *cohort {
 // maxDoublings keeps patience from overflowing.
 const maxDoublings = 10
 
-// patience returns for how long a suspect is kept apart from others, given the length of its lease. It doubles with
-// each loss, so that it outlasts every job in the end. A queue without a delivery limit gets little, because its
-// workers may let leases expire on purpose.
+// fullPatience returns for how long a suspect is kept apart from others, given the length of its lease. It doubles with
+// each loss, so that it outlasts every job in the end.
+func fullPatience(losses, lease int64) int64 {
+	return max(lease, state.Minute) << min(max(losses-1, 0), maxDoublings)
+}
+
+// patience is fullPatience for a lease that has not been extended. A queue without a delivery limit gets little,
+// because its workers may let leases expire on purpose.
 func patience(o *state.Options, losses, lease int64) int64 {
 	if o.MaxDeliveries == 0 {
 		return lease / 2
 	}
-	return max(lease, state.Minute) << min(max(losses-1, 0), maxDoublings)
+	return fullPatience(losses, lease)
+}
+
+// extended notes that the worker of a trial is alive, and needs more time.
+func (x *isolation) extended(t trial) {
+	if t.losses > 1 {
+		x.round.until = max(x.round.until, x.lostAgain.since+fullPatience(t.losses, 0))
+	}
 }
 
 // heldUntil returns until when at the latest the running trials keep a suspect waiting, or 0.
@@ -144,18 +166,22 @@ func (x *isolation) acked(p queend.PartitionID) {
 	}
 }
 
-// lost ends a trial without an ack at a time, and reports whether no other message can be to blame. Before its second
-// loss a message is no more suspect than any other.
-func (x *isolation) lost(p queend.PartitionID, at, patience int64) (alone bool) {
+// lost ends a trial without an ack at a time. othersLeased says that the group has other leases, live or expired.
+func (x *isolation) lost(p queend.PartitionID, at, patience int64, othersLeased bool) blame {
 	t := x.end(p)
-	alone = x.lostOnce.quietSince(t.began) && x.lostAgain.quietSince(t.began)
-	if t.losses < 2 {
-		alone = alone && x.unsuspected.quietSince(t.began)
-	} else {
-		x.round.acked, x.round.until = 0, at+patience
+	defer x.noteLoss(t.losses, at)
+	if t.losses > 1 {
+		x.round.acked, x.round.until = 0, max(x.round.until, at+patience)
 	}
-	x.noteLoss(t.losses, at)
-	return alone
+	switch quiet := x.unsuspected.quietSince(t.began); {
+	case !x.lostOnce.quietSince(t.began) || !x.lostAgain.quietSince(t.began):
+		return shared
+	case t.losses < 2 && !quiet: // so far it is no more suspect than any other
+		return shared
+	case t.losses < 2, t.blamed, quiet && !othersLeased:
+		return certain
+	}
+	return likely
 }
 
 func (x *isolation) noteLoss(losses, at int64) {
@@ -164,5 +190,5 @@ func (x *isolation) noteLoss(losses, at int64) {
 }
 
 func (x *isolation) empty() bool {
-	return len(x.trials)+len(x.alone)+len(x.waiting.places)+x.lostOnce.planned+x.lostAgain.planned == 0
+	return len(x.trials)+len(x.blame)+len(x.waiting.places)+x.lostOnce.planned+x.lostAgain.planned == 0
 }

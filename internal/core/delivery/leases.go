@@ -59,6 +59,7 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 
 func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cursor) {
 	if cur.HasLease() {
+		Of(g).leased++
 		l := d.leases[cur.Inflight.Lease]
 		l.held = append(l.held, GroupPartition{p, g})
 		d.leases[cur.Inflight.Lease] = l
@@ -69,6 +70,7 @@ func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state
 	if !cur.HasLease() {
 		return
 	}
+	Of(g).leased--
 	id := cur.Inflight.Lease
 	l := d.leases[id]
 	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x.Partition == p && x.Group == g })

@@ -10,7 +10,7 @@ import (
 func (d *Dispatcher) Restore() {
 	d.Started = d.Now()
 	d.restoreFlows()
-	d.restoreTrials()
+	d.restoreLeases()
 	for _, l := range d.State.Labels {
 		OfLabel(l).Stale = true // its groups may have been deleted before the restart
 		d.noteScope(l)
@@ -22,7 +22,6 @@ func (d *Dispatcher) Restore() {
 	for p := range d.State.Partitions.All() {
 		for cur := range p.Cursors.All() {
 			if g := d.State.Groups[cur.Group]; g != nil {
-				d.leaseHeld(p, g, cur)
 				restoreMove(Of(g), p.ID, cur, d.Started)
 			}
 		}

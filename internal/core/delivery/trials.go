@@ -19,7 +19,7 @@ const (
 
 func isolationOf(g *state.Group) *isolation {
 	if Of(g).isolation == nil {
-		Of(g).isolation = &isolation{trials: map[queend.PartitionID]trial{}, alone: map[queend.PartitionID]bool{}}
+		Of(g).isolation = &isolation{trials: map[queend.PartitionID]trial{}, blame: map[queend.PartitionID]blame{}}
 	}
 	return Of(g).isolation
 }
@@ -36,7 +36,7 @@ func (pos Position) losses() int64 {
 // that the queue allows, and the last one alone.
 func (pos Position) AtLimit(g *state.Group, p *state.Partition) bool {
 	limit, x := p.Queue.Options.MaxDeliveries, Of(g).isolation
-	return x != nil && limit > 0 && pos.losses() >= limit && x.alone[p.ID]
+	return x != nil && limit > 0 && pos.losses() >= limit && x.blame[p.ID] == certain
 }
 
 // IsolatedUntil returns until when at the latest the next message waits for other suspects, or 0.
@@ -84,7 +84,7 @@ func PlanTrial(g *state.Group, old, cur *state.Cursor) {
 	}
 }
 
-func beginTrial(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+func beginTrial(p *state.Partition, g *state.Group, old, cur *state.Cursor, blamed bool) {
 	t, is := trialOf(g, cur)
 	if !is {
 		return
@@ -93,6 +93,7 @@ func beginTrial(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	if _, begun := x.trials[p.ID]; !begun {
 		c := join(g, t, old, cur)
 		c.running, c.planned = c.running+1, max(c.planned-1, 0)
+		t.blamed = blamed
 		x.trials[p.ID] = t
 	}
 }
@@ -102,33 +103,44 @@ func loseTrial(p *state.Partition, g *state.Group, cur *state.Cursor, at int64) 
 	if cur.HasLease() {
 		at = min(at, f.LeaseUntil)
 	}
-	alone := x.lost(p.ID, at, patience(&g.Queue.Options, f.HeadAttempts, leaseLength(cur)))
-	if alone && f.AttemptStart == f.AttemptEnd {
-		x.alone[p.ID] = true
+	others := Of(g).leased
+	if p.Cursors.Find(g.ID).HasLease() {
+		others--
+	}
+	b := x.lost(p.ID, at, patience(&g.Queue.Options, f.HeadAttempts, leaseLength(cur)), others > 0)
+	if b != shared && f.AttemptStart == f.AttemptEnd {
+		x.blame[p.ID] = b
 	}
 }
 
 // followTrials begins and ends the trial of a partition after cur has replaced old. Either may be nil.
 func followTrials(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	now, was, is := p.LastUse, old.InflightOrZero(), cur.InflightOrZero()
+	blamed := false
 	if x := Of(g).isolation; x != nil {
 		stillCounted := is.HeadAttempts > 0 && is.HeadAttempts == was.HeadAttempts && is.HeadOffset == was.HeadOffset
-		_, onTrial := x.trials[p.ID]
+		t, onTrial := x.trials[p.ID]
 		switch {
-		case !onTrial || is.Lease == was.Lease:
-		case stillCounted || !old.Leased(now):
+		case is.Lease == was.Lease:
+			if is.LeaseUntil > was.LeaseUntil {
+				x.extended(t)
+			}
+		case onTrial && (stillCounted || !old.Leased(now)):
 			loseTrial(p, g, old, now)
-		default:
+		case onTrial:
 			x.acked(p.ID)
+		case stillCounted && old.Leased(now): // a first delivery is released
+			x.noteLoss(0, now)
 		}
+		blamed = x.blame[p.ID] != shared && was.HeadAttempts > 2 // before that it was not kept apart
 		if !stillCounted || cur.Leased(now) {
-			delete(x.alone, p.ID)
+			delete(x.blame, p.ID)
 		}
 		x.waiting.remove(p.ID)
 	}
 	claimed := cur.HasLease() && is.Claimed == now // even for no time at all
 	if claimed || cur.Leased(now) {
-		beginTrial(p, g, old, cur)
+		beginTrial(p, g, old, cur, blamed)
 	}
 }
 
@@ -179,15 +191,15 @@ func (d *Dispatcher) forgetTrials(p *state.Partition, g *state.Group) {
 	if _, onTrial := x.trials[p.ID]; onTrial {
 		x.end(p.ID)
 	}
-	delete(x.alone, p.ID)
+	delete(x.blame, p.ID)
 	x.waiting.remove(p.ID)
 	d.callSuspects(g)
 }
 
-// restoreTrials derives the trials from the cursors, so that a message is given up even if it ends the broker with its
-// worker. If the group has had a delivery since a loss, the cursors may no longer show what else was lost at that time.
-// Such a message is tried again.
-func (d *Dispatcher) restoreTrials() {
+// restoreLeases derives the index of leases and the trials from the cursors, so that a message is given up even if it
+// ends the broker with its worker. If the group has had a delivery since a loss, the cursors may no longer show what
+// else was lost at that time. Such a message is tried again.
+func (d *Dispatcher) restoreLeases() {
 	lastDelivery := map[queend.GroupID]int64{}
 	var unacked []GroupPartition
 	for p := range d.State.Partitions.All() {
@@ -199,6 +211,7 @@ func (d *Dispatcher) restoreTrials() {
 				continue
 			}
 			if g := d.State.Groups[cur.Group]; g != nil {
+				d.leaseHeld(p, g, cur)
 				unacked = append(unacked, GroupPartition{p, g})
 			}
 		}
@@ -207,7 +220,8 @@ func (d *Dispatcher) restoreTrials() {
 		cur := at.Partition.Cursors.Find(at.Group.ID)
 		end := max(cur.Inflight.LeaseUntil, cur.LastDelivery+1)
 		if end > lastDelivery[cur.Group] {
-			beginTrial(at.Partition, at.Group, nil, cur)
+			overLimit := cur.Inflight.HeadAttempts > at.Group.Queue.Options.MaxDeliveries
+			beginTrial(at.Partition, at.Group, nil, cur, overLimit)
 		} else if t, is := trialOf(at.Group, cur); is {
 			isolationOf(at.Group).noteLoss(t.losses, end)
 		}
