@@ -115,3 +115,24 @@ func TestAPopWaitsForMemory(t *testing.T) {
 		c.expect(200, `"text"`)
 	})
 }
+
+func TestStalledLargeResponsesDelayOnlyLargeReads(t *testing.T) {
+	h := served(t, func(c *Config) { c.BodyHold, c.MemoryBytes, c.MaxBodyBytes = time.Millisecond, 256<<20, 8<<20 })
+	c := h.connect()
+	c.send(pushOf("large", 3<<20))
+	c.expect(201)
+	c.send(request11("GET", "/api/v1/pop/queue/q?consumerGroup=g&subscriptionMode=all", ""))
+	c.expect(200)
+	c.send(request11("POST", "/internal/backup", "")) // which flushes
+	c.expect(200)
+	h.awaitNoReads()
+	assert.NilError(t, h.server.core.Reads.NewShare().Take(24<<20))
+	assert.NilError(t, h.server.core.Reads.NewShare().Take(1<<30))
+	for path, status := range map[string]int{
+		"status": 200, "resources/queues": 200, "messages?queue=other": 200,
+		"messages?queue=q": 429, "consumer-groups/g/queues/q/partitions": 429,
+	} {
+		c.send(request11("GET", "/api/v1/"+path, ""))
+		c.expect(status)
+	}
+}

@@ -17,7 +17,7 @@ import (
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter", "failed"}
 
 var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx.Answer("messages", listMessages),
-	httpx.Bulky, httpx.Params("queue partition namespace ns task status from:time to:time transactionId header contains "+
+	httpx.Params("queue partition namespace ns task status from:time to:time transactionId header contains "+
 		"where consumerGroup scanLimit:integer after")+httpx.PageParams)
 
 // listMessages follows docs/rules/rules.md, S6.

@@ -37,7 +37,7 @@ type queuesPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("queues", listQueues),
-	httpx.Bulky, httpx.Params("queue namespace task")+httpx.PageParams)
+	httpx.Params("queue namespace task")+httpx.PageParams)
 
 func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 	filter := r.QueueQuery()

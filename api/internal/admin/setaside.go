@@ -37,7 +37,7 @@ type setAsidePage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/system/spool/failed", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Answer("spool", listSetAside), httpx.Params("after limit:integer payloads:boolean"))
+	httpx.Answer("spool", listSetAside), httpx.Bulky, httpx.Params("after limit:integer payloads:boolean"))
 
 func listSetAside(ctx context.Context, r *httpx.Request) (*setAsidePage, error) {
 	q := &r.Query

@@ -121,7 +121,7 @@ type statusPage struct {
 }
 
 var _ = Routes.Add("GET /api/v1/status", httpx.ReadOnly, httpx.Filtered, httpx.Answer("status", statusOverview),
-	httpx.Bulky, windowParams)
+	windowParams)
 
 // statusOverview lists the newest bucket first.
 func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) {

@@ -20,10 +20,11 @@ const (
 // The size of a message is not known before it is read, so a chunk that turns out too large is
 // dropped and read again in smaller chunks.
 func ReadEach[K, T any](ctx context.Context, s *Scanner, keys []K, read func(*store.IDLookup, *store.MessageLoader, K) (value T, found, ready bool), visit func(T) bool) error {
-	lookup, messages := s.store.NewLookupUntil(ctx), s.store.NewLoader()
+	lookup := s.store.NewLookupUntil(ctx)
+	messages := s.store.NewLoader(lookup.Patience)
 	defer lookup.Release()
 	defer messages.Reset()
-	messages.Budget, messages.Patience = ReadChunkBytes, lookup.Patience
+	messages.Budget = ReadChunkBytes
 	got := make([]T, 0, min(len(keys), ReadChunk))
 	n := ReadChunk
 	step := func() bool {

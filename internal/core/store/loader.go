@@ -22,13 +22,14 @@ type MessageLoader struct {
 	charged int64             // to the request, since Reset
 	given   int64             // the bytes that Get has returned since the last Load
 
-	Patience *Patience // for offloaded messages; its context also has the memory of the request
+	Patience *Patience // for offloaded messages
 	Budget   int64     // Load stops at this many bytes; 0: no limit
 	Loaded   int64     // bytes loaded since Reset
 }
 
-func (s *Store) NewLoader() *MessageLoader {
-	return &MessageLoader{store: s}
+// NewLoader returns a loader for a request, whose patience must not be nil. Its context has the request's memory too.
+func (s *Store) NewLoader(patience *Patience) *MessageLoader {
+	return &MessageLoader{store: s, Patience: patience}
 }
 
 // Get returns the message at off, with its payload as stored. found is false if it has expired,
@@ -72,9 +73,6 @@ func (l *MessageLoader) Reset() {
 }
 
 func (l *MessageLoader) meter() Meter {
-	if l.Patience == nil {
-		return Meter{}
-	}
 	return Meter{Share: membudget.From(l.Patience.Context)}
 }
 

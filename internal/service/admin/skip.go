@@ -37,9 +37,9 @@ const skippedError = "skipped by an operator"
 // Skip moves the cursor past one message, and ends the lease, retry count and delay of the group on
 // that partition. It works on a damaged message too, except that this cannot become a dead letter.
 func (svc *Service) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
-	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookupUntil(ctx), messages: svc.store.NewLoader()}
+	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookupUntil(ctx)}
 	defer x.lookup.Release()
-	x.messages.Patience = x.lookup.Patience
+	x.messages = svc.store.NewLoader(x.lookup.Patience)
 	var refused error
 	err := svc.Plan(func() (done bool) {
 		done, refused = x.plan()

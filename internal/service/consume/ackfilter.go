@@ -2,6 +2,7 @@ package consume
 
 import (
 	"queend"
+	"queend/internal/base/membudget"
 	"queend/internal/base/where"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -56,7 +57,7 @@ func (a *ackPlan) answerQuestions() error {
 		if a.matching[q] = true; view == nil {
 			continue
 		}
-		view.Patience = a.messages.Patience
+		view.Patience, view.Meter.Share = &a.patience, membudget.From(a.patience.Context)
 		msgs, err := view.Read(0)
 		view.Release()
 		if err != nil {
@@ -64,6 +65,7 @@ func (a *ackPlan) answerQuestions() error {
 			return err
 		}
 		a.matching[q] = len(msgs) == 0 || a.svc.Matches(q.filter, queue, partition, &msgs[0])
+		view.Meter.Share.Add(-view.Meter.Cost(msgs))
 	}
 	return nil
 }

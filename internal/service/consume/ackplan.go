@@ -63,17 +63,19 @@ type ackEntry struct {
 
 // newAckPlan returns a plan that the caller must release.
 func (svc *Service) newAckPlan(tenant queend.ID, fallback string) *ackPlan {
-	return &ackPlan{
-		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(), messages: svc.store.NewLoader(),
+	a := &ackPlan{
+		svc: svc, tenant: tenant, fallback: fallback, lookup: svc.store.NewLookup(),
 		buffers: ackBufferPool.Get().(*ackBuffers),
 	}
+	a.messages = svc.store.NewLoader(&a.patience)
+	return a
 }
 
 // waitUntil lets the plan wait for the bucket until ctx ends. It needs the bucket only for offloaded messages: for the
 // ids of a leased batch that are not cached, for a dead letter, and for a group that starts among them.
 func (a *ackPlan) waitUntil(ctx context.Context) {
 	a.patience.Context = ctx
-	a.lookup.Patience, a.messages.Patience = &a.patience, &a.patience
+	a.lookup.Patience = &a.patience
 }
 
 func (a *ackPlan) release() {

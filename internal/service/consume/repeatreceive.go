@@ -83,8 +83,7 @@ func (p *popPlan) loadReceived() (lease queend.ID, all []Delivered, err error) {
 	if err != nil || places == nil {
 		return lease, nil, err
 	}
-	loader := p.svc.store.NewLoader()
-	loader.Patience = &store.Patience{Context: p.ctx}
+	loader := p.svc.store.NewLoader(&store.Patience{Context: p.ctx})
 	err = p.svc.Plan(func() (ready bool) {
 		all, ready = nil, true
 		for _, at := range places {
@@ -102,7 +101,10 @@ func (p *popPlan) loadReceived() (lease queend.ID, all []Delivered, err error) {
 		}
 		return ready
 	}, loader.Load)
-	return lease, all, err
+	if err != nil {
+		return lease, nil, err
+	}
+	return lease, all, loader.ReserveCopies()
 }
 
 // findReceived decodes the row of the attempt, if there is one. The caller holds the lock.

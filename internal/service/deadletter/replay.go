@@ -108,8 +108,7 @@ func (r *replay) runAndAwait(ctx context.Context) (Replayed, error) {
 func (r *replay) run(ctx context.Context) error {
 	r.lookup = r.svc.store.NewLookup()
 	if r.messages == nil {
-		r.messages = r.svc.store.NewLoader()
-		r.messages.Patience = &store.Patience{Context: ctx}
+		r.messages = r.svc.store.NewLoader(&store.Patience{Context: ctx})
 	}
 	defer r.lookup.Release()
 	defer func() {

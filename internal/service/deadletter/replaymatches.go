@@ -45,8 +45,7 @@ func (svc *Service) ReplayMatches(ctx context.Context, req BulkReplay) (ReplaySu
 	if req.DryRun {
 		return sum, svc.AwaitAll(ctx)
 	}
-	messages := svc.store.NewLoader()
-	messages.Patience = &store.Patience{Context: ctx}
+	messages := svc.store.NewLoader(&store.Patience{Context: ctx})
 	for some := range selection.Batches() {
 		for i, dl := range some {
 			r := svc.replayOf(query.Tenant, dl.ID, req.Producer)

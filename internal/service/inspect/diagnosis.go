@@ -143,7 +143,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		if t.partitions == 0 {
 			continue
 		}
-		row, err := svc.describe(g, t.example.partition)
+		row, err := svc.describe(ctx, g, t.example.partition)
 		if err != nil {
 			return nil, err
 		}

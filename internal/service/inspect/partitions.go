@@ -141,7 +141,7 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		if ctx.Err() != nil {
 			return nil, "", engine.ErrReadDeadline
 		}
-		row, err := svc.describe(g, r.partition)
+		row, err := svc.describe(ctx, g, r.partition)
 		if err != nil {
 			return nil, "", err
 		}
@@ -175,8 +175,9 @@ func (row *GroupPartition) headTime() int64 {
 }
 
 // describe returns the row of a partition, or nil if the partition has been deleted.
-func (svc *Service) describe(g *state.Group, p *state.Partition) (row *GroupPartition, err error) {
-	heads := headReader{messages: svc.store.NewLoader()}
+func (svc *Service) describe(ctx context.Context, g *state.Group, p *state.Partition) (row *GroupPartition, err error) {
+	heads := headReader{messages: svc.store.NewLoader(&store.Patience{Context: ctx})}
+	defer heads.messages.Reset()
 	var stored string // the error in the cursor
 	err = svc.examine(g, p, &heads, func(s *standing, now int64) {
 		row = &GroupPartition{

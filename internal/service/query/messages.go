@@ -212,9 +212,9 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	if err != nil {
 		return nil, engine.Refuse(engine.CodeNotFound, "Message not found")
 	}
-	lookup, messages := svc.store.NewLookupUntil(ctx), svc.store.NewLoader()
+	lookup := svc.store.NewLookupUntil(ctx)
 	defer lookup.Release()
-	messages.Patience = lookup.Patience
+	messages := svc.store.NewLoader(lookup.Patience)
 	var d *MessageDetail
 	if err := svc.Plan(func() (ready bool) {
 		d, ready = svc.findMessage(lookup, messages, tenant, id, txn, off)

@@ -14,6 +14,9 @@ import (
 // historyStep is how many messages are read at a time.
 const historyStep = 1024
 
+// historyBytes keeps such a step within what every reading request is charged for.
+const historyBytes = 1 << 20
+
 // SaveHistory writes the counts of completed minutes as one message. It includes the current
 // minute if end is set or the flush interval is under a minute. It does nothing while the disk is
 // full.
@@ -86,7 +89,7 @@ func (svc *Service) readHistory(from int64, take func(points []traffic.QueuePoin
 			return nil
 		}
 		var msgs []segment.Message
-		msgs, err = v.Read(svc.Config.PopMaxBytes)
+		msgs, err = v.Read(historyBytes)
 		v.Release()
 		if err != nil || len(msgs) == 0 {
 			break
