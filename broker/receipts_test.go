@@ -249,3 +249,25 @@ func TestAnOldReceiptCompletesOnlyItsMessageInTheBatchOfAPop(t *testing.T) {
 	old.settles(true, "c", ReceiptApplied)
 	r.pop(3).want("b").attempt(3)
 }
+
+// After a restore the offset of such a receipt can even belong to another message.
+func TestAReceiptFromBeforeASeekLeavesTheReplayAlone(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	old := r.receive(1, 10)
+	r.pass(11 * Second)
+	r.seek("", SeekTarget{ToBeginning: true})
+	r.receive(1, 10).counts("1")
+	old.settles(true, "a=0 a", ReceiptStale, ReceiptStale)
+}
+
+func TestAnOldReceiptEndsTheRetryDelayOfItsMessage(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "redeliveryDelayMs=60000")
+	r.push("a", "b")
+	old := r.receive(1, 0)
+	r.said(r.pop(2).ack("a=failed"), "ok")
+	r.pop(2).want("")
+	old.settles(true, "a", ReceiptApplied)
+	r.pop(2).want("b")
+}

@@ -16,7 +16,7 @@ import (
 //	| version u8 | partition | lease | offset u64 | sum u32 |
 //
 // sum is the xxHash of the queue's name plus that of all before it, so a damaged handle and one of another queue are
-// refused alike. It is no signature: only the lease, which the broker checks, gives the right to a message.
+// refused alike. It is no signature: the token gives the right to the messages of a queue.
 const (
 	handleVersion = 1
 	handleBytes   = 45

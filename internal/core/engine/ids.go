@@ -39,3 +39,8 @@ func (e *Engine) NewID() (id queend.ID) {
 	e.Locked(func() { id = e.MintID(e.Now()) })
 	return id
 }
+
+// MintedAt returns the start of the millisecond in which an id from MintID was made.
+func MintedAt(id queend.ID) int64 {
+	return int64(binary.BigEndian.Uint64(id[:])>>16) * state.Millisecond
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -14,6 +15,12 @@ type Receipt struct {
 	Partition queend.ID
 	Offset    queend.Offset
 	Lease     queend.ID
+}
+
+// precedes reports whether the receipt is older than the first receive that the cursor knows of. A seek or a restore
+// then lies between them, and after a restore the offset can belong to another message.
+func (r *Receipt) precedes(history state.Received) bool {
+	return engine.MintedAt(r.Lease)+state.Millisecond <= history.First
 }
 
 // ReceiptChange completes the message of a receipt, or else sets the end of its timeout.
@@ -122,7 +129,7 @@ func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
 	f := target.cursor.InflightOrZero()
 	r := f.Marks.ReceivedAt(change.Offset)
 	switch {
-	case r.Count == 0:
+	case r.Count == 0, change.precedes(r):
 		return false
 	case x.req.Late && change.Complete:
 		return true
@@ -145,10 +152,13 @@ func (x *receiptPlan) completeAll() {
 	cur := target.cursor.Clone()
 	cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)
 	cur.PassMarks()
-	if cur.Committed >= cur.Inflight.SpanEnd() {
+	switch {
+	case cur.Committed >= cur.Inflight.SpanEnd():
 		cur.Inflight.EndBatch()
-	} else if cur.HasLease() {
+	case cur.HasLease():
 		retime(cur.Inflight, queend.NoOffset, 0)
+	case cur.Committed > target.cursor.Committed: // the next message must not inherit a retry delay (R9)
+		cur = cur.Passed(cur.Committed)
 	}
 	cur.Normalize()
 	target.cursor = cur
