@@ -271,3 +271,42 @@ func TestAnOldReceiptEndsTheRetryDelayOfItsMessage(t *testing.T) {
 	old.settles(true, "a", ReceiptApplied)
 	r.pop(2).want("b")
 }
+
+// attemptReceive receives for 10 s, always with the same attempt id. It uses no Turn, because only Pop repeats.
+func (r *rig) attemptReceive() *popped {
+	r.Helper()
+	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, LeaseSeconds: 10, Receive: &Receive{Attempt: "x"}}
+	res, err := r.b.Pop(r.Context(), req)
+	r.must(err)
+	return &popped{r, res}
+}
+
+func TestAReceiveIsNotGivenBackOnceItWasRepeated(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.b.GiveBack(r.Context(), r.attemptReceive().PopResult)
+	r.receive(1, 0).counts("1")
+	lost := r.attemptReceive()
+	r.pass(5 * Second)
+	r.attemptReceive().counts("2")
+	r.b.GiveBack(r.Context(), lost.PopResult)
+	r.pass(6 * Second)
+	r.receive(1, 10).want("")
+	r.attemptReceive().counts("2")
+	r.pass(11 * Second)
+	r.receive(1, 10).counts("3")
+}
+
+func TestAReceiveWhoseReceiptsWereUsedIsNotRepeated(t *testing.T) {
+	for _, calls := range []string{"a", "b", "a=0", "a=60 b=60"} {
+		t.Run(calls, func(t *testing.T) {
+			r := newRig(t)
+			r.push("a", "b")
+			p := r.attemptReceive()
+			for call := range strings.FieldsSeq(calls) {
+				p.settles(false, call, ReceiptApplied)
+			}
+			r.attemptReceive().want("")
+		})
+	}
+}

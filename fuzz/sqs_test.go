@@ -33,6 +33,7 @@ type sqsPlay struct {
 	sent           int
 	task           *sqsTask // the last one
 	attemptAt      int64    // the time of the last receive with an attempt id, which is that id
+	attemptEnd     int64    // the end of its timeouts
 	trace          []string
 }
 
@@ -210,6 +211,7 @@ func (p *sqsPlay) receiveFrom(q *sqsQueue, most int, seconds int64) error {
 	}
 	if p.oneIn(2) {
 		request["ReceiveRequestAttemptId"], p.attemptAt = fmt.Sprint(now), now
+		p.attemptEnd = now + seconds*second
 	}
 	var got struct{ Messages []sqsReceived }
 	spent := q.spent(now)
@@ -237,10 +239,11 @@ func (p *sqsPlay) receiveFrom(q *sqsQueue, most int, seconds int64) error {
 // repeatReceive sends the last attempt id again, if that must repeat some messages (SQ36).
 func (p *sqsPlay) repeatReceive() error {
 	now := p.now.Load()
-	want := slices.DeleteFunc(slices.Clone(p.handles), func(h *sqsHandle) bool {
-		return h.receivedAt != p.attemptAt || h.m.handle != h || !h.q.has(h.m) || h.m.hiddenUntil <= now
+	want := slices.DeleteFunc(slices.Clone(p.handles), func(h *sqsHandle) bool { return h.receivedAt != p.attemptAt })
+	changed := slices.ContainsFunc(want, func(h *sqsHandle) bool {
+		return h.m.handle != h || !h.q.has(h.m) || h.m.hiddenUntil != p.attemptEnd || p.attemptEnd <= now
 	})
-	if len(want) == 0 || !p.source.fifo || now > p.attemptAt+sqsDedupWindow {
+	if len(want) == 0 || changed || !p.source.fifo || now > p.attemptAt+sqsDedupWindow {
 		return nil
 	}
 	p.note("repeat the last attempt")
@@ -251,8 +254,9 @@ func (p *sqsPlay) repeatReceive() error {
 	if err == nil && !slices.EqualFunc(got.Messages, want, same) {
 		err = fmt.Errorf("the repetition of %d messages is %+v", len(want), got.Messages)
 	}
+	p.attemptEnd = now + want[0].q.timeout*second
 	for _, h := range want {
-		h.m.hiddenUntil = now + h.q.timeout*second
+		h.m.hiddenUntil = p.attemptEnd
 	}
 	return err
 }

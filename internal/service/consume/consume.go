@@ -119,6 +119,7 @@ type PopResult struct {
 	Conflict   bool // conflation was requested, but the group has it off
 	Autopilot  *AutopilotChoice
 	giveBack   []claimed
+	attemptEnd int64 // the end of the lease if the pop can be repeated (SQ36), or else 0
 }
 
 // Signal is the status that an ack item reports.

@@ -110,6 +110,9 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 			if cur.InflightOrZero().Lease != res.LeaseID {
 				continue
 			}
+			if res.attemptEnd != 0 && res.attemptEnd != cur.Inflight.LeaseUntil {
+				continue // a repetition has renewed the lease, and its worker has the messages
+			}
 			svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
 			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
 		}

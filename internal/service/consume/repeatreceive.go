@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -14,7 +15,7 @@ import (
 // A receive with an Attempt logs its result as a row, because responses are lost mostly when a broker fails (SQ36).
 // The value has a line for each message:
 //
-//	lease, space, partition number, space, offset, line feed
+//	lease, space, end of the timeout, space, partition number, space, offset, line feed
 
 const (
 	attemptTime     = 5 * state.Minute
@@ -28,103 +29,141 @@ func (p *popPlan) attemptKey(q *state.Queue) state.Key {
 	return state.Key{Tenant: q.Tenant, Space: space, Name: p.req.Receive.Attempt}
 }
 
-// noteReceive adds that row to the record of a claim. It leaves half of the key-value store to the deduplication ids,
+// attempt is the content of that row.
+type attempt struct {
+	key     state.Key
+	expires int64
+	lease   queend.ID
+	end     int64 // of the timeouts, as the receive or its last repetition has set them
+	places  []state.Address
+}
+
+func (a *attempt) addTo(rec *state.Record, s *state.State) {
+	var value []byte
+	for _, at := range a.places {
+		value = fmt.Appendln(value, a.lease, a.end, at.Partition, at.Offset)
+	}
+	rec.Add(s.NewRow(rec, a.key, string(value), a.expires))
+}
+
+func parseAttempt(row *state.Row) (a attempt, err error) {
+	a.key, a.expires = row.Key, row.Expires
+	var lease string
+	for line := range strings.Lines(row.Value) {
+		var at state.Address
+		if _, err := fmt.Sscan(line, &lease, &a.end, &at.Partition, &at.Offset); err != nil {
+			return a, fmt.Errorf("the row of the receive attempt %q: %w", row.Name, err)
+		}
+		a.places = append(a.places, at)
+	}
+	a.lease, err = queend.ParseID(lease)
+	return a, err
+}
+
+// stillHolds reports whether a message has the lease and the timeout that the attempt has given it.
+func (a *attempt) stillHolds(cur *state.Cursor, off queend.Offset) bool {
+	f := cur.InflightOrZero()
+	r := f.Marks.ReceivedAt(off)
+	return f.Lease == a.lease && r.Count > 0 && f.LeaseUntil-r.Early == a.end
+}
+
+// noteReceive adds the row to the record of a claim. It leaves half of the key-value store to the deduplication ids,
 // without which no message could be sent.
 func (p *popPlan) noteReceive(rec *state.Record, lease queend.ID) {
 	s := p.svc.State
 	if !p.namesAttempt() || s.Rows.Bytes > p.svc.Config.KVMaxBytes/2 {
 		return
 	}
-	var value []byte
+	a := attempt{key: p.attemptKey(p.group.Queue), expires: rec.Timestamp + attemptTime, lease: lease, end: p.leaseEnd}
 	for _, m := range p.result.Messages {
-		value = fmt.Appendln(value, lease, s.PartitionByUUID(m.PartitionUUID).ID, m.Offset)
+		a.places = append(a.places, state.Address{Partition: s.PartitionByUUID(m.PartitionUUID).ID, Offset: m.Offset})
 	}
-	rec.Add(s.NewRow(rec, p.attemptKey(p.group.Queue), string(value), rec.Timestamp+attemptTime))
+	a.addTo(rec, s)
+	p.result.attemptEnd = a.end
 }
 
-// repeatReceive returns those messages of an earlier receive with the same Attempt that are still in flight, and begins
-// their timeouts again. It returns nil if there is none.
+// repeatReceive returns the messages of an earlier receive with the same Attempt, and begins their timeouts again.
+// It returns nil unless all are in flight and unchanged, because a client that has used a receipt has got the result.
 func (p *popPlan) repeatReceive() (*PopResult, error) {
 	if !p.namesAttempt() {
 		return nil, nil
 	}
-	lease, earlier, err := p.loadReceived()
-	if err != nil || len(earlier) == 0 {
-		return nil, err
-	}
-	renewal := SettleRequest{Tenant: p.req.Tenant, Queue: p.req.Queue, MaxSeconds: maxLeaseSeconds}
-	var memory int64
-	for _, m := range earlier {
-		memory += p.meter.Cost([]segment.Message{*m.Message})
-		receipt := Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: lease}
-		renewal.Changes = append(renewal.Changes, ReceiptChange{Receipt: receipt, Seconds: p.req.LeaseSeconds})
-	}
-	if err := p.meter.Share.Take(memory); err != nil {
-		return nil, err
-	}
-	statuses, err := p.svc.Settle(p.ctx, &renewal)
-	for i, status := range statuses {
-		if status == ReceiptApplied {
-			p.result.Messages = append(p.result.Messages, earlier[i])
-		}
-	}
+	var failure error
+	loader := p.svc.store.NewLoader(&store.Patience{Context: p.ctx})
+	err := p.svc.Plan(func() (done bool) {
+		done, failure = p.planRepetition(loader)
+		return done
+	}, loader.Load)
 	if len(p.result.Messages) == 0 {
+		return nil, cmp.Or(err, failure)
+	}
+	if err := loader.ReserveCopies(); err != nil {
 		return nil, err
 	}
-	p.result.LeaseID, p.result.Group = lease, p.req.Group
+	var memory int64
+	for _, m := range p.result.Messages {
+		memory += p.meter.Cost([]segment.Message{*m.Message})
+	}
+	if err := cmp.Or(p.meter.Share.Take(memory), p.await()); err != nil {
+		return nil, err
+	}
 	p.decrypt()
 	return &p.result, nil
 }
 
-// loadReceived reads the retained messages in the row of the attempt.
-func (p *popPlan) loadReceived() (lease queend.ID, all []Delivered, err error) {
-	var places []state.Address
-	p.svc.Locked(func() { lease, places, err = p.findReceived() })
-	if err != nil || places == nil {
-		return lease, nil, err
+// planRepetition fills in the result and commits the new timeouts, if the attempt can be repeated. It is not done while
+// the loader lacks a message. The caller holds the lock.
+func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err error) {
+	s := p.svc.State
+	q := s.Queue(p.req.Tenant, p.req.Queue)
+	if q == nil || q.Groups[p.req.Group] == nil {
+		return true, nil
 	}
-	loader := p.svc.store.NewLoader(&store.Patience{Context: p.ctx})
-	err = p.svc.Plan(func() (ready bool) {
-		all, ready = nil, true
-		for _, at := range places {
-			part := p.svc.State.Partitions.Get(at.Partition)
-			if part == nil || part.Queue.Groups[p.req.Group] == nil {
-				continue
-			}
-			m, found, loaded := loader.Get(part, at.Offset)
-			ready = ready && loaded
-			if found {
-				marks := part.Cursors.Find(part.Queue.Groups[p.req.Group].ID).Marks()
-				from := DeliveredFrom{Queue: p.req.Queue, Partition: part.Name, PartitionUUID: part.UUID, marks: marks}
-				all = append(all, Delivered{&m, &from})
-			}
-		}
-		return ready
-	}, loader.Load)
-	if err != nil {
-		return lease, nil, err
+	rec := p.svc.Begin()
+	row, found := s.Rows.Get(p.attemptKey(q))
+	if !found || !row.Live(rec.Timestamp) {
+		return true, nil
 	}
-	return lease, all, loader.ReserveCopies()
+	a, err := parseAttempt(&row)
+	if err != nil || a.end <= rec.Timestamp {
+		return true, err
+	}
+	messages, ready := p.loadUnchanged(&a, q.Groups[p.req.Group], loader)
+	if !ready || messages == nil {
+		return ready, nil
+	}
+	a.end = rec.Timestamp + p.leaseLength(q)
+	p.svc.eachLive(rec.Timestamp, q.Tenant, a.lease.String(), func(part *state.Partition, cur *state.Cursor) {
+		next := cur.Clone()
+		next.Inflight.LeaseUntil = a.end
+		rec.Add(&state.CursorSet{Partition: part.ID, Cursor: *next})
+	})
+	a.addTo(rec, s)
+	p.lsn = p.svc.Commit(rec)
+	if a.end > rec.Timestamp {
+		p.leaseEnd = a.end
+	}
+	p.result.Messages, p.result.LeaseID, p.result.Group = messages, a.lease, p.req.Group
+	return true, nil
 }
 
-// findReceived decodes the row of the attempt, if there is one. The caller holds the lock.
-func (p *popPlan) findReceived() (lease queend.ID, places []state.Address, err error) {
-	q := p.svc.State.Queue(p.req.Tenant, p.req.Queue)
-	if q == nil {
-		return lease, nil, nil
-	}
-	row, found := p.svc.State.Rows.Get(p.attemptKey(q))
-	if !found || !row.Live(p.svc.Now()) {
-		return lease, nil, nil
-	}
-	var leaseText string
-	for line := range strings.Lines(row.Value) {
-		var at state.Address
-		if _, err := fmt.Sscan(line, &leaseText, &at.Partition, &at.Offset); err != nil {
-			return lease, nil, fmt.Errorf("the row of the receive attempt %q: %w", row.Name, err)
+// loadUnchanged returns the messages of an attempt, or nil if one was removed or changed. The caller holds the lock.
+func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.MessageLoader) (all []Delivered, ready bool) {
+	ready = true
+	for _, at := range a.places {
+		part := p.svc.State.Partitions.Get(at.Partition)
+		if part == nil {
+			return nil, true
 		}
-		places = append(places, at)
+		cur := part.Cursors.Find(g.ID)
+		m, found, loaded := loader.Get(part, at.Offset)
+		removed := loaded && !found
+		if removed || !a.stillHolds(cur, at.Offset) {
+			return nil, true
+		}
+		ready = ready && loaded
+		from := DeliveredFrom{Queue: p.req.Queue, Partition: part.Name, PartitionUUID: part.UUID, marks: cur.Marks()}
+		all = append(all, Delivered{&m, &from})
 	}
-	lease, err = queend.ParseID(leaseText)
-	return lease, places, err
+	return all, ready
 }
