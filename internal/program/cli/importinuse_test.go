@@ -152,7 +152,7 @@ func TestAnImportRepeatsNoReplay(t *testing.T) {
 	assert.Equal(t, third.drain("g")+", "+third.drain("other"), "4 3, 1 2 3 4")
 }
 
-func TestAnImportKeepsTheSettingsAndTimersOfAQueueInUse(t *testing.T) {
+func TestAnImportKeepsPendingTimersAndTheSettingsMadeSinceADeletion(t *testing.T) {
 	t.Parallel()
 	from, to := halfDone(t, "leaseTime=7 retryLimit=8"), newTestBroker(t)
 	to.do("queue configure q -create retryLimit=9")
@@ -161,9 +161,12 @@ func TestAnImportKeepsTheSettingsAndTimersOfAQueueInUse(t *testing.T) {
 		s.do(fmt.Sprint("group flow g -queue q -concurrency ", 20+i))
 		s.do(fmt.Sprint("timer schedule q k -delay 1h ", 30+i))
 	}
-	_, said := to.run(exit.OK, from.do("export"), "import")
-	to.contains(said, "keeps its own retryLimit;", "keeps its own flow policy", "left out 1 timer")
+	_, said := to.run(exit.OK, from.do("export"), "import", "-deleted")
+	to.contains(said, "keeps its own retryLimit;", "keeps its own flow policy")
 	to.contains(to.do("export"), `"leaseTime":7`, `"retryLimit":9`, `"concurrency":21`, `"payload":31`)
+	_, said = to.run(exit.OK, from.do("export"), "import")
+	to.contains(said, "gets the options of the export", "left out 1 timer")
+	to.contains(to.do("export"), `"retryLimit":8`, `"concurrency":20`, `"payload":31`)
 	to.run(exit.OK, from.do("export"), "import", "-overwrite")
 	to.contains(to.do("export"), `"retryLimit":8`, `"concurrency":20`, `"payload":30`)
 }
@@ -202,7 +205,7 @@ func TestAnImportMakesNoQueueDropOrConflateTheMessagesOfAProducer(t *testing.T) 
 	}
 	f("maxMessages=4 overflow=dropOldest", "", "would now remove pending messages", false)
 	f("maxWaitTimeSeconds=60", "", "would now remove pending messages", false)
-	f("", "maxMessages=3 overflow=dropOldest", "is full", false)
+	f("maxMessages=4 overflow=dropOldest", "maxMessages=4 overflow=dropOldest", "is full", false)
 	f("", "", "conflates", true)
 }
 

@@ -87,7 +87,7 @@ import is complete. Exits with 1 if a message was not stored or the export is
 truncated.`)
 	m.BoolFlag(&m.purged, "purged", "undo a purge: store again the messages that the queue has removed, and nothing else")
 	m.BoolFlag(&m.deleted, "deleted", "undo a deletion: leave out the timers, and give groups what they have missed since")
-	m.BoolFlag(&m.overwrite, "overwrite", "replace the options and flow policies of queues in use, and pending timers")
+	m.BoolFlag(&m.overwrite, "overwrite", "replace pending timers, and all settings even if that removes messages")
 	m.BoolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
 	return m.Action(0, 0, m.run)
 }
@@ -112,7 +112,8 @@ func (m *importer) run() int {
 		m.Note("%s became due after the export; that message is not sent, and the next one is", console.Count(m.missedSlots, "recurring timer"))
 	}
 	if m.knownTimers > 0 {
-		m.Note("left out %s that the broker has already or has fired", console.Count(m.knownTimers, "timer"))
+		m.Note("left out %s that the broker has already or has fired; -overwrite replaces pending ones",
+			console.Count(m.knownTimers, "timer"))
 	}
 	if m.removed > 0 {
 		m.Note("left out %s that the queues have had and removed; -purged undoes a purge",

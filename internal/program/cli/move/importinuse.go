@@ -18,7 +18,12 @@ import (
 	"queend/internal/program/cli/remote"
 )
 
-// What a queue in use has is newer than the export, so an import only adds to it, unless it has -overwrite.
+// An import must not cost a queue in use its pending messages or timers, unless it has -overwrite.
+
+// hasNewerSettings reports whether a queue was configured after the export. Only -deleted says so.
+func (m *importer) hasNewerSettings(queue string) bool {
+	return m.used[queue] != nil && m.deleted && !m.overwrite
+}
 
 // usedQueue returns a queue as the import first found it, or nil if it had neither messages nor groups.
 func (m *importer) usedQueue(name string) (*client.QueueDetail, error) {
@@ -49,8 +54,8 @@ func (m *importer) usedQueue(name string) (*client.QueueDetail, error) {
 	return m.used[name], nil
 }
 
-// keepSettings changes the line of a queue and its options, so that they keep what was set on the queue in use. It
-// returns the names of those options.
+// keepSettings changes the line of a queue and its options, so that they keep its newer settings. It returns the
+// names of the options that were set on the queue in use and stay as they are.
 func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessage) (kept []string, err error) {
 	q := m.used[v.Queue]
 	if q == nil || m.overwrite || v.Merge {
@@ -59,6 +64,11 @@ func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessag
 	var own map[string]json.RawMessage
 	if err := json.Unmarshal(q.Options, &own); err != nil {
 		return nil, err
+	}
+	newer := m.hasNewerSettings(v.Queue)
+	if !newer && !reflect.DeepEqual(own, options) {
+		m.Note("queue %q is in use, and gets the options of the export", v.Queue)
+		return nil, nil
 	}
 	var differing []string
 	for _, name := range slices.Sorted(maps.Keys(own)) {
@@ -71,6 +81,9 @@ func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessag
 			continue // the groups come last then, so it may have to be held
 		}
 		options[name], kept = own[name], append(kept, name)
+	}
+	if !newer {
+		return kept, nil
 	}
 	if len(differing) > 0 {
 		m.Note("queue %q is in use and keeps its own %s; -overwrite takes the export's",
@@ -165,9 +178,9 @@ func (m *importer) backlogAge(q *client.QueueDetail) (age float64, err error) {
 // flowKeyName identifies a key of a flow policy.
 type flowKeyName struct{ queue, group, key string }
 
-// keepsFlow reports whether a group of a queue in use has a flow policy, and notes which of its keys have overrides.
+// keepsFlow reports whether a group has a newer flow policy, and notes which of its keys have overrides.
 func (m *importer) keepsFlow(v *exportLine) (bool, error) {
-	if m.used[v.Queue] == nil || m.overwrite {
+	if !m.hasNewerSettings(v.Queue) {
 		return false, nil
 	}
 	s := client.Subscription{Queue: v.Queue, Group: v.Group}
