@@ -243,3 +243,31 @@ func TestUndoingADeletionGivesAGroupWhatItHasMissedSince(t *testing.T) {
 	assert.Equal(t, s.drain("other"), "10 11 1 2 3 4")
 	s.stdoutOf(exit.Empty, "timer", "list", "q")
 }
+
+func TestUndoingADeletionRepeatsNothingThatASeekHasBroughtBack(t *testing.T) {
+	t.Parallel()
+	for seek, want := range map[string]string{
+		"-to beginning": "10 11, 3 4", "-to 1h": "10 11, 3 4", "-to end": ", 3 4 10 11",
+		"-partition Default -offset 1": "11, 3 4 10", "-partition Default -to end": ", 3 4 10 11",
+	} {
+		s := halfDone(t, "")
+		export := s.do("export")
+		s.do("group seek g q -yes -to beginning")
+		s.do("queue delete q -yes")
+		s.do("push q 10 11")
+		s.stdoutOf(exit.Empty, "pop", "q", "-group", "g", "-mode", "new")
+		s.do("group seek g q -yes " + seek)
+		sought := s.drain("g")
+		s.run(exit.OK, export, "import", "-deleted")
+		assert.Equal(t, sought+", "+s.drain("g"), want, seek)
+	}
+}
+
+func TestUndoingADeletionLeavesTheGroupsOfOtherQueuesAlone(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("push q 1")
+	s.stdoutOf(exit.Empty, "pop", "q", "-group", "g", "-mode", "new")
+	s.run(exit.OK, s.do("export"), "import", "-deleted")
+	assert.Equal(t, s.drain("g"), "")
+}

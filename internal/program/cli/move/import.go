@@ -36,7 +36,7 @@ type importer struct {
 
 	// What the broker had before the import:
 	used          map[string]*client.QueueDetail // see usedQueue
-	hasGroups     map[string]bool                // by queue
+	groupStarts   map[string]map[string]string   // by queue and group
 	overridden    map[flowKeyName]bool
 	pendingTimers map[string]map[string]bool // by queue and key
 

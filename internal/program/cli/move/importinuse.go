@@ -37,18 +37,22 @@ func (m *importer) usedQueue(name string) (*client.QueueDetail, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if m.hasGroups == nil {
+	if m.groupStarts == nil {
 		groups, err := remote.Read(m.Remote, m.Groups)
 		if err != nil {
 			return nil, err
 		}
-		m.hasGroups = map[string]bool{}
+		m.groupStarts = map[string]map[string]string{}
 		for i := range groups {
-			m.hasGroups[groups[i].QueueName] = true
+			g := &groups[i]
+			if m.groupStarts[g.QueueName] == nil {
+				m.groupStarts[g.QueueName] = map[string]string{}
+			}
+			m.groupStarts[g.QueueName][g.Name] = g.SubscriptionTimestamp
 		}
 	}
 	m.used[name], q.Partitions = nil, nil
-	if q.Totals.Total > 0 || m.hasGroups[name] {
+	if q.Totals.Total > 0 || m.groupStarts[name] != nil {
 		m.used[name] = &q
 	}
 	return m.used[name], nil

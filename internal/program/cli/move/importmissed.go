@@ -1,8 +1,12 @@
 package move
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 
+	"queend/broker"
 	"queend/client"
 	"queend/internal/program/cli/remote"
 )
@@ -13,8 +17,14 @@ import (
 
 // appendMissed does that for the group of a line.
 func (m *importer) appendMissed(v *exportLine) error {
-	if !m.deleted || m.used[v.Queue] == nil {
+	start, existed := m.groupStarts[v.Queue][v.Group]
+	registeredAnew := existed && start != v.Start
+	if !m.deleted || !registeredAnew {
 		return nil
+	}
+	seeks, err := m.seeksSinceDeletion(v.Queue, v.Group)
+	if err != nil {
+		return fmt.Errorf("the seeks of group %q: %w", v.Group, err)
 	}
 	q, err := remote.Request(m.Remote, m.Queue, v.Queue)
 	if err != nil {
@@ -24,7 +34,7 @@ func (m *importer) appendMissed(v *exportLine) error {
 		found, err := readCompletions(m.Remote, v.Queue, p.Name)
 		for _, missed := range found.Missed {
 			if missed.Group == v.Group {
-				err = m.appendRange(client.Position{Queue: v.Queue, Partition: p.Name, Offset: missed.First}, missed)
+				err = m.appendRange(client.Position{Queue: v.Queue, Partition: p.Name, Offset: missed.First}, missed, seeks)
 			}
 		}
 		if err != nil {
@@ -34,7 +44,7 @@ func (m *importer) appendMissed(v *exportLine) error {
 	return nil
 }
 
-func (m *importer) appendRange(at client.Position, missed groupRange) error {
+func (m *importer) appendRange(at client.Position, missed groupRange, seeks []seek) error {
 	for at.Offset <= missed.Last {
 		f, err := fetch(m.Remote, at)
 		if err != nil {
@@ -44,6 +54,9 @@ func (m *importer) appendRange(at client.Position, missed groupRange) error {
 			return fmt.Errorf("offset %d has been removed meanwhile", at.Offset)
 		}
 		for _, rec := range f.Records[:min(int64(len(f.Records)), missed.Last+1-at.Offset, remote.MaxPushItems)] {
+			if slices.ContainsFunc(seeks, func(s seek) bool { return s.reaches(at.Partition, &rec) }) {
+				return m.push()
+			}
 			msg, err := m.messageOf(new(messageLine(at.Queue, at.Partition, &rec)))
 			if err != nil {
 				return err
@@ -56,4 +69,52 @@ func (m *importer) appendRange(at client.Position, missed groupRange) error {
 		}
 	}
 	return nil
+}
+
+// seek is the target of a seek, as the audit trail has it. A cursor does not show where it has been.
+type seek struct {
+	partition   string // "" for all
+	ToBeginning bool
+	Offset      *int64
+	Timestamp   json.RawMessage // a text or a number
+}
+
+// reaches reports whether the seek has given its group a message, and so all later ones too.
+func (s seek) reaches(partition string, rec *client.Record) bool {
+	switch {
+	case s.partition != "" && s.partition != partition:
+		return false
+	case s.Offset != nil:
+		return *s.Offset <= rec.Offset
+	}
+	target, hasTime := broker.ParseTime(strings.Trim(string(s.Timestamp), `"`))
+	pushed, _ := broker.ParseTime(rec.Time)
+	return s.ToBeginning || (hasTime && target <= pushed)
+}
+
+// seeksSinceDeletion returns the seeks of a group that have certainly happened since its queue was last deleted.
+func (m *importer) seeksSinceDeletion(queue, group string) (seeks []seek, err error) {
+	for query := (client.AuditQuery{Queue: queue}); ; {
+		page, err := remote.Request(m.Remote, m.Audit, query)
+		if err != nil {
+			return nil, err
+		}
+		for _, entry := range page.Entries {
+			if entry.Action == "queue.delete" {
+				return seeks, nil
+			}
+			if entry.Action != "group.seek" || entry.Group != group || entry.Uncertain {
+				continue
+			}
+			s := seek{partition: entry.Partition}
+			if err := json.Unmarshal(entry.Details, &s); err != nil {
+				return nil, err
+			}
+			seeks = append(seeks, s)
+		}
+		if page.NextAfter == "" {
+			return seeks, nil
+		}
+		query.After = page.NextAfter
+	}
 }
