@@ -152,3 +152,23 @@ func TestAttributesInAPayloadRaiseTheFormat(t *testing.T) {
 		r.wantFormat(step[1])
 	}
 }
+
+func TestImportedAttributesInAPayloadRaiseTheFormat(t *testing.T) {
+	item := PushItem{Queue: "q", Payload: []byte("1"), Headers: []byte(`{"sqs.packed":"true"}`)}
+	r := newRig(t)
+	messages := []ImportMessage{{PushItem: item}}
+	_, _, err := r.b.ImportMessages(r.Context(), MessageImport{Tenant: DefaultTenant, Messages: messages})
+	r.must(err)
+	r.wantFormat("6")
+
+	r = newRig(t)
+	r.pushTo("q", "p", "m")
+	letters := []ImportLetter{{TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers}}
+	_, err = r.b.Import(r.Context(), Import{Tenant: DefaultTenant, Queue: "q", Letters: letters})
+	r.must(err)
+	r.wantFormat("6")
+
+	r = newRig(t)
+	r.applyTimers(TimerOp{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers})
+	r.wantFormat("6")
+}

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"queend"
+	"queend/internal/base/sqsheader"
 	"queend/internal/base/where"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
@@ -233,6 +235,11 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	var err error
 	if p.out.Cursors, err = p.finish(p.rec); err != nil {
 		return p.out, err
+	}
+	if slices.ContainsFunc(in.Letters, func(l ImportLetter) bool { return sqsheader.IsPacked(l.Headers) }) {
+		if err := p.svc.producer.PlanPacked(p.rec); err != nil {
+			return p.out, err
+		}
 	}
 	for i := range in.Letters {
 		if err := p.deadLetter(&in.Letters[i], envelopes[i]); err != nil {

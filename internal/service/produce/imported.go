@@ -15,6 +15,11 @@ func (p *PushPlan) AddImported(items []PushItem) (results []PushResult, ready bo
 		return nil, false, nil
 	}
 	p.failTooLarge(items, results)
+	if anyPacked(items) {
+		if err := p.svc.PlanPacked(p.rec); err != nil {
+			return nil, true, err
+		}
+	}
 	for _, tg := range p.targets.all {
 		if tg.queue.opts.DropOldest {
 			return results, true, p.checkRoom(false)

@@ -12,21 +12,29 @@ func anyPacked(items []PushItem) bool {
 	return slices.ContainsFunc(items, func(it PushItem) bool { return sqsheader.IsPacked(it.Headers) })
 }
 
-// allowPacked raises the data format if an item has SQS attributes in its payload (SQ22). It waits until that is
-// durable, because the item may go to the spool instead of the log.
-func (svc *Service) allowPacked(ctx context.Context, items []PushItem) error {
-	if !anyPacked(items) {
-		return nil
-	}
+// PlanPacked makes a record raise the data format, for a message that has SQS attributes in its payload (SQ22). The
+// caller holds the lock.
+func (svc *Service) PlanPacked(rec *state.Record) error {
 	if err := svc.RequireFormat(state.FormatJobs); err != nil {
 		return err
 	}
+	if _, found := svc.State.Rows.Get(state.PackedRow); !found {
+		rec.Add(svc.State.NewRow(rec, state.PackedRow, "true", state.Never))
+	}
+	return nil
+}
+
+// AllowPacked is PlanPacked in a record of its own. It waits until that is durable, because the message may
+// go to the spool instead of the log.
+func (svc *Service) AllowPacked(ctx context.Context) error {
+	var err error
 	svc.Locked(func() {
-		if _, found := svc.State.Rows.Get(state.PackedRow); !found {
-			rec := svc.Begin()
-			rec.Add(svc.State.NewRow(rec, state.PackedRow, "true", state.Never))
-			svc.Commit(rec)
-		}
+		rec := svc.Begin()
+		err = svc.PlanPacked(rec)
+		svc.Commit(rec)
 	})
+	if err != nil {
+		return err
+	}
 	return svc.AwaitAll(ctx)
 }

@@ -50,8 +50,10 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		return nil, err
 	}
 	defer release()
-	if err := svc.allowPacked(ctx, r.Items); err != nil {
-		return nil, err
+	if anyPacked(r.Items) {
+		if err := svc.AllowPacked(ctx); err != nil {
+			return nil, err
+		}
 	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
 	for err = errIndexing; err == errIndexing; {

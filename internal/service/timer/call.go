@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/service/produce"
@@ -64,6 +65,11 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 	c, err := svc.NewCall(tenant, producer, ops, false)
 	if err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(ops, func(op Op) bool { return sqsheader.IsPacked(op.Headers) }) { // from an import
+		if err := svc.producer.AllowPacked(ctx); err != nil {
+			return nil, err
+		}
 	}
 	if c.Bytes > 0 {
 		if err := svc.Allow(tenant, engine.RateWrite); err != nil {
