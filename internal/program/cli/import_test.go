@@ -165,3 +165,10 @@ func TestImportDoesNotCountConsumedMessagesTowardsALimit(t *testing.T) {
 		t.Error(firstDifference(stripTimes(export), got))
 	}
 }
+
+func TestAnImportTakesHeadersThatEscapesWouldMakeTooLarge(t *testing.T) {
+	t.Parallel()
+	s, headers := newTestBroker(t), `"headers":{"a":"\\u2028`+strings.Repeat("\u2028\u2029", 2700)+`"}`
+	s.run(exit.OK, `{"kind":"message","queue":"q","payload":1,`+headers+`}`, "import")
+	s.contains(s.do("export"), headers)
+}

@@ -3,8 +3,9 @@ package move
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"slices"
+	"strings"
 
 	"queend/client"
 )
@@ -14,21 +15,26 @@ import (
 
 var noPayload = json.RawMessage("null")
 
-// appendExact appends a value as JSON, with payload in place of the first noPayload, unless it is nil.
-func appendExact(dst []byte, v any, payload []byte) ([]byte, error) {
-	var text bytes.Buffer
+// plainSeparators undoes two escapes that encoding/json always makes, and that could take headers over their limit.
+var plainSeparators = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
+
+func encode(v any) (string, error) {
+	var text strings.Builder
 	e := json.NewEncoder(&text)
 	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		return nil, err
-	}
+	err := e.Encode(v)
+	return text.String(), err
+}
+
+// appendExact appends JSON, with payload in place of the first noPayload, unless it is nil.
+func appendExact(dst []byte, text string, payload []byte) ([]byte, error) {
 	if payload == nil {
-		return append(dst, text.Bytes()...), nil
+		return append(dst, text...), nil
 	}
 	const key = `"payload":`
-	before, after, found := bytes.Cut(text.Bytes(), []byte(key+"null"))
+	before, after, found := bytes.Cut([]byte(text), []byte(key+"null"))
 	if !found {
-		return nil, fmt.Errorf("%T has no place for a payload", v)
+		return nil, errors.New("the value has no place for a payload")
 	}
 	return append(dst, slices.Concat(before, []byte(key), payload, after)...), nil
 }
@@ -43,7 +49,11 @@ func exactLine(v exportLine) ([]byte, error) {
 	if payload != nil {
 		v.Payload = noPayload
 	}
-	return appendExact(nil, v, payload)
+	text, err := encode(v)
+	if err != nil {
+		return nil, err
+	}
+	return appendExact(nil, text, payload)
 }
 
 // restorePayload undoes exactLine, unless somebody has edited the payload. Line breaks are then the indentation of
@@ -75,7 +85,11 @@ func exactBody(head []byte, n int, element func(i int) (v any, payload []byte)) 
 			body = append(body, ',')
 		}
 		v, payload := element(i)
-		body, err = appendExact(body, v, payload)
+		var text string
+		text, err = encode(v)
+		if err == nil {
+			body, err = appendExact(body, plainSeparators.Replace(text), payload)
+		}
 	}
 	return append(body, "]}"...), err
 }
@@ -89,11 +103,11 @@ func pushBody(items []client.Item) (json.RawMessage, error) {
 }
 
 func lettersBody(queue string, letters []client.ImportedLetter) (json.RawMessage, error) {
-	head, err := appendExact([]byte(`{"queue":`), queue, nil)
+	name, err := encode(queue)
 	if err != nil {
 		return nil, err
 	}
-	return exactBody(append(head, `,"deadLetters":[`...), len(letters), func(i int) (any, []byte) {
+	return exactBody([]byte(`{"queue":`+name+`,"deadLetters":[`), len(letters), func(i int) (any, []byte) {
 		letter := letters[i]
 		letter.Payload = noPayload
 		return letter, letters[i].Payload
