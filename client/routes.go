@@ -126,6 +126,7 @@ type DeadLetter struct {
 	EnqueuedAt string  `json:"enqueuedAt,omitempty"`
 	Attempts   int64   `json:"attempts,omitempty"`
 	Producer   *string `json:"originalProducerSub,omitempty"`
+	OriginalID string  `json:"originalId,omitempty"`
 }
 
 // DeadLetters is one page of dead letters.
@@ -245,6 +246,7 @@ type ImportedLetter struct {
 	EnqueuedAt    string          `json:"enqueuedAt,omitempty"`
 	LastError     string          `json:"lastError,omitempty"`
 	Priority      int             `json:"priority,omitempty"`
+	OriginalID    string          `json:"originalId,omitempty"`
 }
 
 // Imported counts the items that an import created and those that already existed.
@@ -371,7 +373,7 @@ type Message struct {
 	Data          json.RawMessage `json:"data"`
 	Priority      int             `json:"priority,omitempty"`
 	ExpiresAt     string          `json:"expiresAt,omitempty"`
-	OriginalID    string          `json:"originalId,omitempty"` // of a replayed dead letter: its ID before any replay
+	OriginalID    string          `json:"originalId,omitempty"` // its ID before any replay or import
 }
 
 // Messages lists the newest messages of a queue, newest first. partition and
@@ -470,6 +472,8 @@ type Position struct {
 	Partition string `json:"partition"`
 	Offset    int64  `json:"offset"`
 	MaxBytes  int64  `json:"maxBytes,omitempty"`
+
+	OriginalIDs bool `json:"originalIds,omitempty"` // a record that has no OriginalID gets its own id as that
 }
 
 // Record is a message read by offset.
@@ -481,6 +485,7 @@ type Record struct {
 	Headers       json.RawMessage `json:"headers,omitempty"`
 	Priority      int             `json:"priority,omitempty"`
 	ExpiresAt     string          `json:"expiresAt,omitempty"`
+	OriginalID    string          `json:"originalId,omitempty"`
 }
 
 // Fetched is the result of reading at a Position. Error is the broker's error code.

@@ -13,6 +13,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
+	"queend/internal/base/origin"
 )
 
 // The filters of dead letters, as the parameters of a route and as the details of an audit entry.
@@ -32,11 +33,12 @@ func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
 }
 
 var _ = Routes.Add("GET /api/v1/dlq", httpx.ReadOnly, httpx.Filtered, httpx.Answer("dlq", listDeadLetters),
-	deadLetterParams+httpx.PageParams)
+	deadLetterParams+" originalIds:boolean"+httpx.PageParams)
 
 func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	filter := readDeadLetterFilters(r)
 	filter.Limit, filter.Offset = r.Query.Page(100, 10000)
+	originalIDs := r.Query.Bool("originalIds", false)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
@@ -47,7 +49,13 @@ func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, err
 	clock := r.Clock()
 	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"messages":[`)
-		err := httpx.AppendEach(o, page.Letters, httpx.WithClock(clock, appendDeadLetter))
+		err := httpx.AppendEach(o, page.Letters, func(dst []byte, l *broker.DeadLetter) []byte {
+			shown := *l
+			if originalIDs {
+				shown.Headers = origin.Add(l.Headers, l.MessageID)
+			}
+			return appendDeadLetter(dst, clock, &shown)
+		})
 		o.Buf = fmt.Appendf(o.Buf, `],"pagination":{"limit":%d,"offset":%d},"total":%d,"totalCount":%d}`,
 			filter.Limit, filter.Offset, len(page.Letters), page.Total)
 		return err

@@ -10,6 +10,7 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/broker"
+	"queend/internal/base/origin"
 )
 
 type imported struct {
@@ -89,7 +90,7 @@ func (c importedCursor) Check() (broker.ImportCursor, error) {
 }
 
 type importedLetter struct {
-	ID        letterID        `json:"id,omitempty" schema:"string"`
+	ID        uuid            `json:"id,omitempty" schema:"string"`
 	Partition string          `json:"partition,omitempty"`
 	Group     string          `json:"consumerGroup,omitempty"`
 	Offset    *int64          `json:"offset,omitempty"`
@@ -103,14 +104,16 @@ type importedLetter struct {
 	Retries   int64           `json:"retryCount,omitempty"`
 	Attempts  int64           `json:"attempts,omitempty"`
 	Enqueued  httpx.Time      `json:"enqueuedAt,omitempty"`
+
+	OriginalID uuid `json:"originalId,omitempty" schema:"string"`
 }
 
 func (l importedLetter) Check() (broker.ImportLetter, error) {
 	out := broker.ImportLetter{
 		ID: queend.ID(l.ID), Partition: l.Partition, Group: l.Group, Offset: queend.NoOffset, TxnID: l.TxnID,
-		Producer: (*string)(l.Producer), Headers: l.Headers, Payload: l.Payload, Error: string(l.Error),
+		Producer: (*string)(l.Producer), Payload: l.Payload, Error: string(l.Error),
 		LastError: string(l.LastError), Retries: l.Retries, Attempts: l.Attempts, Enqueued: int64(l.Enqueued),
-		Priority: uint8(l.Priority),
+		Priority: uint8(l.Priority), Headers: origin.Add(l.Headers, queend.ID(l.OriginalID)),
 	}
 	if l.Priority < 0 || l.Priority > broker.MaxPriority {
 		return out, fmt.Errorf("priority must be a whole number from 0 to %d", broker.MaxPriority)
@@ -146,18 +149,18 @@ func (k importedFlowKey) Check() (broker.ImportFlowKey, error) {
 	return out, err
 }
 
-type letterID queend.ID
+type uuid queend.ID
 
-func (id *letterID) Decode(f httpx.Field) error {
+func (id *uuid) Decode(f httpx.Field) error {
 	var text string
 	if err := httpx.ReadText(f.Key, f.Value, &text); err != nil {
 		return err
 	}
 	parsed, err := queend.ParseID(text)
 	if err != nil {
-		return errors.New("id is not a UUID")
+		return fmt.Errorf("%s is not a UUID", f.Key)
 	}
-	*id = letterID(parsed)
+	*id = uuid(parsed)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/broker"
+	"queend/internal/base/origin"
 )
 
 type messagesBody struct {
@@ -24,6 +25,7 @@ type exportedMessage struct {
 	Headers    headers         `json:"headers,omitempty" schema:"headers"`
 	Priority   int64           `json:"priority,omitempty"`
 	TTLSeconds int64           `json:"ttlSeconds,omitempty"`
+	OriginalID uuid            `json:"originalId,omitempty" schema:"string"`
 
 	Offset    *int64     `json:"offset,omitempty"`
 	Time      httpx.Time `json:"time,omitempty"`
@@ -40,7 +42,8 @@ func (m exportedMessage) Check() (broker.ImportMessage, error) {
 		Offset: queend.NoOffset, Time: int64(m.Time), Done: m.Done, OnlyGroup: m.OnlyGroup, Repeated: m.Repeated,
 		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After),
 	}
-	out.Queue, out.Partition, out.TxnID, out.Payload, out.Headers = m.Queue, m.Partition, m.TxnID, m.Payload, m.Headers
+	out.Queue, out.Partition, out.TxnID, out.Payload = m.Queue, m.Partition, m.TxnID, m.Payload
+	out.Headers = origin.Add(m.Headers, queend.ID(m.OriginalID))
 	out.Terms.Priority = int32(min(m.Priority, math.MaxInt32)) // the broker checks the range
 	out.Terms.TTLSeconds = int32(min(m.TTLSeconds, math.MaxInt32))
 	if m.Offset != nil {

@@ -13,6 +13,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/broker"
+	"queend/internal/base/origin"
 	"queend/segment"
 )
 
@@ -44,26 +45,32 @@ type address struct {
 }
 
 type fetchBody struct {
-	Entries   httpx.List[fetchEntry, broker.FetchEntry] `json:"entries" max:"1024"`
-	MaxWaitMS int64                                     `json:"maxWaitMs,omitempty"`
-	MinBytes  int64                                     `json:"minBytes,omitempty"`
-	MaxBytes  *int64                                    `json:"maxBytes,omitempty"`
+	Entries   httpx.List[fetchEntry, checkedEntry] `json:"entries" max:"1024"`
+	MaxWaitMS int64                                `json:"maxWaitMs,omitempty"`
+	MinBytes  int64                                `json:"minBytes,omitempty"`
+	MaxBytes  *int64                               `json:"maxBytes,omitempty"`
 }
 
 type fetchEntry struct {
 	address
-	Offset   int64  `json:"offset,omitempty"`
-	MaxBytes *int64 `json:"maxBytes,omitempty"`
+	Offset      int64  `json:"offset,omitempty"`
+	MaxBytes    *int64 `json:"maxBytes,omitempty"`
+	OriginalIDs bool   `json:"originalIds,omitempty"`
 }
 
-func (e fetchEntry) Check() (broker.FetchEntry, error) {
+type checkedEntry struct {
+	broker.FetchEntry
+	originalIDs bool
+}
+
+func (e fetchEntry) Check() (checkedEntry, error) {
 	if e.Offset < 0 {
-		return broker.FetchEntry{}, errors.New("offset must not be negative")
+		return checkedEntry{}, errors.New("offset must not be negative")
 	}
-	return broker.FetchEntry{
+	return checkedEntry{broker.FetchEntry{
 		Queue: e.Queue, Partition: string(e.Partition), Offset: queend.Offset(e.Offset),
 		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes),
-	}, nil
+	}, e.OriginalIDs}, nil
 }
 
 // limitOr clamps a limit that was sent to the range from 1 to most, and returns absent if none was.
@@ -84,12 +91,16 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 		return nil, r.InvalidBody(errNoEntries)
 	case body.MaxWaitMS < 0 || body.MinBytes < 0:
 		return nil, r.InvalidBody(errors.New("maxWaitMs and minBytes must not be negative"))
-	case !mayUseAll(r, body.Entries, func(e *broker.FetchEntry) string { return e.Queue }):
+	case !mayUseAll(r, body.Entries, func(e *checkedEntry) string { return e.Queue }):
 		return nil, httpx.ErrResponded
 	}
 	q := broker.FetchRequest{
-		Tenant: r.Tenant, Entries: body.Entries, MaxWaitMS: min(body.MaxWaitMS, maxFetchWaitMS),
+		Tenant: r.Tenant, MaxWaitMS: min(body.MaxWaitMS, maxFetchWaitMS),
 		MinBytes: body.MinBytes, MaxBytes: limitOr(body.MaxBytes, 0, math.MaxInt64),
+	}
+	withIDs := make([]bool, len(body.Entries))
+	for i, e := range body.Entries {
+		q.Entries, withIDs[i] = append(q.Entries, e.FetchEntry), e.originalIDs
 	}
 	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
 	timeout := r.Server.StatementTimeout + time.Duration(q.MaxWaitMS)*time.Millisecond
@@ -103,7 +114,7 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"entries":[`)
 		for i := range out {
-			if err := writeFetched(o, &out[i]); err != nil {
+			if err := writeFetched(o, &out[i], withIDs[i]); err != nil {
 				return err
 			}
 		}
@@ -130,12 +141,14 @@ func openEntry(dst []byte, queue, partition string) []byte {
 	return httpx.AppendText(dst, "partition", partition)
 }
 
-func writeFetched(o *httpx.Output, f *broker.Fetched) error {
+func writeFetched(o *httpx.Output, f *broker.Fetched, originalIDs bool) error {
 	if err := o.Next(); err != nil {
 		return err
 	}
 	o.Buf = append(openEntry(o.Buf, f.Queue, f.Partition), `,"records":[`...)
-	err := httpx.AppendEach(o, f.Records, appendRecord)
+	err := httpx.AppendEach(o, f.Records, func(dst []byte, m *segment.Message) []byte {
+		return appendRecord(dst, m, originalIDs)
+	})
 	o.Buf = append(appendWatermarks(append(o.Buf, ']'), f.HighWatermark, f.LogStart, f.Error), '}')
 	return err
 }
@@ -149,12 +162,16 @@ func appendWatermarks(dst []byte, end, start queend.Offset, problem broker.Fetch
 	return dst
 }
 
-func appendRecord(dst []byte, m *segment.Message) []byte {
+func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
+	headers := m.Headers
+	if originalID {
+		headers = origin.Add(headers, m.ID)
+	}
 	dst = strconv.AppendInt(append(dst, `{"offset":`...), int64(m.Offset), 10)
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
 	dst = httpx.AppendRaw(dst, "payload", m.Payload)
 	dst = httpx.AppendTime(dst, "ts", m.Time, httpx.LayoutMicros)
-	dst = httpx.AppendHeaders(dst, m.Headers)
+	dst = httpx.AppendHeaders(dst, headers)
 	return append(httpx.AppendTerms(dst, m, m.Time), '}')
 }
 

@@ -161,7 +161,9 @@ func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 		t.Fatalf("asked for %v", refused)
 	}
 	to.stdoutWithInput(exit.OK, text, "import")
-	if got := stripTimes(to.stdoutOf(exit.OK, "export")); got != want {
+	ids := regexp.MustCompile(`,"originalId":"[^"]*"`) // such a server does not tell them
+	want = ids.ReplaceAllString(want, "")
+	if got := ids.ReplaceAllString(stripTimes(to.stdoutOf(exit.OK, "export")), ""); got != want {
 		t.Errorf("%s", firstDifference(want, got))
 	}
 }

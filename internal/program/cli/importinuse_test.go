@@ -271,3 +271,16 @@ func TestUndoingADeletionLeavesTheGroupsOfOtherQueuesAlone(t *testing.T) {
 	s.run(exit.OK, s.do("export"), "import", "-deleted")
 	assert.Equal(t, s.drain("g"), "")
 }
+
+func TestAMessageKeepsItsFirstIDThroughImportsAndAReplay(t *testing.T) {
+	t.Parallel()
+	from, second, third := halfDone(t, ""), newTestBroker(t), newTestBroker(t)
+	first := from.lines(from.do("pop q -group other -mode all -n 4 -json"))
+	from.do("group skip g q Default -offset 2 -dead-letter -yes")
+	second.importLines(from.do("export"))
+	third.importLines(second.do("export"))
+	third.do("dlq replay q")
+	got := third.lines(third.do("pop q -group g -n 2 -json"))
+	assert.Equal(t, got[0]["originalId"], first[3]["id"])
+	assert.Equal(t, got[1]["originalId"], first[2]["id"])
+}

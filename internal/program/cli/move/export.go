@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -39,6 +41,7 @@ type exportLine struct {
 	Time          string          `json:"time,omitempty"`
 	Group         string          `json:"group,omitempty"`
 	Priority      int             `json:"priority,omitempty"`
+	OriginalID    string          `json:"originalId,omitempty"`
 
 	Annotations map[string]string `json:"annotations,omitempty"` // of a queue
 
@@ -323,7 +326,8 @@ func (e *exporter) partition(queue, name string) error {
 	}
 	var at, end int64
 	for first := true; first || at < end; first = false {
-		f, err := fetch(e.Remote, client.Position{Queue: queue, Partition: name, Offset: at})
+		from := client.Position{Queue: queue, Partition: name, Offset: at, OriginalIDs: !e.lacksCompletions}
+		f, err := fetch(e.Remote, from)
 		switch {
 		case err != nil:
 			return err
@@ -371,6 +375,7 @@ func messageLine(queue, partition string, rec *client.Record) exportLine {
 	return exportLine{
 		Kind: "message", Queue: queue, Partition: partition, TransactionID: rec.TransactionID, Payload: rec.Payload,
 		Headers: rec.Headers, Offset: &rec.Offset, Time: rec.Time, Priority: rec.Priority, ExpiresAt: rec.ExpiresAt,
+		OriginalID: rec.OriginalID,
 	}
 }
 
@@ -392,9 +397,15 @@ func fetch(r *remote.Remote, from client.Position) (client.Fetched, error) {
 // skipped.
 func (e *exporter) deadLetters(queue string) error {
 	var all []client.DeadLetter
+	query := url.Values{"queue": {queue}, "limit": {strconv.Itoa(remote.DeadLetterPageSize)}}
+	if !e.lacksCompletions { // older servers lack both
+		query.Set("originalIds", "true")
+	}
 	for {
+		var page client.DeadLetters
+		query.Set("offset", strconv.Itoa(len(all)))
 		ctx, cancel := e.Context(0)
-		page, err := e.DeadLetters(ctx, client.Filter{Queue: queue}, remote.DeadLetterPageSize, len(all))
+		err := e.Get(ctx, "/api/v1/dlq", query, &page)
 		cancel()
 		if err != nil {
 			return err
@@ -409,6 +420,7 @@ func (e *exporter) deadLetters(queue string) error {
 			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
 			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,
 			Attempts: d.Attempts, EnqueuedAt: d.EnqueuedAt, Producer: d.Producer, LastError: d.LastError, Priority: d.Priority,
+			OriginalID: d.OriginalID,
 		}); err != nil {
 			return err
 		}

@@ -309,6 +309,9 @@ func (m *importer) addDeadLetter(v *exportLine, size int) error {
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
 		LastError: v.LastError, Priority: v.Priority, Payload: m.withinDepth(v.Payload),
 	}
+	if !m.plainPushes {
+		l.OriginalID = v.OriginalID
+	}
 	if v.Offset != nil {
 		l.Offset = m.partition(v.Queue, v.Partition).stored.translate(*v.Offset)
 	}

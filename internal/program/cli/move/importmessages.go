@@ -16,6 +16,8 @@ import (
 // message is an exported message as the broker imports it.
 type message struct {
 	client.Item
+	OriginalID string `json:"originalId,omitempty"`
+
 	Offset    *int64   `json:"offset,omitempty"`
 	Time      string   `json:"time,omitempty"`
 	Done      []string `json:"done,omitempty"`
@@ -88,6 +90,7 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
 	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
+	msg.OriginalID = v.OriginalID
 	if _, valid := broker.ParseTime(v.Time); !valid { // another tool may have written the line
 		msg.Time = ""
 	}

@@ -45,6 +45,7 @@ func (m *importer) appendMissed(v *exportLine) error {
 }
 
 func (m *importer) appendRange(at client.Position, missed groupRange, seeks []seek) error {
+	at.OriginalIDs = true
 	for at.Offset <= missed.Last {
 		f, err := fetch(m.Remote, at)
 		if err != nil {
