@@ -171,6 +171,23 @@ func TestAnImportKeepsPendingTimersAndTheSettingsMadeSinceADeletion(t *testing.T
 	to.contains(to.do("export"), `"retryLimit":8`, `"concurrency":20`, `"payload":30`)
 }
 
+func TestUndoingADeletionReplacesTheNamespaceAndTaskThatComeFromTheName(t *testing.T) {
+	t.Parallel()
+	for setSince, want := range map[string]string{
+		"retryLimit=9": "shop mail", "namespace=own": "own mail", "task=own": "shop own",
+	} {
+		s := newTestBroker(t)
+		s.do("queue configure a.b.c -create namespace=shop task=mail")
+		export := s.do("export")
+		s.do("queue delete a.b.c -yes")
+		s.do("push a.b.c 1")
+		s.do("queue configure a.b.c " + setSince)
+		s.run(exit.OK, export, "import", "-deleted")
+		q := s.lines(s.do("queue list -json"))[0]
+		assert.Equal(t, fmt.Sprint(q["namespace"], " ", q["task"]), want)
+	}
+}
+
 func TestAnImportDoesNotFireATimerAgain(t *testing.T) {
 	t.Parallel()
 	const timer = `{"kind":"timer","queue":"q","key":"k","transactionId":"t","payload":1,` +

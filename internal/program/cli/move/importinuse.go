@@ -76,7 +76,7 @@ func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessag
 	}
 	var differing []string
 	for _, name := range slices.Sorted(maps.Keys(own)) {
-		if !wasSet(name, own[name]) {
+		if !wasSet(name, own[name]) || isDerived(v.Queue, name, own[name]) {
 			continue
 		}
 		if string(own[name]) != string(options[name]) {
@@ -115,6 +115,18 @@ func wasSet(name string, value json.RawMessage) bool {
 		}
 	}
 	return true
+}
+
+// isDerived reports whether an option has the value that a queue takes from its name when a push creates it.
+func isDerived(queue, name string, value json.RawMessage) bool {
+	part := slices.Index([]string{"namespace", "task"}, name)
+	parts := strings.Split(queue, ".")
+	if part < 0 || part >= len(parts) {
+		return false
+	}
+	var text string
+	err := json.Unmarshal(value, &text)
+	return err == nil && text == parts[part]
 }
 
 // removalOptions are the options by which a queue removes messages that are not consumed.
