@@ -79,6 +79,7 @@ func (f *forwarder) run() int {
 	defer f.stop(nil)
 
 	f.Note("posting the messages of %q to %s", f.options.Queue, f.endpoint.url.Host)
+	f.warnOfFilter(f.options.Where, f.options.Queue)
 	f.noteStart(f.options.Queue, f.options.Group, f.options.Mode)
 	f.options.OnError = func(err error) { f.Note("%v", err) }
 	if err := f.Consume(ctx, f.options, f.deliver); err != nil {
