@@ -50,7 +50,9 @@ func ForwardCommand(c *console.Console) *cli.Command {
 		`Posts the payload of each message to a URL, in the order of each partition, until
 it is stopped. A 2xx completes the message. While the endpoint is down or overloaded,
 the command slows down and charges no retry budget. A message that fails on its own
-is charged, and in the end becomes a dead letter. A 410 ends the command.`+filterHelp)
+is charged, and in the end becomes a dead letter. A lone message that gets 502, 503
+or 504 is tried for an hour before it is charged, or for 72 hours if the response has
+Retry-After. A 410 ends the command.`+filterHelp)
 	f.StringFlag(&f.to, "to", "the `URL` to post to (required)")
 	f.StringFlag(&f.options.Group, "group", "consumer group (default: the queue's own group)")
 	f.StringFlag(&f.options.Mode, "mode", "where a new group starts: new or all")
@@ -81,7 +83,11 @@ func (f *forwarder) run() int {
 	f.Note("posting the messages of %q to %s", f.options.Queue, f.endpoint.url.Host)
 	f.warnOfFilter(f.options.Where, f.options.Queue)
 	f.noteStart(f.options.Queue, f.options.Group, f.options.Mode)
-	f.options.OnError = func(err error) { f.Note("%v", err) }
+	f.options.OnError = func(err error) {
+		if !errors.Is(err, errDisplaced) {
+			f.Note("%v", err)
+		}
+	}
 	if err := f.Consume(ctx, f.options, f.deliver); err != nil {
 		return f.Failed(err)
 	}
@@ -130,6 +136,9 @@ func (f *forwarder) deliver(handling context.Context, m client.Message) error {
 	waiting, cancel := untilExpiry(handling, m)
 	defer cancel()
 	a, err := f.throttle.begin(waiting, m.ID)
+	if errors.Is(err, errDisplaced) {
+		return client.RetryAfter(backoff(m.Attempt), err)
+	}
 	if err != nil {
 		return client.RetryAfter(time.Millisecond, errors.New("it was not sent")) // 0 would mean the queue's delay
 	}

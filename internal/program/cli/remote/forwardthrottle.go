@@ -7,6 +7,7 @@ import (
 )
 
 const (
+	minProbePause = time.Second
 	maxProbePause = 10 * time.Second
 	verdictWait   = time.Second // how long an unclear failure waits for the outcomes of the other open requests
 	windowGrowth  = 0.25        // with each answer
@@ -16,7 +17,6 @@ const (
 // worker from claiming more and costs them no delivery.
 type throttle struct {
 	concurrency float64
-	turn        chan struct{} // held by the message that is next, so that a change wakes only one
 
 	mu         sync.Mutex
 	blame      blame
@@ -26,31 +26,31 @@ type throttle struct {
 	slowedAt   time.Time
 	probePause time.Duration // after slowedAt; 0 unless the endpoint is down
 	askedUntil time.Time     // by Retry-After
+
+	line []*waiter // in the order of arrival
 }
 
 func newThrottle(concurrency int) *throttle {
 	return &throttle{
 		concurrency: float64(concurrency), window: float64(concurrency),
-		turn: make(chan struct{}, 1), changed: make(chan struct{}), blame: newBlame(),
+		changed: make(chan struct{}), blame: newBlame(),
 	}
 }
 
-// begin waits until a message may be sent. Unless ctx has ended first, the caller must call end.
+// begin waits until a message may be sent. Unless it returns an error, such as errDisplaced, the caller must call end.
 func (t *throttle) begin(ctx context.Context, id string) (attempt, error) {
-	select {
-	case t.turn <- struct{}{}:
-		defer func() { <-t.turn }()
-	case <-ctx.Done():
-		return attempt{}, ctx.Err()
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	w := t.join(id)
+	defer t.leave(w)
 	for ctx.Err() == nil {
-		switch pause := max(time.Until(t.askedUntil), time.Until(t.slowedAt.Add(t.probePause))); {
+		switch pause := t.pause(); {
+		case w.displaced:
+			return attempt{}, errDisplaced
+		case t.next() != w || t.open >= int(t.window):
+			t.await(ctx, w.wake, nil)
 		case pause > 0:
-			t.awaitChange(ctx, time.After(pause))
-		case t.open >= int(t.window):
-			t.awaitChange(ctx, nil)
+			t.await(ctx, w.wake, time.After(pause))
 		default:
 			t.open++
 			return t.blame.begin(id, time.Now()), nil
@@ -59,9 +59,13 @@ func (t *throttle) begin(ctx context.Context, id string) (attempt, error) {
 	return attempt{}, ctx.Err()
 }
 
-// awaitChange releases the lock until a request ends, or ctx does, or the alarm rings.
-func (t *throttle) awaitChange(ctx context.Context, alarm <-chan time.Time) {
-	changed := t.changed
+// pause returns how long no request may begin.
+func (t *throttle) pause() time.Duration {
+	return max(time.Until(t.askedUntil), time.Until(t.slowedAt.Add(t.probePause)))
+}
+
+// await releases the lock until a change is signalled, or ctx ends, or the alarm rings.
+func (t *throttle) await(ctx context.Context, changed <-chan struct{}, alarm <-chan time.Time) {
 	t.mu.Unlock()
 	defer t.mu.Lock()
 	select {
@@ -79,6 +83,7 @@ func (t *throttle) end(ctx context.Context, a attempt, r postResult) verdict {
 	t.open--
 	close(t.changed)
 	t.changed = make(chan struct{})
+	defer t.wakeNext()
 
 	if r.outcome == abandoned {
 		return verdict{}
@@ -93,6 +98,7 @@ func (t *throttle) end(ctx context.Context, a attempt, r postResult) verdict {
 		t.slowDown(a, r, now)
 	}
 	if r.outcome == unclear {
+		t.wakeNext() // the line must not wait for the verdict
 		t.awaitEvidence(ctx, a)
 	}
 	return t.blame.judge(a, s, r.outcome)
@@ -107,7 +113,7 @@ func (t *throttle) slowDown(a attempt, r postResult, now time.Time) {
 	switch down := t.blame.endpointDown(); {
 	// Unclear failures may be a run of bad messages, and longer pauses would keep the good ones behind it waiting.
 	case down && (t.probePause == 0 || r.outcome == unclear):
-		t.slowedAt, t.window, t.probePause = now, 1, time.Second
+		t.slowedAt, t.window, t.probePause = now, 1, minProbePause
 	case down && isNews:
 		t.slowedAt, t.probePause = now, min(2*t.probePause, maxProbePause)
 	case !down && isNews && r.outcome != unclear:
@@ -120,6 +126,6 @@ func (t *throttle) awaitEvidence(ctx context.Context, a attempt) {
 	ctx, cancel := context.WithTimeout(ctx, verdictWait)
 	defer cancel()
 	for t.open > 0 && t.blame.streak[a.id] && !t.blame.endpointDown() && ctx.Err() == nil {
-		t.awaitChange(ctx, nil)
+		t.await(ctx, t.changed, nil)
 	}
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"cmp"
+	"errors"
 	"strconv"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 // forwardDay sends messages through a throttle on a simulated clock, with the default concurrency and retry limit.
 type forwardDay struct {
 	messages   int
+	backlog    int           // how many of them are there from the start
 	partitions int           // 0 gives each message its own
 	gap        time.Duration // between their pushes
 	retryAfter time.Duration // in each response
@@ -38,6 +40,9 @@ func (d forwardDay) run(t *testing.T) (got forwardTotals) {
 			places <- struct{}{}
 			defer func() { <-places }()
 			a, err := throttle.begin(t.Context(), strconv.Itoa(message))
+			if errors.Is(err, errDisplaced) {
+				return false, verdict{}
+			}
 			assert.Check(t, err)
 			time.Sleep(20*time.Millisecond + time.Duration(message))
 			mu.Lock()
@@ -71,7 +76,10 @@ func (d forwardDay) run(t *testing.T) (got forwardTotals) {
 				}
 				count(&got.dead)
 			})
-			time.Sleep(d.gap + time.Microsecond)
+			time.Sleep(time.Microsecond)
+			if message >= d.backlog {
+				time.Sleep(d.gap)
+			}
 		}
 		all.Wait()
 		got.end = time.Since(start)
@@ -150,6 +158,22 @@ func TestBadMessagesBecomeDeadLettersWithoutFurtherTraffic(t *testing.T) {
 	f(502, 1, 5, 2*time.Minute)
 	f(502, 1, 0, 70*time.Minute)
 	f(429, 1, 0, 73*time.Hour)
+}
+
+func TestFailedMessagesDoNotKeepUntriedOnesFromProbing(t *testing.T) {
+	const gap = 5 * time.Minute
+	for _, status := range []int{429, 503} {
+		for _, bad := range []int{10, 20, 40} {
+			var longestWait time.Duration
+			forwardDay{messages: bad + 4, backlog: bad - 1, gap: gap, status: func(message int, at time.Duration) int {
+				if message >= bad {
+					longestWait = max(longestWait, at-time.Duration(message-bad+1)*gap)
+				}
+				return failIf(message < bad && at < time.Hour, status)
+			}}.run(t)
+			assert.Check(t, longestWait < maxProbePause+time.Second, "%d with %d: %v", bad, status, longestWait)
+		}
+	}
 }
 
 func TestAnOutageWithFewPartitionsCostsFewMessages(t *testing.T) {
