@@ -333,9 +333,7 @@ func (p *importPlan) register(in *ImportGroup) *state.Group {
 	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.rec.Add(ev)
 	p.out.Groups++
-	g := &state.Group{}
-	g.ID, g.Name, g.Conflation, g.Seed, g.Start = ev.ID, ev.Name, ev.Conflation, sub.Seed, sub.Seed
-	return g
+	return ev.Preview()
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
