@@ -310,3 +310,12 @@ func TestAReceiveWhoseReceiptsWereUsedIsNotRepeated(t *testing.T) {
 		})
 	}
 }
+
+func TestAReceiveIsRepeatedAfterAnElection(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.attemptReceive().counts("1")
+	r.b.consumer.MoveLeases(r.now, 5*Second)
+	r.pass(12 * Second)
+	r.attemptReceive().want("a").counts("1")
+}

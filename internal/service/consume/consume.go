@@ -27,6 +27,8 @@ type Service struct {
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
 
 	errorForm func(string, *state.Options) string // storedError, kept here so that no ack allocates it
+
+	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }
 
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {

@@ -36,6 +36,7 @@ type attempt struct {
 	lease   queend.ID
 	end     int64 // of the timeouts, as the receive or its last repetition has set them
 	places  []state.Address
+	moved   bool // a new leader has extended the lease since (CL15)
 }
 
 func (a *attempt) addTo(rec *state.Record, s *state.State) {
@@ -60,11 +61,13 @@ func parseAttempt(row *state.Row) (a attempt, err error) {
 	return a, err
 }
 
-// stillHolds reports whether a message has the lease and the timeout that the attempt has given it.
-func (a *attempt) stillHolds(cur *state.Cursor, off queend.Offset) bool {
+// stillHolds reports whether a message has the lease and the timeout that the attempt has given it. By how much
+// elections have extended it is not known, so after one any later end counts.
+func (a *attempt) stillHolds(cur *state.Cursor, off queend.Offset, now int64) bool {
 	f := cur.InflightOrZero()
 	r := f.Marks.ReceivedAt(off)
-	return f.Lease == a.lease && r.Count > 0 && f.LeaseUntil-r.Early == a.end
+	unchanged := f.LeaseUntil == a.end || (a.moved && f.LeaseUntil > a.end)
+	return f.Lease == a.lease && cur.Leased(now) && r.Count > 0 && r.Early == 0 && unchanged
 }
 
 // noteReceive adds the row to the record of a claim. It leaves half of the key-value store to the deduplication ids,
@@ -125,10 +128,11 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 		return true, nil
 	}
 	a, err := parseAttempt(&row)
-	if err != nil || a.end <= rec.Timestamp {
+	if err != nil {
 		return true, err
 	}
-	messages, ready := p.loadUnchanged(&a, q.Groups[p.req.Group], loader)
+	a.moved = row.Updated <= p.svc.leasesMoved
+	messages, ready := p.loadUnchanged(&a, q.Groups[p.req.Group], loader, rec.Timestamp)
 	if !ready || messages == nil {
 		return ready, nil
 	}
@@ -148,7 +152,9 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 }
 
 // loadUnchanged returns the messages of an attempt, or nil if one was removed or changed. The caller holds the lock.
-func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.MessageLoader) (all []Delivered, ready bool) {
+func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.MessageLoader, now int64) (
+	all []Delivered, ready bool,
+) {
 	ready = true
 	for _, at := range a.places {
 		part := p.svc.State.Partitions.Get(at.Partition)
@@ -158,7 +164,7 @@ func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.Messag
 		cur := part.Cursors.Find(g.ID)
 		m, found, loaded := loader.Get(part, at.Offset)
 		removed := loaded && !found
-		if removed || !a.stillHolds(cur, at.Offset) {
+		if removed || !a.stillHolds(cur, at.Offset, now) {
 			return nil, true
 		}
 		ready = ready && loaded

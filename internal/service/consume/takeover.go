@@ -16,6 +16,7 @@ const moveStep = 1024
 func (svc *Service) MoveLeases(after, microseconds int64) {
 	var all []delivery.GroupPartition
 	svc.Locked(func() {
+		svc.leasesMoved = svc.State.LastTimestamp
 		seen := 0
 		for held := range svc.delivery.Leases() {
 			all = append(all, held...)
