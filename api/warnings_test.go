@@ -37,7 +37,8 @@ func meant(kind, sent, known string) string {
 func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
 	h := served(t)
 	for known, attempts := range map[string]string{
-		"delayMs":       "delayms DelayMs delay_ms delay-ms DELAY_MS delay delaySeconds delay_secs delayInMinutes dealyMs initialDelaySeconds delayMss deliverAfter",
+		"delayMs": "delayms DelayMs delay_ms delay-ms DELAY_MS delay delaySeconds delay_secs " +
+			"delayInMinutes dealyMs initialDelaySeconds delayMss deliverAfter",
 		"deliverAt":     "deliver_at deliveryAt runAt scheduled_at notBefore",
 		"partition":     "Partition partiton partitions partitionKey key",
 		"transactionId": "transaction_id transactionID tranactionid idempotencyKey txn jobId",

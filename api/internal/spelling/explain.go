@@ -123,7 +123,8 @@ func (v *Vocabulary) closest(here *place, sent word, refused bool) match {
 			continue
 		}
 		// Only the very same name elsewhere beats a similar one in the right place.
-		if m := p.closest(&sent, refused); m.likeness < min(best.likeness, qualified) && (!own || m.likeness == sameLetters) {
+		m := p.closest(&sent, refused)
+		if m.likeness < min(best.likeness, qualified) && (!own || m.likeness == sameLetters) {
 			best = m
 		}
 	}

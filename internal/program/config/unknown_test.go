@@ -16,7 +16,8 @@ func noticesOf(t *testing.T, environ ...string) string {
 
 func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
 	for meant, names := range map[string]string{
-		"JWT_ENABLED":          "JWT_ENABLE jwt_enabled JTW_ENABLED QUEEN_JWT_ENABLED ENABLED_JWT ENABLE_JWT JWT-ENABLED",
+		"JWT_ENABLED": "JWT_ENABLE jwt_enabled JTW_ENABLED QUEEN_JWT_ENABLED " +
+			"ENABLED_JWT ENABLE_JWT JWT-ENABLED",
 		"QUEEN_DATA_DIR":       "QUEEND_DATA_DIR DATA_DIR QUEEN_DATADIR QEEN_DATA_DIR",
 		"QUEEN_ENCRYPTION_KEY": "QUEEN_ENCRYPTION_KEYS ENCRYPTION_KEY",
 		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT",
@@ -43,7 +44,8 @@ func TestEverySettingIsRecognizedWithoutItsLastLetter(t *testing.T) {
 func TestTheVariablesOfOtherProgramsGetNoNotice(t *testing.T) {
 	assert.Equal(t, noticesOf(t, strings.Fields(`PATH=x HOME=x HOST=x PWD=x _=x =C: LOGNAME=x TOKEN=x URL=x CONSOLE=x
 		XDG_DATA_DIRS=x SSL_CERT_FILE=x AWS_DEFAULT_OUTPUT=x AWS_CA_BUNDLE=x QUEEND_URL=x QUEEN_TOKEN=x
-		QUEEND_PORT=tcp://10.0.0.1:6632 QUEEN_SERVICE_HOST=x QUEEN_SERVICE_PORT_HTTP=1 QUEEN_PORT_6632_TCP_ADDR=x`)...), "")
+		QUEEND_PORT=tcp://10.0.0.1:6632 QUEEN_SERVICE_HOST=x QUEEN_SERVICE_PORT_HTTP=1
+		QUEEN_PORT_6632_TCP_ADDR=x`)...), "")
 }
 
 func TestAMisspellingIsNamedWhenItStopsTheStart(t *testing.T) {
@@ -52,7 +54,8 @@ func TestAMisspellingIsNamedWhenItStopsTheStart(t *testing.T) {
 }
 
 func TestAKeyForTokensWithoutTheSwitchGetsANotice(t *testing.T) {
-	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden"), "JWT_SECRET is set but JWT_ENABLED is not, so no token is required")
+	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden"),
+		"JWT_SECRET is set but JWT_ENABLED is not, so no token is required")
 	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden", "JWT_ENABLED=false"), "")
 }
 

@@ -56,7 +56,8 @@ func readSigners(path string) (signers []*standardwebhooks.Webhook, err error) {
 	for _, secret := range secrets {
 		signer, err := standardwebhooks.NewWebhook(secret)
 		if err != nil || (len(secrets) > 1 && !strings.HasPrefix(secret, "whsec_")) {
-			return nil, fmt.Errorf("%q must hold only one line of base64, or lines that each have whsec_ and base64", path)
+			return nil, fmt.Errorf(
+				"%q must hold only one line of base64, or lines that each have whsec_ and base64", path)
 		}
 		signers = append(signers, signer)
 	}
@@ -121,8 +122,9 @@ func addTraceContext(to http.Header, headers json.RawMessage) error {
 	if err := json.Unmarshal(headers, &all); err != nil {
 		return fmt.Errorf("the headers of the message: %w", err)
 	}
+	isUnprintable := func(r rune) bool { return r < ' ' || r > '~' }
 	for _, name := range []string{"traceparent", "tracestate"} {
-		if value := all[name]; value != "" && !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' }) {
+		if value := all[name]; value != "" && !strings.ContainsFunc(value, isUnprintable) {
 			to.Set(name, value)
 		}
 	}
