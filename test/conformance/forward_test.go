@@ -230,7 +230,8 @@ func TestFL50_GoneEndsTheCommandAndKeepsTheMessages(t *testing.T) {
 	f := e.newForwarding().run(q, "-concurrency", "1")
 	f.next("a").answer(410)
 	err := f.process.Wait()
-	if f.process.ProcessState.ExitCode() != 1 || len(f.requests) > 0 || !strings.Contains(f.output.String(), "410 Gone") {
+	saysWhy := strings.Contains(f.output.String(), "410 Gone")
+	if f.process.ProcessState.ExitCode() != 1 || len(f.requests) > 0 || !saysWhy {
 		t.Errorf("%v after %d more requests", err, len(f.requests))
 	}
 	e.pop(q, group("g"), patiently(30_000)).want("a")
@@ -298,6 +299,7 @@ func TestFL50_ATimeoutFails(t *testing.T) {
 	e.push(q, "p", "m")
 	f := e.newForwarding().run(q, "-request-timeout", "500ms")
 	f.next("m")
+	f.next("m")
 	f.overtake(q)
 	f.deadLetterSays(q, "no response within 500ms")
 }
@@ -308,15 +310,17 @@ func TestFL51_ARedirectFailsWithADelayThatDoubles(t *testing.T) {
 	e.configure(q, `{"retryLimit":2}`)
 	e.push(q, "p", "m")
 	f := e.newForwarding().run(q)
+	f.next("m").answer(307, "Location", "/moved") // a first failure is not charged
 	hook := f.next("m")
 	f.overtake(q)
+	e.eventually("the ack of the other message", func() bool { return e.pending(q, "g") == 1 })
 	for _, delay := range []time.Duration{time.Second, 2 * time.Second} {
 		failed := time.Now()
 		hook.answer(307, "Location", "/moved")
 		hook = f.next("m")
 		e.atLeast(failed, delay, "the delay")
 	}
-	if hook.RequestURI != "/" || hook.Header.Get("X-Queen-Attempt") != "3" {
+	if hook.RequestURI != "/" || hook.Header.Get("X-Queen-Attempt") != "4" {
 		t.Errorf("got %s with %v", hook.RequestURI, hook.Header)
 	}
 	hook.answer(500, "Retry-After", "1")

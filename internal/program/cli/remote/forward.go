@@ -50,9 +50,9 @@ func ForwardCommand(c *console.Console) *cli.Command {
 		`Posts the payload of each message to a URL, in the order of each partition, until
 it is stopped. A 2xx completes the message. While the endpoint is down or overloaded,
 the command slows down and charges no retry budget. A message that fails on its own
-is charged, and in the end becomes a dead letter. A lone message that gets 502, 503
-or 504 is tried for an hour before it is charged, or for 72 hours if the response has
-Retry-After. A 410 ends the command.`+filterHelp)
+is charged, and in the end becomes a dead letter. If no other message shows which it
+is, the status decides: a lone message is charged for a 500 or a timeout, but not
+for 502, 503 or 504. A 429 is never charged. A 410 ends the command.`+filterHelp)
 	f.StringFlag(&f.to, "to", "the `URL` to post to (required)")
 	f.StringFlag(&f.options.Group, "group", "consumer group (default: the queue's own group)")
 	f.StringFlag(&f.options.Mode, "mode", "where a new group starts: new or all")
@@ -135,7 +135,7 @@ func (f *forwarder) prepare() (err error) {
 func (f *forwarder) deliver(handling context.Context, m client.Message) error {
 	waiting, cancel := untilExpiry(handling, m)
 	defer cancel()
-	a, err := f.throttle.begin(waiting, m.ID)
+	a, err := f.throttle.begin(waiting, cmp.Or(m.OriginalID, m.ID)) // a replay is no second failing message
 	if errors.Is(err, errDisplaced) {
 		return client.RetryAfter(backoff(m.Attempt), err)
 	}
@@ -151,7 +151,7 @@ func (f *forwarder) deliver(handling context.Context, m client.Message) error {
 		f.stop(errGone) // before the throttle lets the next message go
 		r.err = client.RetryAfter(time.Millisecond, errGone)
 	}
-	v := f.throttle.end(leased, a, r)
+	v := f.throttle.end(a, r)
 	switch {
 	case r.outcome == accepted:
 		f.delivered.Add(1)

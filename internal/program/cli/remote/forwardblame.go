@@ -3,7 +3,6 @@ package remote
 import (
 	"cmp"
 	"maps"
-	"math"
 	"net/http"
 	"time"
 )
@@ -18,20 +17,16 @@ const (
 	unclear                    // either of the two may be at fault
 	unavailable                // the endpoint is probably down, but a proxy says the same if one message crashes it
 	limited                    // the endpoint wants fewer requests
-	postponed                  // the endpoint is unavailable, and has said when to come back
 	unreachable                // the endpoint has not seen the message
 )
 
-func outcomeOf(status int, hasRetryAfter bool) outcome {
-	isUnavailable := status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout
+func outcomeOf(status int) outcome {
 	// A wrong secret or a bad deployment gives 401 to 408 for every message.
 	concernsAll := status >= http.StatusUnauthorized && status <= http.StatusRequestTimeout
 	switch {
 	case status/100 == 2:
 		return accepted
-	case hasRetryAfter && isUnavailable:
-		return postponed
-	case isUnavailable:
+	case status >= http.StatusBadGateway && status <= http.StatusGatewayTimeout:
 		return unavailable
 	case status == http.StatusTooManyRequests:
 		return limited
@@ -43,51 +38,57 @@ func outcomeOf(status int, hasRetryAfter bool) outcome {
 
 // The thresholds of FL51.
 const (
-	outageMessages = 3 // different messages that fail in a row, from which on the endpoint counts as down
-	loneFailures   = 3 // failures that single out a message, if others get through
-	calmAnswers    = 5 // answers in a row after which a failure is a strike
-	maxStrikes     = 5
+	healthyRun      = 5                // new messages that are accepted in a row, which show that the endpoint works
+	maxStrikes      = 5                // failures of a message while the endpoint works
+	gracePeriod     = 25 * time.Second // for unclear failures, which may be a short outage
+	stallPerSuspect = time.Hour        // the more messages fail, the less likely it is that all of them are bad
+	delayPerSuspect = 4 * time.Second  // few suspects are retried soon, and many leave room for new messages
 
-	gracePeriod     = 25 * time.Second // an outage that is shorter charges no message
-	gracePerMessage = 10 * time.Second // the more messages fail, the less likely it is that all of them are bad
-	graceGrowth     = 3                // with each scapegoat
-	delayPerSuspect = 4 * time.Second  // few suspects are retried soon, and many leave room for fresh messages
-
-	lonePatience = time.Hour      // with the only message that finds the endpoint unavailable
-	maxPatience  = 72 * time.Hour // with any message; Standard Webhooks suggests retrying for about as long
-
-	// A failing message may become a dead letter, or be delivered by another process, without blame hearing of it.
-	suspectMaxAge = maxRetryAfter + 10*time.Minute
+	// A suspect may become a dead letter, or be delivered by another process, without blame hearing of it.
+	suspectMaxAge = 5 * maxBackoff
 	maxSuspects   = 1000
 )
 
 // blame decides whether a failure is the fault of its message or of the endpoint. A response alone rarely tells, so it
-// compares what happens to different messages. An "answer" is a response that accepts or rejects a message.
+// compares what happens to different messages. A "suspect" is a message whose last request failed, and any other is
+// "new". A suspect that is accepted has "recovered", which shows that the endpoint fails good messages too.
 type blame struct {
-	suspects map[string]*suspect // the messages whose last request failed, by id
-	streak   map[string]bool     // those that have failed since the last answer, unless that is their own fault
-	calm     int                 // the answers since the last failure
+	suspects map[string]*suspect // by id
+	passes   int                 // the new messages that were accepted
 
-	witness                attempt   // of the messages that were answered at their first try, the one that began last
-	witnessed, recoveredAt time.Time // when such a message, and when a suspect, was last answered
+	// run has the starts of the last requests for new messages that were accepted, at most healthyRun of them.
+	// It is cleared when a new message fails or a suspect recovers.
+	run []time.Time
 
-	stalledAt  time.Time // the last answer, first unclear failure of a message, or choice of a scapegoat
-	scapegoats int       // since the streak began
+	acceptedAt, recoveredAt time.Time
+	stalledAt               time.Time // the last acceptance, start of a grace period, or choice of a scapegoat
 }
 
 type suspect struct {
-	first, last time.Time // the start of its first failed request, and the end of its last
-	failures    int       // since any suspect has recovered
-	strikes     int
-	charges     int64
-	wasUnclear  bool // one of its failures was
+	failedAt  time.Time // the end of its first failed request
+	staleAt   time.Time // by when it would have been tried again
+	isLimited bool      // by its last response
+	strikes   int
+	charges   int64
+
+	// unclear is its first request with an unclear failure since any suspect has recovered.
+	unclear   attempt
+	unclearAt time.Time // the end of that request
+
+	chargedAt   time.Time
+	isOvertaken bool // its last charge rested on other messages that were accepted
 	isScapegoat bool
+}
+
+func (s *suspect) isOnLastStrike(now time.Time) bool {
+	return s.strikes >= maxStrikes-1 && now.Sub(s.failedAt) >= gracePeriod && !s.isLimited
 }
 
 // verdict is what a failure means for its message.
 type verdict struct {
-	charged  bool          // against its retry budget
-	maxDelay time.Duration // limits the backoff, unless it is 0
+	charged    bool          // against its retry budget
+	singledOut bool          // other messages get through, so it must not slow them down
+	maxDelay   time.Duration // limits the backoff, unless it is 0
 }
 
 // delay returns how long the message waits after the given delivery attempt.
@@ -95,129 +96,120 @@ func (v verdict) delay(attempt int64) time.Duration {
 	return min(backoff(attempt), cmp.Or(v.maxDelay, maxBackoff))
 }
 
-// attempt is one request for a message.
+// attempt is one request for a message, with what was known at its start.
 type attempt struct {
-	id    string
-	began time.Time
-	calm  bool // the endpoint seemed well then
+	id      string
+	began   time.Time
+	passes  int
+	healthy bool // the endpoint has been seen to work since the message first failed
 }
 
-func newBlame() blame { return blame{suspects: map[string]*suspect{}, streak: map[string]bool{}} }
+func newBlame() blame { return blame{suspects: map[string]*suspect{}} }
 
 func (b *blame) begin(id string, now time.Time) attempt {
-	return attempt{id, now, b.calm >= calmAnswers}
+	s := b.suspects[id]
+	return attempt{id, now, b.passes, s != nil && b.passedSince(s.failedAt, healthyRun)}
 }
 
-func (b *blame) endpointDown() bool { return len(b.streak) >= outageMessages }
+// rest returns how much longer the endpoint must be left alone before a message gets its last strike. New messages
+// may be using up all that a rate limit allows, so the rest is as long as two of the gaps between them.
+func (b *blame) rest(id string, now time.Time) time.Duration {
+	s := b.suspects[id]
+	isDecisive := s != nil && s.charges == 0 && s.isOnLastStrike(now) && b.passedSince(s.failedAt, healthyRun)
+	if !isDecisive {
+		return 0
+	}
+	gap := b.run[healthyRun-1].Sub(b.run[0]) / (healthyRun - 1)
+	return min(2*gap, maxBackoff) - now.Sub(b.acceptedAt)
+}
 
-func (b *blame) answered(a attempt, now time.Time) {
-	b.calm++
-	clear(b.streak)
-	b.stalledAt = now
-	if b.suspects[a.id] != nil {
-		// Its failures were the endpoint's fault, so those of the other suspects may have been too.
-		delete(b.suspects, a.id)
-		b.recoveredAt = now
+// passedSince reports whether the last n new messages were sent after t, and accepted.
+func (b *blame) passedSince(t time.Time, n int) bool {
+	return len(b.run) >= n && !b.run[len(b.run)-n].Before(t)
+}
+
+// answered notes that a message was accepted or rejected.
+func (b *blame) answered(a attempt, o outcome, now time.Time) {
+	wasSuspect := b.suspects[a.id] != nil
+	delete(b.suspects, a.id)
+	if o == rejected { // an endpoint can still validate while its database is down
 		return
 	}
-	b.witnessed = now
-	if a.began.After(b.witness.began) {
-		b.witness = a
+	b.acceptedAt, b.stalledAt = now, now
+	if wasSuspect {
+		b.recoveredAt, b.run = now, nil
+		return
 	}
+	b.passes++
+	b.run = append(b.run, a.began)
+	b.run = b.run[max(len(b.run)-healthyRun, 0):]
 }
 
-// failed notes a failure, and returns what is known of its message.
-func (b *blame) failed(a attempt, o outcome, now time.Time) *suspect {
-	b.forget(now)
-	if len(b.streak) == 0 {
-		b.scapegoats = 0
+// failed notes any other result, and judges it.
+func (b *blame) failed(a attempt, r postResult, now time.Time) (v verdict) {
+	s := b.suspect(a.id, now)
+	s.staleAt, s.isLimited = now.Add(r.retryAfter+suspectMaxAge), r.outcome == limited
+	if r.outcome == unclear {
+		v = b.judgeUnclear(a, s, now)
 	}
-	s := b.suspects[a.id]
-	if s == nil {
-		s = &suspect{first: a.began}
-		b.suspects[a.id] = s
-	}
-	if b.recoveredAt.After(s.last) {
-		s.failures, s.isScapegoat = 0, false
-	}
-	if o == unclear && !s.wasUnclear {
-		s.wasUnclear = true
-		if a.began.After(b.stalledAt) {
-			b.stalledAt = a.began
-		}
-	}
-	s.failures++
-	if a.calm {
+	if a.healthy && r.outcome != unreachable {
+		v.charged = v.charged || s.isOnLastStrike(a.began)
+		v.singledOut = v.singledOut || s.strikes > 0
 		s.strikes++
 	}
-	s.last, b.calm = now, 0
-	// Several bad messages that are left over after the good ones must not look like an outage.
-	if o == unclear && b.overtaken(s) && s.failures > 1 {
-		delete(b.streak, a.id)
-	} else {
-		b.streak[a.id] = true
+	if v.charged {
+		s.charges++
+		s.chargedAt, s.isOvertaken = now, v.singledOut
+		v.maxDelay = backoff(s.charges)
 	}
-	return s
+	return v
 }
 
-func (b *blame) forget(now time.Time) {
-	maps.DeleteFunc(b.suspects, func(_ string, s *suspect) bool {
-		return now.Sub(s.last) > suspectMaxAge || len(b.suspects) > maxSuspects
+// suspect returns the record of a message that has just failed. Records do not go stale during an outage, because
+// their number is the evidence for it.
+func (b *blame) suspect(id string, now time.Time) *suspect {
+	maps.DeleteFunc(b.suspects, func(other string, s *suspect) bool {
+		return other != id && (s.staleAt.Before(b.acceptedAt) || len(b.suspects) > maxSuspects)
 	})
-	maps.DeleteFunc(b.streak, func(id string, _ bool) bool { return b.suspects[id] == nil })
-}
-
-// singledOut reports whether a message alone keeps failing, although another has got through since it was first sent.
-func (b *blame) singledOut(s *suspect) bool {
-	othersPass := b.witnessed.After(s.first) && b.witnessed.After(b.recoveredAt)
-	return othersPass && s.failures >= loneFailures && len(b.streak) <= 1
-}
-
-// overtaken reports whether a message that was sent later has got through, and no suspect has recovered since.
-func (b *blame) overtaken(s *suspect) bool {
-	return b.witness.began.After(s.first) && b.witness.began.After(b.recoveredAt)
-}
-
-// judge gives the verdict on a failure that has been noted.
-func (b *blame) judge(a attempt, s *suspect, o outcome) verdict {
-	if !b.atFault(a, s, o) {
-		if o != unclear {
-			return verdict{}
-		}
-		if a.began.Sub(b.stalledAt) < b.stallPatience() {
-			return verdict{maxDelay: time.Duration(len(b.suspects)) * delayPerSuspect}
-		}
-		s.isScapegoat, b.stalledAt = true, s.last
-		b.scapegoats++
+	if b.suspects[id] == nil {
+		b.suspects[id], b.run = &suspect{failedAt: now}, nil
 	}
-	s.charges++
-	return verdict{charged: true, maxDelay: backoff(s.charges)}
+	return b.suspects[id]
 }
 
-// stallPatience returns how long the same messages may fail before one becomes a scapegoat. Bad messages at the head of
-// every partition look like an outage, and only giving one up brings a fresh message that can tell the two apart.
-func (b *blame) stallPatience() time.Duration {
-	grace := max(gracePeriod, time.Duration(len(b.streak))*gracePerMessage)
-	return grace * time.Duration(math.Pow(graceGrowth, float64(b.scapegoats)))
-}
-
-func (b *blame) atFault(a attempt, s *suspect, o outcome) bool {
-	failingFor := a.began.Sub(s.first)
-	graceIsOver := failingFor >= gracePeriod
-	failsAlone := len(b.streak) == 0 || len(b.streak) == 1 && b.streak[a.id]
-	switch {
-	case o == unreachable:
-		return false
-	case s.strikes >= maxStrikes || failingFor >= maxPatience:
-		return true
-	case o == limited:
-		return false
-	case o == postponed:
-		return b.singledOut(s) && graceIsOver
-	case o == unavailable:
-		return b.singledOut(s) || failsAlone && failingFor >= lonePatience
-	case s.isScapegoat:
-		return true
+func (b *blame) judgeUnclear(a attempt, s *suspect, now time.Time) verdict {
+	failing := b.failingWith(s)
+	v := verdict{maxDelay: time.Duration(failing) * delayPerSuspect}
+	if !s.unclearAt.After(b.recoveredAt) {
+		s.unclear, s.unclearAt, s.isScapegoat = a, now, false
+		b.stalledAt = now
+		return v
 	}
-	return b.overtaken(s) && !b.endpointDown() && (failsAlone || graceIsOver)
+	// The requests that are open as an outage begins may still succeed, but then more partitions fail than that.
+	v.singledOut = b.passes-s.unclear.passes >= failing && failing < maxSuspects
+	graceIsOver := a.began.Sub(s.unclear.began) >= gracePeriod
+
+	// Bad messages at the head of every partition look like an outage, and only giving one up brings a new message.
+	if now.Sub(b.stalledAt) >= time.Duration(failing)*stallPerSuspect {
+		s.isScapegoat, b.stalledAt = true, now
+	}
+	if failing == 1 {
+		v.charged = graceIsOver || b.passedSince(s.unclearAt, 1)
+	} else {
+		v.charged = graceIsOver && (v.singledOut || s.isScapegoat)
+	}
+	return v
+}
+
+// failingWith counts s and the other suspects that may be victims of an outage. One that was charged still counts
+// until another message gets through, or else an outage would take the messages of a partition one by one.
+func (b *blame) failingWith(s *suspect) int {
+	failing := 1
+	for _, other := range b.suspects {
+		isBad := other.charges > 0 && (other.isOvertaken || b.acceptedAt.After(other.chargedAt))
+		if other != s && !isBad {
+			failing++
+		}
+	}
+	return failing
 }

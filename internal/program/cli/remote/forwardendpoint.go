@@ -85,8 +85,8 @@ func resultOfResponse(response *http.Response) postResult {
 	if status == http.StatusGone {
 		return postResult{outcome: abandoned, err: errGone}
 	}
-	delay, asked := retryAfter(response.Header.Get("Retry-After"), time.Now())
-	return postResult{outcomeOf(status, asked), fmt.Errorf("the endpoint responded with status %d", status), delay}
+	delay, _ := retryAfter(response.Header.Get("Retry-After"), time.Now())
+	return postResult{outcomeOf(status), fmt.Errorf("the endpoint responded with status %d", status), delay}
 }
 
 // post sends m, and returns the response with its body closed. If a connection that was used before breaks, the

@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	minProbePause = time.Second
-	maxProbePause = 10 * time.Second
-	verdictWait   = time.Second // how long an unclear failure waits for the outcomes of the other open requests
-	windowGrowth  = 0.25        // with each answer
+	minProbePause  = time.Second
+	maxProbePause  = 10 * time.Second
+	outageMessages = 3    // different messages that fail in a row, from which on the endpoint counts as down
+	windowGrowth   = 0.25 // with each answer
 )
 
 // throttle decides when forward may send a request (FL53). Messages wait for it under their leases, which keeps the
@@ -20,7 +20,7 @@ type throttle struct {
 
 	mu         sync.Mutex
 	blame      blame
-	changed    chan struct{} // closed and replaced when a request ends
+	streak     map[string]bool // the messages that have failed since the last answer, up to outageMessages
 	open       int
 	window     float64 // how many requests may be open
 	slowedAt   time.Time
@@ -33,7 +33,7 @@ type throttle struct {
 func newThrottle(concurrency int) *throttle {
 	return &throttle{
 		concurrency: float64(concurrency), window: float64(concurrency),
-		changed: make(chan struct{}), blame: newBlame(),
+		streak: map[string]bool{}, blame: newBlame(),
 	}
 }
 
@@ -44,7 +44,7 @@ func (t *throttle) begin(ctx context.Context, id string) (attempt, error) {
 	w := t.join(id)
 	defer t.leave(w)
 	for ctx.Err() == nil {
-		switch pause := t.pause(); {
+		switch pause := max(t.pause(), t.blame.rest(id, time.Now())); {
 		case w.displaced:
 			return attempt{}, errDisplaced
 		case t.next() != w || t.open >= int(t.window):
@@ -76,41 +76,39 @@ func (t *throttle) await(ctx context.Context, changed <-chan struct{}, alarm <-c
 }
 
 // end takes the result of a request, and returns what it means for the message.
-func (t *throttle) end(ctx context.Context, a attempt, r postResult) verdict {
+func (t *throttle) end(a attempt, r postResult) verdict {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
 	t.open--
-	close(t.changed)
-	t.changed = make(chan struct{})
 	defer t.wakeNext()
 
 	if r.outcome == abandoned {
 		return verdict{}
 	}
 	if r.outcome == accepted || r.outcome == rejected {
-		t.blame.answered(a, now)
+		t.blame.answered(a, r.outcome, now)
+		clear(t.streak)
 		t.window, t.probePause = min(t.window+windowGrowth, t.concurrency), 0
 		return verdict{charged: r.outcome == rejected}
 	}
-	s := t.blame.failed(a, r.outcome, now)
-	if !t.blame.singledOut(s) { // one message must not keep holding up the others
+	v := t.blame.failed(a, r, now)
+	if !v.singledOut {
 		t.slowDown(a, r, now)
 	}
-	if r.outcome == unclear {
-		t.wakeNext() // the line must not wait for the verdict
-		t.awaitEvidence(ctx, a)
-	}
-	return t.blame.judge(a, s, r.outcome)
+	return v
 }
 
 func (t *throttle) slowDown(a attempt, r postResult, now time.Time) {
+	if len(t.streak) < outageMessages {
+		t.streak[a.id] = true
+	}
 	asksForPause := r.retryAfter > 0 && r.outcome != unclear
 	if until := now.Add(r.retryAfter); asksForPause && until.After(t.askedUntil) {
 		t.askedUntil, t.window = until, 1
 	}
 	isNews := !a.began.Before(t.slowedAt) // requests that were open together count once
-	switch down := t.blame.endpointDown(); {
+	switch down := len(t.streak) == outageMessages; {
 	// Unclear failures may be a run of bad messages, and longer pauses would keep the good ones behind it waiting.
 	case down && (t.probePause == 0 || r.outcome == unclear):
 		t.slowedAt, t.window, t.probePause = now, 1, minProbePause
@@ -118,14 +116,5 @@ func (t *throttle) slowDown(a attempt, r postResult, now time.Time) {
 		t.slowedAt, t.probePause = now, min(2*t.probePause, maxProbePause)
 	case !down && isNews && r.outcome != unclear:
 		t.slowedAt, t.window = now, max(t.window/2, 1)
-	}
-}
-
-// awaitEvidence keeps the first messages that meet an outage from being charged for it.
-func (t *throttle) awaitEvidence(ctx context.Context, a attempt) {
-	ctx, cancel := context.WithTimeout(ctx, verdictWait)
-	defer cancel()
-	for t.open > 0 && t.blame.streak[a.id] && !t.blame.endpointDown() && ctx.Err() == nil {
-		t.await(ctx, t.changed, nil)
 	}
 }

@@ -3,6 +3,7 @@ package remote
 import (
 	"cmp"
 	"errors"
+	"math/rand/v2"
 	"strconv"
 	"sync"
 	"testing"
@@ -46,13 +47,13 @@ func (d forwardDay) run(t *testing.T) (got forwardTotals) {
 			assert.Check(t, err)
 			time.Sleep(20*time.Millisecond + time.Duration(message))
 			mu.Lock()
-			r := postResult{outcome: outcomeOf(d.status(message, time.Since(start)), d.retryAfter > 0), retryAfter: d.retryAfter}
+			r := postResult{outcome: outcomeOf(d.status(message, time.Since(start))), retryAfter: d.retryAfter}
 			got.requests++
 			if r.outcome == accepted {
 				got.lastDelivery = time.Since(start)
 			}
 			mu.Unlock()
-			return r.outcome == accepted, throttle.end(t.Context(), a, r)
+			return r.outcome == accepted, throttle.end(a, r)
 		}
 		var all sync.WaitGroup
 		finished := make([]chan struct{}, d.messages)
@@ -99,7 +100,8 @@ func TestAnOutageIsProbedAndChargesNoMessage(t *testing.T) {
 		got := forwardDay{messages: 300, status: func(_ int, at time.Duration) int {
 			return failIf(at > 50*time.Millisecond && at < 10*time.Minute, status)
 		}}.run(t)
-		assert.Check(t, got.charges == 0 && got.requests < 340+probes && got.end < 11*time.Minute, "%d: %+v", status, got)
+		isSlowed := got.requests < 340+probes
+		assert.Check(t, got.charges == 0 && isSlowed && got.end < 11*time.Minute, "%d: %+v", status, got)
 	}
 }
 
@@ -135,7 +137,7 @@ func TestRetryAfterHoldsBackEveryMessage(t *testing.T) {
 }
 
 func TestBadMessagesBecomeDeadLettersAndDoNotHoldUpTraffic(t *testing.T) {
-	for _, status := range []int{400, 404, 429, 500, 502} {
+	for _, status := range []int{400, 404, 500, 502, 503} {
 		got := forwardDay{messages: 3000, gap: 200 * time.Millisecond, status: func(message int, _ time.Duration) int {
 			return failIf(message < 100 && message%20 == 0, status)
 		}}.run(t)
@@ -155,9 +157,8 @@ func TestBadMessagesBecomeDeadLettersWithoutFurtherTraffic(t *testing.T) {
 	f(422, 50, 0, time.Minute)
 	f(500, 10, 40, time.Minute)
 	f(500, 40, 40, 3*time.Minute)
-	f(502, 1, 5, 2*time.Minute)
-	f(502, 1, 0, 70*time.Minute)
-	f(429, 1, 0, 73*time.Hour)
+	f(500, 3, 7, time.Minute)
+	f(502, 1, 30, time.Minute)
 }
 
 func TestFailedMessagesDoNotKeepUntriedOnesFromProbing(t *testing.T) {
@@ -176,22 +177,94 @@ func TestFailedMessagesDoNotKeepUntriedOnesFromProbing(t *testing.T) {
 	}
 }
 
-func TestAnOutageWithFewPartitionsCostsFewMessages(t *testing.T) {
-	f := func(status int, outage time.Duration, maxDead int) {
+func TestAnOutageWithFewPartitionsChargesNoMessage(t *testing.T) {
+	const days = 80 * time.Hour
+	f := func(status, partitions int, outage time.Duration, dead int) {
 		t.Helper()
-		for partitions := 1; partitions <= 4; partitions++ {
-			got := forwardDay{messages: 50, partitions: partitions, status: func(_ int, at time.Duration) int {
-				return failIf(at > 50*time.Millisecond && at < outage, status)
-			}}.run(t)
-			assert.Check(t, got.charges <= 4*maxDead && got.dead <= maxDead, "%d partitions: %+v", partitions, got)
+		got := forwardDay{messages: 100, partitions: partitions, status: func(_ int, at time.Duration) int {
+			return failIf(at > 50*time.Millisecond && at < outage, status)
+		}}.run(t)
+		assert.Check(t, got.charges == 4*dead && got.dead == dead, "%d in %d partitions: %+v", status, partitions, got)
+	}
+	for _, partitions := range []int{2, 3, 4, 16} {
+		f(500, partitions, 110*time.Minute, 0)
+	}
+	f(500, 1, 24*time.Second, 0)
+	f(401, 1, 24*time.Second, 0)
+	f(500, 1, 2*time.Hour, 1) // nothing tells the first message from a bad one
+	f(429, 1, days, 0)
+	f(502, 1, days, 0)
+	f(503, 3, days, 0)
+}
+
+func TestATightRateLimitChargesNoMessage(t *testing.T) {
+	for _, period := range []time.Duration{5 * time.Second, time.Minute} {
+		for _, limit := range []int{1, 10, 70} {
+			tooFast := period / time.Duration(limit) * 4 / 5
+			for _, day := range []forwardDay{{}, {partitions: 1}, {partitions: 2}, {partitions: 20}, {gap: tooFast}} {
+				used := map[time.Duration]int{}
+				day.messages = 300
+				day.status = func(_ int, at time.Duration) int {
+					used[at/period]++
+					return failIf(used[at/period] > limit, 503)
+				}
+				got := day.run(t)
+				assert.Check(t, got.charges == 0, "%d in %v, %+v: %+v", limit, period, day, got)
+			}
 		}
 	}
-	f(500, 24*time.Second, 0)
-	f(401, 24*time.Second, 0)
-	f(500, 90*time.Second, 1)
-	f(500, time.Hour, 4)
-	f(429, 50*time.Minute, 0)
-	f(503, 50*time.Minute, 0)
+}
+
+func TestNewMessagesThatUseUpARateLimitDoNotIncriminateOldOnes(t *testing.T) {
+	const period = 7 * time.Second
+	used := map[time.Duration]int{}
+	got := forwardDay{messages: 200, backlog: 40, gap: period, status: func(_ int, at time.Duration) int {
+		used[at/period]++
+		return failIf(used[at/period] > 1, 503)
+	}}.run(t)
+	assert.Equal(t, got.charges, 0)
+}
+
+func TestALimitOnOnePartitionChargesNothingAndHoldsUpNoOther(t *testing.T) {
+	var lastOther time.Duration
+	day := forwardDay{messages: 600, gap: time.Second, retryAfter: time.Minute}
+	day.status = func(message int, at time.Duration) int {
+		if message > 0 {
+			lastOther = at
+		}
+		return failIf(message == 0 && at < time.Hour, 429)
+	}
+	got := day.run(t)
+	assert.Check(t, got.charges == 0 && lastOther < 600*time.Second, "%+v, %v", got, lastOther)
+}
+
+func TestARejectionDoesNotShowThatTheEndpointWorks(t *testing.T) {
+	got := forwardDay{messages: 12, gap: time.Second, status: func(message int, at time.Duration) int {
+		if message >= 2 {
+			return 422
+		}
+		return failIf(at < 10*time.Minute, 500)
+	}}.run(t)
+	assert.Equal(t, got.dead, 10)
+}
+
+func TestABadMessageIsFoundAmongRandomFailures(t *testing.T) {
+	for _, status := range []int{500, 503} {
+		random := rand.New(rand.NewPCG(1, 2))
+		got := forwardDay{messages: 6000, gap: 200 * time.Millisecond, status: func(message int, _ time.Duration) int {
+			return failIf(message == 0 || random.IntN(20) == 0, status)
+		}}.run(t)
+		assert.Check(t, got.dead == 1 && got.end < 21*time.Minute, "%d: %+v", status, got)
+	}
+}
+
+func TestScatteredBadMessagesDoNotStallFewPartitions(t *testing.T) {
+	for _, partitions := range []int{1, 2, 4, 16} {
+		got := forwardDay{messages: 400, partitions: partitions, status: func(message int, _ time.Duration) int {
+			return failIf(message%23 == 7, 500)
+		}}.run(t)
+		assert.Check(t, got.dead == 18 && got.end < 18*45*time.Second, "%d partitions: %+v", partitions, got)
+	}
 }
 
 func TestAMessageThatIsOvertakenAsAnOutageBeginsIsNotGivenUp(t *testing.T) {
@@ -202,7 +275,7 @@ func TestAMessageThatIsOvertakenAsAnOutageBeginsIsNotGivenUp(t *testing.T) {
 }
 
 func TestBadMessagesAtTheHeadOfEveryPartitionAreGivenUp(t *testing.T) {
-	for partitions, within := range map[int]time.Duration{1: 8 * time.Minute, 3: 70 * time.Second} {
+	for partitions, within := range map[int]time.Duration{1: 302 * time.Minute, 3: 182 * time.Minute} {
 		got := forwardDay{messages: 9, partitions: partitions, status: func(message int, _ time.Duration) int {
 			return failIf(message < 3, 500)
 		}}.run(t)
@@ -210,23 +283,20 @@ func TestBadMessagesAtTheHeadOfEveryPartitionAreGivenUp(t *testing.T) {
 	}
 }
 
-func TestRetryAfterDoesNotKeepAMessageForEver(t *testing.T) {
-	f := func(status, good int, retryAfter, from, to time.Duration) {
-		t.Helper()
-		got := forwardDay{messages: 1 + good, retryAfter: retryAfter, status: func(message int, at time.Duration) int {
-			return failIf(message == 0 && at < to, status)
+func TestRetryAfterDoesNotKeepABadMessageForEver(t *testing.T) {
+	for _, retryAfter := range []time.Duration{time.Second, time.Hour} {
+		within := gracePeriod + 12*retryAfter
+		got := forwardDay{messages: 30, retryAfter: retryAfter, status: func(message int, at time.Duration) int {
+			return failIf(message == 0 && at < within, 503)
 		}}.run(t)
-		assert.Check(t, got.dead == 1 && got.end > from, "%+v", got)
+		assert.Check(t, got.dead == 1 && got.end > gracePeriod, "%+v", got)
 	}
-	f(503, 5, time.Second, 25*time.Second, time.Minute)
-	f(503, 0, time.Hour, 72*time.Hour, 80*time.Hour)
-	f(429, 5, time.Hour, 72*time.Hour, 80*time.Hour)
 }
 
 func TestTheMemoryOfFailuresIsBounded(t *testing.T) {
 	b, now := newBlame(), time.Unix(1e9, 0)
 	for i := range maxSuspects + 10 {
-		b.failed(b.begin(strconv.Itoa(i), now), unclear, now)
+		b.failed(b.begin(strconv.Itoa(i), now), postResult{outcome: unclear}, now)
 	}
-	assert.Assert(t, len(b.suspects) <= maxSuspects+1 && len(b.streak) <= maxSuspects+1)
+	assert.Assert(t, len(b.suspects) <= maxSuspects+1)
 }
