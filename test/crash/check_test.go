@@ -236,21 +236,29 @@ func (c *checker) checkAtomic() {
 	}
 }
 
-// drain pops all messages that a group has not consumed.
-func (c *checker) drain(r reader) {
-	if _, ok := c.cursor[r]; ok {
-		return
-	}
+// consumeAll returns all messages of a queue that a group has not consumed. It acks them, because messages that have
+// lost deliveries wait for each other (A3).
+func (c *checker) consumeAll(queue, group string) map[partitionKey][]message {
 	got := map[partitionKey][]message{}
 	for range 1000 {
-		out := c.call(call{Op: "pop", Queue: r.queue, Group: r.group, Batch: 1 << 20})
+		out := c.call(call{Op: "pop", Queue: queue, Group: group, Batch: 1 << 20})
 		if len(out.Messages) == 0 {
 			break
 		}
 		for _, m := range out.Messages {
 			got[partitionKey{m.Queue, m.Part}] = append(got[partitionKey{m.Queue, m.Part}], m)
 		}
+		c.call(call{Op: "ack", Group: group, Acks: acks(out, broker.Completed)})
 	}
+	return got
+}
+
+// drain checks what a group has not consumed.
+func (c *checker) drain(r reader) {
+	if _, ok := c.cursor[r]; ok {
+		return
+	}
+	got := c.consumeAll(r.queue, r.group)
 	for other := range c.readers { // all partitions of the queue were popped
 		if other.group != r.group || other.queue != r.queue {
 			continue

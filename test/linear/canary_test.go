@@ -65,6 +65,19 @@ func (c *canary) lose() *canary {
 	return c
 }
 
+// suspects lets the leases of both partitions expire a number of times, and then leases the second.
+func suspects(losses int32) *canary {
+	c := new(canary).push(0, 1).add(0, op{kind: opPush, part: 1, msgs: []int{2}, pushed: []pushResult{{}}})
+	for n := int32(1); n <= losses+1; n++ {
+		runs := []run{{part: 1, attempt: n, msgs: number("", 2)}, {attempt: n, msgs: number("", 1)}}
+		if n > losses {
+			runs = runs[:1]
+		}
+		c.add(2*time.Second, op{kind: opPop, part: -1, batch: 10, partitions: 2, seconds: 1, got: n, runs: runs})
+	}
+	return c
+}
+
 // TestModelTellsRightFromWrong checks that the model accepts exactly the histories that the
 // rules allow. Otherwise TestLinear would prove nothing.
 func TestModelTellsRightFromWrong(t *testing.T) {
@@ -91,6 +104,9 @@ func TestModelTellsRightFromWrong(t *testing.T) {
 		"ok: a nack that charges":           two().ack(soon, 1, 1, failed, released).pop(soon, 2, 0, 2, 1, 2),
 		"ok: the budget is spent": two().ack(soon, 1, 1, failed, released).pop(soon, 2, 0, 2, 1, 2).
 			ack(soon, 2, 1, failed, ackResult{ok: true, released: true, dlq: true}).pop(soon, 3, 1, 1, 2),
+		"ok: suspects take turns":         suspects(2).pop(soon, 0, 0, 0),
+		"no: turns after one loss":        suspects(1).pop(soon, 0, 0, 0),
+		"no: a turn that never ends":      suspects(2).pop(late, 0, 0, 0),
 		"no: a lost message":              new(canary).push(0, 1, 2).pop(soon, 1, 1, 1, 2),
 		"no: an empty pop":                new(canary).push(0, 1).pop(soon, 0, 0, 0),
 		"no: two leases at once":          two().pop(soon, 2, 0, 2, 1, 2),

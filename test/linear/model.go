@@ -27,6 +27,7 @@ type cursor struct {
 	retry     int32
 	// The last delivered span and how often it was delivered, 0: none.
 	start, end, attempts int32
+	expiries             int32 // of the earlier leases of that span
 	// The last lease whose batch was settled completely (R34).
 	settled                int32
 	settledFrom, settledTo int32
@@ -210,7 +211,11 @@ func (s state) pop(o *op) []state {
 		}
 		left -= n
 		l = l.claim(o, o.got, n)
-		if want := l.attempts; r.attempt != max(want, 1) {
+		want := l.attempts
+		if o.auto {
+			want = 1
+		}
+		if r.attempt != want {
 			return nil
 		}
 		s.cursors[r.part][o.group] = l
@@ -222,17 +227,35 @@ func (s state) pop(o *op) []state {
 func (l cursor) claim(o *op, lease int32, n int32) cursor {
 	from, last := l.committed+1, l.committed+n
 	if o.auto {
-		l = cursor{committed: last, retry: l.retry, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
-		return l
+		next := cursor{committed: last, settled: l.settled, settledFrom: l.settledFrom, settledTo: l.settledTo}
+		if l.end > last { // the rest of the span keeps its count (R9)
+			next.start, next.end, next.attempts = l.start, l.end, l.attempts
+		}
+		return next
 	}
 	if l.attempts > 0 && from >= l.start && from <= l.end {
 		l.attempts++
+		l.expiries = l.losses()
 	} else {
-		l.attempts = 1
+		l.attempts, l.expiries = 1, 0
 	}
 	l.start, l.end, l.batchEnd = from, last, last
 	l.lease, l.lo, l.hi = lease, o.call+o.seconds*1e6-slack, o.latestExpiry()
 	return l
+}
+
+// losses returns how many deliveries the next message has lost at most, once the lease has expired.
+func (l *cursor) losses() int32 {
+	if l.lease == 0 {
+		return l.expiries
+	}
+	return l.expiries + 1
+}
+
+// mayWaitFor reports whether the broker may keep this partition apart from the lease of the other (A3).
+func (l *cursor) mayWaitFor(other *cursor, o *op) bool {
+	bothSuspect := l.losses() > 0 && other.expiries > 0
+	return bothSuspect && max(l.losses(), other.expiries) > 1 && other.mayLive(o)
 }
 
 // emptyPop requires a moment at which none of the pop's partitions can deliver.
@@ -242,7 +265,7 @@ func (s state) emptyPop(o *op) []state {
 			continue
 		}
 		l := &s.cursors[p][o.group]
-		if l.committed+1 >= s.end(p) {
+		if l.committed+1 >= s.end(p) || l.mayWaitFor(&s.cursors[parts-1-p][o.group], o) {
 			continue
 		}
 		if !l.mayLive(o) {
