@@ -275,6 +275,21 @@ func TestSQ47_AKMSKeyStandsForTheKeyOfTheBroker(t *testing.T) {
 	q.shows(kms, "", managed, "false")
 }
 
+func TestSQ47_APolicyMayRequireTLSIfTheEndpointHasIt(t *testing.T) {
+	denyIfSecureIs := func(value string) string {
+		return `{"Statement":[{"Effect":"Deny","Condition":{"Bool":{"aws:SecureTransport":` + value + `}}}]}`
+	}
+	b, e := own(t, sqsOn)
+	assert.ErrorContains(t, e.sqs().create("q").set("Policy", denyIfSecureIs("false")), "use http")
+	b.Stop()
+	q := b.Restart(t, sqsOn, "QUEEN_SQS_URL=https://queue.test/").sqs().create("q")
+	for _, value := range []string{`false`, `"false"`, `["false"]`} {
+		assert.NilError(t, q.set("Policy", denyIfSecureIs(value)))
+		q.shows("Policy", denyIfSecureIs(value))
+	}
+	assert.ErrorContains(t, q.set("Policy", denyIfSecureIs("true")), "would not enforce")
+}
+
 func TestSQ47_APolicyIsStoredUnlessItDenies(t *testing.T) {
 	e := shared(t)
 	q := e.sqs().standard("Policy", `{"Statement": {"Sid": "first", "Effect": "Allow"}}`)

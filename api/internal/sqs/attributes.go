@@ -183,6 +183,8 @@ func (c *call) assignments(q queue) ([]assignment, error) {
 			err = unknownAttribute(p.name)
 		case a == redrive:
 			value, err = c.checkRedrivePolicy(q, p.value)
+		case a == accessPolicy:
+			value, err = c.checkAccessPolicy(p.value)
 		default:
 			value, err = a.check(string(p.value))
 		}

@@ -2,7 +2,9 @@ package sqs
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
 	"queend/api/internal/httpx"
 )
@@ -29,16 +31,42 @@ func (s *statements) UnmarshalJSON(text []byte) error {
 	return json.Unmarshal(text, (*[]statement)(s))
 }
 
-// accessPolicyProblem refuses a denial, because storing it would promise a protection that is not there.
 func accessPolicyProblem(text []byte) string {
 	var p policyDocument
-	switch {
-	case json.Unmarshal(text, &p) != nil || p.Statement == nil:
+	if json.Unmarshal(text, &p) != nil || p.Statement == nil {
 		return "It must be an object with a Statement."
-	case slices.ContainsFunc(p.Statement, func(s statement) bool { return s["Effect"] != "Allow" }):
-		return "Each Effect must be Allow, because this broker would not enforce a Deny. Limit access with tokens."
 	}
 	return ""
+}
+
+// checkAccessPolicy refuses a denial that would promise a protection that is not there.
+func (c *call) checkAccessPolicy(text []byte) (string, error) {
+	value, err := accessPolicy.check(string(text))
+	if err != nil || value == "" {
+		return value, err
+	}
+	var p policyDocument
+	if err := json.Unmarshal(text, &p); err != nil {
+		return "", err
+	}
+	for _, s := range p.Statement {
+		switch {
+		case s["Effect"] == "Allow":
+		case !requiresTLS(s):
+			return "", accessPolicy.invalid("This broker would not enforce that Deny. Limit access with tokens.")
+		case !strings.HasPrefix(c.endpoint().base, "https://"):
+			return "", accessPolicy.invalid("It denies requests without TLS, but the URLs of this broker use http.")
+		}
+	}
+	return value, nil
+}
+
+// requiresTLS reports whether a statement denies only requests without TLS.
+func requiresTLS(s statement) bool {
+	conditions, _ := s["Condition"].(map[string]any)
+	booleans, _ := conditions["Bool"].(map[string]any)
+	value := fmt.Sprint(booleans["aws:SecureTransport"]) // a string or a boolean, perhaps in a list
+	return s["Effect"] == "Deny" && strings.Trim(value, "[]") == "false"
 }
 
 var _ = add("AddPermission", httpx.ReadWrite, addPermission)

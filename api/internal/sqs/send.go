@@ -119,6 +119,9 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 	trace := traceOf(c.Request)
 	for i := range entries {
 		e := &entries[i]
+		if e.failure != nil {
+			continue
+		}
 		if int64(e.size()) > maxBytes {
 			e.failure = invalidParameter.with("One or more parameters %s. Reason: Message must be shorter than %d bytes.", tooLong, maxBytes)
 		} else if all[i].message, e.failure = e.message(); e.failure == nil {
@@ -133,6 +136,9 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 		store = c.Turn.Send
 	}
 	sent, err := store(c.ctx, &req)
+	if err != nil && failPacked(entries, req.Items, err) {
+		return c.send(q, entries, tooLong)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,44 @@
+package upgrade
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
+
+	"queend/test/harness"
+)
+
+func TestSQ22_BeforeTheUpgradeOnlyTheEntryWithLargeAttributesFails(t *testing.T) {
+	t.Parallel()
+	c := harness.ClusterOfProgram(t, release3.program(t), "QUEEN_SQS_ENABLED=true")
+	assert.NilError(t, c.Start())
+	c.Stop()
+	for _, b := range c.Members {
+		b.Program = current
+	}
+	assert.NilError(t, c.Start())
+	call := func(action, body string) string {
+		req, err := http.NewRequest(http.MethodPost, newClient(t, c.Members[0]).urls[0], strings.NewReader(body))
+		assert.NilError(t, err)
+		req.Header.Set("X-Amz-Target", "AmazonSQS."+action)
+		resp, err := transport.Do(req)
+		assert.NilError(t, err)
+		text, err := io.ReadAll(resp.Body)
+		assert.NilError(t, err)
+		assert.NilError(t, resp.Body.Close())
+		assert.Equal(t, resp.StatusCode, http.StatusOK, string(text))
+		return string(text)
+	}
+	call("CreateQueue", `{"QueueName":"q"}`)
+	attributes := `{"a":{"DataType":"String","StringValue":"` + strings.Repeat("x", 20_000) + `"}}`
+	sent := call("SendMessageBatch", `{"QueueUrl":"q","Entries":[{"Id":"empty","MessageBody":""},`+
+		`{"Id":"large","MessageBody":"1","MessageAttributes":`+attributes+`},{"Id":"small","MessageBody":"2"}]}`)
+	assert.Assert(t, cmp.Regexp(`"large"[^}]*queend cluster upgrade`, sent))
+	received := call("ReceiveMessage", `{"QueueUrl":"q","MaxNumberOfMessages":10}`)
+	assert.Assert(t, cmp.Contains(received, `"Body":"2"`))
+	assert.Equal(t, strings.Count(received, `"Body"`), 1)
+}
