@@ -88,7 +88,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity, b.spread)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
-	b.redrives = redrive.New(e, b.store, scanner, b.producer)
+	b.redrives = redrive.New(e, b.store, scanner, b.producer, b.deadLetters)
 	b.rows = kv.New(e)
 	b.locks = lock.New(e, b.rows)
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)

@@ -57,6 +57,21 @@ func TestAMoveKeepsItsRateAndOrderUntilItIsCancelled(t *testing.T) {
 	r.pop(10).want(all[600])
 }
 
+func TestAMoveRevivesNoExpiredMessage(t *testing.T) {
+	for onExpiry, letters := range map[string]int{"drop": 0, "deadLetter": 1} {
+		r := newRig(t)
+		r.settings("q", "onExpiry="+onExpiry)
+		r.pushWith(shortLived, "p", "old")
+		r.push("a")
+		r.pass(Minute)
+		r.startMove(0)
+		r.moves("COMPLETED 1")
+		r.takesMoved("a")
+		assert.Equal(t, r.expired(), uint64(1))
+		assert.Equal(t, strings.Count(r.deadLetters(), "old"), letters)
+	}
+}
+
 func TestAMoveWaitsForRoomAndDropsNothing(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")

@@ -18,8 +18,6 @@ const (
 	maxExpired = 256
 	// expiredBytes is the size of expired messages that counts as one entry towards MaxExamined.
 	expiredBytes = 4 << 10
-	// expiredError is the error of the dead letter of an expired message.
-	expiredError = "expired"
 )
 
 // splitExpired moves the expired messages at the front of msgs to expired. The batch after them has at most a
@@ -76,7 +74,7 @@ func (p *popPlan) examine(m *segment.Message) {
 
 // fileExpired makes an expired message a dead letter, with the counts of its earlier deliveries.
 func (p *popPlan) fileExpired(rec *state.Record, c *candidate, cur *state.Cursor, m *segment.Message) {
-	failure := deadletter.Failure{At: m.Offset, Text: expiredError, LastError: cur.LastError(m.Offset)}
+	failure := deadletter.Failure{At: m.Offset, Text: deadletter.Expired, LastError: cur.LastError(m.Offset)}
 	if f := cur.InflightOrZero(); f.Attempts > 0 && m.Offset <= f.AttemptEnd {
 		failure.Attempts = f.Attempts
 		if m.Offset == c.from {

@@ -62,6 +62,9 @@ func (svc *Service) Add(rec *state.Record, p *state.Partition, group string, ori
 	slot.Next++
 }
 
+// Expired is the error of the dead letter of an expired message.
+const Expired = "expired"
+
 // Failure says which message failed and why.
 type Failure struct {
 	At       queend.Offset

@@ -16,15 +16,17 @@ import (
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/internal/service/deadletter"
 	"queend/internal/service/produce"
 )
 
 // Service starts, lists, cancels and runs tasks. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
-	store    *store.Store
-	scanner  *scan.Scanner
-	producer *produce.Service
+	store       *store.Store
+	scanner     *scan.Scanner
+	producer    *produce.Service
+	deadLetters *deadletter.Service
 
 	// Signal receives when Run has a new task.
 	Signal chan struct{}
@@ -34,8 +36,13 @@ type Service struct {
 }
 
 // New returns a Service.
-func New(e *engine.Engine, st *store.Store, scanner *scan.Scanner, producer *produce.Service) *Service {
-	return &Service{Engine: e, store: st, scanner: scanner, producer: producer, Signal: make(chan struct{}, 1)}
+func New(
+	e *engine.Engine, st *store.Store, scanner *scan.Scanner, producer *produce.Service, letters *deadletter.Service,
+) *Service {
+	return &Service{
+		Engine: e, store: st, scanner: scanner, producer: producer, deadLetters: letters,
+		Signal: make(chan struct{}, 1),
+	}
 }
 
 // The refusals have the texts of SQS.

@@ -13,6 +13,7 @@ import (
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/internal/service/deadletter"
 	"queend/internal/service/produce"
 	"queend/segment"
 )
@@ -47,6 +48,12 @@ type place struct {
 	delivery.Position
 	partition *state.Partition
 	group     *state.Group
+}
+
+// past returns the event that takes the group past its next message.
+func (p place) past(m *segment.Message) *state.CursorSet {
+	cursor := cmp.Or(p.Cursor, &state.Cursor{Group: p.group.ID})
+	return &state.CursorSet{Partition: p.partition.ID, Cursor: *cursor.Passed(m.Offset)}
 }
 
 // at calls use under the lock, unless no message may move now or the partition is gone.
@@ -106,6 +113,10 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
+	if state.Expiry(m) <= svc.Now() {
+		r.expire(from, m)
+		return "", false
+	}
 	home, headers := sqsheader.CutOrigin(m.Headers)
 	destination := cmp.Or(r.Destination, home)
 	switch {
@@ -123,10 +134,21 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	} else if err != nil {
 		return err.Error(), false
 	}
-	cursor := cmp.Or(from.Cursor, &state.Cursor{Group: from.group.ID})
-	rec.Add(&state.CursorSet{Partition: from.partition.ID, Cursor: *cursor.Passed(m.Offset)})
+	rec.Add(from.past(m))
 	r.Moved++
 	rec.Add(svc.State.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
 	svc.Commit(rec)
 	return "", false
+}
+
+// expire passes a message whose lifetime is over, as a claim would. A move would bring it back to life.
+func (r *run) expire(from place, m *segment.Message) {
+	rec := r.svc.Begin()
+	if from.partition.Queue.Options.FileExpired {
+		letter := deadletter.Entry{Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: deadletter.Expired}}
+		r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
+	}
+	rec.Add(from.past(m))
+	delivery.Of(from.group).Expired++
+	r.svc.Commit(rec)
 }
