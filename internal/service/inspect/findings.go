@@ -249,10 +249,11 @@ func (e *evidence) messageUnacked([]Finding) *Finding {
 		*f.Offset, *f.Partition, times(f.Count), count(t.example.lag, "message"), t.others("has the same trouble", "have the same trouble"))
 	f.Remedy = "Check whether a message of the batch crashes or hangs the worker, and if so skip it into the dead letters."
 	if limit := e.options.MaxDeliveries; limit > 0 {
-		f.Remedy += fmt.Sprintf(" The queue's maxDeliveries gives up on a message by itself once it has been delivered %s without an ack. A retry is an ack.", times(limit))
+		f.Remedy += fmt.Sprintf(" The queue's maxDeliveries gives up on a message by itself once it has been delivered %s without an ack.", times(limit))
 	} else {
 		f.Remedy += " Such deliveries do not count against retryLimit, so set the queue's maxDeliveries to have the broker give up on a message that is never acked."
 	}
+	f.Remedy += " No limit counts an ack with retry, so a worker that should give up must ack with failed."
 	return f
 }
 

@@ -47,10 +47,11 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		if a.options.number("maxDeliveries") > 0 {
 			return []suggestion{a.skip(f)}
 		}
-		return []suggestion{a.skip(f), a.configure("To give up on any message after 5 deliveries without an ack", "maxDeliveries=5")}
+		limit := a.configure("If its worker crashes or hangs, to give up after 5 such deliveries", "maxDeliveries=5")
+		return []suggestion{a.skip(f), limit}
 	case "leases_expiring":
-		longer := max(2*a.options.number("leaseTime"), 120)
-		return []suggestion{a.configure("To give the workers more time", fmt.Sprint("leaseTime=", longer)), workers}
+		longer := fmt.Sprint("leaseTime=", max(2*a.options.number("leaseTime"), 120))
+		return []suggestion{a.configure("To give more time to workers that send no leaseSeconds", longer), workers}
 	case "lease_held":
 		return []suggestion{{"To release the lease", a.r.commandLine("release", nil, f.LeaseID)}}
 	case "no_worker", "partition_not_polled", "workers_behind":
