@@ -3,6 +3,8 @@ package broker
 import (
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -51,6 +53,31 @@ func TestMergesGoOnBesideADamagedFileAndLeaveOnlyTheDamageInIt(t *testing.T) {
 	_, err := os.Stat(path)
 	assert.ErrorIs(t, err, os.ErrNotExist)
 	r.open()
+}
+
+// A directory can be opened but not read, like a file on bad sectors.
+func TestMergesGoOnBesideAnUnreadableFileAndKeepItsMessages(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "bad", "a")
+	r.flushed()
+	r.close()
+	r.open()
+	path, aside := byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], filepath.Join(t.TempDir(), "segment")
+	r.must(os.Rename(path, aside))
+	for _, id := range series("m", store.MergeFan) {
+		r.must(os.MkdirAll(filepath.Join(path, strings.Repeat(id, 50)), 0o700)) // which gives it the size of a file
+		r.push(id)
+		r.flushed()
+	}
+	assert.ErrorIs(t, r.b.Maintain(), syscall.EISDIR)
+	r.maintainDespiteDamage()
+	assert.Equal(t, len(r.part("p").Runs()), 1)
+
+	r.close()
+	r.must(os.RemoveAll(path))
+	r.must(os.Rename(aside, path))
+	r.open()
+	assert.Equal(t, len(r.popReq(func(q *PopRequest) { q.Batch = 100 }).Messages), 1+store.MergeFan)
 }
 
 func TestOS18_TheNeighboursOfADamagedRunAreOffloaded(t *testing.T) {
