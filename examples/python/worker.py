@@ -301,7 +301,7 @@ class _Deferred:
         if isinstance(value, threading.Thread):
             value.join()  # raises if it was not started
         elif callable(value):
-            raise TypeError("the handler returned a function instead of calling it")
+            raise TypeError(f"the handler returned a {type(value).__name__} instead of calling it")
         return []
 
     @staticmethod
