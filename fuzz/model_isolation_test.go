@@ -93,7 +93,8 @@ func (m *model) atLimit(l groupPartition) bool {
 	return surely && limit > 0 && l.g.cursor(l.p).headCount >= limit
 }
 
-// lostAlone reports whether no other suspect was lost with the last delivery of a partition, and whether that is enough.
+// lostAlone reports whether no other suspect was lost with the last delivery of a partition, and whether that is
+// enough.
 func (m *model) lostAlone(l groupPartition) (alone, surely bool) {
 	l.g.judge(m.clock())
 	i := slices.IndexFunc(l.g.deliveries, func(d *mDelivery) bool { return d.p == l.p && d.counts })

@@ -1,7 +1,7 @@
 // Package membudget bounds the memory that all reads and responses in progress take together.
 //
-// Each connection has a [Share], which its request carries in a context. The request is charged as it learns the sizes of
-// what it reads, and until its response is written. Three rules keep every request moving:
+// Each connection has a [Share], which its request carries in a context. The request is charged as it learns the
+// sizes of what it reads, and until its response is written. Three rules keep every request moving:
 //
 //   - The first bytes of a share are free, so clients that do not read their responses cannot stop small requests.
 //   - Large shares leave a quarter of the budget to the others.

@@ -74,7 +74,8 @@ func join(g *state.Group, t trial, old, cur *state.Cursor) *cohort {
 	return isolationOf(g).join(t, patience(&g.Queue.Options, t.losses, lease))
 }
 
-// PlanTrial counts a claim that is not committed yet, so that the same pop takes no suspect that must stay apart from it.
+// PlanTrial counts a claim that is not committed yet, so that the same pop takes no suspect that must stay apart from
+// it.
 func PlanTrial(g *state.Group, old, cur *state.Cursor) {
 	if !cur.HasLease() {
 		return

@@ -40,7 +40,8 @@ func (c *Cursor) SetTo(group queend.GroupID, next queend.Offset) Cursor {
 }
 
 // Within returns the cursor without the state of the messages before start, which have been removed. That is c itself
-// if it has no such state, or is nil. A removal leaves a live lease alone, so whoever finds that lease ended calls this.
+// if it has no such state, or is nil. A removal leaves a live lease alone, so whoever finds that lease ended calls
+// this.
 func (c *Cursor) Within(start queend.Offset) *Cursor {
 	if c == nil || c.Inflight == nil {
 		return c

@@ -459,7 +459,8 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 
 // countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
 // It also counts the delivery of the first message as lost, until an ack takes that back (A3). For a receive an
-// expiry is the usual way to fail, and pinned pops usually come from separate workers, so these count only under a limit.
+// expiry is the usual way to fail, and pinned pops usually come from separate workers, so these count only under a
+// limit.
 func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
 	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
 	limited := c.partition.Queue.Options.MaxDeliveries > 0
