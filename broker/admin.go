@@ -59,6 +59,12 @@ func (b *Broker) Configure(ctx context.Context, c Configure) (Configured, error)
 	return b.admin.Configure(ctx, c)
 }
 
+// FreezeQueue makes the pushes to a queue and the pops from it wait until thaw is called. In between, CancelTimers and
+// a Purge or DeleteQueue act as one change.
+func (b *Broker) FreezeQueue(tenant queend.ID, name string) (thaw func()) {
+	return b.engine.Freeze(state.QueueKey{Tenant: tenant, Name: name})
+}
+
 // DeleteQueue removes a queue with everything in it.
 func (b *Broker) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	return b.admin.DeleteQueue(ctx, tenant, name)

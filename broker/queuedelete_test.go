@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"gotest.tools/v3/assert"
+
 	"queend/internal/core/scan"
 	"queend/internal/service/admin"
 )
@@ -97,4 +99,22 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	r.cfg.Dir = killed
 	r.open()
 	sameDump(t, "after a kill", live, dump(t, r.b))
+}
+
+func TestAPushDuringTheStepsOfADeletionSurvivesIt(t *testing.T) {
+	const n = admin.MaxAtomicDelete + 1
+	r := newRig(t)
+	r.pushWide(n)
+	q := r.b.engine.State.Queue(DefaultTenant, "q")
+	var producer sync.WaitGroup
+	producer.Go(func() {
+		for begun := false; !begun; {
+			r.b.engine.Locked(func() { begun = q.ByName.Len() < n })
+		}
+		_, err := r.b.Push(t.Context(), DefaultTenant, nil, jobsFor("p", "late"))
+		assert.Check(t, err)
+	})
+	r.deleteQueue("q")
+	producer.Wait()
+	r.pop(9).want("late")
 }

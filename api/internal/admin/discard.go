@@ -46,6 +46,10 @@ func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*que
 		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Before: (*int64)(body.Before),
 		DryRun: body.DryRun,
 	}
+	if body.Timers && !body.DryRun {
+		thaw := r.Broker.FreezeQueue(req.Tenant, req.Queue)
+		defer thaw()
+	}
 	selection := broker.TimerSelection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
 	settled, before, err := settleTimers(ctx, r, body.Timers, selection, "push to the queue")
 	if err != nil {

@@ -261,6 +261,10 @@ func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
 		return nil, err
 	}
 	out := queueDeleted{Queue: r.Param("queue")}
+	if timers {
+		thaw := r.Broker.FreezeQueue(r.Tenant, out.Queue)
+		defer thaw()
+	}
 	var err error
 	out.QueueTimers, _, err = settleTimers(ctx, r, timers, broker.TimerSelection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
 	if err == nil {

@@ -30,7 +30,7 @@ func (r *Request) Scope() queend.Scope { return r.Caller.Queues }
 
 func (r *Request) scopedContext() context.Context {
 	ctx := broker.WithScope(r.Metered(context.Background()), r.Scope())
-	if r.changeAt != 0 && r.Route.Audit.Action != "" {
+	if r.changeAt != 0 {
 		return broker.WithChangeTime(ctx, &r.changeAt)
 	}
 	return ctx

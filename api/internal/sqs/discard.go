@@ -15,6 +15,8 @@ func purgeQueue(c *call) error {
 	}
 	details := map[string]any{}
 	c.change = &httpx.Change{Action: "queue.purge", Queue: q.Name, Details: details}
+	thaw := c.Broker.FreezeQueue(c.Tenant, q.Name)
+	defer thaw()
 	cancelled, err := c.cancelTimers(q, details)
 	if err != nil {
 		return err
@@ -32,8 +34,7 @@ func purgeQueue(c *call) error {
 
 var _ = add("DeleteQueue", httpx.AdminOnly, deleteQueue)
 
-// deleteQueue cancels the timers twice. A delayed message would create the queue again, and one may be sent until the
-// queue is gone.
+// deleteQueue also cancels the timers, because a delayed message would create the queue again.
 func deleteQueue(c *call) error {
 	q, err := c.queue()
 	if err != nil {
@@ -41,21 +42,20 @@ func deleteQueue(c *call) error {
 	}
 	details := map[string]any{}
 	c.change = &httpx.Change{Action: "queue.delete", Queue: q.Name, Details: details}
+	thaw := c.Broker.FreezeQueue(c.Tenant, q.Name)
+	defer thaw()
 	if _, err := c.cancelTimers(q, details); err != nil {
 		return err
 	}
-	if _, err := c.Broker.DeleteQueue(c.ctx, c.Tenant, q.Name); err != nil {
-		return err
-	}
-	_, err = c.cancelTimers(q, details)
+	_, err = c.Broker.DeleteQueue(c.ctx, c.Tenant, q.Name)
 	return err
 }
 
 // cancelTimers removes the delayed messages of a queue, and adds their number to the details for the audit trail.
 func (c *call) cancelTimers(q queue, details map[string]any) (int, error) {
 	res, err := c.Broker.CancelTimers(c.ctx, broker.TimerSelection{Tenant: c.Tenant, Queue: q.Name})
-	if before, _ := details["timersCancelled"].(int); res.Cancelled > 0 {
-		details["timersCancelled"] = before + res.Cancelled
+	if res.Cancelled > 0 {
+		details["timersCancelled"] = res.Cancelled
 	}
 	return res.Cancelled, err
 }

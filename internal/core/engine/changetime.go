@@ -8,15 +8,20 @@ import (
 
 type changeTimeKey struct{}
 
-// WithChangeTime returns a context in which a purge, or the deletion of a queue, sets *at to the last moment before its
-// first record. A restore of that moment has every message that the request has removed.
-func WithChangeTime(ctx context.Context, at *int64) context.Context {
-	return context.WithValue(ctx, changeTimeKey{}, at)
+type changeTime struct {
+	at    *int64
+	noted bool
 }
 
-// NoteChangeTime sets that moment, if the context asks for it.
+// WithChangeTime returns a context in which the first purge, deletion of a queue or cancellation of many timers sets
+// *at to the last moment before its first record. A restore of that moment has all that the request has removed.
+func WithChangeTime(ctx context.Context, at *int64) context.Context {
+	return context.WithValue(ctx, changeTimeKey{}, &changeTime{at: at})
+}
+
+// NoteChangeTime sets that moment, if the context asks for it and has none yet.
 func NoteChangeTime(ctx context.Context, first *state.Record) {
-	if at, wanted := ctx.Value(changeTimeKey{}).(*int64); wanted {
-		*at = first.Timestamp - 1
+	if c, wanted := ctx.Value(changeTimeKey{}).(*changeTime); wanted && !c.noted {
+		*c.at, c.noted = first.Timestamp-1, true
 	}
 }

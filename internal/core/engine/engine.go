@@ -44,6 +44,7 @@ type Engine struct {
 	timers    []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
 	nextTimer int64                          // the timer loop wakes at this time or earlier
 	sweeps    sweeps
+	freezes   map[state.QueueKey]*freeze
 
 	// Format is the data format that the records of this process need. It rises under the lock,
 	// before such a record is appended.

@@ -45,6 +45,7 @@ type IDLookup struct {
 	indexPending   []indexKey
 	coldSearched   map[coldKey]queend.Offset // how far a search of many cold runs has come
 	pinned         []queend.FileID
+	thawed         <-chan struct{} // see WaitsFor
 }
 
 // Match is an id that was found.
@@ -123,6 +124,20 @@ func (l *IDLookup) clearReads() {
 	clear(l.timestampReads)
 	clear(l.findReads)
 	l.indexPending = l.indexPending[:0]
+	l.thawed = nil
+}
+
+// WaitsFor reports whether a queue is frozen (see Engine.Freeze). The plan is then not ready, and Load waits until the
+// queue thaws. A nil lookup never waits.
+func (l *IDLookup) WaitsFor(q state.QueueKey) bool {
+	if l == nil {
+		return false
+	}
+	thawed := l.store.FrozenUntil(q)
+	if thawed != nil {
+		l.thawed = thawed
+	}
+	return thawed != nil
 }
 
 // Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
@@ -279,6 +294,10 @@ func (l *IDLookup) newRead(p *state.Partition, r *index.Run, key idKey) runRead 
 
 // Load does the noted reads. The caller must not hold the lock. Errors are as for View.Read.
 func (l *IDLookup) Load() error {
+	if l.thawed != nil {
+		<-l.thawed
+		l.thawed = nil
+	}
 	l.loadIndexReads()
 	if !l.Pending() {
 		return nil
@@ -359,9 +378,10 @@ func (l *IDLookup) read(n runRead, fn func(*segment.Reader) error) error {
 // LoadedItems counts what the lookup keeps in memory of what it has read.
 func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
 
-// Pending reports whether Load has something to read.
+// Pending reports whether Load has something to read or to wait for.
 func (l *IDLookup) Pending() bool {
-	return len(l.partReads)+len(l.timeReads)+len(l.timestampReads)+len(l.findReads)+len(l.indexPending) > 0
+	reads := len(l.partReads) + len(l.timeReads) + len(l.timestampReads) + len(l.findReads) + len(l.indexPending)
+	return reads > 0 || l.thawed != nil
 }
 
 // PlanWithLookup is Engine.Plan for a step that needs only an IDLookup, and no offloaded message.

@@ -102,17 +102,20 @@ func (x *traffic) wantEachOnce() {
 
 func TestUndoingAMistakeUnderTrafficLosesAndRepeatsNothing(t *testing.T) {
 	t.Parallel()
-	for _, mistake := range []string{"purge", "delete"} {
-		t.Run(mistake, func(t *testing.T) {
+	for _, command := range []string{"purge q", "delete q", "purge q -timers", "delete q -timers"} {
+		t.Run(command, func(t *testing.T) {
 			t.Parallel()
 			bucket, dir := t.TempDir(), filepath.Join(t.TempDir(), "restored")
 			s := startTraffic(shippingBroker(t, bucket))
-			s.do("queue " + mistake + " q -yes")
+			mistake := strings.Fields(command)[0]
+			s.do("timer schedule q later -delay 1h 1")
+			s.do("queue " + command + " -yes")
 			now := s.broker.Clock().Now()
 			s.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches > now })
 			moment := s.lines(s.do("audit -json -action queue." + mistake))[0]["time"].(string)
 			s.stdoutOf(exit.OK, "restore", "file://"+bucket, dir, "-to", moment)
 			export := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{}).do("export -queue q")
+			s.contains(export, `{"kind":"timer"`)
 			cut := export[:strings.LastIndex(export[:len(export)/2], "\n")]
 			s.run(exit.Failure, cut, "import", "-"+mistake+"d")
 			for range 2 {

@@ -64,7 +64,6 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	rec, sum := x.svc.Begin(), x.result
 	if x.next == 0 {
 		x.began = rec.Timestamp
-		engine.NoteChangeTime(x.ctx, rec)
 	}
 	cutoff := x.began // no restore of one moment could bring back what is pushed between the steps
 	if x.req.Before != nil {
@@ -91,6 +90,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		return ready
 	}
 	if !x.req.DryRun {
+		engine.NoteChangeTime(x.ctx, rec)
 		x.svc.Commit(rec)
 	} else if x.next == 0 {
 		sum.Before = x.svc.State.Clock.Wall(x.svc.State.LastTimestamp + 1)

@@ -16,7 +16,7 @@ const MaxAtomicDelete = 20_000
 
 // DeleteQueue removes a queue with all its data and options.
 //
-// A large queue is first emptied in several records, so that it does not block other requests. A
+// A large queue is first frozen and emptied in several records, so that it does not block other queues. A
 // crash can then leave part of it, which a repeated request removes.
 func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name string) (existed bool, err error) {
 	var large *state.Queue
@@ -26,6 +26,9 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 		}
 	})
 	if large != nil {
+		thaw := svc.Freeze(large.QueueKey)
+		defer thaw()
+		svc.Locked(func() { engine.NoteChangeTime(ctx, svc.Begin()) })
 		svc.emptyQueue(large)
 	}
 	var lsn queend.LSN
@@ -33,9 +36,7 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 		rec := svc.Begin()
 		if q := svc.State.Queue(tenant, name); q != nil && !q.IsInternal() {
 			existed = true
-			if large == nil {
-				engine.NoteChangeTime(ctx, rec)
-			}
+			engine.NoteChangeTime(ctx, rec)
 			svc.producer.NoteDeletion(rec, q)
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}

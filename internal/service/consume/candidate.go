@@ -131,7 +131,7 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 	}
 	pos, exact := delivery.PositionOf(p.lookup, c.group, c.partition)
 	c.pos, c.cold = pos, pos.Next < c.partition.LocalStart()
-	if !exact {
+	if !exact || p.waitsForThaw(c.partition.Queue) {
 		return outcomeLoad
 	}
 	next := pos.Next
@@ -143,6 +143,15 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 		return readyIf(c.skipTrimmed)
 	}
 	return p.gather(c, next, maxBytes)
+}
+
+// waitsForThaw reports whether a queue is frozen, or the one to which a receive may redrive its messages.
+func (p *popPlan) waitsForThaw(q *state.Queue) bool {
+	r := p.req.Receive
+	if r != nil && p.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo}) {
+		return true
+	}
+	return p.lookup.WaitsFor(q.QueueKey)
 }
 
 func readyIf(ok bool) outcome {

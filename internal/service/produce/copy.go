@@ -24,13 +24,16 @@ func (svc *Service) PlanCopy(
 	return err
 }
 
-// ErrNoRoom means that a queue can take a message once its backlog is smaller.
+// ErrNoRoom means that a queue can take a message once its backlog is smaller, or once it has thawed.
 var ErrNoRoom = errors.New("the queue is full")
 
 // PlanReturn is PlanCopy for a message that gets new ids. It can wait, so no queue drops another message for it.
 func (svc *Service) PlanReturn(
 	rec *state.Record, from *state.Partition, m *segment.Message, queue string, headers []byte,
 ) error {
+	if svc.FrozenUntil(state.QueueKey{Tenant: from.Queue.Tenant, Name: queue}) != nil {
+		return ErrNoRoom
+	}
 	p, err := svc.planCopy(rec, from, m, &PushItem{Queue: queue, Headers: headers})
 	if err != nil {
 		return err

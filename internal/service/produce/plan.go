@@ -42,6 +42,7 @@ type plannedQueue struct {
 	live     *state.Queue
 	creation *state.QueueSet
 	added    bool // creation is already in a record
+	frozen   bool // its items must wait
 	opts     *state.Options
 	choosers map[string]*spread.Chooser // by pool
 }
@@ -73,8 +74,8 @@ func (p *PushPlan) begin(svc *Service, rec *state.Record, lookup *store.IDLookup
 	}
 }
 
-// Add plans one item. ready is false if the duplicate check needs the disk. That check comes
-// first, so a duplicate takes no offset (R80).
+// Add plans one item. ready is false if its queue is frozen, or the duplicate check needs the disk. That check
+// comes first, so a duplicate takes no offset (R80).
 func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 	return p.add(p.findTarget(it), it, segment.Hash(it.TxnID))
 }
@@ -83,6 +84,9 @@ func (p *PushPlan) Add(it *PushItem) (out pushOutcome, ready bool) {
 func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, ready bool) {
 	tg.queue.encryptFor(it)
 	out.Queue, out.Offset = it.Queue, queend.NoOffset
+	if tg.queue.frozen {
+		return out, false
+	}
 	item := plannedItem{PushItem: it, txn: it.TxnID, hash: hash, id: it.id, payload: it.Payload, encrypted: it.encrypted}
 	if it.Terms != (Terms{}) {
 		p.acceptTerms(&item)
@@ -285,6 +289,7 @@ func (p *PushPlan) queue(name string) *plannedQueue {
 		p.queues[name] = q
 	}
 	q.name, q.live = name, p.svc.State.Queue(p.tenant, name)
+	q.frozen = p.lookup.WaitsFor(state.QueueKey{Tenant: p.tenant, Name: name})
 	if q.live != nil {
 		q.id, q.opts = q.live.ID, &q.live.Options
 	} else {

@@ -56,8 +56,11 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		}
 	}
 	x := sending{svc: svc, SendRequest: r, envelopes: svc.EncryptItems(r.Tenant, r.Items)}
-	for err = errIndexing; err == errIndexing; {
+	for err = errIndexing; err == errIndexing || err == errFrozen; {
 		svc.Locked(func() { err = x.commit() })
+		if err == errFrozen {
+			<-x.thawed
+		}
 	}
 	if err == errMustSpool {
 		results, err := svc.spoolPush(ctx, r.Tenant, r.Producer, r.Items)
@@ -93,7 +96,7 @@ func (svc *Service) SendInBatch(batch *Batch, r *SendRequest) ([]Sent, error) {
 	})
 	switch err {
 	case nil:
-	case errMustSpool, errIndexing:
+	case errMustSpool, errIndexing, errFrozen:
 		return nil, engine.ErrMustWait
 	default:
 		return nil, err
@@ -120,6 +123,7 @@ func (r *SendRequest) prepare() error {
 var (
 	errMustSpool = errors.New("push maintenance is on")
 	errIndexing  = errors.New("the index of keys is being built")
+	errFrozen    = errors.New("the queue is frozen")
 )
 
 // sending is a SendRequest in progress.
@@ -130,14 +134,18 @@ type sending struct {
 	sent      []Sent
 	queued    uint64 // how many messages it has appended
 	lsn       queend.LSN
+	thawed    <-chan struct{} // what to wait for after errFrozen
 }
 
 // commit plans and commits the items. The caller holds the lock.
 func (x *sending) commit() (err error) {
 	svc, keyed := x.svc, len(x.Keys) > 0
 	q := svc.State.Queue(x.Tenant, x.Queue)
+	x.thawed = svc.FrozenUntil(state.QueueKey{Tenant: x.Tenant, Name: x.Queue})
 	var index *keyIndex
 	switch {
+	case x.thawed != nil:
+		return errFrozen
 	case q == nil || q.IsInternal():
 		return engine.NoSuchQueue(x.Queue)
 	case svc.State.Maintenance && keyed:

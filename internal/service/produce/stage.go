@@ -164,7 +164,8 @@ func (s *staging) add(at []int32) (valid bool, err error) {
 // commit stores the messages, unless the basis has changed. The caller holds the lock.
 func (s *staging) commit(sample *PushItem) (valid bool) {
 	p, tg, basis := s.begin(nil, sample)
-	if basis != s.basis {
+	frozen := s.svc.FrozenUntil(state.QueueKey{Tenant: s.tenant, Name: sample.Queue}) != nil
+	if basis != s.basis || frozen {
 		return false
 	}
 	rec := p.rec

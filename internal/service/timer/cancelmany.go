@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -42,6 +43,7 @@ func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellati
 	var timers state.View[state.Timer]
 	var end int64 // later timers are spared
 	svc.Locked(func() {
+		engine.NoteChangeTime(ctx, svc.Begin())
 		timers, end = svc.State.Timers.Frozen(), svc.State.LastTimestamp+1
 		if s.Before != nil {
 			end = min(end, svc.State.Clock.Cutoff(*s.Before))

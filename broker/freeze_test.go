@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/service/produce"
+)
+
+// purgeFrozen starts a request while q is frozen, and gives it time to run before a purge.
+func (r *rig) purgeFrozen(request func()) {
+	thaw := r.b.FreezeQueue(DefaultTenant, "q")
+	r.b.FreezeQueue(DefaultTenant, "q")()
+	r.pushTo("other", "p", "does not wait")
+	var running sync.WaitGroup
+	running.Go(request)
+	time.Sleep(30 * time.Millisecond)
+	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	thaw()
+	running.Wait()
+	r.must(err)
+}
+
+func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
+	f := func(name string, request func(*rig)) {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.push("old")
+			r.applyTimers(timerOp("k", Minute))
+			r.later(Minute)
+			r.purgeFrozen(func() { request(r) })
+			assert.Equal(t, len(r.pop(1).Messages), 1)
+		})
+	}
+	f("a push", func(r *rig) { r.push("a") })
+	f("a staged push", func(r *rig) { r.pushJobs(unnamedJobs("p", produce.PartItems+1)...) })
+	f("a timer", func(r *rig) { r.must(r.b.FireTimers()) })
+	f("a send", func(r *rig) {
+		_, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: jobsFor("p", "a")})
+		r.must(err)
+	})
+	f("the spool", func(r *rig) {
+		r.maintenance(true)
+		r.spoolTo("q", "p", "a")
+		r.maintenance(false)
+		r.must(r.b.DrainSpool())
+	})
+	f("a redrive", func(r *rig) {
+		for range 2 {
+			r.popReq(func(q *PopRequest) { q.Queue, q.Receive = "other", &Receive{MaxReceives: 1, RedriveTo: "q"} })
+		}
+	})
+}
+
+func TestAPopTakesNothingThatAFrozenQueueIsAboutToLose(t *testing.T) {
+	r := newRig(t)
+	for _, id := range []string{"in a turn", "outside of one"} {
+		r.push(id)
+		r.purgeFrozen(func() { r.pop(1).want("") })
+	}
+	r.push("new")
+	r.pop(1).want("new")
+}
