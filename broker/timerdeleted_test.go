@@ -109,3 +109,16 @@ func (r *rig) populateEncryptedName(queue string) {
 	r.must(err)
 	r.deleteQueue(queue)
 }
+
+func TestT27_RequiredEncryptionOutlivesAQueueForThirtyDays(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.EncryptionKey, c.EncryptionRequired = bytes.Repeat([]byte{1}, 32), true })
+	r.setEncryption(true)
+	for _, days := range []int64{0, 29, 31} {
+		r.deleteQueue("q")
+		r.reopen()
+		r.fireAfter(days * Day)
+		r.push("a")
+		r.wantEncryption(days < 30)
+	}
+	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+}

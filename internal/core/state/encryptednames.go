@@ -7,7 +7,7 @@ import (
 	"queend"
 )
 
-// Timers and spooled pushes outlive the deletion of their queue, and create it again. If that queue was
+// Producers, timers and spooled pushes outlive the deletion of their queue, and create it again. If that queue was
 // encrypted, a hidden row remembers its name, so that it comes back encrypted (T27). The rows of all
 // tenants are in one space of the default tenant, under the name "<tenant>/<queue>".
 const encryptedNamesSpace = "\x00encrypted-names"

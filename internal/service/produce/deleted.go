@@ -7,20 +7,28 @@ import (
 )
 
 // NoteDeletion adds the event that keeps a queue's encryption beyond its deletion, if a timer or the
-// spool may create it again (T27). The caller holds the lock.
+// spool may create it again, or encryption is required (T27). The caller holds the lock.
 func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
 	key := state.EncryptedName(q.QueueKey)
 	_, remembered := svc.State.Rows.Get(key)
+	needed := q.Options.EncryptionEnabled && svc.mayReturn(q.QueueKey, rec.Timestamp)
 	switch {
-	case q.Options.EncryptionEnabled && svc.mayReturn(q.QueueKey) && svc.RequireFormat(state.FormatKeyed) == nil:
+	case needed && svc.RequireFormat(state.FormatKeyed) == nil:
 		svc.State.SetHiddenRow(rec, key, "true")
 	case remembered:
 		rec.Add(&state.RowGone{Key: key})
 	}
 }
 
-// mayReturn reports whether a timer or the spool may create a queue. The caller holds the lock.
-func (svc *Service) mayReturn(q state.QueueKey) bool {
+// producersStopWithin is how long a broker that requires encryption expects pushes to a deleted queue. Without an end,
+// the names of temporary queues would fill its memory.
+const producersStopWithin = 30 * state.Day
+
+// mayReturn reports whether a queue that was deleted at a time is expected back. The caller holds the lock.
+func (svc *Service) mayReturn(q state.QueueKey, deleted int64) bool {
+	if svc.Config.EncryptionRequired && svc.Now() < deleted+producersStopWithin {
+		return true
+	}
 	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.State.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {
 		return true
 	}
@@ -43,7 +51,8 @@ func (svc *Service) ForgetDeletions() {
 		svc.forgetAfter = ""
 		for q := range svc.State.EncryptedNames(after) {
 			key := state.EncryptedName(q)
-			if svc.State.Names[q] != nil || !svc.mayReturn(q) {
+			row, _ := svc.State.Rows.Get(key)
+			if svc.State.Names[q] != nil || !svc.mayReturn(q, row.Updated) {
 				unused = append(unused, key)
 			}
 			if examined++; examined == forgetStep {
