@@ -25,7 +25,7 @@ type packedAttribute struct {
 	Value string `json:"value"` // in base64 if it is binary
 }
 
-// tooLarge reports whether headers exceed their limit, or would in an import, which escapes two more characters.
+// tooLarge reports whether headers exceed their limit, or would once U+2028 and U+2029 are escaped.
 func tooLarge(headers []byte) bool {
 	escaped := bytes.Count(headers, []byte("\u2028")) + bytes.Count(headers, []byte("\u2029"))
 	return len(headers)+escaped*(len(`\u2028`)-len("\u2028")) > httpx.MaxHeaderBytes

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"gotest.tools/v3/assert"
+
 	"queend/api"
 	"queend/broker"
 	"queend/internal/program/exit"
@@ -171,4 +173,23 @@ func TestAnImportTakesHeadersThatEscapesWouldMakeTooLarge(t *testing.T) {
 	s, headers := newTestBroker(t), `"headers":{"a":"\\u2028`+strings.Repeat("\u2028\u2029", 2700)+`"}`
 	s.run(exit.OK, `{"kind":"message","queue":"q","payload":1,`+headers+`}`, "import")
 	s.contains(s.do("export"), headers)
+}
+
+func TestEverythingWithHeadersAtTheirLimitCanBeImported(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"\u2028", "\u2029", "<&>", `\b/`, "\x7fé"} {
+		from, to := newTestBroker(t), newTestBroker(t)
+		item := `{"queue":"q","payload":1,"headers":{"abc":"` + strings.Repeat(text, 5458) + `"}`
+		body := strings.NewReader(`{"items":[` + item + `},` + item + `,"delayMs":3600000}]}`)
+		res, err := http.Post(from.url+"/api/v1/push", "application/json", body)
+		assert.NilError(t, err)
+		assert.NilError(t, res.Body.Close())
+		from.do("pop q -group g -mode all")
+		from.do("group skip g q Default -dead-letter -yes")
+		for _, s := range []*testBroker{to, newTestBroker(t)} {
+			out, _ := s.run(exit.OK, from.do("export"), "import")
+			s.contains(out, "1 message queued", "1 dead letter", "1 timer")
+			from = s
+		}
+	}
 }

@@ -15,7 +15,7 @@ import (
 
 var noPayload = json.RawMessage("null")
 
-// plainSeparators undoes two escapes that encoding/json always makes, and that could take headers over their limit.
+// plainSeparators undoes two escapes that encoding/json always makes, so that headers keep their text.
 var plainSeparators = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
 
 func encode(v any) (string, error) {
