@@ -51,8 +51,8 @@ func WithScope(ctx context.Context, scope queend.Scope) context.Context {
 	return engine.WithScope(ctx, scope)
 }
 
-// WithChangeTime returns a context in which Purge and DeleteQueue set *at to the last steady time before their change,
-// for AuditEntry.At.
+// WithChangeTime returns a context in which the first CancelTimers, Purge or DeleteQueue sets *at to the last steady
+// time before its change, for AuditEntry.At.
 func WithChangeTime(ctx context.Context, at *int64) context.Context {
 	return engine.WithChangeTime(ctx, at)
 }

@@ -14,7 +14,7 @@ import (
 func (r *rig) purgeFrozen(request func()) {
 	thaw := r.b.FreezeQueue(DefaultTenant, "q")
 	r.b.FreezeQueue(DefaultTenant, "q")()
-	r.pushTo("other", "p", "does not wait")
+	r.pushJobs(PushItem{Queue: "other", Payload: []byte("1")})
 	var running sync.WaitGroup
 	running.Go(request)
 	time.Sleep(30 * time.Millisecond)
@@ -30,7 +30,7 @@ func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
 			r := newRig(t)
 			r.push("old")
 			r.applyTimers(timerOp("k", Minute))
-			r.later(Minute)
+			r.later(Hour)
 			r.purgeFrozen(func() { request(r) })
 			assert.Equal(t, len(r.pop(1).Messages), 1)
 		})
@@ -50,7 +50,10 @@ func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
 	})
 	f("a redrive", func(r *rig) {
 		for range 2 {
-			r.popReq(func(q *PopRequest) { q.Queue, q.Receive = "other", &Receive{MaxReceives: 1, RedriveTo: "q"} })
+			_, err := r.b.Pop(r.Context(), PopRequest{
+				Tenant: DefaultTenant, Queue: "other", Batch: 1, Receive: &Receive{MaxReceives: 1, RedriveTo: "q"},
+			})
+			r.must(err)
 		}
 	})
 }

@@ -108,7 +108,8 @@ func (r *run) isCurrent() bool {
 func (r *run) group() *state.Group {
 	s, g := r.svc.State, r.history.queue.Groups[state.QueueMode]
 	heldBack := s.Maintenance || s.PopMaintenance || s.Held() || r.svc.DiskRefusal() != nil
-	if heldBack || g == nil || g.Paused(r.svc.Now()) || !r.isCurrent() {
+	frozen := r.svc.FrozenUntil(r.history.queue.QueueKey) != nil
+	if heldBack || frozen || g == nil || g.Paused(r.svc.Now()) || !r.isCurrent() {
 		return nil
 	}
 	return g
