@@ -59,6 +59,7 @@ var receiptScript = []struct {
 	{op: "checkpoint"},
 	{"start-move", "", 0, receiptState{"", "", "", 0, "d, 0 moved"}},
 	{"maintain", "", 0, receiptState{"", "", "new0", 0, ", 1 moved"}},
+	{"import", "", 0, receiptState{"", "", "new0 y0", 0, ", 1 moved"}},
 }
 
 func TestPowerCutWhileMessagesHaveReceipts(t *testing.T) {
@@ -105,11 +106,25 @@ func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
 		return err
 	case "maintain":
 		return r.b.Maintain()
+	case "import":
+		return r.importMessages(ctx)
 	case "forget-keys":
 		return r.b.ForgetSendKeys(ctx, broker.DefaultTenant, receiptsQueue)
 	default:
 		return r.settle(ctx, step.name, broker.ReceiptChange{Complete: step.op == "complete", Seconds: step.n})
 	}
+}
+
+// importMessages imports three messages, of which a receive may only ever get the second.
+func (r *rig) importMessages(ctx context.Context) error {
+	items := pushItems([]item{{receiptsQueue, "p", "x"}, {receiptsQueue, "p", "y"}, {receiptsQueue, "p", "z"}})
+	messages := []broker.ImportMessage{
+		{PushItem: items[0], Done: []string{broker.QueueMode}},
+		{PushItem: items[1]},
+		{PushItem: items[2], OnlyGroup: "other"},
+	}
+	_, _, err := r.b.ImportMessages(ctx, broker.MessageImport{Tenant: broker.DefaultTenant, Messages: messages})
+	return err
 }
 
 func (r *rig) send(ctx context.Context, part, letters string) error {

@@ -1,0 +1,51 @@
+package cluster
+
+import (
+	"context"
+	"math"
+	"slices"
+	"testing"
+
+	"queend"
+	"queend/broker"
+)
+
+func TestScriptedANewLeaderKnowsWhatWasImported(t *testing.T) {
+	script(t, func(s *sim, first *simMember, _ []*simMember) {
+		messages := []broker.ImportMessage{{}, {Done: []string{"g"}}, {OnlyGroup: "other"}, {}}
+		for i, id := range []string{"first", "done", "reserved", "last"} {
+			m := &messages[i]
+			m.PushItem = broker.PushItem{Queue: "imported", TxnID: []byte(id), Payload: simPayload(id)}
+			m.Offset, m.Time, m.Before = queend.Offset(i), 1, math.MaxInt64
+		}
+		var got []string
+		pop := func(ctx context.Context, b *simBroker) error {
+			res, err := b.replica.Pop(ctx, broker.PopRequest{
+				Tenant: broker.DefaultTenant, Queue: "imported", Group: "g", Mode: "all", Batch: 10, AutoAck: true,
+			})
+			for i := 0; err == nil && i < len(res.Messages); i++ {
+				got = append(got, string(res.Messages[i].TxnID))
+			}
+			return err
+		}
+		load := func(ctx context.Context, b *simBroker) error {
+			in := broker.MessageImport{Tenant: broker.DefaultTenant, Messages: messages}
+			_, _, err := b.replica.ImportMessages(ctx, in)
+			return err
+		}
+		s.do(func() {
+			s.require(s.configure("imported", broker.Setting{Name: "dedupWindowSeconds"}) == simDone, "no queue")
+			s.mustRequest("register", pop)
+			s.mustRequest("import", load)
+		})
+		s.replaceLeader(first, false)
+		s.awaitAgreement()
+		s.do(func() {
+			for range 2 {
+				s.mustRequest("pop", pop)
+				s.mustRequest("repeat the import", load)
+			}
+		})
+		s.check(slices.Equal(got, []string{"first", "last"}), "the group has received %v", got)
+	})
+}
