@@ -398,3 +398,18 @@ func TestFL9_APopTakesOneJobFromEachPartitionOfAPool(t *testing.T) {
 	r.options(func(o *Options) { o.SpreadPartitions = 0 })
 	pop("c", 0).from("~0 ~0")
 }
+
+func TestFL7_AJobFromBeforeTheSpreadingIsNotStoredAgain(t *testing.T) {
+	for _, part := range []string{"", "acme/~"} {
+		r := newRig(t)
+		first := r.pushJobs(jobsFor(part, "a", "b")...)[1]
+		r.options(func(o *Options) { o.SpreadPartitions = 10 })
+		r.flushed()
+		r.reopen()
+		first.Status = PushDuplicate
+		assert.DeepEqual(t, r.pushJobs(jobsFor(part, "b")...)[0], first)
+		assert.Equal(t, r.pushJobs(jobsFor("other/~", "b")...)[0].Status, PushQueued)
+		r.later(2 * Hour)
+		assert.Equal(t, r.pushJobs(jobsFor(part, "b")...)[0].Status, PushQueued)
+	}
+}

@@ -49,6 +49,9 @@ func (m *model) place(items []pushItem, chosen []string) ([]pushItem, error) {
 		case pool == "":
 		case it.Txn != "" && q.opts.DedupWindowSeconds > 0: // FL3
 			want = pool + itoa(int(xxhash.Sum64String(it.Txn)%uint64(q.opts.SpreadPartitions)))
+			if m.precedesSpreading(*it, want) {
+				want = ""
+			}
 		case len(chosen) == 0:
 			want = pool + "unknown" + itoa(i) // the item may have got a partition of its own
 		default:
@@ -64,6 +67,15 @@ func (m *model) place(items []pushItem, chosen []string) ([]pushItem, error) {
 		it.Part = orText(want, it.Part)
 	}
 	return items, nil
+}
+
+// precedesSpreading reports whether an item repeats one in the partition that it names, and none in the chosen (FL7).
+func (m *model) precedesSpreading(it pushItem, chosen string) bool {
+	now := max(m.now, m.last+1) // of the next record
+	unspread, _ := m.inWindow(it, now)
+	it.Part = chosen
+	spread, _ := m.inWindow(it, now)
+	return unspread != nil && spread == nil
 }
 
 // placeParts is place for the pushes of a transaction, which it replaces.

@@ -94,6 +94,9 @@ func importMessages(ctx context.Context, r *httpx.Request, body *messagesBody) (
 	out := &importedMessages{make([]importedMessage, len(results)), cursors}
 	for i, res := range results {
 		out.Results[i] = importedMessage{"queued", new(int64(res.Offset)), res.Copy, res.Removed, ""}
+		if res.Offset == queend.NoOffset {
+			out.Results[i].Offset = nil
+		}
 		if res.Status == broker.PushDuplicate {
 			out.Results[i].Status = "duplicate"
 		} else if res.Error != "" {

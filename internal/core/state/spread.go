@@ -32,6 +32,14 @@ func PoolName(partition string) string {
 	return partition
 }
 
+// UnspreadName returns the partition that gets the messages for a pool while its queue is not spread.
+func UnspreadName(pool string) string {
+	if pool == poolMark {
+		return DefaultPartition
+	}
+	return pool
+}
+
 // PoolMember returns the name of the partition with a number in a pool.
 func PoolMember(pool string, number int) string { return pool + strconv.Itoa(number) }
 

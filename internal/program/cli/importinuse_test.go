@@ -301,3 +301,40 @@ func TestAMessageKeepsItsFirstIDThroughImportsAndAReplay(t *testing.T) {
 	assert.Equal(t, got[0]["originalId"], first[3]["id"])
 	assert.Equal(t, got[1]["originalId"], first[2]["id"])
 }
+
+func TestUndoingADeletionRunsARepeatedJobOnce(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure q -create -jobs")
+	s.do("push q -id before 1")
+	export := s.do("export")
+	s.do("queue delete q -yes")
+	for range 2 {
+		s.do("push q -id before 1")
+		s.do("push q -id between 2")
+		s.run(exit.OK, export, "import", "-deleted")
+	}
+	assert.Equal(t, s.drain("g"), "1 2")
+}
+
+func TestAnImportKeepsAnIDThatWasUsedBeforeAndAfterTheSpreading(t *testing.T) {
+	t.Parallel()
+	from, to := newTestBroker(t), newTestBroker(t)
+	from.do("push q -id a 1")
+	from.do("push q -id a -partition ~0 1")
+	from.do("queue configure q spreadPartitions=1")
+	for range 2 {
+		to.importLines(from.do("export"))
+	}
+	assert.Equal(t, to.drain("g"), "1 1")
+}
+
+func TestUndoingADeletionSaysWhatWasStoredAsPlaintext(t *testing.T) {
+	t.Parallel()
+	s := halfDone(t, "encryptionEnabled=true")
+	export := s.do("export")
+	s.do("queue delete q -yes")
+	s.do("push q 5 6")
+	_, said := s.run(exit.OK, export, "import", "-deleted")
+	s.contains(said, `queue "q" has stored 2 messages without encryption`)
+}

@@ -10,6 +10,7 @@ func SkipDedup(it *PushItem) { it.unchecked = true }
 // AddImported plans all items as a push does. The limits of a queue refuse them only if it would otherwise drop older
 // messages.
 func (p *PushPlan) AddImported(items []PushItem) (results []PushResult, ready bool, refused error) {
+	p.imported = true
 	results = make([]PushResult, len(items))
 	if !p.addAll(items, results) {
 		return nil, false, nil

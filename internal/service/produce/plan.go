@@ -28,6 +28,7 @@ type PushPlan struct {
 	firstQueue  plannedQueue             // unused while its opts are nil
 	targets     targetSet
 	tooLarge    bool      // at least one target exceeds the size limit
+	imported    bool      // see AddImported
 	refused     error     // why an item has bad terms or cannot become a timer, if any
 	last        *target   // the target of the previous item, because most requests name one partition
 	Size        int       // the expected number of items
@@ -111,6 +112,9 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		}
 		var dup bool
 		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
+			return out, ready
+		}
+		if dup, ready = p.precedesSpreading(tg, &item, &out); !ready || dup {
 			return out, ready
 		}
 	}

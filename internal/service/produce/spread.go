@@ -3,6 +3,7 @@ package produce
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 
@@ -39,6 +40,28 @@ func (it *PushItem) placedByTxn(o *state.Options) bool {
 // partitionOfTxn is how stored messages are found again, so it must never change (FL3).
 func (it *PushItem) partitionOfTxn(o *state.Options, pool string) string {
 	return state.PoolMember(pool, int(xxhash.Sum64(it.TxnID)%uint64(o.SpreadPartitions)))
+}
+
+// precedesSpreading is inWindow for the partition that an item would have reached before its queue was spread (FL7).
+func (p *PushPlan) precedesSpreading(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
+	q := tg.queue
+	mayBeChosen := out.Partition != "" || p.imported
+	if !mayBeChosen || q.opts.SpreadPartitions == 0 {
+		return false, true
+	}
+	pool, _, inPool := state.SplitPoolMember(tg.name)
+	unspread := p.svc.State.Partition(q.live, state.UnspreadName(pool))
+	if !inPool || unspread == nil {
+		return false, true
+	}
+	dup, ready = p.inWindow(&target{targetKey: tg.targetKey, live: unspread, maxKey: math.MaxUint64}, item, out)
+	if dup {
+		out.Partition = ""
+	}
+	if p.imported {
+		out.Offset = queend.NoOffset // it would be taken for one in the partition that the item names
+	}
+	return dup, ready
 }
 
 // spooledPartition returns the partition that the spool record of an item names. The record does not say who chose

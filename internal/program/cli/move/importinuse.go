@@ -15,6 +15,7 @@ import (
 
 	"queend/client"
 	"queend/internal/core/state"
+	"queend/internal/program/cli/console"
 	"queend/internal/program/cli/remote"
 )
 
@@ -99,6 +100,21 @@ func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessag
 	v.Namespace, v.Task = cmp.Or(v.Namespace, q.Namespace), cmp.Or(v.Task, q.Task)
 	v.Options, err = json.Marshal(options)
 	return kept, err
+}
+
+// notePlaintext warns if the export encrypts a queue that has been in use without encryption.
+func (m *importer) notePlaintext(queue string, options map[string]json.RawMessage) error {
+	q := m.used[queue]
+	if q == nil || q.Totals.Total == 0 || string(options["encryptionEnabled"]) != "true" {
+		return nil
+	}
+	var own struct{ EncryptionEnabled bool }
+	err := json.Unmarshal(q.Options, &own)
+	if err == nil && !own.EncryptionEnabled {
+		m.Note("queue %q has stored %s without encryption, and only later ones are encrypted",
+			queue, console.Count(int(q.Totals.Total), "message"))
+	}
+	return err
 }
 
 // wasSet reports whether an option has a value that no new queue has.

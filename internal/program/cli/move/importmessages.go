@@ -9,6 +9,7 @@ import (
 
 	"queend/broker"
 	"queend/client"
+	"queend/internal/core/state"
 	"queend/internal/program/cli/remote"
 	"queend/internal/service/timer"
 )
@@ -67,10 +68,12 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		return err
 	}
 	if at := (partitionName{v.Queue, v.Partition}); at != m.current || m.ids == nil {
-		m.current, m.ids = at, map[uint64]bool{}
+		m.beginPartition(at)
 	}
 	id := m.hash(v.TransactionID)
-	if _, twice := m.ids[id]; twice {
+	pool, _, _ := state.SplitPoolMember(v.Partition)
+	_, unspread := m.unspreadIDs[pool][id]
+	if _, twice := m.ids[id]; twice || unspread {
 		if err := m.push(); err != nil {
 			return err
 		}
@@ -85,6 +88,16 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		return m.push()
 	}
 	return nil
+}
+
+func (m *importer) beginPartition(at partitionName) {
+	if at.queue != m.current.queue || m.ids == nil {
+		m.unspreadIDs = map[string]map[uint64]bool{}
+	}
+	m.current, m.ids = at, map[uint64]bool{}
+	if pool, spreads := (&state.Options{SpreadPartitions: 1}).PoolFor(at.partition); spreads {
+		m.unspreadIDs[pool] = m.ids
+	}
 }
 
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {

@@ -33,6 +33,9 @@ func (m *importer) queue(v *exportLine) error {
 	if err != nil {
 		return err
 	}
+	if err := m.notePlaintext(v.Queue, options); err != nil {
+		return err
+	}
 	kept, err := m.keepSettings(v, options)
 	if err != nil {
 		return err
