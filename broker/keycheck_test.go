@@ -47,7 +47,8 @@ func TestAKeyIsNeededForOffloadedMessages(t *testing.T) {
 	r := offloadedWithOldKey(t)
 	r.wantKeysFit(false, 2)
 	assert.DeepEqual(t, r.checkKeys(2, 1, 3), keycheck.Report{ByKey: []keycheck.Tally{
-		{Count: 1, First: `queue "q", partition "p", offset 1`}, {Count: 1, First: `queue "q", partition "p", offset 0`}, {},
+		{Count: 1, First: `queue "q", partition "p", offset 1`},
+		{Count: 1, First: `queue "q", partition "p", offset 0`}, {},
 	}})
 }
 

@@ -275,9 +275,11 @@ func (s *loadedBroker) atomicCases() []boundsCase {
 		transaction("most items, a new partition each", s.items, spread),
 		letters("10,000 dead letters", s.items/100),
 		letters("largest body", s.items/2),
-		{route: "POST /internal/import/messages", form: "most items", after: s.dropScratch, prepare: func() boundsRequest {
-			return boundsRequest{"/internal/import/messages", listOf(`{"items":`, 1000, spread, "}"), `"queued"`, 1000}
-		}},
+		{route: "POST /internal/import/messages", form: "most items", after: s.dropScratch,
+			prepare: func() boundsRequest {
+				body := listOf(`{"items":`, 1000, spread, "}")
+				return boundsRequest{"/internal/import/messages", body, `"queued"`, 1000}
+			}},
 	}
 }
 

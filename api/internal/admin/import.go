@@ -86,7 +86,9 @@ func (c importedCursor) Check() (broker.ImportCursor, error) {
 	if c.From != nil && (*c.From < 0 || *c.From > *c.Next) {
 		return broker.ImportCursor{}, errors.New("from must be between 0 and next")
 	}
-	return broker.ImportCursor{Partition: c.Partition, Next: queend.Offset(*c.Next), From: (*queend.Offset)(c.From)}, nil
+	return broker.ImportCursor{
+		Partition: c.Partition, Next: queend.Offset(*c.Next), From: (*queend.Offset)(c.From),
+	}, nil
 }
 
 type importedLetter struct {

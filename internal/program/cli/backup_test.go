@@ -129,7 +129,8 @@ func TestARunningBrokerIsBackedUp(t *testing.T) {
 func TestABackupThatCannotBeRestoredIsNotApproved(t *testing.T) {
 	dir, segment := dataDir(t)
 	flipBit(t, segment, 30)
-	s, out := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{}), filepath.Join(t.TempDir(), "b")
+	s := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{})
+	out := filepath.Join(t.TempDir(), "b")
 	s.contains(s.stderrOf(exit.Damaged, "backup", s.url, out), "was damaged in the broker")
 	s.contains(s.stderrOf(exit.Damaged, "restore", "-check", out), "was damaged in the broker")
 	s.stderrOf(exit.Damaged, "restore", out, t.TempDir())
@@ -138,7 +139,8 @@ func TestABackupThatCannotBeRestoredIsNotApproved(t *testing.T) {
 func TestVerifyAndBackupSayThatTheyLeaveOutASpoolElsewhere(t *testing.T) {
 	dir, _ := dataDir(t)
 	for _, args := range [][]string{{"verify", dir}, {"backup", dir, filepath.Join(t.TempDir(), "b")}} {
-		if _, _, said := start(t, []string{"FILE_BUFFER_DIR=" + t.TempDir()}, args...); !strings.Contains(said, "not read") {
+		_, _, said := start(t, []string{"FILE_BUFFER_DIR=" + t.TempDir()}, args...)
+		if !strings.Contains(said, "not read") {
 			t.Errorf("%s says %q", args[0], said)
 		}
 	}

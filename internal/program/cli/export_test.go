@@ -130,7 +130,9 @@ func firstDifference(want, got string) string {
 var contract = regexp.MustCompile(`^(GET /health|GET /api/v1/(resources/queues(/[^/]*)?|dlq|system/maintenance|consumer-groups(/[^/]*)?)|POST /api/v1/fetch)$`)
 
 // optional are the listings that an export tries, and can do without.
-var optional = regexp.MustCompile(`^(GET /api/v1/(resources/(timers|kv/namespaces|streams|queues/[^/]*/flows)|timers/[^/]*)|POST /api/v1/consumer-groups/positions|POST /internal/export/done)$`)
+var optional = regexp.MustCompile(
+	`^(GET /api/v1/(resources/(timers|kv/namespaces|streams|queues/[^/]*/flows)|timers/[^/]*)|` +
+		`POST /api/v1/consumer-groups/positions|POST /internal/export/done)$`)
 
 func TestAnExportNeedsOnlyWhatEveryServerHas(t *testing.T) {
 	from, to := newTestBroker(t), newTestBroker(t)

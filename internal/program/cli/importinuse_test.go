@@ -45,7 +45,8 @@ func (s *testBroker) asOlder() *testBroker {
 func (s *testBroker) drain(group string) string {
 	var got []string
 	for {
-		code, out, _ := start(s.T, nil, "pop", "q", "-url", s.url, "-group", group, "-mode=all", "-n=99", "-ack", "-json")
+		code, out, _ := start(s.T, nil, "pop", "q", "-url", s.url, "-group", group,
+			"-mode=all", "-n=99", "-ack", "-json")
 		if code != exit.OK {
 			assert.Check(s, code == exit.Empty)
 			return strings.Join(got, " ")

@@ -131,7 +131,8 @@ func TestTheRecipesThatDestroyNothingLoseAndRepeatNothingUnderTraffic(t *testing
 	s := startTraffic(newTestBroker(t))
 	for _, line := range []string{
 		"queue configure q leaseTime=2m retryLimit=5", "queue configure q maxMessages=100000 maxBytes=1GiB",
-		"group pause g q -for 10m", "group skip g q a -dead-letter -yes", "group resume g q", "dlq replay q -only-group",
+		"group pause g q -for 10m", "group skip g q a -dead-letter -yes", "group resume g q",
+		"dlq replay q -only-group",
 		"backup " + s.url + " " + filepath.Join(t.TempDir(), "backup"),
 		"maintenance -pop on", "maintenance -pop off", "maintenance -push on", "maintenance -push off",
 	} {

@@ -117,7 +117,8 @@ func (in *MessageImport) check() (size int64, err error) {
 		m := &in.Messages[i]
 		marks += len(m.Done)
 		if marks > maxImportedMarks {
-			return 0, engine.Refuse(engine.CodePayloadTooLarge, fmt.Sprintf("more than %d names in done", maxImportedMarks))
+			return 0, engine.Refuse(engine.CodePayloadTooLarge,
+				fmt.Sprintf("more than %d names in done", maxImportedMarks))
 		}
 		m.Partition, m.Delay = cmp.Or(m.Partition, state.DefaultPartition), nil
 		if err := engine.CheckNames(m.Queue, m.Partition, m.OnlyGroup); err != nil {
@@ -164,7 +165,8 @@ func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	pushed, ready, err := push.AddImported(x.items)
 	x.unready = x.unready || !ready
 	if full, ok := errors.AsType[*engine.Refusal](err); ok && full.Code == engine.CodeQueueFull && len(x.items) > 1 {
-		err = engine.Refuse(engine.CodePayloadTooLarge, full.Text) // fewer may fit, and completed ones then take no room
+		// Fewer may fit, and completed ones then take no room.
+		err = engine.Refuse(engine.CodePayloadTooLarge, full.Text)
 	}
 	if x.unready || err != nil {
 		return err

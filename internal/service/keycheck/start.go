@@ -114,7 +114,8 @@ func (svc *Service) logFindings() {
 		svc.Config.Log.Warn("no encryption key decrypts a stored value; "+advice, "found", r.Doubtful.First)
 	}
 	if r.Unread.Count > 0 && svc.ctx.Err() == nil {
-		svc.Config.Log.Warn("stored data could not be read to check the encryption key; "+advice, "error", r.Unread.First)
+		svc.Config.Log.Warn("stored data could not be read to check the encryption key; "+advice,
+			"error", r.Unread.First)
 	}
 }
 

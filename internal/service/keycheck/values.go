@@ -48,7 +48,8 @@ func (s *Scan) workerErrors(p *state.Partition) {
 		if errs := cur.InflightOrZero().Errors; errs != nil {
 			for _, e := range errs.List {
 				s.charge(len(e.Text))
-				s.text(e.Text, &s.report.Doubtful, func() string { return "the last error of " + describeAt(p, e.First) })
+				s.text(e.Text, &s.report.Doubtful,
+					func() string { return "the last error of " + describeAt(p, e.First) })
 			}
 		}
 	}
@@ -59,7 +60,8 @@ func (s *Scan) spooled(rec *spool.Record, otherwise *Tally) {
 	if !rec.Message.Encrypted {
 		otherwise = nil
 	}
-	s.value(rec.Message.Payload, otherwise, func() string { return fmt.Sprintf("a spooled push to queue %q", rec.Queue) })
+	s.value(rec.Message.Payload, otherwise,
+		func() string { return fmt.Sprintf("a spooled push to queue %q", rec.Queue) })
 }
 
 func (s *Scan) message(p *state.Partition, m *segment.Message) {

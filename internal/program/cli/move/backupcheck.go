@@ -18,7 +18,8 @@ func checkSegments(cmd *command.Command, path string) int {
 	}
 	switch name, err := fsck.VerifyBackup(path); {
 	case errors.Is(err, fsck.ErrDamagedSegment):
-		cmd.Note("%s was damaged in the broker, so a restore may refuse this backup; keep the older ones: %v", name, err)
+		cmd.Note("%s was damaged in the broker, so a restore may refuse this backup; keep the older ones: %v",
+			name, err)
 		return exit.Damaged
 	case err != nil:
 		cmd.Note("the segment files could not be checked: %v", err)

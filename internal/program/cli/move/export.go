@@ -134,14 +134,17 @@ state of streams are left out. Takes no lease and moves no cursor. Covers one te
 that of -tenant, or else the default tenant.`)
 	var queue string
 	r.StringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
-	e := &exporter{Remote: r, ends: map[partitionName]int64{}, unprotected: map[string]bool{}, seen: map[string]contents{}}
+	e := &exporter{
+		Remote: r, ends: map[partitionName]int64{}, unprotected: map[string]bool{}, seen: map[string]contents{},
+	}
 	r.StringFlag(&e.onlyPartition, "partition", "leave out the messages of all other partitions")
 	r.TimeFlag(&e.before, "before", "leave out the messages that were pushed at or after this `TIME`")
 	return r.Action(0, 0, func() int {
 		if err := r.NotEmpty("partition"); err != nil {
 			return r.UsageError(err)
 		}
-		e.out, e.progress, e.toTerminal = bufio.NewWriterSize(c.Stdout, 1<<20), c.Progress(), console.IsTerminal(c.Stdout)
+		e.out, e.progress = bufio.NewWriterSize(c.Stdout, 1<<20), c.Progress()
+		e.toTerminal = console.IsTerminal(c.Stdout)
 		err := e.all(queue)
 		if err == nil {
 			err = e.finish()
@@ -295,7 +298,8 @@ func (e *exporter) queue(name string) error {
 	delete(e.unprotected, name)
 	e.seen[name] = contentsOf(&q)
 	v := exportLine{
-		Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options, Annotations: q.Annotations,
+		Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options,
+		Annotations: q.Annotations,
 	}
 	if v.Groups, err = e.announce(name); err != nil {
 		return err

@@ -87,8 +87,10 @@ get what they had not completed, and miss nothing else. An interrupted import ca
 be repeated, and then adds only what is missing. Retention stays off until the
 import is complete. Exits with 1 if a message was not stored or the export is
 truncated.`)
-	m.BoolFlag(&m.purged, "purged", "undo a purge: store again the messages that the queue has removed, and nothing else")
-	m.BoolFlag(&m.deleted, "deleted", "undo a deletion: leave out the timers, and give groups what they have missed since")
+	m.BoolFlag(&m.purged, "purged",
+		"undo a purge: store again the messages that the queue has removed, and nothing else")
+	m.BoolFlag(&m.deleted, "deleted",
+		"undo a deletion: leave out the timers, and give groups what they have missed since")
 	m.BoolFlag(&m.overwrite, "overwrite", "replace pending timers, and all settings even if that removes messages")
 	m.BoolFlag(&m.marks.partial, "partial", "accept an export that lacks lines, such as a filtered one")
 	return m.Action(0, 0, m.run)

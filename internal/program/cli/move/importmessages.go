@@ -125,7 +125,8 @@ func (m *importer) withinDepth(payload []byte) json.RawMessage {
 	if !timer.TooDeep(payload) {
 		return payload
 	}
-	m.Note(`%s: the payload has more than %d levels, so it is imported as {"_raw_b64":"<its base64>"}`, m.location, timer.MaxDepth)
+	m.Note(`%s: the payload has more than %d levels, so it is imported as {"_raw_b64":"<its base64>"}`,
+		m.location, timer.MaxDepth)
 	return timer.Wrap(payload)
 }
 

@@ -34,7 +34,8 @@ func (m *importer) appendMissed(v *exportLine) error {
 		found, err := readCompletions(m.Remote, v.Queue, p.Name)
 		for _, missed := range found.Missed {
 			if missed.Group == v.Group {
-				err = m.appendRange(client.Position{Queue: v.Queue, Partition: p.Name, Offset: missed.First}, missed, seeks)
+				from := client.Position{Queue: v.Queue, Partition: p.Name, Offset: missed.First}
+				err = m.appendRange(from, missed, seeks)
 			}
 		}
 		if err != nil {

@@ -65,7 +65,8 @@ func (m *importer) queue(v *exportLine) error {
 		}
 	}
 	if _, again := m.options[v.Queue]; again {
-		m.retentionOff = slices.DeleteFunc(m.retentionOff, func(earlier exportLine) bool { return earlier.Queue == v.Queue })
+		m.retentionOff = slices.DeleteFunc(m.retentionOff,
+			func(earlier exportLine) bool { return earlier.Queue == v.Queue })
 	}
 	m.options[v.Queue] = effective
 	m.notePriorities(v, string(options["priorities"]) == "true")
@@ -97,7 +98,9 @@ func (m *importer) setOptions(v *exportLine, options any) (warnings []string, er
 	if v.Merge {
 		return m.configure(map[string]any{"queue": v.Queue, "mode": "merge", "options": options})
 	}
-	return m.configure(map[string]any{"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "mode": "replace", "options": options})
+	return m.configure(map[string]any{
+		"queue": v.Queue, "namespace": v.Namespace, "task": v.Task, "mode": "replace", "options": options,
+	})
 }
 
 func (m *importer) configure(body map[string]any) (warnings []string, err error) {

@@ -34,7 +34,8 @@ func (s spans) mergeLast() spans {
 // translate returns the new offset of an exported message, or nil if it was not
 // imported.
 func (s spans) translate(source int64) *int64 {
-	i, found := slices.BinarySearchFunc(s, source, func(x span, source int64) int { return cmp.Compare(x.source, source) })
+	i, found := slices.BinarySearchFunc(s, source,
+		func(x span, source int64) int { return cmp.Compare(x.source, source) })
 	if !found {
 		i--
 	}

@@ -35,7 +35,9 @@ and reads no backup. Exits with 1 if something cannot be read or decrypted.`)
 		if err != nil {
 			return c.Fail("key", err)
 		}
-		noKey := keycheck.Tally{Count: r.Missing.Count + r.Doubtful.Count, First: cmp.Or(r.Missing.First, r.Doubtful.First)}
+		noKey := keycheck.Tally{
+			Count: r.Missing.Count + r.Doubtful.Count, First: cmp.Or(r.Missing.First, r.Doubtful.First),
+		}
 		if asJSON {
 			console.PrintJSON(c.Stdout, map[string]any{"keys": r.ByKey, "undecryptable": noKey, "unread": r.Unread})
 		} else {
@@ -68,7 +70,8 @@ func printKeys(c *console.Console, r *keycheck.Report, noKey keycheck.Tally) {
 		c.Printf("no key decrypts %s\n", values(noKey))
 	}
 	if r.Unread.Count > 0 {
-		c.Printf("not read: %s; the first: %s\n", console.Count(int(r.Unread.Count), "file"), console.Escape(r.Unread.First))
+		c.Printf("not read: %s; the first: %s\n",
+			console.Count(int(r.Unread.Count), "file"), console.Escape(r.Unread.First))
 	}
 	c.Printf("not read: backups, which need the keys of their time\n")
 }
