@@ -12,7 +12,7 @@ import (
 	"queend/test/harness"
 )
 
-func TestSQ22_BeforeTheUpgradeOnlyTheEntryWithLargeAttributesFails(t *testing.T) {
+func TestCL25_BeforeTheUpgradeOnlyTheEntryWithLargeAttributesFails(t *testing.T) {
 	t.Parallel()
 	c := harness.ClusterOfProgram(t, release3.program(t), "QUEEN_SQS_ENABLED=true")
 	assert.NilError(t, c.Start())

@@ -244,6 +244,25 @@ func TestUndoingAPurgeRestoresOnlyWhatWasRemoved(t *testing.T) {
 	}
 }
 
+func TestUndoingAPurgeFindsItsCopiesAmongManyMessagesWithOneID(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure -create q dedupWindowSeconds=0")
+	for range 70 {
+		s.do("push q -id x 1")
+	}
+	export := s.do("export")
+	undo := func() string {
+		out, said := s.run(exit.OK, export, "import", "-purged")
+		return out + said
+	}
+	s.do("queue purge q -yes")
+	s.contains(undo(), " 70 messages queued")
+	s.contains(undo(), " 0 messages queued")
+	s.do("queue purge q -yes")
+	s.contains(undo(), "left out 70 messages", "the later purge")
+}
+
 func TestUndoingADeletionGivesAGroupWhatItHasMissedSince(t *testing.T) {
 	t.Parallel()
 	s := halfDone(t, "")

@@ -24,7 +24,7 @@ const fingerprintAt = 10
 // MaxImportedMessages is the most messages in one request.
 const MaxImportedMessages = 1000
 
-// maxNamesakes bounds the messages with the same transaction id that are compared with one exported message.
+// maxNamesakes bounds the messages with its transaction id that one hold of the lock compares with an exported message.
 const maxNamesakes = 64
 
 func (m *ImportMessage) identified() bool { return m.Offset >= 0 && m.Time != 0 && len(m.TxnID) > 0 }
@@ -57,18 +57,18 @@ func (m *ImportMessage) isOriginalIn(lookup *store.IDLookup, p *state.Partition,
 	return since.Found && !later.Found, ready && laterReady
 }
 
-// copyIn finds the copy that an earlier import has stored.
+// copyIn finds the copy that an earlier import has stored. If it is not ready, the next call goes on with the search.
 func (m *ImportMessage) copyIn(lookup *store.IDLookup, p *state.Partition) (found store.Match, ready bool) {
-	from, end := queend.Offset(0), min(m.Before, p.End)
 	if m.Repeated {
-		from = m.After
+		m.searched = max(m.searched, m.After)
 	}
-	for i := 0; i < maxNamesakes && from < end; i++ {
-		found, ready = lookup.Find(p, m.TxnID, state.BeforeAll, from, end-1)
+	end := min(m.Before, p.End)
+	for i := 0; i < maxNamesakes && m.searched < end; i++ {
+		found, ready = lookup.Find(p, m.TxnID, state.BeforeAll, m.searched, end-1)
 		if !ready || !found.Found || m.isCopy(found.ID) {
 			return found, ready
 		}
-		from = found.Offset + 1
+		m.searched = found.Offset + 1
 	}
-	return store.Match{}, true
+	return store.Match{}, m.searched >= end
 }

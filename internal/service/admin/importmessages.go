@@ -39,6 +39,8 @@ type ImportMessage struct {
 	// These say how far the import has come in the partition.
 	Before queend.Offset // the first offset that it has written, or math.MaxInt64
 	After  queend.Offset // the offset after the last copy that it has written or found, or 0
+
+	searched queend.Offset // no copy is before this offset
 }
 
 // ImportedMessage is the result for one message.
@@ -201,18 +203,20 @@ func (x *messagePlan) identify(i int) {
 	if p := x.partitionOf(m); p != nil && m.identified() {
 		var ready bool
 		original, ready = m.isOriginalIn(x.lookup, p, &x.svc.State.Clock)
-		found, copyReady := m.copyIn(x.lookup, p)
-		x.unready = x.unready || !ready || !copyReady
-		switch removed := m.Offset < p.Start; {
-		case found.Found:
+		x.unready = x.unready || !ready
+		removed := m.Offset < p.Start
+		needsCopy := !original || (removed && x.in.Purged) || (m.Missed && x.isWanted(m, p))
+		if !needsCopy {
+			x.results[i] = ImportedMessage{Status: produce.PushDuplicate, Offset: m.Offset, Removed: removed}
+			return
+		}
+		found, ready := m.copyIn(x.lookup, p)
+		x.unready = x.unready || !ready
+		if found.Found {
 			x.results[i] = ImportedMessage{
 				Status: produce.PushDuplicate, Offset: found.Offset, Copy: true, Removed: found.Offset < p.Start,
 			}
 			x.markDone(m, p, found.Offset)
-			return
-		case removed && x.in.Purged, m.Missed && x.isWanted(m, p):
-		case original:
-			x.results[i] = ImportedMessage{Status: produce.PushDuplicate, Offset: m.Offset, Removed: removed}
 			return
 		}
 	}

@@ -208,7 +208,7 @@ func (e *exporter) noteChanges() {
 		}
 		if now, then := contentsOf(&q), e.seen[name]; now.newest > then.newest || now.deadLetters != then.deadLetters {
 			e.Note("queue %q has changed during the export, which may lack its newest messages; "+
-				"stop its producers and export again before you delete it", name)
+				"before you delete it, stop its producers and workers and make the copy anew", name)
 		}
 	}
 }

@@ -120,8 +120,11 @@ func (m *importer) run() int {
 			console.Count(m.knownTimers, "timer"))
 	}
 	if m.removed > 0 {
-		m.Note("left out %s that the queues have had and removed; -purged undoes a purge",
-			console.Count(m.removed, "message"))
+		advice := "-purged undoes a purge"
+		if m.purged {
+			advice = "if they were purged again, restore and export the moment before the later purge"
+		}
+		m.Note("left out %s that the queues have had and removed; %s", console.Count(m.removed, "message"), advice)
 	}
 	if m.missed > 0 {
 		m.Note("groups miss %d messages that retention removed after an earlier import; delete the queues and import again", m.missed)

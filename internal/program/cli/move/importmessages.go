@@ -216,6 +216,9 @@ func (m *importer) recordResult(msg *message, res *messageResult) {
 		}
 	case res.Copy:
 		m.resumed[msg.Queue] = true
+		if res.Removed && m.purged {
+			m.removed++
+		}
 	case res.Removed:
 		m.removed++
 	}
