@@ -67,3 +67,18 @@ func TestAPopTakesNothingThatAFrozenQueueIsAboutToLose(t *testing.T) {
 	r.push("new")
 	r.pop(1).want("new")
 }
+
+func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	thaw := r.b.FreezeQueue(DefaultTenant, "q")
+	left := r.newPoll(PopRequest{
+		Tenant: DefaultTenant, Queue: "q", Batch: 1, AutoAck: true, StillThere: func() bool { return false },
+	})
+	_, done, err := left.next()
+	thaw()
+	r.must(err)
+	assert.Assert(t, !done)
+	left.finish().want("")
+	r.pop(1).want("a")
+}

@@ -148,10 +148,10 @@ func (p *popPlan) prepare(c *candidate, maxBytes int64) outcome {
 // waitsForThaw reports whether a queue is frozen, or the one to which a receive may redrive its messages.
 func (p *popPlan) waitsForThaw(q *state.Queue) bool {
 	r := p.req.Receive
-	if r != nil && p.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo}) {
-		return true
-	}
-	return p.lookup.WaitsFor(q.QueueKey)
+	forRedrive := r != nil && p.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo})
+	waits := forRedrive || p.lookup.WaitsFor(q.QueueKey)
+	p.yielded = p.yielded || waits
+	return waits
 }
 
 func readyIf(ok bool) outcome {

@@ -69,7 +69,7 @@ type PopRequest struct {
 	Receive      *Receive // nil for an ordinary pop
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
 	// stop ends the watch. StillThere is checked before a claim if the pop has waited for messages,
-	// for a full batch or for another pop's read. Either may be nil.
+	// for a full batch, for a thaw or for another pop's read. Either may be nil.
 	Watch      func() (gone <-chan struct{}, stop func())
 	StillThere func() bool
 

@@ -41,7 +41,7 @@ type popPlan struct {
 	onWake  func() // set only for a Poll
 
 	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
-	yielded   bool            // the pop has waited for such a read, or for memory
+	yielded   bool            // the pop has waited for such a read, for memory or for a thaw
 
 	worker       *delivery.Worker
 	waiter       *delivery.Waiter
