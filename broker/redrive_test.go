@@ -72,6 +72,15 @@ func TestAMoveRevivesNoExpiredMessage(t *testing.T) {
 	}
 }
 
+func TestExpiredMessagesDoNotSlowAMoveDown(t *testing.T) {
+	r := newRig(t)
+	r.pushWith(shortLived, "p", series("old", 600)...)
+	r.push("a")
+	r.pass(Minute)
+	r.startMove(10)
+	r.moves("COMPLETED 1")
+}
+
 func TestAMoveWaitsForRoomAndDropsNothing(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")

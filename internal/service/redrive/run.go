@@ -31,6 +31,7 @@ type run struct {
 	surveyed bool
 	pending  []queend.PartitionID // those that may have messages to move, in the order of their next visits
 	refusal  string               // why the first message that cannot move has stayed
+	passed   int64                // the messages that have moved or expired
 
 	second      int64 // since the start, at the last turn
 	movedBefore int64 // the value of Moved when that second began
@@ -122,7 +123,7 @@ func (r *run) turn() (advanced bool, err error) {
 	}
 	var left budget
 	r.svc.Locked(func() { left = r.budget() })
-	moved, pending := r.Moved, len(r.pending)
+	passed, pending := r.passed, len(r.pending)
 	for visits := min(pending, turnMessages); visits > 0 && left.remains() && err == nil; visits-- {
 		var done bool
 		done, err = r.visit(r.pending[0], &left)
@@ -133,7 +134,7 @@ func (r *run) turn() (advanced bool, err error) {
 	}
 	r.svc.Locked(func() { err = cmp.Or(err, r.endIfOver()) })
 	err = cmp.Or(err, r.svc.Log.Wait(context.Background(), r.svc.Log.Last()))
-	return err == nil && (r.Moved > moved || len(r.pending) < pending), err
+	return err == nil && (r.passed > passed || len(r.pending) < pending), err
 }
 
 // survey finds the partitions with a backlog, once.

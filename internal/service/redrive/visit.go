@@ -36,9 +36,9 @@ func (r *run) visit(id queend.PartitionID, left *budget) (done bool, err error) 
 		return false, err
 	}
 	defer release()
-	before := r.Moved
+	before := r.passed
 	gone, err := r.at(id, func(from place) { done = r.moveAll(from, msgs) })
-	left.messages -= r.Moved - before
+	left.messages -= r.passed - before
 	left.bytes -= size
 	return done || gone, err
 }
@@ -105,6 +105,7 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 			r.refusal = cmp.Or(r.refusal, refusal)
 			return true
 		}
+		r.passed++
 		from.Position, _ = delivery.PositionOf(nil, from.group, from.partition) // exact, because it has a cursor
 	}
 	return from.Next >= from.partition.End
