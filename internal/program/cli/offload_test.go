@@ -184,3 +184,10 @@ func TestKeyCheckCallsNoKeyUnneededUnlessItHasReadTheBucket(t *testing.T) {
 	flipBit(t, d.objects[0], 30)
 	f(d.config.Objects.URL, exit.Failure, "key 2: may be needed")
 }
+
+func TestKeyCheckRefusesAKeyThatIsListedTwice(t *testing.T) {
+	keys := "QUEEN_ENCRYPTION_KEY=" + strings.Repeat("1", 64) + strings.Repeat(","+strings.Repeat("2", 64), 2)
+	code, _, stderr := start(t, []string{keys}, "key", "check", t.TempDir())
+	assert.Equal(t, code, exit.Usage)
+	assert.Assert(t, is.Contains(stderr, "key 3 is the same as key 2"))
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/urfave/cli/v3"
 
@@ -31,6 +32,9 @@ and reads no backup. Exits with 1 if something cannot be read or decrypted.`)
 		if settings.Broker.EncryptionKey == nil {
 			return cmd.UsageError(errors.New("neither QUEEN_ENCRYPTION_KEY nor QUEEN_ENCRYPTION_KEY_FILE has a key"))
 		}
+		if err := checkDistinct(settings.Broker.EncryptionKey, settings.Broker.OldEncryptionKeys); err != nil {
+			return cmd.UsageError(err)
+		}
 		r, err := fsck.CheckKeys(context.Background(), &settings.Broker)
 		if err != nil {
 			return c.Fail("key", err)
@@ -48,6 +52,18 @@ and reads no backup. Exits with 1 if something cannot be read or decrypted.`)
 		}
 		return exit.OK
 	})
+}
+
+// checkDistinct refuses a key that is listed twice, because its second entry would seem not to be needed.
+func checkDistinct(current []byte, old [][]byte) error {
+	places := map[string]int{}
+	for i, key := range append([][]byte{current}, old...) {
+		if first := places[string(key)]; first > 0 {
+			return fmt.Errorf("key %d is the same as key %d; list each key once", i+1, first)
+		}
+		places[string(key)] = i + 1
+	}
+	return nil
 }
 
 func printKeys(c *console.Console, r *keycheck.Report, noKey keycheck.Tally) {
