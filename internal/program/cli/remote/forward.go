@@ -186,6 +186,10 @@ func (f *forwarder) fail(m client.Message, v verdict, cause error) error {
 		}
 	}
 	delay := v.delay(m.Attempt)
+	if v.stalled {
+		cause = fmt.Errorf("%w; this counts as an outage, because other messages fail too; "+
+			"if the message is at fault, queend why shows how to skip it", cause)
+	}
 	if !v.charged {
 		return client.RetryAfter(max(delay, min(f.queueDelay, maxBackoff)), cause)
 	}

@@ -88,6 +88,7 @@ func (s *suspect) isOnLastStrike(now time.Time) bool {
 type verdict struct {
 	charged    bool          // against its retry budget
 	singledOut bool          // other messages get through, so it must not slow them down
+	stalled    bool          // several messages keep failing, and no other tells whether they are at fault
 	maxDelay   time.Duration // limits the backoff, unless it is 0
 }
 
@@ -197,6 +198,7 @@ func (b *blame) judgeUnclear(a attempt, s *suspect, now time.Time) verdict {
 		v.charged = graceIsOver || b.passedSince(s.unclearAt, 1)
 	} else {
 		v.charged = graceIsOver && (v.singledOut || s.isScapegoat)
+		v.stalled = graceIsOver && !v.charged
 	}
 	return v
 }
