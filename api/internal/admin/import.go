@@ -31,6 +31,7 @@ type importBody struct {
 	FlowKeys httpx.List[importedFlowKey, broker.ImportFlowKey] `json:"flowKeys,omitempty" max:"1000"`
 
 	Annotations annotations `json:"annotations,omitempty" schema:"headers"`
+	Deleted     bool        `json:"deleted,omitempty"`
 }
 
 var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.AnswerBody("import", importState),
@@ -45,6 +46,7 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 		return nil, httpx.ErrResponded
 	}
 	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
+	in.Deleted = body.Deleted
 	out, err := r.Broker.Import(ctx, in)
 	if err == nil { // the filters are then of a bounded size
 		for i := range in.Groups {

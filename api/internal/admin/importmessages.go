@@ -110,6 +110,8 @@ type completions struct {
 	Done     []groupRange `json:"done"`
 	Reserved []groupRange `json:"reserved"`
 	Missed   []groupRange `json:"missed"`
+
+	Pauses map[string]int64 `json:"pauses,omitempty"`
 }
 
 type groupRange struct {
@@ -131,7 +133,7 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 		return nil, httpx.ErrResponded
 	}
 	found, err := r.Broker.Completions(ctx, r.Tenant, body.Queue, body.Partition)
-	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}}
+	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, found.Pauses}
 	for _, g := range found.Groups {
 		if g.Joined > found.Start {
 			out.Missed = append(out.Missed, groupRange{g.Name, int64(found.Start), int64(g.Joined - 1)})

@@ -263,6 +263,26 @@ func TestUndoingAPurgeFindsItsCopiesAmongManyMessagesWithOneID(t *testing.T) {
 	s.contains(undo(), "left out 70 messages", "the later purge")
 }
 
+func TestUndoingADeletionBringsBackFiltersAndPauses(t *testing.T) {
+	t.Parallel()
+	s := halfDone(t, "")
+	s.do("pop q -group omits -mode all -where data!=3 -ack")
+	s.do("pop q -group changes -mode all -where data!=3 -ack")
+	s.do("group pause g q")
+	export := s.do("export")
+	s.do("queue delete q -yes")
+	s.do("push q 10")
+	assert.Equal(t, s.drain("omits"), "10")
+	s.do("pop q -group changes -mode all -where data!=4 -ack")
+	_, said := s.run(exit.OK, export, "import", "-deleted")
+	s.contains(said, `group "g" is paused`)
+	assert.Equal(t, s.drain("omits"), "2 4")
+	assert.Equal(t, s.drain("changes"), "2 3")
+	assert.Equal(t, s.drain("g"), "")
+	s.do("group resume g q")
+	assert.Equal(t, s.drain("g"), "10 3 4")
+}
+
 func TestUndoingADeletionGivesAGroupWhatItHasMissedSince(t *testing.T) {
 	t.Parallel()
 	s := halfDone(t, "")

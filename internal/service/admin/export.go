@@ -17,6 +17,7 @@ type Completions struct {
 	Start    queend.Offset      // the first retained message
 	Groups   []GroupCompletions // by name
 	Reserved []state.Reservation
+	Pauses   map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
 }
 
 // GroupCompletions says that a group has completed all messages before Next, and those in Done.
@@ -33,7 +34,7 @@ type GroupCompletions struct {
 func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, partition string) (Completions, error) {
 	var out Completions
 	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
-		out, ready = Completions{}, true
+		out, ready = Completions{Pauses: svc.pauses(svc.State.Queue(tenant, queue))}, true
 		p := svc.State.PartitionNamed(tenant, queue, cmp.Or(partition, state.DefaultPartition))
 		if p == nil || p.Queue.IsInternal() {
 			return true
@@ -55,4 +56,20 @@ func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, pa
 		return Completions{}, err
 	}
 	return out, svc.AwaitAll(ctx)
+}
+
+// pauses returns Completions.Pauses for a queue, which may be nil. The caller holds the lock.
+func (svc *Service) pauses(q *state.Queue) map[string]int64 {
+	if q == nil {
+		return nil
+	}
+	left, now := map[string]int64{}, svc.Now()
+	for name, g := range q.Groups {
+		if g.PausedUntil == state.Never {
+			left[name] = 0
+		} else if g.Paused(now) {
+			left[name] = (g.PausedUntil - now + state.Second - 1) / state.Second
+		}
+	}
+	return left
 }

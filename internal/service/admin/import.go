@@ -29,6 +29,10 @@ type Import struct {
 
 	FlowKeys    []ImportFlowKey
 	Annotations map[string]string // replace those of the queue; nil: they stay
+
+	// Deleted says that the groups are those from before the queue was deleted. One that has registered anew without a
+	// filter then gets its old one, and any other stays as it is.
+	Deleted bool
 }
 
 // ImportFlowKey has the effect of OverrideKey if it has an Override, and of PauseKey if it is Paused.
@@ -115,7 +119,7 @@ func (svc *Service) Import(ctx context.Context, in Import) (Imported, error) {
 			err = engine.Refuse(engine.CodeNotFound, "Queue not found")
 		default:
 			p := importPlan{
-				cursorPlan: cursorPlan{svc: svc, lookup: lookup}, rec: svc.Begin(), queue: q,
+				cursorPlan: cursorPlan{svc: svc, lookup: lookup}, rec: svc.Begin(), queue: q, deleted: in.Deleted,
 				partitions: map[string]*state.Partition{}, deadLetters: map[queend.ID]bool{},
 			}
 			p.rec.Encoder.Grow(int(min(size, engine.MaxAtomicRecord)))
@@ -221,6 +225,7 @@ type importPlan struct {
 	cursorPlan
 	rec         *state.Record
 	queue       *state.Queue
+	deleted     bool
 	partitions  map[string]*state.Partition // the partitions that rec creates, by name
 	deadLetters map[queend.ID]bool          // the ids of the dead letters that rec files
 	out         Imported
@@ -308,10 +313,12 @@ func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
 // filter plans the filter of a group, if it has one. A group that would receive other messages is refused (G14).
 func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Filter) error {
 	known := p.queue.Groups[in.Name]
+	lacksFilter := known != nil && known.Filter == nil && !known.Conflation
 	switch {
 	case filter == nil:
-	case known == nil, known.Filter == nil && !known.Popped && !known.Conflation:
+	case known == nil, lacksFilter && (p.deleted || !known.Popped):
 		p.rec.Add(&state.GroupFiltered{ID: id, Filter: filter})
+	case p.deleted:
 	case known.Filter == nil || !filter.AgreesWith(known.Filter):
 		return engine.Refuse(engine.CodeWhereMismatch,
 			fmt.Sprintf("group %q exists on queue %q with another filter or without one", in.Name, p.queue.Name))

@@ -47,6 +47,7 @@ type exportLine struct {
 
 	// See exportdone.go.
 	Groups    []client.ImportedGroup `json:"groups,omitzero"`     // of a queue
+	Pauses    map[string]int64       `json:"pauses,omitempty"`    // of those groups, in seconds; 0: no end
 	Done      []string               `json:"done,omitempty"`      // the groups that have completed a message
 	OnlyGroup string                 `json:"onlyGroup,omitempty"` // the group that a message was replayed to
 
@@ -301,7 +302,7 @@ func (e *exporter) queue(name string) error {
 		Kind: "queue", Queue: name, Namespace: q.Namespace, Task: q.Task, Options: q.Options,
 		Annotations: q.Annotations,
 	}
-	if v.Groups, err = e.announce(name); err != nil {
+	if err := e.announce(&v); err != nil {
 		return err
 	}
 	if err := e.line(v); err != nil {
@@ -324,10 +325,11 @@ func (e *exporter) queue(name string) error {
 // partition writes the messages that the partition held at the first read, except
 // those that retention removes in the meantime.
 func (e *exporter) partition(queue, name string) error {
-	done, reserved, err := e.completions(queue, name)
+	found, err := e.completions(queue, name)
 	if err != nil {
 		return err
 	}
+	done, reserved := newGroupRanges(found.Done), newGroupRanges(found.Reserved)
 	var at, end int64
 	for first := true; first || at < end; first = false {
 		from := client.Position{Queue: queue, Partition: name, Offset: at, OriginalIDs: !e.lacksCompletions}

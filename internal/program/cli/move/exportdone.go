@@ -43,7 +43,10 @@ func (r *groupRanges) at(offset int64) (groups []string) {
 }
 
 // completions is what the groups will not get of a partition.
-type completions struct{ Done, Reserved, Missed []groupRange }
+type completions struct {
+	Done, Reserved, Missed []groupRange
+	Pauses                 map[string]int64
+}
 
 func readCompletions(r *remote.Remote, queue, partition string) (found completions, err error) {
 	ctx, cancel := r.Context(0)
@@ -52,17 +55,15 @@ func readCompletions(r *remote.Remote, queue, partition string) (found completio
 	return found, err
 }
 
-// completions returns who has completed the messages of a partition, and whom they are reserved for. Both are empty
-// for a server that cannot tell.
-func (e *exporter) completions(queue, partition string) (done, reserved *groupRanges, err error) {
-	var reply completions
+// completions is readCompletions, with an empty result for a server that cannot tell.
+func (e *exporter) completions(queue, partition string) (found completions, err error) {
 	if !e.lacksCompletions {
-		reply, err = readCompletions(e.Remote, queue, partition)
+		found, err = readCompletions(e.Remote, queue, partition)
 	}
 	if lacksRoute(err) {
 		e.lacksCompletions, err = true, nil
 	}
-	return newGroupRanges(reply.Done), newGroupRanges(reply.Reserved), err
+	return found, err
 }
 
 // lacksRoute reports whether an error means that the server has no such route, or none for this token.
@@ -71,15 +72,16 @@ func lacksRoute(err error) bool {
 		func(status int) bool { return remote.HasStatus(err, status) })
 }
 
-// announce returns the groups for the line of a queue. It returns nil only if the messages will not name them.
-func (e *exporter) announce(queue string) ([]client.ImportedGroup, error) {
-	if _, _, err := e.completions(queue, ""); err != nil || e.lacksCompletions {
-		return nil, err
+// announce adds the groups to the line of a queue. They stay nil only if the messages will not name them.
+func (e *exporter) announce(queue *exportLine) error {
+	found, err := e.completions(queue.Queue, "")
+	if err != nil || e.lacksCompletions {
+		return err
 	}
 	if e.announced == nil {
 		groups, err := remote.Read(e.Remote, e.Groups)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		e.announced = map[string][]client.ImportedGroup{}
 		for i := range groups {
@@ -87,7 +89,9 @@ func (e *exporter) announce(queue string) ([]client.ImportedGroup, error) {
 			e.announced[v.Queue] = append(e.announced[v.Queue], v.importedGroup())
 		}
 	}
-	return append([]client.ImportedGroup{}, e.announced[queue]...), nil
+	queue.Groups = append([]client.ImportedGroup{}, e.announced[queue.Queue]...)
+	queue.Pauses = found.Pauses
+	return nil
 }
 
 // groupLine returns the line of a group, without its cursors.

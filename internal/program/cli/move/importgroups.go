@@ -1,6 +1,8 @@
 package move
 
 import (
+	"time"
+
 	"queend/client"
 	"queend/internal/program/cli/remote"
 )
@@ -42,9 +44,41 @@ func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
 // register creates groups one by one, because the filters of a request are limited in size.
 func (m *importer) register(queue string, groups ...client.ImportedGroup) error {
 	for i := range groups {
-		if err := m.sendImport(client.Import{Queue: queue, Groups: groups[i : i+1]}); err != nil {
+		var err error
+		if m.plainPushes { // the client checks that the broker has filters
+			err = m.sendImport(client.Import{Queue: queue, Groups: groups[i : i+1]})
+		} else {
+			err = m.sendGroup(queue, groups[i])
+		}
+		if err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+func (m *importer) sendGroup(queue string, group any) error {
+	body := map[string]any{"queue": queue, "groups": []any{group}}
+	if m.deleted {
+		body["deleted"] = true
+	}
+	return m.postImport(queue, body)
+}
+
+// pauseAgain pauses the groups that were paused when their queue was deleted, before their messages come back.
+func (m *importer) pauseAgain(v *exportLine, groups []client.ImportedGroup) error {
+	for _, g := range groups {
+		seconds, paused := v.Pauses[g.Name]
+		if !paused || !m.deleted {
+			continue
+		}
+		ctx, cancel := m.Context(0)
+		_, err := m.Pause(ctx, client.Subscription{Queue: v.Queue, Group: g.Name}, time.Duration(seconds)*time.Second)
+		cancel()
+		if err != nil {
+			return err
+		}
+		m.Note("group %q is paused on queue %q, as it was before the deletion", g.Name, v.Queue)
 	}
 	return nil
 }
@@ -55,7 +89,7 @@ func (m *importer) group(v *exportLine) error {
 		client.ImportedGroup
 		Cursors []cursor `json:"cursors,omitempty"`
 	}{ImportedGroup: v.importedGroup()}
-	if v.Where != "" && m.plainPushes { // the client checks that the broker has filters
+	if v.Where != "" && m.plainPushes {
 		if err := m.register(v.Queue, g.ImportedGroup); err != nil {
 			return err
 		}
@@ -66,7 +100,7 @@ func (m *importer) group(v *exportLine) error {
 		for _, c := range v.Cursors[from:to] {
 			g.Cursors = append(g.Cursors, m.translate(v.Queue, c)...)
 		}
-		return m.postImport(v.Queue, map[string]any{"queue": v.Queue, "groups": []any{g}})
+		return m.sendGroup(v.Queue, g)
 	})
 	if err != nil {
 		return err

@@ -73,7 +73,10 @@ func (m *importer) queue(v *exportLine) error {
 	if hold {
 		m.retentionOff = append(m.retentionOff, *v)
 	}
-	if err := m.register(v.Queue, groups...); err != nil || len(v.Annotations) == 0 {
+	if err := m.register(v.Queue, groups...); err != nil {
+		return err
+	}
+	if err := m.pauseAgain(v, groups); err != nil || len(v.Annotations) == 0 {
 		return err
 	}
 	return m.sendImport(client.Import{Queue: v.Queue, Annotations: v.Annotations})
