@@ -121,6 +121,10 @@ func paceCollector() (onShrink func()) {
 	return func() { p.shrunk.Store(true) }
 }
 
+// releaseBootMemory returns the buffers in which the log and the checkpoint were read. An idle broker would keep
+// them for minutes, because it allocates too little to start a collection.
+func releaseBootMemory() { debug.FreeOSMemory() }
+
 // notifyCollections sends to the channel now and soon after each collection, without
 // blocking.
 func notifyCollections(to chan<- struct{}) {

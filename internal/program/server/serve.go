@@ -154,6 +154,7 @@ func (p *process) serve() int {
 func (p *process) announceReady(boot time.Duration) {
 	notifySystemd(p.logger, daemon.SdNotifyReady+"\nSTATUS=serving")
 	p.logger.Info("ready", "boot", boot.Round(time.Millisecond).String())
+	go releaseBootMemory()
 	if p.config.Console {
 		p.logger.Info("console", "url", consoleURL(p.config, p.listener))
 	}
