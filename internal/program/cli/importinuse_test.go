@@ -217,7 +217,9 @@ func TestAnImportMakesNoQueueDropOrConflateTheMessagesOfAProducer(t *testing.T) 
 		to.contains(said, want)
 		pass(1)
 		got := to.drain("g")
-		assert.Assert(t, strings.HasPrefix(got, "10 11 12") || (conflation && got == "12"), got)
+		// The request that was open at the timeout may still arrive after the group has caught up.
+		gotNewest := conflation && (got == "12" || got == "12 4")
+		assert.Assert(t, strings.HasPrefix(got, "10 11 12") || gotNewest, got)
 		to.importLines(export)
 		assert.Assert(t, strings.HasSuffix(got+to.drain("g"), "4"))
 	}
