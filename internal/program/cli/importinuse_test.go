@@ -282,7 +282,21 @@ func TestUndoingADeletionBringsBackFiltersAndPauses(t *testing.T) {
 	assert.Equal(t, s.drain("changes"), "2 3")
 	assert.Equal(t, s.drain("g"), "")
 	s.do("group resume g q")
+	s.run(exit.OK, export, "import", "-deleted")
 	assert.Equal(t, s.drain("g"), "10 3 4")
+}
+
+func TestUndoingADeletionRefusesAFilterForAGroupThatNowConflates(t *testing.T) {
+	t.Parallel()
+	s := halfDone(t, "")
+	s.do("pop q -group f -mode all -where data!=3 -ack")
+	export := s.do("export")
+	s.do("queue delete q -yes")
+	s.do("push q 10")
+	group := map[string]any{"name": "f", "conflation": true}
+	s.post("/internal/import", map[string]any{"queue": "q", "groups": []any{group}})
+	_, said := s.run(exit.Failure, export, "import", "-deleted")
+	s.contains(said, "with another filter or without one")
 }
 
 func TestUndoingADeletionGivesAGroupWhatItHasMissedSince(t *testing.T) {

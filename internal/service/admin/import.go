@@ -31,7 +31,7 @@ type Import struct {
 	Annotations map[string]string // replace those of the queue; nil: they stay
 
 	// Deleted says that the groups are those from before the queue was deleted. One that has registered anew without a
-	// filter then gets its old one, and any other stays as it is.
+	// filter then gets its old one, and one with a filter keeps that.
 	Deleted bool
 }
 
@@ -318,7 +318,7 @@ func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Fi
 	case filter == nil:
 	case known == nil, lacksFilter && (p.deleted || !known.Popped):
 		p.rec.Add(&state.GroupFiltered{ID: id, Filter: filter})
-	case p.deleted:
+	case p.deleted && known.Filter != nil:
 	case known.Filter == nil || !filter.AgreesWith(known.Filter):
 		return engine.Refuse(engine.CodeWhereMismatch,
 			fmt.Sprintf("group %q exists on queue %q with another filter or without one", in.Name, p.queue.Name))

@@ -72,8 +72,15 @@ func (m *importer) pauseAgain(v *exportLine, groups []client.ImportedGroup) erro
 		if !paused || !m.deleted {
 			continue
 		}
+		newer, err := m.sinceDeletion(v.Queue, g.Name, "group.pause", "group.resume")
+		if err != nil {
+			return err
+		}
+		if len(newer) > 0 { // an operator or an earlier import has decided
+			continue
+		}
 		ctx, cancel := m.Context(0)
-		_, err := m.Pause(ctx, client.Subscription{Queue: v.Queue, Group: g.Name}, time.Duration(seconds)*time.Second)
+		_, err = m.Pause(ctx, client.Subscription{Queue: v.Queue, Group: g.Name}, time.Duration(seconds)*time.Second)
 		cancel()
 		if err != nil {
 			return err

@@ -94,8 +94,21 @@ func (s seek) reaches(partition string, rec *client.Record) bool {
 	return s.ToBeginning || (hasTime && target <= pushed)
 }
 
-// seeksSinceDeletion returns the seeks of a group that have certainly happened since its queue was last deleted.
+// seeksSinceDeletion returns the targets of a group's seeks.
 func (m *importer) seeksSinceDeletion(queue, group string) (seeks []seek, err error) {
+	entries, err := m.sinceDeletion(queue, group, "group.seek")
+	for _, entry := range entries {
+		s := seek{partition: entry.Partition}
+		if err := json.Unmarshal(entry.Details, &s); err != nil {
+			return nil, err
+		}
+		seeks = append(seeks, s)
+	}
+	return seeks, err
+}
+
+// sinceDeletion returns some actions on a group that have certainly happened since its queue was last deleted.
+func (m *importer) sinceDeletion(queue, group string, actions ...string) (found []client.AuditEntry, err error) {
 	for query := (client.AuditQuery{Queue: queue}); ; {
 		page, err := remote.Request(m.Remote, m.Audit, query)
 		if err != nil {
@@ -103,19 +116,14 @@ func (m *importer) seeksSinceDeletion(queue, group string) (seeks []seek, err er
 		}
 		for _, entry := range page.Entries {
 			if entry.Action == "queue.delete" {
-				return seeks, nil
+				return found, nil
 			}
-			if entry.Action != "group.seek" || entry.Group != group || entry.Uncertain {
-				continue
+			if slices.Contains(actions, entry.Action) && entry.Group == group && !entry.Uncertain {
+				found = append(found, entry)
 			}
-			s := seek{partition: entry.Partition}
-			if err := json.Unmarshal(entry.Details, &s); err != nil {
-				return nil, err
-			}
-			seeks = append(seeks, s)
 		}
 		if page.NextAfter == "" {
-			return seeks, nil
+			return found, nil
 		}
 		query.After = page.NextAfter
 	}
