@@ -102,6 +102,18 @@ func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *s
 	o.b.losses.CursorChanged(p, g, old, cur)
 }
 
+func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, right *state.JobSpan) {
+	o.b.delivery.SpanSplit(p, g, whole, left, right)
+}
+
+func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
+	o.b.delivery.SpansReplaced(p, g, replaced, span)
+}
+
+func (o observers) JobsChanged(p *state.Partition, g *state.Group, finished int64) {
+	o.b.delivery.JobsChanged(p, g, finished)
+}
+
 func (o observers) DeadLetterAdded(l *state.DeadLetter) {
 	traffic.NoteChange(l.Queue)
 	o.b.retention.DeadLettersChanged(l.Queue)

@@ -20,10 +20,10 @@ type extendBody struct {
 // partitionIDs is not nil if it was sent.
 type partitionIDs []queend.ID
 
-var errPartitionIDs = errors.New("partitionIds must be an array of at most 64 partition ids")
+var errPartitionIDs = errors.New("partitionIds must be an array of at most 100000 partition ids")
 
 func (ids *partitionIDs) Decode(f httpx.Field) error {
-	const most = 64 // the partitions of one pop
+	const most = 100_000 // the jobs of one pop
 	if f.Value.Kind != jsonscan.Array {
 		return errPartitionIDs
 	}
@@ -73,8 +73,11 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if err != nil {
 		return nil, err
 	}
-	renewed := len(held)
-	lost := slices.DeleteFunc(body.Partitions, func(p queend.ID) bool { return slices.Contains(held, p) })
+	renewed, isHeld := len(held), map[queend.ID]bool{}
+	for _, p := range held {
+		isHeld[p] = true
+	}
+	lost := slices.DeleteFunc(body.Partitions, func(p queend.ID) bool { return isHeld[p] })
 	return func(dst []byte) []byte {
 		dst = httpx.AppendString(append(dst, `{"leaseId":`...), id)
 		dst = httpx.AppendBool(dst, "success", renewed > 0)

@@ -323,7 +323,7 @@ func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *brok
 	dst = append(dst, `{"success":true`...)
 	dst = httpx.AppendText(dst, "queue", req.Queue)
 	dst = httpx.AppendText(dst, "partition", first.Partition)
-	dst = httpx.AppendID(dst, "partitionId", first.PartitionUUID)
+	dst = httpx.AppendID(dst, "partitionId", cmp.Or(first.JobHandle, first.PartitionUUID))
 	dst = httpx.AppendIDOrEmpty(dst, "leaseId", res.LeaseID)
 	dst = httpx.AppendText(dst, "consumerGroup", res.Group)
 	dst = httpx.AppendKey(dst, "messages")
@@ -349,6 +349,8 @@ type previousMessage struct {
 	message *broker.Delivered // nil before the first message
 	origin  span              // from createdAt to partition
 	lease   span              // from leaseId to deliveryAttempt
+
+	partitionID int // where that id begins within origin
 }
 
 // span is a byte range of the response.
@@ -372,7 +374,11 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 		dst = httpx.AppendTime(dst, "createdAt", w.clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMicros)
 		dst = httpx.AppendText(dst, "queue", m.Queue)
 		dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
+		w.partitionID = len(dst) - len(`00000000-0000-0000-0000-000000000000"`) - at
 		dst = httpx.AppendText(dst, "partition", m.Partition)
+	}
+	if !m.JobHandle.IsZero() {
+		m.JobHandle.Append(dst[:at+w.partitionID]) // in place
 	}
 	w.origin = span{at, len(dst)}
 	dst = httpx.AppendInt(dst, "offset", int64(m.Offset))

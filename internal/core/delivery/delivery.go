@@ -20,6 +20,9 @@ type Dispatcher struct {
 	Fetches  fetchWaiters
 	Closing  bool // no request may park any more
 
+	OpenJobsBytes int64                       // an estimate of the memory of all open jobs
+	lapsed        recent[queend.ID, struct{}] // see Lapsed
+
 	// What the broker has observed since it started, for operators. No delivery depends on it.
 	Started  int64
 	workers  recent[workerKey, Worker]
@@ -67,9 +70,14 @@ type Group struct {
 	Filtered uint64    // or because they did not match its filter (G7)
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
-	scheduled *scheduled // takes the place of Ready under a flow policy or with priorities; else nil
-	leased    int        // its cursors with a lease, live or expired
+	scheduled *scheduled // takes the place of Ready under a flow policy, or with priorities or jobs; else nil
+	leased    int        // its cursors and jobs with a lease, live or expired
 	isolation *isolation // nil while no message is suspected of crashing a worker
+
+	OpenJobs int64                          // delivered and not done (P8)
+	JobBatch int                            // how many jobs its last pop wanted, by which the number of pops to wake is estimated
+	jobs     map[*state.Partition]*jobIndex // of its cursors with open jobs
+	crowded  ReadyQueue                     // the partitions whose new jobs wait for room
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

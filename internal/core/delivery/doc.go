@@ -22,6 +22,10 @@
 //	leases.go                         the partitions that each lease holds
 //	isolation.go, trials.go           keeping apart the messages that may crash their workers
 //	suspectline.go                    the order in which those take turns
+//	jobindex.go, jobobserve.go        the open jobs of a parallel queue, by their times and leases
+//	jobsupply.go, jobtrials.go        which jobs are deliverable
+//	jobroom.go, jobcounts.go          the bound of open jobs, and their numbers
+//	jobrewrite.go                     changing all open jobs of a group
 //	workers.go, failures.go           what the diagnosis knows of workers and their failures
 //	moves.go, ackrate.go              how cursors have moved, and how fast acks come
 //	recent.go                         the bounded map that keeps those from growing

@@ -44,6 +44,8 @@ func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.
 	*f = Failure{Offset: off, Text: Shorten(text, MaxFailureText), Count: f.Count + 1, Hasty: !delayed}
 	if cur.HasLease() {
 		f.Caller = d.Holder(cur)
+	} else if job := cur.Jobs().At(off); job != nil {
+		f.Count, f.Caller = int64(job.Failures)+1, d.HolderOf(job.Lease, job.Worker)
 	}
 }
 

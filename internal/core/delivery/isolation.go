@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"queend"
 	"queend/internal/core/state"
 )
 
@@ -19,8 +18,8 @@ import (
 
 // isolation keeps the suspects of one group apart. A group has none while there is nothing to keep.
 type isolation struct {
-	trials  map[queend.PartitionID]trial
-	blame   map[queend.PartitionID]blame // for the last trial of each partition, if that was lost
+	trials  map[state.Address]trial
+	blame   map[state.Address]blame // for the last trial of each job or ordered partition, if that was lost
 	waiting suspectLine
 
 	unsuspected, lostOnce, lostAgain cohort // the trials, by their earlier losses
@@ -151,8 +150,17 @@ func (x *isolation) join(t trial, patience int64) *cohort {
 	return c
 }
 
-// end removes the trial of a partition.
-func (x *isolation) end(p queend.PartitionID) trial {
+// begin adds a trial, unless it has begun already.
+func (x *isolation) begin(p state.Address, t trial, patience int64) {
+	if _, begun := x.trials[p]; !begun {
+		c := x.join(t, patience)
+		c.running, c.planned = c.running+1, max(c.planned-1, 0)
+		x.trials[p] = t
+	}
+}
+
+// end removes a trial.
+func (x *isolation) end(p state.Address) trial {
 	t := x.trials[p]
 	delete(x.trials, p)
 	x.cohortOf(t.losses).running--
@@ -160,14 +168,14 @@ func (x *isolation) end(p queend.PartitionID) trial {
 }
 
 // acked ends a trial whose worker has survived it.
-func (x *isolation) acked(p queend.PartitionID) {
+func (x *isolation) acked(p state.Address) {
 	if x.end(p).losses == x.round.losses {
 		x.round.acked++
 	}
 }
 
 // lost ends a trial without an ack at a time. othersLeased says that the group has other leases, live or expired.
-func (x *isolation) lost(p queend.PartitionID, at, patience int64, othersLeased bool) blame {
+func (x *isolation) lost(p state.Address, at, patience int64, othersLeased bool) blame {
 	t := x.end(p)
 	defer x.noteLoss(t.losses, at)
 	if t.losses > 1 {

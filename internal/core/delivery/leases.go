@@ -44,6 +44,7 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	for cur := range p.Cursors.All() {
 		if g := d.State.Groups[cur.Group]; g != nil {
 			d.leaseDropped(p, g, cur)
+			d.forgetJobs(p, g)
 			delete(Of(g).Moves, p.ID)
 		}
 	}
@@ -60,20 +61,26 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 func (d *Dispatcher) leaseHeld(p *state.Partition, g *state.Group, cur *state.Cursor) {
 	if cur.HasLease() {
 		Of(g).leased++
-		l := d.leases[cur.Inflight.Lease]
-		l.held = append(l.held, GroupPartition{p, g})
-		d.leases[cur.Inflight.Lease] = l
+		d.addHeld(cur.Inflight.Lease, GroupPartition{p, g})
 	}
 }
 
 func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state.Cursor) {
-	if !cur.HasLease() {
-		return
+	if cur.HasLease() {
+		Of(g).leased--
+		d.dropHeld(cur.Inflight.Lease, GroupPartition{p, g})
 	}
-	Of(g).leased--
-	id := cur.Inflight.Lease
+}
+
+func (d *Dispatcher) addHeld(id queend.ID, at GroupPartition) {
 	l := d.leases[id]
-	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x.Partition == p && x.Group == g })
+	l.held = append(l.held, at)
+	d.leases[id] = l
+}
+
+func (d *Dispatcher) dropHeld(id queend.ID, at GroupPartition) {
+	l := d.leases[id]
+	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x == at })
 	if len(l.held) == 0 {
 		l.noteEnded()
 		delete(d.leases, id)
@@ -82,16 +89,16 @@ func (d *Dispatcher) leaseDropped(p *state.Partition, g *state.Group, cur *state
 	}
 }
 
-// LeasedBy returns what a lease holds, even if it has expired. The slice is valid until the next
-// commit.
+// LeasedBy returns the partitions that a lease holds, even if it has expired, and those in which it holds jobs. The
+// slice is valid until the next commit.
 func (d *Dispatcher) LeasedBy(lease queend.ID) []GroupPartition { return d.leases[lease].held }
 
-// Leases yields what each lease holds, as LeasedBy does. As with any Go map, leases may come and go
+// Leases yields each lease with what it holds, as LeasedBy does. As with any Go map, leases may come and go
 // meanwhile, so the caller may release the lock between two of them.
-func (d *Dispatcher) Leases() iter.Seq[[]GroupPartition] {
-	return func(yield func([]GroupPartition) bool) {
-		for _, l := range d.leases {
-			if !yield(l.held) {
+func (d *Dispatcher) Leases() iter.Seq2[queend.ID, []GroupPartition] {
+	return func(yield func(queend.ID, []GroupPartition) bool) {
+		for id, l := range d.leases {
+			if !yield(id, l.held) {
 				return
 			}
 		}

@@ -42,7 +42,7 @@ func (d *Dispatcher) QueueChanging(q *state.Queue) {
 func (d *Dispatcher) QueueChanged(q *state.Queue) {
 	for _, g := range q.Groups {
 		d.linkLabels(g)
-		followPriorities(g)
+		d.followOptions(g)
 	}
 	for _, g := range q.Groups {
 		d.sweepGroup(g)
@@ -71,6 +71,10 @@ func (d *Dispatcher) Appended(p *state.Partition) {
 
 // CursorChanged updates the index of leases, and the progress and the readiness of the partition.
 func (d *Dispatcher) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	if old.Jobs() != nil {
+		d.forgetJobs(p, g)
+		d.callCrowded(g)
+	}
 	if !old.HasLease() || !cur.HasLease() || old.Inflight.Lease != cur.Inflight.Lease {
 		d.leaseDropped(p, g, old)
 		d.leaseHeld(p, g, cur)
@@ -100,6 +104,9 @@ func (d *Dispatcher) noteProgress(p *state.Partition, g *state.Group, old, cur *
 	} else {
 		from, known = store.ImpliedOffset(g, p, nil)
 	}
+	if t := old.Jobs(); t != nil { // the jobs that are done were counted before
+		from = t.Next - 1
+	}
 	if n := p.CountFor(g.Name, from+1, cur.Committed+1); known && n > 0 {
 		Of(g).Progress.Add(p.LastUse, n)
 	}
@@ -116,6 +123,9 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	d.StopSweep(g)
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))
+	}
+	for p := range Of(g).jobs {
+		d.forgetJobs(p, g)
 	}
 	d.wakeAll(&Of(g).Waiters)
 	for _, list := range Of(g).Pinned {

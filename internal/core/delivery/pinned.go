@@ -31,6 +31,7 @@ type pinnedWaits struct {
 	byKey   map[string]*keyWaits
 	turns   list.List // of the *keyWaits that may not be held
 	entries int
+	kept    int // the entries that the last pruning has left
 }
 
 // keyWaits are the entries of one key, in the order in which they were added.
@@ -44,21 +45,27 @@ type keyWaits struct {
 type pinnedWait struct {
 	partition *state.Partition
 	list      *WaitList
+	priority  uint8 // of the partition within its pool, whose pops share one list
 }
 
 // WatchPinned lets the pops that wait for one partition be woken when no limit holds it any more.
 func WatchPinned(p *state.Partition, g *state.Group) {
-	s, waiting := Of(g).scheduled, Of(g).Pinned[p.Name]
-	if s == nil || waiting == nil || !s.Has(p) {
+	s := Of(g).scheduled
+	if s == nil || len(Of(g).Pinned) == 0 || !s.Has(p) {
+		return
+	}
+	name, priority := p.Queue.Options.PinnedName(p.Name)
+	waiting := Of(g).Pinned[name]
+	if waiting == nil {
 		return
 	}
 	for kind := range popKinds {
-		if waiting.listedIn[kind] == s || waiting.firstWhere(kind.has) == nil {
+		if waiting.listedIn[kind][priority] == s || waiting.firstWhere(kind.has) == nil {
 			continue
 		}
-		waiting.listedIn[kind] = s
-		s.pinned[kind].add(s.KeyOf(p), pinnedWait{p, waiting})
-		if s.pinned[kind].entries > 2*len(Of(g).Pinned) { // nothing else prunes the entries of a held key
+		waiting.listedIn[kind][priority] = s
+		s.pinned[kind].add(s.KeyOf(p), pinnedWait{p, waiting, priority})
+		if all := &s.pinned[kind]; all.entries > 2*max(len(Of(g).Pinned), all.kept) { // nothing else prunes a held key
 			s.prunePinned(kind)
 		}
 	}
@@ -107,7 +114,7 @@ func (s *scheduled) expel(kind popKind, wait pinnedWait) bool {
 	if s.Has(wait.partition) && wait.list.firstWhere(kind.has) != nil {
 		return false
 	}
-	wait.list.listedIn[kind] = nil
+	wait.list.listedIn[kind][wait.priority] = nil
 	s.pinned[kind].entries--
 	return true
 }
@@ -118,6 +125,7 @@ func (s *scheduled) prunePinned(kind popKind) {
 			s.pinned[kind].hold(k)
 		}
 	}
+	s.pinned[kind].kept = s.pinned[kind].entries
 }
 
 // nextPinned returns one of some pinned pops that could claim now, or nil. Their keys take turns.

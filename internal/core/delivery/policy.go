@@ -8,7 +8,7 @@ import (
 	"queend/internal/core/state"
 )
 
-// A group with a flow policy, or on a queue with priorities, keeps its ready partitions in a flow.Scheduler
+// A group with a flow policy, or on a queue with priorities or jobs, keeps its ready partitions in a flow.Scheduler
 // instead of its ReadyQueue. This file gives it one, and takes it away again.
 
 // Policy is the delivery state of a flow policy.
@@ -63,15 +63,21 @@ func schedule(g *state.Group, f *state.Flow) {
 	switch {
 	case f != nil:
 		Of(g).scheduled = newScheduled(g, flow.New(f, &OfFlow(f).Buckets))
-	case g.Queue.Options.Priorities:
+	case needsScheduler(&g.Queue.Options):
 		Of(g).scheduled = newScheduled(g, flow.WithoutPolicy())
 	}
 }
 
-// followPriorities applies the option priorities to a group without a policy. The caller must sweep the group.
-func followPriorities(g *state.Group) {
-	if g.Queue.Flows[g.Name] == nil && g.Queue.Options.Priorities != (Of(g).scheduled != nil) {
+// needsScheduler includes parallel delivery, because only a scheduler wakes several pops for one partition.
+func needsScheduler(o *state.Options) bool { return o.Priorities || o.Parallel }
+
+// followOptions gives a group the scheduler that the options of its queue need. The caller must sweep the group.
+func (d *Dispatcher) followOptions(g *state.Group) {
+	switch f, s := g.Queue.Flows[g.Name], Of(g).scheduled; {
+	case f == nil && needsScheduler(&g.Queue.Options) != (s != nil):
 		reschedule(g)
+	case f != nil && !s.HasSameKeys():
+		d.FlowChanged(f)
 	}
 }
 
@@ -93,7 +99,7 @@ func (d *Dispatcher) FlowChanged(f *state.Flow) {
 		}
 		schedule(g, f)
 		for _, p := range d.maybeLeased(g) { // at once, because the concurrency must hold during the sweep
-			Of(g).scheduled.Update(p, flow.Standing{Leased: p.Cursors.Find(g.ID).Leased(now)}, now)
+			Of(g).scheduled.Update(p, standingOf(p, g, Waiting, now), now)
 		}
 	}
 	d.sweepGroup(g)

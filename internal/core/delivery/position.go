@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -26,11 +27,30 @@ func PositionOf(lookup *store.IDLookup, g *state.Group, p *state.Partition) (pos
 	} else {
 		pos.Committed, exact = impliedOffset(lookup, g, p)
 	}
-	pos.Next = p.Reservations().Next(g.Name, max(pos.Committed+1, p.Start))
+	pos.Next = pos.Untouched()
+	if t := pos.Cursor.Jobs(); t != nil {
+		if span := t.FirstFrom(p.Start); span != nil {
+			pos.Next = span.First
+		}
+	}
+	pos.Next = p.Reservations().Next(g.Name, max(pos.Next, p.Start))
 	for marks := pos.Cursor.Marks(); marks != nil && marks.IsDone(pos.Next); {
 		pos.Next = p.Reservations().Next(g.Name, marks.Next(pos.Next))
 	}
 	return pos, exact
+}
+
+// Untouched returns the offset after the jobs that are open or done. Without open jobs it follows Committed.
+func (pos Position) Untouched() queend.Offset {
+	if t := pos.Cursor.Jobs(); t != nil {
+		return t.Next
+	}
+	return pos.Committed + 1
+}
+
+// EditJobs begins a change of a cursor that delivers jobs.
+func (pos Position) EditJobs(g *state.Group, p *state.Partition) *state.JobEdit {
+	return state.EditJobs(p, g, cmp.Or(pos.Cursor, &state.Cursor{Committed: pos.Committed}))
 }
 
 // impliedOffset returns the committed offset of a group that has no cursor on a partition: the
@@ -59,6 +79,9 @@ func (pos Position) Lag(g *state.Group, p *state.Partition) int64 {
 
 // Count counts the retained messages in [from, end) that are for the group and not marked as done.
 func (pos Position) Count(g *state.Group, p *state.Partition, from, end queend.Offset) int64 {
+	if t := pos.Cursor.Jobs(); t != nil {
+		return t.Count(max(from, p.Start), end) + p.CountFor(g.Name, max(from, t.Next), end)
+	}
 	n := p.CountFor(g.Name, from, end)
 	for _, done := range pos.Cursor.Marks().DoneFrom(from) {
 		n -= p.CountFor(g.Name, max(done.First, from), min(done.Last+1, end))
@@ -68,6 +91,9 @@ func (pos Position) Count(g *state.Group, p *state.Partition, from, end queend.O
 
 // Leased returns how many of those messages a live lease covers.
 func (pos Position) Leased(g *state.Group, p *state.Partition, now int64) int64 {
+	if pos.Cursor.Jobs() != nil {
+		return pos.CountJobs(g, p, now).Running
+	}
 	if !pos.Cursor.Leased(now) {
 		return 0
 	}

@@ -14,6 +14,7 @@ const (
 	Waiting            // messages that become deliverable at a known time
 	Ready              // deliverable messages, or only a disk read can tell
 	Isolated           // a message that waits for others which may have crashed a worker too (A3)
+	Crowded            // new jobs that wait because the group has too many open ones (P8)
 )
 
 // UpdateReadiness examines a partition for a group. If it is ready, it joins the ready queue and a
@@ -29,7 +30,7 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	status := d.Examine(p, g, now)
 	s := Of(g).scheduled
 	if s != nil {
-		s.Update(p, flow.Standing{Ready: status == Ready, Priority: PriorityOf(g, p), Leased: p.Cursors.Find(g.ID).Leased(now)}, now)
+		s.Update(p, standingOf(p, g, status, now), now)
 		WatchPinned(p, g)
 		d.offer(s, now)
 	}
@@ -42,8 +43,23 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	}
 }
 
+func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64) flow.Standing {
+	cur := p.Cursors.Find(g.ID)
+	if cur.Parallel(p) {
+		return jobStanding(p, g, status)
+	}
+	is := flow.Standing{Ready: status == Ready, Priority: PriorityOf(g, p)}
+	if cur.Leased(now) {
+		is.Leased = 1
+	}
+	return is
+}
+
 // Examine returns the readiness of a partition. If it has to wait, it will be examined again when that is over.
 func (d *Dispatcher) Examine(p *state.Partition, g *state.Group, now int64) Readiness {
+	if p.Cursors.Find(g.ID).Parallel(p) {
+		return d.examineJobs(p, g, now)
+	}
 	own := Of(g)
 	if own.isolation != nil {
 		d.expireTrial(p, g, now)
@@ -64,6 +80,9 @@ func PriorityOf(g *state.Group, p *state.Partition) uint8 {
 		return 0
 	}
 	pos, _ := PositionOf(nil, g, p)
+	if pos.Cursor.Parallel(p) {
+		return pos.jobPriority(g, p)
+	}
 	if pos.yields(g) {
 		return 0
 	}
@@ -84,7 +103,14 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 // ReadinessOf returns the readiness of a partition, and if it has to wait, when to examine it again. It
 // uses memory only. If it would need the disk it returns Ready, and the pop finds out.
 func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) (Readiness, int64) {
-	if cur := p.Cursors.Find(g.ID); cur.Leased(now) {
+	switch cur := p.Cursors.Find(g.ID); {
+	case cur.Parallel(p):
+		return d.jobReadiness(p, g, now)
+	case cur.Unconverted(p) && cur.Leased(now): // a pop converts it, but may have to wait for the place of this lease
+		return Ready, cur.Inflight.LeaseUntil
+	case cur.Unconverted(p):
+		return Ready, 0
+	case cur.Leased(now):
 		return Waiting, nextLeaseCheck(cur.Inflight.LeaseUntil, now)
 	}
 	pos, exact := PositionOf(nil, g, p)

@@ -23,10 +23,11 @@ type suspect struct {
 
 // hold adds a partition, or notes that it is held back again.
 func (l *suspectLine) hold(p *state.Partition, losses int64) {
-	if place := l.places[p.ID]; place != nil {
+	if place := l.places[p.ID]; place != nil && place.Value.(*suspect).losses == losses {
 		place.Value.(*suspect).ready = false
 		return
 	}
+	l.remove(p.ID)
 	if l.places == nil {
 		l.byLosses, l.places = map[int64]*list.List{}, map[queend.PartitionID]*list.Element{}
 	}

@@ -19,7 +19,7 @@ const (
 
 func isolationOf(g *state.Group) *isolation {
 	if Of(g).isolation == nil {
-		Of(g).isolation = &isolation{trials: map[queend.PartitionID]trial{}, blame: map[queend.PartitionID]blame{}}
+		Of(g).isolation = &isolation{trials: map[state.Address]trial{}, blame: map[state.Address]blame{}}
 	}
 	return Of(g).isolation
 }
@@ -36,7 +36,7 @@ func (pos Position) losses() int64 {
 // that the queue allows, and the last one alone.
 func (pos Position) AtLimit(g *state.Group, p *state.Partition) bool {
 	limit, x := p.Queue.Options.MaxDeliveries, Of(g).isolation
-	return x != nil && limit > 0 && pos.losses() >= limit && x.blame[p.ID] == certain
+	return x != nil && limit > 0 && pos.losses() >= limit && x.blame[headOf(p)] == certain
 }
 
 // IsolatedUntil returns until when at the latest the next message waits for other suspects, or 0.
@@ -60,18 +60,24 @@ func leaseLength(cur *state.Cursor) int64 {
 	return f.LeaseUntil - f.Claimed
 }
 
-// trialOf describes the last delivery of a cursor, and says whether it is a trial. Under a limit of 1 or 2 every
-// delivery is, because a message reaches that limit before it is kept apart.
-func trialOf(g *state.Group, cur *state.Cursor) (t trial, is bool) {
-	t = trial{losses: max(cur.Inflight.HeadAttempts-1, 0), began: cur.LastDelivery}
+// headOf names the trial of an ordered partition, which has one at a time.
+func headOf(p *state.Partition) state.Address { return jobAt(p, queend.NoOffset) }
+
+// trialAfter describes a delivery, given the losses with it, and says whether it is a trial. Under a limit of 1 or 2
+// every delivery is, because a message reaches that limit before it is kept apart.
+func trialAfter(g *state.Group, losses, began int64) (t trial, is bool) {
+	t = trial{losses: max(losses-1, 0), began: began}
 	limit := g.Queue.Options.MaxDeliveries
 	return t, t.losses > 0 || limit == 1 || limit == 2
 }
 
-// join adds the trial of a claim to its cohort. old is the cursor before the claim, and may be nil.
-func join(g *state.Group, t trial, old, cur *state.Cursor) *cohort {
-	lease := max(leaseLength(old), leaseLength(cur))
-	return isolationOf(g).join(t, patience(&g.Queue.Options, t.losses, lease))
+func trialOf(g *state.Group, cur *state.Cursor) (t trial, is bool) {
+	return trialAfter(g, cur.Inflight.HeadAttempts, cur.LastDelivery)
+}
+
+// claimPatience returns the patience for the trial of a claim. old is the cursor before it, and may be nil.
+func claimPatience(g *state.Group, t trial, old, cur *state.Cursor) int64 {
+	return patience(&g.Queue.Options, t.losses, max(leaseLength(old), leaseLength(cur)))
 }
 
 // PlanTrial counts a claim that is not committed yet, so that the same pop takes no suspect that must stay apart from
@@ -81,21 +87,14 @@ func PlanTrial(g *state.Group, old, cur *state.Cursor) {
 		return
 	}
 	if t, _ := trialOf(g, cur); t.losses > 0 {
-		join(g, t, old, cur).planned++
+		isolationOf(g).join(t, claimPatience(g, t, old, cur)).planned++
 	}
 }
 
 func beginTrial(p *state.Partition, g *state.Group, old, cur *state.Cursor, blamed bool) {
-	t, is := trialOf(g, cur)
-	if !is {
-		return
-	}
-	x := isolationOf(g)
-	if _, begun := x.trials[p.ID]; !begun {
-		c := join(g, t, old, cur)
-		c.running, c.planned = c.running+1, max(c.planned-1, 0)
+	if t, is := trialOf(g, cur); is {
 		t.blamed = blamed
-		x.trials[p.ID] = t
+		isolationOf(g).begin(headOf(p), t, claimPatience(g, t, old, cur))
 	}
 }
 
@@ -108,9 +107,9 @@ func loseTrial(p *state.Partition, g *state.Group, cur *state.Cursor, at int64) 
 	if p.Cursors.Find(g.ID).HasLease() {
 		others--
 	}
-	b := x.lost(p.ID, at, patience(&g.Queue.Options, f.HeadAttempts, leaseLength(cur)), others > 0)
+	b := x.lost(headOf(p), at, patience(&g.Queue.Options, f.HeadAttempts, leaseLength(cur)), others > 0)
 	if b != shared && f.AttemptStart == f.AttemptEnd {
-		x.blame[p.ID] = b
+		x.blame[headOf(p)] = b
 	}
 }
 
@@ -120,7 +119,7 @@ func followTrials(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	blamed := false
 	if x := Of(g).isolation; x != nil {
 		stillCounted := is.HeadAttempts > 0 && is.HeadAttempts == was.HeadAttempts && is.HeadOffset == was.HeadOffset
-		t, onTrial := x.trials[p.ID]
+		t, onTrial := x.trials[headOf(p)]
 		switch {
 		case is.Lease == was.Lease:
 			if is.LeaseUntil > was.LeaseUntil {
@@ -129,13 +128,13 @@ func followTrials(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 		case onTrial && (stillCounted || !old.Leased(now)):
 			loseTrial(p, g, old, now)
 		case onTrial:
-			x.acked(p.ID)
+			x.acked(headOf(p))
 		case stillCounted && old.Leased(now): // a first delivery is released
 			x.noteLoss(0, now)
 		}
-		blamed = x.blame[p.ID] != shared && was.HeadAttempts > 2 // before that it was not kept apart
+		blamed = x.blame[headOf(p)] != shared && was.HeadAttempts > 2 // before that it was not kept apart
 		if !stillCounted || cur.Leased(now) {
-			delete(x.blame, p.ID)
+			delete(x.blame, headOf(p))
 		}
 		x.waiting.remove(p.ID)
 	}
@@ -148,7 +147,7 @@ func followTrials(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 // expireTrial ends the trial of a partition if its lease has expired, for which there is no event.
 func (d *Dispatcher) expireTrial(p *state.Partition, g *state.Group, now int64) {
 	cur := p.Cursors.Find(g.ID)
-	if _, onTrial := Of(g).isolation.trials[p.ID]; onTrial && !cur.Leased(now) {
+	if _, onTrial := Of(g).isolation.trials[headOf(p)]; onTrial && !cur.Leased(now) {
 		loseTrial(p, g, cur, now)
 		d.callSuspects(g)
 	}
@@ -162,7 +161,7 @@ func (d *Dispatcher) lineUp(p *state.Partition, g *state.Group, status Readiness
 		d.Arm(p, g, now+recheckHeld)
 	case Ready:
 		x.waiting.noteReady(p.ID)
-	case Idle, Waiting:
+	case Idle, Waiting, Crowded:
 		x.waiting.remove(p.ID)
 	}
 }
@@ -189,10 +188,10 @@ func (d *Dispatcher) forgetTrials(p *state.Partition, g *state.Group) {
 	if x == nil {
 		return
 	}
-	if _, onTrial := x.trials[p.ID]; onTrial {
-		x.end(p.ID)
+	if _, onTrial := x.trials[headOf(p)]; onTrial {
+		x.end(headOf(p))
 	}
-	delete(x.blame, p.ID)
+	delete(x.blame, headOf(p))
 	x.waiting.remove(p.ID)
 	d.callSuspects(g)
 }
@@ -208,7 +207,7 @@ func (d *Dispatcher) restoreLeases() {
 			lastDelivery[cur.Group] = max(lastDelivery[cur.Group], cur.LastDelivery)
 			limit := p.Queue.Options.MaxDeliveries
 			released := limit > 0 && cur.InflightOrZero().HeadAttempts >= limit // a nack leaves fewer
-			if !released && !cur.HasLease() {
+			if !released && !cur.HasLease() && cur.Jobs() == nil {
 				continue
 			}
 			if g := d.State.Groups[cur.Group]; g != nil {
@@ -219,6 +218,10 @@ func (d *Dispatcher) restoreLeases() {
 	}
 	for _, at := range unacked {
 		cur := at.Partition.Cursors.Find(at.Group.ID)
+		if cur.Jobs() != nil {
+			d.restoreJobs(at.Partition, at.Group, lastDelivery[cur.Group])
+			continue
+		}
 		end := max(cur.Inflight.LeaseUntil, cur.LastDelivery+1)
 		if end > lastDelivery[cur.Group] {
 			overLimit := cur.Inflight.HeadAttempts > at.Group.Queue.Options.MaxDeliveries

@@ -37,9 +37,11 @@ func (w *Waiter) passesTo(other *Waiter) bool {
 
 // WaitList holds parked pops in the order of their arrival.
 type WaitList struct {
-	Waiters  []*Waiter
-	onEmpty  func()               // called when the last one leaves; may be nil
-	listedIn [popKinds]*scheduled // for pinned pops, the scheduler that watches their partition, or nil
+	Waiters []*Waiter
+	onEmpty func() // called when the last one leaves; may be nil
+
+	// For pinned pops, the scheduler that watches their partition, or nil. A pool has a partition for each priority.
+	listedIn [popKinds][state.MaxPriority + 1]*scheduled
 }
 
 func byArrival(w *Waiter, arrival uint64) int { return cmp.Compare(w.arrival, arrival) }

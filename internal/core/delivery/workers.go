@@ -84,9 +84,10 @@ func (d *Dispatcher) NoteHolder(id queend.ID, g *state.Group, w *Worker) {
 	if w.Label != nil {
 		w = d.noteWorker(g.ID, nil, &w.Caller, w.LastPoll)
 	}
-	l := d.leases[id]
-	l.holder = w
-	d.leases[id] = l
+	if l, ok := d.leases[id]; ok { // jobs with a timeout of 0 have left it already
+		l.holder = w
+		d.leases[id] = l
+	}
 }
 
 // NoteCutShort records that the holder of a lease wants a message to come back early, at end. A lease that
@@ -98,18 +99,21 @@ func (d *Dispatcher) NoteCutShort(id queend.ID, end int64) {
 	}
 }
 
-// noteExpiry charges a lease that has expired to its holder, once for all of its partitions. A receive with a
-// timeout of 0 has no time that it could exceed.
 func (d *Dispatcher) noteExpiry(cur *state.Cursor, now int64) {
-	if !cur.HasLease() || cur.Leased(now) || cur.Inflight.LeaseUntil <= cur.Inflight.Claimed {
-		return
+	if cur.HasLease() && !cur.Leased(now) {
+		d.chargeExpiry(cur.Inflight.Lease, cur.Inflight.Claimed, cur.Inflight.LeaseUntil)
 	}
-	l := d.leases[cur.Inflight.Lease]
-	if w := l.holder; w != nil && !l.expired && cur.Inflight.LeaseUntil > l.cutTo {
+}
+
+// chargeExpiry charges a lease that has expired to its holder, once for all of its partitions. A receive with a
+// timeout of 0 has no time that it could exceed.
+func (d *Dispatcher) chargeExpiry(id queend.ID, claimed, until int64) {
+	l := d.leases[id]
+	if w := l.holder; w != nil && !l.expired && until > max(l.cutTo, claimed) {
 		w.Expired++
 		w.Lately++
-		w.LastExpired, w.inTime, l.expired = cur.Inflight.LeaseUntil, 0, true
-		d.leases[cur.Inflight.Lease] = l
+		w.LastExpired, w.inTime, l.expired = until, 0, true
+		d.leases[id] = l
 	}
 }
 
@@ -125,10 +129,15 @@ func (l *lease) noteEnded() {
 // Holder returns who holds the lease of a cursor. Of a lease from before the last start, only the
 // worker's name is known.
 func (d *Dispatcher) Holder(cur *state.Cursor) Caller {
-	if w := d.leases[cur.Inflight.Lease].holder; w != nil {
+	return d.HolderOf(cur.Inflight.Lease, cur.Inflight.Worker)
+}
+
+// HolderOf is Holder for a lease and the worker's name that is stored with it.
+func (d *Dispatcher) HolderOf(lease queend.ID, worker string) Caller {
+	if w := d.leases[lease].holder; w != nil {
 		return w.Caller
 	}
-	return Caller{Worker: cur.Inflight.Worker}
+	return Caller{Worker: worker}
 }
 
 // Workers returns the workers that have popped most recently. Their groups may have been deleted.

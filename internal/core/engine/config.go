@@ -73,6 +73,8 @@ type Config struct {
 
 	APIDefaults int // QUEEN_API_DEFAULTS: 2 for those of Queen 2.x; 0: 1
 
+	OpenJobsBytes int64 // QUEEN_OPEN_JOBS_MB, 0: 1 GiB
+
 	KVMaxOps        int   // QUEEN_KV_MAX_OPS_PER_CALL, 0: 256
 	KVMaxKeys       int   // QUEEN_KV_MAX_KEYS_PER_CALL, 0: 1024
 	KVMaxValueBytes int   // QUEEN_KV_MAX_VALUE_BYTES, 0: 64 KiB
@@ -179,6 +181,7 @@ func (c *Config) fill() {
 	orDefault(&c.KVMaxKeys, 1024)
 	orDefault(&c.KVMaxValueBytes, 64<<10)
 	orDefault(&c.KVMaxBytes, 1<<30)
+	orDefault(&c.OpenJobsBytes, 1<<30)
 	orDefault(&c.TimersHorizonSeconds, 90*state.Day/state.Second)
 	orDefault(&c.TimersMaxPayloadBytes, 1<<20)
 	orDefault(&c.TimersMaxOps, 256)

@@ -40,6 +40,9 @@ func (s *Scheduler) Allowance(p *state.Partition, own *Grant, leases bool, now i
 	if now < rules.PausedUntil || leases && places < 1-int(held.promised) {
 		return 0
 	}
+	if leases && p.HoldsJobs() { // each job takes a place (P7)
+		most = min(most, places+int(held.promised))
+	}
 	tokens := min(s.buckets.tokens(&k.bucket, rules.Rate, now)-int(k.reserved), s.groupTokens(now))
 	return max(min(tokens, most-int(held.reserved))+int(held.reserved), 0)
 }
@@ -70,7 +73,9 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 		}
 	}
 	want := usage{reserved: int32(n)}
-	if n > 0 && leases {
+	if leases && p.HoldsJobs() {
+		want.promised = int32(n)
+	} else if n > 0 && leases {
 		want.promised = 1
 	}
 	s.charge(k, n-int(g.reserved))

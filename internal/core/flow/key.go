@@ -9,12 +9,12 @@ import (
 
 // usage is what a key, or the whole group, has of its limits in use.
 type usage struct {
-	leased   int32 // partitions with a live lease
+	leased   int32 // jobs and ordered partitions with a live lease
 	promised int32 // further places that grants hold
 	reserved int32 // tokens that grants hold
 }
 
-// places returns how many more partitions may be leased under a concurrency, which is 0 if there is no limit.
+// places returns how many more of those may be leased under a concurrency, which is 0 if there is no limit.
 func (u *usage) places(concurrency int64) int {
 	if concurrency == 0 {
 		return unlimited
@@ -31,7 +31,8 @@ type key struct {
 	// Its ready partitions are in one circular list for each priority.
 	first     [priorities]int32 // the ordinal of the first in each list that is not empty
 	ready     int32             // the length of all lists
-	claimable int32             // how many of them its limits allowed when it was last placed
+	morePops  int32             // the sum of theirs
+	claimable int32             // how many pops its limits allowed when it was last placed
 	lists     uint16            // a bit for each list that is not empty
 	priority  uint8             // the highest with a ready partition, when it last had one
 
@@ -54,7 +55,8 @@ type slot struct {
 	ready      *state.Partition // nil unless it is in the list of its key
 	prev, next int32            // the ordinals of its neighbours in that list
 	priority   uint8            // of that list
-	leased     bool
+	morePops   uint8
+	leased     int32
 }
 
 // enqueue appends a partition to a ready list of its key.
@@ -68,6 +70,7 @@ func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
 		at.prev, at.next = s.slots[k.first[priority]].prev, k.first[priority]
 		s.slots[at.prev].next, s.slots[at.next].prev = p.Ordinal, p.Ordinal
 	}
+	k.morePops += int32(at.morePops)
 	k.ready++
 	s.ready++
 }
@@ -82,6 +85,7 @@ func (s *Scheduler) dequeue(k *key, p *state.Partition) {
 	}
 	s.slots[at.prev].next, s.slots[at.next].prev = at.next, at.prev
 	at.ready = nil
+	k.morePops -= int32(at.morePops)
 	k.ready--
 	s.ready--
 }

@@ -47,7 +47,7 @@ func crowdedBy(concurrency int64) Limit {
 
 // Outlook returns the outlook of a partition.
 func (s *Scheduler) Outlook(p *state.Partition, now int64) Outlook {
-	name := s.flow.Policy.KeyOf(p.Name)
+	name := s.KeyOf(p)
 	k, rules, status := s.keys[name], s.flow.RulesOf(name), s.Status(name, now)
 	if k == nil {
 		k = &key{}

@@ -34,6 +34,7 @@ type Scheduler struct {
 	flow      *state.Flow
 	buckets   *Buckets
 	separator string // the one by which keys were found
+	parallel  bool   // the priorities of a pool share a key
 	keyless   bool   // all partitions have the key ""
 
 	keys  map[string]*key
@@ -58,7 +59,7 @@ type Scheduler struct {
 // New returns a scheduler that knows no partition yet.
 func New(f *state.Flow, buckets *Buckets) *Scheduler {
 	return &Scheduler{
-		flow: f, buckets: buckets, separator: f.Policy.KeySeparator, keys: map[string]*key{},
+		flow: f, buckets: buckets, separator: f.Policy.KeySeparator, parallel: isParallel(f), keys: map[string]*key{},
 		open: keyHeap{before: byTurn}, full: keyHeap{before: byTurn}, timed: keyHeap{before: byDue},
 	}
 }
@@ -78,14 +79,25 @@ func (s *Scheduler) KeyOf(p *state.Partition) string {
 	if s.keyless {
 		return ""
 	}
-	return s.flow.Policy.KeyOf(p.Name)
+	name := p.Name
+	if s.parallel {
+		name, _ = state.BaseName(name)
+	}
+	return s.flow.Policy.KeyOf(name)
+}
+
+func isParallel(f *state.Flow) bool { return f.Queue != nil && f.Queue.Options.Parallel }
+
+// HasSameKeys reports whether neither the policy nor the queue has changed which key a partition has.
+func (s *Scheduler) HasSameKeys() bool {
+	return s.separator == s.flow.Policy.KeySeparator && s.parallel == isParallel(s.flow)
 }
 
 // PolicyChanged reports whether the scheduler can go on under a changed policy, which it cannot with other
 // keys. If so, the caller must pass every ready partition to Update again.
 func (s *Scheduler) PolicyChanged() (usable bool) {
 	s.heaviest = 0
-	return s.separator == s.flow.Policy.KeySeparator
+	return s.HasSameKeys()
 }
 
 // KeyChanged applies a new override or pause.
@@ -105,23 +117,23 @@ func (s *Scheduler) KeyChanged(name string, now int64) {
 type Standing struct {
 	Ready    bool
 	Priority uint8 // with Ready
-	Leased   bool  // it has a live lease
+	MorePops uint8 // with Ready: how many pops beyond the first its jobs could serve
+	Leased   int32 // its jobs with a live lease, or 1 if it is ordered and has one
 }
 
 // Update notes the standing of a partition.
 func (s *Scheduler) Update(p *state.Partition, is Standing, now int64) {
-	if was := s.slotOf(p); !is.Ready && !is.Leased && was.ready == nil && !was.leased {
+	if was := s.slotOf(p); !is.Ready && is.Leased == 0 && was.ready == nil && was.leased == 0 {
 		return
 	}
 	k := s.activate(p)
 	at := &s.slots[p.Ordinal]
-	if at.leased != is.Leased {
-		change := int32(1)
-		if at.leased {
-			change = -1
-		}
-		at.leased, k.leased, s.leased = is.Leased, k.leased+change, s.leased+change
+	change := is.Leased - at.leased
+	at.leased, k.leased, s.leased = is.Leased, k.leased+change, s.leased+change
+	if at.ready != nil {
+		k.morePops += int32(is.MorePops) - int32(at.morePops)
 	}
+	at.morePops = is.MorePops
 	if at.ready != nil && (!is.Ready || at.priority != is.Priority) {
 		s.dequeue(k, p)
 	}
@@ -129,6 +141,12 @@ func (s *Scheduler) Update(p *state.Partition, is Standing, now int64) {
 		s.enqueue(k, p, is.Priority)
 	}
 	s.place(k, now)
+}
+
+// SetLeased is Update for Standing.Leased alone.
+func (s *Scheduler) SetLeased(p *state.Partition, leased int32, now int64) {
+	was := s.slotOf(p)
+	s.Update(p, Standing{Ready: was.ready != nil, Priority: was.priority, MorePops: was.morePops, Leased: leased}, now)
 }
 
 func (s *Scheduler) slotOf(p *state.Partition) slot {
@@ -178,7 +196,7 @@ func (s *Scheduler) place(k *key, now int64) {
 		if was != &s.open || reranked {
 			s.join(k)
 		}
-		k.claimable = int32(min(int(k.ready), tokens, places))
+		k.claimable = int32(min(int(k.ready+k.morePops), tokens, places))
 		s.claimable += int(k.claimable)
 		k.moveTo(&s.open)
 	}
@@ -262,7 +280,7 @@ func (s *Scheduler) Next(leases bool, now int64) *state.Partition {
 	return s.slots[k.first[k.priority]].ready
 }
 
-// Claimable returns how many ready partitions pops with a lease could claim now. It does not count the tokens
+// Claimable returns how many pops with a lease could claim a ready partition now. It does not count the tokens
 // that keys have gained since they were last placed.
 func (s *Scheduler) Claimable(now int64) int {
 	return max(min(s.claimable, s.groupTokens(now), s.places(s.flow.Policy.Concurrency)), 0)

@@ -36,7 +36,7 @@ func isUnused(p *state.Partition, now int64) bool {
 		return false
 	}
 	for cur := range p.Cursors.All() {
-		if cur.Leased(now) {
+		if cur.Leased(now) || cur.Jobs() != nil {
 			return false
 		}
 	}

@@ -145,6 +145,7 @@ func (s *State) dropGroup(g *Group) {
 		s.tracker.groupsGone[g.ID] = true
 	}
 	s.Observer.GroupRemoving(g)
+	s.dropJobs(g)
 	delete(s.Groups, g.ID)
 	if g.Queue.Groups[g.Name] == g {
 		delete(g.Queue.Groups, g.Name)
@@ -212,6 +213,9 @@ func (v *CursorSet) apply(s *State, timestamp int64) {
 	s.touchPartition(p)
 	old, cur := p.Cursors.Find(g.ID), v.Cursor
 	p.Cursors.put(&cur)
+	if old.Jobs() != nil {
+		g.noteJobs(p.ID, false)
+	}
 	p.LastUse = timestamp
 	s.Observer.CursorChanged(p, g, old, &cur)
 }

@@ -93,6 +93,9 @@ type Inflight struct {
 	// Errors are what workers have said about the messages that they handed back.
 	Errors *WorkerErrors `dump:"errors,omitzero"`
 	Marks  *Marks        `dump:"marks,omitzero"`
+
+	// Jobs takes the place of all other fields under parallel delivery. Such a cursor changes by a JobEdit.
+	Jobs *Jobs `dump:"jobs,omitzero"`
 }
 
 // EndBatch forgets a batch that is complete, with its lease, retries and delay. What is known of later messages
@@ -110,11 +113,13 @@ func (f *Inflight) Release() {
 
 // Uncount notes that the last delivery was not lost. A message that a worker has survived is below the delivery
 // limit, even if others have made it lose more deliveries than that (A3).
-func (f *Inflight) Uncount(o *Options) {
+func (f *Inflight) Uncount(o *Options) { f.HeadAttempts = survived(f.HeadAttempts, o) }
+
+func survived(losses int64, o *Options) int64 {
 	if o.MaxDeliveries > 0 {
-		f.HeadAttempts = min(f.HeadAttempts, o.MaxDeliveries)
+		losses = min(losses, o.MaxDeliveries)
 	}
-	f.HeadAttempts = max(f.HeadAttempts-1, 0)
+	return max(losses-1, 0)
 }
 
 // ResetAttempts forgets the last delivered batch.

@@ -43,7 +43,7 @@ func (c *Cursor) SetTo(group queend.GroupID, next queend.Offset) Cursor {
 // if it has no such state, or is nil. A removal leaves a live lease alone, so whoever finds that lease ended calls
 // this.
 func (c *Cursor) Within(start queend.Offset) *Cursor {
-	if c == nil || c.Inflight == nil {
+	if c == nil || c.Inflight == nil || c.Inflight.Jobs != nil {
 		return c
 	}
 	if first := max(c.Committed+1, c.Inflight.AttemptStart); first >= start {
@@ -57,4 +57,15 @@ func (c *Cursor) Within(start queend.Offset) *Cursor {
 func (c *Cursor) HidesOnlyBefore(start queend.Offset) bool {
 	received := c.Marks().ReceivedFrom(0)
 	return len(received) > 0 && received[0].Early != Never && c.Inflight.SpanEnd() < start
+}
+
+// PassOne adds the event that takes a stored or implied cursor past its next message, or past any one of its jobs.
+func PassOne(rec *Record, p *Partition, g *Group, cur *Cursor, off queend.Offset) {
+	if !cur.Parallel(p) {
+		rec.Add(&CursorSet{Partition: p.ID, Cursor: *cur.Passed(off)})
+		return
+	}
+	edit := EditJobs(p, g, cur)
+	edit.Finish(off, off+1)
+	edit.AddTo(rec)
 }

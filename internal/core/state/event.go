@@ -65,6 +65,7 @@ const (
 	kindObjectGone
 	kindColdRunsSet
 	kindGroupFiltered
+	kindJobsSet
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -118,6 +119,7 @@ var eventKinds = [...]struct {
 	kindObjectGone:     {"objectGone", FormatSteady, func() Event { return new(ObjectGone) }},
 	kindColdRunsSet:    {"coldRunsSet", FormatSteady, func() Event { return new(ColdRunsSet) }},
 	kindGroupFiltered:  {"groupFiltered", FormatSteady, func() Event { return new(GroupFiltered) }},
+	kindJobsSet:        {"jobsSet", FormatJobs, func() Event { return new(JobsSet) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.

@@ -46,6 +46,9 @@ const (
 )
 
 func (c *Cursor) encode(e *codec.Encoder) {
+	if c.Jobs() != nil {
+		panic("broker: a cursor was copied with its open jobs, and would forget which are done")
+	}
 	if l := c.Inflight; l != nil && l.Marks != nil {
 		e.Uint(marksFirst)
 		l.Marks.encode(e)

@@ -10,8 +10,8 @@ const FormatKeyed = 4
 // filters of groups, and the options that OptionTable marks with it.
 const FormatSteady = 5
 
-// FormatJobs is the data format that adds filters with !exists or with large whole numbers, and SQS messages with
-// attributes in their payloads.
+// FormatJobs is the data format that adds parallel delivery, filters with !exists or with large whole numbers, and SQS
+// messages with attributes in their payloads.
 const FormatJobs = 6
 
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because

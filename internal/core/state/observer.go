@@ -48,6 +48,12 @@ type Observer interface {
 	// time of the change is p.LastUse; State.LastTimestamp is still that of the previous record.
 	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
 
+	// SpanSplit and SpansReplaced report the steps of a JobsSet, during which the cursor is not valid. span covers the
+	// replaced ones, and is nil if they are done. JobsChanged ends the event, and counts the jobs that it has finished.
+	SpanSplit(p *Partition, g *Group, whole, left, right *JobSpan)
+	SpansReplaced(p *Partition, g *Group, replaced []*JobSpan, span *JobSpan)
+	JobsChanged(p *Partition, g *Group, finished int64)
+
 	DeadLetterAdded(*DeadLetter)
 	DeadLetterRemoved(*DeadLetter)
 	FlagsChanged()
@@ -91,3 +97,7 @@ func (noObserver) TimerAdded(int64)                                   {}
 func (noObserver) ClockStepped()                                      {}
 func (noObserver) RunDropped(*index.Run)                              {}
 func (noObserver) FileRetired(queend.FileID)                          {}
+
+func (noObserver) SpanSplit(_ *Partition, _ *Group, _, _, _ *JobSpan)     {}
+func (noObserver) SpansReplaced(*Partition, *Group, []*JobSpan, *JobSpan) {}
+func (noObserver) JobsChanged(*Partition, *Group, int64)                  {}

@@ -43,6 +43,7 @@ type Options struct {
 	FileExpired                bool  `dump:",omitzero"` // onExpiry is "deadLetter"
 	AckIndividually            bool  `dump:",omitzero"` // ackMode is "individual"
 	OffloadAfterSeconds        int64 `dump:",omitzero"`
+	Parallel                   bool  `dump:",omitzero"` // delivery is "parallel"
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

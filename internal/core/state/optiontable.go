@@ -166,4 +166,7 @@ var OptionTable = []Option{
 	{Name: "offloadAfterSeconds", Section: sectionRetention, Title: "Move to the bucket after", Format: FormatSteady, hidden: true,
 		Number: func(o *Options) *int64 { return &o.OffloadAfterSeconds }, Unit: UnitSeconds,
 		Help: "Moves consumed messages older than this and than dedupWindowSeconds to the bucket. They stay readable, and may outlive their retention by a day. 0 turns it off."},
+	{Name: "delivery", Section: sectionDelivery, Title: "Messages without a partition are", Format: FormatJobs,
+		Toggle: func(o *Options) *bool { return &o.Parallel }, Words: []string{"ordered", "parallel"}, hidden: true,
+		Help: `With "parallel", each message without a partition is a job with its own lease and retries.`},
 }

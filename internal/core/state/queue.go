@@ -87,6 +87,8 @@ type Group struct {
 	Filter      *where.Filter // nil if it receives every message
 	epoch       uint32        // see dirtyTracker
 	Local       any           // the delivery state; not logged
+
+	withJobs map[queend.PartitionID]bool // includes every partition in which it has open jobs
 }
 
 // Preview returns what a plan needs to find the positions of a group that its record registers. It is not in the state.

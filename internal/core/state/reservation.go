@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"sort"
 
 	"queend"
@@ -46,6 +47,21 @@ func (p *Partition) CountFor(group string, from, end queend.Offset) int64 {
 		}
 	}
 	return int64(n)
+}
+
+// RangesFor yields the offsets in [from, end) that are neither removed nor reserved for another group, as ranges of
+// the same form.
+func (p *Partition) RangesFor(group string, from, end queend.Offset) iter.Seq2[queend.Offset, queend.Offset] {
+	return func(yield func(from, end queend.Offset) bool) {
+		reserved := p.Reservations()
+		for at := reserved.Next(group, max(from, p.Start)); at < end; {
+			until := reserved.Until(group, at, end)
+			if !yield(at, until) {
+				return
+			}
+			at = reserved.Next(group, until)
+		}
+	}
 }
 
 // Next returns the first offset at or after off that is not reserved for another group.

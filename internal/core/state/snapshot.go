@@ -78,7 +78,7 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 		encodeRuns(e, p.Runs())
 		for cur := range p.Cursors.All() {
 			if s.existedAtCut(cur.Group) {
-				cur.encode(e)
+				s.freezeJobs(p, cur).encode(e)
 			}
 		}
 	})

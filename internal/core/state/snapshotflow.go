@@ -25,7 +25,7 @@ func (w *walk) flow(f *Flow) {
 	save(w, &f.epoch, f.Queue.Flows[f.Group] == f, func(e *codec.Encoder) { w.state.snapshotFlow(e, f) }, &FlowGone{f.Ref()})
 }
 
-// flowKeys saves the frozen keys. It must be the last part of the walk, because any pause may add some.
+// flowKeys saves the frozen keys.
 func (w *walk) flowKeys() {
 	t := &w.state.tracker
 	for len(t.flowKeys) > 0 {

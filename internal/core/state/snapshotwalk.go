@@ -36,7 +36,10 @@ func (s *State) WalkSnapshot(full bool, step int, pause func(entries []byte)) (r
 	}
 	s.Rows.walk(w, full, func(r Row) Event { return &RowSet{r} }, func(k Key) Event { return &RowGone{k} })
 	s.Timers.walk(w, full, func(t Timer) Event { return &TimerSet{t} }, func(k Key) Event { return &TimerGone{k} })
-	w.flowKeys()
+	for len(s.tracker.flowKeys)+len(s.tracker.jobs) > 0 { // any pause may add some
+		w.flowKeys()
+		w.jobs()
+	}
 	s.tracker.cutting = false
 	return s.tracker.take(nil)
 }

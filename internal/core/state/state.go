@@ -107,15 +107,15 @@ func (s *State) Queue(tenant queend.ID, name string) *Queue {
 	return s.Names[QueueKey{tenant, name}]
 }
 
-// PartitionByUUID returns the partition with a public id, or nil. It does not find dead-letter
-// partitions.
+// PartitionByUUID returns the partition with a public id or with the job of a handle, or nil. It does not find
+// dead-letter partitions.
 func (s *State) PartitionByUUID(id queend.ID) *Partition {
 	for number := range s.publicIDs.all(s.hashID(id)) {
 		if p := s.Partitions.Get(number); p.UUID == id {
 			return p
 		}
 	}
-	return nil
+	return s.partitionOfHandle(id)
 }
 
 // Partition returns the partition of a queue with a name, or nil.

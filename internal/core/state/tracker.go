@@ -26,6 +26,7 @@ type dirtyTracker struct {
 	groupsGone map[queend.GroupID]bool
 
 	flowKeys []frozenKeys // of the flows that are saved, and not encoded yet
+	jobs     []frozenJobs // the same for partitions
 }
 
 // changes lists changed and removed entities, once for each epoch in which they changed.
@@ -78,7 +79,7 @@ func (t *dirtyTracker) cut() {
 
 // finish ends a checkpoint. If it failed, its changes count as unsaved again.
 func (t *dirtyTracker) finish(saved bool) {
-	t.cutting, t.groupsGone, t.flowKeys = false, nil, nil
+	t.cutting, t.groupsGone, t.flowKeys, t.jobs = false, nil, nil, nil
 	t.entries = codec.Encoder{}
 	if !saved {
 		t.held.append(&t.changed)

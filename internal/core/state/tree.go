@@ -47,5 +47,10 @@ func newSortedMap[K cmp.Ordered, V any]() sortedMap[K, V] { return new(btree.Map
 
 // copyOfMap returns a copy in constant time.
 func copyOfMap[K cmp.Ordered, V any](m sortedMap[K, V]) sortedMap[K, V] {
-	return m.(*btree.Map[K, V]).Copy()
+	return concreteMap(m).Copy()
+}
+
+// concreteMap is concrete for a map.
+func concreteMap[K cmp.Ordered, V any](m sortedMap[K, V]) *btree.Map[K, V] {
+	return m.(*btree.Map[K, V])
 }

@@ -50,6 +50,9 @@ func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View 
 	return v
 }
 
+// Left returns how many messages have not been read yet.
+func (v *View) Left() int64 { return v.left }
+
 // Release unpins the files. The view must not be read afterwards.
 func (v *View) Release() {
 	for i := range v.runs {

@@ -13,11 +13,11 @@ import (
 
 // memoryShares caps the defaults of these settings at the memory limit divided by the
 // given number. Together with the budgets for request bodies they leave about half of
-// the limit, less what the key-value store and ephemeral queues use, for partitions, cursors
+// the limit, less what the key-value store, open jobs and ephemeral queues use, for partitions, cursors
 // and the garbage collector. The tail counts twice, because it may double while it is flushed.
 var memoryShares = map[string]int64{
 	"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8,
-	"QUEEN_EPHEMERAL_MAX_BYTES": 8,
+	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8,
 }
 
 // memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and

@@ -160,6 +160,8 @@ var settings = []Setting{
 		set: number(1, func(c *Config) *int64 { return &c.Broker.EntryMaxBytes })},
 	{Name: "QUEEN_TAIL_MB", Default: "64", Effect: "memory for the tail, the messages not yet in segment files, in MiB",
 		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.TailBytes })},
+	{Name: "QUEEN_OPEN_JOBS_MB", Default: "1024", Effect: "memory for the jobs that run or wait for a retry, in MiB",
+		set: scaled(1, mebi, func(c *Config) *int64 { return &c.Broker.OpenJobsBytes })},
 	{Name: "QUEEN_SEGMENT_BYTES", Default: "67108864", Effect: "largest merged segment file, in bytes",
 		set: number(1<<16, func(c *Config) *int64 { return &c.Broker.SegmentBytes })},
 	{Name: "QUEEN_ZSTD_LEVEL", Default: "1", Effect: "compression level, 1 (fastest) to 4",

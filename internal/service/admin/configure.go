@@ -39,12 +39,14 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 	if err := engine.CheckNames(c.Queue, "", ""); err != nil {
 		return Configured{}, err
 	}
+	svc.endJobDelays(&c)
 	if err := svc.endManyDelays(ctx, &c); err != nil {
 		return Configured{}, err
 	}
 	var out Configured
 	var lsn queend.LSN
 	var refused error
+	var switched *state.Queue
 	svc.Locked(func() {
 		ev, before, err := svc.planConfigure(&c)
 		if err != nil {
@@ -55,10 +57,16 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 			svc.addConfigured(ev, before)
 		}
 		lsn = svc.Commit(ev.rec)
+		if !c.DryRun && !ev.isNew && ev.set.Options.Parallel && !before.Options.Parallel {
+			switched = svc.State.Queues[ev.set.ID]
+		}
 		out = svc.configureResult(&c, ev, before)
 	})
 	if refused != nil {
 		return Configured{}, refused
+	}
+	if switched != nil {
+		return out, svc.convertCursors(ctx, switched)
 	}
 	return out, svc.Await(ctx, lsn)
 }
@@ -97,11 +105,15 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	ev.set.Implicit = false
 	if !c.Merge {
 		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
+		ev.set.Options.Parallel = before.Options.Parallel // SDKs that do not know it replace the options (P11)
 	}
 	for i := range c.Settings {
 		if err := applySetting(ev.set, &c.Settings[i]); err != nil {
 			return nil, nil, err
 		}
+	}
+	if err := checkDelivery(svc.State.Queues[ev.set.ID], &ev.set.Options); err != nil {
+		return nil, nil, err
 	}
 	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }

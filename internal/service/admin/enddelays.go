@@ -1,7 +1,10 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
 
 	"queend/internal/core/delivery"
 	"queend/internal/core/scan"
@@ -73,6 +76,28 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 		svc.Commit(rec)
 		return true
 	}, nil)
+}
+
+// endJobDelays is endManyDelays for the jobs of a queue.
+func (svc *Service) endJobDelays(c *Configure) {
+	svc.Locked(func() {
+		q := svc.State.Queue(c.Tenant, c.Queue)
+		if q == nil || c.DryRun {
+			return
+		}
+		if ev, before, err := svc.planConfigure(c); err != nil || !svc.endsDelays(before, ev.set) {
+			return // Configure meets the error again
+		}
+		now := svc.Now()
+		byID := func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) }
+		for _, g := range slices.SortedFunc(maps.Values(q.Groups), byID) {
+			svc.delivery.RewriteJobs(g, func(job *state.JobState) {
+				if !job.Unacked {
+					job.Until = min(job.Until, now)
+				}
+			})
+		}
+	})
 }
 
 func hasMoreAlarmsThan(q *state.Queue, n int) bool {

@@ -50,6 +50,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
 		warn(before.OffloadAfterSeconds > 0 && after.OffloadAfterSeconds == 0, "offloadAfterSeconds is now off"+remedy)
 		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
+		warn(after.Parallel && !sent("delivery"), `delivery stays "parallel": send "ordered" to change it`)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)
 		warn(before.AckIndividually && !after.AckIndividually, "ackMode is now cumulative"+remedy)

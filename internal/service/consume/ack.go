@@ -239,6 +239,9 @@ func (a *ackPlan) settleLease(p *state.Partition, group, lease string, entries [
 	if !found {
 		return refuseAll(len(entries), errNoConsumer)
 	}
+	if target.cursor.Parallel(p) {
+		return (&jobAck{ackPlan: a, target: target}).run(entries)
+	}
 	if lease == "" {
 		if p.Queue.Options.RequireLease {
 			return refuseAll(len(entries), errLeaseRequired)

@@ -47,6 +47,7 @@ type ackTarget struct {
 	cursor      *state.Cursor // the cursor with the changes planned so far
 	before      *state.Cursor // the stored or implied cursor before the request
 	batch       *batchIDs     // ids of the leased batch; nil: not cached
+	jobs        jobChanges    // under parallel delivery, in place of changes to cursor
 	deadLetters []deadletter.Entry
 	retried     *deadletter.Failure // the last message that failed and will be redelivered, or nil
 	exhausted   int64               // messages that have used up their retries
@@ -133,6 +134,9 @@ func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
 		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
 	}
+	if len(target.jobs.spans) > 0 {
+		target.emitJobs(a.rec)
+	}
 	for i := range target.deadLetters {
 		a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
 	}
@@ -155,7 +159,7 @@ func (a *ackPlan) account(target *ackTarget) {
 		a.svc.delivery.NoteExhausted(target.Partition, target.Group, target.exhausted, a.rec.Timestamp)
 	}
 	if f := target.retried; f != nil {
-		delayed := target.cursor.InflightOrZero().NotBefore > 0
+		delayed := target.cursor.InflightOrZero().NotBefore > 0 || target.job(f.At).Until > a.rec.Timestamp
 		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
 	}
 	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
@@ -264,12 +268,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
 	s.singly = s.opts.AckIndividually && !target.Group.Conflation
-	if a.svc.Config.APIDefaults >= 2 {
-		s.retryDelay = s.opts.RetryDelay
-	}
-	if s.opts.RedeliveryJitterPercent > 0 {
-		s.random = a.svc.Config.Rand.Float64()
-	}
+	s.backoff = a.svc.backoffOf(s.opts)
 	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
 		s.errorForm = a.svc.errorForm
 	}
@@ -302,12 +301,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 	} else {
 		target.deadLetters = append(target.deadLetters, filings...)
 	}
-	countAcks(&target.traffic, s.items, out.results)
-	for i := range out.results {
-		if out.results[i].Success {
-			target.done++
-		}
-	}
+	target.countAll(s.items, out.results)
 	return out.results
 }
 
@@ -439,16 +433,23 @@ func (a *ackPlan) findPending(target *ackTarget, txn []byte, since int64, lo, hi
 	return at, found
 }
 
-func countAcks(t *traffic.Traffic, items []settleItem, results []AckResult) {
-	t.AckRequests++
+func (target *ackTarget) countAll(items []settleItem, results []AckResult) {
+	target.traffic.AckRequests++
 	skipped := int64(0)
 	for i := range results {
-		if !results[i].Success || items[i].signal == Failed || items[i].signal == DLQ {
-			t.AckFailed++
-		} else {
-			t.AckSuccess++
-		}
+		target.count(items[i].signal, &results[i])
 		skipped = max(skipped, results[i].Conflated)
 	}
-	t.Conflated += skipped
+	target.traffic.Conflated += skipped
+}
+
+func (target *ackTarget) count(signal Signal, result *AckResult) {
+	if result.Success {
+		target.done++
+	}
+	if !result.Success || signal == Failed || signal == DLQ {
+		target.traffic.AckFailed++
+	} else {
+		target.traffic.AckSuccess++
+	}
 }

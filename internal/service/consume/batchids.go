@@ -100,7 +100,7 @@ func (b *batchIDs) id(i uint32) []byte {
 	return b.text[from:b.ends[i]]
 }
 
-// cacheBatchIDs caches the ids that a pop has leased. Receipts have offsets, and need none.
+// cacheBatchIDs caches the ids that a pop has leased. Receipts and the handles of jobs have offsets, and need none.
 func (p *popPlan) cacheBatchIDs() {
 	if p.result.LeaseID.IsZero() || p.req.Receive != nil {
 		return
@@ -108,10 +108,14 @@ func (p *popPlan) cacheBatchIDs() {
 	rest := p.result.Messages
 	for i := range p.result.giveBack {
 		c := &p.result.giveBack[i]
-		if ids := batchIDsOf(rest[:c.messages]); ids != nil {
+		own := rest[:c.messages]
+		rest = rest[c.messages:]
+		if c.jobs != nil {
+			continue
+		}
+		if ids := batchIDsOf(own); ids != nil {
 			ids.lease = p.result.LeaseID
 			p.svc.Batches.Put(cursorKey{c.partition.ID, c.group.ID}, ids, ids.size())
 		}
-		rest = rest[c.messages:]
 	}
 }

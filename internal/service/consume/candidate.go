@@ -21,7 +21,6 @@ type candidate struct {
 	taking     delivery.Taking
 	queueTurn  delivery.QueueTurn
 	max        int   // the most messages to claim
-	passesOnly bool  // it was picked with nothing to deliver, so nothing is reserved for it
 	noRoom     bool  // the claim found no room for it in the response, or within the limits
 	readsAhead bool  // its first message has expired, so more may have
 	cold       bool  // its next message is offloaded
@@ -32,6 +31,8 @@ type candidate struct {
 	from       queend.Offset     // the first message of the claim
 	msgs       []segment.Message // the batch that prepare has found
 	read       reading
+	jobs       *jobClaim // nil unless it delivers jobs
+	reserved   int       // the messages that it was picked for
 }
 
 // DamagePause is how long pops skip an unreadable partition and serve the others.
@@ -77,7 +78,7 @@ func (p *popPlan) damageError() error {
 				delete(delivery.Of(g).Damaged, id)
 				continue
 			}
-			if p.pinned == nil || p.pinned.ID == id {
+			if len(p.pinned) == 0 || slices.Contains(p.pinned, p.svc.State.Partitions.Get(id)) {
 				return cause(err)
 			}
 		}
@@ -111,6 +112,9 @@ func (p *popPlan) locate(c *candidate) action {
 	c.cold = pos.Next < c.partition.LocalStart()
 	if !exact || p.waitsForThaw(c.partition.Queue) {
 		return actionLoad
+	}
+	if c.jobs != nil { // their selection finds the times itself
+		return p.updateHint(c, c.partition.End)
 	}
 	return p.updateHint(c, pos.Next)
 }
@@ -291,6 +295,7 @@ func readFromTail(p *state.Partition, from queend.Offset, limit int, maxBytes in
 // drop ends a candidate, of which a committed claim has delivered some messages or none.
 func (p *popPlan) drop(c *candidate, delivered int) {
 	c.read.end(c.group)
+	p.endJobs(c)
 	p.svc.delivery.EndTaking(&c.taking, delivered)
 }
 
@@ -300,7 +305,7 @@ func (p *popPlan) limit(c *candidate, left int) bool {
 	if c.group.Conflation {
 		left = 1
 	}
-	c.max = min(p.mostFrom(c.partition, left), p.svc.delivery.Allowance(&c.taking))
+	c.max = min(p.mostFrom(c.partition, c.group, left), p.svc.delivery.Allowance(&c.taking))
 	return c.max > 0
 }
 
@@ -323,6 +328,9 @@ func (p *popPlan) updateHint(c *candidate, next queend.Offset) action {
 			}
 		}
 		hint.First, hint.Time, learned = next, at, true
+	}
+	if known, seen := delivery.Of(c.group).Hints[c.partition.ID]; seen && c.jobs != nil {
+		hint.First, hint.Time = known.First, known.Time
 	}
 	if learned {
 		delivery.Of(c.group).SetHint(c.partition.ID, hint)

@@ -26,7 +26,8 @@ type claimed struct {
 	partition *state.Partition
 	group     *state.Group
 	before    *state.Cursor
-	messages  int // how many of PopResult.Messages are from this partition
+	jobs      []claimedJob // in place of before, if it delivers jobs
+	messages  int          // how many of PopResult.Messages are from this partition
 }
 
 // collect takes candidates from the ready queues, oldest first, until they could yield a number of messages.
@@ -34,8 +35,10 @@ func (p *popPlan) collect(left int) {
 	switch {
 	case p.stopsExamining():
 	case p.req.Pinned:
-		if p.pinned != nil && p.examined < MaxExamined {
-			p.pick(p.pinned, p.group, &left)
+		for _, part := range p.pinned {
+			if left > 0 && p.examined < MaxExamined {
+				p.pick(part, p.group, &left)
+			}
 		}
 	case p.label != nil && p.req.ByPriority:
 		for _, g := range delivery.ByPriority(p.label) {
@@ -78,13 +81,16 @@ func (p *popPlan) collectFrom(g *state.Group, left *int) {
 // wantsMore reports whether another partition may be picked. Candidates that only skip trimmed
 // offsets do not count against the partition limit.
 func (p *popPlan) wantsMore() bool {
-	giving := 0
+	giving, most := 0, p.limits.partitions+maxSkips
 	for _, c := range p.picked {
 		if c.pos.Next < c.partition.End {
-			giving++
+			giving += p.partitionsOf(c, c.reserved)
+		}
+		if c.jobs != nil {
+			most = maxJobPartitions
 		}
 	}
-	return giving < p.limits.partitions && len(p.picked) < p.limits.partitions+maxSkips
+	return giving < p.limits.partitions && len(p.picked) < most
 }
 
 // pick keeps a partition as a candidate unless it has nothing to claim.
@@ -95,7 +101,8 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
 	c.queueTurn, p.spare = p.queueTurn, c
-	if p.refills > 0 && p.hasPicked(part, g) { // a push has made it ready again
+	mayBeReadyAgain := p.refills > 0 || part.Cursors.Find(g.ID).Parallel(part) // by a push, or for its suspects
+	if mayBeReadyAgain && p.hasPicked(part, g) {
 		p.svc.delivery.Reserve(&c.taking, 0, false)
 		return
 	}
@@ -105,15 +112,17 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	n := 0
 	switch v := p.prepare(c, p.svc.Config.PopMaxBytes); {
+	case c.jobs != nil && c.jobs.cutShort: // less urgent jobs must not take the place of those behind
+		n = int(min(int64(c.max), c.pos.MostDeliverable(g, part)))
 	case v.action == actionDeliver:
 		n = len(c.msgs)
 	case v.action == actionLoad:
 		n = min(c.max, int(c.pos.Lag(c.group, c.partition)))
-	case v.action == actionDrop && v.passTo == 0:
+	case v.action == actionDrop && v.passTo == 0 && !v.passesJobs:
 		p.svc.delivery.Reserve(&c.taking, 0, false)
 		return
 	}
-	c.passesOnly = n == 0
+	c.reserved = n
 	p.svc.delivery.Reserve(&c.taking, n, !p.req.Pinned)
 	*left -= n
 	p.picked, p.spare = append(p.picked, c), nil
@@ -184,6 +193,10 @@ func (p *popPlan) claim() bool {
 		case actionDeadLetter:
 			p.deadLetterHead(rec, c)
 			p.drop(c, 0)
+		case actionConvert:
+			state.ConvertToJobs(rec, c.partition, c.group, c.pos.Cursor)
+			p.cursorMoved = true
+			p.drop(c, 0)
 		case actionDrop:
 			p.drop(c, 0)
 		}
@@ -208,6 +221,9 @@ func (p *popPlan) claim() bool {
 
 // pass plans moving the cursor past the messages that a verdict leaves out. The claim then begins there.
 func (p *popPlan) pass(rec *state.Record, c *candidate, v *popVerdict) {
+	if c.jobs != nil {
+		p.passJobs(rec, c, v)
+	}
 	if v.passTo == 0 {
 		return
 	}
@@ -235,11 +251,8 @@ func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left
 	c.msgs = store.ChargeOther(c.msgs, &left.otherBytes)
 	left.payloadBytes -= payloadBytes(c.msgs)
 	left.batch -= len(c.msgs)
-	left.partitions--
+	left.partitions -= p.partitionsOf(c, len(c.msgs))
 	p.svc.delivery.Reserve(&c.taking, len(c.msgs), false)
-	cur := p.claimedCursor(rec.Timestamp, c, lease)
-	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
-	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
 	rec.Totals.PopMessages += uint64(len(c.msgs))
 	var traffic traffic.Traffic
 	countDelivered(&traffic, rec.Timestamp, c.msgs, p.req.AutoAck)
@@ -247,23 +260,35 @@ func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left
 		traffic.PopRequests = 1
 	}
 	p.svc.traffic.Record(c.partition.Queue, rec.Timestamp, &traffic)
-	attempt := 1
-	if !p.req.AutoAck {
-		attempt = int(cur.Inflight.Attempts)
-	}
-	from := &DeliveredFrom{Queue: c.partition.Queue.Name, Partition: c.partition.Name, PartitionUUID: c.partition.UUID, Attempt: attempt, marks: cur.Marks()}
 	p.result.Messages = slices.Grow(p.result.Messages, len(c.msgs))
-	for i := range c.msgs {
-		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
+	if c.jobs != nil {
+		p.result.giveBack = append(p.result.giveBack, p.leaseJobs(rec, c, lease))
+	} else {
+		p.result.giveBack = append(p.result.giveBack, p.leasePartition(rec, c, lease))
 	}
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
 	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	p.result.Claimed++
-	before := c.pos.Cursor.Within(c.partition.Start)
-	p.result.giveBack = append(p.result.giveBack, claimed{c.partition, c.group, before, len(c.msgs)})
 	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
 		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
 	}
+}
+
+// leasePartition plans the claim of an ordered candidate, and adds its messages to the result.
+func (p *popPlan) leasePartition(rec *state.Record, c *candidate, lease queend.ID) claimed {
+	cur := p.claimedCursor(rec.Timestamp, c, lease)
+	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
+	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
+	from := new(deliveredFrom(c.partition))
+	from.Attempt, from.marks = 1, cur.Marks()
+	if !p.req.AutoAck {
+		from.Attempt = int(cur.Inflight.Attempts)
+	}
+	for i := range c.msgs {
+		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
+	}
+	before := c.pos.Cursor.Within(c.partition.Start)
+	return claimed{partition: c.partition, group: c.group, before: before, messages: len(c.msgs)}
 }
 
 // copyCursor returns a deep copy of the candidate's stored or implied cursor, without the state of removed messages.
@@ -300,9 +325,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	inflight := cur.Inflight
 	p.countAttempt(inflight, c, last)
 	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
-	if inflight.LeaseUntil > now {
-		p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), inflight.LeaseUntil)
-	}
+	p.noteLeaseEnd(inflight.LeaseUntil, now)
 	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
 	inflight.Conflated = c.group.Conflation
 	inflight.NotBefore = 0
@@ -315,14 +338,24 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	return cur
 }
 
+func (p *popPlan) noteLeaseEnd(until, now int64) {
+	if until > now {
+		p.leaseEnd = min(cmp.Or(p.leaseEnd, state.Never), until)
+	}
+}
+
+// countsLosses reports whether the pop's deliveries can be lost (A3). For a receive an expiry is the usual way to fail,
+// and pinned pops usually come from separate workers, so these count only under a limit.
+func (p *popPlan) countsLosses(q *state.Queue) bool {
+	ordinary := p.req.Receive == nil && !p.req.Pinned
+	return ordinary || q.Options.MaxDeliveries > 0
+}
+
 // countAttempt raises the delivery attempt if the claim begins within the previous batch (R10).
-// It also counts the delivery of the first message as lost, until an ack takes that back (A3). For a receive an
-// expiry is the usual way to fail, and pinned pops usually come from separate workers, so these count only under a
-// limit.
+// It also counts the delivery of the first message as lost, until an ack takes that back (A3).
 func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last queend.Offset) {
 	again := inflight.Attempts > 0 && c.from >= inflight.AttemptStart && c.from <= inflight.AttemptEnd
-	limited := c.partition.Queue.Options.MaxDeliveries > 0
-	if limited {
+	if c.partition.Queue.Options.MaxDeliveries > 0 {
 		if again {
 			inflight.Isolate = max(inflight.Isolate, inflight.AttemptEnd)
 		}
@@ -331,7 +364,7 @@ func (p *popPlan) countAttempt(inflight *state.Inflight, c *candidate, last quee
 		}
 	}
 	switch {
-	case !limited && (p.req.Receive != nil || p.req.Pinned):
+	case !p.countsLosses(c.partition.Queue):
 		inflight.HeadOffset, inflight.HeadAttempts = 0, 0
 	case inflight.HeadOffset == c.from:
 		inflight.HeadAttempts++

@@ -25,6 +25,8 @@ type Service struct {
 
 	Batches   *dedup.Cache[cursorKey, *batchIDs]         // the transaction ids of leased batches, for their acks
 	bookmarks *dedup.Cache[cursorKey, *segment.Bookmark] // where the last pop stopped reading a segment
+	windows   *dedup.Cache[windowKey, *jobWindow]        // jobs that were read ahead
+	jobReads  map[windowKey]*jobRead                     // the state lock guards it
 
 	errorForm func(string, *state.Options) string // storedError, kept here so that no ack allocates it
 
@@ -36,6 +38,8 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
 		Batches:   dedup.NewCache[cursorKey, *batchIDs](batchIDBytes),
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes),
+		windows:   dedup.NewCache[windowKey, *jobWindow](windowCacheBytes),
+		jobReads:  map[windowKey]*jobRead{},
 	}
 	svc.errorForm = svc.storedError
 	return svc
@@ -85,7 +89,8 @@ const (
 	EmptyNothing EmptyReason = "empty"
 	EmptyTimeout EmptyReason = "timeout"
 	EmptyPaused  EmptyReason = "paused"
-	EmptyLimited EmptyReason = "limited" // FL29
+	EmptyLimited EmptyReason = "limited"            // FL29
+	emptyCrowded EmptyReason = "too_many_open_jobs" // P8
 )
 
 // Delivered is one message of a pop. Its slices must not be changed.
@@ -94,13 +99,21 @@ type Delivered struct {
 	*DeliveredFrom
 }
 
-// DeliveredFrom is shared by the messages that a pop claimed from one partition.
+// DeliveredFrom is shared by the messages that a pop claimed from one ordered partition. Each job has its own.
 type DeliveredFrom struct {
 	Queue         string
 	Partition     string
 	PartitionUUID queend.ID
 	Attempt       int
-	marks         *state.Marks
+	// JobHandle is zero unless the message is a job. It works in place of PartitionUUID, and names this job alone.
+	JobHandle queend.ID
+
+	marks   *state.Marks
+	firstAt int64 // the time of a job's first delivery
+}
+
+func deliveredFrom(p *state.Partition) DeliveredFrom {
+	return DeliveredFrom{Queue: p.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID}
 }
 
 // AutopilotChoice holds the limits that autopilot chose (R78).

@@ -147,6 +147,9 @@ func (x *cyclePlan) attempt() error {
 // objects. Its results are valid only if acks.ready is still true.
 func (x *cyclePlan) plan() (CycleStatus, error) {
 	a := x.acks
+	if x.readsJobs() {
+		return 0, rollback("a stream cycle " + needsOrder(x.source.Queue, x.source.Name))
+	}
 	if err := x.Rows.Plan(a.rec); err != nil {
 		return 0, err
 	}
@@ -169,6 +172,16 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 		x.Rows.Acked(lease.Claimed)
 	}
 	return CycleCommitted, err
+}
+
+// readsJobs reports whether the source partition is delivered in parallel (P9).
+func (x *cyclePlan) readsJobs() bool {
+	if x.source == nil {
+		return false
+	}
+	g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]
+	hasOpenJobs := g != nil && x.source.Cursors.Find(g.ID).Jobs() != nil
+	return hasOpenJobs || x.source.HoldsJobs()
 }
 
 // liveLease returns the lease under which a worker of the group is processing the source partition,

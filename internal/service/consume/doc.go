@@ -13,7 +13,8 @@
 //
 // An ack resolves transaction ids to offsets, and settles them. Acks are cumulative: completing
 // a message completes all before it in its partition. Individual acks and receipts instead leave marks in
-// the cursor, which claims pass over.
+// the cursor, which claims pass over. On a parallel queue each job has a state of its own (state.Jobs), and a request
+// logs only those that it changes.
 //
 //	pop.go, popfill.go, autopilot.go   a pop: claiming or waiting, and the size of its batch
 //	candidate.go, verdict.go           the next messages of one partition, and what to do with them
@@ -24,10 +25,13 @@
 //	expiry.go                          messages with a lifetime
 //	register.go, subscription.go       the first pop of a group, and where the group starts
 //	ack.go, ackplan.go, batchids.go    an ack: finding the messages that it names
-//	settle.go                          the cursor after an ack, retries and dead letters
+//	settle.go, backoff.go              the cursor after an ack, retries and dead letters
 //	repeatnack.go, workererrors.go     what a cursor remembers of a failure
 //	receive.go, receipts.go            a pop whose messages are counted, timed and completed one by one
 //	repeatreceive.go                   repeating such a pop after its response was lost
+//	jobselect.go, jobclaim.go          the verdict and the claim for the jobs of a parallel queue
+//	jobread.go                         the reads that their pops share
+//	joback.go, joblease.go             acking, extending and releasing single jobs
 //	lease.go, takeover.go              extending and releasing leases, and moving them after an election
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers
 //	cycle.go, cycleack.go              the same for a stream processor

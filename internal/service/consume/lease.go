@@ -1,40 +1,87 @@
 package consume
 
 import (
+	"cmp"
 	"context"
-	"slices"
+	"iter"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
-// Extend makes a lease last at least seconds (minimum 1) from now on each of its partitions (R16), or
-// on those among only unless that is nil. It returns them and the earliest end in microseconds, or
+// Extend makes a lease last at least seconds (minimum 1) from now on each of its partitions and jobs (R16), or
+// on those among only unless that is nil. It returns an id for each and the earliest end in microseconds, or
 // zeros if the lease is unknown, expired or another tenant's.
 func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64, only []queend.ID) (renewed []queend.ID, earliest int64, err error) {
-	seconds = min(max(seconds, 1), maxLeaseSeconds)
+	x, id := newExtension(seconds, only), parseLease(lease)
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
-		svc.eachLive(rec.Timestamp, tenant, lease, func(p *state.Partition, cur *state.Cursor) {
-			if only != nil && !slices.Contains(only, p.UUID) {
-				return
+		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
+			if cur.Jobs() != nil {
+				x.extendJobs(rec, at, id)
+			} else if x.covers(at.Partition) {
+				x.extendPartition(rec, at.Partition, cur)
 			}
-			until := max(cur.Inflight.LeaseUntil, rec.Timestamp+seconds*state.Second)
-			if until != cur.Inflight.LeaseUntil {
-				next := cur.Clone()
-				next.Inflight.LeaseUntil = until
-				rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
-			}
-			if renewed == nil || until < earliest {
-				earliest = until
-			}
-			renewed = append(renewed, p.UUID)
-		})
+		}
 		lsn = svc.CommitWithTime(rec)
 	})
-	return renewed, earliest, svc.awaitLease(ctx, lsn, earliest)
+	return x.renewed, x.earliest, svc.awaitLease(ctx, lsn, x.earliest)
+}
+
+// parseLease returns the zero id, which no lease has, for a malformed text.
+func parseLease(text string) queend.ID {
+	if id, err := queend.ParseID(text); err == nil {
+		return id
+	}
+	return queend.ID{}
+}
+
+// extension is an Extend in progress.
+type extension struct {
+	length  int64
+	only    map[queend.ID]bool                                 // nil: all
+	handles map[queend.PartitionID]map[queend.Offset]queend.ID // those of them that name jobs
+
+	renewed  []queend.ID
+	earliest int64
+}
+
+func newExtension(seconds int64, only []queend.ID) *extension {
+	x := &extension{length: min(max(seconds, 1), maxLeaseSeconds) * state.Second}
+	if only != nil {
+		x.only, x.handles = map[queend.ID]bool{}, map[queend.PartitionID]map[queend.Offset]queend.ID{}
+	}
+	for _, id := range only {
+		x.only[id] = true
+		if job, is := state.SplitHandle(id); is {
+			if x.handles[job.Partition] == nil {
+				x.handles[job.Partition] = map[queend.Offset]queend.ID{}
+			}
+			x.handles[job.Partition][job.Offset] = id
+		}
+	}
+	return x
+}
+
+func (x *extension) covers(p *state.Partition) bool { return x.only == nil || x.only[p.UUID] }
+
+// extended returns the new end of a lease.
+func (x *extension) extended(until, now int64) int64 {
+	until = max(until, now+x.length)
+	x.earliest = min(cmp.Or(x.earliest, state.Never), until)
+	return until
+}
+
+func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
+	if until := x.extended(cur.Inflight.LeaseUntil, rec.Timestamp); until != cur.Inflight.LeaseUntil {
+		next := cur.Clone()
+		next.Inflight.LeaseUntil = until
+		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	}
+	x.renewed = append(x.renewed, p.UUID)
 }
 
 // awaitLease is Await for a record that has extended leases, of which the first ends at earliest (CL16).
@@ -46,14 +93,18 @@ func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int
 	return err
 }
 
-// Release ends a lease early, and returns the number of its partitions. As after a retry, the
+// Release ends a lease early, and returns the number of its partitions and jobs. As after a retry, the
 // unacked messages are redelivered without charging the retry budget (A6).
 func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
 	var lsn queend.LSN
 	svc.Locked(func() {
-		rec := svc.Begin()
-		svc.eachLive(rec.Timestamp, tenant, lease, func(p *state.Partition, cur *state.Cursor) {
-			next := cur.Clone()
+		rec, id := svc.Begin(), parseLease(lease)
+		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
+			if cur.Jobs() != nil {
+				released += svc.releaseJobs(rec, at, id)
+				continue
+			}
+			p, next := at.Partition, cur.Clone()
 			next.Inflight.Release()
 			if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
 				next.Inflight.Uncount(o)
@@ -61,7 +112,7 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 			next.Normalize()
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 			released++
-		})
+		}
 		lsn = svc.CommitWithTime(rec)
 	})
 	return released, svc.Await(ctx, lsn)
@@ -70,23 +121,26 @@ func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string)
 // LeasedQueues returns the queue of each partition on which a lease is live.
 func (svc *Service) LeasedQueues(tenant queend.ID, lease string) (names []string) {
 	svc.Locked(func() {
-		svc.eachLive(svc.Now(), tenant, lease, func(p *state.Partition, _ *state.Cursor) { names = append(names, p.Queue.Name) })
+		for at := range svc.liveCursors(svc.Now(), tenant, parseLease(lease)) {
+			names = append(names, at.Partition.Queue.Name)
+		}
 	})
 	return names
 }
 
-// eachLive calls do for each cursor on which the lease is live.
-func (svc *Service) eachLive(now int64, tenant queend.ID, lease string, do func(*state.Partition, *state.Cursor)) {
-	id, err := queend.ParseID(lease)
-	if err != nil || id.IsZero() {
-		return
-	}
-	for _, ref := range svc.delivery.LeasedBy(id) {
-		if ref.Partition.Queue.Tenant != tenant {
-			continue
-		}
-		if cur := ref.Partition.Cursors.Find(ref.Group.ID); cur.Leased(now) && cur.Inflight.Lease == id {
-			do(ref.Partition, cur)
+// liveCursors yields each cursor on which a lease is live, or holds a job.
+func (svc *Service) liveCursors(now int64, tenant, lease queend.ID) iter.Seq2[delivery.GroupPartition, *state.Cursor] {
+	return func(yield func(delivery.GroupPartition, *state.Cursor) bool) {
+		for _, at := range svc.delivery.LeasedBy(lease) {
+			cur := at.Partition.Cursors.Find(at.Group.ID)
+			live := cur.Leased(now) && cur.Inflight.Lease == lease
+			for range delivery.LeasedJobs(at, lease, now) {
+				live = true
+				break
+			}
+			if live && at.Partition.Queue.Tenant == tenant && !yield(at, cur) {
+				return
+			}
 		}
 	}
 }
@@ -104,6 +158,10 @@ func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
 		for i := range res.giveBack {
 			c := &res.giveBack[i]
 			if svc.State.Partitions.Get(c.partition.ID) != c.partition || svc.State.Groups[c.group.ID] != c.group {
+				continue
+			}
+			if c.jobs != nil {
+				svc.giveBackJobs(rec, c, res.LeaseID)
 				continue
 			}
 			cur := c.partition.Cursors.Find(c.group.ID)

@@ -51,7 +51,7 @@ type popPlan struct {
 	filling      bool  // the pop has begun to wait for a full batch
 	fillEnd      int64 // when that wait ends
 	group        *state.Group
-	pinned       *state.Partition
+	pinned       []*state.Partition // that a pinned pop claims from: one, or the priorities of a pool
 	label        *state.Label
 	queueTurn    delivery.QueueTurn // of the label's group that collect has reached
 	limits       popLimits
@@ -67,6 +67,7 @@ type popPlan struct {
 	refills      int          // calls of refill that have collected, since it last parked
 	refillEnd    int64        // the deadline for refilling the batch
 	examined     int          // ready queue entries that this attempt has examined, up to MaxExamined
+	opened       int          // new jobs that the claim has leased so far
 	leaseEnd     int64        // the earliest end of the lease on a claimed partition, or 0
 	lsn          queend.LSN
 	result       PopResult
@@ -295,24 +296,37 @@ func (p *popPlan) attempt() step {
 		return stepDone
 	}
 	p.noteEmpty()
-	p.result.Empty = EmptyNothing
-	if p.req.Wait {
-		p.result.Empty = EmptyTimeout
-	}
-	if p.stopsExamining() {
-		p.result.Empty = EmptyTimeout
-	} else if p.limited() {
-		p.result.Empty = EmptyLimited
-	}
+	p.result.Empty = p.whyEmpty()
 	return stepDone
+}
+
+func (p *popPlan) whyEmpty() EmptyReason {
+	switch {
+	case p.stopsExamining():
+		return EmptyTimeout
+	case p.limited():
+		return EmptyLimited
+	case p.crowded():
+		return emptyCrowded
+	case p.req.Wait:
+		return EmptyTimeout
+	}
+	return EmptyNothing
 }
 
 // limited reports whether a flow policy holds partitions that the pop could claim otherwise.
 func (p *popPlan) limited() bool {
-	if p.req.Pinned && p.pinned == nil {
-		return false
+	d := p.svc.delivery
+	if p.req.Pinned {
+		return slices.ContainsFunc(p.pinned, func(part *state.Partition) bool { return d.Limited(p.group, part) })
 	}
-	return slices.ContainsFunc(p.groups(), func(g *state.Group) bool { return p.svc.delivery.Limited(g, p.pinned) })
+	return slices.ContainsFunc(p.groups(), func(g *state.Group) bool { return d.Limited(g, nil) })
+}
+
+// crowded is limited for the bound of open jobs.
+func (p *popPlan) crowded() bool {
+	takesJobs := !p.req.Pinned || slices.ContainsFunc(p.pinned, (*state.Partition).HoldsJobs)
+	return takesJobs && slices.ContainsFunc(p.groups(), p.svc.delivery.IsCrowded)
 }
 
 // PausedHold is how long pop maintenance holds a long poll. The SDKs pop again at once after an
@@ -397,9 +411,8 @@ func (p *popPlan) resolve() (err error) {
 	} else if err := checkFilter(p.req, p.filter, p.group.Queue, p.group); err != nil {
 		return err // the filter has been replaced (G4)
 	}
-	p.pinned = nil
 	if p.req.Pinned {
-		p.pinned = svc.State.Partition(p.group.Queue, p.req.Partition)
+		p.pinned = svc.State.AppendPinned(p.pinned[:0], p.group.Queue, p.req.Partition)
 	}
 	p.result.Conflation = p.group.Conflation
 	p.result.Conflict = p.req.Conflation && !p.group.Conflation
@@ -419,12 +432,13 @@ func (p *popPlan) park() step {
 	case p.label != nil:
 		delivery.OfLabel(p.label).Waiters.Add(p.waiter)
 	case p.req.Pinned:
-		delivery.PinnedWaiters(p.group, p.req.Partition).Add(p.waiter)
+		name, _ := p.group.Queue.Options.PinnedName(p.req.Partition)
+		delivery.PinnedWaiters(p.group, name).Add(p.waiter)
 	default:
 		delivery.Of(p.group).Waiters.Add(p.waiter)
 	}
-	if p.pinned != nil {
-		delivery.WatchPinned(p.pinned, p.group)
+	for _, part := range p.pinned {
+		delivery.WatchPinned(part, p.group)
 	}
 	return stepPark
 }
@@ -437,7 +451,7 @@ func (p *popPlan) resolveLimits() popLimits {
 	}
 	if p.req.Partitions != 0 {
 		limits.partitions = min(max(p.req.Partitions, 1), MaxPopPartitions)
-	} else if p.group != nil && (p.group.Conflation || p.group.Queue.Options.SpreadPartitions > 0) {
+	} else if p.group != nil && takesManyPartitions(p.group) {
 		limits.partitions = min(limits.batch, MaxPopPartitions)
 	}
 	if p.req.Pinned {
@@ -450,10 +464,20 @@ func (p *popPlan) resolveLimits() popLimits {
 	return limits
 }
 
-// mostFrom returns how many of the messages that the pop still wants may come from a partition. A job in a pool
-// comes alone, because completing it would complete those before it too (FL9).
-func (p *popPlan) mostFrom(part *state.Partition, left int) int {
-	switch {
+func takesManyPartitions(g *state.Group) bool {
+	return g.Conflation || g.Queue.Options.SpreadPartitions > 0 || g.Queue.Options.Parallel
+}
+
+// mostFrom returns how many of the messages that the pop still wants may come from a partition. A message of a spread
+// queue comes alone, because completing it would complete those before it too (FL9).
+func (p *popPlan) mostFrom(part *state.Partition, g *state.Group, left int) int {
+	switch jobs := part.HoldsJobs(); {
+	case jobs && p.jobsArePartitions():
+		return min(left, p.limits.partitions)
+	case jobs:
+		return min(left, cmp.Or(p.req.PerPartition, left))
+	case part.Cursors.Find(g.ID).Jobs() != nil: // it is ordered again, and takes one place under a flow policy
+		return min(left, 1)
 	case p.req.PerPartition > 0:
 		return min(left, p.req.PerPartition)
 	case part.InPool():

@@ -34,14 +34,14 @@ func (r *coldReads) mayPostpone() bool {
 }
 
 // patienceFor returns the patience for a read on behalf of a candidate with offloaded messages.
-func (p *popPlan) patienceFor(c *candidate) *store.Patience {
+func (p *popPlan) patienceFor(c *candidate, hasRead bool) *store.Patience {
 	if p.cold == nil {
 		p.cold = &coldReads{postponed: map[queend.PartitionID]bool{}}
 		p.cold.patience = store.Patience{Context: p.ctx, MaxFetches: maxPopFetches}
 	}
 	patience := &p.cold.patience
 	hasMessages := func(other *candidate) bool { return len(other.msgs)+len(other.read.loaded) > 0 }
-	patience.HasMessages = slices.ContainsFunc(p.picked, hasMessages)
+	patience.HasMessages = hasRead || slices.ContainsFunc(p.picked, hasMessages)
 	secondChance := p.cold.postponed[c.partition.ID] && !patience.HasMessages && !p.cold.failed
 	patience.Hurried = !p.req.Pinned && !secondChance
 	return patience
@@ -51,7 +51,7 @@ func (p *popPlan) patienceFor(c *candidate) *store.Patience {
 func (p *popPlan) loadLookups() error {
 	first := slices.IndexFunc(p.picked, func(c *candidate) bool { return c.cold })
 	if first >= 0 {
-		p.lookup.Patience = p.patienceFor(p.picked[first])
+		p.lookup.Patience = p.patienceFor(p.picked[first], false)
 	}
 	err := p.lookup.Load()
 	if first < 0 || p.req.Pinned || !store.IsBucketFailure(err) {

@@ -42,26 +42,33 @@ func visibleEnd(p *state.Partition, at int64) queend.Offset {
 // more, the batch counts as full, because waiting would gain nothing.
 func (p *popPlan) estimate() int64 {
 	var n int64
-	seen, full := 0, 0
+	examined, seen, full := 0, 0, 0
 	count := func(part *state.Partition) (more bool) {
 		if status, _ := p.svc.delivery.ReadinessOf(part, p.group, p.svc.Now()); status == delivery.Ready {
-			seen++
+			if !part.HoldsJobs() {
+				seen++
+			}
+			examined++
 			if pos, exact := delivery.PositionOf(nil, p.group, part); exact {
 				end := visibleEnd(part, p.svc.Now()-part.Queue.Options.DelayedProcessing*state.Second)
-				ready, most := int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.limits.batch))
+				ready, most := int64(max(end-pos.Next, 0)), int64(p.mostFrom(part, p.group, p.limits.batch))
+				if pos.Cursor.Parallel(part) {
+					ready = max(pos.MostDeliverable(p.group, part)-int64(part.End-end), 0)
+				}
 				if n += min(ready, most); ready >= most {
 					full++
 				}
 			}
 		}
-		return seen < p.limits.partitions && n < int64(p.limits.batch)
+		return examined < maxJobPartitions && seen < p.limits.partitions && n < int64(p.limits.batch)
 	}
 	if !p.req.Pinned {
 		delivery.EachReady(p.group, count)
-	} else if p.pinned != nil {
-		count(p.pinned)
 	}
-	if full == p.limits.partitions {
+	for _, part := range p.pinned {
+		count(part)
+	}
+	if full >= p.limits.partitions {
 		return int64(p.limits.batch)
 	}
 	return n

@@ -25,6 +25,10 @@ func (p *popPlan) afford(c *candidate) bool {
 	if c.read.loaded != nil { // a view has charged for what it has read
 		return true
 	}
+	if c.jobs != nil { // what was read ahead belongs to the cache now
+		p.meter.Share.Add(-c.jobs.charged)
+		c.jobs.charged = 0
+	}
 	all := c.msgs
 	c.msgs = membudget.Afford(p.meter.Share, all, p.meter.Cost)
 	if len(c.msgs) == 0 {
@@ -50,10 +54,10 @@ const furtherRead = 256 << 10
 func (p *popPlan) mayReadFurther() bool { return p.meter.Share.Secure(furtherRead) }
 
 // keepOnly returns the memory of messages that a filter has examined, if few of them have matched. Those are copied,
-// because they would keep the memory of their neighbours.
-func (p *popPlan) keepOnly(matches, examined []segment.Message) {
+// because they would keep the memory of their neighbours. It returns the messages that stay charged.
+func (p *popPlan) keepOnly(matches, examined []segment.Message) []segment.Message {
 	if 2*len(matches) >= len(examined) {
-		return
+		return examined
 	}
 	for i := range matches {
 		m := &matches[i]
@@ -62,4 +66,5 @@ func (p *popPlan) keepOnly(matches, examined []segment.Message) {
 	}
 	p.meter.Share.Add(p.meter.Cost(matches) - p.meter.Cost(examined))
 	clear(examined)
+	return matches
 }

@@ -65,8 +65,13 @@ func (r *reading) end(g *state.Group) {
 }
 
 func (p *popPlan) needsDisk() bool {
-	unread := func(c *candidate) bool { return c.read.pending() }
-	return p.lookup.Pending() || slices.ContainsFunc(p.picked, unread)
+	return p.lookup.Pending() || slices.ContainsFunc(p.picked, (*candidate).awaitsRead)
+}
+
+func (c *candidate) awaitsRead() bool {
+	setAside := c.postponed || c.damage != nil
+	forJobs := c.jobs.pending() && !setAside
+	return forJobs || c.read.pending()
 }
 
 // countReads lets other pops wait for the disk reads of a pop with autoAck. Such a pop takes no
@@ -75,10 +80,13 @@ func (p *popPlan) needsDisk() bool {
 // and may fail to read from the bucket or find no match.
 func (p *popPlan) countReads() {
 	for _, c := range p.picked {
-		mayLeaveSome := p.req.AutoAck || len(p.picked) > 1 || c.cold || c.read.filtering != nil
+		mayLeaveSome := p.req.AutoAck || len(p.picked) > 1 || c.cold || c.read.filtering != nil || c.jobs != nil
 		if mayLeaveSome && !p.req.Pinned && !c.read.counted {
 			c.read.counted = true
 			delivery.Of(c.group).Reads.Begin()
+		}
+		if c.jobs.pending() {
+			p.shareReads(c)
 		}
 	}
 }
@@ -123,19 +131,32 @@ func (p *popPlan) read() error {
 	if err := p.loadLookups(); err != nil {
 		return p.noteDamage(err)
 	}
+	return p.readCandidates()
+}
+
+// readCandidates does the reads that the candidates have started, within the size of one response.
+func (p *popPlan) readCandidates() error {
 	bytes, other := p.svc.Config.PopMaxBytes, int64(store.MaxPageOtherBytes)
 	hasRead := false
 	for _, c := range p.picked {
-		if !c.read.pending() {
+		if !c.awaitsRead() {
 			continue
 		}
 		if hasRead && !p.mayReadFurther() {
 			c.read.loaded, c.postponed = []segment.Message{}, true
 			continue
 		}
+		if c.jobs != nil {
+			n, err := p.readJobs(c, bytes)
+			if err != nil {
+				return err
+			}
+			bytes, hasRead = bytes-n, hasRead || n > 0
+			continue
+		}
 		c.read.view.OtherBudget, c.read.view.Meter = other, p.meter
 		if c.cold {
-			c.read.view.Patience = p.patienceFor(c)
+			c.read.view.Patience = p.patienceFor(c, false)
 		}
 		msgs, err := p.readFromBookmark(c, max(bytes, 0))
 		other = c.read.view.OtherBudget

@@ -51,6 +51,9 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		return &engine.Rollback{Reason: reasonQueueNotFound, Text: fmt.Sprintf("queue %q does not exist", pos.Queue)}
 	}
 	partition, group := nameInQueue{queue, cmp.Or(pos.Partition, state.DefaultPartition)}, nameInQueue{queue, pos.Group}
+	if q := x.svc.State.Queues[queue]; namesJobs(q, partition.name) {
+		return &engine.Rollback{Reason: reasonBadRequest, Text: "a position " + needsOrder(q, partition.name)}
+	}
 	at := cursorKey{x.partition(partition), x.group(group)}
 	if pos.Forget {
 		x.forget(at)

@@ -19,8 +19,8 @@ type Receipt struct {
 
 // precedes reports whether the receipt is older than the first receive that the cursor knows of. A seek or a restore
 // then lies between them, and after a restore the offset can belong to another message.
-func (r *Receipt) precedes(history state.Received) bool {
-	return engine.MintedAt(r.Lease)+state.Millisecond <= history.First
+func (r *Receipt) precedes(firstReceive int64) bool {
+	return engine.MintedAt(r.Lease)+state.Millisecond <= firstReceive
 }
 
 // ReceiptChange completes the message of a receipt, or else sets the end of its timeout.
@@ -106,6 +106,9 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 	if target != x.completing || !change.Complete {
 		x.completeAll()
 	}
+	if found && target.cursor.Parallel(p) {
+		return x.applyToJob(target, change)
+	}
 	if found && target.cursor.IsDone(change.Offset) || slices.Contains(x.offsets, change.Offset) {
 		return ReceiptDone
 	}
@@ -123,20 +126,49 @@ func (x *receiptPlan) apply(change *ReceiptChange) ReceiptStatus {
 	return x.setTimeout(target, change)
 }
 
-// holds reports whether a receipt may still be used. Under a flow policy an ended lease does not begin again,
-// because its place may have been given away (FL21).
+// applyToJob is apply for a cursor that delivers jobs.
+func (x *receiptPlan) applyToJob(target *ackTarget, change *ReceiptChange) ReceiptStatus {
+	job := target.job(change.Offset)
+	known := job.Deliveries > 0 && !change.precedes(job.FirstAt)
+	inTime := job.Received && x.inTime(target, job.Lease == change.Lease, job.Leased(x.rec.Timestamp))
+	completesLate := x.req.Late && change.Complete
+	switch {
+	case job.Done || change.Offset < target.Partition.Start:
+		return ReceiptDone
+	case !known, !inTime && !completesLate:
+		return ReceiptStale
+	case change.Complete:
+		job = state.JobState{Done: true}
+		x.countCompleted(target, 1)
+	default:
+		end, allowed := x.newTimeout(change, job.Lease, job.Claimed, job.Until)
+		if !allowed {
+			return ReceiptTooLong
+		}
+		job.Until = end
+	}
+	target.jobs.set(change.Offset, job)
+	return ReceiptApplied
+}
+
+// holds reports whether a receipt may still be used.
 func (x *receiptPlan) holds(target *ackTarget, change *ReceiptChange) bool {
 	f := target.cursor.InflightOrZero()
 	r := f.Marks.ReceivedAt(change.Offset)
 	switch {
-	case r.Count == 0, change.precedes(r):
+	case r.Count == 0, change.precedes(r.First):
 		return false
 	case x.req.Late && change.Complete:
 		return true
 	case !target.cursor.HasLease() || change.Offset > f.BatchEnd:
 		return false
 	}
-	last, live := f.Lease == change.Lease, x.rec.Timestamp < f.LeaseUntil-r.Early
+	return x.inTime(target, f.Lease == change.Lease, x.rec.Timestamp < f.LeaseUntil-r.Early)
+}
+
+// inTime is holds, given whether the receipt is that of the last delivery and whether its timeout runs. Under a flow
+// policy an ended lease does not begin again, because its place may have been given away (FL21).
+func (x *receiptPlan) inTime(target *ackTarget, last, live bool) bool {
 	if !x.req.Late {
 		return last && live
 	}
@@ -162,28 +194,42 @@ func (x *receiptPlan) completeAll() {
 	}
 	cur.Normalize()
 	target.cursor = cur
-	target.done += int64(len(x.offsets))
-	target.traffic.AckRequests, target.traffic.AckSuccess = 1, target.done
-	x.rec.Totals.AckMessages += uint64(len(x.offsets))
+	x.countCompleted(target, len(x.offsets))
 	x.offsets = x.offsets[:0]
 }
 
+func (x *receiptPlan) countCompleted(target *ackTarget, n int) {
+	target.done += int64(n)
+	target.traffic.AckRequests, target.traffic.AckSuccess = 1, target.done
+	x.rec.Totals.AckMessages += uint64(n)
+}
+
 func (x *receiptPlan) setTimeout(target *ackTarget, change *ReceiptChange) ReceiptStatus {
-	seconds := min(max(change.Seconds, 0), maxLeaseSeconds)
-	end := x.rec.Timestamp + seconds*state.Second
-	// Only whole seconds since the receive count, so that the longest timeout can be set just after it.
-	if (end-target.cursor.Inflight.Claimed)/state.Second > x.req.MaxSeconds {
+	f := target.cursor.Inflight
+	end, allowed := x.newTimeout(change, f.Lease, f.Claimed, f.LeaseUntil-f.Marks.ReceivedAt(change.Offset).Early)
+	if !allowed {
 		return ReceiptTooLong
-	}
-	if f := target.cursor.Inflight; seconds == 0 || end < f.LeaseUntil-f.Marks.ReceivedAt(change.Offset).Early {
-		x.svc.delivery.NoteCutShort(f.Lease, end)
 	}
 	target.cursor = target.cursor.Clone()
 	retime(target.cursor.Inflight, change.Offset, end)
+	return ReceiptApplied
+}
+
+// newTimeout returns the end that a change gives to a timeout, which has run from claimed to until so far.
+func (x *receiptPlan) newTimeout(change *ReceiptChange, lease queend.ID, claimed, until int64) (end int64, allowed bool) {
+	seconds := min(max(change.Seconds, 0), maxLeaseSeconds)
+	end = x.rec.Timestamp + seconds*state.Second
+	// Only whole seconds since the receive count, so that the longest timeout can be set just after it.
+	if (end-claimed)/state.Second > x.req.MaxSeconds {
+		return 0, false
+	}
+	if seconds == 0 || end < until {
+		x.svc.delivery.NoteCutShort(lease, end)
+	}
 	if seconds > 0 {
 		x.batch.leaseEnd = min(cmp.Or(x.batch.leaseEnd, state.Never), end)
 	}
-	return ReceiptApplied
+	return end, true
 }
 
 // retime ends the timeout of one message, if off names one, at a time. The lease then ends with the last timeout

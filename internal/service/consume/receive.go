@@ -3,6 +3,7 @@ package consume
 import (
 	"slices"
 
+	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
@@ -28,6 +29,9 @@ const maxReceived = 10
 
 // Receives returns how often a receive has delivered the message, and the steady time at which one first did.
 func (d Delivered) Receives() (count, first int64) {
+	if d.firstAt != 0 {
+		return int64(d.Attempt), d.firstAt
+	}
 	r := d.marks.ReceivedAt(d.Offset)
 	return r.Count, r.First
 }
@@ -67,7 +71,16 @@ func endTimeouts(marks *state.Marks) *state.Marks {
 // before it, so the spent ones come first. During push maintenance no queue takes them, and they are delivered.
 func (p *popPlan) isSpent(c *candidate, m *segment.Message) bool {
 	r := p.req.Receive
-	return r != nil && r.MaxReceives > 0 && c.pos.Cursor.Marks().ReceivedAt(m.Offset).Count >= r.MaxReceives && !p.svc.State.Maintenance
+	redrives := r != nil && r.MaxReceives > 0 && !p.svc.State.Maintenance
+	return redrives && receivesOf(c.pos.Cursor, m.Offset) >= r.MaxReceives
+}
+
+// receivesOf returns how often a message was received. For a job, that includes ordinary pops. The cursor may be nil.
+func receivesOf(cur *state.Cursor, off queend.Offset) int64 {
+	if job := cur.Jobs().At(off); job != nil {
+		return int64(job.Deliveries)
+	}
+	return cur.Marks().ReceivedAt(off).Count
 }
 
 // redrive ends a candidate whose first message is spent. Each spent message gets a record of its own, which
@@ -79,14 +92,14 @@ func (p *popPlan) redrive(c *candidate) {
 	}
 	for i := range msgs {
 		m, rec, cur := &msgs[i], svc.Begin(), c.partition.Cursors.Find(c.group.ID)
-		receives := cur.Marks().ReceivedAt(m.Offset).Count
+		receives := receivesOf(cur, m.Offset)
 		if err := p.pushRedriven(rec, c.partition, m, receives); err != nil {
 			text := "the dead-letter queue did not take the message: " + err.Error()
 			svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
 				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
 			})
 		}
-		rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *cur.Passed(m.Offset)})
+		state.PassOne(rec, c.partition, c.group, cur, m.Offset)
 		p.lsn = svc.Commit(rec)
 		p.examine(m)
 	}

@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"fmt"
 
 	"queend/internal/base/where"
@@ -24,6 +25,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	}
 	if err := checkFilter(r, filter, q, g); err != nil {
 		return nil, err
+	}
+	if partition := cmp.Or(r.Partition, state.DefaultPartition); r.Conflation && namesJobs(q, partition) {
+		return nil, engine.Refuse(engine.CodeBadRequest, "conflation "+needsOrder(q, partition))
 	}
 	if g != nil && g.Popped {
 		svc.makeFilterExact(g, filter)
@@ -62,6 +66,17 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	}
 	svc.Commit(rec)
 	return q.Groups[r.Group], nil
+}
+
+// namesJobs reports whether a partition of a queue holds jobs. Neither needs to exist.
+func namesJobs(q *state.Queue, partition string) bool {
+	_, inPool := state.JobPool(partition)
+	return q != nil && q.Options.Parallel && inPool
+}
+
+// needsOrder ends the refusal of a feature that has no meaning for jobs (P9).
+func needsOrder(q *state.Queue, partition string) string {
+	return fmt.Sprintf(`needs an ordered partition, but %q of queue %q has delivery "parallel"`, partition, q.Name)
 }
 
 // makeFilterExact replaces a filter whose numbers were stored rounded by the one that a pop has sent (G2), which must

@@ -137,11 +137,11 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 		return ready, nil
 	}
 	a.end = rec.Timestamp + p.leaseLength(q)
-	p.svc.eachLive(rec.Timestamp, q.Tenant, a.lease.String(), func(part *state.Partition, cur *state.Cursor) {
+	for at, cur := range p.svc.liveCursors(rec.Timestamp, q.Tenant, a.lease) {
 		next := cur.Clone()
 		next.Inflight.LeaseUntil = a.end
-		rec.Add(&state.CursorSet{Partition: part.ID, Cursor: *next})
-	})
+		rec.Add(&state.CursorSet{Partition: at.Partition.ID, Cursor: *next})
+	}
 	a.addTo(rec, s)
 	p.lsn = p.svc.Commit(rec)
 	if a.end > rec.Timestamp {

@@ -45,10 +45,7 @@ type settling struct {
 	singly    bool         // an item settles its own message and no other (A19)
 	items     []settleItem // in request order
 	fallback  string       // first error text of the whole call (R30)
-	// retryDelay is the delay in milliseconds after a failure if the queue has no backoff.
-	retryDelay int64
-	// random is in [0, 1), and says how much of the queue's jitter is added to a delay.
-	random float64
+	backoff
 	// errorForm returns an error text as a cursor stores it. If it is nil, none is stored.
 	errorForm func(text string, opts *state.Options) string
 	// gone holds offsets that retention has removed (R31). The caller checks those in
@@ -314,28 +311,18 @@ func (s *settling) interrupt(inflight *state.Inflight, adv *advance, verdicts []
 }
 
 // delay returns the retry delay in milliseconds: the longest that a redelivered item asks for. If
-// the first such item failed and asks for none, the queue's backoff counts too. Jitter only ever adds
-// to it, because a worker may be passing on a Retry-After.
+// the first such item failed and asks for none, the queue's backoff counts too.
 func (s *settling) delay(adv *advance, verdicts []verdict, charges int64) int64 {
 	delay := int64(0)
 	if adv.redeliver.signal == Failed && adv.redeliver.delay < 0 {
-		delay = cmp.Or(redeliveryDelay(s.opts, charges), s.retryDelay)
+		delay = s.after(s.opts, charges)
 	}
 	for i := range verdicts {
 		if verdicts[i].at > adv.cursor {
 			delay = max(delay, verdicts[i].delay)
 		}
 	}
-	return delay + int64(float64(delay*s.opts.RedeliveryJitterPercent)/100*s.random)
-}
-
-// redeliveryDelay is the backoff in milliseconds after charges consecutive failures (A2).
-func redeliveryDelay(o *state.Options, charges int64) int64 {
-	d := o.RedeliveryDelayMS
-	for ; charges > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; charges-- {
-		d = min(2*d, o.RedeliveryDelayMaxMS)
-	}
-	return d
+	return s.withJitter(s.opts, delay)
 }
 
 // batchStart is the offset before the leased batch. Earlier acks may have moved the cursor into

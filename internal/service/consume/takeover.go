@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"queend/internal/core/delivery"
@@ -19,7 +20,7 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 	svc.LockedFor(engine.JobReplica, func() {
 		svc.leasesMoved = svc.State.LastTimestamp
 		seen := 0
-		for held := range svc.delivery.Leases() {
+		for _, held := range svc.delivery.Leases() {
 			all = append(all, held...)
 			if seen++; seen%moveStep == 0 {
 				svc.Unlocked(func() {})
@@ -43,4 +44,15 @@ func (svc *Service) MoveLeases(after, microseconds int64) {
 			svc.Commit(rec)
 		})
 	}
+	svc.LockedFor(engine.JobReplica, func() {
+		for _, id := range slices.Sorted(maps.Keys(svc.State.Groups)) {
+			if g := svc.State.Groups[id]; g != nil {
+				svc.delivery.RewriteJobs(g, func(job *state.JobState) {
+					if job.Leased(after) {
+						job.Until += microseconds
+					}
+				})
+			}
+		}
+	})
 }

@@ -197,7 +197,7 @@ func (x *transaction) planAcks() (reason, text string) {
 	}
 	results := make([]AckResult, len(x.ops))
 	for _, c := range x.group(results) {
-		for i, r := range x.ackTogether(c.target, c.ownsLease, c.entries) {
+		for i, r := range x.settle(c) {
 			results[c.at[i]] = r
 		}
 	}
@@ -216,6 +216,13 @@ func (x *transaction) planAcks() (reason, text string) {
 		x.out.Results[i] = TxnResult{Success: true, TxnID: x.ops[i].Ack.TxnID, DLQ: results[i].DLQ}
 	}
 	return "", ""
+}
+
+func (x *transaction) settle(c *txnCall) []AckResult {
+	if c.target.cursor.Parallel(c.target.Partition) {
+		return (&jobAck{ackPlan: x.ackPlan, target: c.target, inTransaction: true, required: x.required}).run(c.entries)
+	}
+	return x.ackTogether(c.target, c.ownsLease, c.entries)
 }
 
 // group groups the acks by cursor, in order of first appearance. It rejects those with an unknown
@@ -259,6 +266,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 func (x *transaction) fence(target *ackTarget, lease string) (refusal string, ownsLease bool) {
 	live := target.cursor.Leased(x.rec.Timestamp)
 	switch {
+	case target.cursor.Parallel(target.Partition): // each job has its own lease
 	case lease != "":
 		if id, err := queend.ParseID(lease); err == nil && live && target.cursor.Inflight.Lease == id {
 			return "", true

@@ -7,9 +7,10 @@ import (
 
 // popVerdict is what a claim does with a candidate: it passes some messages, and then takes one action.
 type popVerdict struct {
-	passTo  queend.Offset     // the removed, unmatched and expired messages end here; 0 if there are none
-	expired []segment.Message // those of them that have expired (FL44)
-	action  action
+	passTo     queend.Offset     // the removed, unmatched and expired messages end here; 0 if there are none
+	expired    []segment.Message // those of them that have expired (FL44)
+	passesJobs bool              // the same for the candidate's jobsToPass
+	action     action
 }
 
 type action uint8
@@ -20,16 +21,27 @@ const (
 	actionRequeue                  // the partition goes back to its ready queue, for a later claim
 	actionDeadLetter               // the first message has reached the delivery limit (A3)
 	actionRedrive                  // the first message was received too often (SQ42)
+	actionConvert                  // the queue has been switched to parallel delivery, but not this cursor (P11)
 	actionDeliver
 )
 
 // prepare returns the verdict that follows from a candidate's own state, and leaves its messages in msgs. It moves no
 // cursor, so a pop calls it again after each read. maxBytes bounds the payloads, but one message is always allowed.
-func (p *popPlan) prepare(c *candidate, maxBytes int64) (v popVerdict) {
+func (p *popPlan) prepare(c *candidate, maxBytes int64) popVerdict {
 	c.msgs = nil
-	if a := p.locate(c); a != actionDeliver {
+	p.followDelivery(c)
+	switch a := p.locate(c); {
+	case a != actionDeliver:
 		return popVerdict{action: a}
+	case c.jobs != nil:
+		return p.prepareJobs(c, maxBytes)
+	case c.pos.Cursor.Unconverted(c.partition):
+		return popVerdict{action: actionConvert}
 	}
+	return p.prepareOrdered(c, maxBytes)
+}
+
+func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 	if end := c.partition.End; c.from >= end { // nothing is retained for the group (R9)
 		if c.pos.Committed < end-1 {
 			v.passTo = end
@@ -70,16 +82,18 @@ type room struct {
 func (p *popPlan) decide(c *candidate, left *room) popVerdict {
 	full := left.batch <= 0 || left.partitions <= 0 || left.payloadBytes <= 0 || left.otherBytes <= 0
 	c.noRoom = full || !p.limit(c, left.batch)
-	crowdedOut := c.noRoom && !c.passesOnly
+	crowdedOut := c.noRoom && c.reserved > 0
 	if c.postponed || crowdedOut {
 		return popVerdict{action: actionRequeue}
 	}
 	if c.noRoom { // passing takes no token, no place and no room in the batch (FL23)
 		c.max = 1
+	} else if p.jobsArePartitions() && c.partition.HoldsJobs() {
+		c.max = min(c.max, left.partitions)
 	}
 	v := p.prepare(c, left.payloadBytes)
-	switch {
-	case len(v.expired) > 0 && p.examined >= MaxExamined: // this hold of the lock has done enough
+	switch passesMany := len(v.expired) > 0 || v.passesJobs; {
+	case passesMany && p.examined >= MaxExamined: // this hold of the lock has done enough
 		return popVerdict{action: actionRequeue}
 	case v.action != actionDeliver:
 	case c.noRoom:

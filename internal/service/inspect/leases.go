@@ -100,7 +100,7 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 func (svc *Service) eachLease(q *WorkQuery, visit func(delivery.GroupPartition, *state.Cursor)) {
 	svc.Locked(func() {
 		pace := pacer{svc: svc, now: svc.Now()}
-		for held := range svc.delivery.Leases() {
+		for _, held := range svc.delivery.Leases() {
 			for _, at := range held {
 				if cur := at.Partition.Cursors.Find(at.Group.ID); q.covers(at.Group) && cur.Leased(pace.now) {
 					visit(at, cur)

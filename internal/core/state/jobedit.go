@@ -1,0 +1,93 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+)
+
+// JobEdit collects the changes that one record makes to the jobs of a group in a partition. They may come in any order,
+// but each job may be changed only once.
+type JobEdit struct {
+	partition *Partition
+	group     *Group
+	event     JobsSet // its Next is still that of the cursor
+}
+
+// EditJobs begins an edit of a stored or implied cursor, which must have no state of ordered delivery.
+func EditJobs(p *Partition, g *Group, cur *Cursor) *JobEdit {
+	event := JobsSet{Partition: p.ID, Group: g.ID, Next: cur.Committed + 1, LastDelivery: cur.LastDelivery}
+	if t := cur.Jobs(); t != nil {
+		event.Next = t.Next
+	}
+	return &JobEdit{p, g, event}
+}
+
+// Put gives jobs a new state.
+func (x *JobEdit) Put(span JobSpan) { x.event.Spans = appendSpan(x.event.Spans, &span) }
+
+// Set is Put for one job.
+func (x *JobEdit) Set(off queend.Offset, job JobState) { x.Put(JobSpan{off, off, job}) }
+
+// Finish makes the jobs in [from, end) done.
+func (x *JobEdit) Finish(from, end queend.Offset) {
+	if from < end {
+		x.Put(JobSpan{from, end - 1, JobState{Done: true}})
+	}
+}
+
+// NoteDelivery sets the time of the cursor's last delivery.
+func (x *JobEdit) NoteDelivery(now int64) { x.event.LastDelivery = now }
+
+// Len returns the number of spans so far.
+func (x *JobEdit) Len() int { return len(x.event.Spans) }
+
+// AddTo adds the changes to a record, if there are any. New jobs that they have overtaken go on waiting, in spans.
+func (x *JobEdit) AddTo(rec *Record) {
+	changes := x.event.Spans
+	if len(changes) == 0 {
+		return
+	}
+	slices.SortFunc(changes, func(a, b JobSpan) int { return cmp.Compare(a.First, b.First) })
+	event := x.event
+	event.Spans = make([]JobSpan, 0, len(changes))
+	for i := range changes {
+		for from, end := range x.partition.RangesFor(x.group.Name, event.Next, changes[i].First) {
+			event.Spans = appendSpan(event.Spans, &JobSpan{First: from, Last: end - 1})
+		}
+		event.Spans = appendSpan(event.Spans, &changes[i])
+		event.Next = max(event.Next, changes[i].Last+1)
+	}
+	rec.Add(&event)
+}
+
+// appendSpan appends a span, or joins it to the last.
+func appendSpan(all []JobSpan, span *JobSpan) []JobSpan {
+	if n := len(all); n > 0 && all[n-1].Last+1 == span.First && all[n-1].JobState == span.JobState {
+		all[n-1].Last = span.Last
+		return all
+	}
+	return append(all, *span)
+}
+
+// DiscardJobs adds the event that finishes a cursor's jobs before an offset, except for the spans that keep accepts.
+// It leaves the spans before from alone.
+func DiscardJobs(rec *Record, p *Partition, cur *Cursor, from, end queend.Offset, keep func(*JobSpan) bool) {
+	t := cur.Jobs()
+	from, end = max(from, cur.Committed+1), min(end, t.Next)
+	edit := EditJobs(p, &Group{ID: cur.Group}, cur) // it overtakes no new job, so it needs no name
+	whole := from == cur.Committed+1 && end == t.Next
+	for span := range t.Overlapping(from, end) {
+		if keep(span) {
+			edit.Finish(from, span.First)
+			from, whole = span.Last+1, false
+		}
+	}
+	if whole { // which takes no time for each span
+		rec.Add(&CursorSet{Partition: p.ID, Cursor: cur.SetTo(cur.Group, end)})
+		return
+	}
+	edit.Finish(from, end)
+	edit.AddTo(rec)
+}

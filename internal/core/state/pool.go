@@ -1,0 +1,83 @@
+package state
+
+import "strings"
+
+// On a parallel queue, a pool keeps its jobs in one partition for each priority in use. Priority 0 has the partition
+// that the pool would have on any queue: the pool "~" has "Default", "~p1" and so on, and the pool "acme/~" has
+// "acme/~", "acme/~p1" and so on. These names are how stored jobs are found again, so they must never change.
+
+// JobPool returns the pool of a partition name that holds jobs on a parallel queue (P1). That includes the partitions
+// of single priorities, and those over which the queue may have spread its jobs before.
+func JobPool(partition string) (pool string, is bool) {
+	if pool := PoolName(partition); strings.HasSuffix(pool, poolMark) {
+		return pool, true
+	}
+	if pool, is := splitPriority(partition); is {
+		return pool, true
+	}
+	pool, _, is = SplitPoolMember(partition)
+	return pool, is
+}
+
+// JobPartition returns the name of the partition for the jobs of a pool with a priority.
+func JobPartition(pool string, priority uint8) string {
+	if priority == 0 {
+		return UnspreadName(pool)
+	}
+	return pool + "p" + string('0'+rune(priority))
+}
+
+func splitPriority(partition string) (pool string, is bool) {
+	last := len(partition) - 1
+	if last < 0 || partition[last] < '1' || partition[last] > '0'+MaxPriority {
+		return "", false
+	}
+	pool, is = strings.CutSuffix(partition[:last], "p")
+	return pool, is && strings.HasSuffix(pool, poolMark)
+}
+
+// HoldsJobs reports whether the messages of the partition are delivered in parallel.
+func (p *Partition) HoldsJobs() bool {
+	if !p.Queue.Options.Parallel {
+		return false
+	}
+	_, is := JobPool(p.Name)
+	return is && p != p.Queue.DeadLetterPartition
+}
+
+// BaseName returns the name by which flow policies and filters know a partition of a parallel queue, and its priority.
+// All priorities of a pool have the name of priority 0.
+func BaseName(partition string) (name string, priority uint8) {
+	if pool, is := splitPriority(partition); is {
+		return UnspreadName(pool), partition[len(partition)-1] - '0'
+	}
+	return partition, 0
+}
+
+// PinnedName returns the name by which pinned pops know a partition, with its priority as for BaseName.
+func (o *Options) PinnedName(partition string) (name string, priority uint8) {
+	if !o.Parallel {
+		return partition, 0
+	}
+	return BaseName(UnspreadName(partition))
+}
+
+// AppendPinned appends the partitions that a pinned pop of a name claims from, the most urgent first.
+func (s *State) AppendPinned(parts []*Partition, q *Queue, name string) []*Partition {
+	add := func(name string) {
+		if p := s.Partition(q, name); p != nil {
+			parts = append(parts, p)
+		}
+	}
+	name, _ = q.Options.PinnedName(name)
+	if pool := PoolName(name); q.Options.Parallel && strings.HasSuffix(pool, poolMark) {
+		for priority := uint8(MaxPriority); priority > 0; priority-- {
+			add(JobPartition(pool, priority))
+		}
+		if pool != name { // it may have messages from when the queue was ordered
+			add(pool)
+		}
+	}
+	add(name)
+	return parts
+}
