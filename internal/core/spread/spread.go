@@ -54,7 +54,7 @@ func (svc *Service) QueueChanging(q *state.Queue) {
 
 // QueueChanged begins to track a spread queue.
 func (svc *Service) QueueChanged(q *state.Queue) {
-	if q.Options.SpreadPartitions > 0 {
+	if q.Options.Spreads() {
 		svc.queues[q] = &queue{pools: map[string]*pool{}}
 		svc.StartSweep(svc.queues[q], q, svc.note)
 	}
@@ -70,7 +70,7 @@ func (svc *Service) GroupsChanged(q *state.Queue) {
 // PartitionChanging notes a partition that is about to change. The state reports no end of a change, so
 // its bit is set when the next change begins or a choice is needed.
 func (svc *Service) PartitionChanging(p *state.Partition) {
-	if p.Queue.Options.SpreadPartitions > 0 {
+	if p.Queue.Options.Spreads() {
 		svc.noteChanged()
 		svc.changing = p
 	}

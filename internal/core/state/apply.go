@@ -80,6 +80,9 @@ func (s *State) insertPartition(made Partition, meta PartitionMeta, internal boo
 	q.Order = append(q.Order, p.ID)
 	q.ByName.add(s.hashName(p.Name), p.ID)
 	s.publicIDs.add(s.hashID(p.UUID), p.ID)
+	if _, is := splitPriority(p.Name); is {
+		q.PriorityPartitions++
+	}
 	return p
 }
 
@@ -108,6 +111,9 @@ func (s *State) dropPartition(p *Partition) {
 	}
 	s.publicIDs.remove(s.hashID(p.UUID), p.ID)
 	p.Queue.ByName.remove(s.hashName(p.Name), p.ID)
+	if _, is := splitPriority(p.Name); is {
+		p.Queue.PriorityPartitions--
+	}
 	p.Queue.Order[p.Ordinal] = 0
 	p.Ordinal = -1
 }

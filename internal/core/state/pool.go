@@ -1,6 +1,9 @@
 package state
 
-import "strings"
+import (
+	"iter"
+	"strings"
+)
 
 // On a parallel queue, a pool keeps its jobs in one partition for each priority in use. Priority 0 has the partition
 // that the pool would have on any queue: the pool "~" has "Default", "~p1" and so on, and the pool "acme/~" has
@@ -62,22 +65,34 @@ func (o *Options) PinnedName(partition string) (name string, priority uint8) {
 	return BaseName(UnspreadName(partition))
 }
 
+// PoolPartitions yields the partitions of a pool that are not numbered, the most urgent first.
+func (s *State) PoolPartitions(q *Queue, pool string) iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		visit := func(name string) bool {
+			p := s.Partition(q, name)
+			return p == nil || yield(p)
+		}
+		for priority := uint8(MaxPriority); priority > 0 && q.PriorityPartitions > 0; priority-- {
+			if !visit(JobPartition(pool, priority)) {
+				return
+			}
+		}
+		if q.Options.Parallel && pool == poolMark && !visit(pool) { // it may have messages from the ordered queue
+			return
+		}
+		visit(UnspreadName(pool))
+	}
+}
+
 // AppendPinned appends the partitions that a pinned pop of a name claims from, the most urgent first.
 func (s *State) AppendPinned(parts []*Partition, q *Queue, name string) []*Partition {
-	add := func(name string) {
-		if p := s.Partition(q, name); p != nil {
-			parts = append(parts, p)
-		}
-	}
 	name, _ = q.Options.PinnedName(name)
 	if pool := PoolName(name); q.Options.Parallel && strings.HasSuffix(pool, poolMark) {
-		for priority := uint8(MaxPriority); priority > 0; priority-- {
-			add(JobPartition(pool, priority))
+		for p := range s.PoolPartitions(q, pool) {
+			parts = append(parts, p)
 		}
-		if pool != name { // it may have messages from when the queue was ordered
-			add(pool)
-		}
+	} else if p := s.Partition(q, name); p != nil {
+		parts = append(parts, p)
 	}
-	add(name)
 	return parts
 }

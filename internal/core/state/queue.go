@@ -28,6 +28,7 @@ type Queue struct {
 
 	ByName              PartitionIndex       // its partitions by name
 	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one
+	PriorityPartitions  int                  // how many of them have a name from JobPartition with a priority
 	Groups              map[string]*Group
 	Flows               map[string]*Flow // by the name of the group
 	DeadLetterPartition *Partition       // nil until the first dead letter

@@ -15,10 +15,19 @@ const MaxSpread = 100_000
 // poolMark ends the name of every pool. By itself it names the pool of the messages without a partition.
 const poolMark = "~"
 
-// PoolFor returns the pool over which a queue spreads the messages for a partition name, if it does (FL1, FL2).
-func (o *Options) PoolFor(partition string) (pool string, spread bool) {
-	if o.SpreadPartitions == 0 {
+// HasPools reports whether the broker chooses the partition of a message that needs no order.
+func (o *Options) HasPools() bool { return o.Parallel || o.SpreadPartitions > 0 }
+
+// Spreads reports whether it chooses among numbered partitions.
+func (o *Options) Spreads() bool { return o.SpreadPartitions > 0 && !o.Parallel }
+
+// PoolFor returns the pool in which a queue stores the messages for a partition name, if any (FL1, FL2, P1).
+func (o *Options) PoolFor(partition string) (pool string, is bool) {
+	if !o.HasPools() {
 		return "", false
+	}
+	if o.Parallel {
+		partition, _ = BaseName(partition)
 	}
 	pool = PoolName(partition)
 	return pool, strings.HasSuffix(pool, poolMark)

@@ -191,11 +191,7 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
-	if r.to.Partition != nil {
-		r.item.Partition = *r.to.Partition
-	} else {
-		produce.KeepPartition(&r.item) // FL6
-	}
+	r.place(dl)
 	if !r.freshTxnID {
 		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)
 	}
@@ -204,6 +200,25 @@ func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Messag
 		r.filter = g.Filter
 	}
 	r.out = Replayed{Partition: r.item.Partition, Group: dl.Group, LetterID: dl.ID, OriginalTxn: d.TxnID}
+}
+
+// place decides the partition of the item. It is the original's (FL6), but a job returns to its pool, where its
+// priority decides. The item then has the name by which filters know that pool.
+func (r *replay) place(dl *state.DeadLetter) {
+	to := r.svc.State.Queue(r.tenant, r.item.Queue)
+	becomesJob := to != nil && to.Options.Parallel
+	isJob := becomesJob || dl.Queue.Options.Parallel
+	pool, inPool := state.JobPool(r.item.Partition)
+	switch {
+	case r.to.Partition != nil && becomesJob:
+		r.item.Partition, _ = to.Options.PinnedName(*r.to.Partition)
+	case r.to.Partition != nil:
+		r.item.Partition = *r.to.Partition
+	case inPool && isJob:
+		r.item.Partition = state.UnspreadName(pool)
+	default:
+		produce.KeepPartition(&r.item)
+	}
 }
 
 // prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot

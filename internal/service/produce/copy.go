@@ -55,7 +55,10 @@ func (svc *Service) planCopy(
 		return nil, engine.NoSuchQueue(to.Queue)
 	}
 	to.Partition = from.Name
-	if from.InPool() {
+	if from.HoldsJobs() {
+		pool, _ := state.JobPool(from.Name)
+		to.Partition, to.Terms.Priority = state.UnspreadName(pool), int32(m.Priority)
+	} else if from.InPool() {
 		to.Partition, _, _ = state.SplitPoolMember(from.Name)
 	}
 	if err := engine.CheckNames(to.Queue, to.Partition, ""); err != nil {

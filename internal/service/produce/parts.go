@@ -25,7 +25,9 @@ const (
 type PushReceipts struct {
 	items    []PushItem
 	receipts []receipt
-	errors   []string // distinct texts; the first is ""
+	names    []string         // the distinct partitions that results name
+	nameAt   map[string]int32 // see receipt.chosen
+	errors   []string         // distinct texts; the first is ""
 }
 
 // receipt is a PushResult without the fields that its item has.
@@ -34,7 +36,7 @@ type receipt struct {
 	offset queend.Offset // the offset; for a scheduled item, its DeliverAt
 	status PushStatus
 	error  int16 // index in errors
-	chosen int32 // the number of the chosen partition in its pool plus one, or 0
+	chosen int32 // index in names plus one, or 0
 }
 
 // At returns the result of item i. A generated transaction id is appended to buf.
@@ -45,7 +47,7 @@ func (r *PushReceipts) At(i int, buf []byte) PushResult {
 		out.TxnID = got.id.Append(buf)
 	}
 	if got.chosen > 0 {
-		out.Partition = state.PoolMember(state.PoolName(it.Partition), int(got.chosen-1))
+		out.Partition = r.names[got.chosen-1]
 	}
 	if out.failed() {
 		out.ID = queend.ID{}
@@ -65,10 +67,21 @@ func (r *PushReceipts) set(i int32, res *PushResult) {
 	if res.Status == PushScheduled {
 		got.offset = queend.Offset(res.DeliverAt)
 	}
-	if _, number, chosen := state.SplitPoolMember(res.Partition); chosen {
-		got.chosen = int32(number + 1)
+	if res.Partition != "" {
+		got.chosen = r.choiceOf(res.Partition)
 	}
 	r.receipts[i] = got
+}
+
+func (r *PushReceipts) choiceOf(partition string) int32 {
+	if r.nameAt == nil {
+		r.nameAt = map[string]int32{}
+	}
+	if r.nameAt[partition] == 0 {
+		r.names = append(r.names, partition)
+		r.nameAt[partition] = int32(len(r.names))
+	}
+	return r.nameAt[partition]
 }
 
 func (r *PushReceipts) errorIndex(text string) int16 {
@@ -115,8 +128,7 @@ type partKey struct {
 }
 
 // partKey returns the key of item i. Timers cannot be staged, so the delayed items of a partition are
-// stored in batches. An item that is spread may get a partition of its own. spread is nil unless its queue
-// is a spread queue.
+// stored in batches. An item for a pool is independent of all others. spread is nil unless its queue has pools.
 func (it *PushItem) partKey(i int, spread *state.Options) partKey {
 	if spread != nil {
 		if _, alone := it.poolOf(spread); alone {

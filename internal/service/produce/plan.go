@@ -46,6 +46,7 @@ type plannedQueue struct {
 	frozen   bool // its items must wait
 	opts     *state.Options
 	choosers map[string]*spread.Chooser // by pool
+	pools    map[string]*plannedPool
 }
 
 // encryptFor makes a new queue an encrypted one if an item needs that (see MarkConfidential).
@@ -59,6 +60,12 @@ func (q *plannedQueue) encryptFor(it *PushItem) {
 type pushOutcome struct {
 	PushResult
 	Repeat bool
+}
+
+// repeat makes the outcome that of a duplicate of item i of a target.
+func (out *pushOutcome) repeat(tg *target, i int) {
+	out.Status, out.ID, out.Offset = PushDuplicate, tg.items[i].id, tg.first+queend.Offset(i)
+	out.Repeat = true
 }
 
 func (svc *Service) NewPushPlan(rec *state.Record, lookup *store.IDLookup, tenant queend.ID, producer *string) *PushPlan {
@@ -106,15 +113,14 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 	}
 	if len(it.TxnID) > 0 && !it.unchecked {
 		if i, known := tg.repeated(&item); known {
-			out.Status, out.ID, out.Offset = PushDuplicate, tg.items[i].id, tg.first+queend.Offset(i)
-			out.Repeat = true
+			out.repeat(tg, i)
 			return out, true
 		}
 		var dup bool
 		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
 			return out, ready
 		}
-		if dup, ready = p.precedesSpreading(tg, &item, &out); !ready || dup {
+		if dup, ready = p.inPool(tg, &item, &out); !ready || dup {
 			return out, ready
 		}
 	}
@@ -272,6 +278,9 @@ func (p *PushPlan) addTarget(key targetKey) *target {
 		tg.maxKey = tg.live.MaxSortKey(p.windowStart(tg))
 	} else {
 		tg.id = p.svc.State.ReservePartition(p.rec)
+	}
+	if key.queue.searchesPools() {
+		p.joinPool(tg)
 	}
 	return tg
 }

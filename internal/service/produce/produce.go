@@ -4,9 +4,9 @@
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
 // push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
 // files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
-// stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread queue the plan
-// chooses the partition (spread.go). Priorities and lifetimes are checked in terms.go. A send (send.go) finds
-// duplicates across partitions.
+// stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread or parallel queue the plan
+// chooses the partition (spread.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
+// checked in terms.go. A send (send.go) finds duplicates across partitions.
 package produce
 
 import (
@@ -79,7 +79,7 @@ func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = tr
 // the queue is encrypted even without a row from NoteDeletion, which earlier versions did not write (T27).
 func MarkConfidential(it *PushItem) { it.confidential = true }
 
-// KeepPartition makes a push store an item in the partition that it names, even on a spread queue.
+// KeepPartition makes a push store an item in the partition that it names, even in a pool.
 func KeepPartition(it *PushItem) { it.placed = true }
 
 // SetID makes a push store an item under a message id that was promised earlier.

@@ -3,7 +3,6 @@ package produce
 import (
 	"bytes"
 	"cmp"
-	"math"
 	"slices"
 	"strconv"
 
@@ -42,49 +41,29 @@ func (it *PushItem) partitionOfTxn(o *state.Options, pool string) string {
 	return state.PoolMember(pool, int(xxhash.Sum64(it.TxnID)%uint64(o.SpreadPartitions)))
 }
 
-// precedesSpreading is inWindow for the partition that an item would have reached before its queue was spread (FL7).
-func (p *PushPlan) precedesSpreading(tg *target, item *plannedItem, out *pushOutcome) (dup, ready bool) {
-	q := tg.queue
-	mayBeChosen := out.Partition != "" || p.imported
-	if !mayBeChosen || q.opts.SpreadPartitions == 0 {
-		return false, true
-	}
-	pool, _, inPool := state.SplitPoolMember(tg.name)
-	unspread := p.svc.State.Partition(q.live, state.UnspreadName(pool))
-	if !inPool || unspread == nil {
-		return false, true
-	}
-	dup, ready = p.inWindow(&target{targetKey: tg.targetKey, live: unspread, maxKey: math.MaxUint64}, item, out)
-	if dup {
-		out.Partition = ""
-	}
-	if p.imported {
-		out.Offset = queend.NoOffset // it would be taken for one in the partition that the item names
-	}
-	return dup, ready
-}
-
 // spooledPartition returns the partition that the spool record of an item names. The record does not say who chose
 // its message id, so an item that this id places is placed now (B11). The caller holds the lock.
 func (svc *Service) spooledPartition(tenant queend.ID, it *PushItem) string {
 	if !it.clientsID || !it.txnIsID() {
 		return it.Partition
 	}
-	if live := svc.State.Queue(tenant, it.Queue); live != nil {
+	if live := svc.State.Queue(tenant, it.Queue); live != nil && live.Options.Spreads() {
 		q := plannedQueue{name: live.Name, opts: &live.Options}
-		if pool, spreads := it.poolOf(q.opts); spreads && !q.poolTooLong(pool) && it.placedByTxn(q.opts) {
+		if pool, spreads := it.poolOf(q.opts); spreads && !q.poolTooLong(pool, it) && it.placedByTxn(q.opts) {
 			return it.partitionOfTxn(q.opts, pool)
 		}
 	}
 	return it.Partition
 }
 
-// partitionFor returns the name of the partition that gets an item. Unless the transaction id decides it, each
-// call makes a new choice.
+// partitionFor returns the name of the partition that gets an item. On a spread queue each call makes a new choice,
+// unless the transaction id decides it.
 func (p *PushPlan) partitionFor(q *plannedQueue, it *PushItem) string {
 	pool, spreads := it.poolOf(q.opts)
 	switch {
-	case !spreads || q.poolTooLong(pool): // noteChoice fails the item in the second case
+	case !spreads || q.poolTooLong(pool, it): // noteChoice fails the item in the second case
+	case q.opts.Parallel:
+		return state.JobPartition(pool, it.priorityIn(q.opts))
 	case it.placedByTxn(q.opts):
 		return it.partitionOfTxn(q.opts, pool)
 	case !it.delayed():
@@ -103,8 +82,11 @@ func (p *PushPlan) chooser(q *plannedQueue, pool string) *spread.Chooser {
 	return q.choosers[pool]
 }
 
-// poolTooLong reports whether the longest name in a pool exceeds the limit of names (FL2).
-func (q *plannedQueue) poolTooLong(pool string) bool {
+// poolTooLong reports whether a name that an item may get in a pool exceeds the limit of names (FL2).
+func (q *plannedQueue) poolTooLong(pool string, it *PushItem) bool {
+	if q.opts.Parallel {
+		return len(q.name)+len(state.JobPartition(pool, it.priorityIn(q.opts))) > state.MaxNameBytes
+	}
 	var digits [20]byte
 	return len(q.name)+len(pool)+len(strconv.AppendInt(digits[:0], q.opts.SpreadPartitions-1, 10)) > state.MaxNameBytes
 }
@@ -116,7 +98,7 @@ func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
 	if !spreads {
 		return true
 	}
-	if tg.queue.poolTooLong(pool) {
+	if tg.queue.poolTooLong(pool, it) {
 		out.Status, out.Error = PushFailed, reasonPoolTooLong
 		return false
 	}
@@ -124,7 +106,7 @@ func (tg *target) noteChoice(it *PushItem, out *pushOutcome) (ok bool) {
 	return true
 }
 
-// spreadQueues returns the options of the spread queues among those of some items, by name, or nil if
+// spreadQueues returns the options of the spread and parallel queues among those of some items, by name, or nil if
 // there is none.
 func (svc *Service) spreadQueues(tenant queend.ID, items []PushItem) (found map[string]*state.Options) {
 	for part := range slices.Chunk(items, PartItems) {
@@ -133,7 +115,7 @@ func (svc *Service) spreadQueues(tenant queend.ID, items []PushItem) (found map[
 				if i > 0 && part[i].Queue == part[i-1].Queue || found[part[i].Queue] != nil {
 					continue
 				}
-				if q := svc.State.Queue(tenant, part[i].Queue); q != nil && q.Options.SpreadPartitions > 0 {
+				if q := svc.State.Queue(tenant, part[i].Queue); q != nil && q.Options.HasPools() {
 					if found == nil {
 						found = map[string]*state.Options{}
 					}

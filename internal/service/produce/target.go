@@ -20,6 +20,7 @@ type target struct {
 	targetKey
 	id       queend.PartitionID
 	live     *state.Partition // nil if the push creates the partition
+	pool     *plannedPool     // nil unless other partitions may have the originals of its items
 	first    queend.Offset    // the offset of the first item
 	maxKey   uint64           // the highest id sort key in the dedup window
 	minted   queend.ID        // its last minted message id

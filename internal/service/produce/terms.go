@@ -58,6 +58,14 @@ func (svc *Service) AcceptTerms(tenant queend.ID, queue string, t Terms) (Terms,
 	return t, nil
 }
 
+// priorityIn returns the priority that AcceptTerms gives an item in a queue with these options.
+func (it *PushItem) priorityIn(o *state.Options) uint8 {
+	if !o.Priorities || it.Terms.Priority < 0 || it.Terms.Priority > state.MaxPriority {
+		return 0
+	}
+	return uint8(it.Terms.Priority)
+}
+
 // termsOfItem is AcceptTerms with a refusal that names the item, which may be one of many.
 func (svc *Service) termsOfItem(tenant queend.ID, it *PushItem) (Terms, error) {
 	terms, err := svc.AcceptTerms(tenant, it.Queue, it.Terms)
