@@ -12,6 +12,7 @@ type configureRequest struct {
 	Namespace *string      `json:"namespace,omitempty"`
 	Task      *string      `json:"task,omitempty"`
 	Mode      *string      `json:"mode,omitempty"`
+	Preset    *string      `json:"preset,omitempty"`
 	Options   *someOptions `json:"options,omitzero"`
 	DryRun    *bool        `json:"dryRun,omitempty"`
 }

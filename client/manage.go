@@ -14,6 +14,9 @@ type QueueConfig struct {
 	Options map[string]any // by the broker's names, such as "retryLimit"
 	Merge   bool           // keep the options that are left out, instead of resetting them
 	DryRun  bool           // only report what would change
+	// Preset "jobs" sets the options for background jobs, and Options overrule them. A broker up to 0.3.0 ignores it
+	// with a warning.
+	Preset string
 }
 
 // Configured is the state of a queue after Configure.
@@ -34,6 +37,9 @@ func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured,
 	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace"}
 	if config.Merge {
 		body["mode"] = "merge"
+	}
+	if config.Preset != "" {
+		body["preset"] = config.Preset
 	}
 	if config.DryRun {
 		body["dryRun"] = true

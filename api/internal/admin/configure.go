@@ -133,7 +133,7 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 		b.hasNest = true
 		return s.Object(func(key []byte) error { return b.readSetting(s, b.at.In("options"), string(key), &b.nested) })
 	}
-	if key != "queue" && key != "mode" && key != "dryRun" && key != "options" {
+	if key != "queue" && key != "mode" && key != "dryRun" && key != "preset" && key != "options" {
 		return b.readSetting(s, b.at, key, &b.top)
 	}
 	v, err := s.Value()
@@ -151,12 +151,25 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 		if v.Kind != jsonscan.Null {
 			return httpx.ReadBool(key, v, &b.c.DryRun)
 		}
+	case "preset":
+		return b.setPreset(v)
 	case "mode":
 		return b.setMode(v)
 	case "options":
 		if v.Kind != jsonscan.Null {
 			return errors.New("options must be an object")
 		}
+	}
+	return nil
+}
+
+func (b *configureBody) setPreset(v jsonscan.Value) (err error) {
+	if v.Kind == jsonscan.Null {
+		return nil
+	}
+	b.c.Preset, err = v.String()
+	if err != nil || b.c.Preset == "" {
+		return errors.New(`preset must be a name, such as "jobs"`)
 	}
 	return nil
 }
@@ -202,8 +215,8 @@ func (b *configureBody) readSetting(s *jsonscan.Scanner, at httpx.Place, name st
 		return err
 	case kind == broker.OptionNone && v.Kind == jsonscan.Null:
 		return nil
-	case name == "dryRun":
-		return errors.New("dryRun must be next to options, not inside it")
+	case name == "dryRun", name == "preset":
+		return errors.New(name + " must be next to options, not inside it")
 	case name == "from":
 		return errors.New("from is not supported by this broker")
 	case kind == broker.OptionNone:

@@ -11,7 +11,7 @@ import (
 )
 
 // jobOptions are the options that queend queue configure -jobs sets.
-const jobOptions = `{"spreadPartitions":10000,"retryScope":"message","retryLimit":10,"maxDeliveries":5,` +
+const jobOptions = `{"delivery":"parallel","retryScope":"message","retryLimit":10,"maxDeliveries":5,` +
 	`"redeliveryDelayMs":1000,"redeliveryDelayMaxMs":300000,"redeliveryJitterPercent":25}`
 
 // PopPath is the start of a pop of the measured consumers.

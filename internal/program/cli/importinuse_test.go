@@ -361,7 +361,7 @@ func TestAMessageKeepsItsFirstIDThroughImportsAndAReplay(t *testing.T) {
 func TestUndoingADeletionRunsARepeatedJobOnce(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)
-	s.do("queue configure q -create -jobs")
+	s.do("queue configure q -create spreadPartitions=10000")
 	s.do("push q -id before 1")
 	export := s.do("export")
 	s.do("queue delete q -yes")

@@ -64,15 +64,16 @@ func TestOneCommandMakesAQueueForJobs(t *testing.T) {
 	s := newTestBroker(t)
 	out, warnings := s.run(exit.OK, "", "queue", "configure", "q", "-create", "-jobs", "retryLimit=4")
 	assert.Equal(t, warnings, "")
-	assert.Equal(t, out, `created queue "q": maxDeliveries 5, redeliveryDelayMaxMs 300000, redeliveryDelayMs 1000, `+
-		"redeliveryJitterPercent 25, retryLimit 4, retryScope message, spreadPartitions 10000\n")
+	assert.Equal(t, out, `created queue "q": delivery parallel, maxDeliveries 5, redeliveryDelayMaxMs 300000, `+
+		"redeliveryDelayMs 1000, redeliveryJitterPercent 25, retryLimit 4, retryScope message\n")
 	s.contains(s.do("queue configure plain -create"), `created queue "plain"`+"\n")
 }
 
 func TestConfigureChangesNothingOnABrokerThatLacksAnOption(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reply := `{"options":{},"warnings":["spreadPartitions is ignored: there is no such option"]}`
+		reply := `{"options":{},"warnings":["spreadPartitions is ignored: there is no such option",
+			"preset is ignored: there is no such option"]}`
 		if r.Method == http.MethodPost {
 			var body struct {
 				DryRun  bool

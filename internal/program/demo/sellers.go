@@ -22,8 +22,9 @@ var (
 
 // openImages creates the queue of images with its flow policy.
 func openImages(ctx context.Context, s *shop) error {
-	options := map[string]any{"spreadPartitions": 10_000, "retentionEnabled": true, "retentionSeconds": 4 * 3600}
-	if _, err := s.client.Configure(ctx, client.QueueConfig{Queue: resizing.Queue, Options: options}); err != nil {
+	options := map[string]any{"retentionEnabled": true, "retentionSeconds": 4 * 3600}
+	config := client.QueueConfig{Queue: resizing.Queue, Preset: "jobs", Options: options}
+	if _, err := s.client.Configure(ctx, config); err != nil {
 		return err
 	}
 	if _, err := s.client.SetFlow(ctx, resizing, client.FlowPolicy{KeySeparator: "/"}); err != nil {
@@ -38,7 +39,7 @@ func uploadCatalogue(ctx context.Context, s *shop) error {
 	return s.upload(ctx, largeSeller, catalogueSize)
 }
 
-// upload pushes some images of a seller. The tilde lets the broker choose among the seller's partitions.
+// upload pushes some images of a seller. The tilde makes them jobs, which need no order.
 func (s *shop) upload(ctx context.Context, seller string, images int) error {
 	items := make([]client.Item, images)
 	for i := range items {

@@ -20,7 +20,12 @@ type Configure struct {
 	Queue    string
 	Merge    bool // keep the options that are not sent
 	Settings []state.Setting
-	DryRun   bool // return the result without changing anything
+	DryRun   bool   // return the result without changing anything
+	Preset   string // "jobs" sets the options for background jobs, and Settings overrule them; "": none
+}
+
+func (c *Configure) sends(option string) bool {
+	return slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == option })
 }
 
 // Configured is the result of Configure.
@@ -107,16 +112,38 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
 		ev.set.Options.Parallel = before.Options.Parallel // SDKs that do not know it replace the options (P11)
 	}
-	for i := range c.Settings {
-		if err := applySetting(ev.set, &c.Settings[i]); err != nil {
+	preset, err := svc.presetNamed(c.Preset)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, s := range slices.Concat(preset, c.Settings) {
+		if err := applySetting(ev.set, &s); err != nil {
 			return nil, nil, err
 		}
+	}
+	if ev.set.Options.Parallel && !c.sends("spreadPartitions") {
+		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions // it finds the ids of earlier jobs (P11)
 	}
 	if err := checkDelivery(svc.State.Queues[ev.set.ID], &ev.set.Options); err != nil {
 		return nil, nil, err
 	}
 	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }
+
+// presetNamed returns the settings of Configure.Preset (P10).
+func (svc *Service) presetNamed(name string) ([]state.Setting, error) {
+	switch name {
+	case "":
+		return nil, nil
+	case state.PresetJobs:
+		return state.JobSettings(svc.hasParallel()), nil
+	}
+	return nil, engine.Refuse(engine.CodeBadRequest,
+		fmt.Sprintf("preset must be %q, got %.64q", state.PresetJobs, name))
+}
+
+// hasParallel reports whether the option delivery can be used, which in a cluster needs an upgrade.
+func (svc *Service) hasParallel() bool { return svc.RequireFormat(state.FormatJobs) == nil }
 
 // applySetting sets one option, or refuses its value (S20).
 func applySetting(v *state.QueueSet, s *state.Setting) error {

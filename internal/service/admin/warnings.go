@@ -1,10 +1,6 @@
 package admin
 
-import (
-	"slices"
-
-	"queend/internal/core/state"
-)
+import "queend/internal/core/state"
 
 // configWarnings explains where the options of a queue will not do what the request
 // seems to expect (A10). before holds the options that the request replaces.
@@ -15,9 +11,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 			warnings = append(warnings, text)
 		}
 	}
-	sent := func(name string) bool {
-		return slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == name })
-	}
+	sent := c.sends
 	noKey, defaults := after.EncryptionEnabled && svc.Config.EncryptionKey == nil, state.DefaultOptions()
 	warn(noKey && !svc.Config.EncryptionRequired,
 		"encryptionEnabled has no effect: no QUEEN_ENCRYPTION_KEY is configured, payloads are stored as plaintext")
@@ -42,6 +36,13 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		"dlqAfterMaxRetries false has no effect while deadLetterQueue is true")
 	warn(before.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions && after.DedupWindowSeconds > 0,
 		"spreadPartitions has changed: the repetition of an earlier push may reach another partition, and is then no duplicate")
+	if after.Parallel {
+		const ordered = " applies only to ordered partitions: each job has its own acks and retries"
+		warn(after.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions,
+			`spreadPartitions spreads nothing while delivery is "parallel"`)
+		warn(sent("retryScope") && !after.RetryPerMessage, `retryScope "partition"`+ordered)
+		warn(sent("ackMode") && !after.AckIndividually, `ackMode "cumulative"`+ordered)
+	}
 
 	if !c.Merge {
 		const remedy = `: configure replaces all options unless "mode" is "merge"`
@@ -50,7 +51,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.MaxWaitTimeSeconds > 0 && after.MaxWaitTimeSeconds == 0, "maxWaitTimeSeconds is now off"+remedy)
 		warn(before.OffloadAfterSeconds > 0 && after.OffloadAfterSeconds == 0, "offloadAfterSeconds is now off"+remedy)
 		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
-		warn(after.Parallel && !sent("delivery"), `delivery stays "parallel": send "ordered" to change it`)
+		warn(after.Parallel && !sent("delivery") && c.Preset == "",
+			`delivery stays "parallel": send "ordered" to change it`)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)
 		warn(before.AckIndividually && !after.AckIndividually, "ackMode is now cumulative"+remedy)

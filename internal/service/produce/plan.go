@@ -120,7 +120,8 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 		if dup, ready = p.inWindow(tg, &item, &out); !ready || dup {
 			return out, ready
 		}
-		if dup, ready = p.inPool(tg, &item, &out); !ready || dup {
+		dup, ready = p.inPool(tg, &item, &out)
+		if !ready || dup {
 			return out, ready
 		}
 	}

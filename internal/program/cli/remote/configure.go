@@ -11,6 +11,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
+	"queend/internal/core/state"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
 )
@@ -28,12 +29,6 @@ unit. A size is a number of bytes, or has a unit as in 512MiB.
 
 If the change makes the broker remove stored messages or dead letters, the command
 says so and asks. Without a terminal it then needs -yes.`
-
-// jobOptions are the options that -jobs sets. The console's dialog for a new queue sets the same.
-var jobOptions = options{
-	"spreadPartitions": 10_000, "retryScope": "message", "retryLimit": 10, "maxDeliveries": 5,
-	"redeliveryDelayMs": 1000, "redeliveryDelayMaxMs": 300_000, "redeliveryJitterPercent": 25,
-}
 
 // configureOptions holds the flags of queue configure.
 type configureOptions struct {
@@ -55,13 +50,8 @@ func queueConfigureCommand(c *console.Console) *cli.Command {
 }
 
 func (o *configureOptions) run() int {
-	given, err := parseOptions(o.Args[1:], o.reset)
-	named := options{}
-	if o.jobs {
-		maps.Copy(named, jobOptions)
-	}
-	maps.Copy(named, given)
-	if err == nil && len(named) == 0 && !o.create {
+	named, err := parseOptions(o.Args[1:], o.reset)
+	if err == nil && len(named) == 0 && !o.create && !o.jobs {
 		err = errors.New("name an option to change, such as leaseTime=2m; queend queue show prints them")
 	}
 	if err != nil {
@@ -72,10 +62,10 @@ func (o *configureOptions) run() int {
 		return o.Failed(err)
 	}
 	config := client.QueueConfig{Queue: o.Arg(0), Options: named, Merge: true, DryRun: true}
-	planned, err := o.configure(config, before)
-	if err == nil {
-		err = checkSupported(named, planned.Warnings)
+	if o.jobs {
+		config.Preset = state.PresetJobs
 	}
+	planned, err := o.plan(&config, before)
 	if err != nil {
 		return o.Failed(err)
 	}
@@ -96,6 +86,27 @@ func (o *configureOptions) run() int {
 		o.warn(planned)
 	}
 	return o.consent.run(planned.describe("create", "change", "change nothing in")+removals, planned, apply)
+}
+
+// plan makes a dry run. For a broker that knows no preset, it replaces that by the options which such a broker has.
+func (o *configureOptions) plan(config *client.QueueConfig, before options) (*optionChange, error) {
+	planned, err := o.configure(*config, before)
+	if err != nil {
+		return nil, err
+	}
+	if config.Preset == "" || !slices.Contains(UnknownOptions(planned.Warnings), "preset") {
+		return planned, checkSupported(config.Options, planned.Warnings)
+	}
+	all := options{}
+	for _, s := range state.JobSettings(false) {
+		all[s.Name] = s.Int
+		if s.Text != "" {
+			all[s.Name] = s.Text
+		}
+	}
+	maps.Copy(all, config.Options)
+	config.Preset, config.Options = "", all
+	return o.plan(config, before)
 }
 
 // checkSupported fails if an option is set that the broker lacks. An older broker only warns, and would apply the others.
@@ -143,7 +154,9 @@ func (o *configureOptions) configure(config client.QueueConfig, before options) 
 		Changed: out.Changed,
 	}
 	if change.Created {
-		change.Changed = options(config.Options).names()
+		set := append(options(config.Options).names(), out.Changed...)
+		slices.Sort(set)
+		change.Changed = slices.Compact(set)
 	}
 	return change, err
 }
