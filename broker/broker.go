@@ -83,10 +83,11 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.delivery = delivery.New(e)
 	b.losses = loss.New(e)
 	b.retention = retention.New(e, b.store, b.losses)
-	b.capacity = capacity.New(e, b.store, b.losses)
+	b.capacity = capacity.New(e, b.store, b.delivery, b.losses)
 	b.spread = spread.New(e)
 	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity, b.spread)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
+	b.capacity.FileExpired = b.deadLetters.FileExpiredJob
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
 	b.redrives = redrive.New(e, b.store, scanner, b.producer, b.deadLetters)
 	b.rows = kv.New(e)

@@ -108,6 +108,7 @@ func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, ri
 
 func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
 	o.b.delivery.SpansReplaced(p, g, replaced, span)
+	o.b.losses.SpansReplaced(p, g, replaced, span)
 }
 
 func (o observers) JobsChanged(p *state.Partition, g *state.Group, finished int64) {

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 )
 
@@ -21,27 +22,29 @@ type backlog struct {
 	refusedAt int64
 }
 
-// share is the part of a backlog that is in one partition: its messages from an offset on, without those that
-// are known to have expired.
+// share is the part of a backlog that is in one partition: its open jobs, and its messages from an offset on
+// without those that are known to have expired.
 type share struct {
 	Size
+	delivery.Backlog
 	partition *state.Partition
-	from, end queend.Offset
-	lifetimes *lifetimes // nil until Expire has read some
-	readAfter int64      // when Expire may read again after a failure
-	time      int64      // a lower bound of the timestamp at from
-	exact     bool       // time is that timestamp
-	index     int        // the position in backlog.oldest
+	end       queend.Offset
+	expiries  *jobExpiries // of the open jobs; nil until Expire has read some
+	lifetimes *lifetimes   // of the messages from Untouched on, likewise
+	readAfter int64        // when Expire may read again after a failure
+	time      int64        // a lower bound of the timestamp at First
+	exact     bool         // time is that timestamp
+	index     int          // the position in backlog.oldest
 }
 
-// set records that the backlog of a partition begins at an offset.
-func (b *backlog) set(p *state.Partition, from queend.Offset) {
-	s := b.shares[p.ID]
+// set records where the backlog of a partition lies.
+func (b *backlog) set(p *state.Partition, at delivery.Backlog) {
+	s, from := b.shares[p.ID], at.First
 	if s == nil {
 		if from >= p.End {
 			return
 		}
-		s = &share{partition: p, from: from, time: p.Created}
+		s = &share{partition: p, Backlog: at, time: p.Created}
 		b.shares[p.ID] = s
 		heap.Push(&b.oldest, s)
 	}
@@ -51,29 +54,63 @@ func (b *backlog) set(p *state.Partition, from queend.Offset) {
 		delete(b.shares, p.ID)
 		heap.Remove(&b.oldest, s.index)
 		return
-	case from < s.from:
+	case from < s.First:
 		b.setTime(s, p.Created, false)
-		b.unread = b.unread || s.lifetimes != nil
-		s.lifetimes = nil
-	case from > s.from:
+	case from > s.First:
 		s.exact = false
 	}
+	movedBack := at.Untouched < s.Untouched || at.Open-s.Open > int64(at.Untouched-s.Untouched)
+	if movedBack {
+		b.unread = b.unread || s.lifetimes != nil || s.expiries != nil
+		s.lifetimes, s.expiries = nil, nil
+	}
 	var size Size
-	unread := from
+	unread := at.Untouched
 	if l := s.lifetimes; l != nil {
-		l.forgetBefore(from)
+		l.forgetBefore(at.Untouched)
 		size.Messages, unread = l.Messages, l.end
 	}
-	size.Messages += int64(p.End - unread)
+	size.Messages += at.Open + int64(p.End-unread)
 	if b.queue.Options.MaxBytes > 0 {
-		size.Bytes = s.lifetimes.storedBytes(p) + p.BytesFrom(unread)
+		size.Bytes = openBytes(p, at) + s.lifetimes.storedBytes(p) + p.BytesFrom(unread)
 		// A flush must not charge the backlog for the consumed messages that share its run.
-		if s.Bytes > 0 && from >= s.from && p.InTail(s.end) {
+		if s.Bytes > 0 && !movedBack && p.InTail(s.end) {
 			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(s.end))
 		}
 	}
-	s.from, s.end, s.Size = from, p.End, size
+	s.Backlog, s.end, s.Size = at, p.End, size
 	b.Add(size)
+}
+
+// measuredJobs is how many open jobs of a partition are few enough to add up their sizes at each change.
+const measuredJobs = 16
+
+// openBytes estimates the stored size of the open jobs. If they are many, it takes them to be as large as the finished
+// ones between them.
+func openBytes(p *state.Partition, at delivery.Backlog) (n int64) {
+	if at.Open == 0 {
+		return 0
+	}
+	if at.Open > measuredJobs {
+		all := p.BytesFrom(at.First) - p.BytesFrom(at.Untouched)
+		return int64(float64(all) * float64(at.Open) / float64(at.Untouched-at.First))
+	}
+	tables, from, left := delivery.OpenJobsOf(p, nil), at.First, at.Open
+	for left > 0 && from < at.Untouched {
+		first, after := tables.Next(from, at.Untouched)
+		n += p.BytesFrom(first) - p.BytesFrom(after)
+		from, left = after, left-int64(after-first)
+	}
+	return n
+}
+
+// withoutFirst returns where the share lies once its first message is removed.
+func (s *share) withoutFirst() delivery.Backlog {
+	if s.First == s.Untouched {
+		return delivery.Backlog{First: s.First + 1, Untouched: s.First + 1}
+	}
+	next, _ := delivery.OpenJobsOf(s.partition, nil).Next(s.First+1, s.Untouched)
+	return delivery.Backlog{First: next, Untouched: s.Untouched, Open: max(s.Open-1, 0)}
 }
 
 func (b *backlog) setTime(s *share, time int64, exact bool) {

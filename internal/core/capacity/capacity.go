@@ -1,5 +1,6 @@
 // Package capacity enforces the options maxMessages and maxBytes. They limit the backlog of a
-// queue: the retained messages that its slowest group has not consumed, partition by partition.
+// queue: the retained messages that its slowest group has not consumed, partition by partition. Jobs count
+// one by one, for as long as some group has not finished them.
 //
 // The backlog is counted only for queues with a limit, and follows every change of a partition, so
 // that a push is checked in constant time. Nothing of that is logged. With overflow "reject" a push
@@ -12,17 +13,23 @@ import (
 	"fmt"
 	"math"
 
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/loss"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/segment"
 )
 
 // Service counts the backlogs of limited queues. The state lock guards it.
 type Service struct {
 	*engine.Engine
-	store  *store.Store
-	losses *loss.Counter
+	store    *store.Store
+	losses   *loss.Counter
+	delivery *delivery.Dispatcher
+
+	// FileExpired adds the dead letter of an expired job to a record. The broker sets it before Restore.
+	FileExpired func(*state.Record, *state.Group, *state.Partition, *segment.Message, *state.JobState)
 
 	backlogs   map[*state.Queue]*backlog
 	readFailed bool             // a read failed in the last Run; damage must not stop the dropping, so it estimates
@@ -35,9 +42,10 @@ type Service struct {
 }
 
 // New returns a Service. Call Restore after recovery.
-func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
+func New(e *engine.Engine, st *store.Store, d *delivery.Dispatcher, losses *loss.Counter) *Service {
 	return &Service{
-		Engine: e, store: st, losses: losses, backlogs: map[*state.Queue]*backlog{}, Signal: make(chan struct{}, 1),
+		Engine: e, store: st, delivery: d, losses: losses,
+		backlogs: map[*state.Queue]*backlog{}, Signal: make(chan struct{}, 1),
 	}
 }
 

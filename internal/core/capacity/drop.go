@@ -83,14 +83,14 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 			if !delivery.LearnPositions(lookup, s.partition) {
 				break
 			}
-			if first := firstUnconsumed(s.partition); first > s.from {
-				b.set(s.partition, first)
+			if at := svc.backlogOf(s.partition); at != s.Backlog {
+				b.set(s.partition, at)
 				continue
 			}
 		}
 		if s.exact || len(b.oldest) == 1 {
-			starts[s.partition.ID] = s.from + 1
-			b.set(s.partition, s.from+1)
+			starts[s.partition.ID] = s.First + 1
+			b.set(s.partition, s.withoutFirst())
 			continue
 		}
 		time, known := svc.timeOf(lookup, s)
@@ -115,9 +115,9 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 // keep the queue from ever dropping again.
 func (svc *Service) timeOf(lookup *store.IDLookup, s *share) (time int64, known bool) {
 	if !svc.readFailed {
-		return lookup.TimeAt(s.partition, s.from)
+		return lookup.TimeAt(s.partition, s.First)
 	}
-	time, _ = s.partition.EstimateTimestamp(s.from)
+	time, _ = s.partition.EstimateTimestamp(s.First)
 	return time, true
 }
 

@@ -77,7 +77,7 @@ func (svc *Service) dueForExpiry() (due []queend.PartitionID) {
 			}
 			for id, s := range b.shares {
 				someExpired := s.lifetimes != nil && s.lifetimes.nextExpiry <= now
-				if someExpired || s.needsRead(now) {
+				if someExpired || s.needsRead(now) || s.jobsMayExpire(now) {
 					due = append(due, id)
 				}
 				seen++
@@ -100,7 +100,7 @@ func (b *backlog) crowded(now int64) bool {
 // unread returns the first offset whose lifetime is not known.
 func (s *share) unread() queend.Offset {
 	if s.lifetimes == nil {
-		return s.from
+		return s.Untouched
 	}
 	return s.lifetimes.end
 }
@@ -128,13 +128,14 @@ func (svc *Service) expire(id queend.PartitionID) (err error) {
 	for more := true; more && !svc.Stopping(); {
 		more, err = svc.readLifetimes(id, end)
 	}
+	err = cmp.Or(err, svc.expireJobs(id))
 	svc.withShare(id, func(b *backlog, s *share) {
 		if err != nil {
 			s.readAfter = svc.Now() + readPause
 		}
 		if s.lifetimes != nil {
 			s.lifetimes.forgetExpired(svc.Now())
-			b.set(s.partition, s.from)
+			b.set(s.partition, s.Backlog)
 			svc.passExpired(s)
 		}
 	})
@@ -160,7 +161,7 @@ func (svc *Service) readLifetimes(id queend.PartitionID, end queend.Offset) (mor
 
 func (s *share) noteLifetimes(messages []segment.Message, now int64) {
 	if s.lifetimes == nil {
-		s.lifetimes = &lifetimes{end: s.from, nextExpiry: state.Never}
+		s.lifetimes = &lifetimes{end: s.Untouched, nextExpiry: state.Never}
 	}
 	for i := range messages {
 		if m := &messages[i]; m.Offset == s.lifetimes.end { // a cursor may have moved during the read
@@ -173,23 +174,37 @@ func (s *share) noteLifetimes(messages []segment.Message, now int64) {
 // Dead letters are left to the claim, which knows the filter of its group.
 func (svc *Service) passExpired(s *share) {
 	p := s.partition
-	frozen := svc.State.PopMaintenance || svc.State.Held() || !svc.Plans()
-	if p.Queue.Options.FileExpired || frozen {
+	if p.Queue.Options.FileExpired || svc.frozen() {
 		return
 	}
 	rec := svc.Begin()
-	byID := func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) }
-	for _, g := range slices.SortedFunc(p.Queue.ActiveGroups, byID) {
+	for _, g := range groupsOf(p) {
 		pos, exact := delivery.PositionOf(nil, g, p)
-		known := exact && pos.Next >= s.from // a new group may begin before what has been read
-		next := s.lifetimes.nextLiving(pos.Next)
-		if !known || next == pos.Next || pos.Cursor.Leased(rec.Timestamp) {
+		from := p.Reservations().Next(g.Name, max(pos.Next, pos.Untouched()))
+		known := exact && from >= s.Untouched // a new group may begin before what has been read
+		next := s.lifetimes.nextLiving(from)
+		if !known || next == from || pos.Cursor.Leased(rec.Timestamp) {
 			continue
 		}
-		delivery.Of(g).Expired += uint64(pos.Count(g, p, pos.Next, next))
-		cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID})
-		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
+		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
+		if cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID}); cur.Jobs() == nil {
+			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
+		} else {
+			edit := pos.EditJobs(g, p)
+			edit.Finish(from, next)
+			edit.AddTo(rec)
+		}
 		traffic.NoteChange(p.Queue)
 	}
 	svc.Commit(rec)
+}
+
+// frozen reports whether cursors must stay where they are.
+func (svc *Service) frozen() bool {
+	return svc.State.PopMaintenance || svc.State.Held() || !svc.Plans()
+}
+
+// groupsOf returns the active groups in a fixed order.
+func groupsOf(p *state.Partition) []*state.Group {
+	return slices.SortedFunc(p.Queue.ActiveGroups, func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) })
 }

@@ -86,17 +86,17 @@ func (svc *Service) countChanged() {
 
 func (svc *Service) count(p *state.Partition) {
 	if b := svc.backlogs[p.Queue]; b != nil {
-		b.set(p, firstUnconsumed(p))
+		b.set(p, svc.backlogOf(p))
 	}
 }
 
-// firstUnconsumed returns the offset at which the backlog of a partition begins. A push cannot wait
-// for the disk, so an estimate must do. Unlike a lag, the backlog includes every later message,
+// backlogOf returns where the backlog of a partition lies. A push cannot wait for the disk, so an
+// estimate must do. Unlike a lag, the backlog includes every message from Untouched on,
 // whoever it is reserved for, because messages can be removed only from the front.
-func firstUnconsumed(p *state.Partition) queend.Offset {
+func (svc *Service) backlogOf(p *state.Partition) delivery.Backlog {
 	if p.Ordinal < 0 { // it holds dead letters, or was deleted
-		return p.End
+		return delivery.Backlog{First: p.End, Untouched: p.End}
 	}
-	first, _ := delivery.Slowest(nil, p)
-	return first
+	at, _ := svc.delivery.BacklogOf(nil, p)
+	return at
 }

@@ -23,6 +23,8 @@ type Dispatcher struct {
 	OpenJobsBytes int64                       // an estimate of the memory of all open jobs
 	lapsed        recent[queend.ID, struct{}] // see Lapsed
 
+	unions map[*state.Partition]jobUnion // only of partitions with open jobs and several groups
+
 	// What the broker has observed since it started, for operators. No delivery depends on it.
 	Started  int64
 	workers  recent[workerKey, Worker]
@@ -44,6 +46,7 @@ func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
 		Engine: e, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
+		unions: map[*state.Partition]jobUnion{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)

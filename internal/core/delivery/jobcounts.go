@@ -8,6 +8,7 @@ import (
 
 	"queend"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // JobCounts divides the lag of a cursor that delivers jobs (P7).
@@ -15,12 +16,14 @@ type JobCounts struct {
 	Ready   int64 // new jobs and due retries, although a limit or the queue's delay options may hold them
 	Running int64
 	Delayed int64 // by a retry delay
+
+	Failing int64 // those of all three kinds that have failed before
 }
 
 // CountJobs counts the retained jobs that the group has yet to complete.
 func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) JobCounts {
 	x := indexOf(p, g)
-	n := JobCounts{Running: x.running, Delayed: x.delayed}
+	n := JobCounts{Running: x.running, Delayed: x.delayed, Failing: x.usage.failed}
 	subtract := func(span *state.JobSpan) {
 		if span.Unacked {
 			n.Running -= span.Len()
@@ -40,6 +43,40 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 	return n
 }
 
+// EarlyJobs counts the new jobs that delayedProcessing or windowBuffer holds back, which CountJobs takes to be ready.
+// Until the lookup has loaded, the result is an estimate. A repeated lookup must use the same time.
+func (d *Dispatcher) EarlyJobs(
+	lookup *store.IDLookup, pos Position, g *state.Group, p *state.Partition, at int64,
+) (n int64, exact bool) {
+	o, from := &p.Queue.Options, pos.FirstNew(g, p)
+	delay := max(o.DelayedProcessing, o.WindowBuffer) * state.Second
+	if delay == 0 || from >= p.End || p.LastPush+delay <= at {
+		return 0, true
+	}
+	pushed, exact := lookup.TimeAt(p, from)
+	if !exact {
+		pushed, _ = p.EstimateTimestamp(from)
+	}
+	if d.VisibleAt(p, Position{Next: from}, pushed, true) <= at {
+		if o.DelayedProcessing == 0 || !exact {
+			return 0, exact
+		}
+		from, exact = lookup.FirstAt(p, at-o.DelayedProcessing*state.Second+1)
+		if !exact {
+			return 0, false
+		}
+	}
+	left := state.SpanStep
+	for span := range indexOf(p, g).dueWith(rankNew) {
+		n += int64(max(span.Last+1-max(span.First, from), 0))
+		left--
+		if left == 0 {
+			break
+		}
+	}
+	return n + p.CountFor(g.Name, max(from, pos.Untouched()), p.End), exact
+}
+
 // LeasedJobs yields the jobs of a partition that a lease holds now, in the order of their offsets.
 func LeasedJobs(at GroupPartition, lease queend.ID, now int64) iter.Seq[*state.JobSpan] {
 	return func(yield func(*state.JobSpan) bool) {
@@ -51,6 +88,24 @@ func LeasedJobs(at GroupPartition, lease queend.ID, now int64) iter.Seq[*state.J
 		}
 	}
 }
+
+// RunningJobs yields the leased jobs of a group in a partition, as far as state.SpanStep spans have them. The ids of
+// leases rise with time, so the oldest come first.
+func RunningJobs(p *state.Partition, g *state.Group, now int64) iter.Seq[*state.JobSpan] {
+	return func(yield func(*state.JobSpan) bool) {
+		x, left := indexOf(p, g), state.SpanStep
+		for span := range x.leases.while(x.leases.first(), func(*state.JobSpan) bool { return left > 0 }) {
+			left--
+			if span.Leased(now) && !yield(span) {
+				return
+			}
+		}
+	}
+}
+
+// NextJobEnd returns when the next lease or retry delay of a group in a partition ends, or state.Never. That may have
+// passed a moment ago.
+func NextJobEnd(p *state.Partition, g *state.Group) int64 { return indexOf(p, g).nextEnd() }
 
 // Lapsed reports whether a lease is remembered to have lost jobs by an expiry, a release or a seek.
 func (d *Dispatcher) Lapsed(lease queend.ID) bool { return d.lapsed.get(lease) != nil }

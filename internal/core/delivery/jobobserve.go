@@ -47,6 +47,7 @@ func (d *Dispatcher) SpanSplit(p *state.Partition, g *state.Group, whole, left, 
 func (d *Dispatcher) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
 	x := d.ownIndex(p, g)
 	followJobTrials(p, g, replaced, span)
+	d.followUnion(p, g, replaced, span)
 	for _, old := range replaced {
 		x.remove(old)
 		d.charge(g, x, usageOf(old), -1)
@@ -101,6 +102,7 @@ func (d *Dispatcher) forgetJobs(p *state.Partition, g *state.Group) {
 	if x.usage.open > 0 {
 		forgetJobTrials(p, g)
 	}
+	d.forgetUnion(p, x)
 	d.charge(g, x, x.usage, -1)
 	delete(Of(g).jobs, p)
 }

@@ -18,7 +18,7 @@ const (
 )
 
 // jobUsage is what some spans count for.
-type jobUsage struct{ open, unacked, bytes int64 }
+type jobUsage struct{ open, unacked, failed, bytes int64 }
 
 func usageOf(span *state.JobSpan) jobUsage {
 	if span.Deliveries == 0 {
@@ -28,6 +28,9 @@ func usageOf(span *state.JobSpan) jobUsage {
 	if span.Unacked {
 		u.unacked = u.open
 	}
+	if span.Failures > 0 {
+		u.failed = u.open
+	}
 	return u
 }
 
@@ -35,6 +38,7 @@ func usageOf(span *state.JobSpan) jobUsage {
 func (d *Dispatcher) charge(g *state.Group, x *jobIndex, u jobUsage, sign int64) {
 	x.usage.open += sign * u.open
 	x.usage.unacked += sign * u.unacked
+	x.usage.failed += sign * u.failed
 	x.usage.bytes += sign * u.bytes
 	Of(g).OpenJobs += sign * u.open
 	Of(g).leased += int(sign * u.unacked)

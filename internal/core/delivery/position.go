@@ -136,6 +136,9 @@ func Pending(lookup *store.IDLookup, p *state.Partition, slowest, end queend.Off
 		if g := p.Queue.Groups[r.Group]; g != nil && g.Popped {
 			pos, _ := PositionOf(lookup, g, p)
 			done = min(done, pos.Next)
+			if pos.Cursor.Jobs() != nil {
+				done = after - queend.Offset(pos.Count(g, p, first, after))
+			}
 		}
 		n -= int64(max(done-first, 0))
 	}

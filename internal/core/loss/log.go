@@ -18,6 +18,7 @@ func (c *Counter) Log(final bool) {
 	c.LockedFor(engine.JobLosses, func() {
 		now := c.Now()
 		c.settleExpired(now)
+		c.settleExpiredJobs(now)
 		c.forgetDeleted()
 		c.unlogged = slices.DeleteFunc(c.unlogged, func(a *account) bool {
 			if now < a.nextLine && !final {

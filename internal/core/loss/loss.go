@@ -57,12 +57,14 @@ type Counter struct {
 	accounts map[queend.QueueID]map[accountKey]*account
 	unlogged []*account // the accounts that need a log line
 	leased   map[cursorKey]leasedRemoval
+	running  map[cursorKey]leasedRemoval // the same for jobs
 }
 
 // New returns a Counter.
 func New(e *engine.Engine) *Counter {
 	return &Counter{
 		Engine: e, accounts: map[queend.QueueID]map[accountKey]*account{}, leased: map[cursorKey]leasedRemoval{},
+		running: map[cursorKey]leasedRemoval{},
 	}
 }
 
@@ -90,7 +92,12 @@ func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start 
 			c.awaitLease(p, g, pos, from, min(start, afterBatch), reason)
 			from = afterBatch
 		}
-		c.add(p.Queue, g.Name, reason, pos.Count(g, p, from, start), now)
+		running := countRunning(pos.Cursor, p.Start, start, now)
+		if running > 0 {
+			key := cursorKey{p.ID, g.ID}
+			c.running[key] = leasedRemoval{start, c.running[key].messages + running, reason}
+		}
+		c.add(p.Queue, g.Name, reason, pos.Count(g, p, from, start)-running, now)
 	}
 }
 

@@ -87,6 +87,32 @@ func (t *Jobs) FirstFrom(off queend.Offset) (first *JobSpan) {
 	return first
 }
 
+// LastBefore returns the last span that ends before an offset, or nil.
+func (t *Jobs) LastBefore(off queend.Offset) (last *JobSpan) {
+	if t != nil {
+		concreteMap(t.spans).Descend(off-1, func(_ queend.Offset, span *JobSpan) bool {
+			last = span
+			return false
+		})
+	}
+	return last
+}
+
+// SpanStep is how many spans one hold of the lock should examine or change.
+const SpanStep = 4096
+
+// StepEnd shortens the range [from, end) to SpanStep spans, and returns its end.
+func (t *Jobs) StepEnd(from, end queend.Offset) queend.Offset {
+	left := SpanStep
+	for span := range t.Overlapping(from, end) {
+		if left == 0 {
+			return span.First
+		}
+		left--
+	}
+	return end
+}
+
 // At returns the span with an offset, or nil.
 func (t *Jobs) At(off queend.Offset) *JobSpan {
 	if span := t.FirstFrom(off); span != nil && span.First <= off {

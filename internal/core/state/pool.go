@@ -48,6 +48,17 @@ func (p *Partition) HoldsJobs() bool {
 	return is && p != p.Queue.DeadLetterPartition
 }
 
+// NamesPool reports whether a partition name stands for a whole pool of jobs, as "Default" and "acme/~" do.
+func (o *Options) NamesPool(name string) bool {
+	return o.Parallel && strings.HasSuffix(PoolName(name), poolMark)
+}
+
+// BelongsTo reports whether the partition belongs to the pool that a name stands for.
+func (p *Partition) BelongsTo(name string) bool {
+	pool, is := JobPool(p.Name)
+	return is && pool == PoolName(name)
+}
+
 // BaseName returns the name by which flow policies and filters know a partition of a parallel queue, and its priority.
 // All priorities of a pool have the name of priority 0.
 func BaseName(partition string) (name string, priority uint8) {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -36,4 +37,11 @@ func (svc *Service) findPartition(q *state.Queue, name string) (*state.Partition
 		return nil, engine.Refuse(engine.CodeNotFound, fmt.Sprintf("there is no partition %.200q in queue %q", name, q.Name))
 	}
 	return p, nil
+}
+
+// partitionsAt is State.PartitionsAt for those of one pool, or for all if that is nil. Only a walk finds the partitions
+// over which a pool was once spread.
+func (svc *Service) partitionsAt(q *state.Queue, from, end int, pool *string) []*state.Partition {
+	outside := func(p *state.Partition) bool { return pool != nil && !p.BelongsTo(*pool) }
+	return slices.DeleteFunc(svc.State.PartitionsAt(q, from, end), outside)
 }

@@ -14,7 +14,7 @@ import (
 type PurgeRequest struct {
 	Tenant    queend.ID
 	Queue     string
-	Partition *string // nil: all
+	Partition *string // nil: all; a pool stands for all its partitions
 	Before    *int64  // only messages pushed before this wall time, in microseconds; nil: all
 	DryRun    bool    // only count
 }
@@ -53,6 +53,7 @@ type purger struct {
 	req     PurgeRequest
 	queue   *state.Queue // nil before the first step
 	next    int          // the index in queue.Order at which the next step begins
+	found   bool         // the request has named some partition
 	done    bool
 	refused error
 	result  PurgeResult
@@ -62,14 +63,14 @@ type purger struct {
 func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	parts, end := x.partitions()
 	rec, sum := x.svc.Begin(), x.result
-	if x.next == 0 {
+	if x.began == 0 {
 		x.began = rec.Timestamp
 	}
 	cutoff := x.began // no restore of one moment could bring back what is pushed between the steps
 	if x.req.Before != nil {
 		cutoff = min(cutoff, x.svc.State.Clock.Cutoff(*x.req.Before))
 	}
-	ready = true
+	ready, unfinished := true, false
 	for _, p := range parts {
 		start := p.End
 		if cutoff <= p.LastPush {
@@ -78,8 +79,12 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 			ready = ready && known
 		}
 		if ready && start > p.Start {
+			if stop := stepEnd(p, start); stop < start && !x.req.DryRun {
+				start, unfinished = stop, true
+			} else {
+				sum.Partitions++
+			}
 			sum.Messages += int64(start - p.Start)
-			sum.Partitions++
 			if len(p.Cold()) > 0 {
 				rec.Add(&state.ObjectsPurged{Partition: p.ID, Below: start})
 			}
@@ -98,8 +103,19 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 			sum.Before = min(sum.Before, *x.req.Before)
 		}
 	}
-	x.result, x.next, x.done = sum, end, end >= len(x.queue.Order)
+	x.result = sum
+	if !unfinished {
+		x.next, x.done = end, end >= len(x.queue.Order)
+	}
 	return true
+}
+
+// stepEnd returns how far one hold of the lock may purge a partition towards start, given its open jobs.
+func stepEnd(p *state.Partition, start queend.Offset) queend.Offset {
+	for cur := range p.Cursors.All() {
+		start = cur.Jobs().StepEnd(p.Start, start)
+	}
+	return start
 }
 
 // partitions returns the partitions of the next step, and the index in Order after them.
@@ -109,9 +125,13 @@ func (x *purger) partitions() (parts []*state.Partition, end int) {
 			return nil, 0
 		}
 	}
-	if x.req.Partition == nil {
+	if name := x.req.Partition; name == nil || x.queue.Options.NamesPool(*name) {
 		end = x.next + scan.StepFor(x.queue)
-		return x.svc.State.PartitionsAt(x.queue, x.next, end), end
+		parts = x.svc.partitionsAt(x.queue, x.next, end, name)
+		x.found = x.found || name == nil || len(parts) > 0
+		if x.found || end < len(x.queue.Order) {
+			return parts, end
+		}
 	}
 	var p *state.Partition
 	if p, x.refused = x.svc.findPartition(x.queue, *x.req.Partition); x.refused != nil {

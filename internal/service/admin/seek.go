@@ -27,7 +27,7 @@ type SeekRequest struct {
 	Tenant    queend.ID
 	Group     string // "" is QueueMode
 	Queue     string
-	Partition *string // nil: all
+	Partition *string // nil: all; without an offset, a pool stands for all its partitions
 	To        SeekTarget
 	OnlyBack  bool // a partition in which the group has not passed the target stays as it is
 	DryRun    bool // only count
@@ -58,6 +58,11 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 			return SeekResult{}, err
 		}
 	}
+	for _, r := range s.repeats {
+		for r.from < r.end {
+			svc.Locked(func() { s.repeatSome(&r) })
+		}
+	}
 	return s.result, svc.Await(ctx, s.lsn)
 }
 
@@ -72,6 +77,7 @@ type seeker struct {
 	// unreadable is set once a read has met damage or a failing bucket. An operator seeks to get past
 	// those, so the seek continues without the reads that only serve to count messages.
 	unreadable bool
+	repeats    []jobRepeat
 	result     SeekResult
 	lsn        queend.LSN
 }
@@ -87,8 +93,9 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	}
 	var parts []*state.Partition
 	end := min(s.next+scan.BulkStep, len(q.Order))
-	if s.req.Partition == nil {
-		parts = svc.State.PartitionsAt(q, s.next, end)
+	namesPool := s.req.Partition != nil && s.req.To.Offset == nil && q.Options.NamesPool(*s.req.Partition)
+	if s.req.Partition == nil || namesPool {
+		parts = svc.partitionsAt(q, s.next, end, s.req.Partition)
 	} else {
 		end = len(q.Order)
 		if p := svc.State.Partition(q, *s.req.Partition); p != nil {
@@ -164,13 +171,19 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		rec.Add(registration)
 	}
 	ready = true
+	repeats := s.repeats
 	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
 		if s.req.OnlyBack && !sum.GroupCreated {
-			pos, exact := delivery.PositionOf(lookup, q.Groups[s.req.Group], p)
+			g := q.Groups[s.req.Group]
+			pos, exact := delivery.PositionOf(lookup, g, p)
 			ready = ready && known && exact
 			if pos.Next <= off {
+				if n := finishedJobs(g, p, pos, off); n > 0 {
+					sum.Repeated += n
+					repeats = append(repeats, jobRepeat{g, p, off, pos.Untouched()})
+				}
 				continue
 			}
 		}
@@ -181,6 +194,9 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 			ev = state.CursorSet{Partition: p.ID, Cursor: next}
 			rec.Add(&ev)
 		}
+	}
+	if ready && !s.req.DryRun {
+		s.repeats = repeats
 	}
 	return ready
 }

@@ -13,13 +13,13 @@ import (
 	"queend/internal/service/deadletter"
 )
 
-// SkipRequest moves a group past the first message that it has not consumed in a partition.
+// SkipRequest moves a group past the first message that it has not consumed in a partition, or past any one job.
 type SkipRequest struct {
 	Tenant     queend.ID
 	Queue      string
 	Group      string // "" is QueueMode
 	Partition  string
-	Offset     *queend.Offset // if set, the request is refused unless that message is the first
+	Offset     *queend.Offset // if set, that message must be the first, or a job that is not done
 	DeadLetter bool           // keep the message as a dead letter of the group
 	DryRun     bool           // describe the message without skipping it
 }
@@ -35,7 +35,8 @@ type Skipped struct {
 const skippedError = "skipped by an operator"
 
 // Skip moves the cursor past one message, and ends the lease, retry count and delay of the group on
-// that partition. It works on a damaged message too, except that this cannot become a dead letter.
+// that partition, or only those of the job. It works on a damaged message too, except that this cannot become a dead
+// letter.
 func (svc *Service) Skip(ctx context.Context, r SkipRequest) (Skipped, error) {
 	x := skipper{svc: svc, req: r, lookup: svc.store.NewLookupUntil(ctx)}
 	defer x.lookup.Release()
@@ -85,6 +86,13 @@ func (x *skipper) plan() (done bool, refused error) {
 		return false, nil
 	}
 	head := nextDelivery(g, p, pos.Next)
+	if x.req.Offset != nil && p.HoldsJobs() && pos.Cursor.Parallel(p) {
+		head = *x.req.Offset
+		if head >= p.End || head < pos.Next || pos.Count(g, p, head, head+1) == 0 {
+			return false, engine.Refuse(engine.CodeConflict, fmt.Sprintf(
+				"group %q has no unfinished job at offset %d of partition %q", g.Name, head, p.Name))
+		}
+	}
 	if err := x.check(g, p, pos.Next, head); err != nil {
 		return false, err
 	}
@@ -96,7 +104,7 @@ func (x *skipper) plan() (done bool, refused error) {
 	}
 	x.result = Skipped{Offset: head, TxnID: entry.Message.TxnID}
 	if !x.req.DryRun {
-		x.commit(g, p, &entry)
+		x.commit(g, p, pos, &entry)
 	}
 	return true, nil
 }
@@ -128,17 +136,24 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 	return engine.Refuse(engine.CodeConflict, text)
 }
 
-func (x *skipper) commit(g *state.Group, p *state.Partition, entry *deadletter.Entry) {
+func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Position, entry *deadletter.Entry) {
 	rec := x.svc.Begin()
 	if !g.Popped {
 		rec.Add(g.Activation())
 	}
-	cur := cmp.Or(p.Cursors.Find(g.ID).Within(p.Start), &state.Cursor{Group: g.ID}).Clone()
-	entry.Retries, entry.Attempts, entry.LastError = cur.Inflight.Retry, cur.Inflight.Attempts, cur.LastError(entry.At)
-	cur.Inflight.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
+	cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed})
+	if cur.Parallel(p) {
+		job := cur.Job(entry.At)
+		entry.Retries, entry.Attempts, entry.LastError = int64(job.Failures), int64(job.Deliveries), job.Error
+	} else {
+		cur = cur.Within(p.Start).Clone()
+		f := cur.Inflight
+		entry.Retries, entry.Attempts, entry.LastError = f.Retry, f.Attempts, cur.LastError(entry.At)
+		f.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
+	}
 	if x.req.DeadLetter {
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
 	}
-	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(entry.At)})
+	state.PassOne(rec, p, g, cur, entry.At)
 	x.svc.Commit(rec)
 }

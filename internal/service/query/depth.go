@@ -92,15 +92,23 @@ func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *s
 		return row, false, false
 	}
 	row.Partition = p.Name
-	held, ready := svc.heldBackFrom(lookup, p, &s, now, began)
-	if group != nil && p.Queue.Groups[*group] != nil {
-		row.Delayed = s.Count(p.Queue.Groups[*group], p, held, p.End)
-	} else {
-		row.Delayed = int64(max(p.End-held, 0))
+	if s.group != nil && s.Cursor.Parallel(p) {
+		early, ready := svc.delivery.EarlyJobs(lookup, s.Position, s.group, p, began)
+		row.setDelayed(early + s.CountJobs(s.group, p, now).Delayed)
+		return row, conflated, ready
 	}
-	row.Delayed = min(row.Delayed, row.Pending-row.Processing)
-	row.Ready = row.Pending - row.Processing - row.Delayed
+	held, ready := svc.heldBackFrom(lookup, p, &s, now, began)
+	if group != nil && s.group != nil {
+		row.setDelayed(s.Count(s.group, p, held, p.End))
+	} else {
+		row.setDelayed(int64(max(p.End-held, 0)))
+	}
 	return row, conflated, ready
+}
+
+func (row *DepthRow) setDelayed(n int64) {
+	row.Delayed = min(n, row.Pending-row.Processing)
+	row.Ready = row.Pending - row.Processing - row.Delayed
 }
 
 // heldBackFrom returns the first pending message that is not deliverable yet (R50, R51, A2), or the

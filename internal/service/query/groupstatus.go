@@ -38,10 +38,8 @@ func (svc *Service) groupsOf(lookup *store.IDLookup, p *state.Partition, letters
 		if !ready {
 			return false
 		}
-		one := GroupStanding{Group: name, Consumed: s.isDone(off), Status: queueModeStatus(&s, off)}
-		if one.Status == StatusProcessing {
-			one.LeaseExpires = new(s.Cursor.Inflight.LeaseUntil)
-		}
+		one := GroupStanding{Group: name, Consumed: s.isDone(off), Status: queueModeStatus(&s, off, now)}
+		one.LeaseExpires = s.leaseEnd(off, now)
 		switch id, isDead := dead[name]; {
 		case p.Reservations().Next(name, off) != off:
 			one.Status = StatusNotForGroup

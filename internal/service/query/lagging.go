@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -16,7 +17,7 @@ import (
 type LagRow struct {
 	Group, Queue, Partition string
 	PartitionID             queend.ID
-	Worker                  queend.ID // live lease; zero: none
+	Worker                  queend.ID // live lease, or the oldest on its jobs; zero: none
 	Consumed                int64     // messages at or below the cursor, removed ones too; 0 before the first delivery
 	Lag                     int64     // messages
 	ForOthers               int64     // messages after the first pending one that are reserved for other groups, or marked as done
@@ -39,6 +40,10 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 	e = lagEntry{group: g, partition: p, lag: s.pending}
 	if s.Cursor.Leased(now) {
 		e.worker = s.Cursor.Inflight.Lease
+	}
+	for span := range delivery.RunningJobs(p, g, now) {
+		e.worker = span.Lease
+		break
 	}
 	if s.Cursor != nil && s.Cursor.LastDelivery > 0 {
 		e.consumed = s.consumed(p)

@@ -153,7 +153,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 		ready = ready && ok
 		switch {
 		case g.Name == state.QueueMode:
-			full.QueueStatus = queueModeStatus(&s, m.Offset)
+			full.QueueStatus = queueModeStatus(&s, m.Offset, v.now)
 		default:
 			full.TotalGroups++
 			if s.isDone(m.Offset) {
@@ -161,18 +161,16 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 			}
 		}
 	}
-	if l := v.lease(m.Offset); l != nil {
-		full.LeaseExpires = &l.until
-	}
+	full.LeaseExpires = v.leaseEnd(m.Offset)
 	full.Segment, full.FrameIndex = locateMessage(p, m.Offset)
 	return full, ready
 }
 
-func queueModeStatus(s *progress, off queend.Offset) MessageStatus {
+func queueModeStatus(s *progress, off queend.Offset, now int64) MessageStatus {
 	switch {
 	case s.isDone(off):
 		return StatusCompleted
-	case s.held.contains(off):
+	case s.leaseEnd(off, now) != nil:
 		return StatusProcessing
 	}
 	return StatusPending
@@ -241,6 +239,9 @@ func (svc *Service) findMessage(lookup *store.IDLookup, messages *store.MessageL
 	p := svc.State.PartitionByUUID(id)
 	if p == nil || p.Queue.Tenant != tenant || p.Empty() {
 		return nil, true
+	}
+	if job, is := state.SplitHandle(id); is && off == queend.NoOffset && p.JobHandle(job.Offset, txn) == id {
+		off = job.Offset
 	}
 	if off == queend.NoOffset {
 		at, ready := lookup.Find(p, txn, state.BeforeAll, p.Start, p.End-1)

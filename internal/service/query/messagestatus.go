@@ -21,48 +21,35 @@ const (
 	StatusDeadLetter MessageStatus = "dead_letter"
 )
 
-// statusView is a snapshot that gives the status of any message in one partition.
+// statusView gives the status of any message in one partition, during one hold of the lock.
 type statusView struct {
 	partition *state.Partition
-	done      queend.Offset // messages up to here are completed
-	marks     *state.Marks  // and these, if one group alone decides that
-	leased    []heldLease
+	now       int64
+	deciding  []progress      // a message is completed once these groups are done with it
+	leased    []progress      // the groups that may have a live lease
 	dead      []state.Address // sorted; may include other partitions
-}
-
-// heldLease is the range of a live lease.
-type heldLease struct {
-	offsetRange
-	marks *state.Marks // the lease no longer holds those that are done
-	until int64
-	group *state.Group
 }
 
 // statusOf reads the partition's cursors, not its dead letters. Messages are completed up
 // to the cursor of queue mode, or without one up to that of the slowest group. If only is not
 // empty, that group alone counts.
 func (svc *Service) statusOf(lookup *store.IDLookup, p *state.Partition, only string) (v statusView, ready bool) {
-	v, ready = statusView{partition: p, done: queend.NoOffset}, true
-	now, first := svc.Now(), true
+	v, ready = statusView{partition: p, now: svc.Now()}, true
 	queueMode := p.Queue.Groups[state.QueueMode]
 	for g := range p.Queue.ActiveGroups {
 		if only != "" && g.Name != only {
 			continue
 		}
-		s, ok := progressOf(lookup, g, p, now)
+		s, ok := progressOf(lookup, g, p, v.now)
 		ready = ready && ok
-		if s.held.size() > 0 && ok {
-			v.leased = append(v.leased, heldLease{s.held, s.Cursor.Marks(), s.Cursor.Inflight.LeaseUntil, g})
+		if s.held.size() > 0 || s.Cursor.Jobs() != nil {
+			v.leased = append(v.leased, s)
 		}
-		switch {
-		case only == "" && queueMode != nil && queueMode.Popped && g != queueMode:
-		case first:
-			v.done, v.marks, first = s.Next-1, s.Cursor.Marks(), false
-		default:
-			v.done, v.marks = min(v.done, s.Next-1), nil
+		if only != "" || queueMode == nil || !queueMode.Popped || g == queueMode {
+			v.deciding = append(v.deciding, s)
 		}
 	}
-	slices.SortFunc(v.leased, func(x, y heldLease) int { return cmp.Compare(x.group.ID, y.group.ID) })
+	slices.SortFunc(v.leased, func(x, y progress) int { return cmp.Compare(x.group.ID, y.group.ID) })
 	return v, ready
 }
 
@@ -71,9 +58,9 @@ func (v *statusView) status(off queend.Offset) MessageStatus {
 	switch {
 	case v.isDead(off):
 		return StatusDeadLetter
-	case off <= v.done || v.marks.IsDone(off):
+	case v.isDone(off):
 		return StatusCompleted
-	case v.lease(off) != nil:
+	case v.leaseEnd(off) != nil:
 		return StatusProcessing
 	}
 	return StatusPending
@@ -84,12 +71,15 @@ func (v *statusView) isDead(off queend.Offset) bool {
 	return found
 }
 
-// lease returns a live lease on off, preferring the default group's, or nil.
-func (v *statusView) lease(off queend.Offset) (found *heldLease) {
+func (v *statusView) isDone(off queend.Offset) bool {
+	return len(v.deciding) > 0 && !slices.ContainsFunc(v.deciding, func(s progress) bool { return !s.isDone(off) })
+}
+
+// leaseEnd returns the end of a live lease on off, preferring the default group's, or nil.
+func (v *statusView) leaseEnd(off queend.Offset) (found *int64) {
 	for i := range v.leased {
-		l := &v.leased[i]
-		if l.contains(off) && !l.marks.IsDone(off) && (found == nil || l.group.Name == state.QueueMode) {
-			found = l
+		if s := &v.leased[i]; found == nil || s.group.Name == state.QueueMode {
+			found = cmp.Or(s.leaseEnd(off, v.now), found)
 		}
 	}
 	return found
@@ -107,7 +97,16 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 			next = max(next, at)
 		}
 	}
-	edges := func(marks *state.Marks) {
+	for _, s := range slices.Concat(v.deciding, v.leased) {
+		edge(s.Next - 1)
+		edge(s.Untouched() - 1)
+		edge(s.held.to)
+		if span := s.Cursor.Jobs().At(off); span != nil {
+			edge(span.First - 1)
+		} else if span := s.Cursor.Jobs().LastBefore(off); span != nil {
+			edge(span.Last)
+		}
+		marks := s.Cursor.Marks()
 		all := marks.DoneFrom(0)
 		i := len(all) - len(marks.DoneFrom(off))
 		for _, done := range all[max(i-1, 0):min(i+1, len(all))] { // the ranges next to off
@@ -115,15 +114,8 @@ func (v *statusView) nextChange(off queend.Offset) queend.Offset {
 			edge(done.First - 1)
 		}
 	}
-	edge(v.done)
-	edges(v.marks)
 	if i, _ := slices.BinarySearchFunc(v.dead, state.Address{Partition: v.partition.ID, Offset: off}, state.Address.Compare); i > 0 && v.dead[i-1].Partition == v.partition.ID {
 		edge(v.dead[i-1].Offset)
-	}
-	for i := range v.leased {
-		edge(v.leased[i].to)
-		edge(v.leased[i].from - 1)
-		edges(v.leased[i].marks)
 	}
 	return next
 }

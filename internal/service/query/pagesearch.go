@@ -161,9 +161,13 @@ func (s *pageSearch) firstHead(p *state.Partition) (h head, ok bool) {
 // afterHold without the lock after some of them.
 func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, visit func(*state.Partition), afterHold func()) error {
 	for _, q := range queues {
-		if s.query.Partition != "" {
+		name, namesPool := s.query.Partition, false
+		if name != "" {
+			s.svc.Locked(func() { namesPool = q.Options.NamesPool(name) })
+		}
+		if name != "" && !namesPool {
 			s.svc.Locked(func() {
-				if p := s.svc.State.Partition(q, s.query.Partition); p != nil {
+				if p := s.svc.State.Partition(q, name); p != nil {
 					visit(p)
 				}
 			})
@@ -171,7 +175,9 @@ func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, v
 			continue
 		}
 		err := s.svc.scanner.Partitions(ctx, q, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
-			visit(p)
+			if !namesPool || p.BelongsTo(name) {
+				visit(p)
+			}
 			return true
 		}, func() error {
 			afterHold()
