@@ -48,8 +48,12 @@ func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 		first, second = second, first
 	}
 	c.msgs = make([]segment.Message, 0, min(int64(c.max), c.pos.MostDeliverable(c.group, c.partition)))
-	s.take(first, c.max-s.count(second, c.max/2))
+	share := c.max - s.count(second, c.max/2)
+	s.take(first, share)
 	s.take(second, c.max-len(c.msgs))
+	if s.taken[first] == share && len(c.msgs) < c.max { // jobs that were counted are delayed, expired or unmatched
+		s.take(first, c.max-s.taken[second])
+	}
 
 	passes := c.jobs.count() > 0
 	switch nothing := len(c.msgs) == 0 && !passes; {
@@ -99,6 +103,8 @@ type jobSelection struct {
 	now   int64
 	bytes int64           // of payloads that the claim may still take
 	lacks [jobSources]int // how many jobs it wants of each source, if it has met one that must be read
+	taken [jobSources]int
+	met   [jobSources]int64 // taken or passed
 
 	source jobSource
 	left   int  // the jobs that it still wants of that source
@@ -132,14 +138,17 @@ func (s *jobSelection) count(source jobSource, most int) (n int) {
 	return n
 }
 
-// take takes up to n jobs from a source.
+// take takes jobs from a source until it has n of them. It goes on where it has last stopped.
 func (s *jobSelection) take(source jobSource, n int) {
 	n = s.allowed(source, n)
-	s.source, s.left = source, n
+	s.source, s.left = source, n-s.taken[source]
+	skip := s.met[source]
 	for span := range s.spans(source) {
 		if s.left == 0 || s.hasPassedEnough() {
 			return
 		}
+		skipped := min(skip, span.Len())
+		span.First, skip = span.First+queend.Offset(skipped), skip-skipped
 		from, end := max(span.First, s.c.partition.Start), span.Last+1
 		s.pass(span.First, min(from, end))
 		for from < end && s.left > 0 {
@@ -179,6 +188,7 @@ func (s *jobSelection) pass(from, end queend.Offset) int64 {
 		return 0
 	}
 	s.c.jobs.ranges = append(s.c.jobs.ranges, state.DoneRange{First: from, Last: end - 1})
+	s.met[s.source] += int64(end - from)
 	return int64(end - from)
 }
 
@@ -196,6 +206,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		return false
 	}
 	s.bytes -= int64(len(m.Payload))
+	s.met[s.source]++
 	switch {
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
 		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
@@ -204,6 +215,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	default:
 		c.msgs = append(c.msgs, *m)
 		s.left--
+		s.taken[s.source]++
 	}
 	return true
 }
