@@ -22,7 +22,7 @@ import (
 // call is a request to the broker, in the form sent to the child process.
 type call struct {
 	ID    int
-	Op    string // push, pop, ack, transaction, letters, replay, configure, spool, drain, maintain, advance, health, pass-expired, receipts, filter, or see keyedCalls, intervene and flow
+	Op    string // see rig.run, keyedCalls, intervene and flow
 	Queue string
 	Group string
 	Items []item    // push, transaction
@@ -30,7 +30,7 @@ type call struct {
 	Batch int       // pop
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
-	N     int64     // configure: leaseTime; advance and timers: seconds; receipts: a step of receiptScript; filter: a step of useFilter
+	N     int64     // configure: leaseTime; advance and timers: seconds; receipts, jobs and filter: a step
 	On    bool      // spool, pause; replay: only to its group
 	Name  string    // purge: a partition; otherwise see keyedCalls
 	Of    string    // replay: id of the dead letter
@@ -136,7 +136,7 @@ type rig struct {
 
 	wrongBy atomic.Int64 // of the system clock alone
 
-	received *broker.PopResult // by the last receive of receiptScript
+	received *broker.PopResult // by the last receive of receiptScript, or pop of jobsScript
 }
 
 const patience = 20 * time.Second
@@ -228,6 +228,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		err = r.passExpired(ctx, out)
 	case "receipts":
 		err = r.receiptStep(ctx, c.N)
+	case "jobs":
+		err = r.jobsStep(ctx, c.N)
 	case "filter":
 		err = r.filterStep(ctx, c.N)
 	case "flow", "override", "pause-key", "lease":

@@ -67,6 +67,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	c.checkFlow(string(format))
 	c.checkFilter()
 	c.checkReceipts(string(format))
+	c.checkJobs(string(format))
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {
 		cancel() // no checkpoint at the end
@@ -288,8 +289,8 @@ func (c *checker) drain(r reader) {
 func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		if l.Queue == termsQueue {
-			continue // see checkUrgentAndExpired
+		if l.Queue == termsQueue || l.Queue == jobsQueue {
+			continue // see checkUrgentAndExpired and checkJobs
 		}
 		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}
 		if _, twice := c.listed[at]; twice {

@@ -158,17 +158,18 @@ func (r *rig) settle(ctx context.Context, letters string, change broker.ReceiptC
 	return err
 }
 
-// possibleReceipts returns the state after the last step that has certainly happened, and those after the later ones.
-func (h *history) possibleReceipts() []receiptState {
-	possible := []receiptState{{}}
+// possibleStates returns the state after the last step of a script that has certainly happened, and those after the
+// later ones. op names the calls of the script.
+func possibleStates[S any](h *history, op string, leaves func(step int64) S) []S {
+	possible := make([]S, 1)
 	for _, e := range h.events {
-		if e.Op != "receipts" {
+		if e.Op != op {
 			continue
 		}
 		if e.done != never {
 			possible = nil
 		}
-		possible = append(possible, receiptScript[e.call.N].leaves)
+		possible = append(possible, leaves(e.call.N))
 	}
 	return possible
 }
@@ -183,7 +184,8 @@ func (c *checker) checkReceipts(format string) {
 			c.fail("a queue has annotations, and FORMAT has %q", format)
 		}
 	}
-	if possible := c.certain.possibleReceipts(); !slices.Contains(possible, got) {
+	possible := possibleStates(c.certain, "receipts", func(i int64) receiptState { return receiptScript[i].leaves })
+	if !slices.Contains(possible, got) {
 		c.fail("the queue with receipts has %+v, possible: %+v", got, possible)
 	}
 }
