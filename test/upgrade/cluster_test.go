@@ -213,6 +213,7 @@ var laterFeatures = []struct {
 	{"PUT /api/v1/consumer-groups/limited/queues/later/flow", object{"concurrency": 1}},
 	{"GET /api/v1/pop/queue/later?consumerGroup=filtered&where=data.kind%3D1", nil},
 	{needsFormat6, nil},
+	{"POST /api/v1/configure", object{"queue": "parallel", "options": object{"delivery": "parallel"}}},
 }
 
 func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.T) {
