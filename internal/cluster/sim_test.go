@@ -39,6 +39,7 @@ import (
 //	simterms_test.go      priorities and lifetimes
 //	simfilter_test.go     a filtered group
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
+//	simjobs_test.go       the jobs of a parallel queue
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
 //	simbucket_test.go     the bucket of the continuous backup, and its faults
@@ -189,6 +190,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditTerms)
 	s.do(s.auditFilter)
 	s.do(s.auditReceipts)
+	s.do(s.auditJobs)
 	if s.bucket != nil {
 		s.auditBackup(simRestoresPerSeed)
 	}
@@ -259,7 +261,7 @@ var simMustReach = []string{
 	"messages acknowledged", "duplicates", "reads", "leases", "leases extended", "leases called over", "transactions", "dead letters",
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
 	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired", "messages filtered out",
-	"messages completed out of order", "timeouts changed", "messages redriven",
+	"messages completed out of order", "timeouts changed", "messages redriven", "jobs settled out of order",
 	"members replaced", "members removed", "messages spooled", "answers maintenance",
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",

@@ -45,6 +45,7 @@ type sim struct {
 	claims   []limits.Claim // of simLimited
 	terms    simTerms
 	receipts simReceipts
+	jobs     []*simJobRecord
 	filtered map[string]bool // the transaction ids that simFiltered has received
 	timers   []*simTimer
 	digests  simDigests

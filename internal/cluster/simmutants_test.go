@@ -98,7 +98,7 @@ var simMutants = []simMutant{
 	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
-		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn renewed", "Commit(rec)\n\t})\n\treturn renewed"},
+		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn x.", "Commit(rec)\n\t})\n\treturn x."},
 	}},
 	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && ch.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
 	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case ch.members.find(m.Replaces).ID != 0:", "case false:"}}},
@@ -161,6 +161,18 @@ var simMutants = []simMutant{
 	{"OS31 leave no mark after a fork", []simEdit{{simShipDir + "lineage.go", "if l.Forked {", "if false {"}}},
 	{"OS31 leave the mark of an heir unanswered", []simEdit{{simShipDir + "lineage.go", "Through: lastThrough(marks), User", "User"}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
+	{"P2 leave the leases of jobs unmoved after an election", []simEdit{
+		{"../service/consume/takeover.go", "job.Until += microseconds", ""},
+	}},
+	{"P2 leave the counts of jobs out of a checkpoint", []simEdit{
+		{"../core/state/snapshotjobs.go", "left--", "left--; event.Spans[len(event.Spans)-1].Deliveries = 0"},
+	}},
+	{"P2 an expired lease settles a job", []simEdit{
+		{"../service/consume/joback.go", "return job.Holds(lease, now)", "return true"},
+	}},
+	{"P3 leave the open jobs out of the index after a start", []simEdit{
+		{"../core/delivery/jobobserve.go", "d.addSpan(p, g, x, span)\n\t\trestoreJobTrials", "_ = x; restoreJobTrials"},
+	}},
 	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{
 		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", "cur.Committed = slices.Max(x.offsets)"},
