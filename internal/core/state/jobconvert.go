@@ -24,8 +24,14 @@ func (c *Cursor) Parallel(p *Partition) bool {
 
 // ConvertToJobs adds the events that give each message of an unconverted cursor its own lease, delay and counts.
 func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
+	if !cur.Leased(rec.Timestamp) { // the first job must not inherit the retry of a removed message (R9)
+		cur = cur.Within(p.Start)
+	}
 	f, plain := cur.Inflight, cur.SetTo(g.ID, cur.Committed+1)
 	rec.Add(&CursorSet{Partition: p.ID, Cursor: plain})
+	if f == nil {
+		return
+	}
 	edit := EditJobs(p, g, &plain)
 	first, last := max(cur.Committed+1, p.Start), max(f.SpanEnd(), f.RetryFor)
 	if cur.Leased(rec.Timestamp) && !f.Conflated { // its worker may complete messages that have been removed
