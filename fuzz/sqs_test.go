@@ -344,8 +344,8 @@ func (p *sqsPlay) settle(action string, handles []*sqsHandle, apply func(*sqsHan
 	return err
 }
 
-// pop takes messages through queend's own API, completes the first few and hands the others back. That is no receive,
-// but it ends their handles.
+// pop takes messages through queend's own API, completes the first few and hands the others back. That ends their
+// handles, and on a standard queue it counts as a receive (SQ35).
 func (p *sqsPlay) pop() error {
 	ctx, tenant, q, most := context.Background(), broker.DefaultTenant, p.queue(), pick(p.Rand, 1, 3, 10)
 	res, err := p.b.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: q.name, Batch: most, Partitions: most})
@@ -362,6 +362,9 @@ func (p *sqsPlay) pop() error {
 	p.note("pop %d from %s: %d messages, %d completed", most, q.name, len(ids), len(acks))
 	messages, err := q.deliver(ids, most, true, p.now.Load())
 	for i, m := range messages {
+		if !q.fifo {
+			m.receives, m.firstReceived = m.receives+1, cmp.Or(m.firstReceived, p.now.Load())
+		}
 		if m.handle = nil; i < len(acks) {
 			q.remove(m)
 		}

@@ -161,7 +161,7 @@ func TestSQ29_AGroupOnAStandardQueueIsAPool(t *testing.T) {
 	q := e.sqs().standard()
 	q.send("acme7", "a", "b")
 	e.failsWith("InvalidParameterValue", errorOf(q.trySend(sqs.SendMessageInput{MessageDeduplicationId: new("d")})))
-	e.pin(q.name, "acme7/~1", all("queen")).msgs[0].is("data", "b")
+	e.pin(q.name, "acme7/~", all("queen")).msgs[0].is("data", "a")
 	assert.Equal(t, q.receive("a", "b")[1].Attributes["MessageGroupId"], "acme7")
 }
 

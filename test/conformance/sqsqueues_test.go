@@ -144,7 +144,7 @@ func TestSQ14_AttributesAndTagsLastAsLongAsTheQueue(t *testing.T) {
 	b, e := own(t, sqsOn)
 	q := e.sqs().create("q", "VisibilityTimeout", "7", "MaximumMessageSize", "2048")
 	e.post("/api/v1/configure", `{"queue":"q","mode":"merge"}`).obj(http.StatusOK).at("options").is("leaseTime", 7, "retentionEnabled", true, "retentionSeconds", 345600,
-		"completedRetentionSeconds", 60, "spreadPartitions", 10000, "dedupWindowSeconds", 0)
+		"completedRetentionSeconds", 60, "delivery", "parallel", "dedupWindowSeconds", 0)
 	assert.NilError(t, q.set("VisibilityTimeout", "0"))
 	assert.NilError(t, errorOf(q.sdk.TagQueue(t.Context(), &sqs.TagQueueInput{QueueUrl: q.url, Tags: map[string]string{"a": "", "b": "2"}})))
 	assert.NilError(t, errorOf(q.sdk.UntagQueue(t.Context(), &sqs.UntagQueueInput{QueueUrl: q.url, TagKeys: []string{"b", "c"}})))

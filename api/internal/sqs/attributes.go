@@ -9,12 +9,13 @@ import (
 	"strings"
 
 	"queend/broker"
+	"queend/internal/base/sqsheader"
 )
 
 // queue is a queue as SQS sees it.
 type queue struct{ *broker.QueueSetup }
 
-const fifoSuffix = ".fifo"
+const fifoSuffix = sqsheader.FIFOSuffix
 
 func (q queue) isFIFO() bool { return strings.HasSuffix(q.Name, fifoSuffix) }
 

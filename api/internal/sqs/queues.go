@@ -11,11 +11,8 @@ import (
 	"queend/broker"
 )
 
-// The options of a new queue that no attribute sets (SQ14).
-const (
-	spreadPartitions          = 10_000
-	completedRetentionSeconds = 60
-)
+// completedRetentionSeconds is an option of a new queue that no attribute sets (SQ14).
+const completedRetentionSeconds = 60
 
 // queueName returns the queue that QueueUrl names, or else the path (SQ3, SQ6).
 func (c *call) queueName() (string, error) {
@@ -76,13 +73,22 @@ func createQueue(c *call) error {
 	if err != nil {
 		return err
 	}
-	e, details := newQueueEdit(q, wanted, c.Broker.CanEncrypt())
+	e, canEncrypt := editOf(q), c.Broker.CanEncrypt()
 	if _, err := e.tag(c.in.tags); err != nil {
 		return err
 	}
 	err = c.Broker.EditQueue(c.ctx, c.Tenant, q.Name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
-		if present != nil {
+		if present != nil && (queue{present}).isSetUp() {
 			return broker.QueueEdit{}, queue{present}.checkEqual(wanted)
+		}
+		if present == nil || present.Unused { // the retention of a new queue could remove stored messages
+			e.setDefaults(canEncrypt)
+		}
+		e.Unordered = !q.isFIFO()
+		details := map[string]any{"created": present == nil}
+		for _, a := range wanted {
+			e.assign(a)
+			details[a.name] = httpx.ShortDetail(a.value)
 		}
 		c.change = &httpx.Change{Action: "queue.configure", Queue: q.Name, Details: details}
 		return e.QueueEdit, nil
@@ -109,25 +115,23 @@ func (c *call) checkNewName(q queue) error {
 	return nil
 }
 
-// newQueueEdit returns the setup of a new queue, and its details for the audit trail.
-func newQueueEdit(q queue, wanted []assignment, encrypted bool) (*queueEdit, map[string]any) {
-	e, details := editOf(q), map[string]any{"created": true}
+// isSetUp reports whether someone has chosen the queue's options or attributes, which a push or a pop does not.
+func (q queue) isSetUp() bool { return !q.Implicit || len(q.Annotations) > 0 }
+
+// setDefaults gives the queue the options of a new one.
+func (e *queueEdit) setDefaults(canEncrypt bool) {
 	e.option("completedRetentionSeconds", completedRetentionSeconds)
-	e.toggle("encryptionEnabled", encrypted) // SQS encrypts by default (SQ48)
-	if q.isFIFO() {
+	if canEncrypt {
+		e.toggle("encryptionEnabled", true) // SQS encrypts by default (SQ48)
+	}
+	if e.isFIFO() {
 		e.option("dedupWindowSeconds", dedupSeconds) // for producers on queend's own API
 	} else {
 		e.option("dedupWindowSeconds", 0)
-		e.option("spreadPartitions", spreadPartitions)
 	}
 	for _, a := range []*queueAttribute{visibilityTimeout, retentionPeriod} {
 		e.assign(assignment{a, a.fallback})
 	}
-	for _, a := range wanted {
-		e.assign(a)
-		details[a.name] = httpx.ShortDetail(a.value)
-	}
-	return e, details
 }
 
 func (q queue) checkEqual(wanted []assignment) error {

@@ -265,7 +265,7 @@ func sentAt(clock broker.Clock, id queend.ID, createdAt int64) int64 {
 
 // tenantOf returns the group id for a partition of a standard queue, or "" if its messages have none (SQ29).
 func tenantOf(partition string) string {
-	pool := strings.TrimRight(partition, "0123456789")
+	pool := strings.TrimSuffix(strings.TrimRight(partition, "0123456789"), "p") // without a number or a priority
 	if partition == broker.DefaultPartition || pool == "~" {
 		return ""
 	}

@@ -22,7 +22,7 @@ const (
 	traceAttributeName = "AWSTraceHeader"
 	notForThisQueue    = "The request include parameter that is not valid for this queue type."
 
-	// tenantPool follows a group id in the partition of a message on a spread queue (SQ29).
+	// tenantPool follows a group id in the partition of a message on a standard queue (SQ29).
 	tenantPool = "/~"
 )
 
@@ -233,7 +233,7 @@ func (e *entry) addStandard(req *broker.SendRequest, q queue, item broker.PushIt
 	if seconds > 0 {
 		item.Delay = &broker.Delay{Micros: seconds * broker.Second}
 	}
-	if e.group != nil && q.Options.SpreadPartitions > 0 {
+	if e.group != nil && q.Options.HasPools() {
 		item.Partition += tenantPool
 	}
 	req.Items = append(req.Items, item)

@@ -47,3 +47,6 @@ func CutOrigin(headers []byte) (source string, rest []byte) {
 	rest[0] = '{'
 	return source, append(rest, '}')
 }
+
+// FIFOSuffix ends the name of every FIFO queue.
+const FIFOSuffix = ".fifo"

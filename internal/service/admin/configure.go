@@ -62,9 +62,7 @@ func (svc *Service) Configure(ctx context.Context, c Configure) (Configured, err
 			svc.addConfigured(ev, before)
 		}
 		lsn = svc.Commit(ev.rec)
-		if !c.DryRun && !ev.isNew && ev.set.Options.Parallel && !before.Options.Parallel {
-			switched = svc.State.Queues[ev.set.ID]
-		}
+		switched = svc.switchedSince(before)
 		out = svc.configureResult(&c, ev, before)
 	})
 	if refused != nil {
@@ -112,7 +110,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
 		ev.set.Options.Parallel = before.Options.Parallel // SDKs that do not know it replace the options (P11)
 	}
-	preset, err := svc.presetNamed(c.Preset)
+	preset, err := svc.presetOf(c)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -124,26 +122,23 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.set.Options.Parallel && !c.sends("spreadPartitions") {
 		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions // it finds the ids of earlier jobs (P11)
 	}
-	if err := checkDelivery(svc.State.Queues[ev.set.ID], &ev.set.Options); err != nil {
+	if err := checkDelivery(svc.State.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
 	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }
 
-// presetNamed returns the settings of Configure.Preset (P10).
-func (svc *Service) presetNamed(name string) ([]state.Setting, error) {
-	switch name {
+// presetOf returns the settings of Configure.Preset (P10).
+func (svc *Service) presetOf(c *Configure) ([]state.Setting, error) {
+	switch c.Preset {
 	case "":
 		return nil, nil
 	case state.PresetJobs:
-		return state.JobSettings(svc.hasParallel()), nil
+		return state.JobSettings(svc.mayBeParallel(c.Queue)), nil
 	}
 	return nil, engine.Refuse(engine.CodeBadRequest,
-		fmt.Sprintf("preset must be %q, got %.64q", state.PresetJobs, name))
+		fmt.Sprintf("preset must be %q, got %.64q", state.PresetJobs, c.Preset))
 }
-
-// hasParallel reports whether the option delivery can be used, which in a cluster needs an upgrade.
-func (svc *Service) hasParallel() bool { return svc.RequireFormat(state.FormatJobs) == nil }
 
 // applySetting sets one option, or refuses its value (S20).
 func applySetting(v *state.QueueSet, s *state.Setting) error {

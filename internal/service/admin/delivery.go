@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
@@ -13,9 +15,19 @@ import (
 	"queend/internal/core/store"
 )
 
+// mayBeParallel reports whether a queue can have the option delivery, which in a cluster needs an upgrade.
+func (svc *Service) mayBeParallel(queue string) bool {
+	return svc.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, sqsheader.FIFOSuffix)
+}
+
 // checkDelivery refuses a switch of the option delivery that a group of the queue cannot follow (P9, P11). The queue
 // may be nil.
-func checkDelivery(q *state.Queue, after *state.Options) error {
+func checkDelivery(q *state.Queue, set *state.QueueSet) error {
+	after := &set.Options
+	if after.Parallel && strings.HasSuffix(set.Name, sqsheader.FIFOSuffix) { // a group id may be the name of a pool
+		return engine.Refuse(engine.CodeBadRequest,
+			`delivery cannot be "parallel": a name that ends in .fifo promises clients of SQS an order`)
+	}
 	if q == nil || q.Options.Parallel == after.Parallel {
 		return nil
 	}
@@ -38,6 +50,14 @@ func hasFinishedOutOfOrder(g *state.Group) bool {
 		pos, _ := delivery.PositionOf(nil, g, p)
 		return pos.Lag(g, p) < p.CountFor(g.Name, pos.Next, p.End)
 	})
+}
+
+// switchedSince returns a queue if it has become parallel since it had some options. The caller holds the lock.
+func (svc *Service) switchedSince(before *state.QueueSet) *state.Queue {
+	if q := svc.State.Queues[before.ID]; q != nil && q.Options.Parallel && !before.Options.Parallel {
+		return q
+	}
+	return nil
 }
 
 // convertCursors turns the leases and retries of a queue that has become parallel into those of jobs (P11). After a

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -17,12 +18,16 @@ type QueueSetup struct {
 	Options state.Options
 	// Annotations are texts that another API keeps with the queue. The map must not be changed.
 	Annotations map[string]string
+
+	Implicit bool // a push or a pop has created it, and it was never configured
+	Unused   bool // it has no partition, and so no message
 }
 
 // QueueEdit is a change of a QueueSetup.
 type QueueEdit struct {
 	Settings    []state.Setting   // other options stay
 	Annotations map[string]string // replace all; nil: they stay
+	Unordered   bool              // makes the queue parallel, or spreads it in a cluster that is not upgraded (P10)
 }
 
 // maxAnnotationBytes bounds the names and values of a queue's annotations together.
@@ -49,18 +54,22 @@ func (svc *Service) Setups(ctx context.Context, tenant queend.ID, yield func(Que
 }
 
 func (svc *Service) setupOf(q *state.Queue) QueueSetup {
-	return QueueSetup{Name: q.Name, Created: svc.State.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations}
+	return QueueSetup{
+		Name: q.Name, Created: svc.State.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations,
+		Implicit: q.Implicit, Unused: len(q.Order) == 0,
+	}
 }
 
 // EditQueue changes the setup of a queue atomically, by what edit returns for the present one. edit runs under the
-// state lock, and its error is returned as it is. It gets nil if the queue does not exist. The queue is then
-// created, with its default group, so that retention waits for that group from the first message on.
+// state lock, and its error is returned as it is. It gets nil if the queue does not exist. A queue that is
+// configured for the first time gets its default group, so that retention waits for that group.
 func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string, edit func(*QueueSetup) (QueueEdit, error)) error {
 	err := engine.CheckNames(name, "", state.QueueMode)
 	if err != nil {
 		return err
 	}
 	var lsn queend.LSN
+	var switched *state.Queue
 	svc.Locked(func() {
 		var present *QueueSetup
 		if q := svc.State.Queue(tenant, name); q != nil {
@@ -68,33 +77,45 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 		}
 		var e QueueEdit
 		if e, err = edit(present); err == nil {
-			lsn, err = svc.commitEdit(&Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}, e.Annotations)
+			lsn, switched, err = svc.commitEdit(tenant, name, &e)
 		}
 	})
 	if err != nil {
 		return err
 	}
+	if switched != nil {
+		return svc.convertCursors(ctx, switched)
+	}
 	return svc.Await(ctx, lsn)
 }
 
-func (svc *Service) commitEdit(c *Configure, annotations map[string]string) (queend.LSN, error) {
+// commitEdit also returns the queue if it has become parallel.
+func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (queend.LSN, *state.Queue, error) {
+	c := &Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}
+	if e.Unordered {
+		c.Settings = append(slices.Clip(c.Settings), state.Unordered(svc.mayBeParallel(name)))
+	}
 	ev, before, err := svc.planConfigure(c)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	if ev.set.Options.EncryptionEnabled && !before.Options.EncryptionEnabled && !svc.Keys.HasKey {
-		return 0, engine.Refuse(engine.CodeBadRequest, "the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
+		return 0, nil, engine.Refuse(engine.CodeBadRequest,
+			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
 	if ev.isNew || len(c.Settings) > 0 {
 		svc.addConfigured(ev, before)
 	}
-	if ev.isNew {
+	adopts := !ev.isNew && before.Implicit && len(c.Settings) > 0
+	lacksGroup := adopts && svc.State.Queues[before.ID].Groups[state.QueueMode] == nil
+	if ev.isNew || lacksGroup {
 		ev.rec.Add(svc.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
 	}
-	if err := svc.annotate(ev.rec, ev.set.ID, annotations); err != nil {
-		return 0, err
+	if err := svc.annotate(ev.rec, ev.set.ID, e.Annotations); err != nil {
+		return 0, nil, err
 	}
-	return svc.Commit(ev.rec), nil
+	lsn := svc.Commit(ev.rec)
+	return lsn, svc.switchedSince(before), nil
 }
 
 // annotate adds the event that replaces the annotations of a queue, unless they are nil or unchanged.

@@ -21,6 +21,7 @@ type SendRequest struct {
 	Queue    string
 	Items    []PushItem // their Queue is ignored
 	// Keys is empty, or has one for each item. An item is a duplicate if its key was stored within KeySeconds.
+	// Items with keys are ordered, so they stay in their partitions even if those have the names of pools.
 	Keys       []string
 	KeySeconds int64
 }
@@ -115,6 +116,7 @@ func (r *SendRequest) prepare() error {
 	}
 	for i := range r.Items {
 		r.Items[i].Queue, r.Items[i].unchecked = r.Queue, true
+		r.Items[i].placed = len(r.Keys) > 0
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 //
 // One record stores a message in its destination, moves the cursor of the source and counts the move, so no crash can
 // lose or double it. A task is a row (task.go), and its progress is in the cursors. Whichever broker leads can
-// therefore go on with it (run.go, visit.go).
+// therefore go on with it (run.go, visit.go, jobs.go).
 package redrive
 
 import (

@@ -29,9 +29,11 @@ type run struct {
 	version int64 // of the row of the history
 
 	surveyed bool
-	pending  []queend.PartitionID // those that may have messages to move, in the order of their next visits
-	refusal  string               // why the first message that cannot move has stayed
-	passed   int64                // the messages that have moved or expired
+	pending  []queend.PartitionID          // those that may have messages to move, in the order of their next visits
+	refusal  string                        // why the first message that cannot move has stayed
+	passed   int64                         // the messages that have moved or expired
+	sweeps   map[queend.PartitionID]*sweep // of the pending partitions that hold jobs
+	swept    int64                         // how far their first rounds have come, together
 
 	second      int64 // since the start, at the last turn
 	movedBefore int64 // the value of Moved when that second began
@@ -120,18 +122,21 @@ func (r *run) turn() (advanced bool, err error) {
 	}
 	var left budget
 	r.svc.LockedFor(engine.JobRedrive, func() { left = r.budget() })
-	passed, pending := r.passed, len(r.pending)
+	passed, pending := r.passed+r.swept, len(r.pending)
 	for visits := min(pending, turnMessages); visits > 0 && left.remains() && err == nil; visits-- {
 		var done bool
 		done, err = r.visit(r.pending[0], &left)
-		if !done {
+		if done {
+			delete(r.sweeps, r.pending[0])
+		} else {
 			r.pending = append(r.pending, r.pending[0])
 		}
 		r.pending = r.pending[1:]
 	}
 	r.svc.LockedFor(engine.JobRedrive, func() { err = cmp.Or(err, r.endIfOver()) })
 	err = cmp.Or(err, r.svc.Log.Wait(context.Background(), r.svc.Log.Last()))
-	return err == nil && (r.passed > passed || len(r.pending) < pending), err
+	advanced = r.passed+r.swept > passed || len(r.pending) < pending
+	return advanced && err == nil, err
 }
 
 // survey finds the partitions with a backlog, once.
@@ -139,7 +144,7 @@ func (r *run) survey() error {
 	if r.surveyed {
 		return nil
 	}
-	r.pending = nil
+	r.pending, r.sweeps = nil, map[queend.PartitionID]*sweep{}
 	note := func(_ *store.IDLookup, p *state.Partition) bool {
 		backlog := p.Retained()
 		if g := p.Queue.Groups[state.QueueMode]; g != nil {

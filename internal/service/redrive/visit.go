@@ -49,12 +49,17 @@ type place struct {
 	delivery.Position
 	partition *state.Partition
 	group     *state.Group
+	sweep     *sweep // nil unless the group gets its messages as jobs
 }
 
-// past returns the event that takes the group past its next message.
-func (p place) past(m *segment.Message) *state.CursorSet {
-	cursor := cmp.Or(p.Cursor, &state.Cursor{Group: p.group.ID})
-	return &state.CursorSet{Partition: p.partition.ID, Cursor: *cursor.Passed(m.Offset)}
+// cursor returns the stored or the implied cursor.
+func (p place) cursor() *state.Cursor {
+	return cmp.Or(p.Cursor, &state.Cursor{Group: p.group.ID, Committed: p.Committed})
+}
+
+// pass adds the event that takes the group past its next message, or past any job.
+func (p place) pass(rec *state.Record, m *segment.Message) {
+	state.PassOne(rec, p.partition, p.group, p.cursor(), m.Offset)
 }
 
 // at calls use under the lock, unless no message may move now or the partition is gone.
@@ -66,8 +71,12 @@ func (r *run) at(id queend.PartitionID, use func(place)) (gone bool, err error) 
 			return true
 		}
 		pos, exact := delivery.PositionOf(lookup, g, p)
+		from := place{Position: pos, partition: p, group: g}
+		if exact && pos.Cursor.Parallel(p) {
+			from.sweep, exact = r.sweepOf(lookup, p)
+		}
 		if exact {
-			use(place{pos, p, g})
+			use(from)
 		}
 		return exact
 	})
@@ -77,7 +86,13 @@ func (r *run) at(id queend.PartitionID, use func(place)) (gone bool, err error) 
 // read returns the next messages of a partition.
 func (r *run) read(id queend.PartitionID, most budget) ([]segment.Message, error) {
 	var view *store.View
-	_, err := r.at(id, func(from place) { view = r.svc.store.View(from.partition, from.Next, most.messages) })
+	_, err := r.at(id, func(from place) {
+		next := from.Next
+		if from.sweep != nil {
+			next = r.seekJob(from)
+		}
+		view = r.svc.store.View(from.partition, next, most.messages)
+	})
 	if view == nil {
 		return nil, err
 	}
@@ -88,6 +103,9 @@ func (r *run) read(id queend.PartitionID, most budget) ([]segment.Message, error
 // moveAll moves those of the messages that are still next in line, and reports whether the task is done with their
 // partition. The caller holds the lock.
 func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
+	if from.sweep != nil {
+		return r.moveJobs(from, msgs)
+	}
 	for i := range msgs {
 		m := &msgs[i]
 		switch {
@@ -136,7 +154,7 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	} else if err != nil {
 		return err.Error(), false
 	}
-	rec.Add(from.past(m))
+	from.pass(rec, m)
 	r.Moved++
 	rec.Add(svc.State.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
 	svc.Commit(rec)
@@ -150,7 +168,7 @@ func (r *run) expire(from place, m *segment.Message) {
 		letter := deadletter.Entry{Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: deadletter.Expired}}
 		r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
 	}
-	rec.Add(from.past(m))
+	from.pass(rec, m)
 	delivery.Of(from.group).Expired++
 	r.svc.Commit(rec)
 }
