@@ -123,9 +123,12 @@ func (b *Broker) ImportMessages(ctx context.Context, in MessageImport) ([]Import
 	return b.admin.ImportMessages(ctx, in)
 }
 
-// Completions returns what the groups have completed of a partition, for an export.
-func (b *Broker) Completions(ctx context.Context, tenant queend.ID, queue, partition string) (Completions, error) {
-	return b.admin.Completions(ctx, tenant, queue, partition)
+// Completions returns what the groups have completed of a partition, for an export. from is 0, and then the More of
+// the last result.
+func (b *Broker) Completions(
+	ctx context.Context, tenant queend.ID, queue, partition string, from queend.Offset,
+) (Completions, error) {
+	return b.admin.Completions(ctx, tenant, queue, partition, from)
 }
 
 // Import creates the groups, cursors and dead letters that an export holds, atomically.

@@ -112,6 +112,7 @@ type completions struct {
 	Missed   []groupRange `json:"missed"`
 
 	Pauses map[string]int64 `json:"pauses,omitempty"`
+	More   int64            `json:"more,omitempty"`
 }
 
 type groupRange struct {
@@ -123,6 +124,7 @@ type groupRange struct {
 type completionsBody struct {
 	Queue     string `json:"queue" body:"required"`
 	Partition string `json:"partition,omitempty"`
+	From      int64  `json:"from,omitempty"`
 }
 
 var _ = Routes.Add("POST /internal/export/done", httpx.ReadOnly, httpx.ByHandler,
@@ -132,8 +134,8 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	found, err := r.Broker.Completions(ctx, r.Tenant, body.Queue, body.Partition)
-	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, found.Pauses}
+	found, err := r.Broker.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
+	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, found.Pauses, int64(found.More)}
 	for _, g := range found.Groups {
 		if g.Joined > found.Start {
 			out.Missed = append(out.Missed, groupRange{g.Name, int64(found.Start), int64(g.Joined - 1)})

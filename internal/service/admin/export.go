@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"math"
 	"slices"
 
 	"queend"
@@ -18,6 +19,9 @@ type Completions struct {
 	Groups   []GroupCompletions // by name
 	Reserved []state.Reservation
 	Pauses   map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
+
+	// More, unless it is 0, is the offset from which the completed jobs need another call.
+	More queend.Offset
 }
 
 // GroupCompletions says that a group has completed all messages before Next, and those in Done.
@@ -30,8 +34,13 @@ type GroupCompletions struct {
 	Joined queend.Offset
 }
 
-// Completions returns nothing for a partition that does not exist.
-func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, partition string) (Completions, error) {
+// maxExportedSpans bounds the spans of open jobs that one call visits, for all groups together.
+const maxExportedSpans = 10_000
+
+// Completions leaves out the jobs before from. It returns nothing for a partition that does not exist.
+func (svc *Service) Completions(
+	ctx context.Context, tenant queend.ID, queue, partition string, from queend.Offset,
+) (Completions, error) {
 	var out Completions
 	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
 		out, ready = Completions{Pauses: svc.pauses(svc.State.Queue(tenant, queue))}, true
@@ -44,6 +53,9 @@ func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, pa
 			g := p.Queue.Groups[name]
 			pos, exact := delivery.PositionOf(lookup, g, p)
 			one := GroupCompletions{Name: name, Next: pos.Next, Done: pos.Cursor.Marks().DoneFrom(pos.Next)}
+			if jobs := pos.Cursor.Jobs(); jobs != nil {
+				one.Done = out.doneJobs(jobs, max(from, pos.Next), 1+maxExportedSpans/len(p.Queue.Groups))
+			}
 			if g.Mode == "new" && !g.Conflation {
 				last, known := store.ImpliedOffset(g, p, lookup)
 				one.Joined, exact = min(last+1, pos.Next), exact && known
@@ -56,6 +68,25 @@ func (svc *Service) Completions(ctx context.Context, tenant queend.ID, queue, pa
 		return Completions{}, err
 	}
 	return out, svc.AwaitAll(ctx)
+}
+
+// doneJobs returns the finished jobs from an offset on. If it stops after the most spans, it lowers More.
+func (c *Completions) doneJobs(jobs *state.Jobs, from queend.Offset, most int) (done []state.DoneRange) {
+	for span := range jobs.Overlapping(from, jobs.Next) {
+		if from < span.First {
+			done = append(done, state.DoneRange{First: from, Last: span.First - 1})
+		}
+		from = span.Last + 1
+		most--
+		if most == 0 {
+			c.More = min(from, cmp.Or(c.More, math.MaxInt64))
+			return done
+		}
+	}
+	if from < jobs.Next {
+		done = append(done, state.DoneRange{First: from, Last: jobs.Next - 1})
+	}
+	return done
 }
 
 // pauses returns Completions.Pauses for a queue, which may be nil. The caller holds the lock.

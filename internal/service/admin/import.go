@@ -371,15 +371,21 @@ func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {
 	return nil
 }
 
-// wasReplayed reports whether the partition of a dead letter has its replay, which a second one would repeat.
+// wasReplayed reports whether the partition or the pool of a dead letter has its replay, which a second one would
+// repeat.
 func (p *importPlan) wasReplayed(in *ImportLetter) bool {
-	at := p.partition(in.Partition)
-	if at.End == 0 {
-		return false
+	places := []*state.Partition{p.partition(in.Partition)}
+	if pool, is := state.JobPool(in.Partition); is {
+		places = slices.AppendSeq(places, p.svc.State.PoolPartitions(p.queue, pool))
 	}
-	replay, ready := p.lookup.Find(at, in.ID.Append([]byte("dlq:")), state.BeforeAll, 0, at.End-1)
-	p.unready = p.unready || !ready
-	return replay.Found
+	return slices.ContainsFunc(places, func(at *state.Partition) bool {
+		if at.End == 0 {
+			return false
+		}
+		replay, ready := p.lookup.Find(at, in.ID.Append([]byte("dlq:")), state.BeforeAll, 0, at.End-1)
+		p.unready = p.unready || !ready
+		return replay.Found
+	})
 }
 
 func (p *importPlan) flowKeys(keys []ImportFlowKey) error {

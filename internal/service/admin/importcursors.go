@@ -14,11 +14,12 @@ import (
 // cursorPlan marks imported messages as done. A cursor never moves past any other message, and keeps its lease, so
 // producers and workers can go on during an import.
 type cursorPlan struct {
-	svc     *Service
-	lookup  *store.IDLookup
-	changes []*cursorChange
-	byKey   map[cursorKey]*cursorChange
-	unready bool // the lookup must load first
+	svc      *Service
+	lookup   *store.IDLookup
+	changes  []*cursorChange
+	byKey    map[cursorKey]*cursorChange
+	reserved map[queend.PartitionID][]state.Reservation // those that the record adds
+	unready  bool                                       // the lookup must load first
 }
 
 type cursorKey struct {
@@ -88,6 +89,12 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 		} else if len(x.done) == 0 {
 			continue
 		}
+		if len(x.done) > 0 && x.before.Cursor.Parallel(x.partition) {
+			if err := c.finishJobs(rec, x); err != nil {
+				return 0, err
+			}
+			continue
+		}
 		cur := x.after(rec.Timestamp)
 		if len(cur.Marks().DoneFrom(0)) > max(state.MaxDoneRanges, len(x.before.Cursor.Marks().DoneFrom(0))) {
 			return 0, mustCatchUp(x.group, x.partition, "has too many pending messages between completed ones")
@@ -95,6 +102,34 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 		rec.Add(&state.CursorSet{Partition: x.partition.ID, Cursor: *cur})
 	}
 	return created, c.svc.RequireFormat(rec.Format)
+}
+
+// finishJobs adds the change of a cursor that delivers jobs. The pending jobs between its ranges become spans.
+func (c *cursorPlan) finishJobs(rec *state.Record, x *cursorChange) error {
+	for _, r := range c.reserved[x.partition.ID] { // the edit cannot see them yet, and must put none into a span
+		if r.Group != x.group.Name {
+			x.complete(r.First, r.Last+1)
+		}
+	}
+	ranges := new(state.Marks).WithDoneRanges(x.done).Done
+	edit, untouched := x.before.EditJobs(x.group, x.partition), x.before.Untouched()
+	addsSpans := ranges[len(ranges)-1].First > max(untouched, x.before.Next)
+	if addsSpans && c.svc.delivery.ShortOfMemory() {
+		return mustCatchUp(x.group, x.partition, "has more jobs between completed ones than QUEEN_OPEN_JOBS_MB allows")
+	}
+	for _, r := range ranges {
+		for span := range x.before.Cursor.Jobs().Overlapping(r.First, r.Last+1) {
+			if span.Deliveries == 0 {
+				edit.Finish(max(span.First, r.First), min(span.Last, r.Last)+1)
+			}
+		}
+		edit.Finish(max(r.First, untouched), r.Last+1)
+	}
+	if x.before.Cursor == nil {
+		edit.NoteDelivery(rec.Timestamp) // as in after
+	}
+	edit.AddTo(rec)
+	return nil
 }
 
 func mustCatchUp(g *state.Group, p *state.Partition, why string) error {

@@ -96,13 +96,15 @@ func (svc *Service) matchMissed(in *MessageImport) {
 			continue
 		}
 		var filter *where.Filter
+		var partition string
 		svc.Locked(func() {
 			if g, err := svc.findGroup(in.Tenant, m.Queue, m.OnlyGroup); err == nil {
 				filter = g.Filter
+				partition, _ = g.Queue.Options.PinnedName(m.Partition)
 			}
 		})
 		stored := segment.Message{TxnID: m.TxnID, Headers: m.Headers, Payload: m.Payload}
-		in.unmatched[m] = filter != nil && !svc.Matches(filter, m.Queue, m.Partition, &stored)
+		in.unmatched[m] = filter != nil && !svc.Matches(filter, m.Queue, partition, &stored)
 	}
 }
 
@@ -155,6 +157,7 @@ func (x *messagePlan) commit(envelopes produce.Envelopes) error {
 	if svc.State.Maintenance && len(x.in.Messages) > 0 {
 		return engine.ErrPushMaintenance
 	}
+	x.reserved = map[queend.PartitionID][]state.Reservation{}
 	x.results = make([]ImportedMessage, len(x.in.Messages))
 	for i := range x.in.Messages {
 		x.identify(i)
@@ -249,6 +252,7 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 	if m.OnlyGroup != "" {
 		only := state.Reservation{First: res.Offset, Last: res.Offset, Group: m.OnlyGroup}
 		x.rec.Add(&state.Reserved{Partition: partition, Reservation: only})
+		x.reserved[partition] = append(x.reserved[partition], only)
 	}
 	if q := x.svc.State.Queue(x.in.Tenant, m.Queue); q != nil && len(m.Done) > 0 {
 		x.markDone(m, cmp.Or(x.partitionOf(m), plannedPartition(q, m.Partition, partition)), res.Offset)

@@ -326,11 +326,7 @@ func (e *exporter) queue(name string) error {
 // partition writes the messages that the partition held at the first read, except
 // those that retention removes in the meantime.
 func (e *exporter) partition(queue, name string) error {
-	found, err := e.completions(queue, name)
-	if err != nil {
-		return err
-	}
-	done, reserved := newGroupRanges(found.Done), newGroupRanges(found.Reserved)
+	var page completionPage
 	var at, end int64
 	for first := true; first || at < end; first = false {
 		from := client.Position{Queue: queue, Partition: name, Offset: at, OriginalIDs: !e.lacksCompletions}
@@ -357,7 +353,9 @@ func (e *exporter) partition(queue, name string) error {
 			e.messages++
 			at = rec.Offset + 1
 			v := messageLine(queue, name, &rec)
-			v.Done, v.OnlyGroup = done.at(rec.Offset), cmp.Or(reserved.at(rec.Offset)...)
+			if err := e.addGroups(&v, &page); err != nil {
+				return err
+			}
 			if err := e.line(v); err != nil {
 				return err
 			}

@@ -2,6 +2,7 @@ package move
 
 import (
 	"cmp"
+	"math"
 	"net/http"
 	"slices"
 
@@ -46,24 +47,46 @@ func (r *groupRanges) at(offset int64) (groups []string) {
 type completions struct {
 	Done, Reserved, Missed []groupRange
 	Pauses                 map[string]int64
+	More                   int64 // unless it is 0, Done is complete only before this offset
 }
 
-func readCompletions(r *remote.Remote, queue, partition string) (found completions, err error) {
+func readCompletions(r *remote.Remote, queue, partition string, from int64) (found completions, err error) {
 	ctx, cancel := r.Context(0)
 	defer cancel()
-	err = r.Post(ctx, "/internal/export/done", map[string]string{"queue": queue, "partition": partition}, &found)
+	body := map[string]any{"queue": queue, "partition": partition, "from": from}
+	err = r.Post(ctx, "/internal/export/done", body, &found)
 	return found, err
 }
 
 // completions is readCompletions, with an empty result for a server that cannot tell.
-func (e *exporter) completions(queue, partition string) (found completions, err error) {
+func (e *exporter) completions(queue, partition string, from int64) (found completions, err error) {
 	if !e.lacksCompletions {
-		found, err = readCompletions(e.Remote, queue, partition)
+		found, err = readCompletions(e.Remote, queue, partition, from)
 	}
 	if lacksRoute(err) {
 		e.lacksCompletions, err = true, nil
 	}
 	return found, err
+}
+
+// completionPage is the part of a partition's completions that the export has reached. The zero value has none.
+type completionPage struct {
+	done, reserved *groupRanges
+	end            int64
+}
+
+// addGroups says in the line of a message which groups will not get it. It replaces the page when that has ended.
+func (e *exporter) addGroups(v *exportLine, page *completionPage) error {
+	if *v.Offset >= page.end {
+		found, err := e.completions(v.Queue, v.Partition, *v.Offset)
+		if err != nil {
+			return err
+		}
+		page.done, page.reserved = newGroupRanges(found.Done), newGroupRanges(found.Reserved)
+		page.end = cmp.Or(found.More, math.MaxInt64)
+	}
+	v.Done, v.OnlyGroup = page.done.at(*v.Offset), cmp.Or(page.reserved.at(*v.Offset)...)
+	return nil
 }
 
 // lacksRoute reports whether an error means that the server has no such route, or none for this token.
@@ -74,7 +97,7 @@ func lacksRoute(err error) bool {
 
 // announce adds the groups to the line of a queue. They stay nil only if the messages will not name them.
 func (e *exporter) announce(queue *exportLine) error {
-	found, err := e.completions(queue.Queue, "")
+	found, err := e.completions(queue.Queue, "", 0)
 	if err != nil || e.lacksCompletions {
 		return err
 	}

@@ -45,8 +45,8 @@ type importer struct {
 	current partitionName
 	ids     map[uint64]bool
 	seed    maphash.Seed
-	// unspreadIDs keeps them by pool for those partitions of the current queue that the broker compares with one (FL7).
-	unspreadIDs map[string]map[uint64]bool
+	// poolIDs keeps them for each pool of the current queue, whose partitions the broker compares (FL7, P6).
+	poolIDs map[string]map[uint64]bool
 
 	options             map[string]json.RawMessage // by queue, as imported
 	unknownOptions      map[string]bool            // those that the broker lacks

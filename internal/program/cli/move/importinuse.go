@@ -271,7 +271,7 @@ func (m *importer) hasFired(t *dueTimer) (bool, error) {
 		err := m.Get(ctx, "/api/v1/messages", query, &page)
 		cancel()
 		for _, found := range page.Messages {
-			pool, _, _ := state.SplitPoolMember(found.Partition)
+			pool, _ := state.JobPool(found.Partition)
 			inPlace := found.Partition == partition || pool == state.PoolName(partition)
 			isCopy := m.partition(t.op.Queue, found.Partition).copies.hasTarget(found.Offset)
 			if found.TransactionID == t.op.TransactionID && inPlace && !isCopy {

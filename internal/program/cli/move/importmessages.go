@@ -71,9 +71,7 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		m.beginPartition(at)
 	}
 	id := m.hash(v.TransactionID)
-	pool, _, _ := state.SplitPoolMember(v.Partition)
-	_, unspread := m.unspreadIDs[pool][id]
-	if _, twice := m.ids[id]; twice || unspread {
+	if _, twice := m.ids[id]; twice {
 		if err := m.push(); err != nil {
 			return err
 		}
@@ -92,11 +90,14 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 
 func (m *importer) beginPartition(at partitionName) {
 	if at.queue != m.current.queue || m.ids == nil {
-		m.unspreadIDs = map[string]map[uint64]bool{}
+		m.poolIDs = map[string]map[uint64]bool{}
 	}
 	m.current, m.ids = at, map[uint64]bool{}
-	if pool, spreads := (&state.Options{SpreadPartitions: 1}).PoolFor(at.partition); spreads {
-		m.unspreadIDs[pool] = m.ids
+	if pool, is := state.JobPool(at.partition); is && !m.plainPushes {
+		if m.poolIDs[pool] == nil {
+			m.poolIDs[pool] = m.ids
+		}
+		m.ids = m.poolIDs[pool]
 	}
 }
 

@@ -31,7 +31,7 @@ func (m *importer) appendMissed(v *exportLine) error {
 		return err
 	}
 	for _, p := range q.Partitions {
-		found, err := readCompletions(m.Remote, v.Queue, p.Name)
+		found, err := readCompletions(m.Remote, v.Queue, p.Name, 0)
 		for _, missed := range found.Missed {
 			if missed.Group == v.Group {
 				from := client.Position{Queue: v.Queue, Partition: p.Name, Offset: missed.First}

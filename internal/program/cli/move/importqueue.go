@@ -41,8 +41,8 @@ func (m *importer) queue(v *exportLine) error {
 		return err
 	}
 	hold, effective := false, v.Options
-	spread := m.noteSpread(v.Queue, options["spreadPartitions"])
-	if spread && string(options["dedupWindowSeconds"]) == "0" && !slices.Contains(kept, "dedupWindowSeconds") {
+	hasPools := m.noteSpread(v.Queue, options["spreadPartitions"]) || string(options["delivery"]) == `"parallel"`
+	if hasPools && string(options["dedupWindowSeconds"]) == "0" && !slices.Contains(kept, "dedupWindowSeconds") {
 		// A standard queue of SQS has no window, and a timer that is also in the export as a message would repeat it.
 		delete(options, "dedupWindowSeconds")
 		hold, effective = true, nil
@@ -60,7 +60,7 @@ func (m *importer) queue(v *exportLine) error {
 	for _, text := range warnings {
 		// configure has reported unknown options. The other warnings also applied to the source
 		// queue, or concern the retention that was just turned off.
-		if strings.Contains(text, "encryption") {
+		if strings.Contains(text, "encryption") || strings.HasPrefix(text, "delivery stays") {
 			m.Note("queue %q: %s", v.Queue, text)
 		}
 	}
