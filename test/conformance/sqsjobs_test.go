@@ -8,7 +8,7 @@ import (
 	"gotest.tools/v3/assert"
 )
 
-func TestSQ13_CreateQueueSetsUpAQueueThatAPopHasMade(t *testing.T) {
+func TestSQ12_CreateQueueSetsUpAQueueThatAPopHasMade(t *testing.T) {
 	e := shared(t)
 	name := e.queue()
 	e.get(popPath(name, all("audit")))
@@ -20,7 +20,7 @@ func TestSQ13_CreateQueueSetsUpAQueueThatAPopHasMade(t *testing.T) {
 	e.failsWith("QueueAlreadyExists", errorOf(e.sqs().tryCreate(name, "VisibilityTimeout", "46")))
 }
 
-func TestSQ13_CreateQueueGivesStoredMessagesNoRetention(t *testing.T) {
+func TestSQ12_CreateQueueGivesStoredMessagesNoRetention(t *testing.T) {
 	e := shared(t)
 	name := e.queue()
 	e.push(name, "Default", "1", "2", "3")
