@@ -373,7 +373,7 @@ linear: test-broker ## check that histories of concurrent clients are linearizab
 	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
 
 stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
-	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress$$' -v ./test/linear
+	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress' -v ./test/linear
 
 cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SIM_SEED with a trace
 	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout $(SIM_TIMEOUT) -run '^TestSimulatedFaults' -v ./internal/cluster
@@ -396,7 +396,7 @@ cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kil
 cluster-faults-init: deps-cluster ## cut the power after every step of converting a single node (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestAPowerCut' -v ./test/cluster
 
-cluster-faults-planted: deps-cluster ## plant five bugs, and check that cluster-faults catches each (needs root)
+cluster-faults-planted: deps-cluster ## plant six bugs, and check that cluster-faults catches each (needs root)
 	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
 
 ##@ Benchmarks

@@ -34,6 +34,10 @@ var plantedBugs = []struct {
 	{"delete cumulatively", harness.Edit{
 		File: "internal/service/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", New: "cur.Committed = slices.Max(x.offsets)",
 	}},
+	{"complete the earlier jobs of a pop too", harness.Edit{
+		File: "internal/core/state/eventjobs.go", Old: "s.splitSpan(p, g, t, span.First)",
+		New: "if !span.Done { s.splitSpan(p, g, t, span.First) }",
+	}},
 	{"keep the state after losing the lead", harness.Edit{
 		File: "internal/cluster/tenure.go", Old: "case t.retired():", New: `case t.retired() && t.term != 0 && !k.receiver.installing:
 			t.stream.err, t.stream.leading, t.stream.rounds = nil, false, readRounds{}

@@ -108,6 +108,7 @@ func (c *campaign) count(h *history) {
 	c.operations["ledger: pushes refused with no_leader"] += h.ledger.refused
 	c.operations["ledger: reads"] += h.ledger.reads
 	c.operations["SQS: deletes out of order"] += h.fifo.outOfOrder
+	c.operations["jobs: completions out of order"] += h.jobs.outOfOrder
 	c.longestOutage = max(c.longestOutage, h.outage)
 }
 

@@ -26,6 +26,7 @@ const (
 	cellPause   = 150 * time.Millisecond
 	ledgerPause = 25 * time.Millisecond
 	fifoPause   = 150 * time.Millisecond
+	jobsPause   = 300 * time.Millisecond
 )
 
 // history is the life of one cluster under clients and faults. The seed decides its size and its
@@ -43,6 +44,7 @@ type history struct {
 
 	ledger     ledger
 	fifo       fifoLedger
+	jobs       jobLedger
 	cells      []*linear.Cell
 	keys       *linear.Keys
 	clients    sync.WaitGroup
@@ -202,6 +204,8 @@ func (h *history) setUp(program string, size int) {
 	h.clients.Go(h.feedLedger)
 	h.persist(func() error { return h.fifo.create(h.ctx, h.members[0].URL) })
 	h.clients.Go(h.feedFIFO)
+	h.persist(func() error { return h.jobs.create(h.ctx, h.members[0].URL) })
+	h.clients.Go(h.feedJobs)
 }
 
 // addMember prepares the next machine to be a member.
@@ -266,20 +270,30 @@ func (h *history) feedLedger() {
 
 func (h *history) anyMember() *member { return h.machines[rand.IntN(int(h.joined.Load()))] }
 
+// startWrite begins a request to any member, if that may take writes.
+func (h *history) startWrite(request func(url string) error) {
+	if m := h.anyMember(); m.writable.Load() {
+		h.clients.Go(func() { h.judgeRequest(request(m.URL)) })
+	}
+}
+
+// feedJobs is feedLedger for a parallel queue.
+func (h *history) feedJobs() {
+	for ; !h.stop.Load(); time.Sleep(jobsPause) {
+		h.startWrite(func(url string) error { return h.jobs.push(h.ctx, url) })
+		h.startWrite(func(url string) error { return h.jobs.work(h.ctx, url, false) })
+	}
+}
+
 // feedFIFO is feedLedger for the SQS API. Every other message is sent twice at once.
 func (h *history) feedFIFO() {
-	start := func(request func(url string) error) {
-		if m := h.anyMember(); m.writable.Load() {
-			h.clients.Go(func() { h.judgeRequest(request(m.URL)) })
-		}
-	}
 	for ; !h.stop.Load(); time.Sleep(fifoPause) {
 		n := h.fifo.newMessage()
 		for range 1 + n%2 {
-			start(func(url string) error { return h.fifo.send(h.ctx, url, n) })
+			h.startWrite(func(url string) error { return h.fifo.send(h.ctx, url, n) })
 		}
 		if n%3 == 0 {
-			start(func(url string) error { return h.fifo.work(h.ctx, url, false) })
+			h.startWrite(func(url string) error { return h.fifo.work(h.ctx, url, false) })
 		}
 	}
 }

@@ -21,6 +21,7 @@ const leastPushes, leastCalls = 25, 50
 func (h *history) judge() {
 	h.persist(func() error { return h.ledger.audit(h.ctx, h.pick(h.members).URL) })
 	h.persist(func() error { return h.fifo.audit(h.ctx, h.pick(h.members).URL) })
+	h.persist(func() error { return h.jobs.audit(h.ctx, h.pick(h.members).URL) })
 	for _, cell := range h.cells {
 		h.persist(func() error { return cell.Finish(&h.pick(h.members).target) })
 	}
