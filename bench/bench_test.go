@@ -131,6 +131,15 @@ func TestTheNodeWorkerIsMeasured(t *testing.T) {
 	}
 }
 
+func TestRowsOfParallelDelivery(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "jobs-cost,jobs-million")
+	for _, want := range []string{"wait an hour | <= 0 | 0 | met |", "in flight | <= 1 | 1 | met |", "rss_bytes_per_job"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
 func TestRowsOfFlowPolicies(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "33,34,35,36")
 	for _, want := range []string{"| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", `"rss_bytes_per_key":`} {

@@ -49,6 +49,7 @@ type Shape struct {
 	Pools  bool           `json:"pools,omitempty"`   // with Jobs, each partition of the load is a pool of the broker
 	Policy map[string]any `json:"policy,omitempty"`  // flow policy of the consumers' group
 	Held   int            `json:"held,omitempty"`    // further partitions, which have a message and belong to a paused key
+	Failed int            `json:"failed,omitempty"`  // how many of Messages fail, and wait an hour for their retry
 	WorkMS float64        `json:"work_ms,omitempty"` // mean time that a worker spends on the messages of one pop
 }
 

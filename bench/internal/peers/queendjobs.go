@@ -66,9 +66,15 @@ type Job struct {
 
 // Complete acks jobs, and returns how many of the acks were rejected.
 func Complete(ctx context.Context, c *client.Caller, jobs []Job) (rejected int, err error) {
+	return Settle(ctx, c, jobs, `"status":"completed"`)
+}
+
+// Settle is Complete with other fields for the outcome.
+func Settle(ctx context.Context, c *client.Caller, jobs []Job, outcome string) (rejected int, err error) {
 	body := []byte(`{"consumerGroup":"` + loadGroup + `","acknowledgments":[`)
 	for _, j := range jobs {
-		body = fmt.Appendf(body, `{"transactionId":%q,"partitionId":%q,"leaseId":%q,"status":"completed"},`, j.TransactionID, j.PartitionID, j.LeaseID)
+		body = fmt.Appendf(body, `{"transactionId":%q,"partitionId":%q,"leaseId":%q,%s},`,
+			j.TransactionID, j.PartitionID, j.LeaseID, outcome)
 	}
 	var results json.RawMessage
 	err = c.Ask(ctx, "POST", "/api/v1/ack/batch", append(body[:len(body)-1], "]}"...), 200, &results)

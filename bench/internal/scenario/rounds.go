@@ -200,8 +200,8 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		s.Checked, err = s.Verify(ctx, len(s.Sent))
 	case "filled":
 		s.Checked, err = s.checkFilled(ctx)
-	case "calls":
-		s.Checked = s.Total // each caller has checked its replies
+	case "calls", "jobcost", "jobscale":
+		s.Checked = s.Total // each caller has checked what it has got
 	case "fair", "active":
 		s.Checked, err = drainRest(ctx, s.Fixture)
 	default:

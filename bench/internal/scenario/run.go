@@ -46,6 +46,8 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"calls":    measureRounds,
 	"inboxes":  runInboxes,
 	"filtered": measureRounds,
+	"jobcost":  runJobCost,
+	"jobscale": runJobScale,
 }
 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.
