@@ -129,6 +129,17 @@ func cursorLine(of string, cur *state.Cursor) string {
 		if l.Errors != nil {
 			line += fmt.Sprintf(" errors %v", l.Errors.List)
 		}
+		if l.Failures != nil {
+			line += fmt.Sprintf(" failures %v", l.Failures.List)
+		}
+		if l.Jobs != nil {
+			line += fmt.Sprintf(" next job %d", l.Jobs.Next)
+			for s := range l.Jobs.Overlapping(0, l.Jobs.Next) {
+				line += fmt.Sprintf(", %d to %d lease %v %v %v of %q times %d %d %d counts %d %d %d error %v",
+					s.First, s.Last, s.Lease, s.Unacked, s.Received, s.Worker, s.FirstAt, s.Claimed, s.Until,
+					s.Deliveries, s.Failures, s.Losses, s.Error)
+			}
+		}
 		if l.Nack != nil {
 			line += fmt.Sprintf(" nack %v", *l.Nack)
 		}
@@ -392,7 +403,8 @@ func opensWhole(t *testing.T, path string) {
 	}
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
 	six := count(`queue "exact-`)
-	if got := r.traffic(); got.PushMessages != 19+4*two+2*four+14*five+4*six || got.AckFailed != 4+2*two+2*five {
+	pushed, failed := 19+4*two+2*four+14*five+14*six, 4+2*two+2*five+4*six
+	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}
 	r.flushed()

@@ -9,7 +9,8 @@ import (
 	"queend/internal/base/datadir"
 )
 
-// populateFormat6 stores what format 6 adds: a filter that selects one of three messages, and a packed SQS message.
+// populateFormat6 stores what format 6 adds: a filter that selects one of three messages, a packed SQS message, open
+// jobs, and the retry counts of several ordered messages.
 func (r *rig) populateFormat6(stage string) {
 	queue := "exact-" + stage
 	r.settings(queue)
@@ -22,6 +23,13 @@ func (r *rig) populateFormat6(stage string) {
 		{Queue: queue, TxnID: []byte("match"), Payload: []byte(`{"id":1234567890123456789}`)},
 		{Queue: queue, TxnID: []byte("packed"), Payload: []byte(`{"body":"b"}`), Headers: []byte(`{"sqs.packed":"1"}`)},
 	})
+	queue = "parallel-" + stage
+	r.settings(queue, "delivery=parallel", "ackMode=individual", "retryScope=message", "leaseTime=100000000")
+	for _, partition := range []string{"Default", "ordered"} {
+		r.pushTo(queue, partition, "a", "b", "c", "d", "e")
+		got := r.popReq(func(q *PopRequest) { q.Queue, q.Pinned, q.Partition, q.Batch = queue, true, partition, 4 })
+		(&popped{r, got}).ack("a=failed:no b=completed c=failed")
+	}
 }
 
 func TestTheFiltersInTheSampleOfFormat6StillWork(t *testing.T) {
@@ -33,5 +41,13 @@ func TestTheFiltersInTheSampleOfFormat6StillWork(t *testing.T) {
 	r := formatRig(t, dir)
 	for _, queue := range []string{"exact-base", "exact-delta", "exact-log"} {
 		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group = queue, "g" })}).want("match")
+	}
+}
+
+func TestTheJobsInTheSampleOfFormat6KeepTheirStates(t *testing.T) {
+	t.Parallel()
+	r := formatRig(t, unpack(t, filepath.Join(formats, "6", "killed.tar.gz")))
+	for _, queue := range []string{"parallel-base", "parallel-delta", "parallel-log"} {
+		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Pinned = queue, true })}).want("a c e")
 	}
 }

@@ -467,6 +467,7 @@ func (m *model) giveBack(all []claimed, lease queend.ID) {
 		m.refundTokens(c)
 		back := c.before.clone()
 		back.committed, back.retry, back.retryFor, back.errors = r.committed, r.retry, r.retryFor, r.errors
+		back.failures = r.failures
 		back.marks = r.marks
 		back.settled, back.settledFrom, back.settledTo = r.settled, r.settledFrom, r.settledTo
 		c.g.set(c.p, back, now)

@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -124,7 +125,8 @@ type mCursor struct {
 	batchEnd               int
 	conflated              bool
 	retry                  int64
-	retryFor               int // the message that retry counts for (A14)
+	retryFor               int            // the message that retry counts for (A14)
+	failures               *map[int]int64 // of the other messages; nil: none
 	notBefore              int64
 	attempts               int64
 	spanStart, spanEnd     int // last delivered, when attempts > 0
@@ -271,6 +273,14 @@ func (g *mGroup) set(p *mPart, r *mCursor, now int64) {
 	}
 	if r.retry == 0 {
 		r.retryFor = 0
+	}
+	if r.failures != nil {
+		counts := maps.Clone(*r.failures)
+		maps.DeleteFunc(counts, func(off int, _ int64) bool { return r.isDone(off) })
+		r.failures = nil
+		if len(counts) > 0 {
+			r.failures = &counts
+		}
 	}
 	r.errors = r.errors.keep(func(e mError) bool { return e.last > r.committed })
 	groupPartition{g, p}.followDelivery(r, now)

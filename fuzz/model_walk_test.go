@@ -1,6 +1,10 @@
 package fuzz
 
-import "queend/broker"
+import (
+	"maps"
+
+	"queend/broker"
+)
 
 // walk advances the cursor through one ack call, offset by offset (R22-R31).
 type walk struct {
@@ -18,13 +22,15 @@ type walk struct {
 	backAt   int
 	rejected int  // offset that could not be dead-lettered (R31), or -1
 	whole    bool // reached the end of the batch without a signal
+
+	conflates bool
 }
 
 func newWalk(c *ackCall, verdicts map[int]*verdict) *walk {
 	r := c.g.cursor(c.p)
 	return &walk{
 		p: c.p, r: r, o: &c.p.q.opts, verdicts: verdicts, fallback: c.fallback,
-		cursor: r.committed, marks: r.marks, terminal: map[int]bool{}, rejected: -1,
+		cursor: r.committed, marks: r.marks, terminal: map[int]bool{}, rejected: -1, conflates: c.g.conflation,
 	}
 }
 
@@ -78,10 +84,34 @@ func (w *walk) ends(v *verdict, off int) bool {
 
 // retries is the failure count that applies to a message (A14).
 func (w *walk) retries(off int) int64 {
-	if w.o.RetryPerMessage && w.r.retryFor != off {
-		return 0
+	failedLast := w.r.retryFor == off && w.r.retry > 0
+	switch {
+	case failedLast || !w.o.RetryPerMessage:
+		return w.r.retry
+	case w.r.failures != nil:
+		return (*w.r.failures)[off]
 	}
-	return w.r.retry
+	return 0
+}
+
+// keepFailures gives the next cursor the counts of the messages that have not failed last (A14).
+func (w *walk) keepFailures(r *mCursor) {
+	counts := map[int]int64{}
+	if w.r.failures != nil {
+		counts = maps.Clone(*w.r.failures)
+	}
+	if w.r.retry > 0 {
+		counts[w.r.retryFor] = w.r.retry
+	}
+	for off, v := range w.verdicts {
+		if w.o.AckIndividually && v.signal == broker.Failed {
+			counts[off] = w.retries(off) + 1
+		}
+	}
+	if r.retry > 0 {
+		delete(counts, r.retryFor)
+	}
+	r.failures = &counts
 }
 
 func (w *walk) files(v *verdict) bool {
@@ -124,6 +154,9 @@ func (w *walk) next(own bool, now int64) *mCursor {
 	}
 	if w.o.RetryPerMessage && r.isDone(r.retryFor) {
 		r.retry = 0
+	}
+	if w.o.RetryPerMessage && !w.conflates && w.rejected < 0 {
+		w.keepFailures(r)
 	}
 	return r
 }

@@ -1,6 +1,10 @@
 package state
 
-import "queend"
+import (
+	"slices"
+
+	"queend"
+)
 
 // Cursor is the progress of one group on one partition (docs/rules/rules.md, S12). A stored cursor is
 // never modified: a plan changes a Clone and logs it in a CursorSet event. Inflight is nil without
@@ -57,6 +61,9 @@ func (c *Cursor) Normalize() {
 	if l.Retry == 0 {
 		l.RetryFor = 0
 	}
+	if l.Failures != nil {
+		c.setFailures(slices.Clone(l.Failures.List))
+	}
 	l.Errors = l.Errors.after(c.Committed)
 	if *l == (Inflight{}) {
 		c.Inflight = nil
@@ -88,6 +95,7 @@ type Inflight struct {
 	// RetryFor is the message whose failures Retry counts. It is set only if the queue's retryScope
 	// is "message".
 	RetryFor queend.Offset `dump:"retryFor,omitzero"`
+	Failures *Failures     `dump:"failures,omitzero"`
 	// Nack is the last nack that ended a lease, if the broker remembers nacks.
 	Nack *Nack `dump:"nack"`
 	// Errors are what workers have said about the messages that they handed back.
@@ -101,7 +109,10 @@ type Inflight struct {
 // EndBatch forgets a batch that is complete, with its lease, retries and delay. What is known of later messages
 // stays.
 func (f *Inflight) EndBatch() {
-	*f = Inflight{Isolate: f.Isolate, HeadOffset: f.HeadOffset, HeadAttempts: f.HeadAttempts, Errors: f.Errors, Marks: f.Marks}
+	*f = Inflight{
+		Isolate: f.Isolate, HeadOffset: f.HeadOffset, HeadAttempts: f.HeadAttempts,
+		Failures: f.Failures, Errors: f.Errors, Marks: f.Marks,
+	}
 }
 
 // Release ends the lease. The delivery and retry counts stay.

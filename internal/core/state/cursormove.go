@@ -10,7 +10,7 @@ import "queend"
 //	Retry, NotBefore          if RetryFor names a later message              never
 //	Attempts, Isolate         while a message of that batch is left          never
 //	HeadAttempts              if HeadOffset is a later message               never
-//	Errors, Marks             for the later messages                         never
+//	Failures, Errors, Marks   for the later messages                         never
 //	Nack, and Cursor.Settled  always, so that an ack can be repeated (R34)   never
 
 // Passed returns the cursor after it has passed the messages up to last.

@@ -20,7 +20,7 @@ import (
 
 // exampleEvents has one event of every kind, with every part set.
 func exampleEvents() []Event {
-	return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events())
+	return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events(), format6Events())
 }
 
 func format1Events() []Event {
@@ -129,6 +129,25 @@ func format5Events() []Event {
 	}
 }
 
+func format6Events() []Event {
+	leased := JobState{
+		Until: 112, Lease: queend.ID{113}, Claimed: 114, FirstAt: 115, Worker: "w", Error: "e",
+		Deliveries: 116, Failures: 117, Losses: 118, Unacked: true, Received: true,
+	}
+	delayed := leased
+	delayed.Until, delayed.Unacked, delayed.Received = 111, false, false
+	return []Event{
+		&QueueSet{ID: 1, Options: Options{Parallel: true}},
+		&JobsSet{2, 3, 130, 119, []JobSpan{
+			{120, 121, leased}, {122, 122, JobState{Done: true}}, {124, 124, delayed}, {125, 129, JobState{}},
+		}},
+		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
+			Failures: &Failures{[]FailureCount{{131, 132}, {133, 1}}},
+			Errors:   &WorkerErrors{[]WorkerError{{131, 131, "e"}}},
+		}}},
+	}
+}
+
 var coldRun = index.Run{File: objectBit | 98, First: 104, Last: 106, PayloadFrom: 105, Pos: 107, Size: 108, Bytes: 109, LastTime: 110}
 
 func encodeEvent(ev Event) []byte {
@@ -185,7 +204,10 @@ func TestCutRecordIsAnError(t *testing.T) {
 }
 
 func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
-	for format, events := range map[int][]Event{1: format1Events(), 2: format2Events(), 4: format4Events(), 5: format5Events()} {
+	byFormat := map[int][]Event{
+		1: format1Events(), 2: format2Events(), 4: format4Events(), 5: format5Events(), 6: format6Events(),
+	}
+	for format, events := range byFormat {
 		for _, ev := range events {
 			rec := NewRecord(0)
 			rec.Add(ev)

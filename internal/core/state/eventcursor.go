@@ -40,14 +40,19 @@ const (
 // All flag bits are taken, so further parts precede the cursor, in this order. Each begins with a
 // number that no group has.
 const (
-	marksFirst  = math.MaxUint64 - 1 // Marks, which need format 5
-	errorsFirst = math.MaxUint64     // WorkerErrors, which need format 5
-	nackFirst   = 0                  // a Nack, which needs format 4
+	failuresFirst = math.MaxUint64 - 2 // Failures, which need format 6
+	marksFirst    = math.MaxUint64 - 1 // Marks, which need format 5
+	errorsFirst   = math.MaxUint64     // WorkerErrors, which need format 5
+	nackFirst     = 0                  // a Nack, which needs format 4
 )
 
 func (c *Cursor) encode(e *codec.Encoder) {
 	if c.Jobs() != nil {
 		panic("broker: a cursor was copied with its open jobs, and would forget which are done")
+	}
+	if l := c.Inflight; l != nil && l.Failures != nil {
+		e.Uint(failuresFirst)
+		l.Failures.encode(e)
 	}
 	if l := c.Inflight; l != nil && l.Marks != nil {
 		e.Uint(marksFirst)
@@ -116,10 +121,15 @@ func (f *Inflight) encode(e *codec.Encoder) (has byte) {
 }
 
 func (c *Cursor) decode(d *codec.Decoder) {
+	var failures *Failures
 	var marks *Marks
 	var errors *WorkerErrors
 	var nack *Nack
 	number := d.Uint()
+	if number == failuresFirst {
+		failures = decodeFailures(d)
+		number = d.Uint()
+	}
 	if number == marksFirst {
 		marks = decodeMarks(d)
 		number = d.Uint()
@@ -132,7 +142,7 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		nack = decodeNack(d)
 		number = d.Uint()
 	}
-	if number >= marksFirst || number == nackFirst {
+	if number >= failuresFirst || number == nackFirst {
 		d.Fail("a cursor is of no group")
 	}
 	c.Group = queend.GroupID(number)
@@ -145,7 +155,9 @@ func (c *Cursor) decode(d *codec.Decoder) {
 		c.SettledTo = d.Offset()
 	}
 	if has&hasInflight != 0 {
-		c.Inflight = &Inflight{Conflated: has&hasConflated != 0, Nack: nack, Errors: errors, Marks: marks}
+		c.Inflight = &Inflight{
+			Conflated: has&hasConflated != 0, Failures: failures, Nack: nack, Errors: errors, Marks: marks,
+		}
 		c.Inflight.decode(d, has)
 	}
 }

@@ -10,8 +10,8 @@ const FormatKeyed = 4
 // filters of groups, and the options that OptionTable marks with it.
 const FormatSteady = 5
 
-// FormatJobs is the data format that adds parallel delivery, filters with !exists or with large whole numbers, and SQS
-// messages with attributes in their payloads.
+// FormatJobs is the data format that adds parallel delivery, retry counts for several messages of a cursor, filters
+// with !exists or with large whole numbers, and SQS messages with attributes in their payloads.
 const FormatJobs = 6
 
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because
@@ -38,6 +38,8 @@ func formatOf(kind byte, ev Event) int {
 	case *CursorSet:
 		switch f := ev.Cursor.Inflight; {
 		case f == nil:
+		case f.Failures != nil:
+			return FormatJobs
 		case f.Errors != nil || f.Marks != nil:
 			return FormatSteady
 		case f.Nack != nil:

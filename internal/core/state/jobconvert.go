@@ -40,6 +40,9 @@ func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
 	for _, r := range f.Marks.ReceivedFrom(first) {
 		last = max(last, r.Offset)
 	}
+	for _, failed := range f.Failures.list() {
+		last = max(last, failed.Offset)
+	}
 	for _, done := range f.Marks.DoneFrom(first) {
 		edit.Finish(max(done.First, first), done.Last+1)
 	}
@@ -61,12 +64,16 @@ func (c *Cursor) asJob(off queend.Offset, isHead bool, o *Options) (job JobState
 	if o.RetryPerMessage && f.Retry > 0 {
 		hasFailed = off == f.RetryFor
 	}
-	if hasFailed && max(f.Retry, f.NotBefore) > 0 {
-		job.Failures, job.Until, deliveries = saturated(f.Retry), f.NotBefore, max(deliveries, 1)
+	if hasFailed {
+		job.Until = f.NotBefore
 	}
+	if hasFailed || o.RetryPerMessage {
+		job.Failures = saturated(c.RetriesOf(off, o))
+	}
+	deliveries = max(deliveries, int64(job.Failures), min(job.Until, 1))
 	inBatch := f.AttemptStart <= off && off <= f.SpanEnd()
 	if inBatch && received.Count == 0 {
-		deliveries = max(f.Attempts, 1)
+		deliveries = max(deliveries, f.Attempts, 1)
 	}
 	if deliveries == 0 {
 		return JobState{}

@@ -268,6 +268,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		items: slices.Grow(a.buffers.items[:0], len(entries)), scratch: a.buffers.verdicts,
 	}
 	s.singly = s.opts.AckIndividually && !target.Group.Conflation
+	s.countsEach = s.opts.RetryPerMessage && !target.Group.Conflation && a.svc.RequireFormat(state.FormatJobs) == nil
 	s.backoff = a.svc.backoffOf(s.opts)
 	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
 		s.errorForm = a.svc.errorForm

@@ -186,6 +186,7 @@ func unclaimed(cur, before *state.Cursor) *state.Cursor {
 		next.LastDelivery = before.LastDelivery
 	}
 	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
+	next.Inflight.Failures = cur.Inflight.Failures
 	next.Inflight.Errors, next.Inflight.Marks = cur.Inflight.Errors, cur.Marks().WithReceived(before.Marks().ReceivedFrom(0))
 	next.Normalize()
 	return next

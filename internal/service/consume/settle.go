@@ -46,6 +46,8 @@ type settling struct {
 	items     []settleItem // in request order
 	fallback  string       // first error text of the whole call (R30)
 	backoff
+	// countsEach means that the cursor may keep the retry counts of several messages (A14).
+	countsEach bool
 	// errorForm returns an error text as a cursor stores it. If it is nil, none is stored.
 	errorForm func(text string, opts *state.Options) string
 	// gone holds offsets that retention has removed (R31). The caller checks those in
@@ -222,12 +224,17 @@ func (s *settling) files(v *verdict) bool {
 }
 
 // retries returns how many earlier failures count against a message.
-func (s *settling) retries(at queend.Offset) int64 {
-	inflight := s.cursor.Inflight
-	if inflight == nil || s.opts.RetryPerMessage && inflight.RetryFor != at {
-		return 0
+func (s *settling) retries(at queend.Offset) int64 { return s.cursor.RetriesOf(at, s.opts) }
+
+// charges returns the new retry counts of the messages that fail together. A cumulative ack charges only the first,
+// because the others may have failed for its sake.
+func (s *settling) charges(verdicts []verdict) (all []state.FailureCount) {
+	for i := 0; s.singly && i < len(verdicts); i++ {
+		if v := &verdicts[i]; v.signal == Failed {
+			all = append(all, state.FailureCount{Offset: v.at, Count: s.retries(v.at) + 1})
+		}
 	}
-	return inflight.Retry
+	return all
 }
 
 func (s *settling) attempts() int64 { return max(s.cursor.InflightOrZero().Attempts, 1) }
@@ -278,6 +285,9 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 	}
 	if s.opts.RetryPerMessage && cur.IsDone(inflight.RetryFor) {
 		inflight.Retry = 0
+	}
+	if s.countsEach && adv.rejected == nil {
+		cur.KeepFailures(s.cursor.InflightOrZero(), s.charges(verdicts))
 	}
 	cur.Normalize()
 	return cur, released, whole
