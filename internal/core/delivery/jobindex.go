@@ -22,7 +22,8 @@ type jobIndex struct {
 	waiting          int64 // the jobs in due
 	usage            jobUsage
 
-	newFirst bool // the last claim began with a retry, so the next begins with a new job (P4)
+	blamed   *state.JobSpan // the job in due that has last reached the delivery limit, or nil
+	newFirst bool           // the last claim began with a retry, so the next begins with a new job (P4)
 }
 
 func newJobIndex() *jobIndex {
@@ -70,6 +71,9 @@ func (x *jobIndex) add(span *state.JobSpan, timed bool) {
 }
 
 func (x *jobIndex) remove(span *state.JobSpan) (timed bool) {
+	if span == x.blamed {
+		x.blamed = nil
+	}
 	timed = x.timed.remove(span)
 	switch {
 	case !timed:

@@ -79,8 +79,8 @@ func (d *Dispatcher) dropIfEmpty(p *state.Partition, g *state.Group, x *jobIndex
 func (d *Dispatcher) JobsChanged(p *state.Partition, g *state.Group, finished int64) {
 	if finished > 0 {
 		Of(g).Progress.Add(p.LastUse, finished)
-		delete(Of(g).Damaged, p.ID) // a skip may have passed the damage
 	}
+	forgetDamage(p, g)
 	if p.Cursors.Find(g.ID).Jobs() == nil {
 		d.forgetJobs(p, g)
 	}
@@ -124,6 +124,9 @@ func (d *Dispatcher) advance(p *state.Partition, g *state.Group, now int64) (exp
 			d.lapsed.use(span.Lease)
 			d.dropIfEmpty(p, g, x, span)
 			endJobTrials(p, g, span, now)
+			if span.Len() == 1 && JobAtLimit(p, g, span.First, &span.JobState) {
+				x.blamed = span
+			}
 		}
 	}
 	return expired

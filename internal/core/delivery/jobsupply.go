@@ -3,6 +3,7 @@ package delivery
 import (
 	"iter"
 	"math"
+	"slices"
 
 	"queend"
 	"queend/internal/core/flow"
@@ -12,33 +13,47 @@ import (
 // A partition supplies a group with retries and with new jobs. Its readiness and its claims both follow from the
 // functions here, so a pop is empty only if no job is deliverable (P3).
 
-// Retries yields the jobs that may be delivered again now. Of the suspects, it has only as many as may run
-// together (A3). They come before the other retries if they have waited longer.
+// Retries yields the jobs that may be claimed again now. One that is to be given up comes first. Of the suspects, it
+// has only as many as may run together (A3). They come before the other retries if they have waited longer.
 func Retries(p *state.Partition, g *state.Group, now int64) iter.Seq[state.JobSpan] {
 	return func(yield func(state.JobSpan) bool) {
 		x := indexOf(p, g)
-		upTo := func(n int64, rank int32) (more bool) {
-			for span := range x.dueWith(rank) {
-				if n <= 0 {
-					break
-				}
-				if !yield(span.Within(span.First, span.First+queend.Offset(n))) {
-					return false
-				}
-				n -= span.Len()
-			}
-			return true
+		if x.blamed != nil && !yield(*x.blamed) {
+			return
 		}
-		suspect, room, _ := nextSuspects(x, g, now)
-		switch {
-		case suspect == nil:
-			upTo(math.MaxInt32, 0)
-		case byEnd(suspect, x.firstDue(0)):
-			_ = upTo(room, suspect.Losses) && upTo(math.MaxInt32, 0)
-		default:
-			_ = upTo(math.MaxInt32, 0) && upTo(room, suspect.Losses)
+		others := retryLine{rank: 0, room: math.MaxInt32}
+		lines := [2]retryLine{others}
+		if suspect, room, _ := nextSuspects(x, g, now); suspect != nil {
+			lines[1] = retryLine{suspect.Losses, room}
+			if byEnd(suspect, x.firstDue(0)) {
+				slices.Reverse(lines[:])
+			}
+		}
+		if lines[0].each(x, yield) {
+			lines[1].each(x, yield)
 		}
 	}
+}
+
+// retryLine is the first due jobs of one rank.
+type retryLine struct {
+	rank int32
+	room int64
+}
+
+func (l retryLine) each(x *jobIndex, yield func(state.JobSpan) bool) (more bool) {
+	for span := range x.dueWith(l.rank) {
+		switch {
+		case l.room <= 0:
+			return true
+		case span == x.blamed:
+			continue
+		case !yield(span.Within(span.First, span.First+queend.Offset(l.room))):
+			return false
+		}
+		l.room -= span.Len()
+	}
+	return true
 }
 
 // NewJobs yields the jobs that were never delivered, in the order of their pushes. Their delays and the bound of open
@@ -120,7 +135,7 @@ func (d *Dispatcher) jobReadiness(p *state.Partition, g *state.Group, now int64)
 	if retry := x.firstDue(0); retry != nil {
 		suspect, _, heldUntil := nextSuspects(x, g, now)
 		due = min(due, heldUntil)
-		if retry.Losses == 0 || suspect != nil {
+		if retry.Losses == 0 || suspect != nil || x.blamed != nil {
 			status = Ready
 		} else if status == Idle || status == Waiting {
 			status = Isolated

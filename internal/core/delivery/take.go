@@ -117,6 +117,14 @@ func (d *Dispatcher) CountClaimable(g *state.Group) int {
 	return Of(g).Ready.Len()
 }
 
+// OpenKeys counts the keys of a group that a pop could serve now. Without a flow policy there is at most one.
+func OpenKeys(g *state.Group) int {
+	if s := Of(g).scheduled; s != nil {
+		return s.OpenKeys()
+	}
+	return 0
+}
+
 // EachReady passes the ready partitions of a group whose keys are not held to yield, until it returns false.
 func EachReady(g *state.Group, yield func(*state.Partition) bool) {
 	if s := Of(g).scheduled; s != nil {

@@ -286,6 +286,9 @@ func (s *Scheduler) Claimable(now int64) int {
 	return max(min(s.claimable, s.groupTokens(now), s.places(s.flow.Policy.Concurrency)), 0)
 }
 
+// OpenKeys counts the keys that any pop may serve.
+func (s *Scheduler) OpenKeys() int { return s.open.Len() }
+
 // Len counts the ready partitions, held ones included.
 func (s *Scheduler) Len() int { return s.ready }
 

@@ -50,6 +50,9 @@ func (s *Store) View(p *state.Partition, from queend.Offset, limit int64) *View 
 	return v
 }
 
+// Next returns the offset of the next message.
+func (v *View) Next() queend.Offset { return v.from }
+
 // Left returns how many messages have not been read yet.
 func (v *View) Left() int64 { return v.left }
 

@@ -32,6 +32,7 @@ type candidate struct {
 	msgs       []segment.Message // the batch that prepare has found
 	read       reading
 	jobs       *jobClaim // nil unless it delivers jobs
+	portion    int       // of jobs in one turn, or 0 if it has only one turn
 	reserved   int       // the messages that it was picked for
 }
 

@@ -101,15 +101,17 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	}
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
 	c.queueTurn, p.spare = p.queueTurn, c
-	mayBeReadyAgain := p.refills > 0 || part.Cursors.Find(g.ID).Parallel(part) // by a push, or for its suspects
-	if mayBeReadyAgain && p.hasPicked(part, g) {
-		p.svc.delivery.Reserve(&c.taking, 0, false)
-		return
+	if p.refills > 0 || part.Cursors.Find(g.ID).Parallel(part) { // only then can it be ready again
+		if earlier := p.findPicked(part, g); earlier != nil {
+			p.pickAgain(earlier, &c.taking, left)
+			return
+		}
 	}
 	if !p.limit(c, *left) {
 		p.svc.delivery.Hold(&c.taking)
 		return
 	}
+	p.limitToPortion(c)
 	n := 0
 	switch v := p.prepare(c, p.svc.Config.PopMaxBytes); {
 	case c.jobs != nil && c.jobs.cutShort: // less urgent jobs must not take the place of those behind
@@ -126,6 +128,7 @@ func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	p.svc.delivery.Reserve(&c.taking, n, !p.req.Pinned)
 	*left -= n
 	p.picked, p.spare = append(p.picked, c), nil
+	p.awaitNextTurn(c)
 }
 
 // maxRounds bounds the extra reads of a pop that could already claim something.
@@ -267,7 +270,6 @@ func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left
 		p.result.giveBack = append(p.result.giveBack, p.leasePartition(rec, c, lease))
 	}
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
-	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	p.result.Claimed++
 	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
 		p.waiter.WokenFor, p.waiter.WokenGroup = nil, nil
@@ -287,6 +289,7 @@ func (p *popPlan) leasePartition(rec *state.Record, c *candidate, lease queend.I
 	for i := range c.msgs {
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
 	}
+	delete(delivery.Of(c.group).Damaged, c.partition.ID)
 	before := c.pos.Cursor.Within(c.partition.Start)
 	return claimed{partition: c.partition, group: c.group, before: before, messages: len(c.msgs)}
 }

@@ -30,7 +30,8 @@
 //	receive.go, receipts.go            a pop whose messages are counted, timed and completed one by one
 //	repeatreceive.go                   repeating such a pop after its response was lost
 //	jobselect.go, jobclaim.go          the verdict and the claim for the jobs of a parallel queue
-//	jobread.go                         the reads that their pops share
+//	jobread.go, jobshare.go            the reads that their pops share, and the pops that their keys share
+//	jobdamage.go                       the jobs that cannot be read
 //	joback.go, joblease.go             acking, extending and releasing single jobs
 //	lease.go, takeover.go              extending and releasing leases, and moving them after an election
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers

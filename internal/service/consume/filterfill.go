@@ -53,6 +53,12 @@ func (p *popPlan) dropUnmatched() (left int, bytes int64) {
 	return left, bytes
 }
 
-func (p *popPlan) hasPicked(part *state.Partition, g *state.Group) bool {
-	return slices.ContainsFunc(p.picked, func(c *candidate) bool { return c.partition == part && c.group == g })
+// findPicked returns the candidate of a partition, or nil.
+func (p *popPlan) findPicked(part *state.Partition, g *state.Group) *candidate {
+	for _, c := range p.picked {
+		if c.partition == part && c.group == g {
+			return c
+		}
+	}
+	return nil
 }

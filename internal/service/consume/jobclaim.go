@@ -7,7 +7,6 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
-	"queend/internal/core/store"
 	"queend/internal/service/deadletter"
 	"queend/segment"
 )
@@ -28,13 +27,10 @@ func (p *popPlan) followDelivery(c *candidate) {
 	}
 }
 
-// endJobs ends the reads of a candidate's jobs. Damage is reported even if other jobs could be delivered.
+// endJobs ends the reads of a candidate's jobs.
 func (p *popPlan) endJobs(c *candidate) {
 	if c.jobs == nil {
 		return
-	}
-	if err := c.jobs.failure(); store.IsDamage(err) && p.exists(c) {
-		markDamaged(c.group, c.partition, err)
 	}
 	for source := range jobSources {
 		p.svc.leaveRead(&c.jobs.reads[source])
@@ -78,6 +74,10 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 		x.edit.Finish(r.First, r.Last+1)
 	}
 	p.examined += len(x.ranges)
+	for _, span := range x.damaged {
+		x.edit.Put(span)
+		markDamaged(c.group, c.partition, x.failure())
+	}
 	if x.unmatched > 0 {
 		delivery.Of(c.group).Filtered += uint64(x.unmatched)
 		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())

@@ -222,6 +222,9 @@ func (p *popPlan) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
 	}
 	w := r.window
 	if len(w.examined) == 0 {
+		if store.IsDamage(err) {
+			return measureDamage(r.views[0], err)
+		}
 		return err
 	}
 	slices.SortFunc(w.examined, func(a, b state.DoneRange) int { return cmp.Compare(a.First, b.First) })
@@ -249,14 +252,14 @@ type windowFiller struct {
 	budget int64 // the bytes that it may still examine
 }
 
-// nextStep returns how much to read next, which is nothing once the window is full. The jobs that are needed come in
-// a step of their own, so that damage behind them does not hold them back.
+// nextStep returns how much to read next, which is nothing once the window is full. The first job, and the others
+// that are needed, come in steps of their own, so that damage behind them does not hold them back.
 func (f *windowFiller) nextStep() (count, maxBytes int64) {
 	w := f.window
 	count, maxBytes = int64(f.want-len(w.msgs)), f.budget
 	switch {
 	case len(w.examined) == 0:
-		return count, max(maxBytes, 1)
+		return 1, 1
 	case !f.p.mayReadFurther():
 		return 0, 0
 	case count <= 0 && !f.cold:

@@ -7,6 +7,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 	"queend/segment"
 )
 
@@ -28,16 +29,19 @@ type jobClaim struct {
 	jobsToPass
 }
 
-// jobsToPass are the jobs that a claim finishes without delivering them.
+// jobsToPass are the jobs that a claim takes out of the line without delivering them.
 type jobsToPass struct {
 	ranges    []state.DoneRange // removed or unmatched
 	unmatched int64
 	expired   []segment.Message
 	givenUp   []segment.Message // at the delivery limit (A3)
+	damaged   []state.JobSpan   // with their delay
 	cutShort  bool              // the selection has ended early, so deliverable ones may lie behind them
 }
 
-func (x *jobsToPass) count() int { return len(x.ranges) + len(x.expired) + len(x.givenUp) }
+func (x *jobsToPass) count() int {
+	return len(x.ranges) + len(x.expired) + len(x.givenUp) + len(x.damaged)
+}
 
 // prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
 // and take turns at the front, where no limit of the response can cut them off.
@@ -76,7 +80,7 @@ func (p *popPlan) withoutJobs(c *candidate) popVerdict {
 		if c.postponed {
 			return popVerdict{action: actionRequeue}
 		}
-		return popVerdict{action: p.locate(c)} // which reports the damage
+		return popVerdict{action: p.locate(c)} // which reports the failure of the bucket
 	}
 	now := p.svc.Now()
 	if p.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
@@ -154,6 +158,10 @@ func (s *jobSelection) take(source jobSource, n int) {
 		for from < end && s.left > 0 {
 			messages, known := s.p.knownJobs(s.c, source, from)
 			if known == from {
+				if after := s.setAside(&span, from); after > from {
+					from = after
+					continue
+				}
 				s.lacks[source], s.c.jobs.cutShort = n, true
 				return
 			}
@@ -245,6 +253,9 @@ func (s *jobSelection) startReads(nothing bool) (waits bool) {
 	for source := range jobSources {
 		r := &s.c.jobs.reads[source]
 		mayRead := !r.finished || nothing
+		if nothing && store.IsDamage(r.failure) { // another request has taken those jobs out of the line
+			r.failure = nil
+		}
 		if s.lacks[source] > 0 && mayRead && r.failure == nil && !r.pending() {
 			s.p.startJobRead(s.c, source, s.spans(source), s.lacks[source])
 		}

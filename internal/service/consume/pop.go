@@ -360,6 +360,7 @@ func (p *popPlan) take() step {
 		if fresh {
 			p.meter.Share.Restart()
 			p.collect(p.limits.batch)
+			p.prepareGrown()
 		} else {
 			p.requestMoreReads()
 			p.refill()

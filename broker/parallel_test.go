@@ -1,0 +1,218 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+)
+
+// newParallelRig has the parallel queue q with some jobs.
+func newParallelRig(t *testing.T, ids []string, options ...string) *rig {
+	t.Parallel()
+	r := newRig(t)
+	r.settings("q", append(options, "delivery=parallel", "leaseTime=60")...)
+	r.pushTo("q", "", ids...)
+	return r
+}
+
+// itemsFor returns the same ack for every job of a pop, by its handle.
+func (p *popped) itemsFor(status string) (items []AckItem) {
+	for _, m := range p.Messages {
+		items = append(items, ackCallOf(p.r.T, m.JobHandle, p.LeaseID.String(), string(m.TxnID)+"="+status)...)
+	}
+	return items
+}
+
+func (p *popped) settleJobs(status string) {
+	p.r.Helper()
+	for _, result := range p.r.ackItems(p.Group, p.itemsFor(status)) {
+		assert.Assert(p.r, result.Success, result.Error)
+	}
+}
+
+func TestEachMessageOfAnOrderedPartitionHasItsOwnBudgetA14(t *testing.T) {
+	for _, mode := range []string{"individual", "cumulative"} {
+		r := newRig(t)
+		r.settings("q", "ackMode="+mode, "retryScope=message", "retryLimit=2")
+		r.push("a", "b")
+		for _, id := range []string{"a", "b", "a", "b", "a"} {
+			r.pop(2).want("a b").ack(id + "=failed:no")
+			r.reopen()
+		}
+		r.pop(2).want("b").ack("b=failed:no")
+		assert.Equal(t, r.deadLetters(), "b:no a:no")
+	}
+}
+
+func TestIndividualFailuresOfOneCallAreAllChargedA14(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "ackMode=individual", "retryScope=message", "retryLimit=1")
+	r.push("a", "b", "c")
+	r.pop(3).ack("a=failed b=retry c=failed")
+	r.pop(3).ack("a=failed b=failed c=failed")
+	r.pop(3).want("b")
+}
+
+func TestRetriesAndNewJobsSharePopsP4(t *testing.T) {
+	r := newParallelRig(t, strings.Fields("a b c d e f g h i j"))
+	r.pop(4).settleJobs("retry")
+	r.flushed()
+	r.pop(1).want("a")
+	r.pop(1).want("e")
+	r.pop(4).want("b c f g")
+	r.pop(9).want("d h i j")
+}
+
+func TestAHandleNamesOneJobP5(t *testing.T) {
+	r := newParallelRig(t, strings.Fields("a b c"))
+	got := r.pop(3)
+	a, b := got.Messages[0].JobHandle, got.Messages[1].JobHandle
+	r.ackItems("", ackCallOf(t, b, got.LeaseID.String(), "a=completed")) // the transaction id decides
+
+	renewed, _, err := r.b.ExtendPartitions(t.Context(), DefaultTenant, got.LeaseID.String(), 600, []queend.ID{a, b, b})
+	r.must(err)
+	assert.DeepEqual(t, renewed, []queend.ID{b})
+	r.pass(61 * Second)
+	r.pop(3).want("c").attempt(2)
+}
+
+func TestAWorkerWithPlacesGetsAJobForEachP5(t *testing.T) {
+	r := newParallelRig(t, series("j", 200))
+	r.pushTo("q", "other/~", series("j", 200)...)
+	for _, c := range []struct{ partitions, perPartition, want int }{{8, 1, 8}, {8, 5, 8}, {0, 3, 6}, {1, 0, 300}} {
+		got := r.popReq(func(q *PopRequest) { q.Batch, q.Partitions, q.PerPartition = 300, c.partitions, c.perPartition })
+		assert.Equal(t, len(got.Messages), c.want, "%+v", c)
+	}
+}
+
+func TestOnlyTheHolderOfALeaseCanRepeatItsAckP2(t *testing.T) {
+	r := newParallelRig(t, []string{"a"})
+	late := r.pop(1)
+	r.pass(61 * Second)
+	holder := r.pop(1)
+	holder.settleJobs("completed")
+	assert.Assert(t, r.ackItems("", holder.itemsFor("completed"))[0].Noop)
+	assert.Equal(t, r.ackItems("", late.itemsFor("completed"))[0].Error, "invalid or expired lease")
+	assert.Equal(t, r.transact([]TxnOp{{Ack: &holder.itemsFor("completed")[0]}}).Reason, "rejected_ack")
+}
+
+func TestJobsThatWereNotSentCountAsNeverDeliveredR11(t *testing.T) {
+	r := newParallelRig(t, strings.Fields("a b c d"))
+	unsent := r.pop(2)
+	r.pop(1).want("c").settleJobs("completed")
+	r.b.consumer.GiveBack(t.Context(), unsent.PopResult)
+	r.pop(9).want("a b d").attempt(1)
+}
+
+func TestKeysShareAPopOfJobsFL16(t *testing.T) {
+	r := newParallelRig(t, nil)
+	r.setFlow(FlowPolicy{KeySeparator: "/"})
+	r.pushTo("q", "a/~", series("a", 500)...)
+	r.flushed()
+	r.pushTo("q", "b/~", series("b", 500)...)
+	r.pushTo("q", "c/~", "c")
+	for range 5 {
+		ids := sortedIDs(r.pop(64).Messages)
+		a, b := strings.Count(ids, "a"), strings.Count(ids, "b")
+		assert.Assert(t, min(a, b) >= 24 && len(strings.Fields(ids)) == 64, ids)
+		assert.Assert(t, r.part("c/~").Cursors.Find(r.part("c/~").Queue.Groups[state.QueueMode].ID) != nil)
+	}
+}
+
+func TestAtItsBoundAGroupGetsOnlyRetriesP8(t *testing.T) {
+	r := newParallelRig(t, series("j", 1200))
+	r.cfg.OpenJobsBytes = 1
+	r.reopen()
+	r.pushTo("q", "other/~", "x")
+	first := r.pop(1)
+	assert.Equal(t, len(r.pop(5000).Messages), 999)
+	assert.Equal(t, string(r.pop(9).want("").Empty), "too_many_open_jobs")
+	assert.Equal(t, len(r.popAs("another", 9).Messages), 9)
+
+	first.settleJobs("retry")
+	r.pop(9).want("j0").settleJobs("completed")
+	assert.Equal(t, len(r.pop(9).Messages), 1)
+}
+
+func TestOpenJobsLeaveNoMemoryBehindP8(t *testing.T) {
+	for name, event := range map[string]func(*state.Partition, *state.Group) state.Event{
+		"group": func(_ *state.Partition, g *state.Group) state.Event { return &state.GroupGone{ID: g.ID} },
+		"queue": func(p *state.Partition, _ *state.Group) state.Event { return &state.QueueGone{ID: p.Queue.ID} },
+		"seek": func(p *state.Partition, g *state.Group) state.Event {
+			return &state.CursorSet{Partition: p.ID, Cursor: state.Cursor{Group: g.ID}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newParallelRig(t, series("j", 9), "maxDeliveries=1")
+			r.pop(9).ack("j1=completed j3=failed~9000:no j5=retry")
+			p := r.part("Default")
+			g := p.Queue.Groups[state.QueueMode]
+			r.b.engine.Locked(func() {
+				rec := r.b.engine.Begin()
+				rec.Add(event(p, g))
+				r.b.engine.Commit(rec)
+			})
+			_, _, leases := r.b.delivery.CountWaiting()
+			assert.Equal(t, r.b.delivery.OpenJobsBytes+delivery.Of(g).OpenJobs+int64(leases), int64(0))
+			assert.Assert(t, p.Cursors.Find(g.ID).Jobs() == nil)
+		})
+	}
+}
+
+// The worker loses all jobs of a pop that has a poisoned one, while new jobs keep coming.
+func TestOnlyTheJobsThatCrashWorkersAreGivenUpA3(t *testing.T) {
+	for _, limit := range []int{1, 2, 5} {
+		for _, restarts := range []bool{false, true} {
+			t.Run(fmt.Sprint(limit, restarts), func(t *testing.T) {
+				r := newParallelRig(t, series("j", 100), fmt.Sprint("maxDeliveries=", limit))
+				poisoned := func(m Delivered) bool { return slices.Contains([]string{"j7", "j50"}, string(m.TxnID)) }
+				completed := 0
+				for round := range 400 {
+					if round < 20 {
+						r.pushTo("q", "", fmt.Sprint("new", round))
+					}
+					got := r.pop(32)
+					if len(got.Messages) > 0 && !slices.ContainsFunc(got.Messages, poisoned) {
+						got.settleJobs("completed")
+						completed += len(got.Messages)
+						continue
+					}
+					if restarts && len(got.Messages) > 0 {
+						r.reopen()
+					}
+					r.pass(61 * Second)
+				}
+				assert.Equal(t, completed, 118)
+				assert.Equal(t, strings.Count(r.deadLetters(), "delivery limit reached"), 2)
+			})
+		}
+	}
+}
+
+func TestAPopConvertsWhatASwitchHasLeftP11(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "ackMode=individual", "retryScope=message", "retryLimit=1")
+	r.pushTo("q", "", "a", "b", "c", "d", "e")
+	r.pop(4).ack("a=failed b=completed c=failed")
+	held := r.pop(1).want("a")
+	r.options(func(o *Options) { o.Parallel = true }) // as after a crash, before any cursor was converted
+	r.pop(9).want("c d e").settleJobs("failed:no")
+	held.ack("a=failed:no")
+	assert.Equal(t, r.deadLetters(), "a:no c:no")
+}
+
+func TestDamagedJobsHoldNoOthersBackP3(t *testing.T) {
+	r := newParallelRig(t, series("old", 30), "dedupWindowSeconds=0")
+	r.damageFirstRun(t)
+	r.pushTo("q", "", "new")
+	r.pop(9).want("new").settleJobs("completed")
+	_, err := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q"})
+	assert.ErrorContains(t, err, "damaged")
+}

@@ -1,0 +1,38 @@
+package consume
+
+import (
+	"errors"
+
+	"queend"
+	"queend/internal/core/delivery"
+	"queend/internal/core/state"
+	"queend/internal/core/store"
+)
+
+// damagedDelay is the retry delay of jobs that cannot be read, so that they hold no others back (P3).
+const damagedDelay = state.Minute
+
+// measureDamage returns the error for a view whose next message is damaged. It probes in growing steps, because a
+// whole file may be lost. The next read begins after the last probe that has failed.
+func measureDamage(view *store.View, err error) error {
+	damage := delivery.DamagedJobs{Err: err, First: view.Next(), Last: view.Next()}
+	for step := queend.Offset(1); ; step *= 2 {
+		if _, err := view.ReadAt(damage.Last+step, 1); !store.IsDamage(err) {
+			return damage
+		}
+		damage.Last += step
+	}
+}
+
+// setAside delays the jobs of a span from an offset on, as far as a read has found them damaged. It returns the offset
+// after them.
+func (s *jobSelection) setAside(span *state.JobSpan, from queend.Offset) queend.Offset {
+	damage, is := errors.AsType[delivery.DamagedJobs](s.c.jobs.reads[s.source].failure)
+	if !is || from < damage.First || from > damage.Last {
+		return from
+	}
+	delayed := span.Within(from, damage.Last+1)
+	delayed.Until, delayed.Unacked, delayed.Received = s.now+damagedDelay, false, false
+	s.c.jobs.damaged = append(s.c.jobs.damaged, delayed)
+	return delayed.Last + 1
+}
