@@ -133,7 +133,7 @@ func TestTheNodeWorkerIsMeasured(t *testing.T) {
 
 func TestRowsOfParallelDelivery(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "jobs-cost,jobs-million")
-	for _, want := range []string{"wait an hour | <= 0 | 0 | met |", "in flight | <= 1 | 1 | met |", "rss_bytes_per_job"} {
+	for _, want := range []string{"an hour | <= 0 | 0 | met |", "flight | <= 1 | 1 | met |", "rss_bytes_per_job"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

@@ -403,6 +403,7 @@ func opensWhole(t *testing.T, path string) {
 	}
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
 	six := count(`queue "exact-`)
+	five -= six // populateFormat6 leaves an error too
 	pushed, failed := 19+4*two+2*four+14*five+14*six, 4+2*two+2*five+4*six
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)

@@ -87,7 +87,9 @@ func TestAWorkerWithPlacesGetsAJobForEachP5(t *testing.T) {
 	r := newParallelRig(t, series("j", 200))
 	r.pushTo("q", "other/~", series("j", 200)...)
 	for _, c := range []struct{ partitions, perPartition, want int }{{8, 1, 8}, {8, 5, 8}, {0, 3, 6}, {1, 0, 300}} {
-		got := r.popReq(func(q *PopRequest) { q.Batch, q.Partitions, q.PerPartition = 300, c.partitions, c.perPartition })
+		got := r.popReq(func(q *PopRequest) {
+			q.Batch, q.Partitions, q.PerPartition = 300, c.partitions, c.perPartition
+		})
 		assert.Equal(t, len(got.Messages), c.want, "%+v", c)
 	}
 }

@@ -64,7 +64,8 @@ func runJobCost(ctx context.Context, r *runner, f *scenarioFile) ([]report.Resul
 	}
 	err = cmp.Or(err, r.each(ctx, row.contenders, "measuring", func(s *contender) error {
 		usage, err := s.Server().WaitIdle()
-		s.Rounds = []load.Metrics{{"server_cpu_us_per_msg": microsEach(usage.CPU-s.cpuBefore, float64(f.Rounds*f.Turn))}}
+		each := microsEach(usage.CPU-s.cpuBefore, float64(f.Rounds*f.Turn))
+		s.Rounds = []load.Metrics{{"server_cpu_us_per_msg": each}}
 		return err
 	}))
 	if err != nil {

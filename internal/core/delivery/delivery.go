@@ -78,7 +78,7 @@ type Group struct {
 	isolation *isolation // nil while no message is suspected of crashing a worker
 
 	OpenJobs int64                          // delivered and not done (P8)
-	JobBatch int                            // how many jobs its last pop wanted, by which the number of pops to wake is estimated
+	JobBatch int                            // how many jobs its last pop wanted, which tells how many pops to wake
 	jobs     map[*state.Partition]*jobIndex // of its cursors with open jobs
 	crowded  ReadyQueue                     // the partitions whose new jobs wait for room
 }

@@ -97,7 +97,8 @@ func NoteTurn(p *state.Partition, g *state.Group, retry bool) {
 	}
 }
 
-// Unadvanced reports whether leases or delays have ended that Retries does not know of yet. Examine catches up in steps.
+// Unadvanced reports whether leases or delays have ended that Retries does not know of yet. Examine catches up in
+// steps.
 func Unadvanced(p *state.Partition, g *state.Group, now int64) bool {
 	return indexOf(p, g).nextEnd() <= now
 }

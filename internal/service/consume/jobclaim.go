@@ -97,7 +97,9 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 	}
 }
 
-func (p *popPlan) giveUpJob(rec *state.Record, c *candidate, m *segment.Message, file bool, why string, attempts int32) {
+func (p *popPlan) giveUpJob(
+	rec *state.Record, c *candidate, m *segment.Message, file bool, why string, attempts int32,
+) {
 	c.jobs.edit.Finish(m.Offset, m.Offset+1)
 	p.examine(m)
 	if !file || m.Gone {

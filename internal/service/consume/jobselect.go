@@ -174,9 +174,9 @@ func (s *jobSelection) take(source jobSource, n int) {
 }
 
 // takeRange takes the jobs in [from, end), which are all in one state, and reports whether it has reached the end.
-// Those that are missing from messages do not match the group's filter.
-func (s *jobSelection) takeRange(messages iter.Seq[segment.Message], from, end queend.Offset, job *state.JobState) bool {
-	for m := range messages {
+// Those that are missing from msgs do not match the group's filter.
+func (s *jobSelection) takeRange(msgs iter.Seq[segment.Message], from, end queend.Offset, job *state.JobState) bool {
+	for m := range msgs {
 		if m.Offset >= end {
 			break
 		}

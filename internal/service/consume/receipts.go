@@ -216,7 +216,7 @@ func (x *receiptPlan) setTimeout(target *ackTarget, change *ReceiptChange) Recei
 }
 
 // newTimeout returns the end that a change gives to a timeout, which has run from claimed to until so far.
-func (x *receiptPlan) newTimeout(change *ReceiptChange, lease queend.ID, claimed, until int64) (end int64, allowed bool) {
+func (x *receiptPlan) newTimeout(change *ReceiptChange, lease queend.ID, claimed, until int64) (end int64, ok bool) {
 	seconds := min(max(change.Seconds, 0), maxLeaseSeconds)
 	end = x.rec.Timestamp + seconds*state.Second
 	// Only whole seconds since the receive count, so that the longest timeout can be set just after it.
