@@ -250,6 +250,9 @@ func (s *jobSelection) isDelayed(m *segment.Message) bool {
 // startReads reports whether the claim must wait for a read. It reads once for each source, so that jobs in memory
 // cannot starve those on disk, and again only if it has nothing.
 func (s *jobSelection) startReads(nothing bool) (waits bool) {
+	if !nothing && len(s.p.result.Messages) > 0 { // the pop reads no more, and would take less urgent jobs instead
+		return false
+	}
 	for source := range jobSources {
 		r := &s.c.jobs.reads[source]
 		mayRead := !r.finished || nothing
