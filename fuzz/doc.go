@@ -9,7 +9,12 @@
 // A failing sequence is shrunk and printed as the source of a regression test.
 //
 // The files sqs_*_test.go check the SQS API over HTTP, against a second model that knows only the rules of SQS. A
-// failure prints the requests of its seed. The package contains only tests.
+// failure prints the requests of its seed.
+//
+// The files jobs_*_test.go check parallel delivery against a third model, which knows only jobs and their states. It
+// also checks progress: no pop is empty, and no long poll sleeps, while the model has a deliverable job.
+//
+// The package contains only tests.
 //
 //	go test ./fuzz                          # also a part of make test-all
 //	QUEEND_SEQUENCES=20000 go test ./fuzz   # a longer run

@@ -1,0 +1,198 @@
+package fuzz
+
+import (
+	"slices"
+
+	"queend"
+	"queend/broker"
+)
+
+func (r *jobRun) wait() {
+	r.advance(r.number(1, 1, 1, 2, 2, 5, 10, 10, 60, 3600) * second)
+}
+
+func (r *jobRun) restart() {
+	op := restartOp{Crash: r.oneIn(2)}
+	r.log("restart %+v", op)
+	r.hangUp()
+	r.must(op.run(r.h))
+}
+
+// maintain flushes, merges, makes checkpoints and applies retention, which may remove only what the options allow.
+func (r *jobRun) maintain() {
+	r.log("maintain")
+	r.must(r.h.b.Maintain())
+	starts := map[string]queend.Offset{}
+	for _, j := range r.jobs {
+		if j.offset == 0 {
+			entries := []broker.FetchEntry{{Queue: jobQueue, Partition: j.partition, MaxBytes: 1}}
+			got, err := r.h.b.Fetch(r.h.ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: entries})
+			r.must(err)
+			starts[j.partition] = got[0].LogStart
+		}
+		if j.removed || j.offset >= starts[j.partition] {
+			continue
+		}
+		outlived := func(seconds int64) bool { return seconds > 0 && j.pushed+seconds*second < r.now }
+		owed := r.tasks(func(t *task) bool { return t.job == j && r.owed(t) })
+		completed := outlived(r.keepCompleted) && len(owed) == 0
+		r.require(completed || outlived(r.retention), "P8: retention has removed %v", j)
+		r.remove(j, func(t *task) bool { return r.running(t) && !t.received })
+	}
+}
+
+// remove ends a job for every group, except where it keeps its lease (P9).
+func (r *jobRun) remove(j *job, keepsLease func(*task) bool) {
+	r.log("  removed %v", j)
+	j.removed = true
+	for _, t := range r.tasks(func(t *task) bool { return t.job == j }) {
+		t.done = !keepsLease(t)
+	}
+}
+
+// someMoment returns a time just before a push, or after all.
+func (r *jobRun) someMoment() int64 {
+	if len(r.jobs) == 0 || r.oneIn(4) {
+		return r.now
+	}
+	return pick(r.Rand, r.jobs...).pushed
+}
+
+func (r *jobRun) purge() {
+	before := r.someMoment()
+	r.log("purge before %d", before-startTime)
+	req := broker.PurgeRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, Before: &before}
+	got, err := r.h.b.Purge(r.h.ctx, req)
+	r.must(err)
+	old := those(r.jobs, func(j *job) bool { return j.pushed < before })
+	purged := those(old, func(j *job) bool { return !j.removed })
+	r.require(int(got.Messages) == len(purged), "A12: %d jobs are purged, want %d", got.Messages, len(purged))
+	for _, j := range old {
+		if slices.ContainsFunc(purged, func(other *job) bool { return other.partition == j.partition }) {
+			r.remove(j, func(*task) bool { return false })
+		}
+	}
+}
+
+func (r *jobRun) seek() {
+	g, to := pick(r.Rand, r.groups...), r.someMoment()
+	r.log("seek %s to %d", g.name, to-startTime)
+	_, err := r.h.b.SeekQueue(r.h.ctx, broker.DefaultTenant, g.name, jobQueue, broker.SeekTarget{At: to})
+	r.must(err)
+	g.beginAt(to)
+}
+
+// beginAt forgets the states of all jobs (P9).
+func (g *jobGroup) beginAt(time int64) {
+	for _, t := range g.tasks {
+		t.taskState = taskState{done: t.removed || t.pushed < time}
+	}
+}
+
+// renewGroup deletes a group, whose next pop begins with the whole backlog.
+func (r *jobRun) renewGroup() {
+	g := pick(r.Rand, r.groups...)
+	r.log("delete %s", g.name)
+	r.hangUp() // which would register the group again
+	_, err := r.h.b.DeleteGroup(r.h.ctx, broker.DefaultTenant, g.name, new(jobQueue), true)
+	r.must(err)
+	g.paused, g.limit, g.keyLimit = false, 0, 0
+	g.beginAt(0)
+	r.popWith(g, broker.PopRequest{Batch: 1, LeaseSeconds: 10})
+}
+
+// skip finishes the oldest job of a partition, and no other.
+func (r *jobRun) skip() {
+	owed := r.tasks(r.owed)
+	if len(owed) == 0 || r.ordered {
+		return
+	}
+	some := pick(r.Rand, owed...)
+	req := broker.SkipRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, Group: some.group.name}
+	req.Partition, req.DeadLetter = some.partition, r.oneIn(2)
+	got, err := r.h.b.Skip(r.h.ctx, req)
+	r.must(err)
+	t := r.find(req.Group, req.Partition, got.Offset)
+	r.log("skip %s: %v", req.Group, t.job)
+	r.require(t.pending() && t.offset <= some.offset, "A12: %v is skipped", t)
+	if req.DeadLetter {
+		r.giveUp(t)
+	}
+	t.done = true
+}
+
+func (r *jobRun) pause() {
+	g := pick(r.Rand, r.groups...)
+	r.setPause(g, !g.paused && r.oneIn(3))
+}
+
+func (r *jobRun) setPause(g *jobGroup, paused bool) {
+	r.log("pause %s: %t", g.name, paused)
+	var err error
+	if paused {
+		_, err = r.h.b.Pause(r.h.ctx, broker.DefaultTenant, jobQueue, g.name, 0)
+	} else {
+		_, err = r.h.b.Resume(r.h.ctx, broker.DefaultTenant, jobQueue, g.name)
+	}
+	r.must(err)
+	g.paused = paused
+}
+
+func (r *jobRun) setLimits() {
+	if !r.limits {
+		return
+	}
+	keyLimit := pick(r.Rand, 0, 1, 4)
+	if r.switches { // the priorities of a pool share a key only while the queue is parallel
+		keyLimit = 0
+	}
+	r.limit(pick(r.Rand, r.groups...), pick(r.Rand, 0, 2, 7), keyLimit)
+}
+
+func (r *jobRun) limit(g *jobGroup, limit, keyLimit int) {
+	r.log("limit %s to %d, and each key to %d", g.name, limit, keyLimit)
+	policy := broker.FlowPolicy{KeySeparator: "/", Concurrency: int64(limit)}
+	policy.PerKey.Concurrency = int64(keyLimit)
+	var err error
+	at := flowRef{jobQueue, g.name}.target()
+	if limit+keyLimit == 0 {
+		_, err = r.h.b.DeleteFlow(r.h.ctx, at)
+	} else {
+		_, err = r.h.b.SetFlow(r.h.ctx, at, policy)
+	}
+	r.must(err)
+	g.limit, g.keyLimit = limit, keyLimit
+}
+
+// switchOver changes the kind of delivery, which must change the state of no job (P11).
+func (r *jobRun) switchOver() {
+	if r.ordered {
+		r.leaveABatch(pick(r.Rand, r.groups...))
+		r.makeParallel()
+		return
+	}
+	err := r.configure(broker.Setting{Name: "delivery", Text: "ordered"})
+	r.log("ordered: %v", err)
+	if refusal(err) == broker.CodeConflict {
+		r.require(r.overtaken((*task).pending, func(t *task) bool { return !r.owed(t) }), "P11: %v", err)
+		return
+	}
+	r.must(err)
+	r.require(!r.overtaken(r.owed, func(t *task) bool { return t.done }), "P11: the switch back must be refused")
+	r.ordered = true
+}
+
+// leaveABatch leases several new messages of each ordered partition, and completes some of them.
+func (r *jobRun) leaveABatch(g *jobGroup) {
+	hasRetries := slices.ContainsFunc(g.tasks, func(t *task) bool { return t.open() && !r.running(t) })
+	if !hasRetries && g.limit == 0 {
+		got := r.popWith(g, broker.PopRequest{Batch: 8, PerPartition: 5, Partitions: 3, LeaseSeconds: 10})
+		r.complete(those(got, func(jobDelivery) bool { return r.oneIn(3) }))
+	}
+}
+
+func (r *jobRun) makeParallel() {
+	r.log("parallel")
+	r.must(r.configure(broker.Setting{Name: "delivery", Text: "parallel"}))
+	r.ordered = false
+}

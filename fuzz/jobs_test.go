@@ -1,0 +1,295 @@
+package fuzz
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"testing"
+
+	"queend"
+	"queend/broker"
+)
+
+const jobQueue = "jobs"
+
+// jobRun sends random commands to a parallel queue, and compares the responses with a jobModel.
+type jobRun struct {
+	jobModel
+	*rand.Rand
+	h *harness // only for its broker, its clock and its restarts
+
+	partitions map[string]queend.ID
+	handed     []jobDelivery // all so far
+	letters    []*jobLetter
+	poll       *jobPoll
+	trace      []string
+}
+
+// TestJobsFollowTheirRules prints the commands of a seed on which broker and model disagree.
+func TestJobsFollowTheirRules(t *testing.T) {
+	t.Parallel()
+	length := min(setting(t, "QUEEND_OPS", 150), maxJobCommands)
+	forSeeds(t, 300, func(seed uint64) {
+		if err := runJobs(seed, length, func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	})
+}
+
+// A model without the queue's retry delay sees jobs that the broker holds back.
+func TestAJobThatIsHeldBackShows(t *testing.T) {
+	for seed := range uint64(50) {
+		if runJobs(seed, 150, func(m *jobModel) { m.backoff = 0 }) != nil {
+			return
+		}
+	}
+	t.Fatal("50 sequences did not notice the retry delay")
+}
+
+// Each command takes a millisecond, and all other times are whole seconds. With this many commands, no deadline
+// coincides with one.
+const maxJobCommands = 600
+
+func runJobs(seed uint64, length int, mislead func(*jobModel)) error {
+	r := &jobRun{Rand: rand.New(rand.NewPCG(seed, 1)), partitions: map[string]queend.ID{}}
+	s := newSetup(r.Rand)
+	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0, seed%20 == 0
+	return with(s, func(h *harness) (err error) {
+		defer func() {
+			if p := recover(); p != nil {
+				err = fmt.Errorf("%v\n%+v\n%s\n%s", p, s, strings.Join(r.trace, "\n"), debug.Stack())
+			}
+		}()
+		r.h = h
+		r.do(r.create)
+		mislead(&r.jobModel)
+		commands := r.commands()
+		for range length {
+			r.do(pick(r.Rand, commands...))
+		}
+		r.drain()
+		r.hangUp()
+		if s.Bucket {
+			return h.verifyBackup()
+		}
+		return nil
+	})
+}
+
+// commands returns each command as often as it is likely. Every sequence leaves some of the rare ones out.
+func (r *jobRun) commands() []func() {
+	all := slices.Repeat([]func(){r.push, r.pop, r.pop, r.ack, r.ack, r.wait}, 5)
+	for _, rare := range []func(){
+		r.transaction, r.transaction, r.extend, r.release, r.settle, r.settle, r.replay, r.replay, r.seek, r.purge,
+		r.skip, r.pause, r.setLimits, r.renewGroup, r.maintain, r.maintain, r.maintain, r.restart,
+	} {
+		if !r.oneIn(3) {
+			all = append(all, rare)
+		}
+	}
+	if r.switches {
+		all = append(all, r.switchOver, r.switchOver, r.switchOver)
+	}
+	return all
+}
+
+func (r *jobRun) do(command func()) {
+	var cancel context.CancelFunc
+	r.h.ctx, cancel = context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	r.advance(millisecond)
+	command()
+	r.must(r.h.ctx.Err())
+	r.verifyPoll()
+	r.verifyLetters()
+	for _, g := range r.groups {
+		r.verifyCounts(g)
+	}
+	r.require(r.h.failed.Load() == nil, "%v", r.h.failed.Load())
+}
+
+func (r *jobRun) advance(by int64) {
+	r.h.advance(by)
+	r.now = r.h.wall.Load()
+}
+
+func (r *jobRun) oneIn(n int) bool { return r.IntN(n) == 0 }
+
+func (r *jobRun) number(all ...int64) int64 { return pick(r.Rand, all...) }
+
+func (r *jobRun) log(format string, args ...any) {
+	r.trace = append(r.trace, fmt.Sprintf("%9.3f ", float64(r.now-startTime)/1e6)+fmt.Sprintf(format, args...))
+}
+
+// require ends the sequence unless a condition holds.
+func (r *jobRun) require(holds bool, format string, args ...any) {
+	if !holds {
+		panic(fmt.Sprintf(format, args...))
+	}
+}
+
+func (r *jobRun) must(err error) { r.require(err == nil, "%v", err) }
+
+func (r *jobRun) configure(settings ...broker.Setting) error {
+	c := broker.Configure{Tenant: broker.DefaultTenant, Queue: jobQueue, Merge: true, Settings: settings}
+	_, err := r.h.b.Configure(r.h.ctx, c)
+	return err
+}
+
+func (r *jobRun) create() {
+	r.jobOptions = jobOptions{
+		retryLimit: r.number(0, 1, 3, 20), maxDeliveries: r.number(0, 0, 0, 2), backoff: r.number(0, 2, 3600),
+		delayed: r.number(0, 0, 0, 3), retention: r.number(0, 0, 20), keepCompleted: r.number(0, 1),
+		spread: r.number(0, 0, 3), lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
+		switches: r.oneIn(3), limits: r.oneIn(2), receives: r.oneIn(2), priorities: r.oneIn(2),
+	}
+	r.log("%+v", r.jobOptions)
+	r.must(r.configure([]broker.Setting{
+		{Name: "retryLimit", Int: r.retryLimit},
+		{Name: "maxDeliveries", Int: r.maxDeliveries},
+		{Name: "redeliveryDelayMs", Int: 1000 * r.backoff},
+		{Name: "redeliveryDelayMaxMs", Int: 1000 * r.backoff * maxBackoffFactor},
+		{Name: "delayedProcessing", Int: r.delayed},
+		{Name: "retentionEnabled", Bool: true},
+		{Name: "retentionSeconds", Int: r.retention},
+		{Name: "completedRetentionSeconds", Int: r.keepCompleted},
+		{Name: "spreadPartitions", Int: r.spread},
+		{Name: "dedupWindowSeconds", Int: 30 * 86400},
+		{Name: "deadLetterQueue", Bool: true},
+		{Name: "priorities", Bool: r.priorities},
+		{Name: "namespace", Text: jobQueue},
+		{Name: "encryptionEnabled", Bool: r.h.Encrypts},
+	}...))
+	if r.filesExpired {
+		r.must(r.configure(broker.Setting{Name: "onExpiry", Text: "deadLetter"}))
+	}
+	if r.switches {
+		r.must(r.configure(broker.Setting{Name: "ackMode", Text: "individual"}))
+		r.must(r.configure(broker.Setting{Name: "retryScope", Text: "message"}))
+		r.ordered = true
+	} else {
+		r.makeParallel()
+	}
+	r.groups = []*jobGroup{{name: broker.QueueMode}, {name: "a", filtered: r.oneIn(2)}, {name: "b"}}[:1+r.IntN(3)]
+	for _, g := range r.groups {
+		r.popWith(g, broker.PopRequest{Batch: 1})
+	}
+}
+
+// drain lifts all limits and outwaits all delays. Workers that complete what they get must then finish every job.
+func (r *jobRun) drain() {
+	r.do(func() {
+		r.makeParallel()
+		r.advance(broker.Day)
+	})
+	for _, g := range r.groups {
+		r.do(func() {
+			r.setPause(g, false)
+			r.limit(g, 0, 0)
+		})
+		for more := true; more; {
+			r.do(func() {
+				got := r.popWith(g, broker.PopRequest{Batch: 50, LeaseSeconds: 60})
+				r.complete(got)
+				more = len(got) > 0
+			})
+		}
+		r.do(func() {
+			left := those(g.tasks, r.owed)
+			r.require(len(left) == 0, "%s is left with %v", g.name, left)
+			r.require(r.depth(g).Pending == 0, "%s is left with %+v", g.name, r.depth(g))
+			unfiled := those(g.tasks, func(t *task) bool { return t.pending() && !t.unmatched() })
+			r.require(!r.filesExpired || len(unfiled) == 0, "FL45: %v have no dead letter", unfiled)
+		})
+	}
+}
+
+func (r *jobRun) depth(g *jobGroup) *broker.Depth {
+	d, err := r.h.b.Depth(r.h.ctx, broker.DefaultTenant, jobQueue, &g.name)
+	r.must(err)
+	return d
+}
+
+// verifyCounts checks P7. The counts are exact, except that a doomed job may have been passed.
+func (r *jobRun) verifyCounts(g *jobGroup) {
+	d, owed := r.depth(g), those(g.tasks, r.owed)
+	doomed := len(those(g.tasks, (*task).pending)) - len(owed)
+	expect := func(what string, got int64, want, slack int) {
+		r.require(int(got) >= want && int(got) <= want+slack,
+			"P7: %s has %d %s jobs, want %d and up to %d more: %+v", g.name, got, what, want, slack, d.Partitions)
+	}
+	expect("pending", d.Pending, len(owed), doomed)
+	if r.ordered {
+		return
+	}
+	expect("running", d.Processing, len(those(owed, r.running)), 0)
+	if r.delayed == 0 || !r.h.Offloads { // the ages of offloaded jobs are estimates (OS27)
+		expect("ready", d.Ready, len(those(owed, r.ready)), doomed)
+	}
+	if r.oneIn(8) { // it is slow
+		diagnosis, err := r.h.b.Diagnose(r.h.ctx, broker.DefaultTenant, jobQueue, g.name)
+		r.must(err)
+		expect("diagnosed", diagnosis.Lag, int(d.Pending), 0)
+	}
+	if g.limit+g.keyLimit > 0 {
+		status, err := r.h.b.Flow(r.h.ctx, flowRef{jobQueue, g.name}.target())
+		r.must(err)
+		expect("limited", int64(status.Leased), len(those(g.tasks, r.running)), 0)
+	}
+}
+
+// jobLetter is a dead letter, with the state in which its job was given up.
+type jobLetter struct {
+	task
+	letterID queend.ID // zero until the broker has listed it
+}
+
+func (r *jobRun) giveUp(t *task) {
+	r.letters = append(r.letters, &jobLetter{task: *t})
+	t.done = true
+}
+
+// find returns the job at a place that the broker has named.
+func (r *jobRun) find(group, partition string, off queend.Offset) *task {
+	found := r.tasks(func(t *task) bool { return t.group.name == group && t.partition == partition && t.offset == off })
+	r.require(len(found) == 1, "%s has no job at %s:%d", group, partition, off)
+	return found[0]
+}
+
+// verifyLetters compares the dead letters. It accepts those that a pop was allowed to file.
+func (r *jobRun) verifyLetters() {
+	page, err := r.h.b.DeadLetters(r.h.ctx, broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Limit: 1000})
+	r.must(err)
+	for i := range page.Letters {
+		got := &page.Letters[i]
+		if !slices.ContainsFunc(r.letters, func(l *jobLetter) bool { return l.letterID == got.ID }) {
+			r.verifyNewLetter(got)
+		}
+	}
+	r.require(page.Total == len(r.letters), "%d dead letters, want %d", page.Total, len(r.letters))
+}
+
+func (r *jobRun) verifyNewLetter(got *broker.DeadLetter) {
+	t := r.find(got.Group, got.Partition, got.Offset)
+	r.log("  dead letter of %s: %v, %s", got.Group, t.job, got.Error)
+	switch idle := t.pending() && !r.running(t); got.Error {
+	case "expired":
+		r.require(idle && r.filesExpired && t.expires <= r.now, "FL45: %v has expired", t)
+		r.giveUp(t)
+	case "delivery limit reached":
+		r.require(idle && r.maxDeliveries > 0 && t.losses >= r.maxDeliveries, "A3: %v is given up", t)
+		r.giveUp(t)
+	}
+	due := those(r.letters, func(l *jobLetter) bool {
+		return l.letterID.IsZero() && l.job == t.job && l.group == t.group
+	})
+	r.require(len(due) == 1 && string(got.TxnID) == t.id, "%v must have no dead letter", t)
+	due[0].letterID = got.ID
+	r.require(got.RetryCount == t.failures, "the dead letter of %v has %d retries", t, got.RetryCount)
+	lastError := cmp.Or(got.LastError, got.Error)
+	r.require(t.lastError == "" || lastError == t.lastError, "A5: the dead letter of %v has the error %q", t, lastError)
+}
