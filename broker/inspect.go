@@ -12,6 +12,7 @@ import (
 // Requests and results that explain why messages do or do not move.
 type (
 	Caller               = delivery.Caller
+	JobCounts            = delivery.JobCounts
 	GroupPartitionsQuery = inspect.GroupPartitionsQuery
 	GroupPartition       = inspect.GroupPartition
 	HeadMessage          = inspect.HeadMessage

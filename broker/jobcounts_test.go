@@ -78,6 +78,9 @@ func TestP7_AJobThatSeveralGroupsNeedCountsOnce(t *testing.T) {
 			}
 			r.pass(10 * Second)
 		}
+		if step%500 == 499 {
+			r.reopen()
+		}
 		p, needed := r.part("Default"), map[queend.Offset]bool{}
 		for g := range p.Queue.ActiveGroups {
 			for off := p.Start; off < p.End; off++ {

@@ -33,6 +33,16 @@ type GroupPartition struct {
 	LastError        string `json:"lastError,omitempty"`
 	Priority         int    `json:"priority,omitempty"`
 	Holder
+
+	Jobs JobCounts `json:"jobs,omitzero"`
+}
+
+// JobCounts divides the jobs in a lag. It is zero for an ordered queue.
+type JobCounts struct {
+	Ready   int64 `json:"ready"`
+	Running int64 `json:"running"`
+	Delayed int64 `json:"delayed"`
+	Failing int64 `json:"failing"` // those of all three kinds that have failed before
 }
 
 // Head is the first message of a partition that a group has not completed.
@@ -64,6 +74,7 @@ type Diagnosis struct {
 	OldestAgeSeconds int64     `json:"oldestAgeSeconds"`
 	NeverConsumed    bool      `json:"neverConsumed"` // the group has not received a message yet
 	Findings         []Finding `json:"findings"`      // problems first
+	Jobs             JobCounts `json:"jobs,omitzero"`
 }
 
 // Finding is one reason why messages do not move. The facts that do not apply are zero.
@@ -72,6 +83,8 @@ type Finding struct {
 	Severity string `json:"severity"` // "problem", "notice" or "ok"
 	Summary  string `json:"summary"`
 	Remedy   string `json:"remedy"`
+
+	AdvisesParallel bool `json:"advisesParallel,omitempty"` // the remedy includes the option delivery=parallel
 
 	Partition     string  `json:"partition,omitempty"`
 	Key           *string `json:"key,omitempty"` // of a flow policy

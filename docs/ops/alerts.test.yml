@@ -310,9 +310,11 @@ tests:
     input_series:
       - {series: 'queen_group_lag_messages{instance="a", queue="orders", group="g"}', values: "10+1x30"}
       - {series: 'queen_group_oldest_age_seconds{instance="a", queue="orders", group="g"}', values: "0+60x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="orders", group="g"}', values: "0+60x30"}
       - {series: 'queen_group_blocked_partitions{instance="a", queue="orders", group="g"}', values: "1x30"}
       - {series: 'queen_group_lag_messages{instance="a", queue="flaky", group="g"}', values: "10x30"}
       - {series: 'queen_group_oldest_age_seconds{instance="a", queue="flaky", group="g"}', values: "4x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="flaky", group="g"}', values: "4x30"}
       - {series: 'queen_group_blocked_partitions{instance="a", queue="flaky", group="g"}', values: "2x30"}
       - {series: 'queen_queue_push_messages_per_minute{instance="a", queue="orders"}', values: "500x30"}
       - {series: 'queen_queue_pop_messages_per_minute{instance="a", queue="orders"}', values: "499x30"}
@@ -331,12 +333,15 @@ tests:
     input_series:
       - {series: 'queen_group_lag_messages{instance="a", queue="abandoned", group="g"}', values: "40x30"}
       - {series: 'queen_group_oldest_age_seconds{instance="a", queue="abandoned", group="g"}', values: "0+60x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="abandoned", group="g"}', values: "0+60x30"}
       - {series: 'queen_group_blocked_partitions{instance="a", queue="abandoned", group="g"}', values: "0x30"}
       - {series: 'queen_group_lag_messages{instance="a", queue="draining", group="g"}', values: "900-20x30"}
       - {series: 'queen_group_oldest_age_seconds{instance="a", queue="draining", group="g"}', values: "0+59x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="draining", group="g"}', values: "0+59x30"}
       - {series: 'queen_group_blocked_partitions{instance="a", queue="draining", group="g"}', values: "0x30"}
       - {series: 'queen_group_lag_messages{instance="a", queue="empty", group="g"}', values: "0x30"}
       - {series: 'queen_group_oldest_age_seconds{instance="a", queue="empty", group="g"}', values: "0x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="empty", group="g"}', values: "0x30"}
       - {series: 'queen_group_blocked_partitions{instance="a", queue="empty", group="g"}', values: "0x30"}
     alert_rule_test:
       - {eval_time: 20m, alertname: QueendBacklogStands}
@@ -347,6 +352,25 @@ tests:
             exp_annotations:
               summary: "The backlog of group g on queue abandoned is 40 and is not shrinking."
               action: queend why with the name of the queue shows the cause and the remedy.
+  # Jobs are in back-off, and none waits for a worker.
+  - interval: 1m
+    input_series:
+      - {series: 'queen_group_lag_messages{instance="a", queue="jobs", group="g"}', values: "1x30"}
+      - {series: 'queen_group_oldest_age_seconds{instance="a", queue="jobs", group="g"}', values: "0+60x30"}
+      - {series: 'queen_group_longest_wait_seconds{instance="a", queue="jobs", group="g"}', values: "0x30"}
+      - {series: 'queen_group_open_jobs{instance="a", queue="jobs", group="g"}', values: "1x30 950000x9"}
+      - {series: 'queen_queue_pop_lag_milliseconds{instance="a", queue="jobs", stat="max"}', values: "300000x30"}
+    alert_rule_test:
+      - {eval_time: 30m, alertname: QueendBacklogStands}
+      - {eval_time: 30m, alertname: QueendConsumersBehind}
+      - {eval_time: 30m, alertname: QueendOpenJobsRunOut}
+      - eval_time: 40m
+        alertname: QueendOpenJobsRunOut
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, queue: jobs, group: g}
+            exp_annotations:
+              summary: "The open jobs of jobs are near their bound, at which new jobs wait."
+              action: queend why with the name of the queue shows the errors of its jobs.
   # a leads. b is slow and has a wrong clock, c is down, and d is a learner.
   - interval: 1m
     input_series:
@@ -461,8 +485,10 @@ tests:
       - {series: 'queen_queue_pop_messages_per_minute{instance="b", queue="q"}', values: "0x70"}
       - {series: 'queen_group_blocked_partitions{instance="b", queue="q", group="g"}', values: "1x70"}
       - {series: 'queen_group_oldest_age_seconds{instance="b", queue="q", group="g"}', values: "1000x70"}
+      - {series: 'queen_group_longest_wait_seconds{instance="b", queue="q", group="g"}', values: "1000x70"}
       - {series: 'queen_group_lag_messages{instance="b", queue="q", group="h"}', values: "9x70"}
       - {series: 'queen_group_oldest_age_seconds{instance="b", queue="q", group="h"}', values: "1000x70"}
+      - {series: 'queen_group_longest_wait_seconds{instance="b", queue="q", group="h"}', values: "1000x70"}
     alert_rule_test:
       - {eval_time: 65m, alertname: QueendDeadLetters}
       - {eval_time: 65m, alertname: QueendConsumersBehind}

@@ -187,7 +187,12 @@ groups:
           summary: "{{ $labels.reason }} has removed messages of queue {{ $labels.queue }} before {{ or $labels.group \"any group\" }} consumed them."
           action: Raise that option to stop the loss. queend why with the name of the queue shows why its workers are behind.
       - alert: QueendConsumersBehind
-        expr: queen_queue_pop_lag_milliseconds{stat="max"} > 60000 unless on (instance) queend_raft_is_leader == 0
+        # The retry of a job is delivered long after its push, but has not waited for a worker.
+        expr: >-
+          queen_queue_pop_lag_milliseconds{stat="max"} > 60000
+          unless on (instance, queue)
+            max by (instance, queue) (queen_group_longest_wait_seconds and queen_group_open_jobs) <= 60
+          unless on (instance) queend_raft_is_leader == 0
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -210,7 +215,7 @@ groups:
       - alert: QueendBacklogStands
         expr: >-
           queen_group_lag_messages >= queen_group_lag_messages offset 15m
-          and queen_group_oldest_age_seconds > 900
+          and queen_group_longest_wait_seconds > 900
           unless queen_group_blocked_partitions > 0
           unless on (instance) queend_raft_is_leader == 0
         for: 5m
@@ -218,6 +223,15 @@ groups:
         annotations:
           summary: "The backlog of group {{ $labels.group }} on queue {{ $labels.queue }} is {{ $value | humanize }} and is not shrinking."
           action: queend why with the name of the queue shows the cause and the remedy.
+      - alert: QueendOpenJobsRunOut
+        expr: >-
+          (queend_open_jobs_bytes > 0.9 * queend_open_jobs_max_bytes or queen_group_open_jobs > 900000)
+          unless on (instance) queend_raft_is_leader == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The open jobs of {{ or $labels.queue $labels.instance }} are near their bound, at which new jobs wait."
+          action: queend why with the name of the queue shows the errors of its jobs.
       - alert: QueendConnectionsRunOut
         expr: process_open_fds{job="queend"} / process_max_fds{job="queend"} > 0.8
         for: 5m

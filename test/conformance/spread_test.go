@@ -259,7 +259,7 @@ func TestFL10_TheRemedyForAHotDefaultPartitionNamesTheOption(t *testing.T) {
 		e.pop(q, all(g), "batch=1")
 		findings := e.get(groupPath(g, q) + "/diagnosis").obj(http.StatusOK).list("findings")
 		remedy := find(t, findings, "cause", "hot_partition").str("remedy")
-		if strings.Contains(remedy, "spreadPartitions") != want {
+		if strings.Contains(remedy, "delivery=parallel") != want {
 			t.Errorf("the remedy for the partition %s is %q", partition, remedy)
 		}
 	}

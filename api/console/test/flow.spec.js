@@ -132,6 +132,6 @@ test('a parallel queue gets the options of the command, and an existing queue st
   await expect(ui.button('Create', ui.dialog)).toBeDisabled();
   await ui.dialog.getByLabel('Name').fill('jobs');
   await ui.confirm('Create');
-  expect(await broker.options('jobs')).toEqual({ ...(await broker.options('by-command')), spreadPartitions: 10_000 });
-  expect((await broker.options('mail')).spreadPartitions).toBeUndefined();
+  expect(await broker.options('jobs')).toEqual({ ...(await broker.options('by-command')), delivery: 'parallel' });
+  expect((await broker.options('mail')).delivery).toBeUndefined();
 });

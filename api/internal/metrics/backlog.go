@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,21 +27,33 @@ func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
 		for _, g := range q.Groups {
 			key := [2]string{q.Queue, g.Group}
 			sum := groups[key]
+			sum.Jobs.Add(g.Jobs)
 			groups[key] = broker.GroupGauges{
 				Lag: sum.Lag + g.Lag, OldestAge: max(sum.OldestAge, g.OldestAge), Leased: sum.Leased + g.Leased,
 				Blocked: sum.Blocked + g.Blocked, DeadLetters: sum.DeadLetters + g.DeadLetters, Paused: sum.Paused || g.Paused,
-				Workable: sum.Workable + g.Workable,
+				Workable: sum.Workable + g.Workable, LongestWait: max(sum.LongestWait, g.LongestWait),
+				Jobs: sum.Jobs, OpenJobs: sum.OpenJobs + g.OpenJobs, Parallel: sum.Parallel || g.Parallel,
 			}
 		}
 	}
-	all := make([]series, 0, max(len(bytes), len(groups)))
+	all := make([]series, 0, len(bytes))
 	for queue, n := range bytes {
 		all = append(all, series{queue: queue, value: float64(n)})
 	}
 	for _, s := range highest(all) {
 		out = append(out, storedBytes.sample(s.value, s.queue))
 	}
-	for f, value := range groupFamilies {
+	out = append(out, groupFamilies.samples(groups)...)
+	maps.DeleteFunc(groups, func(_ [2]string, g broker.GroupGauges) bool { return !g.Parallel && g.OpenJobs == 0 })
+	return append(out, jobFamilies.samples(groups)...)
+}
+
+// gaugeFamilies are families with the values that they take from the gauges of a group.
+type gaugeFamilies map[*family]func(broker.GroupGauges) float64
+
+func (families gaugeFamilies) samples(groups map[[2]string]broker.GroupGauges) (out []prometheus.Metric) {
+	all := make([]series, 0, len(groups))
+	for f, value := range families {
 		all = all[:0]
 		for key, g := range groups {
 			all = append(all, series{key[0], key[1], value(g)})
@@ -52,7 +65,16 @@ func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
 	return out
 }
 
-var groupFamilies = map[*family]func(broker.GroupGauges) float64{
+var jobFamilies = gaugeFamilies{
+	groupReadyJobs:   func(g broker.GroupGauges) float64 { return float64(g.Jobs.Ready) },
+	groupRunningJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Running) },
+	groupDelayedJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Delayed) },
+	groupFailingJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Failing) },
+	groupOpenJobs:    func(g broker.GroupGauges) float64 { return float64(g.OpenJobs) },
+}
+
+var groupFamilies = gaugeFamilies{
+	groupLongestWait: func(g broker.GroupGauges) float64 { return seconds(g.LongestWait) },
 	groupLag:         func(g broker.GroupGauges) float64 { return float64(g.Lag) },
 	groupOldestAge:   func(g broker.GroupGauges) float64 { return seconds(g.OldestAge) },
 	groupLeased:      func(g broker.GroupGauges) float64 { return float64(g.Leased) },

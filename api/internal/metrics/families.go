@@ -142,10 +142,21 @@ var (
 	groupLag         = gauge("queen_group_lag_messages", "Messages that a consumer group has not completed.", "queue", "group")
 	groupOldestAge   = gauge("queen_group_oldest_age_seconds", "Age of the oldest of them, or 0.", "queue", "group")
 	groupLeased      = gauge("queen_group_leased_partitions", "Partitions on which the group has a live lease.", "queue", "group")
-	groupWorkable    = gauge("queen_group_workable_partitions", "Partitions that are leased or could be claimed now.", "queue", "group")
 	groupPaused      = gauge("queen_group_paused", "1 while the group is paused on the queue.", "queue", "group")
 	groupBlocked     = gauge("queen_group_blocked_partitions", "Partitions held up by a failing or unacked message, an old lease or damage.", "queue", "group")
 	groupDeadLetters = gauge("queen_group_dead_letters", "Dead letters of the group.", "queue", "group")
+
+	groupWorkable = gauge("queen_group_workable_partitions",
+		"Jobs and ordered partitions that are leased or could be claimed now.", "queue", "group")
+	groupLongestWait = gauge("queen_group_longest_wait_seconds",
+		"Like the oldest age, but a job counts only while it is ready, and since then.", "queue", "group")
+	groupReadyJobs   = gauge("queen_group_ready_jobs", "Jobs that are new, or due for a retry.", "queue", "group")
+	groupRunningJobs = gauge("queen_group_running_jobs", "Jobs under a live lease.", "queue", "group")
+	groupDelayedJobs = gauge("queen_group_delayed_jobs", "Jobs that wait for a delay to end.", "queue", "group")
+	groupFailingJobs = gauge("queen_group_failing_jobs", "Jobs that have failed and are not done.", "queue", "group")
+	groupOpenJobs    = gauge("queen_group_open_jobs", "Jobs that were delivered and are not done.", "queue", "group")
+	openJobsBytes    = gauge("queend_open_jobs_bytes", "Memory that the open jobs of all groups count for.")
+	openJobsMaxBytes = gauge("queend_open_jobs_max_bytes", "Its bound.")
 
 	groupExpired = counter("queen_group_expired_total",
 		"Messages that the group has passed because their ttlSeconds were over.", "queue", "group")

@@ -175,6 +175,7 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 		segmentRuns.sample(float64(s.Storage.SegmentRuns)),
 		segmentDead.sample(float64(s.Storage.DeadBytes)), tailBytes.sample(float64(s.Storage.TailBytes)),
 		identifierBytes.sample(float64(s.Storage.FreshBytes), "tail"), identifierBytes.sample(float64(s.Storage.IDCacheBytes), "segments"),
+		openJobsBytes.sample(float64(s.OpenJobsBytes)), openJobsMaxBytes.sample(float64(s.MaxOpenJobsBytes)),
 		queuesTotal.sample(float64(s.Queues)), partitionsTotal.sample(float64(s.Partitions)), leasesTotal.sample(float64(s.Leases)), groupsTotal.sample(float64(s.Groups)), readyTotal.sample(float64(s.Ready)),
 		waitingTotal.sample(float64(s.Parked), "pop"), waitingTotal.sample(float64(s.Fetches), "fetch"),
 		dedupIndexBytes.sample(float64(s.Storage.DedupIndexBytes)),

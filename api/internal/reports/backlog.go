@@ -67,6 +67,7 @@ type groupBacklog struct {
 	Paused      bool           `json:"paused"`
 	PausedUntil *httpx.Instant `json:"pausedUntil"`
 	Where       string         `json:"where,omitempty"`
+	Jobs        jobCounts      `json:"jobs,omitzero"`
 }
 
 var _ = Routes.Add("GET /api/v1/backlog", httpx.ReadOnly, httpx.Filtered, httpx.Answer("backlog", backlog),
@@ -108,7 +109,7 @@ func queueBacklogOf(clock broker.Clock, q *broker.QueueBacklog) queueBacklog {
 		row.Groups[i] = groupBacklog{
 			Group: g.Group, Status: g.Status.String(), Lag: g.Lag, OldestAge: ageOf(g.Lag, g.OldestAge), Leased: g.Leased, Blocked: g.Blocked,
 			DeadLetters: g.DeadLetters, Waiting: g.Waiting, Paused: g.Paused, PausedUntil: orNull(httpx.InstantOf(clock, g.PausedUntil)),
-			Where: g.Where,
+			Where: g.Where, Jobs: jobCounts(g.Jobs),
 		}
 	}
 	return row

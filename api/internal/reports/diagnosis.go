@@ -27,6 +27,7 @@ type finding struct {
 	Messages   int64         `json:"messages,omitempty"`
 	Since      httpx.Instant `json:"since,omitempty"`
 	Until      httpx.Instant `json:"until,omitempty"`
+	Parallel   bool          `json:"advisesParallel,omitempty"`
 }
 
 type diagnosisPage struct {
@@ -36,6 +37,7 @@ type diagnosisPage struct {
 	Lag       int64     `json:"lag"`
 	OldestAge *int64    `json:"oldestAgeSeconds"`
 	Unused    bool      `json:"neverConsumed"`
+	Jobs      jobCounts `json:"jobs,omitzero"`
 	Findings  []finding `json:"findings"`
 }
 
@@ -49,7 +51,7 @@ func diagnosis(ctx context.Context, r *httpx.Request) (*diagnosisPage, error) {
 	}
 	page := diagnosisPage{
 		Queue: d.Queue, Group: d.Group, Healthy: d.Healthy, Lag: d.Lag, OldestAge: ageOf(d.Lag, d.OldestAge),
-		Unused: d.NeverConsumed,
+		Unused: d.NeverConsumed, Jobs: jobCounts(d.Jobs),
 	}
 	for _, f := range d.Findings {
 		lease := ""
@@ -59,7 +61,8 @@ func diagnosis(ctx context.Context, r *httpx.Request) (*diagnosisPage, error) {
 		page.Findings = append(page.Findings, finding{
 			Cause: string(f.Cause), Severity: string(f.Severity), Summary: f.Summary, Remedy: f.Remedy,
 			Partition: f.Partition, Key: f.Key, Offset: (*int64)(f.Offset), TxnID: f.TxnID, Error: f.Error,
-			Worker: f.Worker.Worker, Address: addressOf(f.Worker), Lease: lease, Count: f.Count,
+			Parallel: f.AdvisesParallel,
+			Worker:   f.Worker.Worker, Address: addressOf(f.Worker), Lease: lease, Count: f.Count,
 			Partitions: f.Partitions, Messages: f.Messages, Since: httpx.InstantOf(r.Clock(), f.Since), Until: httpx.InstantOf(r.Clock(), f.Until),
 		})
 	}

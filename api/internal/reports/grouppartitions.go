@@ -24,7 +24,16 @@ type partitionStanding struct {
 	RetryCount  int64          `json:"retryCount"`
 	Attempt     int64          `json:"deliveryAttempt"`
 	LastError   *string        `json:"lastError"`
+	Jobs        jobCounts      `json:"jobs,omitzero"`
 	workerIdentity
+}
+
+// jobCounts divides the jobs in a lag. The failing ones are among the other three.
+type jobCounts struct {
+	Ready   int64 `json:"ready"`
+	Running int64 `json:"running"`
+	Delayed int64 `json:"delayed"`
+	Failing int64 `json:"failing"`
 }
 
 var partitionStates = []string{
@@ -74,7 +83,7 @@ func standingOf(clock broker.Clock, p *broker.GroupPartition) partitionStanding 
 	row := partitionStanding{
 		Partition: p.Partition, PartitionID: p.PartitionID.String(), Lag: p.Lag, OldestAge: ageOf(p.Lag, p.OldestAge),
 		State: string(p.State), Until: orNull(httpx.InstantOf(clock, p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
-		LastError: orNull(p.Failure.Text), workerIdentity: identityOf(p.Holder),
+		LastError: orNull(p.Failure.Text), workerIdentity: identityOf(p.Holder), Jobs: jobCounts(p.Jobs),
 		Start: int64(p.Start), Next: int64(p.Next), Leased: p.LeasedMessages, End: int64(p.End), Priority: int64(p.Priority),
 	}
 	if h := p.Head; h != nil {

@@ -20,6 +20,11 @@ type JobCounts struct {
 	Failing int64 // those of all three kinds that have failed before
 }
 
+// Add adds other counts to n.
+func (n *JobCounts) Add(o JobCounts) {
+	*n = JobCounts{n.Ready + o.Ready, n.Running + o.Running, n.Delayed + o.Delayed, n.Failing + o.Failing}
+}
+
 // CountJobs counts the retained jobs that the group has yet to complete.
 func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) JobCounts {
 	x := indexOf(p, g)
@@ -75,6 +80,28 @@ func (d *Dispatcher) EarlyJobs(
 		}
 	}
 	return n + p.CountFor(g.Name, max(from, pos.Untouched()), p.End), exact
+}
+
+// LongestWaiting returns the job that has been deliverable for longest, and since when, which is state.Never if there
+// is none. The time of a new job may lie ahead, and is an estimate until the lookup, which may be nil, has loaded.
+func (pos Position) LongestWaiting(
+	lookup *store.IDLookup, g *state.Group, p *state.Partition,
+) (off queend.Offset, since int64, exact bool) {
+	off, since, exact = pos.Next, state.Never, true
+	if first := pos.FirstNew(g, p); first < p.End {
+		since, exact = lookup.TimeAt(p, first)
+		if !exact {
+			since, _ = p.EstimateTimestamp(first)
+		}
+		o := &p.Queue.Options
+		off, since = first, since+max(o.DelayedProcessing, o.WindowBuffer)*state.Second
+	}
+	if retry := indexOf(p, g).firstDue(0); retry != nil && retry.Last >= p.Start {
+		if due := max(retry.Until, retry.Claimed); due < since {
+			off, since = max(retry.First, p.Start), due
+		}
+	}
+	return off, since, exact
 }
 
 // LeasedJobs yields the jobs of a partition that a lease holds now, in the order of their offsets.

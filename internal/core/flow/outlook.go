@@ -13,6 +13,8 @@ type Outlook struct {
 	// Share is the part of the key's ready partitions that its own limits allow now. A walk over the
 	// partitions can add these up, and needs no memory for each key.
 	Share float64
+	// Room is how many more jobs those limits allow now.
+	Room int
 	// Freed is when a limit last stopped holding the key, or 0. For a rate, that is when a bucket that its last
 	// use had emptied gained a token again.
 	Freed     int64
@@ -56,6 +58,7 @@ func (s *Scheduler) Outlook(p *state.Partition, now int64) Outlook {
 	o := Outlook{
 		Key: name, HeldBy: status.HeldBy, Until: status.Until,
 		Share: float64(max(min(ready, status.Tokens, places), 0)) / float64(ready),
+		Room:  max(min(status.Tokens, places), 0),
 	}
 	policy := s.flow.Policy
 	o.noteFreed(s.buckets.freed(&k.bucket, rules.Rate), Rate, false)

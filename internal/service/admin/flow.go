@@ -25,7 +25,7 @@ type FlowStatus struct {
 	Leased     int               // the partitions with a live lease
 	Tokens     int               // in the group's bucket, if the policy has a rate
 	Registered bool              // the group exists on the queue
-	Spread     bool              // the queue has spreadPartitions
+	Spread     bool              // the queue has spreadPartitions, and is not parallel
 	Unchanged  bool              // SetFlow has found this policy in place
 }
 
@@ -111,7 +111,8 @@ func (svc *Service) FlowGroups(ctx context.Context, tenant queend.ID, queue, aft
 }
 
 func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
-	status := FlowStatus{Registered: q.Groups[group] != nil, Spread: q.Options.SpreadPartitions > 0}
+	status := FlowStatus{Registered: q.Groups[group] != nil}
+	status.Spread = q.Options.SpreadPartitions > 0 && !q.Options.Parallel
 	if f := q.Flows[group]; f != nil {
 		svc.CatchUp()
 		status.Policy, status.Leased = f.Policy, delivery.SchedulerOf(f).Leased()

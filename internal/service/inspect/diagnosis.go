@@ -23,8 +23,12 @@ const (
 	CauseDamaged            Cause = "damaged"
 	CauseUnavailable        Cause = "storage_unavailable"
 	CauseMessageFailing     Cause = "message_failing"
+	CauseCrowded            Cause = "too_many_open_jobs"
+	CauseJobsFailing        Cause = "jobs_failing"
 	CauseLeasesExpiring     Cause = "leases_expiring"
 	CauseMessageUnacked     Cause = "message_unacked"
+	CauseJobUnacked         Cause = "job_unacked"
+	CauseJobRunning         Cause = "job_running"
 	CauseLeaseHeld          Cause = "lease_held"
 	CauseNotPolled          Cause = "partition_not_polled"
 	CauseNoWorker           Cause = "no_worker"
@@ -33,6 +37,7 @@ const (
 	CauseWorkersBehind      Cause = "workers_behind"
 	CauseStartedLate        Cause = "started_late"
 	CauseRetryDelay         Cause = "retry_delay"
+	CauseJobsDelayed        Cause = "jobs_delayed"
 	CauseDelayed            Cause = "delayed"
 	CauseWindow             Cause = "window"
 	CauseIsolated           Cause = "isolated"
@@ -77,6 +82,8 @@ type Finding struct {
 	Partitions   int
 	Messages     int64
 	Since, Until int64
+
+	AdvisesParallel bool // the messages would not wait for each other as jobs (P11)
 }
 
 // Diagnosis explains the backlog of a group on a queue.
@@ -87,12 +94,15 @@ type Diagnosis struct {
 	Lag           int64
 	OldestAge     int64     // the age of the oldest waiting message; set only if Lag > 0
 	Findings      []Finding // at least one; problems first
+
+	Jobs delivery.JobCounts // the part of Lag that is jobs
 }
 
 // evidence is what a diagnosis is made from. It holds copies, so the rules in findings.go need
 // neither the lock nor the disk.
 type evidence struct {
 	*survey
+	jobEvidence
 	clock                           *state.Clock
 	now, brokerStarted              int64
 	queue, group                    string
@@ -127,6 +137,7 @@ func (svc *Service) Diagnose(ctx context.Context, tenant queend.ID, queue, group
 		return nil, err
 	}
 	d := &Diagnosis{Queue: e.queue, Group: e.group, NeverConsumed: !e.delivered, Lag: e.lag, OldestAge: e.oldestAge(e.now), Findings: e.findings()}
+	d.Jobs = e.jobs.JobCounts
 	d.Healthy = !slices.ContainsFunc(d.Findings, isProblem)
 	return d, svc.AwaitAll(ctx)
 }
@@ -169,6 +180,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 		e.findExpiring(g, svc.delivery.Workers())
 	})
+	svc.gatherJobs(e, g)
 	return e, nil
 }
 

@@ -25,9 +25,11 @@ const (
 // rules before it have found.
 func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
-		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.leasesExpiring, e.messageUnacked, e.leaseHeld,
+		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.tooManyOpen, e.jobsFailing,
+		e.leasesExpiring, e.messageUnacked, e.jobUnacked, e.jobRunning, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.processingDelayed, e.windowOpen, e.suspected, e.keyPaused, e.atRate, e.atConcurrency,
+		e.retryDelayed, e.jobsDelayed, e.processingDelayed, e.windowOpen, e.suspected,
+		e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
 		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
 	} {
@@ -39,6 +41,7 @@ func (e *evidence) findings() (found []Finding) {
 	slices.SortStableFunc(found, func(x, y Finding) int {
 		return cmp.Compare(slices.Index(order, x.Severity), slices.Index(order, y.Severity))
 	})
+	e.adviseParallel(found)
 	return found
 }
 
@@ -356,7 +359,7 @@ func (e *evidence) hotPartition([]Finding) *Finding {
 	}
 	f.Summary = fmt.Sprintf("Partition %q holds %s. Only one worker at a time can work on a partition, so more workers will not drain it faster.", *f.Partition, share)
 	f.Remedy = "Let the worker pop larger batches or handle them faster. If these messages need not all be in order, have the producers spread them over more partitions."
-	if s.partition.Name == state.DefaultPartition && e.options.SpreadPartitions == 0 {
+	if s.partition.Name == state.DefaultPartition && e.options.SpreadPartitions == 0 && !e.maySwitch {
 		f.Remedy += " If they need no order at all, set the queue's spreadPartitions, and the broker spreads later ones by itself."
 	}
 	return f
@@ -375,7 +378,9 @@ func (e *evidence) workersBehind(found []Finding) *Finding {
 	f.Summary = fmt.Sprintf("The workers are behind: %s, and the oldest was pushed %s ago. No worker is waiting for more, and %s.",
 		e.readyMessages(), span(e.rows[&e.ready].OldestAge), last)
 	f.Remedy = "If the backlog is not shrinking, add workers, or let each pop larger batches from more partitions."
-	if e.backlog.partitions == 1 {
+	if s.jobs != nil {
+		f.Remedy = "If the backlog is not shrinking, add workers, or let each run more jobs at once."
+	} else if e.backlog.partitions == 1 {
 		f.Remedy = "If the backlog is not shrinking, let the worker pop larger batches or handle them faster. More workers will not help, because all of it is in one partition."
 	}
 	return f
@@ -489,6 +494,9 @@ func (e *evidence) healthy(found []Finding) *Finding {
 		f.Summary += "No message is waiting for the group."
 	} else {
 		f.Summary += fmt.Sprintf("The group has %s left, and the oldest was pushed %s ago.", count(e.lag, "message"), span(e.oldestAge(e.now)))
+	}
+	if n := e.jobs.Running; n > 0 {
+		f.Summary += fmt.Sprintf(" %s %s running.", count(n, "job"), agree(n, "is", "are"))
 	}
 	if t := &e.leased; t.partitions > 0 {
 		f.Summary += fmt.Sprintf(" %s %s being worked on, and the oldest lease went to %s %s ago.",

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
@@ -29,9 +30,14 @@ type GroupGauges struct {
 	Group           string
 	Lag, OldestAge  int64
 	Leased, Blocked int // partitions that are leased, and that are blocked
-	Workable        int // partitions that are leased or could be claimed
+	Workable        int // jobs and ordered partitions that are leased or could be claimed
 	DeadLetters     int
 	Paused          bool
+
+	LongestWait int64 // like OldestAge, but a job counts only while it is ready, and since then
+	Parallel    bool  // the queue has that option
+	Jobs        delivery.JobCounts
+	OpenJobs    int64
 }
 
 // The cost of a measurement is counted in visits. A visit judges one partition for one group, which
@@ -176,6 +182,9 @@ func (m *measurement) agedTo(now int64) QueueGauges {
 		if g := &gauges.Groups[i]; g.Lag > 0 {
 			g.OldestAge += max(now-m.at, 0)
 		}
+		if g := &gauges.Groups[i]; g.LongestWait > 0 {
+			g.LongestWait += max(now-m.at, 0)
+		}
 	}
 	return gauges
 }
@@ -216,13 +225,15 @@ func (svc *Service) measure(job engine.Job, q *state.Queue, budget *int64) (*mea
 		}
 		m.until = min(m.until, v.changes)
 		gauges := GroupGauges{
-			Group: g.Name, Lag: v.lag, OldestAge: v.oldestAge(m.at), Leased: v.leased.partitions, Blocked: v.blocked,
+			Group: g.Name, Lag: v.lag, OldestAge: v.oldestAge(m.at), LongestWait: v.longestWait(m.at),
+			Leased: v.leased.partitions + v.jobs.running.partitions, Blocked: v.blocked, Jobs: v.jobs.JobCounts,
 			DeadLetters: deadLetters[g.Name],
 		}
 		svc.LockedFor(job, func() {
 			if gauges.Paused = g.Paused(m.at); gauges.Paused {
 				m.until = min(m.until, g.PausedUntil)
 			}
+			gauges.Parallel, gauges.OpenJobs = q.Options.Parallel, delivery.Of(g).OpenJobs
 			var limited bool
 			if gauges.Workable, limited = v.workable(g, svc.Now()); limited {
 				m.until = min(m.until, m.at+state.Second)

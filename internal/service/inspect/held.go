@@ -28,12 +28,12 @@ func (s *standing) applyLimits(g *state.Group, now int64) {
 }
 
 // unheldSince returns since when the head has been waiting for a worker, and not for a limit.
-func (s *standing) unheldSince() int64 { return max(s.oldest, s.limits.Freed) }
+func (s *standing) unheldSince() int64 { return max(s.waitingSince(), s.limits.Freed) }
 
 // justFreed reports whether a ready partition was held a moment ago. Under a limit that is in full use, tokens
 // and places come and go all the time, and the diagnosis must not depend on the instant at which it looks.
 func (s *standing) justFreed(now int64) bool {
-	return s.limits.Freed > s.oldest && now-s.limits.Freed < silence
+	return s.limits.Freed > s.waitingSince() && now-s.limits.Freed < silence
 }
 
 // addJustFreed goes on counting a partition under the rate or the concurrency that has just held it.
@@ -55,17 +55,19 @@ type heldTally struct {
 
 func (t *heldTally) add(s *standing) {
 	t.manyKeys = t.manyKeys || t.partitions > 0 && t.example.limits.Key != s.limits.Key
-	t.tally.add(s, s.lag, -s.oldest)
+	t.tally.add(s, s.lag, -s.waitingSince())
 }
 
-// workable returns how many workers a group can use: one for each partition that is leased or could be claimed
-// now. limited reports that tokens may raise that number without any event. The caller holds the lock.
+// workable returns how many workers a group can use: one for each job or ordered partition that is leased or could be
+// claimed now. limited reports that tokens may raise that number without any event. The caller holds the lock.
 func (v *survey) workable(g *state.Group, now int64) (partitions int, limited bool) {
-	claimable := v.ready.partitions
+	ordered := v.ready.partitions - v.jobs.readyPartitions
+	claimable := ordered + int(v.jobs.claimable)
 	if limits := delivery.LimitsOf(g); limits != nil {
-		claimable = min(int(math.Round(v.readyShares)), limits.GroupRoom(now))
+		claimable = min(int(math.Round(v.readyShares))+int(v.jobs.claimable), limits.GroupRoom(now))
+		limited = claimable < ordered+int(v.jobs.Ready)
 	}
-	return v.leased.partitions + claimable, claimable < v.ready.partitions
+	return v.leased.partitions + int(v.jobs.Running) + claimable, limited
 }
 
 // heldLimits are the limits that the findings name.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -55,13 +56,15 @@ type Lease struct {
 	First                   queend.Offset // the first message that is not acked yet
 	Messages                int64
 	Attempt                 int64
+	Jobs                    bool // the messages are jobs, so the partition may have other leases too
 }
 
 func bySince(x, y *Lease) bool {
 	if x.Since != y.Since {
 		return x.Since < y.Since
 	}
-	return cmp.Or(cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Group, y.Group), cmp.Compare(x.Partition, y.Partition)) < 0
+	return cmp.Or(cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Group, y.Group), cmp.Compare(x.Partition, y.Partition),
+		slices.Compare(x.ID[:], y.ID[:])) < 0
 }
 
 // Leases returns a page of the live leases, the oldest first, and the After of the next page or "".
@@ -72,41 +75,63 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 	}
 	page := newFirstRows(q.Limit, bySince)
 	if q.After != "" {
-		b, err := parseBookmark(q.After, "leases", 3)
+		b, err := parseBookmark(q.After, "leases", 4)
 		if err != nil {
 			return nil, "", err
 		}
 		page.after = &Lease{Since: b.Number, Queue: b.Strings[0], Group: b.Strings[1], Partition: b.Strings[2]}
+		page.after.ID, _ = queend.ParseID(b.Strings[3]) //nolint:errcheck // any id is a place in the order
 	}
-	var row Lease
-	svc.eachLease(&q, func(at delivery.GroupPartition, cur *state.Cursor) {
-		f := cur.Inflight
-		row = Lease{
-			ID: f.Lease, Queue: at.Group.Queue.Name, Group: at.Group.Name, Partition: at.Partition.Name,
-			Since: f.Claimed, Until: f.LeaseUntil, First: max(cur.Committed+1, f.AttemptStart), Attempt: f.Attempts,
-		}
-		if stored := page.offer(&row); stored != nil {
-			stored.Holder, stored.Messages = svc.delivery.Holder(cur), int64(max(f.BatchEnd-row.First+1, 0))-f.Marks.CountDone(row.First, f.BatchEnd+1)
-		}
-	})
+	svc.eachLease(&q, func(_ *state.Group, row *Lease) { page.offer(row) })
 	if page.more {
 		last := page.last
-		nextAfter = bookmark{"leases", last.Since, []string{last.Queue, last.Group, last.Partition}}.String()
+		key := []string{last.Queue, last.Group, last.Partition, last.ID.String()}
+		nextAfter = bookmark{"leases", last.Since, key}.String()
 	}
 	return page.rows(), nextAfter, svc.AwaitAll(ctx)
 }
 
 // eachLease calls visit under the lock for each partition with a live lease that the query covers.
-func (svc *Service) eachLease(q *WorkQuery, visit func(delivery.GroupPartition, *state.Cursor)) {
+// It must not keep the row.
+func (svc *Service) eachLease(q *WorkQuery, visit func(*state.Group, *Lease)) {
 	svc.Locked(func() {
 		pace := pacer{svc: svc, now: svc.Now()}
-		for _, held := range svc.delivery.Leases() {
+		var row Lease
+		for id, held := range svc.delivery.Leases() {
+			spans := len(held)
 			for _, at := range held {
-				if cur := at.Partition.Cursors.Find(at.Group.ID); q.covers(at.Group) && cur.Leased(pace.now) {
-					visit(at, cur)
+				if !q.covers(at.Group) {
+					continue
+				}
+				row = Lease{ID: id, Queue: at.Group.Queue.Name, Group: at.Group.Name, Partition: at.Partition.Name}
+				if n := svc.fillLease(&row, at, pace.now); n > 0 {
+					visit(at.Group, &row)
+					spans += n - 1
 				}
 			}
-			pace.step(len(held))
+			pace.step(spans)
 		}
 	})
+}
+
+// fillLease adds what a lease holds in a partition, and returns the number of its live batches or spans there. Of
+// several jobs, the row has the earliest end and the highest attempt.
+func (svc *Service) fillLease(row *Lease, at delivery.GroupPartition, now int64) (spans int) {
+	if cur := at.Partition.Cursors.Find(at.Group.ID); cur.Leased(now) {
+		f := cur.Inflight
+		row.Holder, row.Since, row.Until, row.Attempt = svc.delivery.Holder(cur), f.Claimed, f.LeaseUntil, f.Attempts
+		row.First = max(cur.Committed+1, f.AttemptStart)
+		row.Messages = int64(max(f.BatchEnd-row.First+1, 0)) - f.Marks.CountDone(row.First, f.BatchEnd+1)
+		return 1
+	}
+	for span := range delivery.LeasedJobs(at, row.ID, now) {
+		if spans == 0 {
+			row.Holder, row.Jobs = svc.delivery.HolderOf(row.ID, span.Worker), true
+			row.Since, row.Until, row.First = span.Claimed, span.Until, span.First
+		}
+		row.Until, row.Attempt = min(row.Until, span.Until), max(row.Attempt, int64(span.Deliveries))
+		row.Messages += span.Len()
+		spans++
+	}
+	return spans
 }

@@ -50,6 +50,8 @@ type GroupPartition struct {
 
 	Start, Next, End queend.Offset // the first retained message, the first that is not done, and the next push
 	LeasedMessages   int64         // how many messages from Next on are leased
+
+	Jobs delivery.JobCounts // zero unless Lag counts jobs
 }
 
 // HeadMessage identifies the first message of a partition that a group has not completed.
@@ -187,6 +189,10 @@ func (svc *Service) describe(ctx context.Context, g *state.Group, p *state.Parti
 		if s.lag > 0 {
 			row.OldestAge, row.Priority = max(now-s.oldest, 0), delivery.PriorityOf(g, p)
 		}
+		if s.jobs != nil {
+			stored = svc.describeJobs(row, s)
+			return
+		}
 		if f := svc.delivery.LastFailure(p, g); s.failing && f != nil {
 			row.Failure = *f
 		}
@@ -199,9 +205,14 @@ func (svc *Service) describe(ctx context.Context, g *state.Group, p *state.Parti
 		}
 	})
 	if stored != "" {
-		row.Failure.Text = delivery.Shorten(svc.Keys.DecryptText(stored), delivery.MaxFailureText)
+		row.Failure.Text = svc.readableError(stored)
 	}
 	return row, err
+}
+
+// readableError returns the beginning of a stored error, which may be encrypted.
+func (svc *Service) readableError(stored string) string {
+	return delivery.Shorten(svc.Keys.DecryptText(stored), delivery.MaxFailureText)
 }
 
 // nextDelivered returns the message that a group is processing or will get next: the head, or for a

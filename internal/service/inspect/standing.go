@@ -51,10 +51,20 @@ type standing struct {
 	limits    flow.Outlook // zero unless a flow policy applies
 
 	outrankedBy uint8 // the priority for which it has been passed over for a minute, or 0
+
+	jobs *jobStanding // nil unless the lag consists of jobs; failing, failures and move are then zero
 }
 
 // inflight returns the lease and the retry counts, which are zero if there are none.
 func (s *standing) inflight() *state.Inflight { return s.cursor.InflightOrZero() }
+
+// waitingSince is oldest without the jobs that are running or delayed. A retry counts as if it had been pushed anew.
+func (s *standing) waitingSince() int64 {
+	if s.jobs != nil {
+		return s.jobs.since - s.jobs.delay
+	}
+	return s.oldest
+}
 
 // The thresholds at which a partition counts as blocked. Both count from the last move of its cursor.
 const (
@@ -97,12 +107,18 @@ func (s *standing) stuckOnFailure(now int64) bool {
 
 // blocked reports whether something is wrong with the head, so that the messages behind it wait.
 func (s *standing) blocked(now int64) bool {
+	if s.jobs != nil {
+		return s.damaged || s.state == Unavailable
+	}
 	return s.damaged || s.state == Unavailable || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
 }
 
 // judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
 // if the lag or the state rests on an estimate that a load would replace. The caller holds the lock.
-func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now int64) (sure bool) {
+// began is the time of the first attempt, because a repeated lookup must use the same.
+func (svc *Service) judge(
+	s *standing, lookup *store.IDLookup, g *state.Group, p *state.Partition, now, began int64,
+) (sure bool) {
 	pos, sure := delivery.PositionOf(lookup, g, p)
 	if !pos.Cursor.Leased(now) {
 		pos.Cursor = pos.Cursor.Within(p.Start)
@@ -116,6 +132,10 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 		if err := delivery.Of(g).Damaged[p.ID]; err != nil && !errors.Is(err, store.ErrUnavailable) {
 			s.damaged, s.lost = true, store.IsBucketFailure(err)
 		}
+	}
+	if s.lag > 0 && s.cursor.Parallel(p) {
+		sure = svc.judgeJobs(s, lookup, g, pos, now, began) && sure
+	} else if s.lag > 0 {
 		s.move = delivery.Of(g).Moves[p.ID]
 		if s.inflight().Retry > 0 && pos.Redelivers() {
 			s.failing, s.failures = true, s.inflight().Retry
@@ -138,6 +158,9 @@ func (svc *Service) judge(s *standing, lookup *store.IDLookup, g *state.Group, p
 
 // nextRead returns the message that a pop would read first. A conflating group gets only the newest.
 func nextRead(s *standing, g *state.Group) queend.Offset {
+	if s.jobs != nil {
+		return s.jobs.next
+	}
 	if g.Conflation {
 		return s.partition.End - 1
 	}
@@ -153,6 +176,8 @@ func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Posit
 		return Paused, 0
 	case g.Paused(now):
 		return Paused, pauseEnd(g)
+	case s.jobs != nil:
+		return svc.jobState(s, g, now)
 	}
 	due := svc.delivery.VisibleAt(s.partition, pos, s.oldest, true)
 	isolated := pos.IsolatedUntil(g, s.partition)

@@ -38,6 +38,8 @@ func detailOf(g *state.Group, v *survey, delay, now int64) groupDetail {
 	d := groupDetail{group: g.ID, unattended: v.unattended(now), due: state.Never}
 	switch {
 	case v.oldestDue == state.Never:
+	case v.hasJobs():
+		d.due = v.oldestDue + delay
 	case v.retryDelay.partitions+v.delayed.partitions+v.window.partitions+v.isolated.partitions == 0 && !v.limited:
 		d.due = v.oldest + delay // unlike oldestDue, this is exact
 	default:

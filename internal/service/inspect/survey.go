@@ -26,6 +26,7 @@ type survey struct {
 	delayed     tally
 	window      tally
 	isolated    tally
+	crowded     tally // the largest lag
 	damaged     tally // the largest lag
 	unavailable tally // the largest lag
 	failing     tally // a blocked one with the most failures
@@ -35,6 +36,9 @@ type survey struct {
 	pausedKeys, rateLimited, concurrencyLimited heldTally
 	readyShares                                 float64 // the sum of flow.Outlook.Share over the ready partitions
 	limited                                     bool    // a limit holds some message, or has held it
+
+	jobs          jobSurvey
+	oldestOrdered int64 // like oldest without jobs; may be an estimate
 
 	delivered bool // the group has received a message of a partition that still exists
 }
@@ -62,7 +66,8 @@ const oldestCandidates = 16
 
 // survey walks over the partitions of a group's queue.
 func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error) {
-	v := &survey{oldest: state.Never, oldestDue: state.Never, changes: state.Never}
+	v := &survey{oldest: state.Never, oldestDue: state.Never, changes: state.Never, oldestOrdered: state.Never}
+	v.jobs.since = state.Never
 	var key ranked
 	candidates := newFirstRows(oldestCandidates, byRank)
 	reads, err := svc.walk(ctx, g, "", func(s *standing, now int64) {
@@ -87,10 +92,8 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	return v, err
 }
 
-func (v *survey) add(s *standing, now int64) {
-	if s.state == Idle {
-		return
-	}
+// addState counts a partition, or a part of its jobs, by its state.
+func (v *survey) addState(s *standing, now int64) {
 	if s.until != 0 {
 		v.changes = min(v.changes, s.until)
 	}
@@ -109,7 +112,11 @@ func (v *survey) add(s *standing, now int64) {
 	case RateLimited:
 		v.rateLimited.add(s)
 	case ConcurrencyLimited:
-		v.concurrencyLimited.add(s)
+		if s.limits.HeldBy == "" { // by the bound of open jobs, and not by a policy
+			v.crowded.add(s, s.lag, s.lag)
+		} else {
+			v.concurrencyLimited.add(s)
+		}
 	case Leased:
 		v.leased.add(s, s.lag, -s.stillSince())
 		if tooOld := s.stillSince() + blockedLease; tooOld > now {
@@ -128,9 +135,18 @@ func (v *survey) add(s *standing, now int64) {
 	case Window:
 		v.window.add(s, s.lag, -s.until)
 	}
+}
+
+func (v *survey) add(s *standing, now int64) {
+	if s.jobs != nil {
+		v.addJobs(s, now)
+		return
+	}
+	v.addState(s, now)
 	if s.lag == 0 {
 		return
 	}
+	v.oldestOrdered = min(v.oldestOrdered, s.oldest)
 	v.lag += s.lag
 	v.limited = v.limited || s.limits.HeldBy != "" || s.limits.Freed > s.oldest
 	v.backlog.add(s, s.lag, s.lag)
@@ -179,9 +195,25 @@ func (v *survey) addStart(g *state.Group, s *standing) {
 // oldestAge returns the age of the oldest message that is not done, or 0.
 func (v *survey) oldestAge(now int64) int64 { return max(now-v.oldest, 0) }
 
+// hasJobs reports whether some of the lag is jobs.
+func (v *survey) hasJobs() bool { return v.jobs.Ready+v.jobs.Running+v.jobs.Delayed > 0 }
+
+// longestWait is oldestAge, except that a job counts only while it is ready, and since then. It is 0 only if nothing
+// waits.
+func (v *survey) longestWait(now int64) int64 {
+	since := v.oldest
+	if v.hasJobs() {
+		since = min(v.oldestOrdered, v.jobs.since)
+	}
+	if since == state.Never {
+		return 0
+	}
+	return max(now-since, 1)
+}
+
 // unattended reports whether messages are ready while no worker is busy. A worker that holds a lease
 // is taken to be busy, until that lease has become a problem. After a limit, workers get a moment to return.
 func (v *survey) unattended(now int64) bool {
 	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.stillSince() < blockedLease
-	return v.ready.partitions > 0 && !busy && !v.ready.example.justFreed(now)
+	return v.ready.partitions > 0 && !busy && v.jobs.Running == 0 && !v.ready.example.justFreed(now)
 }

@@ -16,7 +16,7 @@ func (s *standing) applyPriorities(g *state.Group, now int64) {
 		return
 	}
 	delay := max(o.DelayedProcessing, o.WindowBuffer) * state.Second
-	if since := now - lateAfter; max(s.oldest+delay, s.limits.Freed, s.inflight().NotBefore) <= since {
+	if since := now - lateAfter; max(s.waitingSince()+delay, s.limits.Freed, s.inflight().NotBefore) <= since {
 		s.outrankedBy = delivery.OutrankedBy(g, s.partition, since)
 	}
 }

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"runtime"
 	"strings"
@@ -29,7 +30,7 @@ func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, vis
 		if now == 0 {
 			now = svc.Now()
 		}
-		if svc.judge(&s, nil, g, p, now) || len(unsure) == maxUnsure {
+		if svc.judge(&s, nil, g, p, now, now) || len(unsure) == maxUnsure {
 			visit(&s, now)
 		} else {
 			unsure = append(unsure, p)
@@ -56,13 +57,18 @@ func (svc *Service) examine(
 	lookup := svc.store.NewLocalLookup().For(job)
 	defer lookup.Release()
 	var s standing
+	var began int64
 	damaged := false
 	return svc.PlanFor(job, func() bool {
 		if p.Ordinal < 0 {
 			return true
 		}
 		now := svc.Now()
-		ready := svc.judge(&s, lookup, g, p, now) && svc.readOldest(&s, lookup) && (heads == nil || heads.read(&s))
+		began = cmp.Or(began, now)
+		ready := svc.judge(&s, lookup, g, p, now, began) && svc.readOldest(&s, lookup)
+		if ready && heads != nil {
+			ready = heads.read(&s)
+		}
 		if !ready && !damaged {
 			return false
 		}

@@ -19,7 +19,7 @@ type Worker struct {
 	delivery.Caller
 	LastPoll    int64 // 0 if it has not popped since the broker started
 	Waiting     int   // long polls
-	Leases      int   // partitions under its live leases
+	Leases      int   // jobs and ordered partitions under its live leases
 	OldestLease int64 // when the first of them began, or 0
 	Expired     int64 // leases that it has let expire
 }
@@ -47,10 +47,14 @@ func (svc *Service) Workers(ctx context.Context, q WorkQuery) (rows []*Worker, n
 		list.page.after = &Worker{Queue: b.Strings[0], Group: b.Strings[1], Caller: delivery.Caller{Worker: b.Strings[2], Address: address}}
 	}
 	svc.Locked(func() { list.addPolls(&pacer{svc: svc, now: svc.Now()}) })
-	svc.eachLease(&q, func(at delivery.GroupPartition, cur *state.Cursor) {
-		if row := list.row(at.Group, svc.delivery.Holder(cur)); row != nil {
-			row.Leases++
-			row.OldestLease = min(cmp.Or(row.OldestLease, state.Never), cur.Inflight.Claimed)
+	svc.eachLease(&q, func(g *state.Group, lease *Lease) {
+		if row := list.row(g, lease.Holder); row != nil {
+			if lease.Jobs {
+				row.Leases += int(lease.Messages)
+			} else {
+				row.Leases++
+			}
+			row.OldestLease = min(cmp.Or(row.OldestLease, state.Never), lease.Since)
 		}
 	})
 	if list.page.more {

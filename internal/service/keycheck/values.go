@@ -45,6 +45,16 @@ func (s *Scan) row(row *state.Row) {
 
 func (s *Scan) workerErrors(p *state.Partition) {
 	for cur := range p.Cursors.All() {
+		for span := range cur.Jobs().Overlapping(p.Start, p.End) {
+			if s.spent() {
+				return
+			}
+			if encryption.IsEnvelope([]byte(span.Error)) {
+				s.charge(len(span.Error))
+				s.value([]byte(span.Error), &s.report.Doubtful,
+					func() string { return "the last error of " + describeAt(p, span.First) })
+			}
+		}
 		if errs := cur.InflightOrZero().Errors; errs != nil {
 			for _, e := range errs.List {
 				s.charge(len(e.Text))

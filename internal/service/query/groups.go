@@ -82,11 +82,17 @@ func (svc *Service) groupsOfTenant(ctx context.Context, tenant queend.ID, name *
 func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, error) {
 	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
 	oldest := oldestSearch{group: g}
+	waitsSince := int64(state.Never) // a lower bound, which leaves out the jobs that are running or delayed
 	err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
 		s, ready := progressOf(lookup, g, p, svc.Now())
 		if !ready {
 			return false
 		}
+		since, ready := s.waitsSince(lookup, p)
+		if !ready {
+			return false
+		}
+		waitsSince = min(waitsSince, since)
 		if g.HasPosition(p) {
 			row.Cursors++
 		}
@@ -112,14 +118,26 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		if found {
 			row.MaxTimeLag = max(svc.Now()-at, 0)
 		}
+		if row.MaxTimeLag > laggingAfter && waitsSince < svc.Now()-laggingAfter {
+			row.State = GroupLagging
+		}
 	})
 	if filter != nil {
 		row.Where, row.Conditions = filter.String(), filter.Canonical()
 	}
-	if row.MaxTimeLag > laggingAfter {
-		row.State = GroupLagging
-	}
 	return row, err
+}
+
+func (s *progress) waitsSince(lookup *store.IDLookup, p *state.Partition) (since int64, ready bool) {
+	switch {
+	case s.pending == 0:
+		return state.Never, true
+	case s.Cursor.Jobs() == nil:
+		since, _ = p.TimestampBounds(s.Next)
+		return since, true
+	}
+	_, since, ready = s.LongestWaiting(lookup, s.group, p)
+	return since, ready
 }
 
 // oldestSearch finds the timestamp of a group's oldest pending message. The last timestamps of a

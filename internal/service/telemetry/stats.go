@@ -32,6 +32,8 @@ type Stats struct {
 	Health                     Health
 	Sync                       log.SyncMode
 	BootTime                   int64 // duration of startup, microseconds
+
+	OpenJobsBytes, MaxOpenJobsBytes int64 // the memory that open jobs count for, and its bound
 }
 
 // Stats does not wait for the log.
@@ -57,6 +59,7 @@ func (svc *Service) Stats() Stats {
 		}
 		s.Parked, s.Fetches, s.Leases = svc.delivery.CountWaiting()
 		s.Spool.Maintenance, s.Spool.PopMaintenance = st.Maintenance, st.PopMaintenance
+		s.OpenJobsBytes, s.MaxOpenJobsBytes = svc.delivery.OpenJobsBytes, svc.Config.OpenJobsBytes
 		s.Storage = svc.store.Stats()
 	})
 	return s

@@ -103,6 +103,17 @@ func traceAddress(partitionID, txn string) []byte {
 	return append(e.Buf, txn...)
 }
 
+// ownID returns the id of the partition for the handle of a job, so that traces are found under either. It leaves any
+// other text as it is. The caller holds the lock.
+func (svc *Service) ownID(tenant queend.ID, partitionID string) string {
+	if id, err := queend.ParseID(partitionID); err == nil {
+		if p := svc.State.PartitionByUUID(id); p != nil && p.UUID != id && p.Queue.Tenant == tenant {
+			return p.UUID.String()
+		}
+	}
+	return partitionID
+}
+
 // RecordTrace works during push maintenance too. An error is a *Refusal or a log failure.
 func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceEntry) (queend.ID, error) {
 	address := traceAddress(in.PartitionID, in.TxnID)
@@ -120,6 +131,7 @@ func (svc *Service) RecordTrace(ctx context.Context, tenant queend.ID, in TraceE
 	defer release()
 	var encrypts bool
 	svc.Locked(func() {
+		address = traceAddress(svc.ownID(tenant, in.PartitionID), in.TxnID)
 		q := svc.locate(tenant, &tr)
 		encrypts = q != nil && q.Options.EncryptionEnabled
 		svc.ensureInternalQueue(tenant, state.TracesQueue, max(svc.Config.TraceRetentionSeconds, 0))
@@ -153,6 +165,10 @@ func (svc *Service) locate(tenant queend.ID, tr *Trace) *state.Queue {
 	if g := p.Queue.Groups[tr.Group]; g != nil {
 		if cur := p.Cursors.Find(g.ID); cur.Leased(svc.Now()) {
 			tr.Worker = cur.Inflight.Lease.String()
+		} else if at, is := state.SplitHandle(id); is && cur.Jobs() != nil {
+			if job := cur.Job(at.Offset); job.Leased(svc.Now()) {
+				tr.Worker = job.Lease.String()
+			}
 		}
 	}
 	return p.Queue
@@ -184,6 +200,7 @@ func (svc *Service) ScanTraces(ctx context.Context, tenant queend.ID, partitionI
 	var p *state.Partition
 	var end queend.Offset
 	svc.Locked(func() {
+		partitionID = svc.ownID(tenant, partitionID)
 		if p = svc.tracesPartition(tenant); p != nil {
 			end = p.End
 		}

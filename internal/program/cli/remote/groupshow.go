@@ -17,6 +17,9 @@ import (
 var groupPartitionColumns = console.Columns{
 	{"PARTITION", "the name of the partition"},
 	{"LAG", "messages that the group has not completed"},
+	{"READY", "the jobs among them that are new or due; shown if there are any"},
+	{"RUNNING", "the jobs among them that are leased; shown if there are any"},
+	{"DELAYED", "the jobs among them that wait for a delay; shown if there are any"},
 	{"AGE", "the age of the oldest of them"},
 	{"STATE", "one of the states below"},
 	{"PRIORITY", "the highest of those messages; shown if a partition has one above 0"},
@@ -37,7 +40,7 @@ var partitionStates = console.Columns{
 	{"isolated", "it takes turns with others that may have crashed a worker"},
 	{"key_paused", "its key is paused"},
 	{"rate_limited", "the rate of its key or of the group has no token left"},
-	{"concurrency_limited", "its key or the group has as many leases as it may"},
+	{"concurrency_limited", "its key or the group has as many leases or open jobs as it may"},
 	{"paused", "the group is paused"},
 	{"damaged", "its next message cannot be read from the disk"},
 	{"storage_unavailable", "its next message is offloaded, and the bucket fails"},
@@ -117,7 +120,9 @@ func groupPartitionCells(p *client.GroupPartition) []any {
 		failure = console.Plain.Cell("-")
 	}
 	return []any{
-		p.Partition, console.Highlight(console.Yellow, p.Lag), age, state, console.Optional(p.Priority),
+		p.Partition, console.Highlight(console.Yellow, p.Lag),
+		console.Optional(p.Jobs.Ready), console.Optional(p.Jobs.Running), console.Optional(p.Jobs.Delayed),
+		age, state, console.Optional(p.Priority),
 		console.Detail(console.TimeUntil(p.Until)), console.Detail(offset), console.Detail(id),
 		console.Detail(p.RetryCount), console.Detail(cmp.Or(p.Worker, p.Address, "-")), console.Excerpt(failure),
 	}

@@ -34,7 +34,7 @@ var workerColumns = slices.Concat(console.Columns{
 }, holderColumns, console.Columns{
 	{"POLLED", "how long ago its last pop was"},
 	{"WAITING", "its pops that wait for messages"},
-	{"LEASES", "partitions that it holds"},
+	{"LEASES", "jobs and ordered partitions that it holds"},
 	{"EXPIRED", "its leases that ran out before their ack"},
 })
 
@@ -104,7 +104,10 @@ once, and an ack of its holder is rejected. queend leases prints the ids. Exits 
 		case n == 0:
 			return r.Failed(fmt.Errorf("lease %s does not exist, or has ended", r.Arg(0)))
 		}
-		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n},
-			"released %s", console.Count(n, "partition"))
+		what := "1 partition or job"
+		if n > 1 {
+			what = console.Count(n, "partition") + " or jobs"
+		}
+		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n}, "released %s", what)
 	})
 }

@@ -17,7 +17,7 @@ func queuePurgeCommand(c *console.Console) *cli.Command {
 queue keeps its options, groups and dead letters, and without -timers its pending timers
 and delayed messages.`+command.TimeHelp+ConfirmHelp)
 	var purge client.QueuePurge
-	r.StringFlag(&purge.Partition, "partition", "purge only this partition")
+	r.StringFlag(&purge.Partition, "partition", "purge only this partition, or this pool of jobs")
 	r.TimeFlag(&purge.Before, "before", "purge only messages that were pushed before this `TIME`")
 	r.BoolFlag(&purge.Timers, "timers", "also cancel the timers and delayed messages; with -before, those created before then")
 	g := r.guard()

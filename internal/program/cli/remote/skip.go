@@ -13,10 +13,11 @@ func groupSkipCommand(c *console.Console) *cli.Command {
 	r := New(c, "group skip", "GROUP QUEUE PARTITION", "pass over the message that blocks a partition",
 		`Moves a group past its next message in one partition. With -dead-letter the message
 is kept as a dead letter, which can be replayed. If the group has moved on by the
-time you confirm, nothing is skipped.`+ConfirmHelp)
+time you confirm, nothing is skipped. Among jobs it skips the oldest, or any one
+that -offset names.`+ConfirmHelp)
 	var skip client.Skip
 	r.BoolFlag(&skip.DeadLetter, "dead-letter", "keep the message as a dead letter")
-	r.OffsetFlag(&skip.Offset, "skip only if the next message has this `OFFSET`")
+	r.OffsetFlag(&skip.Offset, "skip the job at this `OFFSET`, or the next message if it is there")
 	g := r.guard()
 	return r.Action(3, 3, func() int {
 		if _, err := r.findSubscription(r.subscription()); err != nil {

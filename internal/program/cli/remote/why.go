@@ -106,6 +106,9 @@ func (r *Remote) why(queue, group string) error {
 		stray := found.NeverConsumed && state.OrQueueMode(s.Group) != state.QueueMode // nobody has typed that name
 		for _, f := range found.Findings {
 			commands := advice.commandsFor(&f)
+			if f.AdvisesParallel {
+				commands = append(commands, advice.configure("If the messages need no order", "delivery=parallel"))
+			}
 			if stray && (f.Cause == "no_worker" || f.Cause == "started_late") {
 				commands = append(commands, advice.onGroup("To delete the group, if its name was a typo or nobody needs it", "delete"))
 				stray = false // one offer is enough
@@ -152,7 +155,11 @@ func (r *Remote) printDiagnosis(d diagnosis) {
 	if d.Group != "" {
 		heading = fmt.Sprintf("group %q on %s", d.Group, heading)
 	}
-	title := console.Paragraph(r.Width, "", fmt.Sprintf("%s: %s left", heading, console.Count(d.Lag, "message")))
+	left := console.Count(d.Lag, "message") + " left"
+	if j := d.Jobs; j != (client.JobCounts{}) {
+		left += fmt.Sprintf(" (%s ready, %d running, %d delayed)", console.Count(j.Ready, "job"), j.Running, j.Delayed)
+	}
+	title := console.Paragraph(r.Width, "", heading+": "+left)
 	r.Printf("%s\n", r.PaintFirst(title, console.Bold, heading))
 	colours := map[string]console.Style{"problem": console.Red, "ok": console.Green}
 	for _, f := range d.Findings {

@@ -52,7 +52,11 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 	case "leases_expiring":
 		longer := fmt.Sprint("leaseTime=", max(2*a.options.number("leaseTime"), 120))
 		return []suggestion{a.configure("To give more time to workers that send no leaseSeconds", longer), workers}
-	case "lease_held":
+	case "jobs_failing", "job_unacked":
+		if f.Offset != nil {
+			return []suggestion{a.skipAt(f, "To skip the job into the dead letters", "-dead-letter")}
+		}
+	case "lease_held", "job_running":
 		return []suggestion{{"To release the lease", a.r.commandLine("release", nil, f.LeaseID)}}
 	case "no_worker", "partition_not_polled", "workers_behind":
 		return []suggestion{workers}

@@ -122,11 +122,12 @@ export const releaseLease = (leaseId, holder, partition) => openAction({
   plan() {
     const request = call('delete', '/api/v1/lease/{leaseId}', { leaseId });
     return {
-      effect: `${holder} loses all partitions of this lease, and their messages go to the next worker. If it is still working on them, they are processed twice.`,
+      effect: `${holder} loses this whole lease, and its messages go to the next worker. ` +
+        'If it is still working on them, they are processed twice.',
       calls: [request],
       async run() {
         const { released } = await send(request);
-        return released > 0 ? `Released ${plural(released, 'partition')}.` : 'The lease had ended already.';
+        return released > 0 ? 'Released the lease.' : 'The lease had ended already.';
       },
     };
   },

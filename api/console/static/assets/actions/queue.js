@@ -8,12 +8,6 @@ import { compactJSON, withPayload } from '../lib/rawjson.js';
 import { href } from '../lib/route.js';
 import { timersAndDelayed } from './timers.js';
 
-/** The options of a queue for jobs. queend queue configure -jobs sets the same. */
-const JOB_OPTIONS = {
-  spreadPartitions: 10_000, retryScope: 'message', retryLimit: 10, maxDeliveries: 5,
-  redeliveryDelayMs: 1000, redeliveryDelayMaxMs: 300_000, redeliveryJitterPercent: 25,
-};
-
 export const createQueue = () => openAction({
   title: 'Create a queue',
   fields: [
@@ -25,7 +19,8 @@ export const createQueue = () => openAction({
   ],
   confirm: 'Create',
   async plan({ queue, parallel }) {
-    const body = { queue, mode: 'merge', options: parallel ? JOB_OPTIONS : undefined }; // without options, an existing queue stays as it is
+    // Without the preset, an existing queue stays as it is.
+    const body = { queue, mode: 'merge', preset: parallel ? 'jobs' : undefined };
     if (queue && parallel && (await send(call('post', '/api/v1/configure', {}, { ...body, dryRun: true }))).queueId !== null) {
       throw new Error(`The queue “${queue}” exists already. Change its options on its own page`);
     }

@@ -23,7 +23,7 @@ const STATUSES = {
   key_paused: ['Key paused', 'notice', 'The key is paused in the flow policy.'],
   rate_limited: ['At its rate', 'quiet', 'The rate of the key or of the group has no token left.'],
   isolated: ['Isolated', 'quiet', 'Its message takes turns with others that may have crashed a worker.'],
-  concurrency_limited: ['At its concurrency', 'quiet', 'The key or the group has as many leases as it may.'],
+  concurrency_limited: ['At its concurrency', 'quiet', 'The key or the group may start no more work for now.'],
   damaged: ['Damaged', 'problem', 'The next message cannot be read from disk.'],
   storage_unavailable: ['Bucket unavailable', 'problem', 'The next message is offloaded, and the bucket fails.'],
 

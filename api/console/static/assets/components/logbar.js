@@ -7,8 +7,9 @@ import { count } from '../lib/format.js';
 const VISIBLE = 3;
 
 /** @param {GroupPartition} partition */
-export function logBar({ startOffset, nextOffset, leasedMessages, endOffset }) {
-  const sizes = [nextOffset - startOffset, leasedMessages, endOffset - nextOffset - leasedMessages];
+export function logBar({ startOffset, nextOffset, leasedMessages, endOffset, lag, jobs }) {
+  const left = jobs ? lag : endOffset - nextOffset; // jobs are finished in any order
+  const sizes = [endOffset - startOffset - left, leasedMessages, left - leasedMessages];
   const shares = sizes.map((n) => (n > 0 ? Math.max((100 * n) / (endOffset - startOffset), VISIBLE) : 0));
   const sum = shares.reduce((a, b) => a + b) || 100;
   const [done, leased, waiting] = shares.map((share) => (100 * share) / sum);
@@ -19,7 +20,7 @@ export function logBar({ startOffset, nextOffset, leasedMessages, endOffset }) {
     svg('rect', { class: 'done', y: 3, height: 8, width: done }),
     svg('rect', { class: 'leased', y: 3, height: 8, x: done, width: leased }),
     svg('rect', { class: 'waiting', y: 3, height: 8, x: done + leased, width: waiting }),
-    svg('path', { class: 'cursor', d: `M${done} 0V14` }));
+    !jobs && svg('path', { class: 'cursor', d: `M${done} 0V14` }));
 }
 
 export const logLegend = () =>

@@ -83,3 +83,7 @@ export const groupNamed = (text) => (text === groupName(DEFAULT_GROUP) ? DEFAULT
  * @param {number} length
  */
 export const clip = (text, length) => (text.length > length ? `${text.slice(0, length)}…` : text);
+
+/** @param {{ready: number, running: number, delayed: number}} jobs */
+export const jobCounts = ({ ready, running, delayed }) =>
+  `${plural(ready, 'job')} ready, ${count(running)} running, ${count(delayed)} delayed`;

@@ -6,7 +6,7 @@ import { badge, staleNote } from '../components/badge.js';
 import { button, card, code, link, note, pageHead } from '../components/page.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { duration, groupName, plural } from '../lib/format.js';
+import { duration, groupName, jobCounts, plural } from '../lib/format.js';
 import { href, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -32,6 +32,7 @@ export function groupView(page, at) {
       beside: summary.extra((g) => g && [
         badge(g.status),
         g.lag > 0 && note(`${plural(g.lag, 'message')} waiting, the oldest for ${duration(g.oldestAgeSeconds)}`),
+        g.jobs && note(jobCounts(g.jobs)),
         g.stale,
       ]),
       actions: summary.extra((g) => g && may('work') && [

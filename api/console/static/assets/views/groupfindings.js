@@ -23,7 +23,9 @@ export function findingsCard(page, at) {
         h('p', {}, finding.summary),
         finding.error?.includes('\n') && errorText(finding.error), // the summary quotes it on one line
         finding.severity !== 'ok' && h('p', { class: 'note' }, finding.remedy)),
-      h('div', { class: 'row' }, fixes(at, finding)))))));
+      h('div', { class: 'row' }, fixes(at, finding),
+        finding.advisesParallel && may('work') &&
+          goTo('Change the delivery', href(['queues', at.queue, 'options']))))))));
 }
 
 /**
@@ -56,8 +58,11 @@ function fixes(at, finding) {
     case 'damaged':
     case 'message_failing':
     case 'message_unacked':
+    case 'jobs_failing':
+    case 'job_unacked':
       return [head, skip];
     case 'lease_held':
+    case 'job_running':
       return may('work') && leaseId && button('Release the lease', () => releaseLease(leaseId, holderOf(finding)), 'primary');
     case 'started_late':
       return may('work') && button('Rewind to the beginning', () => seekGroup(at, { to: 'toBeginning' }), 'primary');
@@ -68,6 +73,8 @@ function fixes(at, finding) {
     case 'hot_partition':
     case 'workers_behind':
     case 'retry_delay':
+    case 'jobs_delayed':
+    case 'too_many_open_jobs':
     case 'rate_limited':
     case 'concurrency_limited':
       return waiting;

@@ -9,7 +9,7 @@ import { empty } from '../components/states.js';
 import { actionsTitle, cursorPager, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { clip, count, duration, plural, upcoming } from '../lib/format.js';
+import { clip, count, duration, jobCounts, plural, upcoming } from '../lib/format.js';
 import { href, messageHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
@@ -67,8 +67,9 @@ function nextMessage(p) {
   const details = [
     p.priority && `priority ${p.priority}`,
     p.retryCount > 0 && plural(p.retryCount, 'failure'),
-    p.state === 'leased' && `held by ${holderOf(p)}`,
-    p.until && `${p.state === 'leased' ? 'expires' : 'due'} ${upcoming(p.until)}`,
+    p.jobs && jobCounts(p.jobs),
+    !p.jobs && p.state === 'leased' && `held by ${holderOf(p)}`,
+    !p.jobs && p.until && `${p.state === 'leased' ? 'expires' : 'due'} ${upcoming(p.until)}`,
   ].filter(Boolean).join(' · ');
   return [
     h('span', { class: 'line', title: details },

@@ -27,13 +27,14 @@ export function workerCards(page, { queue, group }) {
       workers.length === 0 ? empty('No worker has popped lately', 'A worker appears here with its next pop.') : table('Workers', workers, [
         { title: 'Worker', style: 'name', cell: (w) => [w.worker ?? 'unnamed', ' ', note([w.address, w.subject].filter(Boolean).join(' · '))] },
         { title: 'Last pop', style: 'number', cell: (w) => (w.waiting > 0 ? 'waiting' : when(w.lastPollAt)) },
-        { title: 'Holds', style: 'number', help: 'Leased partitions', cell: (w) => count(w.leases) },
+        { title: 'Holds', style: 'number', help: 'Leased jobs and partitions', cell: (w) => count(w.leases) },
         { title: 'Expired', style: 'number wide', help: 'Leases that it let expire', cell: (w) => (w.expiredLeases > 0 ? count(w.expiredLeases) : NONE) },
       ])),
     card('Leases', moreLeases !== null && note(`The oldest ${SHOWN}`),
       leases.length === 0 ? empty('No partition is leased', 'A worker holds a lease while it processes a batch.') : table('Leases', leases, [
         { title: 'Partition', style: 'name', cell: (l) => l.partition },
         { title: 'Worker', style: 'name wide', cell: holderOf },
+        { title: 'Messages', style: 'number wide', cell: (l) => count(l.messages) },
         { title: 'Taken', style: 'number', cell: (l) => when(l.since) },
         { title: 'Expires', style: 'number wide', cell: (l) => whenDue(l.until) },
         may('work') && { title: actionsTitle(), style: 'actions', cell: (l) => button('Release', () => releaseLease(l.leaseId, holderOf(l), l.partition), 'small') },

@@ -1,0 +1,27 @@
+package conformance
+
+import (
+	"net/http"
+	"testing"
+)
+
+func TestS6_TheRoutesOfAJobTakeTheIDThatAPopGave(t *testing.T) {
+	e := shared(t)
+	q, g := e.queue(), e.name("g")
+	e.configure(q, `{"delivery":"parallel"}`)
+	e.push(q, "Default", "a", "b", "c")
+	b := e.pop(q, all(g), "batch=3")
+	path := func(id string) string { return "/api/v1/messages/" + b.pidOf(id) + "/" + id }
+	e.ack(g, b, "b=dlq", "c=dlq")
+	for id, want := range map[string]string{"a": "processing", "b": "dead_letter"} {
+		if got := e.get(path(id)).obj(http.StatusOK).str("status"); got != want {
+			t.Errorf("%s is %s, want %s", id, got, want)
+		}
+	}
+	e.post(path("b")+"/retry", "").want(http.StatusOK)
+	e.del(path("c")).want(http.StatusOK)
+	d := e.get(groupPath(g, q) + "/diagnosis").obj(http.StatusOK)
+	if letters := len(e.dlq(q)); letters != 0 || d.num("jobs", "ready") != 1 || d.num("jobs", "running") != 1 {
+		t.Errorf("%d dead letters are left, and the diagnosis is %v", letters, d)
+	}
+}
