@@ -249,7 +249,7 @@ func TestSQSChangesOfAQueueAreAudited(t *testing.T) {
 	h.begin(sqsForm("DeleteQueue", "")).expect(200)
 	assert.DeepEqual(t, h.trail(""), []string{
 		"queue.delete q - - {}",
-		`queue.purge q - - {"messages":2,"partitions":2,"timersCancelled":2}`,
+		`queue.purge q - - {"messages":2,"partitions":1,"timersCancelled":2}`,
 		`queue.configure q - - {"tagsRemoved":1}`,
 		`queue.configure q - - {"tagsSet":1}`,
 		`queue.configure q - - {"VisibilityTimeout":"5"}`,
