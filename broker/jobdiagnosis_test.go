@@ -124,3 +124,10 @@ func TestP9_TheErrorsOfJobsAreEncryptedAndCheckedForTheirKey(t *testing.T) {
 	assert.Assert(t, strings.Contains(dump, "{failures 1}") && !strings.Contains(dump, "boom"))
 	assert.Equal(t, int(r.checkKeys(0).ByKey[0].Count), 5+1)
 }
+
+func TestP9_ARemovedJobDoesNotCountAsFailing(t *testing.T) {
+	r, held := rigInBackOff(t, "maxMessages=5", "overflow=dropOldest")
+	r.pushTo("q", "", "f", "g", "h", "i")
+	held.ack("c=failed")
+	assert.Equal(t, r.diagnose("").Jobs, JobCounts{Ready: 5})
+}

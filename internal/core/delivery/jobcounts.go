@@ -40,8 +40,10 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 		subtract(span)
 	}
 	for span := range pos.Cursor.Jobs().Overlapping(0, p.Start) {
+		removed := new(span.Within(0, p.Start))
+		n.Failing -= usageOf(removed).failed
 		if span.Until > now {
-			subtract(new(span.Within(0, p.Start)))
+			subtract(removed)
 		}
 	}
 	n.Ready = pos.Lag(g, p) - n.Running - n.Delayed
