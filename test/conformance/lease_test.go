@@ -386,7 +386,7 @@ func TestS4_ExtendOfSomePartitions(t *testing.T) {
 		t.Errorf("the other partition expires in %v", left)
 	}
 	e.post(path, `{"partitionIds":[]}`).obj(http.StatusOK).is("renewed", 0)
-	for _, bad := range []string{other, `[1]`, `["a"]`, "[" + strings.Repeat(other+",", 64) + other + "]"} {
+	for _, bad := range []string{other, `[1]`, `["a"]`, "[" + strings.Repeat(other+",", 100_000) + other + "]"} {
 		e.post(path, `{"partitionIds":`+bad+`}`).obj(http.StatusBadRequest)
 	}
 }

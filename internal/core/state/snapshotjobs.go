@@ -32,14 +32,18 @@ func (w *walk) jobs() {
 	t.jobs = nil
 	for _, frozen := range all {
 		event, left := frozen.event, frozen.spans.Len()
+		t.savedSpans += int64(left)
 		for _, span := range frozen.spans.Scan {
 			event.Spans = append(event.Spans, *span)
 			left--
 			if len(event.Spans) == spansPerEntry || left == 0 {
 				t.entries.Entry(event.encode)
 				event.Spans = event.Spans[:0]
-				w.step()
 			}
+			w.step()
 		}
 	}
 }
+
+// SavedSpans returns how many spans the last walk has saved.
+func (s *State) SavedSpans() int64 { return s.tracker.savedSpans }

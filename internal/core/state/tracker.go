@@ -27,6 +27,8 @@ type dirtyTracker struct {
 
 	flowKeys []frozenKeys // of the flows that are saved, and not encoded yet
 	jobs     []frozenJobs // the same for partitions
+
+	savedSpans int64 // of jobs, since the last cut
 }
 
 // changes lists changed and removed entities, once for each epoch in which they changed.
@@ -71,6 +73,7 @@ func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 // cut ends the epoch. Later changes are not part of the checkpoint.
 func (t *dirtyTracker) cut() {
 	t.epoch += 2
+	t.savedSpans = 0
 	t.cutting, t.groupsGone = true, map[queend.GroupID]bool{}
 	t.entries = codec.Encoder{}
 	t.held.append(&t.changed)

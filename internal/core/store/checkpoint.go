@@ -27,6 +27,7 @@ type checkpoints struct {
 	seenAt         int64      // since when the log has been idle at seenLSN
 	covered        queend.LSN // recovery needs no record through it
 	unshippedBytes int64      // of the log that is kept only for the bucket
+	spans          int64      // of open jobs in the last checkpoint
 	writer         engine.Job // who is writing a checkpoint; backups and snapshots do that too
 	ended          bool       // no further checkpoint may begin; see EndJobs
 }
@@ -44,6 +45,8 @@ const (
 	// waits until the log is a quarter of the base's size, or for idleInterval.
 	smallBase    = 4 << 20
 	idleInterval = 10 * state.Minute
+	// spanWeight is what a span of open jobs adds to that size. Spans compress to a few bytes, which hides their cost.
+	spanWeight = 256
 )
 
 // checkpointDue reports whether a checkpoint is due, and whether that is because the broker is
@@ -71,9 +74,9 @@ func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	if now-c.seenAt < idleAfter || s.logEmpty(last) {
 		return false, false
 	}
-	base := int64(0)
+	base := c.spans * spanWeight
 	if n := len(c.chains); n > 0 {
-		base = c.chains[n-1].Files[0].Size
+		base += c.chains[n-1].Files[0].Size
 	}
 	idle = base <= smallBase || st.DiskBytes-c.unshippedBytes >= base/4 || now-c.cutAt >= idleInterval
 	return idle, idle
@@ -295,6 +298,7 @@ func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 				s.step("walking")
 			})
 		})
+		s.checkpoints.spans = s.State.SavedSpans()
 	})
 	write(rest)
 	return err
