@@ -42,7 +42,8 @@ func (r *jobRun) park(g *jobGroup, req broker.PopRequest) {
 func (r *jobRun) hangUp() {
 	if r.poll != nil {
 		r.poll.hangUp()
-		<-r.poll.ended
+		err := <-r.poll.ended
+		r.require(err == nil || refusal(err) == broker.CodeTimeout, "a long poll has failed: %v", err)
 		r.poll = nil
 	}
 }
