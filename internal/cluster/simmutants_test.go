@@ -177,7 +177,9 @@ var simMutants = []simMutant{
 	{"SQ38 completing a message completes those before it", []simEdit{
 		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", "cur.Committed = slices.Max(x.offsets)"},
 	}},
-	{"SQ38 leave the marks out of the log", []simEdit{{"../core/state/eventcursor.go", "Errors: errors, Marks: marks}", "Errors: errors}; _ = marks"}}},
+	{"SQ38 leave the marks out of the log", []simEdit{
+		{"../core/state/eventcursor.go", "marks = decodeMarks(d)", "decodeMarks(d)"},
+	}},
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{
