@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -59,12 +58,12 @@ type Lease struct {
 	Jobs                    bool // the messages are jobs, so the partition may have other leases too
 }
 
+// bySince tells the leases of one partition apart too, because no two records have the same time.
 func bySince(x, y *Lease) bool {
 	if x.Since != y.Since {
 		return x.Since < y.Since
 	}
-	return cmp.Or(cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Group, y.Group), cmp.Compare(x.Partition, y.Partition),
-		slices.Compare(x.ID[:], y.ID[:])) < 0
+	return cmp.Or(cmp.Compare(x.Queue, y.Queue), cmp.Compare(x.Group, y.Group), cmp.Compare(x.Partition, y.Partition)) < 0
 }
 
 // Leases returns a page of the live leases, the oldest first, and the After of the next page or "".
@@ -75,18 +74,16 @@ func (svc *Service) Leases(ctx context.Context, q WorkQuery) (rows []*Lease, nex
 	}
 	page := newFirstRows(q.Limit, bySince)
 	if q.After != "" {
-		b, err := parseBookmark(q.After, "leases", 4)
+		b, err := parseBookmark(q.After, "leases", 3)
 		if err != nil {
 			return nil, "", err
 		}
 		page.after = &Lease{Since: b.Number, Queue: b.Strings[0], Group: b.Strings[1], Partition: b.Strings[2]}
-		page.after.ID, _ = queend.ParseID(b.Strings[3]) //nolint:errcheck // any id is a place in the order
 	}
 	svc.eachLease(&q, func(_ *state.Group, row *Lease) { page.offer(row) })
 	if page.more {
 		last := page.last
-		key := []string{last.Queue, last.Group, last.Partition, last.ID.String()}
-		nextAfter = bookmark{"leases", last.Since, key}.String()
+		nextAfter = bookmark{"leases", last.Since, []string{last.Queue, last.Group, last.Partition}}.String()
 	}
 	return page.rows(), nextAfter, svc.AwaitAll(ctx)
 }
