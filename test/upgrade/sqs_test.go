@@ -34,7 +34,9 @@ func TestCL25_BeforeTheUpgradeOnlyTheEntryWithLargeAttributesFails(t *testing.T)
 		return string(text)
 	}
 	call("CreateQueue", `{"QueueName":"q"}`)
-	var queue struct{ Options struct{ SpreadPartitions int } }
+	var queue struct {
+		Options struct{ SpreadPartitions int }
+	}
 	newClient(t, c.Members[0]).must("GET /api/v1/resources/queues/q", nil, &queue)
 	assert.Equal(t, queue.Options.SpreadPartitions, 10_000) // it cannot be parallel yet (P10)
 	attributes := `{"a":{"DataType":"String","StringValue":"` + strings.Repeat("x", 20_000) + `"}}`
