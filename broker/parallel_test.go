@@ -218,3 +218,76 @@ func TestDamagedJobsHoldNoOthersBackP3(t *testing.T) {
 	_, err := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q"})
 	assert.ErrorContains(t, err, "damaged")
 }
+
+func TestARetryDelayEndsWithItsJobFL44(t *testing.T) {
+	r := newParallelRig(t, nil, "onExpiry=deadLetter")
+	r.pushItems([]PushItem{{Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: Terms{TTLSeconds: 5}}})
+	r.flushed()
+	r.pop(1).settleJobs("retry~3600000")
+	r.pass(6 * Second)
+	r.pop(1).want("")
+	assert.Equal(t, r.deadLetters(), "a:expired")
+}
+
+func TestAClaimSelectsNoJobTwiceBesideDamageP3(t *testing.T) {
+	r := newParallelRig(t, []string{"old"}, "dedupWindowSeconds=0")
+	r.pop(1).settleJobs("retry~5000")
+	r.damageFirstRun(t)
+	r.pushTo("q", "", "a", "b", "c")
+	r.pop(3).settleJobs("retry~6000")
+	r.pass(10 * Second)
+	r.options(func(o *Options) { o.DelayedProcessing = 5 })
+	r.pushTo("q", "", "delayed1", "delayed2")
+	r.pop(4).want("a b c")
+}
+
+func TestALeaseFromBeforeTheSwitchKeepsItsCumulativeAcksP11(t *testing.T) {
+	for call, left := range map[string]string{"c=completed": "d e", "b=retry d=completed": "b c e"} {
+		r := newRig(t)
+		r.pushTo("q", "", "a", "b", "c", "d", "e")
+		held := r.pop(5)
+		r.settings("q", "delivery=parallel", "leaseTime=60")
+		r.reopen()
+		held.ack(call)
+		r.pass(61 * Second)
+		r.pop(9).want(left).ack("e=completed")
+		r.pass(61 * Second)
+		r.pop(1).want(left[:1])
+	}
+}
+
+func TestNoAckOvertakesOrderedMessagesAfterASwitchBackP11(t *testing.T) {
+	r := newParallelRig(t, []string{"job"})
+	held := r.pop(1)
+	r.settings("q", "delivery=ordered")
+	r.pushTo("q", "", "a", "b")
+	assert.Assert(t, !r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", "b=completed"))[0].Success)
+	r.pop(9).want("")
+	held.settleJobs("completed")
+	r.pop(9).want("a b")
+}
+
+func TestRetriesShareThePopsWithTheBacklogOfASpreadQueueP4(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "spreadPartitions=10000")
+	r.pushTo("q", "", series("j", 300)...)
+	r.settings("q", "delivery=parallel")
+	got := r.pop(1)
+	for attempt := 2; got.Messages[0].Attempt == attempt-1; attempt++ {
+		assert.Assert(t, attempt < 1000, "the retries starve the backlog")
+		got.settleJobs("retry")
+		got = r.pop(1)
+		assert.Assert(t, attempt > 2 || got.Messages[0].Attempt == 2)
+	}
+}
+
+func TestRetentionRemovesManyOpenJobsInStepsP9(t *testing.T) {
+	const n = 3 * state.SpanStep
+	r := newParallelRig(t, series("j", n), "redeliveryJitterPercent=50", "maxWaitTimeSeconds=100")
+	r.pop(n).settleJobs("retry~3600000")
+	r.later(101 * Second)
+	before := r.b.engine.Log.Last()
+	r.b.retention.Run()
+	assert.Equal(t, r.b.delivery.OpenJobsBytes, int64(0))
+	assert.Assert(t, r.b.engine.Log.Last() >= before+3)
+}

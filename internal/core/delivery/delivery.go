@@ -77,10 +77,11 @@ type Group struct {
 	leased    int        // its cursors and jobs with a lease, live or expired
 	isolation *isolation // nil while no message is suspected of crashing a worker
 
-	OpenJobs int64                          // delivered and not done (P8)
-	JobBatch int                            // how many jobs its last pop wanted, which tells how many pops to wake
-	jobs     map[*state.Partition]*jobIndex // of its cursors with open jobs
-	crowded  ReadyQueue                     // the partitions whose new jobs wait for room
+	OpenJobs  int64                          // delivered and not done (P8)
+	retryLead int                            // by how many claims of jobs its retries have lately outnumbered the others
+	JobBatch  int                            // how many jobs its last pop wanted, which tells how many pops to wake
+	jobs      map[*state.Partition]*jobIndex // of its cursors with open jobs
+	crowded   ReadyQueue                     // the partitions whose new jobs wait for room
 }
 
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted

@@ -25,6 +25,7 @@
 //	jobindex.go, jobobserve.go        the open jobs of a parallel queue, by their times and leases
 //	jobsupply.go, jobtrials.go        which jobs are deliverable
 //	jobroom.go, jobcounts.go          the bound of open jobs, and their numbers
+//	jobunion.go                       the jobs that any group has yet to complete
 //	jobrewrite.go, jobdamage.go       changing all open jobs of a group, and reporting damaged ones
 //	workers.go, failures.go           what the diagnosis knows of workers and their failures
 //	moves.go, ackrate.go              how cursors have moved, and how fast acks come

@@ -11,6 +11,7 @@ const (
 	assuredJobs = 1000
 
 	jobBytes   = 200  // of a job in a span of its own, which any job may get
+	trialBytes = 96   // more for a suspect that runs
 	indexBytes = 1024 // of a cursor with open jobs
 
 	// recheckCrowded is how often a group at its bound looks whether other groups have freed memory.
@@ -30,6 +31,9 @@ func usageOf(span *state.JobSpan) jobUsage {
 	}
 	if span.Failures > 0 {
 		u.failed = u.open
+	}
+	if span.Losses > 1 {
+		u.bytes += u.unacked * trialBytes
 	}
 	return u
 }

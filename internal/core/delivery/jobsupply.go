@@ -95,6 +95,23 @@ func NoteTurn(p *state.Partition, g *state.Group, retry bool) {
 	if x := Of(g).jobs[p]; x != nil {
 		x.newFirst = retry
 	}
+	change := -1
+	if retry {
+		change = 1
+	}
+	Of(g).retryLead = min(max(Of(g).retryLead+change, 0), maxRetryLead)
+}
+
+const maxRetryLead = 256
+
+// retryGoesFirst reports whether a partition must pass the other ready ones. The backlog of a queue that was spread
+// lies in thousands of them, and a retry would wait for all (P4).
+func retryGoesFirst(p *state.Partition, g *state.Group) bool {
+	if indexOf(p, g).firstDue(0) == nil || Of(g).retryLead == maxRetryLead {
+		return false
+	}
+	_, _, numbered := state.SplitPoolMember(p.Name)
+	return numbered
 }
 
 // Unadvanced reports whether leases or delays have ended that Retries does not know of yet. Examine catches up in

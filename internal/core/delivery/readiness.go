@@ -31,6 +31,9 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	s := Of(g).scheduled
 	if s != nil {
 		s.Update(p, standingOf(p, g, status, now), now)
+		if retryGoesFirst(p, g) {
+			s.PutFirst(p, s.PriorityOf(p))
+		}
 		WatchPinned(p, g)
 		d.offer(s, now)
 	}

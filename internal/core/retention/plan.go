@@ -14,6 +14,9 @@ import (
 // retainStep examines some partitions, and logs their changes.
 func (svc *Service) retainStep(step []*state.Partition) error {
 	err := svc.tryStep(step, true)
+	for err == nil && svc.unfinished && !svc.Stopping() {
+		err = svc.tryStep(step, true)
+	}
 	if half := len(step) / 2; err != nil && half > 0 { // an unreadable partition must not hold up the others
 		return cmp.Or(svc.retainStep(step[:half]), svc.retainStep(step[half:]))
 	}
@@ -30,6 +33,7 @@ func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
 	return svc.store.NewTolerantLookup().For(engine.JobRetention).Plan(func(lookup *store.IDLookup) bool {
 		rec, ready := svc.Begin(), true
+		svc.unfinished = false
 		local := rec // a single node logs both kinds of events together
 		if svc.Replica != nil {
 			local = svc.BeginLocal()
@@ -99,6 +103,9 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 	}
 	if !svc.Plans() {
 		start = p.Start
+	}
+	if reach := p.RemovalStep(start); reach < start {
+		start, svc.unfinished = reach, true
 	}
 	if cold := p.Cold(); start < p.LocalStart() {
 		p.Oldest = cold[cold.At(start)].LastTime // a cold run expires as a whole (OS27)

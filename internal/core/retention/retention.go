@@ -26,7 +26,8 @@ type Service struct {
 	store  *store.Store
 	losses *loss.Counter
 
-	running sync.Mutex // held during a round
+	running    sync.Mutex // held during a round
+	unfinished bool       // the last step has stopped among many open jobs; running guards it
 
 	Due         []*state.Partition    // partitions that may have expired messages
 	idle        []*state.Partition    // partitions that may have been idle for long enough to be removed

@@ -27,6 +27,7 @@ const (
 	spanHasLease
 	spanHasCounts
 	spanHasError
+	spanCumulative
 )
 
 func flagIf(is bool, flag byte) byte {
@@ -63,7 +64,7 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 	hasLease := j.Lease != before.Lease || j.Claimed != before.Claimed || j.Worker != before.Worker
 	hasCounts := j.Deliveries != before.Deliveries || j.Failures != before.Failures || j.Losses != before.Losses
 	hasError := j.Error != before.Error
-	e.Byte(flagIf(j.Unacked, spanUnacked) | flagIf(j.Received, spanReceived) |
+	e.Byte(flagIf(j.Unacked, spanUnacked) | flagIf(j.Received, spanReceived) | flagIf(j.Cumulative, spanCumulative) |
 		flagIf(hasLease, spanHasLease) | flagIf(hasCounts, spanHasCounts) | flagIf(hasError, spanHasError))
 	e.Int(j.Until - before.Until)
 	e.Int(j.FirstAt - before.FirstAt)
@@ -109,7 +110,7 @@ func (v *JobsSet) decode(d *codec.Decoder) {
 }
 
 func (j *JobState) decodeChanges(d *codec.Decoder, flags byte) {
-	j.Unacked, j.Received = flags&spanUnacked != 0, flags&spanReceived != 0
+	j.Unacked, j.Received, j.Cumulative = flags&spanUnacked != 0, flags&spanReceived != 0, flags&spanCumulative != 0
 	j.Until += d.Int()
 	j.FirstAt += d.Int()
 	if flags&spanHasLease != 0 {

@@ -86,6 +86,7 @@ func (c *Cursor) asJob(off queend.Offset, isHead bool, o *Options) (job JobState
 	if inBatch && c.HasLease() {
 		job.Unacked, job.Lease, job.Until, job.Worker = true, f.Lease, f.LeaseUntil, f.Worker
 		job.Received = received.Count > 0 && received.Early != Never
+		job.Cumulative = !o.AckIndividually && !job.Received
 	}
 	if job.Received {
 		job.Until -= received.Early

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"queend"
@@ -53,6 +54,9 @@ func (x *JobEdit) AddTo(rec *Record) {
 	event := x.event
 	event.Spans = make([]JobSpan, 0, len(changes))
 	for i := range changes {
+		if i > 0 && changes[i].First <= changes[i-1].Last { // no start could decode the record
+			panic(fmt.Sprintf("broker: job %d of %s is changed twice", changes[i].First, x.partition.Label()))
+		}
 		for from, end := range x.partition.RangesFor(x.group.Name, event.Next, changes[i].First) {
 			event.Spans = appendSpan(event.Spans, &JobSpan{First: from, Last: end - 1})
 		}

@@ -44,9 +44,10 @@ type JobState struct {
 	Failures   int32 `dump:"failures,omitzero"` // charged to the retry budget
 	Losses     int32 `dump:"losses,omitzero"`   // deliveries that no ack has ended, including a running one (A3)
 
-	Unacked  bool `dump:"unacked,omitzero"`  // no ack has ended the lease, which may have expired
-	Received bool `dump:"received,omitzero"` // the lease is a visibility timeout (SQ40)
-	Done     bool `dump:"done,omitzero"`     // never set in a stored span
+	Unacked    bool `dump:"unacked,omitzero"`    // no ack has ended the lease, which may have expired
+	Received   bool `dump:"received,omitzero"`   // the lease is a visibility timeout (SQ40)
+	Cumulative bool `dump:"cumulative,omitzero"` // the lease is from ordered delivery, and keeps its acks (P11)
+	Done       bool `dump:"done,omitzero"`       // never set in a stored span
 }
 
 // Leased reports whether the job has a live lease.
@@ -138,7 +139,7 @@ func (s *JobSpan) Within(from, end queend.Offset) JobSpan {
 }
 
 // Count counts the jobs in [from, end) that are in a span. If the range reaches Next it visits only the spans before
-// it, so a lag costs nothing.
+// it, so counting a lag needs no walk.
 func (t *Jobs) Count(from, end queend.Offset) (n int64) {
 	if t == nil || from >= t.Next {
 		return 0
@@ -150,4 +151,14 @@ func (t *Jobs) Count(from, end queend.Offset) (n int64) {
 		n += int64(min(span.Last+1, end) - max(span.First, from))
 	}
 	return n
+}
+
+// RemovalStep returns how far one hold of the lock may move the first retained offset towards start.
+func (p *Partition) RemovalStep(start queend.Offset) queend.Offset {
+	for cur := range p.Cursors.All() {
+		if t := cur.Jobs(); t != nil {
+			start = t.StepEnd(p.Start, start)
+		}
+	}
+	return start
 }

@@ -39,7 +39,7 @@ func checkDelivery(q *state.Queue, set *state.QueueSet) error {
 		}
 		if !after.Parallel && hasFinishedOutOfOrder(g) {
 			return engine.Refuse(engine.CodeConflict, fmt.Sprintf(`delivery cannot be "ordered" yet: group %q has `+
-				"finished jobs that were pushed after open ones; let it finish those too", name))
+				"unfinished jobs before finished ones; stop the producers, and let it catch up", name))
 		}
 	}
 	return nil

@@ -79,7 +79,7 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 			ready = ready && known
 		}
 		if ready && start > p.Start {
-			if stop := stepEnd(p, start); stop < start && !x.req.DryRun {
+			if stop := p.RemovalStep(start); stop < start && !x.req.DryRun {
 				start, unfinished = stop, true
 			} else {
 				sum.Partitions++
@@ -108,14 +108,6 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 		x.next, x.done = end, end >= len(x.queue.Order)
 	}
 	return true
-}
-
-// stepEnd returns how far one hold of the lock may purge a partition towards start, given its open jobs.
-func stepEnd(p *state.Partition, start queend.Offset) queend.Offset {
-	for cur := range p.Cursors.All() {
-		start = cur.Jobs().StepEnd(p.Start, start)
-	}
-	return start
 }
 
 // partitions returns the partitions of the next step, and the index in Order after them.

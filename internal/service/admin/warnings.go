@@ -37,6 +37,10 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(before.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions && after.DedupWindowSeconds > 0,
 		"spreadPartitions has changed: the repetition of an earlier push may reach another partition, and is then no duplicate")
 	if after.Parallel {
+		q := svc.State.Queue(c.Tenant, c.Queue)
+		wasCumulative := !before.HasPools() && !before.AckIndividually
+		warn(wasCumulative && q != nil && q.HasActiveGroup(), "messages without a partition have no order from now on: "+
+			"workers must ack each of them, and streams and positions cannot use them")
 		const ordered = " applies only to ordered partitions: each job has its own acks and retries"
 		warn(after.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions,
 			`spreadPartitions spreads nothing while delivery is "parallel"`)

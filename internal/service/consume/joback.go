@@ -76,6 +76,7 @@ func (x *jobAck) run(entries []ackEntry) []AckResult {
 	if !x.ready {
 		return results
 	}
+	x.completeEarlier()
 	x.target.jobs.expect(len(x.verdicts))
 	outcomes := make([]AckResult, len(x.verdicts))
 	for i := range x.verdicts {
@@ -112,7 +113,7 @@ func (x *jobAck) admit(e ackEntry) (index int, result AckResult) {
 			return job.Holds(lease, now)
 		case fenced:
 			return job.Leased(now) && x.required[job.Lease]
-		case it.Signal == Completed:
+		case it.Signal == Completed && x.target.Partition.HoldsJobs(): // an ordered message must not be overtaken
 			return !job.Done
 		}
 		return job.Deliveries > 0
@@ -196,6 +197,34 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 	return len(x.verdicts) - 1
 }
 
+// completeEarlier follows R23 for a batch that was leased before its queue became parallel, because its worker may
+// ack only the last message. It completes the jobs before a completed one, up to the first with another status.
+func (x *jobAck) completeEarlier() {
+	jobs := x.target.cursor.Jobs()
+	cumulative := func(span *state.JobSpan) bool { return span != nil && span.Cumulative && span.Unacked }
+	if !cumulative(jobs.FirstFrom(0)) { // such a batch comes first, and a nack ends this rule for the rest
+		return
+	}
+	last := queend.NoOffset
+	for _, v := range x.verdicts {
+		if v.signal == Completed && cumulative(jobs.At(v.at)) {
+			last = max(last, v.at)
+		}
+	}
+	for span := range jobs.Overlapping(0, last) {
+		for at := span.First; at <= min(span.Last, last); at++ {
+			i, named := x.named[at]
+			handedBack := named && x.verdicts[i].signal != Completed
+			if handedBack || !cumulative(span) {
+				return
+			}
+			if !named && x.target.job(at).Unacked {
+				x.verdicts = append(x.verdicts, verdict{at: at, signal: Completed})
+			}
+		}
+	}
+}
+
 // settle completes a job, hands it back or gives it up (R26).
 func (x *jobAck) settle(v *verdict) AckResult {
 	target, o := x.target, &x.target.Partition.Queue.Options
@@ -255,6 +284,11 @@ func (x *jobAck) handedBack(job state.JobState, v *verdict) state.JobState {
 	job.Until = x.rec.Timestamp
 	if v.at >= x.target.Partition.Start { // a removed job has nothing to wait for
 		job.Until += backoff.withJitter(o, delay) * state.Millisecond
+	}
+	if p := x.target.Partition; delay > 0 && p.ExpiresFrom(v.at) { // it waits no longer than it lives (FL44)
+		m, _, ready := x.messages.Get(p, v.at)
+		x.ready = x.ready && ready
+		job.Until = min(job.Until, max(state.Expiry(&m), x.rec.Timestamp))
 	}
 	if v.text != "" {
 		job.Error = x.errorOf(v.text)

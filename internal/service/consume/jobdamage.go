@@ -12,15 +12,15 @@ import (
 // damagedDelay is the retry delay of jobs that cannot be read, so that they hold no others back (P3).
 const damagedDelay = state.Minute
 
-// measureDamage returns the error for a view whose next message is damaged. It probes in growing steps, because a
-// whole file may be lost. The next read begins after the last probe that has failed.
+// measureDamage returns the error for a view whose next message is damaged. It tries each of the following ones, so
+// that no sound job is delayed with them.
 func measureDamage(view *store.View, err error) error {
 	damage := delivery.DamagedJobs{Err: err, First: view.Next(), Last: view.Next()}
-	for step := queend.Offset(1); ; step *= 2 {
-		if _, err := view.ReadAt(damage.Last+step, 1); !store.IsDamage(err) {
+	for {
+		if _, err := view.ReadAt(damage.Last+1, 1); !store.IsDamage(err) {
 			return damage
 		}
-		damage.Last += step
+		damage.Last++
 	}
 }
 
@@ -34,5 +34,6 @@ func (s *jobSelection) setAside(span *state.JobSpan, from queend.Offset) queend.
 	delayed := span.Within(from, damage.Last+1)
 	delayed.Until, delayed.Unacked, delayed.Received = s.now+damagedDelay, false, false
 	s.c.jobs.damaged = append(s.c.jobs.damaged, delayed)
+	s.met[s.source] += delayed.Len()
 	return delayed.Last + 1
 }

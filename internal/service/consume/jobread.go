@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 	"sort"
-	"sync"
 	"sync/atomic"
 
 	"queend"
@@ -21,7 +20,7 @@ import (
 // stale.
 const (
 	windowCacheBytes = 32 << 20
-	aheadBytes       = 512 << 10 // a window of this size has no room for more than its first pop wants
+	aheadBytes       = 512 << 10 // reading ahead stops at this size
 )
 
 // jobsAhead is how many further jobs a read takes. Retries are scattered, so each may cost a block.
@@ -83,9 +82,18 @@ type jobRead struct {
 
 	pops, wanted int // that have joined it, and their jobs; the state lock guards these
 
-	once   sync.Once
-	over   atomic.Bool
+	begun  atomic.Bool
+	over   chan struct{} // closed when the window is final
 	window *jobWindow
+}
+
+func (r *jobRead) isOver() bool {
+	select {
+	case <-r.over:
+		return true
+	default:
+		return false
+	}
 }
 
 // sourceRead is the part that one candidate has in the reads of a source.
@@ -112,7 +120,7 @@ func (p *popPlan) startJobRead(c *candidate, source jobSource, spans iter.Seq[st
 	p.svc.leaveRead(&c.jobs.reads[source])
 	key := c.windowKey(source)
 	r := p.svc.jobReads[key]
-	if r == nil || r.over.Load() || r.cold {
+	if r == nil || r.isOver() || r.cold {
 		r = p.svc.newJobRead(c, source, spans, want)
 		p.svc.jobReads[key] = r
 	} else {
@@ -127,7 +135,7 @@ func (svc *Service) newJobRead(c *candidate, source jobSource, spans iter.Seq[st
 	part := c.partition
 	name, _ := state.BaseName(part.Name)
 	r := &jobRead{
-		key: c.windowKey(source), queue: part.Queue.Name, partition: name,
+		key: c.windowKey(source), queue: part.Queue.Name, partition: name, over: make(chan struct{}),
 		want: want, most: want + jobsAhead[source], window: &jobWindow{filter: c.group.Filter},
 	}
 	left := int64(r.most)
@@ -195,7 +203,15 @@ func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error
 			continue
 		}
 		var err error
-		own.shared.once.Do(func() { err = p.runJobRead(c, own.shared, maxBytes) })
+		if own.shared.begun.CompareAndSwap(false, true) {
+			err = p.runJobRead(c, own.shared, maxBytes)
+		} else {
+			select {
+			case <-own.shared.over:
+			case <-p.ctx.Done(): // the next attempt ends the pop
+				return bytes, nil
+			}
+		}
 		if err != nil && !isUnreadable(err) {
 			return 0, err
 		}
@@ -208,7 +224,7 @@ func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error
 // runJobRead fills the window of a read, and caches it. An error after some jobs is left to the read that needs the
 // others.
 func (p *popPlan) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
-	defer r.over.Store(true)
+	defer close(r.over)
 	bookmark := &segment.Bookmark{}
 	defer bookmark.Release()
 	filler := windowFiller{p: p, c: c, jobRead: r, budget: maxBytes}

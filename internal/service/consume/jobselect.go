@@ -108,7 +108,7 @@ type jobSelection struct {
 	bytes int64           // of payloads that the claim may still take
 	lacks [jobSources]int // how many jobs it wants of each source, if it has met one that must be read
 	taken [jobSources]int
-	met   [jobSources]int64 // taken or passed
+	met   [jobSources]int64 // the jobs that the next take must skip
 
 	source jobSource
 	left   int  // the jobs that it still wants of that source

@@ -30,7 +30,7 @@ func (p *popPlan) awaitNextTurn(c *candidate) {
 }
 
 // pickAgain gives a candidate whose partition has another turn its next portion, or all that is left if no other key
-// wants any. turn holds nothing.
+// wants any. turn has no tokens or places reserved.
 func (p *popPlan) pickAgain(c *candidate, turn *delivery.Taking, left *int) {
 	d := p.svc.delivery
 	n := min(*left, p.furtherJobs(c), d.Allowance(turn))
