@@ -78,7 +78,7 @@ type Group struct {
 	isolation *isolation // nil while no message is suspected of crashing a worker
 
 	OpenJobs  int64                          // delivered and not done (P8)
-	retryLead int                            // by how many claims of jobs its retries have lately outnumbered the others
+	retryLead int                            // how many more of its recent claims began with a retry
 	JobBatch  int                            // how many jobs its last pop wanted, which tells how many pops to wake
 	jobs      map[*state.Partition]*jobIndex // of its cursors with open jobs
 	crowded   ReadyQueue                     // the partitions whose new jobs wait for room

@@ -39,7 +39,7 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	if after.Parallel {
 		q := svc.State.Queue(c.Tenant, c.Queue)
 		wasCumulative := !before.HasPools() && !before.AckIndividually
-		warn(wasCumulative && q != nil && q.HasActiveGroup(), "messages without a partition have no order from now on: "+
+		warn(wasCumulative && q != nil && q.HasActiveGroup(), "messages without a partition now have no order: "+
 			"workers must ack each of them, and streams and positions cannot use them")
 		const ordered = " applies only to ordered partitions: each job has its own acks and retries"
 		warn(after.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions,
