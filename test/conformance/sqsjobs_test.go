@@ -20,16 +20,36 @@ func TestSQ12_CreateQueueSetsUpAQueueThatAPopHasMade(t *testing.T) {
 	e.failsWith("QueueAlreadyExists", errorOf(e.sqs().tryCreate(name, "VisibilityTimeout", "46")))
 }
 
-func TestSQ12_CreateQueueGivesStoredMessagesNoRetention(t *testing.T) {
+func TestSQ12_CreateQueueKeepsTheDeduplicationOfNativeProducers(t *testing.T) {
+	e := shared(t)
+	name := e.queue()
+	e.get(popPath(name, all("audit")))
+	q := e.sqs().create(name)
+	for range 2 {
+		e.post("/api/v1/push", `{"items":[{"transactionId":"x","payload":1,"queue":`+quote(name)+`}]}`)
+		q.send("", "a")
+	}
+	q.counts("3", "0", "0")
+}
+
+func TestSQ12_CreateQueueLeavesAQueueWithMessagesInOrder(t *testing.T) {
 	e := shared(t)
 	name := e.queue()
 	e.push(name, "Default", "1", "2", "3")
 	held := e.sqs().at(name).receive(payloadOf("1"))
 	q := e.sqs().create(name)
 	q.shows("MessageRetentionPeriod", "1209600")
-	q.receive(payloadOf("2"), payloadOf("3"))
+	q.receive()
 	q.delete(held...)
-	q.counts("0", "2", "0")
+	q.receive(payloadOf("2"))
+	e.failsWith("QueueAlreadyExists", errorOf(e.sqs().tryCreate(name, "VisibilityTimeout", "46")))
+}
+
+func TestSQ12_CreateQueueLeavesAQueueWithAConflatingGroupAlone(t *testing.T) {
+	e := shared(t)
+	name := e.queue()
+	e.get(popPath(name, all("audit")) + "&conflation=true")
+	e.sqs().create(name).shows("VisibilityTimeout", "60")
 }
 
 func TestSQ31_ASpreadQueueBecomesParallelWithMessagesInFlight(t *testing.T) {

@@ -78,13 +78,13 @@ func createQueue(c *call) error {
 		return err
 	}
 	err = c.Broker.EditQueue(c.ctx, c.Tenant, q.Name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
-		if present != nil && (queue{present}).isSetUp() {
+		if present != nil && !present.Blank {
 			return broker.QueueEdit{}, queue{present}.checkEqual(wanted)
 		}
-		if present == nil || present.Unused { // the retention of a new queue could remove stored messages
-			e.setDefaults(canEncrypt)
+		e.setDefaults(canEncrypt)
+		if present == nil { // an existing queue may have producers that rely on its window
+			e.setDedupWindow()
 		}
-		e.Unordered = !q.isFIFO()
 		details := map[string]any{"created": present == nil}
 		for _, a := range wanted {
 			e.assign(a)
@@ -115,22 +115,24 @@ func (c *call) checkNewName(q queue) error {
 	return nil
 }
 
-// isSetUp reports whether someone has chosen the queue's options or attributes, which a push or a pop does not.
-func (q queue) isSetUp() bool { return !q.Implicit || len(q.Annotations) > 0 }
-
 // setDefaults gives the queue the options of a new one.
 func (e *queueEdit) setDefaults(canEncrypt bool) {
 	e.option("completedRetentionSeconds", completedRetentionSeconds)
 	if canEncrypt {
 		e.toggle("encryptionEnabled", true) // SQS encrypts by default (SQ48)
 	}
-	if e.isFIFO() {
-		e.option("dedupWindowSeconds", dedupSeconds) // for producers on queend's own API
-	} else {
-		e.option("dedupWindowSeconds", 0)
-	}
+	e.Unordered = !e.isFIFO()
 	for _, a := range []*queueAttribute{visibilityTimeout, retentionPeriod} {
 		e.assign(assignment{a, a.fallback})
+	}
+}
+
+// setDedupWindow matters only to producers on queend's own API.
+func (e *queueEdit) setDedupWindow() {
+	if e.isFIFO() {
+		e.option("dedupWindowSeconds", dedupSeconds)
+	} else {
+		e.option("dedupWindowSeconds", 0)
 	}
 }
 

@@ -18,9 +18,8 @@ type QueueSetup struct {
 	Options state.Options
 	// Annotations are texts that another API keeps with the queue. The map must not be changed.
 	Annotations map[string]string
-
-	Implicit bool // a push or a pop has created it, and it was never configured
-	Unused   bool // it has no partition, and so no message
+	// Blank is set if it was never configured, and has neither a partition nor a group that conflates.
+	Blank bool
 }
 
 // QueueEdit is a change of a QueueSetup.
@@ -56,13 +55,25 @@ func (svc *Service) Setups(ctx context.Context, tenant queend.ID, yield func(Que
 func (svc *Service) setupOf(q *state.Queue) QueueSetup {
 	return QueueSetup{
 		Name: q.Name, Created: svc.State.Clock.Wall(q.Created), Options: q.Options, Annotations: q.Annotations,
-		Implicit: q.Implicit, Unused: len(q.Order) == 0,
+		Blank: isBlank(q),
 	}
 }
 
+func isBlank(q *state.Queue) bool {
+	if !q.Implicit || len(q.Annotations) > 0 || len(q.Order) > 0 {
+		return false
+	}
+	for _, g := range q.Groups {
+		if g.Conflation {
+			return false
+		}
+	}
+	return true
+}
+
 // EditQueue changes the setup of a queue atomically, by what edit returns for the present one. edit runs under the
-// state lock, and its error is returned as it is. It gets nil if the queue does not exist. A queue that is
-// configured for the first time gets its default group, so that retention waits for that group.
+// state lock, and its error is returned as it is. It gets nil if the queue does not exist. A new or blank queue
+// that is configured gets its default group, so that retention waits for that group.
 func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string, edit func(*QueueSetup) (QueueEdit, error)) error {
 	err := engine.CheckNames(name, "", state.QueueMode)
 	if err != nil {
@@ -106,7 +117,7 @@ func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (que
 	if ev.isNew || len(c.Settings) > 0 {
 		svc.addConfigured(ev, before)
 	}
-	adopts := !ev.isNew && before.Implicit && len(c.Settings) > 0
+	adopts := !ev.isNew && len(c.Settings) > 0 && isBlank(svc.State.Queues[before.ID])
 	lacksGroup := adopts && svc.State.Queues[before.ID].Groups[state.QueueMode] == nil
 	if ev.isNew || lacksGroup {
 		ev.rec.Add(svc.NewGroup(ev.rec, ev.set.ID, state.QueueMode, state.Subscription{Mode: "all", Seed: state.BeforeAll}, false))
