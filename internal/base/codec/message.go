@@ -64,6 +64,27 @@ func AppendMessage(e *Encoder, m *segment.Message) {
 	e.Buf[at] = flags
 }
 
+// MessageBytes returns how much AppendMessage appends, counting terms as TermsBytes.
+func MessageBytes(m *segment.Message) int {
+	n := MessageHead + FramedBytes(m.Payload)
+	if !isDefaultTxn(m.ID, m.TxnID) {
+		n += FramedBytes(m.TxnID)
+	}
+	if !m.TraceID.IsZero() {
+		n += len(m.TraceID)
+	}
+	if m.HasProducer {
+		n += FramedBytes(m.Producer)
+	}
+	if m.Headers != nil {
+		n += FramedBytes(m.Headers)
+	}
+	if HasTerms(m) {
+		n += TermsBytes
+	}
+	return n
+}
+
 // isDefaultTxn reports whether txn is the text of id.
 func isDefaultTxn(id queend.ID, txn []byte) bool {
 	if len(txn) != 36 || txn[35] != "0123456789abcdef"[id[15]&15] {

@@ -29,6 +29,7 @@ type share struct {
 	delivery.Backlog
 	partition *state.Partition
 	end       queend.Offset
+	newBytes  int64        // the size of the messages from Untouched on
 	expiries  *jobExpiries // of the open jobs; nil until Expire has read some
 	lifetimes *lifetimes   // of the messages from Untouched on, likewise
 	readAfter int64        // when Expire may read again after a failure
@@ -72,45 +73,27 @@ func (b *backlog) set(p *state.Partition, at delivery.Backlog) {
 	}
 	size.Messages += at.Open + int64(p.End-unread)
 	if b.queue.Options.MaxBytes > 0 {
-		size.Bytes = openBytes(p, at) + s.lifetimes.storedBytes(p) + p.BytesFrom(unread)
+		newBytes := s.lifetimes.storedBytes(p) + p.BytesFrom(unread)
 		// A flush must not charge the backlog for the consumed messages that share its run.
 		if s.Bytes > 0 && !movedBack && p.InTail(s.end) {
-			size.Bytes = min(size.Bytes, s.Bytes+p.CurrentTail().BytesFrom(s.end))
+			newBytes = min(newBytes, s.newBytes+p.CurrentTail().BytesFrom(s.end))
+		}
+		s.newBytes, size.Bytes = newBytes, newBytes
+		if at.Open > 0 { // their sizes are without compression
+			size.Bytes = min(at.OpenBytes+newBytes, mostBytesFrom(p, from))
 		}
 	}
 	s.Backlog, s.end, s.Size = at, p.End, size
 	b.Add(size)
 }
 
-// measuredJobs is how many open jobs of a partition are few enough to add up their sizes at each change.
-const measuredJobs = 16
-
-// openBytes estimates the stored size of the open jobs. If they are many, it takes them to be as large as the finished
-// ones between them.
-func openBytes(p *state.Partition, at delivery.Backlog) (n int64) {
-	if at.Open == 0 {
-		return 0
+// mostBytesFrom bounds the stored size of the messages from an offset on, by counting whole runs.
+func mostBytesFrom(p *state.Partition, from queend.Offset) int64 {
+	runs := p.Stored()
+	if i := runs.At(from); i < runs.Len() {
+		from = runs.Get(i).First
 	}
-	if at.Open > measuredJobs {
-		all := p.BytesFrom(at.First) - p.BytesFrom(at.Untouched)
-		return int64(float64(all) * float64(at.Open) / float64(at.Untouched-at.First))
-	}
-	tables, from, left := delivery.OpenJobsOf(p, nil), at.First, at.Open
-	for left > 0 && from < at.Untouched {
-		first, after := tables.Next(from, at.Untouched)
-		n += p.BytesFrom(first) - p.BytesFrom(after)
-		from, left = after, left-int64(after-first)
-	}
-	return n
-}
-
-// withoutFirst returns where the share lies once its first message is removed.
-func (s *share) withoutFirst() delivery.Backlog {
-	if s.First == s.Untouched {
-		return delivery.Backlog{First: s.First + 1, Untouched: s.First + 1}
-	}
-	next, _ := delivery.OpenJobsOf(s.partition, nil).Next(s.First+1, s.Untouched)
-	return delivery.Backlog{First: next, Untouched: s.Untouched, Open: max(s.Open-1, 0)}
+	return p.BytesFrom(from)
 }
 
 func (b *backlog) setTime(s *share, time int64, exact bool) {

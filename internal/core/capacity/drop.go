@@ -90,7 +90,7 @@ func (svc *Service) dropOldest(lookup *store.IDLookup, b *backlog) (done bool) {
 		}
 		if s.exact || len(b.oldest) == 1 {
 			starts[s.partition.ID] = s.First + 1
-			b.set(s.partition, s.withoutFirst())
+			b.set(s.partition, s.WithoutFirst(s.partition))
 			continue
 		}
 		time, known := svc.timeOf(lookup, s)

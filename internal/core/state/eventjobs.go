@@ -28,6 +28,7 @@ const (
 	spanHasCounts
 	spanHasError
 	spanCumulative
+	spanHasSize
 )
 
 func flagIf(is bool, flag byte) byte {
@@ -64,8 +65,10 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 	hasLease := j.Lease != before.Lease || j.Claimed != before.Claimed || j.Worker != before.Worker
 	hasCounts := j.Deliveries != before.Deliveries || j.Failures != before.Failures || j.Losses != before.Losses
 	hasError := j.Error != before.Error
+	hasSize := j.Size != before.Size
 	e.Byte(flagIf(j.Unacked, spanUnacked) | flagIf(j.Received, spanReceived) | flagIf(j.Cumulative, spanCumulative) |
-		flagIf(hasLease, spanHasLease) | flagIf(hasCounts, spanHasCounts) | flagIf(hasError, spanHasError))
+		flagIf(hasLease, spanHasLease) | flagIf(hasCounts, spanHasCounts) | flagIf(hasError, spanHasError) |
+		flagIf(hasSize, spanHasSize))
 	e.Int(j.Until - before.Until)
 	e.Int(j.FirstAt - before.FirstAt)
 	if hasLease {
@@ -80,6 +83,9 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 	}
 	if hasError {
 		e.Text(j.Error)
+	}
+	if hasSize {
+		e.Uint(uint64(j.Size))
 	}
 }
 
@@ -125,6 +131,9 @@ func (j *JobState) decodeChanges(d *codec.Decoder, flags byte) {
 	}
 	if flags&spanHasError != 0 {
 		j.Error = shared(d.Text())
+	}
+	if flags&spanHasSize != 0 {
+		j.Size = uint32(d.Uint())
 	}
 }
 
@@ -173,6 +182,7 @@ func (s *State) putSpan(p *Partition, g *Group, t *Jobs, span *JobSpan) {
 	for old := t.FirstFrom(span.First); old != nil && old.First <= span.Last; old = t.FirstFrom(span.First) {
 		t.spans.Delete(old.Last)
 		t.count -= old.Len()
+		t.bytes -= old.bytes()
 		replaced = append(replaced, old)
 	}
 	var stored *JobSpan
@@ -180,6 +190,7 @@ func (s *State) putSpan(p *Partition, g *Group, t *Jobs, span *JobSpan) {
 		stored = new(*span)
 		t.spans.Set(stored.Last, stored)
 		t.count += stored.Len()
+		t.bytes += stored.bytes()
 	}
 	s.Observer.SpansReplaced(p, g, replaced, stored)
 }

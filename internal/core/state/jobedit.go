@@ -63,7 +63,20 @@ func (x *JobEdit) AddTo(rec *Record) {
 		event.Spans = appendSpan(event.Spans, &changes[i])
 		event.Next = max(event.Next, changes[i].Last+1)
 	}
+	if x.partition.Queue.Options.MaxBytes > 0 {
+		x.partition.estimateSizes(event.Spans)
+	}
 	rec.Add(&event)
+}
+
+// estimateSizes gives a size to the jobs that enter a table without a claim, as in a seek or an import.
+func (p *Partition) estimateSizes(spans []JobSpan) {
+	for i := range spans {
+		if span := &spans[i]; !span.Done && span.Size == 0 {
+			stored := p.BytesFrom(span.First) - p.BytesFrom(span.Last+1)
+			span.Size = uint32(max(stored/span.Len(), 1))
+		}
+	}
 }
 
 // appendSpan appends a span, or joins it to the last.

@@ -19,6 +19,7 @@ type Jobs struct {
 	Next  queend.Offset                      // no job from here on was delivered or passed
 	spans sortedMap[queend.Offset, *JobSpan] // by Last; copy-on-write, so that a checkpoint can read it in steps
 	count int64                              // of the jobs in spans
+	bytes int64                              // the sum of their sizes
 }
 
 // JobSpan is consecutive jobs in the same state, such as the batch of one pop. None of them is reserved for another
@@ -44,6 +45,8 @@ type JobState struct {
 	Failures   int32 `dump:"failures,omitzero"` // charged to the retry budget
 	Losses     int32 `dump:"losses,omitzero"`   // deliveries that no ack has ended, including a running one (A3)
 
+	Size uint32 `dump:"size,omitzero"` // what the job counts towards maxBytes (P7); 0: unknown
+
 	Unacked    bool `dump:"unacked,omitzero"`    // no ack has ended the lease, which may have expired
 	Received   bool `dump:"received,omitzero"`   // the lease is a visibility timeout (SQ40)
 	Cumulative bool `dump:"cumulative,omitzero"` // the lease is from ordered delivery, and keeps its acks (P11)
@@ -61,6 +64,8 @@ func (j *JobState) Uncount(o *Options) { j.Losses = int32(survived(int64(j.Losse
 
 // Len returns the number of jobs in the span.
 func (s *JobSpan) Len() int64 { return int64(s.Last-s.First) + 1 }
+
+func (s *JobSpan) bytes() int64 { return s.Len() * int64(s.Size) }
 
 // Jobs returns the open jobs of a cursor. Either may be nil.
 func (c *Cursor) Jobs() *Jobs { return c.InflightOrZero().Jobs }
@@ -149,6 +154,16 @@ func (t *Jobs) Count(from, end queend.Offset) (n int64) {
 	}
 	for span := range t.Overlapping(from, end) {
 		n += int64(min(span.Last+1, end) - max(span.First, from))
+	}
+	return n
+}
+
+// BytesFrom adds up the sizes of the jobs in spans from an offset on. It visits only the spans before that.
+func (t *Jobs) BytesFrom(from queend.Offset) int64 {
+	n := t.bytes
+	for span := range t.Overlapping(0, from) {
+		before := span.Within(0, from)
+		n -= before.bytes()
 	}
 	return n
 }

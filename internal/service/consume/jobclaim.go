@@ -2,9 +2,11 @@ package consume
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"queend"
+	"queend/internal/base/codec"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
@@ -121,6 +123,7 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 	sortByOffset(c.msgs)
 	undo := claimed{partition: part, group: c.group, messages: len(c.msgs), jobs: make([]claimedJob, len(c.msgs))}
 	from := slices.Repeat([]DeliveredFrom{deliveredFrom(part)}, len(c.msgs))
+	size := smallestSize(c.msgs) // one size keeps the batch in one span, and will do for a limit that is set later
 	for i := range c.msgs {
 		m := &c.msgs[i]
 		was := c.job(m.Offset)
@@ -133,6 +136,10 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 			edit.Finish(m.Offset, m.Offset+1)
 			continue
 		}
+		if part.Queue.Options.MaxBytes > 0 {
+			size = codec.MessageBytes(m)
+		}
+		is.Size = uint32(size)
 		edit.Set(m.Offset, is)
 		delivery.PlanJobTrial(c.group, was, &is)
 		p.noteLeaseEnd(is.Until, rec.Timestamp)
@@ -143,6 +150,14 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 	edit.NoteDelivery(rec.Timestamp)
 	edit.AddTo(rec)
 	return undo
+}
+
+func smallestSize(msgs []segment.Message) int {
+	size := math.MaxInt
+	for i := range msgs {
+		size = min(size, codec.MessageBytes(&msgs[i]))
+	}
+	return size
 }
 
 // leased returns the state of a job after its claim. The delivery counts as lost until an ack takes that back (A3).

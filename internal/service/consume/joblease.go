@@ -74,7 +74,9 @@ func (svc *Service) giveBackJobs(rec *state.Record, c *claimed, lease queend.ID)
 		case !job.Unacked || job.Lease != lease:
 		case one.offset < c.partition.Start: // it waits for its expiry, which counts it as removed
 		default:
-			edit.Set(one.offset, *one.before)
+			before := *one.before
+			before.Size = job.Size
+			edit.Set(one.offset, before)
 			restored, claimedAt = restored+1, job.Claimed
 		}
 	}
