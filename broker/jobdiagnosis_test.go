@@ -32,7 +32,7 @@ func TestP7_AJobInBackOffBlocksNothing(t *testing.T) {
 	r.pass(6 * Minute)
 	r.wantGroupStatus("behind")
 	r.wantFindings("", "workers_behind:problem jobs_failing:notice job_running:notice jobs_delayed:notice",
-		"199 messages in 1 partition are ready, and the oldest was pushed 6 minutes ago")
+		"199 jobs are ready, and the oldest was pushed 6 minutes ago")
 	r.pass(6 * Minute)
 	r.wantGroupStatus("no_worker")
 }
@@ -81,7 +81,7 @@ func TestP11_TheDiagnosisAdvisesTheSwitchWhereMessagesWaitInLine(t *testing.T) {
 		r.pushTo("q", partition, "b")
 		f := r.diagnose("").Findings[0]
 		assert.Equal(t, f.AdvisesParallel, want)
-		assert.Equal(t, strings.Contains(f.Remedy, "queend queue configure q delivery=parallel"), want)
+		assert.Equal(t, strings.Contains(f.Remedy, "delivery=parallel"), want)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // is its name up to the first KeySeparator. A zero field means no limit, or the default.
 type FlowPolicy struct {
 	KeySeparator string    `json:"keySeparator,omitempty"` // empty makes each partition a key
-	Concurrency  int64     `json:"concurrency,omitempty"`  // partitions with a live lease
+	Concurrency  int64     `json:"concurrency,omitempty"`  // jobs and ordered partitions with a live lease
 	Rate         Rate      `json:"rate,omitzero"`
 	PerKey       KeyLimits `json:"perKey,omitzero"`
 }
@@ -79,7 +79,7 @@ func (k ImportedFlowKey) MarshalJSON() ([]byte, error) {
 // Flow is a flow policy with its use at one moment.
 type Flow struct {
 	FlowPolicy
-	Leased   *int64   `json:"leased,omitempty"` // partitions with a live lease
+	Leased   *int64   `json:"leased,omitempty"` // jobs and ordered partitions with a live lease
 	Tokens   *int64   `json:"tokens,omitempty"` // nil without a Rate
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -119,7 +119,7 @@ func (c *Client) FlowGroups(ctx context.Context, queue, after string) (groups []
 // FlowKey is one key of a flow policy at one moment.
 type FlowKey struct {
 	Key      string       `json:"key"`
-	Ready    int64        `json:"ready"` // partitions that wait for a worker or a limit
+	Ready    int64        `json:"ready"` // jobs and ordered partitions that wait for a worker or a limit
 	Leased   int64        `json:"leased"`
 	Tokens   *int64       `json:"tokens,omitempty"` // nil without a rate
 	HeldBy   string       `json:"heldBy,omitempty"` // "key_paused", "rate_limited" or "concurrency_limited"

@@ -15,7 +15,7 @@ import (
 type JobCounts struct {
 	Ready   int64 // new jobs and due retries, although a limit or the queue's delay options may hold them
 	Running int64
-	Delayed int64 // by a retry delay
+	Delayed int64 // by a retry delay, or as in BehindJobs
 
 	Failing int64 // those of all three kinds that have failed before
 }
@@ -28,7 +28,7 @@ func (n *JobCounts) Add(o JobCounts) {
 // CountJobs counts the retained jobs that the group has yet to complete.
 func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) JobCounts {
 	x := indexOf(p, g)
-	n := JobCounts{Running: x.running, Delayed: x.delayed, Failing: x.usage.failed}
+	n := JobCounts{Running: x.running, Delayed: x.delayed + pos.BehindJobs(g, p), Failing: x.usage.failed}
 	subtract := func(span *state.JobSpan) {
 		if span.Unacked {
 			n.Running -= span.Len()
@@ -48,6 +48,14 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 	}
 	n.Ready = pos.Lag(g, p) - n.Running - n.Delayed
 	return n
+}
+
+// BehindJobs counts the messages that wait for the open jobs, because their queue is ordered again (P11).
+func (pos Position) BehindJobs(g *state.Group, p *state.Partition) int64 {
+	if p.HoldsJobs() {
+		return 0
+	}
+	return p.CountFor(g.Name, pos.Untouched(), p.End)
 }
 
 // EarlyJobs counts the new jobs that delayedProcessing or windowBuffer holds back, which CountJobs takes to be ready.
@@ -80,6 +88,9 @@ func (d *Dispatcher) EarlyJobs(
 		if left == 0 {
 			break
 		}
+	}
+	if !p.HoldsJobs() {
+		return n, exact
 	}
 	return n + p.CountFor(g.Name, max(from, pos.Untouched()), p.End), exact
 }

@@ -19,7 +19,7 @@ const (
 
 // KeyStatus describes one key at one moment.
 type KeyStatus struct {
-	Ready, Leased int   // partitions
+	Ready, Leased int   // partitions, except that each leased job counts
 	Tokens        int   // meaningful only if the key has a rate
 	HeldBy        Limit // of the key or of the group; "" if a pop could claim from it
 	Until         int64 // when that ends by itself, or 0
@@ -28,8 +28,17 @@ type KeyStatus struct {
 // Keys yields the names of the active keys. As with any Go map, keys may come and go meanwhile.
 func (s *Scheduler) Keys() iter.Seq[string] { return maps.Keys(s.keys) }
 
-// Leased counts the partitions with a live lease.
+// Leased counts the jobs and ordered partitions with a live lease.
 func (s *Scheduler) Leased() int { return int(s.leased) }
+
+// ReadyOf yields the ready partitions of a key.
+func (s *Scheduler) ReadyOf(name string) iter.Seq[*state.Partition] {
+	return func(yield func(*state.Partition) bool) {
+		if k := s.keys[name]; k != nil {
+			s.eachOf(k, yield)
+		}
+	}
+}
 
 // Status returns the status of a key, which need not be active.
 func (s *Scheduler) Status(name string, now int64) KeyStatus {

@@ -55,9 +55,8 @@ func TestTheFaultsOfThePastCanBeRepaired(t *testing.T) {
 	}
 	// The large seller has most of its images waiting, and every later one of the others is done.
 	keys := must(c.FlowKeys(ctx, client.FlowKeyQuery{Subscription: resizing})).Keys
-	waiting := must(c.Queue(ctx, resizing.Queue)).Totals.Pending
-	if len(keys) != 1 || keys[0].Key != largeSeller || waiting < 1000 || waiting >= catalogueSize {
-		t.Errorf("%d images wait, and their keys are %+v", waiting, keys)
+	if len(keys) != 1 || keys[0].Key != largeSeller || keys[0].Ready < 1000 || keys[0].Ready == catalogueSize {
+		t.Errorf("the keys of the images are %+v", keys)
 	}
 	if audit := must(c.Audit(ctx, client.AuditQuery{})); len(audit.Entries) < 3 {
 		t.Errorf("%+v", audit)

@@ -22,7 +22,7 @@ type FlowTarget struct {
 // FlowStatus is a flow policy with its use at one moment.
 type FlowStatus struct {
 	Policy     *state.FlowPolicy // nil if there is none; it must not be changed
-	Leased     int               // the partitions with a live lease
+	Leased     int               // the jobs and ordered partitions with a live lease
 	Tokens     int               // in the group's bucket, if the policy has a rate
 	Registered bool              // the group exists on the queue
 	Spread     bool              // the queue has spreadPartitions, and is not parallel

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"runtime"
 	"slices"
 
 	"queend/internal/core/delivery"
@@ -25,9 +26,9 @@ const keyStep = 4096
 type FlowKey struct {
 	Name string
 	state.FlowKey
-	flow.KeyStatus
-	HasRate   bool
-	Unchanged bool // the request that returns the key has had no effect
+	flow.KeyStatus // Ready counts jobs and ordered partitions
+	HasRate        bool
+	Unchanged      bool // the request that returns the key has had no effect
 }
 
 // OverrideKey replaces the override of a key. Zero values come from the policy, so the zero override removes it.
@@ -107,7 +108,25 @@ func (svc *Service) describeKey(f *state.Flow, name string) FlowKey {
 	if k.PausedUntil <= now {
 		k.PausedUntil = 0
 	}
+	if f.Queue.Options.Parallel {
+		svc.countReadyJobs(f, &k, now)
+	}
 	return k
+}
+
+// countReadyJobs counts each ready job of a key in place of its partition, in up to keyStep partitions.
+func (svc *Service) countReadyJobs(f *state.Flow, k *FlowKey, now int64) {
+	g, left := f.Queue.Groups[f.Group], keyStep
+	for p := range delivery.SchedulerOf(f).ReadyOf(k.Name) {
+		if pos, _ := delivery.PositionOf(nil, g, p); pos.Cursor.Parallel(p) {
+			early, _ := svc.delivery.EarlyJobs(nil, pos, g, p, now)
+			k.Ready += int(pos.CountJobs(g, p, now).Ready-early) - 1
+		}
+		left--
+		if left == 0 {
+			return
+		}
+	}
 }
 
 // FlowKeys returns the first keys after a name, which may be nil, that are active or have an override or a pause.
@@ -120,13 +139,19 @@ func (svc *Service) FlowKeys(ctx context.Context, at FlowTarget, after *string, 
 	err = svc.withFlow(ctx, at, func(f *state.Flow) error {
 		svc.CatchUp()
 		names := svc.firstNames(f.KeysFrom(first, limit+1), delivery.SchedulerOf(f).Keys(), first, limit+1)
-		if f.Queue.Flows[f.Group] != f {
-			return nil // it was deleted meanwhile
+		counted := 0
+		for _, name := range names[:min(len(names), limit)] {
+			if f.Queue.Flows[f.Group] != f {
+				return nil // it was deleted meanwhile
+			}
+			k := svc.describeKey(f, name)
+			keys, counted = append(keys, k), counted+k.Ready
+			if counted >= keyStep {
+				counted = 0
+				svc.Unlocked(runtime.Gosched)
+			}
 		}
 		more = len(names) > limit
-		for _, name := range names[:min(len(names), limit)] {
-			keys = append(keys, svc.describeKey(f, name))
-		}
 		return nil
 	})
 	return keys, more, err

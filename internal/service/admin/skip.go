@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strconv"
+	"strings"
 
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/deadletter"
@@ -79,7 +83,7 @@ func (x *skipper) plan() (done bool, refused error) {
 	}
 	p, err := svc.findPartition(g.Queue, x.req.Partition)
 	if err != nil {
-		return false, err
+		return false, cmp.Or(x.referToPool(g, engine.CodeNotFound), err)
 	}
 	pos, ready := delivery.PositionOf(x.lookup, g, p)
 	if !ready && !x.damaged { // otherwise the group starts within a damaged run, and the estimate must do
@@ -112,7 +116,7 @@ func (x *skipper) plan() (done bool, refused error) {
 // nextDelivery returns the message that a group is processing or will get next, given its first
 // unconsumed one. A conflating group is given only the newest, which stands for those before it (R71).
 func nextDelivery(g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
-	if !g.Conflation {
+	if !g.Conflation || p.Cursors.Find(g.ID).Parallel(p) {
 		return first
 	}
 	if cur := p.Cursors.Find(g.ID); cur != nil && cur.Inflight.SpanEnd() >= first {
@@ -125,6 +129,9 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 	var text string
 	switch {
 	case head >= p.End:
+		if err := x.referToPool(g, engine.CodeConflict); err != nil {
+			return err
+		}
 		text = fmt.Sprintf("group %q has no message to skip in partition %q", g.Name, p.Name)
 	case x.req.Offset != nil && *x.req.Offset != head && *x.req.Offset != first:
 		text = fmt.Sprintf("the next message of group %q in partition %q has offset %d, not %d", g.Name, p.Name, head, *x.req.Offset)
@@ -134,6 +141,31 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 		return nil
 	}
 	return engine.Refuse(engine.CodeConflict, text)
+}
+
+// listedPartitions is how many partitions a refusal names.
+const listedPartitions = 10
+
+// referToPool returns the refusal for the name of a pool whose unfinished jobs are in its other partitions, or nil.
+func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
+	q, pool := g.Queue, x.req.Partition
+	if !q.Options.NamesPool(pool) {
+		return nil
+	}
+	var names []string
+	byPriority := slices.Collect(x.svc.State.PoolPartitions(q, state.PoolName(pool)))
+	for _, p := range slices.Concat(byPriority, x.svc.partitionsAt(q, 0, scan.BulkStep, &pool)) {
+		pos, _ := delivery.PositionOf(nil, g, p)
+		name := strconv.Quote(p.Name)
+		if pos.Next < p.End && len(names) < listedPartitions && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return engine.Refuse(code, fmt.Sprintf("pool %q has unfinished jobs in %s; a skip must name one of these partitions",
+		pool, strings.Join(names, ", ")))
 }
 
 func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Position, entry *deadletter.Entry) {

@@ -38,6 +38,7 @@ const (
 	CauseStartedLate        Cause = "started_late"
 	CauseRetryDelay         Cause = "retry_delay"
 	CauseJobsDelayed        Cause = "jobs_delayed"
+	CauseBehindJobs         Cause = "behind_open_jobs"
 	CauseDelayed            Cause = "delayed"
 	CauseWindow             Cause = "window"
 	CauseIsolated           Cause = "isolated"

@@ -28,7 +28,7 @@ func (e *evidence) findings() (found []Finding) {
 		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.tooManyOpen, e.jobsFailing,
 		e.leasesExpiring, e.messageUnacked, e.jobUnacked, e.jobRunning, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
-		e.retryDelayed, e.jobsDelayed, e.processingDelayed, e.windowOpen, e.suspected,
+		e.retryDelayed, e.jobsDelayed, e.behindJobs, e.processingDelayed, e.windowOpen, e.suspected,
 		e.keyPaused, e.atRate, e.atConcurrency,
 		e.queueFull, e.pushesSpooled,
 		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
@@ -114,9 +114,11 @@ func (e *evidence) damage([]Finding) *Finding {
 		reason, repair = "an object with offloaded messages is missing from the bucket or damaged",
 			"Put the object back if the bucket has an earlier version of it; queend bucket status names it."
 	}
-	f.Summary = fmt.Sprintf("Partition %q cannot be read from offset %d on, because %s. That holds up %s.%s",
-		*f.Partition, *f.Offset, reason, count(t.example.lag, "message"), t.others("is damaged too", "are damaged too"))
+	f.Summary = damageSummary(&t.example, reason) + t.others("is damaged too", "are damaged too")
 	f.Remedy = repair + " To go on without the damaged messages, seek the group past them on this partition."
+	if t.example.jobs != nil {
+		f.Remedy = repair + " To give up on a damaged job, skip it by its offset."
+	}
 	return f
 }
 
@@ -287,7 +289,7 @@ func (e *evidence) lastPop(at int64) (clause string, ago int64) {
 // readyMessages returns a clause about the messages that a pop could get now.
 func (e *evidence) readyMessages() string {
 	t := &e.ready
-	return fmt.Sprintf("%s in %s %s ready", count(t.messages, "message"), count(t.partitions, "partition"), agree(t.messages, "is", "are"))
+	return fmt.Sprintf("%s %s ready", t.amount(), agree(t.messages, "is", "are"))
 }
 
 // readyFor returns how long the example of a tally of ready partitions could have been claimed, at most.
@@ -411,8 +413,8 @@ func (e *evidence) heldBack(t *tally, cause Cause, reason, remedy string) *Findi
 		return nil
 	}
 	f := e.about(t, cause, SeverityNotice)
-	f.Summary = fmt.Sprintf("%s in %s %s held back, because %s. Delivery continues in %s.",
-		count(t.messages, "message"), count(t.partitions, "partition"), agree(t.messages, "is", "are"), reason, span(f.Until-e.now))
+	f.Summary = fmt.Sprintf("%s %s held back, because %s. Delivery continues in %s.",
+		t.amount(), agree(t.messages, "is", "are"), reason, span(f.Until-e.now))
 	f.Remedy = remedy
 	return f
 }
@@ -445,7 +447,7 @@ func (e *evidence) suspected([]Finding) *Finding {
 	}
 	f := e.about(t, CauseIsolated, SeverityNotice)
 	f.Summary = fmt.Sprintf("Leases have ended without an ack, so their messages take turns, in case one of them "+
-		"crashes its worker. That holds up %s in %s.", count(t.messages, "message"), count(t.partitions, "partition"))
+		"crashes its worker. That holds up %s.", t.amount())
 	f.Remedy = "Check whether the workers crash or hang. Each ack lets more of these messages run at once."
 	if e.options.MaxDeliveries == 0 {
 		f.Remedy += " Set the queue's maxDeliveries to have the broker give up on a message that is never acked."

@@ -112,8 +112,8 @@ func (e *evidence) held(t *heldTally, cause Cause, hold, remedy string) *Finding
 	case t.manyKeys:
 		whose = " of this and other keys"
 	}
-	f.Summary = fmt.Sprintf("%s %s. %s in %s%s %s waiting for that reason.",
-		subject, hold, count(t.messages, "message"), count(t.partitions, "partition"), whose, agree(t.messages, "is", "are"))
+	f.Summary = fmt.Sprintf("%s %s. %s%s %s waiting for that reason.",
+		subject, hold, t.amount(), whose, agree(t.messages, "is", "are"))
 	if o.Unused {
 		f.Summary += " The rate began without tokens, as it does after a restart or a change of leader."
 	}

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 )
@@ -34,7 +34,8 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 	var sample []*state.JobSpan
 	svc.Locked(func() {
 		e.openJobs = delivery.Of(g).OpenJobs
-		e.maySwitch = !e.options.Parallel && svc.RequireFormat(state.FormatJobs) == nil
+		fifo := strings.HasSuffix(g.Queue.Name, sqsheader.FIFOSuffix)
+		e.maySwitch = !e.options.Parallel && !fifo && svc.RequireFormat(state.FormatJobs) == nil
 		for other := range g.Queue.ActiveGroups {
 			e.maySwitch = e.maySwitch && !other.Conflation
 		}
@@ -118,6 +119,9 @@ func (e *evidence) jobUnacked([]Finding) *Finding {
 		return nil
 	}
 	job := t.example.jobs.unacked
+	if e.options.MaxDeliveries > 0 && job.Losses > 1 && !job.Received {
+		return e.isolatingJobs(t)
+	}
 	f, subject := e.aboutJob(t, CauseJobUnacked, job)
 	f.Count = int64(job.Deliveries)
 	f.Summary = fmt.Sprintf("%s has been delivered %s. It keeps coming back because its lease expires or is released, "+
@@ -126,6 +130,29 @@ func (e *evidence) jobUnacked([]Finding) *Finding {
 	if e.options.MaxDeliveries == 0 && !job.Received {
 		f.Remedy += " Set the queue's maxDeliveries to have the broker give up on a job that is never acked."
 	}
+	return f
+}
+
+// isolatingJobs names no job, because a crash loses the innocent jobs of a worker as often as the culprit (A3).
+func (e *evidence) isolatingJobs(t *tally) *Finding {
+	return &Finding{
+		Cause: CauseJobUnacked, Severity: SeverityNotice, Partitions: t.partitions, Messages: t.messages,
+		Summary: "Jobs keep coming back because their leases end without an ack. " +
+			"The broker is isolating the one that crashes or hangs its worker.",
+		Remedy: fmt.Sprintf("Keep the workers running. The broker gives up on that job once it has been delivered "+
+			"at least %s without an ack, and the others go on.", times(e.options.MaxDeliveries)),
+	}
+}
+
+func (e *evidence) behindJobs([]Finding) *Finding {
+	t := &e.jobs.behind
+	if t.partitions == 0 {
+		return nil
+	}
+	f := e.about(t, CauseBehindJobs, SeverityNotice)
+	f.Summary = fmt.Sprintf("The queue is ordered again, so %s %s until the jobs that were open at the switch are done.",
+		count(t.messages, "message"), agree(t.messages, "waits", "wait"))
+	f.Remedy = "Wait for those jobs, or make the queue parallel again."
 	return f
 }
 
@@ -178,9 +205,6 @@ var inLine = []Cause{
 	CauseIsolated,
 }
 
-// shellWord matches the names that need no quoting in any shell.
-var shellWord = regexp.MustCompile(`^\w[\w./:-]*$`)
-
 // adviseParallel adds to the first finding in which messages wait for each other, although their producers have named
 // no partition (P11).
 func (e *evidence) adviseParallel(found []Finding) {
@@ -196,6 +220,6 @@ func (e *evidence) adviseParallel(found []Finding) {
 		return
 	}
 	found[i].AdvisesParallel = true
-	found[i].Remedy += fmt.Sprintf(` If these messages need no order, run "queend queue configure %s `+
-		`delivery=parallel", and none of them waits for another.`, cmp.Or(shellWord.FindString(e.queue), "QUEUE"))
+	found[i].Remedy += " If these messages need no order, set the queue's option delivery=parallel, and none of them " +
+		"waits for another. Workers then have to ack every job, because an ack completes no earlier one."
 }

@@ -14,9 +14,11 @@ import (
 // jobStanding describes the unfinished jobs of a group in one partition. Stored spans never change, so it may be used
 // after the lock is released.
 type jobStanding struct {
-	delivery.JobCounts       // Delayed includes early
+	delivery.JobCounts       // Delayed includes early and behind
 	early              int64 // the jobs that delayedProcessing or windowBuffer holds back
 	earlyState         PartitionState
+	behind             int64 // the messages that wait for the open jobs after a switch back
+	damage             jobDamage
 
 	next    queend.Offset // the job that has waited longest for a worker
 	since   int64         // since when, or when the first early job will be ready
@@ -45,6 +47,7 @@ func (svc *Service) judgeJobs(
 	}
 	j.early, sure = svc.delivery.EarlyJobs(lookup, pos, g, p, began)
 	j.Ready, j.Delayed = j.Ready-j.early, j.Delayed+j.early
+	j.behind, j.damage = pos.BehindJobs(g, p), damageOf(pos, g, p)
 	var exact bool
 	j.next, j.since, exact = pos.LongestWaiting(lookup, g, p)
 	if j.Ready > 0 {
@@ -88,7 +91,7 @@ func (j *jobStanding) consider(span *state.JobSpan, now int64) {
 	if span.Unacked && unfailed(span) >= blockedAttempts && unfailed(span) >= unfailed(cmp.Or(j.unacked, span)) {
 		j.unacked = span
 	}
-	waits := span.Failures == 0 && !span.Unacked && span.Until > now
+	waits := span.Failures == 0 && !span.Unacked && span.Until > now && !j.damage.explains(span)
 	if waits && span.Until <= cmp.Or(j.delayed, span).Until {
 		j.delayed = span
 	}
@@ -122,7 +125,7 @@ func (s *standing) part(jobs int64, head queend.Offset, is PartitionState, until
 // jobSurvey is the part of a survey that is about jobs. Its tallies have the examples of jobStanding.
 type jobSurvey struct {
 	delivery.JobCounts
-	running, failing, unacked, delayed tally
+	running, failing, unacked, delayed, behind tally
 
 	since           int64 // since when the first of the ready jobs has waited, or state.Never
 	readyPartitions int
@@ -142,6 +145,9 @@ func (v *survey) addJobs(s *standing, now int64) {
 		v.addState(s.part(j.early, j.next, j.earlyState, min(max(j.since, now+state.Second), now+j.delay)), now)
 	}
 	sum.addExamples(s)
+	if s.damaged {
+		v.addDamagedJobs(s)
+	}
 	if j.Ready == 0 || s.state == Leased || s.state == RetryDelay {
 		return
 	}
@@ -153,11 +159,10 @@ func (v *survey) addJobs(s *standing, now int64) {
 	case Ready:
 		v.oldestDue = min(v.oldestDue, s.unheldSince())
 		sum.addClaimable(s)
-	case Damaged:
-		v.blocked++
-		v.damaged.add(ready, j.Ready, j.Ready)
 	case Unavailable:
-		v.blocked++
+		if !s.damaged {
+			v.blocked++
+		}
 		v.unavailable.add(ready, j.Ready, j.Ready)
 	}
 }
@@ -174,7 +179,10 @@ func (sum *jobSurvey) addExamples(s *standing) {
 		sum.unacked.add(s, j.unacked.Len(), unfailed(j.unacked))
 	}
 	if j.delayed != nil {
-		sum.delayed.add(s, j.Delayed-j.early, -j.delayed.Until)
+		sum.delayed.add(s, max(j.Delayed-j.early-j.behind-j.damage.jobs, j.delayed.Len()), -j.delayed.Until)
+	}
+	if j.behind > 0 {
+		sum.behind.add(s, j.behind, j.behind)
 	}
 }
 

@@ -170,7 +170,7 @@ func nextRead(s *standing, g *state.Group) queend.Offset {
 // pendingState returns the state of a partition with a backlog, disregarding a lease.
 func (svc *Service) pendingState(s *standing, g *state.Group, pos delivery.Position, now int64) (_ PartitionState, until int64) {
 	switch {
-	case s.damaged:
+	case s.damaged && !s.jobs.passesDamage():
 		return Damaged, 0
 	case svc.State.PopMaintenance:
 		return Paused, 0

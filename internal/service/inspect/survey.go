@@ -49,6 +49,9 @@ type tally struct {
 	messages   int64
 	example    standing
 	score      int64
+
+	jobPartitions int   // the part of partitions that has jobs
+	jobs          int64 // and that of messages
 }
 
 // add counts a partition, and makes it the example if no earlier one had as high a score.
@@ -58,6 +61,22 @@ func (t *tally) add(s *standing, messages, score int64) {
 	}
 	t.partitions++
 	t.messages += messages
+	if s.jobs != nil {
+		t.jobPartitions++
+		t.jobs += messages
+	}
+}
+
+// amount returns the counts in words. The partitions of jobs are left out, because users know only their pools.
+func (t *tally) amount() string {
+	ordered := count(t.messages-t.jobs, "message") + " in " + count(t.partitions-t.jobPartitions, "partition")
+	switch t.jobPartitions {
+	case 0:
+		return ordered
+	case t.partitions:
+		return count(t.jobs, "job")
+	}
+	return count(t.jobs, "job") + " and " + ordered
 }
 
 // oldestCandidates is how many heads a survey reads to find the oldest, among those whose timestamp

@@ -26,7 +26,7 @@ type Depth struct {
 	PartitionsPending int
 	PartitionsReady   int
 	Conflation        bool
-	EffectivePending  int64 // deliveries due: one per partition under conflation
+	EffectivePending  int64 // deliveries due: one per ordered partition under conflation
 	EffectiveReady    int64
 	Partitions        []DepthRow // in creation order
 }
@@ -45,21 +45,23 @@ func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string
 		row, conflated, ready := svc.depthOf(lookup, p, group, began)
 		if ready {
 			d.Conflation = conflated
-			d.add(row)
+			d.add(row, conflated && !p.HoldsJobs())
 		}
 		return ready
 	}, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
 	if err != nil {
 		return nil, err
 	}
-	d.EffectivePending, d.EffectiveReady = d.Pending, d.Ready
-	if d.Conflation {
-		d.EffectivePending, d.EffectiveReady = int64(d.PartitionsPending), int64(d.PartitionsReady)
-	}
 	return d, nil
 }
 
-func (d *Depth) add(row DepthRow) {
+func (d *Depth) add(row DepthRow, conflated bool) {
+	pending, ready := row.Pending, row.Ready
+	if conflated {
+		pending, ready = min(pending, 1), min(ready, 1)
+	}
+	d.EffectivePending += pending
+	d.EffectiveReady += ready
 	d.Pending += row.Pending
 	d.Processing += row.Processing
 	d.Ready += row.Ready
