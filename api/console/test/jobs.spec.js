@@ -20,3 +20,15 @@ test('a queue is switched as the diagnosis advises, and its jobs are counted and
   await ui.confirm('Skip');
   expect((await broker.group('mail', 'mailer')).jobs).toEqual({ ready: 1, running: 1, delayed: 0, failing: 0 });
 });
+
+test('a purge and a rewind say that they cover a pool', async ({ ui, broker }) => {
+  await broker.configure('mail', { delivery: 'parallel' });
+  await broker.push('mail', 'Default', ['a', 'b']);
+  await broker.pop('mail', 'mailer', { batch: 1 });
+  for (const [path, name] of Object.entries({ 'queues/mail/groups/mailer': 'Rewind', 'queues/mail': 'Purge' })) {
+    await ui.open(path);
+    await ui.rows('Partitions').getByRole('button', { name }).click();
+    await expect(ui.page.getByRole('dialog')).toContainText('the whole pool “Default”, with all its priorities');
+    await ui.page.keyboard.press('Escape');
+  }
+});

@@ -125,6 +125,7 @@ type DeadLetterFilter struct {
 	Tenant        queend.ID
 	Queue         queend.QueueID
 	Partition     string
+	Pool          bool // Partition names a pool of Queue, so the matches from before a switch do not apply
 	Group         string
 	ErrorContains string
 }

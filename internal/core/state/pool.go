@@ -49,13 +49,17 @@ func (p *Partition) HoldsJobs() bool {
 }
 
 // NamesPool reports whether a partition name stands for a whole pool of jobs, as "Default" and "acme/~" do.
-func (o *Options) NamesPool(name string) bool {
-	return o.Parallel && strings.HasSuffix(PoolName(name), poolMark)
-}
+func (o *Options) NamesPool(name string) bool { return o.Parallel && IsPoolName(name) }
+
+// IsPoolName reports whether it would on a parallel queue.
+func IsPoolName(name string) bool { return strings.HasSuffix(PoolName(name), poolMark) }
 
 // BelongsTo reports whether the partition belongs to the pool that a name stands for.
-func (p *Partition) BelongsTo(name string) bool {
-	pool, is := JobPool(p.Name)
+func (p *Partition) BelongsTo(name string) bool { return InPoolNamed(p.Name, name) }
+
+// InPoolNamed is BelongsTo for the name of a partition.
+func InPoolNamed(partition, name string) bool {
+	pool, is := JobPool(partition)
 	return is && pool == PoolName(name)
 }
 

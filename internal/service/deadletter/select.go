@@ -26,6 +26,7 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 	s.From, s.to = svc.State.Clock.Steady(query.From), svc.State.Clock.Steady(query.To)
 	filter := state.DeadLetterFilter{Tenant: query.Tenant, Partition: query.Partition, Group: query.Group, ErrorContains: query.ErrorContains}
 	scope := engine.ScopeOf(ctx)
+	mayBePool := query.Partition != "" && state.IsPoolName(query.Partition)
 	var search *state.DeadLetterSearch
 	svc.Locked(func() {
 		if s.to == 0 || s.to > svc.State.LastTimestamp {
@@ -38,9 +39,12 @@ func (svc *Service) selectDeadLetters(ctx context.Context, query *DeadLetterQuer
 				return
 			}
 			s.list, filter.Queue = &q.DeadLetters, q.ID
+			filter.Pool = mayBePool && q.Options.Parallel
 		}
-		if scope.Limited() && query.Queue == nil {
-			search = &state.DeadLetterSearch{Filter: filter} // not cached, because the filter does not include the scope
+		varies := scope.Limited() || mayBePool
+		if query.Queue == nil && varies {
+			// It is not cached, because the filter includes neither the scope nor the options of each queue.
+			search = &state.DeadLetterSearch{Filter: filter}
 		} else if filter.Queue == 0 || filter != (state.DeadLetterFilter{Tenant: query.Tenant, Queue: filter.Queue}) {
 			search = svc.State.DeadLetterIndex.Search(filter)
 		}
@@ -99,7 +103,17 @@ func (svc *Service) matches(f *state.DeadLetterFilter, dl *state.DeadLetter) boo
 		return true
 	}
 	p := svc.State.Partitions.Get(dl.Partition)
-	return p != nil && p.Name == f.Partition
+	if p == nil {
+		return false
+	}
+	byPool := f.Pool
+	if f.Queue == 0 {
+		byPool = dl.Queue.Options.NamesPool(f.Partition)
+	}
+	if byPool {
+		return p.BelongsTo(f.Partition)
+	}
+	return p.Name == f.Partition
 }
 
 // keepByError keeps the dead letters whose error or last error contains the text.

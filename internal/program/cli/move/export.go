@@ -139,7 +139,7 @@ that of -tenant, or else the default tenant.`)
 	e := &exporter{
 		Remote: r, ends: map[partitionName]int64{}, unprotected: map[string]bool{}, seen: map[string]contents{},
 	}
-	r.StringFlag(&e.onlyPartition, "partition", "leave out the messages of all other partitions")
+	r.StringFlag(&e.onlyPartition, "partition", "leave out the messages outside this partition, or this pool of jobs")
 	r.TimeFlag(&e.before, "before", "leave out the messages that were pushed at or after this `TIME`")
 	return r.Action(0, 0, func() int {
 		if err := r.NotEmpty("partition"); err != nil {
@@ -312,12 +312,9 @@ func (e *exporter) queue(name string) error {
 	if err := e.flows(name); err != nil {
 		return err
 	}
-	for _, p := range q.Partitions {
-		if e.onlyPartition != "" && p.Name != e.onlyPartition {
-			continue
-		}
-		if err := e.partition(name, p.Name); err != nil {
-			return fmt.Errorf("partition %q: %w", p.Name, err)
+	for _, partition := range remote.SelectPartitions(&q, e.onlyPartition) {
+		if err := e.partition(name, partition); err != nil {
+			return fmt.Errorf("partition %q: %w", partition, err)
 		}
 	}
 	return e.deadLetters(name)

@@ -46,7 +46,8 @@ type importer struct {
 	ids     map[uint64]bool
 	seed    maphash.Seed
 	// poolIDs keeps them for each pool of the current queue, whose partitions the broker compares (FL7, P6).
-	poolIDs map[string]map[uint64]bool
+	poolIDs  map[string]map[uint64]bool
+	parallel map[string]bool // by queue; see deliversJobs
 
 	options             map[string]json.RawMessage // by queue, as imported
 	unknownOptions      map[string]bool            // those that the broker lacks
@@ -219,7 +220,7 @@ func (m *importer) line(text []byte) error {
 			return err
 		}
 		clear(m.partitions)
-		m.ids = nil
+		m.ids, m.parallel = nil, nil
 	}
 	if err := m.probe(); err != nil {
 		return err

@@ -68,10 +68,12 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		return err
 	}
 	if at := (partitionName{v.Queue, v.Partition}); at != m.current || m.ids == nil {
-		m.beginPartition(at)
+		if err := m.beginPartition(at); err != nil {
+			return err
+		}
 	}
 	id := m.hash(v.TransactionID)
-	if _, twice := m.ids[id]; twice {
+	if m.hasSeen(id) {
 		if err := m.push(); err != nil {
 			return err
 		}
@@ -88,17 +90,47 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 	return nil
 }
 
-func (m *importer) beginPartition(at partitionName) {
+// beginPartition keeps only the ids that the broker may compare with later ones. Unless the queue is parallel, it never
+// searches a numbered partition for the ids of another.
+func (m *importer) beginPartition(at partitionName) (err error) {
 	if at.queue != m.current.queue || m.ids == nil {
 		m.poolIDs = map[string]map[uint64]bool{}
 	}
 	m.current, m.ids = at, map[uint64]bool{}
-	if pool, is := state.JobPool(at.partition); is && !m.plainPushes {
+	pool, shares := state.JobPool(at.partition)
+	if !shares || m.plainPushes {
+		return nil
+	}
+	if _, _, numbered := state.SplitPoolMember(at.partition); numbered {
+		shares, err = m.deliversJobs(at.queue)
+	}
+	if shares {
 		if m.poolIDs[pool] == nil {
 			m.poolIDs[pool] = m.ids
 		}
 		m.ids = m.poolIDs[pool]
 	}
+	return err
+}
+
+// deliversJobs asks the broker, because a queue that exists may keep a delivery that the export does not have.
+func (m *importer) deliversJobs(queue string) (is bool, err error) {
+	if m.parallel == nil {
+		m.parallel = map[string]bool{}
+	}
+	if _, known := m.parallel[queue]; !known {
+		m.parallel[queue], err = m.IsParallel(queue)
+	}
+	return m.parallel[queue], err
+}
+
+// hasSeen reports whether an id has occurred in the current partition or in its pool.
+func (m *importer) hasSeen(id uint64) bool {
+	_, seen := m.ids[id]
+	if pool, is := state.JobPool(m.current.partition); is && !seen {
+		_, seen = m.poolIDs[pool][id]
+	}
+	return seen
 }
 
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {

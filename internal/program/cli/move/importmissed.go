@@ -8,6 +8,7 @@ import (
 
 	"queend/broker"
 	"queend/client"
+	"queend/internal/core/state"
 	"queend/internal/program/cli/remote"
 )
 
@@ -76,6 +77,7 @@ func (m *importer) appendRange(at client.Position, missed groupRange, seeks []se
 // seek is the target of a seek, as the audit trail has it. A cursor does not show where it has been.
 type seek struct {
 	partition   string // "" for all
+	parallel    bool   // the name of a pool stands for all its partitions, unless there is an offset
 	ToBeginning bool
 	Offset      *int64
 	Timestamp   json.RawMessage // a text or a number
@@ -83,8 +85,9 @@ type seek struct {
 
 // reaches reports whether the seek has given its group a message, and so all later ones too.
 func (s seek) reaches(partition string, rec *client.Record) bool {
+	inPool := s.parallel && s.Offset == nil && state.InPoolNamed(partition, s.partition)
 	switch {
-	case s.partition != "" && s.partition != partition:
+	case s.partition != "" && s.partition != partition && !inPool:
 		return false
 	case s.Offset != nil:
 		return *s.Offset <= rec.Offset
@@ -96,9 +99,13 @@ func (s seek) reaches(partition string, rec *client.Record) bool {
 
 // seeksSinceDeletion returns the targets of a group's seeks.
 func (m *importer) seeksSinceDeletion(queue, group string) (seeks []seek, err error) {
+	parallel, err := m.IsParallel(queue)
+	if err != nil {
+		return nil, err
+	}
 	entries, err := m.sinceDeletion(queue, group, "group.seek")
 	for _, entry := range entries {
-		s := seek{partition: entry.Partition}
+		s := seek{partition: entry.Partition, parallel: parallel}
 		if err := json.Unmarshal(entry.Details, &s); err != nil {
 			return nil, err
 		}

@@ -40,7 +40,7 @@ func AckCommand(c *console.Console) *cli.Command {
 	a.StringFlag(&a.status, "status", "completed, failed, retry (without charging the retry budget) or dlq")
 	a.StringFlag(&a.ack.Error, "error", "the `TEXT` that a dead letter keeps")
 	a.SpanFlag(&a.delay, "delay", "after failed or retry, wait this `SPAN` before the next delivery")
-	a.StringFlag(&a.partition, "partition", "the partition of the ids (default: Default)")
+	a.StringFlag(&a.partition, "partition", "the partition or pool of the ids (default: Default)")
 	a.StringFlag(&a.ack.Group, "group", "the group of the ids (default: the queue's own group)")
 	a.StringFlag(&a.ack.LeaseID, "lease", "the lease `ID` that pop printed")
 	return a.Action(0, math.MaxInt, a.run)
@@ -120,12 +120,36 @@ func (a *ackOptions) fromArguments() (acks []client.Ack, err error) {
 	if len(newest) == 0 {
 		return nil, errors.New(cmp.Or(a.missing(queue, partition), fmt.Sprintf("partition %q of queue %q has no messages", partition, queue)))
 	}
+	isPool, err := a.namesPool(queue, partition)
+	if err != nil {
+		return nil, err
+	}
 	for _, id := range a.Args[1:] {
 		ack := a.ack
 		ack.TransactionID, ack.PartitionID = id, newest[0].PartitionID
+		if isPool {
+			if err := a.locateJob(&ack, queue, partition); err != nil {
+				return nil, err
+			}
+		}
 		acks = append(acks, ack)
 	}
 	return acks, nil
+}
+
+// locateJob directs an ack to the partition of a pool that has its job. If none has, the broker rejects the ack.
+func (a *ackOptions) locateJob(ack *client.Ack, queue, pool string) error {
+	search := client.Search{Queue: queue, Partition: pool, TransactionID: ack.TransactionID, Limit: 1}
+	for {
+		page, err := Request(a.Remote, a.Search, search)
+		if len(page.Messages) > 0 {
+			ack.PartitionID = page.Messages[0].PartitionID
+		}
+		if err != nil || len(page.Messages) > 0 || page.NextAfter == "" {
+			return err
+		}
+		search.After = page.NextAfter
+	}
 }
 
 func (a *ackOptions) report(results []client.Acked) int {

@@ -58,7 +58,7 @@ func DLQCommand(c *console.Console) *cli.Command {
 func newDLQOptions(c *console.Console, name, summary string) *dlqOptions {
 	l := &dlqOptions{Remote: New(c, name, "QUEUE", summary, dlqDescription+command.TimeHelp+deadLetterColumns.Help("Columns of list"))}
 	l.StringFlag(&l.filter.ConsumerGroup, "group", "select only this consumer group")
-	l.StringFlag(&l.filter.Partition, "partition", "select only this partition")
+	l.StringFlag(&l.filter.Partition, "partition", "select only this partition, or this pool of jobs")
 	l.StringFlag(&l.filter.ErrorContains, "contains", "select only errors that contain this text")
 	l.StringFlag(&l.filter.From, "from", "select only failures at or after this `TIME`")
 	l.StringFlag(&l.filter.To, "to", "select only failures before this `TIME`")

@@ -31,7 +31,7 @@ func (r *Remote) missing(queue, partition string) string {
 		return ""
 	case found[0].Error == unknownQueue:
 		return r.noSuchQueue(queue).Error()
-	case partition != "" && found[0].HighWatermark == 0:
+	case partition != "" && found[0].HighWatermark == 0 && !r.hasPool(queue, partition):
 		return fmt.Sprintf("queue %q has no partition %q that ever had a message", queue, partition)
 	}
 	return ""

@@ -22,7 +22,7 @@ type limitFlags struct {
 // limitFlags adds the flags. whose names the owner of the limits in the help.
 func (r *Remote) limitFlags(prefix, whose string) *limitFlags {
 	f := &limitFlags{cmd: r.Command, prefix: prefix}
-	f.addNumber(&f.concurrency, "concurrency", "let "+whose+" lease at most `N` partitions at once")
+	f.addNumber(&f.concurrency, "concurrency", "let "+whose+" lease at most `N` jobs or ordered partitions")
 	f.addNumber(&f.messages, "rate", "deliver at most `N` messages to "+whose+" in each period")
 	r.EachFlag(prefix+"per", "the `SPAN` of that period, up to 1h (at first 1s)", func(text string) error {
 		span, err := command.ParseSpan(text)

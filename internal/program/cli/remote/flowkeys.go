@@ -19,8 +19,8 @@ import (
 
 var flowKeyColumns = console.Columns{
 	{"KEY", "the name of its partitions up to the separator"},
-	{"READY", "partitions that wait for a worker or a limit"},
-	{"LEASED", "partitions that a worker holds"},
+	{"READY", "jobs and ordered partitions that wait for a worker or a limit"},
+	{"LEASED", "jobs and ordered partitions that a worker holds"},
 	{"TOKENS", "messages that its rate allows now"},
 	{"HELD BY", "key_paused, rate_limited or concurrency_limited"},
 	{"LEFT", "the time until that ends by itself"},

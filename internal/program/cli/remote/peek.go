@@ -36,7 +36,7 @@ func PeekCommand(c *console.Console) *cli.Command {
 		`Shows the newest messages of a queue, newest first. Claims nothing and moves no
 cursor. Exits with 6 if there are no messages.`+peekColumns.Help("Columns"))
 	partition, status, n := "", "", 10
-	r.StringFlag(&partition, "partition", "show only this partition")
+	r.StringFlag(&partition, "partition", "show only this partition, or this pool of jobs")
 	r.StringFlag(&status, "status", "show only this status: pending, processing, completed or dead_letter")
 	r.IntFlag(&n, "n", "number of messages, at most 1000")
 	return r.Action(1, 1, func() int {

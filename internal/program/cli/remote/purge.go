@@ -38,25 +38,29 @@ and delayed messages.`+command.TimeHelp+ConfirmHelp)
 			return r.Failed(r.nameMissing(purge.Queue, purge.Partition, err))
 		}
 		r.noteTimersStay(purge.Queue, planned.TimersRemaining, "each will push to the queue when it is due")
-		return g.run("remove "+describePurge(purge, planned), planned, func() int {
+		isPool, err := r.namesPool(purge.Queue, purge.Partition)
+		if err != nil {
+			return r.Failed(err)
+		}
+		return g.run("remove "+describePurge(purge, isPool, planned), planned, func() int {
 			confirmed := purge
 			confirmed.DryRun, confirmed.Before = false, planned.Before
 			done, err := Request(r, r.PurgeQueue, confirmed)
 			if err != nil {
 				return r.Failed(err)
 			}
-			return r.Result(done, "removed %s", describePurge(purge, done))
+			return r.Result(done, "removed %s", describePurge(purge, isPool, done))
 		})
 	})
 }
 
-func describePurge(purge client.QueuePurge, result client.Purged) string {
+func describePurge(purge client.QueuePurge, isPool bool, result client.Purged) string {
 	what, where := console.Count(result.Messages, "message"), console.Count(result.Partitions, "partition")
 	if !purge.Before.IsZero() {
 		what += " pushed before " + console.FormatTime(purge.Before)
 	}
 	if purge.Partition != "" {
-		where = fmt.Sprintf("partition %q", purge.Partition)
+		where = describePartition(purge.Partition, isPool)
 	}
 	text := fmt.Sprintf("%s from %s of queue %q", what, where, purge.Queue)
 	if purge.Timers {

@@ -23,7 +23,7 @@ time. Without -only-back, one in which the group lags further moves forward.`+co
 	var seek client.Seek
 	var to string
 	r.StringFlag(&to, "to", "move to this `TIME`, or to the beginning or the end")
-	r.StringFlag(&seek.Partition, "partition", "move only in this partition")
+	r.StringFlag(&seek.Partition, "partition", "move only in this partition, or with -to in this pool of jobs")
 	r.BoolFlag(&seek.OnlyBack, "only-back", "pass over no message where the group lags behind the target")
 	r.OffsetFlag(&seek.Offset, "move to this `OFFSET` of the partition")
 	g := r.guard()
@@ -41,13 +41,17 @@ time. Without -only-back, one in which the group lags further moves forward.`+co
 		if err != nil {
 			return r.Failed(r.nameMissing(seek.Queue, seek.Partition, err))
 		}
-		return g.run("move "+describeSeek(seek, target, planned), seekJSON(seek, planned), func() int {
+		isPool, err := r.namesPool(seek.Queue, seek.Partition)
+		if err != nil {
+			return r.Failed(err)
+		}
+		return g.run("move "+describeSeek(seek, isPool, target, planned), seekJSON(seek, planned), func() int {
 			seek.DryRun = false
 			done, err := Request(r, r.Seek, seek)
 			if err != nil {
 				return r.Failed(err)
 			}
-			return r.Result(seekJSON(seek, done), "moved %s", describeSeek(seek, target, done))
+			return r.Result(seekJSON(seek, done), "moved %s", describeSeek(seek, isPool, target, done))
 		})
 	})
 }
@@ -76,10 +80,10 @@ func setTarget(seek *client.Seek, to string) (target string, err error) {
 	return console.FormatTime(seek.Time), nil
 }
 
-func describeSeek(seek client.Seek, target string, moved client.Moved) string {
+func describeSeek(seek client.Seek, isPool bool, target string, moved client.Moved) string {
 	where := fmt.Sprintf("queue %q", seek.Queue)
 	if seek.Partition != "" {
-		where = fmt.Sprintf("partition %q of %s", seek.Partition, where)
+		where = describePartition(seek.Partition, isPool && seek.Offset == nil) + " of " + where
 	}
 	return fmt.Sprintf("group %q in %s to %s, repeating %s and passing over %d", seek.Group, where, target, console.Count(moved.Repeated, "message"), moved.Skipped)
 }

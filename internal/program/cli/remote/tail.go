@@ -55,7 +55,7 @@ func TailCommand(c *console.Console) *cli.Command {
 	t.Remote = New(c, "tail", "QUEUE", "follow the messages of a queue",
 		`Prints the last messages of each partition of a queue, then new messages as they
 arrive, until interrupted. Claims nothing and moves no cursor.`+filterHelp)
-	t.StringFlag(&t.partition, "partition", "follow only this partition")
+	t.StringFlag(&t.partition, "partition", "follow only this partition, or this pool of jobs")
 	t.filterFlag(&t.where, "print only those of these messages that match this `FILTER`")
 	t.IntFlag(&t.n, "n", "number of stored messages of each partition to start with")
 	t.IntFlag(&t.count, "count", "exit after this many messages; 0 means never")
@@ -120,7 +120,11 @@ func (t *tailer) follow(ctx context.Context) error {
 // first message.
 func (t *tailer) discover(ctx context.Context, first bool) error {
 	names := []string{t.partition}
-	if t.partition == "" {
+	isPool, err := t.namesPool(t.queue, t.partition)
+	if err != nil {
+		return err
+	}
+	if t.partition == "" || isPool {
 		bounded, cancel := context.WithTimeout(ctx, t.timeout)
 		q, err := t.Queue(bounded, t.queue)
 		cancel()
@@ -129,10 +133,7 @@ func (t *tailer) discover(ctx context.Context, first bool) error {
 		} else if err != nil {
 			return err
 		}
-		names = names[:0]
-		for _, p := range q.Partitions {
-			names = append(names, p.Name)
-		}
+		names = SelectPartitions(&q, t.partition)
 	}
 	var fresh []string
 	for _, name := range names {

@@ -5,6 +5,7 @@ import (
 
 	"queend/client"
 	"queend/internal/base/where"
+	"queend/internal/core/state"
 )
 
 // suggestion is a command for the user to paste.
@@ -35,6 +36,9 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 	case "paused":
 		return []suggestion{a.onGroup("To resume it", "resume")}
 	case "damaged":
+		if _, pooled := state.JobPool(f.Partition); pooled && a.options.parallel() {
+			return []suggestion{a.skipAt(f, "To give up on that job")} // a seek would move all others too
+		}
 		return []suggestion{
 			a.skipAt(f, "To give up on the first damaged message"),
 			a.onGroup("To give up on all messages that wait in that partition", "seek", "-partition", f.Partition, "-to", "end"),

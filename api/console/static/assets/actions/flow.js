@@ -62,7 +62,8 @@ export const editPolicy = (at, flow) => openAction({
     const request = call('put', '/api/v1/consumer-groups/{group}/queues/{queue}/flow', at,
       { keySeparator: values.keySeparator || undefined, ...limitsOf(values, ''), perKey: limitsOf(values, 'key-') });
     return {
-      effect: 'The keys take turns within these limits, from the next pop on. Concurrency counts leased partitions. No lease ends, and nothing is dropped.',
+      effect: 'The keys take turns within these limits, from the next pop on. ' +
+        'Concurrency counts leased jobs and ordered partitions. No lease ends, and nothing is dropped.',
       calls: [request],
       async run() {
         const { warnings } = await send(request);

@@ -6,7 +6,7 @@ import { call, send } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, groupName, plural } from '../lib/format.js';
 import { queueHref } from '../lib/route.js';
-import { isoTime } from './queue.js';
+import { isoTime, poolEffect } from './queue.js';
 
 /**
  * Returns the plan of an action that is one request.
@@ -79,6 +79,7 @@ export function seekGroup(at, { partition, to = '3600' } = {}) {
           skipped > 0 && [', and never gets ', h('b', {}, plural(skipped, 'waiting message'))],
           values.to === 'toEnd' && '. It also passes over what is pushed until you confirm',
           '. Its leases end and its retry counts start again.',
+          await poolEffect(at.queue, partition),
         ],
         calls: [seek()],
         async run() {

@@ -117,6 +117,7 @@ export const purgeQueue = (queue, only) => openAction({
         ? 'There are no such messages.'
         : `This removes ${plural(messages, 'message')} from ${plural(partitions, 'partition')} of “${queue}” for all groups, consumed or not. ` +
           'It cannot be undone. The options, groups and dead letters stay.') +
+        await poolEffect(queue, only) +
         timersEffect(timersCancelled, timersRemaining, 'push to the queue'),
       calls: messages + timersCancelled > 0 ? [request] : [],
       async run() {
@@ -152,3 +153,14 @@ export const deleteQueue = (queue) => openAction({
     };
   },
 });
+
+/**
+ * Returns a sentence, with a leading space, if the name of a partition stands for a whole pool of jobs.
+ * @param {string} queue
+ * @param {string} [partition]
+ */
+export async function poolEffect(queue, partition) {
+  if (partition !== 'Default' && !partition?.endsWith('~')) return '';
+  const { options } = await get('/api/v1/resources/queues/{queue}', { queue, limit: 1 });
+  return options.delivery === 'parallel' ? ` This covers the whole pool “${partition}”, with all its priorities.` : '';
+}

@@ -74,6 +74,7 @@ function fixes(at, finding) {
     case 'workers_behind':
     case 'retry_delay':
     case 'jobs_delayed':
+    case 'behind_open_jobs':
     case 'too_many_open_jobs':
     case 'rate_limited':
     case 'concurrency_limited':

@@ -64,7 +64,7 @@ const policyFacts = (flow) => facts([
 const keyTable = (at, keys) => table('Keys', keys, [
   { title: 'Key', style: 'name', cell: (k) => k.key || note('(empty)') },
   { title: 'Held', cell: (k) => (k.heldBy ? [badge(k.heldBy), k.until && [' ', note(['ends ', whenDue(k.until)])]] : NONE) },
-  { title: 'Ready', style: 'number', help: 'Partitions that wait for a worker or a limit', cell: (k) => count(k.ready) },
+  { title: 'Ready', style: 'number', help: 'Jobs and ordered partitions that wait', cell: (k) => count(k.ready) },
   { title: 'Leased', style: 'number wide', cell: (k) => count(k.leased) },
   { title: 'Tokens', style: 'number wide', help: 'Messages that its rate allows now', cell: (k) => (k.tokens === null ? NONE : count(k.tokens)) },
   { title: 'Override', style: 'fill wide', cell: (k) => h('span', { class: 'line' }, describe(k.override ?? {}) || NONE) },
