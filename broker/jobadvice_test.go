@@ -66,7 +66,8 @@ func TestP9_AConflatingGroupCountsAndSkipsSingleJobs(t *testing.T) {
 	})
 	d := r.depthOfGroup("g")
 	assert.Equal(t, [2]int64{d.EffectivePending, d.EffectiveReady}, [2]int64{4, 3})
-	skipped, err := r.b.Skip(t.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "Default"})
+	skip := SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "Default"}
+	skipped, err := r.b.Skip(t.Context(), skip)
 	r.must(err)
 	assert.Equal(t, skipped.Offset, queend.Offset(0))
 }

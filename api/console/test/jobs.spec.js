@@ -25,7 +25,8 @@ test('a purge and a rewind say that they cover a pool', async ({ ui, broker }) =
   await broker.configure('mail', { delivery: 'parallel' });
   await broker.push('mail', 'Default', ['a', 'b']);
   await broker.pop('mail', 'mailer', { batch: 1 });
-  for (const [path, name] of Object.entries({ 'queues/mail/groups/mailer': 'Rewind', 'queues/mail': 'Purge' })) {
+  const buttons = { 'queues/mail/groups/mailer': 'Rewind', 'queues/mail/partitions': 'Purge' };
+  for (const [path, name] of Object.entries(buttons)) {
     await ui.open(path);
     await ui.rows('Partitions').getByRole('button', { name }).click();
     await expect(ui.page.getByRole('dialog')).toContainText('the whole pool “Default”, with all its priorities');

@@ -164,7 +164,7 @@ func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
 	if len(names) == 0 {
 		return nil
 	}
-	return engine.Refuse(code, fmt.Sprintf("pool %q has unfinished jobs in %s; a skip must name one of these partitions",
+	return engine.Refuse(code, fmt.Sprintf("pool %q has unfinished jobs in %s; name one of these partitions",
 		pool, strings.Join(names, ", ")))
 }
 

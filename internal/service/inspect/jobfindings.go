@@ -150,7 +150,7 @@ func (e *evidence) behindJobs([]Finding) *Finding {
 		return nil
 	}
 	f := e.about(t, CauseBehindJobs, SeverityNotice)
-	f.Summary = fmt.Sprintf("The queue is ordered again, so %s %s until the jobs that were open at the switch are done.",
+	f.Summary = fmt.Sprintf("The queue is ordered again, so %s %s for the jobs that were open at the switch.",
 		count(t.messages, "message"), agree(t.messages, "waits", "wait"))
 	f.Remedy = "Wait for those jobs, or make the queue parallel again."
 	return f
