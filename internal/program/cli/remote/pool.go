@@ -48,7 +48,7 @@ func SelectPartitions(q *client.QueueDetail, name string) (selected []string) {
 
 // hasPool reports whether a name is known to stand for a pool with a partition.
 func (r *Remote) hasPool(queue, name string) bool {
-	if is, _ := r.namesPool(queue, name); !is {
+	if is, err := r.namesPool(queue, name); err != nil || !is {
 		return false
 	}
 	q, err := Request(r, r.Queue, queue)
