@@ -149,14 +149,14 @@ var (
 	groupWorkable = gauge("queen_group_workable_partitions",
 		"Jobs and ordered partitions that are leased or could be claimed now.", "queue", "group")
 	groupLongestWait = gauge("queen_group_longest_wait_seconds",
-		"Like the oldest age, but a job counts only while it is ready, and since then.", "queue", "group")
+		"How long the oldest ordered message has waited, or a job has been ready.", "queue", "group")
 	groupReadyJobs   = gauge("queen_group_ready_jobs", "Jobs that are new, or due for a retry.", "queue", "group")
 	groupRunningJobs = gauge("queen_group_running_jobs", "Jobs under a live lease.", "queue", "group")
 	groupDelayedJobs = gauge("queen_group_delayed_jobs", "Jobs that wait for a delay to end.", "queue", "group")
 	groupFailingJobs = gauge("queen_group_failing_jobs", "Jobs that have failed and are not done.", "queue", "group")
 	groupOpenJobs    = gauge("queen_group_open_jobs", "Jobs that were delivered and are not done.", "queue", "group")
 	openJobsBytes    = gauge("queend_open_jobs_bytes", "Memory that the open jobs of all groups count for.")
-	openJobsMaxBytes = gauge("queend_open_jobs_max_bytes", "Its bound.")
+	openJobsMaxBytes = gauge("queend_open_jobs_max_bytes", "The bound of the memory for open jobs.")
 
 	groupExpired = counter("queen_group_expired_total",
 		"Messages that the group has passed because their ttlSeconds were over.", "queue", "group")
