@@ -84,7 +84,11 @@ func TestP7_AClaimOfCompressedJobsTakesNoRoom(t *testing.T) {
 	r.flushed()
 	before := r.backlogBytes()
 	r.pop(20)
-	assert.Equal(t, r.backlogBytes(), before)
+	want := before - before%20 // each job counts in whole bytes
+	assert.Equal(t, r.backlogBytes(), want)
+	r.pushNoise("finished", 9000)
+	r.pop(1).ack("finished=completed")
+	assert.Equal(t, r.backlogBytes(), want)
 }
 
 func TestP7_TheLeasesOfAQueueThatBecomesParallelKeepTheirRoom(t *testing.T) {

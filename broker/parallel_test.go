@@ -291,3 +291,31 @@ func TestRetentionRemovesManyOpenJobsInStepsP9(t *testing.T) {
 	assert.Equal(t, r.b.delivery.OpenJobsBytes, int64(0))
 	assert.Assert(t, r.b.engine.Log.Last() >= before+3)
 }
+
+func TestOnlyALiveCumulativeLeaseCompletesOtherJobsP11(t *testing.T) {
+	for mode, wait := range map[string]int64{"individual": 0, "cumulative": 61 * Second} {
+		r := newRig(t)
+		r.settings("q", "ackMode="+mode, "leaseTime=60")
+		r.pushTo("q", "", "a", "b")
+		held := r.pop(2)
+		parallel := []Setting{{Name: "delivery", Text: "parallel"}}
+		_, err := r.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Settings: parallel})
+		r.must(err)
+		r.pass(wait)
+		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", "b=completed"))
+		r.pass(61 * Second)
+		r.pop(2).want("a")
+	}
+}
+
+func TestRetriesOfASpreadBacklogKeepTheirOrderP4(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "spreadPartitions=10000")
+	r.pushTo("q", "", "a", "b", "c", "d", "e")
+	r.settings("q", "delivery=parallel")
+	for _, item := range r.pop(3).want("a b c").itemsFor("retry") {
+		r.ackItems("", []AckItem{item})
+		r.pass(Second)
+	}
+	r.pop(4).want("a b c d")
+}

@@ -78,22 +78,10 @@ func (b *backlog) set(p *state.Partition, at delivery.Backlog) {
 		if s.Bytes > 0 && !movedBack && p.InTail(s.end) {
 			newBytes = min(newBytes, s.newBytes+p.CurrentTail().BytesFrom(s.end))
 		}
-		s.newBytes, size.Bytes = newBytes, newBytes
-		if at.Open > 0 { // their sizes are without compression
-			size.Bytes = min(at.OpenBytes+newBytes, mostBytesFrom(p, from))
-		}
+		s.newBytes, size.Bytes = newBytes, at.OpenBytes+newBytes
 	}
 	s.Backlog, s.end, s.Size = at, p.End, size
 	b.Add(size)
-}
-
-// mostBytesFrom bounds the stored size of the messages from an offset on, by counting whole runs.
-func mostBytesFrom(p *state.Partition, from queend.Offset) int64 {
-	runs := p.Stored()
-	if i := runs.At(from); i < runs.Len() {
-		from = runs.Get(i).First
-	}
-	return p.BytesFrom(from)
 }
 
 func (b *backlog) setTime(s *share, time int64, exact bool) {

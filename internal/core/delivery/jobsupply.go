@@ -95,6 +95,9 @@ func NoteTurn(p *state.Partition, g *state.Group, retry bool) {
 	if x := Of(g).jobs[p]; x != nil {
 		x.newFirst = retry
 	}
+	if s := Of(g).scheduled; s != nil && s.lastRetry == p {
+		s.lastRetry = nil
+	}
 	change := -1
 	if retry {
 		change = 1
@@ -112,6 +115,14 @@ func retryGoesFirst(p *state.Partition, g *state.Group) bool {
 	}
 	_, _, numbered := state.SplitPoolMember(p.Name)
 	return numbered
+}
+
+// putRetryForward puts such a partition behind the retries that were due before.
+func (s *scheduled) putRetryForward(p *state.Partition) {
+	if s.lastRetry == nil || !s.PutAfter(p, s.lastRetry) {
+		s.PutFirst(p, s.PriorityOf(p))
+	}
+	s.lastRetry = p
 }
 
 // Unadvanced reports whether leases or delays have ended that Retries does not know of yet. Examine catches up in

@@ -14,10 +14,11 @@ import (
 // scheduled is the delivery state of a group with a scheduler.
 type scheduled struct {
 	*flow.Scheduler
-	group   *state.Group
-	woken   int // pops that offer has woken, and that have neither ended nor parked again
-	pinned  [popKinds]pinnedWaits
-	armedAt int64 // the time of its timer, or state.Never
+	group     *state.Group
+	woken     int // pops that offer has woken, and that have neither ended nor parked again
+	pinned    [popKinds]pinnedWaits
+	lastRetry *state.Partition // that putRetryForward has moved, until it is claimed
+	armedAt   int64            // the time of its timer, or state.Never
 }
 
 func newScheduled(g *state.Group, scheduler *flow.Scheduler) *scheduled {

@@ -31,8 +31,8 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	s := Of(g).scheduled
 	if s != nil {
 		s.Update(p, standingOf(p, g, status, now), now)
-		if retryGoesFirst(p, g) {
-			s.PutFirst(p, s.PriorityOf(p))
+		if status == Ready && retryGoesFirst(p, g) {
+			s.putRetryForward(p)
 		}
 		WatchPinned(p, g)
 		d.offer(s, now)

@@ -166,6 +166,23 @@ func (s *Scheduler) PutFirst(p *state.Partition, priority uint8) {
 	}
 }
 
+// PutAfter moves a ready partition directly behind another, and reports whether they share a list.
+func (s *Scheduler) PutAfter(p, other *state.Partition) bool {
+	priority := s.PriorityOf(p)
+	if !s.Has(p) || !s.Has(other) || s.PriorityOf(other) != priority || s.KeyOf(other) != s.KeyOf(p) {
+		return false
+	}
+	if p != other {
+		k := s.keys[s.KeyOf(p)]
+		s.dequeue(k, p)
+		first := k.first[priority]
+		k.first[priority] = s.slots[other.Ordinal].next // enqueue inserts before the first
+		s.enqueue(k, p, priority)
+		k.first[priority] = first
+	}
+	return true
+}
+
 // Refund returns the tokens of a claim that is undone (FL23).
 func (s *Scheduler) Refund(p *state.Partition, messages int, claimed, now int64) {
 	k := s.activate(p)

@@ -62,6 +62,17 @@ func TestAckFindsEachJobInItsPool(t *testing.T) {
 	assert.DeepEqual(t, s.workJobs(everyJob), []int{3})
 }
 
+func TestAckPrefersTheUnfinishedJobWithAnID(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure q -create -jobs priorities=true dedupWindowSeconds=0")
+	s.do("push q -id x 1")
+	s.do("push q -id x -priority 5 2")
+	s.do("pop q -group g -mode all -n 1 -ack")
+	s.do("ack q -group g x")
+	assert.Equal(t, len(s.workJobs(everyJob)), 0)
+}
+
 func TestASkipOfAPoolNamesItsPartitions(t *testing.T) {
 	s := withPool(t)
 	_, said := s.run(exit.Failure, "", "group", "skip", "g", "q", "Default", "-yes")

@@ -122,6 +122,10 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.set.Options.Parallel && !c.sends("spreadPartitions") {
 		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions // it finds the ids of earlier jobs (P11)
 	}
+	sendsAckMode := slices.ContainsFunc(c.Settings, func(s state.Setting) bool { return s.Name == "ackMode" })
+	if ev.set.Options.Parallel && !before.Options.Parallel && !sendsAckMode { // running leases keep their acks (P11)
+		ev.set.Options.AckIndividually = before.Options.AckIndividually
+	}
 	if err := checkDelivery(svc.State.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}

@@ -38,9 +38,10 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		"spreadPartitions has changed: the repetition of an earlier push may reach another partition, and is then no duplicate")
 	if after.Parallel {
 		q := svc.State.Queue(c.Tenant, c.Queue)
-		wasCumulative := !before.HasPools() && !before.AckIndividually
-		warn(wasCumulative && q != nil && q.HasActiveGroup(), "messages without a partition now have no order: "+
-			"workers must ack each of them, and streams and positions cannot use them")
+		inUse := q != nil && q.HasActiveGroup()
+		warn(inUse && !before.Parallel && !before.AckIndividually, "workers must now ack each job, not only the last")
+		warn(inUse && !before.HasPools(),
+			"messages without a partition now have no order, so streams and positions cannot use them")
 		const ordered = " applies only to ordered partitions: each job has its own acks and retries"
 		warn(after.SpreadPartitions > 0 && after.SpreadPartitions != before.SpreadPartitions,
 			`spreadPartitions spreads nothing while delivery is "parallel"`)

@@ -201,8 +201,10 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 // ack only the last message. It completes the jobs before a completed one, up to the first with another status.
 func (x *jobAck) completeEarlier() {
 	jobs := x.target.cursor.Jobs()
-	cumulative := func(span *state.JobSpan) bool { return span != nil && span.Cumulative && span.Unacked }
-	if !cumulative(jobs.FirstFrom(0)) { // such a batch comes first, and a nack ends this rule for the rest
+	cumulative := func(span *state.JobSpan) bool {
+		return span != nil && span.Cumulative && span.Leased(x.rec.Timestamp)
+	}
+	if !cumulative(jobs.FirstFrom(0)) { // such a batch comes first, and no ack passes a job that was handed back
 		return
 	}
 	last := queend.NoOffset

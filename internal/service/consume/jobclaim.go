@@ -123,7 +123,7 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 	sortByOffset(c.msgs)
 	undo := claimed{partition: part, group: c.group, messages: len(c.msgs), jobs: make([]claimedJob, len(c.msgs))}
 	from := slices.Repeat([]DeliveredFrom{deliveredFrom(part)}, len(c.msgs))
-	size := smallestSize(c.msgs) // one size keeps the batch in one span, and will do for a limit that is set later
+	size := countedSize(part, c.msgs) // one size keeps the batch in one span, and will do for a later limit
 	for i := range c.msgs {
 		m := &c.msgs[i]
 		was := c.job(m.Offset)
@@ -137,9 +137,9 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 			continue
 		}
 		if part.Queue.Options.MaxBytes > 0 {
-			size = codec.MessageBytes(m)
+			size = countedSize(part, c.msgs[i:i+1])
 		}
-		is.Size = uint32(size)
+		is.Size = cmp.Or(was.Size, uint32(size))
 		edit.Set(m.Offset, is)
 		delivery.PlanJobTrial(c.group, was, &is)
 		p.noteLeaseEnd(is.Until, rec.Timestamp)
@@ -152,8 +152,15 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 	return undo
 }
 
-func smallestSize(msgs []segment.Message) int {
+// countedSize returns what the smallest of some jobs counts towards maxBytes. On disk that is at most what the first
+// has counted while it waited, so that a claim cannot overfill a queue (P7).
+func countedSize(p *state.Partition, msgs []segment.Message) int {
 	size := math.MaxInt
+	if first := msgs[0].Offset; !p.InTail(first) {
+		runs := p.Stored()
+		run := runs.Get(runs.At(first))
+		size = max(int(run.Bytes)/int(run.Last+1-run.First), 1)
+	}
 	for i := range msgs {
 		size = min(size, codec.MessageBytes(&msgs[i]))
 	}

@@ -12,16 +12,20 @@ import (
 // damagedDelay is the retry delay of jobs that cannot be read, so that they hold no others back (P3).
 const damagedDelay = state.Minute
 
+// maxProbes bounds the failing reads before a pop looks at its client and the other jobs again.
+const maxProbes = 256
+
 // measureDamage returns the error for a view whose next message is damaged. It tries each of the following ones, so
 // that no sound job is delayed with them.
 func measureDamage(view *store.View, err error) error {
 	damage := delivery.DamagedJobs{Err: err, First: view.Next(), Last: view.Next()}
-	for {
+	for range maxProbes {
 		if _, err := view.ReadAt(damage.Last+1, 1); !store.IsDamage(err) {
-			return damage
+			break
 		}
 		damage.Last++
 	}
+	return damage
 }
 
 // setAside delays the jobs of a span from an offset on, as far as a read has found them damaged. It returns the offset

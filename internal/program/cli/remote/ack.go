@@ -137,15 +137,19 @@ func (a *ackOptions) fromArguments() (acks []client.Ack, err error) {
 	return acks, nil
 }
 
-// locateJob directs an ack to the partition of a pool that has its job. If none has, the broker rejects the ack.
+// locateJob directs an ack to the partition of a pool that has its job, and prefers one that is not finished. If none
+// has it, the broker rejects the ack.
 func (a *ackOptions) locateJob(ack *client.Ack, queue, pool string) error {
-	search := client.Search{Queue: queue, Partition: pool, TransactionID: ack.TransactionID, Limit: 1}
+	search := client.Search{Queue: queue, Partition: pool, TransactionID: ack.TransactionID, Group: ack.Group}
 	for {
 		page, err := Request(a.Remote, a.Search, search)
-		if len(page.Messages) > 0 {
-			ack.PartitionID = page.Messages[0].PartitionID
+		for _, m := range page.Messages {
+			ack.PartitionID = m.PartitionID
+			if m.Status == "pending" || m.Status == "processing" {
+				return nil
+			}
 		}
-		if err != nil || len(page.Messages) > 0 || page.NextAfter == "" {
+		if err != nil || page.NextAfter == "" {
 			return err
 		}
 		search.After = page.NextAfter
