@@ -40,7 +40,7 @@ test('a lease that is held for long is released', async ({ ui, page, broker }) =
   await page.route('**/diagnosis', (route) => route.fulfill({ json: { healthy: false, findings: [finding] } }));
   await ui.open(BILLING);
   await ui.button('Release the lease').click();
-  await expect(ui.dialog).toContainText('billing-1 loses all partitions');
+  await expect(ui.dialog).toContainText('billing-1 loses this whole lease');
   await ui.confirm('Release');
   expect(await broker.consume('orders', 'billing')).toHaveLength(2);
 });
