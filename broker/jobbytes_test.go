@@ -14,7 +14,8 @@ func (r *rig) pushNoise(id string, bytes int) {
 	var seed [32]byte
 	copy(seed[:], id)
 	noise := make([]byte, bytes/2)
-	_, _ = rand.NewChaCha8(seed).Read(noise)
+	_, err := rand.NewChaCha8(seed).Read(noise)
+	r.must(err)
 	r.pushJobs(PushItem{Queue: "q", TxnID: []byte(id), Payload: fmt.Appendf(nil, `"%x"`, noise)})
 }
 
