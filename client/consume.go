@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -106,6 +107,8 @@ type session struct {
 
 	report func(error)                        // passes an error to OnError
 	ack    func(context.Context, []Ack) error // makes one call for the acks of a run
+
+	polling sync.RWMutex // each open pop holds it for reading
 }
 
 // consumeInline handles each batch as one run, in the calling goroutine.
@@ -155,10 +158,19 @@ func (s *session) pop(ctx context.Context, p Pop) ([]Message, error) {
 }
 
 func (s *session) popOnce(consuming context.Context, p Pop) ([]Message, error) {
+	s.polling.RLock()
+	defer s.polling.RUnlock()
 	start := time.Now()
 	ctx, cancel := s.outlive(consuming, requestTimeout, func() time.Duration { return popGrace - time.Since(start) })
 	defer cancel()
 	return s.client.Pop(ctx, p)
+}
+
+// awaitPops waits until no pop is open. During a shutdown an ack must do so first: the message that it frees could
+// go to a pop that is just hanging up, and would then stay leased.
+func (s *session) awaitPops() {
+	s.polling.Lock()
+	defer s.polling.Unlock()
 }
 
 // outlive returns a context that ends after timeout, or grace after consuming has ended.

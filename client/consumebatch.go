@@ -103,6 +103,9 @@ func (r *run) handBack(unhandled []Message, settled map[string]bool) (acks []Ack
 // settle sends the acks of a run. The last run also releases whatever is still leased, because a lease
 // can only be released on all its partitions at once.
 func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
+	if consuming.Err() != nil {
+		r.awaitPops()
+	}
 	ctx, cancel := r.outlive(consuming, max(r.lease.remaining(), settleGrace), func() time.Duration { return settleGrace })
 	defer cancel()
 

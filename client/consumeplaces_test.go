@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -256,4 +257,39 @@ func TestAPartitionWhoseAckFailsIsNotRenewedWithTheOthers(t *testing.T) {
 	again, err := r.direct.Pop(t.Context(), Pop{Queue: "q", Partition: messages[0].Partition, Wait: 30 * time.Second})
 	r.ok(err)
 	r.equal(len(again), 1)
+}
+
+// pollWatcher is a transport that tells of each pop, and counts the acks that it sends while one is open.
+type pollWatcher struct {
+	http.Transport
+	pops             chan struct{}
+	open, acksBeside atomic.Int64
+}
+
+func (p *pollWatcher) RoundTrip(req *http.Request) (*http.Response, error) {
+	if strings.Contains(req.URL.Path, "/pop") {
+		p.open.Add(1)
+		defer p.open.Add(-1)
+		p.pops <- struct{}{}
+	} else {
+		p.acksBeside.Add(p.open.Load())
+	}
+	return p.Transport.RoundTrip(req)
+}
+
+func TestAShutdownHandsNothingBackToItsOwnPoll(t *testing.T) {
+	r := newRig(t)
+	r.push("a1")
+	watcher := &pollWatcher{pops: make(chan struct{}, 10)}
+	c, err := Open(Config{URLs: []string{r.broker.URL}, HTTPClient: &http.Client{Transport: watcher}})
+	r.ok(err)
+	w := r.consume(c, ConsumeOptions{Concurrency: 2, Lease: time.Hour})
+	call := w.next("a1")
+	receive(r, watcher.pops)
+	receive(r, watcher.pops)
+	w.cancel()
+	call.result <- context.Canceled
+	r.ok(receive(r, w.done))
+	r.equal(watcher.acksBeside.Load(), int64(0))
+	r.pop("", "a1")
 }

@@ -85,6 +85,8 @@ class Worker {
   #finished = [];
   /** @type {Promise<void> | undefined} */
   #acking;
+  /** @type {Promise<Job[]> | undefined} */
+  #popping;
 
   /** @param {Options} options @param {Handler} handle */
   constructor(options, handle) {
@@ -109,7 +111,8 @@ class Worker {
     try {
       while (!this.stop.aborted) {
         const free = this.settings.concurrency - this.#taken;
-        if (free > 0) this.#start(await this.#pop(Math.min(free, MAX_POP), hangUp.signal));
+        this.#popping = free > 0 ? this.#pop(Math.min(free, MAX_POP), hangUp.signal) : undefined;
+        if (this.#popping) this.#start(await this.#popping);
         else await this.#nextFreePlace();
       }
     } finally {
@@ -187,6 +190,8 @@ class Worker {
       this.#taken -= finished.length;
       this.#placeFreed();
       await nextTurn();
+      // A job that these acks free would stay leased if it went to a pop that is just hanging up.
+      if (this.stop.aborted) await Promise.allSettled([this.#popping]);
       const acknowledgments = finished.map(({ job: { transactionId, partitionId, leaseId }, outcome }) => (
         { transactionId, partitionId, leaseId, ...outcome }
       ));

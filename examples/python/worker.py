@@ -107,6 +107,7 @@ class Worker:
         self._pops, self._acks, self._renewals = (_Connection(url, token) for _ in range(3))
         self._stop_requests: SimpleQueue[None] = SimpleQueue()  # unlike an Event, it is safe in a signal handler
         self._stopping = threading.Event()
+        self._hung_up = threading.Event()  # the last pop has ended
         self._drained = threading.Event()  # no job runs, and none will start
         self._deferred = _Deferred()
 
@@ -127,6 +128,7 @@ class Worker:
         with ThreadPoolExecutor(4) as background, ThreadPoolExecutor(self._concurrency) as handlers:
             loops = [background.submit(self._poll, handlers), background.submit(self._deferred.serve)]
             loops += [background.submit(self._send_acks), background.submit(self._renew_leases)]
+            loops[0].add_done_callback(lambda _: self._hung_up.set())
             for loop in loops:
                 loop.add_done_callback(lambda _: self.stop())
             try:
@@ -218,6 +220,8 @@ class Worker:
                 self._changed.notify_all()
             if not finished:
                 return
+            if self._stopping.is_set():  # a job that these acks free must not go to a pop that is just hanging up
+                self._hung_up.wait()
             body = {"consumerGroup": self._group or None, "acknowledgments": [ack for ack, _ in finished]}
             try:
                 # An ack that is repeated has no second effect, because the first has ended its lease.
