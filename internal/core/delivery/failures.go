@@ -45,7 +45,7 @@ func (d *Dispatcher) NoteFailure(p *state.Partition, g *state.Group, off queend.
 	if cur.HasLease() {
 		f.Caller = d.Holder(cur)
 	} else if job := cur.Jobs().At(off); job != nil {
-		f.Count, f.Caller = int64(job.Failures)+1, d.HolderOf(job.Lease, job.Worker)
+		f.Count, f.Caller = int64(job.Failures)+1, d.HolderOf(job.Lease, job.Worker.String())
 	}
 }
 

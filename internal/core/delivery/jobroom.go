@@ -25,7 +25,7 @@ func usageOf(span *state.JobSpan) jobUsage {
 	if span.Deliveries == 0 {
 		return jobUsage{bytes: jobBytes}
 	}
-	u := jobUsage{open: span.Len(), bytes: span.Len()*jobBytes + int64(len(span.Error))}
+	u := jobUsage{open: span.Len(), bytes: span.Len()*jobBytes + int64(len(span.Error.String()))}
 	if span.Unacked {
 		u.unacked = u.open
 	}

@@ -131,7 +131,7 @@ func format5Events() []Event {
 
 func format6Events() []Event {
 	leased := JobState{
-		Until: 112, Lease: queend.ID{113}, Claimed: 114, FirstAt: 115, Worker: "w", Error: "e", Size: 134,
+		Until: 112, Lease: queend.ID{113}, Claimed: 114, FirstAt: 115, Worker: Share("w"), Error: Share("e"), Size: 134,
 		Deliveries: 116, Failures: 117, Losses: 118, Unacked: true, Received: true, Cumulative: true,
 	}
 	delayed := leased

@@ -2,7 +2,6 @@ package state
 
 import (
 	"math"
-	"unique"
 
 	"queend"
 	"queend/internal/base/codec"
@@ -74,7 +73,7 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 	if hasLease {
 		e.ID(j.Lease)
 		e.Int(j.Claimed - before.Claimed)
-		e.Text(j.Worker)
+		e.Text(j.Worker.String())
 	}
 	if hasCounts {
 		e.Int(int64(j.Deliveries))
@@ -82,7 +81,7 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 		e.Int(int64(j.Losses))
 	}
 	if hasError {
-		e.Text(j.Error)
+		e.Text(j.Error.String())
 	}
 	if hasSize {
 		e.Uint(uint64(j.Size))
@@ -122,7 +121,7 @@ func (j *JobState) decodeChanges(d *codec.Decoder, flags byte) {
 	if flags&spanHasLease != 0 {
 		j.Lease = d.ID()
 		j.Claimed += d.Int()
-		j.Worker = shared(d.Text())
+		j.Worker = Share(d.Text())
 	}
 	if flags&spanHasCounts != 0 {
 		j.Deliveries = int32(d.Int())
@@ -130,19 +129,11 @@ func (j *JobState) decodeChanges(d *codec.Decoder, flags byte) {
 		j.Losses = int32(d.Int())
 	}
 	if flags&spanHasError != 0 {
-		j.Error = shared(d.Text())
+		j.Error = Share(d.Text())
 	}
 	if flags&spanHasSize != 0 {
 		j.Size = uint32(d.Uint())
 	}
-}
-
-// shared lets equal texts use the same memory. In an outage, a million jobs fail with one error.
-func shared(text string) string {
-	if text == "" {
-		return ""
-	}
-	return unique.Make(text).Value()
 }
 
 func (v *JobsSet) apply(s *State, timestamp int64) {

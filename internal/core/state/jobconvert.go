@@ -78,13 +78,13 @@ func (c *Cursor) asJob(off queend.Offset, isHead bool, o *Options) (job JobState
 	if deliveries == 0 {
 		return JobState{}
 	}
-	job.Deliveries, job.Error = saturated(deliveries), c.LastError(off)
+	job.Deliveries, job.Error = saturated(deliveries), Share(c.LastError(off))
 	job.Claimed, job.FirstAt = c.LastDelivery, cmp.Or(received.First, c.LastDelivery)
 	if off == f.HeadOffset {
 		job.Losses = saturated(f.HeadAttempts)
 	}
 	if inBatch && c.HasLease() {
-		job.Unacked, job.Lease, job.Until, job.Worker = true, f.Lease, f.LeaseUntil, f.Worker
+		job.Unacked, job.Lease, job.Until, job.Worker = true, f.Lease, f.LeaseUntil, Share(f.Worker)
 		job.Received = received.Count > 0 && received.Early != Never
 		job.Cumulative = !o.AckIndividually && !job.Received
 	}

@@ -35,11 +35,11 @@ type JobState struct {
 	// Until is the end of the lease, or else of the retry delay. Both end by a comparison with the clock.
 	Until int64 `dump:"until,omitzero"`
 
-	Lease   queend.ID `dump:"lease,omitzero"`   // of the last delivery
-	Claimed int64     `dump:"claimed,omitzero"` // the time of the last delivery
-	FirstAt int64     `dump:"firstAt,omitzero"` // and of the first
-	Worker  string    `dump:"worker,omitzero"`
-	Error   string    `dump:"error,omitzero"` // the last that a worker has reported; may be encrypted
+	Lease   queend.ID  `dump:"lease,omitzero"`   // of the last delivery
+	Claimed int64      `dump:"claimed,omitzero"` // the time of the last delivery
+	FirstAt int64      `dump:"firstAt,omitzero"` // and of the first
+	Worker  SharedText `dump:"worker,omitzero"`
+	Error   SharedText `dump:"error,omitzero"` // the last that a worker has reported; may be encrypted
 
 	Deliveries int32 `dump:"deliveries,omitzero"`
 	Failures   int32 `dump:"failures,omitzero"` // charged to the retry budget

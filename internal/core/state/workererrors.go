@@ -27,7 +27,7 @@ type WorkerError struct {
 // LastError returns the stored text of a message's last error, or "". The cursor may be nil.
 func (c *Cursor) LastError(off queend.Offset) string {
 	if c.Jobs() != nil {
-		return c.Job(off).Error
+		return c.Job(off).Error.String()
 	}
 	if c == nil || c.Inflight == nil || c.Inflight.Errors == nil {
 		return ""

@@ -176,7 +176,7 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 	cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID, Committed: pos.Committed})
 	if cur.Parallel(p) {
 		job := cur.Job(entry.At)
-		entry.Retries, entry.Attempts, entry.LastError = int64(job.Failures), int64(job.Deliveries), job.Error
+		entry.Retries, entry.Attempts, entry.LastError = int64(job.Failures), int64(job.Deliveries), job.Error.String()
 	} else {
 		cur = cur.Within(p.Start).Clone()
 		f := cur.Inflight

@@ -261,7 +261,7 @@ func (x *jobAck) file(job *state.JobState, v *verdict) bool {
 	if found {
 		f := deadletter.Failure{At: v.at, Text: v.text, Retries: int64(job.Failures), Attempts: int64(job.Deliveries)}
 		if f.Text == "" {
-			f.Text, f.LastError = cmp.Or(x.fallback, retriesExhausted), job.Error
+			f.Text, f.LastError = cmp.Or(x.fallback, retriesExhausted), job.Error.String()
 		}
 		x.target.deadLetters = append(x.target.deadLetters, deadletter.Entry{Failure: f, Message: m})
 	}
@@ -293,7 +293,7 @@ func (x *jobAck) handedBack(job state.JobState, v *verdict) state.JobState {
 		job.Until = min(job.Until, max(state.Expiry(&m), x.rec.Timestamp))
 	}
 	if v.text != "" {
-		job.Error = x.errorOf(v.text)
+		job.Error = state.Share(x.errorOf(v.text))
 	}
 	return job
 }

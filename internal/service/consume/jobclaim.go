@@ -109,7 +109,8 @@ func (p *popPlan) giveUpJob(
 	}
 	job := c.job(m.Offset)
 	failure := deadletter.Failure{
-		At: m.Offset, Text: why, LastError: job.Error, Retries: int64(job.Failures), Attempts: int64(attempts),
+		At: m.Offset, Text: why, LastError: job.Error.String(),
+		Retries: int64(job.Failures), Attempts: int64(attempts),
 	}
 	p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
 	p.filed = true
@@ -169,7 +170,7 @@ func countedSize(p *state.Partition, msgs []segment.Message) int {
 
 // leased returns the state of a job after its claim. The delivery counts as lost until an ack takes that back (A3).
 func (p *popPlan) leased(job state.JobState, q *state.Queue, lease queend.ID, now int64) state.JobState {
-	job.Lease, job.Worker = lease, p.req.Caller.Worker
+	job.Lease, job.Worker = lease, state.Share(p.req.Caller.Worker)
 	job.Claimed, job.Until, job.FirstAt = now, now+p.leaseLength(q), cmp.Or(job.FirstAt, now)
 	job.Unacked, job.Received, job.Cumulative = true, p.req.Receive != nil, false
 	job.Deliveries, job.Losses = state.OneMore(job.Deliveries), state.OneMore(job.Losses)

@@ -64,6 +64,9 @@ func plainValue(v reflect.Value) any {
 		}
 		return plainValue(v.Elem())
 	case reflect.Struct:
+		if text, ok := reflect.TypeAssert[state.SharedText](v); ok {
+			return text.String()
+		}
 		return describe(v)
 	case reflect.Array:
 		if id, ok := reflect.TypeAssert[queend.ID](v); ok && !id.IsZero() {

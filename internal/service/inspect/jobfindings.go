@@ -40,7 +40,7 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 			e.maySwitch = e.maySwitch && !other.Conflation
 		}
 		if j := e.jobs.running.example.jobs; j != nil {
-			e.runningOwner = svc.delivery.HolderOf(j.running.Lease, j.running.Worker)
+			e.runningOwner = svc.delivery.HolderOf(j.running.Lease, j.running.Worker.String())
 		}
 		if p := e.jobs.failing.example.partition; p != nil {
 			svc.sampleJobs(g, p, sampledErrors, func(span *state.JobSpan) { sample = append(sample, span) })
@@ -48,8 +48,8 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 	})
 	e.readable, e.errors = svc.readableError, map[string]int64{}
 	for _, span := range sample {
-		if span.Failures > 0 && span.Error != "" {
-			e.errors[e.readable(span.Error)] += span.Len()
+		if span.Failures > 0 && span.Error.String() != "" {
+			e.errors[e.readable(span.Error.String())] += span.Len()
 		}
 	}
 	for t, row := range e.rows {
@@ -62,7 +62,7 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 // aboutJob returns a notice about the first job of a span, which is in the example of a tally.
 func (e *evidence) aboutJob(t *tally, cause Cause, job *state.JobSpan) (f *Finding, subject string) {
 	f = e.about(t, cause, SeverityNotice)
-	f.Offset, f.Error, f.Worker.Worker = new(job.First), e.readable(job.Error), job.Worker
+	f.Offset, f.Error, f.Worker.Worker = new(job.First), e.readable(job.Error.String()), job.Worker.String()
 	f.Until = 0
 	if job.Until > e.now {
 		f.Until = job.Until

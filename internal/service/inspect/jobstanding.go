@@ -204,11 +204,11 @@ func (svc *Service) describeJobs(row *GroupPartition, s *standing) (stored strin
 	j, head := s.jobs, s.cursor.Jobs().At(s.head)
 	row.Jobs, row.LeasedMessages = j.JobCounts, j.Running
 	if j.running != nil {
-		row.Holder = svc.delivery.HolderOf(j.running.Lease, j.running.Worker)
+		row.Holder = svc.delivery.HolderOf(j.running.Lease, j.running.Worker.String())
 	}
 	if head == nil {
 		return ""
 	}
 	row.RetryCount, row.Attempts = int64(head.Failures), int64(head.Deliveries)
-	return head.Error
+	return head.Error.String()
 }

@@ -123,7 +123,7 @@ func (svc *Service) fillLease(row *Lease, at delivery.GroupPartition, now int64)
 	}
 	for span := range delivery.LeasedJobs(at, row.ID, now) {
 		if spans == 0 {
-			row.Holder, row.Jobs = svc.delivery.HolderOf(row.ID, span.Worker), true
+			row.Holder, row.Jobs = svc.delivery.HolderOf(row.ID, span.Worker.String()), true
 			row.Since, row.Until, row.First = span.Claimed, span.Until, span.First
 		}
 		row.Until, row.Attempt = min(row.Until, span.Until), max(row.Attempt, int64(span.Deliveries))

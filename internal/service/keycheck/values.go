@@ -49,9 +49,9 @@ func (s *Scan) workerErrors(p *state.Partition) {
 			if s.spent() {
 				return
 			}
-			if encryption.IsEnvelope([]byte(span.Error)) {
-				s.charge(len(span.Error))
-				s.value([]byte(span.Error), &s.report.Doubtful,
+			if encryption.IsEnvelope([]byte(span.Error.String())) {
+				s.charge(len(span.Error.String()))
+				s.value([]byte(span.Error.String()), &s.report.Doubtful,
 					func() string { return "the last error of " + describeAt(p, span.First) })
 			}
 		}
