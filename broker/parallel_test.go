@@ -319,3 +319,16 @@ func TestRetriesOfASpreadBacklogKeepTheirOrderP4(t *testing.T) {
 	}
 	r.pop(4).want("a b c d")
 }
+
+func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {
+	for items, left := range map[string]string{"b=dlq": "c d e", "b=failed": "c d e", "b=dlq d=completed": "e"} {
+		r := newRig(t)
+		r.settings("q", "ackMode=cumulative", "leaseTime=60", "retryLimit=0")
+		r.pushTo("q", "", "a", "b", "c", "d", "e")
+		held := r.pop(5)
+		r.settings("q", "delivery=parallel", "retryLimit=0")
+		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", items))
+		r.pass(61 * Second)
+		r.pop(5).want(left)
+	}
+}

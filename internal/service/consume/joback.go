@@ -198,7 +198,7 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 }
 
 // completeEarlier follows R23 for a batch that was leased before its queue became parallel, because its worker may
-// ack only the last message. It completes the jobs before a completed one, up to the first with another status.
+// ack only the last message. It completes the jobs before one that ends (R26), up to the first that is handed back.
 func (x *jobAck) completeEarlier() {
 	jobs := x.target.cursor.Jobs()
 	cumulative := func(span *state.JobSpan) bool {
@@ -207,16 +207,17 @@ func (x *jobAck) completeEarlier() {
 	if !cumulative(jobs.FirstFrom(0)) { // such a batch comes first, and no ack passes a job that was handed back
 		return
 	}
+	ends := func(v verdict) bool { return v.signal == Completed || v.signal == DLQ || x.exhausts(&v) }
 	last := queend.NoOffset
 	for _, v := range x.verdicts {
-		if v.signal == Completed && cumulative(jobs.At(v.at)) {
+		if ends(v) && cumulative(jobs.At(v.at)) {
 			last = max(last, v.at)
 		}
 	}
 	for span := range jobs.Overlapping(0, last) {
 		for at := span.First; at <= min(span.Last, last); at++ {
 			i, named := x.named[at]
-			handedBack := named && x.verdicts[i].signal != Completed
+			handedBack := named && !ends(x.verdicts[i])
 			if handedBack || !cumulative(span) {
 				return
 			}
@@ -227,12 +228,17 @@ func (x *jobAck) completeEarlier() {
 	}
 }
 
+// exhausts reports whether a verdict fails a job that has no retry left.
+func (x *jobAck) exhausts(v *verdict) bool {
+	return v.signal == Failed && int64(x.target.job(v.at).Failures) >= x.target.Partition.Queue.Options.RetryLimit
+}
+
 // settle completes a job, hands it back or gives it up (R26).
 func (x *jobAck) settle(v *verdict) AckResult {
 	target, o := x.target, &x.target.Partition.Queue.Options
 	job := target.job(v.at)
 	result := AckResult{Success: true, LeaseReleased: job.Unacked}
-	exhausted := v.signal == Failed && int64(job.Failures) >= o.RetryLimit
+	exhausted := x.exhausts(v)
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}
