@@ -82,6 +82,9 @@ func (c *Cursor) Job(off queend.Offset) JobState {
 	return JobState{Done: off < t.Next}
 }
 
+// Copy takes constant time, and needs the lock. The result can be read without it.
+func (t *Jobs) Copy() *Jobs { return &Jobs{t.Next, copyOfMap(t.spans), t.count, t.bytes} }
+
 // FirstFrom returns the first span that ends at or after an offset, or nil.
 func (t *Jobs) FirstFrom(off queend.Offset) (first *JobSpan) {
 	if t != nil {

@@ -58,10 +58,8 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 			return SeekResult{}, err
 		}
 	}
-	for _, r := range s.repeats {
-		for r.from < r.end {
-			svc.Locked(func() { s.repeatSome(&r) })
-		}
+	for i := range s.jobs {
+		s.finishJobs(&s.jobs[i])
 	}
 	return s.result, svc.Await(ctx, s.lsn)
 }
@@ -77,7 +75,7 @@ type seeker struct {
 	// unreadable is set once a read has met damage or a failing bucket. An operator seeks to get past
 	// those, so the seek continues without the reads that only serve to count messages.
 	unreadable bool
-	repeats    []jobRepeat
+	jobs       []jobSeek
 	result     SeekResult
 	lsn        queend.LSN
 }
@@ -158,6 +156,9 @@ func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend
 	}
 	g := p.Queue.Groups[s.req.Group]
 	pos, ready := delivery.PositionOf(lookup, g, p)
+	if s.noteJobs(g, p, pos, target) {
+		return true
+	}
 	sum.Skipped += pos.Count(g, p, pos.Next, target)
 	sum.Repeated += p.CountFor(g.Name, target, p.End) - pos.Count(g, p, max(target, pos.Next), p.End)
 	return ready || s.unreadable
@@ -171,7 +172,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		rec.Add(registration)
 	}
 	ready = true
-	repeats := s.repeats
+	noted := len(s.jobs)
 	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
@@ -180,10 +181,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 			pos, exact := delivery.PositionOf(lookup, g, p)
 			ready = ready && known && exact
 			if pos.Next <= off {
-				if n := finishedJobs(g, p, pos, off); n > 0 {
-					sum.Repeated += n
-					repeats = append(repeats, jobRepeat{g, p, off, pos.Untouched()})
-				}
+				s.noteJobs(g, p, pos, off)
 				continue
 			}
 		}
@@ -195,8 +193,8 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 			rec.Add(&ev)
 		}
 	}
-	if ready && !s.req.DryRun {
-		s.repeats = repeats
+	if !ready { // the step will be planned again
+		s.jobs = s.jobs[:noted]
 	}
 	return ready
 }

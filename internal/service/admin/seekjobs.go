@@ -14,12 +14,36 @@ type jobRepeat struct {
 	from, end queend.Offset
 }
 
-// finishedJobs counts the jobs that are done from an offset on, which is not before the position.
-func finishedJobs(g *state.Group, p *state.Partition, pos delivery.Position, from queend.Offset) int64 {
-	if pos.Cursor.Jobs() == nil {
-		return 0
+// jobSeek is a seek to a target among open jobs. There may be a million, so they are counted without the lock.
+type jobSeek struct {
+	jobRepeat
+	open     *state.Jobs   // a copy from before the seek
+	position queend.Offset // of the group before the seek
+	total    int64         // the jobs in [from, end), open or done
+}
+
+// noteJobs leaves a partition to finishJobs if the target is among its open jobs, and reports whether it is.
+func (s *seeker) noteJobs(g *state.Group, p *state.Partition, pos delivery.Position, target queend.Offset) bool {
+	t := pos.Cursor.Jobs()
+	if t == nil || target < pos.Next || target >= t.Next {
+		return false
 	}
-	return p.CountFor(g.Name, from, p.End) - pos.Count(g, p, from, p.End)
+	total := p.CountFor(g.Name, target, t.Next)
+	s.jobs = append(s.jobs, jobSeek{jobRepeat{g, p, target, t.Next}, t.Copy(), pos.Next, total})
+	return true
+}
+
+// finishJobs counts the jobs of one partition and, with OnlyBack, repeats them. The caller does not hold the lock.
+func (s *seeker) finishJobs(j *jobSeek) {
+	done := j.total - j.open.Count(j.from, j.end)
+	s.result.Repeated += done
+	if !s.req.OnlyBack {
+		s.result.Skipped += j.open.Count(j.position, j.from)
+	} else if done > 0 && !s.req.DryRun {
+		for j.from < j.end {
+			s.svc.Locked(func() { s.repeatSome(&j.jobRepeat) })
+		}
+	}
 }
 
 // repeatSome commits the next step of a repeat. Workers may have moved the cursor since the last.
