@@ -106,11 +106,16 @@ func (x *jobIndex) firstDue(rank int32) *state.JobSpan {
 
 // dueWith yields the due spans of one rank, those that have waited longest first.
 func (x *jobIndex) dueWith(rank int32) iter.Seq[*state.JobSpan] {
-	return x.due.while(x.firstDue(rank), func(span *state.JobSpan) bool { return rankOf(span) == rank })
+	return func(yield func(*state.JobSpan) bool) {
+		x.due.ascend(x.firstDue(rank), func(span *state.JobSpan) bool { return rankOf(span) == rank && yield(span) })
+	}
 }
 
 // firstOf returns the first span of a lease, or nil.
 func (x *jobIndex) firstOf(lease queend.ID) *state.JobSpan {
+	if x.running == 0 {
+		return nil
+	}
 	first := x.leases.firstFrom(&state.JobSpan{JobState: state.JobState{Lease: lease}})
 	if first == nil || first.Lease != lease {
 		return nil
@@ -118,32 +123,43 @@ func (x *jobIndex) firstOf(lease queend.ID) *state.JobSpan {
 	return first
 }
 
-// spanSet is an ordered set, which takes no memory until it is used.
+// spanSet is an ordered set. It makes a tree only for a second span, because with many keys most pools have one.
 type spanSet struct {
 	less func(a, b *state.JobSpan) bool
-	tree any // a *spanTree, hidden for the reason that state/tree.go gives
+	only *state.JobSpan // nil once there is a tree
+	tree any            // a *spanTree, hidden for the reason that state/tree.go gives
 }
 
 type spanTree = btree.BTreeG[*state.JobSpan]
 
 func (s *spanSet) add(span *state.JobSpan) {
-	if s.tree == nil {
-		s.tree = btree.NewBTreeGOptions(s.less, btree.Options{NoLocks: true})
+	switch {
+	case s.tree != nil:
+		s.tree.(*spanTree).Set(span)
+	case s.only == nil:
+		s.only = span
+	default:
+		tree := btree.NewBTreeGOptions(s.less, btree.Options{NoLocks: true})
+		tree.Set(s.only)
+		tree.Set(span)
+		s.tree, s.only = tree, nil
 	}
-	s.tree.(*spanTree).Set(span)
 }
 
 func (s *spanSet) remove(span *state.JobSpan) (found bool) {
 	if s.tree != nil {
 		_, found = s.tree.(*spanTree).Delete(span)
+	} else if s.only == span {
+		s.only, found = nil, true
 	}
 	return found
 }
 
-func (s *spanSet) first() (span *state.JobSpan) {
-	if s.tree != nil {
-		span, _ = s.tree.(*spanTree).Min()
+func (s *spanSet) first() *state.JobSpan {
+	if s.tree == nil {
+		return s.only
 	}
+	span, _ := s.tree.(*spanTree).Min()
 	return span
 }
 
@@ -160,8 +176,16 @@ func anySpan(*state.JobSpan) bool { return true }
 // change meanwhile.
 func (s *spanSet) while(pivot *state.JobSpan, test func(*state.JobSpan) bool) iter.Seq[*state.JobSpan] {
 	return func(yield func(*state.JobSpan) bool) {
-		if s.tree != nil && pivot != nil {
-			s.tree.(*spanTree).Ascend(pivot, func(span *state.JobSpan) bool { return test(span) && yield(span) })
-		}
+		s.ascend(pivot, func(span *state.JobSpan) bool { return test(span) && yield(span) })
+	}
+}
+
+func (s *spanSet) ascend(pivot *state.JobSpan, yield func(*state.JobSpan) bool) {
+	switch {
+	case pivot == nil:
+	case s.tree != nil:
+		s.tree.(*spanTree).Ascend(pivot, yield)
+	case s.only != nil && !s.less(s.only, pivot):
+		yield(s.only)
 	}
 }

@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"iter"
 	"math"
 	"slices"
 
@@ -15,23 +14,21 @@ import (
 
 // Retries yields the jobs that may be claimed again now. One that is to be given up comes first. Of the suspects, it
 // has only as many as may run together (A3). They come before the other retries if they have waited longer.
-func Retries(p *state.Partition, g *state.Group, now int64) iter.Seq[state.JobSpan] {
-	return func(yield func(state.JobSpan) bool) {
-		x := indexOf(p, g)
-		if x.blamed != nil && !yield(*x.blamed) {
-			return
+func Retries(p *state.Partition, g *state.Group, now int64, yield func(state.JobSpan) bool) {
+	x := indexOf(p, g)
+	if x.blamed != nil && !yield(*x.blamed) {
+		return
+	}
+	others := retryLine{rank: 0, room: math.MaxInt32}
+	lines := [2]retryLine{others}
+	if suspect, room, _ := nextSuspects(x, g, now); suspect != nil {
+		lines[1] = retryLine{suspect.Losses, room}
+		if byEnd(suspect, x.firstDue(0)) {
+			slices.Reverse(lines[:])
 		}
-		others := retryLine{rank: 0, room: math.MaxInt32}
-		lines := [2]retryLine{others}
-		if suspect, room, _ := nextSuspects(x, g, now); suspect != nil {
-			lines[1] = retryLine{suspect.Losses, room}
-			if byEnd(suspect, x.firstDue(0)) {
-				slices.Reverse(lines[:])
-			}
-		}
-		if lines[0].each(x, yield) {
-			lines[1].each(x, yield)
-		}
+	}
+	if lines[0].each(x, yield) {
+		lines[1].each(x, yield)
 	}
 }
 
@@ -58,20 +55,18 @@ func (l retryLine) each(x *jobIndex, yield func(state.JobSpan) bool) (more bool)
 
 // NewJobs yields the jobs that were never delivered, in the order of their pushes. Their delays and the bound of open
 // jobs are left to the caller.
-func (pos Position) NewJobs(g *state.Group, p *state.Partition) iter.Seq[state.JobSpan] {
-	return func(yield func(state.JobSpan) bool) {
-		for span := range indexOf(p, g).dueWith(rankNew) {
-			if !yield(*span) {
-				return
-			}
-		}
-		if !p.HoldsJobs() { // it is ordered again, so they wait for the open jobs
+func (pos Position) NewJobs(g *state.Group, p *state.Partition, yield func(state.JobSpan) bool) {
+	for span := range indexOf(p, g).dueWith(rankNew) {
+		if !yield(*span) {
 			return
 		}
-		for from, end := range p.RangesFor(g.Name, pos.Untouched(), p.End) {
-			if !yield(state.JobSpan{First: from, Last: end - 1}) {
-				return
-			}
+	}
+	if !p.HoldsJobs() { // it is ordered again, so they wait for the open jobs
+		return
+	}
+	for from, end := range p.RangesFor(g.Name, pos.Untouched(), p.End) {
+		if !yield(state.JobSpan{First: from, Last: end - 1}) {
+			return
 		}
 	}
 }

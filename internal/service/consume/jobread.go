@@ -43,29 +43,42 @@ type jobWindow struct {
 	bytes    int64             // that these keep in memory
 }
 
-// from returns the messages from an offset on, and the end of the examined range that contains it.
-func (w *jobWindow) from(off queend.Offset, filter *where.Filter) (iter.Seq[segment.Message], queend.Offset) {
+// knownJobs are all matching messages in [from, end), in a tail or from a window. The range is empty if they must be
+// read.
+type knownJobs struct {
+	from, end queend.Offset
+	tail      *state.Tail
+	msgs      []segment.Message
+}
+
+func (k knownJobs) all(yield func(segment.Message) bool) {
+	if k.tail != nil {
+		k.tail.Messages(k.from)(yield)
+	} else {
+		slices.Values(k.msgs)(yield)
+	}
+}
+
+// from returns the messages from an offset to the end of the examined range that contains it.
+func (w *jobWindow) from(off queend.Offset, filter *where.Filter) knownJobs {
 	if w == nil || w.filter != filter {
-		return nil, off
+		return knownJobs{from: off, end: off}
 	}
 	i := sort.Search(len(w.examined), func(i int) bool { return w.examined[i].Last >= off })
 	if i == len(w.examined) || w.examined[i].First > off {
-		return nil, off
+		return knownJobs{from: off, end: off}
 	}
 	first := sort.Search(len(w.msgs), func(i int) bool { return w.msgs[i].Offset >= off })
-	return slices.Values(w.msgs[first:]), w.examined[i].Last + 1
+	return knownJobs{from: off, end: w.examined[i].Last + 1, msgs: w.msgs[first:]}
 }
 
-// knownJobs returns the matching messages from an offset on, which are complete up to end. That is the offset itself
-// if it must be read.
-func (p *popPlan) knownJobs(c *candidate, source jobSource, from queend.Offset) (
-	msgs iter.Seq[segment.Message], end queend.Offset,
-) {
+// knownJobs returns what memory has from an offset on.
+func (p *popPlan) knownJobs(c *candidate, source jobSource, from queend.Offset) knownJobs {
 	if c.group.Filter == nil && c.partition.InTail(from) {
-		return c.partition.CurrentTail().Messages(from), c.partition.End
+		return knownJobs{from: from, end: c.partition.End, tail: c.partition.Tail}
 	}
-	if msgs, end := c.jobs.reads[source].window.from(from, c.group.Filter); end > from {
-		return msgs, end
+	if known := c.jobs.reads[source].window.from(from, c.group.Filter); known.end > from {
+		return known
 	}
 	cached, _ := p.svc.windows.Get(c.windowKey(source))
 	return cached.from(from, c.group.Filter)
@@ -254,6 +267,9 @@ func (p *popPlan) runJobRead(c *candidate, r *jobRead, maxBytes int64) error {
 }
 
 func sortByOffset(msgs []segment.Message) {
+	if len(msgs) < 2 {
+		return
+	}
 	less := func(i, j int) bool { return msgs[i].Offset < msgs[j].Offset }
 	if !sort.SliceIsSorted(msgs, less) {
 		sort.Slice(msgs, less)

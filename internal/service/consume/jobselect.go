@@ -115,11 +115,15 @@ type jobSelection struct {
 	begun  bool // it has taken or passed a new job
 }
 
-func (s *jobSelection) spans(source jobSource) iter.Seq[state.JobSpan] {
-	if source == retries {
-		return delivery.Retries(s.c.partition, s.c.group, s.now)
+// spans yields the jobs of a source. It is one function for both, so that the loops over it allocate nothing.
+func (c *candidate) spans(source jobSource, now int64) iter.Seq[state.JobSpan] {
+	return func(yield func(state.JobSpan) bool) {
+		if source == retries {
+			delivery.Retries(c.partition, c.group, now, yield)
+		} else {
+			c.pos.NewJobs(c.group, c.partition, yield)
+		}
 	}
-	return s.c.pos.NewJobs(s.c.group, s.c.partition)
 }
 
 // allowed returns how many of n jobs from a source fit below the bound of open jobs (P8).
@@ -133,7 +137,7 @@ func (s *jobSelection) allowed(source jobSource, n int) int {
 // count counts the jobs of a source, up to a number.
 func (s *jobSelection) count(source jobSource, most int) (n int) {
 	most = s.allowed(source, most)
-	for span := range s.spans(source) {
+	for span := range s.c.spans(source, s.now) {
 		n += int(span.Len())
 		if n >= most {
 			return most
@@ -147,7 +151,7 @@ func (s *jobSelection) take(source jobSource, n int) {
 	n = s.allowed(source, n)
 	s.source, s.left = source, n-s.taken[source]
 	skip := s.met[source]
-	for span := range s.spans(source) {
+	for span := range s.c.spans(source, s.now) {
 		if s.left == 0 || s.hasPassedEnough() {
 			return
 		}
@@ -156,8 +160,8 @@ func (s *jobSelection) take(source jobSource, n int) {
 		from, end := max(span.First, s.c.partition.Start), span.Last+1
 		s.pass(span.First, min(from, end))
 		for from < end && s.left > 0 {
-			messages, known := s.p.knownJobs(s.c, source, from)
-			if known == from {
+			known := s.p.knownJobs(s.c, source, from)
+			if known.end == from {
 				if after := s.setAside(&span, from); after > from {
 					from = after
 					continue
@@ -165,18 +169,18 @@ func (s *jobSelection) take(source jobSource, n int) {
 				s.lacks[source], s.c.jobs.cutShort = n, true
 				return
 			}
-			if !s.takeRange(messages, from, min(known, end), &span.JobState) {
+			if !s.takeRange(known, from, min(known.end, end), &span.JobState) {
 				return
 			}
-			from = known
+			from = known.end
 		}
 	}
 }
 
 // takeRange takes the jobs in [from, end), which are all in one state, and reports whether it has reached the end.
 // Those that are missing from msgs do not match the group's filter.
-func (s *jobSelection) takeRange(msgs iter.Seq[segment.Message], from, end queend.Offset, job *state.JobState) bool {
-	for m := range msgs {
+func (s *jobSelection) takeRange(msgs knownJobs, from, end queend.Offset, job *state.JobState) bool {
+	for m := range msgs.all {
 		if m.Offset >= end {
 			break
 		}
@@ -260,7 +264,7 @@ func (s *jobSelection) startReads(nothing bool) (waits bool) {
 			r.failure = nil
 		}
 		if s.lacks[source] > 0 && mayRead && r.failure == nil && !r.pending() {
-			s.p.startJobRead(s.c, source, s.spans(source), s.lacks[source])
+			s.p.startJobRead(s.c, source, s.c.spans(source, s.now), s.lacks[source])
 		}
 		waits = waits || r.pending()
 	}
