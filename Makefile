@@ -416,7 +416,7 @@ bench-guard: build bench-tool ## fail if pushes, pops or key writes take 3 % mor
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
 	./bin/bench guard -before bin/queend-before
 
-bench-soak: build bench-tool ## run a mixed load for 100 minutes at half of the maximum rate; results go to bench-report/soak
+bench-soak: build bench-tool ## run a mixed load for 100 minutes at 9,400 messages a second; results go to bench-report/soak
 	./bin/bench run -rows soak -out bench-report/soak -limit 2h
 
 bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node; results go to bench-report/cluster

@@ -95,16 +95,13 @@ func (m *mix) disconnect() {
 	}
 }
 
-// measure runs all loads for a time: the first at a rate, where 0 is as fast as it can, and the others at their own.
-func (m *mix) measure(ctx context.Context, d time.Duration, rate float64) ([]load.Metrics, error) {
+// measure runs all loads for a time, each at its rate.
+func (m *mix) measure(ctx context.Context, d time.Duration) ([]load.Metrics, error) {
 	found, now := make([]load.Metrics, len(m.loads)), mark{time.Now(), map[*load.Steady][]uint32{}}
 	m.marks = append(m.marks, now)
 	g, ctx := errgroup.WithContext(ctx)
 	for n, l := range m.loads {
 		pace := load.Pace{Time: d, Rate: l.Shape.Rate}
-		if n == 0 {
-			pace.Rate = rate
-		}
 		if l.Shape.Keys {
 			now.sent[l] = slices.Clone(l.Sent)
 		}

@@ -12,56 +12,21 @@ import (
 )
 
 const (
-	soakShare    = 0.5 // fraction of the ceiling at which the soak runs
-	soakPoints   = 100 // the soak is divided into this many intervals
-	soakWindows  = 5   // and it lasts this many times as long as messages and ids are kept
-	soakCeilings = 18  // how often the ceiling is measured
+	soakPoints  = 100 // the soak is divided into this many intervals
+	soakWindows = 5   // and it lasts this many times as long as messages and ids are kept
 )
 
-// runSoak gives one broker the loads of all entries together. The first runs at a share of its ceiling, which another
-// broker has shown, and the others at their rates.
+// runSoak gives one broker the loads of all entries together, each at its rate.
 func runSoak(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
-	var ceilings []float64
-	results, err := r.withMix(ctx, f, func(ctx context.Context, m *mix) (err error) {
-		ceilings, err = r.measureCeilings(ctx, m, seconds(f.WarmUp))
-		return err
-	})
-	if err != nil || results[0].Void != "" {
-		return results, err
-	}
 	return r.withMix(ctx, f, func(ctx context.Context, m *mix) error {
-		if err := r.soak(ctx, m, seconds(f.Seconds)/soakPoints, soakShare*load.Median(ceilings)); err != nil {
-			return err
-		}
-		found := m.results[0].Median
-		found["ceiling_msg_per_s"] = load.Round4(load.Median(ceilings))
-		found["ceiling_lowest_msg_per_s"] = load.Round4(slices.Min(ceilings))
-		found["ceiling_highest_msg_per_s"] = load.Round4(slices.Max(ceilings))
-		return nil
+		return r.soak(ctx, m, seconds(f.Seconds)/soakPoints)
 	})
-}
-
-// measureCeilings measures several times how fast the first load can be pushed and consumed beside the others.
-func (r *runner) measureCeilings(ctx context.Context, m *mix, each time.Duration) (rates []float64, err error) {
-	for range 1 + soakCeilings {
-		began := time.Now()
-		found, err := m.measure(ctx, each, 0)
-		if err == nil {
-			err = m.loads[0].CatchUp(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
-		rates = append(rates, found[0]["messages"]/time.Since(began).Seconds())
-		r.say("ceiling %.0f msg/s", rates[len(rates)-1])
-	}
-	return rates[1:], nil // the first warms up
 }
 
 // soak runs the loads, and fills in their results.
-func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration, rate float64) error {
+func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration) error {
 	for i := range soakPoints {
-		found, err := m.measure(ctx, interval, rate)
+		found, err := m.measure(ctx, interval)
 		if err != nil {
 			return err
 		}
@@ -73,8 +38,7 @@ func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration, rate 
 		for n := range found {
 			m.results[n].Rounds = append(m.results[n].Rounds, found[n])
 		}
-		r.say("%d/%d at %.0f msg/s: end-to-end p99 %.1f ms (push %.1f), RSS %.0f MB, disk %.0f MB, %.0f runs, %.1f %% stolen",
-			i+1, soakPoints, p["msg_per_s"], p["e2e_p99_us"]/1000, p["push_p99_us"]/1000, p["rss_mb"], p["disk_mb"], p["runs"], p["stolen_pct"])
+		r.say("%d/%d at %s", i+1, soakPoints, m.describe(found))
 	}
 	if at, err := scrape(ctx, m.loads[0].Fixture, "queend_backup_gap_timestamp_seconds"); err != nil || at != 0 {
 		return errors.Join(err, errors.New("the continuous backup is not known to be without a gap"))
@@ -86,6 +50,20 @@ func (r *runner) soak(ctx context.Context, m *mix, interval time.Duration, rate 
 		summarizeSoak(&m.results[n], n == 0)
 	}
 	return nil
+}
+
+// describe returns the progress line for one measurement of all loads.
+func (m *mix) describe(found []load.Metrics) string {
+	p := found[0]
+	latencies := fmt.Sprintf("push %.1f", p["push_p99_us"]/1000)
+	for n, other := range found[1:] {
+		p99 := max(other["push_p99_us"], other["e2e_p99_us"])
+		latencies += fmt.Sprintf(", %s %.1f", m.results[n+1].Entry, p99/1000)
+	}
+	return fmt.Sprintf(
+		"%.0f msg/s: p99 %.1f ms (%s), CPU %.0f us/msg, RSS %.0f MB, disk %.0f MB, %.0f runs, %.1f %% stolen",
+		p["msg_per_s"], p["e2e_p99_us"]/1000, latencies, p["server_cpu_us_per_msg"],
+		p["rss_mb"], p["disk_mb"], p["runs"], p["stolen_pct"])
 }
 
 // measureState adds the size of the broker's state, and the lag of its backup.
