@@ -410,11 +410,20 @@ bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchm
 bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
 	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
 
-bench-guard: build bench-tool ## fail if pushes, pops or key writes take 3 % more CPU time than at the commit GUARD
+# Builds bin/queend-before from the commit $(1).
+define build-before
 	set -e; source=$$(mktemp -d); trap 'rm -rf "$$source"' EXIT; \
-	  git archive -o "$$source/tree.tar" $(GUARD); tar -xf "$$source/tree.tar" -C "$$source"; \
+	  git archive -o "$$source/tree.tar" $(1); tar -xf "$$source/tree.tar" -C "$$source"; \
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
+endef
+
+bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged load take 3 % more CPU time than at the commit GUARD
+	$(call build-before,$(GUARD))
 	./bin/bench guard -before bin/queend-before
+
+bench-sustained: deps-bench build bench-tool ## compare the highest rate with full windows with 0.3.0, Valkey and NATS; results go to bench-report/sustained
+	$(call build-before,79253ef9)
+	./bin/bench run -rows sustained -before bin/queend-before -out bench-report/sustained -limit 2h
 
 bench-soak: build bench-tool ## run a mixed load for 100 minutes at 9,400 messages a second; results go to bench-report/soak
 	./bin/bench run -rows soak -out bench-report/soak -limit 2h

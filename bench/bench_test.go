@@ -140,6 +140,13 @@ func TestRowsOfParallelDelivery(t *testing.T) {
 	}
 }
 
+func TestTheSustainedRateIsFoundAndThenExceeded(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "sustained", "-systems", "queend,redis-always")
+	if !strings.Contains(out, "overload: largest_backlog") {
+		t.Errorf("the overload is not measured:\n%s", out)
+	}
+}
+
 func TestRowsOfFlowPolicies(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "33,34,35,36")
 	for _, want := range []string{"| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", `"rss_bytes_per_key":`} {
@@ -212,8 +219,9 @@ func TestAClusterIsMeasuredThroughAFollowerAndAfterAKill(t *testing.T) {
 func TestTheGuardFailsOnlyAboveItsLimit(t *testing.T) {
 	t.Parallel()
 	args := []string{"guard", "-before", benchtest.Binary, "-pairs", "1", "-turns", "4"}
-	if out := bench(t, append(args, "-most", "100")...); strings.Count(out, "times the earlier broker") != 4 {
-		t.Errorf("want four rows:\n%s", out)
+	rows := bench(t, append(args, "-most", "100")...)
+	if strings.Count(rows, "times the earlier broker") != 5 {
+		t.Errorf("want five rows:\n%s", rows)
 	}
 	var out bytes.Buffer
 	args = append(args, "-most", "0.01", "-rows", "2", "-binary", benchtest.Binary, "-dir", t.TempDir())

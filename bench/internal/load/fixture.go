@@ -43,6 +43,9 @@ type Shape struct {
 	TLS         bool     `json:"tls,omitempty"`
 	Bucket      bool     `json:"bucket,omitempty"` // the broker keeps a continuous backup in a directory beside its data
 
+	WindowSeconds int `json:"window_seconds,omitempty"` // messages and their IDs expire at this age
+	Streams       int `json:"streams,omitempty"`        // Redis and NATS hash the partitions to this many streams
+
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 
 	Jobs   bool           `json:"jobs,omitempty"`    // the queue has the options for jobs, and items have neither an ID nor a partition
@@ -59,6 +62,14 @@ func (s Shape) PayloadSize() int { return cmp.Or(s.Payload, PayloadBytes) }
 // PayloadTemplate returns a new payload for [FillPayload] to complete.
 func (s Shape) PayloadTemplate() []byte { return makePayload(s.PayloadSize()) }
 
+// StreamOf hashes a partition to one of some streams. With 0 streams, each partition has its own.
+func StreamOf(partition uint32, streams int) uint32 {
+	if streams == 0 {
+		return partition
+	}
+	return uint32(mix(uint64(partition)) % uint64(streams))
+}
+
 func (s Shape) groups() int { return max(1, s.Groups) }
 
 // Fixture is a running system together with the record of what was pushed to it and what its
@@ -73,6 +84,8 @@ type Fixture struct {
 	Total   int64    // sum of the above
 	drained int64    // Total at the end of the last MeasureDrain
 	Checker *checker // checks the messages that consumers receive; it has every partition once for each group
+
+	pushed atomic.Int64 // like Total, but up to date during a run
 }
 
 // NewFixture starts the system and prepares it for the load.
@@ -207,6 +220,7 @@ func (d *Feeder) next(at int64) error {
 		d.at++
 	}
 	d.fed += int64(len(d.items))
+	d.fixture.pushed.Add(int64(len(d.items)))
 	d.asked++
 	return nil
 }
@@ -218,6 +232,8 @@ type Pace struct {
 	Messages int64
 	Pass     bool
 	Rate     float64 // messages per second over all producers; 0 means unlimited
+
+	stop *atomic.Bool // ends the run once it is set; may be nil
 }
 
 // Run lets the feeders push until p says to stop. Latency counts from the time a request was
@@ -266,6 +282,9 @@ func (d *Feeder) work(ctx context.Context, p Pace, start int64, n, all int, left
 		now = d.fixture.Clock.Now()
 		if lat != nil {
 			lat.Add(time.Duration(now-due), 1)
+		}
+		if p.stop != nil && p.stop.Load() {
+			return nil
 		}
 		if interval > 0 {
 			due += interval

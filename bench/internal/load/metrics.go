@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
@@ -72,6 +73,7 @@ type latencies struct {
 	mu    sync.Mutex
 	hist  *hdrhistogram.Histogram
 	moved *hdrhistogram.Histogram // by the last MoveInto
+	late  atomic.Int64            // durations of at least LateAfter; never reset
 }
 
 func NewLatencies() *latencies {
@@ -80,6 +82,9 @@ func NewLatencies() *latencies {
 
 // Add records n occurrences of d.
 func (l *latencies) Add(d time.Duration, n int64) {
+	if d >= LateAfter {
+		l.late.Add(n)
+	}
 	us := min(max(d.Microseconds(), 1), l.hist.HighestTrackableValue())
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -45,6 +45,9 @@ func (s *Steady) Measure(ctx context.Context, p Pace) (Metrics, error) {
 	return f, err
 }
 
+// CatchUp waits until every pushed message has been delivered.
+func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitForAll(ctx, s.ended) }
+
 // Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages. If their
 // latencies raise the p99 of the last measurement, it changes that in last.
 func (s *Steady) Finish(last Metrics) error {

@@ -29,7 +29,7 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 	"queend-durable":         durableMailboxes.newSystem,
 	"nats-core":              newNATSCalls,
 	"floor":                  newFloor,
-	"nats-always":            func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAlways) },
+	"nats-always":            newNATSAlways,
 	"nats-always-atomic":     func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsAtomic) },
 	"nats-always-confirmed":  func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsSure) },
 	"nats-always-one-stream": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATS(dir, natsOne) },
@@ -56,11 +56,22 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 // Supports returns an error if the named system would ignore or mishandle a part of the load.
 func Supports(name string, s load.Shape) error {
 	size := s.PayloadSize()
+	hashes := name == RedisName || name == "nats-always"
+	configured := s.Options != nil || s.Jobs || s.DedupOff
+	expires := hashes || name == "queend" || name == BeforeName
 	switch {
 	case size < load.MinPayloadBytes || size > load.MaxPayloadBytes:
 		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
 	case s.Filtered && (name != "queend" || s.Groups > 1 || s.Jobs):
 		return errors.New("filtered applies only to one group of queend, without jobs")
+	case s.Streams != 0 && !hashes:
+		return fmt.Errorf("streams do not apply to %s", name)
+	case s.Streams != 0 && s.Streams < s.Consumers:
+		return errors.New("each consumer needs a stream")
+	case s.WindowSeconds > 0 && !expires:
+		return fmt.Errorf("window_seconds does not apply to %s", name)
+	case s.WindowSeconds > 0 && configured:
+		return errors.New("window_seconds excludes options, jobs and dedup_off")
 	case name == "queend" || name == BeforeName:
 		return nil
 	case name == sqsName && (s.Pools || s.Policy != nil || s.Options != nil):

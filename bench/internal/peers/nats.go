@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,9 @@ type natsMode struct {
 	one       bool // all partitions are subjects of one stream
 
 	replicas int // of each stream; 0 means one server
+
+	hashed int           // if set, the partitions are hashed to this many streams of one subject each
+	maxAge time.Duration // 0 keeps messages forever
 }
 
 var (
@@ -47,7 +51,7 @@ func (m natsMode) streams() int {
 	if m.one {
 		return 1
 	}
-	return natsStreams
+	return cmp.Or(m.hashed, natsStreams)
 }
 
 // natsPeer is NATS JetStream.
@@ -65,6 +69,10 @@ func newNATS(dir string, mode natsMode) (load.System, error) {
 		return self, []string{ServeNATSName, "-port", port, "-store", filepath.Join(dir, "store"), "-sync-always=" + strconv.FormatBool(mode.always)}, nil
 	}}
 	return &natsPeer{process: p, mode: mode}, nil
+}
+
+func newNATSAlways(_ *Factory, dir string, s load.Shape) (load.System, error) {
+	return newNATS(dir, natsMode{always: true, hashed: s.Streams, maxAge: time.Duration(s.WindowSeconds) * time.Second})
 }
 
 func natsReady(_ context.Context, addr string) bool {
@@ -92,6 +100,9 @@ func (p *natsPeer) Promise() string {
 		text += "; a batch is one atomic batch publish, acknowledged as a whole"
 	} else {
 		text += "; the messages of a batch are published at once and all acknowledgements awaited"
+	}
+	if p.mode.maxAge > 0 {
+		text += fmt.Sprintf("; messages expire after %v", p.mode.maxAge)
 	}
 	text += fmt.Sprintf("; %d server(s) with a replica of each stream, file storage, the partitions are subjects of %d stream(s); no duplicate window is used; pull consumers that ask ahead, one ack per message", max(p.mode.replicas, 1), p.mode.streams())
 	if p.mode.confirmed {
@@ -127,6 +138,7 @@ func streamName(n int) string { return "bench" + strconv.Itoa(n) }
 
 // subject is where the messages of a partition go.
 func (m natsMode) subject(partition uint32) string {
+	partition = load.StreamOf(partition, m.hashed)
 	return streamName(int(partition)%m.streams()) + "." + load.PartitionName(int(partition))
 }
 
@@ -140,7 +152,7 @@ func (p *natsPeer) Open(ctx context.Context, _ int) error {
 	for n := range p.mode.streams() {
 		stream, err := js.CreateStream(ctx, jetstream.StreamConfig{
 			Name: streamName(n), Subjects: []string{streamName(n) + ".*"}, Storage: jetstream.FileStorage, AllowAtomicPublish: p.mode.atomic,
-			Replicas: p.mode.replicas,
+			Replicas: p.mode.replicas, MaxAge: p.mode.maxAge,
 		})
 		if err != nil {
 			return err

@@ -52,6 +52,9 @@ func newBefore(w *Factory, dir string, s load.Shape) (load.System, error) {
 // makeQueend describes a broker on dir.
 func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 	env := append([]string{"QUEEN_FSYNC=always"}, s.Env...)
+	if s.WindowSeconds > 0 {
+		env = append(env, "QUEEN_TXN_WINDOW_MIN_S="+strconv.Itoa(s.WindowSeconds))
+	}
 	access, err := newAccess(dir, s)
 	if err != nil {
 		return nil, err
@@ -99,6 +102,9 @@ func (q *Queend) Open(ctx context.Context, _ int) error {
 		options = string(text)
 	case q.shape.Jobs:
 		options = jobOptions
+	case q.shape.WindowSeconds > 0:
+		const expiring = `{"leaseTime":60,"retentionEnabled":true,"retentionSeconds":%d,"dedupWindowSeconds":%[1]d}`
+		options = fmt.Sprintf(expiring, q.shape.WindowSeconds)
 	case q.shape.DedupOff:
 		options = `{"leaseTime":60,"dedupWindowSeconds":0}`
 	}

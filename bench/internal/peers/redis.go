@@ -3,6 +3,7 @@ package peers
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,11 +36,13 @@ func RedisProgram() (product, path string) {
 	return "Redis", ""
 }
 
-// redisPeer is Valkey or Redis with a stream per partition.
+// redisPeer is Valkey or Redis with a stream per partition, unless the load sets a number of streams.
 type redisPeer struct {
 	product string
 	payload []byte // the template
 	process *process.Process
+	streams int
+	window  time.Duration // 0 keeps messages forever
 }
 
 func newRedis(_ *Factory, dir string, s load.Shape) (load.System, error) {
@@ -47,10 +50,17 @@ func newRedis(_ *Factory, dir string, s load.Shape) (load.System, error) {
 	if path == "" {
 		return nil, &load.MissingError{Why: "neither valkey-server nor redis-server is installed (make deps-bench installs Redis)"}
 	}
-	return &redisPeer{product, s.PayloadTemplate(), &process.Process{Dir: dir, Target: client.NewTarget(), Ready: redisReady, Args: func(port string) (string, []string, []string) {
+	rewriteAt := "0"
+	if s.WindowSeconds > 0 {
+		rewriteAt = "100" // the default; only a rewrite removes trimmed messages from the file
+	}
+	args := func(port string) (string, []string, []string) {
 		return path, []string{"--port", port, "--bind", "127.0.0.1", "--dir", dir, "--daemonize", "no",
-			"--appendonly", "yes", "--appendfsync", "always", "--save", "", "--auto-aof-rewrite-percentage", "0"}, nil
-	}}}, nil
+			"--appendonly", "yes", "--appendfsync", "always", "--save", "",
+			"--auto-aof-rewrite-percentage", rewriteAt}, nil
+	}
+	p := &process.Process{Dir: dir, Target: client.NewTarget(), Ready: redisReady, Args: args}
+	return &redisPeer{product, s.PayloadTemplate(), p, s.Streams, time.Duration(s.WindowSeconds) * time.Second}, nil
 }
 
 func redisReady(ctx context.Context, addr string) bool {
@@ -68,7 +78,15 @@ func redisReady(ctx context.Context, addr string) bool {
 }
 
 func (r *redisPeer) Promise() string {
-	return "the server is " + r.product + "; an XADD is answered after the append-only file is synced (appendonly yes, appendfsync always), once for all commands that one turn of the event loop has read; a batch is one pipeline, not atomic; consumers have streams of their own, one XREADGROUP over all of them, its messages acknowledged by XACK in the same pipeline as the next read; no snapshots, no rewrite of the file; no detection of duplicates"
+	upkeep := "no rewrite of the file"
+	if r.window > 0 {
+		upkeep = fmt.Sprintf("streams trimmed to %v every second, the file rewritten when it has doubled", r.window)
+	}
+	return "the server is " + r.product + "; an XADD is answered after the append-only file is synced " +
+		"(appendonly yes, appendfsync always), once for all commands that one turn of the event loop " +
+		"has read; a batch is one pipeline, not atomic; consumers have streams of their own, one XREADGROUP " +
+		"over all of them, its messages acknowledged by XACK in the same pipeline as the next read; " +
+		"no snapshots, " + upkeep + "; no detection of duplicates"
 }
 
 func (r *redisPeer) Server() *process.Process { return r.process }
@@ -92,6 +110,7 @@ func (r *redisPeer) Open(ctx context.Context, partitions int) error {
 		return err
 	}
 	defer c.close()
+	partitions = cmp.Or(r.streams, partitions)
 	for first := 0; first < partitions; first += 1000 {
 		var out []byte
 		n := min(1000, partitions-first)
@@ -124,7 +143,7 @@ func (r *redisPeer) Producer(ctx context.Context, batch int) (load.Producer, err
 	if err != nil {
 		return nil, err
 	}
-	p := &redisProducer{conn: c, size: len(r.payload)}
+	p := &redisProducer{conn: c, size: len(r.payload), streams: r.streams}
 	for range batch {
 		p.request = appendCommand(p.request, "XADD", load.PartitionName(0), "*", "d", string(r.payload))
 		p.payloads = append(p.payloads, len(p.request)-p.size-2)
@@ -136,6 +155,7 @@ func (r *redisPeer) Producer(ctx context.Context, batch int) (load.Producer, err
 // redisProducer sends a pipeline that it builds once, overwriting only the parts that change.
 type redisProducer struct {
 	size                 int // of a payload
+	streams              int
 	conn                 *respConn
 	request              []byte
 	partitions, payloads []int
@@ -145,7 +165,7 @@ func (p *redisProducer) Close() { p.conn.close() }
 
 func (p *redisProducer) Push(items []load.Slot, at int64) error {
 	for i, s := range items {
-		load.PutDecimal(p.request[p.partitions[i]:p.partitions[i]+load.PartitionDigits], s.Partition)
+		load.PutDecimal(p.request[p.partitions[i]:][:load.PartitionDigits], load.StreamOf(s.Partition, p.streams))
 		load.FillPayload(p.request[p.payloads[i]:][:p.size], s, at)
 	}
 	_ = p.conn.net.SetDeadline(time.Now().Add(client.CallLimit)) //nolint:errcheck // if it fails, so does the write
@@ -165,6 +185,7 @@ func (r *redisPeer) Consumer(ctx context.Context, n int, how load.Consumption) (
 	if err != nil {
 		return nil, err
 	}
+	how.Partitions = cmp.Or(r.streams, how.Partitions)
 	var keys []string
 	for partition, step := how.Own(n); partition < how.Partitions; partition += step {
 		keys = append(keys, load.PartitionName(partition))
@@ -177,7 +198,9 @@ func (r *redisPeer) Consumer(ctx context.Context, n int, how load.Consumption) (
 	for range keys {
 		words = append(words, ">")
 	}
-	return &redisConsumer{conn: c, read: appendCommand(nil, words...), limit: client.CallLimit + how.Wait}, nil
+	return &redisConsumer{
+		conn: c, read: appendCommand(nil, words...), limit: client.CallLimit + how.Wait, keys: keys, window: r.window,
+	}, nil
 }
 
 // redisConsumer reads the streams assigned to it.
@@ -187,12 +210,30 @@ type redisConsumer struct {
 	out   []byte // acks of the last read
 	acks  int    // commands in out
 	limit time.Duration
+
+	keys    []string // of its streams
+	window  time.Duration
+	trimmed time.Time
+}
+
+// trim adds an XTRIM of each stream to the acks once a second, which is less work than trimming in every XADD.
+func (c *redisConsumer) trim() {
+	if c.window == 0 || time.Since(c.trimmed) < time.Second {
+		return
+	}
+	c.trimmed = time.Now()
+	oldest := strconv.FormatInt(c.trimmed.Add(-c.window).UnixMilli(), 10)
+	for _, key := range c.keys {
+		c.out = appendCommand(c.out, "XTRIM", key, "MINID", "~", oldest)
+		c.acks++
+	}
 }
 
 func (c *redisConsumer) Close() { c.conn.close() }
 
 func (c *redisConsumer) Take(in *load.Intake) error {
 	_ = c.conn.net.SetDeadline(time.Now().Add(c.limit)) //nolint:errcheck // if it fails, so does the write
+	c.trim()
 	began := in.Clock.Now()
 	if _, err := c.conn.net.Write(append(c.out, c.read...)); err != nil {
 		return err
@@ -283,7 +324,7 @@ func (r *redisPeer) Audit(ctx context.Context, partitions int, message func([]by
 		return err
 	}
 	defer c.close()
-	for partition := range partitions {
+	for partition := range cmp.Or(r.streams, partitions) {
 		from := "-"
 		for from != "" {
 			if from, err = c.rangeFrom(load.PartitionName(partition), from, message); err != nil {

@@ -141,10 +141,10 @@ func readScenarios(dir string, quick bool) ([]*scenarioFile, error) {
 }
 
 // is reports whether word names the row: 20 stands for 20a and 20b, 8 or 9 for 8+9, and "all" for every
-// row but a soak.
+// row but the two longest.
 func (f *scenarioFile) is(word string) bool {
 	if word == "all" {
-		return f.Kind != "soak"
+		return f.Kind != "soak" && f.Kind != "sustained"
 	}
 	return f.Row == word || f.Name == word || slices.ContainsFunc(strings.Split(f.Row, "+"), func(part string) bool {
 		return part == word || strings.TrimRight(part, "ab") == word

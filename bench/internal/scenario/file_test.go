@@ -71,6 +71,11 @@ func TestLoadsThatASystemCannotTakeAreRefused(t *testing.T) {
 		`{"kind":"push","tls":true,"entries":[{"system":"floor"}]}`:       "do not apply",
 		`{"kind":"push","jobs":true,"entries":[{"system":"bullmq"}]}`:     "do not apply",
 		`{"kind":"filled","batch":100,"entries":[{"system":"queend"}]}`:   "a turn",
+
+		`{"kind":"both","streams":8,"entries":[{"system":"queend"}]}`:                    "streams do not apply",
+		`{"kind":"both","streams":1,"consumers":2,"entries":[{"system":"nats-always"}]}`: "needs a stream",
+		`{"kind":"both","window_seconds":1,"entries":[{"system":"postgres"}]}`:           "does not apply",
+		`{"kind":"both","window_seconds":1,"jobs":true,"entries":[{"system":"queend"}]}`: "excludes",
 	} {
 		if _, err := readScenario([]byte(text), false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
@@ -116,7 +121,8 @@ func TestRowsArePickedByNumberAndName(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if all, err := pick(slices.Clone(rows), "all"); err != nil || len(all) != len(rows)-1 {
+	all, err := pick(slices.Clone(rows), "all")
+	if err != nil || len(all) != len(rows)-2 {
 		t.Errorf("all is %d of %d rows (%v)", len(all), len(rows), err)
 	}
 	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || slices.ContainsFunc(rows, func(f *scenarioFile) bool { return f.Name == "soak" }) {

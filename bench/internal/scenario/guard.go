@@ -22,7 +22,7 @@ import (
 // guardRow is the load of one entry of a row, cut into turns.
 type guardRow struct {
 	name, entry string
-	turn        int64 // messages; about 50 ms of work, in which the machine's speed hardly changes
+	turn        int64 // messages; 50 to 100 ms of work, in which the machine's speed hardly changes
 }
 
 var guardRows = []guardRow{
@@ -30,6 +30,7 @@ var guardRows = []guardRow{
 	{"push-100", "queend", 12_000},
 	{"consume", "queend", 12_000},
 	{"keys-write", "queend-keys", 1280},
+	{"aged", "queend", 800},
 }
 
 // guard holds the flags of one comparison.
@@ -45,7 +46,7 @@ func RunGuard(ctx context.Context, args []string, out io.Writer) error {
 	var g guard
 	flags := flag.NewFlagSet("guard", flag.ContinueOnError)
 	flags.StringVar(&g.Before, "before", "", "the earlier broker")
-	flags.StringVar(&g.rows, "rows", "", "only these rows, by number or name, separated by commas")
+	flags.StringVar(&g.rows, "rows", "all", "only these rows, by number or name, separated by commas")
 	flags.IntVar(&g.pairs, "pairs", 5, "how often each row starts both brokers afresh")
 	flags.IntVar(&g.turns, "turns", 50, "turns of each broker in a pair")
 	flags.Float64Var(&g.most, "most", 1.03, "the highest ratio that passes")
@@ -127,6 +128,8 @@ func (g *guard) measurePair(ctx context.Context, f *scenarioFile, systems [2]str
 	}
 	dir := filepath.Join(g.Dir, "pair")
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
 	var pair [2]guarded
 	for i, system := range systems {
 		s := &pair[i]
@@ -134,22 +137,44 @@ func (g *guard) measurePair(ctx context.Context, f *scenarioFile, systems [2]str
 			return costs, err
 		}
 		defer s.release()
-		if err := s.prepare(ctx, row.turn, g.turns); err != nil {
+		if err := s.prepare(ctx, fail, row.turn, g.turns); err != nil {
 			return costs, err
 		}
 	}
-	before, err := idleUsage(&pair)
-	for i := 0; err == nil && i < 2*g.turns; i++ {
-		err = pair[i%2].takeTurn(ctx, row.turn)
+	usage := idleUsage
+	if pair[0].steady != nil {
+		usage = currentUsage // waiting would empty the windows, which these turns fill
+		if err := alternate(ctx, &pair, row.turn, g.turns/2); err != nil {
+			return costs, err
+		}
+	}
+	before, err := usage(&pair)
+	if err == nil {
+		err = alternate(ctx, &pair, row.turn, g.turns)
 	}
 	if err != nil {
 		return costs, err
 	}
-	after, err := idleUsage(&pair)
+	after, err := usage(&pair)
 	for i := range pair {
-		costs[i] = microsEach(after[i].CPU-before[i].CPU, float64(pair[i].measured))
+		costs[i] = microsEach(after[i].CPU-before[i].CPU, float64(row.turn)*float64(g.turns))
 	}
 	return costs, err
+}
+
+// alternate gives each broker a number of turns.
+func alternate(ctx context.Context, pair *[2]guarded, messages int64, turns int) (err error) {
+	for i := 0; err == nil && i < 2*turns; i++ {
+		err = pair[i%2].takeTurn(ctx, messages)
+	}
+	return err
+}
+
+func currentUsage(pair *[2]guarded) (usage [2]process.Usage, err error) {
+	for i := 0; err == nil && i < len(pair); i++ {
+		usage[i], err = pair[i].Server().Usage()
+	}
+	return usage, err
 }
 
 // idleUsage lets both brokers finish their background work, and pauses them.
@@ -167,12 +192,17 @@ func idleUsage(pair *[2]guarded) (usage [2]process.Usage, err error) {
 type guarded struct {
 	contender
 	consumers *load.ConsumerPool // nil if the row measures pushes
+	steady    *load.Steady       // set if the row pushes and consumes at once
 	measured  int64              // messages in all turns
 }
 
 // prepare connects and warms up. For consumers it stores a backlog that outlasts their turns.
-func (s *guarded) prepare(ctx context.Context, turn int64, turns int) (err error) {
+func (s *guarded) prepare(ctx context.Context, fail context.CancelCauseFunc, turn int64, turns int) (err error) {
 	shape := s.Fixture.Shape
+	if shape.Rate > 0 {
+		s.steady, err = s.StartSteady(ctx, fail)
+		return err
+	}
 	if s.feeders, err = s.Connect(ctx, shape.Flow()); err != nil {
 		return err
 	}
@@ -192,6 +222,11 @@ func (s *guarded) takeTurn(ctx context.Context, messages int64) error {
 	err := s.Server().Resume()
 	switch {
 	case err != nil:
+	case s.steady != nil:
+		_, err = s.steady.Measure(ctx, load.Pace{Messages: messages, Rate: s.steady.Shape.Rate})
+		if err == nil {
+			err = s.steady.CatchUp(ctx)
+		}
 	case s.consumers != nil:
 		err = s.consumers.WorkUntil(ctx, s.measured)
 	default:
@@ -201,6 +236,9 @@ func (s *guarded) takeTurn(ctx context.Context, messages int64) error {
 }
 
 func (s *guarded) release() {
+	if s.steady != nil {
+		s.steady.Disconnect()
+	}
 	if s.consumers != nil {
 		s.consumers.Close()
 	}
