@@ -41,12 +41,23 @@ func (r Runs) First() (queend.Offset, bool) {
 
 // At returns the index of the first run that ends at or after off, or len(r).
 func (r Runs) At(off queend.Offset) int {
-	return sort.Search(len(r), func(i int) bool { return r[i].Last >= off })
+	return search(len(r), func(i int) bool { return r[i].Last >= off })
+}
+
+// search is sort.Search, but tries the first two runs first. Retention usually wants those, and each run that is
+// examined costs a cache miss.
+func search(n int, reached func(int) bool) int {
+	for i := range min(n, 2) {
+		if reached(i) {
+			return i
+		}
+	}
+	return sort.Search(n, reached)
 }
 
 // SinceTime returns the index of the first run whose last message is not older than t, or len(r).
 func (r Runs) SinceTime(t int64) int {
-	return sort.Search(len(r), func(i int) bool { return r[i].LastTime >= t })
+	return search(len(r), func(i int) bool { return r[i].LastTime >= t })
 }
 
 // Overlapping returns the runs that hold offsets in [from, to]. The result

@@ -129,7 +129,7 @@ func (v *GroupSet) apply(s *State, _ int64) {
 	if isNew {
 		g = &Group{ID: v.ID, Queue: q, Name: v.Name}
 		s.Groups[v.ID] = g
-		q.Groups[v.Name] = g
+		q.Groups[v.Name], q.someGroup = g, g
 	}
 	s.touchGroup(g)
 	g.Created, g.Mode, g.Conflation = v.Created, v.Mode, v.Conflation
@@ -155,6 +155,7 @@ func (s *State) dropGroup(g *Group) {
 	delete(s.Groups, g.ID)
 	if g.Queue.Groups[g.Name] == g {
 		delete(g.Queue.Groups, g.Name)
+		g.Queue.someGroup = nil
 	}
 }
 
@@ -201,7 +202,7 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 // and this one. The implied cursor of such a group is the current end of the partition, and
 // finding that offset later would take a disk read.
 func (s *State) seedCursors(p *Partition, timestamp int64) {
-	for _, g := range p.Queue.Groups {
+	for g := range p.Queue.AllGroups {
 		seed := g.SeedFor(p)
 		if p.Ordinal < 0 || p.End == 0 || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
 			continue

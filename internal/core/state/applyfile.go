@@ -90,7 +90,11 @@ func (v *IDsGone) apply(s *State, _ int64) {
 	}
 	s.touchPartition(p)
 	s.dropRuns(p, p.Runs()[:n])
-	p.setRuns(slices.Clone(p.Runs()[n:]))
+	kept := slices.Delete(p.Runs(), 0, n) // in place, because the next flush usually needs the room
+	if len(kept) < cap(kept)/2 {
+		kept = slices.Clone(kept)
+	}
+	p.setRuns(kept)
 }
 
 // dropRuns counts runs of a partition as unused in their files.

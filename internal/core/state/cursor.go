@@ -39,9 +39,20 @@ var noInflight Inflight
 
 // Clone returns a copy that a plan may change. The copy always has an Inflight.
 func (c *Cursor) Clone() *Cursor {
-	next := *c
-	next.Inflight = new(*c.InflightOrZero())
-	return &next
+	return c.CloneInto(new(CursorCopy))
+}
+
+// CursorCopy is the memory for a Clone.
+type CursorCopy struct {
+	cursor   Cursor
+	inflight Inflight
+}
+
+// CloneInto is Clone with memory that the caller reuses.
+func (c *Cursor) CloneInto(to *CursorCopy) *Cursor {
+	to.cursor, to.inflight = *c, *c.InflightOrZero()
+	to.cursor.Inflight = &to.inflight
+	return &to.cursor
 }
 
 // Normalize finishes a change. It moves the cursor past messages that were completed out of order, clears the

@@ -22,9 +22,14 @@ type Partition struct {
 	Queue   *Queue
 	Name    string
 	Cursors CursorList
-	Tail    *Tail       // nil if empty
-	many    *index.Runs // the runs, if there are several; see Runs
+	Tail    *Tail     // nil if empty
+	many    *manyRuns // the runs, if there are several; see Runs
 	*PartitionMeta
+}
+
+type manyRuns struct {
+	runs     index.Runs
+	expiring Timestamps // not logged
 }
 
 // PartitionMeta holds the fields of a partition that contain no pointers.
@@ -66,7 +71,7 @@ func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
 func (p *Partition) Runs() index.Runs {
 	switch {
 	case p.many != nil:
-		return *p.many
+		return p.many.runs
 	case p.one[0].File == 0:
 		return nil
 	}
@@ -74,13 +79,15 @@ func (p *Partition) Runs() index.Runs {
 }
 
 func (p *Partition) setRuns(runs index.Runs) {
-	p.many, p.one = nil, [1]index.Run{}
-	switch len(runs) {
-	case 0:
-	case 1:
-		p.one[0] = runs[0]
+	switch {
+	case len(runs) == 0:
+		p.many, p.one = nil, [1]index.Run{}
+	case len(runs) == 1:
+		p.many, p.one[0] = nil, runs[0]
+	case p.many == nil:
+		p.many, p.one = &manyRuns{runs: runs}, [1]index.Run{}
 	default:
-		p.many = new(runs)
+		p.many.runs = runs
 	}
 }
 

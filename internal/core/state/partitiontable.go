@@ -17,6 +17,8 @@ import (
 type PartitionTable struct {
 	pages map[uint64]*partitionPage // by number / pageSlots
 	count int
+	// near has the pages below nearPages again, and spares most lookups the hashing and the cache misses of the map.
+	near  []*partitionPage
 	names nameStore
 }
 
@@ -30,22 +32,39 @@ type partitionPage struct {
 	meta  [pageSlots]PartitionMeta
 }
 
+// nearPages bounds PartitionTable.near to 512 KiB, which is four million partitions.
+const nearPages = 1 << 16
+
+func (t *PartitionTable) page(at uint64) *partitionPage {
+	if at < uint64(len(t.near)) {
+		return t.near[at]
+	}
+	return t.pages[at]
+}
+
+func (t *PartitionTable) setNear(at uint64, page *partitionPage) {
+	if at < nearPages {
+		t.near = append(t.near, make([]*partitionPage, max(int(at)+1-len(t.near), 0))...)
+		t.near[at] = page
+	}
+}
+
 // Get returns the partition with a number, or nil.
 func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
-	page, slot := t.pages[uint64(id)/pageSlots], uint64(id)%pageSlots
+	page, slot := t.page(uint64(id)/pageSlots), uint64(id)%pageSlots
 	if page == nil || page.live&(1<<slot) == 0 {
 		return nil
 	}
 	return &page.slots[slot]
 }
 
-// appendAll appends the existing partitions among some numbers. Neighbours usually share a page,
+// AppendAll appends the existing partitions among some numbers. Neighbours usually share a page,
 // which it then looks up only once.
-func (t *PartitionTable) appendAll(parts []*Partition, ids []queend.PartitionID) []*Partition {
+func (t *PartitionTable) AppendAll(parts []*Partition, ids []queend.PartitionID) []*Partition {
 	var page *partitionPage
 	for i, id := range ids {
 		if i == 0 || id/pageSlots != ids[i-1]/pageSlots {
-			page = t.pages[uint64(id)/pageSlots]
+			page = t.page(uint64(id) / pageSlots)
 		}
 		if slot := uint64(id) % pageSlots; page != nil && page.live&(1<<slot) != 0 {
 			parts = append(parts, &page.slots[slot])
@@ -64,6 +83,7 @@ func (t *PartitionTable) put(p Partition, meta PartitionMeta) *Partition {
 	if page == nil {
 		page = new(partitionPage)
 		t.pages[at] = page
+		t.setNear(at, page)
 	}
 	page.meta[slot] = meta
 	p.Name, p.PartitionMeta = t.names.keep(p.Name), &page.meta[slot]
@@ -84,6 +104,7 @@ func (t *PartitionTable) delete(id queend.PartitionID) {
 	t.count--
 	if page.live == 0 {
 		delete(t.pages, at)
+		t.setNear(at, nil)
 	}
 }
 

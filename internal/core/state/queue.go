@@ -30,6 +30,7 @@ type Queue struct {
 	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one
 	PriorityPartitions  int                  // how many of them have a name from JobPartition with a priority
 	Groups              map[string]*Group
+	someGroup           *Group           // one of them, or nil
 	Flows               map[string]*Flow // by the name of the group
 	DeadLetterPartition *Partition       // nil until the first dead letter
 	DeadLetters         DeadLetterList
@@ -51,8 +52,17 @@ func (q *Queue) Event() *QueueSet {
 
 // ActiveGroups yields the groups that count as consumers of the queue (see Group.Popped).
 func (q *Queue) ActiveGroups(yield func(*Group) bool) {
+	q.AllGroups(func(g *Group) bool { return !g.Popped || yield(g) })
+}
+
+// AllGroups yields the values of Groups. Most queues have one, for which it is much faster than the map.
+func (q *Queue) AllGroups(yield func(*Group) bool) {
+	if q.someGroup != nil && len(q.Groups) == 1 {
+		yield(q.someGroup)
+		return
+	}
 	for _, g := range q.Groups {
-		if g.Popped && !yield(g) {
+		if !yield(g) {
 			return
 		}
 	}

@@ -52,6 +52,16 @@ func (r *Record) Add(ev Event) {
 	r.Format = max(r.Format, formatOf(r.Encoder.Buf[start], ev))
 }
 
+// CursorBytes is the usual size of a CursorSet, erring high.
+const CursorBytes = 96
+
+// AddCursor is Add for a CursorSet, without allocating the event.
+func (r *Record) AddCursor(partition queend.PartitionID, cur *Cursor) {
+	ev := CursorSet{partition, *cur}
+	ev.encode(&r.Encoder)
+	r.Format = max(r.Format, formatOf(kindCursorSet, &ev))
+}
+
 // AddMessage adds an event that appends one message to a partition.
 func (r *Record) AddMessage(partition queend.PartitionID, at queend.Offset, m *segment.Message) {
 	AppendPushed(&r.Encoder, partition, at, 1)
@@ -94,11 +104,14 @@ func DecodeRecord(raw []byte, visit func(Event)) (int64, error) {
 	return decodeRecord(raw, func(_ byte, ev Event, _ int) { visit(ev) })
 }
 
-// recordDecoder has the memory for the events of a push, so that decoding one allocates nothing.
+// recordDecoder has the memory for the most frequent events, so that decoding need not allocate it.
 type recordDecoder struct {
 	codec.Decoder
-	pushed  Pushed
-	counted Counted
+	pushed    Pushed
+	counted   Counted
+	cursorSet CursorSet
+	logStart  LogStart
+	idsGone   IDsGone
 }
 
 var recordDecoders = sync.Pool{New: func() any { return new(recordDecoder) }}
@@ -111,6 +124,13 @@ func (d *recordDecoder) event(kind byte) Event {
 	case kindCounted:
 		d.counted = Counted{} // a record may have fewer totals
 		return &d.counted
+	case kindCursorSet:
+		d.cursorSet = CursorSet{} // most of its fields are optional
+		return &d.cursorSet
+	case kindLogStart:
+		return &d.logStart
+	case kindIDsGone:
+		return &d.idsGone
 	}
 	return newEvent(kind)
 }

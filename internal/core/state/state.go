@@ -145,7 +145,7 @@ func (s *State) PartitionsAt(q *Queue, from, to int) []*Partition {
 func (s *State) AppendPartitions(parts []*Partition, q *Queue, from, to int) []*Partition {
 	ids := q.Order[min(from, len(q.Order)):min(to, len(q.Order))]
 	parts = slices.Grow(parts, len(ids))
-	return s.Partitions.appendAll(parts, ids)
+	return s.Partitions.AppendAll(parts, ids)
 }
 
 func (s *State) hashID(id queend.ID) uint64  { return maphash.Bytes(s.seed, id[:]) }

@@ -40,6 +40,17 @@ type piece struct {
 // that the garbage collector follows.
 const pieceMessages = 16
 
+// newTail returns an empty tail with room for two pieces in the same allocation. With very many partitions, most
+// tails get no more.
+func newTail(at queend.Offset) *Tail {
+	both := new(struct {
+		Tail
+		room [2]piece
+	})
+	both.Tail = Tail{From: at, End: at, pieces: both.room[:0]}
+	return &both.Tail
+}
+
 // CurrentTail returns a copy of the tail. An empty tail begins at the end of the partition.
 func (p *Partition) CurrentTail() Tail {
 	if p.Tail == nil {
@@ -178,7 +189,7 @@ func (t *Tail) append(raw []byte, n int, timestamp int64) {
 // extendTail appends well-formed messages to a partition, and indexes their ids if index is set.
 func (s *State) extendTail(p *Partition, raw []byte, count int, timestamp int64, index bool) {
 	if p.Tail == nil {
-		p.Tail = &Tail{From: p.End, End: p.End}
+		p.Tail = newTail(p.End)
 	}
 	if count > IndexStep {
 		p.Tail.pieces = slices.Grow(p.Tail.pieces, count/pieceMessages+1)
