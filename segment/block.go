@@ -82,7 +82,11 @@ func blockSum(p queend.PartitionID, first queend.Offset, n int, stored []byte) u
 	binary.LittleEndian.PutUint64(prefix[0:], uint64(p))
 	binary.LittleEndian.PutUint64(prefix[8:], uint64(first))
 	binary.LittleEndian.PutUint32(prefix[16:], uint32(n))
-	return crc32.Update(crc32.Update(0, castagnoli, prefix[:]), castagnoli, stored)
+	sum := ^uint32(0)
+	for _, b := range prefix { // crc32.Update would move it to the heap
+		sum = castagnoli[byte(sum)^b] ^ sum>>8
+	}
+	return crc32.Update(^sum, castagnoli, stored)
 }
 
 // appendBlock appends the crc and the stored form of raw, which has at most maxBlock bytes.

@@ -34,12 +34,21 @@ func (m *Bookmark) enter(r *Reader, e Entry) error {
 	return err
 }
 
+// shortStripe is the size up to which a stripe is read with one system call.
+const shortStripe = 4 << 10
+
 // columns returns the columns of st, and decodes them only if they are not cached.
 func (m *Bookmark) columns(r *Reader, st stripe) (*columns, error) {
 	if m.at.n > 0 && m.at.pos == st.pos {
 		return &m.s.columns, nil
 	}
-	m.at = stripe{}
+	m.at, m.s.stripe = stripe{}, m.s.stripe[:0]
+	if size := st.end() - st.pos; size <= shortStripe {
+		m.s.stripe = resize(m.s.stripe, size)
+		if err := r.readAt(m.s.stripe, st.pos); err != nil {
+			return nil, err
+		}
+	}
 	c, err := r.columns(&m.head, st, m.s)
 	if err != nil {
 		return nil, err
@@ -66,7 +75,7 @@ const maxBookmark = 4 * maxBlock
 func (m *Bookmark) Size() int {
 	size := 256
 	if s := m.s; s != nil {
-		size += cap(s.head) + cap(s.filter) + cap(s.stored) + cap(s.ids) + cap(s.raw) + s.columns.size()
+		size += cap(s.head) + cap(s.filter) + cap(s.stored) + cap(s.ids) + cap(s.raw) + cap(s.stripe) + s.columns.size()
 	}
 	return size
 }

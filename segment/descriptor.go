@@ -49,7 +49,7 @@ func (h *head) filterBytes() uint64 {
 // Bytes are not stored, because the reader derives them.
 func appendHead(dst []byte, h *head) []byte {
 	e := &h.entry
-	b := make([]byte, 0, 128+len(h.stripes))
+	b := make([]byte, 0, 256) // on the stack, which is enough for a short run
 	b = binary.AppendUvarint(b, uint64(e.Queue))
 	b = binary.AppendUvarint(b, uint64(e.Partition))
 	b = binary.AppendUvarint(b, uint64(e.First))

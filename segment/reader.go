@@ -234,7 +234,9 @@ func (r *Reader) columns(h *head, st stripe, s *scratch) (*columns, error) {
 // block reads block number n of a stripe into s.stored, crc first, and checks it.
 func (r *Reader) block(h *head, st stripe, n int, pos uint64, x extent, s *scratch) error {
 	s.stored = resize(s.stored, crcSize+x.stored)
-	if err := r.readAt(s.stored, pos); err != nil {
+	if len(s.stripe) > 0 {
+		copy(s.stored, s.stripe[pos-st.pos:])
+	} else if err := r.readAt(s.stored, pos); err != nil {
 		return err
 	}
 	if binary.LittleEndian.Uint32(s.stored) != blockSum(h.entry.Partition, st.first, n, s.stored[crcSize:]) {
@@ -249,6 +251,7 @@ type scratch struct {
 	stored, ids, raw []byte
 	rawAt            uint64 // file position of the payload block in raw, or 0
 	columns          columns
+	stripe           []byte // all blocks of the current stripe of a bookmark, if it is short
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
