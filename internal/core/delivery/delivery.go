@@ -61,6 +61,7 @@ type Group struct {
 	Alarms   alarms
 	Hints    map[queend.PartitionID]Hint // what has been read from disk about partitions
 	Waiters  WaitList                    // pops of the whole queue
+	coming   comingPop
 	Pinned   map[string]*WaitList
 	labels   []*state.Label
 	AckRate  ackRate

@@ -4,7 +4,7 @@
 // Each group has a [ReadyQueue] of partitions. A push, an ack, a seek or a timer adds a partition
 // through [Dispatcher.UpdateReadiness], and a pop takes from the front. A pop that finds nothing
 // parks in the same hold of the lock, so it cannot miss a push. For each ready partition the
-// oldest parked pop is woken.
+// oldest parked pop is woken, unless one with room for it is on its way.
 //
 // Nothing here is logged. It is derived from the state and rebuilt after a restart, and a pop
 // checks against the state whatever it takes from here.

@@ -80,7 +80,11 @@ func (d *Dispatcher) addHeld(id queend.ID, at GroupPartition) {
 
 func (d *Dispatcher) dropHeld(id queend.ID, at GroupPartition) {
 	l := d.leases[id]
-	l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x == at })
+	if len(l.held) > 0 && l.held[0] == at { // most acks keep the order of the pop
+		l.held = l.held[1:]
+	} else {
+		l.held = slices.DeleteFunc(l.held, func(x GroupPartition) bool { return x == at })
+	}
 	if len(l.held) == 0 {
 		l.noteEnded()
 		delete(d.leases, id)

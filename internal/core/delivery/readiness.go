@@ -98,7 +98,7 @@ func (d *Dispatcher) UpdateAllGroups(p *state.Partition) {
 		return
 	}
 	now := d.Now() // only once, because reading the clock costs as much as the rest
-	for _, g := range p.Queue.Groups {
+	for g := range p.Queue.AllGroups {
 		d.updateReadinessAt(p, g, now)
 	}
 }
@@ -126,7 +126,10 @@ func (d *Dispatcher) ReadinessOf(p *state.Partition, g *state.Group, now int64) 
 		}
 		return Idle, 0
 	}
-	first, known := KnownTimestamp(g, p, pos.Next)
+	first, known := p.LastPush, true
+	if o := &p.Queue.Options; o.DelayedProcessing > 0 || o.WindowBuffer > 0 { // only they are worth the cache misses
+		first, known = KnownTimestamp(g, p, pos.Next)
+	}
 	due := d.VisibleAt(p, pos, first, known)
 	if due > now {
 		return Waiting, due

@@ -27,6 +27,17 @@ type Waiter struct {
 	wokenBy    *scheduled // the same under a flow policy; see offer
 	AutoAck    bool       // the pop takes no lease
 	Filling    bool       // the pop waits for its batch to fill
+
+	// Room is how many partitions the pop can claim. While it is on its way, no other pop is woken for that many.
+	Room     int
+	comesFor *state.Group
+}
+
+// comingPop is the pop of a whole queue that was last woken for a group, until it has made its attempt.
+type comingPop struct {
+	waiter  *Waiter
+	further []*state.Partition // for which no other pop was woken
+	room    int                // for so many of those
 }
 
 // passesTo reports whether w may pass a wake-up on to another pop. Among pops that wait for their batches to
@@ -159,6 +170,15 @@ func (d *Dispatcher) wakeFor(among func(*Waiter) bool, g *state.Group, p *state.
 	if oldest == nil || d.Paused(g) {
 		return
 	}
+	if own := Of(g); oldest.Parked == &own.Waiters && !oldest.Filling {
+		switch c := &own.coming; {
+		case c.waiter == nil && oldest.comesFor == nil:
+			c.waiter, c.room, oldest.comesFor = oldest, oldest.Room-1, g
+		case len(c.further) < c.room:
+			c.further = append(c.further, p)
+			return
+		}
+	}
 	oldest.Parked.Remove(oldest)
 	oldest.WokenFor, oldest.WokenGroup = p, g
 	oldest.wake()
@@ -177,8 +197,26 @@ func (d *Dispatcher) RemoveWaiter(w *Waiter) {
 // PassWake wakes the next pop for the partition that w was woken for, if it is still ready.
 func (d *Dispatcher) PassWake(w *Waiter) {
 	d.passOffer(w)
+	d.PassFurther(w)
 	p, g := w.WokenFor, w.WokenGroup
 	w.WokenFor, w.WokenGroup = nil, nil
+	d.passPartition(w, g, p)
+}
+
+// PassFurther wakes other pops for the further partitions that w, which may be nil, has not taken in its attempt.
+func (d *Dispatcher) PassFurther(w *Waiter) {
+	if w == nil || w.comesFor == nil {
+		return
+	}
+	g := w.comesFor
+	Of(g).coming.room = 0 // they seem to fill whole batches, so each gets a pop
+	for _, p := range Of(g).coming.further {
+		d.passPartition(w, g, p)
+	}
+	w.comesFor, Of(g).coming = nil, comingPop{}
+}
+
+func (d *Dispatcher) passPartition(w *Waiter, g *state.Group, p *state.Partition) {
 	if p == nil || p.Ordinal < 0 || !Of(g).Ready.has(p) {
 		return
 	}

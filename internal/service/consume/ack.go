@@ -1,6 +1,7 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -158,15 +159,21 @@ func sharedError(text string, n int) string {
 
 // ackCall is the items of a request that share a partition and lease.
 type ackCall struct {
+	callKey
+	at []int // indexes of the items in the request
+}
+
+type callKey struct {
 	partition *state.Partition
 	lease     string
-	at        []int // indexes of the items in the request
 }
 
 // ack plans a request. The results are valid only if a.ready is still true.
 func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 	results := make([]AckResult, len(items))
-	for _, c := range a.calls(items, results) {
+	calls := a.calls(items, results)
+	a.order = slices.Grow(a.order, len(calls))
+	for _, c := range calls {
 		entries := slices.Grow(a.buffers.entries[:0], len(c.at))
 		for _, at := range c.at {
 			entries = append(entries, ackEntry{item: &items[at], refused: itemRefusal(&items[at])})
@@ -181,42 +188,48 @@ func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 
 // calls groups items by partition and lease, in order of first appearance. It fills in the results
 // of items that are already rejected or name an unknown partition.
-func (a *ackPlan) calls(items []AckItem, results []AckResult) []*ackCall {
-	type key struct {
-		p     *state.Partition
-		lease string
-	}
-	var calls []*ackCall
-	found := map[key]*ackCall{}
-	var last *ackCall // the call of the previous item, or nil
-	for i := range items {
-		if last != nil && items[i].Refused == "" && items[i].Partition == items[i-1].Partition && items[i].Lease == last.lease {
-			last.at = append(last.at, i)
-			continue
+func (a *ackPlan) calls(items []AckItem, results []AckResult) (calls []ackCall) {
+	found, indexes := a.buffers.calls, make([]int, len(items))
+	clear(found)
+	for first, end := 0, 0; first < len(items); first = end {
+		it := &items[first]
+		if first%state.PrefetchStep == 0 {
+			a.prefetch(items[first:min(first+state.PrefetchStep, len(items))])
 		}
-		last = nil
-		if items[i].Refused != "" {
-			results[i].Error = items[i].Refused
-			continue
+		for end = first; end < len(items) && it.sharesCall(&items[end]); end++ {
+			indexes[end] = end
 		}
-		p, problem := a.partition(items[i].Partition)
-		if p == nil {
-			results[i].Error = problem
-			continue
-		}
-		c := found[key{p, items[i].Lease}]
-		if c == nil {
-			c = &ackCall{partition: p, lease: items[i].Lease}
-			if len(calls) == 0 {
-				c.at = make([]int, 0, len(items)-i) // there is usually only one call
+		at := indexes[first:end:end]
+		p, problem := a.partition(it.Partition)
+		key := callKey{p, it.Lease}
+		switch earlier, known := found[key]; {
+		case it.Refused != "" || p == nil:
+			for _, i := range at {
+				results[i].Error = cmp.Or(it.Refused, problem)
 			}
-			found[key{p, items[i].Lease}] = c
-			calls = append(calls, c)
+		case known:
+			calls[earlier].at = append(calls[earlier].at, at...)
+		default:
+			found[key] = len(calls)
+			calls = append(calls, ackCall{key, at})
 		}
-		c.at = append(c.at, i)
-		last = c
 	}
 	return calls
+}
+
+// prefetch loads the partitions of some items, if each seems to have its own.
+func (a *ackPlan) prefetch(items []AckItem) {
+	if len(items) < 2 || items[0].Partition == items[1].Partition {
+		return
+	}
+	a.svc.State.PrefetchByUUID(len(items), func(i int) queend.ID {
+		id, _ := queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
+		return id
+	})
+}
+
+func (it *AckItem) sharesCall(other *AckItem) bool {
+	return it.Partition == other.Partition && it.Lease == other.Lease && it.Refused == other.Refused
 }
 
 // itemRefusal validates an item's delay, and returns the error text or "".

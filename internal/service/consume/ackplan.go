@@ -53,6 +53,7 @@ type ackTarget struct {
 	exhausted   int64               // messages that have used up their retries
 	done        int64               // accepted items
 	traffic     traffic.Traffic
+	firstChange state.CursorCopy // the memory for cursor
 }
 
 // ackEntry is an item being planned. ownsLease means that it names the live lease.
@@ -81,6 +82,9 @@ func (a *ackPlan) waitUntil(ctx context.Context) {
 
 func (a *ackPlan) release() {
 	a.lookup.Release()
+	for _, target := range a.order {
+		a.buffers.targets.put(target)
+	}
 	a.buffers.release()
 }
 
@@ -89,21 +93,28 @@ type ackBuffers struct {
 	entries  []ackEntry
 	items    []settleItem
 	verdicts []verdict
+	targets  spares[ackTarget]
+	byCursor map[delivery.GroupPartition]*ackTarget
+	calls    map[callKey]int
 }
 
-var ackBufferPool = sync.Pool{New: func() any { return new(ackBuffers) }}
+var ackBufferPool = sync.Pool{New: func() any {
+	return &ackBuffers{byCursor: map[delivery.GroupPartition]*ackTarget{}, calls: map[callKey]int{}}
+}}
 
 // Buffers for more than maxPooledItems items are not pooled.
 const maxPooledItems = 1000
 
 func (b *ackBuffers) release() {
-	if cap(b.entries) > maxPooledItems || cap(b.items) > maxPooledItems || cap(b.verdicts) > maxPooledItems {
+	if max(cap(b.entries), cap(b.items), cap(b.verdicts), len(b.byCursor), len(b.calls)) > maxPooledItems {
 		return
 	}
 	// Pooled buffers must not keep a request alive.
 	clear(b.entries[:cap(b.entries)])
 	clear(b.items[:cap(b.items)])
 	clear(b.verdicts[:cap(b.verdicts)])
+	clear(b.byCursor)
+	clear(b.calls)
 	ackBufferPool.Put(b)
 }
 
@@ -111,7 +122,8 @@ func (b *ackBuffers) release() {
 func (a *ackPlan) begin() {
 	a.rec = a.svc.Begin()
 	a.ready, a.questions = true, nil
-	a.targets, a.order = map[delivery.GroupPartition]*ackTarget{}, nil
+	a.targets, a.order = a.buffers.byCursor, nil
+	clear(a.targets)
 }
 
 // load reads the data that the last attempt lacked, outside the lock.
@@ -132,7 +144,7 @@ func (a *ackPlan) finish() {
 
 func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
-		a.rec.Add(&state.CursorSet{Partition: target.Partition.ID, Cursor: *target.cursor})
+		a.rec.AddCursor(target.Partition.ID, target.cursor)
 	}
 	if len(target.jobs.spans) > 0 {
 		target.emitJobs(a.rec)
@@ -189,6 +201,7 @@ func (target *ackTarget) deadLetterBytes() (n int) {
 // commit writes the plan. An ack is atomic only per cursor, so large dead letters of several
 // cursors may be spread over several records.
 func (a *ackPlan) commit() queend.LSN {
+	a.rec.Encoder.Grow(len(a.order) * state.CursorBytes / 2) // most have no lease any more
 	for _, target := range a.order {
 		size := target.deadLetterBytes()
 		if a.rec.Size()+size > produce.RecordBytes && !a.rec.Empty() {
@@ -247,7 +260,8 @@ func (a *ackPlan) target(p *state.Partition, group string) (*ackTarget, bool) {
 	}
 	pos, exact := delivery.PositionOf(a.lookup, g, p)
 	a.ready = a.ready && exact
-	target := &ackTarget{GroupPartition: ref, cursor: pos.Cursor}
+	target := a.buffers.targets.take()
+	target.GroupPartition, target.cursor = ref, pos.Cursor
 	if target.cursor == nil {
 		target.cursor = &state.Cursor{Group: g.ID, Committed: pos.Committed}
 	}
@@ -269,6 +283,9 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 	}
 	s.singly = s.opts.AckIndividually && !target.Group.Conflation
 	s.countsEach = s.opts.RetryPerMessage && !target.Group.Conflation && a.svc.RequireFormat(state.FormatJobs) == nil
+	if target.cursor == target.before {
+		s.room = &target.firstChange
+	}
 	s.backoff = a.svc.backoffOf(s.opts)
 	if a.svc.RequireFormat(state.FormatSteady) == nil { // an ack must succeed in a cluster with older members too
 		s.errorForm = a.svc.errorForm

@@ -27,6 +27,7 @@ func (svc *Service) AckInBatch(batch *Batch, tenant queend.ID, group string, ite
 	if results == nil {
 		return nil, engine.ErrMustWait
 	}
+	batch.acked = slices.Grow(batch.acked, len(a.order))
 	for _, target := range a.order {
 		batch.acked = append(batch.acked, target.GroupPartition)
 	}

@@ -1,6 +1,8 @@
 package consume
 
 import (
+	"slices"
+
 	"queend"
 	"queend/segment"
 )
@@ -20,6 +22,10 @@ type batchIDs struct {
 	// slots is a hash table with linear probing. A slot holds an id's index plus one, and lower
 	// indexes were inserted first.
 	slots []uint32
+
+	// The memory for a single UUID.
+	smallText  [36]byte
+	smallTable [5]uint32
 }
 
 // cursorKey identifies a cursor. Ids are never reused, so a stale key is harmless.
@@ -44,11 +50,9 @@ func batchIDsOf(messages []Delivered) *batchIDs {
 	for slots < 2*len(messages) {
 		slots *= 2
 	}
-	both := make([]uint32, len(messages)+slots)
-	b := &batchIDs{
-		from: messages[0].Offset, end: messages[len(messages)-1].Offset + 1, oldest: messages[0].Time,
-		text: make([]byte, 0, size), ends: both[:0:len(messages)], slots: both[len(messages):],
-	}
+	b := &batchIDs{from: messages[0].Offset, end: messages[len(messages)-1].Offset + 1, oldest: messages[0].Time}
+	both := slices.Grow(b.smallTable[:0], len(messages)+slots)[:len(messages)+slots]
+	b.text, b.ends, b.slots = slices.Grow(b.smallText[:0], size), both[:0:len(messages)], both[len(messages):]
 	hasGaps := int64(b.end-b.from) > int64(len(messages))
 	for i := range messages {
 		if hasGaps {

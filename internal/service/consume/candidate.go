@@ -30,6 +30,7 @@ type candidate struct {
 	pos        delivery.Position
 	from       queend.Offset     // the first message of the claim
 	msgs       []segment.Message // the batch that prepare has found
+	fromTail   []segment.Message // what an earlier prepare has decoded
 	read       reading
 	jobs       *jobClaim // nil unless it delivers jobs
 	portion    int       // of jobs in one turn, or 0 if it has only one turn
@@ -205,7 +206,11 @@ func (p *popPlan) gatherHead(c *candidate) action {
 func (p *popPlan) fetch(c *candidate, want int, maxBytes int64) bool {
 	switch {
 	case c.partition.InTail(c.from):
-		c.msgs = readFromTail(c.partition, c.from, want, maxBytes)
+		same := want > 0 && len(c.fromTail) == want && c.fromTail[0].Offset == c.from
+		if !same || payloadBytes(c.fromTail) > maxBytes {
+			c.fromTail = readFromTail(c.partition, c.from, want, maxBytes)
+		}
+		c.msgs = c.fromTail
 	case c.read.covers(c, want):
 		c.msgs = c.read.first(want)
 	default:

@@ -81,6 +81,9 @@ func (p *popPlan) collectFrom(g *state.Group, left *int) {
 // wantsMore reports whether another partition may be picked. Candidates that only skip trimmed
 // offsets do not count against the partition limit.
 func (p *popPlan) wantsMore() bool {
+	if len(p.picked) < p.limits.partitions && !p.jobsArePartitions() {
+		return true
+	}
 	giving, most := 0, p.limits.partitions+maxSkips
 	for _, c := range p.picked {
 		if c.pos.Next < c.partition.End {
@@ -97,7 +100,7 @@ func (p *popPlan) wantsMore() bool {
 func (p *popPlan) pick(part *state.Partition, g *state.Group, left *int) {
 	c := p.spare
 	if c == nil {
-		c = new(candidate)
+		c = p.svc.candidates.take()
 	}
 	*c = candidate{partition: part, group: g, taking: delivery.Taking{Partition: part, Group: g, Leases: !p.req.AutoAck}}
 	c.queueTurn, p.spare = p.queueTurn, c
@@ -176,12 +179,17 @@ func (p *popPlan) returnCandidates() {
 
 // claim claims the ready candidates in one record, and reports whether it got messages.
 func (p *popPlan) claim() bool {
+	if len(p.picked) == 0 {
+		return false
+	}
 	svc := p.svc
 	rec := svc.Begin()
+	p.growFor(rec)
 	lease := svc.MintID(rec.Timestamp)
 	left := room{p.limits, svc.Config.PopMaxBytes, store.MaxPageOtherBytes}
 	rest := p.picked[:0]
-	var taken, spent []*candidate
+	taken := make([]*candidate, 0, MaxPopPartitions)
+	var spent []*candidate
 	for _, c := range p.picked {
 		v := p.decide(c, &left)
 		p.pass(rec, c, &v)
@@ -212,6 +220,7 @@ func (p *popPlan) claim() bool {
 	p.conclude(rec, lease)
 	for _, c := range taken {
 		p.drop(c, len(c.msgs))
+		svc.candidates.put(c)
 	}
 	for _, c := range spent {
 		p.redrive(c)
@@ -220,6 +229,17 @@ func (p *popPlan) claim() bool {
 		svc.producer.Capacity.MakeRoom()
 	}
 	return delivers
+}
+
+// growFor allocates the record and the result once for all candidates.
+func (p *popPlan) growFor(rec *state.Record) {
+	messages := 0
+	for _, c := range p.picked {
+		messages += len(c.msgs)
+	}
+	rec.Encoder.Grow(len(p.picked) * state.CursorBytes)
+	p.result.Messages = slices.Grow(p.result.Messages, messages)
+	p.result.giveBack = slices.Grow(p.result.giveBack, len(p.picked))
 }
 
 // pass plans moving the cursor past the messages that a verdict leaves out. The claim then begins there.
@@ -280,7 +300,7 @@ func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left
 func (p *popPlan) leasePartition(rec *state.Record, c *candidate, lease queend.ID) claimed {
 	cur := p.claimedCursor(rec.Timestamp, c, lease)
 	delivery.PlanTrial(c.group, c.pos.Cursor, &cur)
-	rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: cur})
+	rec.AddCursor(c.partition.ID, &cur)
 	from := new(deliveredFrom(c.partition))
 	from.Attempt, from.marks = 1, cur.Marks()
 	if !p.req.AutoAck {
@@ -323,7 +343,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 		return cur
 	}
 	if cur.Inflight == nil {
-		cur.Inflight = &state.Inflight{}
+		cur = *cur.CloneInto(&p.svc.claimedCursor)
 	}
 	inflight := cur.Inflight
 	p.countAttempt(inflight, c, last)

@@ -30,6 +30,10 @@ type Service struct {
 
 	errorForm func(string, *state.Options) string // storedError, kept here so that no ack allocates it
 
+	// Memory that claims reuse; the state lock guards it.
+	candidates    spares[candidate]
+	claimedCursor state.CursorCopy
+
 	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }
 

@@ -38,5 +38,6 @@
 //	cycle.go, cycleack.go              the same for a stream processor
 //	position.go, positionplan.go       setting cursors in such a record
 //	caller.go, parsetime.go            checking the name of a worker, and reading a start time
+//	spares.go                          reusing the memory that plans need for each partition
 //	batch.go, poll.go                  acks and pops for the event loop, which must never block
 package consume

@@ -252,6 +252,7 @@ func (p *popPlan) finish() {
 // attempt claims messages, or says what the pop must wait for. The caller holds the lock.
 func (p *popPlan) attempt() step {
 	svc := p.svc
+	defer svc.delivery.PassFurther(p.waiter)
 	svc.CatchUp()
 	p.examined = 0
 	p.lsn = svc.Log.Last()
@@ -424,6 +425,7 @@ func (p *popPlan) resolve() (err error) {
 // wake-up is lost.
 func (p *popPlan) park() step {
 	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
+	p.waiter.Room = min(p.limits.batch, p.limits.partitions)
 	p.passingSince, p.refills = 0, 0
 	p.meter.Share.Release()
 	p.svc.delivery.PassWake(p.waiter)

@@ -53,7 +53,8 @@ type settling struct {
 	// gone holds offsets that retention has removed (R31). The caller checks those in
 	// settlement.filed, and settles again if one is missing.
 	gone    map[queend.Offset]bool
-	scratch []verdict // reusable memory; may be nil
+	scratch []verdict         // reusable memory; may be nil
+	room    *state.CursorCopy // the same for the new cursor
 }
 
 // settlement is the result of settling.
@@ -254,7 +255,10 @@ func (s *settling) next(adv *advance, verdicts []verdict) (cur *state.Cursor, re
 	if len(verdicts) == 0 {
 		return s.cursor, false, false
 	}
-	cur = s.cursor.Clone()
+	if s.room == nil {
+		s.room = new(state.CursorCopy)
+	}
+	cur = s.cursor.CloneInto(s.room)
 	inflight := cur.Inflight
 	end := inflight.SpanEnd()
 	held := !inflight.Lease.IsZero()

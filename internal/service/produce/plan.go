@@ -152,11 +152,14 @@ func (p *PushPlan) add(tg *target, it *PushItem, hash uint64) (out pushOutcome, 
 // cache misses of their duplicate checks overlap.
 func (p *PushPlan) addAll(items []PushItem, results []PushResult) (ready bool) {
 	p.Size, ready = len(items), true
-	const step = 32
+	const step = state.PrefetchStep
 	for some := range slices.Chunk(items, step) {
 		var targets [step]*target
 		var hashes [step]uint64
 		wanted := make([]uint64, 0, step)
+		if q := p.queue(some[0].Queue).live; q != nil && some[0].Partition != some[len(some)-1].Partition {
+			p.svc.State.PrefetchByName(q, len(some), func(i int) string { return some[i].Partition })
+		}
 		for i := range some {
 			targets[i], hashes[i] = p.findTarget(&some[i]), segment.Hash(some[i].TxnID)
 			if targets[i].mayHave(some[i].TxnID) {
@@ -276,7 +279,7 @@ func (p *PushPlan) addTarget(key targetKey) *target {
 	}
 	if tg.live != nil {
 		tg.id, tg.first = tg.live.ID, tg.live.End
-		tg.maxKey = tg.live.MaxSortKey(p.windowStart(tg))
+		tg.since = p.windowStart(tg)
 	} else {
 		tg.id = p.svc.State.ReservePartition(p.rec)
 	}

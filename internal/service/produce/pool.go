@@ -47,8 +47,8 @@ func (p *PushPlan) joinPool(tg *target) {
 func (p *PushPlan) newPool(first *target, name string) *plannedPool {
 	pool, q := &plannedPool{name: name}, first.queue
 	for live := range p.svc.State.PoolPartitions(q.live, name) {
-		maxKey := live.MaxSortKey(p.windowStart(first))
-		pool.stored = append(pool.stored, target{targetKey: targetKey{q, live.Name}, live: live, maxKey: maxKey})
+		since := p.windowStart(first)
+		pool.stored = append(pool.stored, target{targetKey: targetKey{q, live.Name}, live: live, since: since})
 	}
 	return pool
 }

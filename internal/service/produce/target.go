@@ -22,7 +22,8 @@ type target struct {
 	live     *state.Partition // nil if the push creates the partition
 	pool     *plannedPool     // nil unless other partitions may have the originals of its items
 	first    queend.Offset    // the offset of the first item
-	maxKey   uint64           // the highest id sort key in the dedup window
+	maxKey   uint64           // the highest id sort key in the dedup window; 0 until it is needed
+	since    int64            // when that window begins
 	minted   queend.ID        // its last minted message id
 	items    []plannedItem
 	one      [1]plannedItem // initial storage for items
@@ -89,8 +90,17 @@ func (tg *target) mayHave(txn []byte) bool {
 		return false
 	}
 	sortKey, ok := segment.Place(txn)
-	return !ok || sortKey <= tg.maxKey
+	if !ok || txn[versionDigit] == '4' { // a random id is seldom the highest, and finding out visits every run
+		return true
+	}
+	if tg.maxKey == 0 {
+		tg.maxKey = tg.live.MaxSortKey(tg.since)
+	}
+	return sortKey <= tg.maxKey
 }
+
+// versionDigit is the position of the version in the text of a UUID.
+const versionDigit = 14
 
 // repeated returns the index of an earlier item with the same transaction id.
 func (tg *target) repeated(item *plannedItem) (int, bool) {
