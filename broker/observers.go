@@ -45,7 +45,7 @@ func (o observers) PartitionRemoving(p *state.Partition) {
 func (o observers) Appended(p *state.Partition, n int) {
 	o.b.traffic.NotePush(p, n)
 	o.b.store.TailGrew(p)
-	o.b.retention.Watch(p)
+	o.b.retention.Appended(p, n)
 	o.b.capacity.Appended(p)
 	o.b.delivery.Appended(p)
 }

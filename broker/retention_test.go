@@ -2,8 +2,12 @@ package broker
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
+
+	"gotest.tools/v3/assert"
 
 	"queend"
 	"queend/internal/core/state"
@@ -313,5 +317,47 @@ func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
 		if box.Start != want {
 			t.Fatalf("start %d after %d deletions, want %d", box.Start, i+1, want)
 		}
+	}
+}
+
+func TestR90_EachRoundIsExactThroughPushesFlushesAndMerges(t *testing.T) {
+	for _, limit := range []int64{5, 50, 100} {
+		c, random := newClock(), rand.New(rand.NewPCG(1, uint64(limit)))
+		b := openTest(t, testConfig(t.TempDir(), c))
+		l := newTestPartition(t, b, c, options(func(o *Options) { o.MaxWaitTimeSeconds = limit }))
+		var pushed []int64
+		for i := range 400 {
+			l.push(10, fmt.Sprint(i))
+			pushed = append(pushed, l.p().LastPush)
+			if random.IntN(6) == 0 {
+				l.flush()
+				assert.NilError(t, b.store.MergeIfDue())
+			}
+			pause := Millisecond + random.Int64N(2*Second)
+			if random.IntN(100) == 0 {
+				pause += limit * Second
+			}
+			l.cycle(pause)
+			want, _ := slices.BinarySearch(pushed, b.engine.Now()-limit*Second)
+			assert.Equal(t, int(l.start()), want, "limit %d, round %d", limit, i)
+		}
+	}
+}
+
+func TestR90_OneRoundTakesAnyNumberOfPartitions(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "maxWaitTimeSeconds=100")
+	for round := range 20 {
+		items := make([]PushItem, 1000)
+		for i := range items {
+			items[i] = PushItem{Queue: "q", Partition: fmt.Sprint(round, "-", i), Payload: []byte("1")}
+		}
+		r.pushItems(items)
+		r.later(Second)
+	}
+	r.later(100 * Second)
+	r.b.retention.Run()
+	for p := range r.b.engine.State.Partitions.All() {
+		assert.Assert(t, p.Empty(), p.Name)
 	}
 }

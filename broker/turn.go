@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"queend"
 	"queend/internal/service/consume"
@@ -18,6 +19,7 @@ import (
 // append meanwhile is committed with it.
 type Turn struct {
 	b      *Broker
+	began  time.Duration
 	pushes produce.Batch
 	others consume.Batch
 	rows   kv.Batch
@@ -26,7 +28,7 @@ type Turn struct {
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
 func (b *Broker) BeginTurn() *Turn {
 	b.engine.Log.BeginTurn()
-	return &Turn{b: b}
+	return &Turn{b: b, began: b.engine.Uptime()}
 }
 
 // End returns when everything that the turn has done is durable. After an error none of the
@@ -34,6 +36,7 @@ func (b *Broker) BeginTurn() *Turn {
 // clears the Turn, so a long poll that still points to it keeps no messages in memory.
 func (t *Turn) End() error {
 	defer func() { *t = Turn{} }()
+	t.b.engine.Budget.NoteWait(t.b.engine.Uptime() - t.began)
 	if err := t.b.engine.Log.EndTurn(); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"runtime"
 	"sync"
 	"sync/atomic"
 
@@ -57,6 +58,7 @@ type Engine struct {
 	shipped   atomic.Uint64 // see Shipped
 	disk      diskGate
 	Admission admission
+	Budget    cpuBudget
 	rates     rates
 
 	TimerSignal    chan struct{}   // wakes the timer loop
@@ -79,6 +81,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.Meters = MetersOf(&cfg)
+	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
 	if e.Jobs.bucket = cfg.Objects.Store != nil; e.Jobs.bucket {
 		e.Bucket = &objstore.Counter{Store: cfg.Objects.Store}

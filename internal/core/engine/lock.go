@@ -41,18 +41,30 @@ func (e *Engine) Holder() Job { return e.holder }
 // mutex is being handed to goroutines that have waited for a millisecond.
 func (e *Engine) lock(job Job) {
 	switch {
+	case job == JobReplica: // it serves the leader's requests
+		e.awaitLock()
+		e.Meters.count(job, holding, 1)
 	case job != Request:
 		e.mu.Lock()
 		e.Meters.count(job, holding, 1)
 	case e.mu.TryLock():
 		e.waits.counts[0].Add(1)
 	default:
-		began := e.Meters.now()
-		e.mu.Lock()
-		e.waits.add(e.Meters.now() - began)
+		e.waits.add(e.awaitLock())
 	}
 	e.holder = job
 }
+
+func (e *Engine) awaitLock() (wait time.Duration) {
+	began := e.Uptime()
+	e.mu.Lock()
+	wait = e.Uptime() - began
+	e.Budget.NoteWait(wait)
+	return wait
+}
+
+// Uptime is the clock for the waits of requests.
+func (e *Engine) Uptime() time.Duration { return e.Meters.now() }
 
 func (e *Engine) unlock() {
 	if e.holder != Request {

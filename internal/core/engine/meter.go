@@ -10,7 +10,7 @@ import (
 // Meters count the time of the background jobs. Time counts for the job whose goroutine spends it, so the flush within
 // a checkpoint counts for the checkpoint. They can be read while the state lock is stuck.
 type Meters struct {
-	// now is not Config.Now, because most holds of the lock are shorter than its microsecond. Nothing is decided by it.
+	// now is not Config.Now, because most holds of the lock are shorter than its microsecond. Only rests depend on it.
 	now  func() time.Duration
 	jobs [jobCount]meter
 }

@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/sched"
@@ -12,13 +13,10 @@ func (svc *Service) idleUntil(p *state.Partition) int64 {
 }
 
 // cleanUp removes the partitions that are empty and have been idle for long enough.
-func (svc *Service) cleanUp(step []*state.Partition) {
+func (svc *Service) cleanUp(step []queend.PartitionID) {
 	svc.LockedFor(engine.JobRetention, func() {
 		rec := svc.Begin()
-		for _, p := range step {
-			if svc.State.Partitions.Get(p.ID) != p {
-				continue
-			}
+		for _, p := range svc.State.Partitions.AppendAll(nil, step) {
 			due := svc.idleUntil(p)
 			if svc.Plans() && due < rec.Timestamp && isUnused(p, rec.Timestamp) {
 				rec.Add(&state.PartitionGone{ID: p.ID})

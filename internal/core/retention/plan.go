@@ -12,7 +12,7 @@ import (
 )
 
 // retainStep examines some partitions, and logs their changes.
-func (svc *Service) retainStep(step []*state.Partition) error {
+func (svc *Service) retainStep(step []queend.PartitionID) error {
 	err := svc.tryStep(step, true)
 	for err == nil && svc.unfinished && !svc.Stopping() {
 		err = svc.tryStep(step, true)
@@ -27,50 +27,51 @@ func (svc *Service) retainStep(step []*state.Partition) error {
 	return err
 }
 
-// tryStep is one attempt of retainStep. A follower only forgets ids, and leaves the removal of
-// messages to the leader (CL7).
-func (svc *Service) tryStep(step []*state.Partition, exactLosses bool) error {
+// tryStep is one attempt of retainStep. The partitions do not depend on each other, so each hold of the lock commits
+// those that need no further read.
+func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 	now := int64(0) // the time of the first round, which all rounds use so that their reads match
-	return svc.store.NewTolerantLookup().For(engine.JobRetention).Plan(func(lookup *store.IDLookup) bool {
-		rec, ready := svc.Begin(), true
-		svc.unfinished = false
-		local := rec // a single node logs both kinds of events together
+	svc.unfinished = false
+	return svc.lookup.Plan(func(lookup *store.IDLookup) bool {
+		r := removal{lookup: lookup, exactLosses: exactLosses, rec: svc.Begin()}
+		r.local = r.rec
 		if svc.Replica != nil {
-			local = svc.BeginLocal()
+			r.local = svc.BeginLocal()
 		}
 		if svc.Plans() {
-			now = cmp.Or(now, rec.Timestamp)
+			now = cmp.Or(now, r.rec.Timestamp)
 		} else {
 			now = cmp.Or(now, svc.LoggedNow())
 		}
-		starts := make([]queend.Offset, len(step))
-		for i, p := range step {
-			if svc.State.Partitions.Get(p.ID) != p {
-				continue
-			}
-			start, planned := svc.planRetention(rec, local, now, lookup, p)
-			if planned && exactLosses && start > p.Start && p.Ordinal >= 0 {
-				_, planned = delivery.Slowest(lookup, p) // it looks up the position of every group
-			}
-			starts[i], ready = start, ready && planned
-		}
-		if !ready {
-			return false
-		}
-		for i, p := range step {
-			if starts[i] > p.Start {
-				svc.losses.NoteRemoval(lookup, p, starts[i], ageLimit(&p.Queue.Options), rec.Timestamp)
+		all := svc.State.Partitions.AppendAll(make([]*state.Partition, 0, len(step)), step)
+		state.Prefetch(all)
+		planned := all[:0]
+		step = nil
+		for _, p := range all {
+			if svc.planRetention(&r, now, p) {
+				planned = append(planned, p)
+			} else {
+				step = append(step, p.ID)
 			}
 		}
-		svc.commit(rec, local)
-		for _, p := range step {
+		svc.commit(r.rec, r.local)
+		fired := svc.Now()
+		for _, p := range planned {
 			p.RetentionDue = false
-			if svc.State.Partitions.Get(p.ID) == p {
-				svc.Watch(p)
+			if p.RetentionAt <= fired {
+				p.RetentionAt = 0
 			}
+			svc.Watch(p)
 		}
-		return true
+		return len(step) == 0
 	})
+}
+
+// removal is what one hold of the lock plans.
+type removal struct {
+	rec, local  *state.Record // for messages and for ids; the same on a single node
+	lookup      *store.IDLookup
+	exactLosses bool
 }
 
 // ageLimit names the option that removes a queue's messages whether or not they are consumed.
@@ -94,12 +95,12 @@ func (svc *Service) commit(rec, local *state.Record) {
 	svc.CommitLocal(local)
 }
 
-// planRetention adds the event that removes a partition's expired messages to rec, and the one for
-// its expired ids to local. It returns the new first offset, or false if the lookup must load first.
-func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *store.IDLookup, p *state.Partition) (queend.Offset, bool) {
-	start, ready := svc.newStart(now, lookup, p)
+// planRetention adds the events that remove a partition's expired messages and ids. It returns false, and adds none, if
+// the lookup must load first. A follower only forgets ids, and leaves the messages to the leader (CL7).
+func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (ready bool) {
+	start, ready := svc.newStart(now, r.lookup, p)
 	if !ready {
-		return 0, false
+		return false
 	}
 	if !svc.Plans() {
 		start = p.Start
@@ -107,15 +108,22 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 	if reach := p.RemovalStep(start); reach < start {
 		start, svc.unfinished = reach, true
 	}
+	oldest := p.Oldest
 	if cold := p.Cold(); start < p.LocalStart() {
-		p.Oldest = cold[cold.At(start)].LastTime // a cold run expires as a whole (OS27)
+		oldest = cold[cold.At(start)].LastTime // a cold run expires as a whole (OS27)
 	} else if start < p.End && p.Ordinal >= 0 {
-		if p.Oldest, ready = lookup.TimeAt(p, start); !ready {
-			return 0, false
-		}
+		oldest, ready = r.lookup.TimeAt(p, start)
 	}
+	if ready && r.exactLosses && start > p.Start && p.Ordinal >= 0 {
+		_, ready = delivery.Slowest(r.lookup, p) // it looks up the position of every group
+	}
+	if !ready {
+		return false
+	}
+	p.Oldest = oldest
 	if start > p.Start {
-		engine.Discard(rec, p, start, false)
+		svc.losses.NoteRemoval(r.lookup, p, start, ageLimit(&p.Queue.Options), r.rec.Timestamp)
+		engine.Discard(r.rec, p, start, false)
 	}
 	cutoff := now - svc.store.IDWindow(p)
 	n := 0
@@ -124,9 +132,9 @@ func (svc *Service) planRetention(rec, local *state.Record, now int64, lookup *s
 		n++
 	}
 	if n > 0 {
-		local.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
+		r.local.Add(&state.IDsGone{Partition: p.ID, Below: p.Runs()[n-1].Last + 1})
 	}
-	return start, true
+	return true
 }
 
 // newStart returns the first offset that a partition must still retain.
@@ -140,7 +148,7 @@ func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partiti
 		return start, true
 	}
 	l := state.RetentionOf(&p.Queue.Options)
-	if l.Any > 0 {
+	if l.Any > 0 && p.Oldest < now-l.Any {
 		if start, ready = lookup.FirstAt(p, now-l.Any); !ready {
 			return 0, false
 		}

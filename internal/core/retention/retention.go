@@ -26,26 +26,28 @@ type Service struct {
 	store  *store.Store
 	losses *loss.Counter
 
-	running    sync.Mutex // held during a round
-	unfinished bool       // the last step has stopped among many open jobs; running guards it
+	running    sync.Mutex      // held during a round
+	lookup     *store.IDLookup // running guards it
+	unfinished bool            // the last step has stopped among many open jobs; running guards it
 
-	Due         []*state.Partition    // partitions that may have expired messages
-	idle        []*state.Partition    // partitions that may have been idle for long enough to be removed
+	Due         []queend.PartitionID  // partitions that may have expired messages
+	idle        []queend.PartitionID  // partitions that may have been idle for long enough to be removed
 	groups      map[*state.Queue]bool // queues with a changed group, which may no longer hold back retention
 	deadLetters map[*state.Queue]bool // queues whose dead letters were added or removed
 	expiring    map[*state.Queue]bool // queues that may have dead letters with a time limit
 
-	expiryTimer  uint8 // adds the partition in Key.A to Due
+	// expiries has the partitions by RetentionAt. In the engine's wheel, each would wake a goroutine for nothing.
+	expiries     *sched.Wheel
 	cleanupTimer uint8 // adds the partition in Key.A to idle (R94)
 }
 
 // New returns a Service.
 func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
 	svc := &Service{
-		Engine: e, store: st, losses: losses,
+		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.JobRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
 	}
-	svc.expiryTimer, svc.cleanupTimer = e.RegisterTimer(svc.onRetentionTimer), e.RegisterTimer(svc.onRetentionTimer)
+	svc.expiries, svc.cleanupTimer = sched.New(0), e.RegisterTimer(svc.onCleanupTimer)
 	return svc
 }
 
@@ -72,29 +74,46 @@ func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.StartSweep(q, q, svc.Watch)
 }
 
-func (svc *Service) onRetentionTimer(_ int64, k sched.Key) {
-	p := svc.State.Partitions.Get(queend.PartitionID(k.A))
-	switch {
-	case p == nil:
-	case k.Kind == svc.cleanupTimer:
-		svc.idle = append(svc.idle, p)
-	default:
-		if p.RetentionAt <= svc.Now() {
-			p.RetentionAt = 0
-		}
-		svc.listDue(p)
+func (svc *Service) onCleanupTimer(_ int64, k sched.Key) {
+	svc.idle = append(svc.idle, queend.PartitionID(k.A))
+}
+
+// expiryStep is about how many timers takeExpired fires in one hold of the lock.
+const expiryStep = 16384
+
+// takeExpired appends the partitions whose timers are due.
+func (svc *Service) takeExpired(due []queend.PartitionID) []queend.PartitionID {
+	for more := true; more; {
+		svc.LockedFor(engine.JobRetention, func() {
+			now, enough := svc.Now(), len(due)+expiryStep
+			for more && len(due) < enough {
+				next, found := svc.expiries.Next()
+				until := min(next+state.Second/10, now)
+				svc.expiries.Due(until, func(_ int64, k sched.Key) { due = append(due, queend.PartitionID(k.A)) })
+				more = found && until < now
+			}
+		})
 	}
+	return due
 }
 
 func (svc *Service) listDue(p *state.Partition) {
 	if !p.RetentionDue {
 		p.RetentionDue = true
-		svc.Due = append(svc.Due, p)
+		svc.Due = append(svc.Due, p.ID)
 	}
 }
 
-// Watch sets the timers of a partition. It must be called after a push, after offloading, and after
-// the queue's options change.
+// Appended is Watch after a push of n messages. They cannot expire before an older one, so if a timer is about to fire
+// for that, it spares the cache misses.
+func (svc *Service) Appended(p *state.Partition, n int) {
+	soon := p.RetentionAt != 0 && p.RetentionAt < p.LastPush+state.Minute
+	if !soon || p.Retained() == int64(n) {
+		svc.Watch(p)
+	}
+}
+
+// Watch sets the timers of a partition. It must be called after offloading, and after the queue's options change.
 func (svc *Service) Watch(p *state.Partition) {
 	if p.Ordinal < 0 {
 		svc.deadLetters[p.Queue] = true
@@ -113,7 +132,7 @@ func (svc *Service) Watch(p *state.Partition) {
 		return
 	}
 	p.RetentionAt = due
-	svc.Schedule(due, sched.Key{Kind: svc.expiryTimer, A: uint64(p.ID)})
+	svc.expiries.Add(due, sched.Key{A: uint64(p.ID)})
 }
 
 // retainDue returns the earliest time at which messages or ids of a partition may expire, or
@@ -144,18 +163,19 @@ func (svc *Service) retainDue(p *state.Partition) int64 {
 }
 
 // Run does one round of retention for the listed partitions, in short holds of the lock. A long round rests between
-// them until it has lasted one interval.
+// them, and is late once it has lasted half an interval.
 func (svc *Service) Run() {
 	svc.running.Lock()
 	defer svc.running.Unlock()
 	svc.Tick(engine.JobRetention)
-	held := false
-	svc.LockedFor(engine.JobRetention, func() { held = svc.State.Held() })
+	held, began := false, int64(0)
+	svc.LockedFor(engine.JobRetention, func() { held, began = svc.State.Held(), svc.Now() })
+	defer svc.LockedFor(engine.JobRetention, func() { svc.store.NoteRetention(began) })
 	if held {
 		return
 	}
 	svc.expireDeadLetters()
-	var due, idle []*state.Partition
+	var due, idle []queend.PartitionID
 	var queues []*state.Queue
 	svc.LockedFor(engine.JobRetention, func() {
 		queues = slices.Collect(maps.Keys(svc.groups))
@@ -178,8 +198,12 @@ func (svc *Service) Run() {
 		due, idle = svc.Due, svc.idle
 		svc.Due, svc.idle = nil, nil
 	})
+	due = svc.takeExpired(due)
+	slices.Sort(due) // neighbours share pages of memory and of files
+	due = slices.Compact(due)
+
 	var failed error
-	late := svc.store.After(svc.Config.RetentionMS * state.Millisecond)
+	late := svc.store.After(svc.Config.RetentionMS * state.Millisecond / 2)
 	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, late)
 	for step := range slices.Chunk(due, retainStep) {
 		failed = cmp.Or(failed, svc.retainStep(step))

@@ -1,7 +1,6 @@
 package retention
 
 import (
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -9,6 +8,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend"
 	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
 	"queend/internal/core/loss"
@@ -49,9 +49,12 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 func TestARoundRestsOnlyAfterAFullStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		svc, p := newService(t)
-		for name, list := range map[string]*[]*state.Partition{"due": &svc.Due, "idle": &svc.idle} {
+		for name, list := range map[string]*[]queend.PartitionID{"due": &svc.Due, "idle": &svc.idle} {
 			for _, n := range []int{retainStep - 1, retainStep} {
-				svc.Locked(func() { *list = slices.Repeat([]*state.Partition{p}, n) })
+				for i := range queend.PartitionID(n) {
+					*list = append(*list, p.ID+i)
+				}
+				svc.Budget.NoteWait(engine.LongWait)
 				began := time.Now() // in the bubble, it advances only during a sleep
 				svc.Run()
 				assert.Check(t, time.Since(began) > 0 == (n == retainStep), "%d %s partitions", n, name)

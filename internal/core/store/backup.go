@@ -75,7 +75,7 @@ func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 }
 
 // Base is Snapshot for the continuous backup. It ends early if the disk is nearly full while it keeps a segment file
-// from being deleted (OS13). While it is not urgent, it rests between reads of segment files. Only one may run at a
+// from being deleted (OS13). It rests between reads of segment files, less while it is urgent. Only one may run at a
 // time.
 func (s *Store) Base(ctx context.Context, to BackupSink, urgent func() bool) error {
 	l := s.newBackup(engine.JobOf(ctx), baseDir)

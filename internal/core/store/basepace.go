@@ -10,11 +10,11 @@ import (
 // A base of the continuous backup verifies every new segment file. For a gigabyte of short runs that takes a CPU for
 // half a minute, in which the consumers of a busy broker would fall behind.
 
-// baseRestsFor is how long one attempt at a base keeps to its share of a CPU, which bounds the delay of a large one.
+// baseRestsFor is the time after which an attempt at a base is late, which bounds the delay of a large one.
 const baseRestsFor = state.Hour
 
-// resting returns a sink that rests before each read of a file, unless the base is urgent or the disk needs the files
-// that it pins.
+// resting returns a sink that rests before each read of a file. It is late if the base is urgent, or if the disk needs
+// the files that it pins.
 func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
 	late := s.After(baseRestsFor)
 	hurry := func() bool { return urgent() || s.DiskIsTight() || late() }

@@ -10,6 +10,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 )
@@ -34,37 +35,40 @@ func (s slowSink) Add(name string, size int64, r io.Reader) error {
 	return nil
 }
 
-func TestABaseRestsForAnHourUnlessItIsUrgentOrTheDiskIsTight(t *testing.T) {
+func TestABaseIsLateAfterAnHourOrIfItIsUrgentOrTheDiskIsTight(t *testing.T) {
 	r := newStoreRig(t)
 	r.spool = &spool.Spool{}
 	r.push("q", 2000, numberedIDs("m", 100)...)
 	r.mustFlush()
 	r.setDiskFull(false)
+	r.keepRequestsWaiting()
+	const lateRest = 2 * state.Millisecond
 	var rests []int64
 	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
 	never := func() bool { return false }
 
 	assert.NilError(t, r.Snapshot(t.Context(), slowSink{r}))
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, func() bool { return true }))
-	assert.Equal(t, len(rests), 0)
+	assert.DeepEqual(t, rests, []int64{lateRest, lateRest})
 
-	const rest = shareRest * 2 * state.Millisecond
+	rests = nil
+	const rest = engine.MaxRest * 2 * state.Millisecond
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
 	assert.DeepEqual(t, rests, []int64{rest, rest})
 
 	rests = nil
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, func() bool { return len(rests) > 0 }))
-	assert.DeepEqual(t, rests, []int64{rest})
+	assert.DeepEqual(t, rests, []int64{rest, lateRest})
 
 	rests = nil
 	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(state.Hour) }
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
-	assert.DeepEqual(t, rests, []int64{rest})
+	assert.DeepEqual(t, rests, []int64{rest, lateRest})
 
 	rests = nil
 	r.Config.StatDisk = func(string) (uint64, uint64, error) { return 90 << 30, 100 << 30, nil }
 	r.CheckDisk()
 	assert.Assert(t, r.DiskIsTight() && !r.DiskIsFull())
 	assert.NilError(t, r.Base(t.Context(), slowSink{r}, never))
-	assert.Equal(t, len(rests), 0)
+	assert.DeepEqual(t, rests, []int64{lateRest, lateRest})
 }

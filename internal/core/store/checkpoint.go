@@ -264,14 +264,15 @@ func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ che
 
 // fillCheckpoint writes the snapshot to f and syncs f.
 func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header, globals []byte) error {
-	w, err := checkpoint.NewWriter(f, header, s.NewPacer(s.checkpoints.writer, spread, nil).Rest)
+	pacer := s.NewPacer(s.checkpoints.writer, draining, nil)
+	w, err := checkpoint.NewWriter(f, header, pacer.Rest)
 	if err != nil {
 		return err
 	}
 	if err := w.Add(globals); err != nil {
 		return err
 	}
-	if err := s.writeEntries(w, header.IsBase()); err != nil {
+	if err := s.writeEntries(w, pacer, header.IsBase()); err != nil {
 		return err
 	}
 	s.step("images")
@@ -283,7 +284,7 @@ func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header, globals []b
 }
 
 // writeEntries writes the entries of the snapshot, and releases the lock for each write.
-func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
+func (s *Store) writeEntries(w *checkpoint.Writer, pacer *Pacer, base bool) error {
 	var err error
 	write := func(entries []byte) {
 		if err == nil {
@@ -295,6 +296,7 @@ func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 		rest = s.State.WalkSnapshot(base, s.WalkStep, func(entries []byte) {
 			s.Unlocked(func() {
 				write(entries)
+				pacer.Rest(0)
 				s.step("walking")
 			})
 		})
@@ -308,7 +310,7 @@ func (s *Store) writeEntries(w *checkpoint.Writer, base bool) error {
 // (CL10). It returns the last one. Those after lsn matter because a partition that they delete is not
 // flushed, so a start must replay them to find no gap.
 func (s *Store) persistThrough(lsn queend.LSN) (last queend.LSN, err error) {
-	if _, err := s.flush(s.checkpoints.writer); err != nil {
+	if _, err := s.flushThrough(s.checkpoints.writer, lsn); err != nil {
 		return 0, err
 	}
 	s.LockedFor(s.checkpoints.writer, func() {

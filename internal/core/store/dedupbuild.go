@@ -16,6 +16,9 @@ const (
 	// indexAfter is how many run searches between two calls of IndexIfDue justify building an
 	// index. Together they take about a millisecond.
 	indexAfter = 1000
+	// widePartitions is the number of partitions beyond which a queue is indexed before its first flush.
+	widePartitions = 4096
+
 	// indexBatch is how many ids of stored messages are added to the index at once.
 	indexBatch = 256 << 10
 )

@@ -447,12 +447,12 @@ func TestDeletingOldIndexFilesRestsOnlyIfNoIndexIsWanted(t *testing.T) {
 	}
 }
 
-func TestACompactionRestsForItsOwnWorkAndNotWhileItIsBehind(t *testing.T) {
+func TestACompactionRestsForItsOwnWorkAndLessWhileItIsBehind(t *testing.T) {
 	for generations, wantRest := range map[int]bool{4: true, 20: false} {
 		var worked, rested atomic.Int64
 		r := newStoreRig(t, func(c *engine.Config) {
 			still := c.Now
-			c.Now = func() int64 { return still() + worked.Add(shareStep) + rested.Load() }
+			c.Now = func() int64 { return still() + worked.Add(shortStep) + rested.Load() }
 		})
 		r.indexedQueue()
 		for range generations {
@@ -462,11 +462,12 @@ func TestACompactionRestsForItsOwnWorkAndNotWhileItIsBehind(t *testing.T) {
 			}
 			r.must(r.index.Add(&b))
 		}
-		r.flushRate.rest, r.rest = maxRest, func(d int64) { rested.Add(d) }
+		r.keepRequestsWaiting()
+		r.rest = func(d int64) { rested.Add(d) }
 		before := worked.Load()
 		r.must(r.CompactIndex())
 		work, rest := worked.Load()-before, rested.Load()
-		if rest > shareRest*work || rest > 0 != wantRest || len(r.indexFilePaths()) != 1 {
+		if rest > engine.MaxRest*work || 2*rest > work != wantRest || len(r.indexFilePaths()) != 1 {
 			t.Errorf("%d generations became %d with %d us of work and %d of rest",
 				generations, len(r.indexFilePaths()), work, rest)
 		}

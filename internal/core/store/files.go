@@ -261,7 +261,10 @@ func (s *Store) ReadIfLocal(id queend.FileID, fn func(*segment.Reader) error) er
 // FileRetired marks a file for deletion once the record that retires it is synced. That
 // record is the newest in the log. During replay the log is not open yet, and every record
 // counts as synced.
-func (s *Store) FileRetired(id queend.FileID) { s.Files.Retire(id, s.LastLocal()) }
+func (s *Store) FileRetired(id queend.FileID) {
+	s.Files.Retire(id, s.LastLocal())
+	delete(s.lives, id)
+}
 
 // RunDropped evicts what is cached of a run that is no longer used.
 func (s *Store) RunDropped(run *index.Run) { s.ids.forget(run) }

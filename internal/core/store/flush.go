@@ -1,8 +1,8 @@
 package store
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"queend"
@@ -43,6 +43,8 @@ type tailSpan struct {
 	indexed   *indexedQueue // nil unless its ids go into the dedup index
 }
 
+func (t tailSpan) needsOwnFile() bool { return t.tail.Bytes >= ownFileBytes }
+
 // TailGrew lists a partition for the next flush, and triggers one if the tails are large. The
 // caller holds the lock.
 func (s *Store) TailGrew(p *state.Partition) {
@@ -51,7 +53,7 @@ func (s *Store) TailGrew(p *state.Partition) {
 		if len(s.tails) == 0 {
 			s.tailSince = s.Now()
 		}
-		s.tails = append(s.tails, p)
+		s.tails = append(s.tails, p.ID)
 	}
 	if s.State.TailBytes.Load() > s.Config.TailBytes/2 {
 		engine.Notify(s.Signal)
@@ -77,12 +79,21 @@ func (s *Store) FlushIfDue() error {
 // the last record that installed a flushed file, which may be of an earlier flush, or 0.
 func (s *Store) Flush() (queend.LSN, error) { return s.flush(engine.Request) }
 
-func (s *Store) flush(job engine.Job) (lsn queend.LSN, err error) {
+func (s *Store) flush(job engine.Job) (queend.LSN, error) { return s.flushThrough(job, math.MaxUint64) }
+
+// flushThrough does nothing if an earlier flush has taken the messages through a record. With many partitions, an
+// extra flush would add many short runs.
+func (s *Store) flushThrough(job engine.Job, record queend.LSN) (lsn queend.LSN, err error) {
 	s.flushing.Lock()
 	defer s.flushing.Unlock()
+	if record < s.flushedBelow {
+		return s.lastFlush, nil
+	}
 	s.flusher = job
 	defer func() { s.Report(engine.JobFlush, err) }()
-	began, p := s.Config.Now(), s.NewPacer(job, spread, nil)
+	p := s.NewPacer(job, draining, nil)
+	var last queend.LSN
+	s.LockedFor(job, func() { last = s.Log.Last() })
 	spans, drop := s.takeTails(p)
 	if len(spans) == 0 {
 		s.LockedFor(job, func() { s.dropTailIDs(drop) })
@@ -103,12 +114,8 @@ func (s *Store) flush(job engine.Job) (lsn queend.LSN, err error) {
 		})
 		s.Admission.AddJoinLag(int64(len(files[i].runs)) * runMemory)
 	}
-	rest := s.flushRate.next(began, p.worked+s.Config.Now()-p.rested)
-	s.LockedFor(job, func() {
-		s.flushRate.rest = rest
-		s.dropTailIDs(drop)
-	})
-	s.lastFlush = lsn
+	s.LockedFor(job, func() { s.dropTailIDs(drop) })
+	s.lastFlush, s.flushedBelow = lsn, last+1
 	s.step("flushed")
 	s.Admission.Changed()
 	return lsn, s.SyncLocal()
@@ -118,17 +125,18 @@ func (s *Store) flush(job engine.Job) (lsn queend.LSN, err error) {
 // State.TailIDs that these tails cover. Messages that are pushed meanwhile go into this flush or
 // the next. It rests between its holds of the lock, for the same reason as install.
 func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
-	var list []*state.Partition
+	var list []queend.PartitionID
 	s.LockedFor(s.flusher, func() {
 		list, s.tails = s.tails, nil
 		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
 	})
+	slices.Sort(list) // the order of runs in a file, and of partitions in memory
 	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
 		s.LockedFor(s.flusher, func() {
-			for _, p := range part {
+			for _, p := range s.State.Partitions.AppendAll(nil, part) {
 				p.AwaitsFlush = false
-				if s.State.Partitions.Get(p.ID) == p && p.Tail != nil {
+				if p.Tail != nil {
 					spans = append(spans, tailSpan{
 						p: p, queue: p.Queue.ID, id: p.ID, start: p.LocalStart(), tail: p.CurrentTail(), indexed: s.indexed(p.Queue),
 						temporary: p.Tail.Bytes < shortTail && s.flushedRecently(p),
@@ -148,7 +156,6 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	for i := range spans {
 		spans[i].temporary = spans[i].temporary && total < s.Config.SegmentBytes/8*7
 	}
-	slices.SortFunc(spans, func(a, b tailSpan) int { return cmp.Compare(a.id, b.id) })
 	return spans, drop
 }
 
@@ -204,10 +211,12 @@ func (s *Store) writeSpans(p *Pacer, spans []tailSpan, ids *dedup.Batch) (_ []wr
 		}
 		return err
 	}
-	shared := make([]tailSpan, 0, len(spans))
+	shared := spans
+	if slices.ContainsFunc(spans, tailSpan.needsOwnFile) {
+		shared = slices.DeleteFunc(slices.Clone(spans), tailSpan.needsOwnFile)
+	}
 	for i := range spans {
-		if spans[i].tail.Bytes < ownFileBytes {
-			shared = append(shared, spans[i])
+		if !spans[i].needsOwnFile() {
 			continue
 		}
 		if err := write(spans[i : i+1]); err != nil {

@@ -124,7 +124,9 @@ var errNotRead = errors.New("ids were not read")
 
 // forget evicts all parts of a run.
 func (c *idCache) forget(r *index.Run) {
-	c.filters.Drop(keyOf(r, partFilter, 0))
+	if c.filters.Bytes() > 0 {
+		c.filters.Drop(keyOf(r, partFilter, 0))
+	}
 	if c.chunks.Bytes() == 0 {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/index"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -33,6 +34,10 @@ var joinTiers = []joinTier{{1 << 10, 8}, {4 << 10, 12}, {64 << 10, 32}}
 const (
 	// runMemory is the size of an index.Run.
 	runMemory = 80
+	// Windows leave a partition up to windowsPerLife times as many runs. Joins cross them once all runs take more
+	// memory than windowedTails times Config.TailBytes.
+	windowedTails = 3
+
 	// joinFiles is the most files in one join. It bounds the read buffers and the records that list them.
 	joinFiles = 512
 	// surveyInterval is the time between surveys while the runs do not grow. Such a survey resumes
@@ -43,7 +48,7 @@ const (
 // joinState is the running join, and when to look for the next one. The zero value looks at once.
 type joinState struct {
 	merge      *merge // nil if none is running
-	surveyRuns int    // the number of runs at which the next survey is due
+	surveyRuns int    // the value of Store.flushedRuns at which the next survey is due
 	surveyAt   int64  // the time at which it is due at the latest
 	err        error  // why the last join failed, until the next survey
 }
@@ -61,15 +66,12 @@ func (s *Store) planJoin(space engine.DiskSpace) {
 	if j.merge != nil {
 		return
 	}
-	runs := 0
-	for _, f := range s.State.Catalog.Files {
-		runs += f.Runs
-	}
-	if runs < j.surveyRuns && s.Config.Now() < j.surveyAt {
+	if s.flushedRuns < j.surveyRuns && s.Config.Now() < j.surveyAt {
 		return
 	}
 	// A survey visits every partition and run, so it waits for a proportional number of new runs.
-	*j = joinState{surveyRuns: runs + (runs+s.State.Partitions.Len())/8 + 1, surveyAt: s.Config.Now() + surveyInterval}
+	visits := s.State.Partitions.Len() + s.countRuns()
+	*j = joinState{surveyRuns: s.flushedRuns + visits/16 + 1, surveyAt: s.Config.Now() + surveyInterval}
 	for _, tier := range joinTiers {
 		if j.merge = s.chooseJoin(tier, space.Room/2); j.merge != nil {
 			return
@@ -104,7 +106,32 @@ func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
 	files := slices.DeleteFunc(s.soundFiles(), func(id queend.FileID) bool {
 		return catalog[id].LiveBytes() >= short*int64(catalog[id].Runs)
 	})
-	if len(files) < tier.factor { // adjacent runs are in different files
+	for _, w := range s.windowsOf(files) {
+		factor := tier.factor
+		if w.end < s.Now() { // it gets no more files, so there is no better moment to wait for
+			factor = min(factor, joinTiers[1].factor)
+		}
+		if m := s.joinOf(w.files, factor, room); m != nil {
+			return m
+		}
+	}
+	if int64(s.countRuns())*runMemory > windowedTails*s.Config.TailBytes {
+		return s.joinOf(slices.DeleteFunc(files, s.endsSoon), tier.factor, room)
+	}
+	return nil
+}
+
+func (s *Store) countRuns() (runs int) {
+	for _, f := range s.State.Catalog.Files {
+		runs += f.Runs
+	}
+	return runs
+}
+
+// joinOf is chooseJoin for the files of one window.
+func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
+	catalog := s.State.Catalog.Files
+	if len(files) < factor { // adjacent runs are in different files
 		return nil
 	}
 	all := s.survey(files)
@@ -114,13 +141,14 @@ func (s *Store) chooseJoin(tier joinTier, room int64) *merge {
 			files = append(files, id)
 		}
 	}
-	if all = s.narrow(all, files); !all.divides(tier.factor) {
+	all = s.narrow(all, files)
+	if !all.divides(factor) {
 		return nil
 	}
 	// If not all files fit, then joining the oldest or else the newest is better than nothing.
 	for _, order := range []iter.Seq2[int, queend.FileID]{slices.All(files), slices.Backward(files)} {
 		if found := s.narrow(all, s.fitOneJoin(order, room)); found.divides(2) {
-			found.overdue = all.divides(tier.factor * 3 / 2)
+			found.overdue = all.divides(factor * 3 / 2)
 			return &found.merge
 		}
 	}
@@ -164,20 +192,30 @@ func (s *Store) survey(files []queend.FileID) *survey {
 // findRuns is survey for any number of runs. The caller holds the lock, which is released in between.
 func (s *Store) findRuns(files []queend.FileID) *survey {
 	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
-	visited := 0
+	oldest, newest := state.Never, int64(0)
+	for _, id := range files {
+		oldest, newest = min(oldest, s.lifeOf(id).oldest), max(newest, s.lifeOf(id).newest)
+	}
+	pacer, visited := s.NewPacer(engine.JobMerge, Share, s.Admission.JoinLags), 0
 	for p := range s.State.Partitions.All() {
-		v.add(p)
-		if visited += 1 + len(p.Runs()); visited >= runStep {
+		runs := p.Runs()[p.Runs().SinceTime(oldest):]
+		runs = runs[:runs.SinceTime(newest+1)]
+		v.add(p.ID, runs)
+		visited += partitionCost + len(runs)
+		if visited >= runStep {
 			visited = 0
-			s.Unlocked(s.yield)
+			s.Unlocked(func() { pacer.Rest(0) })
 		}
 	}
 	return v
 }
 
+// partitionCost is what a partition counts towards runStep.
+const partitionCost = 4
+
 // add counts the runs that a partition has in the surveyed files.
-func (v *survey) add(p *state.Partition) {
-	runs, before := p.Runs(), v.before
+func (v *survey) add(p queend.PartitionID, runs index.Runs) {
+	before := v.before
 	previous, adjoins := 0, false
 	for i := range runs {
 		file, found := slices.BinarySearch(v.files, runs[i].File)
@@ -193,7 +231,7 @@ func (v *survey) add(p *state.Partition) {
 		previous, adjoins = file, found
 	}
 	if v.before > before {
-		v.partitions = append(v.partitions, p.ID)
+		v.partitions = append(v.partitions, p)
 	}
 }
 

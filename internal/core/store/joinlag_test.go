@@ -84,7 +84,7 @@ func TestANewLeaderDoesNotInheritTheLagOfAFollower(t *testing.T) {
 	assert.Assert(t, !r.Admission.Fits(1), "later flushes do not count")
 }
 
-func TestMergesDoNotRestWhileAJoinLags(t *testing.T) {
+func TestMergesRestOnlyForRequestsWhileAJoinLags(t *testing.T) {
 	for _, lags := range []bool{false, true} {
 		t.Run(fmt.Sprint(lags), func(t *testing.T) {
 			r := newLagRig(t)
@@ -94,7 +94,7 @@ func TestMergesDoNotRestWhileAJoinLags(t *testing.T) {
 			var rested int64
 			r.rest = func(d int64) { rested += d }
 			r.Config.Now = func() int64 { return r.time.Add(state.Millisecond) }
-			r.flushRate.rest, r.join.merge.overdue = maxRest, false
+			r.join.merge.overdue = false
 			r.must(r.continueJoin())
 			assert.Equal(t, rested == 0, lags, "rests of %d us", rested)
 		})

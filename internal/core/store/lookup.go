@@ -37,7 +37,7 @@ type IDLookup struct {
 	store          *Store
 	parts          map[idKey]any
 	partReads      map[idKey]runRead
-	times          map[timeKey]queend.Offset
+	times          map[timeKey]state.Timestamps
 	timeReads      map[timeKey]runRead
 	timestamps     map[state.Address]int64 // of the messages that earlier reads have found
 	timestampReads map[state.Address]runRead
@@ -166,6 +166,9 @@ func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since in
 		return l.search(p, &w, lo, hi, q)
 	}
 	m, ready = l.search(p, &w, lo, hi, nil)
+	if len(p.Queue.Order) > widePartitions && p.Flushed == 0 {
+		w.searches += 2 // the first flush would make every push read a run, until the index is built
+	}
 	l.store.indexDemand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one
 	return m, ready
 }
@@ -305,7 +308,7 @@ func (l *IDLookup) Load() error {
 		return nil
 	}
 	if l.parts == nil {
-		l.parts, l.times = map[idKey]any{}, map[timeKey]queend.Offset{}
+		l.parts, l.times = map[idKey]any{}, map[timeKey]state.Timestamps{}
 		l.matches, l.timestamps = map[findKey][]segment.Match{}, map[state.Address]int64{}
 	}
 	for key, n := range l.partReads {
@@ -323,9 +326,12 @@ func (l *IDLookup) Load() error {
 	}
 	for key, n := range l.timeReads {
 		if err := l.read(n, func(r *segment.Reader) error {
-			off, stamp, err := firstInRun(r, &n, key.at)
-			if l.times[key] = off; err == nil && off <= n.run.Last {
-				l.timestamps[state.Address{Partition: n.owner, Offset: off}] = stamp // retention asks for it next
+			found, err := firstInRun(r, &n, key.at)
+			if err == nil {
+				l.times[key] = found
+			}
+			if at, known := found.At(found.From); known { // retention asks for it next
+				l.timestamps[state.Address{Partition: n.owner, Offset: found.From}] = at
 			}
 			return err
 		}); err != nil {

@@ -5,35 +5,40 @@ import (
 
 	"queend"
 	"queend/index"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/segment"
 )
 
-// firstInRun returns the first offset of a run whose timestamp is at or after a time, or Last+1.
-// It is a binary search, since timestamps rise with offsets. It also returns the timestamp of that offset, if the run has it.
-func firstInRun(r *segment.Reader, n *runRead, at int64) (off queend.Offset, stamp int64, err error) {
+// timesAhead is how many timestamps firstInRun returns at most.
+const timesAhead = 16
+
+// firstInRun returns some timestamps of a run, from the first that is at or after a time. If there is none, they begin
+// at Last+1. It is a binary search, since timestamps rise with offsets.
+func firstInRun(r *segment.Reader, n *runRead, at int64) (found state.Timestamps, err error) {
 	e := n.entry()
-	lo, hi := n.run.First, n.run.Last+1 // the result is in [lo, hi]
-	for lo < hi {
-		err := r.Stamps(e, lo+(hi-lo)/2, func(first queend.Offset, times []int64) {
-			switch i, _ := slices.BinarySearch(times, at); i {
-			case len(times):
-				lo = max(lo, first+queend.Offset(i))
-			case 0:
-				hi, stamp = min(hi, first), times[0]
-			default:
-				lo, hi, stamp = first+queend.Offset(i), first+queend.Offset(i), times[i]
+	found.From = n.run.Last + 1
+	for lo := n.run.First; lo < found.From && err == nil; { // the result is in [lo, found.From]
+		err = r.Stamps(e, lo+(found.From-lo)/2, func(first queend.Offset, times []int64) {
+			i, _ := slices.BinarySearch(times, at)
+			if i > 0 {
+				lo = first + queend.Offset(i)
+			}
+			if rest := times[i:]; len(rest) > 0 {
+				found.From, found.Times = first+queend.Offset(i), slices.Clone(rest[:min(len(rest), timesAhead)])
 			}
 		})
-		if err != nil {
-			return 0, 0, err
-		}
 	}
-	return lo, stamp, nil
+	return found, err
 }
 
 // FirstAt returns the first retained offset whose timestamp is at or after t, or p.End.
 func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, ready bool) {
+	if l.isForRetention() {
+		if off, known := p.Expiring().FirstAt(p.Start, t); known {
+			return off, true
+		}
+	}
 	runs := p.Stored()
 	if i := max(runs.SinceTime(t), runs.At(p.Start)); i < runs.Len() {
 		off, ready = l.firstIn(p, runs.Get(i), t)
@@ -41,6 +46,9 @@ func (l *IDLookup) FirstAt(p *state.Partition, t int64) (off queend.Offset, read
 	}
 	return max(p.CurrentTail().FirstAt(t), p.Start), true
 }
+
+// isForRetention reports whether the lookup, which may be nil, uses Partition.Expiring.
+func (l *IDLookup) isForRetention() bool { return l != nil && l.job == engine.JobRetention }
 
 // FirstCreatedAt is FirstAt for a wall time: it compares with the createdAt that clients see.
 func (s *Store) FirstCreatedAt(l *IDLookup, p *state.Partition, wall int64) (off queend.Offset, ready bool) {
@@ -64,8 +72,11 @@ func (l *IDLookup) firstIn(p *state.Partition, r *index.Run, t int64) (queend.Of
 		return r.First, true
 	}
 	key := timeKey{keyOf(r, 0, 0), t}
-	if off, ok := l.times[key]; ok {
-		return off, true
+	if found, ok := l.times[key]; ok {
+		if l.isForRetention() {
+			p.KeepExpiring(found)
+		}
+		return found.From, true
 	}
 	if part, ok := l.store.ids.get(keyOf(r, partFilter, 0)); ok && part.(*segment.Filter).FirstTime >= t {
 		return r.First, true
@@ -87,6 +98,11 @@ func (l *IDLookup) avoids(r *index.Run) bool {
 
 // TimeAt returns the timestamp of the message at off, which must be retained.
 func (l *IDLookup) TimeAt(p *state.Partition, off queend.Offset) (t int64, ready bool) {
+	if l.isForRetention() {
+		if t, known := p.Expiring().At(off); known {
+			return t, true
+		}
+	}
 	switch {
 	case off == p.End-1:
 		return p.LastPush, true

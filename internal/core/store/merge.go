@@ -96,8 +96,25 @@ func (s *Store) finish(m *merge) (err error) {
 	return err
 }
 
-// partitionsIn returns the partitions that the footers of some files name, in ascending order.
+// footerCost is how many partitions can be examined in the time that one entry of a footer takes.
+const footerCost = 8
+
+// partitionsIn returns the partitions that may have runs in some files, in ascending order. It reads the footers,
+// unless their unused entries would take longer than a walk over all partitions.
 func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error) {
+	var found *survey
+	s.LockedFor(engine.JobMerge, func() {
+		gone := 0
+		for _, id := range files {
+			gone += s.lifeOf(id).runs - s.State.Catalog.Files[id].Runs
+		}
+		if gone*footerCost > s.State.Partitions.Len()+runStep {
+			found = s.findRuns(files)
+		}
+	})
+	if found != nil {
+		return found.partitions, nil
+	}
 	var ids []queend.PartitionID
 	for _, id := range files {
 		err := s.Files.use(id, func(r *segment.Reader) error {
@@ -128,45 +145,78 @@ func (s *Store) dropUnused() {
 // chooseMerge returns the files to merge next: those that are half dead, or else a full tier, or
 // none.
 func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
-	var dead []*index.File
-	tiers := map[int][]*index.File{}
+	var dead []queend.FileID
+	tiers := map[int][]queend.FileID{}
 	for _, id := range s.soundFiles() {
 		switch f := s.State.Catalog.Files[id]; {
-		case s.join.merge.reads(f.ID):
+		case s.join.merge.reads(id):
 		case 2*(f.Dead+f.ExpiredIDs) >= f.Bytes:
-			dead = append(dead, f)
+			if s.isSmall(f) || s.DiskIsTight() || !s.shrinksSoon(f) {
+				dead = append(dead, id)
+			}
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).
+		case s.awaitsJoin(f):
 		case f.MergedBytes() < s.Config.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.MergedBytes(), smallestTier)/smallestTier)) / 3
-			tiers[tier] = append(tiers[tier], f)
+			tiers[tier] = append(tiers[tier], id)
 		}
 	}
 	if files := s.fitOneMerge(dead, space.Free/2); len(files) > 0 {
 		return files
 	}
-	fan := MergeFan
-	if s.Now()-s.smallMergedAt >= s.Config.SealAgeSeconds*state.Second {
-		fan = 2 // old small files are merged even when there are few
-	}
+	tidying := s.Now()-s.smallMergedAt >= s.Config.SealAgeSeconds*state.Second
 	for _, tier := range slices.Sorted(maps.Keys(tiers)) {
-		if len(tiers[tier]) >= fan {
-			if files := s.fitOneMerge(tiers[tier], space.Room/2); len(files) > 1 {
-				return files
-			}
+		if files := s.chooseInTier(tiers[tier], tidying, space.Room/2); files != nil {
+			return files
 		}
 	}
-	if fan == 2 {
+	if tidying {
 		s.smallMergedAt = s.Now()
 	}
 	return nil
 }
 
+// chooseInTier returns the files of a window that fill a tier, or nil. While tidying, two are enough if a merge of
+// them is cheap, or if no more seem to come.
+func (s *Store) chooseInTier(tier []queend.FileID, tidying bool, room int64) []queend.FileID {
+	isLarge := func(id queend.FileID) bool { return !s.isSmall(s.State.Catalog.Files[id]) }
+	windows := []timeWindow{{files: tier}}
+	if slices.ContainsFunc(tier, isLarge) {
+		windows = s.windowsOf(tier)
+		tidying = tidying && !slices.ContainsFunc(tier, s.isRecent)
+	}
+	for _, w := range windows {
+		if !tidying && len(w.files) < MergeFan {
+			continue
+		}
+		if files := s.fitOneMerge(w.files, room); len(files) > 1 {
+			return files
+		}
+	}
+	return nil
+}
+
+// isSmall reports whether so little of a file is in use that its lifetime is no reason to put a merge off.
+func (s *Store) isSmall(f *index.File) bool { return f.LiveBytes() < s.Config.SegmentBytes/32 }
+
+func (s *Store) isRecent(id queend.FileID) bool {
+	return s.Now()-s.lifeOf(id).newest < s.Config.SealAgeSeconds*state.Second
+}
+
+// awaitsJoin reports whether a file is better left to a join. Only a few such files fit into one merge, which would
+// leave their runs short.
+func (s *Store) awaitsJoin(f *index.File) bool {
+	short := f.LiveBytes() < joinTiers[0].runBytes*int64(f.Runs)
+	return short && f.LiveBytes() >= s.Config.SegmentBytes/MergeFan && s.isRecent(f.ID)
+}
+
 // fitOneMerge returns as many of the first files as fit into one merge that writes at most room
 // bytes. It passes over those that are too large for that.
-func (s *Store) fitOneMerge(files []*index.File, room int64) (ids []queend.FileID) {
+func (s *Store) fitOneMerge(files []queend.FileID, room int64) (ids []queend.FileID) {
 	sum := int64(0)
-	for _, f := range files {
+	for _, id := range files {
+		f := s.State.Catalog.Files[id]
 		if len(ids) > 0 && (sum+f.MergedBytes() > s.Config.SegmentBytes || len(ids) == mergeFiles) {
 			break
 		}

@@ -21,7 +21,7 @@ type merge struct {
 	files      []queend.FileID      // the sources, in ascending order
 	partitions []queend.PartitionID // not yet visited, in ascending order
 	large      []queend.PartitionID // visited, and waiting for files of their own
-	overdue    bool                 // it rests only to keep to paceBytes, or it would fall further behind the flushes
+	overdue    bool                 // it rests less, or it would fall further behind the flushes
 	partial    bool                 // it leaves some runs in the sources
 }
 
@@ -52,19 +52,17 @@ type mergeWriter struct {
 	*segment.Writer
 	sources *sequentialReaders
 	isJoin  bool
+	pace    func(int)
 }
 
 // advance writes and installs the next file of a merge, and retires the sources that are then unused.
 func (s *Store) advance(m *merge) (done bool, err error) {
 	var rest merge
-	policy := leisurely
-	if m.overdue {
-		policy = limited
-	}
-	// Any merge hurries while the join lags, because the join waits for it.
-	pace := s.NewPacer(engine.JobMerge, policy, s.Admission.JoinLags).Rest
+	// Any merge is late while the join lags, because the join waits for it.
+	late := func() bool { return m.overdue || s.DiskIsTight() || s.Admission.JoinLags() }
+	pace := s.NewPacer(engine.JobMerge, merging, late).Rest
 	f, err := s.writeSegment(engine.JobMerge, engine.JobMerge, pace, func(file *segment.Writer) error {
-		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge}
+		w := mergeWriter{file, s.Files.sequential(), m == s.join.merge, pace}
 		rest = *m // every attempt begins at the same partition
 		if err := s.fillShared(w, &rest); err != nil || w.Size() > FileFrame {
 			return err
@@ -106,6 +104,7 @@ func (s *Store) fillShared(w mergeWriter, m *merge) error {
 			}
 			m.partitions = m.partitions[1:]
 		}
+		w.pace(0) // it may have found nothing to write
 	}
 	return nil
 }
@@ -151,6 +150,9 @@ func (s *Store) partOf(m *merge, p *state.Partition) mergePart {
 		}
 		if part.more = part.bytes > 0 && part.bytes+bytes > s.Config.SegmentBytes; part.more {
 			break
+		}
+		if part.sources == nil {
+			part.sources = make([]index.Run, 0, min(len(m.files), len(p.Runs())-i))
 		}
 		part.sources, part.bytes = append(part.sources, run), part.bytes+bytes
 		if i == 0 {
@@ -198,6 +200,6 @@ func (s *Store) copyPart(w mergeWriter, part *mergePart) error {
 // firstNeeded returns the first offset of a run whose id must be kept. It always keeps the last,
 // because only retention drops whole runs.
 func firstNeeded(r *segment.Reader, source *runRead, part *mergePart) (queend.Offset, error) {
-	from, _, err := firstInRun(r, source, part.cutoff)
-	return max(min(from, part.start, part.leased, source.run.Last), source.run.First), err
+	kept, err := firstInRun(r, source, part.cutoff)
+	return max(min(kept.From, part.start, part.leased, source.run.Last), source.run.First), err
 }

@@ -45,7 +45,7 @@ func (s *Store) MaxObjectBytes() int64 { return min(s.Config.SegmentBytes, maxOb
 // NewObjectWriter returns the writer of an object that will have about the given size.
 func (s *Store) NewObjectWriter(number queend.FileID, size int64) *ObjectWriter {
 	w := &ObjectWriter{store: s, number: number, sources: s.Files.sequential()}
-	pacer := s.NewPacer(engine.JobOffload, spread, nil)
+	pacer := s.NewPacer(engine.JobOffload, Share, s.DiskIsTight)
 	w.file = pacedBuffer{make([]byte, 0, min(size+size/8, s.MaxObjectBytes())), pacer.Rest}
 	w.writer = segment.NewWriter(&w.file, number, segment.Config{Level: s.Config.ZstdLevel})
 	return w

@@ -12,35 +12,12 @@ import (
 	"queend/internal/core/state"
 )
 
-func TestAFlushTakesHalfTheTimeOfItsTail(t *testing.T) {
-	var tempo flushRate
-	now := 1000 * state.Second
-	flushes := func(n int, every, worked int64) (rest float64) {
-		for range n {
-			now += every
-			rest = tempo.next(now, worked)
-		}
-		return rest
-	}
-	for _, c := range []struct {
-		name          string
-		n             int
-		every, worked int64
-		rest          float64
-	}{
-		{"too few are known", 3, state.Second, state.Second / 4, 0},
-		{"half of a second for a quarter of work", 2, state.Second, state.Second / 4, 1},
-		{"never more than three quarters", 4, state.Minute, state.Second / 4, maxRest},
-		{"the load has come", 1, state.Second / 2, state.Second / 4, 0},
-		{"and may come back", 3, state.Minute, state.Second / 4, 0},
-		{"it stayed away", 1, state.Minute, state.Second / 4, maxRest},
-		{"an early flush for a checkpoint", 1, state.Second / 2, state.Second / 20, maxRest},
-		{"and a full one after it", 1, state.Minute, state.Second / 4, maxRest},
-		{"no time was measured", 1, 0, 0, 0},
-	} {
-		if got := flushes(c.n, c.every, c.worked); got != c.rest {
-			t.Errorf("%s: %v of rest, want %v", c.name, got, c.rest)
-		}
+// keepRequestsWaiting makes the budget as small as it gets.
+func (r *storeRig) keepRequestsWaiting() {
+	now := r.Config.Now
+	r.Config.Now = func() int64 {
+		r.Budget.NoteWait(engine.LongWait)
+		return now()
 	}
 }
 
@@ -81,7 +58,8 @@ func TestJobsRestAfterTheirWritesUnlessTheDiskIsFull(t *testing.T) {
 	} {
 		for _, full := range []bool{false, true} {
 			rig.push("q", 10, fmt.Sprint(job.name, full))
-			s.flushRate.rest, rests = 2, nil
+			rig.keepRequestsWaiting()
+			rests = nil
 			rig.setDiskFull(full)
 			job.work()
 			rig.setDiskFull(false)
@@ -105,11 +83,13 @@ func TestJobsRestBetweenTheRecordsThatInstallAFile(t *testing.T) {
 		for _, queue := range []string{"a", "b", "c"} {
 			r.push(queue, 10, fmt.Sprint(round))
 		}
-		r.flushRate.rest, rests = maxRest, 0
+		r.keepRequestsWaiting()
+		rests = 0
 		r.mustFlush()
 		assert.Equal(t, rests, 2, "a flush")
 	}
-	r.flushRate.rest, rests = maxRest, 0
+	r.keepRequestsWaiting()
+	rests = 0
 	r.must(r.MergeIfDue())
 	assert.Equal(t, rests, 2, "a merge")
 }
@@ -121,7 +101,8 @@ func TestAFlushRestsWhileItTakesManyTails(t *testing.T) {
 		last = r.push(fmt.Sprint(queue), 10, "m")
 	}
 	rests := 0
-	r.flushRate.rest, r.rest = maxRest, func(int64) {
+	r.keepRequestsWaiting()
+	r.rest = func(int64) {
 		if last.AwaitsFlush {
 			rests++
 		}
@@ -149,16 +130,20 @@ func TestAPushIsAdmittedAsSoonAsAnInstallHasMadeRoom(t *testing.T) {
 	assert.DeepEqual(t, waiting, []int{1, 0, 0})
 }
 
-func TestASharedJobRestsOnlyWithinItsLimit(t *testing.T) {
+func TestAJobRestsLessOnceItIsLate(t *testing.T) {
 	r := newStoreRig(t)
+	r.keepRequestsWaiting()
 	var rests []int64
-	r.rest = func(d int64) { rests = append(rests, d); r.time.Add(d) }
+	r.rest = func(d int64) {
+		rests = append(rests, d/state.Millisecond)
+		r.time.Add(d)
+	}
 	pacer := r.NewPacer(engine.JobMerge, Share, r.After(10*state.Millisecond))
 	for range 4 {
 		r.time.Add(2 * state.Millisecond)
 		pacer.Rest(0)
 	}
-	assert.DeepEqual(t, rests, []int64{shareRest * 2 * state.Millisecond})
+	assert.DeepEqual(t, rests, []int64{4, 4, 2, 2})
 }
 
 func TestAFlushGivesWayUnlessItIsBehindOrTheDiskIsFull(t *testing.T) {
@@ -183,8 +168,8 @@ func TestAJobThatWasHeldUpDoesNotRestForThat(t *testing.T) {
 	rig := newStoreRig(t)
 	var rest int64
 	rig.rest = func(d int64) { rest += d }
-	rig.flushRate.rest = maxRest
-	job := rig.NewPacer(engine.JobMerge, spread, nil)
+	rig.keepRequestsWaiting()
+	job := rig.NewPacer(engine.JobMerge, Share, nil)
 	rig.time.Add(state.Minute)
 	job.Rest(0)
 	if rest > state.Second/2 {
@@ -196,7 +181,8 @@ func TestTheRestsOfAFlushCountForTheJobThatNeedsIt(t *testing.T) {
 	r := newStoreRig(t, tickingClock)
 	r.push("q", 10, "m")
 	var slept time.Duration
-	r.flushRate.rest, r.rest = maxRest, func(int64) {
+	r.keepRequestsWaiting()
+	r.rest = func(int64) {
 		time.Sleep(time.Millisecond)
 		slept += time.Millisecond
 	}
@@ -205,5 +191,27 @@ func TestTheRestsOfAFlushCountForTheJobThatNeedsIt(t *testing.T) {
 	assert.Assert(t, slept > 0)
 	for _, job := range r.Timings().Jobs {
 		assert.Equal(t, job.Rested >= slept, job.Name == "checkpoint", "%+v after %v", job, slept)
+	}
+}
+
+func TestACheckpointFlushesOnlyIfNoFlushHasFollowedItsCut(t *testing.T) {
+	for _, follows := range []bool{false, true} {
+		r := newStoreRig(t)
+		r.push("q", 10, "flushed")
+		r.mustFlush()
+		p := r.push("q", 10, "before")
+		r.OnStep = func(step string) {
+			if step == "images" && follows {
+				r.mustFlush()
+				r.push("q", 10, "after")
+			}
+		}
+		r.must(r.CheckpointNow(true, false))
+		assert.Equal(t, int(p.Flushed), 2)
+		r.crash()
+		r.open(r.Config)
+		recovered := r.State.Partitions.Get(p.ID)
+		assert.Equal(t, recovered.End, p.End)
+		assert.Equal(t, int(r.offsetOf(recovered, "before")), 1)
 	}
 }

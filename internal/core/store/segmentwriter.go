@@ -120,7 +120,12 @@ func (s *Store) install(job engine.Job, f *writtenFile, replaces []queend.FileID
 			for i := range part {
 				if p := s.State.Partitions.Get(part[i].Partition); p != nil {
 					s.State.Catalog.Assess(p.Runs(), &part[i].Run, len(replaces) == 0, MergeFan)
+					s.noteRun(p, &part[i].Run)
 				}
+			}
+			s.inheritAge(f.id, replaces)
+			if len(replaces) == 0 {
+				s.flushedRuns += len(part)
 			}
 		})
 		s.step("runs announced")

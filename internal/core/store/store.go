@@ -28,18 +28,17 @@ import (
 // that take the state lock only for short steps, and never while they read or write.
 type Store struct {
 	*engine.Engine
-	decoding  chan struct{} // has an element for each step that a view decodes
-	spool     *spool.Spool
-	dir       *datadir.Dir
-	wal       *log.Log // Log, on a single node
-	Files     *segmentFiles
-	objects   *objectReaders
-	ids       *idCache
-	Signal    chan struct{}            // receives when the tails are large enough to flush
-	flushRate flushRate                // under flushing; its rest field is under the state lock
-	rest      func(microseconds int64) // sleeps, for pacing
-	yield     func()                   // yields the CPU, for pacing
-	OnStep    func(name string)
+	decoding chan struct{} // has an element for each step that a view decodes
+	spool    *spool.Spool
+	dir      *datadir.Dir
+	wal      *log.Log // Log, on a single node
+	Files    *segmentFiles
+	objects  *objectReaders
+	ids      *idCache
+	Signal   chan struct{}            // receives when the tails are large enough to flush
+	rest     func(microseconds int64) // sleeps, for pacing
+	yield    func()                   // yields the CPU, for pacing
+	OnStep   func(name string)
 
 	WalkStep    int // entities that a checkpoint saves in one hold of the lock
 	InstallStep int // runs that one record installs
@@ -48,25 +47,29 @@ type Store struct {
 	// Only one job of each kind runs at a time.
 	checkpointing, flushing, merging, indexing, backingUp sync.Mutex
 
-	checkpoints checkpoints             // under checkpointing
-	flusher     engine.Job              // who is flushing; under flushing
-	lastFlush   queend.LSN              // the last record of the last flush, or 0; under flushing
-	join        joinState               // under merging
-	salvageAt   map[queend.FileID]int64 // when each damaged file has its next salvage; under merging
-	made        checkpointsMade
-	indexFiles  indexFiles
-	periodic    atomic.Pointer[PeriodicDigest]
+	checkpoints  checkpoints             // under checkpointing
+	flusher      engine.Job              // who is flushing; under flushing
+	lastFlush    queend.LSN              // the last record of the last flush, or 0; under flushing
+	flushedBelow queend.LSN              // earlier records have no message in a tail; under flushing
+	join         joinState               // under merging
+	salvageAt    map[queend.FileID]int64 // when each damaged file has its next salvage; under merging
+	made         checkpointsMade
+	indexFiles   indexFiles
+	periodic     atomic.Pointer[PeriodicDigest]
 
 	// Under the state lock:
-	nextFile      queend.FileID      // the highest file number used
-	installing    []queend.FileID    // files whose runs are not all installed yet
-	tails         []*state.Partition // partitions for the next flush (see Partition.AwaitsFlush)
-	tailSince     int64              // when the first of them was listed
-	sealedIDs     []uint64           // generations of State.TailIDs left by a failed flush
-	smallMergedAt int64              // when old small files were last merged
-	index         *dedupIndex        // nil until a queue needs it, and after a failure
-	failedIndex   *dedupIndex        // an index that has failed and is yet to be closed
+	nextFile      queend.FileID        // the highest file number used
+	installing    []queend.FileID      // files whose runs are not all installed yet
+	tails         []queend.PartitionID // partitions for the next flush (see Partition.AwaitsFlush)
+	tailSince     int64                // when the first of them was listed
+	sealedIDs     []uint64             // generations of State.TailIDs left by a failed flush
+	smallMergedAt int64                // when old small files were last merged
+	index         *dedupIndex          // nil until a queue needs it, and after a failure
+	failedIndex   *dedupIndex          // an index that has failed and is yet to be closed
 	indexDemand   indexDemand
+	lives         map[queend.FileID]*fileLife
+	retainedAt    int64 // see NoteRetention
+	flushedRuns   int   // since the start
 }
 
 // New returns the store of a locked data directory. Call Recover next.
@@ -75,7 +78,7 @@ func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
 		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		Signal: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield,
 		WalkStep: state.WalkStep, InstallStep: installStep,
-		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{},
+		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{}, lives: map[queend.FileID]*fileLife{},
 		decoding: make(chan struct{}, stepsPerCore*runtime.GOMAXPROCS(0)),
 	}
 	s.objects = newObjectReaders(e, dir.Cache())
@@ -97,10 +100,11 @@ func (s *Store) step(name string) {
 // FileFrame is the size of a segment file's header and trailer.
 const FileFrame = 64
 
-// Restore derives the dead bytes of files and the list of tails, once after Recover.
+// Restore derives the dead bytes and lives of files and the list of tails, once after Recover.
 func (s *Store) Restore() {
 	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
+	clear(s.lives)
 	for _, f := range s.State.Catalog.Files {
 		f.Dead, f.ExpiredIDs = f.Bytes-FileFrame, 0
 	}
@@ -108,6 +112,7 @@ func (s *Store) Restore() {
 		for i := range p.Runs() {
 			if f := s.State.Catalog.Files[p.Runs()[i].File]; f != nil {
 				f.Dead -= int64(p.Runs()[i].Bytes)
+				s.noteRun(p, &p.Runs()[i])
 			}
 		}
 		s.State.Catalog.Trim(p.Runs(), 0, p.LocalStart())
