@@ -91,7 +91,6 @@ func (s *Store) logEmpty(last queend.LSN) bool {
 // CheckpointIfDue writes a checkpoint if one is due. When idle, it writes as many as it takes to
 // empty the log.
 func (s *Store) CheckpointIfDue() error {
-	now := s.Config.Now()
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
 	if s.Jobs.Failing(engine.JobCleanup) {
@@ -100,7 +99,7 @@ func (s *Store) CheckpointIfDue() error {
 		s.Report(engine.JobCleanup, s.dropLog())
 	}
 	for range 4 {
-		due, idle := s.checkpointDue(now)
+		due, idle := s.checkpointDue(s.Config.Now())
 		if !due {
 			return nil
 		}
@@ -110,7 +109,8 @@ func (s *Store) CheckpointIfDue() error {
 		if !idle {
 			return nil
 		}
-		s.checkpoints.seenLSN = s.Log.Last()
+		c := &s.checkpoints
+		c.seenLSN = c.chains[len(c.chains)-1].LSN() // its own flush is no traffic, but any later record is
 	}
 	return nil
 }
