@@ -27,6 +27,7 @@ type Conn struct {
 	held       bool       // handed off after this batch, with its responses unsent
 	closeAfter bool       // closed after this batch
 	closed     bool
+	deferrable bool
 	lastActive time.Time // last input, or end of a wait
 
 	woken bool // in Loop.woken; guarded by Loop.mu

@@ -102,6 +102,7 @@ type Loop struct {
 	yielded  time.Time
 	draining bool // the loop has seen closing
 	linger   lingerBackoff
+	deferral deferral
 	commits  uint64 // number of the last commit
 }
 
@@ -169,6 +170,7 @@ func (l *Loop) run(err error) {
 		if !l.commit() {
 			return
 		}
+		l.deferral.lastCommit = time.Since(l.now)
 		err = l.endBatch()
 		l.yield()
 	}
@@ -252,10 +254,11 @@ func (l *Loop) gather(ready []platform.Event) (waited bool) {
 	l.now = time.Now()
 	for began := l.now; ; {
 		for i := range ready {
-			if c := l.conns[ready[i].Fd]; c != nil {
+			if c := l.conns[ready[i].Fd]; c != nil && !l.deferral.keep(c, l.now) {
 				l.handleEvent(c, ready[i].Events)
 			}
 		}
+		l.serveDeferred()
 		again := l.admit()
 		l.now = time.Now()
 		if l.now.Sub(began) >= batchTime {

@@ -183,6 +183,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 		client.memory = e.server.Reads.NewShare()
 	}
 	r.LoopConn, r.Memory = c, client.memory
+	c.SetDeferrable(r.Route.Is(httpx.Produces))
 	func() {
 		defer r.RecoverPanic()
 		if r.AcceptHead(length, nil) {

@@ -63,7 +63,7 @@ const maxPooledItems = StreamedItems
 const pushResultBytes = 192
 
 var _ = Routes.Add("POST /api/v1/push", httpx.WriteOnly, httpx.ByHandler, httpx.Plain(servePush),
-	httpx.FastPath|httpx.Awaits|httpx.ManyItems, httpx.TraitsFunc(pushTraits), binaryPush)
+	httpx.FastPath|httpx.Awaits|httpx.ManyItems|httpx.Produces, httpx.TraitsFunc(pushTraits), binaryPush)
 
 // servePush follows docs/rules/rules.md, S4.
 func servePush(r *httpx.Request) {

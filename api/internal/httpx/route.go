@@ -79,6 +79,8 @@ const (
 	// InMemory marks a route of the fast path that needs no log, and so no commit batch. A member of a cluster
 	// serves it on a goroutine, where it can wait for proof of its lead.
 	InMemory
+	// Produces marks a route that adds messages, which an overloaded event loop serves last.
+	Produces
 
 	// ManyItems marks a body whose decoded items may need many times its size. The request waits until that
 	// memory is free.

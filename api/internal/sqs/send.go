@@ -36,7 +36,7 @@ type outgoing struct {
 	sent broker.Sent
 }
 
-var _ = add("SendMessage", httpx.WriteOnly, sendMessage, frequent, sendTraits)
+var _ = add("SendMessage", httpx.WriteOnly, sendMessage, frequent|httpx.Produces, sendTraits)
 
 func sendMessage(c *call) error {
 	q, err := c.queue()
@@ -54,7 +54,7 @@ func sendMessage(c *call) error {
 	return err
 }
 
-var _ = add("SendMessageBatch", httpx.WriteOnly, sendMessageBatch, frequent, sendTraits)
+var _ = add("SendMessageBatch", httpx.WriteOnly, sendMessageBatch, frequent|httpx.Produces, sendTraits)
 
 func sendMessageBatch(c *call) error {
 	q, err := c.queue()
