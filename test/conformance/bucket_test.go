@@ -82,6 +82,9 @@ func TestOS15_ABrokerThatIsRestoredAfterACrashIsHeldUntilItIsReleased(t *testing
 
 	restored.command(t, 0, []string{"maintenance", "-release"})
 	e.popSoon("later")
+	e.eventually("the member has applied the release", func() bool {
+		return !strings.Contains(string(e.get("/health").body), `"held"`)
+	})
 	e.get("/health").obj(http.StatusOK).is("status", "healthy").lacks("held")
 	e.post("/api/v1/system/maintenance/release", "").obj(http.StatusOK).is("released", false)
 	if entries := e.get("/api/v1/audit?action=maintenance.release").obj(http.StatusOK).list("entries"); len(entries) != 1 {

@@ -198,7 +198,9 @@ func TestR102_WithoutAKeyPlaintextIsStored(t *testing.T) {
 			if got := e.pop(q).msgs[0].at("data").text(); got != payloadOf("a") {
 				t.Errorf("data %s", got)
 			}
-			e.get("/health").obj(http.StatusOK).is("encryption", "plaintext")
+			e.eventually("the health shows plaintext", func() bool { // a follower answers from its own state
+				return e.get("/health").obj(http.StatusOK).at("encryption").text() == `"plaintext"`
+			})
 		})
 	}
 	record(t)
