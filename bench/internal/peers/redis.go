@@ -69,7 +69,7 @@ func redisReady(ctx context.Context, addr string) bool {
 		return false
 	}
 	defer c.close()
-	_ = c.net.SetDeadline(time.Now().Add(2 * time.Second))
+	_ = c.net.SetDeadline(time.Now().Add(2 * time.Second)) //nolint:errcheck // if it fails, so does the write
 	if _, err := c.net.Write([]byte("PING\r\n")); err != nil {
 		return false
 	}
@@ -386,7 +386,7 @@ func dialRESP(ctx context.Context, addr string) (*respConn, error) {
 	return &respConn{net: c, in: bufio.NewReaderSize(c, 64<<10)}, nil
 }
 
-func (c *respConn) close() { _ = c.net.Close() }
+func (c *respConn) close() { _ = c.net.Close() } //nolint:errcheck // no response is awaited
 
 // line reads one line and returns an error reply of Redis as an error.
 func (c *respConn) line() ([]byte, error) {
