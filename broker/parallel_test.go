@@ -321,7 +321,10 @@ func TestRetriesOfASpreadBacklogKeepTheirOrderP4(t *testing.T) {
 }
 
 func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {
-	for items, left := range map[string]string{"b=dlq": "c d e", "b=failed": "c d e", "b=dlq d=completed": "e"} {
+	for items, left := range map[string]string{
+		"b=dlq": "c d e", "b=failed": "c d e", "b=dlq d=completed": "e", "a=completed c=dlq": "d e",
+		"b=dlq d=dlq": "c e", "d=failed b=failed": "c e", "a=dlq c=completed e=dlq": "d",
+	} {
 		r := newRig(t)
 		r.settings("q", "ackMode=cumulative", "leaseTime=60", "retryLimit=0")
 		r.pushTo("q", "", "a", "b", "c", "d", "e")

@@ -198,7 +198,8 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 }
 
 // completeEarlier follows R23 for a batch that was leased before its queue became parallel, because its worker may
-// ack only the last message. It completes the jobs before one that ends (R26), up to the first that is handed back.
+// ack only the last message. It completes the jobs before the last that is completed or the first that is given up
+// (R26), up to the first that is handed back.
 func (x *jobAck) completeEarlier() {
 	jobs := x.target.cursor.Jobs()
 	cumulative := func(span *state.JobSpan) bool {
@@ -208,12 +209,17 @@ func (x *jobAck) completeEarlier() {
 		return
 	}
 	ends := func(v verdict) bool { return v.signal == Completed || v.signal == DLQ || x.exhausts(&v) }
-	last := queend.NoOffset
+	completed, givenUp := queend.NoOffset, queend.NoOffset
 	for _, v := range x.verdicts {
-		if ends(v) && cumulative(jobs.At(v.at)) {
-			last = max(last, v.at)
+		switch {
+		case !ends(v) || !cumulative(jobs.At(v.at)):
+		case v.signal == Completed:
+			completed = max(completed, v.at)
+		case givenUp == queend.NoOffset || v.at < givenUp:
+			givenUp = v.at
 		}
 	}
+	last := max(completed, givenUp)
 	for span := range jobs.Overlapping(0, last) {
 		for at := span.First; at <= min(span.Last, last); at++ {
 			i, named := x.named[at]
