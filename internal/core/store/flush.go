@@ -128,6 +128,7 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
 	s.LockedFor(s.flusher, func() {
 		list, s.tails = s.tails, nil
+		s.tailGrowth.Store(s.State.TailBytes.Load() * state.Second / max(s.Now()-s.tailSince, 1))
 		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory

@@ -13,6 +13,8 @@ const (
 	// paceBytes is the highest rate of a merge in bytes per second, which leaves a slow disk free
 	// for commits half of the time. It is above the sustained rate of flushes, so merges keep up.
 	paceBytes = 96 << 20
+	// fastGrowth is the growth of the tails, in bytes per second, from which flushes have no time to spare.
+	fastGrowth = paceBytes / 4
 	// yieldBytes is how many message bytes a flush compresses between two yields, in about 0.1 ms.
 	yieldBytes = 32 << 10
 	// shortStep is the least work between two rests, because a sleep costs CPU time too.
@@ -70,6 +72,8 @@ func (p *Pacer) Rest(n int) {
 	late := p.isLate()
 	rest := s.Budget.RestAfter(p.job, min(now-p.rested, longStep), now, late)
 	switch {
+	case p.policy == draining && s.tailGrowth.Load() >= fastGrowth:
+		rest = 0
 	case p.policy == draining:
 		rest = int64(float64(rest) * s.headroom())
 	case p.policy == leisurely && !late, p.policy == merging && !s.Admission.JoinLags():

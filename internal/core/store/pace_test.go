@@ -215,3 +215,16 @@ func TestACheckpointFlushesOnlyIfNoFlushHasFollowedItsCut(t *testing.T) {
 		assert.Equal(t, int(r.offsetOf(recovered, "before")), 1)
 	}
 }
+
+func TestAFlushDoesNotRestWhileTheTailsGrowFast(t *testing.T) {
+	for filling, want := range map[int64]bool{state.Second: true, 0: false} {
+		r := newStoreRig(t, tickingClock)
+		rested := false
+		r.rest = func(int64) { rested = true }
+		r.keepRequestsWaiting()
+		r.push("q", fastGrowth/10, "m")
+		r.time.Add(filling)
+		r.mustFlush()
+		assert.Equal(t, rested, want, "filled in %d us", filling)
+	}
+}
