@@ -201,7 +201,8 @@ func (b *Fixture) MeasureBoth(ctx context.Context, feeders []*Feeder, p Pace, ho
 // WaitForAll waits until every pushed message has been delivered. ended receives the result of
 // the consumers' work.
 func (c *ConsumerPool) WaitForAll(ctx context.Context, ended <-chan error) error {
-	for end := time.Now().Add(deliveryTimeout); c.fixture.Checker.Total.Load() < c.fixture.Total; time.Sleep(time.Millisecond) {
+	began := c.fixture.Clock.Now()
+	for ; c.fixture.Checker.Total.Load() < c.fixture.Total; time.Sleep(time.Millisecond) {
 		select {
 		case err := <-ended:
 			return fmt.Errorf("a consumer has ended: %w", err)
@@ -209,7 +210,7 @@ func (c *ConsumerPool) WaitForAll(ctx context.Context, ended <-chan error) error
 			return context.Cause(ctx)
 		default:
 		}
-		if time.Now().After(end) {
+		if c.fixture.Clock.Now()-max(c.last.Load(), began) > int64(deliveryTimeout) {
 			return fmt.Errorf("gap: %d messages were acknowledged, %d came, and no more in %v", c.fixture.Total, c.fixture.Checker.Total.Load(), deliveryTimeout)
 		}
 	}

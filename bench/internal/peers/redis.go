@@ -80,7 +80,8 @@ func redisReady(ctx context.Context, addr string) bool {
 func (r *redisPeer) Promise() string {
 	upkeep := "no rewrite of the file"
 	if r.window > 0 {
-		upkeep = fmt.Sprintf("streams trimmed to %v every second, the file rewritten when it has doubled", r.window)
+		upkeep = fmt.Sprintf("streams trimmed to %v every second, the file rewritten when it has doubled "+
+			"(by a child, whose CPU time and memory are not counted)", r.window)
 	}
 	return "the server is " + r.product + "; an XADD is answered after the append-only file is synced " +
 		"(appendonly yes, appendfsync always), once for all commands that one turn of the event loop " +

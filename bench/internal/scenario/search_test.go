@@ -84,10 +84,10 @@ func TestAnOverloadLastsUntilTheLatencyStaysLow(t *testing.T) {
 	for _, second := range []int{1, 4, 18} {
 		after[second-1]["late_share"] = 0.02
 	}
-	got := summarizeOverload([]load.Metrics{{"rss_mb": 100}}, during, after)
+	got := summarizeOverload([]load.Metrics{{"rss_mb": 100, "msg_per_s": 32}}, during, after)
 	want := load.Metrics{
 		"sustained_rss_mb": 100, "peak_rss_mb": 150, "peak_rss_ratio": 1.5, "largest_backlog": 7,
-		"median_push_per_s": 40, "slowest_push_ratio": 0.25, "recovery_s": 4,
+		"median_push_per_s": 40, "push_ratio": 1.25, "slowest_push_ratio": 0.25, "recovery_s": 4,
 	}
 	if !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

@@ -122,6 +122,7 @@ func summarizeOverload(before, during, after []load.Metrics) load.Metrics {
 		"peak_rss_ratio":     peak / usual,
 		"largest_backlog":    slices.Max(valuesOf(strained, "backlog")),
 		"median_push_per_s":  load.Median(rates),
+		"push_ratio":         load.Median(rates) / max(1, load.Median(valuesOf(before, "msg_per_s"))),
 		"slowest_push_ratio": slices.Min(rates) / max(1, load.Median(rates)),
 		"recovery_s":         recoverySeconds(after),
 	}
