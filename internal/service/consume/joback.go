@@ -10,15 +10,47 @@ import (
 	"queend/internal/service/deadletter"
 )
 
+// offsetIndex numbers offsets in the order in which they are added. The first needs no map, because under a flow policy
+// a request often has one job in each of many partitions.
+type offsetIndex struct {
+	count  int
+	first  queend.Offset
+	others map[queend.Offset]int
+}
+
+func (x *offsetIndex) find(off queend.Offset) (index int, found bool) {
+	if x.count > 0 && off == x.first {
+		return 0, true
+	}
+	index, found = x.others[off]
+	return index, found
+}
+
+// expect makes room for n more offsets. It must precede add.
+func (x *offsetIndex) expect(n int) {
+	if x.others == nil && x.count+n > 1 {
+		x.others = make(map[queend.Offset]int, n)
+	}
+}
+
+func (x *offsetIndex) add(off queend.Offset) {
+	if x.count == 0 {
+		x.first = off
+	} else {
+		x.others[off] = x.count
+	}
+	x.count++
+}
+
 // jobChanges are the new states that a request has planned for the jobs of one cursor.
 type jobChanges struct {
 	spans []state.JobSpan // of one job each
-	index map[queend.Offset]int
+	index offsetIndex
 }
 
 // job returns the state of a job with the changes planned so far.
 func (target *ackTarget) job(off queend.Offset) state.JobState {
-	if i, changed := target.jobs.index[off]; changed {
+	if i, changed := target.jobs.index.find(off); changed {
 		return target.jobs.spans[i].JobState
 	}
 	return target.cursor.Job(off)
@@ -27,18 +59,16 @@ func (target *ackTarget) job(off queend.Offset) state.JobState {
 // expect makes room for n changes.
 func (x *jobChanges) expect(n int) {
 	x.spans = slices.Grow(x.spans, n)
-	if x.index == nil {
-		x.index = make(map[queend.Offset]int, n)
-	}
+	x.index.expect(n)
 }
 
 func (x *jobChanges) set(off queend.Offset, job state.JobState) {
-	if i, changed := x.index[off]; changed {
+	if i, changed := x.index.find(off); changed {
 		x.spans[i].JobState = job
 		return
 	}
 	x.expect(1)
-	x.index[off] = len(x.spans)
+	x.index.add(off)
 	x.spans = append(x.spans, state.JobSpan{First: off, Last: off, JobState: job})
 }
 
@@ -60,7 +90,7 @@ type jobAck struct {
 	required      map[queend.ID]bool
 
 	verdicts []verdict
-	named    map[queend.Offset]int // the index of each job's verdict
+	named    offsetIndex // the index of each job's verdict
 
 	sentError, storedError string // the last text, which the next job often has too
 }
@@ -68,7 +98,8 @@ type jobAck struct {
 // run returns the results of the entries, which are valid only if the plan is still ready.
 func (x *jobAck) run(entries []ackEntry) []AckResult {
 	results, verdictOf := make([]AckResult, len(entries)), make([]int, len(entries))
-	x.verdicts, x.named = slices.Grow(x.buffers.verdicts[:0], len(entries)), make(map[queend.Offset]int, len(entries))
+	x.named.expect(len(entries))
+	x.verdicts = slices.Grow(x.buffers.verdicts[:0], len(entries))
 	x.buffers.verdicts = x.verdicts
 	for i, e := range entries {
 		verdictOf[i], results[i] = x.admit(e)
@@ -168,7 +199,7 @@ func (x *jobAck) find(it *AckItem, maySettle func(state.JobState) bool) (at quee
 			break
 		}
 		at, found = next, true
-		if _, named := x.named[at]; !named && maySettle(x.target.job(at)) {
+		if _, named := x.named.find(at); !named && maySettle(x.target.job(at)) {
 			return at, true
 		}
 	}
@@ -187,12 +218,12 @@ func (x *jobAck) find(it *AckItem, maySettle func(state.JobState) bool) (at quee
 
 func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 	v := verdict{at: at, signal: it.Signal, text: it.Error, delay: it.DelayMS}
-	index, named := x.named[at]
+	index, named := x.named.find(at)
 	if named {
 		x.verdicts[index].join(&v)
 		return index
 	}
-	x.named[at] = len(x.verdicts)
+	x.named.add(at)
 	x.verdicts = append(x.verdicts, v)
 	return len(x.verdicts) - 1
 }
@@ -222,7 +253,7 @@ func (x *jobAck) completeEarlier() {
 	last := max(completed, givenUp)
 	for span := range jobs.Overlapping(0, last) {
 		for at := span.First; at <= min(span.Last, last); at++ {
-			i, named := x.named[at]
+			i, named := x.named.find(at)
 			handedBack := named && !ends(x.verdicts[i])
 			if handedBack || !cumulative(span) {
 				return
