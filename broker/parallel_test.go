@@ -335,3 +335,38 @@ func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {
 		r.pop(5).want(left)
 	}
 }
+
+// Every combination of signals is tried on both kinds of queue.
+func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
+	t.Parallel()
+	ids := []string{"a", "b", "c", "d"}
+	comeAgain := func(t *testing.T, items, delivery string) (unnamed []string) {
+		r := newRig(t)
+		r.settings("q", "ackMode=cumulative", "leaseTime=60")
+		r.pushTo("q", "", ids...)
+		held := r.pop(len(ids))
+		r.settings("q", "delivery="+delivery)
+		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", items))
+		r.pass(61 * Second)
+		for _, m := range r.pop(len(ids)).Messages {
+			if id := string(m.TxnID); !strings.Contains(items, id+"=") {
+				unnamed = append(unnamed, id)
+			}
+		}
+		return unnamed
+	}
+	calls := []string{""}
+	for _, id := range ids {
+		for _, call := range calls {
+			calls = append(calls, call+id+"=completed ", call+id+"=retry ", call+id+"=dlq ")
+		}
+	}
+	for _, items := range calls[1:] {
+		if strings.Count(items, "=") == len(ids) {
+			continue
+		}
+		t.Run(items, func(t *testing.T) {
+			assert.DeepEqual(t, comeAgain(t, items, "parallel"), comeAgain(t, items, "ordered"))
+		})
+	}
+}

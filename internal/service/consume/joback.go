@@ -229,8 +229,8 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 }
 
 // completeEarlier follows R23 for a batch that was leased before its queue became parallel, because its worker may
-// ack only the last message. It completes the jobs before the last that is completed or the first that is given up
-// (R26), up to the first that is handed back.
+// ack only the last message. It completes the jobs before a completed one, and before the first nack if that gives its
+// job up (R26). It stops at a job that is handed back.
 func (x *jobAck) completeEarlier() {
 	jobs := x.target.cursor.Jobs()
 	cumulative := func(span *state.JobSpan) bool {
@@ -240,17 +240,20 @@ func (x *jobAck) completeEarlier() {
 		return
 	}
 	ends := func(v verdict) bool { return v.signal == Completed || v.signal == DLQ || x.exhausts(&v) }
-	completed, givenUp := queend.NoOffset, queend.NoOffset
-	for _, v := range x.verdicts {
+	last := queend.NoOffset
+	var firstNack *verdict
+	for i, v := range x.verdicts {
 		switch {
-		case !ends(v) || !cumulative(jobs.At(v.at)):
+		case !cumulative(jobs.At(v.at)):
 		case v.signal == Completed:
-			completed = max(completed, v.at)
-		case givenUp == queend.NoOffset || v.at < givenUp:
-			givenUp = v.at
+			last = max(last, v.at)
+		case firstNack == nil || v.at < firstNack.at:
+			firstNack = &x.verdicts[i]
 		}
 	}
-	last := max(completed, givenUp)
+	if firstNack != nil && ends(*firstNack) {
+		last = max(last, firstNack.at)
+	}
 	for span := range jobs.Overlapping(0, last) {
 		for at := span.First; at <= min(span.Last, last); at++ {
 			i, named := x.named.find(at)
