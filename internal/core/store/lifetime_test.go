@@ -58,6 +58,16 @@ func (r *agingRig) expire() {
 	}
 }
 
+func (r *agingRig) expireMostOfAFile() {
+	for i := range joinPartitions {
+		r.add(fmt.Sprint(i), 200)
+		r.time.Add(state.Minute)
+	}
+	r.mustFlush()
+	r.time.Add(r.life - 10*state.Minute)
+	r.expire()
+}
+
 func TestFilesExpireWholeAndAreRewrittenOnlyIfTheyLiveLong(t *testing.T) {
 	mostRuns := windowsPerLife * joinTiers[0].factor * joinPartitions
 	for life, rewrites := range map[int64]int{20: 0, 54: 1} {
@@ -106,13 +116,7 @@ func TestAMostlyDeadFileWaitsForItsEndOnlyBrieflyAndWithRoomOnTheDisk(t *testing
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newAgingRig(t, 20)
-			for i := range joinPartitions {
-				r.add(fmt.Sprint(i), 200)
-				r.time.Add(state.Minute)
-			}
-			r.mustFlush()
-			r.time.Add(r.life - 10*state.Minute)
-			r.expire()
+			r.expireMostOfAFile()
 			before := r.stored().SegmentBytes
 			r.settle()
 			assert.Equal(t, r.stored().SegmentBytes, before)
@@ -157,4 +161,18 @@ func TestJoinsCrossWindowsWhenRunsTakeMuchMemory(t *testing.T) {
 	r.hours(1)
 	assert.Equal(t, r.settle(), joinPartitions)
 	r.wantAllMessages()
+}
+
+func TestARebuildWaitsForNoFileToExpire(t *testing.T) {
+	r := newAgingRig(t, 20)
+	r.expireMostOfAFile()
+	r.must(r.CheckpointNow(true, false))
+	before, last := r.stored().SegmentBytes, r.Store.Log.Last()
+	r.crash()
+	rebuild, err := OpenRebuild(r.Config, last)
+	assert.NilError(t, err)
+	assert.NilError(t, rebuild.MergeIfDue())
+	assert.NilError(t, rebuild.Finish())
+	r.open(r.Config)
+	assert.Assert(t, r.stored().SegmentBytes < before/2)
 }

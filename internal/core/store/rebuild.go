@@ -50,6 +50,7 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 		return nil, err
 	}
 	s.Restore()
+	s.NoteRetention(state.Never) // no file will expire, so merges must not wait for that
 	s.State.Observer = tailObserver{s.State.Observer, s}
 	return &Rebuild{Store: s}, nil
 }
