@@ -93,7 +93,13 @@ func (s *Store) flushThrough(job engine.Job, record queend.LSN) (lsn queend.LSN,
 	defer func() { s.Report(engine.JobFlush, err) }()
 	p := s.NewPacer(job, draining, nil)
 	var last queend.LSN
-	s.LockedFor(job, func() { last = s.Log.Last() })
+	s.LockedFor(job, func() {
+		last = s.Log.Last()
+		growth := s.State.TailBytes.Load() * state.Second / max(s.Now()-s.tailSince, 1)
+		if growth >= fastGrowth {
+			p.policy = rushing
+		}
+	})
 	spans, drop := s.takeTails(p)
 	if len(spans) == 0 {
 		s.LockedFor(job, func() { s.dropTailIDs(drop) })
@@ -128,7 +134,6 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
 	s.LockedFor(s.flusher, func() {
 		list, s.tails = s.tails, nil
-		s.tailGrowth.Store(s.State.TailBytes.Load() * state.Second / max(s.Now()-s.tailSince, 1))
 		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory

@@ -27,6 +27,7 @@ type Policy uint8
 const (
 	Share     Policy = iota // as the budget demands
 	draining                // less as the tails grow, for the jobs that empty them
+	rushing                 // never, for a flush of tails that have grown fast
 	leisurely               // also enough to stay below paceBytes, unless it is late
 	merging                 // the same, unless pushes wait for a join
 	// yielding only lets other threads run. A sync sleeps two or three times, and each time the scheduler may
@@ -72,7 +73,7 @@ func (p *Pacer) Rest(n int) {
 	late := p.isLate()
 	rest := s.Budget.RestAfter(p.job, min(now-p.rested, longStep), now, late)
 	switch {
-	case p.policy == draining && s.tailGrowth.Load() >= fastGrowth:
+	case p.policy == rushing:
 		rest = 0
 	case p.policy == draining:
 		rest = int64(float64(rest) * s.headroom())

@@ -62,7 +62,6 @@ type Store struct {
 	installing    []queend.FileID      // files whose runs are not all installed yet
 	tails         []queend.PartitionID // partitions for the next flush (see Partition.AwaitsFlush)
 	tailSince     int64                // when the first of them was listed
-	tailGrowth    atomic.Int64         // in bytes per second, before the last flush
 	sealedIDs     []uint64             // generations of State.TailIDs left by a failed flush
 	smallMergedAt int64                // when old small files were last merged
 	index         *dedupIndex          // nil until a queue needs it, and after a failure
