@@ -336,7 +336,7 @@ func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {
 	}
 }
 
-// Every combination of signals is tried on both kinds of queue.
+// Every combination of completed, retry and dlq is tried on both kinds of queue.
 func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
 	t.Parallel()
 	ids := []string{"a", "b", "c", "d"}
@@ -368,5 +368,23 @@ func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
 		t.Run(items, func(t *testing.T) {
 			assert.DeepEqual(t, comeAgain(t, items, "parallel"), comeAgain(t, items, "ordered"))
 		})
+	}
+}
+
+func TestANackEndsTheCumulativeAcksOfALeaseP11(t *testing.T) {
+	for calls, left := range map[string]string{
+		"b=retry,d=dlq": "a b c", "b=failed,d=completed": "a b c", "b=dlq,d=dlq": "c", "b=dlq,d=completed": "c",
+	} {
+		r := newRig(t)
+		r.settings("q", "ackMode=cumulative", "leaseTime=60")
+		r.pushTo("q", "", "a", "b", "c", "d")
+		held := r.pop(4)
+		r.settings("q", "delivery=parallel")
+		for items := range strings.SplitSeq(calls, ",") {
+			results := r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), items))
+			assert.Assert(t, results[0].Success, calls)
+		}
+		r.pass(61 * Second)
+		r.pop(4).want(left)
 	}
 }

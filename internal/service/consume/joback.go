@@ -107,7 +107,7 @@ func (x *jobAck) run(entries []ackEntry) []AckResult {
 	if !x.ready {
 		return results
 	}
-	x.completeEarlier()
+	x.followCumulativeAcks()
 	x.target.jobs.expect(len(x.verdicts))
 	outcomes := make([]AckResult, len(x.verdicts))
 	for i := range x.verdicts {
@@ -226,46 +226,6 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 	x.named.add(at)
 	x.verdicts = append(x.verdicts, v)
 	return len(x.verdicts) - 1
-}
-
-// completeEarlier follows R23 for a batch that was leased before its queue became parallel, because its worker may
-// ack only the last message. It completes the jobs before a completed one, and before the first nack if that gives its
-// job up (R26). It stops at a job that is handed back.
-func (x *jobAck) completeEarlier() {
-	jobs := x.target.cursor.Jobs()
-	cumulative := func(span *state.JobSpan) bool {
-		return span != nil && span.Cumulative && span.Leased(x.rec.Timestamp)
-	}
-	if !cumulative(jobs.FirstFrom(0)) { // such a batch comes first, and no ack passes a job that was handed back
-		return
-	}
-	ends := func(v verdict) bool { return v.signal == Completed || v.signal == DLQ || x.exhausts(&v) }
-	last := queend.NoOffset
-	var firstNack *verdict
-	for i, v := range x.verdicts {
-		switch {
-		case !cumulative(jobs.At(v.at)):
-		case v.signal == Completed:
-			last = max(last, v.at)
-		case firstNack == nil || v.at < firstNack.at:
-			firstNack = &x.verdicts[i]
-		}
-	}
-	if firstNack != nil && ends(*firstNack) {
-		last = max(last, firstNack.at)
-	}
-	for span := range jobs.Overlapping(0, last) {
-		for at := span.First; at <= min(span.Last, last); at++ {
-			i, named := x.named.find(at)
-			handedBack := named && !ends(x.verdicts[i])
-			if handedBack || !cumulative(span) {
-				return
-			}
-			if !named && x.target.job(at).Unacked {
-				x.verdicts = append(x.verdicts, verdict{at: at, signal: Completed})
-			}
-		}
-	}
 }
 
 // exhausts reports whether a verdict fails a job that has no retry left.
