@@ -448,10 +448,10 @@ bench-bounds: test-broker ## measure the memory and the delay that each route ca
 	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
 
 pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler
-	./bin/bench run -rows push-1,push-100,consume,keys-write,sqs-fifo -systems queend,queend-sqs \
+	./bin/bench run -rows push-1,push-100,consume,keys-write,sqs-fifo,aged -systems queend,queend-sqs \
 	  -rounds 3 -profile cpu -out bench-report/pgo
 	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
-	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys 37b-queend-sqs)
+	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys 37b-queend-sqs 47-queend)
 
 ##@ Tools that tests need
 
