@@ -27,8 +27,9 @@ INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 # The commits whose exported Go API must keep working, and from whose programs make upgrades starts.
 RELEASED ?= 9fb4cdf 68b3f63 79253ef9
 
-# The commit that make bench-guard compares with. It stays fixed, so that small losses add up.
+# The commits that make bench-guard compares with. They stay fixed, so that small losses add up.
 GUARD ?= a05677c
+GUARD_AGED ?= 730e7191
 
 # make lint-style checks the lines that have changed since this commit.
 STYLE_SINCE = 32828a46
@@ -417,9 +418,11 @@ define build-before
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
 endef
 
-bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged load take 3 % more CPU time than at the commit GUARD
+bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged load take 3 % more CPU time than at a fixed commit
 	$(call build-before,$(GUARD))
-	./bin/bench guard -before bin/queend-before
+	./bin/bench guard -before bin/queend-before -rows push-1,push-100,consume,keys-write
+	$(call build-before,$(GUARD_AGED))
+	./bin/bench guard -before bin/queend-before -rows aged
 
 bench-sustained: deps-bench build bench-tool ## compare the highest rate with full windows with 0.3.0, Valkey and NATS; results go to bench-report/sustained
 	$(call build-before,79253ef9)
