@@ -347,11 +347,13 @@ func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
 		held := r.pop(len(ids))
 		r.settings("q", "delivery="+delivery)
 		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", items))
-		r.pass(61 * Second)
-		for _, m := range r.pop(len(ids)).Messages {
-			if id := string(m.TxnID); !strings.Contains(items, id+"=") {
-				unnamed = append(unnamed, id)
+		for _, when := range []string{"at once", "after the lease"} {
+			for _, m := range r.pop(len(ids)).Messages {
+				if id := string(m.TxnID); !strings.Contains(items, id+"=") {
+					unnamed = append(unnamed, id+" "+when)
+				}
 			}
+			r.pass(61 * Second)
 		}
 		return unnamed
 	}
@@ -371,20 +373,24 @@ func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
 	}
 }
 
-func TestANackEndsTheCumulativeAcksOfALeaseP11(t *testing.T) {
-	for calls, left := range map[string]string{
-		"b=retry,d=dlq": "a b c", "b=failed,d=completed": "a b c", "b=dlq,d=dlq": "c", "b=dlq,d=completed": "c",
+func TestANackEndsALeaseFromBeforeTheSwitchP11(t *testing.T) {
+	for _, c := range []struct{ mode, items, left string }{
+		{"cumulative", "a=failed", "a b c d"},
+		{"cumulative", "b=retry", "a b c d"},
+		{"cumulative", "b=dlq", "c d"},
+		{"individual", "a=failed c=completed", "a b d"},
+		{"individual", "b=dlq", "a c d"},
 	} {
 		r := newRig(t)
-		r.settings("q", "ackMode=cumulative", "leaseTime=60")
+		r.settings("q", "ackMode="+c.mode)
 		r.pushTo("q", "", "a", "b", "c", "d")
 		held := r.pop(4)
 		r.settings("q", "delivery=parallel")
-		for items := range strings.SplitSeq(calls, ",") {
-			results := r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), items))
-			assert.Assert(t, results[0].Success, calls)
-		}
-		r.pass(61 * Second)
-		r.pop(4).want(left)
+		r.reopen()
+		held.ack(c.items)
+		late := ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), "d=completed")
+		assert.Assert(t, !r.ackItems("", late)[0].Success, c)
+		r.pop(4).want(c.left).ack("d=retry")
+		r.pop(4).want("d") // the new lease is one of jobs
 	}
 }

@@ -66,7 +66,7 @@ func (r *jobRun) ack() {
 	}
 	var acks []jobAck
 	for _, d := range some {
-		if !r.ordered && r.oneIn(8) {
+		if !r.ordered && r.oneIn(8) && !r.inBatch(d.task) { // that would split the ack of a batch into two calls
 			d.under = queend.ID{}
 		}
 		if !d.under.IsZero() || !r.doomed(d.task) {
@@ -100,8 +100,10 @@ func (r *jobRun) sendAcks(acks []jobAck) {
 	}
 	results, err := r.h.b.Ack(r.h.ctx, broker.DefaultTenant, acks[0].group.name, items)
 	r.must(err)
+	var ended []*task
 	for i, got := range results {
 		a := &acks[i]
+		ended = append(ended, r.batchEndedBy(a)...)
 		finished := a.done || r.doomed(a.task)
 		switch repeats := finished && a.item.Signal == broker.Completed; {
 		case got.Error == "consumer not found":
@@ -113,6 +115,37 @@ func (r *jobRun) sendAcks(acks []jobAck) {
 			r.require(got.Noop || a.removed, "P2: the repeated ack of %v gets %+v", a.task, got)
 		case got.Success:
 			r.require(repeats && got.Noop, "P2: the ack of %v must fail, and gets %+v", a.task, got)
+		}
+	}
+	r.endBatches(ended, acks)
+}
+
+// batchOf returns the jobs that ordered delivery has leased together with one, and that the lease still holds.
+func (r *jobRun) batchOf(t *task) (batch []*task) {
+	for _, d := range r.handed {
+		wasOrdered := d.handle.IsZero() && !d.byReceive
+		if wasOrdered && d.under == t.lease && d.partition == t.partition && r.live(d) {
+			batch = append(batch, d.task)
+		}
+	}
+	return batch
+}
+
+func (r *jobRun) inBatch(t *task) bool { return len(r.batchOf(t)) > 0 }
+
+func (r *jobRun) batchEndedBy(a *jobAck) []*task {
+	if a.item.Signal == broker.Completed || !r.maySettle(a.task, a.under, a.item.Signal) {
+		return nil
+	}
+	return r.batchOf(a.task)
+}
+
+// endBatches hands back the jobs of batches with a nack, unless an item has named them (P11).
+func (r *jobRun) endBatches(jobs []*task, acks []jobAck) {
+	for _, t := range jobs {
+		names := func(a jobAck) bool { return a.task == t && r.maySettle(t, a.under, a.item.Signal) }
+		if r.running(t) && !slices.ContainsFunc(acks, names) {
+			r.handBack(t, &broker.AckItem{Signal: broker.Retry})
 		}
 	}
 }
@@ -135,10 +168,12 @@ func (r *jobRun) transaction() {
 	g, next := pick(r.Rand, r.groups...), r.newJob()
 	r.log("transaction")
 	ops, valid := []broker.TxnOp{{Push: new(r.itemOf(next))}}, true
-	var acks []*jobAck
+	var acks []jobAck
+	var ended []*task
 	for _, d := range those(r.someDeliveries(g), func(d jobDelivery) bool { return !d.under.IsZero() }) {
 		a := new(r.ackOf(d, r.signal()))
-		acks, ops = append(acks, a), append(ops, broker.TxnOp{Ack: &a.item, Group: g.name})
+		acks, ops = append(acks, *a), append(ops, broker.TxnOp{Ack: &a.item, Group: g.name})
+		ended = append(ended, r.batchEndedBy(a)...)
 		valid = valid && r.accepts(a)
 	}
 	got, err := r.h.b.Transaction(r.h.ctx, broker.DefaultTenant, nil, ops, nil)
@@ -149,8 +184,9 @@ func (r *jobRun) transaction() {
 	}
 	r.store(next, got.Results[0].Partition)
 	for i, a := range acks {
-		r.applyAck(a, got.Results[1+i].DLQ)
+		r.applyAck(&a, got.Results[1+i].DLQ)
 	}
+	r.endBatches(ended, acks)
 }
 
 // someLease returns a delivery by an ordinary pop, and the jobs that its lease still holds.

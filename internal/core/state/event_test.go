@@ -141,6 +141,7 @@ func format6Events() []Event {
 		&JobsSet{2, 3, 130, 119, []JobSpan{
 			{120, 121, leased}, {122, 122, JobState{Done: true}}, {124, 124, delayed}, {125, 129, JobState{}},
 		}},
+		&JobsSet{2, 3, 130, 119, []JobSpan{{120, 121, JobState{Unacked: true, Individual: true}}}},
 		&CursorSet{Partition: 2, Cursor: Cursor{Group: 3, Inflight: &Inflight{
 			Failures: &Failures{[]FailureCount{{131, 132}, {133, 1}}},
 			Errors:   &WorkerErrors{[]WorkerError{{131, 131, "e"}}},

@@ -28,6 +28,8 @@ const (
 	spanHasError
 	spanCumulative
 	spanHasSize
+
+	spanIndividual = spanDone // a span that is done has no other flag
 )
 
 func flagIf(is bool, flag byte) byte {
@@ -67,7 +69,7 @@ func (j *JobState) encodeAfter(e *codec.Encoder, before *JobState) {
 	hasSize := j.Size != before.Size
 	e.Byte(flagIf(j.Unacked, spanUnacked) | flagIf(j.Received, spanReceived) | flagIf(j.Cumulative, spanCumulative) |
 		flagIf(hasLease, spanHasLease) | flagIf(hasCounts, spanHasCounts) | flagIf(hasError, spanHasError) |
-		flagIf(hasSize, spanHasSize))
+		flagIf(hasSize, spanHasSize) | flagIf(j.Individual && j.Unacked, spanIndividual))
 	e.Int(j.Until - before.Until)
 	e.Int(j.FirstAt - before.FirstAt)
 	if hasLease {
@@ -106,7 +108,7 @@ func (v *JobsSet) decode(d *codec.Decoder) {
 		}
 		end = span.Last + 1
 		flags := d.Byte()
-		span.Done = flags&spanDone != 0
+		span.Done = flags == spanDone
 		if !span.Done {
 			last.decodeChanges(d, flags)
 			span.JobState = last
@@ -116,6 +118,7 @@ func (v *JobsSet) decode(d *codec.Decoder) {
 
 func (j *JobState) decodeChanges(d *codec.Decoder, flags byte) {
 	j.Unacked, j.Received, j.Cumulative = flags&spanUnacked != 0, flags&spanReceived != 0, flags&spanCumulative != 0
+	j.Individual = j.Unacked && flags&spanIndividual != 0
 	j.Until += d.Int()
 	j.FirstAt += d.Int()
 	if flags&spanHasLease != 0 {

@@ -87,6 +87,7 @@ func (c *Cursor) asJob(off queend.Offset, isHead bool, o *Options) (job JobState
 		job.Unacked, job.Lease, job.Until, job.Worker = true, f.Lease, f.LeaseUntil, Share(f.Worker)
 		job.Received = received.Count > 0 && received.Early != Never
 		job.Cumulative = !o.AckIndividually && !job.Received
+		job.Individual = o.AckIndividually && !job.Received
 	}
 	if job.Received {
 		job.Until -= received.Early

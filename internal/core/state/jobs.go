@@ -50,6 +50,7 @@ type JobState struct {
 	Unacked    bool `dump:"unacked,omitzero"`    // no ack has ended the lease, which may have expired
 	Received   bool `dump:"received,omitzero"`   // the lease is a visibility timeout (SQ40)
 	Cumulative bool `dump:"cumulative,omitzero"` // the lease is from ordered delivery, and keeps its acks (P11)
+	Individual bool `dump:"individual,omitzero"` // the same with individual acks; stored only with Unacked
 	Done       bool `dump:"done,omitzero"`       // never set in a stored span
 }
 

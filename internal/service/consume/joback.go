@@ -107,7 +107,7 @@ func (x *jobAck) run(entries []ackEntry) []AckResult {
 	if !x.ready {
 		return results
 	}
-	x.followCumulativeAcks()
+	x.followBatch()
 	x.target.jobs.expect(len(x.verdicts))
 	outcomes := make([]AckResult, len(x.verdicts))
 	for i := range x.verdicts {

@@ -172,7 +172,8 @@ func countedSize(p *state.Partition, msgs []segment.Message) int {
 func (p *popPlan) leased(job state.JobState, q *state.Queue, lease queend.ID, now int64) state.JobState {
 	job.Lease, job.Worker = lease, state.Share(p.req.Caller.Worker)
 	job.Claimed, job.Until, job.FirstAt = now, now+p.leaseLength(q), cmp.Or(job.FirstAt, now)
-	job.Unacked, job.Received, job.Cumulative = true, p.req.Receive != nil, false
+	job.Unacked, job.Received = true, p.req.Receive != nil
+	job.Cumulative, job.Individual = false, false
 	job.Deliveries, job.Losses = state.OneMore(job.Deliveries), state.OneMore(job.Losses)
 	if !p.countsLosses(q) {
 		job.Losses = 0
