@@ -394,3 +394,35 @@ func TestANackEndsALeaseFromBeforeTheSwitchP11(t *testing.T) {
 		r.pop(4).want("d") // the new lease is one of jobs
 	}
 }
+
+func TestTheResultsOfABatchFromBeforeTheSwitchFollowItsLeaseP11(t *testing.T) {
+	for calls, want := range map[string]string{
+		"b=completed,d=completed":    "held released",
+		"c=failed,d=failed,c=failed": "released refused released",
+		"a=dlq,c=completed":          "refused held",
+	} {
+		r := newRig(t)
+		r.b.engine.Config.APIDefaults = 2
+		options := []string{"ackMode=cumulative", "leaseTime=60", "maxWaitTimeSeconds=30"}
+		r.settings("q", options...)
+		r.pushTo("q", "", "a")
+		r.pass(20 * Second)
+		r.pushTo("q", "", "b", "c", "d")
+		held := r.pop(4)
+		r.settings("q", append(options, "delivery=parallel")...)
+		r.pass(20 * Second)
+		r.b.retention.Run() // removes a
+		var got []string
+		for items := range strings.SplitSeq(calls, ",") {
+			switch result := held.ack(items)[0]; {
+			case !result.Success:
+				got = append(got, "refused")
+			case result.LeaseReleased:
+				got = append(got, "released")
+			default:
+				got = append(got, "held")
+			}
+		}
+		assert.Check(t, strings.Join(got, " ") == want, "%s: %v", calls, got)
+	}
+}

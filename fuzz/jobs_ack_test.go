@@ -134,7 +134,7 @@ func (r *jobRun) batchOf(t *task) (batch []*task) {
 func (r *jobRun) inBatch(t *task) bool { return len(r.batchOf(t)) > 0 }
 
 func (r *jobRun) batchEndedBy(a *jobAck) []*task {
-	if a.item.Signal == broker.Completed || !r.maySettle(a.task, a.under, a.item.Signal) {
+	if a.item.Signal == broker.Completed || !r.accepts(a) {
 		return nil
 	}
 	return r.batchOf(a.task)

@@ -107,11 +107,14 @@ func (x *jobAck) run(entries []ackEntry) []AckResult {
 	if !x.ready {
 		return results
 	}
-	x.followBatch()
+	batchIsHeld := x.followBatch()
 	x.target.jobs.expect(len(x.verdicts))
 	outcomes := make([]AckResult, len(x.verdicts))
 	for i := range x.verdicts {
 		outcomes[i] = x.settle(&x.verdicts[i])
+		if batchIsHeld && x.inBatch(x.target.cursor.Jobs().At(x.verdicts[i].at)) {
+			outcomes[i].LeaseReleased = false
+		}
 	}
 	x.target.traffic.AckRequests++
 	for i, e := range entries {
