@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -32,16 +33,17 @@ func (d *Data) Headlines() (string, error) {
 		return "", errors.New("the headlines need a run without -quick")
 	}
 	var b strings.Builder
-	m := d.Machines[0]
-	if slices.ContainsFunc(d.Machines, func(other MachineLine) bool { return other.Versions["queend"] != m.Versions["queend"] }) {
-		return "", errors.New("the headlines need runs of one build of queend")
-	}
-	fmt.Fprintf(&b, "Measured with %s on %d cores (%s), which also ran the load generator.\n\n", m.Versions["queend"], m.Cores, m.CPU)
+	var first *MachineLine
 	b.WriteString("| Load | queend | Valkey streams, `appendfsync always` |\n| --- | ---: | ---: |\n")
 	for _, h := range headlines {
 		i := slices.IndexFunc(d.Rows, func(l RowLine) bool { return l.Row == h.row })
 		if i < 0 {
 			return "", fmt.Errorf("the headlines need row %s", h.row)
+		}
+		m := &d.Machines[d.Rows[i].run]
+		first = cmp.Or(first, m)
+		if m.Versions["queend"] != first.Versions["queend"] {
+			return "", errors.New("the headlines need runs of one build of queend")
 		}
 		ours, err1 := d.Rows[i].value(d.Rows[i].Results[0].Entry, Goal{Metric: h.metric})
 		theirs, err2 := d.Rows[i].value(h.other, Goal{Metric: h.metric})
@@ -50,7 +52,8 @@ func (d *Data) Headlines() (string, error) {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", h.load, h.format(ours), h.format(theirs))
 	}
-	return b.String(), nil
+	return fmt.Sprintf("Measured with %s on %d cores (%s), which also ran the load generator.\n\n%s",
+		first.Versions["queend"], first.Cores, first.CPU, &b), nil
 }
 
 // asRate rounds to two significant digits, because runs differ by about a tenth.

@@ -27,6 +27,10 @@ func TestTheHeadlinesAreRoundedAndNeedEveryRow(t *testing.T) {
 		t.Errorf("%v:\n%s", err, table)
 	}
 	d.Machines = append(d.Machines, MachineLine{Versions: map[string]string{"queend": "another"}})
+	if _, err := d.Headlines(); err != nil {
+		t.Errorf("with another build for other rows: %v", err)
+	}
+	d.Rows[1].run = 1
 	if _, err := d.Headlines(); err == nil {
 		t.Error("runs of two builds have headlines")
 	}

@@ -88,6 +88,7 @@ func (d *Data) read(path string) error {
 			if err := json.Unmarshal(lines.Bytes(), &row); err != nil {
 				return err
 			}
+			row.run = max(len(d.Machines)-1, 0)
 			d.put(row)
 		default:
 			return fmt.Errorf("a line of type %q", kind.Type)

@@ -26,6 +26,8 @@ type RowLine struct {
 	Took    float64  `json:"took_s"`
 	Results []Result `json:"results"`
 	Checks  []check  `json:"checks,omitempty"`
+
+	run int // its index in Data.Machines
 }
 
 // Result holds the measurements of one entry of a row.
