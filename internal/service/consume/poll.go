@@ -23,12 +23,22 @@ type Poll struct {
 func (poll *Poll) Once() { poll.once = true }
 
 func (poll *Poll) read() {
+	growStack(0)
 	poll.err = poll.plan.read()
 	if poll.disk.CompareAndSwap(diskReads, diskIdle) {
 		poll.plan.onWake()
 		return
 	}
 	poll.end()
+}
+
+// growStack gives a new goroutine the stack that a read needs. Growing it step by step, with many frames to move each
+// time, takes 4 % of a consumer's CPU time. The parameter and the result keep the compiler from removing the frame.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [10 << 10]byte
+	return frame[i]
 }
 
 // Leave ends an unfinished poll whose client has gone. An unused wake-up passes to another pop.
