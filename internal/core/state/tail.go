@@ -75,6 +75,9 @@ func (t Tail) pieceOf(off queend.Offset) int {
 	if last := len(t.pieces) - 1; t.pieces[last].first <= off {
 		return last // the usual case for consumers that keep up
 	}
+	if off == t.From {
+		return 0 // retention asks for it with each push
+	}
 	return sort.Search(len(t.pieces), func(i int) bool { return t.pieces[i].first > off }) - 1
 }
 
