@@ -47,7 +47,14 @@ const (
 
 // Push stores items, and returns a result for each once they are durable.
 func (b *Broker) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	return b.producer.Push(ctx, tenant, producer, items)
+	return b.PushInto(ctx, nil, tenant, producer, items)
+}
+
+// PushInto is Push, but may store the results in the memory of buffer.
+func (b *Broker) PushInto(
+	ctx context.Context, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem,
+) ([]PushResult, error) {
+	return b.producer.Push(ctx, buffer, tenant, producer, items)
 }
 
 // PushMany is Push for very many items. Its results take less memory.

@@ -46,7 +46,8 @@ func (s *pushScratch) release() {
 // push stores the items, on the fast path within the current commit batch.
 func (s *pushScratch) push(ctx context.Context, r *httpx.Request) (results []broker.PushResult, err error) {
 	if r.Turn == nil {
-		return r.Broker.Push(ctx, r.Tenant, r.Producer, s.items)
+		s.results, err = r.Broker.PushInto(ctx, s.results, r.Tenant, r.Producer, s.items)
+		return s.results, err
 	}
 	s.results, err = r.Turn.PushInto(s.results, r.Tenant, r.Producer, s.items)
 	if it := last(s.items); it != nil {

@@ -179,7 +179,8 @@ func (d *drain) store(ctx context.Context, all []*spooledItem) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		results, _, err := d.svc.storePush(ctx, tenant, producer, items, func(rec *state.Record) { d.source.advance(rec, last.End) })
+		advance := func(rec *state.Record) { d.source.advance(rec, last.End) }
+		results, _, err := d.svc.storePush(ctx, nil, tenant, producer, items, advance)
 		switch {
 		case store.IsDamage(err) && len(all) > 1:
 			if err := d.store(ctx, all[:len(all)/2]); err != nil {

@@ -27,17 +27,19 @@ const (
 )
 
 // Push stores items, atomically per partition, and returns their results in request order once
-// they are durable. producer is the subject of the caller's token, or nil.
+// they are durable. producer is the subject of the caller's token, or nil. The results may overwrite buffer.
 //
 // An error is a failure of the log, or a *Refusal, which stored nothing unless it is a timeout.
-func (svc *Service) Push(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+func (svc *Service) Push(
+	ctx context.Context, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem,
+) ([]PushResult, error) {
 	size, release, err := svc.admitItems(ctx, items)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
 	if len(items) <= PartItems && size <= partBytes {
-		results, spool, err := svc.storePush(ctx, tenant, producer, items, nil)
+		results, spool, err := svc.storePush(ctx, buffer, tenant, producer, items, nil)
 		if spool {
 			return svc.spoolPush(ctx, tenant, producer, items)
 		}
@@ -88,8 +90,11 @@ var errTooWide = errors.New("broker: too many partitions and groups for one reco
 // storePush stores items, or reports that they must be spooled. If drained is set, the items come
 // from the spool: they are stored even during maintenance, all or none, and in one record, to
 // which drained adds the new spool position.
-func (svc *Service) storePush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem, drained func(*state.Record)) (results []PushResult, spool bool, err error) {
-	results = make([]PushResult, len(items))
+func (svc *Service) storePush(
+	ctx context.Context, buffer []PushResult, tenant queend.ID, producer *string, items []PushItem,
+	drained func(*state.Record),
+) (results []PushResult, spool bool, err error) {
+	results = slices.Grow(buffer[:0], len(items))[:len(items)]
 	lsn, spool, err := svc.planPush(tenant, producer, items, results, pushSource{drained: drained})
 	if spool || err != nil {
 		return nil, spool, err
