@@ -77,6 +77,10 @@ func (d *Decoder) Byte() byte {
 func (d *Decoder) Bool() bool { return d.Byte() != 0 }
 
 func (d *Decoder) Uint() uint64 {
+	if buf := d.Buf; len(buf) > 0 && buf[0] < 0x80 { // most numbers
+		d.Buf = buf[1:]
+		return uint64(buf[0])
+	}
 	v, n := binary.Uvarint(d.Buf)
 	if n <= 0 {
 		d.Fail("bad number")

@@ -153,20 +153,31 @@ func ReadTerms(d *Decoder) (priority uint8, ttlSeconds uint32) {
 	return priority, ttlSeconds
 }
 
-// shortMessageSize returns the size of the next message if it has only a transaction id and a
-// payload with one-byte lengths, and else 0. Such messages make the fullest records, and applying
-// a record scans them twice under the lock.
+// shortMessageSize returns the size of the next message if it has only a transaction id below 128 bytes and a
+// payload below 16 KiB, and else 0. Such messages make the fullest records, and applying a record scans them twice
+// under the lock.
 func shortMessageSize(raw []byte) int {
 	n := MessageHead
-	if len(raw) <= n || raw[0]&^flagTxn != 0 || raw[n] >= 0x80 {
+	if len(raw) <= n || raw[0]&^flagTxn != 0 {
 		return 0
 	}
 	if raw[0] == flagTxn {
-		if n += 1 + int(raw[n]); len(raw) <= n || raw[n] >= 0x80 {
+		if raw[n] >= 0x80 {
 			return 0
 		}
+		n += 1 + int(raw[n])
 	}
-	if n += 1 + int(raw[n]); n > len(raw) {
+	switch {
+	case n+1 >= len(raw):
+		return 0
+	case raw[n] < 0x80:
+		n += 1 + int(raw[n])
+	case raw[n+1] < 0x80:
+		n += 2 + int(raw[n]&0x7f) + int(raw[n+1])<<7
+	default:
+		return 0
+	}
+	if n > len(raw) {
 		return 0
 	}
 	return n

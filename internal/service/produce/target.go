@@ -89,8 +89,11 @@ func (tg *target) mayHave(txn []byte) bool {
 	if len(txn) == 0 || tg.live == nil || tg.queue.opts.DedupWindowSeconds <= 0 {
 		return false
 	}
+	if len(txn) > versionDigit && txn[versionDigit] == '4' {
+		return true // a random id is seldom the highest, and finding out visits every run
+	}
 	sortKey, ok := segment.Place(txn)
-	if !ok || txn[versionDigit] == '4' { // a random id is seldom the highest, and finding out visits every run
+	if !ok {
 		return true
 	}
 	if tg.maxKey == 0 {
