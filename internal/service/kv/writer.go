@@ -44,10 +44,35 @@ func (svc *Service) Plain(row *state.Row) (value string, ok bool) {
 type Writer struct {
 	svc     *Service
 	rec     *state.Record
-	changed map[state.Key]state.Row // a deleted row has version 0
-	growth  int64                   // how much the record adds to State.Rows.Bytes
+	changed changedRows
+	growth  int64 // how much the record adds to State.Rows.Bytes
 	// SawExpired means that Live has ignored an expired row, so the response depends on the clock.
 	SawExpired bool
+}
+
+// changedRows are the rows of a record, in which a deleted one has version 0. Most records have one, and need no map.
+type changedRows struct {
+	any     bool
+	last    state.Row
+	earlier map[state.Key]state.Row
+}
+
+func (c *changedRows) get(k state.Key) (row state.Row, found bool) {
+	if c.any && c.last.Key == k {
+		return c.last, true
+	}
+	row, found = c.earlier[k]
+	return row, found
+}
+
+func (c *changedRows) put(row state.Row) {
+	if c.any {
+		if c.earlier == nil {
+			c.earlier = map[state.Key]state.Row{}
+		}
+		c.earlier[c.last.Key] = c.last
+	}
+	c.any, c.last = true, row
 }
 
 func (svc *Service) NewWriter(rec *state.Record) *Writer { return &Writer{svc: svc, rec: rec} }
@@ -64,10 +89,14 @@ func (w *Writer) Now() int64 { return w.rec.Timestamp }
 
 // Get returns a row, even if it has expired.
 func (w *Writer) Get(k state.Key) (row state.Row, found bool) {
-	if row, changed := w.changed[k]; changed {
-		return row, row.Version != 0
+	row, changed := w.changed.get(k)
+	switch {
+	case !changed:
+		return w.svc.State.Rows.Get(k)
+	case row.Version == 0:
+		return state.Row{}, false
 	}
-	return w.svc.State.Rows.Get(k)
+	return row, true
 }
 
 // Live returns a row, or the zero value if there is none or it has expired (K2).
@@ -91,7 +120,7 @@ func (w *Writer) Set(k state.Key, value Sealed, expires int64) state.Row {
 		w.growth -= old.Size()
 	}
 	w.growth += row.Size()
-	w.add(k, row, &state.RowSet{Row: row})
+	w.add(row, &state.RowSet{Row: row})
 	return row
 }
 
@@ -106,23 +135,20 @@ func (w *Writer) Delete(k state.Key) (found bool) {
 	old, found := w.Get(k)
 	if found {
 		w.growth -= old.Size()
-		w.add(k, state.Row{}, &state.RowGone{Key: k})
+		w.add(state.Row{Key: k}, &state.RowGone{Key: k})
 	}
 	return found
 }
 
-func (w *Writer) add(k state.Key, row state.Row, ev state.Event) {
-	if w.changed == nil {
-		w.changed = map[state.Key]state.Row{}
-	}
-	w.changed[k] = row
+func (w *Writer) add(row state.Row, ev state.Event) {
+	w.changed.put(row)
 	w.rec.Add(ev)
 }
 
 // Check refuses changes that a cluster may not write yet, or that would grow the store beyond its
 // bound. Changes that do not grow it always fit.
 func (w *Writer) Check() error {
-	if len(w.changed) == 0 {
+	if !w.changed.any {
 		return nil
 	}
 	if limit := w.svc.Config.KVMaxBytes; w.growth > 0 && w.svc.State.Rows.Bytes+w.growth > limit {
@@ -144,7 +170,7 @@ func (w *Writer) Commit() (queend.LSN, error) {
 }
 
 // Discard replaces the record by an empty one.
-func (w *Writer) Discard() { w.rec, w.changed, w.growth = state.NewRecord(w.Now()), nil, 0 }
+func (w *Writer) Discard() { w.rec, w.changed, w.growth = state.NewRecord(w.Now()), changedRows{}, 0 }
 
 // ExpiryAfter returns the expiry of a row that lives for some seconds from now, or for 0 forever.
 func (w *Writer) ExpiryAfter(seconds int64) int64 {
