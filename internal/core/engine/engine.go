@@ -59,6 +59,7 @@ type Engine struct {
 	disk      diskGate
 	Admission admission
 	Budget    cpuBudget
+	share     lockShare
 	rates     rates
 
 	TimerSignal    chan struct{}   // wakes the timer loop
@@ -81,6 +82,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.Meters = MetersOf(&cfg)
+	e.share.sleep = e.Sleep
 	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)
 	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
 	if e.Jobs.bucket = cfg.Objects.Store != nil; e.Jobs.bucket {

@@ -13,7 +13,7 @@ import (
 // reported to Config.OnFail, which ends the process.
 func (e *Engine) Locked(fn func()) { e.LockedFor(Request, fn) }
 
-// LockedFor is Locked for a background job, which is charged for the hold.
+// LockedFor is Locked for a background job, which is charged for the hold, and may have to let requests go first.
 func (e *Engine) LockedFor(job Job, fn func()) {
 	e.lock(job)
 	sound := false
@@ -45,7 +45,7 @@ func (e *Engine) lock(job Job) {
 		e.awaitLock()
 		e.Meters.count(job, holding, 1)
 	case job != Request:
-		e.mu.Lock()
+		e.lockInTurn(job)
 		e.Meters.count(job, holding, 1)
 	case e.mu.TryLock():
 		e.waits.counts[0].Add(1)
@@ -57,7 +57,9 @@ func (e *Engine) lock(job Job) {
 
 func (e *Engine) awaitLock() (wait time.Duration) {
 	began := e.Uptime()
+	e.share.waiting.Add(1)
 	e.mu.Lock()
+	e.share.waiting.Add(-1)
 	wait = e.Uptime() - began
 	e.Budget.NoteWait(wait)
 	return wait
@@ -69,6 +71,7 @@ func (e *Engine) Uptime() time.Duration { return e.Meters.now() }
 func (e *Engine) unlock() {
 	if e.holder != Request {
 		e.Meters.count(e.holder, holding, -1)
+		e.chargeHold(e.holder)
 	}
 	e.mu.Unlock()
 }
