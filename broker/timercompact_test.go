@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -138,5 +139,63 @@ func TestCompactionKeepsTheOrderOfTimersThatAreFiring(t *testing.T) {
 	go func() { compacted <- r.b.timers.Compact() }()
 	r.must(r.b.FireTimers())
 	r.must(<-compacted)
+	r.consumeAll().want(strings.Join(keys, " "))
+}
+
+// populateWastefulTimers makes timers whose bodies a compaction must move, and returns their keys in firing order.
+func (r *rig) populateWastefulTimers() []string {
+	keys, delay := series("m", 2000), 30*Day
+	for some := range slices.Chunk(keys, 250) {
+		ops := []TimerOp{bulkyTimer("wasted", delay)}
+		for _, key := range some {
+			delay += Millisecond
+			ops = append(ops, timerOp(key, delay))
+		}
+		r.applyTimers(ops...)
+	}
+	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
+	return keys
+}
+
+// watchMoves calls see whenever bodies are being moved, with their size. No timer can fire meanwhile.
+func (r *rig) watchMoves(see func(bytes int64)) {
+	e := r.b.engine
+	e.Config.Now = func() int64 {
+		if bytes := e.Admission.Stats().Taken; bytes > 0 {
+			see(bytes)
+		}
+		return r.cfg.Now()
+	}
+}
+
+func TestCompactionHoldsUpFiringOnlyForAPartOfTheTimersUnlessItIsOverdue(t *testing.T) {
+	largestMove := func(timeOfAStep int64) (largest int64) {
+		r := newRig(t)
+		keys := r.populateWastefulTimers()
+		r.watchMoves(func(bytes int64) {
+			largest = max(largest, bytes)
+			r.now += timeOfAStep
+		})
+		r.compactTimers()
+		r.watchMoves(func(int64) {})
+		left := r.segmentBytes()
+		assert.Assert(t, left < 200<<10, "%d bytes", left)
+		r.fireAfter(31 * Day)
+		r.consumeAll().want(strings.Join(keys, " "))
+		return largest
+	}
+	usual, overdue := largestMove(0), largestMove(Minute)
+	assert.Assert(t, 2*usual < overdue, "%d and %d bytes", usual, overdue)
+}
+
+func TestACompactionThatIsStoppedBetweenTwoPartsRemovesNoBody(t *testing.T) {
+	r := newRig(t)
+	keys := r.populateWastefulTimers()
+	r.watchMoves(func(int64) { r.b.engine.StopBackground() })
+	r.compactTimers()
+	assert.Assert(t, r.b.engine.Stopping())
+	r.close()
+	r.open()
+	r.fireAfter(31 * Day)
 	r.consumeAll().want(strings.Join(keys, " "))
 }

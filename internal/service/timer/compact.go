@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
+	"queend/internal/core/store"
 )
 
 // The body of a fired, replaced or cancelled timer stays in its partition, and messages can be removed only from
@@ -22,13 +23,18 @@ const (
 	// wastePerTimer is how many unused bytes all partitions together may have for each pending timer.
 	// A compaction must walk over all timers, because no index leads from a body to its timer.
 	wastePerTimer = 8
+
+	// partTimers is how many bodies are moved while no timer fires.
+	partTimers = 8 * stepTimers
+	// overdueAfter is when a compaction begins to move whole batches at once, because busy firing leaves it few turns.
+	overdueAfter = 5 * state.Minute
 )
 
 // cuts are the offsets before which partitions of bodies are to be removed.
 type cuts map[queend.PartitionID]queend.Offset
 
 // Compact does a round of compaction, at most once in compactInterval. It holds the lock for a bounded
-// number of partitions or timers at a time, and keeps Fire waiting only while it moves one batch.
+// number of partitions or timers at a time, and keeps Fire waiting only while it moves one part.
 //
 // The old bodies are removed only by the next round, so that a listing in progress still finds them.
 func (svc *Service) Compact() error {
@@ -113,6 +119,8 @@ func (svc *Service) wastefulPartitions() cuts {
 func (svc *Service) vacate(at cuts) (done bool, err error) {
 	var all state.View[state.Timer]
 	svc.LockedFor(engine.JobTimerCompaction, func() { all = svc.State.Timers.Frozen() })
+	pacer := svc.store.NewPacer(engine.JobTimerCompaction, store.Share, svc.store.After(compactInterval))
+	overdue := svc.store.After(overdueAfter)
 	var batch []state.Timer
 	var size int64
 	for t := range all.From(state.Key{}) {
@@ -123,20 +131,38 @@ func (svc *Service) vacate(at cuts) (done bool, err error) {
 		if size < stepBytes {
 			continue
 		}
-		if err := svc.move(batch, size, at); err != nil || svc.Stopping() {
+		if err := svc.moveBatch(batch, at, pacer, overdue); err != nil || svc.Stopping() {
 			return false, err
 		}
 		batch, size = batch[:0], 0
 	}
-	err = svc.move(batch, size, at)
-	return err == nil, err
+	err = svc.moveBatch(batch, at, pacer, overdue)
+	return err == nil && !svc.Stopping(), err
 }
 
-// move stores bodies of a total size again, and waits until that is durable. No timer fires meanwhile:
+// moveBatch reads bodies together, because they share blocks, and moves them in parts.
+func (svc *Service) moveBatch(batch []state.Timer, at cuts, pacer *store.Pacer, overdue func() bool) error {
+	left := svc.readBodies(engine.JobTimerCompaction, batch)
+	for len(left) > 0 && !svc.Stopping() {
+		n := min(partTimers, len(left))
+		if overdue() {
+			n = len(left)
+		}
+		if err := svc.move(left[:n], at); err != nil {
+			return err
+		}
+		left = left[n:]
+		pacer.Rest(0)
+	}
+	return nil
+}
+
+// move stores bodies again, and waits until that is durable. No timer fires meanwhile:
 // a firing leaves out a timer whose body has moved since it was read, so later ones would overtake it (T9).
-func (svc *Service) move(timers []state.Timer, size int64, at cuts) error {
-	if len(timers) == 0 {
-		return nil
+func (svc *Service) move(timers []stored, at cuts) error {
+	var size int64
+	for i := range timers {
+		size += timers[i].BodyBytes
 	}
 	svc.firing.Lock()
 	defer svc.firing.Unlock()
@@ -145,7 +171,7 @@ func (svc *Service) move(timers []state.Timer, size int64, at cuts) error {
 		return err
 	}
 	defer release()
-	for step := range slices.Chunk(svc.readBodies(engine.JobTimerCompaction, timers), stepTimers) {
+	for step := range slices.Chunk(timers, stepTimers) {
 		svc.LockedFor(engine.JobTimerCompaction, func() { svc.moveStep(step, at) })
 	}
 	return svc.Log.Wait(context.Background(), svc.Log.Last())
