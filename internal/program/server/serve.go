@@ -169,22 +169,6 @@ func failureCode(err error, isMember bool) int {
 	return exit.LogFailed
 }
 
-// addProcessors raises GOMAXPROCS above the number of CPUs. The commit, a flush and an
-// event loop each keep one of the runtime's processors while they block in a system
-// call. Without spare ones, a goroutine that returns from the disk can wait 10 ms for
-// a flush to be preempted, whereas the kernel switches threads within 1 ms. Under a
-// CPU quota the extra threads would really run in parallel and exhaust it, so only one
-// is added there.
-func addProcessors() {
-	switch n := runtime.GOMAXPROCS(0); {
-	case os.Getenv("GOMAXPROCS") != "":
-	case n < runtime.NumCPU():
-		runtime.GOMAXPROCS(n + 1)
-	default:
-		runtime.GOMAXPROCS(n + 3)
-	}
-}
-
 // openResult is the result of open.
 type openResult struct {
 	backend backend
