@@ -89,10 +89,12 @@ func (w *Writer) copyStripe(r *Reader, h *head, st stripe, args copying, s *scra
 		return w.copyWhole(r, h, st, gone, s)
 	}
 	lo, hi := int(max(0, args.idsFrom-st.first)), int(min(st.last()+1, args.end)-st.first)
-	msgs, err := r.stripeMessages(h, st, lo, hi, args.payloadFrom, nil, s)
+	msgs, err := r.stripeMessages(h, st, lo, hi, args.payloadFrom, w.copied[:0], s)
 	if err != nil {
 		return err
 	}
+	w.copied = msgs
+	defer clear(msgs)
 	for i := range msgs {
 		if err := w.Add(&msgs[i]); err != nil {
 			return err

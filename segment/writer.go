@@ -35,7 +35,8 @@ type Writer struct {
 	run     run
 	open    bool // between Begin and End
 	entries []Entry
-	footer  []byte // all descriptors so far
+	footer  []byte    // all descriptors so far
+	copied  []Message // a buffer for copyStripe
 }
 
 // run is the state of the run being written.

@@ -57,6 +57,7 @@ type LogWriter struct {
 	frame   []byte // the bytes that are not compressed yet
 	data    []byte // the object, with room for its header
 	bytes   int    // of its records
+	last    int    // the size of the last object
 }
 
 // NewLogWriter returns a writer. Each object begins with Begin.
@@ -71,7 +72,8 @@ func NewLogWriter() *LogWriter {
 
 // Begin begins an object, and expects it to be about as large as the last one.
 func (w *LogWriter) Begin() {
-	w.frame, w.data, w.bytes = w.frame[:0], make([]byte, headerBytes, headerBytes+min(w.bytes, LogBytes)/3), 0
+	expected := min(w.last+w.last/8, LogBytes)
+	w.frame, w.data, w.bytes = w.frame[:0], make([]byte, headerBytes, headerBytes+expected), 0
 }
 
 // Add appends a record, and reports whether there is room for another.
@@ -101,7 +103,7 @@ func (w *LogWriter) compress() {
 func (w *LogWriter) Finish(h Header) ([]byte, error) {
 	w.compress()
 	data := w.data
-	w.data, h.Bytes = nil, uint32(w.bytes)
+	w.data, w.last, h.Bytes = nil, len(data), uint32(w.bytes)
 	head, err := binary.Append(binary.LittleEndian.AppendUint16([]byte(logMagic), version), binary.LittleEndian, h)
 	copy(data, binary.LittleEndian.AppendUint32(head, checksum(head)))
 	return binary.LittleEndian.AppendUint32(data, checksum(data[headerBytes:])), err

@@ -240,3 +240,9 @@ func TestAShippedRecordHasEveryEventButTheLocalOnes(t *testing.T) {
 
 var exampleFilter, _ = where.Load( //nolint:errcheck // the tests fail on nil
 	`[["data.kind","in",["paid",1.5]],["headers.shop","exists"]]`)
+
+func TestAddingACursorToARecordAllocatesNothing(t *testing.T) {
+	rec, cur := NewRecord(1), Cursor{Group: 1}
+	rec.Encoder.Grow(20 * CursorBytes)
+	assert.Equal(t, testing.AllocsPerRun(10, func() { rec.AddCursor(1, &cur) }), 0.0)
+}

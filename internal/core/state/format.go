@@ -36,17 +36,23 @@ func formatOf(kind byte, ev Event) int {
 			return FormatSteady
 		}
 	case *CursorSet:
-		switch f := ev.Cursor.Inflight; {
-		case f == nil:
-		case f.Failures != nil:
-			return FormatJobs
-		case f.Errors != nil || f.Marks != nil:
-			return FormatSteady
-		case f.Nack != nil:
-			return FormatKeyed
-		case f.Worker != "" || f.RetryFor != 0:
-			return 2
-		}
+		return ev.Cursor.format()
 	}
 	return eventKinds[kind].format
+}
+
+// format is formatOf for the event that sets the cursor.
+func (c *Cursor) format() int {
+	switch f := c.Inflight; {
+	case f == nil:
+	case f.Failures != nil:
+		return FormatJobs
+	case f.Errors != nil || f.Marks != nil:
+		return FormatSteady
+	case f.Nack != nil:
+		return FormatKeyed
+	case f.Worker != "" || f.RetryFor != 0:
+		return 2
+	}
+	return eventKinds[kindCursorSet].format
 }

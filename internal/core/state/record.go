@@ -59,7 +59,7 @@ const CursorBytes = 96
 func (r *Record) AddCursor(partition queend.PartitionID, cur *Cursor) {
 	ev := CursorSet{partition, *cur}
 	ev.encode(&r.Encoder)
-	r.Format = max(r.Format, formatOf(kindCursorSet, &ev))
+	r.Format = max(r.Format, cur.format())
 }
 
 // AddMessage adds an event that appends one message to a partition.
