@@ -27,7 +27,7 @@ type lockShare struct {
 // givesWay reports whether a job leaves the lock to the requests that it has kept waiting.
 func (j Job) givesWay() bool {
 	switch j {
-	case JobReplica, JobWheel, JobTimers, JobOverflow: // requests wait for their results
+	case JobReplica, JobWheel, JobOverflow: // requests wait for their results
 		return false
 	case JobFlush, JobCheckpoint, JobMerge: // they rest by themselves, unless pushes wait for them
 		return false
