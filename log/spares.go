@@ -31,6 +31,8 @@ type spares struct {
 	taken int      // spares requested since the last collect
 	made  uint64   // the last file number used
 	wake  chan struct{}
+
+	unused *time.Timer // fires surplusLife after the last take or collect
 }
 
 const (
@@ -46,12 +48,15 @@ const (
 	manyGroups = 64
 
 	spareRetry = 5 * time.Second // delay after a failed preallocation
+
+	// surplusLife is how long more than spares.ahead are kept while none is taken.
+	surplusLife = 30 * time.Second
 )
 
 func newSpares(f *files, c *Config) spares {
 	return spares{
 		files: f, dir: filepath.Join(c.Dir, spareDir), size: int64(c.SegmentBytes), ahead: c.SparesAhead,
-		wake: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), unused: time.NewTimer(surplusLife),
 	}
 }
 
@@ -65,6 +70,7 @@ func (s *spares) bytes() int64 { return int64(s.count()) * s.size }
 
 // take renames a spare to path and opens it. It returns nil if there is no spare.
 func (s *spares) take(path string) (*os.File, error) {
+	s.unused.Reset(surplusLife)
 	s.mu.Lock()
 	s.taken++
 	n := len(s.free) - 1
@@ -86,20 +92,25 @@ func (s *spares) take(path string) (*os.File, error) {
 }
 
 // fill tops up the pool whenever it is woken, until quit is closed. It passes each round's result
-// to report, which may be nil, and retries after a failure.
+// to report, which may be nil, and retries after a failure. It also deletes the surplus of a quiet log.
 func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)) {
 	if run == nil {
 		run = func(round func()) { round() }
 	}
 	var retry <-chan time.Time
 	for {
+		var err error
 		select {
 		case <-quit:
 			return
 		case <-s.wake:
 		case <-retry:
+		case <-s.unused.C:
+			if s.count() <= s.ahead {
+				continue
+			}
+			err = s.shrink(s.ahead)
 		}
-		var err error
 		run(func() {
 			for err == nil && s.count() < s.ahead {
 				err = s.make(quit)
@@ -161,6 +172,7 @@ func (s *spares) name() string {
 // collect recycles the segments of dropped generations and deletes their directories. It keeps as
 // many spares as were requested since the last call, and at least s.ahead.
 func (s *spares) collect(dirs []string) error {
+	defer s.unused.Reset(surplusLife)
 	s.mu.Lock()
 	want := max(s.taken, s.ahead)
 	s.taken = 0

@@ -10,6 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"gotest.tools/v3/assert"
 )
 
 // withSpares opens a log and waits for its spares of 4 KiB each.
@@ -257,4 +261,29 @@ func TestAGenerationThatCouldNotBeDeletedGoesWithTheNextDrop(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(d.c.Dir, numberName(1)+droppedSuffix)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the dropped generation: %v", err)
 	}
+}
+
+func TestRecycledSparesAreDeletedOnceTheLogIsQuiet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, dropped := t.TempDir(), t.TempDir()
+		s := newSpares(&files{}, &Config{Dir: dir, SegmentBytes: 4096, SparesAhead: 2})
+		must(t, os.Mkdir(s.dir, dirPerm))
+		go s.fill(t.Context().Done(), nil, func(err error) { assert.Check(t, err) })
+		for n := range uint64(9) {
+			must(t, os.WriteFile(filepath.Join(dropped, numberName(n+1)), make([]byte, s.size), filePerm))
+		}
+		s.taken = 9
+		must(t, s.collect([]string{dropped}))
+		for want := 8; want > 4; want-- {
+			time.Sleep(20 * time.Second)
+			f, err := s.take(filepath.Join(dir, "segment"))
+			must(t, err)
+			must(t, f.Close())
+			assert.Equal(t, s.count(), want)
+		}
+		time.Sleep(2 * time.Minute)
+		left, err := os.ReadDir(s.dir)
+		must(t, err)
+		assert.Equal(t, len(left), 2)
+	})
 }
