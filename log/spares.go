@@ -28,6 +28,7 @@ type spares struct {
 
 	mu    sync.Mutex
 	free  []string // paths of the available spares
+	stuck []string // paths of former spares that could not be deleted
 	taken int      // spares requested since the last collect
 	made  uint64   // the last file number used
 	wake  chan struct{}
@@ -47,7 +48,7 @@ const (
 	// groups are as fast in a growing file, and an idle broker needs no spares.
 	manyGroups = 64
 
-	spareRetry = 5 * time.Second // delay after a failed preallocation
+	spareRetry = 5 * time.Second // delay after a failed round
 
 	// surplusLife is how long more than spares.ahead are kept while none is taken.
 	surplusLife = 30 * time.Second
@@ -98,8 +99,8 @@ func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)
 		run = func(round func()) { round() }
 	}
 	var retry <-chan time.Time
+	shrinking := false
 	for {
-		var err error
 		select {
 		case <-quit:
 			return
@@ -109,12 +110,15 @@ func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)
 			if s.count() <= s.ahead {
 				continue
 			}
-			err = s.shrink(s.ahead)
+			shrinking = true
 		}
+		var err error
 		run(func() {
-			for err == nil && s.count() < s.ahead {
-				err = s.make(quit)
+			if shrinking {
+				err = s.shrink(s.ahead)
+				shrinking = err != nil
 			}
+			err = errors.Join(err, s.topUp(quit))
 		})
 		if errors.Is(err, errQuit) {
 			return
@@ -130,6 +134,13 @@ func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)
 }
 
 var errQuit = errors.New("log is being closed")
+
+func (s *spares) topUp(quit <-chan struct{}) (err error) {
+	for err == nil && s.count() < s.ahead {
+		err = s.make(quit)
+	}
+	return err
+}
 
 // make adds a spare filled with zeros.
 func (s *spares) make(quit <-chan struct{}) error {
@@ -230,13 +241,17 @@ func (s *spares) recycle(dir string, want int) error {
 // shrink removes spares until no more than want are left.
 func (s *spares) shrink(want int) error {
 	s.mu.Lock()
-	var over []string
+	over := s.stuck
+	s.stuck = nil
 	if len(s.free) > want {
-		s.free, over = s.free[:want:want], s.free[want:]
+		s.free, over = s.free[:want], append(over, s.free[want:]...)
 	}
 	s.mu.Unlock()
-	for _, path := range over {
+	for i, path := range over {
 		if err := s.files.removeAll(path); err != nil {
+			s.mu.Lock()
+			s.stuck = append(s.stuck, over[i:]...)
+			s.mu.Unlock()
 			return err
 		}
 	}

@@ -263,27 +263,53 @@ func TestAGenerationThatCouldNotBeDeletedGoesWithTheNextDrop(t *testing.T) {
 	}
 }
 
+// recycledSpares returns a pool that wants two spares, and has got nine after a quiet time.
+func recycledSpares(t *testing.T, f *files, report func(error)) *spares {
+	s, dropped := newSpares(f, &Config{Dir: t.TempDir(), SegmentBytes: 4096, SparesAhead: 2}), t.TempDir()
+	must(t, os.Mkdir(s.dir, dirPerm))
+	s.taken = 9
+	for n := range uint64(s.taken) {
+		must(t, os.WriteFile(filepath.Join(dropped, numberName(n+1)), make([]byte, s.size), filePerm))
+	}
+	go s.fill(t.Context().Done(), nil, report)
+	time.Sleep(time.Minute)
+	must(t, s.collect([]string{dropped}))
+	return &s
+}
+
+func (s *spares) filesAfter(t *testing.T, wait time.Duration) int {
+	time.Sleep(wait)
+	left, err := os.ReadDir(s.dir)
+	must(t, err)
+	return len(left)
+}
+
 func TestRecycledSparesAreDeletedOnceTheLogIsQuiet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dir, dropped := t.TempDir(), t.TempDir()
-		s := newSpares(&files{}, &Config{Dir: dir, SegmentBytes: 4096, SparesAhead: 2})
-		must(t, os.Mkdir(s.dir, dirPerm))
-		go s.fill(t.Context().Done(), nil, func(err error) { assert.Check(t, err) })
-		for n := range uint64(9) {
-			must(t, os.WriteFile(filepath.Join(dropped, numberName(n+1)), make([]byte, s.size), filePerm))
-		}
-		s.taken = 9
-		must(t, s.collect([]string{dropped}))
-		for want := 8; want > 4; want-- {
-			time.Sleep(20 * time.Second)
-			f, err := s.take(filepath.Join(dir, "segment"))
+		s := recycledSpares(t, &files{}, func(err error) { assert.Check(t, err) })
+		for want := 9; want > 5; want-- {
+			assert.Equal(t, s.filesAfter(t, 20*time.Second), want)
+			f, err := s.take(filepath.Join(t.TempDir(), "segment"))
 			must(t, err)
 			must(t, f.Close())
-			assert.Equal(t, s.count(), want)
 		}
-		time.Sleep(2 * time.Minute)
-		left, err := os.ReadDir(s.dir)
-		must(t, err)
-		assert.Equal(t, len(left), 2)
+		assert.Equal(t, s.filesAfter(t, time.Minute), 2)
+	})
+}
+
+func TestAFailedDeletionOfSparesIsReportedAndRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		outcomes := make(chan error, 9)
+		failOnce := func(step, path string) error {
+			isSpare := filepath.Base(filepath.Dir(path)) == spareDir
+			if step == "remove" && isSpare && len(outcomes) == 0 {
+				return os.ErrPermission
+			}
+			return nil
+		}
+		s := recycledSpares(t, &files{hook: failOnce}, func(err error) { outcomes <- err })
+		assert.Equal(t, s.filesAfter(t, time.Minute), 2)
+		assert.ErrorIs(t, <-outcomes, os.ErrPermission)
+		assert.NilError(t, <-outcomes)
 	})
 }
