@@ -29,7 +29,9 @@ func (j Job) givesWay() bool {
 	switch j {
 	case JobReplica, JobWheel, JobOverflow: // requests wait for their results
 		return false
-	case JobFlush, JobCheckpoint, JobMerge: // they rest by themselves, unless pushes wait for them
+	case JobFlush, JobMerge, JobDedupIndex: // they rest by themselves, unless pushes wait for them
+		return false
+	case JobCheckpoint, JobBackupBase, JobSnapshotSend: // they include a flush
 		return false
 	default:
 		return true

@@ -17,14 +17,16 @@ func TestAJobLeavesTheLockToRequestsForAsLongAsItHasKeptThemWaiting(t *testing.T
 		hold, gap time.Duration
 		want      []time.Duration
 	}{
-		"long holds":         {job: JobTimers, hold: 3 * ms, want: []time.Duration{3 * ms, 3 * ms, 3 * ms}},
-		"short holds add up": {job: JobSweep, hold: ms / 2, want: []time.Duration{ms}},
-		"a gap counts":       {job: JobSweep, hold: 3 * ms, gap: ms, want: []time.Duration{2 * ms, 2 * ms, 2 * ms}},
-		"a suspension":       {job: JobSweep, hold: time.Hour, want: []time.Duration{20 * ms, 20 * ms, 20 * ms}},
-		"a job that rests":   {job: JobRetention, hold: 3 * ms, gap: 3 * ms},
-		"no request":         {job: JobSweep, hold: 3 * ms, alone: true},
-		"a flush":            {job: JobFlush, hold: 3 * ms},
-		"replication":        {job: JobReplica, hold: 3 * ms},
+		"long holds":            {job: JobTimers, hold: 3 * ms, want: []time.Duration{3 * ms, 3 * ms, 3 * ms}},
+		"short holds add up":    {job: JobSweep, hold: ms / 2, want: []time.Duration{ms}},
+		"a gap counts":          {job: JobSweep, hold: 3 * ms, gap: ms, want: []time.Duration{2 * ms, 2 * ms, 2 * ms}},
+		"a suspension":          {job: JobSweep, hold: time.Hour, want: []time.Duration{20 * ms, 20 * ms, 20 * ms}},
+		"a job that rests":      {job: JobRetention, hold: 3 * ms, gap: 3 * ms},
+		"no request":            {job: JobSweep, hold: 3 * ms, alone: true},
+		"a flush":               {job: JobFlush, hold: 3 * ms},
+		"a base, which flushes": {job: JobBackupBase, hold: 3 * ms},
+		"the wheel":             {job: JobWheel, hold: 3 * ms},
+		"replication":           {job: JobReplica, hold: 3 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			e, pass := meteredEngine(t)
