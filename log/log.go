@@ -75,8 +75,8 @@ type Config struct {
 	// then stop, because memory is ahead of the disk.
 	OnFail func(error)
 
-	// OnSpare is called on a background goroutine with the result of each round of preallocation.
-	// The log works without spares, only more slowly.
+	// OnSpare is called on a background goroutine with the result of each round that makes or
+	// deletes spares. The log works without spares, only more slowly.
 	OnSpare func(error)
 	// RunSpare, if set, is given each such round and must call it. It lets the caller measure the work.
 	RunSpare func(round func())

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,7 +68,11 @@ func (s *spares) count() int {
 	return len(s.free)
 }
 
-func (s *spares) bytes() int64 { return int64(s.count()) * s.size }
+func (s *spares) bytes() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return int64(len(s.free)+len(s.stuck)) * s.size
+}
 
 // take renames a spare to path and opens it. It returns nil if there is no spare.
 func (s *spares) take(path string) (*os.File, error) {
@@ -99,8 +104,8 @@ func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)
 		run = func(round func()) { round() }
 	}
 	var retry <-chan time.Time
-	shrinking := false
 	for {
+		quiet := false
 		select {
 		case <-quit:
 			return
@@ -110,13 +115,13 @@ func (s *spares) fill(quit <-chan struct{}, run func(func()), report func(error)
 			if s.count() <= s.ahead {
 				continue
 			}
-			shrinking = true
+			quiet = true
 		}
 		var err error
 		run(func() {
-			if shrinking {
-				err = s.shrink(s.ahead)
-				shrinking = err != nil
+			err = s.removeStuck()
+			if quiet {
+				err = errors.Join(err, s.shrink(s.ahead))
 			}
 			err = errors.Join(err, s.topUp(quit))
 		})
@@ -198,7 +203,11 @@ func (s *spares) collect(dirs []string) error {
 			return err
 		}
 	}
-	return s.shrink(want)
+	err := s.shrink(want)
+	if err != nil {
+		notify(s.wake) // fill retries
+	}
+	return err
 }
 
 // recycle turns full-size segments in dir into spares until the pool has want.
@@ -241,21 +250,32 @@ func (s *spares) recycle(dir string, want int) error {
 // shrink removes spares until no more than want are left.
 func (s *spares) shrink(want int) error {
 	s.mu.Lock()
-	over := s.stuck
-	s.stuck = nil
-	if len(s.free) > want {
-		s.free, over = s.free[:want], append(over, s.free[want:]...)
-	}
+	want = min(want, len(s.free))
+	over := slices.Clone(s.free[want:])
+	s.free = s.free[:want]
 	s.mu.Unlock()
-	for i, path := range over {
+	return s.remove(over)
+}
+
+func (s *spares) removeStuck() error {
+	s.mu.Lock()
+	stuck := s.stuck
+	s.stuck = nil
+	s.mu.Unlock()
+	return s.remove(stuck)
+}
+
+// remove tries to delete every path. It adds those that fail to s.stuck, and returns the first error.
+func (s *spares) remove(paths []string) (first error) {
+	for _, path := range paths {
 		if err := s.files.removeAll(path); err != nil {
+			first = cmp.Or(first, err)
 			s.mu.Lock()
-			s.stuck = append(s.stuck, over[i:]...)
+			s.stuck = append(s.stuck, path)
 			s.mu.Unlock()
-			return err
 		}
 	}
-	return nil
+	return first
 }
 
 // blank zeroes a file's first byte and truncates it to the segment size, which its last group may

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -311,5 +312,26 @@ func TestAFailedDeletionOfSparesIsReportedAndRepeated(t *testing.T) {
 		assert.Equal(t, s.filesAfter(t, time.Minute), 2)
 		assert.ErrorIs(t, <-outcomes, os.ErrPermission)
 		assert.NilError(t, <-outcomes)
+	})
+}
+
+func TestASpareThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		protectOne := func(step, path string) error {
+			isProtected := strings.HasSuffix(path, filepath.Join(spareDir, numberName(3)))
+			if step == "remove" && isProtected && !repaired.Load() {
+				return os.ErrPermission
+			}
+			return nil
+		}
+		s := recycledSpares(t, &files{hook: protectOne}, nil)
+		assert.ErrorIs(t, s.collect(nil), os.ErrPermission)
+		assert.Equal(t, s.filesAfter(t, time.Minute), 3)
+		assert.Equal(t, s.bytes(), 3*s.size)
+		assert.NilError(t, s.collect(nil))
+
+		repaired.Store(true)
+		assert.Equal(t, s.filesAfter(t, 2*spareRetry), 2)
 	})
 }

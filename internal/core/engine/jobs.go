@@ -23,7 +23,7 @@ const (
 	JobDelete        // delete segment files that are no longer needed
 	JobSpool         // write and drain the maintenance spool
 	JobHistory       // read the traffic history
-	JobLogSpare      // preallocate log files
+	JobLogSpare      // preallocate log files, and delete the surplus
 	JobDiskCheck     // measure the free disk space
 	JobDedupIndex    // build and compact the dedup index
 	JobOverflow      // read message times to decide what a full queue drops, or what has expired in it

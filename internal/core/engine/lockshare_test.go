@@ -25,6 +25,8 @@ func TestAJobLeavesTheLockToRequestsForAsLongAsItHasKeptThemWaiting(t *testing.T
 		"no request":            {job: JobSweep, hold: 3 * ms, alone: true},
 		"a flush":               {job: JobFlush, hold: 3 * ms},
 		"a base, which flushes": {job: JobBackupBase, hold: 3 * ms},
+		"a snapshot":            {job: JobSnapshotSend, hold: 3 * ms},
+		"the dedup index":       {job: JobDedupIndex, hold: 3 * ms},
 		"the wheel":             {job: JobWheel, hold: 3 * ms},
 		"replication":           {job: JobReplica, hold: 3 * ms},
 	} {
