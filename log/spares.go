@@ -169,7 +169,7 @@ func (s *spares) make(quit <-chan struct{}) error {
 		}
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
+		return errors.Join(err, s.remove([]string{path}))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,8 +187,13 @@ func (s *spares) name() string {
 
 // collect recycles the segments of dropped generations and deletes their directories. It keeps as
 // many spares as were requested since the last call, and at least s.ahead.
-func (s *spares) collect(dirs []string) error {
-	defer s.unused.Reset(surplusLife)
+func (s *spares) collect(dirs []string) (err error) {
+	defer func() {
+		s.unused.Reset(surplusLife)
+		if err != nil {
+			notify(s.wake) // fill repeats the failed deletions
+		}
+	}()
 	s.mu.Lock()
 	want := max(s.taken, s.ahead)
 	s.taken = 0
@@ -203,21 +208,22 @@ func (s *spares) collect(dirs []string) error {
 			return err
 		}
 	}
-	err := s.shrink(want)
-	if err != nil {
-		notify(s.wake) // fill retries
-	}
-	return err
+	return s.shrink(want)
 }
 
 // recycle turns full-size segments in dir into spares until the pool has want.
-func (s *spares) recycle(dir string, want int) error {
+func (s *spares) recycle(dir string, want int) (err error) {
 	segments, err := readSegments(dir)
 	if err != nil {
 		return err
 	}
 	want -= s.count()
 	var fresh []string
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.remove(fresh))
+		}
+	}()
 	for _, old := range segments {
 		if len(fresh) >= want {
 			break

@@ -266,20 +266,27 @@ func TestAGenerationThatCouldNotBeDeletedGoesWithTheNextDrop(t *testing.T) {
 
 // recycledSpares returns a pool that wants two spares, and has got nine after a quiet time.
 func recycledSpares(t *testing.T, f *files, report func(error)) *spares {
-	s, dropped := newSpares(f, &Config{Dir: t.TempDir(), SegmentBytes: 4096, SparesAhead: 2}), t.TempDir()
+	s := newSpares(f, &Config{Dir: t.TempDir(), SegmentBytes: 4096, SparesAhead: 2})
 	must(t, os.Mkdir(s.dir, dirPerm))
-	s.taken = 9
-	for n := range uint64(s.taken) {
-		must(t, os.WriteFile(filepath.Join(dropped, numberName(n+1)), make([]byte, s.size), filePerm))
-	}
 	go s.fill(t.Context().Done(), nil, report)
 	time.Sleep(time.Minute)
-	must(t, s.collect([]string{dropped}))
+	must(t, s.collectSegments(t, 9))
 	return &s
+}
+
+// collectSegments drops a generation that has used so many spares.
+func (s *spares) collectSegments(t *testing.T, count int) error {
+	dropped := t.TempDir()
+	for n := range uint64(count) {
+		must(t, os.WriteFile(filepath.Join(dropped, numberName(n+1)), make([]byte, s.size), filePerm))
+	}
+	s.taken = count
+	return s.collect([]string{dropped})
 }
 
 func (s *spares) filesAfter(t *testing.T, wait time.Duration) int {
 	time.Sleep(wait)
+	synctest.Wait()
 	left, err := os.ReadDir(s.dir)
 	must(t, err)
 	return len(left)
@@ -331,7 +338,24 @@ func TestASpareThatCannotBeDeletedHoldsUpNoOther(t *testing.T) {
 		assert.Equal(t, s.bytes(), 3*s.size)
 		assert.NilError(t, s.collect(nil))
 
+		must(t, s.shrink(0))
+		assert.Equal(t, s.filesAfter(t, spareRetry), 3, "preallocation goes on")
+
 		repaired.Store(true)
 		assert.Equal(t, s.filesAfter(t, 2*spareRetry), 2)
+	})
+}
+
+func TestAFailedRecyclingLeavesNoFileOutsideThePool(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		failLate := func(step, path string) error {
+			if step == "blank" && filepath.Base(path) == numberName(10) {
+				return os.ErrPermission
+			}
+			return nil
+		}
+		s := recycledSpares(t, &files{hook: failLate}, nil)
+		assert.ErrorIs(t, s.collectSegments(t, 20), os.ErrPermission)
+		assert.Equal(t, s.filesAfter(t, time.Minute), 2)
 	})
 }

@@ -108,14 +108,16 @@ func (c *core) openDisk() (err error) {
 
 func (c *core) openLog(replica string) (*raftlog.Log, error) {
 	b := &c.config.Broker
+	sparesFailing := false
 	config := raftlog.Config{
 		Dir: member.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
 		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
 		RunSpare: func(work func()) { c.meters.Run(engine.JobLogSpare, work) },
 		OnSpare: func(err error) {
-			if err != nil {
-				c.logger.Warn("cluster: log files cannot be preallocated, so commits are slower", "error", err)
+			if err != nil && !sparesFailing {
+				c.logger.Warn("cluster: spare log files cannot be preallocated or deleted; retrying", "error", err)
 			}
+			sparesFailing = err != nil
 		},
 	}
 	if !b.Manual {
