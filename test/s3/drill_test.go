@@ -156,6 +156,7 @@ func TestAClusterWhoseDirectoriesAreAllLostIsRestored(t *testing.T) {
 			archive = archive[1:]
 		}
 	}
+	awaitBackup(t, c, nil) // the cluster adopts the objects when its backup job begins a timeline
 	status, err := c.BucketStatus(t.Context())
 	assert.Assert(t, err == nil && status.Offload.ColdBytes > 0 && len(status.Offload.Adopted) == 1, "%+v, %v", status.Offload, err)
 	released, err := c.ReleaseHold(t.Context())
