@@ -35,6 +35,7 @@ func (b *Broker) tasks() []engine.Task {
 		{Job: engine.JobDedupIndex, Every: time.Second, Run: st.IndexIfDue},
 		{Job: engine.JobDedupIndex, Every: time.Second, Run: st.CompactIndex}, // goes on during a long build
 		{Job: engine.JobCheckpoint, Every: time.Second, Run: st.CheckpointIfDue},
+		{Job: engine.JobPack, Every: time.Second, Run: steps(e.Pack)},
 		{Job: engine.JobDelete, Every: retention, Run: steps(st.DeleteRetiredFiles)},
 		{Job: engine.JobGauges, Every: time.Hour, Wake: b.inspect.Signal, Run: steps(b.inspect.RefreshGauges)},
 		{Job: engine.JobHistory, Every: history, Run: steps(b.maintainHistory)},

@@ -44,7 +44,7 @@ func TestAPartitionThatAnAckLeftIdleIsNotExaminedAgain(t *testing.T) {
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")
-	if g := p.Queue.Groups[QueueMode]; delivery.Of(g).Alarms.Fire(p.Ordinal, r.now+Hour) {
+	if g := p.Queue.Groups[QueueMode]; delivery.Of(g).Alarms.Fire(p.ID, r.now+Hour) {
 		t.Error("the alarm of its lease asks for a look")
 	}
 }

@@ -26,6 +26,7 @@ func (o observers) QueueChanged(q *state.Queue) {
 
 func (o observers) PartitionAdded(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
+	o.b.retention.Watch(p)
 }
 
 func (o observers) PartitionChanging(p *state.Partition) {
@@ -42,6 +43,8 @@ func (o observers) PartitionRemoving(p *state.Partition) {
 	o.b.streams.PartitionRemoving()
 }
 
+func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.PartitionPacking(p) }
+
 func (o observers) Appended(p *state.Partition, n int) {
 	o.b.traffic.NotePush(p, n)
 	o.b.store.TailGrew(p)
@@ -52,6 +55,9 @@ func (o observers) Appended(p *state.Partition, n int) {
 
 func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 	o.b.traffic.NoteRemoved(p, from)
+	if p.Empty() {
+		o.b.retention.Watch(p)
+	}
 	o.b.delivery.UpdateAllGroups(p)
 }
 

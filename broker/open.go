@@ -58,14 +58,11 @@ func (b *Broker) checkSettings() error {
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
 	b.engine.StartWheel()
-	b.store.Restore()
+	b.store.RestoreWith(b.retention.Watch)
 	b.delivery.Restore()
 	b.capacity.Restore()
 	b.spread.Restore()
 	b.timers.Restore()
-	for p := range b.engine.State.Partitions.All() {
-		b.retention.Watch(p)
-	}
 	b.engine.State.Observer = observers{b}
 	b.engine.CheckDisk()
 	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })

@@ -87,7 +87,8 @@ func (b *Broker) ScanQueue(ctx context.Context, tenant queend.ID, name string, p
 	return b.query.ScanQueue(ctx, tenant, name, page, visit)
 }
 
-// ScanDepth counts the backlog of a group, and passes a page of partitions to visit in parts.
+// ScanDepth counts the backlog of a group, and passes a page of partitions to visit in parts. If visit is nil, it
+// ignores the page and counts the whole queue, at a cost that does not depend on the finished partitions.
 func (b *Broker) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page Page, visit func(*Depth) error) (*Depth, error) {
 	return b.query.ScanDepth(ctx, tenant, name, group, page, visit)
 }

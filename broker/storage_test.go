@@ -122,7 +122,7 @@ func dump(t *testing.T, b *Broker) string {
 			runs[i].Low, runs[i].High = 0, 0 // derived, not logged
 		}
 		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d deadLetters %d runs %v",
-			p.ID, p.UUID, p.Queue.ID, p.Name, p.Ordinal < 0, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
+			p.ID, p.UUID, p.Queue.ID, p.Name, !p.Listed, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
 		for cur := range p.Cursors.All() {
 			if s.Groups[cur.Group] != nil {
 				var l state.Inflight
@@ -247,7 +247,7 @@ func (w *world) act() {
 		case k < 12:
 			w.newPartition(rec)
 		case k < 13:
-			if p := w.partition(); p != nil && p.Ordinal >= 0 {
+			if p := w.partition(); p != nil && p.Listed {
 				rec.Add(&state.PartitionGone{ID: p.ID})
 			}
 		case k < 17:
@@ -264,7 +264,7 @@ func (w *world) act() {
 		case k < 85:
 			w.cursor(rec)
 		case k < 90:
-			if p := w.partition(); p != nil && !p.Empty() && p.Ordinal >= 0 {
+			if p := w.partition(); p != nil && !p.Empty() && p.Listed {
 				rec.Add(&state.LogStart{Partition: p.ID, Start: p.Start + queend.Offset(w.r.Int64N(p.Retained()+1))})
 			}
 		case k < 95:
@@ -342,7 +342,7 @@ func (w *world) messages(rec *state.Record, count int) []byte {
 }
 
 func (w *world) push(rec *state.Record) {
-	if p := w.partition(); p != nil && p.Ordinal >= 0 {
+	if p := w.partition(); p != nil && p.Listed {
 		n := 1 + w.r.IntN(20)
 		rec.Add(&state.Pushed{Partition: p.ID, First: p.End, Count: n, Raw: w.messages(rec, n)})
 	}
@@ -350,7 +350,7 @@ func (w *world) push(rec *state.Record) {
 
 func (w *world) cursor(rec *state.Record) {
 	p := w.partition()
-	if p == nil || len(p.Queue.Groups) == 0 || p.Ordinal < 0 {
+	if p == nil || len(p.Queue.Groups) == 0 || !p.Listed {
 		return
 	}
 	g := pick(w, maps.Values(p.Queue.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
@@ -366,7 +366,7 @@ func (w *world) cursor(rec *state.Record) {
 
 func (w *world) deadLetter(rec *state.Record) {
 	p := w.partition()
-	if p == nil || p.End == 0 || p.Ordinal < 0 {
+	if p == nil || p.End == 0 || !p.Listed {
 		return
 	}
 	box, at := queend.PartitionID(0), queend.Offset(0)

@@ -54,7 +54,7 @@ func simPartitionsOf(b *broker.Broker) (all []simPartition) {
 	svc := offloaderOf(b)
 	svc.Locked(func() {
 		for p := range svc.State.Partitions.All() {
-			if p.Ordinal >= 0 && !p.Queue.IsInternal() {
+			if p.Listed && !p.Queue.IsInternal() {
 				all = append(all, simPartition{p.Queue.Name, p.Name})
 			}
 		}

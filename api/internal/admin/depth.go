@@ -7,8 +7,8 @@ import (
 	"queend/broker"
 )
 
-// DepthRowsKept is how many partitions are buffered during the pass that computes the totals, which
-// come first in the response. Any further partitions are read in a second pass.
+// DepthRowsKept is how many partitions are buffered until the totals are known, which come first in the
+// response. Any further partitions are read afterwards.
 const DepthRowsKept = 10_000
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/depth", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDepth),
@@ -22,13 +22,15 @@ func queueDepth(r *httpx.Request) {
 	}
 	r.Stream("depth", func(ctx context.Context, o *httpx.Output) error {
 		var rows []broker.DepthRow
-		skip, keep := page.Offset, min(page.Limit, DepthRowsKept)
-		d, err := b.ScanDepth(ctx, tenant, name, group, broker.Page{}, func(d *broker.Depth) error {
-			some := d.Partitions[min(skip, len(d.Partitions)):]
-			skip -= len(d.Partitions) - len(some)
-			rows = append(rows, some[:min(len(some), keep-len(rows))]...)
+		keep := min(page.Limit, DepthRowsKept)
+		d, err := b.ScanDepth(ctx, tenant, name, group, broker.Page{Offset: page.Offset, Limit: keep + 1}, func(d *broker.Depth) error {
+			rows = append(rows, d.Partitions...)
 			return nil
 		})
+		if listedAll := page.Offset == 0 && len(rows) <= keep; err == nil && !listedAll {
+			rows = rows[:min(len(rows), keep)]
+			d, err = b.ScanDepth(ctx, tenant, name, group, broker.Page{}, nil)
+		}
 		if err != nil {
 			return err
 		}

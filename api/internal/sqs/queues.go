@@ -218,7 +218,7 @@ func textPair(name, value string) pair { return pair{[]byte(name), []byte(value)
 
 // count returns how many messages are visible, in flight and delayed.
 func (c *call) count(q queue) (counts [3]int64, err error) {
-	d, err := c.Broker.ScanDepth(c.ctx, c.Tenant, q.Name, new(broker.QueueMode), broker.Page{}, func(*broker.Depth) error { return nil })
+	d, err := c.Broker.ScanDepth(c.ctx, c.Tenant, q.Name, new(broker.QueueMode), broker.Page{}, nil)
 	if err != nil {
 		return counts, err
 	}

@@ -60,7 +60,7 @@ func (svc *Service) PartitionChanging(p *state.Partition) {
 
 // Appended notes that a queue has grown, for the next MakeRoom.
 func (svc *Service) Appended(p *state.Partition) {
-	if !p.Queue.Options.DropOldest || p.Ordinal < 0 {
+	if !p.Queue.Options.DropOldest || !p.Listed {
 		return
 	}
 	if b := svc.backlogs[p.Queue]; b != nil && !b.listed {
@@ -73,7 +73,7 @@ func (svc *Service) update(b *backlog) {
 	svc.countChanged()
 	if b.stale {
 		b.stale = false
-		svc.StartSweep(b, b.queue, svc.count)
+		svc.StartSweep(b, b.queue.Walk(), svc.count)
 	}
 }
 
@@ -85,16 +85,22 @@ func (svc *Service) countChanged() {
 }
 
 func (svc *Service) count(p *state.Partition) {
-	if b := svc.backlogs[p.Queue]; b != nil {
-		b.set(p, svc.backlogOf(p))
+	b := svc.backlogs[p.Queue]
+	if b == nil {
+		return
 	}
+	at := svc.backlogOf(p)
+	if at.First < p.End { // its share points to it
+		p = svc.State.Partitions.Keep(p)
+	}
+	b.set(p, at)
 }
 
 // backlogOf returns where the backlog of a partition lies. A push cannot wait for the disk, so an
 // estimate must do. Unlike a lag, the backlog includes every message from Untouched on,
 // whoever it is reserved for, because messages can be removed only from the front.
 func (svc *Service) backlogOf(p *state.Partition) delivery.Backlog {
-	if p.Ordinal < 0 { // it holds dead letters, or was deleted
+	if !p.Listed { // it holds dead letters, or was deleted
 		return delivery.Backlog{First: p.End, Untouched: p.End}
 	}
 	at, _ := svc.delivery.BacklogOf(nil, p)

@@ -1,19 +1,22 @@
 package delivery
 
 import (
+	"maps"
 	"slices"
 	"testing"
+
+	"queend"
 )
 
 func TestAlarmsKeepTheTimeOfEachLane(t *testing.T) {
 	var a alarms
-	lanes := []int32{0, 63, 64, 700_000}
-	for _, ord := range []int32{700_000, 0, 63, 64, 5} {
+	lanes := []queend.PartitionID{0, 63, 64, 700_000}
+	for _, ord := range []queend.PartitionID{700_000, 0, 63, 64, 5} {
 		a.set(ord, int64(ord)+10)
 	}
 	a.Fire(5, 15)
 	a.mute(1_000_000)
-	if got := slices.Collect(a.All()); !slices.Equal(got, lanes) {
+	if got := slices.Sorted(maps.Keys(a)); !slices.Equal(got, lanes) {
 		t.Errorf("alarms of %v", got)
 	}
 	for _, ord := range lanes {
@@ -21,14 +24,11 @@ func TestAlarmsKeepTheTimeOfEachLane(t *testing.T) {
 			t.Errorf("lane %d: only an earlier time needs another entry", ord)
 		}
 	}
-	for range a.All() {
-		return // a caller may stop early
-	}
 }
 
 func TestAMutedAlarmAsksForNoLookUnlessItIsSetAgain(t *testing.T) {
 	var a alarms
-	for ord := range int32(2) {
+	for ord := range queend.PartitionID(2) {
 		a.set(ord, 10)
 		a.mute(ord)
 		a.mute(ord)

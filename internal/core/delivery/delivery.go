@@ -34,7 +34,7 @@ type Dispatcher struct {
 
 	flows map[*state.Flow]bool
 
-	readinessTimer uint8 // examines a partition; Key.A is its ordinal, and Key.B the group
+	readinessTimer uint8 // examines a partition; Key.A is its number, and Key.B the group
 	deadlineTimer  uint8 // ends a wait; Key.A is the waiter's arrival number
 	wakeTimer      uint8 // makes a waiter try again; Key.A is its arrival number
 	pauseTimer     uint8 // checks whether a pause is over; Key.A is the group
@@ -88,8 +88,8 @@ type Group struct {
 // Arm sets a timer that examines a partition for a group at due or earlier. It ignores a deleted
 // partition.
 func (d *Dispatcher) Arm(p *state.Partition, g *state.Group, due int64) {
-	if p.Ordinal >= 0 && Of(g).Alarms.set(p.Ordinal, due) {
-		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.Ordinal), B: uint64(g.ID)})
+	if p.Listed && Of(g).Alarms.set(p.ID, due) {
+		d.Schedule(due, sched.Key{Kind: d.readinessTimer, A: uint64(p.ID), B: uint64(g.ID)})
 	}
 }
 
@@ -105,10 +105,10 @@ func Of(g *state.Group) *Group {
 // expired (see state.Cursor.Leased), this is what offers the partition to the group again.
 func (d *Dispatcher) onReadinessTimer(now int64, k sched.Key) {
 	g := d.State.Groups[queend.GroupID(k.B)]
-	if g == nil || !Of(g).Alarms.Fire(int32(k.A), now) {
+	if g == nil || !Of(g).Alarms.Fire(queend.PartitionID(k.A), now) {
 		return
 	}
-	if p := d.State.Partitions.Get(g.Queue.Order[k.A]); p != nil {
+	if p := d.State.Partitions.Get(queend.PartitionID(k.A)); p != nil {
 		d.noteExpiry(p.Cursors.Find(g.ID), now)
 		d.UpdateReadiness(p, g)
 	}

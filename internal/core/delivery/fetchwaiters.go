@@ -28,7 +28,7 @@ func (l fetchWaiters) Remove(at FetchKey, w *Waiter) {
 
 // arrived wakes the fetches that wait for p.
 func (l fetchWaiters) arrived(p *state.Partition) {
-	if len(l) == 0 || p.Ordinal < 0 {
+	if len(l) == 0 || !p.Listed {
 		return
 	}
 	for w := range l[FetchKey{p.Queue, p.Name}] {

@@ -66,7 +66,7 @@ func (d *Dispatcher) IsCrowded(g *state.Group) bool {
 // callCrowded examines some of the partitions that have waited for room. Each claim calls the next.
 func (d *Dispatcher) callCrowded(g *state.Group) {
 	for n := min(Of(g).crowded.Len(), maxCalled); n > 0 && d.JobRoom(g) > 0; n-- {
-		if p := Of(g).crowded.Take(); p != nil {
+		if p := d.State.Partitions.Get(Of(g).crowded.take()); p != nil {
 			d.UpdateReadiness(p, g)
 		}
 	}

@@ -135,7 +135,7 @@ func (d *Dispatcher) examineJobs(p *state.Partition, g *state.Group, now int64) 
 	status, due := d.jobReadiness(p, g, now)
 	d.lineUpJobs(p, g, status, now)
 	if status == Crowded {
-		Of(g).crowded.add(p)
+		Of(g).crowded.add(p.ID)
 	}
 	if due != 0 {
 		d.Arm(p, g, due)

@@ -36,6 +36,7 @@ func (d *Dispatcher) linkLabels(g *state.Group) {
 			OfLabel(l).Groups = append(OfLabel(l).Groups, g)
 			if !g.Popped {
 				OfLabel(l).Stale = true // the label's next pop activates the group
+				d.wakeAll(&OfLabel(l).Waiters)
 			}
 		}
 	}

@@ -26,8 +26,8 @@ type lease struct {
 // maybeLeased returns a superset of the partitions on which a group has a lease. It searches the
 // leases or the queue, whichever is smaller.
 func (d *Dispatcher) maybeLeased(g *state.Group) (parts []*state.Partition) {
-	if len(g.Queue.Order) <= len(d.leases) {
-		return d.State.PartitionsAt(g.Queue, 0, len(g.Queue.Order))
+	if g.Queue.Busy() <= len(d.leases) {
+		return d.State.Partitions.PeekAll(slices.Collect(g.Queue.WalkBusy().Rest()))
 	}
 	for _, lease := range d.leases {
 		for _, l := range lease.held {
@@ -50,6 +50,10 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 	}
 	for _, g := range p.Queue.Groups {
 		delete(Of(g).Hints, p.ID)
+		delete(Of(g).Damaged, p.ID)
+		Of(g).Alarms.forget(p.ID)
+		Of(g).Ready.remove(p.ID)
+		Of(g).crowded.remove(p.ID)
 		d.forgetTrials(p, g)
 		if s := Of(g).scheduled; s != nil {
 			s.Update(p, flow.Standing{}, d.Now())

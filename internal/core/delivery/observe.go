@@ -1,6 +1,9 @@
 package delivery
 
 import (
+	"maps"
+	"slices"
+
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -19,13 +22,27 @@ func (d *Dispatcher) Restore() {
 		d.linkLabels(g)
 		d.armPause(g)
 	}
-	for p := range d.State.Partitions.All() {
-		for cur := range p.Cursors.All() {
-			if g := d.State.Groups[cur.Group]; g != nil {
-				restoreMove(Of(g), p.ID, cur, d.Started)
-			}
+	for _, q := range slices.SortedFunc(maps.Values(d.State.Queues), state.CompareQueues) {
+		for g := range q.ActiveGroups {
+			d.restoreGroup(g)
 		}
-		d.UpdateAllGroups(p)
+	}
+}
+
+func (d *Dispatcher) restoreGroup(g *state.Group) {
+	for p := range d.State.Partitions.Views(g.Queue.WalkBusy().Rest()) {
+		if cur := p.Cursors.Find(g.ID); cur != nil {
+			restoreMove(Of(g), p.ID, cur, d.Started)
+		}
+		d.examineView(p, g)
+		d.State.PackSurplus()
+	}
+}
+
+// PartitionPacking drops what is kept for a partition's next delivery.
+func (d *Dispatcher) PartitionPacking(p *state.Partition) {
+	for g := range p.Queue.AllGroups {
+		Of(g).Alarms.forgetMuted(p.ID)
 	}
 }
 
@@ -60,7 +77,9 @@ func (d *Dispatcher) GroupChanged(g *state.Group, isNew bool) {
 }
 
 func (d *Dispatcher) sweepGroup(g *state.Group) {
-	d.StartSweep(g, g.Queue, func(p *state.Partition) { d.UpdateReadiness(p, g) })
+	if g.Popped {
+		d.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) { d.examineView(p, g) })
+	}
 }
 
 // Appended offers new messages to every group, and wakes the fetches that wait for them.

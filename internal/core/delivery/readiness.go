@@ -24,7 +24,7 @@ func (d *Dispatcher) UpdateReadiness(p *state.Partition, g *state.Group) {
 }
 
 func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now int64) {
-	if p.Ordinal < 0 {
+	if !p.Listed || !g.Popped { // the activation of a group examines all partitions
 		return
 	}
 	status := d.Examine(p, g, now)
@@ -39,11 +39,25 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	}
 	switch {
 	case status == Ready && s == nil:
-		Of(g).Ready.add(p)
+		Of(g).Ready.add(p.ID)
 		d.wakeFor(anyPop, g, p)
 	case status == Idle:
-		Of(g).Alarms.mute(p.Ordinal)
+		Of(g).Alarms.mute(p.ID)
 	}
+}
+
+// examineView is UpdateReadiness for a view, which it unpacks only if something may keep a pointer to it.
+func (d *Dispatcher) examineView(p *state.Partition, g *state.Group) {
+	if p.IsCopy() {
+		if p.Settle() {
+			return
+		}
+		plain := Of(g).scheduled == nil && Of(g).isolation == nil && len(d.waiters) == 0
+		if !plain {
+			p = d.State.Partitions.Keep(p)
+		}
+	}
+	d.UpdateReadiness(p, g)
 }
 
 func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64) flow.Standing {

@@ -30,7 +30,7 @@ func (d *Dispatcher) NextReady(g *state.Group, leases bool) *state.Partition {
 	if s := Of(g).scheduled; s != nil {
 		return s.Next(leases, d.Now())
 	}
-	return Of(g).Ready.Take()
+	return d.State.Partitions.Get(Of(g).Ready.take())
 }
 
 // Allowance returns the most messages that the limits let a pop claim.
@@ -47,7 +47,7 @@ func (d *Dispatcher) Hold(t *Taking) { d.UpdateReadiness(t.Partition, t.Group) }
 // Reserve keeps what n messages need, which must be within the allowance. inTurn says that the partition
 // came from NextReady.
 func (d *Dispatcher) Reserve(t *Taking, n int, inTurn bool) {
-	if s := Of(t.Group).scheduled; s != nil && t.Partition.Ordinal >= 0 {
+	if s := Of(t.Group).scheduled; s != nil && t.Partition.Listed {
 		if inTurn {
 			t.priority = s.PriorityOf(t.Partition)
 		}
@@ -84,7 +84,7 @@ func (t *Taking) PutFirst() {
 		s.PutFirst(t.Partition, t.priority)
 		return
 	}
-	Of(t.Group).Ready.putFirst(t.Partition)
+	Of(t.Group).Ready.putFirst(t.Partition.ID)
 }
 
 // Refund returns the tokens of a claim, before the record that undoes it.
@@ -125,13 +125,13 @@ func OpenKeys(g *state.Group) int {
 	return 0
 }
 
-// EachReady passes the ready partitions of a group whose keys are not held to yield, until it returns false.
-func EachReady(g *state.Group, yield func(*state.Partition) bool) {
+// EachReady yields views of the ready partitions of a group whose keys are not held.
+func (d *Dispatcher) EachReady(g *state.Group, yield func(*state.Partition) bool) {
 	if s := Of(g).scheduled; s != nil {
 		s.Each(yield)
 		return
 	}
-	Of(g).Ready.Each(yield)
+	d.State.Partitions.Views(Of(g).Ready.each)(yield)
 }
 
 // CountReady counts the ready partitions of a group, held and stale ones included.

@@ -202,9 +202,8 @@ func (d *Dispatcher) forgetTrials(p *state.Partition, g *state.Group) {
 func (d *Dispatcher) restoreLeases() {
 	lastDelivery := map[queend.GroupID]int64{}
 	var unacked []GroupPartition
-	for p := range d.State.Partitions.All() {
+	for p := range d.State.Partitions.Unpacked {
 		for cur := range p.Cursors.All() {
-			lastDelivery[cur.Group] = max(lastDelivery[cur.Group], cur.LastDelivery)
 			limit := p.Queue.Options.MaxDeliveries
 			released := limit > 0 && cur.InflightOrZero().HeadAttempts >= limit // a nack leaves fewer
 			if !released && !cur.HasLease() && cur.Jobs() == nil {
@@ -212,6 +211,9 @@ func (d *Dispatcher) restoreLeases() {
 			}
 			if g := d.State.Groups[cur.Group]; g != nil {
 				d.leaseHeld(p, g, cur)
+				if _, known := lastDelivery[g.ID]; !known {
+					lastDelivery[g.ID] = d.lastDeliveryTo(g)
+				}
 				unacked = append(unacked, GroupPartition{p, g})
 			}
 		}
@@ -230,4 +232,14 @@ func (d *Dispatcher) restoreLeases() {
 			isolationOf(at.Group).noteLoss(t.losses, end)
 		}
 	}
+}
+
+func (d *Dispatcher) lastDeliveryTo(g *state.Group) int64 {
+	last := g.Finished.LastDelivery
+	for p := range d.State.Partitions.Views(g.Queue.WalkBusy().Rest()) {
+		if cur := p.Cursors.Find(g.ID); cur != nil {
+			last = max(last, cur.LastDelivery)
+		}
+	}
+	return last
 }

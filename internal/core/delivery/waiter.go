@@ -217,7 +217,7 @@ func (d *Dispatcher) PassFurther(w *Waiter) {
 }
 
 func (d *Dispatcher) passPartition(w *Waiter, g *state.Group, p *state.Partition) {
-	if p == nil || p.Ordinal < 0 || !Of(g).Ready.has(p) {
+	if p == nil || !p.Listed || !Of(g).Ready.has(p.ID) {
 		return
 	}
 	// The ready queue may be stale, and two pops would then wake each other forever.

@@ -24,11 +24,13 @@ func (e *Engine) LockedFor(job Job, fn func()) {
 		e.unlock()
 	}()
 	fn()
+	e.State.PackSurplus()
 	sound = true
 }
 
 // Unlocked releases the state lock, which the caller holds, while fn runs.
 func (e *Engine) Unlocked(fn func()) {
+	e.State.PackSurplus()
 	defer e.lock(e.holder)
 	e.unlock()
 	fn()

@@ -1,15 +1,19 @@
 package engine
 
-import "queend/internal/core/state"
+import (
+	"runtime"
+	"slices"
 
-// sweep visits every partition of a queue after a change that may affect all of them, such
+	"queend/internal/core/state"
+)
+
+// sweep visits the partitions of a queue after a change that may affect all of them, such
 // as a new group or new options. A small sweep ends within the record that starts it. A
 // large one continues in short holds of the lock, driven by the timer loop.
 type sweep struct {
 	owner any
-	queue *state.Queue
+	walk  state.Walk
 	visit func(*state.Partition)
-	next  int // position in Queue.Order
 	done  bool
 }
 
@@ -26,17 +30,18 @@ type sweeps struct {
 	at    int64
 }
 
-// StartSweep starts a sweep for an owner, such as a group, or restarts the one it has.
-func (e *Engine) StartSweep(owner any, q *state.Queue, visit func(*state.Partition)) {
+// StartSweep starts a sweep for an owner, such as a group, or restarts the one it has. visit gets views
+// (state.PartitionTable.Views).
+func (e *Engine) StartSweep(owner any, walk state.Walk, visit func(*state.Partition)) {
 	all := &e.sweeps
 	if s := all.byOwner[owner]; s != nil {
-		s.next = 0
+		s.walk = walk
 		return
 	}
 	if all.at != e.State.LastTimestamp {
 		all.at, all.spent = e.State.LastTimestamp, 0
 	}
-	s := &sweep{owner: owner, queue: q, visit: visit}
+	s := &sweep{owner: owner, walk: walk, visit: visit}
 	all.spent += e.advance(s, SweepStep-all.spent)
 	if !s.done {
 		all.byOwner[owner], all.pending = s, append(all.pending, s)
@@ -67,15 +72,15 @@ func (e *Engine) ContinueSweep(owner any) {
 
 // advance visits at most n more partitions, and returns how many it visited.
 func (e *Engine) advance(s *sweep, n int) int {
-	end := min(s.next+n, len(s.queue.Order))
-	for _, p := range e.State.PartitionsAt(s.queue, s.next, end) {
+	ids := s.walk.Next(n)
+	for p := range e.State.Partitions.Views(slices.Values(ids)) {
 		s.visit(p)
 	}
-	n, s.next = max(end-s.next, 0), end
-	if s.done = end == len(s.queue.Order); s.done {
+	s.done = s.walk.Done()
+	if s.done {
 		delete(e.sweeps.byOwner, s.owner)
 	}
-	return n
+	return len(ids)
 }
 
 // advanceSweeps does one step of the oldest sweeps, and reports whether any is left.
@@ -91,4 +96,11 @@ func (e *Engine) advanceSweeps() (more bool) {
 		}
 	}
 	return len(all.pending) > 0
+}
+
+// Pack does a round of packing dormant partitions.
+func (e *Engine) Pack() {
+	e.LockedFor(JobPack, func() {
+		e.State.Pack(e.Now(), func() { e.Unlocked(runtime.Gosched) })
+	})
 }

@@ -59,6 +59,7 @@ func (s *Scheduler) Reserve(g *Grant, p *state.Partition, n int, leases, inTurn 
 	k := s.activate(p)
 	if s.Has(p) {
 		s.dequeue(k, p)
+		s.freeIfIdle(p, s.slots[p.ID])
 	}
 	if n > 0 && !g.Held() {
 		k.turn = max(k.turn, s.virtual[k.priority])
@@ -162,7 +163,7 @@ func (s *Scheduler) PutFirst(p *state.Partition, priority uint8) {
 		k := s.keys[s.KeyOf(p)]
 		s.dequeue(k, p)
 		s.enqueue(k, p, priority)
-		k.first[priority] = p.Ordinal
+		k.first[priority] = s.slots[p.ID]
 	}
 }
 
@@ -176,7 +177,7 @@ func (s *Scheduler) PutAfter(p, other *state.Partition) bool {
 		k := s.keys[s.KeyOf(p)]
 		s.dequeue(k, p)
 		first := k.first[priority]
-		k.first[priority] = s.slots[other.Ordinal].next // enqueue inserts before the first
+		k.first[priority] = s.slots[other.ID].next // enqueue inserts before the first
 		s.enqueue(k, p, priority)
 		k.first[priority] = first
 	}

@@ -10,6 +10,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -25,7 +26,7 @@ func newBacklog() *backlog {
 }
 
 func (b *backlog) add(name string, priority uint8) *state.Partition {
-	p := &state.Partition{Name: name, PartitionMeta: &state.PartitionMeta{Ordinal: b.partitions}}
+	p := &state.Partition{Name: name, ID: queend.PartitionID(b.partitions), Listed: true}
 	b.partitions++
 	b.Update(p, Standing{Ready: true, Priority: priority}, 0)
 	return p

@@ -29,7 +29,7 @@ type key struct {
 	usage
 
 	// Its ready partitions are in one circular list for each priority.
-	first     [priorities]int32 // the ordinal of the first in each list that is not empty
+	first     [priorities]*slot // of each list, or nil
 	ready     int32             // the length of all lists
 	morePops  int32             // the sum of theirs
 	claimable int32             // how many pops its limits allowed when it was last placed
@@ -50,10 +50,10 @@ type key struct {
 	ownRate bool // an override set its rate when it was last placed
 }
 
-// slot is what the scheduler knows of one partition.
+// slot is what the scheduler knows of a partition that is ready or leased.
 type slot struct {
 	ready      *state.Partition // nil unless it is in the list of its key
-	prev, next int32            // the ordinals of its neighbours in that list
+	prev, next *slot            // its neighbours in that list
 	priority   uint8            // of that list
 	morePops   uint8
 	leased     int32
@@ -61,14 +61,14 @@ type slot struct {
 
 // enqueue appends a partition to a ready list of its key.
 func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
-	at := &s.slots[p.Ordinal]
+	at := s.slots[p.ID]
 	at.ready, at.priority = p, priority
-	if k.lists&(1<<priority) == 0 {
+	if first := k.first[priority]; first == nil {
 		k.lists |= 1 << priority
-		k.first[priority], at.prev, at.next = p.Ordinal, p.Ordinal, p.Ordinal
+		k.first[priority], at.prev, at.next = at, at, at
 	} else {
-		at.prev, at.next = s.slots[k.first[priority]].prev, k.first[priority]
-		s.slots[at.prev].next, s.slots[at.next].prev = p.Ordinal, p.Ordinal
+		at.prev, at.next = first.prev, first
+		at.prev.next, at.next.prev = at, at
 	}
 	k.morePops += int32(at.morePops)
 	k.ready++
@@ -77,14 +77,15 @@ func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
 
 // dequeue removes a partition from its ready list.
 func (s *Scheduler) dequeue(k *key, p *state.Partition) {
-	at := &s.slots[p.Ordinal]
-	if at.next == p.Ordinal {
+	at := s.slots[p.ID]
+	if at.next == at {
 		k.lists &^= 1 << at.priority
-	} else if k.first[at.priority] == p.Ordinal {
+		k.first[at.priority] = nil
+	} else if k.first[at.priority] == at {
 		k.first[at.priority] = at.next
 	}
-	s.slots[at.prev].next, s.slots[at.next].prev = at.next, at.prev
-	at.ready = nil
+	at.prev.next, at.next.prev = at.next, at.prev
+	at.ready, at.prev, at.next = nil, nil, nil
 	k.morePops -= int32(at.morePops)
 	k.ready--
 	s.ready--
@@ -92,12 +93,12 @@ func (s *Scheduler) dequeue(k *key, p *state.Partition) {
 
 // eachOf passes the ready partitions of a key to yield, the most urgent first, and reports whether it wants more.
 func (s *Scheduler) eachOf(k *key, yield func(*state.Partition) bool) bool {
-	for priority, first := range slices.Backward(k.first[:]) {
-		for at, more := first, k.lists&(1<<priority) != 0; more; more = at != first {
-			if !yield(s.slots[at].ready) {
+	for _, first := range slices.Backward(k.first[:]) {
+		for at, more := first, first != nil; more; more = at != first {
+			if !yield(at.ready) {
 				return false
 			}
-			at = s.slots[at].next
+			at = at.next
 		}
 	}
 	return true

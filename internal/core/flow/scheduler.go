@@ -16,6 +16,7 @@ package flow
 import (
 	"math/bits"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -38,7 +39,7 @@ type Scheduler struct {
 	keyless   bool   // all partitions have the key ""
 
 	keys  map[string]*key
-	slots []slot // by Partition.Ordinal
+	slots map[queend.PartitionID]*slot
 	usage
 	ready     int // partitions in the lists of all keys
 	claimable int // the sum of key.claimable
@@ -60,7 +61,8 @@ type Scheduler struct {
 func New(f *state.Flow, buckets *Buckets) *Scheduler {
 	return &Scheduler{
 		flow: f, buckets: buckets, separator: f.Policy.KeySeparator, parallel: isParallel(f), keys: map[string]*key{},
-		open: keyHeap{before: byTurn}, full: keyHeap{before: byTurn}, timed: keyHeap{before: byDue},
+		slots: map[queend.PartitionID]*slot{},
+		open:  keyHeap{before: byTurn}, full: keyHeap{before: byTurn}, timed: keyHeap{before: byDue},
 	}
 }
 
@@ -123,11 +125,15 @@ type Standing struct {
 
 // Update notes the standing of a partition.
 func (s *Scheduler) Update(p *state.Partition, is Standing, now int64) {
-	if was := s.slotOf(p); !is.Ready && is.Leased == 0 && was.ready == nil && was.leased == 0 {
+	at, idle := s.slots[p.ID], !is.Ready && is.Leased == 0
+	if at == nil && idle {
 		return
 	}
+	if at == nil {
+		at = new(slot)
+		s.slots[p.ID] = at
+	}
 	k := s.activate(p)
-	at := &s.slots[p.Ordinal]
 	change := is.Leased - at.leased
 	at.leased, k.leased, s.leased = is.Leased, k.leased+change, s.leased+change
 	if at.ready != nil {
@@ -140,6 +146,7 @@ func (s *Scheduler) Update(p *state.Partition, is Standing, now int64) {
 	if at.ready == nil && is.Ready {
 		s.enqueue(k, p, is.Priority)
 	}
+	s.freeIfIdle(p, at)
 	s.place(k, now)
 }
 
@@ -150,18 +157,20 @@ func (s *Scheduler) SetLeased(p *state.Partition, leased int32, now int64) {
 }
 
 func (s *Scheduler) slotOf(p *state.Partition) slot {
-	if p.Ordinal < 0 || int(p.Ordinal) >= len(s.slots) {
-		return slot{}
+	if at := s.slots[p.ID]; at != nil {
+		return *at
 	}
-	return s.slots[p.Ordinal]
+	return slot{}
 }
 
-// activate returns the key of a partition, and makes sure that the partition has a slot. The caller must
-// place the key.
-func (s *Scheduler) activate(p *state.Partition) *key {
-	if missing := int(p.Ordinal) + 1 - len(s.slots); missing > 0 {
-		s.slots = append(s.slots, make([]slot, missing)...)
+func (s *Scheduler) freeIfIdle(p *state.Partition, at *slot) {
+	if at.ready == nil && at.leased == 0 {
+		delete(s.slots, p.ID)
 	}
+}
+
+// activate returns the key of a partition, which the caller must place.
+func (s *Scheduler) activate(p *state.Partition) *key {
 	name := s.KeyOf(p)
 	k := s.keys[name]
 	if k == nil {
@@ -277,7 +286,7 @@ func (s *Scheduler) Next(leases bool, now int64) *state.Partition {
 	if k == nil || s.groupTokens(now) < 1 || leases && s.places(s.flow.Policy.Concurrency) < 1 {
 		return nil
 	}
-	return s.slots[k.first[k.priority]].ready
+	return k.first[k.priority].ready
 }
 
 // Claimable returns how many pops with a lease could claim a ready partition now. It does not count the tokens

@@ -72,7 +72,7 @@ func New(e *engine.Engine) *Counter {
 // partition. The lookup, which may be nil, is as for delivery.PositionOf: where a position is only
 // estimated, the count may be too high.
 func (c *Counter) NoteRemoval(lookup *store.IDLookup, p *state.Partition, start queend.Offset, reason Reason, now int64) {
-	if p.Ordinal < 0 || p.Queue.IsInternal() {
+	if !p.Listed || p.Queue.IsInternal() {
 		return
 	}
 	if !p.Queue.HasActiveGroup() {

@@ -43,7 +43,7 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 		} else {
 			now = cmp.Or(now, svc.LoggedNow())
 		}
-		all := svc.State.Partitions.AppendAll(make([]*state.Partition, 0, len(step)), step)
+		all := svc.State.Partitions.GetAll(step)
 		state.Prefetch(all)
 		planned := all[:0]
 		step = nil
@@ -55,16 +55,23 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 			}
 		}
 		svc.commit(r.rec, r.local)
-		fired := svc.Now()
-		for _, p := range planned {
-			p.RetentionDue = false
-			if p.RetentionAt <= fired {
-				p.RetentionAt = 0
-			}
-			svc.Watch(p)
-		}
+		svc.removeOrWatch(planned)
 		return len(step) == 0
 	})
+}
+
+// removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
+func (svc *Service) removeOrWatch(parts []*state.Partition) {
+	rec := svc.Begin()
+	for _, p := range parts {
+		p.RetentionDue, p.RetentionAt = false, 0
+		if svc.removes(p, rec.Timestamp) {
+			rec.Add(&state.PartitionGone{ID: p.ID})
+		} else {
+			svc.Watch(p)
+		}
+	}
+	svc.Commit(rec)
 }
 
 // removal is what one hold of the lock plans.
@@ -111,10 +118,10 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 	oldest := p.Oldest
 	if cold := p.Cold(); start < p.LocalStart() {
 		oldest = cold[cold.At(start)].LastTime // a cold run expires as a whole (OS27)
-	} else if start < p.End && p.Ordinal >= 0 {
+	} else if start < p.End && p.Listed {
 		oldest, ready = r.lookup.TimeAt(p, start)
 	}
-	if ready && r.exactLosses && start > p.Start && p.Ordinal >= 0 {
+	if ready && r.exactLosses && start > p.Start && p.Listed {
 		_, ready = delivery.Slowest(r.lookup, p) // it looks up the position of every group
 	}
 	if !ready {
@@ -139,7 +146,7 @@ func (svc *Service) planRetention(r *removal, now int64, p *state.Partition) (re
 
 // newStart returns the first offset that a partition must still retain.
 func (svc *Service) newStart(now int64, lookup *store.IDLookup, p *state.Partition) (start queend.Offset, ready bool) {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		return lowestDeadLetter(p), true
 	}
 	start = p.Start

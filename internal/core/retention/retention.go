@@ -1,14 +1,15 @@
 // Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
 // detection and acks (R85), expired dead letters, and idle partitions (R94).
 //
-// A round examines only listed partitions. A partition is listed when its timer fires, or when a
-// group that held it back has moved, and a change of a queue's groups or options walks that queue.
+// A round examines only listed partitions. A partition is listed when the timer of its page finds it due,
+// or when a group that held it back has moved. A change of a queue's groups or options walks that queue.
 // Removing messages only logs a new first offset; the store frees their bytes in a later merge.
 package retention
 
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -17,7 +18,6 @@ import (
 	"queend/internal/core/loss"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
-	"queend/sched"
 )
 
 // Service holds the work of the next round. Apart from running, the state lock guards it.
@@ -31,24 +31,20 @@ type Service struct {
 	unfinished bool            // the last step has stopped among many open jobs; running guards it
 
 	Due         []queend.PartitionID  // partitions that may have expired messages
-	idle        []queend.PartitionID  // partitions that may have been idle for long enough to be removed
 	groups      map[*state.Queue]bool // queues with a changed group, which may no longer hold back retention
 	deadLetters map[*state.Queue]bool // queues whose dead letters were added or removed
 	expiring    map[*state.Queue]bool // queues that may have dead letters with a time limit
 
-	// expiries has the partitions by RetentionAt. In the engine's wheel, each would wake a goroutine for nothing.
-	expiries     *sched.Wheel
-	cleanupTimer uint8 // adds the partition in Key.A to idle (R94)
+	timers pageTimers
 }
 
 // New returns a Service.
 func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
-	svc := &Service{
+	return &Service{
 		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.JobRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},
+		timers: pageTimers{byPage: map[queend.PartitionID]*pageTimer{}},
 	}
-	svc.expiries, svc.cleanupTimer = sched.New(0), e.RegisterTimer(svc.onCleanupTimer)
-	return svc
 }
 
 // retainStep is how many partitions are examined in one hold of the lock.
@@ -71,29 +67,46 @@ func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = tr
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
 func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.watchDeadLetters(q)
-	svc.StartSweep(q, q, svc.Watch)
+	svc.StartSweep(q, q.Walk(), svc.Watch)
 }
 
-func (svc *Service) onCleanupTimer(_ int64, k sched.Key) {
-	svc.idle = append(svc.idle, queend.PartitionID(k.A))
-}
+// pageStep is how many pages are searched for due partitions in one hold of the lock.
+const pageStep = 32
 
-// expiryStep is about how many timers takeExpired fires in one hold of the lock.
-const expiryStep = 16384
-
-// takeExpired appends the partitions whose timers are due.
-func (svc *Service) takeExpired(due []queend.PartitionID) []queend.PartitionID {
+// takeDuePages returns the pages whose timers are due. They are sorted, because neighbours share blocks of files.
+func (svc *Service) takeDuePages() (pages []queend.PartitionID) {
+	const step = pageStep * state.PageSize
 	for more := true; more; {
-		svc.LockedFor(engine.JobRetention, func() {
-			now, enough := svc.Now(), len(due)+expiryStep
-			for more && len(due) < enough {
-				next, found := svc.expiries.Next()
-				until := min(next+state.Second/10, now)
-				svc.expiries.Due(until, func(_ int64, k sched.Key) { due = append(due, queend.PartitionID(k.A)) })
-				more = found && until < now
-			}
-		})
+		var some []queend.PartitionID
+		svc.LockedFor(engine.JobRetention, func() { some = svc.timers.take(svc.Now(), step) })
+		pages = append(pages, some...)
+		more = len(some) == step
 	}
+	slices.Sort(pages)
+	return slices.Compact(pages)
+}
+
+// dueIn returns the partitions of some pages that are due, and sets the timers again for the others.
+func (svc *Service) dueIn(pages []queend.PartitionID) (due []queend.PartitionID) {
+	svc.LockedFor(engine.JobRetention, func() {
+		now := svc.Now()
+		for _, page := range pages {
+			next := state.Never
+			for p := range svc.State.Partitions.Views(state.InPage(page, math.MaxUint64)) {
+				if p.RetentionAt == 0 {
+					p.RetentionAt = svc.dueAt(p)
+				}
+				if p.RetentionAt <= now {
+					due = append(due, p.ID)
+				} else {
+					next = min(next, p.RetentionAt)
+				}
+			}
+			if next != state.Never {
+				svc.timers.set(page, next)
+			}
+		}
+	})
 	return due
 }
 
@@ -113,26 +126,44 @@ func (svc *Service) Appended(p *state.Partition, n int) {
 	}
 }
 
-// Watch sets the timers of a partition. It must be called after offloading, and after the queue's options change.
+// Watch sets the timer of a partition, which may be a view. It must be called when the partition is created, emptied or
+// offloaded, and after the queue's options change.
 func (svc *Service) Watch(p *state.Partition) {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		svc.deadLetters[p.Queue] = true
 		svc.watchDeadLetters(p.Queue)
 		return
 	}
-	if p.Queue.Name == state.TimersQueue {
-		return // package timer removes its partitions
+	due := svc.dueAt(p)
+	if due < cmp.Or(p.RetentionAt, state.Never) {
+		p.RetentionAt = due
+		svc.timers.set(p.ID, due)
 	}
-	if !p.CleanupArmed && !svc.Config.CleanupOff && p.Queue.Name != state.SpoolQueue {
-		p.CleanupArmed = true
-		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
+}
+
+// dueAt returns when a round must next examine a partition, or Never.
+func (svc *Service) dueAt(p *state.Partition) int64 {
+	if !p.Listed || p.Queue.Name == state.TimersQueue { // package timer removes its partitions
+		return state.Never
 	}
-	due := svc.retainDue(p)
-	if due == state.Never || p.RetentionAt != 0 && p.RetentionAt <= due {
-		return
+	if !p.Empty() {
+		return svc.retainDue(p)
 	}
-	p.RetentionAt = due
-	svc.expiries.Add(due, sched.Key{A: uint64(p.ID)})
+	return min(svc.retainDue(p), svc.cleanupDue(p))
+}
+
+// cleanupDue returns when to try to remove an empty partition. Many things can keep one, and none reports its end, so
+// the attempts go on at growing intervals.
+func (svc *Service) cleanupDue(p *state.Partition) int64 {
+	due, now := svc.idleUntil(p), svc.Now()
+	if due > now || svc.removes(p, now) {
+		return due
+	}
+	return now + min(max((now-due)/4, state.Minute), state.Day)
+}
+
+func (svc *Service) removes(p *state.Partition, now int64) bool {
+	return svc.Plans() && svc.mayRemove(p, now)
 }
 
 // retainDue returns the earliest time at which messages or ids of a partition may expire, or
@@ -175,7 +206,7 @@ func (svc *Service) Run() {
 		return
 	}
 	svc.expireDeadLetters()
-	var due, idle []queend.PartitionID
+	var due []queend.PartitionID
 	var queues []*state.Queue
 	svc.LockedFor(engine.JobRetention, func() {
 		queues = slices.Collect(maps.Keys(svc.groups))
@@ -195,40 +226,41 @@ func (svc *Service) Run() {
 			}
 		}
 		clear(svc.deadLetters)
-		due, idle = svc.Due, svc.idle
-		svc.Due, svc.idle = nil, nil
+		due, svc.Due = svc.Due, nil
 	})
-	due = svc.takeExpired(due)
-	slices.Sort(due) // neighbours share pages of memory and of files
-	due = slices.Compact(due)
+	slices.Sort(due)
 
 	var failed error
 	late := svc.store.After(svc.Config.RetentionMS * state.Millisecond / 2)
 	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, late)
-	for step := range slices.Chunk(due, retainStep) {
-		failed = cmp.Or(failed, svc.retainStep(step))
-		if len(step) == retainStep {
-			pacer.Rest(0)
+	retain := func(ids []queend.PartitionID) {
+		for step := range slices.Chunk(ids, retainStep) {
+			failed = cmp.Or(failed, svc.retainStep(step))
+			if len(step) == retainStep {
+				pacer.Rest(0)
+			}
+		}
+	}
+	pages := svc.takeDuePages()
+	retain(slices.Compact(due))
+	for some := range slices.Chunk(pages, pageStep) {
+		if !svc.Stopping() {
+			retain(svc.dueIn(some))
 		}
 	}
 	svc.Report(engine.JobRetention, failed)
-	for step := range slices.Chunk(idle, retainStep) {
-		if svc.cleanUp(step); len(step) == retainStep {
-			pacer.Rest(0)
-		}
-	}
 }
 
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
-	for from, more := 0, true; more; from += retainStep {
+	for walk, more := q.Walk(), true; more && !svc.Stopping(); {
 		svc.LockedFor(engine.JobRetention, func() {
-			for _, p := range svc.State.PartitionsAt(q, from, from+retainStep) {
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
 				if p.RetentionBlocked {
 					svc.listDue(p)
 				}
 			}
-			more = from+retainStep < len(q.Order)
+			more = !walk.Done()
 		})
 	}
 }

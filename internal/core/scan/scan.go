@@ -4,6 +4,7 @@ package scan
 
 import (
 	"context"
+	"math"
 	"slices"
 	"strings"
 
@@ -42,29 +43,54 @@ func StepFor(q *state.Queue) int {
 // nothing and return false, and is then called again. The lookup reads no object (OS27), and
 // estimates within damaged runs.
 //
-// afterHold, which may be nil, runs without the lock after each hold, and at least once.
-func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit func(*store.IDLookup, *state.Partition) (ready bool), afterHold func() error) error {
-	next, left := s.positionOf(engine.JobOf(ctx), q, page.Offset), PageEnd(page)-max(page.Offset, 0)
-	var buf []*state.Partition
+// visit may get copies (state.PartitionTable.Peek). afterHold, which may be nil, runs without the lock after each hold,
+// and at least once.
+func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit Visitor, afterHold func() error) error {
+	walk := q.Walk()
+	if page.Offset > 0 {
+		s.LockedFor(engine.JobOf(ctx), func() { walk.Skip(page.Offset) })
+	}
+	return s.follow(ctx, q, walk, PageEnd(page)-max(page.Offset, 0), visit, afterHold)
+}
+
+// Visitor is the visit of Scanner.Partitions.
+type Visitor func(*store.IDLookup, *state.Partition) (ready bool)
+
+// Busy is Partitions for counting, and leaves out most finished partitions. It first calls addSums, which may be nil,
+// under the lock. That adds Queue.Finished or Group.Finished to the count, or returns false to get all partitions.
+func (s *Scanner) Busy(ctx context.Context, q *state.Queue, addSums func() bool, visit Visitor, afterHold func() error) error {
+	walk := q.Walk()
+	s.LockedFor(engine.JobOf(ctx), func() {
+		if addSums == nil || addSums() {
+			walk = q.WalkBusy()
+		}
+	})
+	return s.follow(ctx, q, walk, math.MaxInt, func(lookup *store.IDLookup, p *state.Partition) bool {
+		p.Settle() // for the next count
+		return visit(lookup, p)
+	}, afterHold)
+}
+
+// follow visits at most left partitions of a walk.
+func (s *Scanner) follow(ctx context.Context, q *state.Queue, walk state.Walk, left int, visit Visitor, afterHold func() error) error {
 	reused := s.store.NewTolerantLookup().For(engine.JobOf(ctx))
 	for more := true; more; {
 		if ctx.Err() != nil {
 			return engine.ErrReadDeadline
 		}
-		var parts []*state.Partition
-		begun := false
+		var ids []queend.PartitionID
 		err := reused.Plan(func(lookup *store.IDLookup) bool {
-			if !begun {
-				end := next + min(StepFor(q), left)
-				buf = s.State.AppendPartitions(buf[:0], q, next, end)
-				parts, begun = buf, true
-				next, left = end, left-len(parts)
-				more = left > 0 && end < len(q.Order)
+			if len(ids) == 0 {
+				ids = walk.Next(min(StepFor(q), left))
+				left -= len(ids)
+				more = left > 0 && !walk.Done()
 			}
-			for len(parts) > 0 && (parts[0].Ordinal < 0 || visit(lookup, parts[0])) {
-				parts = parts[1:]
+			for ; len(ids) > 0; ids = ids[1:] {
+				if p := s.State.Partitions.Peek(ids[0]); p != nil && !visit(lookup, p) {
+					return false
+				}
 			}
-			return len(parts) == 0
+			return true
 		})
 		if err == nil && afterHold != nil {
 			err = afterHold()
@@ -74,21 +100,6 @@ func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, vis
 		}
 	}
 	return nil
-}
-
-// positionOf returns the position in q.Order after the first n existing partitions.
-func (s *Scanner) positionOf(job engine.Job, q *state.Queue, n int) (at int) {
-	if n <= 0 {
-		return 0
-	}
-	s.LockedFor(job, func() {
-		for ; at < len(q.Order) && n > 0; at++ {
-			if q.Order[at] != 0 {
-				n--
-			}
-		}
-	})
-	return at
 }
 
 // EmitRows passes one part of a response to visit once the state that it shows is durable, and

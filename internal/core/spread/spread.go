@@ -56,7 +56,7 @@ func (svc *Service) QueueChanging(q *state.Queue) {
 func (svc *Service) QueueChanged(q *state.Queue) {
 	if q.Options.Spreads() {
 		svc.queues[q] = &queue{pools: map[string]*pool{}}
-		svc.StartSweep(svc.queues[q], q, svc.note)
+		svc.StartSweep(svc.queues[q], q.Walk(), svc.note)
 	}
 }
 
@@ -92,7 +92,7 @@ func (svc *Service) note(p *state.Partition) {
 		return
 	}
 	busy := false
-	if p.Ordinal >= 0 {
+	if p.Listed {
 		next, _ := delivery.Slowest(nil, p)
 		busy = next < p.End
 	}
@@ -148,7 +148,7 @@ func (svc *Service) Chooser(q *state.Queue, name string) *Chooser {
 	tracked := svc.queues[q]
 	if tracked.stale {
 		tracked.stale = false
-		svc.StartSweep(tracked, q, svc.note)
+		svc.StartSweep(tracked, q.Walk(), svc.note)
 	}
 	c := &Chooser{pool: tracked.pools[name], size: int(q.Options.SpreadPartitions)}
 	if c.pool == nil {

@@ -33,12 +33,9 @@ func (v *QueueGone) apply(s *State, _ int64) {
 	for _, f := range q.Flows {
 		s.dropFlow(f)
 	}
-	for _, id := range q.Order {
-		if p := s.Partitions.Get(id); p != nil {
-			s.dropPartition(p)
-		}
+	for id := range q.Walk().Rest() {
+		s.dropPartition(s.Partitions.Get(id))
 	}
-	q.Order = nil
 	if q.DeadLetterPartition != nil {
 		s.dropPartition(q.DeadLetterPartition)
 	}
@@ -57,33 +54,33 @@ func (v *QueueGone) apply(s *State, _ int64) {
 func (v *PartitionNew) apply(s *State, _ int64) {
 	q := s.Queues[v.Queue]
 	s.LastPartition = max(s.LastPartition, v.ID)
-	if q == nil || s.Partitions.Get(v.ID) != nil {
+	if q == nil || s.Partitions.Has(v.ID) {
 		return
 	}
-	p := s.insertPartition(Partition{Queue: q, Name: v.Name}, PartitionMeta{
-		ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created,
-	}, v.Internal)
+	p := &Partition{Queue: q, Name: v.Name, ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created, Listed: !v.Internal}
+	s.insertPartition(p)
+	s.tracker.changed.partitions.add(p.ID) // first, so that a checkpoint in progress does not save it
 	s.touchPartition(p)
 	s.Observer.PartitionAdded(p)
 }
 
-// insertPartition adds a partition to the table and the indexes, and returns the stored copy.
-func (s *State) insertPartition(made Partition, meta PartitionMeta, internal bool) *Partition {
-	q := made.Queue
-	p := s.Partitions.put(made, meta)
-	if internal {
-		p.Ordinal = -1
+// insertPartition adds a partition to the table and the indexes.
+func (s *State) insertPartition(p *Partition) {
+	q := p.Queue
+	s.Partitions.put(p)
+	if !p.Listed {
 		q.DeadLetterPartition = p
-		return p
+		return
 	}
-	p.Ordinal = int32(len(q.Order))
-	q.Order = append(q.Order, p.ID)
-	q.ByName.add(s.hashName(p.Name), p.ID)
-	s.publicIDs.add(s.hashID(p.UUID), p.ID)
+	q.partitions.add(p.ID)
+	q.busy.add(p.ID)
 	if _, is := splitPriority(p.Name); is {
 		q.PriorityPartitions++
 	}
-	return p
+	if !s.loading() { // FinishLoad is faster
+		q.ByName.add(s.hashName(p.Name), p.ID)
+		s.publicIDs.add(s.hashID(p.UUID), p.ID)
+	}
 }
 
 func (v *PartitionGone) apply(s *State, _ int64) {
@@ -95,18 +92,14 @@ func (v *PartitionGone) apply(s *State, _ int64) {
 // dropPartition removes a partition. The store frees its space in segment files later.
 func (s *State) dropPartition(p *Partition) {
 	s.touchPartition(p)
-	s.tracker.changed.gone = append(s.tracker.changed.gone, p)
 	s.Observer.PartitionRemoving(p)
 	s.TailBytes.Add(-p.CurrentTail().Bytes)
 	s.dropRuns(p, p.Runs())
 	s.dropCold(p, p.End)
-	p.Tail, p.many, p.Cursors = nil, nil, CursorList{} // its page may stay in memory for long
-	s.Partitions.delete(p.ID)
-	delete(p.Queue.reservations, p.ID)
-	delete(p.Queue.metadata, p.ID)
-	delete(p.Queue.termEnds, p.ID)
-	s.Clock.dropFloors(p.UUID)
-	if p.Ordinal < 0 {
+	p.Tail, p.many, p.Cursors = nil, nil, CursorList{}
+	s.Partitions.delete(p)
+	s.dropAttachments(p)
+	if !p.Listed {
 		return
 	}
 	s.publicIDs.remove(s.hashID(p.UUID), p.ID)
@@ -114,8 +107,17 @@ func (s *State) dropPartition(p *Partition) {
 	if _, is := splitPriority(p.Name); is {
 		p.Queue.PriorityPartitions--
 	}
-	p.Queue.Order[p.Ordinal] = 0
-	p.Ordinal = -1
+	p.Queue.partitions.remove(p.ID)
+	p.Queue.busy.remove(p.ID)
+	p.Listed = false
+}
+
+// dropAttachments drops what few partitions have, and what is therefore kept outside them.
+func (s *State) dropAttachments(p *Partition) {
+	delete(p.Queue.reservations, p.ID)
+	delete(p.Queue.metadata, p.ID)
+	delete(p.Queue.termEnds, p.ID)
+	s.Clock.dropFloors(p.UUID)
 }
 
 func (v *GroupSet) apply(s *State, _ int64) {
@@ -132,6 +134,9 @@ func (v *GroupSet) apply(s *State, _ int64) {
 		q.Groups[v.Name], q.someGroup = g, g
 	}
 	s.touchGroup(g)
+	if g.Popped || v.Popped {
+		q.unsettleAll()
+	}
 	g.Created, g.Mode, g.Conflation = v.Created, v.Mode, v.Conflation
 	g.Seed, g.SeedMax, g.Start, g.Popped = v.Seed, v.SeedMax, v.Start, v.Popped
 	s.Observer.GroupChanged(g, isNew)
@@ -156,6 +161,9 @@ func (s *State) dropGroup(g *Group) {
 	if g.Queue.Groups[g.Name] == g {
 		delete(g.Queue.Groups, g.Name)
 		g.Queue.someGroup = nil
+	}
+	if g.Popped && !g.Queue.HasActiveGroup() {
+		g.Queue.unsettleAll()
 	}
 }
 
@@ -204,7 +212,7 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 func (s *State) seedCursors(p *Partition, timestamp int64) {
 	for g := range p.Queue.AllGroups {
 		seed := g.SeedFor(p)
-		if p.Ordinal < 0 || p.End == 0 || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
+		if !p.Listed || p.End == 0 || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
 			continue
 		}
 		p.Cursors.put(&Cursor{Group: g.ID, Committed: p.End - 1})
@@ -263,8 +271,16 @@ func (s *State) insertDeadLetter(l *DeadLetter) {
 	s.DeadLetters[l.ID] = l
 	s.DeadLetterIndex.Add(l)
 	l.Queue.DeadLetters.Add(l)
+	s.countDeadLetter(l, 1)
+}
+
+func (s *State) countDeadLetter(l *DeadLetter, n int32) {
+	if s.loading() { // FinishLoad counts them
+		return
+	}
 	if p := s.Partitions.Get(l.Partition); p != nil {
-		p.DeadLetters++
+		p.unsettle()
+		p.DeadLetters += n
 	}
 }
 
@@ -280,9 +296,7 @@ func (s *State) removeDeadLetter(l *DeadLetter) {
 	delete(s.DeadLetters, l.ID)
 	s.DeadLetterIndex.remove(l)
 	l.Queue.DeadLetters.remove(l)
-	if p := s.Partitions.Get(l.Partition); p != nil {
-		p.DeadLetters--
-	}
+	s.countDeadLetter(l, -1)
 }
 
 func (v *FlagsSet) apply(s *State, _ int64) {

@@ -9,16 +9,21 @@ import (
 // Cold returns the runs of the partition that are in objects. Unlike those in segment files they are logical state,
 // because all members of a cluster share the objects. They are contiguous, and the first contains Start (OS19).
 //
-// The slice is valid until the next event. Most partitions have none, so the queue keeps them.
+// The slice is valid until the next event.
 func (p *Partition) Cold() index.Runs {
-	if len(p.Queue.cold) == 0 {
+	if p.cold == nil {
 		return nil
 	}
-	return p.Queue.cold[p.ID].runs
+	return p.cold.runs
 }
 
 // ColdBytes returns the stored size of those runs.
-func (p *Partition) ColdBytes() int64 { return p.Queue.cold[p.ID].bytes }
+func (p *Partition) ColdBytes() int64 {
+	if p.cold == nil {
+		return 0
+	}
+	return p.cold.bytes
+}
 
 // coldRuns keeps the size beside the runs, because there may be too many to add up for each push.
 type coldRuns struct {
@@ -34,14 +39,9 @@ func bytesOf(runs index.Runs) (n int64) {
 }
 
 func (p *Partition) setCold(runs index.Runs, bytes int64) {
-	q := p.Queue
-	switch {
-	case len(runs) == 0:
-		delete(q.cold, p.ID)
-	case q.cold == nil:
-		q.cold = map[queend.PartitionID]coldRuns{p.ID: {runs, bytes}}
-	default:
-		q.cold[p.ID] = coldRuns{runs, bytes}
+	p.cold = nil
+	if len(runs) > 0 {
+		p.cold = &coldRuns{runs, bytes}
 	}
 }
 
@@ -171,7 +171,7 @@ func (v *ColdRunsSet) encode(e *codec.Encoder) {
 
 func (v *ColdRunsSet) decode(d *codec.Decoder) {
 	v.Partition = queend.PartitionID(d.Uint())
-	v.Runs = decodeRuns(d)
+	v.Runs = decodeRuns(d, nil)
 }
 
 // apply leaves the counts to FinishLoad, because a checkpoint may have an object after its runs.

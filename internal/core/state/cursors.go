@@ -71,6 +71,16 @@ func (l *CursorList) remove(g queend.GroupID) {
 	}
 }
 
+func (l *CursorList) len() int {
+	switch {
+	case l.first == nil:
+		return 0
+	case l.rest == nil:
+		return 1
+	}
+	return 1 + len(*l.rest)
+}
+
 func byGroup(cur *Cursor, g queend.GroupID) int { return cmp.Compare(cur.Group, g) }
 
 // All yields the cursors in order. The list must not change meanwhile.

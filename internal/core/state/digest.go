@@ -34,10 +34,11 @@ func (g *Digest) addEntry(entry []byte) {
 		d.Uint() // the last file number is local
 		g.add(numbers, d.Buf)
 	case KindPartitionSnapshot:
-		head := decodePartitionHead(&d)
+		var head Partition
+		head.decodeHead(&d)
 		logical := d.Since(entry)
 		d.Offset() // Flushed and the runs are local
-		decodeRuns(&d)
+		decodeRuns(&d, head.one[:0])
 		g.add(logical, nil)
 		for d.Err == nil && len(d.Buf) > 0 { // the order of cursors is not replicated
 			before := d.Buf

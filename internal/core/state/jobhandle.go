@@ -51,7 +51,7 @@ func (s *State) partitionOfHandle(id queend.ID) *Partition {
 		return nil
 	}
 	p := s.Partitions.Get(at.Partition)
-	if p == nil || p.Ordinal < 0 || p.Queue.IsInternal() {
+	if p == nil || !p.Listed || p.Queue.IsInternal() {
 		return nil
 	}
 	if version, variant := p.handleCheck(); id[6] != version || id[8] != variant {

@@ -2,10 +2,8 @@ package state
 
 import (
 	"fmt"
-	"slices"
 
 	"queend"
-	"queend/index"
 	"queend/internal/base/codec"
 )
 
@@ -41,6 +39,7 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 			}
 			created[l.LabelKey] = true
 		}
+		s.packLoaded(loadingPages)
 		return s.LoadEntry(entry)
 	}); err != nil {
 		return err
@@ -52,6 +51,9 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 	}
 	return nil
 }
+
+// loading reports whether the state is between LoadCheckpoint and FinishLoad.
+func (s *State) loading() bool { return s.tracker.epoch == loadedEpoch }
 
 // LoadEntry adds one checkpoint entry to the state.
 func (s *State) LoadEntry(entry []byte) error {
@@ -77,72 +79,6 @@ func (s *State) LoadEntry(entry []byte) error {
 		}
 	}
 	return d.Err
-}
-
-// partitionHead holds the fields of a partition's snapshot that precede the local ones.
-type partitionHead struct {
-	PartitionMeta
-	queue    queend.QueueID
-	name     string
-	internal bool
-}
-
-func decodePartitionHead(d *codec.Decoder) (h partitionHead) {
-	h.ID, h.queue, h.UUID = decodePartitionID(d), queend.QueueID(d.Uint()), d.ID()
-	h.name, h.internal = d.Text(), d.Bool()
-	h.Created, h.LastPush, h.LastUse = d.Int(), d.Int(), d.Int()
-	h.Start, h.End = d.Offset(), d.Offset()
-	return h
-}
-
-func (s *State) loadPartition(d *codec.Decoder) error {
-	head := decodePartitionHead(d)
-	meta, q, name := head.PartitionMeta, s.Queues[head.queue], head.name
-	id := meta.ID
-	meta.epoch, meta.Flushed = loadedEpoch, d.Offset()
-	runs := decodeRuns(d)
-	var all CursorList
-	for d.Err == nil && len(d.Buf) > 0 {
-		cur := new(Cursor)
-		cur.decode(d)
-		all.put(cur)
-	}
-	if d.Err == nil && q == nil {
-		d.Fail(fmt.Sprintf("partition %d is of no queue", id))
-	}
-	p := s.Partitions.Get(id)
-	if p != nil && (p.UUID != meta.UUID || p.Name != name || p.Queue != q) {
-		d.Fail(fmt.Sprintf("partition %d is called %q, and %q in the file before", id, name, p.Name))
-	}
-	if d.Err != nil {
-		return d.Err
-	}
-	if p == nil {
-		p = s.insertPartition(Partition{Queue: q, Name: name}, meta, head.internal)
-	} else {
-		meta.Ordinal = p.Ordinal
-		*p.PartitionMeta = meta
-	}
-	p.Cursors, p.Tail = all, nil
-	delete(q.reservations, id) // the current ones follow this entry
-	delete(q.metadata, id)
-	delete(q.termEnds, id)
-	delete(q.cold, id)
-	s.Clock.dropFloors(p.UUID)
-	p.setRuns(runs)
-	return nil
-}
-
-func decodeRuns(d *codec.Decoder) index.Runs {
-	runs := make(index.Runs, 0, d.Count(8))
-	for range cap(runs) {
-		file := queend.FileID(d.Uint())
-		if d.Err == nil && file == 0 {
-			d.Fail("a run is in no file")
-		}
-		runs = append(runs, decodeRun(d, file))
-	}
-	return runs
 }
 
 func (s *State) loadDeadLetter(d *codec.Decoder) {
@@ -174,7 +110,7 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.Totals.decode(d)
 }
 
-// FinishLoad derives what checkpoints leave out: the counts and the order of partitions.
+// FinishLoad derives what checkpoints leave out: counts and indexes.
 func (s *State) FinishLoad() {
 	s.tracker = dirtyTracker{epoch: firstEpoch} // what was loaded is clean
 	for _, f := range s.Catalog.Files {
@@ -184,25 +120,5 @@ func (s *State) FinishLoad() {
 		o.Runs, o.LiveBytes = 0, 0
 	}
 	s.Objects.Runs, s.Objects.LiveBytes = 0, 0
-	for p := range s.Partitions.All() {
-		p.DeadLetters = 0
-		s.Objects.count(p.Cold(), 1)
-		for i := range p.Runs() {
-			if f := s.Catalog.Files[p.Runs()[i].File]; f != nil {
-				f.Runs++
-			}
-		}
-	}
-	for _, l := range s.DeadLetters {
-		if p := s.Partitions.Get(l.Partition); p != nil {
-			p.DeadLetters++
-		}
-	}
-	for _, q := range s.Queues {
-		q.Order = slices.DeleteFunc(q.Order, func(id queend.PartitionID) bool { return id == 0 })
-		slices.Sort(q.Order)
-		for i, id := range q.Order {
-			s.Partitions.Get(id).Ordinal = int32(i)
-		}
-	}
+	s.finishPartitions()
 }

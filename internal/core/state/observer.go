@@ -23,6 +23,9 @@ type Observer interface {
 	PartitionChanging(*Partition)
 	PartitionRemoving(*Partition)
 
+	// PartitionPacking comes outside any event, when a partition has become dormant.
+	PartitionPacking(*Partition)
+
 	// Appended reports n new messages. Trimmed reports that the first retained offset
 	// has moved up from an offset.
 	Appended(p *Partition, n int)
@@ -78,6 +81,7 @@ func (noObserver) QueueChanged(*Queue)                                {}
 func (noObserver) PartitionAdded(*Partition)                          {}
 func (noObserver) PartitionChanging(*Partition)                       {}
 func (noObserver) PartitionRemoving(*Partition)                       {}
+func (noObserver) PartitionPacking(*Partition)                        {}
 func (noObserver) Appended(*Partition, int)                           {}
 func (noObserver) Trimmed(*Partition, queend.Offset)                  {}
 func (noObserver) Offloaded(*Partition)                               {}

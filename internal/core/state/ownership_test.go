@@ -18,16 +18,15 @@ import (
 // entities are the types whose fields only apply may change, except for the listed fields,
 // which are not logged. Cursor is missing because plans change copies of it.
 var entities = map[string][]string{
-	"State":         {"Observer", "FileObserver"},
-	"Queue":         {"Local"},
-	"Group":         {"Local"},
-	"Label":         {"Local"},
-	"Flow":          {"Local"},
-	"DeadLetter":    nil,
-	"ObjectTable":   nil,
-	"Partition":     nil,
-	"PartitionMeta": {"AwaitsFlush", "CleanupArmed", "RetentionDue", "RetentionBlocked", "RetentionAt", "Oldest"},
-	"Tail":          nil,
+	"State":       {"Observer", "FileObserver"},
+	"Queue":       {"Local"},
+	"Group":       {"Local"},
+	"Label":       {"Local"},
+	"Flow":        {"Local"},
+	"DeadLetter":  nil,
+	"ObjectTable": nil,
+	"Partition":   {"AwaitsFlush", "RetentionDue", "RetentionBlocked", "RetentionAt", "Oldest"},
+	"Tail":        nil,
 }
 
 // The fields are exported so that other packages can read them. A write from there would be
@@ -101,9 +100,6 @@ func entityField(info *types.Info, target ast.Expr) (entity, field string) {
 			return "", ""
 		}
 		name, ours := strings.CutPrefix(strings.TrimPrefix(selection.Recv().String(), "*"), "queend/internal/core/state.")
-		if name == "Partition" && len(selection.Index()) > 1 {
-			name = "PartitionMeta"
-		}
 		if _, listed := entities[name]; ours && listed {
 			return name, target.Sel.Name
 		}

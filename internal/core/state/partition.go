@@ -11,9 +11,8 @@ import (
 // Partition is an ordered sequence of messages. The older ones are in runs of segment files, and
 // the newer ones in the tail.
 //
-// There may be millions of idle partitions. Therefore what only a busy one needs is behind a
-// pointer, and the fields without pointers are in PartitionMeta, which the garbage collector never
-// scans.
+// There may be millions of them, so PartitionTable packs the dormant ones. A new field must join their record, or be
+// transient.
 //
 // Invariants: Flushed <= End. The runs are contiguous, cover [LocalStart, Flushed) and end at Flushed.
 // The tail holds exactly [Flushed, End), except during replay, when it may begin later. The cold runs
@@ -24,16 +23,8 @@ type Partition struct {
 	Cursors CursorList
 	Tail    *Tail     // nil if empty
 	many    *manyRuns // the runs, if there are several; see Runs
-	*PartitionMeta
-}
+	cold    *coldRuns // nil if there are none; see Cold
 
-type manyRuns struct {
-	runs     index.Runs
-	expiring Timestamps // not logged
-}
-
-// PartitionMeta holds the fields of a partition that contain no pointers.
-type PartitionMeta struct {
 	ID          queend.PartitionID
 	UUID        queend.ID
 	Created     int64
@@ -42,28 +33,52 @@ type PartitionMeta struct {
 	Start       queend.Offset // first retained message
 	End         queend.Offset // offset of the next message
 	Flushed     queend.Offset // first offset that is only in the log and the tail
-	Ordinal     int32         // position in Queue.Order; -1 if internal or deleted
 	DeadLetters int32         // dead letters that came from this partition
-	epoch       uint32        // see dirtyTracker
+	Listed      bool          // false if it holds the dead letters of its queue, or has been deleted
 
-	// The rest belongs to the store and to retention, and is not logged.
-	AwaitsFlush  bool // it is in the store's list of tails
-	CleanupArmed bool // a timer for removing it when idle is set (R94)
-	RetentionDue bool // it is listed for the next retention round
 	// RetentionBlocked means that messages are past completedRetentionSeconds, but a group has not
-	// consumed them yet.
+	// consumed them yet. Like Oldest it belongs to retention, and is not logged.
 	RetentionBlocked bool
 	Oldest           int64 // a lower bound of the timestamp by which the first retained message expires
-	RetentionAt      int64 // when its next retention timer fires, or 0
+	transient
 
 	one [1]index.Run // the run, if there is only one; see Runs
 }
+
+// transient holds the fields of a partition that are neither logged nor packed.
+type transient struct {
+	RetentionAt  int64  // when retention examines it at the latest, or 0 if that is not known
+	RetentionDue bool   // it is listed for the next retention round
+	AwaitsFlush  bool   // it is in the store's list of tails
+	isCopy       bool   // see IsCopy
+	knownBusy    bool   // spares a lookup in Queue.busy
+	changedIn    uint32 // an epoch of the dirtyTracker, which spares a lookup in its changes
+}
+
+type manyRuns struct {
+	runs     index.Runs
+	expiring Timestamps // not logged
+}
+
+// IsCopy reports whether this is a copy of a packed partition (see PartitionTable).
+func (p *Partition) IsCopy() bool { return p.isCopy }
 
 // Empty reports whether nothing is retained.
 func (p *Partition) Empty() bool { return p.Start >= p.End }
 
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
+
+// RetainedBytes returns the stored size of the tail and the runs, and the number of runs. A run counts in full while
+// any of it is retained.
+func (p *Partition) RetainedBytes() (n int64, runs int) {
+	local := p.Runs()[p.Runs().At(p.LocalStart()):]
+	n = p.ColdBytes() + bytesOf(local)
+	if p.Tail != nil {
+		n += p.Tail.BytesFrom(p.LocalStart())
+	}
+	return n, len(p.Cold()) + len(local)
+}
 
 // Runs returns the runs of the partition in this node's segment files (see also Stored). The slice is valid until
 // the next event, and callers may fill in Low and High. Most partitions have a single run, which is stored inline to

@@ -6,72 +6,66 @@ import (
 	"queend"
 )
 
-// PartitionIndex finds partition numbers by the hash of a name or UUID. It holds no pointers, so
-// the garbage collector does not scan it, and the caller compares each candidate with the key. The
+// PartitionIndex finds partition numbers by the hash of a name or UUID. Its entries hold no pointers, so
+// the garbage collector does not scan them, and the caller compares each candidate with the key. The
 // hash must have a secret seed, or clients could choose names that collide.
 //
-// It is an open-addressing table with linear probing. An entry contains the hash bits that decide
-// its slot, so growing the table is one sequential pass, which takes about ten milliseconds for a
-// million entries.
-//
-// Invariants: at most four fifths of the slots are used, and there is no free slot between an
-// entry and its home slot.
+// A large index is split into shards by further bits of the hash. It then grows in short steps, without
+// needing twice its memory, and has few false candidates.
 type PartitionIndex struct {
-	slots []uint64 // the upper bits of the hash, then the number; 0 if free
-	count int
+	small  indexTable               // the entries from before there were shards, which lack those bits
+	shards *[indexShards]indexTable // may be nil
+	count  int
 }
 
 const (
-	indexNumberBits = 40
-	indexHashBits   = 64 - indexNumberBits
-
-	// maxPartitionID is the highest partition number. Creating a thousand partitions a second
-	// would reach it in 34 years.
-	maxPartitionID queend.PartitionID = 1<<indexNumberBits - 1
-
-	indexMin = 8 // the smallest table
+	indexShards  = 256
+	maxUnsharded = 2048
 )
+
+// tableFor returns the table that takes new entries with a hash.
+func (x *PartitionIndex) tableFor(hash uint64) *indexTable {
+	if x.shards == nil {
+		return &x.small
+	}
+	return &x.shards[hash%indexShards]
+}
+
+// reset empties the index, and makes room for n entries.
+func (x *PartitionIndex) reset(n int) {
+	*x = PartitionIndex{}
+	if n > maxUnsharded {
+		x.shards = new([indexShards]indexTable)
+		for i := range x.shards {
+			x.shards[i].resize(n / indexShards * 7 / 5)
+		}
+	}
+}
 
 // add adds a partition under a hash. It does not check for duplicates.
 func (x *PartitionIndex) add(hash uint64, id queend.PartitionID) {
-	if 5*(x.count+1) > 4*len(x.slots) {
-		x.resize(max(indexMin, len(x.slots)+len(x.slots)/2))
+	if x.shards == nil && x.count == maxUnsharded {
+		x.shards = new([indexShards]indexTable)
 	}
-	x.insert(hash>>indexNumberBits<<indexNumberBits | uint64(id))
+	x.tableFor(hash).add(hash, id)
 	x.count++
 }
 
 // remove removes a partition that was added under a hash, if there is one.
 func (x *PartitionIndex) remove(hash uint64, id queend.PartitionID) {
+	if x.tableFor(hash).remove(hash, id) || x.small.remove(hash, id) {
+		x.count--
+	}
 	if x.count == 0 {
-		return
-	}
-	entry := hash>>indexNumberBits<<indexNumberBits | uint64(id)
-	at := x.home(entry)
-	for x.slots[at] != entry {
-		if x.slots[at] == 0 {
-			return
-		}
-		at = x.after(at)
-	}
-	x.close(at)
-	if x.count--; x.count < len(x.slots)/8 && len(x.slots) > indexMin {
-		x.resize(max(indexMin, 2*x.count))
+		x.shards = nil
 	}
 }
 
 // all yields the partitions added under a hash, and possibly some others.
 func (x *PartitionIndex) all(hash uint64) iter.Seq[queend.PartitionID] {
 	return func(yield func(queend.PartitionID) bool) {
-		if x.count == 0 {
-			return
-		}
-		for at := x.home(hash); x.slots[at] != 0; at = x.after(at) {
-			if entry := x.slots[at]; entry>>indexNumberBits == hash>>indexNumberBits {
-				if !yield(queend.PartitionID(entry & uint64(maxPartitionID))) {
-					return
-				}
-			}
+		if x.tableFor(hash).each(hash, yield) && x.shards != nil {
+			x.small.each(hash, yield)
 		}
 	}
 }
@@ -79,52 +73,40 @@ func (x *PartitionIndex) all(hash uint64) iter.Seq[queend.PartitionID] {
 // Len counts the entries.
 func (x *PartitionIndex) Len() int { return x.count }
 
-// home returns the slot of an entry if there is no collision. It rises with the hash.
-func (x *PartitionIndex) home(entry uint64) int {
-	return int(entry >> indexNumberBits * uint64(len(x.slots)) >> indexHashBits)
-}
-
-func (x *PartitionIndex) after(at int) int {
-	if at++; at == len(x.slots) {
+// touch loads the slot of a hash into the processor's cache (see prefetch.go).
+func (x *PartitionIndex) touch(hash uint64) int64 {
+	t := x.tableFor(hash)
+	if len(t.slots) == 0 {
 		return 0
 	}
-	return at
+	return int64(t.slots[t.home(hash)])
 }
 
-func (x *PartitionIndex) insert(entry uint64) {
-	at := x.home(entry)
-	for x.slots[at] != 0 {
-		at = x.after(at)
-	}
-	x.slots[at] = entry
+// indexBatch adds several entries at a time, so that their cache misses overlap.
+type indexBatch struct {
+	entries []indexEntry
+	touched int64
 }
 
-func (x *PartitionIndex) resize(n int) {
-	old := x.slots
-	x.slots = make([]uint64, n)
-	for _, entry := range old {
-		if entry != 0 {
-			x.insert(entry)
-		}
+type indexEntry struct {
+	index *PartitionIndex
+	hash  uint64
+	id    queend.PartitionID
+}
+
+func (b *indexBatch) add(x *PartitionIndex, hash uint64, id queend.PartitionID) {
+	b.entries = append(b.entries, indexEntry{x, hash, id})
+	if len(b.entries) == 4*PrefetchStep {
+		b.flush()
 	}
 }
 
-// close frees a slot, and moves back the entries that a search would otherwise miss.
-func (x *PartitionIndex) close(free int) {
-	for at := x.after(free); x.slots[at] != 0; at = x.after(at) {
-		// An entry may move to the free slot unless its home lies between that slot and here.
-		home := x.home(x.slots[at])
-		if behind := x.distance(free, home); behind == 0 || behind > x.distance(free, at) {
-			x.slots[free], free = x.slots[at], at
-		}
+func (b *indexBatch) flush() {
+	for _, e := range b.entries {
+		b.touched += e.index.touch(e.hash)
 	}
-	x.slots[free] = 0
-}
-
-// distance returns the number of probes from one slot to another.
-func (x *PartitionIndex) distance(from, to int) int {
-	if to < from {
-		to += len(x.slots)
+	for _, e := range b.entries {
+		e.index.add(e.hash, e.id)
 	}
-	return to - from
+	b.entries = b.entries[:0]
 }

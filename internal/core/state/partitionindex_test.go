@@ -10,7 +10,7 @@ import (
 )
 
 // entries checks the invariant and returns all entries.
-func (x *PartitionIndex) entries(t *testing.T) (all []uint64) {
+func (x *indexTable) entries(t *testing.T) (all []uint64) {
 	t.Helper()
 	if 5*x.count > 4*len(x.slots) {
 		t.Fatalf("%d entries in %d slots", x.count, len(x.slots))
@@ -54,15 +54,15 @@ func TestPartitionIndexIsLikeAMap(t *testing.T) {
 				}
 				x.remove(^hash, id+1<<20)
 			}
-			if i%97 == 0 && len(x.entries(t)) != len(model) || x.Len() != len(model) {
+			if i%97 == 0 && len(x.small.entries(t)) != len(model) || x.Len() != len(model) {
 				t.Fatalf("hashes of %x: %d entries, want %d", bits, x.Len(), len(model))
 			}
 		}
 		for id, hash := range maps.Clone(model) {
 			x.remove(hash, id)
 		}
-		if x.Len() != 0 || len(x.entries(t)) != 0 || len(x.slots) != indexMin {
-			t.Errorf("hashes of %x: %d left in %d slots", bits, x.Len(), len(x.slots))
+		if x.Len() != 0 || len(x.small.entries(t)) != 0 || len(x.small.slots) != indexMin {
+			t.Errorf("hashes of %x: %d left in %d slots", bits, x.Len(), len(x.small.slots))
 		}
 	}
 }
@@ -84,8 +84,38 @@ func TestPartitionIndexTellsApartWhatIsNotMeant(t *testing.T) {
 	if compared > n/50 {
 		t.Errorf("%d comparisons for %d names that are not there", compared, n)
 	}
-	if len(x.slots) > 2*n {
-		t.Errorf("%d slots for %d entries", len(x.slots), n)
+	if x.slots() > 2*n {
+		t.Errorf("%d slots for %d entries", x.slots(), n)
+	}
+}
+
+func (x *PartitionIndex) slots() int {
+	n := len(x.small.slots)
+	if x.shards != nil {
+		for i := range x.shards {
+			n += len(x.shards[i].slots)
+		}
+	}
+	return n
+}
+
+func TestAShardedIndexFindsAllItsEntriesAndShrinks(t *testing.T) {
+	var x PartitionIndex
+	rnd := rand.New(rand.NewPCG(1, 2))
+	hashes := map[queend.PartitionID]uint64{}
+	for id := queend.PartitionID(1); id < 10*maxUnsharded; id++ {
+		hashes[id] = rnd.Uint64()
+		x.add(hashes[id], id)
+	}
+	for id, hash := range hashes {
+		before := slices.Contains(slices.Collect(x.all(hash)), id)
+		x.remove(hash, id)
+		if !before || slices.Contains(slices.Collect(x.all(hash)), id) {
+			t.Fatalf("partition %d was not found, or not removed", id)
+		}
+	}
+	if x.Len() != 0 || x.slots() != indexMin {
+		t.Errorf("%d entries are left in %d slots", x.Len(), x.slots())
 	}
 }
 

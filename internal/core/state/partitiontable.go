@@ -2,150 +2,237 @@ package state
 
 import (
 	"iter"
-	"maps"
-	"slices"
 	"strings"
+	"weak"
 
 	"queend"
 )
 
-// PartitionTable holds all partitions by number, in pages. A page keeps the fields with pointers
-// together, so the garbage collector scans a million partitions sequentially and skips the rest.
+// PartitionTable holds all partitions by number. A partition in use is an object. A dormant one is packed into a
+// record of some 70 bytes without pointers (see packing.go). That is only a representation: it is not logged, and
+// members of a cluster need not agree on it.
 //
-// A partition never moves, and slots are never reused. A pointer to a deleted partition therefore
-// stays valid, although the table no longer returns it. A page is dropped with its last partition.
+// There are three ways to read a partition, which differ only if it is packed:
+//
+//	Get    unpacks it. The pointer stays current for as long as it is kept, also after a deletion.
+//	Peek   returns a copy. It may be kept, but shows no later change, and its runs may then be gone.
+//	Views  is Peek without allocations. Each copy is overwritten by the next.
 type PartitionTable struct {
-	pages map[uint64]*partitionPage // by number / pageSlots
-	count int
-	// near has the pages below nearPages again, and spares most lookups the hashing and the cache misses of the map.
-	near  []*partitionPage
-	names nameStore
+	pages  map[queend.PartitionID]*partitionPage // by their first numbers
+	order  idSet                                 // the keys of pages
+	cache  [cachedPages]*partitionPage           // spares most lookups the hashing of the map
+	count  int
+	queues map[queend.QueueID]*Queue // State.Queues
+	packer
 }
 
-// pageSlots is the number of bits in partitionPage.live. A page then nearly fills an allocation of
-// 16 KiB, which a test checks.
-const pageSlots = 64
+const cachedPages = 4096
 
+// partitionPage holds the partitions with PageSize consecutive numbers. It is dropped with the last of them.
 type partitionPage struct {
-	slots [pageSlots]Partition
-	live  uint64 // one bit for each slot in use
-	meta  [pageSlots]PartitionMeta
+	first   queend.PartitionID
+	objects *pageObjects // nil if all partitions have been packed for a while
+
+	// These masks have a bit for each partition. Each is a part of the one before.
+	live       uint64
+	packed     uint64
+	fragmented uint64 // has at least FragmentedRuns
+
+	records recordBlock
 }
 
-// nearPages bounds PartitionTable.near to 512 KiB, which is four million partitions.
-const nearPages = 1 << 16
+// pageObjects are the partitions of a page that exist as objects.
+type pageObjects struct {
+	unpacked [PageSize]*Partition
+	// former has the objects of packed partitions for as long as anyone keeps them. Get returns the same object again,
+	// so that a request need not care what was packed while it waited for the lock.
+	former [PageSize]weak.Pointer[Partition]
 
-func (t *PartitionTable) page(at uint64) *partitionPage {
-	if at < uint64(len(t.near)) {
-		return t.near[at]
-	}
-	return t.pages[at]
+	packAt, pruneAt int64 // when to examine unpacked and former again
+	recent          bool  // the page is in packer.recent
 }
 
-func (t *PartitionTable) setNear(at uint64, page *partitionPage) {
-	if at < nearPages {
-		t.near = append(t.near, make([]*partitionPage, max(int(at)+1-len(t.near), 0))...)
-		t.near[at] = page
+// pageOf returns the page of a partition with its bit, or nil if the partition does not exist.
+func (t *PartitionTable) pageOf(id queend.PartitionID) (*partitionPage, uint64) {
+	first, bit := PageOf(id)
+	page := t.page(first)
+	if page == nil || page.live&bit == 0 {
+		return nil, 0
 	}
+	return page, bit
 }
 
-// Get returns the partition with a number, or nil.
-func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
-	page, slot := t.page(uint64(id)/pageSlots), uint64(id)%pageSlots
-	if page == nil || page.live&(1<<slot) == 0 {
-		return nil
+func (t *PartitionTable) page(first queend.PartitionID) *partitionPage {
+	cached := t.cached(first)
+	if *cached == nil || (*cached).first != first {
+		*cached = t.pages[first]
 	}
-	return &page.slots[slot]
+	return *cached
 }
 
-// AppendAll appends the existing partitions among some numbers. Neighbours usually share a page,
-// which it then looks up only once.
-func (t *PartitionTable) AppendAll(parts []*Partition, ids []queend.PartitionID) []*Partition {
-	var page *partitionPage
-	for i, id := range ids {
-		if i == 0 || id/pageSlots != ids[i-1]/pageSlots {
-			page = t.page(uint64(id) / pageSlots)
-		}
-		if slot := uint64(id) % pageSlots; page != nil && page.live&(1<<slot) != 0 {
-			parts = append(parts, &page.slots[slot])
-		}
-	}
-	return parts
-}
-
-// put stores a partition under its number, which must be new, and returns the stored copy.
-func (t *PartitionTable) put(p Partition, meta PartitionMeta) *Partition {
-	if t.pages == nil {
-		t.pages = map[uint64]*partitionPage{}
-	}
-	at, slot := uint64(meta.ID)/pageSlots, uint64(meta.ID)%pageSlots
-	page := t.pages[at]
-	if page == nil {
-		page = new(partitionPage)
-		t.pages[at] = page
-		t.setNear(at, page)
-	}
-	page.meta[slot] = meta
-	p.Name, p.PartitionMeta = t.names.keep(p.Name), &page.meta[slot]
-	page.live |= 1 << slot
-	t.count++
-	page.slots[slot] = p
-	return &page.slots[slot]
-}
-
-// delete removes a partition, if it exists.
-func (t *PartitionTable) delete(id queend.PartitionID) {
-	if t.Get(id) == nil {
-		return
-	}
-	at := uint64(id) / pageSlots
-	page := t.pages[at]
-	page.live &^= 1 << (uint64(id) % pageSlots)
-	t.count--
-	if page.live == 0 {
-		delete(t.pages, at)
-		t.setNear(at, nil)
-	}
+func (t *PartitionTable) cached(first queend.PartitionID) **partitionPage {
+	return &t.cache[first/PageSize%cachedPages]
 }
 
 // Len counts the partitions.
 func (t *PartitionTable) Len() int { return t.count }
 
-// All yields the partitions in the order of their numbers. The table may change meanwhile. A
-// partition that is removed before its turn is not yielded, and one that is added may be.
-func (t *PartitionTable) All() iter.Seq[*Partition] {
+// Has reports whether a partition exists.
+func (t *PartitionTable) Has(id queend.PartitionID) bool {
+	page, _ := t.pageOf(id)
+	return page != nil
+}
+
+// Get returns the partition with a number, or nil.
+func (t *PartitionTable) Get(id queend.PartitionID) *Partition {
+	page, bit := t.pageOf(id)
+	switch {
+	case page == nil:
+		return nil
+	case page.packed&bit != 0:
+		return t.unpack(page, id)
+	}
+	return page.objects.unpacked[id%PageSize]
+}
+
+// GetAll is Get for the existing partitions among some numbers.
+func (t *PartitionTable) GetAll(ids []queend.PartitionID) []*Partition { return existing(ids, t.Get) }
+
+// Peek is Get, but returns a copy of a packed partition.
+func (t *PartitionTable) Peek(id queend.PartitionID) *Partition {
+	page, bit := t.pageOf(id)
+	if page == nil || page.packed&bit == 0 {
+		return t.Get(id)
+	}
+	p := t.decode(page, id, new(partitionMemory))
+	p.Name = strings.Clone(p.Name) // or it would keep the whole block in memory
+	return p
+}
+
+// PeekAll is Peek for the existing partitions among some numbers.
+func (t *PartitionTable) PeekAll(ids []queend.PartitionID) []*Partition { return existing(ids, t.Peek) }
+
+func existing(ids []queend.PartitionID, find func(queend.PartitionID) *Partition) []*Partition {
+	parts := make([]*Partition, 0, len(ids))
+	for _, id := range ids {
+		if p := find(id); p != nil {
+			parts = append(parts, p)
+		}
+	}
+	return parts
+}
+
+// Keep returns the object of a partition that may be a copy.
+func (t *PartitionTable) Keep(p *Partition) *Partition {
+	if p.isCopy {
+		return t.Get(p.ID)
+	}
+	return p
+}
+
+// Views yields the existing partitions among some numbers. The caller must keep neither them nor their cursors or runs.
+func (t *PartitionTable) Views(ids iter.Seq[queend.PartitionID]) iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
-		for _, at := range slices.Sorted(maps.Keys(t.pages)) {
-			page := t.pages[at]
-			if page == nil {
-				continue
-			}
-			for slot := range page.slots {
-				if page.live&(1<<slot) != 0 && !yield(&page.slots[slot]) {
-					return
-				}
+		var memory partitionMemory
+		for id := range ids {
+			if p := t.view(id, &memory); p != nil && !yield(p) {
+				return
 			}
 		}
 	}
 }
 
-// nameStore packs short strings into shared blocks, to save an allocation for each. A block is
-// freed when none of its strings is in use.
-type nameStore struct{ piece strings.Builder }
-
-// namePiece is the size of a block, in bytes.
-const namePiece = 1 << 10
-
-// keep returns a copy of s.
-func (n *nameStore) keep(s string) string {
-	if len(s) > n.piece.Cap()-n.piece.Len() {
-		if len(s) > namePiece/8 {
-			return strings.Clone(s)
-		}
-		n.piece.Reset()
-		n.piece.Grow(namePiece)
+func (t *PartitionTable) view(id queend.PartitionID, memory *partitionMemory) *Partition {
+	page, bit := t.pageOf(id)
+	if page == nil || page.packed&bit == 0 {
+		return t.Get(id)
 	}
-	from := n.piece.Len()
-	n.piece.WriteString(s)
-	return n.piece.String()[from:]
+	return t.decode(page, id, memory)
+}
+
+// All peeks at all partitions, in the order of their numbers. The table may change meanwhile. A partition that
+// is removed before its turn is not yielded, and one that is added may be.
+func (t *PartitionTable) All() iter.Seq[*Partition] {
+	return func(yield func(*Partition) bool) {
+		for id := range t.allIDs {
+			if p := t.Peek(id); p != nil && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// AllViews is All with views.
+func (t *PartitionTable) AllViews() iter.Seq[*Partition] { return t.Views(t.allIDs) }
+
+func (t *PartitionTable) allIDs(yield func(queend.PartitionID) bool) {
+	for page := range t.PagesFrom(0) {
+		for id := range InPage(page.First, page.All) {
+			if !yield(id) {
+				return
+			}
+		}
+	}
+}
+
+// Unpacked yields the partitions that are objects, in order. They include all with a tail or a delivery in progress.
+func (t *PartitionTable) Unpacked(yield func(*Partition) bool) {
+	for masks := range t.PagesFrom(0) {
+		page := t.page(masks.First)
+		for id := range InPage(page.first, page.live&^page.packed) {
+			if !yield(t.Get(id)) {
+				return
+			}
+		}
+	}
+}
+
+// PageMasks describes the partitions of one page, for InPage.
+type PageMasks struct {
+	First   queend.PartitionID
+	All     uint64
+	Compact uint64 // those that are packed and have fewer than FragmentedRuns runs
+}
+
+// FragmentedRuns is the least number of runs that are worth joining.
+const FragmentedRuns = 8
+
+// PagesFrom yields the pages from that of a partition on. The table may change meanwhile.
+func (t *PartitionTable) PagesFrom(id queend.PartitionID) iter.Seq[PageMasks] {
+	return func(yield func(PageMasks) bool) {
+		from, _ := PageOf(id)
+		for first := range (Walk{from, &t.order}).Rest() {
+			page := t.page(first)
+			if page != nil && !yield(PageMasks{first, page.live, page.packed &^ page.fragmented}) {
+				return
+			}
+		}
+	}
+}
+
+// put stores a partition under its number, which must be new.
+func (t *PartitionTable) put(p *Partition) {
+	first, bit := PageOf(p.ID)
+	page := t.page(first)
+	if page == nil {
+		page = &partitionPage{first: first, records: recordBlock{base: p.Created}}
+		t.pages[first] = page
+		t.order.add(first)
+	}
+	page.live |= bit
+	t.count++
+	t.place(page, p)
+}
+
+// delete removes a partition that Get has returned in this hold of the lock.
+func (t *PartitionTable) delete(p *Partition) {
+	page, bit := t.pageOf(p.ID)
+	page.live &^= bit
+	page.objects.unpacked[p.ID%PageSize] = nil
+	t.count--
+	if page.live == 0 {
+		delete(t.pages, page.first)
+		t.order.remove(page.first)
+		*t.cached(page.first) = nil
+	}
 }

@@ -21,21 +21,48 @@ func (t *PartitionTable) numbers() (ids []queend.PartitionID) {
 	return ids
 }
 
+func (t *PartitionTable) putNew(id queend.PartitionID, name string) *Partition {
+	p := &Partition{ID: id, Name: name}
+	t.put(p)
+	return p
+}
+
+func (t *PartitionTable) deleteID(id queend.PartitionID) {
+	if p := t.Get(id); p != nil {
+		t.delete(p)
+	}
+}
+
+func TestPagesThatShareAPlaceInTheCacheAreToldApart(t *testing.T) {
+	table := &New().Partitions
+	ids := []queend.PartitionID{cachedPages*PageSize + 1, 1, 2*cachedPages*PageSize + 1}
+	for _, id := range ids {
+		table.putNew(id, "")
+	}
+	for _, id := range ids {
+		found := table.Get(id).ID
+		table.deleteID(id)
+		if found != id || table.page(id-1) != nil {
+			t.Errorf("partition %d was found as %d, or its page has stayed", id, found)
+		}
+	}
+}
+
 func TestPartitionTableIsLikeAMap(t *testing.T) {
-	var table PartitionTable
+	table := &New().Partitions
 	model := map[queend.PartitionID]string{}
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for last := queend.PartitionID(0); last < 2000; {
 		if rnd.IntN(5) < 3 {
 			last++
 			name := strings.Repeat("n", rnd.IntN(300)) + fmt.Sprint(last)
-			if p := table.put(Partition{Name: name}, PartitionMeta{ID: last}); p != table.Get(last) || p.Name != name {
+			if p := table.putNew(last, name); p != table.Get(last) || p.Name != name {
 				t.Fatalf("partition %d is not where it was put", last)
 			}
 			model[last] = name
 		} else {
 			id := queend.PartitionID(rnd.Int64N(int64(last) + 2))
-			table.delete(id)
+			table.deleteID(id)
 			delete(model, id)
 		}
 		id := queend.PartitionID(rnd.Int64N(int64(last) + 2))
@@ -49,7 +76,7 @@ func TestPartitionTableIsLikeAMap(t *testing.T) {
 		t.Errorf("%d of %d partitions, in order: %v", len(ids), len(model), slices.IsSorted(ids))
 	}
 	for id := range model {
-		table.delete(id)
+		table.deleteID(id)
 	}
 	if len(table.pages) != 0 || table.Len() != 0 || table.numbers() != nil {
 		t.Errorf("%d pages of none", len(table.pages))
@@ -58,10 +85,10 @@ func TestPartitionTableIsLikeAMap(t *testing.T) {
 
 // Who walks gives up the lock between two partitions.
 func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
-	var table PartitionTable
-	const n = 5 * pageSlots
+	table := &New().Partitions
+	const n = 5 * PageSize
 	for id := queend.PartitionID(1); id <= n; id++ {
-		table.put(Partition{}, PartitionMeta{ID: id})
+		table.putNew(id, "")
 	}
 	rnd := rand.New(rand.NewPCG(3, 4))
 	met, gone := map[queend.PartitionID]int{}, map[queend.PartitionID]bool{}
@@ -72,11 +99,11 @@ func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
 		}
 		for range 3 {
 			id := queend.PartitionID(1 + rnd.Int64N(n))
-			table.delete(id)
+			table.deleteID(id)
 			gone[id] = true
 		}
 		if last++; last < 2*n {
-			table.put(Partition{}, PartitionMeta{ID: last})
+			table.putNew(last, "")
 		}
 	}
 	for id := queend.PartitionID(1); id <= n; id++ {
@@ -88,19 +115,18 @@ func TestPartitionTableMayChangeUnderAWalk(t *testing.T) {
 
 // A pop that is answering may still look at a partition that went.
 func TestAPartitionThatWentStaysAsItWas(t *testing.T) {
-	var table PartitionTable
-	p := table.put(Partition{Name: "seven"}, PartitionMeta{ID: 7, Ordinal: 3})
-	table.delete(7)
-	table.put(Partition{Name: "eight"}, PartitionMeta{ID: 8})
-	if p.ID != 7 || p.Name != "seven" || p.Ordinal != 3 || table.Get(7) != nil {
+	table := &New().Partitions
+	p := table.putNew(7, "seven")
+	table.deleteID(7)
+	table.putNew(8, "eight")
+	if p.ID != 7 || p.Name != "seven" || table.Get(7) != nil {
 		t.Errorf("%+v", p)
 	}
 }
 
-func TestAPageOfPartitionsFillsItsSizeClass(t *testing.T) {
-	const class, header = 16 << 10, 8
-	if size := unsafe.Sizeof(partitionPage{}) + header; size > class || size < class*95/100 {
-		t.Errorf("a page takes %d bytes of %d", size, class)
+func TestAPartitionFitsIntoFourCacheLines(t *testing.T) {
+	if size := unsafe.Sizeof(Partition{}); size > 256 {
+		t.Errorf("a partition takes %d bytes", size)
 	}
 }
 
@@ -142,7 +168,7 @@ func TestNumbersThatThePartitionIndexCannotHoldAreDamage(t *testing.T) {
 }
 
 func TestRunsArePlacedAsTheyAre(t *testing.T) {
-	p := Partition{PartitionMeta: &PartitionMeta{}}
+	var p Partition
 	for n := range 4 {
 		for _, before := range []int{0, 1, 2, 3} {
 			for _, count := range []int{before, n} {

@@ -73,7 +73,7 @@ func (s *State) prefetchIn(x *PartitionIndex, n int, hash func(i int) uint64) (s
 		hashes[i] = hash(i)
 	}
 	for _, h := range hashes[:n] {
-		sum += int64(x.slots[x.home(h)])
+		sum += x.touch(h)
 	}
 	parts := make([]*Partition, 0, PrefetchStep)
 	for _, h := range hashes[:n] {

@@ -26,9 +26,11 @@ type Queue struct {
 	// Annotations are replaced and never modified. They are nil only if the queue has never had any.
 	Annotations map[string]string
 
-	ByName              PartitionIndex       // its partitions by name
-	Order               []queend.PartitionID // by Partition.Ordinal, ascending; 0 marks a deleted one
-	PriorityPartitions  int                  // how many of them have a name from JobPartition with a priority
+	ByName              PartitionIndex // its partitions by name
+	partitions          idSet          // the same by number
+	busy                idSet          // those that Finished leaves out
+	Finished            Sums           // see WalkBusy
+	PriorityPartitions  int            // how many of them have a name from JobPartition with a priority
 	Groups              map[string]*Group
 	someGroup           *Group           // one of them, or nil
 	Flows               map[string]*Flow // by the name of the group
@@ -37,7 +39,6 @@ type Queue struct {
 	reservations        map[queend.PartitionID]Reservations              // see Partition.Reservations
 	metadata            map[queend.PartitionID]map[queend.GroupID]string // see Partition.Metadata
 	termEnds            map[queend.PartitionID]TermEnds                  // of the partitions that have messages with terms
-	cold                map[queend.PartitionID]coldRuns                  // see Partition.Cold
 	epoch               uint32                                           // see dirtyTracker
 	Local               any                                              // the traffic counters; not logged
 }
@@ -99,6 +100,7 @@ type Group struct {
 	epoch       uint32        // see dirtyTracker
 	Local       any           // the delivery state; not logged
 
+	Finished GroupSums                   // see Queue.WalkBusy
 	withJobs map[queend.PartitionID]bool // includes every partition in which it has open jobs
 }
 

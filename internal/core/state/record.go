@@ -207,6 +207,7 @@ func (s *State) Replay(raw []byte) error {
 	}
 	if err = cmp.Or(err, gap); err == nil {
 		s.LastTimestamp = max(s.LastTimestamp, timestamp)
+		s.packDuringReplay()
 	}
 	return err
 }

@@ -68,7 +68,7 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 		e.Uint(uint64(p.Queue.ID))
 		e.ID(p.UUID)
 		e.Text(p.Name)
-		e.Bool(p.Ordinal < 0)
+		e.Bool(!p.Listed)
 		e.Int(p.Created)
 		e.Int(p.LastPush)
 		e.Int(p.LastUse)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"queend"
 	"queend/internal/base/codec"
 )
 
@@ -76,9 +77,7 @@ func (w *walk) everything() {
 			w.flow(f)
 		}
 	}
-	for p := range s.Partitions.All() {
-		save(w, &p.epoch, true, func(e *codec.Encoder) { s.snapshotPartition(e, p) }, nil)
-	}
+	w.partitions(s.Partitions.allIDs)
 	for _, g := range inOrderIfFew(s.Groups) {
 		save(w, &g.epoch, true, g.snapshot, nil)
 	}
@@ -125,15 +124,7 @@ func (w *walk) difference() {
 	for _, f := range c.flows {
 		w.flow(f)
 	}
-	for _, id := range c.partitions {
-		// A removed partition is in c.gone, or was saved when it was removed after the cut.
-		if p := s.Partitions.Get(id); p != nil {
-			save(w, &p.epoch, true, func(e *codec.Encoder) { s.snapshotPartition(e, p) }, nil)
-		}
-	}
-	for _, p := range c.gone {
-		save(w, &p.epoch, false, nil, &PartitionGone{p.ID})
-	}
+	w.partitions(Walk{ids: &c.partitions}.Rest())
 	for _, g := range c.groups {
 		save(w, &g.epoch, s.Groups[g.ID] == g, g.snapshot, &GroupGone{g.ID})
 	}
@@ -148,6 +139,23 @@ func (w *walk) difference() {
 	}
 	for _, o := range c.objects {
 		save(w, &o.epoch, s.Objects.Get(o.Number) == o, o.snapshot, &ObjectGone{o.Number})
+	}
+}
+
+// partitions saves some partitions or their tombstones, in ascending order.
+func (w *walk) partitions(ids iter.Seq[queend.PartitionID]) {
+	s, t := w.state, &w.state.tracker
+	var memory partitionMemory
+	for id := range ids {
+		switch p := s.Partitions.view(id, &memory); {
+		case t.changed.partitions.has(id): // it was saved before that change, or is newer than the cut
+		case p == nil:
+			t.entries.Entry((&PartitionGone{id}).encode)
+		default:
+			s.snapshotPartition(&t.entries, p)
+		}
+		t.walked = id
+		w.step()
 	}
 }
 

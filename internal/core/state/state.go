@@ -12,7 +12,6 @@ package state
 
 import (
 	"hash/maphash"
-	"slices"
 	"sync/atomic"
 
 	"queend"
@@ -67,9 +66,13 @@ type State struct {
 	TailBytes       atomic.Int64                 // size of all tails; may be read without the lock
 	ReplayedFormat  int                          // the lowest data format that can hold the records that Replay has applied
 	tracker         dirtyTracker
+	loader          partitionLoader
 
 	Observer     Observer
 	FileObserver FileObserver
+
+	// PackEagerly makes every hold of the lock end with all eligible partitions packed. It is for tests.
+	PackEagerly bool
 }
 
 // Totals count requests and messages since the data directory was created.
@@ -83,8 +86,10 @@ type Totals struct {
 
 // New returns an empty state without observers.
 func New() *State {
+	queues := map[queend.QueueID]*Queue{}
 	return &State{
-		Queues:       map[queend.QueueID]*Queue{},
+		Queues:       queues,
+		Partitions:   PartitionTable{pages: map[queend.PartitionID]*partitionPage{}, queues: queues},
 		Names:        map[QueueKey]*Queue{},
 		Groups:       map[queend.GroupID]*Group{},
 		Labels:       map[LabelKey]*Label{},
@@ -134,18 +139,6 @@ func (s *State) PartitionNamed(tenant queend.ID, queue, name string) *Partition 
 		return s.Partition(q, name)
 	}
 	return nil
-}
-
-// PartitionsAt returns the existing partitions at the positions [from, to) of q.Order.
-func (s *State) PartitionsAt(q *Queue, from, to int) []*Partition {
-	return s.AppendPartitions(nil, q, from, to)
-}
-
-// AppendPartitions is PartitionsAt, appending to parts.
-func (s *State) AppendPartitions(parts []*Partition, q *Queue, from, to int) []*Partition {
-	ids := q.Order[min(from, len(q.Order)):min(to, len(q.Order))]
-	parts = slices.Grow(parts, len(ids))
-	return s.Partitions.AppendAll(parts, ids)
 }
 
 func (s *State) hashID(id queend.ID) uint64  { return maphash.Bytes(s.seed, id[:]) }

@@ -52,7 +52,7 @@ func (p *Partition) ExpiresFrom(from queend.Offset) bool {
 // noteTerms notes the terms of messages that have been appended. Nothing pops the partitions that hold dead
 // letters and timers.
 func (p *Partition) noteTerms(v *Pushed) {
-	if p.Ordinal < 0 || p.Queue.IsInternal() {
+	if !p.Listed || p.Queue.IsInternal() {
 		return
 	}
 	ends, d := p.Queue.termEnds[p.ID], codec.Decoder{Buf: v.Raw}

@@ -14,6 +14,8 @@ import (
 // Epochs are even numbers. An entity carries the epoch in which it last changed, or the odd number
 // before the current epoch once the walk has saved it. Zero marks an entity that is being created,
 // and 1 an entity that was loaded from a checkpoint.
+//
+// A packed partition cannot carry an epoch. The walk therefore saves partitions in order, and leaves out those in changed.
 type dirtyTracker struct {
 	epoch   uint32        // the current epoch
 	cutting bool          // a checkpoint is in progress, and not all is saved
@@ -25,6 +27,8 @@ type dirtyTracker struct {
 	// checkpoint, although deleting a group touches none of its partitions.
 	groupsGone map[queend.GroupID]bool
 
+	walked queend.PartitionID // the last partition that the walk has passed
+
 	flowKeys []frozenKeys // of the flows that are saved, and not encoded yet
 	jobs     []frozenJobs // the same for partitions
 
@@ -35,8 +39,7 @@ type dirtyTracker struct {
 type changes struct {
 	queues      []*Queue
 	flows       []*Flow
-	partitions  []queend.PartitionID
-	gone        []*Partition // removed ones, which the table no longer finds
+	partitions  idSet
 	groups      []*Group
 	labels      []*Label
 	deadLetters []*DeadLetter
@@ -47,8 +50,7 @@ type changes struct {
 func (c *changes) append(other *changes) {
 	c.queues = append(c.queues, other.queues...)
 	c.flows = append(c.flows, other.flows...)
-	c.partitions = append(c.partitions, other.partitions...)
-	c.gone = append(c.gone, other.gone...)
+	c.partitions.addAll(&other.partitions)
 	c.groups = append(c.groups, other.groups...)
 	c.labels = append(c.labels, other.labels...)
 	c.deadLetters = append(c.deadLetters, other.deadLetters...)
@@ -73,7 +75,7 @@ func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 // cut ends the epoch. Later changes are not part of the checkpoint.
 func (t *dirtyTracker) cut() {
 	t.epoch += 2
-	t.savedSpans = 0
+	t.savedSpans, t.walked = 0, 0
 	t.cutting, t.groupsGone = true, map[queend.GroupID]bool{}
 	t.entries = codec.Encoder{}
 	t.held.append(&t.changed)
@@ -115,7 +117,14 @@ func (s *State) touchFile(f *index.File) {
 func (s *State) touchObject(o *Object) { touch(s, &o.epoch, &s.tracker.changed.objects, o, o.snapshot) }
 
 func (s *State) touchPartition(p *Partition) {
-	touch(s, &p.epoch, &s.tracker.changed.partitions, p.ID, func(e *codec.Encoder) { s.snapshotPartition(e, p) })
+	if t := &s.tracker; p.changedIn != t.epoch {
+		p.changedIn = t.epoch
+		isFirstChange := t.changed.partitions.add(p.ID)
+		if isFirstChange && t.cutting && p.ID > t.walked {
+			s.snapshotPartition(&t.entries, p)
+		}
+	}
+	p.unsettle()
 	s.Observer.PartitionChanging(p)
 }
 

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 
 	"queend"
@@ -240,17 +241,19 @@ func (b *indexBuilder) begin(ids []queend.QueueID) {
 func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error) {
 	s := b.store
 	var runs []runRead
-	for next, more := 0, true; more && err == nil && b.err == nil; runs = runs[:0] {
+	for walk, more := q.Walk(), true; more && err == nil && b.err == nil; runs = runs[:0] {
 		s.LockedFor(engine.JobDedupIndex, func() {
-			for end := next + snapshotStep; next < min(end, len(q.Order)) && len(runs) < snapshotStep; next++ {
-				if p := s.State.Partitions.Get(q.Order[next]); p != nil {
-					for _, r := range p.Runs()[p.Runs().SinceTime(entry.began-entry.window):] {
-						s.Files.Pin(r.File)
-						runs = append(runs, runRead{queue: q.ID, owner: p.ID, run: r})
-					}
+			for p := range s.State.Partitions.Views(slices.Values(walk.Next(snapshotStep))) {
+				if len(runs) >= snapshotStep {
+					walk.From = p.ID
+					break
+				}
+				for _, r := range p.Runs()[p.Runs().SinceTime(entry.began-entry.window):] {
+					s.Files.Pin(r.File)
+					runs = append(runs, runRead{queue: q.ID, owner: p.ID, run: r})
 				}
 			}
-			more = next < len(q.Order)
+			more = !walk.Done()
 		})
 		for i := range runs {
 			if err == nil {

@@ -140,7 +140,7 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	spans = make([]tailSpan, 0, len(list))
 	for part := range slices.Chunk(list, snapshotStep) {
 		s.LockedFor(s.flusher, func() {
-			for _, p := range s.State.Partitions.AppendAll(nil, part) {
+			for _, p := range s.State.Partitions.GetAll(part) {
 				p.AwaitsFlush = false
 				if p.Tail != nil {
 					spans = append(spans, tailSpan{

@@ -29,7 +29,7 @@ type joinTier struct {
 
 // Each tier includes the files of the one before, whose runs may lie between its own. Its factor
 // must be higher, or those runs alone would make it due.
-var joinTiers = []joinTier{{1 << 10, 8}, {4 << 10, 12}, {64 << 10, 32}}
+var joinTiers = []joinTier{{1 << 10, state.FragmentedRuns}, {4 << 10, 12}, {64 << 10, 32}}
 
 const (
 	// runMemory is the size of an index.Run.
@@ -134,7 +134,7 @@ func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
 	if len(files) < factor { // adjacent runs are in different files
 		return nil
 	}
-	all := s.survey(files)
+	all := s.survey(files, true)
 	files = nil
 	for i, id := range all.files { // the files of partitions that are no longer written would only be copied
 		if 2*all.neighbours[i] >= catalog[id].Runs {
@@ -172,13 +172,15 @@ type survey struct {
 	merge
 	before, after int   // the number of runs
 	neighbours    []int // for each file, how often one of its runs adjoins another run of the join
+	partial       bool  // some partitions were left out, so it is only an estimate
 }
 
 func (v *survey) divides(factor int) bool { return v.after > 0 && v.before >= factor*v.after }
 
 // survey finds the runs of some files in the partitions. The result is empty if the runs take too
-// little memory to be worth a join, which is a quarter of the size of a file.
-func (s *Store) survey(files []queend.FileID) *survey {
+// little memory to be worth a join, which is a quarter of the size of a file. A quick survey leaves out the dormant
+// partitions with few runs, which may be millions and cannot make a join due.
+func (s *Store) survey(files []queend.FileID, quick bool) *survey {
 	runs := int64(0)
 	for _, id := range files {
 		runs += int64(s.State.Catalog.Files[id].Runs)
@@ -186,26 +188,41 @@ func (s *Store) survey(files []queend.FileID) *survey {
 	if runs*runMemory < s.Config.SegmentBytes/4 {
 		return &survey{}
 	}
-	return s.findRuns(files)
+	return s.findRuns(files, quick)
 }
 
 // findRuns is survey for any number of runs. The caller holds the lock, which is released in between.
-func (s *Store) findRuns(files []queend.FileID) *survey {
+func (s *Store) findRuns(files []queend.FileID, quick bool) *survey {
 	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
-	oldest, newest := state.Never, int64(0)
+	all := fileLife{oldest: state.Never, first: math.MaxInt64}
 	for _, id := range files {
-		oldest, newest = min(oldest, s.lifeOf(id).oldest), max(newest, s.lifeOf(id).newest)
+		l := s.lifeOf(id)
+		all.oldest, all.newest = min(all.oldest, l.oldest), max(all.newest, l.newest)
+		all.first, all.last = min(all.first, l.first), max(all.last, l.last)
 	}
 	pacer, visited := s.NewPacer(engine.JobMerge, Share, s.Admission.JoinLags), 0
-	for p := range s.State.Partitions.All() {
-		runs := p.Runs()[p.Runs().SinceTime(oldest):]
-		runs = runs[:runs.SinceTime(newest+1)]
-		v.add(p.ID, runs)
-		visited += partitionCost + len(runs)
+	charge := func(visits int) {
+		visited += visits
 		if visited >= runStep {
 			visited = 0
 			s.Unlocked(func() { pacer.Rest(0) })
 		}
+	}
+	for page := range s.State.Partitions.PagesFrom(all.first) {
+		if page.First > all.last {
+			break
+		}
+		if quick && page.Compact != 0 {
+			page.All &^= page.Compact
+			v.partial = true
+		}
+		for p := range s.State.Partitions.Views(state.InPage(page.First, page.All)) {
+			runs := p.Runs()[p.Runs().SinceTime(all.oldest):]
+			runs = runs[:runs.SinceTime(all.newest+1)]
+			v.add(p.ID, runs)
+			charge(partitionCost + len(runs))
+		}
+		charge(1)
 	}
 	return v
 }
@@ -237,8 +254,8 @@ func (v *survey) add(p queend.PartitionID, runs index.Runs) {
 
 // narrow returns the survey of some files of v.
 func (s *Store) narrow(v *survey, files []queend.FileID) *survey {
-	if len(files) == len(v.files) {
+	if len(files) == len(v.files) && !v.partial {
 		return v
 	}
-	return s.survey(files)
+	return s.survey(files, false)
 }

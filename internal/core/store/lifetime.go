@@ -33,8 +33,9 @@ func (l lifetime) compare(other lifetime) int {
 
 // fileLife describes the runs that were installed in a file. The state lock guards it.
 type fileLife struct {
-	oldest, newest int64 // the ends of its runs; exact, because findRuns looks nowhere else
-	began          int64 // oldest, or that of the files that were merged into it
+	oldest, newest int64              // the ends of its runs; exact, because findRuns looks nowhere else
+	began          int64              // oldest, or that of the files that were merged into it
+	first, last    queend.PartitionID // the range of its partitions; exact too
 	runs           int
 	bytes          map[lifetime]int64 // nil once usual is known
 	usual          lifetime
@@ -42,7 +43,7 @@ type fileLife struct {
 
 // lifetimeOf assumes that the groups of a partition keep up.
 func (s *Store) lifetimeOf(p *state.Partition) lifetime {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		return lifetime{forever, forever}
 	}
 	limits := state.RetentionOf(&p.Queue.Options)
@@ -54,11 +55,12 @@ func (s *Store) lifetimeOf(p *state.Partition) lifetime {
 func (s *Store) noteRun(p *state.Partition, run *index.Run) {
 	l := s.lives[run.File]
 	if l == nil {
-		l = &fileLife{oldest: run.LastTime, began: run.LastTime, bytes: map[lifetime]int64{}}
+		l = &fileLife{oldest: run.LastTime, began: run.LastTime, first: p.ID, bytes: map[lifetime]int64{}}
 		s.lives[run.File] = l
 	}
 	l.oldest, l.newest = min(l.oldest, run.LastTime), max(l.newest, run.LastTime)
 	l.began = min(l.began, run.LastTime)
+	l.first, l.last = min(l.first, p.ID), max(l.last, p.ID)
 	l.runs++
 	l.bytes[s.lifetimeOf(p)] += int64(run.Bytes)
 }

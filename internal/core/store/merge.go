@@ -109,7 +109,7 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 			gone += s.lifeOf(id).runs - s.State.Catalog.Files[id].Runs
 		}
 		if gone*footerCost > s.State.Partitions.Len()+runStep {
-			found = s.findRuns(files)
+			found = s.findRuns(files, false)
 		}
 	})
 	if found != nil {
@@ -238,7 +238,7 @@ func (s *Store) DeleteRetiredFiles() {
 // IDWindow returns how long after a push the partition must keep its id, even if the message has
 // expired.
 func (s *Store) IDWindow(p *state.Partition) int64 {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		return 0
 	}
 	return state.AckWindow(&p.Queue.Options, s.TxnWindow())

@@ -126,7 +126,7 @@ func (s *Store) nextParts(m *merge, partitions []queend.PartitionID) (parts []me
 	s.LockedFor(engine.JobMerge, func() {
 		for visited := 0; len(parts) < len(partitions) && visited < runStep; visited++ {
 			var part mergePart
-			if p := s.State.Partitions.Get(partitions[len(parts)]); p != nil {
+			if p := s.State.Partitions.Peek(partitions[len(parts)]); p != nil {
 				part = s.partOf(m, p)
 				visited += len(p.Runs())
 			}

@@ -20,7 +20,7 @@ func (r *Recovery) CheckConsistent() error {
 
 // CheckHoles checks that runs and tails cover every retained message.
 func (r *Recovery) CheckHoles() error {
-	for p := range r.State.Partitions.All() {
+	for p := range r.State.Partitions.AllViews() {
 		if why := r.hole(p); why != "" {
 			return fmt.Errorf("%w: %s: %s", datadir.ErrDamaged, p.Label(), why)
 		}

@@ -101,14 +101,17 @@ func (s *Store) step(name string) {
 const FileFrame = 64
 
 // Restore derives the dead bytes and lives of files and the list of tails, once after Recover.
-func (s *Store) Restore() {
+func (s *Store) Restore() { s.RestoreWith(func(*state.Partition) {}) }
+
+// RestoreWith also passes on a view of each partition, because another walk over millions would slow the start.
+func (s *Store) RestoreWith(also func(*state.Partition)) {
 	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
 	clear(s.lives)
 	for _, f := range s.State.Catalog.Files {
 		f.Dead, f.ExpiredIDs = f.Bytes-FileFrame, 0
 	}
-	for p := range s.State.Partitions.All() {
+	for p := range s.State.Partitions.AllViews() {
 		for i := range p.Runs() {
 			if f := s.State.Catalog.Files[p.Runs()[i].File]; f != nil {
 				f.Dead -= int64(p.Runs()[i].Bytes)
@@ -119,6 +122,7 @@ func (s *Store) Restore() {
 		if p.End > p.Flushed {
 			s.TailGrew(p)
 		}
+		also(p)
 	}
 }
 

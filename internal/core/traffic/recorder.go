@@ -77,7 +77,7 @@ func (r *Recorder) unsavedAt(q *state.Queue, minute int64) *TrafficPoint {
 
 // NotePush counts n pushed messages, and one request per record.
 func (r *Recorder) NotePush(p *state.Partition, n int) {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		return
 	}
 	t := Traffic{PushMessages: int64(n)}
@@ -91,14 +91,14 @@ func (r *Recorder) NotePush(p *state.Partition, n int) {
 
 // NotePartition counts a created or deleted partition.
 func (r *Recorder) NotePartition(p *state.Partition, t Traffic) {
-	if p.Ordinal >= 0 {
+	if p.Listed {
 		r.Record(p.Queue, r.Now(), &t)
 	}
 }
 
 // NoteRemoved counts removed messages under the queue's shortest retention rule.
 func (r *Recorder) NoteRemoved(p *state.Partition, from queend.Offset) {
-	if p.Ordinal < 0 {
+	if !p.Listed {
 		return
 	}
 	n := int64(p.Start - from)

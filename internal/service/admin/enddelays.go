@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"queend/internal/core/delivery"
-	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -29,8 +28,8 @@ func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) 
 		return
 	}
 	for _, g := range q.Groups {
-		for ord := range delivery.Of(g).Alarms.All() {
-			if p := svc.State.Partitions.Get(q.Order[ord]); p != nil {
+		for _, id := range slices.Sorted(maps.Keys(delivery.Of(g).Alarms)) {
+			if p := svc.State.Partitions.Peek(id); p != nil {
 				endDelay(rec, p, p.Cursors.Find(g.ID))
 			}
 		}
@@ -68,7 +67,7 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	if large == nil {
 		return nil
 	}
-	return svc.scanner.Partitions(ctx, large, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+	return svc.scanner.Busy(ctx, large, nil, func(_ *store.IDLookup, p *state.Partition) bool {
 		rec := svc.Begin()
 		for cur := range p.Cursors.All() {
 			endDelay(rec, p, cur)
@@ -102,11 +101,7 @@ func (svc *Service) endJobDelays(c *Configure) {
 
 func hasMoreAlarmsThan(q *state.Queue, n int) bool {
 	for _, g := range q.Groups {
-		for range delivery.Of(g).Alarms.All() {
-			if n--; n < 0 {
-				return true
-			}
-		}
+		n -= len(delivery.Of(g).Alarms)
 	}
-	return false
+	return n < 0
 }

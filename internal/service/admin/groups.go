@@ -5,7 +5,6 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
-	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -79,7 +78,11 @@ func (svc *Service) countCursors(ctx context.Context, tenant queend.ID, groupNam
 	var groups []*state.Group
 	svc.Locked(func() { groups = svc.groupsNamed(ctx, tenant, groupName, queueName) })
 	for _, g := range groups {
-		err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+		addSums := func() bool {
+			n += g.Finished.Positions
+			return true
+		}
+		err := svc.scanner.Busy(ctx, g.Queue, addSums, func(_ *store.IDLookup, p *state.Partition) bool {
 			if g.HasPosition(p) {
 				n++
 			}

@@ -140,5 +140,5 @@ func mustCatchUp(g *state.Group, p *state.Partition, why string) error {
 
 // plannedPartition stands for a partition that a record creates.
 func plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
-	return &state.Partition{Queue: q, Name: name, PartitionMeta: &state.PartitionMeta{ID: id}}
+	return &state.Partition{Queue: q, Name: name, ID: id, Listed: true}
 }

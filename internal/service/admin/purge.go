@@ -51,9 +51,9 @@ type purger struct {
 	ctx     context.Context
 	began   int64 // the timestamp of the first step
 	req     PurgeRequest
-	queue   *state.Queue // nil before the first step
-	next    int          // the index in queue.Order at which the next step begins
-	found   bool         // the request has named some partition
+	queue   *state.Queue       // nil before the first step
+	next    queend.PartitionID // the number at which the next step begins
+	found   bool               // the request has named some partition
 	done    bool
 	refused error
 	result  PurgeResult
@@ -61,7 +61,7 @@ type purger struct {
 
 // step purges the next partitions, unless the lookup must load first.
 func (x *purger) step(lookup *store.IDLookup) (ready bool) {
-	parts, end := x.partitions()
+	parts, next := x.partitions()
 	rec, sum := x.svc.Begin(), x.result
 	if x.began == 0 {
 		x.began = rec.Timestamp
@@ -105,29 +105,32 @@ func (x *purger) step(lookup *store.IDLookup) (ready bool) {
 	}
 	x.result = sum
 	if !unfinished {
-		x.next, x.done = end, end >= len(x.queue.Order)
+		x.next, x.done = next, next == 0
 	}
 	return true
 }
 
-// partitions returns the partitions of the next step, and the index in Order after them.
-func (x *purger) partitions() (parts []*state.Partition, end int) {
+// partitions returns the partitions of the next step, and the number after them, or 0 if they are the last.
+func (x *purger) partitions() (parts []*state.Partition, next queend.PartitionID) {
 	if x.queue == nil {
 		if x.queue, x.refused = x.svc.findQueue(x.req.Tenant, x.req.Queue); x.refused != nil {
 			return nil, 0
 		}
 	}
 	if name := x.req.Partition; name == nil || x.queue.Options.NamesPool(*name) {
-		end = x.next + scan.StepFor(x.queue)
-		parts = x.svc.partitionsAt(x.queue, x.next, end, name)
+		walk := x.queue.WalkFrom(x.next)
+		parts = x.svc.nextInPool(&walk, scan.StepFor(x.queue), name)
 		x.found = x.found || name == nil || len(parts) > 0
-		if x.found || end < len(x.queue.Order) {
-			return parts, end
+		if !walk.Done() {
+			return parts, walk.From
+		}
+		if x.found {
+			return parts, 0
 		}
 	}
 	var p *state.Partition
 	if p, x.refused = x.svc.findPartition(x.queue, *x.req.Partition); x.refused != nil {
 		return nil, 0
 	}
-	return []*state.Partition{p}, len(x.queue.Order)
+	return []*state.Partition{p}, 0
 }

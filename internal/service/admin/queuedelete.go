@@ -49,17 +49,18 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 // that gets another dead letter meanwhile stays, since a dead letter needs its partition.
 func (svc *Service) emptyQueue(q *state.Queue) {
 	svc.deadLetters.DeleteSelection(svc.deadLetters.OfQueue(q))
-	var end int
-	svc.Locked(func() { end = len(q.Order) })
-	for next := 0; next < end; {
+	var last queend.PartitionID
+	svc.Locked(func() { last = svc.State.LastPartition })
+	for walk, more := q.Walk(), true; more; {
 		svc.Locked(func() {
-			rec, from := svc.Begin(), next
-			next += scan.StepFor(q)
-			parts := svc.State.PartitionsAt(q, from, next)
-			for _, p := range slices.DeleteFunc(parts, func(p *state.Partition) bool { return p.DeadLetters > 0 }) {
-				rec.Add(&state.PartitionGone{ID: p.ID})
+			rec := svc.Begin()
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.StepFor(q)))) {
+				if p.DeadLetters == 0 {
+					rec.Add(&state.PartitionGone{ID: p.ID})
+				}
 			}
 			svc.Commit(rec)
+			more = walk.From <= last && !walk.Done()
 		})
 	}
 }

@@ -68,8 +68,8 @@ func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error)
 type seeker struct {
 	svc     *Service
 	req     SeekRequest
-	queue   *state.Queue // nil before the first step
-	next    int          // the index in queue.Order at which the next step begins
+	queue   *state.Queue       // nil before the first step
+	next    queend.PartitionID // the number at which the next step begins
 	done    bool
 	refused error
 	// unreadable is set once a read has met damage or a failing bucket. An operator seeks to get past
@@ -90,15 +90,13 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		return true
 	}
 	var parts []*state.Partition
-	end := min(s.next+scan.BulkStep, len(q.Order))
+	walk, done := q.WalkFrom(s.next), true
 	namesPool := s.req.Partition != nil && s.req.To.Offset == nil && q.Options.NamesPool(*s.req.Partition)
 	if s.req.Partition == nil || namesPool {
-		parts = svc.partitionsAt(q, s.next, end, s.req.Partition)
-	} else {
-		end = len(q.Order)
-		if p := svc.State.Partition(q, *s.req.Partition); p != nil {
-			parts = append(parts, p)
-		}
+		parts = svc.nextInPool(&walk, scan.BulkStep, s.req.Partition)
+		done = walk.Done()
+	} else if p := svc.State.Partition(q, *s.req.Partition); p != nil {
+		parts = append(parts, p)
 	}
 	if len(parts) > 0 {
 		if s.refused = s.checkOffset(parts[0]); s.refused != nil {
@@ -115,7 +113,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 			s.lsn = svc.Commit(rec)
 		}
 	}
-	s.queue, s.next, s.done = q, end, end == len(q.Order)
+	s.queue, s.next, s.done = q, walk.From, done
 	return true
 }
 

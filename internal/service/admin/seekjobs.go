@@ -51,7 +51,7 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 	g, p, from := r.group, r.partition, r.from
 	cur := p.Cursors.Find(g.ID)
 	r.from = cur.Jobs().StepEnd(from, r.end)
-	if cur == nil || p.Ordinal < 0 || s.svc.State.Groups[g.ID] != g {
+	if cur == nil || !p.Listed || s.svc.State.Groups[g.ID] != g {
 		return
 	}
 	rec := s.svc.Begin()

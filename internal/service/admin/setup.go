@@ -60,7 +60,7 @@ func (svc *Service) setupOf(q *state.Queue) QueueSetup {
 }
 
 func isBlank(q *state.Queue) bool {
-	if !q.Implicit || len(q.Annotations) > 0 || len(q.Order) > 0 {
+	if !q.Implicit || len(q.Annotations) > 0 || q.ByName.Len() > 0 {
 		return false
 	}
 	for _, g := range q.Groups {

@@ -154,7 +154,7 @@ func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
 	}
 	var names []string
 	byPriority := slices.Collect(x.svc.State.PoolPartitions(q, state.PoolName(pool)))
-	for _, p := range slices.Concat(byPriority, x.svc.partitionsAt(q, 0, scan.BulkStep, &pool)) {
+	for _, p := range slices.Concat(byPriority, x.svc.nextInPool(new(q.Walk()), scan.BulkStep, &pool)) {
 		pos, _ := delivery.PositionOf(nil, g, p)
 		name := strconv.Quote(p.Name)
 		if pos.Next < p.End && len(names) < listedPartitions && !slices.Contains(names, name) {

@@ -50,7 +50,7 @@ func (a *ackPlan) answerQuestions() error {
 		var view *store.View
 		var queue, partition string
 		a.svc.Locked(func() {
-			if p := q.partition; p.Ordinal >= 0 && q.offset >= p.Start {
+			if p := q.partition; p.Listed && q.offset >= p.Start {
 				view, queue, partition = a.svc.store.View(p, q.offset, 1), p.Queue.Name, p.Name
 			}
 		})

@@ -123,7 +123,7 @@ func (p *popPlan) locate(c *candidate) action {
 
 // exists reports whether neither the partition nor the group of a candidate has been deleted.
 func (p *popPlan) exists(c *candidate) bool {
-	return c.partition.Ordinal >= 0 && p.svc.State.Groups[c.group.ID] == c.group
+	return c.partition.Listed && p.svc.State.Groups[c.group.ID] == c.group
 }
 
 // waitsForThaw reports whether a queue is frozen, or the one to which a receive may redrive its messages.

@@ -63,7 +63,7 @@ func (p *popPlan) estimate() int64 {
 		return examined < maxJobPartitions && seen < p.limits.partitions && n < int64(p.limits.batch)
 	}
 	if !p.req.Pinned {
-		delivery.EachReady(p.group, count)
+		p.svc.delivery.EachReady(p.group, count)
 	}
 	for _, part := range p.pinned {
 		count(part)

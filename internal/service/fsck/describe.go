@@ -174,10 +174,10 @@ func addPlaceholderQueue(s *state.State, id queend.QueueID) {
 
 // describeLoaded describes the one entry that was loaded into s.
 func describeLoaded(s *state.State, kind byte) (string, []Field) {
-	for p := range s.Partitions.All() {
+	for p := range s.Partitions.AllViews() {
 		return "partition", []Field{
 			{"id", uint64(p.ID)}, {"queue", uint64(p.Queue.ID)}, {"uuid", p.UUID.String()}, {"name", p.Name},
-			{"internal", p.Ordinal < 0}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
+			{"internal", !p.Listed}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
 			{"start", int64(p.Start)}, {"end", int64(p.End)}, {"flushed", int64(p.Flushed)},
 			{"runs", plainValue(reflect.ValueOf(p.Runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
 		}

@@ -155,7 +155,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		if t.partitions == 0 {
 			continue
 		}
-		row, err := svc.describe(ctx, g, t.example.partition)
+		row, err := svc.describe(ctx, g, t.example.partition.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -168,8 +168,10 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		e.clock, e.now, e.brokerStarted = &svc.State.Clock, svc.Now(), svc.delivery.Started
 		e.options, e.conflation, e.start = g.Queue.Options, g.Conflation, g.Start
 		e.filter, e.filteredOut = g.Filter, int64(delivery.Of(g).Filtered)
-		if v.passed.partitions > 0 {
-			e.start = g.SeedFor(v.passed.example.partition)
+		if p := v.passed.example.partition; p != nil {
+			e.start = g.SeedFor(p)
+		} else if v.passed.partitions > 0 {
+			e.start = g.Seed
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance

@@ -394,8 +394,11 @@ func (e *evidence) startedLate([]Finding) *Finding {
 		return nil
 	}
 	f := &Finding{
-		Cause: CauseStartedLate, Severity: problemIf(!e.delivered && e.lag == 0), Partition: new(t.example.partition.Name),
+		Cause: CauseStartedLate, Severity: problemIf(!e.delivered && e.lag == 0),
 		Partitions: t.partitions, Messages: t.messages, Since: e.start,
+	}
+	if p := t.example.partition; p != nil {
+		f.Partition = new(p.Name)
 	}
 	them := agree(t.messages, "it", "them")
 	f.Summary = fmt.Sprintf("The group starts at %s, after %s in %s had been pushed, so it will not receive %s.",

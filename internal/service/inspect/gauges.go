@@ -137,7 +137,7 @@ type outdatedQueue struct {
 }
 
 func outdatedAt(q *state.Queue, last *measurement, now int64) outdatedQueue {
-	visits := (len(q.Order)+visitsPerGroup)*(len(q.Groups)+1) + q.DeadLetters.Len()
+	visits := (q.Busy()+visitsPerGroup)*(len(q.Groups)+1) + q.DeadLetters.Len()
 	return outdatedQueue{q, last, int64(visits), last == nil || now >= last.at+last.visits*restPerVisit}
 }
 
@@ -199,12 +199,17 @@ func (svc *Service) measure(job engine.Job, q *state.Queue, budget *int64) (*mea
 	svc.LockedFor(job, func() {
 		m.at, m.version = svc.Now(), svc.versionOf(q)
 		delay = max(q.Options.DelayedProcessing, q.Options.WindowBuffer) * state.Second
-		groups, walk = slices.Collect(q.ActiveGroups), int64(len(q.Order)+visitsPerGroup)
+		groups, walk = slices.Collect(q.ActiveGroups), int64(q.Busy()+visitsPerGroup)
 		m.visits = walk + int64(q.DeadLetters.Len())
 	})
 	defer func() { *budget -= m.visits }()
-	svc.eachPartition(job, q, func(p *state.Partition) {
-		bytes, _ := scan.RetainedBytes(p)
+	begin := func() state.Walk {
+		m.StoredBytes, m.offloaded, m.retained = q.Finished.Bytes, q.Finished.ColdBytes, q.Finished.Messages
+		return q.WalkBusy()
+	}
+	svc.eachPartition(job, q, begin, func(p *state.Partition) {
+		p.Settle()
+		bytes, _ := p.RetainedBytes()
 		m.StoredBytes += bytes
 		m.offloaded += p.ColdBytes()
 		m.retained += p.Retained()

@@ -41,7 +41,7 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 		if messages, current := traffic.KnownBacklog(q); current {
 			svc.traffic.NoteBacklog(q, changes, messages)
 		} else if due = now >= counters.NextSample; due {
-			counters.NextSample = now + int64(len(q.Order)*len(groups))*restPerVisit
+			counters.NextSample = now + int64(q.Busy()*len(groups))*restPerVisit
 		}
 	})
 	if !due {
@@ -50,11 +50,11 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	ctx := engine.WithJob(context.Background(), engine.JobHistory)
 	var backlog int64
 	if len(groups) == 0 {
-		svc.eachPartition(engine.JobHistory, q, func(p *state.Partition) { backlog += p.Retained() })
+		svc.eachPartition(engine.JobHistory, q, q.WalkBusy, func(p *state.Partition) { backlog += p.Retained() })
 	}
 	for _, g := range groups {
 		var lag int64
-		if _, err := svc.walk(ctx, g, "", func(s *standing, _ int64) { lag += s.lag }); err != nil {
+		if _, err := svc.walk(ctx, g, "", skipFinished, func(s *standing, _ int64) { lag += s.lag }); err != nil {
 			svc.LogFailure(slog.LevelWarn, "the backlog of a queue could not be sampled", err, "queue", q.Name)
 			return
 		}
@@ -63,18 +63,15 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 	svc.LockedFor(engine.JobHistory, func() { svc.traffic.NoteBacklog(q, changes, backlog) })
 }
 
-// eachPartition calls visit, which needs no disk, for each partition in short holds of the lock.
-func (svc *Service) eachPartition(job engine.Job, q *state.Queue, visit func(*state.Partition)) {
-	var parts []*state.Partition
+// eachPartition calls visit, which needs no disk, for a view of each partition of a walk, in short holds of the lock.
+func (svc *Service) eachPartition(job engine.Job, q *state.Queue, begin func() state.Walk, visit func(*state.Partition)) {
 	svc.LockedFor(job, func() {
-		for next := 0; next < len(q.Order); {
-			end := next + scan.StepFor(q)
-			parts = svc.State.AppendPartitions(parts[:0], q, next, end)
-			for _, p := range parts {
+		for walk := begin(); ; svc.Unlocked(runtime.Gosched) {
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.StepFor(q)))) {
 				visit(p)
 			}
-			if next = end; next < len(q.Order) {
-				svc.Unlocked(runtime.Gosched)
+			if walk.Done() {
+				return
 			}
 		}
 	})

@@ -83,13 +83,13 @@ func (h *headReader) read(s *standing) (ready bool) {
 type ranked struct {
 	rank      int64
 	name      string
-	partition *state.Partition
+	partition queend.PartitionID
 }
 
 func byRank(x, y *ranked) bool { return x.rank < y.rank || x.rank == y.rank && x.name < y.name }
 
 func (o PartitionOrder) rank(s *standing) ranked {
-	r := ranked{name: s.partition.Name, partition: s.partition}
+	r := ranked{name: s.partition.Name, partition: s.partition.ID}
 	switch {
 	case o == ByLag:
 		r.rank = -s.lag
@@ -130,7 +130,11 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		return nil, "", err
 	}
 	var key ranked
-	if _, err = svc.walk(ctx, g, q.Prefix, func(s *standing, _ int64) {
+	finished := skipFinished
+	if q.State == "" || q.State == Idle {
+		finished = nil
+	}
+	if _, err = svc.walk(ctx, g, q.Prefix, finished, func(s *standing, _ int64) {
 		if q.State == "" || s.state == q.State {
 			key = q.Sort.rank(s)
 			page.offer(&key)
@@ -177,11 +181,12 @@ func (row *GroupPartition) headTime() int64 {
 }
 
 // describe returns the row of a partition, or nil if the partition has been deleted.
-func (svc *Service) describe(ctx context.Context, g *state.Group, p *state.Partition) (row *GroupPartition, err error) {
+func (svc *Service) describe(ctx context.Context, g *state.Group, id queend.PartitionID) (row *GroupPartition, err error) {
 	heads := headReader{messages: svc.store.NewLoader(&store.Patience{Context: ctx})}
 	defer heads.messages.Reset()
 	var stored string // the error in the cursor
-	err = svc.examine(engine.Request, g, p, &heads, func(s *standing, now int64) {
+	err = svc.examine(engine.Request, g, id, &heads, func(s *standing, now int64) {
+		p := s.partition
 		row = &GroupPartition{
 			Partition: p.Name, PartitionID: p.UUID, Lag: s.lag, State: s.state, Until: s.until, Head: heads.head,
 			RetryCount: s.inflight().Retry, Attempts: s.inflight().Attempts, Start: p.Start, Next: min(s.head, p.End), End: p.End,

@@ -9,7 +9,6 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
-	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -55,11 +54,11 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 	var groups []*state.Group
 	svc.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
 	var key ranked
-	svc.eachPartition(engine.Request, q, func(p *state.Partition) {
+	svc.eachPartition(engine.Request, q, q.Walk, func(p *state.Partition) {
 		if !strings.HasPrefix(p.Name, query.Prefix) {
 			return
 		}
-		key = ranked{name: p.Name, partition: p}
+		key = ranked{name: p.Name, partition: p.ID}
 		switch order {
 		case ByBacklog:
 			backlog, _ := backlogOf(nil, p, groups)
@@ -93,14 +92,15 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 
 // describeForAll returns the row of a partition, or nil if the partition has been deleted. If the disk
 // is damaged, the backlog is an estimate.
-func (svc *Service) describeForAll(p *state.Partition, groups []*state.Group) (row *QueuePartition, err error) {
+func (svc *Service) describeForAll(id queend.PartitionID, groups []*state.Group) (row *QueuePartition, err error) {
 	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) bool {
-		if p.Ordinal < 0 {
+		p := svc.State.Partitions.Peek(id)
+		if p == nil {
 			row = nil
 			return true
 		}
 		backlog, exact := backlogOf(lookup, p, groups)
-		bytes, _ := scan.RetainedBytes(p)
+		bytes, _ := p.RetainedBytes()
 		row = &QueuePartition{p.Name, p.UUID, p.Start, p.End, backlog, int(p.DeadLetters), bytes, p.LastPush}
 		return exact
 	})

@@ -31,7 +31,7 @@ type survey struct {
 	unavailable tally // the largest lag
 	failing     tally // a blocked one with the most failures
 	unsettled   tally // the most deliveries
-	passed      tally // the most messages from before the group's start; this tally counts those messages
+	passed      tally // the most messages from before the group's start; this tally counts those messages, and may lack an example
 
 	pausedKeys, rateLimited, concurrencyLimited heldTally
 	readyShares                                 float64 // the sum of flow.Outlook.Share over the ready partitions
@@ -89,7 +89,14 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	v.jobs.since = state.Never
 	var key ranked
 	candidates := newFirstRows(oldestCandidates, byRank)
-	reads, err := svc.walk(ctx, g, "", func(s *standing, now int64) {
+	addSums := func(sums *state.GroupSums) {
+		v.delivered = sums.Delivered > 0
+		v.passed = tally{partitions: sums.Passed, messages: sums.PassedMessages}
+		if p := svc.State.Partitions.Peek(sums.PassedExample); p != nil {
+			v.passed.example.partition, v.passed.score = p, p.Retained()
+		}
+	}
+	reads, err := svc.walk(ctx, g, "", addSums, func(s *standing, now int64) {
 		v.add(s, now)
 		v.addStart(g, s)
 		if s.lag > 0 && !s.exact {

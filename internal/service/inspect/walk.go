@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"strings"
 
+	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
@@ -19,11 +20,21 @@ const maxUnsure = 256
 
 // walk passes the standing of a group on each partition whose name has a prefix to visit, which
 // runs under the lock and must not keep its argument. It returns how many partitions it has read.
-func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, visit func(s *standing, now int64)) (reads int, err error) {
+// Unless addSums is nil, it may pass the sums of the finished partitions there instead.
+func (svc *Service) walk(
+	ctx context.Context, g *state.Group, prefix string, addSums func(*state.GroupSums), visit func(s *standing, now int64),
+) (reads int, err error) {
 	var s standing
-	var unsure []*state.Partition
+	var unsure []queend.PartitionID
 	var now int64 // read once per hold of the lock, because the clock costs as much as judging a partition
-	err = svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+	useSums := func() bool {
+		usable := addSums != nil && g.Queue.SumsCover(g)
+		if usable {
+			addSums(&g.Finished)
+		}
+		return usable
+	}
+	err = svc.scanner.Busy(ctx, g.Queue, useSums, func(_ *store.IDLookup, p *state.Partition) bool {
 		if !strings.HasPrefix(p.Name, prefix) {
 			return true
 		}
@@ -33,7 +44,7 @@ func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, vis
 		if svc.judge(&s, nil, g, p, now, now) || len(unsure) == maxUnsure {
 			visit(&s, now)
 		} else {
-			unsure = append(unsure, p)
+			unsure = append(unsure, p.ID)
 		}
 		return true
 	}, func() error {
@@ -47,12 +58,15 @@ func (svc *Service) walk(ctx context.Context, g *state.Group, prefix string, vis
 	return len(unsure), err
 }
 
+// skipFinished is the addSums of a walk that needs nothing of finished partitions.
+func skipFinished(*state.GroupSums) {}
+
 // examine passes the exact standing of a group on a partition to visit, under the lock, unless the
 // partition has been deleted. If heads is not nil, it has the head message by then. If the
 // disk turns out to be damaged, visit gets a standing that says so. It reads no object, so the position
 // and the age of an offloaded head are estimates (OS27).
 func (svc *Service) examine(
-	job engine.Job, g *state.Group, p *state.Partition, heads *headReader, visit func(s *standing, now int64),
+	job engine.Job, g *state.Group, id queend.PartitionID, heads *headReader, visit func(s *standing, now int64),
 ) error {
 	lookup := svc.store.NewLocalLookup().For(job)
 	defer lookup.Release()
@@ -60,7 +74,8 @@ func (svc *Service) examine(
 	var began int64
 	damaged := false
 	return svc.PlanFor(job, func() bool {
-		if p.Ordinal < 0 {
+		p := svc.State.Partitions.Peek(id)
+		if p == nil {
 			return true
 		}
 		now := svc.Now()

@@ -55,31 +55,52 @@ func (s *Scan) sampleQueues(encrypting bool) {
 
 // choosePartitions puts the partitions with the oldest and newest message first, because keys change over time.
 func (s *Scan) choosePartitions(encrypting bool) []*state.Partition {
-	var all []*state.Partition
-	var oldest, newest *state.Partition
-	for p := range s.State.Partitions.All() {
+	all := thinned[queend.PartitionID]{}
+	var oldest, newest queend.PartitionID
+	oldestAt, newestAt := state.Never, int64(state.BeforeAll)
+	for p := range s.State.Partitions.AllViews() {
 		encrypts := p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()
 		if p.LocalStart() >= p.End || p.Queue.Name == state.HistoryQueue || encrypts != encrypting {
 			continue
 		}
-		all = append(all, p)
-		if oldest == nil || oldestBound(p) < oldestBound(oldest) {
-			oldest = p
+		all.add(p.ID)
+		if at := oldestBound(p); at < oldestAt {
+			oldest, oldestAt = p.ID, at
 		}
-		if newest == nil || p.LastPush > newest.LastPush {
-			newest = p
-		}
-	}
-	if len(all) == 0 {
-		return nil
-	}
-	chosen := slices.Compact([]*state.Partition{oldest, newest})
-	for i := range evenly(int64(len(all)), SamplePartitions) {
-		if p := all[i]; p != oldest && p != newest {
-			chosen = append(chosen, p)
+		if p.LastPush > newestAt {
+			newest, newestAt = p.ID, p.LastPush
 		}
 	}
-	return chosen
+	chosen := slices.Compact([]queend.PartitionID{oldest, newest})
+	for i := range evenly(int64(len(all.items)), SamplePartitions) {
+		if id := all.items[i]; id != oldest && id != newest {
+			chosen = append(chosen, id)
+		}
+	}
+	return s.State.Partitions.PeekAll(chosen)
+}
+
+// thinned keeps evenly spaced items of a sequence of any length, beginning with the first.
+type thinned[T any] struct {
+	items    []T
+	seen     int
+	halvings int
+}
+
+const maxThinned = 1 << 16
+
+func (t *thinned[T]) add(item T) {
+	if len(t.items) == maxThinned {
+		for i := range maxThinned / 2 {
+			t.items[i] = t.items[2*i]
+		}
+		t.items = t.items[:maxThinned/2]
+		t.halvings++
+	}
+	if t.seen%(1<<t.halvings) == 0 {
+		t.items = append(t.items, item)
+	}
+	t.seen++
 }
 
 // oldestBound bounds the oldest timestamp of a nonempty partition from above, without a read.
@@ -91,24 +112,34 @@ func oldestBound(p *state.Partition) int64 {
 // chooseCold returns the beginning and the end of a few cold runs of either the encrypted queues or the others. They
 // are spread over time, and include the oldest.
 func (s *Scan) chooseCold(encrypting bool) (chosen []stretch) {
-	var all []stretch
-	for p := range s.State.Partitions.All() {
+	type coldRun struct {
+		partition queend.PartitionID
+		index     int64
+		earliest  int64
+	}
+	var all thinned[coldRun]
+	oldest := coldRun{earliest: state.Never}
+	for p := range s.State.Partitions.AllViews() {
 		if p.Queue.Options.EncryptionEnabled != encrypting {
 			continue
 		}
 		for i := range evenly(int64(len(p.Cold())), sampleColdRuns) {
-			run := p.Cold()[i]
-			all = append(all, stretch{p, run, max(run.First, p.Start), run.Last + 1})
+			earliest, _ := p.TimestampBounds(max(p.Cold()[i].First, p.Start))
+			all.add(coldRun{p.ID, i, earliest})
+			if earliest < oldest.earliest {
+				oldest = coldRun{p.ID, i, earliest}
+			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b stretch) int {
-		earliestA, _ := a.partition.TimestampBounds(a.from)
-		earliestB, _ := b.partition.TimestampBounds(b.from)
-		return cmp.Compare(earliestA, earliestB)
-	})
-	for i := range evenly(int64(len(all)), sampleColdRuns) {
-		x := all[i]
-		chosen = append(chosen, x, stretch{x.partition, x.run, x.end - 1, x.end})
+	if len(all.items) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(all.items, func(a, b coldRun) int { return cmp.Compare(a.earliest, b.earliest) })
+	all.items[0] = oldest
+	for i := range evenly(int64(len(all.items)), sampleColdRuns) {
+		p := s.State.Partitions.Peek(all.items[i].partition)
+		run := p.Cold()[all.items[i].index]
+		chosen = append(chosen, stretch{p, run, max(run.First, p.Start), run.Last + 1}, stretch{p, run, run.Last, run.Last + 1})
 	}
 	return chosen
 }

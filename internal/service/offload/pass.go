@@ -92,14 +92,23 @@ func (svc *Service) fill(w *store.ObjectWriter, shares []share) (rest []share, e
 	lookup := svc.store.NewLocalLookup().For(engine.JobOffload)
 	for len(shares) > 0 && !w.Full() {
 		s := &shares[0]
+		var p *state.Partition
 		var end queend.Offset
 		if err := lookup.Plan(func(lookup *store.IDLookup) (ready bool) {
-			end, ready = endOfRun(lookup, s)
+			p = svc.State.Partitions.Get(s.partition)
+			if p == nil {
+				return true
+			}
+			end, ready = endOfRun(lookup, p, s)
 			return ready
 		}); err != nil {
 			return nil, err
 		}
-		next, err := w.Add(s.partition, s.from, end)
+		if p == nil {
+			shares = shares[1:]
+			continue
+		}
+		next, err := w.Add(p, s.from, end)
 		if err != nil {
 			return nil, err
 		}
@@ -113,10 +122,9 @@ func (svc *Service) fill(w *store.ObjectWriter, shares []share) (rest []share, e
 }
 
 // endOfRun returns where the next run of a share ends. A run spans less than a day, because it expires as a whole (OS27).
-func endOfRun(lookup *store.IDLookup, s *share) (end queend.Offset, ready bool) {
-	p := s.partition
+func endOfRun(lookup *store.IDLookup, p *state.Partition, s *share) (end queend.Offset, ready bool) {
 	from := max(s.from, p.Start)
-	if p.Ordinal < 0 || from >= s.end {
+	if from >= s.end {
 		return s.end, true
 	}
 	earliest, _ := p.TimestampBounds(from)

@@ -34,7 +34,7 @@ func (svc *Service) criteriaFor(q *state.Queue, unconsumed bool) criteria {
 
 // share is the messages of a partition that a pass offloads.
 type share struct {
-	partition *state.Partition
+	partition queend.PartitionID
 	from, end queend.Offset
 	earliest  int64 // a lower bound of the timestamp at from
 	bytes     int64 // an estimate
@@ -49,17 +49,22 @@ func (svc *Service) survey(q *state.Queue, unconsumed bool) (due []share, err er
 	var c criteria
 	lookup := svc.store.NewLocalLookup().For(engine.JobOffload)
 	svc.LockedFor(engine.JobOffload, func() { c = svc.criteriaFor(q, unconsumed) })
-	for next, more := 0, true; more && svc.Background.Err() == nil; next += surveyStep {
-		var possible []*state.Partition
+	for walk, more := q.Walk(), true; more && svc.Background.Err() == nil; {
+		var possible []queend.PartitionID
 		svc.LockedFor(engine.JobOffload, func() {
-			possible = slices.DeleteFunc(svc.State.PartitionsAt(q, next, next+surveyStep), func(p *state.Partition) bool {
-				_, mayBeDue := svc.bound(p, c)
-				return !mayBeDue
-			})
-			more = next+surveyStep < len(q.Order)
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
+				if _, mayBeDue := svc.bound(p, c); mayBeDue {
+					possible = append(possible, p.ID)
+				}
+			}
+			more = !walk.Done()
 		})
-		for _, p := range possible {
+		for _, id := range possible {
 			if err := lookup.Plan(func(lookup *store.IDLookup) bool {
+				p := svc.State.Partitions.Peek(id)
+				if p == nil {
+					return true
+				}
 				s, isDue, ready := svc.examine(lookup, p, c)
 				if isDue {
 					due = append(due, s)
@@ -76,8 +81,8 @@ func (svc *Service) survey(q *state.Queue, unconsumed bool) (due []share, err er
 
 // bound returns the most that the share of a partition can be, as far as memory tells.
 func (svc *Service) bound(p *state.Partition, c criteria) (s share, mayBeDue bool) {
-	s = share{partition: p, from: p.LocalStart(), end: p.Flushed}
-	if p.Ordinal < 0 || s.from >= s.end {
+	s = share{partition: p.ID, from: p.LocalStart(), end: p.Flushed}
+	if s.from >= s.end {
 		return s, false
 	}
 	if !c.unconsumed && p.Queue.HasActiveGroup() {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 
 	"queend"
@@ -32,7 +33,7 @@ type Depth struct {
 }
 
 // ScanDepth passes a page of partitions to visit in batches, which visit must not keep, and
-// returns the sums of the page.
+// returns the sums of the page. If visit is nil it returns those of the queue, without visiting finished partitions.
 func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string, group *string, page scan.Page, visit func(*Depth) error) (*Depth, error) {
 	q, err := svc.scanner.QueueNamed(tenant, name)
 	if err != nil {
@@ -41,14 +42,23 @@ func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string
 	d := &Depth{Queue: name, Group: group}
 	var began int64
 	svc.Locked(func() { began = svc.Now() })
-	err = svc.scanner.Partitions(ctx, q, page, func(lookup *store.IDLookup, p *state.Partition) bool {
+	count := func(lookup *store.IDLookup, p *state.Partition) bool {
 		row, conflated, ready := svc.depthOf(lookup, p, group, began)
-		if ready {
-			d.Conflation = conflated
-			d.add(row, conflated && !p.HoldsJobs())
+		if !ready {
+			return false
 		}
-		return ready
-	}, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+		d.Conflation = conflated
+		d.add(row, conflated && !p.HoldsJobs())
+		if visit != nil {
+			d.Partitions = append(d.Partitions, row)
+		}
+		return true
+	}
+	if visit == nil {
+		err = cmp.Or(svc.scanner.Busy(ctx, q, func() bool { return d.addFinished(q) }, count, nil), svc.AwaitAll(ctx))
+	} else {
+		err = svc.scanner.Partitions(ctx, q, page, count, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +82,16 @@ func (d *Depth) add(row DepthRow, conflated bool) {
 	if row.Ready > 0 {
 		d.PartitionsReady++
 	}
-	d.Partitions = append(d.Partitions, row)
+}
+
+// addFinished reports whether the finished partitions of a queue have no depth for the group.
+func (d *Depth) addFinished(q *state.Queue) bool {
+	if d.Group == nil {
+		return true
+	}
+	g := q.Groups[*d.Group]
+	d.Conflation = g != nil && g.Conflation && q.ByName.Len() > 0
+	return q.SumsCover(g)
 }
 
 func (svc *Service) depthOf(lookup *store.IDLookup, p *state.Partition, group *string, began int64) (row DepthRow, conflated, ready bool) {

@@ -83,7 +83,14 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 	row := GroupRow{Group: g.Name, Queue: g.Queue.Name, State: GroupDead}
 	oldest := oldestSearch{group: g}
 	waitsSince := int64(state.Never) // a lower bound, which leaves out the jobs that are running or delayed
-	err := svc.scanner.Partitions(ctx, g.Queue, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
+	addSums := func() bool {
+		row.Cursors = g.Finished.Positions
+		if g.Finished.Delivered > 0 {
+			row.State = GroupStable
+		}
+		return true
+	}
+	err := svc.scanner.Busy(ctx, g.Queue, addSums, func(lookup *store.IDLookup, p *state.Partition) bool {
 		s, ready := progressOf(lookup, g, p, svc.Now())
 		if !ready {
 			return false
@@ -152,7 +159,7 @@ type oldestSearch struct {
 
 // candidate is a partition with a lower bound on its oldest pending message.
 type candidate struct {
-	partition *state.Partition
+	partition queend.PartitionID
 	earliest  int64
 }
 
@@ -167,7 +174,7 @@ func (o *oldestSearch) add(p *state.Partition, off queend.Offset) {
 	earliest, latest := p.TimestampBounds(off)
 	o.lowerBest(latest)
 	if earliest < latest {
-		o.latest = append(o.latest, candidate{p, earliest})
+		o.latest = append(o.latest, candidate{p.ID, earliest})
 	}
 }
 
@@ -192,13 +199,16 @@ func (o *oldestSearch) run(svc *Service) (at int64, found bool, err error) {
 	slices.SortFunc(o.candidates, func(x, y candidate) int { return cmp.Compare(x.earliest, y.earliest) })
 	for len(o.candidates) > 0 && o.candidates[0].earliest < o.best {
 		n := min(len(o.candidates), searchStep)
-		some := make([]*state.Partition, n)
+		some := make([]queend.PartitionID, n)
 		for i := range some {
 			some[i] = o.candidates[i].partition
 		}
 		o.candidates = o.candidates[n:]
 		err = svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
-			some = slices.DeleteFunc(some, func(p *state.Partition) bool { return p.Ordinal < 0 || o.readExact(svc, lookup, p) })
+			some = slices.DeleteFunc(some, func(id queend.PartitionID) bool {
+				p := svc.State.Partitions.Peek(id)
+				return p == nil || o.readExact(svc, lookup, p)
+			})
 			return len(some) == 0
 		})
 		if err != nil {

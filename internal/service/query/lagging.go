@@ -25,10 +25,11 @@ type LagRow struct {
 	OldestUnconsumed        *int64    // the timestamp of that message
 }
 
-// lagEntry is a LagRow in a quarter of the memory. Names never change, so row needs no lock.
+// lagEntry is a LagRow in less memory. Names never change, so row needs no lock.
 type lagEntry struct {
 	group         *state.Group
-	partition     *state.Partition
+	partition     string
+	partitionID   queend.ID
 	worker        queend.ID
 	consumed, lag int64
 	forOthers     int64
@@ -37,7 +38,7 @@ type lagEntry struct {
 
 // lagOf builds the entry for progress s. The caller holds the lock.
 func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Partition, s *progress, now int64) (e lagEntry, ready bool) {
-	e = lagEntry{group: g, partition: p, lag: s.pending}
+	e = lagEntry{group: g, partition: p.Name, partitionID: p.UUID, lag: s.pending}
 	if s.Cursor.Leased(now) {
 		e.worker = s.Cursor.Inflight.Lease
 	}
@@ -58,7 +59,7 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
-		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition.Name, PartitionID: e.partition.UUID, Worker: e.worker,
+		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition, PartitionID: e.partitionID, Worker: e.worker,
 		Consumed: e.consumed, Lag: e.lag, ForOthers: e.forOthers,
 	}
 	if e.lag > 0 {
@@ -71,16 +72,16 @@ func byAge(x, y lagEntry) int {
 	if x.oldest != y.oldest {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
-	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition.Name, y.partition.Name), strings.Compare(x.group.Name, y.group.Name))
+	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition, y.partition), strings.Compare(x.group.Name, y.group.Name))
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least
-// minAge microseconds old, the oldest first, and counts them all. It takes 64 bytes for each
+// minAge microseconds old, the oldest first, and counts them all. It takes 88 bytes for each
 // row up to the end of the page.
 func (svc *Service) LaggingPage(ctx context.Context, tenant queend.ID, minAge int64, page scan.Page) (rows iter.Seq[LagRow], total int, err error) {
 	s := lagSearch{svc: svc, minAge: minAge, oldest: top[lagEntry]{limit: scan.PageEnd(page), compare: byAge}}
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, func(q *state.Queue) bool { return len(q.Groups) > 0 }) {
-		if err := svc.scanner.Partitions(ctx, q, scan.Page{}, s.visitAll, s.keep); err != nil {
+		if err := svc.scanner.Busy(ctx, q, nil, s.visitAll, s.keep); err != nil {
 			return nil, 0, err
 		}
 	}

@@ -127,7 +127,7 @@ func modeOf(queues []*state.Queue) MessageMode {
 
 // detail reads a message of the page, unless it has been removed meanwhile.
 func (s *pageSearch) detail(lookup *store.IDLookup, messages *store.MessageLoader, at messageRef) (full Message, found, ready bool) {
-	if at.partition.Ordinal < 0 {
+	if !at.partition.Listed {
 		return full, false, true
 	}
 	m, found, ready := messages.Get(at.partition, at.off)

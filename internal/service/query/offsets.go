@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -136,38 +137,24 @@ func (svc *Service) changed(tenant queend.ID, e *ChangedEntry) Changed {
 		}
 	}
 	limit := min(max(cmp.Or(e.Limit, 1000), 1), 1000)
-	for at, more := 0, true; more; {
+	walk := q.WalkFrom(queend.PartitionID(min(after, math.MaxInt64)) + 1)
+	for more := true; more; {
 		svc.Locked(func() {
-			if p := svc.State.Partitions.Get(queend.PartitionID(after)); p != nil && p.Queue == q && p.Ordinal >= 0 {
-				at = max(at, int(p.Ordinal)+1)
-			}
-			at = positionAfter(q, at, queend.PartitionID(after))
-			for range scan.Step {
-				if more = at < len(q.Order) && out.Next == ""; !more {
-					return
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.Step))) {
+				out.add(&svc.State.Clock, p, since, limit)
+				if out.Next != "" {
+					break
 				}
-				out.add(&svc.State.Clock, svc.State.Partitions.Get(q.Order[at]), since, limit)
-				at++
 			}
+			more = out.Next == "" && !walk.Done()
 		})
 	}
 	return out
 }
 
-// positionAfter returns the first index in q.Order, starting at from, of a partition above id.
-// q.Order is ascending, with zeros for deleted partitions.
-func positionAfter(q *state.Queue, from int, id queend.PartitionID) int {
-	rest := q.Order[min(from, len(q.Order)):]
-	i := slices.IndexFunc(rest, func(there queend.PartitionID) bool { return there > id })
-	if i < 0 {
-		return len(q.Order)
-	}
-	return from + i
-}
-
 // add appends p if it was written to after since.
 func (c *Changed) add(clock *state.Clock, p *state.Partition, since int64, limit int) {
-	if p == nil || p.LastPush <= since {
+	if p.LastPush <= since {
 		return
 	}
 	one := ChangedPartition{ID: p.UUID, Name: p.Name, Last: p.End - 1, LogStart: p.Start}

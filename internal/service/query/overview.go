@@ -87,13 +87,12 @@ func (svc *Service) Overview(ctx context.Context, tenant queend.ID) (*Overview, 
 	var ages, lags, newAges, newLags []float64 // the long slices grow outside the lock
 	namespaces, tasks := map[string]bool{}, map[string]bool{}
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
-		row, err := svc.queueRow(ctx, q, func(_ *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
+		row, err := svc.queueRow(ctx, q, func(p *state.Partition, v *partitionSummary) {
 			if v.Pending > 0 {
 				_, latest := p.TimestampBounds(v.slowest.Next)
 				newLags = append(newLags, float64(v.Pending))
 				newAges = append(newAges, state.Seconds(max(svc.Now()-latest, 0)))
 			}
-			return true
 		}, func() error {
 			ages, newAges = append(ages, newAges...), newAges[:0]
 			lags, newLags = append(lags, newLags...), newLags[:0]
@@ -131,16 +130,23 @@ type BusyPartition struct {
 // of all. An unknown queue has none.
 func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *string, limit int) ([]BusyPartition, error) {
 	busiest := top[backlog]{limit: max(limit, 0), compare: func(x, y backlog) int {
-		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.partition.ID, y.partition.ID))
+		return cmp.Or(cmp.Compare(y.pending, x.pending), cmp.Compare(x.partition, y.partition))
 	}}
 	for _, q := range svc.scanner.QueuesOf(ctx, tenant, scan.MatchQueues(name, "", "")) {
-		err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) bool {
+		var last queend.PartitionID
+		offer := func(lookup *store.IDLookup, p *state.Partition) bool {
 			v, ready := svc.summarize(lookup, p, svc.Now())
-			if ready {
-				busiest.add(backlog{p, v.Pending})
+			if ready && p.ID > last {
+				last = p.ID
+				busiest.add(backlog{p.ID, v.Pending})
 			}
 			return ready
-		}, nil)
+		}
+		// Of the partitions without a backlog, only the first ones can be listed.
+		err := svc.scanner.Partitions(ctx, q, scan.Page{Limit: max(limit, 1)}, offer, nil)
+		if err == nil {
+			err = svc.scanner.Busy(ctx, q, nil, offer, nil)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -148,10 +154,11 @@ func (svc *Service) Partitions(ctx context.Context, tenant queend.ID, name *stri
 	rows := []BusyPartition{}
 	for _, x := range busiest.items {
 		err := svc.store.NewTolerantLookup().Plan(func(lookup *store.IDLookup) bool {
-			if x.partition.Ordinal < 0 {
+			p := svc.State.Partitions.Peek(x.partition)
+			if p == nil {
 				return true
 			}
-			row, ready := svc.busyPartition(lookup, x.partition)
+			row, ready := svc.busyPartition(lookup, p)
 			if ready {
 				rows = append(rows, row)
 			}
@@ -182,6 +189,6 @@ func (svc *Service) busyPartition(lookup *store.IDLookup, p *state.Partition) (B
 }
 
 type backlog struct {
-	partition *state.Partition
+	partition queend.PartitionID
 	pending   int64
 }

@@ -5,7 +5,6 @@ import (
 	"container/heap"
 	"context"
 	"maps"
-	"math"
 	"slices"
 
 	"queend"
@@ -41,18 +40,21 @@ type messageRef struct {
 
 // head is the newest message of a partition that the merge has not passed.
 type head struct {
-	partition *state.Partition
+	partition queend.PartitionID
 	off       queend.Offset
 	time      int64 // the message's timestamp if exact is set, otherwise an upper bound of it
 	// Until located, off is unknown and the head is the newest message at or before time.
 	exact, located bool
+	// others are further partitions of the same page (state.PageOf), whose heads come later. They enter the heap when
+	// this one reaches its top, so that millions of partitions take little memory.
+	others uint64
 }
 
 func newestFirst(x, y head) int {
 	if x.time != y.time {
 		return cmp.Compare(y.time, x.time)
 	}
-	return cmp.Compare(y.partition.ID, x.partition.ID)
+	return cmp.Compare(y.partition, x.partition)
 }
 
 // headHeap has the newest head first. An inexact head is ordered by its upper bound, so no newer
@@ -110,51 +112,72 @@ func (s *pageSearch) findDead(queues []*state.Queue, wanted func(state.Address) 
 	slices.SortFunc(s.dead, state.Address.Compare)
 }
 
-// collectHeads builds the heap. In a listing without a status filter every exact head is a result,
-// so it keeps only as many as reach the end of the page.
+// collectHeads builds the heap.
 func (s *pageSearch) collectHeads(ctx context.Context, queues []*state.Queue) error {
-	newest := top[head]{limit: scan.PageEnd(scan.Page{Offset: s.skip, Limit: s.query.Limit}), compare: newestFirst}
-	if s.query.Status != "" || s.searching {
-		newest.limit = math.MaxInt
-	}
-	var found, bounded []head
+	var found []head
 	err := s.eachPartition(ctx, queues, func(p *state.Partition) {
-		if h, ok := s.firstHead(p); ok {
+		if h, ok := s.firstHead(p, s.to); ok {
 			found = append(found, h)
 		}
 	}, func() {
 		for _, h := range found {
-			if h.exact {
-				newest.add(h)
-			} else {
-				bounded = append(growIfFull(bounded), h)
+			last := len(s.heads) - 1
+			if last < 0 || !s.heads[last].absorb(h) {
+				s.heads = append(growIfFull(s.heads), h)
 			}
 		}
 		found = found[:0]
 	})
-	s.heads = append(newest.items, bounded...)
 	heap.Init(&s.heads)
 	return err
 }
 
-// firstHead returns where the merge enters a partition, unless it has no message in the range.
-func (s *pageSearch) firstHead(p *state.Partition) (h head, ok bool) {
-	to := s.to
+// absorb makes h stand for another head too, if that is of the same page.
+func (h *head) absorb(other head) (absorbed bool) {
+	page, bit := state.PageOf(h.partition)
+	otherPage, otherBit := state.PageOf(other.partition)
+	switch {
+	case page != otherPage:
+		return false
+	case newestFirst(other, *h) < 0:
+		other.others = h.others | bit
+		*h = other
+	default:
+		h.others |= otherBit
+	}
+	return true
+}
+
+// expand gives the other partitions of the newest head their own. It leaves out what they have received since, which the
+// merge may have passed.
+func (s *pageSearch) expand() {
+	h := s.heads[0]
+	s.heads[0].others = 0
+	page, _ := state.PageOf(h.partition)
+	for p := range s.svc.State.Partitions.Views(state.InPage(page, h.others)) {
+		if other, ok := s.firstHead(p, h.time+1); ok {
+			heap.Push(&s.heads, other)
+		}
+	}
+}
+
+// firstHead returns where the merge enters a partition, unless it has no message in the range, which ends before to.
+func (s *pageSearch) firstHead(p *state.Partition, to int64) (h head, ok bool) {
 	switch at := s.after; {
 	case p.Empty() || p.LastPush < s.from:
 		return h, false
 	case at == nil || at.time >= to:
 	case p.ID == at.partition:
-		return head{partition: p, off: min(at.off, p.End) - 1, time: at.time, located: true}, true
+		return head{partition: p.ID, off: min(at.off, p.End) - 1, time: at.time, located: true}, true
 	case p.ID > at.partition: // its messages of the same time came first, see newestFirst
 		to = at.time
 	default:
 		to = at.time + 1
 	}
 	if p.LastPush < to {
-		return head{partition: p, off: p.End - 1, time: p.LastPush, exact: true, located: true}, true
+		return head{partition: p.ID, off: p.End - 1, time: p.LastPush, exact: true, located: true}, true
 	}
-	return head{partition: p, time: to - 1}, p.Created < to
+	return head{partition: p.ID, time: to - 1}, p.Created < to
 }
 
 // eachPartition calls visit under the lock for each partition that the query selects, and
@@ -200,8 +223,16 @@ func (s *pageSearch) run(ctx context.Context) error {
 		work := 0
 		err := s.svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) bool {
 			for ; work < scan.StepCursors && !s.done(); work += scan.StepCursors / scan.Step {
-				work += len(s.heads[0].partition.Queue.Groups)
-				if !s.step(lookup) {
+				if s.heads[0].others != 0 {
+					s.expand()
+					work += scan.Step
+					continue
+				}
+				p := s.svc.State.Partitions.Peek(s.heads[0].partition)
+				if p != nil {
+					work += len(p.Queue.Groups)
+				}
+				if !s.step(lookup, p) {
 					work = 0 // repeat the step after loading
 					return false
 				}
@@ -225,12 +256,11 @@ func (s *pageSearch) done() bool {
 	return len(s.heads) == 0 || len(s.page) >= s.query.Limit || s.heads[0].time < s.from
 }
 
-// step resolves the offset or timestamp of the newest head, or advances it.
-func (s *pageSearch) step(lookup *store.IDLookup) (ready bool) {
+// step resolves the offset or timestamp of the newest head, or advances it. p is its partition, or nil.
+func (s *pageSearch) step(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	h := &s.heads[0]
-	p := h.partition
 	switch {
-	case p.Ordinal < 0 || p.Empty() || h.located && h.off < p.Start:
+	case p == nil || p.Empty() || h.located && h.off < p.Start:
 		heap.Pop(&s.heads)
 		return true
 	case !h.located:
@@ -277,7 +307,7 @@ func (s *pageSearch) advance(h *head) {
 	if s.skip > 0 {
 		s.skip--
 	} else {
-		s.page = append(s.page, messageRef{h.partition, h.off, h.time})
+		s.page = append(s.page, messageRef{s.svc.State.Partitions.Get(h.partition), h.off, h.time})
 	}
 	h.off, h.exact = h.off-1, false
 }

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"context"
 
 	"queend"
@@ -53,35 +54,46 @@ func describeQueue(q *state.Queue) QueueRow {
 	return QueueRow{ID: q.UUID, Name: q.Name, Created: q.Created, Namespace: q.Namespace, Task: q.Task, Priority: q.Options.Priority}
 }
 
-// queueRow sums up a queue. each and afterHold may be nil, and follow the rules for the callbacks
-// of Scanner.Partitions.
-func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*store.IDLookup, *state.Partition, *partitionSummary) bool, afterHold func() error) (QueueRow, error) {
+// queueRow sums up a queue. each, which gets at least the busy partitions, and afterHold may be nil. They follow the rules
+// for the callbacks of Scanner.Partitions.
+func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*state.Partition, *partitionSummary), afterHold func() error) (QueueRow, error) {
 	var row QueueRow
 	var v partitionSummary // declared outside the callback, so that it is allocated once
-	svc.Locked(func() { row = describeQueue(q) })
-	err := svc.scanner.Partitions(ctx, q, scan.Page{}, func(lookup *store.IDLookup, p *state.Partition) (ready bool) {
+	addSums := func() bool {
+		row = describeQueue(q)
+		f := &q.Finished
+		row.Partitions, row.Segments = f.Partitions, f.Runs
+		row.RetainedBytes, row.OffloadedBytes = f.Bytes, f.ColdBytes
+		row.Counts = MessageCounts{Total: f.Messages, Completed: f.Messages, DeadLetter: f.DeadLetters}
+		return true
+	}
+	err := svc.scanner.Busy(ctx, q, addSums, func(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 		v, ready = svc.summarize(lookup, p, svc.Now())
-		if ready && each != nil {
-			ready = each(lookup, p, &v)
-		}
 		if !ready {
 			return false
 		}
-		bytes, runs := scan.RetainedBytes(p)
-		row.Partitions++
-		row.RetainedBytes += bytes
-		row.OffloadedBytes += p.ColdBytes()
-		row.Segments += runs
-		row.Counts.Add(v.MessageCounts)
-		if v.claimable {
-			row.PartitionsReady++
-		}
-		if v.Processing > 0 {
-			row.PartitionsLeased++
+		row.add(p, &v)
+		if each != nil {
+			each(p, &v)
 		}
 		return true
 	}, afterHold)
 	return row, err
+}
+
+func (row *QueueRow) add(p *state.Partition, v *partitionSummary) {
+	bytes, runs := p.RetainedBytes()
+	row.Partitions++
+	row.RetainedBytes += bytes
+	row.OffloadedBytes += p.ColdBytes()
+	row.Segments += runs
+	row.Counts.Add(v.MessageCounts)
+	if v.claimable {
+		row.PartitionsReady++
+	}
+	if v.Processing > 0 {
+		row.PartitionsLeased++
+	}
 }
 
 // PartitionRow is a partition in a QueueDetail.
@@ -117,20 +129,36 @@ func (svc *Service) ScanQueue(ctx context.Context, tenant queend.ID, name string
 	svc.Locked(func() {
 		d.QueueRow, d.Values, d.Options, d.Annotations = describeQueue(q), q.Options, q.Event().Values(nil), q.Annotations
 	})
-	seen := 0
-	totals, err := svc.queueRow(ctx, q, func(lookup *store.IDLookup, p *state.Partition, v *partitionSummary) bool {
-		if page != nil && seen >= page.Offset && seen < scan.PageEnd(*page) {
-			row, ready := svc.partitionRow(lookup, p, v)
-			if !ready {
-				return false
-			}
-			d.Partitions = append(d.Partitions, row)
-		}
-		seen++
-		return true
-	}, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+	emit := func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) }
+	totals := d.QueueRow
+	if page == nil {
+		err = emit()
+	} else {
+		err = svc.scanner.Partitions(ctx, q, *page, svc.listInto(d, &totals), emit)
+	}
+	listedAll := page != nil && page.Offset <= 0 && totals.Partitions < scan.PageEnd(*page)
+	if err == nil && !listedAll {
+		totals, err = svc.queueRow(ctx, q, nil, nil)
+		err = cmp.Or(err, svc.AwaitAll(ctx))
+	}
 	d.QueueRow = totals
 	return d, err
+}
+
+// listInto returns a visitor that adds each partition to the rows of d, and to totals.
+func (svc *Service) listInto(d *QueueDetail, totals *QueueRow) scan.Visitor {
+	return func(lookup *store.IDLookup, p *state.Partition) bool {
+		v, ready := svc.summarize(lookup, p, svc.Now())
+		if !ready {
+			return false
+		}
+		row, ready := svc.partitionRow(lookup, p, &v)
+		if ready {
+			d.Partitions = append(d.Partitions, row)
+			totals.add(p, &v)
+		}
+		return ready
+	}
 }
 
 func (svc *Service) partitionRow(lookup *store.IDLookup, p *state.Partition, v *partitionSummary) (row PartitionRow, ready bool) {

@@ -190,7 +190,7 @@ func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches [
 	}
 	svc, n := s.merge.svc, len(refs)
 	err = scan.ReadEach(ctx, svc.scanner, all, func(_ *store.IDLookup, messages *store.MessageLoader, i int) (got indexed[segment.Message], found, ready bool) {
-		if refs[i].partition.Ordinal < 0 {
+		if !refs[i].partition.Listed {
 			return got, false, true
 		}
 		got.index = i

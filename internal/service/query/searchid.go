@@ -27,7 +27,11 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 	}
 	defer s.sortPage()
 	var failed error
-	err = scan.ReadEach(ctx, s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, p *state.Partition) (idHit, bool, bool) {
+	err = scan.ReadEach(ctx, s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, id queend.PartitionID) (idHit, bool, bool) {
+		p := s.merge.svc.State.Partitions.Get(id)
+		if p == nil {
+			return idHit{messageRef: messageRef{partition: &state.Partition{ID: id}}}, true, true // it counts as searched
+		}
 		from := p.Start
 		if start != nil && start.partition == p.ID {
 			from = start.off
@@ -42,21 +46,17 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 }
 
 // partitionsFrom returns the partitions that the budget may reach, in the order of the search.
-func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, start *position) ([]*state.Partition, error) {
-	type numbered struct {
-		id        queend.PartitionID
-		partition *state.Partition
-	}
+func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, start *position) ([]queend.PartitionID, error) {
 	// Partitions come mostly in ascending order. That is the worst case of a heap, where each would
 	// displace another, and the best case of sorting now and then.
-	var found []numbered
+	var found []queend.PartitionID
 	trim := func() {
-		slices.SortFunc(found, func(x, y numbered) int { return cmp.Compare(x.id, y.id) })
+		slices.Sort(found)
 		found = slices.Delete(found, 0, max(len(found)-s.Budget, 0))
 	}
 	err := s.merge.eachPartition(ctx, queues, func(p *state.Partition) {
 		if !p.Empty() && p.LastPush >= s.merge.from && (start == nil || p.ID <= start.partition) {
-			found = append(growIfFull(found), numbered{p.ID, p})
+			found = append(growIfFull(found), p.ID)
 		}
 	}, func() {
 		if len(found)/2 >= s.Budget {
@@ -64,17 +64,14 @@ func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, star
 		}
 	})
 	trim()
-	parts := make([]*state.Partition, 0, len(found))
-	for _, n := range slices.Backward(found) {
-		parts = append(parts, n.partition)
-	}
-	return parts, err
+	slices.Reverse(found)
+	return found, err
 }
 
 // findID looks for the first message with the id at or after an offset. The caller holds the lock.
 func (s *search) findID(lookup *store.IDLookup, p *state.Partition, from queend.Offset) (hit idHit, ready bool) {
 	hit.partition = p
-	if from = max(from, p.Start); p.Ordinal < 0 || from >= p.End {
+	if from = max(from, p.Start); !p.Listed || from >= p.End {
 		return hit, true
 	}
 	m, ready := lookup.Find(p, []byte(s.TxnID), state.BeforeAll, from, p.End-1)

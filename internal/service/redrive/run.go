@@ -8,7 +8,6 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
-	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -157,7 +156,8 @@ func (r *run) survey() error {
 		return true
 	}
 	ctx := engine.WithJob(context.Background(), engine.JobRedrive)
-	err := r.svc.scanner.Partitions(ctx, r.history.queue, scan.Page{}, note, nil)
+	q := r.history.queue
+	err := r.svc.scanner.Busy(ctx, q, func() bool { return q.SumsCover(q.Groups[state.QueueMode]) }, note, nil)
 	r.surveyed = err == nil
 	return err
 }

@@ -35,12 +35,15 @@ func (svc *Service) removeUnusedPartitions() {
 
 // eachBodyPartition calls visit under the lock, with some of the partitions of bodies at a time.
 func (svc *Service) eachBodyPartition(job engine.Job, visit func([]*state.Partition)) {
-	for from, more := 0, true; more; from += cleanupStep {
+	var q *state.Queue
+	svc.LockedFor(job, func() { q = svc.State.Queue(state.DefaultTenant, state.TimersQueue) })
+	if q == nil {
+		return
+	}
+	for walk, more := q.Walk(), true; more; {
 		svc.LockedFor(job, func() {
-			q := svc.State.Queue(state.DefaultTenant, state.TimersQueue)
-			if more = q != nil && from < len(q.Order); more {
-				visit(svc.State.PartitionsAt(q, from, from+cleanupStep))
-			}
+			visit(svc.State.Partitions.GetAll(walk.Next(cleanupStep)))
+			more = !walk.Done()
 		})
 	}
 }
