@@ -428,6 +428,10 @@ bench-sustained: deps-bench build bench-tool ## compare the highest rate with fu
 	$(call build-before,79253ef9)
 	./bin/bench run -rows sustained -before bin/queend-before -out bench-report/sustained -limit 2h
 
+bench-orders: build bench-tool ## measure a partition for each order: 20 million, 30 minutes of churn, and a memory limit; results go to bench-report/orders
+	$(call build-before,79253ef9)
+	./bin/bench run -rows orders,orders-churn,orders-limit -before bin/queend-before -out bench-report/orders -limit 3h
+
 bench-soak: build bench-tool ## run a mixed load for 100 minutes at 9,400 messages a second; results go to bench-report/soak
 	./bin/bench run -rows soak -out bench-report/soak -limit 2h
 

@@ -147,6 +147,13 @@ func TestTheSustainedRateIsFoundAndThenExceeded(t *testing.T) {
 	}
 }
 
+func TestRowsOfOrdersMeasureEveryTarget(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "orders,orders-churn,orders-limit", "-before", benchtest.Binary)
+	if strings.Contains(out, "| not known |") {
+		t.Errorf("a target is not measured:\n%s", out)
+	}
+}
+
 func TestRowsOfFlowPolicies(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "33,34,35,36")
 	for _, want := range []string{"| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", `"rss_bytes_per_key":`} {

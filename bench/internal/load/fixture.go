@@ -46,6 +46,10 @@ type Shape struct {
 	WindowSeconds int `json:"window_seconds,omitempty"` // messages and their IDs expire at this age
 	Streams       int `json:"streams,omitempty"`        // Redis and NATS hash the partitions to this many streams
 
+	Orders      int  `json:"orders,omitempty"`       // further partitions, each of which is written once
+	HashedNames bool `json:"hashed_names,omitempty"` // partitions have names of 18 bytes, in no order
+	LimitMB     int  `json:"limit_mb,omitempty"`     // the broker's GOMEMLIMIT
+
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 
 	Jobs   bool           `json:"jobs,omitempty"`    // the queue has the options for jobs, and items have neither an ID nor a partition
@@ -85,7 +89,8 @@ type Fixture struct {
 	drained int64    // Total at the end of the last MeasureDrain
 	Checker *checker // checks the messages that consumers receive; it has every partition once for each group
 
-	pushed atomic.Int64 // like Total, but up to date during a run
+	pushed atomic.Int64  // like Total, but up to date during a run
+	orders atomic.Uint32 // orders that were sent, including refused ones
 }
 
 // NewFixture starts the system and prepares it for the load.
@@ -160,6 +165,7 @@ type Feeder struct {
 	at         int // position of the next push in the list of partitions
 	batch      int
 	wide       bool // each item of a batch goes to a different partition
+	orders     bool // each batch goes to new partitions instead of those in the list
 	items      []Slot
 	fed        int64 // messages stored in the last run
 	asked      int64 // requests sent in the last run
@@ -196,6 +202,9 @@ func CloseFeeders(feeders []*Feeder) {
 
 // next builds and pushes the next batch. at is the time when it was due.
 func (d *Feeder) next(at int64) error {
+	if d.orders {
+		return d.nextOrders(at)
+	}
 	partition := d.partitions[d.at%len(d.partitions)]
 	seq := d.fixture.Sent[partition]
 	for i := range d.items {
@@ -219,10 +228,15 @@ func (d *Feeder) next(at int64) error {
 		d.fixture.Sent[partition] += uint32(len(d.items))
 		d.at++
 	}
+	d.countPush()
+	return nil
+}
+
+// countPush records that a batch was acknowledged.
+func (d *Feeder) countPush() {
 	d.fed += int64(len(d.items))
 	d.fixture.pushed.Add(int64(len(d.items)))
 	d.asked++
-	return nil
 }
 
 // Pace sets how fast producers push and when they stop: after a time, after a number of

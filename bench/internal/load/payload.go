@@ -36,7 +36,8 @@ var (
 )
 
 const (
-	PartitionDigits = 7
+	PartitionDigits = 7 // in a name
+	laneDigits      = 8 // of the partition in a payload
 	seqDigits       = 10
 	atDigits        = 16 // hexadecimal
 	tokenDigits     = 64 // hexadecimal
@@ -50,7 +51,8 @@ func makePayload(size int) []byte {
 		lines += `,{"sku":"B-77","count":1}`
 	}
 	zeros := func(n int) string { return strings.Repeat("0", n) }
-	text := `{"event":"order.placed","lane":"` + zeros(PartitionDigits) + `","seq":"` + zeros(seqDigits) + `","at":"` + zeros(atDigits) +
+	text := `{"event":"order.placed","lane":"` + zeros(laneDigits) +
+		`","seq":"` + zeros(seqDigits) + `","at":"` + zeros(atDigits) +
 		`","token":"` + zeros(tokenDigits) + `","currency":"EUR","lines":[` + lines + `],"note":"`
 	return []byte(text + strings.Repeat("x", size-len(text)-2) + `"}`)
 }
@@ -61,7 +63,7 @@ func offsetAfter(key string) int { return bytes.Index(PayloadText, []byte(key)) 
 // FillPayload writes the variable parts of a payload into dst, which holds a copy of the
 // template and nothing else.
 func FillPayload(dst []byte, s Slot, at int64) {
-	PutDecimal(dst[partitionHole:partitionHole+PartitionDigits], s.Partition)
+	PutDecimal(dst[partitionHole:partitionHole+laneDigits], s.Partition)
 	PutDecimal(dst[seqHole:seqHole+seqDigits], s.Seq)
 	putHex(dst[atHole:atHole+atDigits], uint64(at))
 	for i := range tokenDigits / 16 {
@@ -120,7 +122,7 @@ func (r PayloadReader) Read(text []byte) (s Slot, at int64, err error) {
 	if len(text) != len(r.want) {
 		return s, 0, fmt.Errorf("%w: %d bytes: %.300s", errPayload, len(text), text)
 	}
-	partition, err1 := strconv.ParseUint(string(text[partitionHole:partitionHole+PartitionDigits]), 10, 32)
+	partition, err1 := strconv.ParseUint(string(text[partitionHole:partitionHole+laneDigits]), 10, 32)
 	seq, err2 := strconv.ParseUint(string(text[seqHole:seqHole+seqDigits]), 10, 32)
 	due, err3 := strconv.ParseUint(string(text[atHole:atHole+atDigits]), 16, 63)
 	if err := errors.Join(err1, err2, err3); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPayloadComesBackOrIsFoundOut(t *testing.T) {
-	for _, s := range []Slot{{}, {7, 1}, {9999999, 4294967295}} {
+	for _, s := range []Slot{{}, {7, 1}, {99999999, 4294967295}} {
 		text := NewPayload(s, 123456789)
 		if len(text) != PayloadBytes || !json.Valid(text) {
 			t.Fatalf("%d bytes: %s", len(text), text)

@@ -46,7 +46,8 @@ type Replicated interface {
 // Producer is one connection that stores messages.
 type Producer interface {
 	// Push returns when all items are acknowledged. The items are either for one partition,
-	// with increasing seq, or each for a different one. at is when they were due.
+	// with increasing seq, or each for a different one; only queend also gets orders, which
+	// mix the two. at is when they were due.
 	Push(items []Slot, at int64) error
 	Close()
 }

@@ -74,6 +74,8 @@ func Supports(name string, s load.Shape) error {
 		return errors.New("window_seconds excludes options, jobs and dedup_off")
 	case name == "queend" || name == BeforeName:
 		return nil
+	case s.Orders > 0 || s.HashedNames || s.LimitMB > 0:
+		return fmt.Errorf("orders, hashed_names and limit_mb do not apply to %s", name)
 	case name == sqsName && (s.Pools || s.Policy != nil || s.Options != nil):
 		return fmt.Errorf("pools, policy and options do not apply to %s", name)
 	case (s.Jobs || s.Policy != nil || s.Options != nil) && !strings.HasPrefix(name, "queend"):

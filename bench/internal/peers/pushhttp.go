@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"queend/bench/internal/client"
@@ -73,12 +74,14 @@ type requestForm struct {
 	status     int
 	verdict    []byte // what the response has once for each item
 	delay      time.Duration
+	hashed     bool // see Shape.HashedNames
 }
 
 func formOf(s load.Shape) requestForm {
 	f := requestForm{
 		path: "/api/v1/push", head: `{"items":[`, before: [4]string{`{"queue":"`, `","partition":"`, `","transactionId":"`, `","payload":`},
 		status: 201, verdict: []byte(`"status":"queued"`), delay: time.Duration(s.DelayMS) * time.Millisecond,
+		hashed: s.HashedNames,
 	}
 	switch {
 	case s.Keys:
@@ -98,14 +101,18 @@ var duplicateWord = []byte(`"status":"duplicate"`)
 // prepare builds the request template.
 func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
 	h.size = len(payload)
+	prefix, digits := "p", load.PartitionDigits
+	if h.form.hashed {
+		prefix, digits = "o-", load.HashedNameDigits
+	}
 	body := []byte(h.form.head)
 	for i := range batch {
 		if i > 0 {
 			body = append(body, ',')
 		}
-		body = append(body, h.form.before[0]+queue+h.form.before[1]+"p"...)
+		body = append(body, h.form.before[0]+queue+h.form.before[1]+prefix...)
 		h.partitions = append(h.partitions, len(body))
-		body = append(body, load.PartitionName(0)[1:]+h.form.before[2]...)
+		body = append(body, strings.Repeat("0", digits)+h.form.before[2]...)
 		h.txns = append(h.txns, len(body))
 		body = append(body, load.IdHole+h.form.before[3]...)
 		h.payloads = append(h.payloads, len(body))
@@ -136,7 +143,10 @@ func (h *HTTPProducer) expect(verdict []byte, items []load.Slot, at int64) error
 	if err != nil {
 		return err
 	}
-	if status != h.form.status || bytes.Count(body, verdict) != len(items) {
+	if status != h.form.status {
+		return &client.StatusError{Request: "POST " + h.form.path, Status: status, Body: string(body)}
+	}
+	if bytes.Count(body, verdict) != len(items) {
 		return fmt.Errorf("a push of %d that must all have %s was answered %d: %.300s", len(items), verdict, status, body)
 	}
 	return nil
@@ -149,7 +159,11 @@ func (h *HTTPProducer) send(items []load.Slot, at int64) (status int, body []byt
 	}
 	nowMS := time.Now().UnixMilli()
 	for i, s := range items {
-		load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)
+		if h.form.hashed {
+			load.PutHashedName(h.request[h.partitions[i]:], s.Partition)
+		} else {
+			load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)
+		}
 		h.ids.Put(h.request[h.txns[i]:], s, nowMS)
 		load.FillPayload(h.request[h.payloads[i]:][:h.size], s, at)
 	}

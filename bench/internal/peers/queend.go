@@ -55,6 +55,9 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 	if s.WindowSeconds > 0 {
 		env = append(env, "QUEEN_TXN_WINDOW_MIN_S="+strconv.Itoa(s.WindowSeconds))
 	}
+	if s.LimitMB > 0 {
+		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.LimitMB))
+	}
 	access, err := newAccess(dir, s)
 	if err != nil {
 		return nil, err

@@ -23,6 +23,9 @@ import (
 // bootLimit is how long a process may take to become healthy.
 const bootLimit = 2 * time.Minute
 
+// stopLimit is how long a process may take to end. It allows for a checkpoint of millions of partitions.
+const stopLimit = time.Minute
+
 // Process runs a server on a directory that outlives it, so it can be restarted on the same
 // data. Every start uses a new port.
 type Process struct {
@@ -172,7 +175,7 @@ func (p *Process) end(sig syscall.Signal) {
 	p.Target.Set("")
 	select {
 	case <-p.Exited:
-	case <-time.After(15 * time.Second):
+	case <-time.After(stopLimit):
 		_ = p.cmd.Process.Kill() //nolint:errcheck // it may have exited just now
 		<-p.Exited
 	}

@@ -169,6 +169,12 @@ func PeakRSS(pid int) (int64, error) {
 	}
 }
 
+// PeakMemory returns the peak resident bytes of a single running process.
+func (p *Process) PeakMemory() (int64, error) {
+	kb, err := ProcNumber(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid), "VmHWM:")
+	return kb << 10, err
+}
+
 // pids returns the IDs of the process and its descendants.
 func (p *Process) pids() (found []int) {
 	if p.Members != nil {

@@ -104,6 +104,10 @@ func readScenario(text []byte, quick bool) (*scenarioFile, error) {
 		if err == nil && f.Kind == "filled" && s.Turn < max(1, s.Batch) {
 			err = errors.New("a turn must have at least one batch")
 		}
+		lacksLimit := f.Kind == "memory" && s.LimitMB <= 0
+		if err == nil && lacksLimit {
+			err = errors.New("limit_mb must be positive")
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", e.name(), err)
 		}
@@ -141,10 +145,10 @@ func readScenarios(dir string, quick bool) ([]*scenarioFile, error) {
 }
 
 // is reports whether word names the row: 20 stands for 20a and 20b, 8 or 9 for 8+9, and "all" for every
-// row but the two longest.
+// row but the longest.
 func (f *scenarioFile) is(word string) bool {
 	if word == "all" {
-		return f.Kind != "soak" && f.Kind != "sustained"
+		return !slices.Contains([]string{"soak", "sustained", "orders", "churn", "memory"}, f.Kind)
 	}
 	return f.Row == word || f.Name == word || slices.ContainsFunc(strings.Split(f.Row, "+"), func(part string) bool {
 		return part == word || strings.TrimRight(part, "ab") == word

@@ -76,6 +76,9 @@ func TestLoadsThatASystemCannotTakeAreRefused(t *testing.T) {
 		`{"kind":"both","streams":1,"consumers":2,"entries":[{"system":"nats-always"}]}`: "needs a stream",
 		`{"kind":"both","window_seconds":1,"entries":[{"system":"postgres"}]}`:           "does not apply",
 		`{"kind":"both","window_seconds":1,"jobs":true,"entries":[{"system":"queend"}]}`: "excludes",
+
+		`{"kind":"orders","orders":1,"entries":[{"system":"floor"}]}`: "do not apply",
+		`{"kind":"memory","entries":[{"system":"queend"}]}`:           "limit_mb",
 	} {
 		if _, err := readScenario([]byte(text), false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", text, err)
@@ -122,7 +125,7 @@ func TestRowsArePickedByNumberAndName(t *testing.T) {
 		t.Fatal(err)
 	}
 	all, err := pick(slices.Clone(rows), "all")
-	if err != nil || len(all) != len(rows)-2 {
+	if err != nil || len(all) != len(rows)-5 {
 		t.Errorf("all is %d of %d rows (%v)", len(all), len(rows), err)
 	}
 	if rows, err = pick(rows, ""); err != nil || len(rows) == 0 || slices.ContainsFunc(rows, func(f *scenarioFile) bool { return f.Name == "soak" }) {

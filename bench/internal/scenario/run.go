@@ -50,6 +50,9 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"jobscale": runJobScale,
 
 	"sustained": runSustained,
+	"orders":    runOrders,
+	"churn":     runChurn,
+	"memory":    runMemoryLimit,
 }
 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.
@@ -91,7 +94,7 @@ func (r *runner) main(ctx context.Context, name string, args []string, out io.Wr
 	flags.StringVar(&r.out, "out", "", "directory for the report: results.jsonl, report.md and plots; none if empty")
 	flags.StringVar(&r.files, "scenarios", "", "directory of scenario files instead of those that come along")
 	flags.StringVar(&r.rows, "rows", r.rows,
-		"only these rows, by number or name, separated by commas; all is every row but soak and sustained")
+		"only these rows, by number or name, separated by commas; all is every row but soak, sustained and orders*")
 	flags.StringVar(&r.systems, "systems", r.systems, "only these systems, separated by commas")
 	flags.StringVar(&r.Before, "before", "", "another broker binary, measured beside the first where a row allows it")
 	flags.StringVar(&r.NodeDir, "node", "bench/node", "directory of the driver of the Node.js workers")
