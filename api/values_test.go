@@ -124,6 +124,8 @@ func TestConfigureWarnsOfWhatWillNotWorkAsExpected(t *testing.T) {
 		{`{"priorities":true}`, `"options":{"leaseTime":5}`, "priorities is now off"},
 		{`{"onExpiry":"deadLetter"}`, `"options":{"leaseTime":5}`, "onExpiry is now drop"},
 		{`{"offloadAfterSeconds":9}`, `"options":{"leaseTime":5}`, "offloadAfterSeconds is now off"},
+		{`{"partitionIdleSeconds":9}`, `"options":{"leaseTime":5}`, "partitionIdleSeconds is now the default"},
+		{`{}`, `"options":{"partitionIdleSeconds":9}`, "partitionIdleSeconds removes only empty partitions"},
 		{`{"encryptionEnabled":true}`, `"mode":"merge","options":{"encryptionEnabled":false}`, ""},
 	} {
 		h.ask(200, "POST", "/api/v1/configure", fmt.Sprintf(`{"queue":"q%d","options":%s}`, i, row.before))

@@ -10,10 +10,10 @@ import (
 )
 
 // populateFormat6 stores what format 6 adds: a filter that selects one of three messages, a packed SQS message, open
-// jobs, and the retry counts of several ordered messages.
+// jobs, the retry counts of several ordered messages, and partitionIdleSeconds.
 func (r *rig) populateFormat6(stage string) {
 	queue := "exact-" + stage
-	r.settings(queue)
+	r.settings(queue, "partitionIdleSeconds=777")
 	r.popReq(func(q *PopRequest) {
 		q.Queue, q.Group, q.Where = queue, "g", "data.id = 1234567890123456789 and data.test !exists"
 	})

@@ -273,10 +273,14 @@ func TestST9_TheRowsOfDeletedPartitionsAreRemoved(t *testing.T) {
 	assert.Assert(t, err == nil && listed[0].Rows == 3*700, "%+v, %v", listed, err)
 
 	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
-	for range 3 { // the message expires, then the idle partition, then its rows
+	for range 3 { // the message expires, but the rows keep their partition
 		r.pass(2 * Day)
 		r.must(r.b.Maintain())
 	}
+	wantRows(700, live)
+	_, err = r.b.DeleteQueue(t.Context(), DefaultTenant, "q")
+	r.must(err)
+	r.must(r.b.Maintain())
 	wantRows(0, live)
 	wantRows(700, invented...)
 }

@@ -1,15 +1,90 @@
 package retention
 
 import (
+	"strings"
+
 	"queend"
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/sched"
 )
 
-// idleUntil returns when a partition may be removed if it stays unused (R94).
+// shortIdleTime is the default of partitionIdleSeconds in queues for jobs and in those of the SQS API.
+const shortIdleTime = 15 * state.Minute
+
+// leaseGrace is how long an expired lease keeps its partition, so that package loss can count its messages.
+const leaseGrace = 10 * state.Second
+
+// idleTime returns how long the partitions of a queue stay after their last use. The short default is derived and not
+// stored, so it reaches the queues of earlier versions and needs no data format.
+func (svc *Service) idleTime(q *state.Queue) int64 {
+	switch {
+	case q.Options.PartitionIdleSeconds > 0:
+		return q.Options.PartitionIdleSeconds * state.Second
+	case q.Options.HasPools(), strings.HasSuffix(q.Name, sqsheader.FIFOSuffix): // a standard SQS queue has pools
+		return shortIdleTime
+	}
+	return svc.longIdleTime()
+}
+
+func (svc *Service) longIdleTime() int64 { return max(svc.Config.CleanupDays, 1) * state.Day }
+
+func lastActivity(p *state.Partition) int64 { return max(p.Created, p.LastPush, p.LastUse) }
+
+// idleUntil returns the earliest time at which a partition may be removed if it stays unused, or Never (R94).
 func (svc *Service) idleUntil(p *state.Partition) int64 {
-	return max(p.Created, p.LastPush, p.LastUse) + max(svc.Config.CleanupDays, 1)*state.Day
+	q := p.Queue
+	managedElsewhere := p == q.DeadLetterPartition || q.Name == state.TimersQueue || q.Name == state.SpoolQueue
+	if svc.Config.CleanupOff || managedElsewhere {
+		return state.Never
+	}
+	// A cluster's window is endless until its first leader has set it, and a timer must not wait for that.
+	floor := min(svc.TxnWindow(), svc.Config.TxnWindowSeconds*state.Second)
+	return max(lastActivity(p)+svc.idleTime(q), p.LastPush+state.AckWindow(&q.Options, floor)) + 1
+}
+
+// mayRemove reports whether a partition may be removed at now (R94). It ignores the runs, which differ between the
+// members of a cluster.
+func (svc *Service) mayRemove(p *state.Partition, now int64) bool {
+	if !p.Empty() || p.DeadLetters > 0 || now < svc.idleUntil(p) {
+		return false
+	}
+	hasIDs := p.LastPush > 0 && now <= p.LastPush+state.AckWindow(&p.Queue.Options, svc.TxnWindow())
+	// After a step back of the system clock, only the partition keeps createdAt from falling (SQ28).
+	aheadOfClock := svc.State.Clock.CreatedAt(p.UUID, p.LastPush) >= svc.State.Clock.Wall(now)
+	_, leaseEnd := p.LeasedIDs(now - leaseGrace)
+	if hasIDs || aheadOfClock || leaseEnd != state.Never {
+		return false
+	}
+	for g := range p.Queue.AllGroups {
+		if svc.groupNeeds(g, p, now) {
+			return false
+		}
+	}
+	return !svc.State.HasStreamState(p)
+}
+
+// groupNeeds reports whether a group would lose something if an empty partition were replaced by a new one, on which it
+// begins at Group.Start.
+func (svc *Service) groupNeeds(g *state.Group, p *state.Partition, now int64) bool {
+	cur := p.Cursors.Find(g.ID)
+	if cur == nil {
+		return max(g.SeedFor(p), now) != max(g.Start, now)
+	}
+	pastTheEnd := cur.Committed >= p.End
+	if pastTheEnd || g.Start > now || p.Metadata(g.ID) != "" {
+		return true
+	}
+	// A reader by offset would skip messages if the offsets began again, so it never gets a short time unasked.
+	byDefault := p.Queue.Options.PartitionIdleSeconds == 0
+	return byDefault && mayReadByOffset(g, p, cur) && now <= lastActivity(p)+svc.longIdleTime()
+}
+
+// mayReadByOffset reports whether only positions or seeks can have moved a cursor. Filters and the move tasks of queue
+// mode pass messages without a delivery too, and jobs have no positions.
+func mayReadByOffset(g *state.Group, p *state.Partition, cur *state.Cursor) bool {
+	return cur.LastDelivery == 0 && g.Name != state.QueueMode && g.Filter == nil && !p.HoldsJobs()
 }
 
 // cleanUp removes the partitions that are empty and have been idle for long enough.
@@ -17,26 +92,13 @@ func (svc *Service) cleanUp(step []queend.PartitionID) {
 	svc.LockedFor(engine.JobRetention, func() {
 		rec := svc.Begin()
 		for _, p := range svc.State.Partitions.AppendAll(nil, step) {
-			due := svc.idleUntil(p)
-			if svc.Plans() && due < rec.Timestamp && isUnused(p, rec.Timestamp) {
+			if svc.Plans() && svc.mayRemove(p, rec.Timestamp) {
 				rec.Add(&state.PartitionGone{ID: p.ID})
 				continue
 			}
-			svc.Schedule(max(due, rec.Timestamp+state.Day), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
+			due := max(svc.idleUntil(p), rec.Timestamp+min(svc.idleTime(p.Queue), state.Day))
+			svc.Schedule(due, sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
 		}
 		svc.Commit(rec)
 	})
-}
-
-// isUnused reports whether a partition has no messages, dead letters or live leases.
-func isUnused(p *state.Partition, now int64) bool {
-	if !p.Empty() || p.DeadLetters > 0 {
-		return false
-	}
-	for cur := range p.Cursors.All() {
-		if cur.Leased(now) || cur.Jobs() != nil {
-			return false
-		}
-	}
-	return true
 }

@@ -71,7 +71,10 @@ func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = tr
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
 func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.watchDeadLetters(q)
-	svc.StartSweep(q, q, svc.Watch)
+	svc.StartSweep(q, q, func(p *state.Partition) {
+		p.CleanupArmed = false
+		svc.Watch(p)
+	})
 }
 
 func (svc *Service) onCleanupTimer(_ int64, k sched.Key) {
@@ -123,7 +126,7 @@ func (svc *Service) Watch(p *state.Partition) {
 	if p.Queue.Name == state.TimersQueue {
 		return // package timer removes its partitions
 	}
-	if !p.CleanupArmed && !svc.Config.CleanupOff && p.Queue.Name != state.SpoolQueue {
+	if !p.CleanupArmed && svc.idleUntil(p) != state.Never {
 		p.CleanupArmed = true
 		svc.Schedule(svc.idleUntil(p), sched.Key{Kind: svc.cleanupTimer, A: uint64(p.ID)})
 	}
@@ -212,7 +215,8 @@ func (svc *Service) Run() {
 		}
 	}
 	svc.Report(engine.JobRetention, failed)
-	for step := range slices.Chunk(idle, retainStep) {
+	slices.Sort(idle)
+	for step := range slices.Chunk(slices.Compact(idle), retainStep) {
 		if svc.cleanUp(step); len(step) == retainStep {
 			pacer.Rest(0)
 		}

@@ -146,6 +146,7 @@ func format6Events() []Event {
 			Failures: &Failures{[]FailureCount{{131, 132}, {133, 1}}},
 			Errors:   &WorkerErrors{[]WorkerError{{131, 131, "e"}}},
 		}}},
+		&QueueSet{ID: 1, Options: Options{PartitionIdleSeconds: 134}},
 	}
 }
 

@@ -44,6 +44,7 @@ type Options struct {
 	AckIndividually            bool  `dump:",omitzero"` // ackMode is "individual"
 	OffloadAfterSeconds        int64 `dump:",omitzero"`
 	Parallel                   bool  `dump:",omitzero"` // delivery is "parallel"
+	PartitionIdleSeconds       int64 `dump:",omitzero"`
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

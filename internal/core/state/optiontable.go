@@ -169,4 +169,9 @@ var OptionTable = []Option{
 	{Name: "delivery", Section: sectionDelivery, Title: "Messages without a partition are", Format: FormatJobs,
 		Toggle: func(o *Options) *bool { return &o.Parallel }, Words: []string{"ordered", "parallel"}, hidden: true,
 		Help: `With "parallel", each message without a partition is a job with its own lease and retries.`},
+	{Name: "partitionIdleSeconds", Section: sectionRetention, Title: "Remove empty partitions after",
+		Format: FormatJobs, hidden: true,
+		Number: func(o *Options) *int64 { return &o.PartitionIdleSeconds }, Unit: UnitSeconds,
+		Help: "Removes an empty partition that has been unused for this long. 0 means 15 minutes in a queue for jobs " +
+			"or of the SQS API, and otherwise PARTITION_CLEANUP_DAYS."},
 }

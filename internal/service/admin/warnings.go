@@ -29,6 +29,10 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	warn(after.RetentionEnabled && !retains(after), "retentionEnabled has no effect without retentionSeconds or completedRetentionSeconds")
 	warn(after.RedeliveryDelayMaxMS > 0 && after.RedeliveryDelayMS == 0, "redeliveryDelayMaxMs has no effect without redeliveryDelayMs")
 	warn(after.OffloadAfterSeconds > 0 && svc.Bucket == nil, "offloadAfterSeconds has no effect: no QUEEN_OBJECT_URL is configured, messages stay on the disk")
+	warn(after.PartitionIdleSeconds > 0 && svc.Config.CleanupOff,
+		"partitionIdleSeconds has no effect: QUEEN_PARTITION_CLEANUP_ENABLED is false")
+	warn(sent("partitionIdleSeconds") && after.PartitionIdleSeconds > 0 && keepsMessages(after),
+		"partitionIdleSeconds removes only empty partitions: without retention, consumed messages stay in them")
 	warn(after.DropOldest && !after.Limited(), "overflow has no effect without maxMessages or maxBytes")
 	warn(sent("deadLetterQueue") && !after.DeadLetterQueue && after.DLQAfterMaxRetries,
 		"deadLetterQueue false has no effect while dlqAfterMaxRetries is true")
@@ -58,6 +62,8 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 		warn(before.SpreadPartitions > 0 && after.SpreadPartitions == 0, "spreadPartitions is now off"+remedy)
 		warn(after.Parallel && !sent("delivery") && c.Preset == "",
 			`delivery stays "parallel": send "ordered" to change it`)
+		warn(before.PartitionIdleSeconds > 0 && after.PartitionIdleSeconds == 0,
+			"partitionIdleSeconds is now the default"+remedy)
 		warn(before.Priorities && !after.Priorities, "priorities is now off"+remedy)
 		warn(before.FileExpired && !after.FileExpired, "onExpiry is now drop"+remedy)
 		warn(before.AckIndividually && !after.AckIndividually, "ackMode is now cumulative"+remedy)
@@ -67,6 +73,9 @@ func (svc *Service) configWarnings(c *Configure, before, after *state.Options) [
 	}
 	return warnings
 }
+
+// keepsMessages reports whether no message is ever removed for its age.
+func keepsMessages(o *state.Options) bool { return state.RetentionOf(o) == state.RetentionLimits{} }
 
 // retains reports whether one of the two rules that retentionEnabled gates is in force.
 func retains(o *state.Options) bool {

@@ -29,7 +29,7 @@ import (
 const (
 	querySpace     = "\x00queries"
 	nameSpace      = "\x00query-names"
-	stateSpace     = "\x00state/"
+	stateSpace     = state.StreamSpace
 	discardedSpace = "\x00discarded"
 )
 

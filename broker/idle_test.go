@@ -1,0 +1,366 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend"
+)
+
+// briefOptions remove a consumed message after a second, and keep its id for no longer than the broker's minimum.
+var briefOptions = []string{"retentionEnabled=true", "completedRetentionSeconds=1", "dedupWindowSeconds=1"}
+
+// newIdleRig returns a broker whose queue q keeps an empty partition for a minute, unless options overrule that.
+func newIdleRig(t *testing.T, options ...string) *rig {
+	t.Parallel()
+	r := newRig(t, func(c *Config) { c.TxnWindowSeconds = 1 })
+	r.idleSettings(options...)
+	return r
+}
+
+func (r *rig) idleSettings(options ...string) {
+	r.Helper()
+	r.settings("q", slices.Concat(briefOptions, []string{"partitionIdleSeconds=60"}, options)...)
+}
+
+// idleFor lets time pass, with several rounds of background work.
+func (r *rig) idleFor(d int64) {
+	r.Helper()
+	for range 4 {
+		r.pass(d / 4)
+		r.must(r.b.Maintain())
+	}
+}
+
+func (r *rig) partitionsLeft(queue string) string {
+	r.Helper()
+	detail, err := r.b.QueueDetail(r.Context(), DefaultTenant, queue)
+	r.must(err)
+	var names []string
+	for i := range detail.Partitions {
+		names = append(names, detail.Partitions[i].Name)
+	}
+	slices.Sort(names)
+	return strings.Join(names, " ")
+}
+
+// leftAfter lets time pass, and checks which partitions q has then.
+func (r *rig) leftAfter(d int64, want string) {
+	r.Helper()
+	r.idleFor(d)
+	assert.Equal(r, r.partitionsLeft("q"), want)
+}
+
+// finishIn pushes the message "a" to each of some partitions, and completes it as the group g.
+func (r *rig) finishIn(queue string, partitions ...string) {
+	r.Helper()
+	for _, name := range partitions {
+		r.pushTo(queue, name, "a")
+	}
+	got := r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.AutoAck = queue, "g", true })
+	assert.Equal(r, len(got.Messages), len(partitions))
+}
+
+func (r *rig) storePosition(p Position) {
+	r.Helper()
+	p.Queue = "q"
+	out, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, Riders{Positions: []Position{p}})
+	assert.Assert(r, err == nil && out.Success, "%+v, %v", out, err)
+}
+
+func TestR94_AnIdlePartitionGoesAndBeginsAgain(t *testing.T) {
+	r := newIdleRig(t)
+	r.wantFormat("6")
+	r.finishIn("q", "p")
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "late", "new" })
+	r.leftAfter(59*Second, "p")
+	r.reopen()
+	r.leftAfter(5*Minute, "")
+	r.reopen()
+	r.push("a")
+	for _, group := range []string{"g", "late"} {
+		assert.Equal(t, r.popAs(group, 9).want("a").Messages[0].Offset, queend.Offset(0))
+	}
+}
+
+func TestR94_AGroupWhosePartitionsAreGoneIsNotDead(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "p")
+	r.leftAfter(5*Minute, "")
+	groups, err := r.b.ConsumerGroups(t.Context(), DefaultTenant)
+	r.must(err)
+	assert.Equal(t, groups[0].State, GroupStable)
+}
+
+func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
+	for _, c := range []struct {
+		queue, option, partition, format string
+		stays                            int64
+	}{
+		{"plain", "leaseTime=9", "p", "1", 30 * Day},
+		{"orders.fifo", "leaseTime=9", "p", "1", 15 * Minute},
+		{"spread", "spreadPartitions=9", "~0", "5", 15 * Minute},
+		{"parallel", "delivery=parallel", "acme/~", "6", 15 * Minute},
+		{"long.fifo", "partitionIdleSeconds=8640000", "p", "6", 100 * Day},
+	} {
+		t.Run(c.queue, func(t *testing.T) {
+			r := newRig(t, func(c *Config) { c.TxnWindowSeconds = 1 })
+			r.settings(c.queue, append([]string{c.option}, briefOptions...)...)
+			r.finishIn(c.queue, c.partition)
+			r.idleFor(c.stays - Second)
+			assert.Equal(t, r.partitionsLeft(c.queue), c.partition)
+			r.idleFor(c.stays / 2)
+			assert.Equal(t, r.partitionsLeft(c.queue), "")
+			r.wantFormat(c.format)
+		})
+	}
+}
+
+func TestR94_AChangedTimeReachesExistingPartitions(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "p")
+	r.leftAfter(30*Second, "p")
+	r.idleSettings("partitionIdleSeconds=9223372036854775807")
+	r.leftAfter(99*Day, "p")
+	r.idleSettings()
+	r.leftAfter(5*Minute, "")
+}
+
+func TestR94_TheSwitchOfTheBrokerOverrulesTheOption(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.CleanupOff = true })
+	r.idleSettings()
+	r.finishIn("q", "p")
+	r.leftAfter(99*Day, "p")
+	got, err := r.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Merge: true})
+	r.must(err)
+	assert.DeepEqual(t, got.Warnings,
+		[]string{"partitionIdleSeconds has no effect: QUEEN_PARTITION_CLEANUP_ENABLED is false"})
+}
+
+func TestR94_APartitionOutlastsItsDedupWindow(t *testing.T) {
+	r := newIdleRig(t, "dedupWindowSeconds=3600")
+	r.finishIn("q", "p")
+	r.leftAfter(Hour-Second, "p")
+	got, err := r.storeEitherWay([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+	r.must(err)
+	assert.Equal(t, got[0].Status, PushDuplicate)
+	r.leftAfter(5*Minute, "")
+}
+
+func TestR94_APartitionOutlastsItsAckWindow(t *testing.T) {
+	r := newRig(t)
+	r.idleSettings()
+	r.push("a")
+	got := r.pop(1)
+	got.ack("a=completed")
+	r.leftAfter(15*Minute-Second, "p")
+	assert.Assert(t, got.ack("a=completed")[0].Success)
+	r.leftAfter(5*Minute, "")
+}
+
+func TestR94_UnfinishedWorkKeepsItsPartition(t *testing.T) {
+	for delivery, suffix := range map[string]string{"ordered": "", "parallel": "/~"} {
+		t.Run(delivery, func(t *testing.T) {
+			r := newIdleRig(t, "delivery="+delivery)
+			for name, ack := range map[string]string{"dead": "a=dlq", "done": "a=completed", "retry": "a=failed~9000"} {
+				r.pushTo("q", name+suffix, "a")
+				r.pop(1).want("a").ack(ack)
+			}
+			r.pushTo("q", "waiting"+suffix, "b")
+			r.leftAfter(Day, fmt.Sprintf("dead%[1]s retry%[1]s waiting%[1]s", suffix))
+			assert.Equal(t, sortedIDs(r.popReq(func(q *PopRequest) { q.AutoAck = true }).Messages), "a b")
+			_, err := r.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q")})
+			r.must(err)
+			r.leftAfter(2*Day, "")
+		})
+	}
+}
+
+func TestR94_ALeaseOnARemovedMessageKeepsThePartitionUntilItExpires(t *testing.T) {
+	for _, delivery := range []string{"ordered", "parallel"} {
+		t.Run(delivery, func(t *testing.T) {
+			r := newIdleRig(t, "delivery="+delivery, "maxWaitTimeSeconds=1", "leaseTime=3600")
+			r.pushTo("q", "acme/~", "a")
+			r.pop(1).want("a")
+			r.leftAfter(Hour-Second, "acme/~")
+			r.leftAfter(8*Second, "acme/~")
+			r.leftAfter(2*Day, "")
+			assert.Equal(t, len(r.b.Losses()), 1)
+			r.pushTo("q", "acme/~", "b")
+			r.pop(9).want("b").attempt(1)
+		})
+	}
+}
+
+func TestR94_APositionWithMetadataOrPastTheEndKeepsItsPartition(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "ahead", "noted", "plain")
+	r.storePosition(Position{Group: "reader", Partition: "ahead", Offset: 2})
+	r.storePosition(Position{Group: "reader", Partition: "noted", Offset: 1, Metadata: "m"})
+	r.storePosition(Position{Group: "reader", Partition: "plain", Offset: 1})
+	r.leftAfter(Hour, "ahead noted")
+	r.leftAfter(99*Day, "ahead noted")
+	_, _, err := r.b.RemoveGroup(t.Context(), DefaultTenant, "reader", nil, true)
+	r.must(err)
+	r.leftAfter(2*Day, "")
+}
+
+func TestR94_AReaderByOffsetGetsNoShortTimeByDefault(t *testing.T) {
+	r := newIdleRig(t, "partitionIdleSeconds=0", "delivery=parallel")
+	r.finishIn("q", "popped")
+	r.push("a")
+	r.storePosition(Position{Group: "g", Partition: "p", Offset: 1})
+	r.leftAfter(29*Day, "p")
+	r.leftAfter(4*Day, "")
+}
+
+func TestR94_AStartTimeInTheFutureSkipsNothingOnAKnownPartition(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "p")
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "without-cursor", "new" })
+	for _, group := range []string{"without-cursor", "g"} {
+		_, err := r.b.SetSubscription(t.Context(), DefaultTenant, group, r.now+2*Day)
+		r.must(err)
+		r.leftAfter(2*Day-Second, "p")
+	}
+	r.leftAfter(2*Day, "")
+}
+
+func TestR94_TheStateOfAnyQueryKeepsItsPartition(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "a", "b", "c", "d", "e")
+	for _, names := range []string{"d", "ab", "ae"} {
+		at := r.registerStream(DefaultTenant, names, "h")
+		for _, name := range names {
+			at.Partition = r.part(string(name)).UUID.String()
+			r.streamCycle(DefaultTenant, upserts(at, 2, 1), CycleCommitted)
+		}
+	}
+	r.leftAfter(99*Day, "a b d e")
+	r.registerStream(DefaultTenant, "ab", "reset")
+	r.leftAfter(4*Day, "a d e")
+}
+
+func TestSQ28_APartitionStaysWhileItsLastMessageIsAheadOfTheClock(t *testing.T) {
+	c := newClockRig(t, Day)
+	c.idleSettings()
+	c.finishIn("q", "p")
+	c.set(0)
+	c.leftAfter(Day-Minute, "p")
+	c.leftAfter(2*Day, "")
+}
+
+func TestR94_OldHandlesCompleteNothingInANewPartition(t *testing.T) {
+	for _, delivery := range []string{"ordered", "parallel"} {
+		t.Run(delivery, func(t *testing.T) {
+			r := newIdleRig(t, "delivery="+delivery)
+			r.pushTo("q", "acme/~", "a", "b")
+			job := r.pop(1).want("a")
+			job.ack("a=completed")
+			received := r.receive(1, 30).want("b")
+			received.settles(true, "b", ReceiptApplied)
+			r.leftAfter(5*Minute, "")
+
+			r.pushTo("q", "acme/~", "a", "b")
+			r.receive(2, 30).want("a b")
+			received.settles(true, "b", ReceiptDone)
+			assert.Assert(t, !r.ackItems("", ackCallOf(t, job.Messages[0].PartitionUUID, "", "a=completed"))[0].Success)
+			r.pass(Minute)
+			r.pop(9).want("a b")
+		})
+	}
+}
+
+func TestR94_TimersAndTheSpoolCreateAPartitionAgain(t *testing.T) {
+	r := newIdleRig(t)
+	r.finishIn("q", "spooled", "timed")
+	_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{
+		{Queue: "q", Partition: "timed", TxnID: []byte("t"), Payload: []byte("1"), Delay: &Delay{Micros: Hour}},
+	})
+	r.must(err)
+	r.maintenance(true)
+	r.spoolTo("q", "spooled", "s")
+	r.leftAfter(5*Minute, "")
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	r.fireAfter(Hour)
+	assert.Equal(t, sortedIDs(r.popAs("g", 9).Messages), "s t")
+}
+
+func TestR94_AWaitingPopOutlastsItsPartition(t *testing.T) {
+	r := newIdleRig(t, "partitionIdleSeconds=5")
+	r.finishIn("q", "p")
+	waiting := r.parkPoll(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })
+	r.leftAfter(12*Second, "")
+	r.push("b")
+	waiting.gets("b")
+}
+
+func TestR94_TheRateOfAKeyOutlastsItsPartition(t *testing.T) {
+	r := newIdleRig(t)
+	r.pop(1).want("")
+	r.setFlow(FlowPolicy{})
+	r.overrideKey("p", KeyLimits{Rate: FlowRate{Messages: 1, PerSeconds: 3600, Burst: 1}})
+	r.pass(2 * Hour)
+	r.push("a")
+	r.pop(1).want("a").ack("a=completed")
+	r.leftAfter(5*Minute, "")
+	r.push("b")
+	r.pop(1).want("")
+	r.pass(Hour)
+	r.pop(1).want("b")
+}
+
+func TestR94_AMoveTaskLeavesNoPartitionBehind(t *testing.T) {
+	r := newIdleRig(t, "partitionIdleSeconds=0", "delivery=parallel")
+	r.push("a")
+	r.startMove(0)
+	r.moves("COMPLETED 1")
+	r.leftAfter(Hour, "")
+}
+
+func TestR94_OffloadedMessagesKeepTheirPartition(t *testing.T) {
+	r := newOffloadRig(t)
+	r.options(func(o *Options) { o.PartitionIdleSeconds = 1 })
+	r.offloaded("p", "a")
+	r.leftAfter(2*Day, "p")
+	r.pop(1).want("a").ack("a=completed")
+	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
+	r.leftAfter(2*Day, "")
+}
+
+// In each round, the partitions are due for removal when the pushes to half of them begin.
+func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
+	r := newIdleRig(t)
+	names := series("p", 32)
+	for round := range 40 {
+		r.idleFor(8 * Second)
+		r.pass(2 * Minute)
+		var ids []string
+		var running sync.WaitGroup
+		for i, name := range names[round%3*8:][:16] {
+			if i == round%16 {
+				running.Go(func() { assert.Check(t, r.b.Maintain()) })
+			}
+			ids = append(ids, fmt.Sprint(name, "-", round))
+			item := PushItem{Queue: "q", Partition: name, TxnID: []byte(ids[i]), Payload: []byte("1")}
+			running.Go(func() {
+				_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{item})
+				assert.Check(t, err)
+			})
+		}
+		running.Wait()
+		if round%10 == 9 {
+			r.reopen()
+		}
+		slices.Sort(ids)
+		got := r.popReq(func(q *PopRequest) { q.AutoAck = true })
+		assert.Equal(t, sortedIDs(got.Messages), strings.Join(ids, " "))
+	}
+	r.leftAfter(Hour, "")
+}
