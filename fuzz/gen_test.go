@@ -408,6 +408,9 @@ func (g *gen) configure() op {
 	if g.h.Offloads && g.oneIn(2) {
 		o.Set = append(o.Set, broker.Setting{Name: "offloadAfterSeconds", Int: pick(g.Rand, int64(0), 1, 60)})
 	}
+	if g.h.Seed%2 == 0 { // it draws no random number, so that the kept seeds keep their commands
+		o.Set = append(o.Set, broker.Setting{Name: "partitionIdleSeconds", Int: int64(len(o.Set)) * 5})
+	}
 	if g.h.Individual {
 		o.Set = append(o.Set, ackMode(pick(g.Rand, "individual", "individual", "individual", "individual", "cumulative")))
 	}

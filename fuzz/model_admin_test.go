@@ -328,12 +328,30 @@ func (m *model) mayGo(p *mPart) bool {
 	if m.rules.CleanupDays == 0 || p.start < p.end() || m.hasDeadLetters(p) {
 		return false
 	}
-	for _, r := range p.cursors {
-		if r.live(m.clock()) {
+	if m.stream != nil && len(m.stream.state[p.uuid]) > 0 {
+		return false
+	}
+	for _, g := range p.q.groups {
+		r := p.cursors[g]
+		if r == nil {
+			continue
+		}
+		if r.live(m.clock()) || r.committed >= p.end() || p.metadata[g] != "" {
 			return false
 		}
 	}
-	return max(p.created, p.lastTime(), p.lastUse)+m.rules.CleanupDays*broker.Day < m.clock()+second
+	idleUntil := max(p.created, p.lastTime(), p.lastUse) + m.idleTime(p.q)
+	return max(idleUntil, p.lastTime()+m.ackWindow(p.q)) < m.clock()+second
+}
+
+func (m *model) idleTime(q *mQueue) int64 {
+	switch {
+	case q.opts.PartitionIdleSeconds > 0:
+		return q.opts.PartitionIdleSeconds * second
+	case q.opts.SpreadPartitions > 0:
+		return 15 * broker.Minute
+	}
+	return m.rules.CleanupDays * broker.Day
 }
 
 func (m *model) hasDeadLetters(p *mPart) bool {

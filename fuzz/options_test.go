@@ -69,6 +69,8 @@ func setOption(o *broker.Options, s broker.Setting) {
 		number(&o.SpreadPartitions, 0)
 	case "offloadAfterSeconds":
 		number(&o.OffloadAfterSeconds, 0)
+	case "partitionIdleSeconds":
+		number(&o.PartitionIdleSeconds, 0)
 	case "priorities":
 		toggle(&o.Priorities, false)
 	case "onExpiry":

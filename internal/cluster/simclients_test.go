@@ -253,6 +253,7 @@ func (s *sim) useSideQueue() {
 	switch n := s.random.IntN(20); {
 	case n < 4:
 		s.configure(queue,
+			broker.Setting{Name: "partitionIdleSeconds", Int: int64(n)},
 			broker.Setting{Name: "retentionEnabled", Bool: true}, broker.Setting{Name: "retentionSeconds", Int: 1 + s.random.Int64N(4)},
 			broker.Setting{Name: "completedRetentionSeconds", Int: s.random.Int64N(2)}, broker.Setting{Name: "deadLetterRetentionSeconds", Int: 2},
 			broker.Setting{Name: "dedupWindowSeconds", Int: simIDWindow}, broker.Setting{Name: "encryptionEnabled", Bool: s.chance(0.3)})

@@ -30,7 +30,7 @@ type call struct {
 	Batch int       // pop
 	Auto  bool      // pop: with autoAck
 	Keep  int64     // configure: completedRetentionSeconds; 0: none
-	N     int64     // configure: leaseTime; advance and timers: seconds; receipts, jobs and filter: a step
+	N     int64     // configure: leaseTime; advance and timers: seconds; receipts, jobs, idle and filter: a step
 	On    bool      // spool, pause; replay: only to its group
 	Name  string    // purge: a partition; otherwise see keyedCalls
 	Of    string    // replay: id of the dead letter
@@ -228,6 +228,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		err = r.passExpired(ctx, out)
 	case "receipts":
 		err = r.receiptStep(ctx, c.N)
+	case "idle":
+		err = r.idleStep(ctx, c.N)
 	case "jobs":
 		err = r.jobsStep(ctx, c.N)
 	case "filter":

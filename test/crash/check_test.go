@@ -67,6 +67,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	c.checkFlow(string(format))
 	c.checkFilter()
 	c.checkReceipts(string(format))
+	c.checkIdle(string(format))
 	c.checkJobs(string(format))
 	ctx, cancel := context.WithCancel(context.Background())
 	if !whole {

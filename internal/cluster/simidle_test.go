@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"queend/broker"
+)
+
+func TestScriptedANewLeaderRemovesAnIdlePartitionAfterItsDedupWindowR94(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, _ []*simMember) {
+		item := broker.PushItem{Queue: "idle", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}
+		push := func(want broker.PushStatus) {
+			var got []broker.PushResult
+			s.do(func() {
+				s.request("push", func(ctx context.Context, b *simBroker) (err error) {
+					got, err = b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
+					return err
+				})
+			})
+			s.require(len(got) == 1 && got[0].Status == want && got[0].Offset == 0, "R94: the push has %+v", got)
+		}
+		s.do(func() {
+			s.configure(item.Queue, broker.Setting{Name: "partitionIdleSeconds", Int: 1},
+				broker.Setting{Name: "maxWaitTimeSeconds", Int: 1}, broker.Setting{Name: "dedupWindowSeconds", Int: 60})
+		})
+		for _, restart := range []bool{false, true} {
+			push(broker.PushQueued)
+			s.replaceLeader(leader, restart)
+			leader = s.awaitAgreement()
+			s.runFor(10 * time.Second)
+			push(broker.PushDuplicate)
+			s.runFor(2 * time.Minute)
+		}
+		push(broker.PushQueued)
+	})
+}

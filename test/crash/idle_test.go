@@ -1,0 +1,105 @@
+//go:build linux
+
+package crash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"queend/broker"
+	"queend/test/fusedisk"
+)
+
+const idleQueue = "idle"
+
+// idleScript has every call of TestPowerCutWhileAnIdlePartitionIsRemoved, with the messages and offsets that a pop gets
+// after it. The offset of c shows that the partition was removed, and that its cursor has not come back.
+var idleScript = []struct{ op, txn, leaves string }{
+	{"configure", "", ""},
+	{"push", "a", "a0"},
+	{op: "checkpoint"},
+	{"push", "b", "a0b1"},
+	{"consume", "", ""},
+	{op: "checkpoint"},
+	{op: "wait"},
+	{"push", "c", "c0"},
+	{op: "checkpoint"},
+}
+
+func TestPowerCutWhileAnIdlePartitionIsRemoved(t *testing.T) {
+	m := newMount(t, fusedisk.ChangesOnly)
+	for i, mode := range modes {
+		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync, writerOf(i), useIdlePartition) })
+	}
+}
+
+func useIdlePartition(s *session) {
+	for i, step := range idleScript {
+		switch step.op {
+		case "checkpoint":
+			s.checkpoint()
+		case "wait":
+			s.advance(1000) // longer than the ack window
+			s.checkpoint()
+		default:
+			s.do(call{Op: "idle", N: int64(i)})
+		}
+	}
+	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
+	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
+	s.do(call{Op: "spool", On: false})
+	s.do(call{Op: "drain"})
+	s.do(call{Op: "close"})
+}
+
+// idleStep carries out a step of idleScript.
+func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
+	switch step := idleScript[i]; step.op {
+	case "configure":
+		settings := []broker.Setting{
+			{Name: "partitionIdleSeconds", Int: 1}, {Name: "dedupWindowSeconds", Int: 1},
+			{Name: "retentionEnabled", Bool: true}, {Name: "completedRetentionSeconds", Int: 1},
+		}
+		request := broker.Configure{Tenant: broker.DefaultTenant, Queue: idleQueue, Settings: settings}
+		_, err = r.b.Configure(ctx, request)
+	case "push":
+		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems([]item{{idleQueue, "p", step.txn}}))
+	case "consume":
+		_, err = r.consumeIdle(ctx)
+	}
+	return err
+}
+
+func (r *rig) consumeIdle(ctx context.Context) (messages string, err error) {
+	got, err := r.b.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: idleQueue, Batch: 9, AutoAck: true})
+	if err != nil {
+		return "", err
+	}
+	for _, m := range got.Messages {
+		messages += fmt.Sprintf("%s%d", m.TxnID, m.Offset)
+	}
+	return messages, nil
+}
+
+// checkIdle checks that the removal of a partition loses and repeats nothing (R94). format is the text of the image's
+// FORMAT file.
+func (c *checker) checkIdle(format string) {
+	got := ""
+	setup, err := c.r.b.QueueSetup(broker.DefaultTenant, idleQueue)
+	refusal, refused := errors.AsType[*broker.Refusal](err)
+	absent := refused && refusal.Code == broker.CodeNotFound
+	if !absent && c.must("setup", err) {
+		if setup.Options.PartitionIdleSeconds != 1 || format < "queend 6\n" {
+			c.fail("partitionIdleSeconds is %d, and FORMAT has %q", setup.Options.PartitionIdleSeconds, format)
+		}
+		got, err = c.r.consumeIdle(context.Background())
+		c.must("pop", err)
+	}
+	possible := possibleStates(c.certain, "idle", func(step int64) string { return idleScript[step].leaves })
+	if !slices.Contains(possible, got) {
+		c.fail("the queue with an idle partition has %q, possible: %q", got, possible)
+	}
+}
