@@ -325,8 +325,12 @@ conformance-follower: test-broker ## like conformance-cluster, but only through 
 conformance-offload: ## run the black-box suite against brokers that offload every message at once, with a cache of one chunk
 	QUEEND_OFFLOAD=1 $(GOTEST) -parallel 8 -v ./test/conformance
 
-conformance-offload-short: ## like conformance-offload, for the rules about reading messages
-	QUEEND_OFFLOAD=1 $(GOTEST) $(SHORT) -parallel 8 -run '^Test(R[1-9]|R2[0-9]|R3[01]|R4[0-4]|R7[0-3]|R11[0-4]|A3|S[5-7]|S11|SQ3[0-9])_' ./test/conformance
+conformance-offload-short: ## like conformance-offload, for the rules about reading messages, with packed partitions
+	QUEEND_PACK=1 QUEEND_OFFLOAD=1 $(GOTEST) $(SHORT) -parallel 8 -run '^Test(R[1-9]|R2[0-9]|R3[01]|R4[0-4]|R7[0-3]|R11[0-4]|A3|S[5-7]|S11|SQ3[0-9])_' ./test/conformance
+
+test-packed: ## run the black-box suite and the model test with every eligible partition packed at once
+	QUEEND_PACK=1 $(GOTEST) -parallel 8 ./test/conformance
+	QUEEND_PACK=1 $(IN_MEMORY) $(GOTEST) ./fuzz
 
 # By default, a worker spends up to a minute on shrinking each input that reaches new code.
 fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs such as 1000x)

@@ -35,6 +35,7 @@ type setup struct {
 	Filters         bool // most named groups have a filter
 	Bucket          bool // the broker has a continuous backup, which is restored in the end
 	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
+	Packs           bool // every eligible partition is packed at once
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -108,6 +109,7 @@ func (h *harness) open() error {
 	}
 	h.b = b
 	h.offloader().Eager = h.Offloads
+	h.offloader().State.PackEagerly = h.Packs
 	h.m.forgetLosses()
 	h.m.recallDeliveries()
 	h.m.emptyBuckets()

@@ -76,6 +76,8 @@ func (p *simProcess) currentBroker() *simBroker {
 		p.endBroker()
 		p.broker = &simBroker{tenure: t, process: p}
 		offloaderOf(t.replica.Broker).Eager = p.sim.bucket != nil && p.sim.bucket.eager
+		svc := offloaderOf(t.replica.Broker)
+		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
 	}
 	return p.broker
 }

@@ -16,6 +16,9 @@ import (
 // eager gives each broker a bucket, to which it offloads every message at once, and a cache of one chunk (OS23).
 var eager = os.Getenv("QUEEND_OFFLOAD") != ""
 
+// packed makes each broker flush every message and pack its partition at once.
+var packed = os.Getenv(harness.PackVariable) != ""
+
 // localOnly skips the rest of a test, which cannot hold for offloaded messages.
 func localOnly(t *testing.T, reason string) {
 	t.Helper()
@@ -26,7 +29,7 @@ func localOnly(t *testing.T, reason string) {
 
 // programEdits returns what the suite changes in the program.
 func programEdits() []harness.Edit {
-	if eager {
+	if eager || packed {
 		return harness.EagerOffloading()
 	}
 	return nil
@@ -34,7 +37,7 @@ func programEdits() []harness.Edit {
 
 // useEditedProgram builds the program with those edits in dir, for all brokers of both runs.
 func useEditedProgram(dir string) error {
-	if !eager || *throughLoop {
+	if programEdits() == nil || *throughLoop {
 		return nil
 	}
 	program, err := harness.BuildEdited(dir, programEdits())
@@ -42,13 +45,19 @@ func useEditedProgram(dir string) error {
 }
 
 // offloadIfEager makes a broker that is not started yet offload to a bucket in dir, unless it has a bucket already.
+// It also passes packed on.
 func (b *broker) offloadIfEager(dir string) error {
+	if packed {
+		for _, m := range b.members() {
+			m.Defaults = append(m.Defaults, harness.PackVariable+"=1")
+		}
+	}
 	if !eager || slices.ContainsFunc(b.Env, func(v string) bool { return strings.HasPrefix(v, "QUEEN_OBJECT_URL=") }) {
 		return nil
 	}
 	bucket := filepath.Join(dir, "bucket")
 	for _, m := range b.members() {
-		m.Defaults = append(bucketAt(bucket), "QUEEN_OBJECT_CACHE_MB=1", harness.EagerVariable+"=1")
+		m.Defaults = append(slices.Concat(m.Defaults, bucketAt(bucket)), "QUEEN_OBJECT_CACHE_MB=1", harness.EagerVariable+"=1")
 	}
 	return os.Mkdir(bucket, 0o700)
 }

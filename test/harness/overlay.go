@@ -80,6 +80,9 @@ func SettableClock() []Edit {
 // EagerVariable, if set, makes a program with EagerOffloading offload.
 const EagerVariable = "QUEEND_EAGER"
 
+// PackVariable, if set, makes that program flush as often, and pack every eligible partition at once.
+const PackVariable = "QUEEND_PACK"
+
 // EagerOffloading returns edits that make the program offload all messages at once, whatever the options of their
 // queues. A push that a goroutine serves is offloaded before its response, and any other message within a moment.
 //
@@ -94,13 +97,17 @@ func EagerOffloading() []Edit {
 		{File: jobs, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
 		{File: jobs, Old: "\tb.store.StartDigests()\n", New: `b.store.StartDigests()
 			b.offloader.Eager = os.Getenv("` + EagerVariable + `") != ""
+			b.engine.Locked(func() { b.engine.State.PackEagerly = os.Getenv("` + PackVariable + `") != "" })
 			b.engine.Start(engine.Task{Job: engine.JobOffload, Every: 50 * time.Millisecond, Run: b.offloadAll})
 		`},
 		{File: jobs, Old: "// Maintain does", New: `func (b *Broker) offloadAll() error {
-			if !b.offloader.Eager {
+			if !b.offloader.Eager && !b.engine.State.PackEagerly {
 				return nil
 			}
 			_, err := b.store.Flush()
+			if !b.offloader.Eager {
+				return err
+			}
 			return cmp.Or(err, b.offloader.RunIfDue())
 		}
 

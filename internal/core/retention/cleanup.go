@@ -1,28 +1,113 @@
 package retention
 
-import "queend/internal/core/state"
+import (
+	"strings"
 
-// idleUntil returns when a partition may be removed if it stays unused (R94).
+	"queend/internal/base/sqsheader"
+	"queend/internal/core/state"
+)
+
+// shortIdleTime is the default of partitionIdleSeconds in queues for jobs and in those of the SQS API.
+const shortIdleTime = 15 * state.Minute
+
+// leaseGrace is how long an expired lease keeps its partition, so that package loss can count its messages.
+const leaseGrace = 10 * state.Second
+
+// idleTime returns how long the partitions of a queue stay after their last use. The short default is derived and not
+// stored, so it reaches the queues of earlier versions and needs no data format.
+func (svc *Service) idleTime(q *state.Queue) int64 {
+	switch {
+	case q.Options.PartitionIdleSeconds > 0:
+		return q.Options.PartitionIdleSeconds * state.Second
+	case q.Options.HasPools(), strings.HasSuffix(q.Name, sqsheader.FIFOSuffix): // a standard SQS queue has pools
+		return shortIdleTime
+	}
+	return svc.longIdleTime()
+}
+
+func (svc *Service) longIdleTime() int64 { return max(svc.Config.CleanupDays, 1) * state.Day }
+
+func lastActivity(p *state.Partition) int64 { return max(p.Created, p.LastPush, p.LastUse) }
+
+// idleUntil returns the earliest time at which a partition may be removed if it stays unused, or Never (R94).
 func (svc *Service) idleUntil(p *state.Partition) int64 {
-	if svc.Config.CleanupOff || !p.Listed || p.Queue.Name == state.SpoolQueue {
+	q := p.Queue
+	managedElsewhere := p == q.DeadLetterPartition || q.Name == state.TimersQueue || q.Name == state.SpoolQueue
+	if svc.Config.CleanupOff || managedElsewhere {
 		return state.Never
 	}
-	return max(p.Created, p.LastPush, p.LastUse) + max(svc.Config.CleanupDays, 1)*state.Day + 1
+	// A cluster's window is endless until its first leader has set it, and a timer must not wait for that.
+	floor := min(svc.TxnWindow(), svc.Config.TxnWindowSeconds*state.Second)
+	return max(lastActivity(p)+svc.idleTime(q), p.LastPush+state.AckWindow(&q.Options, floor)) + 1
 }
 
+// mayRemove reports whether a partition may be removed at now (R94). It ignores the runs, which differ between the
+// members of a cluster.
 func (svc *Service) mayRemove(p *state.Partition, now int64) bool {
-	return isUnused(p, now) && now >= svc.idleUntil(p)
-}
-
-// isUnused reports whether a partition has no messages, dead letters or live leases.
-func isUnused(p *state.Partition, now int64) bool {
-	if !p.Empty() || p.DeadLetters > 0 {
+	if !p.Empty() || p.DeadLetters > 0 || now < svc.idleUntil(p) {
 		return false
 	}
-	for cur := range p.Cursors.All() {
-		if cur.Leased(now) || cur.Jobs() != nil {
+	hasIDs := p.LastPush > 0 && now <= p.LastPush+state.AckWindow(&p.Queue.Options, svc.TxnWindow())
+	// After a step back of the system clock, only the partition keeps createdAt from falling (SQ28).
+	aheadOfClock := svc.State.Clock.CreatedAt(p.UUID, p.LastPush) >= svc.State.Clock.Wall(now)
+	_, leaseEnd := p.LeasedIDs(now - leaseGrace)
+	if hasIDs || aheadOfClock || leaseEnd != state.Never {
+		return false
+	}
+	for g := range p.Queue.AllGroups {
+		if svc.groupNeeds(g, p, now) {
 			return false
 		}
 	}
-	return true
+	return !svc.State.HasStreamState(p)
+}
+
+// groupNeeds reports whether a group would lose something if an empty partition were replaced by a new one, on which it
+// begins at Group.Start.
+func (svc *Service) groupNeeds(g *state.Group, p *state.Partition, now int64) bool {
+	cur := p.Cursors.Find(g.ID)
+	if cur == nil {
+		return max(g.SeedFor(p), now) != max(g.Start, now)
+	}
+	pastTheEnd := cur.Committed >= p.End
+	if pastTheEnd || g.Start > now || p.Metadata(g.ID) != "" {
+		return true
+	}
+	// A reader by offset would skip messages if the offsets began again, so it never gets a short time unasked.
+	byDefault := p.Queue.Options.PartitionIdleSeconds == 0
+	return byDefault && mayReadByOffset(g, p, cur) && now <= lastActivity(p)+svc.longIdleTime()
+}
+
+// mayReadByOffset reports whether only positions or seeks can have moved a cursor. Filters and the move tasks of queue
+// mode pass messages without a delivery too, and jobs have no positions.
+func mayReadByOffset(g *state.Group, p *state.Partition, cur *state.Cursor) bool {
+	return cur.LastDelivery == 0 && g.Name != state.QueueMode && g.Filter == nil && !p.HoldsJobs()
+}
+
+// cleanupDue returns when to try to remove an empty partition. Many things can keep one, and none reports its end, so
+// the attempts go on at growing intervals.
+func (svc *Service) cleanupDue(p *state.Partition) int64 {
+	due, now := svc.idleUntil(p), svc.Now()
+	if due > now || svc.removes(p, now) {
+		return due
+	}
+	return now + min(max((now-due)/4, state.Minute), state.Day)
+}
+
+func (svc *Service) removes(p *state.Partition, now int64) bool {
+	return svc.Plans() && svc.mayRemove(p, now)
+}
+
+// removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
+func (svc *Service) removeOrWatch(parts []*state.Partition) {
+	rec := svc.Begin()
+	for _, p := range parts {
+		p.RetentionDue, p.RetentionAt = false, 0
+		if svc.removes(p, rec.Timestamp) {
+			rec.Add(&state.PartitionGone{ID: p.ID})
+		} else {
+			svc.Watch(p)
+		}
+	}
+	svc.Commit(rec)
 }

@@ -60,20 +60,6 @@ func (svc *Service) tryStep(step []queend.PartitionID, exactLosses bool) error {
 	})
 }
 
-// removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
-func (svc *Service) removeOrWatch(parts []*state.Partition) {
-	rec := svc.Begin()
-	for _, p := range parts {
-		p.RetentionDue, p.RetentionAt = false, 0
-		if svc.removes(p, rec.Timestamp) {
-			rec.Add(&state.PartitionGone{ID: p.ID})
-		} else {
-			svc.Watch(p)
-		}
-	}
-	svc.Commit(rec)
-}
-
 // removal is what one hold of the lock plans.
 type removal struct {
 	rec, local  *state.Record // for messages and for ids; the same on a single node

@@ -152,20 +152,6 @@ func (svc *Service) dueAt(p *state.Partition) int64 {
 	return min(svc.retainDue(p), svc.cleanupDue(p))
 }
 
-// cleanupDue returns when to try to remove an empty partition. Many things can keep one, and none reports its end, so
-// the attempts go on at growing intervals.
-func (svc *Service) cleanupDue(p *state.Partition) int64 {
-	due, now := svc.idleUntil(p), svc.Now()
-	if due > now || svc.removes(p, now) {
-		return due
-	}
-	return now + min(max((now-due)/4, state.Minute), state.Day)
-}
-
-func (svc *Service) removes(p *state.Partition, now int64) bool {
-	return svc.Plans() && svc.mayRemove(p, now)
-}
-
 // retainDue returns the earliest time at which messages or ids of a partition may expire, or
 // Never.
 func (svc *Service) retainDue(p *state.Partition) int64 {

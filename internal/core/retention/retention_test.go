@@ -49,16 +49,14 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 func TestARoundRestsOnlyAfterAFullStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		svc, p := newService(t)
-		for name, list := range map[string]*[]queend.PartitionID{"due": &svc.Due, "idle": &svc.idle} {
-			for _, n := range []int{retainStep - 1, retainStep} {
-				for i := range queend.PartitionID(n) {
-					*list = append(*list, p.ID+i)
-				}
-				svc.Budget.NoteWait(engine.LongWait)
-				began := time.Now() // in the bubble, it advances only during a sleep
-				svc.Run()
-				assert.Check(t, time.Since(began) > 0 == (n == retainStep), "%d %s partitions", n, name)
+		for _, n := range []int{retainStep - 1, retainStep} {
+			for i := range queend.PartitionID(n) {
+				svc.Due = append(svc.Due, p.ID+i)
 			}
+			svc.Budget.NoteWait(engine.LongWait)
+			began := time.Now() // in the bubble, it advances only during a sleep
+			svc.Run()
+			assert.Check(t, time.Since(began) > 0 == (n == retainStep), "%d partitions", n)
 		}
 	})
 }

@@ -93,6 +93,9 @@ func (v *PartitionGone) apply(s *State, _ int64) {
 func (s *State) dropPartition(p *Partition) {
 	s.touchPartition(p)
 	s.Observer.PartitionRemoving(p)
+	for g := range p.Queue.AllGroups {
+		g.noteJobs(p.ID, false)
+	}
 	s.TailBytes.Add(-p.CurrentTail().Bytes)
 	s.dropRuns(p, p.Runs())
 	s.dropCold(p, p.End)
