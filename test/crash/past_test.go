@@ -4,6 +4,7 @@ package crash
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	"queend/broker"
@@ -15,7 +16,8 @@ import (
 //
 // With log.SyncAlways every response is certain. In the other modes a response is certain once
 // the log has been synced after it; with log.SyncInterval a spooled push is certain at once,
-// because the spool is synced. Unsynced writes may be lost, but only as a suffix: if one is
+// because the spool is synced, and with log.SyncNever only once a later drain is certain,
+// because it is not. Unsynced writes may be lost, but only as a suffix: if one is
 // gone, so is every request that was sent after its response.
 type past struct {
 	certain *history // without the responses that the cut may undo
@@ -48,17 +50,28 @@ func syncedThrough(ops []fusedisk.Step) int {
 	return through
 }
 
-// through returns the history without the responses that arrived after step.
+// through returns the history without the responses that may be undone if the log is synced through step.
 func (h *history) through(step int, sync log.SyncMode) *history {
 	out := &history{}
 	for _, e := range h.events {
 		own := *e
-		if e.done > step && !(sync == log.SyncInterval && e.spooled()) {
+		certain := e.done <= step
+		if e.spooled() {
+			certain = sync == log.SyncInterval || h.drainedBetween(e.done, step)
+		}
+		if !certain {
 			own.done, own.reply = never, reply{}
 		}
 		out.events = append(out.events, &own)
 	}
 	return out
+}
+
+// drainedBetween reports whether a drain has begun and succeeded between two steps.
+func (h *history) drainedBetween(from, through int) bool {
+	return slices.ContainsFunc(h.events, func(e *event) bool {
+		return e.Op == "drain" && e.sent >= from && e.done <= through
+	})
 }
 
 // spooled reports whether a push was answered from the spool.
@@ -141,4 +154,22 @@ func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
 			t.Errorf("after %d steps the log is synced through %d, want %d", steps, got, want)
 		}
 	}
+}
+
+func TestAnUnsyncedSpooledPushIsCertainOnceItsDrainIs(t *testing.T) {
+	spooled := &event{call: call{Op: "push"}, sent: 2, done: 3}
+	spooled.Pushed = []pushed{{Status: broker.PushBuffered}}
+	drain := call{Op: "drain"}
+	h := &history{events: []*event{{call: drain, done: 1}, spooled, {call: drain, sent: 5, done: 7}}}
+	f := func(sync log.SyncMode, step int, want bool) {
+		t.Helper()
+		certain := h.through(step, sync).events[1].done != never
+		if certain != want {
+			t.Errorf("mode %v, synced through %d: certain is %v, want %v", sync, step, certain, want)
+		}
+	}
+	f(log.SyncInterval, 0, true)
+	f(log.SyncNever, 4, false)
+	f(log.SyncNever, 6, false)
+	f(log.SyncNever, 7, true)
 }
