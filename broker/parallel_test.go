@@ -83,6 +83,27 @@ func TestAHandleNamesOneJobP5(t *testing.T) {
 	r.pop(3).want("c").attempt(2)
 }
 
+func TestHandlesWorkUpToTheHighestPartitionNumberP5(t *testing.T) {
+	r := newRig(t)
+	r.settings("q", "delivery=parallel", "leaseTime=60")
+	for i, number := range []queend.PartitionID{1<<32 - 1, 1 << 32, 1<<33 - 1, 1<<40 - 1} {
+		r.b.engine.Locked(func() { r.b.engine.State.LastPartition = number - 1 })
+		r.pushTo("q", strings.Repeat("p", i+1)+"/~", "a", "b")
+		r.flushed()
+		got := r.pop(2).want("a b")
+		a, b := got.Messages[0].JobHandle, got.Messages[1].JobHandle
+		assert.Assert(t, a != b, "partition %d", number)
+		r.reopen()
+
+		renewed, _, err := r.b.ExtendPartitions(t.Context(), DefaultTenant, got.LeaseID.String(), 600, []queend.ID{b})
+		r.must(err)
+		assert.DeepEqual(t, renewed, []queend.ID{b})
+		r.pass(61 * Second)
+		r.pop(2).want("a").settleJobs("completed")
+		assert.Assert(t, r.ackItems("", got.itemsFor("completed")[1:])[0].Success)
+	}
+}
+
 func TestAWorkerWithPlacesGetsAJobForEachP5(t *testing.T) {
 	r := newParallelRig(t, series("j", 200))
 	r.pushTo("q", "other/~", series("j", 200)...)
