@@ -88,13 +88,55 @@ func TestR94_AnIdlePartitionGoesAndBeginsAgain(t *testing.T) {
 	}
 }
 
+// wantGroupStates checks the states of the groups of q, in the order of their names, and that their diagnoses agree.
+func (r *rig) wantGroupStates(want ...GroupState) {
+	r.Helper()
+	groups, err := r.b.ConsumerGroups(r.Context(), DefaultTenant)
+	r.must(err)
+	assert.Equal(r, len(groups), len(want))
+	for i := range groups {
+		assert.Equal(r, groups[i].State, want[i])
+		found, err := r.b.Diagnose(r.Context(), DefaultTenant, "q", groups[i].Group)
+		r.must(err)
+		assert.Equal(r, found.NeverConsumed, want[i] == GroupDead)
+	}
+}
+
 func TestR94_AGroupWhosePartitionsAreGoneIsNotDead(t *testing.T) {
+	for _, delivery := range []string{"ordered", "parallel"} {
+		t.Run(delivery, func(t *testing.T) {
+			r := newIdleRig(t, "delivery="+delivery)
+			r.finishIn("q", "acme/~")
+			r.popReq(func(q *PopRequest) { q.Group, q.Mode = "typo", "new" })
+			r.leftAfter(5*Minute, "")
+			r.wantGroupStates(GroupStable, GroupDead)
+			r.reopen()
+			r.push("b")
+			r.wantGroupStates(GroupStable, GroupDead)
+		})
+	}
+}
+
+func TestR94_TheRecordOfDeliveriesIsWrittenOnceAndGoesWithItsGroup(t *testing.T) {
 	r := newIdleRig(t)
+	for _, deleteMetadata := range []bool{false, true} {
+		before := r.b.engine.State.LastVersion
+		for range 2 {
+			r.finishIn("q", "a", "b")
+			r.leftAfter(5*Minute, "")
+		}
+		assert.Equal(t, r.b.engine.State.LastVersion, before+1)
+		_, _, err := r.b.RemoveGroup(t.Context(), DefaultTenant, "g", nil, deleteMetadata)
+		r.must(err)
+		assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+		r.popAs("g", 1)
+		r.wantGroupStates(GroupDead)
+	}
 	r.finishIn("q", "p")
 	r.leftAfter(5*Minute, "")
-	groups, err := r.b.ConsumerGroups(t.Context(), DefaultTenant)
+	_, err := r.b.DeleteQueue(t.Context(), DefaultTenant, "q")
 	r.must(err)
-	assert.Equal(t, groups[0].State, GroupStable)
+	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
 }
 
 func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
@@ -114,9 +156,10 @@ func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 			r.finishIn(c.queue, c.partition)
 			r.idleFor(c.stays - Second)
 			assert.Equal(t, r.partitionsLeft(c.queue), c.partition)
+			r.wantFormat(c.format)
 			r.idleFor(c.stays / 2)
 			assert.Equal(t, r.partitionsLeft(c.queue), "")
-			r.wantFormat(c.format)
+			r.wantFormat(max(c.format, "4")) // a row records that the group has consumed
 		})
 	}
 }

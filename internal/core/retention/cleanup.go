@@ -101,13 +101,33 @@ func (svc *Service) removes(p *state.Partition, now int64) bool {
 // removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
 func (svc *Service) removeOrWatch(parts []*state.Partition) {
 	rec := svc.Begin()
+	noted := map[*state.Group]bool{}
 	for _, p := range parts {
 		p.RetentionDue, p.RetentionAt = false, 0
 		if svc.removes(p, rec.Timestamp) {
+			svc.noteConsumers(rec, p, noted)
 			rec.Add(&state.PartitionGone{ID: p.ID})
 		} else {
 			svc.Watch(p)
 		}
 	}
 	svc.Commit(rec)
+}
+
+// noteConsumers records which groups have had a delivery from a partition that rec removes, so that they are not taken
+// for unused (S7). noted has the groups that rec has already dealt with.
+func (svc *Service) noteConsumers(rec *state.Record, p *state.Partition, noted map[*state.Group]bool) {
+	if svc.RequireFormat(state.FormatKeyed) != nil {
+		return // cluster version 1 has no rows
+	}
+	for cur := range p.Cursors.All() {
+		g := svc.State.Groups[cur.Group]
+		if g == nil || cur.LastDelivery == 0 || noted[g] {
+			continue
+		}
+		noted[g] = true
+		if !svc.State.ConsumedEarlier(g) {
+			svc.State.SetHiddenRow(rec, g.ConsumedRow(), "true")
+		}
+	}
 }

@@ -43,6 +43,7 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 // planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration
 // gets a new number, and does not hold back retention until the next pop.
 func (svc *Service) planDeleteGroup(rec *state.Record, g *state.Group, deleteMetadata bool) {
+	svc.State.ForgetConsumed(rec, g)
 	rec.Add(&state.GroupGone{ID: g.ID})
 	if deleteMetadata {
 		return

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"queend"
@@ -38,6 +39,9 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 			existed = true
 			engine.NoteChangeTime(ctx, rec)
 			svc.producer.NoteDeletion(rec, q)
+			for _, group := range slices.Sorted(maps.Keys(q.Groups)) { // a simulation needs a fixed order
+				svc.State.ForgetConsumed(rec, q.Groups[group])
+			}
 			rec.Add(&state.QueueGone{ID: q.ID})
 		}
 		lsn = svc.Commit(rec)

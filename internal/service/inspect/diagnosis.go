@@ -91,7 +91,7 @@ type Finding struct {
 type Diagnosis struct {
 	Queue, Group  string
 	Healthy       bool // no finding is a problem
-	NeverConsumed bool // the group has received no message of a partition that still exists
+	NeverConsumed bool // the group has received no message yet
 	Lag           int64
 	OldestAge     int64     // the age of the oldest waiting message; set only if Lag > 0
 	Findings      []Finding // at least one; problems first

@@ -40,7 +40,7 @@ type survey struct {
 	jobs          jobSurvey
 	oldestOrdered int64 // like oldest without jobs; may be an estimate
 
-	delivered bool // the group has received a message of a partition that still exists
+	delivered bool // the group has received a message
 }
 
 // tally counts the partitions in some condition and their messages, and keeps one as an example.
@@ -113,6 +113,9 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 				}
 			})
 		}
+	}
+	if !v.delivered { // after the walk, during which a partition may have been removed
+		svc.LockedFor(engine.JobOf(ctx), func() { v.delivered = svc.State.ConsumedEarlier(g) })
 	}
 	v.reads = reads
 	return v, err

@@ -122,7 +122,7 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		row.Mode, row.Since, row.Created, row.Conflation = g.Mode, g.Start, g.Created, g.Conflation
 		row.Consumers = delivery.CountParked(g)
 		filter = g.Filter
-		if row.Cursors == 0 && delivery.Of(g).Progress.Total > 0 { // its cursors went with their partitions (R94)
+		if svc.State.ConsumedEarlier(g) {
 			row.State = GroupStable
 		}
 		if found {
