@@ -58,7 +58,7 @@ func (b *Broker) checkSettings() error {
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
 	b.engine.StartWheel()
-	b.store.RestoreWith(b.retention.Watch)
+	b.store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
 	b.spread.Restore()

@@ -60,7 +60,7 @@ func FindChains(dir string) (Found, error) {
 		for n, e := range files {
 			found.Serial = max(found.Serial, n)
 			path := filepath.Join(dir, e.Name())
-			info, err := Read(path, nil)
+			info, err := readFrames(path, nil)
 			if err == nil && (info.Serial != n || info.IsBase() != (suffix == ".base")) {
 				err = fmt.Errorf("%w: checkpoint %s is another one's content", datadir.ErrDamaged, path)
 			}

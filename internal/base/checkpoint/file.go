@@ -4,6 +4,7 @@ package checkpoint
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -154,6 +155,27 @@ var errVersion = errors.New("checkpoint format is newer than this program")
 // Read passes every entry of a file to visit, which may be nil. After an error the caller must
 // discard those entries. Corruption wraps datadir.ErrDamaged.
 func Read(path string, visit func(entry []byte) error) (Info, error) {
+	// Another goroutine decompresses the next frame meanwhile, which shortens the start of a large broker.
+	frames := make(chan frame, 1)
+	var info Info
+	var readErr, visitErr error
+	go func() {
+		defer close(frames)
+		info, readErr = readFrames(path, frames)
+	}()
+	for f := range frames {
+		if visitErr == nil {
+			visitErr = f.visitEntries(visit)
+		}
+	}
+	if err := cmp.Or(visitErr, readErr); err != nil {
+		return Info{}, err
+	}
+	return info, nil
+}
+
+// readFrames checks the checksums of a file. Unless to is nil, it also decompresses the frames and sends them there.
+func readFrames(path string, to chan<- frame) (Info, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Info{}, err
@@ -163,7 +185,7 @@ func Read(path string, visit func(entry []byte) error) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	r := &reader{in: bufio.NewReaderSize(f, int(min(st.Size(), 1<<20))), path: path, visit: visit}
+	r := &reader{in: bufio.NewReaderSize(f, int(min(st.Size(), 1<<20))), position: position{path: path}, frames: to}
 	info, err := r.read()
 	if err != nil {
 		return Info{}, err
@@ -181,20 +203,29 @@ func ReadHeader(path string) (Header, error) {
 		return Header{}, err
 	}
 	defer f.Close() //nolint:errcheck // only read from
-	return (&reader{in: f, path: path}).header()
+	return (&reader{in: f, position: position{path: path}}).header()
 }
 
 type reader struct {
-	in    io.Reader
-	path  string
-	at    int64
-	visit func([]byte) error
-	zstd  *zstd.Decoder
-
-	stored, raw []byte // reused between frames
+	position
+	in     io.Reader
+	frames chan<- frame
+	zstd   *zstd.Decoder
+	stored []byte // reused between frames
 }
 
-func (r *reader) damage(format string, args ...any) error {
+// frame holds the entries that end at a position.
+type frame struct {
+	position
+	entries []byte
+}
+
+type position struct {
+	path string
+	at   int64
+}
+
+func (r position) damage(format string, args ...any) error {
 	return &datadir.OffsetError{At: r.at, Err: fmt.Errorf("%w: checkpoint %s: byte %d: %s", datadir.ErrDamaged, r.path, r.at, fmt.Sprintf(format, args...))}
 }
 
@@ -270,16 +301,16 @@ func (r *reader) frame(serial uint64, number uint32, lengths []byte, stored, raw
 	if frameSum(serial, number, lengths, data) != binary.LittleEndian.Uint32(sum[:]) {
 		return r.damage("frame %d does not match its checksum", number)
 	}
-	buf := r.raw[:0]
-	if r.visit != nil || cap(buf) < int(raw) { // visit may keep the entries
-		buf = make([]byte, 0, raw)
+	if r.frames == nil {
+		return nil
 	}
-	entries, err := r.zstd.DecodeAll(data, buf)
+	const slack = 16                                                   // lets the decoder copy whole words
+	entries, err := r.zstd.DecodeAll(data, make([]byte, 0, raw+slack)) // the visitor may keep the entries
 	if err != nil || len(entries) != int(raw) {
 		return r.damage("frame %d does not decode", number)
 	}
-	r.raw = entries
-	return r.entries(entries)
+	r.frames <- frame{r.position, entries}
+	return nil
 }
 
 // take reads n bytes in steps, so that a damaged length allocates little more
@@ -299,16 +330,15 @@ func (r *reader) take(n uint32) ([]byte, error) {
 	return data, nil
 }
 
-// entries visits the entries of a frame.
-func (r *reader) entries(b []byte) error {
-	for len(b) > 0 {
+func (f frame) visitEntries(visit func([]byte) error) error {
+	for b := f.entries; len(b) > 0; {
 		if len(b) < 4 || int64(binary.LittleEndian.Uint32(b)) > int64(len(b)-4) {
-			return r.damage("an entry runs past its frame")
+			return f.damage("an entry runs past its frame")
 		}
 		n := int(binary.LittleEndian.Uint32(b))
-		if r.visit != nil {
-			if err := r.visit(b[4 : 4+n]); err != nil {
-				return r.damage("%v", err)
+		if visit != nil {
+			if err := visit(b[4 : 4+n]); err != nil {
+				return f.damage("%v", err)
 			}
 		}
 		b = b[4+n:]

@@ -81,7 +81,7 @@ func (d *Decoder) Uint() uint64 {
 		d.Buf = buf[1:]
 		return uint64(buf[0])
 	}
-	v, n := binary.Uvarint(d.Buf)
+	v, n := uvarint(d.Buf)
 	if n <= 0 {
 		d.Fail("bad number")
 		return 0
@@ -90,14 +90,27 @@ func (d *Decoder) Uint() uint64 {
 	return v
 }
 
-func (d *Decoder) Int() int64 {
-	v, n := binary.Varint(d.Buf)
-	if n <= 0 {
-		d.Fail("bad number")
-		return 0
+// uvarint is binary.Uvarint. It reads up to eight bytes at once, which is the size of a timestamp.
+func uvarint(buf []byte) (v uint64, n int) {
+	if len(buf) < 8 {
+		return binary.Uvarint(buf)
 	}
-	d.Buf = d.Buf[n:]
-	return v
+	v = binary.LittleEndian.Uint64(buf)
+	lastBytes := ^v & 0x8080808080808080
+	if lastBytes == 0 {
+		return binary.Uvarint(buf)
+	}
+	v &= lastBytes ^ (lastBytes - 1)
+	// These steps close the gaps between groups of 7, 14 and 28 bits.
+	v = v&0x007f007f007f007f | v&0x7f007f007f007f00>>1
+	v = v&0x00003fff00003fff | v&0x3fff00003fff0000>>2
+	v = v&0x000000000fffffff | v&0x0fffffff00000000>>4
+	return v, bits.TrailingZeros64(lastBytes)/8 + 1
+}
+
+func (d *Decoder) Int() int64 {
+	v := d.Uint()
+	return int64(v>>1) ^ -int64(v&1)
 }
 
 func (d *Decoder) Offset() queend.Offset { return queend.Offset(d.Int()) }

@@ -35,7 +35,8 @@ type Service struct {
 	deadLetters map[*state.Queue]bool // queues whose dead letters were added or removed
 	expiring    map[*state.Queue]bool // queues that may have dead letters with a time limit
 
-	timers pageTimers
+	timers     pageTimers
+	watchesAll bool // the partitions from before the start have their timers; running guards it
 }
 
 // New returns a Service.
@@ -191,6 +192,7 @@ func (svc *Service) Run() {
 	if held {
 		return
 	}
+	svc.watchAll()
 	svc.expireDeadLetters()
 	var due []queend.PartitionID
 	var queues []*state.Queue
@@ -235,6 +237,29 @@ func (svc *Service) Run() {
 		}
 	}
 	svc.Report(engine.JobRetention, failed)
+}
+
+// watchAll sets the timers of all partitions in the first round, so that the start need not wait for that.
+func (svc *Service) watchAll() {
+	if svc.watchesAll {
+		return
+	}
+	svc.watchesAll = true
+	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, nil)
+	svc.LockedFor(engine.JobRetention, func() {
+		seen := 0
+		for p := range svc.State.Partitions.AllViews() {
+			svc.Watch(p)
+			seen++
+			if seen%(pageStep*state.PageSize) != 0 {
+				continue
+			}
+			svc.Unlocked(func() { pacer.Rest(0) })
+			if svc.Stopping() {
+				return
+			}
+		}
+	})
 }
 
 // listBlocked lists the partitions of a queue whose retention a group has held back.

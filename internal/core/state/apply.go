@@ -46,6 +46,7 @@ func (v *QueueGone) apply(s *State, _ int64) {
 	}
 	q.DeadLetters = DeadLetterList{}
 	delete(s.Queues, q.ID)
+	s.Partitions.lastQueue = nil
 	if s.Names[q.QueueKey] == q {
 		delete(s.Names, q.QueueKey)
 	}
@@ -77,7 +78,7 @@ func (s *State) insertPartition(p *Partition) {
 	if _, is := splitPriority(p.Name); is {
 		q.PriorityPartitions++
 	}
-	if !s.loading() { // FinishLoad is faster
+	if !s.underived { // Derive is faster
 		q.ByName.add(s.hashName(p.Name), p.ID)
 		s.publicIDs.add(s.hashID(p.UUID), p.ID)
 	}
@@ -278,7 +279,7 @@ func (s *State) insertDeadLetter(l *DeadLetter) {
 }
 
 func (s *State) countDeadLetter(l *DeadLetter, n int32) {
-	if s.loading() { // FinishLoad counts them
+	if s.loading() { // EndLoad counts them
 		return
 	}
 	if p := s.Partitions.Get(l.Partition); p != nil {

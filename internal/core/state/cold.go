@@ -174,7 +174,7 @@ func (v *ColdRunsSet) decode(d *codec.Decoder) {
 	v.Runs = decodeRuns(d, nil)
 }
 
-// apply leaves the counts to FinishLoad, because a checkpoint may have an object after its runs.
+// apply leaves the counts to Derive, because a checkpoint may have an object after its runs.
 func (v *ColdRunsSet) apply(s *State, _ int64) {
 	if p := s.Partitions.Get(v.Partition); p != nil {
 		s.touchPartition(p)

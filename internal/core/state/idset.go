@@ -29,61 +29,63 @@ func InPage(first queend.PartitionID, mask uint64) iter.Seq[queend.PartitionID] 
 // idSet is a sorted set of partition numbers, as a sparse bitmap. Its size depends only on the numbers that it has
 // now. The zero value is empty.
 type idSet struct {
-	lower sortedMap[queend.PartitionID, uint64] // the masks that are not zero, by page; may be nil
-	// The highest page is outside the tree, because new partitions go there, and most queues have no other.
-	top     queend.PartitionID
-	topMask uint64
-	count   int
+	masks sortedMap[queend.PartitionID, uint64] // those that are not zero, by page; nil while one page is enough
+	count int
+
+	// Most accesses are to the same page as the last one, so its mask is cached, and written back later.
+	page  queend.PartitionID
+	mask  uint64
+	dirty bool
 }
 
-func (s *idSet) mask(page queend.PartitionID) (mask uint64) {
-	if page == s.top {
-		return s.topMask
+// turnTo caches a page.
+func (s *idSet) turnTo(page queend.PartitionID) {
+	if page == s.page {
+		return
 	}
-	if page < s.top && s.lower != nil {
-		mask, _ = s.lower.Get(page)
+	if s.masks == nil && s.mask != 0 {
+		s.masks = newSortedMap[queend.PartitionID, uint64]()
 	}
-	return mask
+	if s.masks != nil {
+		s.writeBack()
+		s.mask, _ = s.masks.Get(page)
+	}
+	s.page = page
 }
 
-func (s *idSet) setMask(page queend.PartitionID, mask uint64) {
-	if page > s.top {
-		s.setLower(s.top, s.topMask)
-		s.top = page
+func (s *idSet) writeBack() {
+	if !s.dirty {
+		return
 	}
-	if page == s.top {
-		s.topMask = mask
+	s.dirty = false
+	if s.mask == 0 {
+		s.masks.Delete(s.page)
 	} else {
-		s.setLower(page, mask)
+		s.masks.Set(s.page, s.mask)
 	}
 }
 
-func (s *idSet) setLower(page queend.PartitionID, mask uint64) {
-	if mask != 0 {
-		if s.lower == nil {
-			s.lower = newSortedMap[queend.PartitionID, uint64]()
-		}
-		s.lower.Set(page, mask)
-	} else if s.lower != nil {
-		s.lower.Delete(page)
+// setMask replaces the cached mask, and reports whether that is a change.
+func (s *idSet) setMask(mask uint64) (changed bool) {
+	if mask == s.mask {
+		return false
 	}
+	s.count += bits.OnesCount64(mask) - bits.OnesCount64(s.mask)
+	s.mask, s.dirty = mask, true
+	return true
 }
 
 func (s *idSet) has(id queend.PartitionID) bool {
 	page, bit := PageOf(id)
-	return s.mask(page)&bit != 0
+	s.turnTo(page)
+	return s.mask&bit != 0
 }
 
 func (s *idSet) add(id queend.PartitionID) (added bool) { return s.addMask(PageOf(id)) }
 
 func (s *idSet) addMask(page queend.PartitionID, mask uint64) (added bool) {
-	old := s.mask(page)
-	if mask&^old == 0 {
-		return false
-	}
-	s.setMask(page, old|mask)
-	s.count += bits.OnesCount64(mask &^ old)
-	return true
+	s.turnTo(page)
+	return s.setMask(s.mask | mask)
 }
 
 func (s *idSet) addAll(other *idSet) {
@@ -98,41 +100,34 @@ func (s *idSet) addAll(other *idSet) {
 
 func (s *idSet) remove(id queend.PartitionID) (removed bool) {
 	page, bit := PageOf(id)
-	old := s.mask(page)
-	if old&bit == 0 {
-		return false
-	}
-	s.setMask(page, old&^bit)
-	s.count--
-	return true
+	s.turnTo(page)
+	return s.setMask(s.mask &^ bit)
 }
 
 // clone takes constant time.
 func (s *idSet) clone() idSet {
 	c := *s
-	if c.lower != nil {
-		c.lower = copyOfMap(c.lower)
+	if c.masks != nil {
+		c.masks = copyOfMap(c.masks)
 	}
 	return c
 }
 
-// masksFrom yields the numbers from one on, page by page. The set must not change meanwhile.
+// masksFrom yields the numbers from one on, page by page. The set must not be used meanwhile.
 func (s *idSet) masksFrom(from queend.PartitionID) iter.Seq2[queend.PartitionID, uint64] {
 	return func(yield func(queend.PartitionID, uint64) bool) {
 		first, bit := PageOf(from)
-		more := true
 		visit := func(page queend.PartitionID, mask uint64) bool {
 			if page == first {
 				mask &^= bit - 1
 			}
-			more = mask == 0 || yield(page, mask)
-			return more
+			return mask == 0 || yield(page, mask)
 		}
-		if s.lower != nil {
-			concreteMap(s.lower).Ascend(first, visit)
-		}
-		if more && first <= s.top {
-			visit(s.top, s.topMask)
+		if s.masks != nil {
+			s.writeBack()
+			concreteMap(s.masks).Ascend(first, visit)
+		} else if first <= s.page {
+			visit(s.page, s.mask)
 		}
 	}
 }

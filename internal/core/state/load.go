@@ -2,34 +2,88 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/base/codec"
 )
 
-// LoadCheckpoint adds one checkpoint file to the state. read must pass every entry of the
-// file to visit, and is called twice, because other entries refer to queues and so queues
-// are loaded first. FinishLoad must follow the last file of a chain.
-func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) error {
-	s.tracker.epoch = loadedEpoch
-	isKind := func(entry []byte, kind byte) bool { return len(entry) > 0 && entry[0] == kind }
-	// The tombstone of a flow also comes first, because the file may have a new flow of the same name.
-	isEarly := func(entry []byte) bool { return isKind(entry, kindQueueSet) || isKind(entry, kindFlowGone) }
-	if err := read(func(entry []byte) error {
-		if !isEarly(entry) {
-			return nil
-		}
-		return s.LoadEntry(entry)
-	}); err != nil {
+// entryReader passes every entry of a checkpoint file to visit.
+type entryReader = func(visit func(entry []byte) error) error
+
+func isKind(entry []byte, kind byte) bool { return len(entry) > 0 && entry[0] == kind }
+
+// LoadCheckpoint adds one checkpoint file to the state. It may call read twice. FinishLoad must follow the last file of
+// a chain.
+func (s *State) LoadCheckpoint(read entryReader) error {
+	s.tracker.epoch, s.underived = loadedEpoch, true
+	rest, err := s.loadEarly(read)
+	if err != nil {
 		return err
 	}
+	return s.loadRest(rest)
+}
+
+// maxKeptEntries is how many bytes of entries loadEarly keeps, to spare a second read.
+const maxKeptEntries = 8 << 20
+
+// loadEarly loads the entries to which others refer, and returns a reader for the rest. They are the queues, the
+// partitions that follow their queue, and the tombstones of flows, since the file may have a new flow of the same name.
+func (s *State) loadEarly(read entryReader) (rest entryReader, err error) {
+	var kept [][]byte
+	var late idSet // the partitions that precede their queue
+	size := 0
+	isEarly := func(entry []byte) bool {
+		if !isKind(entry, KindPartitionSnapshot) {
+			return isKind(entry, kindQueueSet) || isKind(entry, kindFlowGone)
+		}
+		d := codec.Decoder{Buf: entry[1:]}
+		id := decodePartitionID(&d)
+		if s.Partitions.queue(queend.QueueID(d.Uint())) == nil {
+			late.add(id)
+		}
+		return !late.has(id)
+	}
+	err = read(func(entry []byte) error {
+		if isEarly(entry) {
+			return s.LoadEntry(entry)
+		}
+		size += len(entry) + 1
+		if size <= maxKeptEntries {
+			kept = append(kept, slices.Clone(entry))
+		}
+		return nil
+	})
+	if size <= maxKeptEntries {
+		return readerOf(kept), err
+	}
+	kept = nil
+	return func(visit func([]byte) error) error {
+		return read(func(entry []byte) error {
+			if isEarly(entry) {
+				return nil
+			}
+			return visit(entry)
+		})
+	}, err
+}
+
+func readerOf(entries [][]byte) entryReader {
+	return func(visit func([]byte) error) error {
+		for _, entry := range entries {
+			if err := visit(entry); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func (s *State) loadRest(read entryReader) error {
 	// A file may have both the tombstone of a label and a new label with the same key.
 	created := map[LabelKey]bool{}
 	var tombstones []LabelSet
 	if err := read(func(entry []byte) error {
-		if isEarly(entry) {
-			return nil
-		}
 		if isKind(entry, kindLabelSet) {
 			var l LabelSet
 			l.decode(&codec.Decoder{Buf: entry[1:]})
@@ -39,7 +93,6 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 			}
 			created[l.LabelKey] = true
 		}
-		s.packLoaded(loadingPages)
 		return s.LoadEntry(entry)
 	}); err != nil {
 		return err
@@ -52,15 +105,19 @@ func (s *State) LoadCheckpoint(read func(visit func(entry []byte) error) error) 
 	return nil
 }
 
-// loading reports whether the state is between LoadCheckpoint and FinishLoad.
+// loading reports whether the state is between LoadCheckpoint and EndLoad.
 func (s *State) loading() bool { return s.tracker.epoch == loadedEpoch }
 
 // LoadEntry adds one checkpoint entry to the state.
 func (s *State) LoadEntry(entry []byte) error {
+	if s.loading() {
+		s.packLoaded(loadingPages)
+	}
+	if isKind(entry, KindPartitionSnapshot) { // its own decoder stays on the stack
+		return s.loadPartition(&codec.Decoder{Buf: entry[1:]})
+	}
 	d := codec.Decoder{Buf: entry}
 	switch kind := d.Byte(); kind {
-	case KindPartitionSnapshot:
-		return s.loadPartition(&d)
 	case KindDeadLetterSnapshot:
 		s.loadDeadLetter(&d)
 	case KindGlobalsSnapshot:
@@ -110,15 +167,17 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.Totals.decode(d)
 }
 
-// FinishLoad derives what checkpoints leave out: counts and indexes.
+// FinishLoad is EndLoad and Derive.
 func (s *State) FinishLoad() {
+	s.EndLoad()
+	s.Derive(func(*Partition) {})
+}
+
+// EndLoad makes the loaded state ready for Replay. Any other use needs Derive first.
+func (s *State) EndLoad() {
 	s.tracker = dirtyTracker{epoch: firstEpoch} // what was loaded is clean
 	for _, f := range s.Catalog.Files {
-		f.Runs, f.Dead = 0, 0
+		f.Dead = 0
 	}
-	for o := range s.Objects.All() {
-		o.Runs, o.LiveBytes = 0, 0
-	}
-	s.Objects.Runs, s.Objects.LiveBytes = 0, 0
 	s.finishPartitions()
 }

@@ -11,7 +11,7 @@ import (
 // A checkpoint may have more partitions than would fit into memory as objects, so they are packed as they are loaded.
 // Nobody keeps a pointer to them yet, and their objects are used again.
 
-// partitionLoader exists from the first partition of a checkpoint until FinishLoad.
+// partitionLoader exists from the first partition of a checkpoint until EndLoad.
 type partitionLoader struct {
 	spare []*Partition
 }
@@ -30,7 +30,7 @@ func (p *Partition) decodeHead(d *codec.Decoder) (queue queend.QueueID) {
 
 func (s *State) loadPartition(d *codec.Decoder) error {
 	p, cur := s.loader.takeSpare()
-	q := s.Queues[p.decodeHead(d)]
+	q := s.Partitions.queue(p.decodeHead(d))
 	p.Queue, p.Flushed = q, d.Offset()
 	p.setRuns(decodeRuns(d, p.one[:0]))
 	for ; d.Err == nil && len(d.Buf) > 0; cur = nil {
@@ -115,7 +115,7 @@ func (s *State) packLoaded(keep int) {
 	t.open = t.open[:0] // finishPartitions lists them
 }
 
-// finishPartitions derives the indexes and sums of the partitions, and the counts of their runs.
+// finishPartitions ends the loading of partitions.
 func (s *State) finishPartitions() {
 	s.countDeadLetters()
 	s.packLoaded(0)
@@ -126,31 +126,6 @@ func (s *State) finishPartitions() {
 			t.open = append(t.open, page)
 		}
 	}
-	s.publicIDs.reset(t.count)
-	for _, q := range s.Queues {
-		q.ByName.reset(q.partitions.count)
-		q.busy = idSet{}
-	}
-	var batch indexBatch
-	for p := range t.AllViews() {
-		s.Objects.count(p.Cold(), 1)
-		for i := range p.Runs() {
-			if f := s.Catalog.Files[p.Runs()[i].File]; f != nil {
-				f.Runs++
-			}
-		}
-		if !p.Listed {
-			continue
-		}
-		batch.add(&p.Queue.ByName, s.hashName(p.Name), p.ID)
-		batch.add(&s.publicIDs, s.hashID(p.UUID), p.ID)
-		if p.isCopy && p.finished() {
-			p.addToSums(1)
-		} else {
-			p.Queue.busy.add(p.ID)
-		}
-	}
-	batch.flush()
 }
 
 // countDeadLetters counts them for each partition, which a checkpoint may have after them.

@@ -164,7 +164,7 @@ func (t *PartitionTable) decode(page *partitionPage, id queend.PartitionID, m *p
 	r := recordReader{data: page.records.record(id % PageSize)}
 	p := m.newPartition()
 	p.ID, p.Listed, p.isCopy = id, true, true
-	p.Queue = t.queues[queend.QueueID(r.number())]
+	p.Queue = t.queue(queend.QueueID(r.number()))
 	p.Name = r.text(int(r.number()))
 	p.Created = page.records.base + r.number()
 	p.LastPush = p.Created + r.number()
@@ -199,11 +199,12 @@ type recordReader struct {
 
 func (r *recordReader) number() int64 {
 	var n uint64
-	for shift := uint(0); ; shift += 7 {
-		b := r.data[r.at]
-		r.at++
+	for at, shift := r.at, uint(0); ; shift += 7 {
+		b := r.data[at]
+		at++
 		n |= uint64(b&0x7f) << (shift % 64)
 		if b < 0x80 {
+			r.at = at
 			return int64(n>>1) ^ -int64(n&1)
 		}
 	}

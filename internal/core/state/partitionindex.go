@@ -2,6 +2,8 @@ package state
 
 import (
 	"iter"
+	"slices"
+	"sync"
 
 	"queend"
 )
@@ -82,10 +84,11 @@ func (x *PartitionIndex) touch(hash uint64) int64 {
 	return int64(t.slots[t.home(hash)])
 }
 
-// indexBatch adds several entries at a time, so that their cache misses overlap.
-type indexBatch struct {
-	entries []indexEntry
-	touched int64
+// indexFiller adds entries in batches, on another goroutine, because that mostly waits for memory.
+type indexFiller struct {
+	next, running []indexEntry
+	done          sync.WaitGroup
+	touched       int64
 }
 
 type indexEntry struct {
@@ -94,19 +97,31 @@ type indexEntry struct {
 	id    queend.PartitionID
 }
 
-func (b *indexBatch) add(x *PartitionIndex, hash uint64, id queend.PartitionID) {
-	b.entries = append(b.entries, indexEntry{x, hash, id})
-	if len(b.entries) == 4*PrefetchStep {
-		b.flush()
+const fillerBatch = 1 << 16
+
+func (f *indexFiller) add(x *PartitionIndex, hash uint64, id queend.PartitionID) {
+	f.next = append(f.next, indexEntry{x, hash, id})
+	if len(f.next) == fillerBatch {
+		f.done.Wait()
+		f.next, f.running = f.running[:0], f.next
+		f.done.Go(func() { f.touched += fill(f.running) })
 	}
 }
 
-func (b *indexBatch) flush() {
-	for _, e := range b.entries {
-		b.touched += e.index.touch(e.hash)
+// finish must precede any use of the indexes.
+func (f *indexFiller) finish() {
+	f.done.Wait()
+	f.touched += fill(f.next)
+}
+
+func fill(entries []indexEntry) (touched int64) {
+	for some := range slices.Chunk(entries, 4*PrefetchStep) {
+		for _, e := range some {
+			touched += e.index.touch(e.hash)
+		}
+		for _, e := range some {
+			e.index.add(e.hash, e.id)
+		}
 	}
-	for _, e := range b.entries {
-		e.index.add(e.hash, e.id)
-	}
-	b.entries = b.entries[:0]
+	return touched
 }

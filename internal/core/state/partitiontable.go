@@ -18,11 +18,12 @@ import (
 //	Peek   returns a copy. It may be kept, but shows no later change, and its runs may then be gone.
 //	Views  is Peek without allocations. Each copy is overwritten by the next.
 type PartitionTable struct {
-	pages  map[queend.PartitionID]*partitionPage // by their first numbers
-	order  idSet                                 // the keys of pages
-	cache  [cachedPages]*partitionPage           // spares most lookups the hashing of the map
-	count  int
-	queues map[queend.QueueID]*Queue // State.Queues
+	pages     map[queend.PartitionID]*partitionPage // by their first numbers
+	order     idSet                                 // the keys of pages
+	cache     [cachedPages]*partitionPage           // spares most lookups the hashing of the map
+	count     int
+	queues    map[queend.QueueID]*Queue // State.Queues
+	lastQueue *Queue                    // the last result of queue, or nil
 	packer
 }
 
@@ -72,6 +73,13 @@ func (t *PartitionTable) page(first queend.PartitionID) *partitionPage {
 
 func (t *PartitionTable) cached(first queend.PartitionID) **partitionPage {
 	return &t.cache[first/PageSize%cachedPages]
+}
+
+func (t *PartitionTable) queue(id queend.QueueID) *Queue {
+	if t.lastQueue == nil || t.lastQueue.ID != id {
+		t.lastQueue = t.queues[id]
+	}
+	return t.lastQueue
 }
 
 // Len counts the partitions.

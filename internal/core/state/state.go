@@ -67,6 +67,7 @@ type State struct {
 	ReplayedFormat  int                          // the lowest data format that can hold the records that Replay has applied
 	tracker         dirtyTracker
 	loader          partitionLoader
+	underived       bool // between LoadCheckpoint and Derive
 
 	Observer     Observer
 	FileObserver FileObserver

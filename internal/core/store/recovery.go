@@ -39,13 +39,13 @@ func (s *Store) Recover(check func() error) error {
 	if err != nil {
 		return err
 	}
-	after, proven, err := r.LoadChain(found)
+	after, proven, err := r.loadForReplay(found)
 	if err != nil {
 		return err
 	}
 	s.State.FileObserver = s // not earlier: an old checkpoint must not cause a file to be deleted
 	checkAll := func() error {
-		if err := cmp.Or(r.CheckConsistent(), s.findObjectFiles()); err != nil {
+		if err := cmp.Or(s.deriveAndCheck(r), s.findObjectFiles()); err != nil {
 			return err
 		}
 		return check()
@@ -64,6 +64,23 @@ func (s *Store) Recover(check func() error) error {
 		s.checkpoints.covered = found.Chains[0].LSN()
 	}
 	return cmp.Or(s.quarantineOrphans(found), os.RemoveAll(s.dir.Cache()))
+}
+
+// deriveAndCheck does all that a start needs of each partition in one walk, including Recovery.CheckConsistent.
+func (s *Store) deriveAndCheck(r *Recovery) (err error) {
+	s.forgetRuns()
+	s.State.Derive(func(p *state.Partition) {
+		if err == nil {
+			err = r.checkHole(p)
+		}
+		if err == nil {
+			s.measureRuns(p)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return r.CheckFiles()
 }
 
 // Replay applies one record of the log.
@@ -140,6 +157,15 @@ func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(int(s.Format.Load
 // replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are
 // checkpoints and none is usable, because the log before them has been deleted.
 func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
+	after, proven, err = r.loadForReplay(found)
+	if err == nil {
+		r.State.Derive(func(*state.Partition) {})
+	}
+	return after, proven, err
+}
+
+// loadForReplay is LoadChain without State.Derive.
+func (r *Recovery) loadForReplay(found checkpoint.Found) (after, proven queend.LSN, err error) {
 	if len(found.Chains) == 0 {
 		if unread, ok := errors.AsType[*os.PathError](errors.Join(found.Why...)); ok {
 			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // an I/O error is not damage
@@ -157,15 +183,24 @@ func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, 
 		proven = max(proven, found.Chains[i].Newest().Durable)
 	}
 	for _, file := range best.Files {
-		if err := r.State.LoadCheckpoint(func(visit func([]byte) error) error {
-			_, err := checkpoint.Read(file.Path, visit)
-			return err
-		}); err != nil {
+		if err := r.loadFile(file.Path); err != nil {
 			return 0, 0, err
 		}
 	}
-	r.State.FinishLoad()
+	r.State.EndLoad()
 	return best.LSN(), proven, nil
+}
+
+func (r *Recovery) loadFile(path string) error {
+	var readErr error
+	err := r.State.LoadCheckpoint(func(visit func([]byte) error) error {
+		_, readErr = checkpoint.Read(path, visit)
+		return readErr
+	})
+	if err != nil && readErr == nil {
+		return fmt.Errorf("%w: checkpoint %s: %w", datadir.ErrDamaged, path, err)
+	}
+	return err
 }
 
 // quarantineOrphans moves unusable checkpoints, and segment files that no record or checkpoint

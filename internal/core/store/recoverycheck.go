@@ -21,9 +21,16 @@ func (r *Recovery) CheckConsistent() error {
 // CheckHoles checks that runs and tails cover every retained message.
 func (r *Recovery) CheckHoles() error {
 	for p := range r.State.Partitions.AllViews() {
-		if why := r.hole(p); why != "" {
-			return fmt.Errorf("%w: %s: %s", datadir.ErrDamaged, p.Label(), why)
+		if err := r.checkHole(p); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+func (r *Recovery) checkHole(p *state.Partition) error {
+	if why := r.hole(p); why != "" {
+		return fmt.Errorf("%w: %s: %s", datadir.ErrDamaged, p.Label(), why)
 	}
 	return nil
 }

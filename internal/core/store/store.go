@@ -100,30 +100,33 @@ func (s *Store) step(name string) {
 // FileFrame is the size of a segment file's header and trailer.
 const FileFrame = 64
 
-// Restore derives the dead bytes and lives of files and the list of tails, once after Recover.
-func (s *Store) Restore() { s.RestoreWith(func(*state.Partition) {}) }
-
-// RestoreWith also passes on a view of each partition, because another walk over millions would slow the start.
-func (s *Store) RestoreWith(also func(*state.Partition)) {
+// Restore starts the intervals of the background jobs and lists the tails, once after Recover.
+func (s *Store) Restore() {
 	s.smallMergedAt, s.checkpoints.cutAt = s.Now(), s.Config.Now()
 	s.made.cutAt.Store(s.checkpoints.cutAt)
+	for p := range s.State.Partitions.Unpacked {
+		if p.End > p.Flushed {
+			s.TailGrew(p)
+		}
+	}
+}
+
+// forgetRuns counts all bytes of the files as dead, until measureRuns has seen their partitions.
+func (s *Store) forgetRuns() {
 	clear(s.lives)
 	for _, f := range s.State.Catalog.Files {
 		f.Dead, f.ExpiredIDs = f.Bytes-FileFrame, 0
 	}
-	for p := range s.State.Partitions.AllViews() {
-		for i := range p.Runs() {
-			if f := s.State.Catalog.Files[p.Runs()[i].File]; f != nil {
-				f.Dead -= int64(p.Runs()[i].Bytes)
-				s.noteRun(p, &p.Runs()[i])
-			}
-		}
-		s.State.Catalog.Trim(p.Runs(), 0, p.LocalStart())
-		if p.End > p.Flushed {
-			s.TailGrew(p)
-		}
-		also(p)
+}
+
+// measureRuns adds the runs of a partition to the live bytes and the lives of their files.
+func (s *Store) measureRuns(p *state.Partition) {
+	runs := p.Runs()
+	for i := range runs {
+		s.State.Catalog.Files[runs[i].File].Dead -= int64(runs[i].Bytes)
+		s.noteRun(p, &runs[i])
 	}
+	s.State.Catalog.Trim(runs, 0, p.LocalStart())
 }
 
 // StartDigests makes a cluster member take its periodic digests.
