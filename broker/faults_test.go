@@ -64,7 +64,8 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 		info, err = checkpoint.Read(r.newest(), visit)
 		return err
 	}))
-	s.FinishLoad()
+	s.EndLoad()
+	r.must(s.Derive(func(*state.Partition) {}))
 	for p := range s.Partitions.All() {
 		if len(p.Runs()) != 2 {
 			r.Fatalf("%d runs", len(p.Runs()))

@@ -48,6 +48,7 @@ type Engine struct {
 	nextTimer int64                          // the timer loop wakes at this time or earlier
 	sweeps    sweeps
 	freezes   map[state.QueueKey]*freeze
+	PagesFrom int // defaultPagesFrom, except in tests
 
 	// Format is the data format that the records of this process need. It rises under the lock,
 	// before such a record is appended.
@@ -78,7 +79,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e := &Engine{
 		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
-		TimerSignal: make(chan struct{}, 1), stopped: make(chan struct{}),
+		TimerSignal: make(chan struct{}, 1), stopped: make(chan struct{}), PagesFrom: defaultPagesFrom,
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.Meters = MetersOf(&cfg)

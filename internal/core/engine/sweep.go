@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"runtime"
 	"slices"
 
 	"queend/internal/core/state"
@@ -96,11 +95,4 @@ func (e *Engine) advanceSweeps() (more bool) {
 		}
 	}
 	return len(all.pending) > 0
-}
-
-// Pack does a round of packing dormant partitions.
-func (e *Engine) Pack() {
-	e.LockedFor(JobPack, func() {
-		e.State.Pack(e.Now(), func() { e.Unlocked(runtime.Gosched) })
-	})
 }

@@ -250,6 +250,7 @@ func (svc *Service) watchAll() {
 		seen := 0
 		for p := range svc.State.Partitions.AllViews() {
 			svc.Watch(p)
+			svc.PartitionChanging(p) // its groups may have moved since the checkpoint
 			seen++
 			if seen%(pageStep*state.PageSize) != 0 {
 				continue

@@ -1,5 +1,7 @@
 package state
 
+import "queend"
+
 // The apply methods change the state and report that to the observer. They cannot fail, because
 // the plan has checked the event. An event about something that was deleted in the meantime does
 // nothing. Replay runs the same methods.
@@ -73,14 +75,18 @@ func (s *State) insertPartition(p *Partition) {
 		q.DeadLetterPartition = p
 		return
 	}
-	q.partitions.add(p.ID)
+	q.list(p.ID, p.Name)
 	q.busy.add(p.ID)
-	if _, is := splitPriority(p.Name); is {
-		q.PriorityPartitions++
-	}
 	if !s.underived { // Derive is faster
 		q.ByName.add(s.hashName(p.Name), p.ID)
 		s.publicIDs.add(s.hashID(p.UUID), p.ID)
+	}
+}
+
+func (q *Queue) list(id queend.PartitionID, name string) {
+	q.partitions.add(id)
+	if _, is := splitPriority(name); is {
+		q.PriorityPartitions++
 	}
 }
 
@@ -116,7 +122,12 @@ func (s *State) dropPartition(p *Partition) {
 	p.Listed = false
 }
 
-// dropAttachments drops what few partitions have, and what is therefore kept outside them.
+// hasAttachments reports whether a partition has any of what few have, and what is therefore kept outside them.
+func (s *State) hasAttachments(p *Partition) bool {
+	_, hasTerms := p.Queue.termEnds[p.ID]
+	return hasTerms || len(p.Reservations())+len(p.Queue.metadata[p.ID])+len(s.Clock.floorsOf(p.UUID)) > 0
+}
+
 func (s *State) dropAttachments(p *Partition) {
 	delete(p.Queue.reservations, p.ID)
 	delete(p.Queue.metadata, p.ID)

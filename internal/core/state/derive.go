@@ -4,8 +4,8 @@ import "queend/index"
 
 // Derive builds what checkpoints leave out: the indexes and sums of partitions, and the counts of their runs. It passes a
 // view of each partition to visit, because every further walk over millions of them would lengthen the start. visit must
-// not use those indexes.
-func (s *State) Derive(visit func(*Partition)) {
+// not use those indexes. An error means that a checkpoint had a malformed record.
+func (s *State) Derive(visit func(*Partition)) error {
 	s.resetDerived()
 	var indexes indexFiller
 	defer indexes.finish()
@@ -29,9 +29,14 @@ func (s *State) Derive(visit func(*Partition)) {
 		} else if p.Listed {
 			p.Queue.busy.add(p.ID)
 		}
+		if p.isCopy && p.fragmented() {
+			page, bit := s.Partitions.pageOf(p.ID)
+			page.fragmented |= bit
+		}
 		visit(p)
 	}
 	s.underived = false
+	return s.Partitions.malformed
 }
 
 func (s *State) resetDerived() {

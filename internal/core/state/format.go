@@ -11,12 +11,16 @@ const FormatKeyed = 4
 const FormatSteady = 5
 
 // FormatJobs is the data format that adds parallel delivery, retry counts for several messages of a cursor, filters
-// with !exists or with large whole numbers, SQS messages with attributes in their payloads, and partitionIdleSeconds.
+// with !exists or with large whole numbers, SQS messages with attributes in their payloads, partitionIdleSeconds,
+// and packed partitions in checkpoints.
 const FormatJobs = 6
 
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because
 // an older version would deliver that payload as the body.
 var PackedRow = Key{Tenant: DefaultTenant, Space: "\x00format", Name: "packed"}
+
+// PagesRow exists once checkpoints may have entries of KindPageSnapshot. It needs FormatJobs too.
+var PagesRow = Key{Tenant: DefaultTenant, Space: PackedRow.Space, Name: "pages"}
 
 // formatOf returns the lowest data format that can hold an event. A directory moves to a later
 // format only when such an event is first logged, so that it can be opened by older versions for as
@@ -26,7 +30,7 @@ func formatOf(kind byte, ev Event) int {
 	case *QueueSet:
 		return ev.Options.Format()
 	case *RowSet:
-		if ev.Key == PackedRow {
+		if ev.Key == PackedRow || ev.Key == PagesRow {
 			return FormatJobs
 		}
 	case *GroupFiltered:

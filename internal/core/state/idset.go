@@ -75,17 +75,20 @@ func (s *idSet) setMask(mask uint64) (changed bool) {
 	return true
 }
 
+func (s *idSet) maskOf(page queend.PartitionID) uint64 {
+	s.turnTo(page)
+	return s.mask
+}
+
 func (s *idSet) has(id queend.PartitionID) bool {
 	page, bit := PageOf(id)
-	s.turnTo(page)
-	return s.mask&bit != 0
+	return s.maskOf(page)&bit != 0
 }
 
 func (s *idSet) add(id queend.PartitionID) (added bool) { return s.addMask(PageOf(id)) }
 
 func (s *idSet) addMask(page queend.PartitionID, mask uint64) (added bool) {
-	s.turnTo(page)
-	return s.setMask(s.mask | mask)
+	return s.setMask(s.maskOf(page) | mask)
 }
 
 func (s *idSet) addAll(other *idSet) {
@@ -100,8 +103,7 @@ func (s *idSet) addAll(other *idSet) {
 
 func (s *idSet) remove(id queend.PartitionID) (removed bool) {
 	page, bit := PageOf(id)
-	s.turnTo(page)
-	return s.setMask(s.mask &^ bit)
+	return s.setMask(s.maskOf(page) &^ bit)
 }
 
 // clone takes constant time.

@@ -13,7 +13,7 @@ type entryReader = func(visit func(entry []byte) error) error
 
 func isKind(entry []byte, kind byte) bool { return len(entry) > 0 && entry[0] == kind }
 
-// LoadCheckpoint adds one checkpoint file to the state. It may call read twice. FinishLoad must follow the last file of
+// LoadCheckpoint adds one checkpoint file to the state. It may call read twice. EndLoad must follow the last file of
 // a chain.
 func (s *State) LoadCheckpoint(read entryReader) error {
 	s.tracker.epoch, s.underived = loadedEpoch, true
@@ -35,7 +35,7 @@ func (s *State) loadEarly(read entryReader) (rest entryReader, err error) {
 	size := 0
 	isEarly := func(entry []byte) bool {
 		if !isKind(entry, KindPartitionSnapshot) {
-			return isKind(entry, kindQueueSet) || isKind(entry, kindFlowGone)
+			return isKind(entry, kindQueueSet) || isKind(entry, kindFlowGone) || isKind(entry, KindPageSnapshot)
 		}
 		d := codec.Decoder{Buf: entry[1:]}
 		id := decodePartitionID(&d)
@@ -118,6 +118,8 @@ func (s *State) LoadEntry(entry []byte) error {
 	}
 	d := codec.Decoder{Buf: entry}
 	switch kind := d.Byte(); kind {
+	case KindPageSnapshot:
+		return s.loadPage(&d)
 	case KindDeadLetterSnapshot:
 		s.loadDeadLetter(&d)
 	case KindGlobalsSnapshot:
@@ -165,12 +167,6 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.Clock.steps.Store(nil) // the steps follow as entries too
 	s.Totals = Totals{}
 	s.Totals.decode(d)
-}
-
-// FinishLoad is EndLoad and Derive.
-func (s *State) FinishLoad() {
-	s.EndLoad()
-	s.Derive(func(*Partition) {})
 }
 
 // EndLoad makes the loaded state ready for Replay. Any other use needs Derive first.

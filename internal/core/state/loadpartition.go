@@ -41,19 +41,28 @@ func (s *State) loadPartition(d *codec.Decoder) error {
 		cur.decode(d)
 		p.Cursors.put(cur)
 	}
-	if d.Err == nil && q == nil {
-		d.Fail(fmt.Sprintf("partition %d is of no queue", p.ID))
-	}
-	old := s.Partitions.Get(p.ID)
-	if old != nil && !p.sameIdentity(old) {
-		d.Fail(fmt.Sprintf("partition %d is called %q, and %q in the file before", p.ID, p.Name, old.Name))
-	}
 	if d.Err != nil {
 		return d.Err
 	}
+	if q == nil {
+		return errNoQueue(p.ID)
+	}
+	return s.adoptPartition(p)
+}
+
+func errNoQueue(id queend.PartitionID) error {
+	return fmt.Errorf("%w: partition %d is of no queue", codec.ErrDamagedRecord, id)
+}
+
+// adoptPartition adds a loaded partition, or replaces that of an earlier file.
+func (s *State) adoptPartition(p *Partition) error {
+	old := s.Partitions.Get(p.ID)
 	if old == nil {
 		s.insertPartition(p)
 		return nil
+	}
+	if !p.sameIdentity(old) {
+		return fmt.Errorf("%w: partition %d is called %q, and %q in the file before", codec.ErrDamagedRecord, p.ID, p.Name, old.Name)
 	}
 	*old = *p
 	s.dropAttachments(p) // the current ones follow this entry
@@ -107,7 +116,7 @@ func (s *State) packLoaded(keep int) {
 				s.loader.spare = append(s.loader.spare, p)
 			}
 		}
-		t.pack(page, chosen)
+		s.pack(page, chosen)
 		if page.live == page.packed {
 			page.objects = nil
 		}

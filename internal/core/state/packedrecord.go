@@ -3,14 +3,13 @@ package state
 import (
 	"encoding/binary"
 	"math/bits"
-	"slices"
 
 	"queend"
 	"queend/index"
 	"queend/internal/base/codec"
 )
 
-// recordBlock holds the records of a page's packed partitions. It exists only in memory, so its layout may change:
+// recordBlock holds the records of a page's packed partitions. Checkpoints copy it, so it is part of the data format:
 //
 //	| the position of each record, u32 | the records |
 //
@@ -34,6 +33,22 @@ func (b *recordBlock) record(slot queend.PartitionID) string {
 
 func (b *recordBlock) position(rank int) uint32 {
 	return binary.LittleEndian.Uint32([]byte(b.data[rank*positionSize:][:positionSize]))
+}
+
+// wellFormed reports whether there are records, and their positions are in order and within the block.
+func (b *recordBlock) wellFormed() bool {
+	count := bits.OnesCount64(b.mask)
+	end := uint32(count * positionSize)
+	if count == 0 || len(b.data) < int(end) {
+		return false
+	}
+	for rank := range count {
+		if b.position(rank) < end {
+			return false
+		}
+		end = b.position(rank)
+	}
+	return end <= uint32(len(b.data))
 }
 
 // rewrite makes the block hold the partitions of a mask. It encodes those that have an object, and copies the others.
@@ -128,128 +143,4 @@ const idTimeSize = 6
 func appendTimedID(b []byte, id queend.ID, near int64) []byte {
 	made := int64(binary.BigEndian.Uint64(id[:]) >> 16)
 	return append(binary.AppendVarint(b, made-near/Millisecond), id[idTimeSize:]...)
-}
-
-// partitionMemory is the memory into which a partition is decoded. It may be used again.
-type partitionMemory struct {
-	partition *Partition
-	many      *manyRuns
-	cursors   []Cursor
-}
-
-// newPartition returns a zero partition.
-func (m *partitionMemory) newPartition() *Partition {
-	if m.partition == nil {
-		m.partition = new(Partition)
-	}
-	*m.partition = Partition{}
-	return m.partition
-}
-
-// newRuns gives the partition n runs, for the caller to fill in.
-func (m *partitionMemory) newRuns(n int) index.Runs {
-	if n <= 1 {
-		return m.partition.one[:n]
-	}
-	if m.many == nil {
-		m.many = new(manyRuns)
-	}
-	*m.many = manyRuns{runs: slices.Grow(m.many.runs[:0], n)[:n]}
-	m.partition.many = m.many
-	return m.many.runs
-}
-
-// decode returns a copy of a packed partition. Its name points into the block.
-func (t *PartitionTable) decode(page *partitionPage, id queend.PartitionID, m *partitionMemory) *Partition {
-	r := recordReader{data: page.records.record(id % PageSize)}
-	p := m.newPartition()
-	p.ID, p.Listed, p.isCopy = id, true, true
-	p.Queue = t.queue(queend.QueueID(r.number()))
-	p.Name = r.text(int(r.number()))
-	p.Created = page.records.base + r.number()
-	p.LastPush = p.Created + r.number()
-	p.LastUse = p.Created + r.number()
-	p.Oldest = p.Created + r.number()
-	p.Start = r.offset()
-	p.End = p.Start + r.offset()
-	p.Flushed = p.End
-	deadLetters := r.number()
-	p.DeadLetters, p.RetentionBlocked = int32(deadLetters>>1), deadLetters&1 != 0
-	runs, coldRuns, cursors := int(r.number()), int(r.number()), int(r.number())
-	r.timedID(&p.UUID, p.Created)
-	r.runs(p, m.newRuns(runs))
-	if coldRuns > 0 {
-		cold := make(index.Runs, coldRuns)
-		r.runs(p, cold)
-		p.setCold(cold, bytesOf(cold))
-	}
-	m.cursors = slices.Grow(m.cursors[:0], cursors)[:cursors]
-	for i := range m.cursors {
-		r.cursor(p, &m.cursors[i])
-		p.Cursors.put(&m.cursors[i])
-	}
-	return p
-}
-
-// recordReader reads what this process has written, so unlike codec.Decoder it has no errors.
-type recordReader struct {
-	data string
-	at   int
-}
-
-func (r *recordReader) number() int64 {
-	var n uint64
-	for at, shift := r.at, uint(0); ; shift += 7 {
-		b := r.data[at]
-		at++
-		n |= uint64(b&0x7f) << (shift % 64)
-		if b < 0x80 {
-			r.at = at
-			return int64(n>>1) ^ -int64(n&1)
-		}
-	}
-}
-
-func (r *recordReader) offset() queend.Offset { return queend.Offset(r.number()) }
-
-func (r *recordReader) text(size int) string {
-	r.at += size
-	return r.data[r.at-size : r.at]
-}
-
-func (r *recordReader) timedID(id *queend.ID, near int64) {
-	binary.BigEndian.PutUint64(id[:], uint64(near/Millisecond+r.number())<<16)
-	copy(id[idTimeSize:], r.text(len(id)-idTimeSize))
-}
-
-func (r *recordReader) runs(p *Partition, runs index.Runs) {
-	next := p.Start
-	for i := range runs {
-		run := &runs[i]
-		*run = index.Run{File: queend.FileID(r.number())}
-		run.First = next + r.offset()
-		run.Last = run.First + r.offset()
-		run.PayloadFrom = run.First + r.offset()
-		run.Pos = uint64(r.number())
-		run.Size = uint32(r.number())
-		run.Bytes = uint64(r.number())
-		run.LastTime = p.LastPush - r.number()
-		next = run.Last + 1
-	}
-}
-
-func (r *recordReader) cursor(p *Partition, c *Cursor) {
-	head := uint64(r.number())
-	*c = Cursor{Group: queend.GroupID(head / cursorForms)}
-	if head%cursorForms == inflightCursor {
-		c.decode(&codec.Decoder{Buf: []byte(r.text(int(r.number())))})
-		return
-	}
-	c.Committed = p.End - r.offset()
-	c.LastDelivery = p.LastUse - r.number()
-	c.SettledFrom = p.End - r.offset()
-	c.SettledTo = p.End - r.offset()
-	if head%cursorForms == settledCursor {
-		r.timedID(&c.Settled, c.LastDelivery)
-	}
 }

@@ -66,6 +66,7 @@ func (t *PartitionTable) unpack(page *partitionPage, id queend.PartitionID) (p *
 	_, bit := PageOf(id)
 	page.packed &^= bit
 	page.fragmented &^= bit
+	page.attached &^= bit
 	t.packed--
 	t.place(page, p)
 	return p
@@ -96,6 +97,8 @@ func (p *Partition) packable() bool {
 	}
 	return len(p.Runs())+len(p.Cold())+p.Cursors.len() <= maxPackedItems
 }
+
+func (p *Partition) fragmented() bool { return len(p.Runs()) >= FragmentedRuns }
 
 func (p *Partition) dormantAt() int64 {
 	quiet := min(max(p.LastPush-p.Created, minDormancy), maxDormancy)
@@ -184,7 +187,7 @@ func (s *State) packDormant(page *partitionPage, now int64) {
 		o.pruneAt = now + pruneInterval
 		chosen |= 1 << (id % PageSize)
 	}
-	s.Partitions.pack(page, chosen)
+	s.pack(page, chosen)
 }
 
 // dropOrphanCursors drops the cursors of deleted groups, as a restart would.
@@ -201,16 +204,20 @@ func (s *State) dropOrphanCursors(p *Partition) {
 }
 
 // pack replaces some objects of a page by records. It also drops the outdated records, if those are many.
-func (t *PartitionTable) pack(page *partitionPage, chosen uint64) {
+func (s *State) pack(page *partitionPage, chosen uint64) {
 	outdated := bits.OnesCount64(page.records.mask &^ page.packed)
 	if chosen == 0 && outdated <= bits.OnesCount64(page.packed)/8 {
 		return
 	}
-	objects := &page.objects.unpacked
+	t, objects := &s.Partitions, &page.objects.unpacked
 	page.packed |= chosen
 	t.buffer = page.records.rewrite(t.buffer, page.packed, objects)
 	for slot := range InPage(0, chosen) {
-		if len(objects[slot].Runs()) >= FragmentedRuns {
+		p := objects[slot]
+		if p.DeadLetters > 0 || s.hasAttachments(p) {
+			page.attached |= 1 << slot
+		}
+		if p.fragmented() {
 			page.fragmented |= 1 << slot
 		}
 		objects[slot] = nil

@@ -24,6 +24,7 @@ type PartitionTable struct {
 	count     int
 	queues    map[queend.QueueID]*Queue // State.Queues
 	lastQueue *Queue                    // the last result of queue, or nil
+	malformed error                     // about a record from a checkpoint
 	packer
 }
 
@@ -34,10 +35,11 @@ type partitionPage struct {
 	first   queend.PartitionID
 	objects *pageObjects // nil if all partitions have been packed for a while
 
-	// These masks have a bit for each partition. Each is a part of the one before.
+	// These masks have a bit for each partition.
 	live       uint64
 	packed     uint64
-	fragmented uint64 // has at least FragmentedRuns
+	fragmented uint64 // packed, with at least FragmentedRuns
+	attached   uint64 // packed, with dead letters or attachments, so a checkpoint cannot copy its record
 
 	records recordBlock
 }
@@ -112,6 +114,10 @@ func (t *PartitionTable) Peek(id queend.PartitionID) *Partition {
 	if page == nil || page.packed&bit == 0 {
 		return t.Get(id)
 	}
+	return t.copyOf(page, id)
+}
+
+func (t *PartitionTable) copyOf(page *partitionPage, id queend.PartitionID) *Partition {
 	p := t.decode(page, id, new(partitionMemory))
 	p.Name = strings.Clone(p.Name) // or it would keep the whole block in memory
 	return p
@@ -224,12 +230,16 @@ func (t *PartitionTable) put(p *Partition) {
 	page := t.page(first)
 	if page == nil {
 		page = &partitionPage{first: first, records: recordBlock{base: p.Created}}
-		t.pages[first] = page
-		t.order.add(first)
+		t.addPage(page)
 	}
 	page.live |= bit
 	t.count++
 	t.place(page, p)
+}
+
+func (t *PartitionTable) addPage(page *partitionPage) {
+	t.pages[page.first] = page
+	t.order.add(page.first)
 }
 
 // delete removes a partition that Get has returned in this hold of the lock.

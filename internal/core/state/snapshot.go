@@ -18,6 +18,7 @@ const (
 	KindPartitionSnapshot byte = 128 + iota
 	KindDeadLetterSnapshot
 	KindGlobalsSnapshot
+	KindPageSnapshot
 )
 
 func (q *Queue) snapshot(e *codec.Encoder) {

@@ -55,7 +55,8 @@ func loadChain(t *testing.T, files ...[]byte) *State {
 			t.Fatal(err)
 		}
 	}
-	loaded.FinishLoad()
+	loaded.EndLoad()
+	assert.NilError(t, loaded.Derive(func(*Partition) {}))
 	return loaded
 }
 

@@ -54,10 +54,11 @@ func (s *State) EndSnapshot(saved bool) {
 
 // walk saves the entities that no event has touched since the snapshot began.
 type walk struct {
-	state *State
-	pause func()
-	every int // entities between two pauses
-	steps int
+	state  *State
+	pause  func()
+	every  int // entities between two pauses
+	steps  int
+	memory partitionMemory
 }
 
 func (w *walk) step() {
@@ -77,7 +78,9 @@ func (w *walk) everything() {
 			w.flow(f)
 		}
 	}
-	w.partitions(s.Partitions.allIDs)
+	for page := range s.Partitions.PagesFrom(0) {
+		w.partitions(page.First, page.All)
+	}
 	for _, g := range inOrderIfFew(s.Groups) {
 		save(w, &g.epoch, true, g.snapshot, nil)
 	}
@@ -124,7 +127,9 @@ func (w *walk) difference() {
 	for _, f := range c.flows {
 		w.flow(f)
 	}
-	w.partitions(Walk{ids: &c.partitions}.Rest())
+	for first, mask := range c.partitions.masksFrom(0) {
+		w.partitions(first, mask)
+	}
 	for _, g := range c.groups {
 		save(w, &g.epoch, s.Groups[g.ID] == g, g.snapshot, &GroupGone{g.ID})
 	}
@@ -142,19 +147,23 @@ func (w *walk) difference() {
 	}
 }
 
-// partitions saves some partitions or their tombstones, in ascending order.
-func (w *walk) partitions(ids iter.Seq[queend.PartitionID]) {
+// partitions saves some partitions of a page, or their tombstones. It gets the pages in ascending order.
+func (w *walk) partitions(first queend.PartitionID, mask uint64) {
 	s, t := w.state, &w.state.tracker
-	var memory partitionMemory
-	for id := range ids {
-		switch p := s.Partitions.view(id, &memory); {
+	t.page, t.pageSaved = first, w.savePage(first, mask)
+	if t.pageSaved != 0 {
+		w.step()
+	}
+	for id := range InPage(first, mask&^t.pageSaved) {
+		switch p := s.Partitions.view(id, &w.memory); {
 		case t.changed.partitions.has(id): // it was saved before that change, or is newer than the cut
 		case p == nil:
 			t.entries.Entry((&PartitionGone{id}).encode)
 		default:
 			s.snapshotPartition(&t.entries, p)
 		}
-		t.walked = id
+		_, bit := PageOf(id)
+		t.pageSaved |= bit
 		w.step()
 	}
 }

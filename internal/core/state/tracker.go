@@ -27,7 +27,9 @@ type dirtyTracker struct {
 	// checkpoint, although deleting a group touches none of its partitions.
 	groupsGone map[queend.GroupID]bool
 
-	walked queend.PartitionID // the last partition that the walk has passed
+	page       queend.PartitionID // the page of partitions that the walk has reached
+	pageSaved  uint64             // those of them that it has saved
+	savesPages bool               // see SavePages
 
 	flowKeys []frozenKeys // of the flows that are saved, and not encoded yet
 	jobs     []frozenJobs // the same for partitions
@@ -72,10 +74,20 @@ func (t *dirtyTracker) markSaved(epoch *uint32) bool {
 	return true
 }
 
+// hasPassed reports whether the walk is done with a partition.
+func (t *dirtyTracker) hasPassed(id queend.PartitionID) bool {
+	page, bit := PageOf(id)
+	if page == t.page {
+		return t.pageSaved&bit != 0
+	}
+	return page < t.page
+}
+
 // cut ends the epoch. Later changes are not part of the checkpoint.
 func (t *dirtyTracker) cut() {
 	t.epoch += 2
-	t.savedSpans, t.walked = 0, 0
+	t.savedSpans, t.savesPages = 0, false
+	t.page, t.pageSaved = 0, 0
 	t.cutting, t.groupsGone = true, map[queend.GroupID]bool{}
 	t.entries = codec.Encoder{}
 	t.held.append(&t.changed)
@@ -120,7 +132,7 @@ func (s *State) touchPartition(p *Partition) {
 	if t := &s.tracker; p.changedIn != t.epoch {
 		p.changedIn = t.epoch
 		isFirstChange := t.changed.partitions.add(p.ID)
-		if isFirstChange && t.cutting && p.ID > t.walked {
+		if isFirstChange && t.cutting && !t.hasPassed(p.ID) {
 			s.snapshotPartition(&t.entries, p)
 		}
 	}

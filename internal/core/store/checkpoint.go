@@ -214,6 +214,7 @@ func (s *Store) nextCheckpoint(base, flushFirst bool) (checkpoint.Info, error) {
 func (s *Store) cut() (lsn queend.LSN, globals []byte) {
 	s.LockedFor(s.checkpoints.writer, func() {
 		globals, lsn = s.State.BeginSnapshot(), s.Log.Last()
+		s.State.SavePages()
 		s.Log.Roll()
 		s.checkpoints.serial++
 		if s.Replica != nil {

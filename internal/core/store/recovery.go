@@ -67,15 +67,14 @@ func (s *Store) Recover(check func() error) error {
 }
 
 // deriveAndCheck does all that a start needs of each partition in one walk, including Recovery.CheckConsistent.
-func (s *Store) deriveAndCheck(r *Recovery) (err error) {
+func (s *Store) deriveAndCheck(r *Recovery) error {
 	s.forgetRuns()
-	s.State.Derive(func(p *state.Partition) {
-		if err == nil {
-			err = r.checkHole(p)
-		}
-		if err == nil {
+	err := r.derive(func(p *state.Partition) error {
+		hole := r.checkHole(p)
+		if hole == nil {
 			s.measureRuns(p)
 		}
+		return hole
 	})
 	if err != nil {
 		return err
@@ -159,9 +158,22 @@ func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(int(s.Format.Load
 func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
 	after, proven, err = r.loadForReplay(found)
 	if err == nil {
-		r.State.Derive(func(*state.Partition) {})
+		err = r.derive(func(*state.Partition) error { return nil })
 	}
 	return after, proven, err
+}
+
+// derive is State.Derive, with a visit that ends at its first error.
+func (r *Recovery) derive(visit func(*state.Partition) error) (err error) {
+	malformed := r.State.Derive(func(p *state.Partition) {
+		if err == nil {
+			err = visit(p)
+		}
+	})
+	if malformed != nil {
+		return fmt.Errorf("%w: checkpoint: %w", datadir.ErrDamaged, malformed)
+	}
+	return err
 }
 
 // loadForReplay is LoadChain without State.Derive.

@@ -139,14 +139,17 @@ func describeMessage(m *segment.Message) []Field {
 	return append(fields, Field{"payload", string(m.Payload)})
 }
 
-// describeEntry decodes a checkpoint entry by loading it into an empty state.
-func describeEntry(entry []byte) (kind string, fields []Field, err error) {
+// describeEntry decodes a checkpoint entry by loading it into an empty state, and passes its items to emit.
+func describeEntry(entry []byte, emit func(kind string, fields []Field) error) error {
 	if len(entry) == 0 {
-		return "", nil, fmt.Errorf("%w: empty entry", codec.ErrDamagedRecord)
+		return fmt.Errorf("%w: empty entry", codec.ErrDamagedRecord)
 	}
 	if ev, err := state.DecodeEvent(entry); ev != nil {
-		kind, fields, _ = describeEvent(ev)
-		return kind, fields, err
+		if err != nil {
+			return err
+		}
+		kind, fields, _ := describeEvent(ev)
+		return emit(kind, fields)
 	}
 	s := state.New()
 	switch entry[0] {
@@ -154,16 +157,28 @@ func describeEntry(entry []byte) (kind string, fields []Field, err error) {
 		d := codec.Decoder{Buf: entry[1:]}
 		d.Uint()
 		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
+	case state.KindPageSnapshot:
+		for _, id := range state.PageQueues(entry) {
+			addPlaceholderQueue(s, id)
+		}
 	case state.KindDeadLetterSnapshot:
 		d := codec.Decoder{Buf: entry[1:]}
 		d.ID()
 		addPlaceholderQueue(s, queend.QueueID(d.Uint()))
 	}
 	if err := s.LoadEntry(entry); err != nil {
-		return "", nil, err
+		return err
 	}
-	kind, fields = describeLoaded(s, entry[0])
-	return kind, fields, nil
+	if s.Partitions.Len() == 0 {
+		return emit(describeLoaded(s, entry[0]))
+	}
+	var failed error
+	malformed := s.Derive(func(p *state.Partition) {
+		if failed == nil {
+			failed = emit("partition", describePartition(p))
+		}
+	})
+	return cmp.Or(failed, malformed)
 }
 
 func addPlaceholderQueue(s *state.State, id queend.QueueID) {
@@ -174,14 +189,6 @@ func addPlaceholderQueue(s *state.State, id queend.QueueID) {
 
 // describeLoaded describes the one entry that was loaded into s.
 func describeLoaded(s *state.State, kind byte) (string, []Field) {
-	for p := range s.Partitions.AllViews() {
-		return "partition", []Field{
-			{"id", uint64(p.ID)}, {"queue", uint64(p.Queue.ID)}, {"uuid", p.UUID.String()}, {"name", p.Name},
-			{"internal", !p.Listed}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
-			{"start", int64(p.Start)}, {"end", int64(p.End)}, {"flushed", int64(p.Flushed)},
-			{"runs", plainValue(reflect.ValueOf(p.Runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
-		}
-	}
 	for _, l := range s.DeadLetters {
 		return "deadLetter", []Field{
 			{"id", l.ID.String()}, {"queue", uint64(l.Queue.ID)}, {"group", l.Group}, {"partition", uint64(l.Partition)},
@@ -196,4 +203,13 @@ func describeLoaded(s *state.State, kind byte) (string, []Field) {
 		{"lastGroup", uint64(s.LastGroup)}, {"lastFile", uint64(s.Catalog.LastFile)}, {"lastStamp", s.LastTimestamp},
 		{"maintenance", s.Maintenance}, {"popMaintenance", s.PopMaintenance},
 	}, describe(reflect.ValueOf(s.Totals))...)
+}
+
+func describePartition(p *state.Partition) []Field {
+	return []Field{
+		{"id", uint64(p.ID)}, {"queue", uint64(p.Queue.ID)}, {"uuid", p.UUID.String()}, {"name", p.Name},
+		{"internal", !p.Listed}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
+		{"start", int64(p.Start)}, {"end", int64(p.End)}, {"flushed", int64(p.Flushed)},
+		{"runs", plainValue(reflect.ValueOf(p.Runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
+	}
 }

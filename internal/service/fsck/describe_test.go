@@ -23,7 +23,12 @@ func TestDumpOfAnEventNeverChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		kind, fields, err := describeEntry(raw)
+		var kind string
+		var fields []Field
+		err := describeEntry(raw, func(k string, f []Field) error {
+			kind, fields = k, f
+			return nil
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

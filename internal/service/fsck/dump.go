@@ -188,12 +188,10 @@ func (d *dumper) checkpoint() error {
 	}
 	var failed error
 	info, err := checkpoint.Read(d.path, func(entry []byte) error {
-		kind, fields, err := describeEntry(entry)
-		if err == nil {
+		return describeEntry(entry, func(kind string, fields []Field) error {
 			failed = d.item(0, kind, fields)
-			err = failed
-		}
-		return err
+			return failed
+		})
 	})
 	if failed != nil {
 		return failed
