@@ -47,7 +47,7 @@ type Config struct {
 	JWT           JWT
 	member        memberSettings
 	backupDays    string
-	MemoryBytes   int64    // memory limit of the cgroup; 0 if there is none
+	MemoryBytes   int64    // see memoryLimit
 	Notices       []string // warnings about settings that were ignored or replaced
 	Values        []Value  // the value of each setting, in the order of Settings
 }
@@ -117,7 +117,7 @@ func Load(environ []string, data string) (*Config, error) {
 	}
 	limit, err := memoryLimit()
 	if err != nil {
-		c.Notices = append(c.Notices, fmt.Sprintf("the memory limit cannot be read, so none is assumed: %v", err))
+		c.Notices = append(c.Notices, fmt.Sprintf("the cgroup's memory limit is ignored, as it cannot be read: %v", err))
 	}
 	return c, c.fitMemory(limit)
 }

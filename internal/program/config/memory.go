@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"runtime/debug"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,9 +22,32 @@ var memoryShares = map[string]int64{
 	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8,
 }
 
-// memoryLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
-// 0 when there is none.
+// machineStep is the unit to which the memory of a machine is rounded down. Machines of one type differ by some pages,
+// and the members of a cluster should derive the same defaults.
+const machineStep = 128 * mebi
+
+// memoryLimit returns the least of the machine's memory, the limit of the cgroup and GOMEMLIMIT, in bytes, or 0 if none
+// is known. After an error it is the least of the others.
 func memoryLimit() (int64, error) {
+	ofCgroup, err := cgroupLimit()
+	ofMachine, _ := memlimit.FromSystem() //nolint:errcheck // it is 0 on a system that does not tell
+	if ofMachine >= 4*machineStep {
+		ofMachine -= ofMachine % machineStep
+	}
+	limits := []int64{ofCgroup, int64(ofMachine)}
+	if os.Getenv("GOMEMLIMIT") != "" {
+		limits = append(limits, debug.SetMemoryLimit(-1)) // this only reads it
+	}
+	limits = slices.DeleteFunc(limits, func(limit int64) bool { return limit <= 0 || limit == math.MaxInt64 })
+	if len(limits) == 0 {
+		return 0, err
+	}
+	return slices.Min(limits), err
+}
+
+// cgroupLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
+// 0 when there is none.
+func cgroupLimit() (int64, error) {
 	limit, err := memlimit.FromCgroup()
 	if errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, os.ErrNotExist) ||
 		errors.Is(err, memlimit.ErrCgroupsNotSupported) {
