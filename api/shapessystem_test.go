@@ -19,6 +19,11 @@ type healthAnswer struct {
 		Used float64 `json:"usedPct"`
 		Full bool    `json:"full"`
 	} `json:"disk,omitzero"`
+	Memory struct {
+		Used    float64 `json:"usedPct"`
+		Level   string  `json:"level" enum:"ok high full exhausted"`
+		Warning string  `json:"warning,omitempty"`
+	} `json:"memory,omitzero"`
 	Damaged []string `json:"damaged,omitempty"`
 	Lost    []string `json:"lost,omitempty"`
 	Held    bool     `json:"held,omitempty"`

@@ -24,6 +24,7 @@ const (
 	CodeOverloaded  = engine.CodeOverloaded
 	CodeQueueFull   = engine.CodeQueueFull
 	CodeStorageFull = engine.CodeStorageFull
+	CodeMemoryFull  = engine.CodeMemoryFull
 	CodeTimeout     = engine.CodeTimeout
 	CodeRetry       = engine.CodeRetry
 	CodeMaintenance = engine.CodeMaintenance

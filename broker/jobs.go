@@ -21,6 +21,7 @@ func (b *Broker) tasks() []engine.Task {
 		{Job: engine.JobEphemeral, Every: time.Second, Wake: ephemeralOf(b).Signal, Tick: ephemeralOf(b).TickTask},
 		{Job: engine.JobSpool, Every: time.Second, Wake: b.spool.Signal, Run: b.DrainSpool},
 		{Job: engine.JobClock, Every: time.Second, Run: e.FollowClock},
+		{Job: engine.JobMemoryCheck, Every: time.Second, Wake: e.MemorySignal, Run: steps(b.checkMemory)},
 		{Job: engine.JobTimers, Every: time.Second, Wake: b.timers.Signal, Run: b.timers.Fire},
 		{Job: engine.JobTimerCompaction, Every: time.Second, Run: b.timers.Compact},
 		{Job: engine.JobRedrive, Every: time.Second, Wake: b.redrives.Signal, Run: b.redrives.Run, Report: true},
@@ -81,4 +82,13 @@ func (b *Broker) maintainHistory() {
 		b.inspect.SampleBacklogs()
 		b.telemetry.MaintainHistory()
 	}
+}
+
+func (b *Broker) checkMemory() {
+	b.engine.CheckMemory(func() (held, bound int64) {
+		c, s := &b.engine.Config, b.store.Stats()
+		held, bound = b.consumer.CacheBytes()
+		held += s.TailBytes + int64(s.FreshBytes+s.IDCacheBytes)
+		return held, bound + c.DedupCacheBytes + 2*c.TailBytes // the tail may double while it is flushed
+	})
 }

@@ -68,6 +68,7 @@ func (b *Broker) restore() {
 	}
 	b.engine.State.Observer = observers{b}
 	b.engine.CheckDisk()
+	b.checkMemory()
 	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })
 }
 

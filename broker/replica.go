@@ -126,6 +126,14 @@ func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDiges
 // without a member whose disk is nearly full. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
 
+// MemoryLevel returns the level of this member's own memory. It may be called at any time.
+func (r *Replica) MemoryLevel() engine.MemoryLevel { return r.engine.Memory().Level }
+
+// SetPeerMemory makes the highest level of the other voters apply here too. It may be called at any time.
+func (r *Replica) SetPeerMemory(level engine.MemoryLevel) {
+	r.engine.Replica.PeerMemory.Store(int32(level))
+}
+
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that
 // the clocks of a majority have reached, and margin allows for clocks that run at different rates.
 // Both are in microseconds. It returns the LSN that must be durable before Serve.

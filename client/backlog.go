@@ -15,6 +15,7 @@ type BacklogPage struct {
 	Matched         int            `json:"matched"` // queues on all pages
 	PopMaintenance  bool           `json:"popMaintenance"`
 	PushMaintenance bool           `json:"pushMaintenance"`
+	MemoryWarning   string         `json:"memoryWarning,omitempty"`
 	Queues          []QueueBacklog `json:"queues"`
 }
 

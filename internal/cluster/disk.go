@@ -112,7 +112,8 @@ func (c *core) openLog(replica string) (*raftlog.Log, error) {
 	config := raftlog.Config{
 		Dir: member.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
 		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
-		RunSpare: func(work func()) { c.meters.Run(engine.JobLogSpare, work) },
+		CacheBytes: engine.FitCache(b, raftlog.DefaultCacheBytes),
+		RunSpare:   func(work func()) { c.meters.Run(engine.JobLogSpare, work) },
 		OnSpare: func(err error) {
 			if err != nil && !sparesFailing {
 				c.logger.Warn("cluster: spare log files cannot be preallocated or deleted; retrying", "error", err)

@@ -75,6 +75,7 @@ func (f *fitness) check() {
 	}
 	if t != nil {
 		t.replica.SetPeerDiskFull(f.room.lacking())
+		t.replica.SetPeerMemory(f.room.peerMemory())
 		// Had this leader died, pushes would wait for the next one and not be refused.
 		t.replica.SetSuccessorReady(f.handover.fitSuccessor() != 0 && f.since(f.bestAt) < troubleGrace+handOverLimit)
 	}

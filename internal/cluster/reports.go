@@ -8,6 +8,7 @@ import (
 
 	"queend"
 	"queend/broker"
+	"queend/internal/core/engine"
 )
 
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
@@ -33,6 +34,8 @@ type report struct {
 	Trouble string `json:"trouble,omitempty"` // see fitness.trouble
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
+
+	Memory engine.MemoryLevel `json:"memory,omitempty"`
 
 	ReadsBucket bool   `json:"readsBucket,omitempty"` // see bucketAccess
 	BucketError string `json:"bucketError,omitempty"`
@@ -67,6 +70,7 @@ func (c *core) ownReport() report {
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest, r.Applied = true, t.replica.PeriodicDigest(), c.brokerApplied()
+		r.Memory = t.replica.MemoryLevel()
 	}
 	if b := c.keeper.serving(); b != nil {
 		r.Steady = b.Clock().Now()

@@ -50,6 +50,17 @@ func (rm *room) lacking() bool {
 	return full > 0 && (roomy < rm.members.majority() || rm.leads() && rm.since(rm.advancedAt) >= hungLimit)
 }
 
+// peerMemory returns the highest memory level of the other voters that can be reached. Unlike with disks, a majority
+// with room is not enough: the state would grow until it ended the member with the least memory, for good (A20).
+func (rm *room) peerMemory() (level engine.MemoryLevel) {
+	for _, id := range rm.members.voters() {
+		if p := rm.peers.of(id); id != rm.self && rm.peers.reachable(p) {
+			level = max(level, p.Memory)
+		}
+	}
+	return level
+}
+
 // spares reports whether another member is sent no entries. A full one gets them while it is needed,
 // because only acks and deletions can make room then, and while they would free its disk.
 func (rm *room) spares(id uint64) bool {

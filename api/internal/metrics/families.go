@@ -206,6 +206,10 @@ var (
 	clockOffset     = gauge("queend_clock_offset_seconds", "The system clock minus the steady clock that measures spans. It changes when the system clock is set.")
 	diskUsed        = gauge("queend_disk_used_ratio", "How full the file system of the data directory is, from 0 to 1.")
 
+	stateBytes  = gauge("queend_memory_state_bytes", "The memory that the state takes, without caches.")
+	stateBudget = gauge("queend_memory_budget_bytes", "The memory limit less the bounds of the caches.")
+	memoryLevel = gauge("queend_memory_level", "0: ok; 1: high; 2: the state may not grow; 3: all pushes are refused.")
+
 	jobFailures = counter("queend_storage_failures_total", "Failed attempts at background disk work since the start.", "operation")
 	jobFailing  = gauge("queend_storage_failing", "1 while the last attempt at this background disk work has failed.", "operation")
 

@@ -183,6 +183,8 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 		checkpointsMade.sample(float64(s.Storage.Checkpoints)), checkpointAge.sample(seconds(s.Storage.CheckpointAge)),
 		bootSeconds.sample(seconds(s.BootTime)), damageFound.sample(float64(len(s.Health.Damaged))), diskUsed.sample(s.Health.DiskUsedPct / 100),
 		keyMismatch.sample(oneIf(s.Health.Undecryptable > 0)), undecryptable.sample(float64(s.Health.Undecryptable)),
+		stateBytes.sample(float64(s.Health.Memory.Used)), stateBudget.sample(float64(s.Health.Memory.Budget)),
+		memoryLevel.sample(float64(s.Health.Memory.Level)),
 	}
 }
 

@@ -13,6 +13,7 @@ type backlogPage struct {
 	Matched         int            `json:"matched"`
 	PopMaintenance  bool           `json:"popMaintenance"`
 	PushMaintenance bool           `json:"pushMaintenance"`
+	MemoryWarning   string         `json:"memoryWarning,omitempty"`
 	Totals          backlogTotals  `json:"totals"`
 	Queues          []queueBacklog `json:"queues"`
 }
@@ -90,6 +91,7 @@ func backlog(ctx context.Context, r *httpx.Request) (*backlogPage, error) {
 	page := backlogPage{
 		Now: httpx.InstantOf(r.Clock(), report.Now), Matched: report.Matched, PopMaintenance: report.PopMaintenance, PushMaintenance: report.PushMaintenance,
 		Totals: backlogTotals{report.Matched, flowOf(&report.Totals), report.NeedAttention}, Queues: make([]queueBacklog, len(report.Queues)),
+		MemoryWarning: report.MemoryWarning,
 	}
 	for i, row := range report.Queues {
 		page.Queues[i] = queueBacklogOf(r.Clock(), row)

@@ -81,6 +81,7 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 	dst = httpx.AppendFloat(dst, h.DiskUsedPct)
 	dst = httpx.AppendBool(dst, "full", h.DiskFull)
 	dst = append(dst, '}')
+	dst = appendMemory(dst, h)
 	if len(h.Damaged) > 0 {
 		dst = httpx.AppendTexts(dst, "damaged", h.Damaged)
 	}
@@ -91,6 +92,20 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 		dst = httpx.AppendBool(dst, "held", true)
 	}
 	return appendFailing(dst, h.Jobs)
+}
+
+// appendMemory adds the member memory, unless the broker knows of no limit.
+func appendMemory(dst []byte, h *broker.Health) []byte {
+	if h.Memory.Budget == 0 {
+		return dst
+	}
+	dst = append(httpx.AppendKey(dst, "memory"), `{"usedPct":`...)
+	dst = httpx.AppendFloat(dst, float64(h.Memory.Percent()))
+	dst = httpx.AppendText(dst, "level", h.Memory.Level.String())
+	if h.MemoryWarning != "" {
+		dst = httpx.AppendText(dst, "warning", h.MemoryWarning)
+	}
+	return append(dst, '}')
 }
 
 // appendClock adds the member clock, unless the system clock has never stepped.

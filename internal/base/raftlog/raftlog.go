@@ -28,7 +28,7 @@ import (
 
 const (
 	walName           = "wal"
-	defaultCacheBytes = 32 << 20
+	DefaultCacheBytes = 32 << 20
 	generationBytes   = 64 << 20 // Append begins a new generation after about this much
 )
 
@@ -116,7 +116,7 @@ func Open(c Config) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the Raft log: %w", err)
 	}
-	l := &Log{dir: c.Dir, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, defaultCacheBytes)}}
+	l := &Log{dir: c.Dir, contents: newContents(base), cache: cache{limit: cmp.Or(c.CacheBytes, DefaultCacheBytes)}}
 	l.wal, _, err = log.Open(log.Config{
 		Dir: filepath.Join(c.Dir, walName), Quarantine: c.Quarantine, Writer: c.Writer, Sync: c.Sync,
 		SegmentBytes: c.SegmentBytes, SparesAhead: c.SparesAhead, Now: c.Now, OnSpare: c.OnSpare, RunSpare: c.RunSpare,

@@ -95,6 +95,11 @@ type Config struct {
 	Manual bool
 	// StatDisk measures the file system of a directory, in bytes. If nil, statfs is used.
 	StatDisk func(dir string) (used, total uint64, err error)
+	// MemoryBytes is the memory limit of the process. With MeasureHeap, the broker refuses to outgrow it (A20).
+	MemoryBytes int64
+	// MeasureHeap returns the bytes that were in use after the last garbage collection, and the number of collections
+	// so far. With collect it runs one first.
+	MeasureHeap func(collect bool) (live int64, collections uint64)
 	// OnFail is called once if the log fails. The process must then end.
 	OnFail func(error)
 

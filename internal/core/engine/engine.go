@@ -1,7 +1,7 @@
 // Package engine is what every request and background job shares: the state and its lock, the log,
 // the clock and the timers. It also decides whether a write may start, by the write budget and the
-// disk gate, and defines the errors that clients see. It knows nothing of pushes, pops or segment
-// files.
+// gates for the disk and the memory, and defines the errors that clients see. It knows nothing of
+// pushes, pops or segment files.
 package engine
 
 import (
@@ -57,12 +57,14 @@ type Engine struct {
 	Jobs      jobTable
 	shipped   atomic.Uint64 // see Shipped
 	disk      diskGate
+	memory    memoryGate
 	Admission admission
 	Budget    cpuBudget
 	share     lockShare
 	rates     rates
 
 	TimerSignal    chan struct{}   // wakes the timer loop
+	MemorySignal   chan struct{}   // asks for CheckMemory
 	Background     context.Context // ends with StopBackground
 	stopBackground context.CancelFunc
 	done           sync.WaitGroup
@@ -78,7 +80,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	e := &Engine{
 		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
-		TimerSignal: make(chan struct{}, 1), stopped: make(chan struct{}),
+		TimerSignal: make(chan struct{}, 1), MemorySignal: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.Meters = MetersOf(&cfg)
@@ -123,6 +125,9 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
 	e.notePeriod(before)
+	if rec.Partitions > 0 || rec.TimerSlots != nil {
+		e.noteGrowth()
+	}
 	if e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}

@@ -45,6 +45,7 @@ const (
 	JobSweep           // remove expired rows, pauses and keys
 	JobLosses          // log the messages that were removed unconsumed
 	JobGauges          // measure backlogs
+	JobMemoryCheck     // measure the memory of the state
 
 	// Only a cluster member has these.
 	JobReplica         // load the state, apply the leader's records, and take the lead
@@ -66,7 +67,8 @@ var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
 	"dedup_index", "overflow", "timers", "backup_log", "backup_base", "offload", "object_cleanup", "object_read",
 	"object_cache", "wheel", "ephemeral", "clock", "key_check", "timer_compaction", "redrive", "sweep", "losses",
-	"gauges", "replica", "digest", "raft_tick", "raft_encode", "raft_write", "raft_read", "raft_cleanup",
+	"gauges", "memory_check",
+	"replica", "digest", "raft_tick", "raft_encode", "raft_write", "raft_read", "raft_cleanup",
 	"raft_measure", "snapshot_send", "snapshot_receive",
 }
 

@@ -15,6 +15,7 @@ const (
 	CodeOverloaded  ErrorCode = "overloaded"
 	CodeQueueFull   ErrorCode = "queue_full"
 	CodeStorageFull ErrorCode = "storage_full"
+	CodeMemoryFull  ErrorCode = "memory_full"
 	CodeTimeout     ErrorCode = "timeout"
 	CodeRetry       ErrorCode = "retry"
 	CodeMaintenance ErrorCode = "maintenance"

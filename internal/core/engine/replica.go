@@ -22,6 +22,8 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
+	// PeerMemory is the highest MemoryLevel of the other voters that can be reached.
+	PeerMemory atomic.Int32
 	// VotersReadBucket allows offloading, because every voter that can be reached can read the objects (OS22).
 	VotersReadBucket atomic.Bool
 	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
@@ -71,6 +73,7 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 	}
 	e.NoteApplied(lsn)
 	e.notePeriod(before)
+	e.noteGrowth()
 	e.CatchUp()
 	if e.State.IndexPending() {
 		e.wakeTimerLoop()

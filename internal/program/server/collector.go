@@ -148,8 +148,18 @@ func readHeap() heapStats {
 	}
 }
 
+// measureHeap is broker.Config.MeasureHeap.
+func measureHeap(collect bool) (live int64, collections uint64) {
+	if collect {
+		runtime.GC()
+	}
+	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(samples)
+	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
+}
+
 // limitCollector sets a soft memory limit, so that the garbage collector works harder
-// before the kernel would kill the process. A tenth of the cgroup's limit is left for
+// before the kernel would kill the process. A tenth of the memory limit is left for
 // memory that the runtime does not count. GOMEMLIMIT overrides it.
 func limitCollector(c *config.Config, logger *slog.Logger) {
 	if c.MemoryBytes == 0 {

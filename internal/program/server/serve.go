@@ -68,6 +68,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 func tuneRuntime(c *config.Config, logger *slog.Logger) (processors int) {
 	abortOnCrash(logger)
 	limitCollector(c, logger)
+	c.Broker.MemoryBytes, c.Broker.MeasureHeap = c.MemoryBytes, measureHeap
 	c.Broker.Ephemeral.OnShrink = paceCollector()
 	// The runtime's default follows the CPU limit of the cgroup, v1 or v2.
 	processors = min(runtime.GOMAXPROCS(0), runtime.NumCPU())

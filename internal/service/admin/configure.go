@@ -129,6 +129,9 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if err := checkDelivery(svc.State.Queues[ev.set.ID], ev.set); err != nil {
 		return nil, nil, err
 	}
+	if ev.isNew && svc.GrowthAllowance() == 0 {
+		return nil, nil, svc.MemoryRefusal(c.Queue)
+	}
 	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
 }
 

@@ -260,7 +260,7 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	if p.rec.Size() > engine.MaxAtomicRecord {
 		return p.out, errImportTooLarge
 	}
-	return p.out, nil
+	return p.out, p.svc.CheckGrowth(p.queue.Name, len(p.partitions)+p.out.Groups+len(p.deadLetters))
 }
 
 // partition finds a partition, or plans it.

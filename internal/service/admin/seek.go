@@ -101,7 +101,11 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 		}
 	}
 	if len(parts) > 0 {
-		if s.refused = s.checkOffset(parts[0]); s.refused != nil {
+		s.refused = s.checkOffset(parts[0])
+		if s.refused == nil && q.Groups[s.req.Group] == nil {
+			s.refused = svc.CheckNewGroup(q)
+		}
+		if s.refused != nil {
 			return true
 		}
 		rec, sum := svc.Begin(), s.result

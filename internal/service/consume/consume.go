@@ -40,13 +40,19 @@ type Service struct {
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
 		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
-		Batches:   dedup.NewCache[cursorKey, *batchIDs](batchIDBytes),
-		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](bookmarkBytes),
-		windows:   dedup.NewCache[windowKey, *jobWindow](windowCacheBytes),
+		Batches:   dedup.NewCache[cursorKey, *batchIDs](int(engine.FitCache(&e.Config, batchIDBytes))),
+		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](int(engine.FitCache(&e.Config, bookmarkBytes))),
+		windows:   dedup.NewCache[windowKey, *jobWindow](int(engine.FitCache(&e.Config, windowCacheBytes))),
 		jobReads:  map[windowKey]*jobRead{},
 	}
 	svc.errorForm = svc.storedError
 	return svc
+}
+
+// CacheBytes returns how much the caches of pops and acks hold, and may hold.
+func (svc *Service) CacheBytes() (held, bound int64) {
+	held = int64(svc.Batches.Bytes() + svc.bookmarks.Bytes() + svc.windows.Bytes())
+	return held, engine.FitCache(&svc.Config, batchIDBytes+bookmarkBytes+windowCacheBytes)
 }
 
 // PopRequest asks for messages by discovery, from one partition (Pinned), or from a queue.

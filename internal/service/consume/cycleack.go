@@ -95,6 +95,9 @@ func (x *cyclePlan) ackTarget() (*ackTarget, error) {
 		if err != nil {
 			return nil, err
 		}
+		if err := a.svc.CheckNewGroup(q); err != nil {
+			return nil, err
+		}
 		registration := a.svc.NewGroup(a.rec, q.ID, name, sub, false)
 		a.rec.Add(registration)
 		g = &state.Group{ID: registration.ID, Queue: q, Name: name} // stands in until the record is applied

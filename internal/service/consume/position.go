@@ -58,5 +58,8 @@ func (x *transaction) planPositions() error {
 			return rollback
 		}
 	}
+	if plan.refused != nil {
+		return plan.refused
+	}
 	return x.svc.RequireFormat(x.rec.Format) // a plain offset works in a cluster of any version
 }

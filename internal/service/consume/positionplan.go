@@ -25,6 +25,7 @@ type positionPlan struct {
 	activated map[queend.GroupID]bool
 	metadata  map[cursorKey]string // the metadata that the record has set so far
 	forgotten map[cursorKey]bool   // the cursors that it has removed
+	refused   error                // by the memory gate
 }
 
 // nameInQueue identifies a partition or a group.
@@ -64,11 +65,17 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		if err != nil {
 			return &engine.Rollback{Reason: reasonBadRequest, Text: err.Error()}
 		}
+		if q := x.svc.State.Queues[queue]; q != nil && x.refused == nil {
+			x.refused = x.svc.CheckNewGroup(q)
+		}
 		ev := x.svc.NewGroup(x.rec, queue, pos.Group, sub, false)
 		x.rec.Add(ev)
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
+		if x.refused == nil {
+			x.refused = x.svc.CheckGrowth(pos.Queue, 1)
+		}
 		ev := x.svc.NewPartition(x.rec, queue, partition.name)
 		x.rec.Add(ev)
 		at.partition, x.partitions[partition] = ev.ID, ev.ID

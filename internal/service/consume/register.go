@@ -38,6 +38,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 			return nil, err
 		}
 	}
+	if err := svc.checkMemory(r, q); err != nil {
+		return nil, err
+	}
 	rec := svc.Begin()
 	if q == nil {
 		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
@@ -66,6 +69,32 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	}
 	svc.Commit(rec)
 	return q.Groups[r.Group], nil
+}
+
+// checkMemory refuses a pop whose new queue or group the memory gate does not allow (A20).
+func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
+	switch {
+	case q == nil:
+		return svc.CheckGrowth(r.Queue, 1)
+	case q.Groups[r.Group] == nil:
+		return svc.CheckNewGroup(q)
+	}
+	return nil
+}
+
+// checkLabelMemory is checkMemory for a new label. It is allowed if a pop of one of its queues would be.
+func (svc *Service) checkLabelMemory(r *PopRequest, key state.LabelKey) error {
+	refused := svc.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
+	if refused == nil {
+		return nil
+	}
+	label := &state.Label{LabelKey: key}
+	for _, q := range svc.State.Queues {
+		if engine.LabelCovers(label, q) && svc.checkMemory(r, q) == nil {
+			return nil
+		}
+	}
+	return refused
 }
 
 // namesJobs reports whether a partition of a queue holds jobs. Neither needs to exist.
@@ -140,6 +169,9 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	rec := svc.Begin()
 	sub, err := svc.subscribe(r, rec.Timestamp)
 	if err != nil {
+		return nil, err
+	}
+	if err := svc.checkLabelMemory(r, key); err != nil {
 		return nil, err
 	}
 	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}

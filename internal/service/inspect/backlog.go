@@ -41,6 +41,7 @@ type BacklogQuery struct {
 type BacklogReport struct {
 	Now                             int64
 	PopMaintenance, PushMaintenance bool
+	MemoryWarning                   string
 	Matched, NeedAttention          int
 	Totals                          Flow
 	Queues                          []*QueueBacklog
@@ -124,6 +125,7 @@ func (svc *Service) Backlog(ctx context.Context, query BacklogQuery) (*BacklogRe
 			pace.step(1 + len(row.Groups))
 		}
 		report.Now, report.PopMaintenance, report.PushMaintenance = pace.now, svc.State.PopMaintenance, svc.State.Maintenance
+		report.MemoryWarning = svc.MemoryAdvice()
 	})
 	rows := page.rows()
 	report.Queues = rows[min(offset, len(rows)):]

@@ -9,6 +9,7 @@ import (
 	"queend/internal/base/where"
 	"queend/internal/core/capacity"
 	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
 	"queend/internal/core/loss"
 	"queend/internal/core/state"
 )
@@ -47,6 +48,7 @@ const (
 	CauseConcurrencyLimited Cause = "concurrency_limited"
 	CauseQueueFull          Cause = "queue_full"
 	CausePushMaintenance    Cause = "push_maintenance"
+	CauseMemory             Cause = "memory"
 	CauseRemovedUnconsumed  Cause = "removed_unconsumed"
 	CauseImmediateRetries   Cause = "immediate_retries"
 	CauseNoBucket           Cause = "no_bucket"
@@ -115,6 +117,8 @@ type evidence struct {
 	paused                          bool
 	pauseEnd                        int64
 	popMaintenance, pushMaintenance bool
+	memoryWarning                   string
+	memoryFull                      bool
 	hasBucket                       bool
 	full                            capacity.Reached
 	limits                          heldLimits
@@ -173,6 +177,7 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		}
 		e.paused, e.pauseEnd = g.Paused(e.now), pauseEnd(g)
 		e.popMaintenance, e.pushMaintenance = svc.State.PopMaintenance, svc.State.Maintenance
+		e.memoryWarning, e.memoryFull = svc.MemoryWarning(), svc.MemoryLevel() >= engine.MemoryFull
 		e.demand, e.full = delivery.DemandOf(g), svc.capacity.Full(g.Queue)
 		e.limits = v.limitsOf(g)
 		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)

@@ -7,6 +7,7 @@ import (
 
 	"queend/internal/base/where"
 	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -30,7 +31,7 @@ func (e *evidence) findings() (found []Finding) {
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.jobsDelayed, e.behindJobs, e.processingDelayed, e.windowOpen, e.suspected,
 		e.keyPaused, e.atRate, e.atConcurrency,
-		e.queueFull, e.pushesSpooled,
+		e.queueFull, e.pushesSpooled, e.shortOfMemory,
 		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
 	} {
 		if f := rule(found); f != nil {
@@ -484,8 +485,21 @@ func (e *evidence) pushesSpooled([]Finding) *Finding {
 	}
 }
 
+func (e *evidence) shortOfMemory([]Finding) *Finding {
+	if e.memoryWarning == "" {
+		return nil
+	}
+	return &Finding{
+		Cause: CauseMemory, Severity: problemIf(e.memoryFull),
+		Summary: "This concerns all queues: " + e.memoryWarning + ".",
+		Remedy:  "To make room, " + engine.MemoryRemedy + ".",
+	}
+}
+
 // asides are the causes whose notices do not explain why a message waits now.
-var asides = []Cause{CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket, CauseFiltered}
+var asides = []Cause{
+	CauseStartedLate, CauseRemovedUnconsumed, CauseImmediateRetries, CauseNoBucket, CauseFiltered, CauseMemory,
+}
 
 func (e *evidence) healthy(found []Finding) *Finding {
 	if slices.ContainsFunc(found, func(f Finding) bool { return isProblem(f) || !slices.Contains(asides, f.Cause) }) {

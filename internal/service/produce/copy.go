@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"errors"
 
 	"queend/internal/core/engine"
@@ -38,7 +39,7 @@ func (svc *Service) PlanReturn(
 	if err != nil {
 		return err
 	}
-	err = p.checkRoom(false)
+	err = cmp.Or(p.checkRoom(false), p.CheckMemoryReserve())
 	if err == nil {
 		p.Finish()
 	} else if !p.NeverFits() {

@@ -16,6 +16,9 @@ func (p *PushPlan) AddImported(items []PushItem) (results []PushResult, ready bo
 		return nil, false, nil
 	}
 	p.failTooLarge(items, results)
+	if err := p.CheckMemory(); err != nil {
+		return nil, true, err
+	}
 	if anyPacked(items) {
 		if err := p.svc.PlanPacked(p.rec); err != nil {
 			return nil, true, err

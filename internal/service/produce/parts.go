@@ -148,6 +148,9 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	if err := svc.checkRoomAhead(tenant, producer, items); err != nil {
 		return nil, err
 	}
+	if err := svc.checkMemoryAhead(tenant, items); err != nil {
+		return nil, err
+	}
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	spread := svc.spreadQueues(tenant, items)

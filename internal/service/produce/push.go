@@ -41,7 +41,7 @@ func (svc *Service) Push(
 	if len(items) <= PartItems && size <= partBytes {
 		results, spool, err := svc.storePush(ctx, buffer, tenant, producer, items, nil)
 		if spool {
-			return svc.spoolPush(ctx, tenant, producer, items)
+			return svc.spoolRequest(ctx, tenant, producer, items)
 		}
 		if err != errTooWide {
 			return results, err
@@ -196,10 +196,16 @@ func (c *pushCall) attempt() pushStep {
 	if c.drained != nil && slices.ContainsFunc(c.results, PushResult.failed) {
 		return stepDone
 	}
-	if c.drained == nil && !c.part { // the spool's items were acknowledged, so a full queue must not refuse them
-		if c.refused = p.CheckRoom(); c.refused != nil {
-			return stepDone
-		}
+	switch {
+	case c.drained != nil: // the spool's items were acknowledged, so a full queue must not refuse them
+		c.refused = p.CheckMemoryReserve()
+	case c.onlyTimers: // the memory was checked for the whole request
+		c.refused = p.CheckRoom()
+	case !c.part:
+		c.refused = cmp.Or(p.CheckRoom(), p.CheckMemory())
+	}
+	if c.refused != nil {
+		return stepDone
 	}
 	if !c.counted {
 		rec.Totals.PushRequests++

@@ -64,7 +64,7 @@ func (svc *Service) Send(ctx context.Context, r *SendRequest) ([]Sent, error) {
 		}
 	}
 	if err == errMustSpool {
-		results, err := svc.spoolPush(ctx, r.Tenant, r.Producer, r.Items)
+		results, err := svc.spoolRequest(ctx, r.Tenant, r.Producer, r.Items)
 		return sentOf(results), err
 	}
 	if err == nil {
@@ -171,7 +171,7 @@ func (x *sending) commit() (err error) {
 	} else {
 		x.addAll(p)
 	}
-	if err = cmp.Or(err, p.CheckRoom()); err != nil {
+	if err = cmp.Or(err, p.CheckRoom(), p.CheckMemory()); err != nil {
 		return err
 	}
 	if row != nil {

@@ -1,6 +1,8 @@
 package produce
 
 import (
+	"cmp"
+
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -11,7 +13,7 @@ import (
 type Planned struct {
 	PushResult
 	Partition queend.PartitionID // the destination, which the record may create
-	Refused   error              // set if the queue has no room
+	Refused   error              // set if the queue or the memory has no room
 }
 
 // PlanOne plans a single item, and adds its events to a record if it is to be stored. It never
@@ -23,6 +25,9 @@ func (svc *Service) PlanOne(rec *state.Record, lookup *store.IDLookup, tenant qu
 	defer func() { svc.spare.plan.targets = p.targets.reset() }()
 	out, ready := p.Add(it)
 	result = Planned{PushResult: out.PushResult, Partition: p.targetOf(it, &out.PushResult).id, Refused: p.checkRoom(false)}
+	if q := p.firstQueue.live; q == nil || !q.IsInternal() {
+		result.Refused = cmp.Or(result.Refused, p.CheckMemory())
+	}
 	if ready && out.Status == PushQueued && result.Refused == nil {
 		p.Finish()
 	}

@@ -22,11 +22,14 @@ type Health struct {
 	Undecryptable   uint64
 	Held            bool               // retention and timers wait for an operator after a restore (OS15)
 	Jobs            []engine.JobStatus // one per kind of background job
+
+	Memory        engine.MemoryStatus
+	MemoryWarning string // with its remedy; in a cluster it may be about another member
 }
 
 // Degraded reports whether the broker serves requests but needs an operator.
 func (h *Health) Degraded() bool {
-	return h.EncryptionError != "" || h.Held || len(h.Lost) > 0 ||
+	return h.EncryptionError != "" || h.Held || len(h.Lost) > 0 || h.Memory.Level >= engine.MemoryFull ||
 		slices.ContainsFunc(h.Jobs, func(j engine.JobStatus) bool { return j.Error != "" })
 }
 
@@ -36,6 +39,7 @@ func (svc *Service) Health() Health {
 	h := Health{
 		Writable: svc.Log.Err() == nil, LogWriter: svc.Log.Writer().String(), Encryption: "off", Jobs: svc.Jobs.Statuses(),
 		DiskUsedPct: float64(percent), DiskFull: full, Damaged: svc.store.Files.Damaged(), Lost: svc.store.ObjectReads().Lost,
+		Memory: svc.Memory(), MemoryWarning: svc.MemoryAdvice(),
 	}
 	svc.Locked(func() { h.Held = svc.State.Held() })
 	if h.Undecryptable = svc.Keys.Undecryptable.Load(); h.Undecryptable > 0 {

@@ -158,7 +158,7 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	if !ready {
 		return false, nil
 	}
-	if err := p.CheckRoom(); err != nil {
+	if err := cmp.Or(p.CheckRoom(), p.CheckMemoryReserve()); err != nil {
 		if p.NeverFits() {
 			return true, err
 		}

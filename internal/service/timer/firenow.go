@@ -92,6 +92,8 @@ func (svc *Service) checkEarlyFiring(t *stored) error {
 		return engine.Refuse(engine.CodeMaintenance, `no timer fires after a restore until "queend maintenance -release"`)
 	case svc.State.Maintenance:
 		return engine.Refuse(engine.CodeMaintenance, "no timer fires during push maintenance")
+	case svc.MemoryLevel() == engine.MemoryExhausted:
+		return svc.MemoryRefusal(t.Space)
 	}
 	return svc.DiskRefusal()
 }

@@ -81,6 +81,9 @@ stays 0 as long as its own disk is fit and a write through it could commit.`)
 			}
 			cmd.Note("%s: the disk is too full (%v %% used); see QUEEN_DISK_HIGH_PCT", effect, disk["usedPct"])
 		}
+		if memory, ok := reply["memory"].(map[string]any); ok && memory["warning"] != nil {
+			cmd.Note("%v", memory["warning"])
+		}
 		if !health.OK {
 			return exit.Failure
 		}

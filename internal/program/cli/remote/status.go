@@ -117,6 +117,9 @@ func (r *Remote) listAttention() int {
 	if report.PopMaintenance || report.PushMaintenance {
 		r.Suggest("maintenance is on; to see which kind, run", r.commandLine("maintenance", nil))
 	}
+	if report.MemoryWarning != "" {
+		r.Note("%s", report.MemoryWarning)
+	}
 	r.noteLosses(report.Queues)
 	if unmeasured > 0 {
 		r.Explain("the broker is still measuring %s; try again in a moment", console.Count(unmeasured, "queue"))

@@ -33,6 +33,8 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{{"To turn it off", a.r.commandLine("maintenance", []string{"-pop", "off"})}}
 	case "push_maintenance":
 		return []suggestion{{"To turn it off", a.r.commandLine("maintenance", []string{"-push", "off"})}}
+	case "memory":
+		return []suggestion{{"To see which queues have many partitions", a.r.commandLine("queues", nil)}}
 	case "paused":
 		return []suggestion{a.onGroup("To resume it", "resume")}
 	case "damaged":

@@ -1,0 +1,181 @@
+package engine
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"sync/atomic"
+
+	"queend/internal/core/state"
+)
+
+// MemoryLevel says how near the state is to the end of its memory (A20). Members report it to each other as a
+// number, so the values never change.
+type MemoryLevel int32
+
+const (
+	MemoryOK        MemoryLevel = iota
+	MemoryHigh                  // operators are warned
+	MemoryFull                  // requests may add no queues, partitions, groups or timers
+	MemoryExhausted             // requests may add no messages, and background jobs no partitions
+)
+
+// String returns the word that the API uses.
+func (l MemoryLevel) String() string { return [...]string{"ok", "high", "full", "exhausted"}[l] }
+
+// memoryMarks has the percentage of MemoryStatus.Budget at which each level begins. What is left above MemoryFull is
+// for requests, checkpoints, the garbage collector, and the cursors of the consumers that empty the queues.
+var memoryMarks = [...]int64{MemoryHigh: 50, MemoryFull: 70, MemoryExhausted: 90}
+
+// memoryMargin is how many percent below its mark a level ends.
+const memoryMargin = 5
+
+// MemoryRemedy tells an operator what lowers the level.
+const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds, " +
+	"delete queues, groups, timers or dead letters, or give the broker more memory"
+
+// memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
+type memoryGate struct {
+	level  atomic.Int32 // a MemoryLevel
+	used   atomic.Int64
+	budget atomic.Int64 // 0 without a limit
+	growth growth
+	meter  memoryMeter
+}
+
+// MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.
+type MemoryStatus struct {
+	Used   int64 // bytes
+	Budget int64 // the memory limit less the bounds of the caches
+	Level  MemoryLevel
+}
+
+// Percent returns how much of the budget is used.
+func (m MemoryStatus) Percent() int64 { return 100 * m.Used / max(m.Budget, 1) }
+
+// next returns the level that follows from the usage, given that it was Level before.
+func (m MemoryStatus) next() MemoryLevel {
+	for level := MemoryExhausted; level > MemoryOK; level-- {
+		mark := memoryMarks[level]
+		if level <= m.Level {
+			mark -= memoryMargin
+		}
+		if m.Percent() >= mark {
+			return level
+		}
+	}
+	return MemoryOK
+}
+
+// Memory returns the status of this process. It does not need the lock.
+func (e *Engine) Memory() MemoryStatus {
+	g := &e.memory
+	return MemoryStatus{Used: g.used.Load(), Budget: g.budget.Load(), Level: MemoryLevel(g.level.Load())}
+}
+
+// MemoryLevel returns the level in force. In a cluster that is the highest of the voters, because each must hold the
+// whole state.
+func (e *Engine) MemoryLevel() MemoryLevel {
+	level := e.memory.level.Load()
+	if e.Replica != nil {
+		level = max(level, e.Replica.PeerMemory.Load())
+	}
+	return min(MemoryLevel(level), MemoryExhausted)
+}
+
+func (e *Engine) setMemoryUsed(bytes int64) {
+	e.memory.used.Store(bytes)
+	m := e.Memory()
+	level := m.next()
+	if level == m.Level {
+		return
+	}
+	e.memory.level.Store(int32(level))
+	severity := [...]slog.Level{slog.LevelInfo, slog.LevelWarn, slog.LevelError, slog.LevelError}[level]
+	e.Config.Log.Log(e.Background, severity, "memory "+level.describe(), "percent", m.Percent(), "stateBytes", m.Used)
+}
+
+// describe continues a sentence whose subject is the memory.
+func (l MemoryLevel) describe() string {
+	const growth = "new queues, partitions, groups and timers"
+	switch l {
+	case MemoryOK:
+	case MemoryHigh:
+		return fmt.Sprintf("is filling up, and %s will be refused at %d%%", growth, memoryMarks[MemoryFull])
+	case MemoryFull:
+		return "is nearly full, so " + growth + " are refused"
+	case MemoryExhausted:
+		return "is exhausted, so all pushes and " + growth + " are refused"
+	}
+	return "has room again"
+}
+
+// MemoryWarning describes the level in force, or is empty for MemoryOK.
+func (e *Engine) MemoryWarning() string {
+	own, level := e.Memory(), e.MemoryLevel()
+	switch {
+	case level == MemoryOK:
+		return ""
+	case level > own.Level:
+		return "the memory of another member " + level.describe()
+	}
+	return fmt.Sprintf("the broker's memory %s (the state takes %d%% of its budget)", level.describe(), own.Percent())
+}
+
+// MemoryAdvice is MemoryWarning with the remedy.
+func (e *Engine) MemoryAdvice() string {
+	if warning := e.MemoryWarning(); warning != "" {
+		return warning + "; " + MemoryRemedy
+	}
+	return ""
+}
+
+// GrowthAllowance returns how many queues, partitions, groups and timers one request may add. It is bounded even while
+// the gate is open, because a request cannot be refused halfway.
+func (e *Engine) GrowthAllowance() int {
+	m := e.Memory()
+	switch {
+	case e.MemoryLevel() >= MemoryFull:
+		return 0
+	case m.Budget == 0:
+		return math.MaxInt
+	}
+	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+}
+
+// CheckGrowth refuses a request that would add more than GrowthAllowance to a queue.
+func (e *Engine) CheckGrowth(queue string, entities int) error {
+	if entities > e.GrowthAllowance() {
+		return e.MemoryRefusal(queue)
+	}
+	return nil
+}
+
+// CheckNewGroup is CheckGrowth for a group. The first consumer of a queue is always allowed, because its backlog could
+// not be drained otherwise. The caller holds the lock.
+func (e *Engine) CheckNewGroup(q *state.Queue) error {
+	for _, g := range q.Groups {
+		if g.Popped {
+			return e.CheckGrowth(q.Name, 1)
+		}
+	}
+	return nil
+}
+
+// MemoryRefusal returns the error for a request that the gate keeps from adding to a queue.
+func (e *Engine) MemoryRefusal(queue string) error {
+	why := "the request adds more partitions or timers than the broker's memory has room for; send fewer at once"
+	if e.MemoryLevel() >= MemoryFull {
+		why = e.MemoryWarning()
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: %s; %s", queue, why, MemoryRemedy))
+}
+
+// FitCache returns the bound of a cache that has no setting. It shrinks in proportion to a memory limit below 1 GiB.
+func FitCache(c *Config, usualBytes int64) int64 {
+	const ample = 1 << 30
+	if c.MemoryBytes <= 0 || c.MemoryBytes >= ample {
+		return usualBytes
+	}
+	return usualBytes * c.MemoryBytes / ample
+}

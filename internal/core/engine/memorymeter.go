@@ -1,0 +1,138 @@
+package engine
+
+import (
+	"sync"
+
+	"queend/internal/core/state"
+)
+
+// The size of the state is the live heap less what the caches hold. That also counts the buffers of requests and
+// background jobs, which must not close the gate. A rise is therefore believed at once only as far as new entities
+// (queues, partitions, groups and timers) can explain it, and otherwise after it has lasted for memoryWindow.
+const (
+	memoryWindow     = 30 * state.Second
+	usualEntityBytes = 512     // predicts the growth between two collections
+	largeEntityBytes = 4 << 10 // the most that one new entity explains
+
+	entitiesPerCheck = 1024 // this many new ones start a check early
+
+	// An idle process collects garbage only every two minutes, so a measurement that is in doubt is repeated.
+	recheckAfter  = 5 * state.Second
+	recheckFactor = 10 // the pause is also at least this many times as long as the collection
+)
+
+// growth counts the entities that have been added. The state lock guards it.
+type growth struct {
+	timers      int   // how many there were at the last count
+	timersAdded int64 // the sum of the rises of that number
+	signalled   int64 // the count when MemorySignal was last notified
+}
+
+// count returns a number that rises with every new entity.
+func (g *growth) count(s *state.State) int64 {
+	g.timersAdded += int64(max(s.Timers.Len()-g.timers, 0))
+	g.timers = s.Timers.Len()
+	return g.timersAdded + int64(s.LastQueue) + int64(s.LastPartition) + int64(s.LastGroup)
+}
+
+// noteGrowth starts a check early, because producers can fill a small memory within its interval. The caller holds
+// the lock.
+func (e *Engine) noteGrowth() {
+	g := &e.memory.growth
+	if added := g.count(e.State); added-g.signalled >= entitiesPerCheck {
+		g.signalled = added
+		Notify(e.MemorySignal)
+	}
+}
+
+// memorySample is the result of one garbage collection.
+type memorySample struct {
+	at    int64 // Config.Now
+	bytes int64 // the live heap without the caches
+	added int64 // see growth.count
+}
+
+// memoryMeter estimates the size of the state.
+type memoryMeter struct {
+	mu          sync.Mutex     // taken before the state lock
+	samples     []memorySample // those of the last memoryWindow and the one before them, the oldest first
+	collections uint64         // at the last sample
+	cached      int64          // what the caches held at the last check
+	collectTime int64          // of the last forced collection
+}
+
+// add returns the size of the state after a new sample. Beside a large state, one that exhausts the memory is believed
+// at once, because pushes to very many existing partitions could end the process within memoryWindow.
+func (m *memoryMeter) add(status MemoryStatus, s memorySample) (bytes int64) {
+	m.samples = append(m.samples, s)
+	for len(m.samples) > 1 && s.at-m.samples[1].at >= memoryWindow {
+		m.samples = m.samples[1:]
+	}
+	status.Used = s.bytes
+	if status.Level >= MemoryHigh && status.next() == MemoryExhausted {
+		return s.bytes
+	}
+	bytes = s.bytes
+	for _, earlier := range m.samples {
+		bytes = min(bytes, earlier.bytes+(s.added-earlier.added)*largeEntityBytes)
+	}
+	return bytes
+}
+
+// needsCollection reports whether the level may be wrong if the meter waits for the runtime's next collection.
+func (m *memoryMeter) needsCollection(status MemoryStatus, now memorySample) bool {
+	if len(m.samples) == 0 { // a start may have doubled the heap since its last collection
+		status.Used = 2 * (now.bytes + m.cached)
+		return status.next() > MemoryOK
+	}
+	last := m.samples[len(m.samples)-1]
+	predicted, measured := status, status
+	// Without the margin, collections would follow each other ever faster as the state nears a mark.
+	predicted.Used += (now.added-last.added)*usualEntityBytes - status.Budget/100*memoryMargin
+	if predicted.next() > max(status.Level, MemoryHigh) {
+		return true
+	}
+	measured.Used = last.bytes
+	inDoubt := status.Level >= MemoryFull || measured.next() > status.Level
+	return inDoubt && now.at-last.at >= max(recheckAfter, recheckFactor*m.collectTime)
+}
+
+// CheckMemory measures the state and sets the level. It calls caches under the state lock, for the bytes that the
+// caches and the tails hold and may hold.
+func (e *Engine) CheckMemory(caches func() (held, bound int64)) {
+	limit := e.Config.MemoryBytes
+	if limit <= 0 || e.Config.MeasureHeap == nil {
+		return
+	}
+	m := &e.memory.meter
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	measure := func(collect bool) (s memorySample, collections uint64) {
+		live, collections := e.Config.MeasureHeap(collect)
+		var held, bound int64
+		e.LockedFor(JobMemoryCheck, func() {
+			held, bound = caches()
+			s.added = e.memory.growth.count(e.State)
+		})
+		s.at = e.Config.Now()
+		s.bytes = max(live-min(held, m.cached), 0) // the collection was at some time between the two checks
+		m.cached = held
+		e.memory.budget.Store(max(limit-bound, limit/2)) // an operator may have set bounds that are never reached
+		return s, collections
+	}
+	s, collections := measure(false)
+	isNew := len(m.samples) > 0 && collections != m.collections
+	switch {
+	case isNew:
+	case m.needsCollection(e.Memory(), s):
+		began := s.at
+		s, collections = measure(true)
+		m.collectTime = s.at - began
+	case len(m.samples) == 0:
+		s.added = 0 // it is from some time during the start, so any entity may be newer
+	default:
+		return
+	}
+	m.collections = collections
+	e.setMemoryUsed(m.add(e.Memory(), s))
+}

@@ -1,0 +1,104 @@
+package produce
+
+import (
+	"context"
+	"slices"
+
+	"queend"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
+)
+
+// CheckMemory refuses the plan of a request if the memory gate does not allow what it adds (A20). Duplicates add
+// nothing.
+func (p *PushPlan) CheckMemory() error {
+	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
+	allowance := p.svc.GrowthAllowance()
+	for _, tg := range p.targets.all {
+		allowance -= len(tg.delayed)
+		if tg.createsPartition() {
+			allowance--
+		}
+		overflows := exhausted && len(tg.items) > 0
+		if overflows || allowance < 0 {
+			return p.svc.MemoryRefusal(tg.queue.name)
+		}
+	}
+	return nil
+}
+
+// CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate, and must wait
+// only if their new partitions could end the process, which would then happen again after every start.
+func (p *PushPlan) CheckMemoryReserve() error {
+	if p.svc.MemoryLevel() < engine.MemoryExhausted {
+		return nil
+	}
+	if i := slices.IndexFunc(p.targets.all, (*target).createsPartition); i >= 0 {
+		return p.svc.MemoryRefusal(p.targets.all[i].queue.name)
+	}
+	return nil
+}
+
+func (tg *target) createsPartition() bool { return tg.live == nil && len(tg.items) > 0 }
+
+// checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
+func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err error) {
+	allowance := svc.GrowthAllowance()
+	if len(items) <= allowance {
+		return nil
+	}
+	if svc.MemoryLevel() == engine.MemoryExhausted {
+		return svc.MemoryRefusal(items[0].Queue)
+	}
+	timers, partitions := 0, map[partKey]bool{}
+	for part := range slices.Chunk(items, PartItems) {
+		svc.Locked(func() {
+			for i := 0; i < len(part) && err == nil; i++ {
+				it := &part[i]
+				if it.delayed() {
+					timers++
+				} else if name, exists := svc.expectedPartition(tenant, it); !exists {
+					partitions[partKey{queue: it.Queue, partition: name}] = true
+				}
+				if timers+len(partitions) > allowance {
+					err = svc.MemoryRefusal(it.Queue)
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by
+// turn. The caller holds the lock.
+func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name string, exists bool) {
+	q := svc.State.Queue(tenant, it.Queue)
+	if q == nil {
+		return it.Partition, false
+	}
+	pool, spreads := it.poolOf(&q.Options)
+	switch {
+	case !spreads:
+		name = it.Partition
+	case q.Options.Parallel:
+		name = state.JobPartition(pool, it.priorityIn(&q.Options))
+	case it.placedByTxn(&q.Options):
+		name = it.partitionOfTxn(&q.Options, pool)
+	default:
+		name = state.PoolMember(pool, 0)
+	}
+	return name, svc.State.Partition(q, name) != nil
+}
+
+// spoolRequest is spoolPush for a whole request. The gate refuses it now, because it cannot when the spool drains.
+func (svc *Service) spoolRequest(
+	ctx context.Context, tenant queend.ID, producer *string, items []PushItem,
+) ([]PushResult, error) {
+	if err := svc.checkMemoryAhead(tenant, items); err != nil {
+		return nil, err
+	}
+	return svc.spoolPush(ctx, tenant, producer, items)
+}
