@@ -569,6 +569,26 @@ tests:
             exp_annotations:
               summary: "Settings that differ in the cluster of a: 2."
               action: queend cluster status names them.
+  - interval: 1m
+    input_series:
+      - {series: 'queend_memory_level{instance="a"}', values: "1x15 2 2"}
+    alert_rule_test:
+      - {eval_time: 16m, alertname: QueendMemoryFull}
+      - eval_time: 17m
+        alertname: QueendMemoryFull
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "a refuses new partitions, groups and timers because its memory is full."
+              action: Set retention and partitionIdleSeconds, delete what is not needed, or add memory.
+      - {eval_time: 14m, alertname: QueendMemoryFills}
+      - eval_time: 15m
+        alertname: QueendMemoryFills
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The state of a takes about half of its memory budget, or more."
+              action: Set retention and partitionIdleSeconds, delete what is not needed, or add memory.
   # The query for autoscaling in guide/jobs.md, on a cluster and on a single node.
   - interval: 1m
     input_series:

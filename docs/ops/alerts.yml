@@ -55,8 +55,22 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
           action: Free some space before usage reaches QUEEN_DISK_HIGH_PCT, where pushes are rejected.
+      - alert: QueendMemoryFull
+        expr: queend_memory_level >= 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses new partitions, groups and timers because its memory is full."
+          action: Set retention and partitionIdleSeconds, delete what is not needed, or add memory.
+      - alert: QueendMemoryFills
+        expr: queend_memory_level >= 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The state of {{ $labels.instance }} takes about half of its memory budget, or more."
+          action: Set retention and partitionIdleSeconds, delete what is not needed, or add memory.
       - alert: QueendRefuses
-        expr: sum by (instance, operation, reason) (rate(queend_refused_total{reason=~"overloaded|storage_full|timeout|internal|maintenance"}[5m])) > 0
+        expr: sum by (instance, operation, reason) (rate(queend_refused_total{reason=~"overloaded|storage_full|memory_full|timeout|internal|maintenance"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
