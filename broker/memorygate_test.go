@@ -77,7 +77,9 @@ func itemsInPartitions(names ...string) (items []PushItem) {
 }
 
 func timerInPartition(name string) TimerOp {
-	return TimerOp{Queue: "q", Partition: name, Key: name, TxnID: []byte(name), Delay: 600 * Second, Payload: []byte("1")}
+	return TimerOp{
+		Queue: "q", Partition: name, Key: name, TxnID: []byte(name), Delay: 600 * Second, Payload: []byte("1"),
+	}
 }
 
 func TestMemoryLevelsEndBelowTheirMarks(t *testing.T) {

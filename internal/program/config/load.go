@@ -117,7 +117,7 @@ func Load(environ []string, data string) (*Config, error) {
 	}
 	limit, err := memoryLimit()
 	if err != nil {
-		c.Notices = append(c.Notices, fmt.Sprintf("the cgroup's memory limit is ignored, as it cannot be read: %v", err))
+		c.Notices = append(c.Notices, fmt.Sprintf("the cgroup's memory limit cannot be read: %v", err))
 	}
 	return c, c.fitMemory(limit)
 }

@@ -32,13 +32,16 @@ export const loadHealth = (signal) => get('/health', {}, signal).catch((error) =
 const hasBucketWarning = (operation, raft) => operation.startsWith('backup_') && ownsBroker() && raft?.role !== 'follower';
 
 /** @param {Health} health */
-export const healthProblems = ({ status, disk, memory, failing = [], damaged = [], lost = [], encryptionError, held, reason, raft }) => [
+export const healthProblems = ({
+  status, disk, memory, failing = [], damaged = [], lost = [], encryptionError, held, reason, raft,
+}) => [
   reason && banner('problem', `This member is not ready: ${sentence(reason)}`, clusterLink()),
   raft?.problems?.map(({ nodeId, raftAddr, problem }) => banner('problem', `Member ${nodeId}${raftAddr ? ` at ${raftAddr}` : ''}: ${sentence(problem)}`, clusterLink())),
   raft?.problems && raft.spare === 0 && banner('notice', 'The cluster stops if one more voter fails. Restart no member.'),
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
-  memory?.warning && banner(memory.level === 'high' ? 'notice' : 'problem', sentence(memory.warning.replace(/^t/, 'T'))),
+  memory?.warning && banner(memory.level === 'high' ? 'notice' : 'problem',
+    sentence(memory.warning.replace(/^t/, 'T'))),
   failing.filter(({ operation }) => !hasBucketWarning(operation, raft)).map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
   lost.length > 0 && banner('problem', `${sentence(lost[0])}${lost.length > 1 ? ' “queend bucket status” lists more.' : ''}`),
@@ -84,7 +87,8 @@ const brokerCard = ({ version, disk, memory, fsync, encryption }, status) => car
   ['Status', status],
   ['Version', version],
   ['Disk', disk && h('span', { class: 'row' }, meter(disk.usedPct / 100), `${Math.round(disk.usedPct)} % full`)],
-  ['Memory', memory && h('span', { class: 'row' }, meter(Math.min(memory.usedPct / 100, 1)), `${memory.usedPct} % of the budget`)],
+  ['Memory', memory && h('span', { class: 'row' },
+    meter(Math.min(memory.usedPct / 100, 1)), `${memory.usedPct} % of the budget`)],
   ['Durability', fsync && (DURABILITY[fsync.split(':')[0]] ?? fsync)],
   ['Encryption', encryption && ENCRYPTION[encryption]],
 ]));
