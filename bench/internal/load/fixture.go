@@ -48,7 +48,7 @@ type Shape struct {
 
 	Orders      int  `json:"orders,omitempty"`       // further partitions, each of which is written once
 	HashedNames bool `json:"hashed_names,omitempty"` // partitions have names of 18 bytes, in no order
-	LimitMB     int  `json:"limit_mb,omitempty"`     // the broker's GOMEMLIMIT
+	LimitMB     int  `json:"limit_mb,omitempty"`     // the most RSS that the broker may have
 
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 

@@ -56,7 +56,7 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 		env = append(env, "QUEEN_TXN_WINDOW_MIN_S="+strconv.Itoa(s.WindowSeconds))
 	}
 	if s.LimitMB > 0 {
-		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.LimitMB))
+		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.LimitMB-s.LimitMB/10)) // as the broker does under a cgroup
 	}
 	access, err := newAccess(dir, s)
 	if err != nil {

@@ -45,6 +45,7 @@ const (
 	JobSweep           // remove expired rows, pauses and keys
 	JobLosses          // log the messages that were removed unconsumed
 	JobGauges          // measure backlogs
+	JobMemoryCheck     // measure the memory of the state
 	JobPack            // pack dormant partitions
 
 	// Only a cluster member has these.
@@ -67,7 +68,8 @@ var jobNames = [jobCount]string{
 	"flush", "merge", "checkpoint", "cleanup", "retention", "delete", "spool", "history", "log_spare", "disk_check",
 	"dedup_index", "overflow", "timers", "backup_log", "backup_base", "offload", "object_cleanup", "object_read",
 	"object_cache", "wheel", "ephemeral", "clock", "key_check", "timer_compaction", "redrive", "sweep", "losses",
-	"gauges", "pack", "replica", "digest", "raft_tick", "raft_encode", "raft_write", "raft_read", "raft_cleanup",
+	"gauges", "memory_check", "pack",
+	"replica", "digest", "raft_tick", "raft_encode", "raft_write", "raft_read", "raft_cleanup",
 	"raft_measure", "snapshot_send", "snapshot_receive",
 }
 
