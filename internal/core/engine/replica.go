@@ -84,9 +84,17 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 // DigestPeriod is how often the members of a cluster compare their states.
 const DigestPeriod = 5 * state.Minute
 
+// partitionsPerPeriod lengthens that period for a large state, so that digests take less than a percent of a CPU.
+const partitionsPerPeriod = 2_000_000
+
 // notePeriod calls OnPeriod if the last record has begun a new period. before is the previous timestamp.
 func (e *Engine) notePeriod(before int64) {
-	if r := e.Replica; r != nil && r.OnPeriod != nil && before/DigestPeriod != e.State.LastTimestamp/DigestPeriod {
+	r := e.Replica
+	if r == nil || r.OnPeriod == nil {
+		return
+	}
+	period := DigestPeriod * int64(1+e.State.Partitions.Len()/partitionsPerPeriod)
+	if before/period != e.State.LastTimestamp/period {
 		r.OnPeriod()
 	}
 }

@@ -42,7 +42,8 @@ const (
 	// idleAfter is how long the log must be idle before checkpoints are written to empty it.
 	idleAfter = 10 * state.Second
 	// An idle broker with a base up to smallBase writes checkpoints at once. With a larger base, it
-	// waits until the log is a quarter of the base's size, or for idleInterval.
+	// waits until the log is a quarter of the base's size, or for idleInterval times the number of largeBase in it.
+	largeBase    = 64 << 20
 	smallBase    = 4 << 20
 	idleInterval = 10 * state.Minute
 	// spanWeight is what a span of open jobs adds to that size. Spans compress to a few bytes, which hides their cost.
@@ -78,7 +79,8 @@ func (s *Store) checkpointDue(now int64) (due, idle bool) {
 	if n := len(c.chains); n > 0 {
 		base += c.chains[n-1].Files[0].Size
 	}
-	idle = base <= smallBase || st.DiskBytes-c.unshippedBytes >= base/4 || now-c.cutAt >= idleInterval
+	waited := now-c.cutAt >= idleInterval*max(base/largeBase, 1)
+	idle = base <= smallBase || st.DiskBytes-c.unshippedBytes >= base/4 || waited
 	return idle, idle
 }
 
@@ -149,6 +151,9 @@ func (s *Store) wantsBase() bool {
 // is disk space, and that recovery reads all of the retained log.
 const LogPerBase = 64
 
+// logPerLargeBase applies to the part of a base beyond largeBase, which is mostly packed partitions and cheaper to write.
+const logPerLargeBase = 8
+
 // logTooLong reports whether the retained log is large enough to justify a new base. The limit is
 // lower on a full disk.
 func (s *Store) logTooLong() bool {
@@ -159,7 +164,7 @@ func (s *Store) logTooLong() bool {
 	base := chains[len(chains)-1].Files[0].Size
 	most := 4 * max(s.Config.CheckpointBytes, base)
 	if !s.DiskIsFull() {
-		most = max(most, LogPerBase*base)
+		most = max(most, LogPerBase*min(base, largeBase)+logPerLargeBase*max(base-largeBase, 0))
 	}
 	return s.Log.Stats().DiskBytes-s.checkpoints.unshippedBytes > most
 }

@@ -115,11 +115,11 @@ func Load(environ []string, data string) (*Config, error) {
 		}
 		return nil, err
 	}
-	limit, err := memoryLimit()
+	limit, err := cgroupLimit()
 	if err != nil {
 		c.Notices = append(c.Notices, fmt.Sprintf("the cgroup's memory limit cannot be read: %v", err))
 	}
-	return c, c.fitMemory(limit)
+	return c, c.fitMemory(memoryLimit(limit), limit)
 }
 
 // notYetError says that a file or directory is empty, which it may not stay.

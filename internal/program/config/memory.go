@@ -22,14 +22,16 @@ var memoryShares = map[string]int64{
 	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8,
 }
 
+// memoryQuotas follow only the limit of a cgroup, because released versions have stored that much on any machine.
+var memoryQuotas = []string{"QUEEN_KV_MAX_MB", "QUEEN_EPHEMERAL_MAX_BYTES"}
+
 // machineStep is the unit to which the memory of a machine is rounded down. Machines of one type differ by some pages,
 // and the members of a cluster should derive the same defaults.
 const machineStep = 128 * mebi
 
 // memoryLimit returns the least of the machine's memory, the limit of the cgroup and GOMEMLIMIT, in bytes, or 0 if none
-// is known. After an error it is the least of the others.
-func memoryLimit() (int64, error) {
-	ofCgroup, err := cgroupLimit()
+// is known.
+func memoryLimit(ofCgroup int64) int64 {
 	ofMachine, _ := memlimit.FromSystem() //nolint:errcheck // it is 0 on a system that does not tell
 	if ofMachine >= 4*machineStep {
 		ofMachine -= ofMachine % machineStep
@@ -40,9 +42,9 @@ func memoryLimit() (int64, error) {
 	}
 	limits = slices.DeleteFunc(limits, func(limit int64) bool { return limit <= 0 || limit == math.MaxInt64 })
 	if len(limits) == 0 {
-		return 0, err
+		return 0
 	}
-	return slices.Min(limits), err
+	return slices.Min(limits)
 }
 
 // cgroupLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
@@ -58,11 +60,14 @@ func cgroupLimit() (int64, error) {
 
 // fitMemory lowers the defaults that are too large for a memory limit in bytes. It
 // never changes a value that the operator has set.
-func (c *Config) fitMemory(limit int64) error {
-	c.MemoryBytes = limit
+func (c *Config) fitMemory(ofProcess, ofCgroup int64) error {
+	c.MemoryBytes = ofProcess
 	for i := range c.Values {
 		v := &c.Values[i]
-		share := memoryShares[v.Name]
+		share, limit := memoryShares[v.Name], ofProcess
+		if slices.Contains(memoryQuotas, v.Name) {
+			limit = ofCgroup
+		}
 		if limit == 0 || share == 0 || v.Source != FromDefault || v.Name == "QUEEN_DEDUP_CACHE_MB" && !c.dedupOn {
 			continue
 		}

@@ -19,11 +19,24 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 		{256, []string{"QUEEN_DEDUP_CACHE=off"}, 1, 16 * mebi, 16 * mebi},
 	} {
 		got := mustLoad(t, c.environ...)
-		if err := got.fitMemory(c.limit * mebi); err != nil {
+		if err := got.fitMemory(c.limit*mebi, 0); err != nil {
 			t.Fatal(err)
 		}
 		if b := got.Broker; b.DedupCacheBytes != c.dedup || b.TailBytes != c.tail || b.AdmitBytes != c.admit {
 			t.Errorf("%+v: dedup %d, tail %d, admit %d", c, b.DedupCacheBytes, b.TailBytes, b.AdmitBytes)
 		}
+	}
+}
+
+func TestASmallMachineKeepsTheQuotas(t *testing.T) {
+	c, err := Parse(nil)
+	if err == nil {
+		err = c.fitMemory(512*mebi, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b := c.Broker; b.KVMaxBytes != 1024*mebi || b.Ephemeral.MaxBytes != 256*mebi {
+		t.Errorf("%d bytes for keys, and %d for ephemeral queues", b.KVMaxBytes, b.Ephemeral.MaxBytes)
 	}
 }
