@@ -19,6 +19,9 @@ import (
 // loadGroup is the consumer group of measured consumers.
 const loadGroup = "workers"
 
+// DiagnosisPath asks for the diagnosis of that group.
+const DiagnosisPath = "/api/v1/consumer-groups/" + loadGroup + "/queues/" + Queue + "/diagnosis"
+
 // FlowPath is the route of that group's flow policy.
 var FlowPath = flowPath(Queue)
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net/http"
+	"strings"
 	"time"
 
 	"queend/bench/internal/client"
@@ -64,7 +65,7 @@ func (r *runner) fillOrders(ctx context.Context, s *contender) error {
 		return err
 	}
 	further := full["orders"] - half["orders"]
-	for _, name := range []string{"rss", "loaded_rss"} {
+	for _, name := range []string{"rss", "rested_rss", "loaded_rss"} {
 		full[name+"_bytes_per_further_order"] = load.Round4((full[name+"_mb"] - half[name+"_mb"]) * (1 << 20) / further)
 	}
 	full["boot_us_per_order"] = load.Round4(full["boot_s"] * 1e6 / full["orders"])
@@ -87,7 +88,13 @@ func (r *runner) measureOrders(ctx context.Context, b *load.Fixture, total int) 
 	}
 	m["orders"] = float64(b.Orders())
 	m["filling_cpu_us_per_msg"] = load.Means(steps)["server_cpu_us_per_msg"]
-	err := r.measureRestartedAndIdle(ctx, b, m)
+	rested := load.Metrics{}
+	err := errors.Join(r.settle(ctx), measureFootprint(b, rested, b.Total, "message"))
+	if err != nil {
+		return nil, err
+	}
+	m["rested_rss_mb"] = rested["rss_mb"]
+	err = r.measureRestartedAndIdle(ctx, b, m)
 	if err != nil {
 		return nil, err
 	}
@@ -142,8 +149,9 @@ func measureCounts(ctx context.Context, b *load.Fixture, d time.Duration) (load.
 	defer c.Close()
 	found := load.Metrics{}
 	for name, path := range map[string]string{
-		"depth_cpu_us":    "/api/v1/resources/queues/" + peers.Queue + "/depth?limit=1",
-		"overview_cpu_us": "/api/v1/resources/overview",
+		"depth_cpu_us":     "/api/v1/resources/queues/" + peers.Queue + "/depth?limit=1",
+		"overview_cpu_us":  "/api/v1/resources/overview",
+		"diagnosis_cpu_us": peers.DiagnosisPath,
 	} {
 		before, err := b.Server().WaitIdle()
 		if err != nil {
@@ -249,7 +257,7 @@ func (r *runner) pushUntilRefused(ctx context.Context, b *load.Fixture, d time.D
 		if b.Orders() > before {
 			inARow = 0
 		}
-		if isRetryable(err) {
+		if isMemoryFull(err) {
 			m["refusals"]++
 			inARow++
 			time.Sleep(refusalPause)
@@ -270,13 +278,13 @@ func (r *runner) pushUntilRefused(ctx context.Context, b *load.Fixture, d time.D
 	return m, nil
 }
 
-// isRetryable reports whether err is a response that clients retry.
-func isRetryable(err error) bool {
+// isMemoryFull reports whether err is a refusal of the memory gate, with the status that clients retry.
+func isMemoryFull(err error) bool {
 	var response *client.StatusError
 	if !errors.As(err, &response) {
 		return false
 	}
-	return response.Status == http.StatusTooManyRequests || response.Status >= http.StatusInternalServerError
+	return response.Status == http.StatusServiceUnavailable && strings.Contains(response.Body, "memory_full")
 }
 
 // peakShare returns the highest RSS since the broker's latest start, divided by its limit.

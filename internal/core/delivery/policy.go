@@ -63,18 +63,15 @@ func schedule(g *state.Group, f *state.Flow) {
 	switch {
 	case f != nil:
 		Of(g).scheduled = newScheduled(g, flow.New(f, &OfFlow(f).Buckets))
-	case needsScheduler(&g.Queue.Options):
+	case g.Queue.Options.Scheduled():
 		Of(g).scheduled = newScheduled(g, flow.WithoutPolicy())
 	}
 }
 
-// needsScheduler includes parallel delivery, because only a scheduler wakes several pops for one partition.
-func needsScheduler(o *state.Options) bool { return o.Priorities || o.Parallel }
-
 // followOptions gives a group the scheduler that the options of its queue need. The caller must sweep the group.
 func (d *Dispatcher) followOptions(g *state.Group) {
 	switch f, s := g.Queue.Flows[g.Name], Of(g).scheduled; {
-	case f == nil && needsScheduler(&g.Queue.Options) != (s != nil):
+	case f == nil && g.Queue.Options.Scheduled() != (s != nil):
 		reschedule(g)
 	case f != nil && !s.HasSameKeys():
 		d.FlowChanged(f)

@@ -52,8 +52,7 @@ func (d *Dispatcher) examineView(p *state.Partition, g *state.Group) {
 		if p.Settle() {
 			return
 		}
-		plain := Of(g).scheduled == nil && Of(g).isolation == nil && len(d.waiters) == 0
-		if !plain {
+		if Of(g).scheduled != nil || Of(g).isolation != nil {
 			p = d.State.Partitions.Keep(p)
 		}
 	}

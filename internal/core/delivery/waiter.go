@@ -170,6 +170,7 @@ func (d *Dispatcher) wakeFor(among func(*Waiter) bool, g *state.Group, p *state.
 	if oldest == nil || d.Paused(g) {
 		return
 	}
+	p = d.State.Partitions.Keep(p)
 	if own := Of(g); oldest.Parked == &own.Waiters && !oldest.Filling {
 		switch c := &own.coming; {
 		case c.waiter == nil && oldest.comesFor == nil:

@@ -23,11 +23,11 @@ func (e *Engine) Pack() {
 // allowPages lets checkpoints copy packed partitions from now on.
 func (e *Engine) allowPages() {
 	_, allowed := e.State.Rows.Get(state.PagesRow)
-	if allowed || !e.Plans() || e.RequireFormat(state.FormatJobs) != nil {
+	if allowed || e.State.Held() || !e.Plans() || e.RequireFormat(state.FormatJobs) != nil {
 		return
 	}
 	rec := e.Begin()
 	e.State.SetHiddenRow(rec, state.PagesRow, "true")
 	e.Commit(rec)
-	e.Config.Log.Info("checkpoints now copy dormant partitions", "partitions", e.State.Partitions.Packed(), "format", state.FormatJobs)
+	e.Config.Log.Info("checkpoints now copy dormant partitions", "format", state.FormatJobs)
 }

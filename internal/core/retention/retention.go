@@ -60,7 +60,11 @@ func (svc *Service) PartitionChanging(p *state.Partition) {
 }
 
 // GroupsChanged notes that a group of a queue was added, changed or removed.
-func (svc *Service) GroupsChanged(q *state.Queue) { svc.groups[q] = true }
+func (svc *Service) GroupsChanged(q *state.Queue) {
+	if state.RetentionOf(&q.Options).Completed > 0 {
+		svc.groups[q] = true
+	}
+}
 
 // DeadLettersChanged notes that a dead letter of a queue was added or removed.
 func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = true }
@@ -68,7 +72,13 @@ func (svc *Service) DeadLettersChanged(q *state.Queue) { svc.deadLetters[q] = tr
 // OptionsChanged sets the timers of a queue's partitions for its new limits.
 func (svc *Service) OptionsChanged(q *state.Queue) {
 	svc.watchDeadLetters(q)
-	svc.StartSweep(q, q.Walk(), svc.Watch)
+	svc.StartSweep(q, q.Walk(), svc.review)
+}
+
+// review is Watch for a partition that may have ceased to be held back without being listed.
+func (svc *Service) review(p *state.Partition) {
+	svc.Watch(p)
+	svc.PartitionChanging(p)
 }
 
 // pageStep is how many pages are searched for due partitions in one hold of the lock.
@@ -249,8 +259,7 @@ func (svc *Service) watchAll() {
 	svc.LockedFor(engine.JobRetention, func() {
 		seen := 0
 		for p := range svc.State.Partitions.AllViews() {
-			svc.Watch(p)
-			svc.PartitionChanging(p) // its groups may have moved since the checkpoint
+			svc.review(p)
 			seen++
 			if seen%(pageStep*state.PageSize) != 0 {
 				continue
@@ -265,6 +274,7 @@ func (svc *Service) watchAll() {
 
 // listBlocked lists the partitions of a queue whose retention a group has held back.
 func (svc *Service) listBlocked(q *state.Queue) {
+	pacer := svc.store.NewPacer(engine.JobRetention, store.Share, nil)
 	for walk, more := q.Walk(), true; more && !svc.Stopping(); {
 		svc.LockedFor(engine.JobRetention, func() {
 			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(pageStep * state.PageSize))) {
@@ -274,5 +284,8 @@ func (svc *Service) listBlocked(q *state.Queue) {
 			}
 			more = !walk.Done()
 		})
+		if more {
+			pacer.Rest(0)
+		}
 	}
 }

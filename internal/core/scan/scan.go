@@ -71,6 +71,22 @@ func (s *Scanner) Busy(ctx context.Context, q *state.Queue, addSums func() bool,
 	}, afterHold)
 }
 
+// Views is Partitions for a visit that needs no disk and keeps no partition (state.PartitionTable.Views).
+func (s *Scanner) Views(ctx context.Context, q *state.Queue, visit func(*state.Partition), afterHold func()) error {
+	for walk, more := q.Walk(), true; more; afterHold() {
+		if ctx.Err() != nil {
+			return engine.ErrReadDeadline
+		}
+		s.LockedFor(engine.JobOf(ctx), func() {
+			for p := range s.State.Partitions.Views(slices.Values(walk.Next(StepFor(q)))) {
+				visit(p)
+			}
+			more = !walk.Done()
+		})
+	}
+	return nil
+}
+
 // follow visits at most left partitions of a walk.
 func (s *Scanner) follow(ctx context.Context, q *state.Queue, walk state.Walk, left int, visit Visitor, afterHold func() error) error {
 	reused := s.store.NewTolerantLookup().For(engine.JobOf(ctx))

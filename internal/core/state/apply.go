@@ -122,7 +122,7 @@ func (s *State) dropPartition(p *Partition) {
 	p.Listed = false
 }
 
-// hasAttachments reports whether a partition has any of what few have, and what is therefore kept outside them.
+// hasAttachments reports whether a partition has any of the rare state that is kept in maps outside it.
 func (s *State) hasAttachments(p *Partition) bool {
 	_, hasTerms := p.Queue.termEnds[p.ID]
 	return hasTerms || len(p.Reservations())+len(p.Queue.metadata[p.ID])+len(s.Clock.floorsOf(p.UUID)) > 0

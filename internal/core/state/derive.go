@@ -24,7 +24,7 @@ func (s *State) Derive(visit func(*Partition)) error {
 			indexes.add(&p.Queue.ByName, s.hashName(p.Name), p.ID)
 			indexes.add(&s.publicIDs, s.hashID(p.UUID), p.ID)
 		}
-		if p.isCopy && p.finished() {
+		if p.isCopy && p.Finished() {
 			p.addToSums(1)
 		} else if p.Listed {
 			p.Queue.busy.add(p.ID)

@@ -47,7 +47,7 @@ func (q *Queue) SumsCover(g *Group) bool {
 // Settle reports whether a partition is finished, and if so moves it into the sums. It may be a current copy, but not
 // in the middle of a change.
 func (p *Partition) Settle() (finished bool) {
-	finished = p.finished()
+	finished = p.Finished()
 	if finished && p.Queue.busy.remove(p.ID) {
 		p.knownBusy = false
 		p.addToSums(1)
@@ -74,7 +74,8 @@ func (q *Queue) unsettleAll() {
 	}
 }
 
-func (p *Partition) finished() bool {
+// Finished reports whether the partition has no work, whether or not it is in the sums yet.
+func (p *Partition) Finished() bool {
 	active := false
 	for g := range p.Queue.ActiveGroups {
 		if !g.hasFinished(p) {
@@ -137,7 +138,7 @@ func (g *Group) addToSums(p *Partition, sign int) {
 	}
 	sums.Passed += sign
 	sums.PassedMessages += int64(sign) * p.Retained()
-	if sign > 0 && p.Retained() > sums.exampleMessages {
+	if sign > 0 && p.Retained() >= sums.exampleMessages { // the newest stays longest
 		sums.PassedExample, sums.exampleMessages = p.ID, p.Retained()
 	} else if sums.PassedExample == p.ID {
 		sums.PassedExample, sums.exampleMessages = 0, 0

@@ -27,7 +27,7 @@ func InPage(first queend.PartitionID, mask uint64) iter.Seq[queend.PartitionID] 
 }
 
 // idSet is a sorted set of partition numbers, as a sparse bitmap. Its size depends only on the numbers that it has
-// now. The zero value is empty.
+// now. The zero value is empty. Reads change its cache, so they must not be concurrent.
 type idSet struct {
 	masks sortedMap[queend.PartitionID, uint64] // those that are not zero, by page; nil while one page is enough
 	count int

@@ -48,7 +48,7 @@ func (s *State) loadEarly(read entryReader) (rest entryReader, err error) {
 		if isEarly(entry) {
 			return s.LoadEntry(entry)
 		}
-		size += len(entry) + 1
+		size += len(entry) + 32 // with its slice
 		if size <= maxKeptEntries {
 			kept = append(kept, slices.Clone(entry))
 		}

@@ -164,3 +164,7 @@ func RetentionOf(o *Options) (l RetentionLimits) {
 
 // MaxPopTimeoutMS caps the wait of a long poll, and the minPopWaitTime option.
 const MaxPopTimeoutMS = 60000
+
+// Scheduled reports whether every group needs a scheduler. That includes parallel delivery, because only a scheduler
+// wakes several pops for one partition.
+func (o *Options) Scheduled() bool { return o.Priorities || o.Parallel }

@@ -11,9 +11,15 @@ import (
 
 // recordBlock holds the records of a page's packed partitions. Checkpoints copy it, so it is part of the data format:
 //
-//	| the position of each record, u32 | the records |
+//	block:  | the position of each record, u32 | records |
+//	record: | queue | name length | name | created | last push | last use | oldest | start | end | dead letters, blocked |
+//	        | number of runs | of cold runs | of cursors | id | runs | cold runs | cursors |
+//	run:    | file | first | last | payload from | position | size | bytes | last time |
+//	cursor: | group, form | committed | last delivery | settled from | settled to | id, if settledCursor |
+//	    or  | inflightCursor | length | the cursor as in the log |
+//	id:     | millisecond | 10 bytes |
 //
-// Most fields of a record are varints, of the difference from a field that is usually close.
+// Numbers in a record are signed varints. Times and offsets are differences from a field that is usually close.
 type recordBlock struct {
 	data string
 	mask uint64 // the partitions that have a record; that of an unpacked one is outdated
@@ -66,7 +72,7 @@ func (b *recordBlock) rewrite(buf []byte, mask uint64, objects *[PageSize]*Parti
 		}
 	}
 	b.mask = mask
-	if b.data != string(buf) { // it is the same after a read
+	if b.data != string(buf) { // a partition that was only read gives the same record
 		b.data = string(buf)
 	}
 	return buf
@@ -87,8 +93,7 @@ func (p *Partition) appendRecord(b []byte, base int64) []byte {
 	if p.RetentionBlocked {
 		deadLetters |= 1
 	}
-	p.Oldest = max(p.Oldest, p.Created)
-	b = appendVarints(b, p.Created-base, p.LastPush-p.Created, p.LastUse-p.Created, p.Oldest-p.Created,
+	b = appendVarints(b, p.Created-base, p.LastPush-p.Created, p.LastUse-p.Created, max(p.Oldest, p.Created)-p.Created,
 		int64(p.Start), int64(p.End-p.Start), deadLetters,
 		int64(len(p.Runs())), int64(len(p.Cold())), int64(p.Cursors.len()))
 	b = appendTimedID(b, p.UUID, p.Created)

@@ -75,6 +75,7 @@ func (t *PartitionTable) unpack(page *partitionPage, id queend.PartitionID) (p *
 // forgetCaches clears what a record leaves out.
 func (p *Partition) forgetCaches() {
 	p.transient = transient{}
+	p.Oldest = max(p.Oldest, p.Created)
 	p.KeepExpiring(Timestamps{})
 	for i := range p.Runs() {
 		p.Runs()[i].Low, p.Runs()[i].High = 0, 0

@@ -17,6 +17,8 @@ import (
 //	Get    unpacks it. The pointer stays current for as long as it is kept, also after a deletion.
 //	Peek   returns a copy. It may be kept, but shows no later change, and its runs may then be gone.
 //	Views  is Peek without allocations. Each copy is overwritten by the next.
+//
+// Reads change caches, so they need the state lock too.
 type PartitionTable struct {
 	pages     map[queend.PartitionID]*partitionPage // by their first numbers
 	order     idSet                                 // the keys of pages

@@ -134,7 +134,7 @@ func (s *Store) joinOf(files []queend.FileID, factor int, room int64) *merge {
 	if len(files) < factor { // adjacent runs are in different files
 		return nil
 	}
-	all := s.survey(files, true)
+	all := s.survey(files, fragmentedOnly)
 	files = nil
 	for i, id := range all.files { // the files of partitions that are no longer written would only be copied
 		if 2*all.neighbours[i] >= catalog[id].Runs {
@@ -177,10 +177,17 @@ type survey struct {
 
 func (v *survey) divides(factor int) bool { return v.after > 0 && v.before >= factor*v.after }
 
+// surveyScope says which partitions a survey visits.
+type surveyScope uint8
+
+const (
+	allPartitions  surveyScope = iota
+	fragmentedOnly             // not the dormant ones with few runs, which may be millions and cannot make a join due
+)
+
 // survey finds the runs of some files in the partitions. The result is empty if the runs take too
-// little memory to be worth a join, which is a quarter of the size of a file. A quick survey leaves out the dormant
-// partitions with few runs, which may be millions and cannot make a join due.
-func (s *Store) survey(files []queend.FileID, quick bool) *survey {
+// little memory to be worth a join, which is a quarter of the size of a file.
+func (s *Store) survey(files []queend.FileID, scope surveyScope) *survey {
 	runs := int64(0)
 	for _, id := range files {
 		runs += int64(s.State.Catalog.Files[id].Runs)
@@ -188,11 +195,11 @@ func (s *Store) survey(files []queend.FileID, quick bool) *survey {
 	if runs*runMemory < s.Config.SegmentBytes/4 {
 		return &survey{}
 	}
-	return s.findRuns(files, quick)
+	return s.findRuns(files, scope)
 }
 
 // findRuns is survey for any number of runs. The caller holds the lock, which is released in between.
-func (s *Store) findRuns(files []queend.FileID, quick bool) *survey {
+func (s *Store) findRuns(files []queend.FileID, scope surveyScope) *survey {
 	v := &survey{merge: merge{files: files}, neighbours: make([]int, len(files))}
 	all := fileLife{oldest: state.Never, first: math.MaxInt64}
 	for _, id := range files {
@@ -212,7 +219,7 @@ func (s *Store) findRuns(files []queend.FileID, quick bool) *survey {
 		if page.First > all.last {
 			break
 		}
-		if quick && page.Compact != 0 {
+		if scope == fragmentedOnly && page.Compact != 0 {
 			page.All &^= page.Compact
 			v.partial = true
 		}
@@ -257,5 +264,5 @@ func (s *Store) narrow(v *survey, files []queend.FileID) *survey {
 	if len(files) == len(v.files) && !v.partial {
 		return v
 	}
-	return s.survey(files, false)
+	return s.survey(files, allPartitions)
 }

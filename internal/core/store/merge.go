@@ -109,7 +109,7 @@ func (s *Store) partitionsIn(files []queend.FileID) ([]queend.PartitionID, error
 			gone += s.lifeOf(id).runs - s.State.Catalog.Files[id].Runs
 		}
 		if gone*footerCost > s.State.Partitions.Len()+runStep {
-			found = s.findRuns(files, false)
+			found = s.findRuns(files, allPartitions)
 		}
 	})
 	if found != nil {

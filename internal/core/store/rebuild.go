@@ -77,6 +77,7 @@ func (r *Rebuild) Apply(rec []byte) (err error) {
 	if _, err := r.Flush(); err != nil {
 		return err
 	}
+	r.Locked(func() { r.State.Pack(r.State.LastTimestamp, func() {}) })
 	if err := r.MergeIfDue(); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func (s *Store) chooseSalvage(room int64) *merge {
 		due := s.Files.isDamaged(id) && s.Config.Now() >= s.salvageAt[id]
 		if due && !s.join.merge.reads(id) && s.State.Catalog.Files[id].LiveBytes() <= room {
 			s.salvageAt[id] = s.Config.Now() + salvageInterval
-			return &s.findRuns([]queend.FileID{id}, false).merge // the footer may be what is damaged
+			return &s.findRuns([]queend.FileID{id}, allPartitions).merge // the footer may be what is damaged
 		}
 	}
 	return nil

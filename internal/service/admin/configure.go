@@ -132,7 +132,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 	if ev.isNew && svc.GrowthAllowance() == 0 {
 		return nil, nil, svc.MemoryRefusal(c.Queue)
 	}
-	return ev, &before, svc.RequireFormat(ev.set.Options.Format())
+	return ev, &before, cmp.Or(svc.RequireFormat(ev.set.Options.Format()), svc.CheckQueueSet(ev.set))
 }
 
 // presetOf returns the settings of Configure.Preset (P10).

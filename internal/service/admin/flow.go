@@ -49,6 +49,9 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 	}
 	var status FlowStatus
 	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		if err := svc.CheckNewFlow(q, group); err != nil {
+			return err
+		}
 		f := q.Flows[group]
 		unchanged := f != nil && *f.Policy == policy
 		if !unchanged {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 
 	"queend"
@@ -22,6 +23,10 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 		rec := svc.Begin()
 		for _, g := range svc.groupsNamed(ctx, tenant, group, name) {
 			existed = true
+			err = svc.CheckGroupGone(g)
+			if err != nil {
+				return
+			}
 			svc.planDeleteGroup(rec, g, deleteMetadata)
 		}
 		if deleteMetadata && svc.planDeleteFlows(ctx, rec, tenant, group, name) {
@@ -37,7 +42,7 @@ func (svc *Service) DeleteGroup(ctx context.Context, tenant queend.ID, group str
 		}
 		lsn = svc.Commit(rec)
 	})
-	return deletedPartitions, existed, svc.Await(ctx, lsn)
+	return deletedPartitions, existed, cmp.Or(err, svc.Await(ctx, lsn))
 }
 
 // planDeleteGroup retires a group's number, which invalidates all its cursors. A kept registration
@@ -106,12 +111,16 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 		rec, at := svc.Begin(), svc.State.Clock.Steady(at)
 		for _, g := range svc.groupsNamed(ctx, tenant, group, nil) {
 			rows++
-			rec.Add(g.Event(func(ev *state.GroupSet) {
+			changed := g.Event(func(ev *state.GroupSet) {
 				ev.Start = at
 				if !ev.Popped {
 					ev.Seed = at // the group has not popped, so no implied cursor moves
 				}
-			}))
+			})
+			err = svc.AddGroupSet(rec, changed)
+			if err != nil {
+				return
+			}
 		}
 		for _, l := range svc.State.Labels {
 			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {
@@ -121,5 +130,5 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 		}
 		lsn = svc.Commit(rec)
 	})
-	return rows, svc.Await(ctx, lsn)
+	return rows, cmp.Or(err, svc.Await(ctx, lsn))
 }

@@ -280,10 +280,14 @@ func (p *importPlan) partition(name string) *state.Partition {
 
 func (p *importPlan) group(in *ImportGroup, filter *where.Filter) error {
 	g := p.queue.Groups[in.Name]
+	var err error
 	if g == nil {
-		g = p.register(in)
+		g, err = p.register(in)
 	} else if !g.Popped {
-		p.rec.Add(g.Activation())
+		err = p.svc.AddGroupSet(p.rec, g.Activation())
+	}
+	if err != nil {
+		return err
 	}
 	if err := p.filter(g.ID, in, filter); err != nil {
 		return err
@@ -327,7 +331,7 @@ func (p *importPlan) filter(id queend.GroupID, in *ImportGroup, filter *where.Fi
 }
 
 // register plans a group that the queue does not have.
-func (p *importPlan) register(in *ImportGroup) *state.Group {
+func (p *importPlan) register(in *ImportGroup) (*state.Group, error) {
 	sub := state.Subscription{Mode: in.Mode, Seed: p.svc.State.Clock.Steady(in.Start)}
 	switch {
 	case in.Name == state.QueueMode || in.Start < 0:
@@ -338,9 +342,8 @@ func (p *importPlan) register(in *ImportGroup) *state.Group {
 		sub.Seed = min(sub.Seed, p.rec.Timestamp) // the clock of the source may be ahead
 	}
 	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
-	p.rec.Add(ev)
 	p.out.Groups++
-	return ev.Preview()
+	return ev.Preview(), p.svc.AddGroupSet(p.rec, ev)
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {

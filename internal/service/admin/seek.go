@@ -100,8 +100,8 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	}
 	if len(parts) > 0 {
 		s.refused = s.checkOffset(parts[0])
-		if s.refused == nil && q.Groups[s.req.Group] == nil {
-			s.refused = svc.CheckNewGroup(q)
+		if s.refused == nil && s.result.Partitions == 0 {
+			s.refused = s.checkMemory(q)
 		}
 		if s.refused != nil {
 			return true
@@ -119,6 +119,24 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	}
 	s.queue, s.next, s.done = q, walk.From, done
 	return true
+}
+
+// checkMemory refuses a seek for whose group or backlog there is no memory (A20).
+func (s *seeker) checkMemory(q *state.Queue) (err error) {
+	svc, to := s.svc, s.req.To
+	if q.Groups[s.req.Group] == nil {
+		err = svc.CheckNewGroup(q)
+	}
+	if _, registration := svc.seekGroup(svc.Begin(), q, s.req.Group, to); registration != nil {
+		err = cmp.Or(err, svc.CheckGroupSet(registration))
+	}
+	if err != nil || s.req.Partition != nil || to.ToEnd {
+		return err
+	}
+	if to.ToBeginning {
+		return svc.CheckSeek(q, s.req.Group, state.BeforeAll)
+	}
+	return svc.CheckSeek(q, s.req.Group, svc.State.Clock.Steady(to.At))
 }
 
 // checkOffset refuses an offset that means nothing for the request.

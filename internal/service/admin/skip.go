@@ -137,6 +137,8 @@ func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.O
 		text = fmt.Sprintf("the next message of group %q in partition %q has offset %d, not %d", g.Name, p.Name, head, *x.req.Offset)
 	case x.damaged && x.req.DeadLetter:
 		text = fmt.Sprintf("the message at offset %d is damaged or lost, so it can be skipped only without deadLetter", head)
+	case !g.Popped:
+		return x.svc.CheckGroupSet(g.Activation())
 	default:
 		return nil
 	}

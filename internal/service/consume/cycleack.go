@@ -99,10 +99,14 @@ func (x *cyclePlan) ackTarget() (*ackTarget, error) {
 			return nil, err
 		}
 		registration := a.svc.NewGroup(a.rec, q.ID, name, sub, false)
-		a.rec.Add(registration)
+		if err := a.svc.AddGroupSet(a.rec, registration); err != nil {
+			return nil, err
+		}
 		g = &state.Group{ID: registration.ID, Queue: q, Name: name} // stands in until the record is applied
 	} else if !g.Popped {
-		a.rec.Add(g.Activation())
+		if err := a.svc.AddGroupSet(a.rec, g.Activation()); err != nil {
+			return nil, err
+		}
 	}
 	target := &ackTarget{
 		GroupPartition: delivery.GroupPartition{Partition: x.source, Group: g},

@@ -69,7 +69,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 			x.refused = x.svc.CheckNewGroup(q)
 		}
 		ev := x.svc.NewGroup(x.rec, queue, pos.Group, sub, false)
-		x.rec.Add(ev)
+		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, ev))
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
@@ -87,7 +87,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
 func (x *positionPlan) set(at cursorKey, pos *Position) {
 	if g := x.svc.State.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
-		x.rec.Add(g.Activation())
+		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, g.Activation()))
 		x.activated[g.ID] = true
 	}
 	var old *state.Cursor

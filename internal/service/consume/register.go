@@ -63,7 +63,9 @@ func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group,
 	} else {
 		registration = g.Activation()
 	}
-	rec.Add(registration)
+	if err := svc.AddGroupSet(rec, registration); err != nil {
+		return nil, err
+	}
 	if filter != nil {
 		rec.Add(&state.GroupFiltered{ID: registration.ID, Filter: filter})
 	}
@@ -162,7 +164,7 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	key := engine.ScopedLabel(state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}, r.Scope)
 	if label := svc.State.Labels[key]; label != nil {
 		if delivery.OfLabel(label).Stale {
-			svc.reregisterLabel(label)
+			return label, svc.reregisterLabel(label)
 		}
 		return label, nil
 	}
@@ -176,29 +178,36 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	}
 	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}
 	rec.Add(ev)
-	svc.registerOnQueues(rec, &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed})
+	err = svc.registerOnQueues(rec, &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed})
+	if err != nil {
+		return nil, err
+	}
 	svc.Commit(rec)
 	return svc.State.Labels[key], nil
 }
 
 // reregisterLabel restores a label's group on the queues where it was deleted.
-func (svc *Service) reregisterLabel(label *state.Label) {
-	delivery.OfLabel(label).Stale = false
+func (svc *Service) reregisterLabel(label *state.Label) error {
 	rec := svc.Begin()
-	svc.registerOnQueues(rec, label)
+	if err := svc.registerOnQueues(rec, label); err != nil {
+		return err
+	}
+	delivery.OfLabel(label).Stale = false
 	svc.Commit(rec)
+	return nil
 }
 
 // registerOnQueues adds the events that register a label's group on every queue it covers.
-func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) {
+func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) (err error) {
 	for _, q := range svc.State.Queues {
-		if !engine.LabelCovers(label, q) {
+		if err != nil || !engine.LabelCovers(label, q) {
 			continue
 		}
 		if g := q.Groups[label.Group]; g == nil {
-			rec.Add(svc.NewLabelGroup(rec, q.ID, label))
+			err = svc.AddGroupSet(rec, svc.NewLabelGroup(rec, q.ID, label))
 		} else if !g.Popped {
-			rec.Add(g.Activation())
+			err = svc.AddGroupSet(rec, g.Activation())
 		}
 	}
+	return err
 }

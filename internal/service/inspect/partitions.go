@@ -130,11 +130,11 @@ func (svc *Service) GroupPartitions(ctx context.Context, q GroupPartitionsQuery)
 		return nil, "", err
 	}
 	var key ranked
-	finished := skipFinished
-	if q.State == "" || q.State == Idle {
-		finished = nil
+	var addSums func(*state.GroupSums)
+	if q.State != "" && q.State != Idle {
+		addSums = skipFinished
 	}
-	if _, err = svc.walk(ctx, g, q.Prefix, finished, func(s *standing, _ int64) {
+	if _, err = svc.walk(ctx, g, q.Prefix, addSums, func(s *standing, _ int64) {
 		if q.State == "" || s.state == q.State {
 			key = q.Sort.rank(s)
 			page.offer(&key)

@@ -3,6 +3,7 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -54,7 +55,7 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 	var groups []*state.Group
 	svc.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
 	var key ranked
-	svc.eachPartition(engine.Request, q, q.Walk, func(p *state.Partition) {
+	err = svc.scanner.Views(ctx, q, func(p *state.Partition) {
 		if !strings.HasPrefix(p.Name, query.Prefix) {
 			return
 		}
@@ -67,9 +68,9 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 			key.rank = -p.LastPush
 		}
 		page.offer(&key)
-	})
-	if ctx.Err() != nil {
-		return nil, "", engine.ErrReadDeadline
+	}, runtime.Gosched)
+	if err != nil {
+		return nil, "", err
 	}
 	keys := page.rows()
 	for _, key := range keys {

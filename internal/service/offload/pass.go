@@ -17,6 +17,9 @@ const (
 	tightInterval   = 5 * state.Second
 )
 
+// surveyRate spaces out the passes of a very large queue, to about this many partitions a second.
+const surveyRate = 50_000
+
 // offloads reports whether the messages of a queue are to be offloaded. The caller holds the lock.
 func (svc *Service) offloads(q *state.Queue) bool {
 	return (q.Options.OffloadAfterSeconds > 0 || svc.Eager) && !q.IsInternal()
@@ -38,7 +41,8 @@ func (svc *Service) passAll(now int64) (failed error) {
 			if !svc.offloads(q) {
 				continue
 			}
-			if at, had := svc.passAt[id]; had && now-at < min(q.Options.OffloadAfterSeconds*state.Second, longest) {
+			interval := max(q.Options.OffloadAfterSeconds*state.Second, int64(q.ByName.Len())/surveyRate*state.Second)
+			if at, had := svc.passAt[id]; had && now-at < min(interval, longest) {
 				passAt[id] = at
 			} else {
 				due = append(due, q)
@@ -66,6 +70,9 @@ func (svc *Service) passAll(now int64) (failed error) {
 // pass offloads up to a number of objects of a queue, and returns about how many bytes are still due.
 func (svc *Service) pass(q *state.Queue, unconsumed bool, objects int) (left int64, err error) {
 	due, err := svc.survey(q, unconsumed)
+	if len(due) >= maxShares {
+		left = 1 // the survey has not seen the rest
+	}
 	for ; err == nil && len(due) > 0 && objects > 0; objects-- {
 		rest := slices.Clone(due)
 		err = svc.makeObject(q.ID, bytesOf(due), func(w *store.ObjectWriter) (err error) {
@@ -76,7 +83,7 @@ func (svc *Service) pass(q *state.Queue, unconsumed bool, objects int) (left int
 			due = rest
 		}
 	}
-	return bytesOf(due), err
+	return left + bytesOf(due), err
 }
 
 // bytesOf returns at least 1 if there is a share.

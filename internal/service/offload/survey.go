@@ -43,13 +43,17 @@ type share struct {
 // surveyStep is how many partitions are examined in one hold of the lock.
 const surveyStep = 256
 
+// maxShares ends a survey early, which bounds its memory. The next pass then follows at once.
+const maxShares = 1 << 18
+
 // survey returns the shares of the partitions that are due, the oldest first. It leaves out damaged segment files,
 // which the store has reported.
 func (svc *Service) survey(q *state.Queue, unconsumed bool) (due []share, err error) {
 	var c criteria
 	lookup := svc.store.NewLocalLookup().For(engine.JobOffload)
 	svc.LockedFor(engine.JobOffload, func() { c = svc.criteriaFor(q, unconsumed) })
-	for walk, more := q.Walk(), true; more && svc.Background.Err() == nil; {
+	pacer := svc.store.NewPacer(engine.JobOffload, store.Share, svc.DiskIsTight)
+	for walk, more := q.Walk(), true; more && len(due) < maxShares && svc.Background.Err() == nil; {
 		var possible []queend.PartitionID
 		svc.LockedFor(engine.JobOffload, func() {
 			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(surveyStep))) {
@@ -59,6 +63,9 @@ func (svc *Service) survey(q *state.Queue, unconsumed bool) (due []share, err er
 			}
 			more = !walk.Done()
 		})
+		if more {
+			pacer.Rest(0)
+		}
 		for _, id := range possible {
 			if err := lookup.Plan(func(lookup *store.IDLookup) bool {
 				p := svc.State.Partitions.Peek(id)

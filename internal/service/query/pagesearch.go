@@ -197,15 +197,11 @@ func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, v
 			afterHold()
 			continue
 		}
-		err := s.svc.scanner.Partitions(ctx, q, scan.Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+		err := s.svc.scanner.Views(ctx, q, func(p *state.Partition) {
 			if !namesPool || p.BelongsTo(name) {
 				visit(p)
 			}
-			return true
-		}, func() error {
-			afterHold()
-			return nil
-		})
+		}, afterHold)
 		if err != nil {
 			return err
 		}
