@@ -23,18 +23,21 @@ func (d *Dispatcher) Restore() {
 		d.armPause(g)
 	}
 	for _, q := range slices.SortedFunc(maps.Values(d.State.Queues), state.CompareQueues) {
-		for g := range q.ActiveGroups {
-			d.restoreGroup(g)
+		if q.HasActiveGroup() {
+			d.restoreQueue(q)
 		}
 	}
 }
 
-func (d *Dispatcher) restoreGroup(g *state.Group) {
-	for p := range d.State.Partitions.Views(g.Queue.WalkBusy().Rest()) {
-		if cur := p.Cursors.Find(g.ID); cur != nil {
-			restoreMove(Of(g), p.ID, cur, d.Started)
+func (d *Dispatcher) restoreQueue(q *state.Queue) {
+	groups := slices.Collect(q.ActiveGroups)
+	for p := range d.State.Partitions.Views(q.WalkBusy().Rest()) {
+		for _, g := range groups {
+			if cur := p.Cursors.Find(g.ID); cur != nil {
+				restoreMove(Of(g), p.ID, cur, d.Started)
+			}
+			d.examineView(p, g, d.Started)
 		}
-		d.examineView(p, g)
 		d.State.PackSurplus()
 	}
 }
@@ -77,9 +80,15 @@ func (d *Dispatcher) GroupChanged(g *state.Group, isNew bool) {
 }
 
 func (d *Dispatcher) sweepGroup(g *state.Group) {
-	if g.Popped {
-		d.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) { d.examineView(p, g) })
+	if !g.Popped {
+		return
 	}
+	d.StartSweep(g, g.Queue.WalkBusy(), func(p *state.Partition) {
+		settled := p.IsCopy() && p.Settle() // an object may be in the middle of a change
+		if !settled {
+			d.examineView(p, g, d.Now())
+		}
+	})
 }
 
 // Appended offers new messages to every group, and wakes the fetches that wait for them.

@@ -47,16 +47,11 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 }
 
 // examineView is UpdateReadiness for a view, which it unpacks only if something may keep a pointer to it.
-func (d *Dispatcher) examineView(p *state.Partition, g *state.Group) {
-	if p.IsCopy() {
-		if p.Settle() {
-			return
-		}
-		if Of(g).scheduled != nil || Of(g).isolation != nil {
-			p = d.State.Partitions.Keep(p)
-		}
+func (d *Dispatcher) examineView(p *state.Partition, g *state.Group, now int64) {
+	if Of(g).scheduled != nil || Of(g).isolation != nil {
+		p = d.State.Partitions.Keep(p)
 	}
-	d.UpdateReadiness(p, g)
+	d.updateReadinessAt(p, g, now)
 }
 
 func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64) flow.Standing {

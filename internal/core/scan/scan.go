@@ -43,7 +43,7 @@ func StepFor(q *state.Queue) int {
 // nothing and return false, and is then called again. The lookup reads no object (OS27), and
 // estimates within damaged runs.
 //
-// visit may get copies (state.PartitionTable.Peek). afterHold, which may be nil, runs without the lock after each hold,
+// visit gets views (state.PartitionTable.Views). afterHold, which may be nil, runs without the lock after each hold,
 // and at least once.
 func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit Visitor, afterHold func() error) error {
 	walk := q.Walk()
@@ -71,20 +71,15 @@ func (s *Scanner) Busy(ctx context.Context, q *state.Queue, addSums func() bool,
 	}, afterHold)
 }
 
-// Views is Partitions for a visit that needs no disk and keeps no partition (state.PartitionTable.Views).
-func (s *Scanner) Views(ctx context.Context, q *state.Queue, visit func(*state.Partition), afterHold func()) error {
-	for walk, more := q.Walk(), true; more; afterHold() {
-		if ctx.Err() != nil {
-			return engine.ErrReadDeadline
-		}
-		s.LockedFor(engine.JobOf(ctx), func() {
-			for p := range s.State.Partitions.Views(slices.Values(walk.Next(StepFor(q)))) {
-				visit(p)
-			}
-			more = !walk.Done()
-		})
-	}
-	return nil
+// Each is Partitions for all of a queue, with callbacks that need no disk and cannot fail.
+func (s *Scanner) Each(ctx context.Context, q *state.Queue, visit func(*state.Partition), afterHold func()) error {
+	return s.Partitions(ctx, q, Page{}, func(_ *store.IDLookup, p *state.Partition) bool {
+		visit(p)
+		return true
+	}, func() error {
+		afterHold()
+		return nil
+	})
 }
 
 // follow visits at most left partitions of a walk.
@@ -101,8 +96,9 @@ func (s *Scanner) follow(ctx context.Context, q *state.Queue, walk state.Walk, l
 				left -= len(ids)
 				more = left > 0 && !walk.Done()
 			}
-			for ; len(ids) > 0; ids = ids[1:] {
-				if p := s.State.Partitions.Peek(ids[0]); p != nil && !visit(lookup, p) {
+			for p := range s.State.Partitions.Views(slices.Values(ids)) {
+				if !visit(lookup, p) {
+					ids = ids[slices.Index(ids, p.ID):]
 					return false
 				}
 			}

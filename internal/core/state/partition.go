@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"math"
+	"slices"
 
 	"queend"
 	"queend/index"
@@ -62,6 +63,20 @@ type manyRuns struct {
 
 // IsCopy reports whether this is a copy of a packed partition (see PartitionTable).
 func (p *Partition) IsCopy() bool { return p.isCopy }
+
+// Detach returns a partition that may be kept in the place of a view, as Peek would.
+func (p *Partition) Detach() *Partition {
+	if !p.isCopy {
+		return p
+	}
+	own := new(*p)
+	own.many, own.Cursors = nil, CursorList{}
+	own.setRuns(slices.Clone(p.Runs()))
+	for cur := range p.Cursors.All() {
+		own.Cursors.put(new(*cur))
+	}
+	return own
+}
 
 // Empty reports whether nothing is retained.
 func (p *Partition) Empty() bool { return p.Start >= p.End }

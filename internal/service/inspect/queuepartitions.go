@@ -55,7 +55,7 @@ func (svc *Service) QueuePartitions(ctx context.Context, query QueuePartitionsQu
 	var groups []*state.Group
 	svc.Locked(func() { groups = slices.Collect(q.ActiveGroups) })
 	var key ranked
-	err = svc.scanner.Views(ctx, q, func(p *state.Partition) {
+	err = svc.scanner.Each(ctx, q, func(p *state.Partition) {
 		if !strings.HasPrefix(p.Name, query.Prefix) {
 			return
 		}

@@ -33,7 +33,7 @@ const (
 )
 
 // standing is the position of one group on one partition at one moment. Stored cursors and the
-// names of partitions never change, so it may be used after the lock is released.
+// names of partitions never change, so the result of detach may be used after the lock is released.
 type standing struct {
 	partition *state.Partition
 	cursor    *state.Cursor // nil if the position is implied
@@ -53,6 +53,16 @@ type standing struct {
 	outrankedBy uint8 // the priority for which it has been passed over for a minute, or 0
 
 	jobs *jobStanding // nil unless the lag consists of jobs; failing, failures and move are then zero
+}
+
+// detach returns a copy that does not point into the view of a packed partition.
+func (s *standing) detach() standing {
+	own := *s
+	own.partition = s.partition.Detach()
+	if s.cursor != nil && s.partition.IsCopy() {
+		own.cursor = new(*s.cursor)
+	}
+	return own
 }
 
 // inflight returns the lease and the retry counts, which are zero if there are none.

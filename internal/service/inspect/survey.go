@@ -57,7 +57,7 @@ type tally struct {
 // add counts a partition, and makes it the example if no earlier one had as high a score.
 func (t *tally) add(s *standing, messages, score int64) {
 	if t.partitions == 0 || score > t.score {
-		t.example, t.score = *s, score
+		t.example, t.score = s.detach(), score
 	}
 	t.partitions++
 	t.messages += messages

@@ -197,7 +197,7 @@ func (s *pageSearch) eachPartition(ctx context.Context, queues []*state.Queue, v
 			afterHold()
 			continue
 		}
-		err := s.svc.scanner.Views(ctx, q, func(p *state.Partition) {
+		err := s.svc.scanner.Each(ctx, q, func(p *state.Partition) {
 			if !namesPool || p.BelongsTo(name) {
 				visit(p)
 			}
