@@ -114,7 +114,7 @@ func (l *MessageLoader) Load() error {
 	}()
 	l.store.Locked(func() {
 		for i := range fetches {
-			if p := l.store.State.Partitions.Get(fetches[i].Partition); p != nil {
+			if p := l.store.State.Partitions.Peek(fetches[i].Partition); p != nil {
 				fetches[i].v = l.store.View(p, fetches[i].Offset, fetches[i].count)
 				fetches[i].v.Patience, fetches[i].v.Meter = l.Patience, l.meter()
 			}
