@@ -31,8 +31,17 @@ func consumedPartition() *State {
 func snapshotEntries(s *State, meanwhile func()) []byte {
 	entries := s.BeginSnapshot()
 	meanwhile()
-	entries = append(entries, s.WalkSnapshot(true, WalkStep, func(more []byte) { entries = append(entries, more...) })...)
+	rest := s.WalkSnapshot(true, WalkStep, func(more []byte) { entries = append(entries, more...) })
 	s.EndSnapshot(false)
+	return append(entries, rest...)
+}
+
+func splitEntries(file []byte) (entries [][]byte) {
+	for len(file) > 0 {
+		end := 4 + binary.LittleEndian.Uint32(file)
+		entries = append(entries, file[4:end])
+		file = file[end:]
+	}
 	return entries
 }
 
@@ -41,19 +50,7 @@ func loadChain(t *testing.T, files ...[]byte) *State {
 	t.Helper()
 	loaded := New()
 	for _, entries := range files {
-		err := loaded.LoadCheckpoint(func(visit func([]byte) error) error {
-			for rest := entries; len(rest) > 0; {
-				end := 4 + binary.LittleEndian.Uint32(rest)
-				if err := visit(rest[4:end]); err != nil {
-					return err
-				}
-				rest = rest[end:]
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		assert.NilError(t, loaded.LoadCheckpoint(readerOf(splitEntries(entries))))
 	}
 	loaded.EndLoad()
 	assert.NilError(t, loaded.Derive(func(*Partition) {}))
@@ -61,14 +58,16 @@ func loadChain(t *testing.T, files ...[]byte) *State {
 }
 
 // checkChains writes bases and deltas of a state that changes meanwhile, and abandons some. After each of the others,
-// the chain must load as the state was at the cut.
-func checkChains(t *testing.T, seed uint64, s *State, r *rand.Rand, change func(), describe func(*State) string) {
+// the chain must load as the state was at the cut. It returns the entries of all that were saved.
+func checkChains(t *testing.T, seed uint64, s *State, r *rand.Rand, change func(), describe func(*State) string) []byte {
 	t.Helper()
 	var chain [][]byte
+	var written []byte
 	for range 20 {
 		change()
 		want, full, saved := describe(s), len(chain) == 0 || r.IntN(8) == 0, r.IntN(3) > 0
 		entries := s.BeginSnapshot()
+		s.SavePages()
 		change()
 		rest := s.WalkSnapshot(full, 3, func(more []byte) {
 			entries = append(entries, more...)
@@ -82,7 +81,9 @@ func checkChains(t *testing.T, seed uint64, s *State, r *rand.Rand, change func(
 		}
 		chain = append(chain, append(entries, rest...))
 		assert.Equal(t, describe(loadChain(t, chain...)), want, "seed %d", seed)
+		written = append(written, chain[len(chain)-1]...)
 	}
+	return written
 }
 
 // The record that deletes the group may never become durable, and the checkpoint must then be whole.
