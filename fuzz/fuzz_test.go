@@ -88,6 +88,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 	s.Bucket = seed%11 == 0
 	s.Offloads = s.Bucket && seed%55 != 0
 	s.Packs = seed%17 < 8 || os.Getenv("QUEEND_PACK") != ""
+	s.Pages = seed%19 < 10
 	for _, change := range changes {
 		change(&s)
 	}

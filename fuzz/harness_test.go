@@ -36,6 +36,7 @@ type setup struct {
 	Bucket          bool // the broker has a continuous backup, which is restored in the end
 	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
 	Packs           bool // every eligible partition is packed at once
+	Pages           bool // checkpoints copy packed partitions, however few they are
 }
 
 // harness runs commands against a broker and the model and compares them.
@@ -110,6 +111,9 @@ func (h *harness) open() error {
 	h.b = b
 	h.offloader().Eager = h.Offloads
 	h.offloader().State.PackEagerly = h.Packs
+	if h.Pages {
+		h.offloader().PagesFrom = 1
+	}
 	h.m.forgetLosses()
 	h.m.recallDeliveries()
 	h.m.emptyBuckets()

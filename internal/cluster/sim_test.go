@@ -262,7 +262,7 @@ var simMustReach = []string{
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
 	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired", "messages filtered out",
 	"messages completed out of order", "timeouts changed", "messages redriven", "jobs settled out of order",
-	"members replaced", "members removed", "messages spooled", "answers maintenance",
+	"members replaced", "members removed", "messages spooled", "answers maintenance", simPages,
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",
 	"bucket: outages", "bucket: kills between two calls", "bucket: slow calls", "bucket: cut bodies", "bucket: failed calls",

@@ -57,6 +57,9 @@ func (p *simProcess) checkFiles() {
 			format, err := datadir.ReadFormat(dir.Path)
 			s.check(err == nil && format >= state.FormatKeyed, "CL25: %v has a checkpoint with a lock, but format %d (%v)", p, format, err)
 		}
+		if s.savesPages() {
+			p.checkPages(dir, newest)
+		}
 		covered = min(covered, newest.LSN)
 	}
 	if len(found.Chains) <= 2 { // a third is about to be deleted

@@ -78,6 +78,9 @@ func (p *simProcess) currentBroker() *simBroker {
 		offloaderOf(t.replica.Broker).Eager = p.sim.bucket != nil && p.sim.bucket.eager
 		svc := offloaderOf(t.replica.Broker)
 		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
+		if p.sim.savesPages() {
+			svc.Locked(func() { svc.PagesFrom = 1 })
+		}
 	}
 	return p.broker
 }

@@ -53,6 +53,9 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
+	if err := checkPages(dir, string(format)); err != nil {
+		return err
+	}
 	if r.b, err = broker.Open(cfg); err != nil {
 		return fmt.Errorf("open: %w", err)
 	}

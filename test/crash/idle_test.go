@@ -6,10 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"reflect"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"queend/broker"
+	"queend/internal/base/checkpoint"
+	"queend/internal/base/datadir"
+	"queend/internal/core/engine"
+	"queend/internal/core/state"
 	"queend/test/fusedisk"
 )
 
@@ -48,7 +55,12 @@ func useIdlePartition(s *session) {
 			s.do(call{Op: "idle", N: int64(i)})
 		}
 	}
-	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
+	closeWithSpool(s)
+}
+
+// closeWithSpool ends a script. cutEverywhere checks a spool file too.
+func closeWithSpool(s *session) {
+	s.do(call{Op: "spool", On: true})
 	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
 	s.do(call{Op: "close"})
 }
@@ -100,4 +112,65 @@ func (c *checker) checkIdle(format string) {
 	if !slices.Contains(possible, got) {
 		c.fail("the queue with an idle partition has %q, possible: %q", got, possible)
 	}
+}
+
+func TestPowerCutWhileCheckpointsBeginToCopyPages(t *testing.T) {
+	m := newMount(t, fusedisk.ChangesOnly)
+	for i, mode := range modes {
+		t.Run(mode.name, func(t *testing.T) {
+			before := imagesWithPages.Load()
+			cutEverywhere(t, m, mode.sync, writerOf(i), usePages)
+			if imagesWithPages.Load() == before {
+				t.Error("no image has a checkpoint with pages")
+			}
+		})
+	}
+}
+
+// usePages uses nothing else of format 6, so that the pages must raise it.
+func usePages(s *session) {
+	s.do(call{Op: "pages"})
+	for round := range 3 {
+		txn := fmt.Sprint("order-", round)
+		s.do(call{Op: "push", Items: []item{{"work", "p0", txn}, {"work", txn, txn + "-own"}}})
+		got := s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 9})
+		s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+		s.checkpoint()
+	}
+	closeWithSpool(s)
+}
+
+// allowPages makes the broker pack partitions at once, and copy them into checkpoints however few they are.
+func (r *rig) allowPages() {
+	e := (*engine.Engine)(reflect.ValueOf(r.b).Elem().FieldByName("engine").UnsafePointer())
+	e.Locked(func() { e.PagesFrom, e.State.PackEagerly = 1, true })
+}
+
+var imagesWithPages atomic.Int64
+
+// checkPages checks that no checkpoint of an image has pages before its FORMAT file keeps older versions away.
+func checkPages(dir, format string) error {
+	found, err := checkpoint.FindChains((&datadir.Dir{Path: dir}).Checkpoints())
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	hasPages := false
+	for _, chain := range found.Chains {
+		for _, file := range chain.Files {
+			if _, err := checkpoint.Read(file.Path, func(entry []byte) error {
+				hasPages = hasPages || entry[0] == state.KindPageSnapshot
+				return nil
+			}); err != nil {
+				return err
+			}
+		}
+	}
+	if !hasPages {
+		return nil
+	}
+	imagesWithPages.Add(1)
+	if format < "queend 6\n" {
+		return fmt.Errorf("a checkpoint has pages, and FORMAT has %q", format)
+	}
+	return nil
 }
