@@ -9,6 +9,7 @@ import (
 
 	"queend/broker"
 	"queend/log"
+	"queend/test/binaryform"
 )
 
 // servedWithFullMemory serves a broker that has the queue q with the partition p, and no memory for more.
@@ -61,4 +62,15 @@ func TestAFullMemoryIsReported(t *testing.T) {
 	h.begin(request11("GET", "/health", "")).expect(200, "degraded", `"memory":{"usedPct":75,"level":"full","warning":`)
 	h.begin(request11("GET", "/api/v1/backlog", "")).expect(200, "memoryWarning")
 	hasLine(t, h.scraped(), "queend_memory_level 2")
+}
+
+func TestAFullMemoryRefusesABinaryPushToANewPartition(t *testing.T) {
+	h := servedWithFullMemory(t)
+	known := binaryform.Message{Queue: "q", Partition: "p", ID: [16]byte{1}, Payload: "1"}
+	added := binaryform.Message{Queue: "q", Partition: "new", ID: [16]byte{1}, Payload: "1"}
+	for _, flags := range []byte{0, binaryform.Zstd, binaryform.Framed | binaryform.Counts} {
+		got := h.begin(binaryPush(flags, known, added)).expect(503, "memory_full", "partitionIdleSeconds")
+		assert.Assert(t, got.header.Get("Retry-After") != "")
+	}
+	h.begin(binaryPush(0, known)).expect(201, `"offset":1`)
 }

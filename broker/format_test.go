@@ -296,6 +296,9 @@ func writeFormat(t *testing.T, to string) {
 		r.populateFormat5(stage)
 		r.populateFormat6(stage)
 		r.populateFormat4(stage)
+		if stage != "log" {
+			r.populatePages()
+		}
 	})
 	want := r.inventory()
 	settled(t, r.b)

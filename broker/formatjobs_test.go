@@ -51,3 +51,21 @@ func TestTheJobsInTheSampleOfFormat6KeepTheirStates(t *testing.T) {
 		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Pinned = queue, true })}).want("a c e")
 	}
 }
+
+// populatePages packs the partitions that are flushed, so that the next checkpoint copies them.
+func (r *rig) populatePages() {
+	r.flushed()
+	e := r.b.engine
+	e.PagesFrom, e.State.PackEagerly = 1, true
+	e.Pack()
+	e.State.PackEagerly = false
+}
+
+func TestTheSampleOfFormat6HasPagesInABaseAndInADelta(t *testing.T) {
+	t.Parallel()
+	isBase := map[bool]bool{}
+	for _, file := range checkpointsWithPages(t, unpack(t, filepath.Join(formats, "6", "killed.tar.gz"))) {
+		isBase[file.IsBase()] = true
+	}
+	assert.Equal(t, len(isBase), 2)
+}

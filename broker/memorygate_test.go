@@ -254,3 +254,12 @@ func TestABrokerWithAFullMemoryStartsWithTheGateClosed(t *testing.T) {
 	m.wantRefused("push", m.pushing(itemsInPartitions("new")...))
 	m.pop(1).want("a")
 }
+
+func TestAFullMemoryLetsARedriveGoOn(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push("a", "b")
+	m.startMove(0)
+	m.fill(75, "full")
+	m.moves("COMPLETED 2")
+	m.takesMoved("a", "b")
+}
