@@ -123,7 +123,8 @@ func (s *Store) forgetRuns() {
 func (s *Store) measureRuns(p *state.Partition) {
 	runs := p.Runs()
 	for i := range runs {
-		s.State.Catalog.Files[runs[i].File].Dead -= int64(runs[i].Bytes)
+		f := s.State.Catalog.Files[runs[i].File]
+		f.Dead -= int64(runs[i].Bytes)
 		s.noteRun(p, &runs[i])
 	}
 	s.State.Catalog.Trim(runs, 0, p.LocalStart())
