@@ -56,7 +56,7 @@ func TestTheJobsInTheSampleOfFormat6KeepTheirStates(t *testing.T) {
 func (r *rig) populatePages() {
 	r.flushed()
 	e := r.b.engine
-	e.PagesFrom, e.State.PackEagerly = 1, true
+	e.PageThreshold, e.State.PackEagerly = 1, true
 	e.Pack()
 	e.State.PackEagerly = false
 }

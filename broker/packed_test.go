@@ -55,7 +55,7 @@ func (r *rig) packAll() {
 	r.Helper()
 	r.flushed()
 	r.pass(10 * Second)
-	r.b.engine.PagesFrom = 1
+	r.b.engine.PageThreshold = 1
 	r.b.engine.Pack()
 	r.wantAllPacked()
 }

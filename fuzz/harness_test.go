@@ -112,7 +112,7 @@ func (h *harness) open() error {
 	h.offloader().Eager = h.Offloads
 	h.offloader().State.PackEagerly = h.Packs
 	if h.Pages {
-		h.offloader().PagesFrom = 1
+		h.offloader().PageThreshold = 1
 	}
 	h.m.forgetLosses()
 	h.m.recallDeliveries()

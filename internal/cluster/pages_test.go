@@ -37,7 +37,7 @@ func TestPagesInCheckpointsWaitForClusterVersion4(t *testing.T) {
 	leader, b := c.leader()
 	push(t, b, 0, 1)
 	svc := offloaderOf(b)
-	svc.Locked(func() { svc.PagesFrom = 0 })
+	svc.Locked(func() { svc.PageThreshold = 0 })
 	f := func(want bool) {
 		t.Helper()
 		svc.Pack()

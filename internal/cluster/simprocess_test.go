@@ -79,7 +79,7 @@ func (p *simProcess) currentBroker() *simBroker {
 		svc := offloaderOf(t.replica.Broker)
 		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
 		if p.sim.savesPages() {
-			svc.Locked(func() { svc.PagesFrom = 1 })
+			svc.Locked(func() { svc.PageThreshold = 1 })
 		}
 	}
 	return p.broker

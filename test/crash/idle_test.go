@@ -143,7 +143,7 @@ func usePages(s *session) {
 // allowPages makes the broker pack partitions at once, and copy them into checkpoints however few they are.
 func (r *rig) allowPages() {
 	e := (*engine.Engine)(reflect.ValueOf(r.b).Elem().FieldByName("engine").UnsafePointer())
-	e.Locked(func() { e.PagesFrom, e.State.PackEagerly = 1, true })
+	e.Locked(func() { e.PageThreshold, e.State.PackEagerly = 1, true })
 }
 
 var imagesWithPages atomic.Int64

@@ -38,17 +38,17 @@ type Engine struct {
 	Bucket  *objstore.Counter // Config.Objects.Store with counts of its calls, or nil
 	Replica *Replica          // nil on a single node
 
-	mu        sync.Mutex // the state lock; guards this block
-	holder    Job
-	waits     lockWaits
-	State     *state.State
-	clock     timekeeper
-	Wheel     *sched.Wheel
-	timers    []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
-	nextTimer int64                          // the timer loop wakes at this time or earlier
-	sweeps    sweeps
-	freezes   map[state.QueueKey]*freeze
-	PagesFrom int // defaultPagesFrom, except in tests
+	mu            sync.Mutex // the state lock; guards this block
+	holder        Job
+	waits         lockWaits
+	State         *state.State
+	clock         timekeeper
+	Wheel         *sched.Wheel
+	timers        []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
+	nextTimer     int64                          // the timer loop wakes at this time or earlier
+	sweeps        sweeps
+	freezes       map[state.QueueKey]*freeze
+	PageThreshold int // defaultPageThreshold, except in tests
 
 	// Format is the data format that the records of this process need. It rises under the lock,
 	// before such a record is appended.
@@ -82,7 +82,7 @@ func New(cfg Config) (*Engine, error) {
 	e := &Engine{
 		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
 		TimerSignal: make(chan struct{}, 1), MemorySignal: make(chan struct{}, 1), stopped: make(chan struct{}),
-		PagesFrom: defaultPagesFrom,
+		PageThreshold: defaultPageThreshold,
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
 	e.Meters = MetersOf(&cfg)

@@ -6,15 +6,15 @@ import (
 	"queend/internal/core/state"
 )
 
-// defaultPagesFrom is how many packed partitions are worth a data format that older versions cannot open. Without it,
+// defaultPageThreshold is how many packed partitions are worth a data format that older versions cannot open. Without it,
 // they take several seconds of each start and of each full checkpoint.
-const defaultPagesFrom = 2_000_000
+const defaultPageThreshold = 2_000_000
 
 // Pack does a round of packing dormant partitions.
 func (e *Engine) Pack() {
 	e.LockedFor(JobPack, func() {
 		e.State.Pack(e.Now(), func() { e.Unlocked(runtime.Gosched) })
-		if e.State.Partitions.Packed() >= e.PagesFrom {
+		if e.State.Partitions.Packed() >= e.PageThreshold {
 			e.allowPages()
 		}
 	})
