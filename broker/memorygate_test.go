@@ -235,12 +235,12 @@ func TestABurstOfPartitionsClosesTheGateAtOnce(t *testing.T) {
 	m.wantLevelAfter(0, "full")
 }
 
-func TestALargeStateGetsAnExhaustedMemoryAtOnce(t *testing.T) {
+func TestBuffersBesideALargeStateRefuseNothing(t *testing.T) {
 	m := newMemoryRig(t)
 	m.fill(60, "high")
 	m.setHeap(95)
 	m.collect()
-	m.wantLevelAfter(0, "exhausted")
+	m.wantLevelAfter(0, "high")
 	m.setHeap(60)
 	m.wantLevelAfter(5*Second, "high")
 }

@@ -127,9 +127,7 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
 	e.notePeriod(before)
-	if rec.Partitions > 0 || rec.TimerSlots != nil {
-		e.noteGrowth()
-	}
+	e.noteGrowth()
 	if e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}

@@ -7,12 +7,13 @@ import (
 )
 
 // The size of the state is the live heap less what the caches hold. That also counts the buffers of requests and
-// background jobs, which must not close the gate. A rise is therefore believed at once only as far as new entities
-// (queues, partitions, groups and timers) can explain it, and otherwise after it has lasted for memoryWindow.
+// background jobs, which must not close the gate. The estimate therefore rises by at most largeEntityBytes for each
+// new entity: a queue, group, cursor, timer, dead letter, or a new or unpacked partition. Any further rise of the heap
+// counts only after it has lasted for memoryWindow.
 const (
 	memoryWindow     = 30 * state.Second
 	usualEntityBytes = 512     // predicts the growth between two collections
-	largeEntityBytes = 4 << 10 // the most that one new entity explains
+	largeEntityBytes = 4 << 10 // an upper bound for the size of one entity
 
 	entitiesPerCheck = 1024 // this many new ones start a check early
 
@@ -23,19 +24,32 @@ const (
 
 // growth counts the entities that have been added. The state lock guards it.
 type growth struct {
-	timers      int   // how many there were at the last count
-	timersAdded int64 // the sum of the rises of that number
-	signalled   int64 // the count when MemorySignal was last notified
+	timers, deadLetters, partitions, unpacked gauge
+
+	rises     int64 // the sum of the rises of those
+	signalled int64 // the count when MemorySignal was last notified
+}
+
+// gauge is a number as of the last count.
+type gauge int
+
+// rise sets the number, and returns by how much it has risen, or 0.
+func (g *gauge) rise(to int) int64 {
+	by := max(to-int(*g), 0)
+	*g = gauge(to)
+	return int64(by)
 }
 
 // count returns a number that rises with every new entity.
 func (g *growth) count(s *state.State) int64 {
-	g.timersAdded += int64(max(s.Timers.Len()-g.timers, 0))
-	g.timers = s.Timers.Len()
-	return g.timersAdded + int64(s.LastQueue) + int64(s.LastPartition) + int64(s.LastGroup)
+	created := g.partitions.rise(int(s.LastPartition))
+	unpacked := g.unpacked.rise(s.Partitions.Len() - s.Partitions.Packed())
+	g.rises += max(created, unpacked) // a new partition is in both
+	g.rises += g.timers.rise(s.Timers.Len()) + g.deadLetters.rise(len(s.DeadLetters))
+	return g.rises + s.CursorsAdded + int64(s.LastQueue) + int64(s.LastGroup)
 }
 
-// noteGrowth starts a check early, because producers can fill a small memory within its interval. The caller holds
+// noteGrowth starts a check early, because clients can fill a small memory within its interval. The caller holds
 // the lock.
 func (e *Engine) noteGrowth() {
 	g := &e.memory.growth
@@ -61,16 +75,11 @@ type memoryMeter struct {
 	collectTime int64          // of the last forced collection
 }
 
-// add returns the size of the state after a new sample. Beside a large state, one that exhausts the memory is believed
-// at once, because pushes to very many existing partitions could end the process within memoryWindow.
-func (m *memoryMeter) add(status MemoryStatus, s memorySample) (bytes int64) {
+// add returns the size of the state after a new sample.
+func (m *memoryMeter) add(s memorySample) (bytes int64) {
 	m.samples = append(m.samples, s)
 	for len(m.samples) > 1 && s.at-m.samples[1].at >= memoryWindow {
 		m.samples = m.samples[1:]
-	}
-	status.Used = s.bytes
-	if status.Level >= MemoryHigh && status.next() == MemoryExhausted {
-		return s.bytes
 	}
 	bytes = s.bytes
 	for _, earlier := range m.samples {
@@ -134,5 +143,5 @@ func (e *Engine) CheckMemory(caches func() (held, bound int64)) {
 		return
 	}
 	m.collections = collections
-	e.setMemoryUsed(m.add(e.Memory(), s))
+	e.setMemoryUsed(m.add(s))
 }

@@ -231,6 +231,7 @@ func (s *State) seedCursors(p *Partition, timestamp int64) {
 			continue
 		}
 		p.Cursors.put(&Cursor{Group: g.ID, Committed: p.End - 1})
+		s.CursorsAdded++
 	}
 }
 
@@ -243,6 +244,9 @@ func (v *CursorSet) apply(s *State, timestamp int64) {
 	s.touchPartition(p)
 	old, cur := p.Cursors.Find(g.ID), v.Cursor
 	p.Cursors.put(&cur)
+	if old == nil {
+		s.CursorsAdded++
+	}
 	if old.Jobs() != nil {
 		g.noteJobs(p.ID, false)
 	}

@@ -147,7 +147,11 @@ func (v *JobsSet) apply(s *State, timestamp int64) {
 	s.touchPartition(p)
 	p.LastUse = max(p.LastUse, timestamp) // the entry of a checkpoint has no time
 	cur := &Cursor{Group: g.ID, Committed: v.Next - 1, LastDelivery: v.LastDelivery}
-	if old := p.Cursors.Find(g.ID); old.Jobs() != nil {
+	old := p.Cursors.Find(g.ID)
+	if old == nil {
+		s.CursorsAdded++
+	}
+	if old.Jobs() != nil {
 		cur.Inflight = old.Inflight
 	} else {
 		cur.Inflight = &Inflight{Jobs: &Jobs{Next: v.Spans[0].First, spans: newSortedMap[queend.Offset, *JobSpan]()}}
