@@ -50,3 +50,49 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push(series("m", 30_000)...)
+	m.pushTo("other", "p", "a")
+	m.flushed()
+	pop := func() error {
+		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1}))
+	}
+	m.fill(100, "exhausted")
+	m.ackNext(1000, "dlq") // too few to matter
+	m.fill(75, "full")
+	m.ackNext(28_000, "dlq")
+	m.flushed()
+	m.fill(105, "exhausted")
+	m.ackNext(100, "dlq")
+	m.wantRefused("pop", pop)
+	assert.Equal(t, sortedIDs(m.popReq(func(r *PopRequest) { r.Queue = "other" }).Messages), "a")
+	m.must(errorOnly(m.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q")})))
+	m.must(pop())
+}
+
+func TestReceivesThatFillTheMemoryWithRedrivenGroupsAreRefused(t *testing.T) {
+	m := newMemoryRig(t)
+	dead := itemsInPartitions(series("d", 30_000)...)
+	for i := range dead {
+		dead[i].Queue = "dead"
+	}
+	m.must(m.pushing(append(dead, itemsInPartitions(series("n", 150)...)...)...)())
+	m.flushed()
+	for range 15 {
+		m.receive(10, 1)
+	}
+	m.fill(105, "exhausted")
+	receive := func() error {
+		policy := &Receive{MaxReceives: 1, RedriveTo: "dead"}
+		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Receive: policy}))
+	}
+	var err error
+	for i := 0; i < 150 && err == nil; i++ {
+		err = receive()
+	}
+	m.wantCode(err, CodeMemoryFull)
+	m.fill(80, "full")
+	m.must(receive())
+}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -41,6 +42,9 @@ type memoryGate struct {
 	budget atomic.Int64 // 0 without a limit
 	growth growth
 	meter  memoryMeter
+
+	// The state lock guards the rest.
+	dead map[queend.QueueID]deadGrowth
 }
 
 // MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.

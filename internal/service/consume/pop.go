@@ -259,7 +259,11 @@ func (p *popPlan) attempt() step {
 	if svc.State.PopMaintenance {
 		return p.paused()
 	}
-	if p.failed = p.resolve(); p.failed != nil {
+	p.failed = p.resolve()
+	if p.failed == nil && svc.HasDeadGrowth() {
+		p.failed = p.checkDeadGrowth()
+	}
+	if p.failed != nil {
 		return stepDone
 	}
 	p.notePoll()

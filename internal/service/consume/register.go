@@ -82,6 +82,17 @@ func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
 	return nil
 }
 
+// checkDeadGrowth refuses a pop if the failures in one of its queues are filling the memory (A20).
+func (p *popPlan) checkDeadGrowth() error {
+	for _, g := range p.groups() {
+		err := p.svc.CheckDeadGrowth(g.Queue)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkLabelMemory is checkMemory for a new label. It is allowed if a pop of one of its queues would be.
 func (svc *Service) checkLabelMemory(r *PopRequest, key state.LabelKey) error {
 	refused := svc.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)

@@ -43,6 +43,10 @@ func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f 
 		Text: f.Text, LastError: svc.Keys.DecryptText(f.LastError),
 	})
 	rec.Totals.DeadLetters++
+	byConsumer := f.Text != Expired && f.Message.Offset != queend.NoOffset // that of a timer has no offset
+	if byConsumer {
+		svc.NoteDeadGrowth(p.Queue.ID, 0)
+	}
 	return m.ID
 }
 

@@ -19,10 +19,16 @@ func (svc *Service) PlanCopy(
 	if err == nil {
 		err = p.CheckRoom()
 	}
-	if err == nil {
-		p.Finish()
+	if err != nil {
+		return err
 	}
-	return err
+	for _, tg := range p.targets.all {
+		if tg.createsPartition() {
+			svc.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
+		}
+	}
+	p.Finish()
+	return nil
 }
 
 // ErrNoRoom means that a queue can take a message once its backlog is smaller, or once it has thawed.
