@@ -96,3 +96,44 @@ func TestReceivesThatFillTheMemoryWithRedrivenGroupsAreRefused(t *testing.T) {
 	m.fill(80, "full")
 	m.must(receive())
 }
+
+// forward pops a message, and returns a transaction that acks it with a status and pushes to a partition.
+func (m *memoryRig) forward(from, status, to string) func() error {
+	got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, from, 1 })
+	acks := ackCallOf(m.T, got.Messages[0].PartitionUUID, got.LeaseID.String(), sortedIDs(got.Messages)+"="+status)
+	return func() error {
+		ops := []TxnOp{{Ack: &acks[0]}, {Push: &itemsInPartitions(to)[0]}}
+		out, err := m.b.Transaction(m.Context(), DefaultTenant, nil, ops, nil)
+		assert.Assert(m, err != nil || out.Success, out.Error)
+		return err
+	}
+}
+
+func TestATransactionThatCompletesAMessageMayUseTheReserve(t *testing.T) {
+	for _, from := range []string{"ordered", "jobs/~"} {
+		t.Run(from, func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.settings("q", "delivery=parallel")
+			m.pushTo("q", from, "a", "b", "c")
+			m.pushTo("q", "failing-"+from, "f")
+			m.fill(75, "full")
+			m.wantRefused("failure", m.forward("failing-"+from, "failed", "next"))
+			m.must(m.forward(from, "completed", "next")())
+			m.fill(95, "exhausted")
+			m.must(m.forward(from, "completed", "next")())
+			m.wantRefused("new partition", m.forward(from, "completed", "other"))
+		})
+	}
+}
+
+func TestACycleThatCompletesAMessageMayUseTheReserve(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push("a")
+	at := m.registerStream(DefaultTenant, "counts", "h")
+	at.Partition = m.part("p").UUID.String()
+	m.fill(75, "full")
+	m.pop(1).want("a")
+	cycle := &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("a")}, Pushes: itemsInPartitions("sink")}
+	m.must(errorOnly(m.b.StreamCycle(t.Context(), DefaultTenant, nil, cycle)))
+	assert.Equal(t, m.partitionsLeft("q"), "p sink")
+}

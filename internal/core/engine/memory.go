@@ -136,10 +136,20 @@ func (e *Engine) MemoryAdvice() string {
 
 // GrowthAllowance returns how many queues, partitions, groups and timers one request may add. It is bounded even while
 // the gate is open, because a request cannot be refused halfway.
-func (e *Engine) GrowthAllowance() int {
+func (e *Engine) GrowthAllowance() int { return e.allowanceBelow(MemoryFull) }
+
+// AllowanceFor is GrowthAllowance for a record. One that drains a queue may use the reserve above MemoryFull.
+func (e *Engine) AllowanceFor(rec *state.Record) int {
+	if rec.Drains {
+		return e.allowanceBelow(MemoryExhausted)
+	}
+	return e.GrowthAllowance()
+}
+
+func (e *Engine) allowanceBelow(closed MemoryLevel) int {
 	m := e.Memory()
 	switch {
-	case e.MemoryLevel() >= MemoryFull:
+	case e.MemoryLevel() >= closed:
 		return 0
 	case m.Budget == 0:
 		return math.MaxInt

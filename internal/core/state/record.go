@@ -24,6 +24,7 @@ type Record struct {
 	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
+	Drains                     bool // it completes a leased message while the memory is full (A20)
 
 	head [timestampBytes]byte // the buffer of Encoder until the first event
 }

@@ -231,6 +231,7 @@ func (x *cyclePlan) planPushes() (*produce.PushPlan, error) {
 // commit writes the record, unless a sink is full or the record too large.
 func (x *cyclePlan) commit(pushes *produce.PushPlan) error {
 	a := x.acks
+	a.noteDraining()
 	if err := cmp.Or(pushes.CheckRoom(), pushes.CheckMemory()); err != nil {
 		return err
 	}

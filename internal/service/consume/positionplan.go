@@ -73,8 +73,8 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		at.group, x.groups[group] = ev.ID, ev.ID
 	}
 	if at.partition == 0 {
-		if x.refused == nil {
-			x.refused = x.svc.CheckGrowth(pos.Queue, 1)
+		if x.refused == nil && x.svc.AllowanceFor(x.rec) == 0 {
+			x.refused = x.svc.MemoryRefusal(pos.Queue)
 		}
 		ev := x.svc.NewPartition(x.rec, queue, partition.name)
 		x.rec.Add(ev)

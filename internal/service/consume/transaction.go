@@ -150,6 +150,7 @@ func (x *transaction) plan() (done bool, err error) {
 
 // fillRecord adds the events of the acks, the pushes of p and the riders to the record.
 func (x *transaction) fillRecord(p *produce.PushPlan) (reason, text string, err error) {
+	x.noteDraining()
 	if err := cmp.Or(p.CheckRoom(), p.CheckMemory()); err != nil {
 		return "", "", err
 	}

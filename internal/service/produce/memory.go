@@ -13,13 +13,13 @@ import (
 // nothing.
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
-	allowance := p.svc.GrowthAllowance()
+	allowance := p.svc.AllowanceFor(p.rec)
 	for _, tg := range p.targets.all {
 		allowance -= len(tg.delayed)
 		if tg.createsPartition() {
 			allowance--
 		}
-		overflows := exhausted && len(tg.items) > 0
+		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
 		if overflows || allowance < 0 {
 			return p.svc.MemoryRefusal(tg.queue.name)
 		}

@@ -172,8 +172,8 @@ func (c *Call) planSchedule(rec *state.Record, i int, id queend.ID) error {
 	old, found := c.svc.State.Timers.Get(t.Key)
 	if found {
 		res.Status, t.Created = Rescheduled, old.Created
-	} else if err := c.svc.CheckGrowth(op.Queue, 1); err != nil {
-		return err
+	} else if c.svc.AllowanceFor(rec) == 0 {
+		return c.svc.MemoryRefusal(op.Queue)
 	}
 	if s.recurrence != nil {
 		now, all := rec.Timestamp+c.svc.State.Clock.Offset(), c.svc.slotsOf(s.recurrence, t.Created)
