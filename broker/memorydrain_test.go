@@ -137,3 +137,18 @@ func TestACycleThatCompletesAMessageMayUseTheReserve(t *testing.T) {
 	m.must(errorOnly(m.b.StreamCycle(t.Context(), DefaultTenant, nil, cycle)))
 	assert.Equal(t, m.partitionsLeft("q"), "p sink")
 }
+
+func TestAcknowledgedMessagesMakeProgressInAnExhaustedMemory(t *testing.T) {
+	m := newMemoryRig(t)
+	m.applyTimers(timerInPartition("timer"))
+	m.maintenance(true)
+	m.must(m.pushing(itemsInPartitions(series("n", 5000)...)...)())
+	m.fill(95, "exhausted")
+	m.maintenance(false)
+	m.wantCode(m.b.DrainSpool(), CodeMemoryFull)
+	for i := 0; i < 120 && m.b.DrainSpool() != nil; i++ {
+		m.later(Second)
+	}
+	m.fireAfter(600 * Second)
+	assert.Equal(t, m.b.Stats().Partitions, 5001)
+}

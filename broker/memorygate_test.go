@@ -198,6 +198,7 @@ func TestAcknowledgedMessagesWaitOnlyForAnExhaustedMemory(t *testing.T) {
 
 	m.fill(95, "exhausted")
 	m.maintenance(false)
+	assert.Assert(t, m.b.engine.TakeReserve(310_000)) // for 6,200 seconds
 	m.wantCode(m.b.DrainSpool(), CodeMemoryFull)
 	for range 10 { // more often than a timer may fail
 		m.fireAfter(600 * Second)

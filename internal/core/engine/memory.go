@@ -18,7 +18,7 @@ const (
 	MemoryOK        MemoryLevel = iota
 	MemoryHigh                  // operators are warned
 	MemoryFull                  // requests may add no queues, partitions, groups or timers
-	MemoryExhausted             // requests may add no messages, and background jobs no partitions
+	MemoryExhausted             // requests may add no messages, and background jobs few partitions
 )
 
 // String returns the word that the API uses.
@@ -44,7 +44,8 @@ type memoryGate struct {
 	meter  memoryMeter
 
 	// The state lock guards the rest.
-	dead map[queend.QueueID]deadGrowth
+	dead      map[queend.QueueID]deadGrowth
+	reserveAt int64 // when TakeReserve next succeeds
 }
 
 // MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.
@@ -163,6 +164,20 @@ func (e *Engine) CheckGrowth(queue string, entities int) error {
 		return e.MemoryRefusal(queue)
 	}
 	return nil
+}
+
+// reserveInterval is the time for each partition that acknowledged messages add at MemoryExhausted.
+const reserveInterval = 20 * state.Millisecond
+
+// TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. A batch of any size
+// gets its turn, and the next one waits in proportion. The caller holds the lock.
+func (e *Engine) TakeReserve(partitions int) bool {
+	g, now := &e.memory, e.Now()
+	if now < g.reserveAt {
+		return false
+	}
+	g.reserveAt = max(g.reserveAt, now-recheckAfter) + int64(partitions)*reserveInterval
+	return true
 }
 
 // CheckNewGroup is CheckGrowth for a group. The first consumer of a queue is always allowed, because its backlog could

@@ -1,7 +1,6 @@
 package produce
 
 import (
-	"cmp"
 	"errors"
 
 	"queend/internal/core/engine"
@@ -45,7 +44,10 @@ func (svc *Service) PlanReturn(
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(p.checkRoom(false), p.CheckMemoryReserve())
+	err = p.checkRoom(false)
+	if err == nil {
+		err = p.CheckMemoryReserve()
+	}
 	if err == nil {
 		p.Finish()
 	} else if !p.NeverFits() {

@@ -27,14 +27,22 @@ func (p *PushPlan) CheckMemory() error {
 	return nil
 }
 
-// CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate, and must wait
-// only if their new partitions could end the process, which would then happen again after every start.
+// CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate. At
+// MemoryExhausted their new partitions are slowed but not stopped, because what waits behind them may free memory.
+// It must be the last check of a plan.
 func (p *PushPlan) CheckMemoryReserve() error {
 	if p.svc.MemoryLevel() < engine.MemoryExhausted {
 		return nil
 	}
-	if i := slices.IndexFunc(p.targets.all, (*target).createsPartition); i >= 0 {
-		return p.svc.MemoryRefusal(p.targets.all[i].queue.name)
+	partitions, queue := 0, ""
+	for _, tg := range p.targets.all {
+		if tg.createsPartition() {
+			partitions++
+			queue = tg.queue.name
+		}
+	}
+	if partitions > 0 && !p.svc.TakeReserve(partitions) {
+		return p.svc.MemoryRefusal(queue)
 	}
 	return nil
 }

@@ -158,7 +158,11 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 	if !ready {
 		return false, nil
 	}
-	if err := cmp.Or(p.CheckRoom(), p.CheckMemoryReserve()); err != nil {
+	err := p.CheckRoom()
+	if err == nil {
+		err = p.CheckMemoryReserve()
+	}
+	if err != nil {
 		if p.NeverFits() {
 			return true, err
 		}
