@@ -50,7 +50,7 @@ func TestAFullMemoryAsksClientsToRetry(t *testing.T) {
 		got := h.begin(request).expect(503, "memory_full", "partitionIdleSeconds")
 		assert.Assert(t, got.header.Get("Retry-After") != "", request)
 	}
-	h.begin(sqsJSON("SendMessage", `,"MessageBody":"a"`)).fault(503, "ServiceUnavailable")
+	h.begin(sqsJSON("SendMessage", `,"MessageBody":"a","DelaySeconds":9`)).fault(503, "ServiceUnavailable")
 	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q","partition":"p","payload":1}]}`)
 	h.ask(200, "GET", "/api/v1/pop/queue/q", "")
 	hasLine(t, h.scraped(), `queend_refused_total{operation="push",reason="memory_full"} 1`)

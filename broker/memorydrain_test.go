@@ -152,3 +152,22 @@ func TestAcknowledgedMessagesMakeProgressInAnExhaustedMemory(t *testing.T) {
 	m.fireAfter(600 * Second)
 	assert.Equal(t, m.b.Stats().Partitions, 5001)
 }
+
+func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
+	for _, option := range []string{"delivery=ordered", "delivery=parallel", "spreadPartitions=9"} {
+		t.Run(option, func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.settings("q", option)
+			m.fill(75, "full")
+			m.maintenance(true)
+			m.spoolTo("q", "", "a")
+			m.maintenance(false)
+			m.must(m.b.DrainSpool())
+			m.settings("q", append([]string{option, "partitionIdleSeconds=1"}, briefOptions...)...)
+			m.consumeAll()
+			m.leftAfter(Day, "")
+			m.must(m.pushing(itemsInPartitions("", "", "")...)())
+			m.wantRefused("another pool", m.pushing(itemsInPartitions("acme/~")...))
+		})
+	}
+}

@@ -16,7 +16,7 @@ func (p *PushPlan) CheckMemory() error {
 	allowance := p.svc.AllowanceFor(p.rec)
 	for _, tg := range p.targets.all {
 		allowance -= len(tg.delayed)
-		if tg.createsPartition() {
+		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
 			allowance--
 		}
 		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
@@ -48,6 +48,18 @@ func (p *PushPlan) CheckMemoryReserve() error {
 }
 
 func (tg *target) createsPartition() bool { return tg.live == nil && len(tg.items) > 0 }
+
+// inDefaultPool reports whether a partition takes the messages of a queue that name none. Those partitions are
+// bounded in number, and an idle queue loses them (R94), so the gate lets them return. q may be nil.
+func inDefaultPool(q *state.Queue, partition string) bool {
+	if q == nil {
+		return false
+	}
+	if q.Options.HasPools() {
+		return state.InPoolNamed(partition, state.DefaultPartition)
+	}
+	return partition == "" || partition == state.DefaultPartition
+}
 
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
 func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err error) {
@@ -81,7 +93,7 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err er
 }
 
 // expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by
-// turn. The caller holds the lock.
+// turn, and the default pool counts as existing. The caller holds the lock.
 func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name string, exists bool) {
 	q := svc.State.Queue(tenant, it.Queue)
 	if q == nil {
@@ -98,7 +110,7 @@ func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name stri
 	default:
 		name = state.PoolMember(pool, 0)
 	}
-	return name, svc.State.Partition(q, name) != nil
+	return name, svc.State.Partition(q, name) != nil || inDefaultPool(q, name)
 }
 
 // spoolRequest is spoolPush for a whole request. The gate refuses it now, because it cannot when the spool drains.
