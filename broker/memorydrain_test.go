@@ -171,3 +171,17 @@ func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestAFullMemoryAllowsAFewGroups(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push("a")
+	m.storePosition(Position{Group: "reader", Partition: "p"})
+	pop := func() error { return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q"})) }
+	m.fill(95, "exhausted")
+	m.wantRefused("a second group", pop)
+	m.fill(75, "full")
+	for _, group := range series("g", 7) {
+		m.popAs(group, 1).want("a")
+	}
+	m.wantRefused("a ninth group", pop)
+}

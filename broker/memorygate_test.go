@@ -103,6 +103,9 @@ func TestAFullMemoryRefusesGrowthUntilThereIsRoom(t *testing.T) {
 	m := newMemoryRig(t)
 	m.push("dead")
 	m.pop(1).ack("dead=dlq")
+	for _, group := range series("earlier", 7) {
+		m.popAs(group, 1)
+	}
 	b, ctx, tenant := m.b, t.Context(), DefaultTenant
 	at := m.registerStream(tenant, "counts", "h")
 	at.Partition = m.part("p").UUID.String()

@@ -180,9 +180,16 @@ func (e *Engine) TakeReserve(partitions int) bool {
 	return true
 }
 
-// CheckNewGroup is CheckGrowth for a group. The first consumer of a queue is always allowed, because its backlog could
-// not be drained otherwise. The caller holds the lock.
+// fewGroups is how many groups a queue may reach at MemoryFull. Positions, seeks and misspelt names make groups too,
+// and must not keep the real consumer out.
+const fewGroups = 8
+
+// CheckNewGroup is CheckGrowth for a group. The first one of a queue is always allowed, because its backlog could not
+// be drained otherwise. The caller holds the lock.
 func (e *Engine) CheckNewGroup(q *state.Queue) error {
+	if len(q.Groups) < fewGroups && e.MemoryLevel() < MemoryExhausted {
+		return nil
+	}
 	for _, g := range q.Groups {
 		if g.Popped {
 			return e.CheckGrowth(q.Name, 1)
