@@ -126,11 +126,14 @@ func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDiges
 // without a member whose disk is nearly full. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
 
+// MemoryLevel says how near the state is to the end of its memory. A higher level is nearer.
+type MemoryLevel = engine.MemoryLevel
+
 // MemoryLevel returns the level of this member's own memory. It may be called at any time.
-func (r *Replica) MemoryLevel() engine.MemoryLevel { return r.engine.Memory().Level }
+func (r *Replica) MemoryLevel() MemoryLevel { return r.engine.Memory().Level }
 
 // SetPeerMemory makes the highest level of the other voters apply here too. It may be called at any time.
-func (r *Replica) SetPeerMemory(level engine.MemoryLevel) {
+func (r *Replica) SetPeerMemory(level MemoryLevel) {
 	r.engine.Replica.PeerMemory.Store(int32(level))
 }
 

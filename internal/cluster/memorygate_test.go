@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
@@ -27,5 +28,11 @@ func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {
 	c.awaitEqualDigests()
 
 	small.stop()
+	for range 30 {
+		time.Sleep(tickInterval)
+		assert.ErrorContains(t, pushNew(), "the memory of another member is nearly full")
+	}
+	small.config.Broker.MemoryBytes *= 2
+	small.start()
 	eventually(t, "the gate opens", func() bool { return pushNew() == nil })
 }

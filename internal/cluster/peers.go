@@ -27,6 +27,8 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
+	memory broker.MemoryLevel // from its last report with a loaded broker
+
 	storing, applying pace // also kept for this member itself
 
 	probe    probe

@@ -8,7 +8,6 @@ import (
 
 	"queend"
 	"queend/broker"
-	"queend/internal/core/engine"
 )
 
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
@@ -35,7 +34,7 @@ type report struct {
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
 
-	Memory engine.MemoryLevel `json:"memory,omitempty"`
+	Memory broker.MemoryLevel `json:"memory,omitempty"`
 
 	ReadsBucket bool   `json:"readsBucket,omitempty"` // see bucketAccess
 	BucketError string `json:"bucketError,omitempty"`
@@ -118,6 +117,9 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 	c.do(func() {
 		p, own := c.peers.of(from), c.ownReport()
 		p.address, p.report, p.reported, p.reportedAt, p.lost = address, r, true, c.now(), false
+		if r.Loaded {
+			p.memory = r.Memory
+		}
 		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
 		c.clock.noteSteady(&r)
 		c.peers.compareDigests(from, own.Digest, r.Digest)

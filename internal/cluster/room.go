@@ -50,12 +50,16 @@ func (rm *room) lacking() bool {
 	return full > 0 && (roomy < rm.members.majority() || rm.leads() && rm.since(rm.advancedAt) >= hungLimit)
 }
 
-// peerMemory returns the highest memory level of the other voters that can be reached. Unlike with disks, a majority
+// memoryGrace is how long the memory level of a silent voter applies. It must be able to load the state again.
+const memoryGrace = time.Hour
+
+// peerMemory returns the highest memory level of the other voters. Unlike with disks, a majority
 // with room is not enough: the state would grow until it ended the member with the least memory, for good (A20).
 func (rm *room) peerMemory() (level engine.MemoryLevel) {
 	for _, id := range rm.members.voters() {
-		if p := rm.peers.of(id); id != rm.self && rm.peers.reachable(p) {
-			level = max(level, p.Memory)
+		p := rm.peers.of(id)
+		if id != rm.self && rm.since(p.reportedAt) < memoryGrace {
+			level = max(level, p.memory)
 		}
 	}
 	return level

@@ -22,7 +22,7 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
-	// PeerMemory is the highest MemoryLevel of the other voters that can be reached.
+	// PeerMemory is the highest MemoryLevel of the other voters.
 	PeerMemory atomic.Int32
 	// VotersReadBucket allows offloading, because every voter that can be reached can read the objects (OS22).
 	VotersReadBucket atomic.Bool
