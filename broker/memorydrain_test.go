@@ -185,3 +185,18 @@ func TestAFullMemoryAllowsAFewGroups(t *testing.T) {
 	}
 	m.wantRefused("a ninth group", pop)
 }
+
+func TestOnlyNewPartitionsAreFlushedAndPackedEarly(t *testing.T) {
+	m := newMemoryRig(t)
+	push := m.pushing(itemsInPartitions(series("n", 10_000)...)...)
+	m.fill(55, "high")
+	m.must(push())
+	m.must(m.b.store.FlushIfDue())
+	m.later(Second)
+	m.b.engine.Pack()
+	assert.Equal(t, m.b.engine.State.Partitions.Packed(), 10_000)
+
+	m.must(push())
+	m.must(m.b.store.FlushIfDue())
+	assert.Assert(t, m.b.engine.State.TailBytes.Load() > 0)
+}

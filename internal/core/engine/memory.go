@@ -33,7 +33,8 @@ const memoryMargin = 5
 
 // MemoryRemedy tells an operator what lowers the level.
 const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds, " +
-	"delete queues, groups, timers or dead letters, or give the broker more memory"
+	"delete dead letters, queues, groups, timers, key-value rows or ephemeral queues, finish open jobs, " +
+	"or give the broker more memory"
 
 // memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
 type memoryGate struct {
@@ -205,6 +206,13 @@ func (e *Engine) MemoryRefusal(queue string) error {
 		why = e.MemoryWarning()
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: %s; %s", queue, why, MemoryRemedy))
+}
+
+// StrainsMemory reports whether so many unpacked partitions are worth flushing or packing early: from MemoryHigh on,
+// if they take a twentieth of the budget.
+func (e *Engine) StrainsMemory(partitions int) bool {
+	m := e.Memory()
+	return m.Level >= MemoryHigh && int64(partitions)*usualEntityBytes >= m.Budget/20
 }
 
 // FitCache returns the bound of a cache that has no setting. It shrinks in proportion to a memory limit below 1 GiB.

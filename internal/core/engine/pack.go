@@ -10,10 +10,18 @@ import (
 // they take several seconds of each start and of each full checkpoint.
 const defaultPagesFrom = 2_000_000
 
+// packAhead is how much earlier partitions are packed while the memory is short. It is less than the shortest
+// dormancy, so a partition with steady traffic stays unpacked.
+const packAhead = 1500 * state.Millisecond
+
 // Pack does a round of packing dormant partitions.
 func (e *Engine) Pack() {
 	e.LockedFor(JobPack, func() {
-		e.State.Pack(e.Now(), func() { e.Unlocked(runtime.Gosched) })
+		at := e.Now()
+		if e.StrainsMemory(e.State.Partitions.Len() - e.State.Partitions.Packed()) {
+			at += packAhead
+		}
+		e.State.Pack(at, func() { e.Unlocked(runtime.Gosched) })
 		if e.State.Partitions.Packed() >= e.PagesFrom {
 			e.allowPages()
 		}

@@ -54,19 +54,26 @@ func (s *Store) TailGrew(p *state.Partition) {
 			s.tailSince = s.Now()
 		}
 		s.tails = append(s.tails, p.ID)
+		if p.Flushed == 0 {
+			s.newTails++
+		}
 	}
 	if s.State.TailBytes.Load() > s.Config.TailBytes/2 {
 		engine.Notify(s.Signal)
 	}
 }
 
-// FlushIfDue checks the disk, and flushes when the tail is large or old, or the last flush failed.
+// FlushIfDue checks the disk, and flushes when the tail is large or old, the memory is short, or the last flush
+// failed.
 func (s *Store) FlushIfDue() error {
 	s.CheckDisk()
 	due := false
 	s.LockedFor(engine.JobFlush, func() {
 		old := len(s.tails) > 0 && s.Now()-s.tailSince >= s.Config.SealAgeSeconds*state.Second
-		due = old || s.State.TailBytes.Load() > s.Config.TailBytes/2
+		// A partition cannot be packed before its flush. Only new ones count, because steady traffic to many
+		// partitions would cause a flush every second, whose short runs take memory too.
+		burst := s.StrainsMemory(s.newTails)
+		due = old || burst || s.State.TailBytes.Load() > s.Config.TailBytes/2
 	})
 	if !due && !s.Jobs.Failing(engine.JobFlush) {
 		return nil
@@ -134,6 +141,7 @@ func (s *Store) takeTails(pacer *Pacer) (spans []tailSpan, drop []uint64) {
 	var list []queend.PartitionID
 	s.LockedFor(s.flusher, func() {
 		list, s.tails = s.tails, nil
+		s.newTails = 0
 		drop, s.sealedIDs = append(s.sealedIDs, s.State.TailIDs.Seal()), nil
 	})
 	slices.Sort(list) // the order of runs in a file, and of partitions in memory

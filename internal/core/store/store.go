@@ -62,6 +62,7 @@ type Store struct {
 	installing    []queend.FileID      // files whose runs are not all installed yet
 	tails         []queend.PartitionID // partitions for the next flush (see Partition.AwaitsFlush)
 	tailSince     int64                // when the first of them was listed
+	newTails      int                  // how many of them have never been flushed
 	sealedIDs     []uint64             // generations of State.TailIDs left by a failed flush
 	smallMergedAt int64                // when old small files were last merged
 	index         *dedupIndex          // nil until a queue needs it, and after a failure
