@@ -145,7 +145,8 @@ func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 		stays                            int64
 	}{
 		{"plain", "leaseTime=9", "p", "1", 30 * Day},
-		{"orders.fifo", "leaseTime=9", "p", "1", 15 * Minute},
+		{"orders.fifo", "leaseTime=9", "p", "1", 30 * Day},
+		{"named", "spreadPartitions=9", "p", "5", 30 * Day},
 		{"spread", "spreadPartitions=9", "~0", "5", 15 * Minute},
 		{"parallel", "delivery=parallel", "acme/~", "6", 15 * Minute},
 		{"long.fifo", "partitionIdleSeconds=8640000", "p", "6", 100 * Day},
@@ -406,4 +407,30 @@ func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
 		assert.Equal(t, sortedIDs(got.Messages), strings.Join(ids, " "))
 	}
 	r.leftAfter(Hour, "")
+}
+
+func TestR94_AReaderThatHasAlsoPoppedGetsNoShortTime(t *testing.T) {
+	for _, option := range []string{"spreadPartitions=9", "delivery=parallel"} {
+		t.Run(option, func(t *testing.T) {
+			r := newIdleRig(t, "partitionIdleSeconds=0", option)
+			r.finishIn("q", "p")
+			r.storePosition(Position{Group: "g", Partition: "p", Offset: 1})
+			r.leftAfter(29*Day, "p")
+			r.leftAfter(4*Day, "")
+		})
+	}
+}
+
+func TestR94_AFIFOQueueGetsTheShortTimeFromTheSQSAPI(t *testing.T) {
+	r := newRig(t)
+	r.settings("created.fifo", "retentionEnabled=true", "completedRetentionSeconds=60", "dedupWindowSeconds=300")
+	r.settings("served.fifo", briefOptions...)
+	r.finishIn("created.fifo", "old")
+	r.finishIn("served.fifo", "old")
+	r.idleFor(Hour)
+	assert.Equal(t, r.partitionsLeft("created.fifo"), "")
+	assert.Equal(t, r.partitionsLeft("served.fifo"), "old")
+	r.sendWithKeys("served.fifo", "a")
+	r.idleFor(Hour)
+	assert.Equal(t, r.partitionsLeft("served.fifo"), "p")
 }

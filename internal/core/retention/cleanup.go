@@ -1,9 +1,8 @@
 package retention
 
 import (
-	"strings"
-
-	"queend/internal/base/sqsheader"
+	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
 
@@ -13,13 +12,14 @@ const shortIdleTime = 15 * state.Minute
 // leaseGrace is how long an expired lease keeps its partition, so that package loss can count its messages.
 const leaseGrace = 10 * state.Second
 
-// idleTime returns how long the partitions of a queue stay after their last use. The short default is derived and not
+// idleTime returns how long a partition stays after its last use. The short default is derived and not
 // stored, so it reaches the queues of earlier versions and needs no data format.
-func (svc *Service) idleTime(q *state.Queue) int64 {
+func (svc *Service) idleTime(p *state.Partition) int64 {
+	q := p.Queue
 	switch {
 	case q.Options.PartitionIdleSeconds > 0:
 		return q.Options.PartitionIdleSeconds * state.Second
-	case q.Options.HasPools(), strings.HasSuffix(q.Name, sqsheader.FIFOSuffix): // a standard SQS queue has pools
+	case q.Options.Parallel, p.InPool(), engine.IsSQSFIFO(q): // a standard SQS queue has pools
 		return shortIdleTime
 	}
 	return svc.longIdleTime()
@@ -38,7 +38,7 @@ func (svc *Service) idleUntil(p *state.Partition) int64 {
 	}
 	// A cluster's window is endless until its first leader has set it, and a timer must not wait for that.
 	floor := min(svc.TxnWindow(), svc.Config.TxnWindowSeconds*state.Second)
-	return max(lastActivity(p)+svc.idleTime(q), p.LastPush+state.AckWindow(&q.Options, floor)) + 1
+	return max(lastActivity(p)+svc.idleTime(p), p.LastPush+state.AckWindow(&q.Options, floor)) + 1
 }
 
 // mayRemove reports whether a partition may be removed at now (R94). It ignores the runs, which differ between the
@@ -78,10 +78,15 @@ func (svc *Service) groupNeeds(g *state.Group, p *state.Partition, now int64) bo
 	return byDefault && mayReadByOffset(g, p, cur) && now <= lastActivity(p)+svc.longIdleTime()
 }
 
-// mayReadByOffset reports whether only positions or seeks can have moved a cursor. Filters and the move tasks of queue
+// mayReadByOffset reports whether a position or seek may have set a cursor last. Filters and the move tasks of queue
 // mode pass messages without a delivery too, and jobs have no positions.
 func mayReadByOffset(g *state.Group, p *state.Partition, cur *state.Cursor) bool {
-	return cur.LastDelivery == 0 && g.Name != state.QueueMode && g.Filter == nil && !p.HoldsJobs()
+	if g.Name == state.QueueMode || g.Filter != nil || p.HoldsJobs() {
+		return false
+	}
+	acked := cur.Settled != queend.ID{} // a position clears it
+	poppedLast := cur.LastDelivery > 0 && cur.LastDelivery >= p.LastUse
+	return !acked && !poppedLast
 }
 
 // cleanupDue returns when to try to remove an empty partition. Many things can keep one, and none reports its end, so

@@ -56,4 +56,5 @@ func (v *QueueAnnotated) apply(s *State, _ int64) {
 	for _, a := range v.List {
 		q.Annotations[a.Name] = a.Value
 	}
+	s.Observer.QueueChanged(q)
 }

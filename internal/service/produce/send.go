@@ -180,6 +180,7 @@ func (x *sending) commit() (err error) {
 		index.add(&row.Row)
 	}
 	p.Finish()
+	svc.NoteSQSSend(rec, q)
 	rec.Totals.PushRequests++
 	p.CountDelayed()
 	x.lsn = svc.Commit(rec)
