@@ -200,3 +200,11 @@ func TestOnlyNewPartitionsAreFlushedAndPackedEarly(t *testing.T) {
 	m.must(m.b.store.FlushIfDue())
 	assert.Assert(t, m.b.engine.State.TailBytes.Load() > 0)
 }
+
+func TestARequestThatCanNeverFitIsTooLarge(t *testing.T) {
+	m := newMemoryRig(t)
+	push := m.pushing(itemsInPartitions(series("n", 100_000)...)...)
+	m.wantCode(push(), CodePayloadTooLarge)
+	m.fill(75, "full")
+	m.wantCode(push(), CodePayloadTooLarge)
+}

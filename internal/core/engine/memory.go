@@ -149,20 +149,16 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 }
 
 func (e *Engine) allowanceBelow(closed MemoryLevel) int {
-	m := e.Memory()
-	switch {
-	case e.MemoryLevel() >= closed:
+	if e.MemoryLevel() >= closed {
 		return 0
-	case m.Budget == 0:
-		return math.MaxInt
 	}
-	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+	return e.Memory().room()
 }
 
 // CheckGrowth refuses a request that would add more than GrowthAllowance to a queue.
 func (e *Engine) CheckGrowth(queue string, entities int) error {
 	if entities > e.GrowthAllowance() {
-		return e.MemoryRefusal(queue)
+		return e.GrowthRefusal(queue, entities)
 	}
 	return nil
 }
@@ -197,6 +193,27 @@ func (e *Engine) CheckNewGroup(q *state.Queue) error {
 		}
 	}
 	return nil
+}
+
+// MostGrowth returns the GrowthAllowance of an empty broker.
+func (e *Engine) MostGrowth() int { return MemoryStatus{Budget: e.Memory().Budget}.room() }
+
+// room returns how many entities fit below MemoryExhausted.
+func (m MemoryStatus) room() int {
+	if m.Budget == 0 {
+		return math.MaxInt
+	}
+	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+}
+
+// GrowthRefusal is MemoryRefusal for a request of a known size. Clients must not retry one that can never fit.
+func (e *Engine) GrowthRefusal(queue string, entities int) error {
+	most := e.MostGrowth()
+	if entities <= most {
+		return e.MemoryRefusal(queue)
+	}
+	const text = "queue %q: the broker's memory lets one request add at most %d partitions or timers; send fewer at once"
+	return Refuse(CodePayloadTooLarge, fmt.Sprintf(text, queue, most))
 }
 
 // MemoryRefusal returns the error for a request that the gate keeps from adding to a queue.

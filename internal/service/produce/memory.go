@@ -14,15 +14,20 @@ import (
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
 	allowance := p.svc.AllowanceFor(p.rec)
+	entities := 0
+	var refused *target
 	for _, tg := range p.targets.all {
-		allowance -= len(tg.delayed)
+		entities += len(tg.delayed)
 		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
-			allowance--
+			entities++
 		}
 		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
-		if overflows || allowance < 0 {
-			return p.svc.MemoryRefusal(tg.queue.name)
+		if refused == nil && (overflows || entities > allowance) {
+			refused = tg
 		}
+	}
+	if refused != nil {
+		return p.svc.GrowthRefusal(refused.queue.name, entities)
 	}
 	return nil
 }
@@ -62,7 +67,7 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 }
 
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
-func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err error) {
+func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 	allowance := svc.GrowthAllowance()
 	if len(items) <= allowance {
 		return nil
@@ -71,23 +76,30 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err er
 		return svc.MemoryRefusal(items[0].Queue)
 	}
 	timers, partitions := 0, map[partKey]bool{}
+	var refused *PushItem
+	most := svc.MostGrowth()
 	for part := range slices.Chunk(items, PartItems) {
 		svc.Locked(func() {
-			for i := 0; i < len(part) && err == nil; i++ {
+			for i := range part {
 				it := &part[i]
+				name, exists := svc.expectedPartition(tenant, it)
 				if it.delayed() {
 					timers++
-				} else if name, exists := svc.expectedPartition(tenant, it); !exists {
+				} else if !exists {
 					partitions[partKey{queue: it.Queue, partition: name}] = true
 				}
-				if timers+len(partitions) > allowance {
-					err = svc.MemoryRefusal(it.Queue)
+				if refused == nil && timers+len(partitions) > allowance {
+					refused = it
 				}
 			}
 		})
-		if err != nil {
-			return err
+		statusKnown := len(items) <= most || timers+len(partitions) > most
+		if refused != nil && statusKnown {
+			break
 		}
+	}
+	if refused != nil {
+		return svc.GrowthRefusal(refused.Queue, timers+len(partitions))
 	}
 	return nil
 }
