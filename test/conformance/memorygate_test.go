@@ -10,7 +10,7 @@ import (
 func TestA20_EndlessPartitionsAreRefusedAndTheBrokerRestarts(t *testing.T) {
 	b, e := own(t, "GOMEMLIMIT=128MiB")
 	q := e.queue()
-	refused := false
+	refused, accepted := false, int64(0)
 	for round := 0; round < 1000 && !refused; round++ {
 		items := make([]string, 500)
 		for i := range items {
@@ -20,12 +20,18 @@ func TestA20_EndlessPartitionsAreRefusedAndTheBrokerRestarts(t *testing.T) {
 		refused = got.status != http.StatusCreated
 		if refused {
 			got.obj(http.StatusServiceUnavailable).is("code", "memory_full")
+		} else {
+			accepted += int64(len(items))
 		}
 	}
 	if !refused {
 		t.Fatal("more partitions were accepted than fit into the memory")
 	}
-	b.Stop()
+	b.Kill()
 	e = b.Restart(t)
+	retained := e.retained(q)
+	if retained != accepted {
+		t.Fatalf("%d messages after the restart, want %d", retained, accepted)
+	}
 	e.get("/api/v1/pop/queue/" + q).obj(http.StatusOK)
 }
