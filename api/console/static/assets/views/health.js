@@ -41,7 +41,7 @@ export const healthProblems = ({
   status === 'unhealthy' && banner('problem', 'The broker cannot write its log, so it refuses every change. Its own output says why.'),
   disk?.full && !raft && banner('problem', 'The disk is full, so pushes are refused. Free some space, or purge a queue.'),
   memory?.warning && banner(memory.level === 'high' ? 'notice' : 'problem',
-    sentence(memory.warning.replace(/^t/, 'T'))),
+    `Memory is short: ${sentence(memory.warning)}`),
   failing.filter(({ operation }) => !hasBucketWarning(operation, raft)).map(({ operation, error }) => banner('problem', `The background job “${operation}” is failing: ${error}`)),
   damaged.length > 0 && banner('problem', `Data on disk is damaged: ${damaged[0]}. ${raft ? 'Replace this member.' : '“queend verify” lists all damage.'}`, raft && clusterLink()),
   lost.length > 0 && banner('problem', `${sentence(lost[0])}${lost.length > 1 ? ' “queend bucket status” lists more.' : ''}`),
