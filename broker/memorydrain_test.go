@@ -1,17 +1,18 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
 )
 
-// ackNext pops messages of q and acks each with a status.
+// ackNext pops messages of q by the hundred, and acks each with a status.
 func (m *memoryRig) ackNext(count int, status string) {
 	m.Helper()
-	for range count {
-		got := m.pop(1)
-		got.ack(sortedIDs(got.Messages) + "=" + status)
+	for range count / 100 {
+		got := m.pop(100)
+		got.ack(strings.ReplaceAll(sortedIDs(got.Messages)+" ", " ", "="+status+" "))
 	}
 }
 
@@ -53,6 +54,7 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 
 func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
 	m := newMemoryRig(t)
+	m.settings("q", "ackMode=individual")
 	m.push(series("m", 30_000)...)
 	m.pushTo("other", "p", "a")
 	m.flushed()
