@@ -103,6 +103,9 @@ func TestAFullMemoryRefusesGrowthUntilThereIsRoom(t *testing.T) {
 	m := newMemoryRig(t)
 	m.push("dead")
 	m.pop(1).ack("dead=dlq")
+	for _, group := range series("earlier", 7) {
+		m.popAs(group, 1)
+	}
 	b, ctx, tenant := m.b, t.Context(), DefaultTenant
 	at := m.registerStream(tenant, "counts", "h")
 	at.Partition = m.part("p").UUID.String()
@@ -198,6 +201,7 @@ func TestAcknowledgedMessagesWaitOnlyForAnExhaustedMemory(t *testing.T) {
 
 	m.fill(95, "exhausted")
 	m.maintenance(false)
+	assert.Assert(t, m.b.engine.TakeReserve(310_000)) // for 6,200 seconds
 	m.wantCode(m.b.DrainSpool(), CodeMemoryFull)
 	for range 10 { // more often than a timer may fail
 		m.fireAfter(600 * Second)
@@ -235,12 +239,12 @@ func TestABurstOfPartitionsClosesTheGateAtOnce(t *testing.T) {
 	m.wantLevelAfter(0, "full")
 }
 
-func TestALargeStateGetsAnExhaustedMemoryAtOnce(t *testing.T) {
+func TestBuffersBesideALargeStateRefuseNothing(t *testing.T) {
 	m := newMemoryRig(t)
 	m.fill(60, "high")
 	m.setHeap(95)
 	m.collect()
-	m.wantLevelAfter(0, "exhausted")
+	m.wantLevelAfter(0, "high")
 	m.setHeap(60)
 	m.wantLevelAfter(5*Second, "high")
 }

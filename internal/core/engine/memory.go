@@ -6,6 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -17,7 +18,7 @@ const (
 	MemoryOK        MemoryLevel = iota
 	MemoryHigh                  // operators are warned
 	MemoryFull                  // requests may add no queues, partitions, groups or timers
-	MemoryExhausted             // requests may add no messages, and background jobs no partitions
+	MemoryExhausted             // requests may add no messages, and background jobs few partitions
 )
 
 // String returns the word that the API uses.
@@ -32,7 +33,8 @@ const memoryMargin = 5
 
 // MemoryRemedy tells an operator what lowers the level.
 const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds, " +
-	"delete queues, groups, timers or dead letters, or give the broker more memory"
+	"delete dead letters, queues, groups, timers, key-value rows or ephemeral queues, finish open jobs, " +
+	"or give the broker more memory"
 
 // memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
 type memoryGate struct {
@@ -41,6 +43,10 @@ type memoryGate struct {
 	budget atomic.Int64 // 0 without a limit
 	growth growth
 	meter  memoryMeter
+
+	// The state lock guards the rest.
+	dead      map[queend.QueueID]deadGrowth
+	reserveAt int64 // when TakeReserve next succeeds
 }
 
 // MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.
@@ -132,34 +138,82 @@ func (e *Engine) MemoryAdvice() string {
 
 // GrowthAllowance returns how many queues, partitions, groups and timers one request may add. It is bounded even while
 // the gate is open, because a request cannot be refused halfway.
-func (e *Engine) GrowthAllowance() int {
-	m := e.Memory()
-	switch {
-	case e.MemoryLevel() >= MemoryFull:
-		return 0
-	case m.Budget == 0:
-		return math.MaxInt
+func (e *Engine) GrowthAllowance() int { return e.allowanceBelow(MemoryFull) }
+
+// AllowanceFor is GrowthAllowance for a record. One that drains a queue may use the reserve above MemoryFull.
+func (e *Engine) AllowanceFor(rec *state.Record) int {
+	if rec.Drains {
+		return e.allowanceBelow(MemoryExhausted)
 	}
-	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+	return e.GrowthAllowance()
+}
+
+func (e *Engine) allowanceBelow(closed MemoryLevel) int {
+	if e.MemoryLevel() >= closed {
+		return 0
+	}
+	return e.Memory().room()
 }
 
 // CheckGrowth refuses a request that would add more than GrowthAllowance to a queue.
 func (e *Engine) CheckGrowth(queue string, entities int) error {
 	if entities > e.GrowthAllowance() {
-		return e.MemoryRefusal(queue)
+		return e.GrowthRefusal(queue, entities)
 	}
 	return nil
 }
 
-// CheckNewGroup is CheckGrowth for a group. The first consumer of a queue is always allowed, because its backlog could
-// not be drained otherwise. The caller holds the lock.
+// reserveInterval is the time for each partition that acknowledged messages add at MemoryExhausted.
+const reserveInterval = 20 * state.Millisecond
+
+// TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. A batch of any size
+// gets its turn, and the next one waits in proportion. The caller holds the lock.
+func (e *Engine) TakeReserve(partitions int) bool {
+	g, now := &e.memory, e.Now()
+	if now < g.reserveAt {
+		return false
+	}
+	g.reserveAt = max(g.reserveAt, now-recheckAfter) + int64(partitions)*reserveInterval
+	return true
+}
+
+// fewGroups is how many groups a queue may reach at MemoryFull. Positions, seeks and misspelt names make groups too,
+// and must not keep the real consumer out.
+const fewGroups = 8
+
+// CheckNewGroup is CheckGrowth for a group. The first one of a queue is always allowed, because its backlog could not
+// be drained otherwise. The caller holds the lock.
 func (e *Engine) CheckNewGroup(q *state.Queue) error {
+	if len(q.Groups) < fewGroups && e.MemoryLevel() < MemoryExhausted {
+		return nil
+	}
 	for _, g := range q.Groups {
 		if g.Popped {
 			return e.CheckGrowth(q.Name, 1)
 		}
 	}
 	return nil
+}
+
+// MostGrowth returns the GrowthAllowance of an empty broker.
+func (e *Engine) MostGrowth() int { return MemoryStatus{Budget: e.Memory().Budget}.room() }
+
+// room returns how many entities fit below MemoryExhausted.
+func (m MemoryStatus) room() int {
+	if m.Budget == 0 {
+		return math.MaxInt
+	}
+	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+}
+
+// GrowthRefusal is MemoryRefusal for a request of a known size. Clients must not retry one that can never fit.
+func (e *Engine) GrowthRefusal(queue string, entities int) error {
+	most := e.MostGrowth()
+	if entities <= most {
+		return e.MemoryRefusal(queue)
+	}
+	const text = "queue %q: the broker's memory lets one request add at most %d partitions or timers; send fewer at once"
+	return Refuse(CodePayloadTooLarge, fmt.Sprintf(text, queue, most))
 }
 
 // MemoryRefusal returns the error for a request that the gate keeps from adding to a queue.
@@ -169,6 +223,13 @@ func (e *Engine) MemoryRefusal(queue string) error {
 		why = e.MemoryWarning()
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: %s; %s", queue, why, MemoryRemedy))
+}
+
+// StrainsMemory reports whether so many unpacked partitions are worth flushing or packing early: from MemoryHigh on,
+// if they take a twentieth of the budget.
+func (e *Engine) StrainsMemory(partitions int) bool {
+	m := e.Memory()
+	return m.Level >= MemoryHigh && int64(partitions)*usualEntityBytes >= m.Budget/20
 }
 
 // FitCache returns the bound of a cache that has no setting. It shrinks in proportion to a memory limit below 1 GiB.

@@ -1,7 +1,6 @@
 package produce
 
 import (
-	"cmp"
 	"errors"
 
 	"queend/internal/core/engine"
@@ -19,10 +18,16 @@ func (svc *Service) PlanCopy(
 	if err == nil {
 		err = p.CheckRoom()
 	}
-	if err == nil {
-		p.Finish()
+	if err != nil {
+		return err
 	}
-	return err
+	for _, tg := range p.targets.all {
+		if tg.createsPartition() {
+			svc.NoteDeadGrowth(from.Queue.ID, tg.queue.id)
+		}
+	}
+	p.Finish()
+	return nil
 }
 
 // ErrNoRoom means that a queue can take a message once its backlog is smaller, or once it has thawed.
@@ -39,7 +44,10 @@ func (svc *Service) PlanReturn(
 	if err != nil {
 		return err
 	}
-	err = cmp.Or(p.checkRoom(false), p.CheckMemoryReserve())
+	err = p.checkRoom(false)
+	if err == nil {
+		err = p.CheckMemoryReserve()
+	}
 	if err == nil {
 		p.Finish()
 	} else if !p.NeverFits() {

@@ -13,36 +13,61 @@ import (
 // nothing.
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
-	allowance := p.svc.GrowthAllowance()
+	allowance := p.svc.AllowanceFor(p.rec)
+	entities := 0
+	var refused *target
 	for _, tg := range p.targets.all {
-		allowance -= len(tg.delayed)
-		if tg.createsPartition() {
-			allowance--
+		entities += len(tg.delayed)
+		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
+			entities++
 		}
-		overflows := exhausted && len(tg.items) > 0
-		if overflows || allowance < 0 {
-			return p.svc.MemoryRefusal(tg.queue.name)
+		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
+		if refused == nil && (overflows || entities > allowance) {
+			refused = tg
 		}
+	}
+	if refused != nil {
+		return p.svc.GrowthRefusal(refused.queue.name, entities)
 	}
 	return nil
 }
 
-// CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate, and must wait
-// only if their new partitions could end the process, which would then happen again after every start.
+// CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate. At
+// MemoryExhausted their new partitions are slowed but not stopped, because what waits behind them may free memory.
+// It must be the last check of a plan.
 func (p *PushPlan) CheckMemoryReserve() error {
 	if p.svc.MemoryLevel() < engine.MemoryExhausted {
 		return nil
 	}
-	if i := slices.IndexFunc(p.targets.all, (*target).createsPartition); i >= 0 {
-		return p.svc.MemoryRefusal(p.targets.all[i].queue.name)
+	partitions, queue := 0, ""
+	for _, tg := range p.targets.all {
+		if tg.createsPartition() {
+			partitions++
+			queue = tg.queue.name
+		}
+	}
+	if partitions > 0 && !p.svc.TakeReserve(partitions) {
+		return p.svc.MemoryRefusal(queue)
 	}
 	return nil
 }
 
 func (tg *target) createsPartition() bool { return tg.live == nil && len(tg.items) > 0 }
 
+// inDefaultPool reports whether a partition takes the messages of a queue that name none. Those partitions are
+// bounded in number, and an idle queue loses them (R94), so the gate lets them return. q may be nil.
+func inDefaultPool(q *state.Queue, partition string) bool {
+	if q == nil {
+		return false
+	}
+	if q.Options.HasPools() {
+		return state.InPoolNamed(partition, state.DefaultPartition)
+	}
+	return partition == "" || partition == state.DefaultPartition
+}
+
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
-func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err error) {
+func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 	allowance := svc.GrowthAllowance()
 	if len(items) <= allowance {
 		return nil
@@ -51,29 +76,36 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) (err er
 		return svc.MemoryRefusal(items[0].Queue)
 	}
 	timers, partitions := 0, map[partKey]bool{}
+	var refused *PushItem
+	most := svc.MostGrowth()
 	for part := range slices.Chunk(items, PartItems) {
 		svc.Locked(func() {
-			for i := 0; i < len(part) && err == nil; i++ {
+			for i := range part {
 				it := &part[i]
+				name, exists := svc.expectedPartition(tenant, it)
 				if it.delayed() {
 					timers++
-				} else if name, exists := svc.expectedPartition(tenant, it); !exists {
+				} else if !exists {
 					partitions[partKey{queue: it.Queue, partition: name}] = true
 				}
-				if timers+len(partitions) > allowance {
-					err = svc.MemoryRefusal(it.Queue)
+				if refused == nil && timers+len(partitions) > allowance {
+					refused = it
 				}
 			}
 		})
-		if err != nil {
-			return err
+		statusKnown := len(items) <= most || timers+len(partitions) > most
+		if refused != nil && statusKnown {
+			break
 		}
+	}
+	if refused != nil {
+		return svc.GrowthRefusal(refused.Queue, timers+len(partitions))
 	}
 	return nil
 }
 
 // expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by
-// turn. The caller holds the lock.
+// turn, and the default pool counts as existing. The caller holds the lock.
 func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name string, exists bool) {
 	q := svc.State.Queue(tenant, it.Queue)
 	if q == nil {
@@ -90,7 +122,7 @@ func (svc *Service) expectedPartition(tenant queend.ID, it *PushItem) (name stri
 	default:
 		name = state.PoolMember(pool, 0)
 	}
-	return name, svc.State.Partition(q, name) != nil
+	return name, svc.State.Partition(q, name) != nil || inDefaultPool(q, name)
 }
 
 // spoolRequest is spoolPush for a whole request. The gate refuses it now, because it cannot when the spool drains.

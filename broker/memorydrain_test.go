@@ -1,0 +1,212 @@
+package broker
+
+import (
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+// ackNext pops messages of q by the hundred, and acks each with a status.
+func (m *memoryRig) ackNext(count int, status string) {
+	m.Helper()
+	for range count / 100 {
+		got := m.pop(100)
+		got.ack(strings.ReplaceAll(sortedIDs(got.Messages)+" ", " ", "="+status+" "))
+	}
+}
+
+func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
+	items := itemsInPartitions(series("n", 2000)...)
+	for name, grow := range map[string]func(*memoryRig){
+		"dead letters": func(m *memoryRig) {
+			for _, id := range series("m", 2000) {
+				got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, "p", 1 })
+				(&popped{m.rig, got}).ack(id + "=dlq")
+			}
+		},
+		"cursors": func(m *memoryRig) {
+			m.must(errorOnly(m.b.SeekQueue(m.Context(), DefaultTenant, "g", "q", SeekTarget{ToEnd: true})))
+		},
+		"unpacking": func(m *memoryRig) {
+			m.flushed()
+			m.b.engine.Pack()
+			m.b.checkMemory()
+			m.must(m.pushing(items...)())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.push(series("m", 2000)...)
+			m.must(m.pushing(items...)())
+			m.fill(65, "high")
+			m.collect()
+			m.wantLevelAfter(Minute, "high")
+			<-m.b.engine.MemorySignal
+			grow(m)
+			assert.Equal(t, len(m.b.engine.MemorySignal), 1)
+			m.setHeap(80)
+			m.collect()
+			m.wantLevelAfter(0, "full")
+		})
+	}
+}
+
+func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
+	m := newMemoryRig(t)
+	m.settings("q", "ackMode=individual")
+	m.push(series("m", 30_000)...)
+	m.pushTo("other", "p", "a")
+	m.flushed()
+	pop := func() error {
+		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1}))
+	}
+	m.fill(100, "exhausted")
+	m.ackNext(1000, "dlq") // too few to matter
+	m.fill(75, "full")
+	m.ackNext(28_000, "dlq")
+	m.flushed()
+	m.fill(105, "exhausted")
+	m.ackNext(100, "dlq")
+	m.wantRefused("pop", pop)
+	assert.Equal(t, sortedIDs(m.popReq(func(r *PopRequest) { r.Queue = "other" }).Messages), "a")
+	m.must(errorOnly(m.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q")})))
+	m.must(pop())
+}
+
+func TestReceivesThatFillTheMemoryWithRedrivenGroupsAreRefused(t *testing.T) {
+	m := newMemoryRig(t)
+	dead := itemsInPartitions(series("d", 30_000)...)
+	for i := range dead {
+		dead[i].Queue = "dead"
+	}
+	m.must(m.pushing(append(dead, itemsInPartitions(series("n", 150)...)...)...)())
+	m.flushed()
+	for range 15 {
+		m.receive(10, 1)
+	}
+	m.fill(105, "exhausted")
+	receive := func() error {
+		policy := &Receive{MaxReceives: 1, RedriveTo: "dead"}
+		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Receive: policy}))
+	}
+	var err error
+	for i := 0; i < 150 && err == nil; i++ {
+		err = receive()
+	}
+	m.wantCode(err, CodeMemoryFull)
+	m.fill(80, "full")
+	m.must(receive())
+}
+
+// forward pops a message, and returns a transaction that acks it with a status and pushes to a partition.
+func (m *memoryRig) forward(from, status, to string) func() error {
+	got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, from, 1 })
+	acks := ackCallOf(m.T, got.Messages[0].PartitionUUID, got.LeaseID.String(), sortedIDs(got.Messages)+"="+status)
+	return func() error {
+		ops := []TxnOp{{Ack: &acks[0]}, {Push: &itemsInPartitions(to)[0]}}
+		out, err := m.b.Transaction(m.Context(), DefaultTenant, nil, ops, nil)
+		assert.Assert(m, err != nil || out.Success, out.Error)
+		return err
+	}
+}
+
+func TestATransactionThatCompletesAMessageMayUseTheReserve(t *testing.T) {
+	for _, from := range []string{"ordered", "jobs/~"} {
+		t.Run(from, func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.settings("q", "delivery=parallel")
+			m.pushTo("q", from, "a", "b", "c")
+			m.pushTo("q", "failing-"+from, "f")
+			m.fill(75, "full")
+			m.wantRefused("failure", m.forward("failing-"+from, "failed", "next"))
+			m.must(m.forward(from, "completed", "next")())
+			m.fill(95, "exhausted")
+			m.must(m.forward(from, "completed", "next")())
+			m.wantRefused("new partition", m.forward(from, "completed", "other"))
+		})
+	}
+}
+
+func TestACycleThatCompletesAMessageMayUseTheReserve(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push("a")
+	at := m.registerStream(DefaultTenant, "counts", "h")
+	at.Partition = m.part("p").UUID.String()
+	m.fill(75, "full")
+	m.pop(1).want("a")
+	cycle := &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("a")}, Pushes: itemsInPartitions("sink")}
+	m.must(errorOnly(m.b.StreamCycle(t.Context(), DefaultTenant, nil, cycle)))
+	assert.Equal(t, m.partitionsLeft("q"), "p sink")
+}
+
+func TestAcknowledgedMessagesMakeProgressInAnExhaustedMemory(t *testing.T) {
+	m := newMemoryRig(t)
+	m.applyTimers(timerInPartition("timer"))
+	m.maintenance(true)
+	m.must(m.pushing(itemsInPartitions(series("n", 5000)...)...)())
+	m.fill(95, "exhausted")
+	m.maintenance(false)
+	m.wantCode(m.b.DrainSpool(), CodeMemoryFull)
+	for i := 0; i < 120 && m.b.DrainSpool() != nil; i++ {
+		m.later(Second)
+	}
+	m.fireAfter(600 * Second)
+	assert.Equal(t, m.b.Stats().Partitions, 5001)
+}
+
+func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
+	for _, option := range []string{"delivery=ordered", "delivery=parallel", "spreadPartitions=9"} {
+		t.Run(option, func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.settings("q", option)
+			m.fill(75, "full")
+			m.maintenance(true)
+			m.spoolTo("q", "", "a")
+			m.maintenance(false)
+			m.must(m.b.DrainSpool())
+			m.settings("q", append([]string{option, "partitionIdleSeconds=1"}, briefOptions...)...)
+			m.consumeAll()
+			m.leftAfter(Day, "")
+			m.must(m.pushing(itemsInPartitions("", "", "")...)())
+			m.wantRefused("another pool", m.pushing(itemsInPartitions("acme/~")...))
+		})
+	}
+}
+
+func TestAFullMemoryAllowsAFewGroups(t *testing.T) {
+	m := newMemoryRig(t)
+	m.push("a")
+	m.storePosition(Position{Group: "reader", Partition: "p"})
+	pop := func() error { return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q"})) }
+	m.fill(95, "exhausted")
+	m.wantRefused("a second group", pop)
+	m.fill(75, "full")
+	for _, group := range series("g", 7) {
+		m.popAs(group, 1).want("a")
+	}
+	m.wantRefused("a ninth group", pop)
+}
+
+func TestOnlyNewPartitionsAreFlushedAndPackedEarly(t *testing.T) {
+	m := newMemoryRig(t)
+	push := m.pushing(itemsInPartitions(series("n", 10_000)...)...)
+	m.fill(55, "high")
+	m.must(push())
+	m.must(m.b.store.FlushIfDue())
+	m.later(Second)
+	m.b.engine.Pack()
+	assert.Equal(t, m.b.engine.State.Partitions.Packed(), 10_000)
+
+	m.must(push())
+	m.must(m.b.store.FlushIfDue())
+	assert.Assert(t, m.b.engine.State.TailBytes.Load() > 0)
+}
+
+func TestARequestThatCanNeverFitIsTooLarge(t *testing.T) {
+	m := newMemoryRig(t)
+	push := m.pushing(itemsInPartitions(series("n", 100_000)...)...)
+	m.wantCode(push(), CodePayloadTooLarge)
+	m.fill(75, "full")
+	m.wantCode(push(), CodePayloadTooLarge)
+}
