@@ -122,7 +122,8 @@ func dump(t *testing.T, b *Broker) string {
 			runs[i].Low, runs[i].High = 0, 0 // derived, not logged
 		}
 		add("partition %d %v of %d name %q internal %v created %d lastTime %d lastUse %d start %d end %d flushed %d deadLetters %d runs %v",
-			p.ID, p.UUID, p.Queue.ID, p.Name, !p.Listed, p.Created, p.LastPush, p.LastUse, p.Start, p.End, p.Flushed, p.DeadLetters, runs)
+			p.ID, p.UUID, p.Queue.ID, p.Name, !p.Listed, p.Created, p.LastPush, p.LastUse,
+			p.Start, p.End, p.Flushed, p.DeadLetters, runs)
 		for cur := range p.Cursors.All() {
 			if s.Groups[cur.Group] != nil {
 				var l state.Inflight

@@ -57,7 +57,8 @@ func (b *broker) offloadIfEager(dir string) error {
 	}
 	bucket := filepath.Join(dir, "bucket")
 	for _, m := range b.members() {
-		m.Defaults = append(slices.Concat(m.Defaults, bucketAt(bucket)), "QUEEN_OBJECT_CACHE_MB=1", harness.EagerVariable+"=1")
+		m.Defaults = append(m.Defaults, bucketAt(bucket)...)
+		m.Defaults = append(m.Defaults, "QUEEN_OBJECT_CACHE_MB=1", harness.EagerVariable+"=1")
 	}
 	return os.Mkdir(bucket, 0o700)
 }

@@ -23,7 +23,8 @@ func queueDepth(r *httpx.Request) {
 	r.Stream("depth", func(ctx context.Context, o *httpx.Output) error {
 		var rows []broker.DepthRow
 		keep := min(page.Limit, DepthRowsKept)
-		d, err := b.ScanDepth(ctx, tenant, name, group, broker.Page{Offset: page.Offset, Limit: keep + 1}, func(d *broker.Depth) error {
+		first := broker.Page{Offset: page.Offset, Limit: keep + 1}
+		d, err := b.ScanDepth(ctx, tenant, name, group, first, func(d *broker.Depth) error {
 			rows = append(rows, d.Partitions...)
 			return nil
 		})

@@ -49,7 +49,8 @@ func (r *ReadyQueue) unmark(id queend.PartitionID) (wasQueued bool) {
 	return mask&bit != 0
 }
 
-// remove drops a deleted partition, which must not be added again. A group that never pops would otherwise collect them.
+// remove drops a deleted partition, which must not be added again. A group that never pops would otherwise collect
+// them.
 func (r *ReadyQueue) remove(id queend.PartitionID) {
 	if r.unmark(id) {
 		r.removed++

@@ -212,7 +212,8 @@ func (e *Engine) GrowthRefusal(queue string, entities int) error {
 	if entities <= most {
 		return e.MemoryRefusal(queue)
 	}
-	const text = "queue %q: the broker's memory lets one request add at most %d partitions or timers; send fewer at once"
+	const text = "queue %q: the broker's memory lets one request add at most %d partitions or timers; " +
+		"send fewer at once"
 	return Refuse(CodePayloadTooLarge, fmt.Sprintf(text, queue, most))
 }
 

@@ -19,7 +19,8 @@ func isScheduled(q *state.Queue, group string) bool {
 	return q.Options.Scheduled() || q.Flows[group] != nil
 }
 
-// AddGroupSet adds an event to a record, and returns the result of CheckGroupSet. After an error the record must be dropped.
+// AddGroupSet adds an event to a record, and returns the result of CheckGroupSet. After an error the record must be
+// dropped.
 func (e *Engine) AddGroupSet(rec *state.Record, ev *state.GroupSet) error {
 	rec.Add(ev)
 	return e.CheckGroupSet(ev)
@@ -108,7 +109,7 @@ func (e *Engine) checkTracked(q *state.Queue, trackers int, gains func(*state.Pa
 	if trackers*partitions <= room {
 		return nil
 	}
-	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to apply maxMessages, maxBytes, "+
-		"priorities, parallel delivery or a flow policy to a backlog in about %d more partitions; "+
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to apply maxMessages, "+
+		"maxBytes, priorities, parallel delivery or a flow policy to a backlog in about %d more partitions; "+
 		"do without those until the backlog is smaller, or give the broker more memory", q.Name, partitions))
 }

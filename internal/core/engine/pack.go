@@ -6,8 +6,8 @@ import (
 	"queend/internal/core/state"
 )
 
-// defaultPageThreshold is how many packed partitions are worth a data format that older versions cannot open. Without it,
-// they take several seconds of each start and of each full checkpoint.
+// defaultPageThreshold is how many packed partitions are worth a data format that older versions cannot open. Without
+// it, they take several seconds of each start and of each full checkpoint.
 const defaultPageThreshold = 2_000_000
 
 // packAhead is how much earlier partitions are packed while the memory is short. It is less than the shortest

@@ -15,7 +15,8 @@ const servedAnnotation = "sqs.served"
 func IsSQSFIFO(q *state.Queue) bool {
 	const completedSeconds, dedupSeconds = 60, 300
 	asCreated := q.Options.CompletedRetentionSeconds == completedSeconds && q.Options.DedupWindowSeconds == dedupSeconds
-	return strings.HasSuffix(q.Name, sqsheader.FIFOSuffix) && (asCreated || len(q.Annotations) > 0)
+	served := asCreated || len(q.Annotations) > 0
+	return strings.HasSuffix(q.Name, sqsheader.FIFOSuffix) && served
 }
 
 // NoteSQSSend adds to a record what makes IsSQSFIFO true of a queue with the name of a FIFO queue.

@@ -45,7 +45,9 @@ func StepFor(q *state.Queue) int {
 //
 // visit gets views (state.PartitionTable.Views). afterHold, which may be nil, runs without the lock after each hold,
 // and at least once.
-func (s *Scanner) Partitions(ctx context.Context, q *state.Queue, page Page, visit Visitor, afterHold func() error) error {
+func (s *Scanner) Partitions(
+	ctx context.Context, q *state.Queue, page Page, visit Visitor, afterHold func() error,
+) error {
 	walk := q.Walk()
 	if page.Offset > 0 {
 		s.LockedFor(engine.JobOf(ctx), func() { walk.Skip(page.Offset) })
@@ -58,7 +60,9 @@ type Visitor func(*store.IDLookup, *state.Partition) (ready bool)
 
 // Busy is Partitions for counting, and leaves out most finished partitions. It first calls addSums, which may be nil,
 // under the lock. That adds Queue.Finished or Group.Finished to the count, or returns false to get all partitions.
-func (s *Scanner) Busy(ctx context.Context, q *state.Queue, addSums func() bool, visit Visitor, afterHold func() error) error {
+func (s *Scanner) Busy(
+	ctx context.Context, q *state.Queue, addSums func() bool, visit Visitor, afterHold func() error,
+) error {
 	walk := q.Walk()
 	s.LockedFor(engine.JobOf(ctx), func() {
 		if addSums == nil || addSums() {
@@ -83,7 +87,9 @@ func (s *Scanner) Each(ctx context.Context, q *state.Queue, visit func(*state.Pa
 }
 
 // follow visits at most left partitions of a walk.
-func (s *Scanner) follow(ctx context.Context, q *state.Queue, walk state.Walk, left int, visit Visitor, afterHold func() error) error {
+func (s *Scanner) follow(
+	ctx context.Context, q *state.Queue, walk state.Walk, left int, visit Visitor, afterHold func() error,
+) error {
 	reused := s.store.NewTolerantLookup().For(engine.JobOf(ctx))
 	for more := true; more; {
 		if ctx.Err() != nil {

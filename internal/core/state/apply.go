@@ -60,7 +60,9 @@ func (v *PartitionNew) apply(s *State, _ int64) {
 	if q == nil || s.Partitions.Has(v.ID) {
 		return
 	}
-	p := &Partition{Queue: q, Name: v.Name, ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created, Listed: !v.Internal}
+	p := &Partition{
+		Queue: q, Name: v.Name, ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created, Listed: !v.Internal,
+	}
 	s.insertPartition(p)
 	s.tracker.changed.partitions.add(p.ID) // first, so that a checkpoint in progress does not save it
 	s.touchPartition(p)

@@ -2,9 +2,9 @@ package state
 
 import "queend/index"
 
-// Derive builds what checkpoints leave out: the indexes and sums of partitions, and the counts of their runs. It passes a
-// view of each partition to visit, because every further walk over millions of them would lengthen the start. visit must
-// not use those indexes. An error means that a checkpoint had a malformed record.
+// Derive builds what checkpoints leave out: the indexes and sums of partitions, and the counts of their runs. It passes
+// a view of each partition to visit, because every further walk over millions of them would lengthen the start. visit
+// must not use those indexes. An error means that a checkpoint had a malformed record.
 func (s *State) Derive(visit func(*Partition)) error {
 	s.resetDerived()
 	var indexes indexFiller

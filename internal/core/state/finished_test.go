@@ -156,7 +156,9 @@ func checkGroupSums(t *testing.T, g *Group, finished []*Partition) {
 	want := GroupSums{LastDelivery: g.Finished.LastDelivery}
 	for _, p := range finished {
 		cur, isOlder := p.Cursors.Find(g.ID), p.LastPush < g.SeedFor(p)
-		if cur.HasLease() || cur != nil && cur.Committed < p.End-1 || cur == nil && p.End > 0 && !isOlder {
+		behind := cur != nil && cur.Committed < p.End-1
+		unread := cur == nil && p.End > 0 && !isOlder
+		if cur.HasLease() || behind || unread {
 			t.Fatalf("partition %d has work for group %d", p.ID, g.ID)
 		}
 		if g.HasPosition(p) {

@@ -73,7 +73,8 @@ func (x *indexTable) home(entry uint64) int {
 }
 
 func (x *indexTable) after(at int) int {
-	if at++; at == len(x.slots) {
+	at++
+	if at == len(x.slots) {
 		return 0
 	}
 	return at

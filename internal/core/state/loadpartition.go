@@ -62,7 +62,8 @@ func (s *State) adoptPartition(p *Partition) error {
 		return nil
 	}
 	if !p.sameIdentity(old) {
-		return fmt.Errorf("%w: partition %d is called %q, and %q in the file before", codec.ErrDamagedRecord, p.ID, p.Name, old.Name)
+		return fmt.Errorf("%w: partition %d is called %q, and %q in the file before",
+			codec.ErrDamagedRecord, p.ID, p.Name, old.Name)
 	}
 	*old = *p
 	s.dropAttachments(p) // the current ones follow this entry

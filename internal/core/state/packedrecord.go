@@ -12,8 +12,8 @@ import (
 // recordBlock holds the records of a page's packed partitions. Checkpoints copy it, so it is part of the data format:
 //
 //	block:  | the position of each record, u32 | records |
-//	record: | queue | name length | name | created | last push | last use | oldest | start | end | dead letters, blocked |
-//	        | number of runs | of cold runs | of cursors | id | runs | cold runs | cursors |
+//	record: | queue | name length | name | created | last push | last use | oldest | start | end |
+//	        | dead letters, blocked | number of runs | of cold runs | of cursors | id | runs | cold runs | cursors |
 //	run:    | file | first | last | payload from | position | size | bytes | last time |
 //	cursor: | group, form | committed | last delivery | settled from | settled to | id, if settledCursor |
 //	    or  | inflightCursor | length | the cursor as in the log |

@@ -54,7 +54,8 @@ func TestPartitionIndexIsLikeAMap(t *testing.T) {
 				}
 				x.remove(^hash, id+1<<20)
 			}
-			if i%97 == 0 && len(x.small.entries(t)) != len(model) || x.Len() != len(model) {
+			wrongSlots := i%97 == 0 && len(x.small.entries(t)) != len(model)
+			if wrongSlots || x.Len() != len(model) {
 				t.Fatalf("hashes of %x: %d entries, want %d", bits, x.Len(), len(model))
 			}
 		}

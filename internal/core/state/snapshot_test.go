@@ -59,7 +59,9 @@ func loadChain(t *testing.T, files ...[]byte) *State {
 
 // checkChains writes bases and deltas of a state that changes meanwhile, and abandons some. After each of the others,
 // the chain must load as the state was at the cut. It returns the entries of all that were saved.
-func checkChains(t *testing.T, seed uint64, s *State, r *rand.Rand, change func(), describe func(*State) string) []byte {
+func checkChains(
+	t *testing.T, seed uint64, s *State, r *rand.Rand, change func(), describe func(*State) string,
+) []byte {
 	t.Helper()
 	var chain [][]byte
 	var written []byte

@@ -51,7 +51,8 @@ func decodePage(d *codec.Decoder) *partitionPage {
 	page.live, page.packed = page.records.mask, page.records.mask
 	hasZero := page.first == 0 && page.live&1 != 0
 	validNumbers := page.first%PageSize == 0 && page.first < maxPartitionID && !hasZero
-	if d.Err == nil && (!validNumbers || !page.records.wellFormed()) {
+	valid := validNumbers && page.records.wellFormed()
+	if d.Err == nil && !valid {
 		d.Fail(fmt.Sprintf("the page of partition %d is malformed", page.first))
 	}
 	return page
@@ -60,7 +61,8 @@ func decodePage(d *codec.Decoder) *partitionPage {
 // PageQueues returns the queues to which an entry of KindPageSnapshot refers.
 func PageQueues(entry []byte) (queues []queend.QueueID) {
 	d := codec.Decoder{Buf: entry[1:]}
-	if page := decodePage(&d); d.Err == nil {
+	page := decodePage(&d)
+	if d.Err == nil {
 		for id := range InPage(page.first, page.live) {
 			queue, _ := page.identity(id)
 			queues = append(queues, queue)

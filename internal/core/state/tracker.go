@@ -15,7 +15,8 @@ import (
 // before the current epoch once the walk has saved it. Zero marks an entity that is being created,
 // and 1 an entity that was loaded from a checkpoint.
 //
-// A packed partition cannot carry an epoch. The walk therefore saves partitions in order, and leaves out those in changed.
+// A packed partition cannot carry an epoch. The walk therefore saves partitions in order, and leaves out those in
+// changed.
 type dirtyTracker struct {
 	epoch   uint32        // the current epoch
 	cutting bool          // a checkpoint is in progress, and not all is saved

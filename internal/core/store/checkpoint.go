@@ -151,7 +151,8 @@ func (s *Store) wantsBase() bool {
 // is disk space, and that recovery reads all of the retained log.
 const LogPerBase = 64
 
-// logPerLargeBase applies to the part of a base beyond largeBase, which is mostly packed partitions and cheaper to write.
+// logPerLargeBase applies to the part of a base beyond largeBase, which is mostly packed partitions and cheaper to
+// write.
 const logPerLargeBase = 8
 
 // logTooLong reports whether the retained log is large enough to justify a new base. The limit is

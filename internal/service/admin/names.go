@@ -39,8 +39,8 @@ func (svc *Service) findPartition(q *state.Queue, name string) (*state.Partition
 	return p, nil
 }
 
-// nextInPool peeks at the next n partitions of a walk, and returns those of one pool, or all if that is nil. Only a walk
-// finds the partitions over which a pool was once spread.
+// nextInPool peeks at the next n partitions of a walk, and returns those of one pool, or all if that is nil. Only a
+// walk finds the partitions over which a pool was once spread.
 func (svc *Service) nextInPool(walk *state.Walk, n int, pool *string) []*state.Partition {
 	outside := func(p *state.Partition) bool { return pool != nil && !p.BelongsTo(*pool) }
 	return slices.DeleteFunc(svc.State.Partitions.PeekAll(walk.Next(n)), outside)

@@ -189,7 +189,8 @@ func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
 	}
 	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}
 	rec.Add(ev)
-	err = svc.registerOnQueues(rec, &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed})
+	planned := &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed}
+	err = svc.registerOnQueues(rec, planned)
 	if err != nil {
 		return nil, err
 	}

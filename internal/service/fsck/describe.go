@@ -210,6 +210,7 @@ func describePartition(p *state.Partition) []Field {
 		{"id", uint64(p.ID)}, {"queue", uint64(p.Queue.ID)}, {"uuid", p.UUID.String()}, {"name", p.Name},
 		{"internal", !p.Listed}, {"created", p.Created}, {"lastTime", p.LastPush}, {"lastUse", p.LastUse},
 		{"start", int64(p.Start)}, {"end", int64(p.End)}, {"flushed", int64(p.Flushed)},
-		{"runs", plainValue(reflect.ValueOf(p.Runs()))}, {"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
+		{"runs", plainValue(reflect.ValueOf(p.Runs()))},
+		{"rows", plainValue(reflect.ValueOf(slices.Collect(p.Cursors.All())))},
 	}
 }

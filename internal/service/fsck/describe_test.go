@@ -25,7 +25,7 @@ func TestDumpOfAnEventNeverChanges(t *testing.T) {
 		}
 		var kind string
 		var fields []Field
-		err := describeEntry(raw, func(k string, f []Field) error {
+		err = describeEntry(raw, func(k string, f []Field) error {
 			kind, fields = k, f
 			return nil
 		})

@@ -64,7 +64,9 @@ func (svc *Service) sampleBacklog(q *state.Queue) {
 }
 
 // eachPartition calls visit, which needs no disk, for a view of each partition of a walk, in short holds of the lock.
-func (svc *Service) eachPartition(job engine.Job, q *state.Queue, begin func() state.Walk, visit func(*state.Partition)) {
+func (svc *Service) eachPartition(
+	job engine.Job, q *state.Queue, begin func() state.Walk, visit func(*state.Partition),
+) {
 	svc.LockedFor(job, func() {
 		for walk := begin(); ; svc.Unlocked(runtime.Gosched) {
 			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.StepFor(q)))) {

@@ -181,7 +181,9 @@ func (row *GroupPartition) headTime() int64 {
 }
 
 // describe returns the row of a partition, or nil if the partition has been deleted.
-func (svc *Service) describe(ctx context.Context, g *state.Group, id queend.PartitionID) (row *GroupPartition, err error) {
+func (svc *Service) describe(
+	ctx context.Context, g *state.Group, id queend.PartitionID,
+) (row *GroupPartition, err error) {
 	heads := headReader{messages: svc.store.NewLoader(&store.Patience{Context: ctx})}
 	defer heads.messages.Reset()
 	var stored string // the error in the cursor

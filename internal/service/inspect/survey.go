@@ -31,7 +31,7 @@ type survey struct {
 	unavailable tally // the largest lag
 	failing     tally // a blocked one with the most failures
 	unsettled   tally // the most deliveries
-	passed      tally // the most messages from before the group's start; this tally counts those messages, and may lack an example
+	passed      tally // the most messages from before the group's start, if known; this tally counts those messages
 
 	pausedKeys, rateLimited, concurrencyLimited heldTally
 	readyShares                                 float64 // the sum of flow.Outlook.Share over the ready partitions

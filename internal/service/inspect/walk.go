@@ -22,7 +22,8 @@ const maxUnsure = 256
 // runs under the lock and must not keep its argument. It returns how many partitions it has read.
 // Unless addSums is nil, it may pass the sums of the finished partitions there instead.
 func (svc *Service) walk(
-	ctx context.Context, g *state.Group, prefix string, addSums func(*state.GroupSums), visit func(s *standing, now int64),
+	ctx context.Context, g *state.Group, prefix string, addSums func(*state.GroupSums),
+	visit func(s *standing, now int64),
 ) (reads int, err error) {
 	var s standing
 	var unsure []queend.PartitionID

@@ -139,7 +139,8 @@ func (s *Scan) chooseCold(encrypting bool) (chosen []stretch) {
 	for i := range evenly(int64(len(all.items)), sampleColdRuns) {
 		p := s.State.Partitions.Peek(all.items[i].partition)
 		run := p.Cold()[all.items[i].index]
-		chosen = append(chosen, stretch{p, run, max(run.First, p.Start), run.Last + 1}, stretch{p, run, run.Last, run.Last + 1})
+		chosen = append(chosen, stretch{p, run, max(run.First, p.Start), run.Last + 1})
+		chosen = append(chosen, stretch{p, run, run.Last, run.Last + 1})
 	}
 	return chosen
 }

@@ -22,7 +22,8 @@ func (p *PushPlan) CheckMemory() error {
 			entities++
 		}
 		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
-		if refused == nil && (overflows || entities > allowance) {
+		tooMuch := overflows || entities > allowance
+		if refused == nil && tooMuch {
 			refused = tg
 		}
 	}

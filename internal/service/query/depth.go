@@ -57,7 +57,8 @@ func (svc *Service) ScanDepth(ctx context.Context, tenant queend.ID, name string
 	if visit == nil {
 		err = cmp.Or(svc.scanner.Busy(ctx, q, func() bool { return d.addFinished(q) }, count, nil), svc.AwaitAll(ctx))
 	} else {
-		err = svc.scanner.Partitions(ctx, q, page, count, func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) })
+		emit := func() error { return scan.EmitRows(ctx, svc.scanner, d, &d.Partitions, visit) }
+		err = svc.scanner.Partitions(ctx, q, page, count, emit)
 	}
 	if err != nil {
 		return nil, err

@@ -59,8 +59,8 @@ func (svc *Service) lagOf(lookup *store.IDLookup, g *state.Group, p *state.Parti
 
 func (e *lagEntry) row(now int64) LagRow {
 	r := LagRow{
-		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition, PartitionID: e.partitionID, Worker: e.worker,
-		Consumed: e.consumed, Lag: e.lag, ForOthers: e.forOthers,
+		Group: e.group.Name, Queue: e.group.Queue.Name, Partition: e.partition, PartitionID: e.partitionID,
+		Worker: e.worker, Consumed: e.consumed, Lag: e.lag, ForOthers: e.forOthers,
 	}
 	if e.lag > 0 {
 		r.TimeLag, r.OldestUnconsumed = new(max(now-e.oldest, 0)), new(e.oldest)
@@ -72,7 +72,8 @@ func byAge(x, y lagEntry) int {
 	if x.oldest != y.oldest {
 		return cmp.Compare(x.oldest, y.oldest)
 	}
-	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition, y.partition), strings.Compare(x.group.Name, y.group.Name))
+	return cmp.Or(strings.Compare(x.group.Queue.Name, y.group.Queue.Name), strings.Compare(x.partition, y.partition),
+		strings.Compare(x.group.Name, y.group.Name))
 }
 
 // LaggingPage lists the groups and partitions whose oldest unconsumed message is at least

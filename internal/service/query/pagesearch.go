@@ -148,8 +148,8 @@ func (h *head) absorb(other head) (absorbed bool) {
 	return true
 }
 
-// expand gives the other partitions of the newest head their own. It leaves out what they have received since, which the
-// merge may have passed.
+// expand gives the other partitions of the newest head their own. It leaves out what they have received since, which
+// the merge may have passed.
 func (s *pageSearch) expand() {
 	h := s.heads[0]
 	s.heads[0].others = 0
@@ -256,7 +256,7 @@ func (s *pageSearch) done() bool {
 func (s *pageSearch) step(lookup *store.IDLookup, p *state.Partition) (ready bool) {
 	h := &s.heads[0]
 	switch {
-	case p == nil || p.Empty() || h.located && h.off < p.Start:
+	case p == nil, p.Empty(), h.located && h.off < p.Start:
 		heap.Pop(&s.heads)
 		return true
 	case !h.located:

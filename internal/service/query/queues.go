@@ -54,9 +54,11 @@ func describeQueue(q *state.Queue) QueueRow {
 	return QueueRow{ID: q.UUID, Name: q.Name, Created: q.Created, Namespace: q.Namespace, Task: q.Task, Priority: q.Options.Priority}
 }
 
-// queueRow sums up a queue. each, which gets at least the busy partitions, and afterHold may be nil. They follow the rules
-// for the callbacks of Scanner.Partitions.
-func (svc *Service) queueRow(ctx context.Context, q *state.Queue, each func(*state.Partition, *partitionSummary), afterHold func() error) (QueueRow, error) {
+// queueRow sums up a queue. each, which gets at least the busy partitions, and afterHold may be nil. They follow the
+// rules for the callbacks of Scanner.Partitions.
+func (svc *Service) queueRow(
+	ctx context.Context, q *state.Queue, each func(*state.Partition, *partitionSummary), afterHold func() error,
+) (QueueRow, error) {
 	var row QueueRow
 	var v partitionSummary // declared outside the callback, so that it is allocated once
 	addSums := func() bool {

@@ -27,10 +27,10 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 	}
 	defer s.sortPage()
 	var failed error
-	err = scan.ReadEach(ctx, s.merge.svc.scanner, parts, func(lookup *store.IDLookup, _ *store.MessageLoader, id queend.PartitionID) (idHit, bool, bool) {
+	find := func(lookup *store.IDLookup, _ *store.MessageLoader, id queend.PartitionID) (idHit, bool, bool) {
 		p := s.merge.svc.State.Partitions.Get(id)
 		if p == nil {
-			return idHit{messageRef: messageRef{partition: &state.Partition{ID: id}}}, true, true // it counts as searched
+			p = &state.Partition{ID: id} // a deleted one counts as searched
 		}
 		from := p.Start
 		if start != nil && start.partition == p.ID {
@@ -38,7 +38,8 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 		}
 		hit, ready := s.findID(lookup, p, from)
 		return hit, true, ready
-	}, func(hit idHit) bool {
+	}
+	err = scan.ReadEach(ctx, s.merge.svc.scanner, parts, find, func(hit idHit) bool {
 		failed = s.followHits(ctx, hit)
 		return failed == nil && !s.stopped()
 	})
@@ -46,7 +47,9 @@ func (s *search) byID(ctx context.Context, queues []*state.Queue, start *positio
 }
 
 // partitionsFrom returns the partitions that the budget may reach, in the order of the search.
-func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, start *position) ([]queend.PartitionID, error) {
+func (s *search) partitionsFrom(
+	ctx context.Context, queues []*state.Queue, start *position,
+) ([]queend.PartitionID, error) {
 	// Partitions come mostly in ascending order. That is the worst case of a heap, where each would
 	// displace another, and the best case of sorting now and then.
 	var found []queend.PartitionID
@@ -71,7 +74,8 @@ func (s *search) partitionsFrom(ctx context.Context, queues []*state.Queue, star
 // findID looks for the first message with the id at or after an offset. The caller holds the lock.
 func (s *search) findID(lookup *store.IDLookup, p *state.Partition, from queend.Offset) (hit idHit, ready bool) {
 	hit.partition = p
-	if from = max(from, p.Start); !p.Listed || from >= p.End {
+	from = max(from, p.Start)
+	if !p.Listed || from >= p.End {
 		return hit, true
 	}
 	m, ready := lookup.Find(p, []byte(s.TxnID), state.BeforeAll, from, p.End-1)
