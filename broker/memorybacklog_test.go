@@ -1,9 +1,12 @@
 package broker
 
 import (
+	"fmt"
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend"
 )
 
 func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
@@ -54,4 +57,70 @@ func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
 			m.must(c.request(m))
 		})
 	}
+}
+
+func TestAQueueAcceptsOnlyWhatItsFirstConsumerCanScheduleA20(t *testing.T) {
+	for _, batch := range []int{1000, 5000} { // the larger is stored in parts
+		t.Run(fmt.Sprint(batch), func(t *testing.T) {
+			m := newMemoryRig(t)
+			m.settings("q", "priorities=true")
+			var err error
+			for i := 0; err == nil && i*batch < 40_000; i++ {
+				err = m.pushing(itemsInPartitions(series(fmt.Sprint(i, "-"), batch)...)...)()
+			}
+			assert.ErrorContains(t, err, "start a consumer")
+			m.fill(85, "full")
+			m.must(errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1})))
+			m.seek(QueueMode, SeekTarget{ToBeginning: true}) // it tracks these partitions already
+		})
+	}
+}
+
+func TestGroupsThatStartTogetherShareTheRoomA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.must(m.pushing(itemsInPartitions(series("o", 12_000)...)...)())
+	m.seek(QueueMode, SeekTarget{ToEnd: true})
+	m.settings("q", "priorities=true")
+	m.fill(60, "high")
+	pop := func(group string) error {
+		request := PopRequest{Tenant: DefaultTenant, Queue: "q", Group: group, Mode: "all", Batch: 1}
+		return errorOnly(m.popEitherWay(request))
+	}
+	m.must(pop("first"))
+	m.wantCode(pop("second"), CodeMemoryFull)
+}
+
+func TestAnAnnotationKeepsTheCountOfALargeBacklog(t *testing.T) {
+	m := newMemoryRig(t)
+	m.settings("q", "maxMessages=12000")
+	m.must(m.pushing(itemsInPartitions(series("o", 12_000)...)...)())
+	m.must(m.b.EditQueue(t.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) {
+		return QueueEdit{Annotations: map[string]string{"a": "b"}}, nil
+	}))
+	m.wantCode(m.pushing(itemsInPartitions("one more")...)(), CodeQueueFull)
+}
+
+func TestMergesOfManySmallOrdersFitTheMemoryAndComeToAnEnd(t *testing.T) {
+	m := newMemoryRig(t)
+	for i := range 8 {
+		m.must(m.pushing(itemsInPartitions(series(fmt.Sprint(i, "-"), 2500)...)...)())
+		m.flushed()
+	}
+	catalog := &m.b.engine.State.Catalog
+	maintain := func() (mostRuns int, file queend.FileID) {
+		for range 3 {
+			m.later(2 * Minute)
+			m.must(m.b.Maintain())
+		}
+		for _, id := range catalog.IDs() {
+			if runs := catalog.Files[id].Runs; runs > mostRuns {
+				mostRuns, file = runs, id
+			}
+		}
+		return mostRuns, file
+	}
+	runs, file := maintain()
+	assert.Equal(t, runs, 64<<20/16/320)
+	_, later := maintain()
+	assert.Equal(t, later, file)
 }

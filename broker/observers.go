@@ -24,6 +24,9 @@ func (o observers) QueueChanged(q *state.Queue) {
 	o.b.spread.QueueChanged(q)
 }
 
+// FirstAnnotated may shorten the idle time of partitions (engine.IsSQSFIFO).
+func (o observers) FirstAnnotated(q *state.Queue) { o.b.retention.OptionsChanged(q) }
+
 func (o observers) PartitionAdded(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
 	o.b.retention.Watch(p)

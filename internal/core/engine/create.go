@@ -44,6 +44,13 @@ func splitName(name string) (namespace, task string) {
 // AddLabelGroups adds the events that register the group of every label which covers a queue,
 // unless the queue has that group already. Of a group's labels, the one with the earliest start applies (R46).
 func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
+	for _, l := range e.newLabelsOf(ev) {
+		rec.Add(e.NewLabelGroup(rec, ev.ID, l))
+	}
+}
+
+// newLabelsOf returns a label for each of those groups.
+func (e *Engine) newLabelsOf(ev *state.QueueSet) []*state.Label {
 	probe := &state.Queue{QueueKey: state.QueueKey{Tenant: ev.Tenant, Name: ev.Name}, Namespace: ev.Namespace, Task: ev.Task}
 	existing := e.State.Queues[ev.ID]
 	var labels []*state.Label
@@ -55,9 +62,7 @@ func (e *Engine) AddLabelGroups(rec *state.Record, ev *state.QueueSet) {
 	slices.SortFunc(labels, func(a, b *state.Label) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Seed, b.Seed), cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Task, b.Task))
 	})
-	for _, l := range slices.CompactFunc(labels, func(a, b *state.Label) bool { return a.Group == b.Group }) {
-		rec.Add(e.NewLabelGroup(rec, ev.ID, l))
-	}
+	return slices.CompactFunc(labels, func(a, b *state.Label) bool { return a.Group == b.Group })
 }
 
 // NewPartition returns the event that creates a partition of a queue.

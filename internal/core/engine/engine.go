@@ -85,6 +85,7 @@ func New(cfg Config) (*Engine, error) {
 		PageThreshold: defaultPageThreshold,
 	}
 	e.Background, e.stopBackground = context.WithCancel(context.Background())
+	e.memory.promised = map[trackerKey]promise{}
 	e.Meters = MetersOf(&cfg)
 	e.share.sleep = e.Sleep
 	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)

@@ -32,17 +32,19 @@ var memoryMarks = [...]int64{MemoryHigh: 50, MemoryFull: 70, MemoryExhausted: 90
 const memoryMargin = 5
 
 // MemoryRemedy tells an operator what lowers the level.
-const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds, " +
+const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds " +
+	"(they stay for their dedup and ack windows, and until every group has consumed them), " +
 	"delete dead letters, queues, groups, timers, key-value rows or ephemeral queues, finish open jobs, " +
 	"or give the broker more memory"
 
 // memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
 type memoryGate struct {
-	level  atomic.Int32 // a MemoryLevel
-	used   atomic.Int64
-	budget atomic.Int64 // 0 without a limit
-	growth growth
-	meter  memoryMeter
+	promised map[trackerKey]promise // under the state lock
+	level    atomic.Int32           // a MemoryLevel
+	used     atomic.Int64
+	budget   atomic.Int64 // 0 without a limit
+	growth   growth
+	meter    memoryMeter
 
 	// The state lock guards the rest.
 	dead      map[queend.QueueID]deadGrowth
@@ -109,7 +111,8 @@ func (l MemoryLevel) describe() string {
 	case MemoryHigh:
 		return fmt.Sprintf("is filling up, and %s will be refused at %d%%", growth, memoryMarks[MemoryFull])
 	case MemoryFull:
-		return "is nearly full, so " + growth + " are refused"
+		return fmt.Sprintf("is nearly full, so %s are refused until it is below %d%%",
+			growth, memoryMarks[l]-memoryMargin)
 	case MemoryExhausted:
 		return "is exhausted, so all pushes and " + growth + " are refused"
 	}
@@ -123,7 +126,7 @@ func (e *Engine) MemoryWarning() string {
 	case level == MemoryOK:
 		return ""
 	case level > own.Level:
-		return "the memory of another member " + level.describe()
+		return "the memory of another member " + level.describe() + " (if it is down, restart or remove it)"
 	}
 	return fmt.Sprintf("the broker's memory %s (the state takes %d%% of its budget)", level.describe(), own.Percent())
 }
@@ -195,8 +198,12 @@ func (e *Engine) CheckNewGroup(q *state.Queue) error {
 	return nil
 }
 
-// MostGrowth returns the GrowthAllowance of an empty broker.
-func (e *Engine) MostGrowth() int { return MemoryStatus{Budget: e.Memory().Budget}.room() }
+// MostGrowth returns the GrowthAllowance of a nearly empty broker.
+func (e *Engine) MostGrowth() int {
+	m := e.Memory()
+	m.Used = min(m.Used, m.Budget/10)
+	return m.room()
+}
 
 // room returns how many entities fit below MemoryExhausted.
 func (m MemoryStatus) room() int {

@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -32,6 +33,9 @@ func (e *Engine) CheckGroupSet(ev *state.GroupSet) error {
 	if q == nil || !ev.Popped {
 		return nil
 	}
+	if !q.HasActiveGroup() && q.Busy() <= e.unconsumedRoom() {
+		return nil
+	}
 	g := ev.Preview()
 	return e.checkGain(q, ev.Name, func(p *state.Partition) bool {
 		return p.Cursors.Find(g.ID) == nil && p.LastPush >= g.SeedFor(p)
@@ -44,13 +48,41 @@ func (e *Engine) CheckSeek(q *state.Queue, group string, since int64) error {
 }
 
 func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Partition) bool) error {
-	switch {
+	switch g := q.Groups[group]; {
 	case isScheduled(q, group):
-		return e.checkTracked(q, 1, gains)
+		isNew := g == nil || !g.Popped
+		return e.checkTracked(q, group, 1, func(p *state.Partition) bool {
+			untracked := isNew || g.HasFinished(p)
+			return untracked && gains(p)
+		})
 	case q.Options.Limited(): // it tracks the unfinished ones already
-		return e.checkTracked(q, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
+		return e.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
 	}
 	return nil
+}
+
+// unconsumedRoom is how many partitions the first group of a queue may always track.
+func (e *Engine) unconsumedRoom() int {
+	reserve := e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull])
+	return max(int(reserve/trackedBytes), fewTracked)
+}
+
+// AwaitsScheduler reports whether a queue, which may be nil, has no active group, and the first may need a scheduler.
+func AwaitsScheduler(q *state.Queue) bool {
+	if q == nil {
+		return false
+	}
+	scheduled := q.Options.Scheduled() || len(q.Flows) > 0
+	return scheduled && !q.HasActiveGroup()
+}
+
+// CheckUnconsumed refuses new partitions that the first consumer of a queue would have no memory for.
+func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
+	if !AwaitsScheduler(q) || e.Memory().Budget == 0 || q.Busy()+partitions <= e.unconsumedRoom() {
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to schedule "+
+		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom()))
 }
 
 // CheckGroupGone checks the deletion of a group. Without any, a limit counts all retained messages.
@@ -63,7 +95,7 @@ func (e *Engine) CheckGroupGone(g *state.Group) error {
 			return nil
 		}
 	}
-	return e.checkTracked(g.Queue, 1, (*state.Partition).Finished)
+	return e.checkTracked(g.Queue, g.Name, 1, (*state.Partition).Finished)
 }
 
 // CheckNewFlow checks a flow policy for a group.
@@ -71,7 +103,7 @@ func (e *Engine) CheckNewFlow(q *state.Queue, group string) error {
 	if g := q.Groups[group]; g == nil || !g.Popped || isScheduled(q, group) {
 		return nil
 	}
-	return e.checkTracked(q, 1, unfinished)
+	return e.checkTracked(q, group, 1, unfinished)
 }
 
 // CheckQueueSet checks a change of options.
@@ -88,25 +120,71 @@ func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
 			trackers++
 		}
 	}
-	return e.checkTracked(q, trackers, unfinished)
+	since := state.Never // from when the groups of new labels get messages
+	moves := ev.Namespace != q.Namespace || ev.Task != q.Task
+	if moves {
+		for _, l := range e.newLabelsOf(ev) {
+			if ev.Options.Limited() || ev.Options.Scheduled() || q.Flows[l.Group] != nil {
+				trackers++
+				since = min(since, l.Seed)
+			}
+		}
+	}
+	gains := func(p *state.Partition) bool { return p.LastPush >= since || unfinished(p) }
+	return e.checkTracked(q, "", trackers, gains)
 }
 
 func unfinished(p *state.Partition) bool { return !p.Finished() }
 
-// checkTracked estimates from a sample how many partitions would get an entry in each of some trackers.
-func (e *Engine) checkTracked(q *state.Queue, trackers int, gains func(*state.Partition) bool) error {
+// trackerKey names a group, or with an empty name the options of its queue.
+type trackerKey struct {
+	queue queend.QueueID
+	group string
+}
+
+// promise is the entries that a check has allowed, and that the meter may not have seen yet.
+type promise struct {
+	entries int
+	until   int64
+}
+
+// trackingRoom returns how many entries fit, besides those that are promised to others.
+func (e *Engine) trackingRoom(own trackerKey) int {
 	m := e.Memory()
-	room := max(int((m.Budget/100*memoryMarks[MemoryExhausted]-m.Used)/trackedBytes), fewTracked)
-	if m.Budget == 0 || trackers*q.ByName.Len() <= room {
-		return nil
+	if e.MemoryLevel() > m.Level { // another member has less room, and does not say how much
+		return fewTracked
 	}
-	stride, partitions := q.ByName.Len()/trackedProbe+1, 0
-	for walk := q.Walk(); !walk.Done(); walk.Skip(stride - 1) {
-		if p := e.State.Partitions.Peek(walk.Next(1)[0]); !p.Empty() && gains(p) {
-			partitions += stride
+	room := m.room() * usualEntityBytes / trackedBytes
+	for key, p := range e.memory.promised {
+		if p.until < e.Now() {
+			delete(e.memory.promised, key)
+		} else if key != own {
+			room -= p.entries
 		}
 	}
-	if trackers*partitions <= room {
+	return max(room, fewTracked)
+}
+
+// estimate counts the partitions with messages that meet a condition, from a sample.
+func (e *Engine) estimate(q *state.Queue, meets func(*state.Partition) bool) (partitions int) {
+	for walk, i := q.Walk(), 0; !walk.Done(); i++ {
+		stride := q.ByName.Len()/trackedProbe + 1 + i%2 // uneven, because kinds of partitions may alternate
+		if p := e.State.Partitions.Peek(walk.Next(1)[0]); !p.Empty() && meets(p) {
+			partitions += stride
+		}
+		walk.Skip(stride - 1)
+	}
+	return partitions
+}
+
+// checkTracked checks that some partitions can get an entry in each of some trackers.
+func (e *Engine) checkTracked(q *state.Queue, group string, trackers int, gains func(*state.Partition) bool) error {
+	if e.Memory().Budget == 0 || trackers*q.ByName.Len() <= fewTracked {
+		return nil
+	}
+	key, partitions := trackerKey{q.ID, group}, e.estimate(q, gains)
+	if trackers*partitions <= e.trackingRoom(key) {
+		e.memory.promised[key] = promise{trackers * partitions, e.Now() + 2*memoryWindow}
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to apply maxMessages, "+

@@ -50,13 +50,17 @@ func (e *Engine) HasDeadGrowth() bool {
 // called HasDeadGrowth.
 func (e *Engine) CheckDeadGrowth(q *state.Queue) error {
 	added := e.memory.dead[q.ID]
-	entities := len(e.State.DeadLetters)
+	entities := q.DeadLetters.Len()
 	target := e.State.Queues[added.target]
 	if target != nil {
 		entities += target.ByName.Len()
 	}
-	matters := int64(entities)*deadEntityBytes >= e.Memory().Used/deadShare
-	if added.entities < deadTolerance || !matters {
+	m := e.Memory()
+	many := int(m.Used / deadShare / deadEntityBytes)
+	// Many queues with few dead letters each must not pass the limit together.
+	together := m.Percent() >= 100 && len(e.State.DeadLetters) >= many
+	matters := entities >= many || together
+	if min(added.entities, entities) < deadTolerance || !matters {
 		return nil
 	}
 	const why = "pops are refused, because the memory is exhausted and its consumers keep adding dead letters"

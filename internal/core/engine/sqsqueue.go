@@ -15,7 +15,7 @@ const servedAnnotation = "sqs.served"
 func IsSQSFIFO(q *state.Queue) bool {
 	const completedSeconds, dedupSeconds = 60, 300
 	asCreated := q.Options.CompletedRetentionSeconds == completedSeconds && q.Options.DedupWindowSeconds == dedupSeconds
-	served := asCreated || len(q.Annotations) > 0
+	served := asCreated || q.Annotations != nil // also if the last one has been removed
 	return strings.HasSuffix(q.Name, sqsheader.FIFOSuffix) && served
 }
 

@@ -52,9 +52,12 @@ func (v *QueueAnnotated) apply(s *State, _ int64) {
 		return
 	}
 	s.touchQueue(q)
+	hadNone := len(q.Annotations) == 0
 	q.Annotations = make(map[string]string, len(v.List))
 	for _, a := range v.List {
 		q.Annotations[a.Name] = a.Value
 	}
-	s.Observer.QueueChanged(q)
+	if hadNone && len(v.List) > 0 {
+		s.Observer.FirstAnnotated(q)
+	}
 }

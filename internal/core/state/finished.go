@@ -78,7 +78,7 @@ func (q *Queue) unsettleAll() {
 func (p *Partition) Finished() bool {
 	active := false
 	for g := range p.Queue.ActiveGroups {
-		if !g.hasFinished(p) {
+		if !g.HasFinished(p) {
 			return false
 		}
 		active = true
@@ -91,7 +91,8 @@ func (p *Partition) Finished() bool {
 	return active || p.Empty()
 }
 
-func (g *Group) hasFinished(p *Partition) bool {
+// HasFinished reports whether the group has completed the partition.
+func (g *Group) HasFinished(p *Partition) bool {
 	cur := p.Cursors.Find(g.ID)
 	if cur == nil {
 		return p.End == 0 || g.startsAfter(p)

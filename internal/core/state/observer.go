@@ -16,6 +16,8 @@ type Observer interface {
 	// deleted. QueueChanged comes after it was created or changed.
 	QueueChanging(*Queue)
 	QueueChanged(*Queue)
+	// FirstAnnotated reports that a queue without annotations has got some.
+	FirstAnnotated(*Queue)
 
 	// PartitionChanging comes before every change of a partition. PartitionRemoving comes
 	// while the partition still has its cursors.
@@ -78,6 +80,7 @@ type noObserver struct{}
 
 func (noObserver) QueueChanging(*Queue)                               {}
 func (noObserver) QueueChanged(*Queue)                                {}
+func (noObserver) FirstAnnotated(*Queue)                              {}
 func (noObserver) PartitionAdded(*Partition)                          {}
 func (noObserver) PartitionChanging(*Partition)                       {}
 func (noObserver) PartitionRemoving(*Partition)                       {}

@@ -16,11 +16,14 @@ const (
 	// maxPackedItems bounds the runs and cursors of a record, and so the cost of unpacking it.
 	maxPackedItems = 256
 
-	// recentPages bounds what a bulk change leaves unpacked until the next round, to about 12 MB.
-	recentPages = 512
+	// recentPages bounds what a bulk change leaves unpacked until the next round, to about 3 MB.
+	recentPages = 128
 
-	// pruneInterval is long, because following a weak pointer during a collection keeps its object for another.
-	pruneInterval = 10 * Second
+	// useGrace keeps a partition that is being consumed from being packed between its pops.
+	useGrace = Second
+
+	// Former objects are looked for at intervals that double up to this, because a scheduler may keep them for long.
+	maxPruneInterval = 32 * Second
 
 	// packStep is about how many partitions Pack examines between two pauses.
 	packStep = 1024
@@ -103,7 +106,7 @@ func (p *Partition) fragmented() bool { return len(p.Runs()) >= FragmentedRuns }
 
 func (p *Partition) dormantAt() int64 {
 	quiet := min(max(p.LastPush-p.Created, minDormancy), maxDormancy)
-	return max(p.LastPush+quiet, p.LastUse+Second)
+	return max(p.LastPush+quiet, p.LastUse+useGrace)
 }
 
 // Pack does a round of packing the partitions that are dormant at a time. It calls pause now and then, which may
@@ -136,11 +139,12 @@ func (s *State) Pack(now int64, pause func()) {
 	}
 }
 
-// PackSurplus packs what has been unpacked faster than the rounds follow. It must not be called during an event.
+// PackSurplus packs what has been unpacked faster than the rounds follow, even if it was just used. It must not be
+// called during an event.
 func (s *State) PackSurplus() {
 	t := &s.Partitions
 	for len(t.recent) > recentPages {
-		s.packDormant(t.takeRecent(), max(t.roundAt, s.LastTimestamp))
+		s.packDormant(t.takeRecent(), max(t.roundAt, s.LastTimestamp)+useGrace)
 	}
 	if s.PackEagerly {
 		s.Pack(s.LastTimestamp, func() {})
@@ -185,7 +189,7 @@ func (s *State) packDormant(page *partitionPage, now int64) {
 		p.Settle()
 		s.Observer.PartitionPacking(p)
 		o.former[id%PageSize] = weak.Make(p)
-		o.pruneAt = now + pruneInterval
+		o.pruneAt, o.pruneInterval = now+1, 0
 		chosen |= 1 << (id % PageSize)
 	}
 	s.pack(page, chosen)
@@ -229,7 +233,8 @@ func (s *State) pack(page *partitionPage, chosen uint64) {
 // prune forgets the former objects that have been collected, and drops page.objects if nothing is left there.
 func (page *partitionPage) prune(now int64) {
 	o := page.objects
-	o.pruneAt = now + pruneInterval
+	o.pruneInterval = min(max(2*o.pruneInterval, Second/2), maxPruneInterval)
+	o.pruneAt = now + o.pruneInterval
 	inUse := o.recent || page.live != page.packed
 	for slot, former := range &o.former {
 		if page.packed&(1<<slot) != 0 && former.Value() != nil {

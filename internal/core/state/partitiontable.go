@@ -54,7 +54,8 @@ type pageObjects struct {
 	former [PageSize]weak.Pointer[Partition]
 
 	packAt, pruneAt int64 // when to examine unpacked and former again
-	recent          bool  // the page is in packer.recent
+	pruneInterval   int64
+	recent          bool // the page is in packer.recent
 }
 
 // pageOf returns the page of a partition with its bit, or nil if the partition does not exist.

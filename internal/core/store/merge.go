@@ -156,7 +156,7 @@ func (s *Store) chooseMerge(space engine.DiskSpace) []queend.FileID {
 			}
 		case f.LiveBytes() >= s.Config.SegmentBytes/16 && 8*f.Whole >= 7*f.Runs:
 			// A merge would only copy it (see index.Catalog.Assess).
-		case s.awaitsJoin(f):
+		case s.awaitsJoin(f), f.Runs >= s.runsPerFile()/2:
 		case f.MergedBytes() < s.Config.SegmentBytes/2:
 			tier := bits.Len64(uint64(max(f.MergedBytes(), smallestTier)/smallestTier)) / 3
 			tiers[tier] = append(tiers[tier], id)

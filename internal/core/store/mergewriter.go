@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"queend"
@@ -87,17 +88,28 @@ func (s *Store) advance(m *merge) (done bool, err error) {
 	return done, err
 }
 
+// runsPerFile bounds the partitions in a merged file, so that writing it takes at most a sixteenth of the memory limit.
+func (s *Store) runsPerFile() int {
+	const bytesPerRun = 320 // until the file is installed
+	if s.Config.MemoryBytes <= 0 {
+		return math.MaxInt
+	}
+	return int(max(s.Config.MemoryBytes/16/bytesPerRun, runStep))
+}
+
 // fillShared copies the next partitions until the file is full, and sets the large ones aside. It
-// fills at least half of the file, so that no tier takes the file again.
+// fills at least half of the file, in bytes or in runs, so that no tier takes the file again.
 func (s *Store) fillShared(w mergeWriter, m *merge) error {
+	runsLeft := s.runsPerFile()
 	for len(m.partitions) > 0 {
 		for _, part := range s.nextParts(m, m.partitions) {
 			switch {
 			case part.more || part.bytes >= ownFileBytes:
 				m.large = append(m.large, part.id)
-			case w.Size() > max(s.Config.SegmentBytes-part.bytes, s.Config.SegmentBytes/2, FileFrame):
+			case w.Size() > max(s.Config.SegmentBytes-part.bytes, s.Config.SegmentBytes/2, FileFrame), runsLeft == 0:
 				return nil
 			default:
+				runsLeft -= min(len(part.sources), 1)
 				if err := s.copyPart(w, &part); err != nil {
 					return err
 				}

@@ -9,19 +9,26 @@ import (
 	"queend/internal/core/state"
 )
 
+// maxDrainingTargets bounds the partitions that a worker's transaction may unpack at MemoryExhausted.
+const maxDrainingTargets = 1000
+
 // CheckMemory refuses the plan of a request if the memory gate does not allow what it adds (A20). Duplicates add
 // nothing.
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
 	allowance := p.svc.AllowanceFor(p.rec)
+	passes := p.rec.Drains && len(p.targets.all) <= maxDrainingTargets
 	entities := 0
 	var refused *target
 	for _, tg := range p.targets.all {
 		entities += len(tg.delayed)
 		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
 			entities++
+			if err := p.svc.CheckUnconsumed(tg.queue.live, entities); err != nil {
+				return err
+			}
 		}
-		overflows := exhausted && len(tg.items) > 0 && !p.rec.Drains
+		overflows := exhausted && len(tg.items) > 0 && !passes
 		tooMuch := overflows || entities > allowance
 		if refused == nil && tooMuch {
 			refused = tg
@@ -71,7 +78,7 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 	allowance := svc.GrowthAllowance()
 	if len(items) <= allowance {
-		return nil
+		return svc.checkUnconsumedAhead(tenant, items)
 	}
 	if svc.MemoryLevel() == engine.MemoryExhausted {
 		return svc.MemoryRefusal(items[0].Queue)
@@ -102,7 +109,33 @@ func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 	if refused != nil {
 		return svc.GrowthRefusal(refused.Queue, timers+len(partitions))
 	}
-	return nil
+	return svc.checkUnconsumedAhead(tenant, items)
+}
+
+// checkUnconsumedAhead applies Engine.CheckUnconsumed to such a push.
+func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (err error) {
+	seen, added := map[partKey]bool{}, map[*state.Queue]int{}
+	for part := range slices.Chunk(items, PartItems) {
+		svc.Locked(func() {
+			var q *state.Queue
+			for i := 0; i < len(part) && err == nil; i++ {
+				it := &part[i]
+				if q == nil || q.Name != it.Queue {
+					q = svc.State.Queue(tenant, it.Queue)
+				}
+				if !engine.AwaitsScheduler(q) {
+					continue
+				}
+				name, exists := svc.expectedPartition(tenant, it)
+				if key := (partKey{queue: it.Queue, partition: name}); !exists && !seen[key] {
+					seen[key] = true
+					added[q]++
+					err = svc.CheckUnconsumed(q, added[q])
+				}
+			}
+		})
+	}
+	return err
 }
 
 // expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by

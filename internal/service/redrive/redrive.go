@@ -65,7 +65,9 @@ func (svc *Service) Start(ctx context.Context, tenant queend.ID, source string, 
 		rec := svc.Begin()
 		if h.queue.Groups[state.QueueMode] == nil {
 			all := state.Subscription{Mode: "all", Seed: state.BeforeAll}
-			rec.Add(svc.NewGroup(rec, h.queue.ID, state.QueueMode, all, false))
+			if err := svc.AddGroupSet(rec, svc.NewGroup(rec, h.queue.ID, state.QueueMode, all, false)); err != nil {
+				return err
+			}
 		}
 		task.ID, task.Started, task.Status = svc.MintID(rec.Timestamp).String(), rec.Timestamp, running
 		h.tasks = slices.Insert(h.tasks[:min(len(h.tasks), maxTasks-1)], 0, task)
