@@ -31,7 +31,7 @@ func servedWithFullMemory(t *testing.T) *testServer {
 	h := serveWithout(t, withSQS)
 	h.server.Attach(b)
 	t.Cleanup(func() {
-		h.shutdown()
+		assert.NilError(t, h.shutdown())
 		assert.NilError(t, b.Close(context.Background()))
 	})
 	return h

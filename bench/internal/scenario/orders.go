@@ -115,6 +115,10 @@ func (r *runner) compareBesideOrders(ctx context.Context, f *scenarioFile, conte
 	if err != nil {
 		return err
 	}
+	err = r.each(ctx, contenders, "waiting for the dedup index", func(s *contender) error { return awaitRest(ctx, s) })
+	if err != nil {
+		return err
+	}
 	counts := map[*contender][]load.Metrics{}
 	for i := range f.Rounds {
 		r.say("counts, round %d/%d", i+1, f.Rounds)
@@ -137,6 +141,24 @@ func (r *runner) compareBesideOrders(ctx context.Context, f *scenarioFile, conte
 		s.overall["total_cpu_us_per_msg"] = load.Means(s.Rounds)["server_cpu_us_per_msg"]
 	}
 	return err
+}
+
+// awaitRest lets a broker end its background work, and records the CPU time of that. The first pushes after a start
+// make it index all ids in the dedup window, which counts would otherwise be charged for.
+func awaitRest(ctx context.Context, s *contender) error {
+	const step, restingCPU = 2 * time.Second, 100 * time.Millisecond
+	server := s.Server()
+	first, err := server.Usage()
+	err = errors.Join(err, server.Resume())
+	last := first
+	for busy := true; busy && err == nil && ctx.Err() == nil; {
+		before := last
+		time.Sleep(step)
+		last, err = server.Usage()
+		busy = last.CPU-before.CPU > restingCPU
+	}
+	s.overall["catching_up_cpu_s"] = load.Round4((last.CPU - first.CPU).Seconds())
+	return errors.Join(err, server.Pause())
 }
 
 // measureCounts repeats each request for a count for the time d, and pauses the broker again.
