@@ -128,6 +128,51 @@ func TestATransactionThatCompletesAMessageMayUseTheReserve(t *testing.T) {
 	}
 }
 
+func TestWorkersDrainABacklogThatHasExhaustedTheMemory(t *testing.T) {
+	m := newMemoryRig(t)
+	m.pushTo("q", "in", series("m", 300)...)
+	m.fill(90, "exhausted")
+	m.wantRefused("producer", m.pushing(itemsInPartitions("in")...))
+	waited := 0
+	for _, to := range series("out", 300) {
+		forward := m.forward("in", "completed", to)
+		if err := forward(); err != nil {
+			m.wantCode(err, CodeMemoryFull)
+			waited++
+			m.later(Second)
+			m.must(forward())
+		}
+	}
+	assert.Equal(t, waited, 1) // after a burst of 250, 50 a second pass
+	assert.Equal(t, m.b.Stats().Partitions, 301)
+}
+
+func TestAWorkerMayFanOutAndSetTimersInAnExhaustedMemory(t *testing.T) {
+	m := newMemoryRig(t)
+	m.pushTo("q", "in", "a", "b", "c")
+	targets := itemsInPartitions(series("n", 1500)...)
+	m.must(m.pushing(targets...)())
+	m.fill(90, "exhausted")
+	complete := func(pushes []PushItem, timers ...TimerOp) error {
+		got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, "in", 1 })
+		acks := ackCallOf(t, got.Messages[0].PartitionUUID, got.LeaseID.String(), sortedIDs(got.Messages)+"=completed")
+		ops := []TxnOp{{Ack: &acks[0]}}
+		for i := range pushes {
+			ops = append(ops, TxnOp{Push: &pushes[i]})
+		}
+		out, _, err := m.b.TransactionWith(t.Context(), DefaultTenant, nil, ops, nil, Riders{Timers: timers})
+		assert.Assert(t, err != nil || out.Success, out.Error)
+		return err
+	}
+	m.must(complete(targets))
+	var timers []TimerOp
+	for _, name := range series("t", 100) {
+		timers = append(timers, timerInPartition(name))
+	}
+	m.must(complete(itemsInPartitions(series("new", 200)...), timers...))
+	m.wantCode(complete(nil, timerInPartition("next")), CodeMemoryFull) // 300 take six seconds
+}
+
 func TestACycleThatCompletesAMessageMayUseTheReserve(t *testing.T) {
 	m := newMemoryRig(t)
 	m.push("a")

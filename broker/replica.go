@@ -130,7 +130,7 @@ func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Sto
 type MemoryLevel = engine.MemoryLevel
 
 // MemoryLevel returns the level of this member's own memory. It may be called at any time.
-func (r *Replica) MemoryLevel() MemoryLevel { return r.engine.Memory().Level }
+func (r *Replica) MemoryLevel() MemoryLevel { return r.engine.ReportedMemory() }
 
 // SetPeerMemory makes the highest level of the other voters apply here too. It may be called at any time.
 func (r *Replica) SetPeerMemory(level MemoryLevel) {

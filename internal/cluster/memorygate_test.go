@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
 
 	"queend/broker"
 )
@@ -35,4 +36,36 @@ func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {
 	small.config.Broker.MemoryBytes *= 2
 	small.start()
 	eventually(t, "the gate opens", func() bool { return pushNew() == nil })
+}
+
+func TestWorkersUseTheReserveOfTheVoterWithTheLeastMemory(t *testing.T) {
+	c := startCluster(t, func(testCluster) {})
+	_, b := c.leader()
+	push(t, b, 0, 1)
+	request := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 1}
+	popped, err := b.Pop(t.Context(), request)
+	assert.NilError(t, err)
+	message := popped.Messages[0]
+	ack := broker.AckItem{
+		Partition: message.PartitionUUID.String(), TxnID: message.TxnID, Signal: broker.Completed, DelayMS: -1,
+	}
+	forward := func() error {
+		ops := []broker.TxnOp{{Ack: &ack}, {Push: &broker.PushItem{Queue: "q", Partition: "new"}}}
+		out, err := b.Transaction(t.Context(), broker.DefaultTenant, nil, ops, nil)
+		assert.Assert(t, err != nil || out.Success, out.Error)
+		return err
+	}
+	small := c.follower()
+	restartWith := func(heap int64) {
+		small.stop()
+		small.config.Broker.MemoryBytes = 1000 << 30
+		small.config.Broker.MeasureHeap = func(bool) (int64, uint64) { return heap, 1 }
+		small.start()
+	}
+	restartWith(970 << 30)
+	eventually(t, "the leader warns", func() bool { return b.Health().MemoryWarning != "" })
+	assert.ErrorContains(t, forward(), "the memory of another member is exhausted")
+	restartWith(920 << 30)
+	eventually(t, "the worker passes", func() bool { return forward() == nil })
+	assert.Assert(t, cmp.Contains(b.Health().MemoryWarning, "is exhausted"))
 }

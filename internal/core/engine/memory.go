@@ -18,15 +18,18 @@ const (
 	MemoryOK        MemoryLevel = iota
 	MemoryHigh                  // operators are warned
 	MemoryFull                  // requests may add no queues, partitions, groups or timers
-	MemoryExhausted             // requests may add no messages, and background jobs few partitions
+	MemoryExhausted             // requests may add no messages; workers and background jobs few partitions
+	memorySpent                 // MemoryExhausted without a reserve for workers; only members tell the two apart
 )
 
 // String returns the word that the API uses.
-func (l MemoryLevel) String() string { return [...]string{"ok", "high", "full", "exhausted"}[l] }
+func (l MemoryLevel) String() string {
+	return [...]string{"ok", "high", "full", "exhausted"}[min(l, MemoryExhausted)]
+}
 
 // memoryMarks has the percentage of MemoryStatus.Budget at which each level begins. What is left above MemoryFull is
 // for requests, checkpoints, the garbage collector, and the cursors of the consumers that empty the queues.
-var memoryMarks = [...]int64{MemoryHigh: 50, MemoryFull: 70, MemoryExhausted: 90}
+var memoryMarks = [...]int64{MemoryHigh: 50, MemoryFull: 70, MemoryExhausted: 90, memorySpent: 95}
 
 // memoryMargin is how many percent below its mark a level ends.
 const memoryMargin = 5
@@ -48,7 +51,7 @@ type memoryGate struct {
 
 	// The state lock guards the rest.
 	dead      map[queend.QueueID]deadGrowth
-	reserveAt int64 // when TakeReserve next succeeds
+	reserveAt int64 // when the reserve can next be used
 }
 
 // MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.
@@ -141,18 +144,8 @@ func (e *Engine) MemoryAdvice() string {
 
 // GrowthAllowance returns how many queues, partitions, groups and timers one request may add. It is bounded even while
 // the gate is open, because a request cannot be refused halfway.
-func (e *Engine) GrowthAllowance() int { return e.allowanceBelow(MemoryFull) }
-
-// AllowanceFor is GrowthAllowance for a record. One that drains a queue may use the reserve above MemoryFull.
-func (e *Engine) AllowanceFor(rec *state.Record) int {
-	if rec.Drains {
-		return e.allowanceBelow(MemoryExhausted)
-	}
-	return e.GrowthAllowance()
-}
-
-func (e *Engine) allowanceBelow(closed MemoryLevel) int {
-	if e.MemoryLevel() >= closed {
+func (e *Engine) GrowthAllowance() int {
+	if e.MemoryLevel() >= MemoryFull {
 		return 0
 	}
 	return e.Memory().room()
@@ -164,20 +157,6 @@ func (e *Engine) CheckGrowth(queue string, entities int) error {
 		return e.GrowthRefusal(queue, entities)
 	}
 	return nil
-}
-
-// reserveInterval is the time for each partition that acknowledged messages add at MemoryExhausted.
-const reserveInterval = 20 * state.Millisecond
-
-// TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. A batch of any size
-// gets its turn, and the next one waits in proportion. The caller holds the lock.
-func (e *Engine) TakeReserve(partitions int) bool {
-	g, now := &e.memory, e.Now()
-	if now < g.reserveAt {
-		return false
-	}
-	g.reserveAt = max(g.reserveAt, now-recheckAfter) + int64(partitions)*reserveInterval
-	return true
 }
 
 // fewGroups is how many groups a queue may reach at MemoryFull. Positions, seeks and misspelt names make groups too,
@@ -206,11 +185,13 @@ func (e *Engine) MostGrowth() int {
 }
 
 // room returns how many entities fit below MemoryExhausted.
-func (m MemoryStatus) room() int {
+func (m MemoryStatus) room() int { return m.roomBelow(MemoryExhausted) }
+
+func (m MemoryStatus) roomBelow(level MemoryLevel) int {
 	if m.Budget == 0 {
 		return math.MaxInt
 	}
-	return int(max(m.Budget/100*memoryMarks[MemoryExhausted]-m.Used, 0) / usualEntityBytes)
+	return int(max(m.Budget/100*memoryMarks[level]-m.Used, 0) / usualEntityBytes)
 }
 
 // GrowthRefusal is MemoryRefusal for a request of a known size. Clients must not retry one that can never fit.

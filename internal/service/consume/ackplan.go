@@ -159,6 +159,9 @@ func (a *ackPlan) commitWhole() queend.LSN {
 	for _, target := range a.order {
 		a.account(target)
 	}
+	if a.rec.Drains {
+		return a.commitDraining()
+	}
 	return a.svc.CommitWithTime(a.rec) // the record is empty if it has only riders that read
 }
 

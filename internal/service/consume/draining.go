@@ -3,6 +3,7 @@ package consume
 import (
 	"slices"
 
+	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 )
@@ -14,6 +15,14 @@ func (a *ackPlan) noteDraining() {
 		return
 	}
 	a.rec.Drains = slices.ContainsFunc(a.order, func(t *ackTarget) bool { return t.completesLeased(a.rec.Timestamp) })
+}
+
+// commitDraining commits such a record, and charges the reserve for what it has added.
+func (a *ackPlan) commitDraining() queend.LSN {
+	timers := a.svc.State.Timers.Len()
+	lsn := a.svc.CommitWithTime(a.rec)
+	a.svc.ChargeReserve(int(a.rec.Partitions) + a.svc.State.Timers.Len() - timers)
+	return lsn
 }
 
 func (target *ackTarget) completesLeased(now int64) bool {

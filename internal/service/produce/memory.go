@@ -9,7 +9,7 @@ import (
 	"queend/internal/core/state"
 )
 
-// maxDrainingTargets bounds the partitions that a worker's transaction may unpack at MemoryExhausted.
+// maxDrainingTargets is how many partitions a worker's transaction may always unpack at MemoryExhausted.
 const maxDrainingTargets = 1000
 
 // CheckMemory refuses the plan of a request if the memory gate does not allow what it adds (A20). Duplicates add
@@ -17,7 +17,7 @@ const maxDrainingTargets = 1000
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
 	allowance := p.svc.AllowanceFor(p.rec)
-	passes := p.rec.Drains && len(p.targets.all) <= maxDrainingTargets
+	passes := p.rec.Drains && len(p.targets.all) <= max(maxDrainingTargets, allowance)
 	entities := 0
 	var refused *target
 	for _, tg := range p.targets.all {
