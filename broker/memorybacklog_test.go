@@ -76,6 +76,29 @@ func TestAQueueAcceptsOnlyWhatItsFirstConsumerCanScheduleA20(t *testing.T) {
 	}
 }
 
+func TestNoChangeLocksTheFirstConsumerOutA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.must(m.pushing(itemsInPartitions(series("o", 20_000)...)...)())
+	m.fill(40, "ok")
+	changes := []func() error{
+		func() error {
+			target := FlowTarget{Tenant: DefaultTenant, Queue: "q"}
+			return errorOnly(m.b.SetFlow(t.Context(), target, FlowPolicy{Concurrency: 1}))
+		},
+		func() error {
+			settings := []Setting{{Name: "delivery", Text: "parallel"}}
+			return errorOnly(m.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Settings: settings}))
+		},
+	}
+	for _, change := range changes {
+		assert.ErrorContains(t, change(), "start a consumer before")
+	}
+	m.pop(1)
+	for _, change := range changes {
+		m.must(change())
+	}
+}
+
 func TestGroupsThatStartTogetherShareTheRoomA20(t *testing.T) {
 	m := newMemoryRig(t)
 	m.must(m.pushing(itemsInPartitions(series("o", 12_000)...)...)())
@@ -87,6 +110,7 @@ func TestGroupsThatStartTogetherShareTheRoomA20(t *testing.T) {
 		return errorOnly(m.popEitherWay(request))
 	}
 	m.must(pop("first"))
+	m.seek("first", SeekTarget{ToBeginning: true}) // it adds no entries, and must not undo the promise
 	m.wantCode(pop("second"), CodeMemoryFull)
 }
 
@@ -123,4 +147,46 @@ func TestMergesOfManySmallOrdersFitTheMemoryAndComeToAnEnd(t *testing.T) {
 	assert.Equal(t, runs, 64<<20/16/320)
 	_, later := maintain()
 	assert.Equal(t, later, file)
+}
+
+func TestShortRunsAreJoinedBeforeTheyFillASmallMemory(t *testing.T) {
+	const partitions = 7000 // too many runs for a merge of such files
+	m := newMemoryRig(t)
+	for range 16 {
+		m.must(m.pushing(itemsInPartitions(series("c", partitions)...)...)())
+		m.flushed()
+		m.later(2 * Minute)
+		m.must(m.b.Maintain())
+	}
+	assert.Assert(t, len(m.part("c0").Runs()) < 12, len(m.part("c0").Runs()))
+}
+
+// itemsOfQueue is itemsInPartitions for another queue.
+func itemsOfQueue(queue string, names ...string) []PushItem {
+	items := itemsInPartitions(names...)
+	for i := range items {
+		items[i].Queue = queue
+	}
+	return items
+}
+
+func TestQueuesWithoutAConsumerShareTheirRoomA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.fill(10, "ok")
+	room := int(m.b.Health().Memory.Budget / 5 / 800)
+	m.settings("q", "priorities=true")
+	m.settings("q2", "priorities=true")
+	m.must(m.pushing(itemsInPartitions(series("o", room-100)...)...)())
+	m.must(m.pushing(append(itemsOfQueue("plain", series("p", 200)...), itemsInPartitions("last")...)...)())
+	assert.ErrorContains(t, m.pushing(itemsOfQueue("q2", series("o", 5000)...)...)(), "start a consumer")
+	m.pop(1)
+	m.must(m.pushing(itemsOfQueue("q2", series("o", 5000)...)...)())
+}
+
+func TestAFirstConsumerCannotExceedTheLimitA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.settings("q", "priorities=true")
+	m.must(m.pushing(itemsInPartitions(series("o", 10_000)...)...)())
+	m.fill(100, "exhausted")
+	m.wantCode(errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1})), CodeMemoryFull)
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -145,6 +146,23 @@ func TestWorkersDrainABacklogThatHasExhaustedTheMemory(t *testing.T) {
 	}
 	assert.Equal(t, waited, 1) // after a burst of 250, 50 a second pass
 	assert.Equal(t, m.b.Stats().Partitions, 301)
+}
+
+func TestWorkersLeaveTheReserveOfDueTimersAlone(t *testing.T) {
+	m := newMemoryRig(t)
+	m.pushTo("q", "in", series("m", 300)...)
+	op := timerInPartition("timer")
+	op.Delay = 31 * Second
+	m.applyTimers(op)
+	m.fill(90, "exhausted")
+	m.pass(2 * Second)
+	var err error
+	for i := 0; err == nil; i++ {
+		err = m.forward("in", "completed", fmt.Sprint("out", i))()
+	}
+	m.wantCode(err, CodeMemoryFull)
+	m.must(m.b.timers.Fire())
+	assert.Equal(t, m.b.engine.State.Timers.Len(), 0)
 }
 
 func TestAWorkerMayFanOutAndSetTimersInAnExhaustedMemory(t *testing.T) {

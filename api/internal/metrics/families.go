@@ -208,7 +208,7 @@ var (
 
 	stateBytes  = gauge("queend_memory_state_bytes", "The memory that the state takes, without caches.")
 	stateBudget = gauge("queend_memory_budget_bytes", "The memory limit less the bounds of the caches.")
-	memoryLevel = gauge("queend_memory_level", "0: ok; 1: high; 2: the state may not grow; 3: all pushes are refused.")
+	memoryLevel = gauge("queend_memory_level", "0: ok; 1: high; 2: the state may not grow; 3: pushes are refused too.")
 
 	jobFailures = counter("queend_storage_failures_total", "Failed attempts at background disk work since the start.", "operation")
 	jobFailing  = gauge("queend_storage_failing", "1 while the last attempt at this background disk work has failed.", "operation")

@@ -35,9 +35,9 @@ var memoryMarks = [...]int64{MemoryHigh: 50, MemoryFull: 70, MemoryExhausted: 90
 const memoryMargin = 5
 
 // MemoryRemedy tells an operator what lowers the level.
-const MemoryRemedy = "let finished partitions go with retention and the queue option partitionIdleSeconds " +
+const MemoryRemedy = "delete queues, dead letters, timers, groups, key-value rows or ephemeral queues, " +
+	"finish open jobs, let finished partitions go with retention and the queue option partitionIdleSeconds " +
 	"(they stay for their dedup and ack windows, and until every group has consumed them), " +
-	"delete dead letters, queues, groups, timers, key-value rows or ephemeral queues, finish open jobs, " +
 	"or give the broker more memory"
 
 // memoryGate keeps the state from outgrowing the memory. memorymeter.go measures it.
@@ -50,8 +50,8 @@ type memoryGate struct {
 	meter    memoryMeter
 
 	// The state lock guards the rest.
-	dead      map[queend.QueueID]deadGrowth
-	reserveAt int64 // when the reserve can next be used
+	dead                map[queend.QueueID]deadGrowth
+	workers, background reservePace // apart, because workers ask far more often
 }
 
 // MemoryStatus is the last measurement of the state. It is zero for a broker without a memory limit.
@@ -117,7 +117,7 @@ func (l MemoryLevel) describe() string {
 		return fmt.Sprintf("is nearly full, so %s are refused until it is below %d%%",
 			growth, memoryMarks[l]-memoryMargin)
 	case MemoryExhausted:
-		return "is exhausted, so all pushes and " + growth + " are refused"
+		return "is exhausted, so pushes and " + growth + " are refused, and the transactions of workers may be slowed"
 	}
 	return "has room again"
 }

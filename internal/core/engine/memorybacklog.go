@@ -33,7 +33,7 @@ func (e *Engine) CheckGroupSet(ev *state.GroupSet) error {
 	if q == nil || !ev.Popped {
 		return nil
 	}
-	if !q.HasActiveGroup() && q.Busy() <= e.unconsumedRoom() {
+	if !q.HasActiveGroup() && e.admitsFirstGroup(q, ev.Name) {
 		return nil
 	}
 	g := ev.Preview()
@@ -61,10 +61,35 @@ func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Parti
 	return nil
 }
 
-// unconsumedRoom is how many partitions the first group of a queue may always track.
-func (e *Engine) unconsumedRoom() int {
-	reserve := e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull])
-	return max(int(reserve/trackedBytes), fewTracked)
+// unconsumedRoom is how many partitions a queue may have until its first group comes. The queues that await a
+// scheduler share the room between MemoryFull and MemoryExhausted.
+func (e *Engine) unconsumedRoom(q *state.Queue) int {
+	room := int(e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]) / trackedBytes)
+	for _, other := range e.State.Queues {
+		if other != q && AwaitsScheduler(other) {
+			room -= other.Busy()
+		}
+	}
+	return max(room, fewTracked)
+}
+
+func (e *Engine) fitsUnconsumed(q *state.Queue, partitions int) bool {
+	return e.Memory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
+}
+
+// admitsFirstGroup reports whether the first group of a queue may use the room that was kept for it, also beyond
+// MemoryExhausted. Nothing else could drain the queue.
+func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
+	if !isScheduled(q, group) || q.Busy() <= fewTracked || e.Memory().Budget == 0 {
+		return true // a limit tracks the partitions already
+	}
+	key, m := trackerKey{q.ID, group}, e.assumedMemory()
+	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
+	if !e.fitsUnconsumed(q, q.Busy()) || m.Used+needed > max(m.Budget, e.Config.MemoryBytes/4*3) {
+		return false
+	}
+	e.promise(key, q.Busy())
+	return true
 }
 
 // AwaitsScheduler reports whether a queue, which may be nil, has no active group, and the first may need a scheduler.
@@ -78,11 +103,21 @@ func AwaitsScheduler(q *state.Queue) bool {
 
 // CheckUnconsumed refuses new partitions that the first consumer of a queue would have no memory for.
 func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
-	if !AwaitsScheduler(q) || e.Memory().Budget == 0 || q.Busy()+partitions <= e.unconsumedRoom() {
+	if !AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()+partitions) {
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to schedule "+
-		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom()))
+		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom(q)))
+}
+
+// checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
+func (e *Engine) checkFirstScheduler(q *state.Queue) error {
+	if q.HasActiveGroup() || AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()) {
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer and %d partitions, and the broker's memory "+
+		"has room to schedule only %d for its first one; start a consumer before you turn on priorities, parallel "+
+		"delivery or a flow policy", q.Name, q.Busy(), e.unconsumedRoom(q)))
 }
 
 // CheckGroupGone checks the deletion of a group. Without any, a limit counts all retained messages.
@@ -101,7 +136,7 @@ func (e *Engine) CheckGroupGone(g *state.Group) error {
 // CheckNewFlow checks a flow policy for a group.
 func (e *Engine) CheckNewFlow(q *state.Queue, group string) error {
 	if g := q.Groups[group]; g == nil || !g.Popped || isScheduled(q, group) {
-		return nil
+		return e.checkFirstScheduler(q)
 	}
 	return e.checkTracked(q, group, 1, unfinished)
 }
@@ -111,6 +146,11 @@ func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
 	q, trackers := e.State.Queues[ev.ID], 0
 	if q == nil {
 		return nil
+	}
+	if ev.Options.Scheduled() {
+		if err := e.checkFirstScheduler(q); err != nil {
+			return err
+		}
 	}
 	if ev.Options.Limited() && !q.Options.Limited() {
 		trackers++
@@ -131,12 +171,18 @@ func (e *Engine) CheckQueueSet(ev *state.QueueSet) error {
 		}
 	}
 	gains := func(p *state.Partition) bool { return p.LastPush >= since || unfinished(p) }
-	return e.checkTracked(q, "", trackers, gains)
+	return e.checkTracked(q, changeName(ev), trackers, gains)
+}
+
+// changeName stands for a group in the trackerKey of a change of options, so that the promise for a limit and a later
+// one for schedulers add up.
+func changeName(ev *state.QueueSet) string {
+	return fmt.Sprint("\x00", ev.Options.Limited(), ev.Options.Scheduled())
 }
 
 func unfinished(p *state.Partition) bool { return !p.Finished() }
 
-// trackerKey names a group, or with an empty name the options of its queue.
+// trackerKey names a group, or a change of the options of its queue.
 type trackerKey struct {
 	queue queend.QueueID
 	group string
@@ -148,21 +194,38 @@ type promise struct {
 	until   int64
 }
 
-// trackingRoom returns how many entries fit, besides those that are promised to others.
-func (e *Engine) trackingRoom(own trackerKey) int {
-	m := e.Memory()
-	if e.MemoryLevel() > m.Level { // another member has less room, and does not say how much
-		return fewTracked
+// promise notes entries. It keeps an earlier promise that is larger, because the new entries may be among those.
+func (e *Engine) promise(key trackerKey, entries int) {
+	if earlier := e.memory.promised[key]; earlier.until >= e.Now() {
+		entries = max(entries, earlier.entries)
 	}
-	room := m.room() * usualEntityBytes / trackedBytes
+	e.memory.promised[key] = promise{entries, e.Now() + 2*memoryWindow}
+}
+
+func (e *Engine) promisedBesides(own trackerKey) (entries int) {
 	for key, p := range e.memory.promised {
 		if p.until < e.Now() {
 			delete(e.memory.promised, key)
 		} else if key != own {
-			room -= p.entries
+			entries += p.entries
 		}
 	}
-	return max(room, fewTracked)
+	return entries
+}
+
+// assumedMemory is Memory, unless another member has less room. That member does not say how much, so the usage is
+// taken to be at the end of its level.
+func (e *Engine) assumedMemory() MemoryStatus {
+	m := e.Memory()
+	if level := e.MemoryLevel(); level > m.Level {
+		m.Used = m.Budget / 100 * memoryMarks[level+1]
+	}
+	return m
+}
+
+// trackingRoom returns how many entries fit, besides those that are promised to others.
+func (e *Engine) trackingRoom(own trackerKey) int {
+	return max(e.assumedMemory().room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
 }
 
 // estimate counts the partitions with messages that meet a condition, from a sample.
@@ -184,7 +247,7 @@ func (e *Engine) checkTracked(q *state.Queue, group string, trackers int, gains 
 	}
 	key, partitions := trackerKey{q.ID, group}, e.estimate(q, gains)
 	if trackers*partitions <= e.trackingRoom(key) {
-		e.memory.promised[key] = promise{trackers * partitions, e.Now() + 2*memoryWindow}
+		e.promise(key, trackers*partitions)
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to apply maxMessages, "+

@@ -9,6 +9,16 @@ import "queend/internal/core/state"
 // reserveInterval is the time for each partition or timer that is added at MemoryExhausted.
 const reserveInterval = 20 * state.Millisecond
 
+// reservePace is the time from which the reserve can be used again. A batch of any size gets its turn, and the next
+// one waits in proportion.
+type reservePace int64
+
+func (p reservePace) allows(now int64) bool { return now >= int64(p) }
+
+func (p *reservePace) charge(entities int, now int64) {
+	*p = reservePace(max(int64(*p), now-recheckAfter) + int64(entities)*reserveInterval)
+}
+
 // ReportedMemory returns the level that this member reports to the others. It does not need the lock.
 func (e *Engine) ReportedMemory() MemoryLevel {
 	m := e.Memory()
@@ -25,7 +35,7 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 		return e.GrowthAllowance()
 	}
 	peerSpent := e.Replica != nil && MemoryLevel(e.Replica.PeerMemory.Load()) >= memorySpent
-	tooSoon := e.MemoryLevel() == MemoryExhausted && e.Now() < e.memory.reserveAt
+	tooSoon := e.MemoryLevel() == MemoryExhausted && !e.memory.workers.allows(e.Now())
 	if peerSpent || tooSoon {
 		return 0
 	}
@@ -36,20 +46,20 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 	return m.roomBelow(memorySpent)
 }
 
-// ChargeReserve counts new partitions and timers. At MemoryExhausted, the next ones wait in proportion. The caller holds
-// the lock.
+// ChargeReserve counts the partitions and timers that a worker has added. The caller holds the lock.
 func (e *Engine) ChargeReserve(entities int) {
-	if g := &e.memory; entities > 0 && e.MemoryLevel() == MemoryExhausted {
-		g.reserveAt = max(g.reserveAt, e.Now()-recheckAfter) + int64(entities)*reserveInterval
+	if e.MemoryLevel() == MemoryExhausted {
+		e.memory.workers.charge(entities, e.Now())
 	}
 }
 
-// TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. A batch of any size
-// gets its turn. The caller holds the lock.
+// TakeReserve reports whether acknowledged messages may add partitions now, at MemoryExhausted. The caller holds the
+// lock.
 func (e *Engine) TakeReserve(partitions int) bool {
-	if e.Now() < e.memory.reserveAt {
+	now := e.Now()
+	if !e.memory.background.allows(now) {
 		return false
 	}
-	e.ChargeReserve(partitions)
+	e.memory.background.charge(partitions, now)
 	return true
 }

@@ -186,13 +186,17 @@ const (
 )
 
 // survey finds the runs of some files in the partitions. The result is empty if the runs take too
-// little memory to be worth a join, which is a quarter of the size of a file.
+// little memory to be worth a join, which is a quarter of the size of a file, or a sixteenth of a small memory limit.
 func (s *Store) survey(files []queend.FileID, scope surveyScope) *survey {
 	runs := int64(0)
 	for _, id := range files {
 		runs += int64(s.State.Catalog.Files[id].Runs)
 	}
-	if runs*runMemory < s.Config.SegmentBytes/4 {
+	worth := s.Config.SegmentBytes / 4
+	if s.Config.MemoryBytes > 0 {
+		worth = min(worth, s.Config.MemoryBytes/16)
+	}
+	if runs*runMemory < worth {
 		return &survey{}
 	}
 	return s.findRuns(files, scope)

@@ -26,12 +26,13 @@ const (
 // rules before it have found.
 func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
-		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.messageFailing, e.tooManyOpen, e.jobsFailing,
+		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.shortOfMemory,
+		e.messageFailing, e.tooManyOpen, e.jobsFailing,
 		e.leasesExpiring, e.messageUnacked, e.jobUnacked, e.jobRunning, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.jobsDelayed, e.behindJobs, e.processingDelayed, e.windowOpen, e.suspected,
 		e.keyPaused, e.atRate, e.atConcurrency,
-		e.queueFull, e.pushesSpooled, e.shortOfMemory,
+		e.queueFull, e.pushesSpooled,
 		e.removedUnconsumed, e.immediateRetries, e.noBucket, e.filtered, e.healthy,
 	} {
 		if f := rule(found); f != nil {

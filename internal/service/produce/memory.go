@@ -20,12 +20,13 @@ func (p *PushPlan) CheckMemory() error {
 	passes := p.rec.Drains && len(p.targets.all) <= max(maxDrainingTargets, allowance)
 	entities := 0
 	var refused *target
+	var unconsumed map[*state.Queue]int
 	for _, tg := range p.targets.all {
 		entities += len(tg.delayed)
 		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
 			entities++
-			if err := p.svc.CheckUnconsumed(tg.queue.live, entities); err != nil {
-				return err
+			if engine.AwaitsScheduler(tg.queue.live) {
+				unconsumed = countOneMore(unconsumed, tg.queue.live)
 			}
 		}
 		overflows := exhausted && len(tg.items) > 0 && !passes
@@ -36,6 +37,25 @@ func (p *PushPlan) CheckMemory() error {
 	}
 	if refused != nil {
 		return p.svc.GrowthRefusal(refused.queue.name, entities)
+	}
+	return p.svc.checkUnconsumed(unconsumed)
+}
+
+// countOneMore allocates the map on first use, because few pushes need it.
+func countOneMore(counts map[*state.Queue]int, q *state.Queue) map[*state.Queue]int {
+	if counts == nil {
+		counts = map[*state.Queue]int{}
+	}
+	counts[q]++
+	return counts
+}
+
+// checkUnconsumed applies Engine.CheckUnconsumed to the new partitions of each queue.
+func (svc *Service) checkUnconsumed(added map[*state.Queue]int) error {
+	for q, partitions := range added {
+		if err := svc.CheckUnconsumed(q, partitions); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -118,7 +138,7 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 	for part := range slices.Chunk(items, PartItems) {
 		svc.Locked(func() {
 			var q *state.Queue
-			for i := 0; i < len(part) && err == nil; i++ {
+			for i := range part {
 				it := &part[i]
 				if q == nil || q.Name != it.Queue {
 					q = svc.State.Queue(tenant, it.Queue)
@@ -130,12 +150,15 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 				if key := (partKey{queue: it.Queue, partition: name}); !exists && !seen[key] {
 					seen[key] = true
 					added[q]++
-					err = svc.CheckUnconsumed(q, added[q])
 				}
 			}
+			err = svc.checkUnconsumed(added)
 		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // expectedPartition is partitionFor without a plan. The first partition of a pool stands for one that is chosen by

@@ -34,7 +34,11 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 	case "push_maintenance":
 		return []suggestion{{"To turn it off", a.r.commandLine("maintenance", []string{"-push", "off"})}}
 	case "memory":
-		return []suggestion{{"To see which queues have many partitions", a.r.commandLine("queues", nil)}}
+		return []suggestion{
+			{"To see which queues have many partitions", a.r.commandLine("queues", nil)},
+			{"To see which have many timers", a.r.commandLine("timer list", nil)},
+			{"To see the dead letters", a.r.commandLine("dlq list", nil)},
+		}
 	case "paused":
 		return []suggestion{a.onGroup("To resume it", "resume")}
 	case "damaged":
