@@ -179,7 +179,10 @@ func TestQueuesWithoutAConsumerShareTheirRoomA20(t *testing.T) {
 	m.must(m.pushing(itemsInPartitions(series("o", room-100)...)...)())
 	m.must(m.pushing(append(itemsOfQueue("plain", series("p", 200)...), itemsInPartitions("last")...)...)())
 	assert.ErrorContains(t, m.pushing(itemsOfQueue("q2", series("o", 5000)...)...)(), "start a consumer")
+	m.must(m.pushing(itemsOfQueue("q2", series("few", 200)...)...)())
+	m.fill(80, "full")
 	m.pop(1)
+	m.fill(10, "ok")
 	m.must(m.pushing(itemsOfQueue("q2", series("o", 5000)...)...)())
 }
 

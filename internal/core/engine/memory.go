@@ -51,6 +51,7 @@ type memoryGate struct {
 
 	// The state lock guards the rest.
 	dead                map[queend.QueueID]deadGrowth
+	awaiting            awaitingQueues
 	workers, background reservePace // apart, because workers ask far more often
 }
 
@@ -92,6 +93,16 @@ func (e *Engine) MemoryLevel() MemoryLevel {
 		level = max(level, e.Replica.PeerMemory.Load())
 	}
 	return min(MemoryLevel(level), MemoryExhausted)
+}
+
+// tightestMemory is Memory, unless another member has a higher level. That member holds the same state and does not
+// say what its budget is, so the state is taken to fill it up to the mark of some level.
+func (e *Engine) tightestMemory(assumed MemoryLevel) MemoryStatus {
+	m := e.Memory()
+	if e.MemoryLevel() > m.Level {
+		m.Budget = min(m.Budget, max(m.Used*100/memoryMarks[assumed], 1))
+	}
+	return m
 }
 
 func (e *Engine) setMemoryUsed(bytes int64) {

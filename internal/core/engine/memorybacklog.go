@@ -61,65 +61,6 @@ func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Parti
 	return nil
 }
 
-// unconsumedRoom is how many partitions a queue may have until its first group comes. The queues that await a
-// scheduler share the room between MemoryFull and MemoryExhausted.
-func (e *Engine) unconsumedRoom(q *state.Queue) int {
-	room := int(e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]) / trackedBytes)
-	for _, other := range e.State.Queues {
-		if other != q && AwaitsScheduler(other) {
-			room -= other.Busy()
-		}
-	}
-	return max(room, fewTracked)
-}
-
-func (e *Engine) fitsUnconsumed(q *state.Queue, partitions int) bool {
-	return e.Memory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
-}
-
-// admitsFirstGroup reports whether the first group of a queue may use the room that was kept for it, also beyond
-// MemoryExhausted. Nothing else could drain the queue.
-func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
-	if !isScheduled(q, group) || q.Busy() <= fewTracked || e.Memory().Budget == 0 {
-		return true // a limit tracks the partitions already
-	}
-	key, m := trackerKey{q.ID, group}, e.assumedMemory()
-	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
-	if !e.fitsUnconsumed(q, q.Busy()) || m.Used+needed > max(m.Budget, e.Config.MemoryBytes/4*3) {
-		return false
-	}
-	e.promise(key, q.Busy())
-	return true
-}
-
-// AwaitsScheduler reports whether a queue, which may be nil, has no active group, and the first may need a scheduler.
-func AwaitsScheduler(q *state.Queue) bool {
-	if q == nil {
-		return false
-	}
-	scheduled := q.Options.Scheduled() || len(q.Flows) > 0
-	return scheduled && !q.HasActiveGroup()
-}
-
-// CheckUnconsumed refuses new partitions that the first consumer of a queue would have no memory for.
-func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
-	if !AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()+partitions) {
-		return nil
-	}
-	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to schedule "+
-		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom(q)))
-}
-
-// checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
-func (e *Engine) checkFirstScheduler(q *state.Queue) error {
-	if q.HasActiveGroup() || AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()) {
-		return nil
-	}
-	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer and %d partitions, and the broker's memory "+
-		"has room to schedule only %d for its first one; start a consumer before you turn on priorities, parallel "+
-		"delivery or a flow policy", q.Name, q.Busy(), e.unconsumedRoom(q)))
-}
-
 // CheckGroupGone checks the deletion of a group. Without any, a limit counts all retained messages.
 func (e *Engine) CheckGroupGone(g *state.Group) error {
 	if !g.Popped || !g.Queue.Options.Limited() {
@@ -213,19 +154,10 @@ func (e *Engine) promisedBesides(own trackerKey) (entries int) {
 	return entries
 }
 
-// assumedMemory is Memory, unless another member has less room. That member does not say how much, so the usage is
-// taken to be at the end of its level.
-func (e *Engine) assumedMemory() MemoryStatus {
-	m := e.Memory()
-	if level := e.MemoryLevel(); level > m.Level {
-		m.Used = m.Budget / 100 * memoryMarks[level+1]
-	}
-	return m
-}
-
 // trackingRoom returns how many entries fit, besides those that are promised to others.
 func (e *Engine) trackingRoom(own trackerKey) int {
-	return max(e.assumedMemory().room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
+	m := e.tightestMemory(e.MemoryLevel() + 1)
+	return max(m.room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
 }
 
 // estimate counts the partitions with messages that meet a condition, from a sample.

@@ -39,11 +39,7 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 	if peerSpent || tooSoon {
 		return 0
 	}
-	m := e.Memory()
-	if level := e.MemoryLevel(); level > m.Level { // another member has less room, and does not say how much
-		m.Used = m.Budget / 100 * memoryMarks[level]
-	}
-	return m.roomBelow(memorySpent)
+	return e.tightestMemory(e.MemoryLevel()).roomBelow(memorySpent)
 }
 
 // ChargeReserve counts the partitions and timers that a worker has added. The caller holds the lock.

@@ -37,7 +37,7 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{
 			{"To see which queues have many partitions", a.r.commandLine("queues", nil)},
 			{"To see which have many timers", a.r.commandLine("timer list", nil)},
-			{"To see the dead letters", a.r.commandLine("dlq list", nil)},
+			{"To see the dead letters of this queue", a.r.commandLine("dlq list", nil, a.Queue)},
 		}
 	case "paused":
 		return []suggestion{a.onGroup("To resume it", "resume")}

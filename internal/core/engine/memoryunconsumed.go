@@ -1,0 +1,90 @@
+package engine
+
+import (
+	"fmt"
+
+	"queend/internal/core/state"
+)
+
+// Only its first consumer can drain a queue, so the memory for that consumer's scheduler is kept free: the room between
+// MemoryFull and MemoryExhausted, which all such queues share (A20). The callers of these checks hold the lock.
+
+// awaitingQueues caches the queues that await a scheduler, so that no push walks over all.
+type awaitingQueues struct {
+	queues []*state.Queue
+	until  int64
+}
+
+func (e *Engine) keptRoom() int {
+	return int(e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]) / trackedBytes)
+}
+
+// unconsumedRoom is how many partitions a queue may have until its first group comes.
+func (e *Engine) unconsumedRoom(q *state.Queue) int {
+	cache := &e.memory.awaiting
+	if now := e.Now(); now >= cache.until {
+		*cache = awaitingQueues{until: now + state.Second}
+		for _, other := range e.State.Queues {
+			if AwaitsScheduler(other) {
+				cache.queues = append(cache.queues, other)
+			}
+		}
+	}
+	room := e.keptRoom()
+	for _, other := range cache.queues {
+		if other != q && AwaitsScheduler(other) {
+			room -= other.Busy()
+		}
+	}
+	return max(room, fewTracked)
+}
+
+func (e *Engine) fitsUnconsumed(q *state.Queue, partitions int) bool {
+	return e.Memory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
+}
+
+// admitsFirstGroup reports whether the first group of a queue may use the kept room, also beyond MemoryExhausted.
+func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
+	if !isScheduled(q, group) || q.Busy() <= fewTracked || e.Memory().Budget == 0 {
+		return true // a limit tracks the partitions already
+	}
+	key, m := trackerKey{q.ID, group}, e.tightestMemory(e.MemoryLevel())
+	ceiling := m.Budget
+	if m.Budget == e.Memory().Budget { // the caches of a small broker have room to spare
+		ceiling = max(ceiling, e.Config.MemoryBytes/4*3)
+	}
+	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
+	if q.Busy() > e.keptRoom() || m.Used+needed > ceiling {
+		return false
+	}
+	e.promise(key, q.Busy())
+	return true
+}
+
+// AwaitsScheduler reports whether a queue, which may be nil, has no active group, and the first may need a scheduler.
+func AwaitsScheduler(q *state.Queue) bool {
+	if q == nil {
+		return false
+	}
+	scheduled := q.Options.Scheduled() || len(q.Flows) > 0
+	return scheduled && !q.HasActiveGroup()
+}
+
+// CheckUnconsumed refuses new partitions that the first consumer of a queue would have no memory for.
+func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
+	if !AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()+partitions) {
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to schedule "+
+		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom(q)))
+}
+
+// checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
+func (e *Engine) checkFirstScheduler(q *state.Queue) error {
+	if q.HasActiveGroup() || AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()) {
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer and %d partitions, and the broker's memory "+
+		"has room to schedule only %d for its first one; start a consumer before you turn on priorities, parallel "+
+		"delivery or a flow policy", q.Name, q.Busy(), e.unconsumedRoom(q)))
+}
