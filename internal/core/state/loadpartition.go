@@ -54,6 +54,11 @@ func errNoQueue(id queend.PartitionID) error {
 	return fmt.Errorf("%w: partition %d is of no queue", codec.ErrDamagedRecord, id)
 }
 
+func errRenamed(id queend.PartitionID, name, before string) error {
+	return fmt.Errorf("%w: partition %d is called %q, and %q in the file before",
+		codec.ErrDamagedRecord, id, name, before)
+}
+
 // adoptPartition adds a loaded partition, or replaces that of an earlier file.
 func (s *State) adoptPartition(p *Partition) error {
 	old := s.Partitions.Get(p.ID)
@@ -62,8 +67,7 @@ func (s *State) adoptPartition(p *Partition) error {
 		return nil
 	}
 	if !p.sameIdentity(old) {
-		return fmt.Errorf("%w: partition %d is called %q, and %q in the file before",
-			codec.ErrDamagedRecord, p.ID, p.Name, old.Name)
+		return errRenamed(p.ID, p.Name, old.Name)
 	}
 	*old = *p
 	s.dropAttachments(p) // the current ones follow this entry

@@ -60,20 +60,45 @@ func (b *recordBlock) wellFormed() bool {
 // rewrite makes the block hold the partitions of a mask. It encodes those that have an object, and copies the others.
 // It returns buf for the next call.
 func (b *recordBlock) rewrite(buf []byte, mask uint64, objects *[PageSize]*Partition) []byte {
+	buf = assemble(buf, mask, func(buf []byte, slot queend.PartitionID) []byte {
+		if p := objects[slot]; p != nil {
+			return p.appendRecord(buf, b.base)
+		}
+		return append(buf, b.record(slot)...)
+	})
+	b.mask = mask
+	if b.data != string(buf) { // a partition that was only read gives the same record
+		b.data = string(buf)
+	}
+	return buf
+}
+
+// overlay makes the block hold the records of a later one, and those of its own in a mask that the later one lacks. If
+// there are any such, both must have the same base. It returns buf for the next call.
+func (b *recordBlock) overlay(buf []byte, mask uint64, later *recordBlock) []byte {
+	if mask&^later.mask == 0 {
+		*b = *later
+		return buf
+	}
+	mask |= later.mask
+	buf = assemble(buf, mask, func(buf []byte, slot queend.PartitionID) []byte {
+		if later.mask&(1<<slot) != 0 {
+			return append(buf, later.record(slot)...)
+		}
+		return append(buf, b.record(slot)...)
+	})
+	b.mask, b.data = mask, string(buf)
+	return buf
+}
+
+// assemble overwrites buf with the data of a block.
+func assemble(buf []byte, mask uint64, appendRecord func(buf []byte, slot queend.PartitionID) []byte) []byte {
 	buf = append(buf[:0], make([]byte, bits.OnesCount64(mask)*positionSize)...)
 	rank := 0
 	for slot := range InPage(0, mask) {
 		binary.LittleEndian.PutUint32(buf[rank*positionSize:], uint32(len(buf)))
 		rank++
-		if p := objects[slot]; p != nil {
-			buf = p.appendRecord(buf, b.base)
-		} else {
-			buf = append(buf, b.record(slot)...)
-		}
-	}
-	b.mask = mask
-	if b.data != string(buf) { // a partition that was only read gives the same record
-		b.data = string(buf)
+		buf = appendRecord(buf, slot)
 	}
 	return buf
 }

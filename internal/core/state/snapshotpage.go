@@ -2,7 +2,6 @@ package state
 
 import (
 	"fmt"
-	"math/bits"
 
 	"queend"
 	"queend/internal/base/codec"
@@ -76,27 +75,57 @@ func (s *State) loadPage(d *codec.Decoder) error {
 	if d.Err != nil {
 		return d.Err
 	}
-	isNew := t.page(page.first) == nil
+	old := t.page(page.first)
+	if old == nil {
+		old = &partitionPage{first: page.first}
+		t.addPage(old)
+	}
+	if !old.takesRecordsOf(page) {
+		return s.adoptEach(page)
+	}
 	for id := range InPage(page.first, page.live) {
 		queue, name := page.identity(id)
-		q := t.queue(queue)
-		if q == nil {
+		_, bit := PageOf(id)
+		switch q := t.queue(queue); {
+		case q == nil:
 			return errNoQueue(id)
-		}
-		if isNew {
+		case old.live&bit == 0:
 			q.list(id, name)
-			continue
+			t.count++
+			t.packed++
+		default:
+			if oldQueue, oldName := old.identity(id); oldQueue != queue || oldName != name {
+				return errRenamed(id, name, oldName)
+			}
+		}
+	}
+	t.buffer = old.records.overlay(t.buffer, old.packed, &page.records)
+	old.live |= page.live
+	old.packed |= page.live
+	old.fragmented &^= page.live // Derive sets it again
+	return nil
+}
+
+// takesRecordsOf reports whether the records of a later checkpoint can replace those of a page as they are. Merges move
+// the runs of most partitions, so unpacking them all would double the time of a start.
+func (page *partitionPage) takesRecordsOf(later *partitionPage) bool {
+	onlyRecords := page.live&later.live&^(page.packed&^page.attached) == 0
+	sameBase := page.packed&^later.live == 0 || page.records.base == later.records.base
+	return onlyRecords && sameBase
+}
+
+// adoptEach loads the partitions of a page as objects.
+func (s *State) adoptEach(page *partitionPage) error {
+	t := &s.Partitions
+	for id := range InPage(page.first, page.live) {
+		if queue, _ := page.identity(id); t.queue(queue) == nil {
+			return errNoQueue(id)
 		}
 		p := t.copyOf(page, id)
 		p.isCopy = false
 		if err := s.adoptPartition(p); err != nil {
 			return err
 		}
-	}
-	if isNew {
-		t.addPage(page)
-		t.count += bits.OnesCount64(page.live)
-		t.packed += bits.OnesCount64(page.live)
 	}
 	return t.malformed
 }

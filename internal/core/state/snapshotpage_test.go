@@ -82,6 +82,31 @@ func TestACheckpointIsReadAgainOnlyIfItsOtherEntriesAreTooLargeToKeep(t *testing
 	}
 }
 
+func TestALaterCheckpointReplacesRecordsWithoutUnpackingThem(t *testing.T) {
+	s := finishedOrders(3 * PageSize)
+	packAll(s)
+	save := func(full bool) []byte {
+		defer s.EndSnapshot(true)
+		entries := s.BeginSnapshot()
+		s.SavePages()
+		rest := s.WalkSnapshot(full, WalkStep, func(more []byte) { entries = append(entries, more...) })
+		return append(entries, rest...)
+	}
+	base := save(true)
+	pushFlushed(s, PageSize+3)
+	addOrder(s, 1)
+	packAll(s)
+	delta := save(false)
+	loaded := loadChain(t, base)
+	loaded.tracker.epoch, loaded.underived = loadedEpoch, true
+	for _, entry := range pageEntries(delta) {
+		assert.NilError(t, loaded.LoadEntry(entry))
+	}
+	assert.Equal(t, len(pageEntries(delta)), 2)
+	assert.Equal(t, loaded.Partitions.Packed(), s.Partitions.Len())
+	assert.Equal(t, describeOrders(t, loadChain(t, base, delta)), describeOrders(t, s))
+}
+
 // examplePage returns a state and its only page entry, which has a gap, cold runs and every form of cursor.
 func examplePage() (s *State, entry []byte) {
 	s = finishedOrders(3)
