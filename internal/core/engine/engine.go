@@ -128,7 +128,7 @@ func (e *Engine) append(rec *state.Record) queend.LSN {
 	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
 	e.State.ApplyRecord(rec.Encoder.Buf)
 	e.notePeriod(before)
-	e.noteGrowth()
+	e.noteGrowth(rec.Encoder.Buf)
 	if e.State.IndexPending() {
 		e.wakeTimerLoop()
 	}

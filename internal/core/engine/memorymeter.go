@@ -15,7 +15,8 @@ const (
 	usualEntityBytes = 512     // predicts the growth between two collections
 	largeEntityBytes = 4 << 10 // an upper bound for the size of one entity
 
-	entitiesPerCheck = 1024 // this many new ones start a check early
+	entitiesPerCheck = 1024    // this many new ones start a check early
+	bytesPerCount    = 4 << 10 // of records between two counts, so that few small requests pay for one
 
 	// An idle process collects garbage only every two minutes, so a measurement that is in doubt is repeated.
 	recheckAfter  = 5 * state.Second
@@ -27,6 +28,7 @@ type growth struct {
 	timers, deadLetters, partitions, unpacked gauge
 
 	rises     int64 // the sum of the rises of those
+	uncounted int   // bytes of records
 	signalled int64 // the count when MemorySignal was last notified
 }
 
@@ -51,8 +53,13 @@ func (g *growth) count(s *state.State) int64 {
 
 // noteGrowth starts a check early, because clients can fill a small memory within its interval. The caller holds
 // the lock.
-func (e *Engine) noteGrowth() {
+func (e *Engine) noteGrowth(record []byte) {
 	g := &e.memory.growth
+	g.uncounted += len(record)
+	if g.uncounted < bytesPerCount {
+		return
+	}
+	g.uncounted = 0
 	if added := g.count(e.State); added-g.signalled >= entitiesPerCheck {
 		g.signalled = added
 		Notify(e.MemorySignal)

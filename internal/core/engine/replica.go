@@ -73,7 +73,7 @@ func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {
 	}
 	e.NoteApplied(lsn)
 	e.notePeriod(before)
-	e.noteGrowth()
+	e.noteGrowth(rec)
 	e.CatchUp()
 	if e.State.IndexPending() {
 		e.wakeTimerLoop()

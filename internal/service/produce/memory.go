@@ -16,17 +16,20 @@ const maxDrainingTargets = 1000
 // nothing.
 func (p *PushPlan) CheckMemory() error {
 	exhausted := p.svc.MemoryLevel() == engine.MemoryExhausted
+	if !exhausted && !slices.ContainsFunc(p.targets.all, (*target).addsEntities) {
+		return nil // the usual case
+	}
 	allowance := p.svc.AllowanceFor(p.rec)
 	passes := p.rec.Drains && len(p.targets.all) <= max(maxDrainingTargets, allowance)
 	entities := 0
 	var refused *target
-	var unconsumed map[*state.Queue]int
+	unconsumed := map[*state.Queue]int{}
 	for _, tg := range p.targets.all {
 		entities += len(tg.delayed)
 		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
 			entities++
 			if engine.AwaitsScheduler(tg.queue.live) {
-				unconsumed = countOneMore(unconsumed, tg.queue.live)
+				unconsumed[tg.queue.live]++
 			}
 		}
 		overflows := exhausted && len(tg.items) > 0 && !passes
@@ -39,15 +42,6 @@ func (p *PushPlan) CheckMemory() error {
 		return p.svc.GrowthRefusal(refused.queue.name, entities)
 	}
 	return p.svc.checkUnconsumed(unconsumed)
-}
-
-// countOneMore allocates the map on first use, because few pushes need it.
-func countOneMore(counts map[*state.Queue]int, q *state.Queue) map[*state.Queue]int {
-	if counts == nil {
-		counts = map[*state.Queue]int{}
-	}
-	counts[q]++
-	return counts
 }
 
 // checkUnconsumed applies Engine.CheckUnconsumed to the new partitions of each queue.
@@ -81,6 +75,8 @@ func (p *PushPlan) CheckMemoryReserve() error {
 }
 
 func (tg *target) createsPartition() bool { return tg.live == nil && len(tg.items) > 0 }
+
+func (tg *target) addsEntities() bool { return tg.createsPartition() || len(tg.delayed) > 0 }
 
 // inDefaultPool reports whether a partition takes the messages of a queue that name none. Those partitions are
 // bounded in number, and an idle queue loses them (R94), so the gate lets them return. q may be nil.
