@@ -87,7 +87,8 @@ func TestNoChangeLocksTheFirstConsumerOutA20(t *testing.T) {
 		},
 		func() error {
 			settings := []Setting{{Name: "delivery", Text: "parallel"}}
-			return errorOnly(m.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Settings: settings}))
+			request := Configure{Tenant: DefaultTenant, Queue: "q", Settings: settings}
+			return errorOnly(m.b.Configure(t.Context(), request))
 		},
 	}
 	for _, change := range changes {
