@@ -107,7 +107,7 @@ func (s *State) loadPage(d *codec.Decoder) error {
 }
 
 // takesRecordsOf reports whether the records of a later checkpoint can replace those of a page as they are. Merges move
-// the runs of most partitions, so unpacking them all would double the time of a start.
+// the runs of most partitions, and a start should not have to unpack all those.
 func (page *partitionPage) takesRecordsOf(later *partitionPage) bool {
 	onlyRecords := page.live&later.live&^(page.packed&^page.attached) == 0
 	sameBase := page.packed&^later.live == 0 || page.records.base == later.records.base
