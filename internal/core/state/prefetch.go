@@ -25,6 +25,21 @@ func Prefetch(parts []*Partition) (sum int64) {
 	return sum
 }
 
+// touch reads the pages of some partitions, and then their slots.
+func (t *PartitionTable) touch(ids []queend.PartitionID) (sum int64) {
+	for _, id := range ids {
+		if page := *t.cached(id); page != nil {
+			sum += int64(page.first)
+		}
+	}
+	for _, id := range ids {
+		if page := *t.cached(id); page != nil && page.objects != nil && page.objects.unpacked[id%PageSize] != nil {
+			sum++
+		}
+	}
+	return sum
+}
+
 // touchHeads reads the fields of partitions. It has no branch, which the processor could predict wrongly.
 func touchHeads(parts []*Partition) (sum int64) {
 	for _, p := range parts {
@@ -75,11 +90,16 @@ func (s *State) prefetchIn(x *PartitionIndex, n int, hash func(i int) uint64) (s
 	for _, h := range hashes[:n] {
 		sum += x.touch(h)
 	}
-	parts := make([]*Partition, 0, PrefetchStep)
+	ids := make([]queend.PartitionID, 0, PrefetchStep)
 	for _, h := range hashes[:n] {
 		for id := range x.all(h) {
-			parts = append(parts, s.Partitions.Get(id))
+			ids = append(ids, id)
 		}
+	}
+	sum += s.Partitions.touch(ids)
+	parts := make([]*Partition, 0, PrefetchStep)
+	for _, id := range ids {
+		parts = append(parts, s.Partitions.Get(id))
 	}
 	sum += touchHeads(parts)
 	for _, p := range parts {
