@@ -194,3 +194,14 @@ func TestAFirstConsumerCannotExceedTheLimitA20(t *testing.T) {
 	m.fill(100, "exhausted")
 	m.wantCode(errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1})), CodeMemoryFull)
 }
+
+func TestQueuesThatGainSchedulersTogetherShareTheRoomA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.fill(10, "ok")
+	names := series("o", int(m.b.Health().Memory.Budget/5/800)-100)
+	m.must(m.pushing(itemsOfQueue("q", names...)...)())
+	m.must(m.pushing(itemsOfQueue("q2", names...)...)())
+	m.settings("q", "priorities=true")
+	request := Configure{Tenant: DefaultTenant, Queue: "q2", Settings: []Setting{{Name: "delivery", Text: "parallel"}}}
+	assert.ErrorContains(t, errorOnly(m.b.Configure(t.Context(), request)), "start a consumer before")
+}

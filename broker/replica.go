@@ -129,12 +129,17 @@ func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Sto
 // MemoryLevel says how near the state is to the end of its memory. A higher level is nearer.
 type MemoryLevel = engine.MemoryLevel
 
-// MemoryLevel returns the level of this member's own memory. It may be called at any time.
-func (r *Replica) MemoryLevel() MemoryLevel { return r.engine.ReportedMemory() }
+// Memory returns the level of this member's own memory, and its budget in bytes, or 0 without a limit. It may be called
+// at any time.
+func (r *Replica) Memory() (level MemoryLevel, budget int64) {
+	return r.engine.ReportedMemory(), r.engine.Memory().Budget
+}
 
-// SetPeerMemory makes the highest level of the other voters apply here too. It may be called at any time.
-func (r *Replica) SetPeerMemory(level MemoryLevel) {
+// SetPeerMemory makes the highest level and the smallest budget of the other voters apply here too. It may be called at
+// any time.
+func (r *Replica) SetPeerMemory(level MemoryLevel, budget int64) {
 	r.engine.Replica.PeerMemory.Store(int32(level))
+	r.engine.Replica.PeerBudget.Store(budget)
 }
 
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -68,4 +70,26 @@ func TestWorkersUseTheReserveOfTheVoterWithTheLeastMemory(t *testing.T) {
 	restartWith(920 << 30)
 	eventually(t, "the worker passes", func() bool { return forward() == nil })
 	assert.Assert(t, cmp.Contains(b.Health().MemoryWarning, "is exhausted"))
+}
+
+func TestAQueueWithoutAConsumerFitsTheVoterWithTheLeastMemory(t *testing.T) {
+	c := startCluster(t, func(testCluster) {})
+	_, b := c.leader()
+	small := c.follower()
+	small.stop()
+	small.config.Broker.MemoryBytes = 16 << 20
+	small.config.Broker.MeasureHeap = func(bool) (int64, uint64) { return 1 << 20, 1 }
+	small.start()
+	items := make([]broker.PushItem, 5000)
+	for i := range items {
+		items[i] = broker.PushItem{Queue: "q", Partition: strconv.Itoa(i)}
+	}
+	_, err := b.Push(t.Context(), broker.DefaultTenant, nil, items)
+	assert.NilError(t, err)
+	refuses := func(priorities bool) bool {
+		settings := []broker.Setting{{Name: "priorities", Bool: priorities}}
+		_, err := b.Configure(t.Context(), broker.Configure{Tenant: broker.DefaultTenant, Queue: "q", Settings: settings})
+		return err != nil && strings.Contains(err.Error(), "start a consumer before")
+	}
+	eventually(t, "the leader refuses", func() bool { return !refuses(false) && refuses(true) })
 }

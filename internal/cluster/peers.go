@@ -27,7 +27,9 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
-	memory broker.MemoryLevel // from its last report with a loaded broker
+	// From its last report with a loaded broker.
+	memory broker.MemoryLevel
+	budget int64
 
 	storing, applying pace // also kept for this member itself
 

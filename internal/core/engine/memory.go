@@ -95,12 +95,14 @@ func (e *Engine) MemoryLevel() MemoryLevel {
 	return min(MemoryLevel(level), MemoryExhausted)
 }
 
-// tightestMemory is Memory, unless another member has a higher level. That member holds the same state and does not
-// say what its budget is, so the state is taken to fill it up to the mark of some level.
-func (e *Engine) tightestMemory(assumed MemoryLevel) MemoryStatus {
+// tightestMemory is Memory with the smallest budget of the voters.
+func (e *Engine) tightestMemory() MemoryStatus {
 	m := e.Memory()
-	if e.MemoryLevel() > m.Level {
-		m.Budget = min(m.Budget, max(m.Used*100/memoryMarks[assumed], 1))
+	if e.Replica == nil {
+		return m
+	}
+	if peer := e.Replica.PeerBudget.Load(); peer > 0 && (m.Budget == 0 || peer < m.Budget) {
+		m.Budget = peer
 	}
 	return m
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/core/state"
 )
 
 func TestTheVoterWithTheLeastMemoryBoundsTheRoom(t *testing.T) {
@@ -13,9 +15,11 @@ func TestTheVoterWithTheLeastMemoryBoundsTheRoom(t *testing.T) {
 	e.memory.budget.Store(100 * used)
 	assert.Assert(t, e.trackingRoom(trackerKey{})*trackedBytes > 80*used)
 
-	e.Replica.PeerMemory.Store(int32(MemoryHigh)) // its budget may be as small as 1,000 MiB
+	e.Replica.PeerBudget.Store(1000 << 20)
 	assert.Equal(t, e.trackingRoom(trackerKey{}), 200<<20/trackedBytes)
+	assert.Equal(t, e.keptRoom(), 200<<20/trackedBytes)
 
-	e.Replica.PeerMemory.Store(int32(MemoryFull))
+	e.Replica.PeerBudget.Store(used)
 	assert.Equal(t, e.trackingRoom(trackerKey{}), fewTracked)
+	assert.Assert(t, e.AllowanceFor(&state.Record{Drains: true}) > 0, "the member has not reported a spent reserve")
 }

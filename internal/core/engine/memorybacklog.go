@@ -156,8 +156,7 @@ func (e *Engine) promisedBesides(own trackerKey) (entries int) {
 
 // trackingRoom returns how many entries fit, besides those that are promised to others.
 func (e *Engine) trackingRoom(own trackerKey) int {
-	m := e.tightestMemory(e.MemoryLevel() + 1)
-	return max(m.room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
+	return max(e.tightestMemory().room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
 }
 
 // estimate counts the partitions with messages that meet a condition, from a sample.
@@ -174,7 +173,7 @@ func (e *Engine) estimate(q *state.Queue, meets func(*state.Partition) bool) (pa
 
 // checkTracked checks that some partitions can get an entry in each of some trackers.
 func (e *Engine) checkTracked(q *state.Queue, group string, trackers int, gains func(*state.Partition) bool) error {
-	if e.Memory().Budget == 0 || trackers*q.ByName.Len() <= fewTracked {
+	if e.tightestMemory().Budget == 0 || trackers*q.ByName.Len() <= fewTracked {
 		return nil
 	}
 	key, partitions := trackerKey{q.ID, group}, e.estimate(q, gains)

@@ -16,7 +16,7 @@ const (
 	largeEntityBytes = 4 << 10 // an upper bound for the size of one entity
 
 	entitiesPerCheck = 1024    // this many new ones start a check early
-	bytesPerCount    = 4 << 10 // of records between two counts, so that few small requests pay for one
+	bytesPerCount    = 4 << 10 // entities are counted once in this many bytes of log, to spare small requests
 
 	// An idle process collects garbage only every two minutes, so a measurement that is in doubt is repeated.
 	recheckAfter  = 5 * state.Second

@@ -39,7 +39,9 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 	if peerSpent || tooSoon {
 		return 0
 	}
-	return e.tightestMemory(e.MemoryLevel()).roomBelow(memorySpent)
+	tightest := e.tightestMemory() // its reserve counts as unused, because that member reports when it is spent
+	tightest.Used = min(tightest.Used, tightest.Budget/100*memoryMarks[MemoryExhausted])
+	return min(e.Memory().roomBelow(memorySpent), tightest.roomBelow(memorySpent))
 }
 
 // ChargeReserve counts the partitions and timers that a worker has added. The caller holds the lock.

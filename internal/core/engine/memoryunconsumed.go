@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"queend"
 	"queend/internal/core/state"
 )
 
@@ -11,12 +12,13 @@ import (
 
 // awaitingQueues caches the queues that await a scheduler, so that no push walks over all.
 type awaitingQueues struct {
-	queues []*state.Queue
+	queues []queend.QueueID
 	until  int64
 }
 
 func (e *Engine) keptRoom() int {
-	return int(e.Memory().Budget / 100 * (memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]) / trackedBytes)
+	percent := memoryMarks[MemoryExhausted] - memoryMarks[MemoryFull]
+	return int(e.tightestMemory().Budget / 100 * percent / trackedBytes)
 }
 
 // unconsumedRoom is how many partitions a queue may have until its first group comes.
@@ -26,13 +28,13 @@ func (e *Engine) unconsumedRoom(q *state.Queue) int {
 		*cache = awaitingQueues{until: now + state.Second}
 		for _, other := range e.State.Queues {
 			if AwaitsScheduler(other) {
-				cache.queues = append(cache.queues, other)
+				cache.queues = append(cache.queues, other.ID)
 			}
 		}
 	}
 	room := e.keptRoom()
-	for _, other := range cache.queues {
-		if other != q && AwaitsScheduler(other) {
+	for _, id := range cache.queues {
+		if other := e.State.Queues[id]; other != q && AwaitsScheduler(other) {
 			room -= other.Busy()
 		}
 	}
@@ -40,18 +42,18 @@ func (e *Engine) unconsumedRoom(q *state.Queue) int {
 }
 
 func (e *Engine) fitsUnconsumed(q *state.Queue, partitions int) bool {
-	return e.Memory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
+	return e.tightestMemory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
 }
 
 // admitsFirstGroup reports whether the first group of a queue may use the kept room, also beyond MemoryExhausted.
 func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
-	if !isScheduled(q, group) || q.Busy() <= fewTracked || e.Memory().Budget == 0 {
+	key, m := trackerKey{q.ID, group}, e.tightestMemory()
+	if !isScheduled(q, group) || q.Busy() <= fewTracked || m.Budget == 0 {
 		return true // a limit tracks the partitions already
 	}
-	key, m := trackerKey{q.ID, group}, e.tightestMemory(e.MemoryLevel())
 	ceiling := m.Budget
-	if m.Budget == e.Memory().Budget { // the caches of a small broker have room to spare
-		ceiling = max(ceiling, e.Config.MemoryBytes/4*3)
+	if own := e.Memory().Budget; own > 0 { // the caches of a small broker have room to spare
+		ceiling = max(ceiling, m.Budget/100*(75*e.Config.MemoryBytes/own))
 	}
 	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
 	if q.Busy() > e.keptRoom() || m.Used+needed > ceiling {
@@ -81,7 +83,11 @@ func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
 
 // checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
 func (e *Engine) checkFirstScheduler(q *state.Queue) error {
-	if q.HasActiveGroup() || AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()) {
+	if q.HasActiveGroup() || AwaitsScheduler(q) {
+		return nil
+	}
+	if e.fitsUnconsumed(q, q.Busy()) {
+		e.memory.awaiting = awaitingQueues{} // the next check must count this queue
 		return nil
 	}
 	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer and %d partitions, and the broker's memory "+

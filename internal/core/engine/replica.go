@@ -24,6 +24,8 @@ type Replica struct {
 	PeerDiskFull atomic.Bool
 	// PeerMemory is the highest MemoryLevel of the other voters.
 	PeerMemory atomic.Int32
+	// PeerBudget is the smallest MemoryStatus.Budget of the other voters, or 0 if they have no limit.
+	PeerBudget atomic.Int64
 	// VotersReadBucket allows offloading, because every voter that can be reached can read the objects (OS22).
 	VotersReadBucket atomic.Bool
 	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
