@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -204,4 +205,18 @@ func TestQueuesThatGainSchedulersTogetherShareTheRoomA20(t *testing.T) {
 	m.settings("q", "priorities=true")
 	request := Configure{Tenant: DefaultTenant, Queue: "q2", Settings: []Setting{{Name: "delivery", Text: "parallel"}}}
 	assert.ErrorContains(t, errorOnly(m.b.Configure(t.Context(), request)), "start a consumer before")
+}
+
+func TestNewQueuesWithoutAConsumerShareTheirRoomAtOnceA20(t *testing.T) {
+	m := newMemoryRig(t)
+	m.fill(10, "ok")
+	names := series("o", int(m.b.Health().Memory.Budget/5/800)-100)
+	m.settings("q0", "priorities=true")
+	m.must(m.pushing(itemsOfQueue("q0", "first")...)())
+	m.settings("q", "priorities=true")
+	m.settings("q2", "priorities=true")
+	first, second := itemsOfQueue("q", names...), itemsOfQueue("q2", names...)
+	assert.ErrorContains(t, m.pushing(slices.Concat(first, second)...)(), "start a consumer")
+	m.must(m.pushing(first...)())
+	assert.ErrorContains(t, m.pushing(second...)(), "start a consumer")
 }

@@ -126,21 +126,14 @@ func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDiges
 // without a member whose disk is nearly full. It may be called at any time.
 func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
 
-// MemoryLevel says how near the state is to the end of its memory. A higher level is nearer.
-type MemoryLevel = engine.MemoryLevel
+// MemoryStatus says how near the state is to the end of its memory.
+type MemoryStatus = engine.MemoryStatus
 
-// Memory returns the level of this member's own memory, and its budget in bytes, or 0 without a limit. It may be called
-// at any time.
-func (r *Replica) Memory() (level MemoryLevel, budget int64) {
-	return r.engine.ReportedMemory(), r.engine.Memory().Budget
-}
+// Memory returns the status of this member's own memory. It may be called at any time.
+func (r *Replica) Memory() MemoryStatus { return r.engine.ReportedMemory() }
 
-// SetPeerMemory makes the highest level and the smallest budget of the other voters apply here too. It may be called at
-// any time.
-func (r *Replica) SetPeerMemory(level MemoryLevel, budget int64) {
-	r.engine.Replica.PeerMemory.Store(int32(level))
-	r.engine.Replica.PeerBudget.Store(budget)
-}
+// SetPeerMemory makes the tightest memory of the other voters apply here too. It may be called at any time.
+func (r *Replica) SetPeerMemory(m MemoryStatus) { r.engine.Replica.SetPeerMemory(m) }
 
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that
 // the clocks of a majority have reached, and margin allows for clocks that run at different rates.

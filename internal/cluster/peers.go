@@ -27,9 +27,7 @@ type peerState struct {
 	diverged   bool          // see MemberStatus
 	lost       bool          // a connection to it has failed since its last report
 
-	// From its last report with a loaded broker.
-	memory broker.MemoryLevel
-	budget int64
+	memory broker.MemoryStatus // from its last report with a loaded broker
 
 	storing, applying pace // also kept for this member itself
 

@@ -34,8 +34,7 @@ type report struct {
 	NoRoom  bool   `json:"noRoom,omitempty"`  // for a snapshot
 	Hung    bool   `json:"hung,omitempty"`
 
-	Memory       broker.MemoryLevel `json:"memory,omitempty"`
-	MemoryBudget int64              `json:"memoryBudget,omitempty"`
+	Memory broker.MemoryStatus `json:"memoryStatus,omitzero"`
 
 	ReadsBucket bool   `json:"readsBucket,omitempty"` // see bucketAccess
 	BucketError string `json:"bucketError,omitempty"`
@@ -70,7 +69,7 @@ func (c *core) ownReport() report {
 	r.LastIndex, r.LastTerm = c.durableEnd()
 	if t := c.tenure; t != nil && !t.retired() {
 		r.Loaded, r.Digest, r.Applied = true, t.replica.PeriodicDigest(), c.brokerApplied()
-		r.Memory, r.MemoryBudget = t.replica.Memory()
+		r.Memory = t.replica.Memory()
 	}
 	if b := c.keeper.serving(); b != nil {
 		r.Steady = b.Clock().Now()
@@ -119,7 +118,7 @@ func (c *core) receiveReport(from uint64, address string, text []byte) {
 		p, own := c.peers.of(from), c.ownReport()
 		p.address, p.report, p.reported, p.reportedAt, p.lost = address, r, true, c.now(), false
 		if r.Loaded {
-			p.memory, p.budget = r.Memory, r.MemoryBudget
+			p.memory = r.Memory
 		}
 		p.offset = time.Duration(r.Wall-own.Wall) * time.Microsecond
 		c.clock.noteSteady(&r)

@@ -53,20 +53,16 @@ func (rm *room) lacking() bool {
 // memoryGrace is how long the memory level of a silent voter applies. It must be able to load the state again.
 const memoryGrace = time.Hour
 
-// peerMemory returns the highest memory level of the other voters, and their smallest budget or 0. Unlike with disks, a
-// majority with room is not enough: the state would grow until it ended the member with the least memory (A20).
-func (rm *room) peerMemory() (level engine.MemoryLevel, budget int64) {
+// peerMemory returns the tightest memory of the other voters. Unlike with disks, a majority with room is not enough:
+// the state would grow until it ended the member with the least memory, for good (A20).
+func (rm *room) peerMemory() (tightest engine.MemoryStatus) {
 	for _, id := range rm.members.voters() {
 		p := rm.peers.of(id)
-		if id == rm.self || rm.since(p.reportedAt) >= memoryGrace {
-			continue
-		}
-		level = max(level, p.memory)
-		if p.budget > 0 && (budget == 0 || p.budget < budget) {
-			budget = p.budget
+		if id != rm.self && rm.since(p.reportedAt) < memoryGrace {
+			tightest = tightest.Tighter(p.memory)
 		}
 	}
-	return level, budget
+	return tightest
 }
 
 // spares reports whether another member is sent no entries. A full one gets them while it is needed,

@@ -59,6 +59,7 @@ type memoryGate struct {
 type MemoryStatus struct {
 	Used   int64 // bytes
 	Budget int64 // the memory limit less the bounds of the caches
+	Limit  int64
 	Level  MemoryLevel
 }
 
@@ -82,28 +83,40 @@ func (m MemoryStatus) next() MemoryLevel {
 // Memory returns the status of this process. It does not need the lock.
 func (e *Engine) Memory() MemoryStatus {
 	g := &e.memory
-	return MemoryStatus{Used: g.used.Load(), Budget: g.budget.Load(), Level: MemoryLevel(g.level.Load())}
+	return MemoryStatus{
+		Used: g.used.Load(), Budget: g.budget.Load(), Limit: e.Config.MemoryBytes, Level: MemoryLevel(g.level.Load()),
+	}
 }
 
 // MemoryLevel returns the level in force. In a cluster that is the highest of the voters, because each must hold the
 // whole state.
 func (e *Engine) MemoryLevel() MemoryLevel {
-	level := e.memory.level.Load()
+	level := MemoryLevel(e.memory.level.Load())
 	if e.Replica != nil {
-		level = max(level, e.Replica.PeerMemory.Load())
+		level = max(level, e.Replica.PeerMemory().Level)
 	}
-	return min(MemoryLevel(level), MemoryExhausted)
+	return min(level, MemoryExhausted)
 }
 
-// tightestMemory is Memory with the smallest budget of the voters.
+// Tighter returns the status with the smaller budget, and the higher of the two levels.
+func (m MemoryStatus) Tighter(other MemoryStatus) MemoryStatus {
+	level := max(m.Level, other.Level)
+	if other.Budget > 0 && (m.Budget == 0 || other.Budget < m.Budget) {
+		m = other
+	}
+	m.Level = level
+	return m
+}
+
+// tightestMemory is Memory for the voter with the smallest budget. Only a leader has schedulers, so the size of its
+// state counts if that is larger.
 func (e *Engine) tightestMemory() MemoryStatus {
-	m := e.Memory()
+	own := e.Memory()
 	if e.Replica == nil {
-		return m
+		return own
 	}
-	if peer := e.Replica.PeerBudget.Load(); peer > 0 && (m.Budget == 0 || peer < m.Budget) {
-		m.Budget = peer
-	}
+	m := own.Tighter(e.Replica.PeerMemory())
+	m.Used = max(m.Used, own.Used)
 	return m
 }
 

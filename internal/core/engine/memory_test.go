@@ -15,11 +15,13 @@ func TestTheVoterWithTheLeastMemoryBoundsTheRoom(t *testing.T) {
 	e.memory.budget.Store(100 * used)
 	assert.Assert(t, e.trackingRoom(trackerKey{})*trackedBytes > 80*used)
 
-	e.Replica.PeerBudget.Store(1000 << 20)
+	e.Replica.SetPeerMemory(MemoryStatus{Budget: 1000 << 20})
 	assert.Equal(t, e.trackingRoom(trackerKey{}), 200<<20/trackedBytes)
 	assert.Equal(t, e.keptRoom(), 200<<20/trackedBytes)
 
-	e.Replica.PeerBudget.Store(used)
+	e.memory.used.Store(0) // a leader without a limit measures nothing
+	e.memory.budget.Store(0)
+	e.Replica.SetPeerMemory(MemoryStatus{Used: used, Budget: used})
 	assert.Equal(t, e.trackingRoom(trackerKey{}), fewTracked)
 	assert.Assert(t, e.AllowanceFor(&state.Record{Drains: true}) > 0, "the member has not reported a spent reserve")
 }

@@ -19,13 +19,13 @@ func (p *reservePace) charge(entities int, now int64) {
 	*p = reservePace(max(int64(*p), now-recheckAfter) + int64(entities)*reserveInterval)
 }
 
-// ReportedMemory returns the level that this member reports to the others. It does not need the lock.
-func (e *Engine) ReportedMemory() MemoryLevel {
+// ReportedMemory returns the status that this member reports to the others. It does not need the lock.
+func (e *Engine) ReportedMemory() MemoryStatus {
 	m := e.Memory()
 	if m.Percent() >= memoryMarks[memorySpent] {
-		return memorySpent
+		m.Level = memorySpent
 	}
-	return m.Level
+	return m
 }
 
 // AllowanceFor is GrowthAllowance for a record. One that drains a queue may go beyond MemoryFull, and its planner then
@@ -34,7 +34,7 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 	if !rec.Drains {
 		return e.GrowthAllowance()
 	}
-	peerSpent := e.Replica != nil && MemoryLevel(e.Replica.PeerMemory.Load()) >= memorySpent
+	peerSpent := e.Replica != nil && e.Replica.PeerMemory().Level >= memorySpent
 	tooSoon := e.MemoryLevel() == MemoryExhausted && !e.memory.workers.allows(e.Now())
 	if peerSpent || tooSoon {
 		return 0

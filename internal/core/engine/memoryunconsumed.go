@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/core/state"
@@ -24,7 +25,7 @@ func (e *Engine) keptRoom() int {
 // unconsumedRoom is how many partitions a queue may have until its first group comes.
 func (e *Engine) unconsumedRoom(q *state.Queue) int {
 	cache := &e.memory.awaiting
-	if now := e.Now(); now >= cache.until {
+	if now := e.Now(); now >= cache.until || !slices.Contains(cache.queues, q.ID) {
 		*cache = awaitingQueues{until: now + state.Second}
 		for _, other := range e.State.Queues {
 			if AwaitsScheduler(other) {
@@ -41,8 +42,12 @@ func (e *Engine) unconsumedRoom(q *state.Queue) int {
 	return max(room, fewTracked)
 }
 
-func (e *Engine) fitsUnconsumed(q *state.Queue, partitions int) bool {
-	return e.tightestMemory().Budget == 0 || partitions <= fewTracked || partitions <= e.unconsumedRoom(q)
+// fitsUnconsumed reports whether a queue may have so many partitions, while the same request adds some elsewhere.
+func (e *Engine) fitsUnconsumed(q *state.Queue, partitions, elsewhere int) bool {
+	if e.tightestMemory().Budget == 0 {
+		return true
+	}
+	return partitions+elsewhere <= e.unconsumedRoom(q) || partitions <= fewTracked
 }
 
 // admitsFirstGroup reports whether the first group of a queue may use the kept room, also beyond MemoryExhausted.
@@ -51,10 +56,7 @@ func (e *Engine) admitsFirstGroup(q *state.Queue, group string) bool {
 	if !isScheduled(q, group) || q.Busy() <= fewTracked || m.Budget == 0 {
 		return true // a limit tracks the partitions already
 	}
-	ceiling := m.Budget
-	if own := e.Memory().Budget; own > 0 { // the caches of a small broker have room to spare
-		ceiling = max(ceiling, m.Budget/100*(75*e.Config.MemoryBytes/own))
-	}
+	ceiling := max(m.Budget, m.Limit/4*3) // the caches of a small broker have room to spare
 	needed := int64(q.Busy()+e.promisedBesides(key)) * trackedBytes
 	if q.Busy() > e.keptRoom() || m.Used+needed > ceiling {
 		return false
@@ -72,13 +74,20 @@ func AwaitsScheduler(q *state.Queue) bool {
 	return scheduled && !q.HasActiveGroup()
 }
 
-// CheckUnconsumed refuses new partitions that the first consumer of a queue would have no memory for.
-func (e *Engine) CheckUnconsumed(q *state.Queue, partitions int) error {
-	if !AwaitsScheduler(q) || e.fitsUnconsumed(q, q.Busy()+partitions) {
-		return nil
+// CheckUnconsumed refuses the new partitions of a request, by queue, if a first consumer would have no memory for them.
+func (e *Engine) CheckUnconsumed(added map[*state.Queue]int) error {
+	all := 0
+	for _, partitions := range added {
+		all += partitions
 	}
-	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to schedule "+
-		"only %d of its partitions; start a consumer, or give the broker more memory", q.Name, e.unconsumedRoom(q)))
+	for q, partitions := range added {
+		if AwaitsScheduler(q) && !e.fitsUnconsumed(q, q.Busy()+partitions, all-partitions) {
+			return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q has no consumer, and the broker's memory has room to "+
+				"schedule only %d of its partitions; start a consumer, or give the broker more memory",
+				q.Name, max(e.unconsumedRoom(q)-(all-partitions), fewTracked)))
+		}
+	}
+	return nil
 }
 
 // checkFirstScheduler refuses to make a queue await a scheduler if its first consumer might then not fit.
@@ -86,7 +95,7 @@ func (e *Engine) checkFirstScheduler(q *state.Queue) error {
 	if q.HasActiveGroup() || AwaitsScheduler(q) {
 		return nil
 	}
-	if e.fitsUnconsumed(q, q.Busy()) {
+	if e.fitsUnconsumed(q, q.Busy(), 0) {
 		e.memory.awaiting = awaitingQueues{} // the next check must count this queue
 		return nil
 	}

@@ -22,10 +22,7 @@ type Replica struct {
 	MaxFormat atomic.Int32
 	// PeerDiskFull refuses pushes, because no entry can commit without a member whose disk is nearly full.
 	PeerDiskFull atomic.Bool
-	// PeerMemory is the highest MemoryLevel of the other voters.
-	PeerMemory atomic.Int32
-	// PeerBudget is the smallest MemoryStatus.Budget of the other voters, or 0 if they have no limit.
-	PeerBudget atomic.Int64
+	peerMemory   atomic.Pointer[MemoryStatus]
 	// VotersReadBucket allows offloading, because every voter that can be reached can read the objects (OS22).
 	VotersReadBucket atomic.Bool
 	// SuccessorReady lets pushes use half of this disk's reserve, because another member is about to lead.
@@ -160,3 +157,14 @@ func (e *Engine) LoggedNow() int64 {
 	}
 	return e.Now()
 }
+
+// PeerMemory returns the tightest memory of the other voters (see MemoryStatus.Tighter).
+func (r *Replica) PeerMemory() MemoryStatus {
+	if m := r.peerMemory.Load(); m != nil {
+		return *m
+	}
+	return MemoryStatus{}
+}
+
+// SetPeerMemory may be called at any time.
+func (r *Replica) SetPeerMemory(m MemoryStatus) { r.peerMemory.Store(&m) }

@@ -41,17 +41,7 @@ func (p *PushPlan) CheckMemory() error {
 	if refused != nil {
 		return p.svc.GrowthRefusal(refused.queue.name, entities)
 	}
-	return p.svc.checkUnconsumed(unconsumed)
-}
-
-// checkUnconsumed applies Engine.CheckUnconsumed to the new partitions of each queue.
-func (svc *Service) checkUnconsumed(added map[*state.Queue]int) error {
-	for q, partitions := range added {
-		if err := svc.CheckUnconsumed(q, partitions); err != nil {
-			return err
-		}
-	}
-	return nil
+	return p.svc.CheckUnconsumed(unconsumed)
 }
 
 // CheckMemoryReserve is CheckMemory for messages that were acknowledged earlier. They pass a closed gate. At
@@ -148,7 +138,7 @@ func (svc *Service) checkUnconsumedAhead(tenant queend.ID, items []PushItem) (er
 					added[q]++
 				}
 			}
-			err = svc.checkUnconsumed(added)
+			err = svc.CheckUnconsumed(added)
 		})
 		if err != nil {
 			return err
