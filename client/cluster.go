@@ -44,11 +44,12 @@ type ClusterMember struct {
 	SilenceMS     *int64 `json:"heartbeatAgeMs"` // since its last report; nil if there has been none
 	ClockOffsetMS int64  `json:"clockOffsetMs"`
 	DiskFull      bool   `json:"diskFull"`
-	SnapshotBytes int64  `json:"snapshotBytes"`         // received so far, while it catches up by a snapshot
-	Damaged       bool   `json:"damaged"`               // it has found a damaged file
-	Diverged      bool   `json:"diverged"`              // its digest differs from that of the member that was asked
-	MaxVersion    int    `json:"maxClusterVersion"`     // the highest cluster version that its program knows
-	Problem       string `json:"problem,omitempty"`     // why it cannot be counted on, although it is reachable
+	SnapshotBytes int64  `json:"snapshotBytes"`     // received so far, while it catches up by a snapshot
+	Damaged       bool   `json:"damaged"`           // it has found a damaged file
+	Diverged      bool   `json:"diverged"`          // its digest differs from that of the member that was asked
+	MaxVersion    int    `json:"maxClusterVersion"` // the highest cluster version that its program knows
+	Problem       string `json:"problem,omitempty"` // why it cannot be counted on, although it is reachable
+	MemoryFull    bool   `json:"memoryFull,omitempty"`
 	BucketError   string `json:"bucketError,omitempty"` // why it cannot read offloaded messages
 }
 

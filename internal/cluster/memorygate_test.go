@@ -14,7 +14,7 @@ import (
 
 func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {
 	c := startCluster(t, func(testCluster) {})
-	_, b := c.leader()
+	leader, b := c.leader()
 	push(t, b, 0, 1)
 	pushNew := func() error {
 		_, err := b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{{Queue: "q", Partition: "new"}})
@@ -27,6 +27,9 @@ func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {
 	small.start()
 	eventually(t, "the leader warns", func() bool { return b.Health().MemoryWarning != "" })
 	assert.ErrorContains(t, pushNew(), "the memory of another member is nearly full")
+	for _, m := range leader.Status().Members {
+		assert.Equal(t, m.MemoryFull, m.Address == small.address)
+	}
 	push(t, b, 1, 2)
 	c.awaitEqualDigests()
 

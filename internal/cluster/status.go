@@ -84,6 +84,7 @@ type MemberStatus struct {
 	LastIndex, Applied, Lag uint64
 	ClockOffset             time.Duration // its wall clock minus that of this member
 	DiskFull                bool
+	MemoryFull              bool // so that the memory gate refuses growth (A20)
 	Damaged                 bool // it has found a damaged segment file, and should be replaced
 	MaxVersion              int  // the highest cluster version that its program knows
 	// Diverged means that its digest differed from this member's when both last had one at the same LSN.

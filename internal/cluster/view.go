@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+
+	"queend/internal/core/engine"
 )
 
 // publishRoute replaces the route if it has changed.
@@ -99,6 +101,7 @@ func (c *core) memberStatus(m memberInfo, own *report, head uint64) MemberStatus
 	}
 	s.LastIndex, s.Applied, s.Lag = r.LastIndex, r.Applied, head-min(r.Applied, head)
 	s.DiskFull, s.SnapshotBytes, s.Damaged, s.MaxVersion = r.DiskFull, r.SnapshotBytes, r.Damaged, r.MaxVersion
+	s.MemoryFull = r.Memory.Level >= engine.MemoryFull
 	if s.Reachable && (s.Voter || r.Loaded || r.Trouble != "") {
 		s.Problem = c.peers.problemOf(m.ID, r)
 	}

@@ -68,6 +68,8 @@ func problemOf(m *cluster.MemberStatus) string {
 		return "it has found damaged data"
 	case m.Diverged:
 		return "its state differs from that of the member that was asked"
+	case m.MemoryFull:
+		return "its memory is nearly full"
 	case m.BucketError != "":
 		return "it cannot read the bucket: " + m.BucketError
 	}
@@ -137,6 +139,7 @@ type raftMember struct {
 	Silence       *int64  `json:"heartbeatAgeMs"`
 	ClockOffset   int64   `json:"clockOffsetMs"`
 	DiskFull      bool    `json:"diskFull"`
+	MemoryFull    bool    `json:"memoryFull,omitempty"`
 	SnapshotBytes int64   `json:"snapshotBytes"`
 	Problem       string  `json:"problem,omitempty"`
 	BucketError   string  `json:"bucketError,omitempty"`
@@ -230,6 +233,7 @@ func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) 
 			raftPeer: peerOf(&m), Reachable: m.Reachable, Address: m.Address, Applied: m.Applied, Lag: m.Lag,
 			Silence: millisIfKnown(m.Silence), ClockOffset: m.ClockOffset.Milliseconds(), DiskFull: m.DiskFull, SnapshotBytes: m.SnapshotBytes,
 			Problem: m.Problem, BucketError: m.BucketError, Damaged: m.Damaged, Diverged: m.Diverged, MaxVersion: m.MaxVersion,
+			MemoryFull: m.MemoryFull,
 		})
 	}
 	return &page, nil

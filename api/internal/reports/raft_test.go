@@ -19,3 +19,8 @@ func TestAMemberThatCannotReadTheBucketIsNamedAndTheCauseIsADetail(t *testing.T)
 	assert.Equal(t, raftHealthOf(s, true).Problems[0].Problem, "it cannot read the bucket: s3://orders: access denied")
 	assert.Equal(t, raftHealthOf(s, false).Problems[0].Problem, "it cannot read the bucket: queend cluster status says why")
 }
+
+func TestAMemberWithAFullMemoryIsNamed(t *testing.T) {
+	s := &cluster.Status{Members: []cluster.MemberStatus{{ID: 2, Reachable: true, MemoryFull: true}}}
+	assert.DeepEqual(t, raftHealthOf(s, false).Problems, []memberProblem{{2, "", "its memory is nearly full"}})
+}

@@ -111,3 +111,10 @@ func TestWhyCoversEveryGroupAndAQueueWithNone(t *testing.T) {
 	s.do("push unread 1")
 	s.contains(s.do("why unread"), "problem: No worker has popped", "queend workers")
 }
+
+func TestWhyNamesAFullMemoryForAQueueWithoutAGroup(t *testing.T) {
+	heap := func(bool) (int64, uint64) { return 60 << 30, 1 }
+	s := newTestBrokerWith(t, broker.Config{Now: newClock(), MemoryBytes: 100 << 30, MeasureHeap: heap}, api.Config{})
+	s.do("push unread 1")
+	s.contains(s.do("why unread"), "the broker's memory is filling up", "To make room, delete queues")
+}

@@ -118,6 +118,9 @@ func memberNote(m *client.ClusterMember, self uint64) string {
 	if m.DiskFull {
 		notes = append(notes, "disk full")
 	}
+	if m.MemoryFull {
+		notes = append(notes, "memory full")
+	}
 	if m.SnapshotBytes > 0 {
 		notes = append(notes, console.FormatBytes(m.SnapshotBytes)+" of a snapshot received")
 	}

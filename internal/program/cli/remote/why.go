@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/urfave/cli/v3"
 
@@ -142,8 +143,22 @@ func (r *Remote) diagnoseUnread(q *client.QueueDetail, settings options) diagnos
 	workers := suggestion{"To see where the workers poll", r.commandLine("workers", nil)}
 	return diagnosis{
 		client.Diagnosis{Queue: q.Name, Lag: q.Totals.Total, NeverConsumed: true, Healthy: f.Severity != "problem"},
-		append([]finding{{f, []suggestion{workers}}}, r.lossFindings(q.Name)...),
+		slices.Concat([]finding{{f, []suggestion{workers}}}, r.memoryFindings(q.Name), r.lossFindings(q.Name)),
 	}
+}
+
+// memoryFindings has the broker's warning about its memory, if there is one.
+func (r *Remote) memoryFindings(queue string) []finding {
+	report, err := r.backlogs(queue)
+	if err != nil || report.MemoryWarning == "" { // the first release lacks the route
+		return nil
+	}
+	warning, remedy, _ := strings.Cut(report.MemoryWarning, "; ")
+	f := client.Finding{
+		Cause: "memory", Severity: "notice",
+		Summary: "This concerns all queues: " + warning + ".", Remedy: "To make room, " + remedy + ".",
+	}
+	return []finding{{f, []suggestion{}}}
 }
 
 func (r *Remote) printDiagnosis(d diagnosis) {
