@@ -91,7 +91,8 @@ func TestAQueueWithoutAConsumerFitsTheVoterWithTheLeastMemory(t *testing.T) {
 	assert.NilError(t, err)
 	refuses := func(priorities bool) bool {
 		settings := []broker.Setting{{Name: "priorities", Bool: priorities}}
-		_, err := b.Configure(t.Context(), broker.Configure{Tenant: broker.DefaultTenant, Queue: "q", Settings: settings})
+		request := broker.Configure{Tenant: broker.DefaultTenant, Queue: "q", Settings: settings}
+		_, err := b.Configure(t.Context(), request)
 		return err != nil && strings.Contains(err.Error(), "start a consumer before")
 	}
 	eventually(t, "the leader refuses", func() bool { return !refuses(false) && refuses(true) })

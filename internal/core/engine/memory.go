@@ -101,7 +101,8 @@ func (e *Engine) MemoryLevel() MemoryLevel {
 // Tighter returns the status with the smaller budget, and the higher of the two levels.
 func (m MemoryStatus) Tighter(other MemoryStatus) MemoryStatus {
 	level := max(m.Level, other.Level)
-	if other.Budget > 0 && (m.Budget == 0 || other.Budget < m.Budget) {
+	smaller := m.Budget == 0 || other.Budget < m.Budget
+	if other.Budget > 0 && smaller {
 		m = other
 	}
 	m.Level = level
