@@ -24,6 +24,7 @@ func (b *Broker) tasks() []engine.Task {
 		{Job: engine.JobMemoryCheck, Every: time.Second, Wake: e.MemorySignal, Run: steps(b.checkMemory)},
 		{Job: engine.JobTimers, Every: time.Second, Wake: b.timers.Signal, Run: b.timers.Fire},
 		{Job: engine.JobTimerCompaction, Every: time.Second, Run: b.timers.Compact},
+		{Job: engine.JobTimeouts, Every: time.Second, Wake: b.consumer.Timeouts.Signal, Run: steps(b.consumer.TimeOut)},
 		{Job: engine.JobRedrive, Every: time.Second, Wake: b.redrives.Signal, Run: b.redrives.Run, Report: true},
 		{Job: engine.JobOverflow, Every: time.Minute, Wake: b.capacity.Signal, Run: b.capacity.Run, Report: true},
 		{Job: engine.JobFlush, Every: time.Second, Wake: st.Signal, Run: st.FlushIfDue},

@@ -22,6 +22,7 @@ func (o observers) QueueChanged(q *state.Queue) {
 	o.b.retention.OptionsChanged(q)
 	o.b.capacity.QueueChanged(q)
 	o.b.spread.QueueChanged(q)
+	o.b.consumer.Timeouts.QueueChanged(q)
 }
 
 // FirstAnnotated may shorten the idle time of partitions (engine.IsSQSFIFO).

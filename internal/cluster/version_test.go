@@ -128,6 +128,7 @@ func TestPrioritiesAndLifetimesWaitForTheUpgrade(t *testing.T) {
 		"onExpiry":     func() error { return configure(broker.Setting{Name: "onExpiry", Text: "deadLetter"}) },
 		"push":         func() error { return errorOf(b.Push(ctx, tenant, nil, []broker.PushItem{plain, brief})) },
 		"delayed push": func() error { return errorOf(b.Push(ctx, tenant, nil, []broker.PushItem{plain, delayed})) },
+		"run limit":    func() error { return configure(broker.Setting{Name: "maxRunSeconds", Int: 9}) },
 		"idle time":    func() error { return configure(broker.Setting{Name: "partitionIdleSeconds", Int: 9}) },
 		"large push": func() error {
 			return errorOf(b.Push(ctx, tenant, nil, append(slices.Repeat([]broker.PushItem{plain}, produce.PartItems), brief)))

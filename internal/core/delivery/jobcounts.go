@@ -147,7 +147,10 @@ func RunningJobs(p *state.Partition, g *state.Group, now int64) iter.Seq[*state.
 // passed a moment ago.
 func NextJobEnd(p *state.Partition, g *state.Group) int64 { return indexOf(p, g).nextEnd() }
 
-// Lapsed reports whether a lease is remembered to have lost jobs by an expiry, a release or a seek.
+// NoteLapsed remembers that a lease has lost jobs by a timeout.
+func (d *Dispatcher) NoteLapsed(lease queend.ID) { d.lapsed.use(lease) }
+
+// Lapsed reports whether a lease is remembered to have lost jobs by an expiry, a timeout, a release or a seek.
 func (d *Dispatcher) Lapsed(lease queend.ID) bool { return d.lapsed.get(lease) != nil }
 
 // WithOpenJobs returns the partitions in which the cursor of a group has state.Jobs, in the order of their creation.

@@ -45,6 +45,7 @@ type Options struct {
 	OffloadAfterSeconds        int64 `dump:",omitzero"`
 	Parallel                   bool  `dump:",omitzero"` // delivery is "parallel"
 	PartitionIdleSeconds       int64 `dump:",omitzero"`
+	MaxRunSeconds              int64 `dump:",omitzero"`
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

@@ -174,4 +174,8 @@ var OptionTable = []Option{
 		Number: func(o *Options) *int64 { return &o.PartitionIdleSeconds }, Unit: UnitSeconds,
 		Help: "Removes an empty partition that has been unused for this long. 0 means 15 minutes in a queue for jobs " +
 			"or of the SQS API, and otherwise PARTITION_CLEANUP_DAYS."},
+	{Name: "maxRunSeconds", Section: sectionRetries, Title: "Time out after", Format: FormatJobs, hidden: true,
+		Number: func(o *Options) *int64 { return &o.MaxRunSeconds }, Unit: UnitSeconds,
+		Help: `Bounds a lease with all its renewals. A message that exceeds it fails with "timed out". ` +
+			"0 turns it off."},
 }

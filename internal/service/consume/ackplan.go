@@ -61,6 +61,7 @@ type ackEntry struct {
 	item      *AckItem
 	ownsLease bool
 	refused   string
+	at        *queend.Offset // of the message, if the broker itself has made the item
 }
 
 // newAckPlan returns a plan that the caller must release.
@@ -295,7 +296,9 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 	}
 	for _, e := range entries {
 		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
-		if e.refused == "" {
+		if e.at != nil {
+			s.items[len(s.items)-1].at = *e.at
+		} else if e.refused == "" {
 			a.resolve(target, e, &s.items[len(s.items)-1])
 		}
 	}

@@ -349,6 +349,7 @@ func (p *popPlan) claimedCursor(now int64, c *candidate, lease queend.ID) state.
 	p.countAttempt(inflight, c, last)
 	inflight.Lease, inflight.LeaseUntil, inflight.Claimed = lease, now+p.leaseLength(c.partition.Queue), now
 	p.noteLeaseEnd(inflight.LeaseUntil, now)
+	inflight.LeaseUntil = p.limitRun(c.partition.Queue, now, inflight.LeaseUntil)
 	inflight.BatchEnd, inflight.Worker = last, p.req.Caller.Worker
 	inflight.Conflated = c.group.Conflation
 	inflight.NotBefore = 0

@@ -34,6 +34,8 @@ type Service struct {
 	candidates    spares[candidate]
 	claimedCursor state.CursorCopy
 
+	Timeouts timeouts
+
 	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }
 
@@ -46,6 +48,7 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 		jobReads:  map[windowKey]*jobRead{},
 	}
 	svc.errorForm = svc.storedError
+	svc.Timeouts.init(e)
 	return svc
 }
 

@@ -34,6 +34,7 @@
 //	jobdamage.go                       the jobs that cannot be read
 //	joback.go, joblease.go             acking, extending and releasing single jobs
 //	lease.go, takeover.go              extending and releasing leases, and moving them after an election
+//	runlimit.go, timeout.go            bounding a lease by maxRunSeconds, and failing its messages then
 //	transaction.go, riders.go          acks and pushes in one record, with keys and timers
 //	cycle.go, cycleack.go              the same for a stream processor
 //	position.go, positionplan.go       setting cursors in such a record

@@ -141,9 +141,10 @@ func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) cl
 			size = countedSize(part, c.msgs[i:i+1])
 		}
 		is.Size = cmp.Or(was.Size, uint32(size))
+		p.noteLeaseEnd(is.Until, rec.Timestamp)
+		is.Until = p.limitRun(part.Queue, rec.Timestamp, is.Until)
 		edit.Set(m.Offset, is)
 		delivery.PlanJobTrial(c.group, was, &is)
-		p.noteLeaseEnd(is.Until, rec.Timestamp)
 		if was.Deliveries == 0 {
 			p.opened++
 		}

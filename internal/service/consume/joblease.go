@@ -14,7 +14,7 @@ func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, le
 	cur := p.Cursors.Find(at.Group.ID)
 	edit := state.EditJobs(p, at.Group, cur)
 	extend := func(span state.JobSpan) {
-		if until := x.extended(span.Until, rec.Timestamp); until != span.Until {
+		if until := x.extended(span.Until, jobLimit(p.Queue, &span.JobState), rec.Timestamp); until != span.Until {
 			span.Until = until
 			edit.Put(span)
 		}
@@ -22,6 +22,9 @@ func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, le
 	all := x.covers(p)
 	if all {
 		for span := range delivery.LeasedJobs(at, lease, rec.Timestamp) {
+			if rec.Timestamp >= jobLimit(p.Queue, &span.JobState) {
+				return // all jobs of a lease have the same limit
+			}
 			extend(*span)
 			if x.only == nil {
 				x.renewed = append(x.renewed, slices.Repeat([]queend.ID{p.UUID}, int(span.Len()))...)
@@ -33,7 +36,7 @@ func (x *extension) extendJobs(rec *state.Record, at delivery.GroupPartition, le
 	}
 	for off, handle := range x.handles[p.ID] {
 		job := cur.Job(off)
-		if !job.Holds(lease, rec.Timestamp) {
+		if !job.Holds(lease, rec.Timestamp) || rec.Timestamp >= jobLimit(p.Queue, &job) {
 			continue
 		}
 		x.renewed = append(x.renewed, handle)

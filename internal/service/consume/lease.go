@@ -69,14 +69,18 @@ func newExtension(seconds int64, only []queend.ID) *extension {
 func (x *extension) covers(p *state.Partition) bool { return x.only == nil || x.only[p.UUID] }
 
 // extended returns the new end of a lease.
-func (x *extension) extended(until, now int64) int64 {
+func (x *extension) extended(until, limit, now int64) int64 {
 	until = max(until, now+x.length)
-	x.earliest = min(cmp.Or(x.earliest, state.Never), until)
-	return until
+	x.earliest = min(cmp.Or(x.earliest, state.Never), until, limit)
+	return outlast(until, limit)
 }
 
 func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
-	if until := x.extended(cur.Inflight.LeaseUntil, rec.Timestamp); until != cur.Inflight.LeaseUntil {
+	limit := batchLimit(p.Queue, cur)
+	if rec.Timestamp >= limit {
+		return
+	}
+	if until := x.extended(cur.Inflight.LeaseUntil, limit, rec.Timestamp); until != cur.Inflight.LeaseUntil {
 		next := cur.Clone()
 		next.Inflight.LeaseUntil = until
 		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
