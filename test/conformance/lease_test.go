@@ -463,3 +463,16 @@ func TestR16_ReleasedAndExpiredLeasesStayGone(t *testing.T) {
 	e.finish("", c)
 	e.extend(c.lease, 60).is("success", false, "renewed", 0)
 }
+
+func TestA21_ALeaseTimesOutDespiteItsRenewal(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.configure(q, `{"maxRunSeconds":3,"retryLimit":0}`)
+	e.push(q, "p", "a", "b")
+	held := e.pop(q, "batch=1").want("a")
+	e.extend(held.lease, 600).is("success", true)
+	e.eventually("the dead letter", func() bool { return len(e.dlq(q)) == 1 })
+	e.dlq(q)[0].is("transactionId", "a", "errorMessage", "timed out")
+	e.extend(held.lease, 600).is("success", false)
+	e.pop(q, "batch=1").want("b")
+}
