@@ -7,6 +7,7 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/ephemeral"
 	"queend/api/internal/httpx"
+	"queend/api/internal/jobs"
 	"queend/api/internal/kv"
 	"queend/api/internal/reports"
 	"queend/api/internal/streams"
@@ -19,6 +20,6 @@ var ownRoutes httpx.Table
 // routes returns every route of the API. Each is declared beside its handler, and
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
-	return slices.Concat(data.Routes, admin.Routes, reports.Routes, kv.Routes, timers.Routes, streams.Routes,
-		ephemeral.Routes, ownRoutes)
+	return slices.Concat(data.Routes, admin.Routes, reports.Routes, kv.Routes, timers.Routes, jobs.Routes,
+		streams.Routes, ephemeral.Routes, ownRoutes)
 }

@@ -20,6 +20,7 @@ import (
 	"queend/internal/service/deadletter"
 	"queend/internal/service/ephemeral"
 	"queend/internal/service/inspect"
+	"queend/internal/service/job"
 	"queend/internal/service/keycheck"
 	"queend/internal/service/kv"
 	"queend/internal/service/lock"
@@ -53,6 +54,7 @@ type Broker struct {
 	rows        *kv.Service
 	locks       *lock.Service
 	timers      *timer.Service
+	jobs        *job.Service
 	streams     *stream.Service
 	ephemeral   any // see ephemeralOf
 	query       *query.Service
@@ -93,9 +95,10 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.rows = kv.New(e)
 	b.locks = lock.New(e, b.rows)
 	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
+	b.jobs = job.New(e, b.store, scanner, b.delivery, b.producer, b.deadLetters, b.timers)
 	b.streams = stream.New(e, b.rows, b.consumer)
 	b.ephemeral = ephemeral.New(e, b.rows)
-	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters)
+	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters, b.jobs)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
 	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)

@@ -99,7 +99,8 @@ func (b *Broker) Extend(ctx context.Context, tenant queend.ID, lease string, sec
 // ExtendPartitions is Extend for the partitions with the ids in only, or for all if that is nil. It returns
 // the ids of those that it has renewed.
 func (b *Broker) ExtendPartitions(ctx context.Context, tenant queend.ID, lease string, seconds int64, only []queend.ID) (renewed []queend.ID, earliest int64, err error) {
-	return b.consumer.Extend(ctx, tenant, lease, seconds, only)
+	renewal, err := b.Renew(ctx, tenant, lease, seconds, only)
+	return renewal.Renewed, renewal.Earliest, err
 }
 
 // Release ends a lease early, without charging the retry budget.

@@ -45,6 +45,7 @@ func (o observers) PartitionRemoving(p *state.Partition) {
 	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
 	o.b.delivery.PartitionRemoving(p)
 	o.b.streams.PartitionRemoving()
+	o.b.jobs.Watches.Changed(p, "", 0, p.End)
 }
 
 func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.PartitionPacking(p) }
@@ -59,6 +60,7 @@ func (o observers) Appended(p *state.Partition, n int) {
 
 func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
 	o.b.traffic.NoteRemoved(p, from)
+	o.b.jobs.Watches.Changed(p, "", from, p.Start)
 	if p.Empty() {
 		o.b.retention.Watch(p)
 	}
@@ -85,6 +87,7 @@ func (o observers) groupsChanged(q *state.Queue) {
 	o.b.retention.GroupsChanged(q)
 	o.b.capacity.GroupsChanged(q)
 	o.b.spread.GroupsChanged(q)
+	o.b.jobs.Watches.GroupsChanged(q)
 	o.b.timers.BacklogChanging(q)
 }
 
@@ -110,6 +113,7 @@ func (o observers) FlowRemoved(f *state.Flow) {
 func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	o.b.delivery.CursorChanged(p, g, old, cur)
 	o.b.losses.CursorChanged(p, g, old, cur)
+	o.b.jobs.Watches.CursorChanged(p, g, old, cur)
 }
 
 func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, right *state.JobSpan) {
@@ -121,7 +125,8 @@ func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []
 	o.b.losses.SpansReplaced(p, g, replaced, span)
 }
 
-func (o observers) JobsChanged(p *state.Partition, g *state.Group, finished int64) {
+func (o observers) JobsChanged(p *state.Partition, g *state.Group, changes []state.JobSpan, finished int64) {
+	o.b.jobs.Watches.JobsChanged(p, g, changes)
 	o.b.delivery.JobsChanged(p, g, finished)
 }
 
@@ -141,6 +146,14 @@ func (o observers) FlagsChanged() {
 	o.b.timers.Wake()
 }
 
-func (o observers) TimerAdded(firesAt int64) { o.b.timers.Added(firesAt) }
+func (o observers) TimerAdded(t *state.Timer) {
+	o.b.timers.Set(t)
+	o.b.jobs.Watches.TimerChanged(t.Key)
+}
+
+func (o observers) TimerRemoved(key state.Key) {
+	o.b.timers.Removed(key)
+	o.b.jobs.Watches.TimerChanged(key)
+}
 
 func (o observers) ClockStepped() { o.b.timers.ClockStepped() }

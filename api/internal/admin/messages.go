@@ -135,6 +135,7 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 		dst = httpx.AppendText(dst, "group", g.Group)
 		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
 		dst = httpx.AppendText(dst, "status", string(g.Status))
+		dst = appendJobOfGroup(dst, &g.Job)
 		if !g.DeadLetter.IsZero() {
 			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
 		}
@@ -146,6 +147,20 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 	dst = httpx.AppendInt(dst, "retryDelay", d.Options.RetryDelay)
 	dst = httpx.AppendInt(dst, "ttl", d.Options.TTL)
 	return append(httpx.AppendInt(dst, "priority", d.Options.Priority), "}}"...)
+}
+
+// appendJobOfGroup writes what a group knows of the job of a message (J1).
+func appendJobOfGroup(dst []byte, j *broker.Job) []byte {
+	if j.State != "" {
+		dst = httpx.AppendText(dst, "jobState", string(j.State))
+	}
+	if j.Attempts > 0 {
+		dst = httpx.AppendInt(httpx.AppendInt(dst, "attempts", j.Attempts), "retryCount", j.Failures)
+	}
+	if j.Error != "" {
+		dst = httpx.AppendText(dst, "lastError", j.Error)
+	}
+	return dst
 }
 
 // labelsOf returns the namespace and task of a message's queue. They default to the first two

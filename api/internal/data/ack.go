@@ -208,6 +208,8 @@ func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, be
 		it.Signal = signalOf(v)
 	case "error":
 		it.Error = httpx.ScalarText(v)
+	case "result":
+		it.Result = v.Raw
 	case "delayMs":
 		n, ok := httpx.ParseInteger(string(v.Raw))
 		if !ok || n < 0 || n > maxDelayMS {

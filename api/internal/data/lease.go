@@ -10,6 +10,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
+	"queend/broker"
 )
 
 type extendBody struct {
@@ -69,12 +70,12 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 	}
 	ctx, cancel := r.StatementContext() // the time for decoding does not count
 	defer cancel()
-	held, earliest, err := r.Broker.ExtendPartitions(ctx, r.Tenant, id, int64(body.Seconds), body.Partitions)
+	renewal, err := r.Broker.Renew(ctx, r.Tenant, id, int64(body.Seconds), body.Partitions)
 	if err != nil {
 		return nil, err
 	}
-	renewed, isHeld := len(held), map[queend.ID]bool{}
-	for _, p := range held {
+	renewed, isHeld := len(renewal.Renewed), map[queend.ID]bool{}
+	for _, p := range renewal.Renewed {
 		isHeld[p] = true
 	}
 	lost := slices.DeleteFunc(body.Partitions, func(p queend.ID) bool { return isHeld[p] })
@@ -89,15 +90,29 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 			}
 			dst[len(dst)-1] = ']'
 		}
+		dst = appendCancelled(dst, &renewal)
 		for _, key := range []string{"newExpiresAt", "expiresAt", "lease_expires_at"} {
 			if renewed == 0 {
 				dst = httpx.AppendNull(dst, key)
 			} else {
-				dst = httpx.AppendTime(dst, key, r.Clock().Wall(earliest), httpx.LayoutMicros)
+				dst = httpx.AppendTime(dst, key, r.Clock().Wall(renewal.Earliest), httpx.LayoutMicros)
 			}
 		}
 		return append(dst, '}')
 	}, nil
+}
+
+// appendCancelled tells the worker which of its jobs to stop, if any (J6).
+func appendCancelled(dst []byte, renewal *broker.Renewal) []byte {
+	if len(renewal.Cancelled) == 0 {
+		return dst
+	}
+	dst = httpx.AppendKey(dst, "cancelled")
+	return httpx.AppendList(dst, len(renewal.Cancelled), func(dst []byte, i int) []byte {
+		job := &renewal.Cancelled[i]
+		dst = httpx.AppendString(append(dst, `{"transactionId":`...), job.TxnID)
+		return append(httpx.AppendID(dst, "partitionId", job.Partition), '}')
+	})
 }
 
 var _ = Routes.Add("DELETE /api/v1/lease/:leaseId", httpx.ReadWrite, httpx.ByPath,

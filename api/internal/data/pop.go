@@ -333,6 +333,9 @@ func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *brok
 	})
 	dst = httpx.AppendInt(dst, "partitionsClaimed", int64(res.Claimed))
 	dst = appendConflation(dst, res)
+	if res.MaxRunSeconds > 0 {
+		dst = httpx.AppendInt(dst, "maxRunSeconds", res.MaxRunSeconds)
+	}
 	if req.Where != "" {
 		dst = httpx.AppendBool(dst, "filtered", true)
 	}

@@ -161,6 +161,7 @@ func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
 		}
 	}
 	delete(details, "dryRun")
+	maps.Copy(details, r.AuditDetails)
 	for name, field := range map[string]**string{"queue": &entry.Queue, "consumerGroup": &entry.Group, "partition": &entry.Partition} {
 		if text, ok := details[name].(string); ok && *field == nil {
 			*field = &text
@@ -175,7 +176,6 @@ func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
 	if entry.Queue == nil && r.Scope().Limited() {
 		details["limitedToken"] = true // it has not changed all queues, as the entry would suggest
 	}
-	maps.Copy(details, r.AuditDetails)
 	o := Output{}
 	o.Value(details)
 	entry.Details = o.Buf

@@ -28,10 +28,16 @@ type Change struct {
 // could tell, because SDKs cancel timers with DELETE, and applications may have the role admin.
 func (r *Request) ByOperator() bool {
 	h := &r.Ctx.Request.Header
-	if value := h.Peek(auditHeader); len(value) > 0 {
-		return string(value) != "false" && string(value) != "0"
+	if len(h.Peek(auditHeader)) > 0 {
+		return !r.DeclinesAudit()
 	}
 	return h.IsDelete() && isHandTool(h.UserAgent())
+}
+
+// DeclinesAudit reports whether auditHeader marks the request as an application's.
+func (r *Request) DeclinesAudit() bool {
+	value := r.Ctx.Request.Header.Peek(auditHeader)
+	return string(value) == "false" || string(value) == "0"
 }
 
 func isHandTool(userAgent []byte) bool {

@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
@@ -187,6 +188,7 @@ func (svc *Service) passExpired(s *share) {
 			continue
 		}
 		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
+		outcome.For(svc.Engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
 		if cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID}); cur.Jobs() == nil {
 			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
 		} else {

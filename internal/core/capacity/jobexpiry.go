@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
@@ -120,6 +121,8 @@ func (svc *Service) finishExpired(rec *state.Record, s *share, g *state.Group, m
 		default:
 			if files && !m.Gone {
 				svc.FileExpired(rec, g, p, m, &job.JobState)
+			} else {
+				outcome.For(svc.Engine, rec, g).Add(outcome.Ended(outcome.Expired, p, m.Offset, m.TxnID, &job.JobState))
 			}
 			edit.Finish(m.Offset, m.Offset+1)
 			delivery.Of(g).Expired++

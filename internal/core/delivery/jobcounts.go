@@ -50,6 +50,19 @@ func (pos Position) CountJobs(g *state.Group, p *state.Partition, now int64) Job
 	return n
 }
 
+// Tried counts the pending messages that have been delivered. Of an ordered cursor, it counts only its last batch, or
+// else its first message.
+func (pos Position) Tried(g *state.Group, p *state.Partition) int64 {
+	if pos.Cursor.Jobs() != nil {
+		return min(indexOf(p, g).usage.open, pos.Lag(g, p))
+	}
+	n := pos.Count(g, p, pos.Next, pos.Cursor.InflightOrZero().SpanEnd()+1)
+	if n == 0 && pos.Next < p.End && pos.Standing(p, pos.Next).Deliveries > 0 {
+		return 1
+	}
+	return n
+}
+
 // BehindJobs counts the messages that wait for the open jobs, because their queue is ordered again (P11).
 func (pos Position) BehindJobs(g *state.Group, p *state.Partition) int64 {
 	if p.HoldsJobs() {
@@ -126,6 +139,18 @@ func LeasedJobs(at GroupPartition, lease queend.ID, now int64) iter.Seq[*state.J
 				return
 			}
 		}
+	}
+}
+
+// LeasedRanges yields what a lease holds now in a partition, as ranges [from, end). Some messages of an ordered batch
+// may be done.
+func LeasedRanges(at GroupPartition, lease queend.ID, now int64) iter.Seq2[queend.Offset, queend.Offset] {
+	return func(yield func(from, end queend.Offset) bool) {
+		if cur := at.Partition.Cursors.Find(at.Group.ID); cur.Leased(now) && cur.Inflight.Lease == lease {
+			yield(max(cur.Committed+1, cur.Inflight.AttemptStart), cur.Inflight.BatchEnd+1)
+			return
+		}
+		LeasedJobs(at, lease, now)(func(span *state.JobSpan) bool { return yield(span.First, span.Last+1) })
 	}
 }
 

@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"cmp"
+
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -46,6 +47,44 @@ func (pos Position) Untouched() queend.Offset {
 		return t.Next
 	}
 	return pos.Committed + 1
+}
+
+// DoneEnd returns an offset from which on no message is done.
+func (pos Position) DoneEnd() queend.Offset {
+	if done := pos.Cursor.Marks().DoneFrom(0); len(done) > 0 {
+		return done[len(done)-1].Last + 1
+	}
+	return pos.Untouched()
+}
+
+// NextPending returns the first range of consecutive messages from an offset on that the group has yet to complete. It
+// is empty if there is none. Open jobs come one span at a time.
+func (pos Position) NextPending(g *state.Group, p *state.Partition, from queend.Offset) (first, end queend.Offset) {
+	from = max(from, pos.Next)
+	if span := pos.Cursor.Jobs().FirstFrom(from); span != nil {
+		return max(span.First, from), span.Last + 1
+	}
+	marks, reserved := pos.Cursor.Marks(), p.Reservations()
+	first = reserved.Next(g.Name, max(from, pos.Untouched()))
+	for marks.IsDone(first) {
+		first = reserved.Next(g.Name, marks.Next(first))
+	}
+	end = reserved.Until(g.Name, first, max(first, p.End))
+	if done := marks.DoneFrom(first); len(done) > 0 {
+		end = min(end, done[0].First)
+	}
+	return first, end
+}
+
+// IsPending reports whether the group has yet to complete a retained message.
+func (pos Position) IsPending(g *state.Group, p *state.Partition, off queend.Offset) bool {
+	first, end := pos.NextPending(g, p, off)
+	return first == off && off < end
+}
+
+// Standing returns what the group knows of a message that is not done.
+func (pos Position) Standing(p *state.Partition, off queend.Offset) state.JobState {
+	return pos.Cursor.Standing(off, off == pos.Next, &p.Queue.Options)
 }
 
 // EditJobs begins a change of a cursor that delivers jobs.

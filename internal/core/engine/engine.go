@@ -111,7 +111,7 @@ func (e *Engine) Commit(rec *state.Record) queend.LSN {
 	if rec.Empty() {
 		return e.Log.Last()
 	}
-	rec.AddTotals()
+	rec.AddTotals(e.KeepsOutcomes())
 	return e.append(rec)
 }
 

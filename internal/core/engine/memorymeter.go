@@ -8,8 +8,8 @@ import (
 
 // The size of the state is the live heap less what the caches hold. That also counts the buffers of requests and
 // background jobs, which must not close the gate. The estimate therefore rises by at most largeEntityBytes for each
-// new entity: a queue, group, cursor, timer, dead letter, or a new or unpacked partition. Any further rise of the heap
-// counts only after it has lasted for memoryWindow.
+// new entity: a queue, group, cursor, timer, note, dead letter, or a new or unpacked partition. Any further rise of the
+// heap counts only after it has lasted for memoryWindow.
 const (
 	memoryWindow     = 30 * state.Second
 	usualEntityBytes = 512     // predicts the growth between two collections
@@ -25,7 +25,7 @@ const (
 
 // growth counts the entities that have been added. The state lock guards it.
 type growth struct {
-	timers, deadLetters, partitions, unpacked gauge
+	timers, notes, deadLetters, partitions, unpacked gauge
 
 	rises     int64 // the sum of the rises of those
 	uncounted int   // bytes of records
@@ -47,7 +47,7 @@ func (g *growth) count(s *state.State) int64 {
 	created := g.partitions.rise(int(s.LastPartition))
 	unpacked := g.unpacked.rise(s.Partitions.Len() - s.Partitions.Packed())
 	g.rises += max(created, unpacked) // a new partition is in both
-	g.rises += g.timers.rise(s.Timers.Len()) + g.deadLetters.rise(len(s.DeadLetters))
+	g.rises += g.timers.rise(s.Timers.Len()) + g.notes.rise(s.Notes.Len()) + g.deadLetters.rise(len(s.DeadLetters))
 	return g.rises + s.CursorsAdded + int64(s.LastQueue) + int64(s.LastGroup)
 }
 

@@ -63,6 +63,10 @@ func (e *Engine) RequireFormat(format int) error {
 	return nil
 }
 
+// KeepsOutcomes reports whether the outcomes of jobs are recorded. They need no new data format, but they prove nothing
+// while a member may lead that does not record them.
+func (e *Engine) KeepsOutcomes() bool { return e.RequireFormat(state.FormatJobs) == nil }
+
 // Follow applies a committed record of the leader. The caller holds the lock. After an error the
 // state is inconsistent.
 func (e *Engine) Follow(lsn queend.LSN, rec []byte) error {

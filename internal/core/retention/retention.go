@@ -167,7 +167,7 @@ func (svc *Service) dueAt(p *state.Partition) int64 {
 // Never.
 func (svc *Service) retainDue(p *state.Partition) int64 {
 	due := state.Never
-	if !p.Empty() {
+	if !p.Empty() && !p.HoldsLinks() {
 		if at, known := p.TimeInTail(p.Start); known && len(p.Cold()) == 0 {
 			p.Oldest = at
 		}

@@ -325,11 +325,4 @@ func (v *FlagsSet) apply(s *State, _ int64) {
 	s.Observer.FlagsChanged()
 }
 
-func (v *Counted) apply(s *State, _ int64) {
-	mine, add := s.Totals.fields(), v.Totals.fields()
-	for i := range mine {
-		*mine[i] += *add[i]
-	}
-}
-
 func (v *SpoolDrained) apply(s *State, _ int64) { s.SpoolPosition = v.SpoolPosition }

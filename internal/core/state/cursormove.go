@@ -69,3 +69,13 @@ func PassOne(rec *Record, p *Partition, g *Group, cur *Cursor, off queend.Offset
 	edit.Finish(off, off+1)
 	edit.AddTo(rec)
 }
+
+// EndDelay adds the event that clears the retry delay of an ordered cursor, which may be nil, if it has one.
+func EndDelay(rec *Record, p *Partition, cur *Cursor) {
+	if cur.InflightOrZero().NotBefore > 0 {
+		next := cur.Clone()
+		next.Inflight.NotBefore = 0
+		next.Normalize()
+		rec.Add(&CursorSet{Partition: p.ID, Cursor: *next})
+	}
+}

@@ -66,6 +66,8 @@ const (
 	kindColdRunsSet
 	kindGroupFiltered
 	kindJobsSet
+	kindNoteSet
+	kindNoteGone
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -120,6 +122,8 @@ var eventKinds = [...]struct {
 	kindColdRunsSet:    {"coldRunsSet", FormatSteady, func() Event { return new(ColdRunsSet) }},
 	kindGroupFiltered:  {"groupFiltered", FormatSteady, func() Event { return new(GroupFiltered) }},
 	kindJobsSet:        {"jobsSet", FormatJobs, func() Event { return new(JobsSet) }},
+	kindNoteSet:        {"noteSet", FormatJobs, func() Event { return new(NoteSet) }},
+	kindNoteGone:       {"noteGone", FormatJobs, func() Event { return new(NoteGone) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.
@@ -417,40 +421,6 @@ func (v *FlagsSet) encode(e *codec.Encoder) {
 func (v *FlagsSet) decode(d *codec.Decoder) {
 	v.Maintenance = d.Bool()
 	v.PopMaintenance = d.Bool()
-}
-
-// Counted adds the requests and messages of its record to the totals.
-type Counted struct{ Totals }
-
-func (t *Totals) fields() []*uint64 {
-	return []*uint64{
-		&t.PushRequests, &t.PushMessages, &t.PopRequests, &t.PopMessages, &t.AckRequests, &t.AckMessages,
-		&t.AckFailed, &t.Transactions, &t.DeadLetters,
-	}
-}
-
-func (v *Counted) encode(e *codec.Encoder) {
-	e.Byte(kindCounted)
-	v.Totals.encode(e)
-}
-
-func (v *Counted) decode(d *codec.Decoder) { v.Totals.decode(d) }
-
-func (t *Totals) encode(e *codec.Encoder) {
-	e.Uint(uint64(len(t.fields())))
-	for _, f := range t.fields() {
-		e.Uint(*f)
-	}
-}
-
-func (t *Totals) decode(d *codec.Decoder) {
-	fields := t.fields()
-	for i := range d.Count(1) {
-		v := d.Uint()
-		if i < len(fields) {
-			*fields[i] = v
-		}
-	}
 }
 
 // SpoolPosition is how far the spool has been drained: all files before File, and File up to

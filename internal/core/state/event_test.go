@@ -60,7 +60,7 @@ func format1Events() []Event {
 		}}}},
 		&FileGone{ID: 4},
 		&FlagsSet{Maintenance: true, PopMaintenance: true},
-		&Counted{Totals{1, 2, 3, 4, 5, 6, 7, 8, 9}},
+		&Counted{Totals: Totals{1, 2, 3, 4, 5, 6, 7, 8, 9}},
 		&IDsGone{Partition: 2, Below: 38},
 		&SpoolDrained{SpoolPosition{File: 5, Offset: 39}},
 	}

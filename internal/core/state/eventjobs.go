@@ -169,7 +169,7 @@ func (v *JobsSet) apply(s *State, timestamp int64) {
 	}
 	p.Cursors.put(cur)
 	g.noteJobs(p.ID, cur.Inflight != nil)
-	s.Observer.JobsChanged(p, g, int64(t.Next)-t.count-doneBefore)
+	s.Observer.JobsChanged(p, g, v.Spans, int64(t.Next)-t.count-doneBefore)
 }
 
 // putSpan replaces what a table has about the jobs of a span.

@@ -12,7 +12,7 @@ const FormatSteady = 5
 
 // FormatJobs is the data format that adds parallel delivery, retry counts for several messages of a cursor, filters
 // with !exists or with large whole numbers, SQS messages with attributes in their payloads, partitionIdleSeconds,
-// maxRunSeconds, and packed partitions in checkpoints.
+// maxRunSeconds, resultRetentionSeconds, notes, and packed partitions in checkpoints.
 const FormatJobs = 6
 
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because

@@ -33,15 +33,9 @@ func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
 		return
 	}
 	edit := EditJobs(p, g, &plain)
-	first, last := max(cur.Committed+1, p.Start), max(f.SpanEnd(), f.RetryFor)
+	first, last := max(cur.Committed+1, p.Start), max(cur.TriedEnd()-1, f.RetryFor)
 	if cur.Leased(rec.Timestamp) && !f.Conflated { // its worker may complete messages that have been removed
 		first = max(cur.Committed+1, f.AttemptStart)
-	}
-	for _, r := range f.Marks.ReceivedFrom(first) {
-		last = max(last, r.Offset)
-	}
-	for _, failed := range f.Failures.list() {
-		last = max(last, failed.Offset)
 	}
 	for _, done := range f.Marks.DoneFrom(first) {
 		edit.Finish(max(done.First, first), done.Last+1)
@@ -54,6 +48,36 @@ func ConvertToJobs(rec *Record, p *Partition, g *Group, cur *Cursor) {
 		}
 	}
 	edit.AddTo(rec)
+}
+
+// Standing returns what a cursor, which may be nil, knows of a message that is not done. isHead is as for asJob.
+func (c *Cursor) Standing(off queend.Offset, isHead bool, o *Options) JobState {
+	switch {
+	case c == nil || c.Inflight == nil:
+		return JobState{}
+	case c.Inflight.Jobs != nil:
+		return c.Job(off)
+	}
+	return c.asJob(off, isHead, o)
+}
+
+// TriedEnd returns an offset from which on no message has a Standing, other than the first pending one.
+func (c *Cursor) TriedEnd() queend.Offset {
+	f := c.InflightOrZero()
+	if f.Jobs != nil {
+		return f.Jobs.Next
+	}
+	last := f.SpanEnd()
+	if f.Retry > 0 {
+		last = max(last, f.RetryFor)
+	}
+	for _, r := range f.Marks.ReceivedFrom(0) {
+		last = max(last, r.Offset)
+	}
+	for _, failed := range f.Failures.list() {
+		last = max(last, failed.Offset)
+	}
+	return last + 1
 }
 
 // asJob returns what an ordered cursor knows of one message. The retry count and the delay of a partition go to the

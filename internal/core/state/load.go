@@ -165,8 +165,7 @@ func (s *State) loadGlobals(d *codec.Decoder) {
 	s.PopMaintenance = d.Bool()
 	s.Switches = Switches{}  // an entry follows if any is set
 	s.Clock.steps.Store(nil) // the steps follow as entries too
-	s.Totals = Totals{}
-	s.Totals.decode(d)
+	s.loadTotals(d)
 }
 
 // EndLoad makes the loaded state ready for Replay. Any other use needs Derive first.

@@ -54,17 +54,18 @@ type Observer interface {
 	CursorChanged(p *Partition, g *Group, old, cur *Cursor)
 
 	// SpanSplit and SpansReplaced report the steps of a JobsSet, during which the cursor is not valid. span covers the
-	// replaced ones, and is nil if they are done. JobsChanged ends the event, and counts the jobs that it has finished.
+	// replaced ones, and is nil if they are done. JobsChanged ends the event, and counts the finished jobs.
 	SpanSplit(p *Partition, g *Group, whole, left, right *JobSpan)
 	SpansReplaced(p *Partition, g *Group, replaced []*JobSpan, span *JobSpan)
-	JobsChanged(p *Partition, g *Group, finished int64)
+	JobsChanged(p *Partition, g *Group, changes []JobSpan, finished int64)
 
 	DeadLetterAdded(*DeadLetter)
 	DeadLetterRemoved(*DeadLetter)
 	FlagsChanged()
 
 	// TimerAdded reports a new or replaced timer.
-	TimerAdded(firesAt int64)
+	TimerAdded(*Timer)
+	TimerRemoved(Key)
 	ClockStepped()
 }
 
@@ -100,11 +101,12 @@ func (noObserver) CursorChanged(*Partition, *Group, *Cursor, *Cursor) {}
 func (noObserver) DeadLetterAdded(*DeadLetter)                        {}
 func (noObserver) DeadLetterRemoved(*DeadLetter)                      {}
 func (noObserver) FlagsChanged()                                      {}
-func (noObserver) TimerAdded(int64)                                   {}
+func (noObserver) TimerRemoved(Key)                                   {}
+func (noObserver) TimerAdded(*Timer)                                  {}
 func (noObserver) ClockStepped()                                      {}
 func (noObserver) RunDropped(*index.Run)                              {}
 func (noObserver) FileRetired(queend.FileID)                          {}
 
 func (noObserver) SpanSplit(_ *Partition, _ *Group, _, _, _ *JobSpan)     {}
 func (noObserver) SpansReplaced(*Partition, *Group, []*JobSpan, *JobSpan) {}
-func (noObserver) JobsChanged(*Partition, *Group, int64)                  {}
+func (noObserver) JobsChanged(*Partition, *Group, []JobSpan, int64)       {}

@@ -46,6 +46,7 @@ type Options struct {
 	Parallel                   bool  `dump:",omitzero"` // delivery is "parallel"
 	PartitionIdleSeconds       int64 `dump:",omitzero"`
 	MaxRunSeconds              int64 `dump:",omitzero"`
+	ResultRetentionSeconds     int64 `dump:",omitzero"`
 }
 
 // DefaultOptions returns the options of a queue that was configured without any.

@@ -178,4 +178,8 @@ var OptionTable = []Option{
 		Number: func(o *Options) *int64 { return &o.MaxRunSeconds }, Unit: UnitSeconds,
 		Help: `Bounds a lease with all its renewals. A message that exceeds it fails with "timed out". ` +
 			"0 turns it off."},
+	{Name: "resultRetentionSeconds", Section: sectionRetention, Title: "Keep results for",
+		Format: FormatJobs, hidden: true,
+		Number: func(o *Options) *int64 { return &o.ResultRetentionSeconds }, Unit: UnitSeconds,
+		Help: "How long the result of a job is kept, or that it has failed, expired or was cancelled. 0 means a day."},
 }

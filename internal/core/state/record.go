@@ -24,6 +24,7 @@ type Record struct {
 	Versions                   int64
 	DeadLetterSlots            map[queend.QueueID]*DeadLetterSlot
 	TimerSlots                 *TimerSlots
+	ShelfSlots                 map[queend.QueueID]*ShelfSlots
 	Drains                     bool // it completes a leased message while the memory is full (A20)
 
 	head [timestampBytes]byte // the buffer of Encoder until the first event
@@ -72,10 +73,10 @@ func (r *Record) AddMessage(partition queend.PartitionID, at queend.Offset, m *s
 	}
 }
 
-// AddTotals encodes Totals into the record, unless they are zero.
-func (r *Record) AddTotals() {
+// AddTotals encodes Totals into the record, unless they are zero. keepsOutcomes is for State.OutcomesSince.
+func (r *Record) AddTotals(keepsOutcomes bool) {
 	if r.Totals != (Totals{}) {
-		(&Counted{r.Totals}).encode(&r.Encoder) // Add would allocate the event
+		(&Counted{r.Totals, keepsOutcomes}).encode(&r.Encoder) // Add would allocate the event
 	}
 }
 
@@ -123,7 +124,6 @@ func (d *recordDecoder) event(kind byte) Event {
 	case kindPushed:
 		return &d.pushed
 	case kindCounted:
-		d.counted = Counted{} // a record may have fewer totals
 		return &d.counted
 	case kindCursorSet:
 		d.cursorSet = CursorSet{} // most of its fields are optional

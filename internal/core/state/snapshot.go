@@ -11,7 +11,7 @@ import (
 //
 //	entry: | length u32 | kind u8 | fields |
 //
-// Queues, flows, groups, labels, files, objects, rows and timers are encoded as the event that would create
+// Queues, flows, groups, labels, files, objects, rows, timers and notes are encoded as the event that would create
 // them, and tombstones as the event that would remove the entity. The others have these kinds, which are
 // part of the data format.
 const (
@@ -128,7 +128,7 @@ func (s *State) snapshotGlobals(e *codec.Encoder) {
 		e.Int(s.LastTimestamp)
 		e.Bool(s.Maintenance)
 		e.Bool(s.PopMaintenance)
-		s.Totals.encode(e)
+		s.snapshotTotals(e)
 	})
 	if s.SpoolPosition != (SpoolPosition{}) {
 		e.Entry((&SpoolDrained{s.SpoolPosition}).encode)

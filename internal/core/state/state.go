@@ -21,8 +21,8 @@ import (
 
 // State is the result of applying every record of the log in order. It has three parts:
 //
-//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, objects with their
-//     runs, switches, the steps of the clock and totals. Only events change it, and every node that applies the same
+//   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, notes, objects
+//     with their runs, switches, the steps of the clock and totals. Only events change it, and every node that applies the same
 //     log has the same.
 //   - Local state: the catalog of segment files and the runs of each partition. Events
 //     change it too (see applyfile.go), but it describes the disk of this node.
@@ -37,12 +37,16 @@ type State struct {
 	DeadLetters    map[queend.ID]*DeadLetter
 	Rows           Table[Row]
 	Timers         Table[Timer]
+	Notes          Table[Note]
 	Objects        ObjectTable
 	Switches       Switches
 	Clock          Clock
 	Maintenance    bool // pushes go to the spool (R120)
 	PopMaintenance bool // pops return nothing (R121)
 	Totals         Totals
+
+	// OutcomesSince is the time since which every record was made by a version that keeps the outcomes of jobs, or 0.
+	OutcomesSince int64
 
 	// The highest numbers given so far. Numbers are never reused.
 	LastQueue     queend.QueueID
@@ -60,6 +64,7 @@ type State struct {
 	CursorsAdded    int64                        // since the start, for the memory gate
 	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition
+	cancels         map[queend.PartitionID]int   // how many notes of NoteCancel each partition has
 	delayed, named  firingOrder                  // the timers in firing order, without and with Timer.Named
 	seed            maphash.Seed                 // the hash seed of publicIDs and Queue.ByName; it affects no result
 	TailIDs         dedup.Table                  // hashes of the transaction ids that are in no segment yet
@@ -77,15 +82,6 @@ type State struct {
 	PackEagerly bool
 }
 
-// Totals count requests and messages since the data directory was created.
-type Totals struct {
-	PushRequests, PushMessages uint64
-	PopRequests, PopMessages   uint64
-	AckRequests, AckMessages   uint64
-	AckFailed                  uint64
-	Transactions, DeadLetters  uint64
-}
-
 // New returns an empty state without observers.
 func New() *State {
 	queues := map[queend.QueueID]*Queue{}
@@ -99,6 +95,8 @@ func New() *State {
 		Objects:      ObjectTable{byNumber: newSortedMap[queend.FileID, *Object]()},
 		Rows:         newTable(unpackRow),
 		Timers:       newTable(unpackTimer),
+		Notes:        newTable(unpackNote),
+		cancels:      map[queend.PartitionID]int{},
 		TimerBodies:  map[queend.PartitionID]int64{},
 		delayed:      newFiringOrder(),
 		named:        newFiringOrder(),

@@ -109,7 +109,7 @@ func (v *TimerSet) apply(s *State, _ int64) {
 	s.forgetTimer(s.Timers.set(s, item))
 	s.orderOf(&v.Timer).add(item)
 	s.TimerBodies[v.Body.Partition] += v.BodyBytes
-	s.Observer.TimerAdded(v.FiresAt(s.Clock.Offset()))
+	s.Observer.TimerAdded(&v.Timer)
 }
 
 // TimerGone removes a timer that has fired or was cancelled.
@@ -117,7 +117,10 @@ type TimerGone struct{ Key }
 
 func (v *TimerGone) encode(e *codec.Encoder) { e.Byte(kindTimerGone); v.Key.encode(e) }
 func (v *TimerGone) decode(d *codec.Decoder) { v.Key = decodeKey(d) }
-func (v *TimerGone) apply(s *State, _ int64) { s.forgetTimer(s.Timers.remove(s, v.Key)) }
+func (v *TimerGone) apply(s *State, _ int64) {
+	s.forgetTimer(s.Timers.remove(s, v.Key))
+	s.Observer.TimerRemoved(v.Key)
+}
 
 // forgetTimer updates the derived data for a timer that was replaced or removed, if there was one.
 func (s *State) forgetTimer(old packed) {

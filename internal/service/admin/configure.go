@@ -8,6 +8,7 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 )
 
@@ -91,6 +92,9 @@ func (svc *Service) addConfigured(ev *plannedConfigure, before *state.QueueSet) 
 		svc.AddLabelGroups(ev.rec, ev.set)
 	}
 	svc.endDelays(ev.rec, before, ev.set)
+	if !ev.isNew {
+		outcome.FollowOptions(svc.Engine, ev.rec, svc.State.Queues[ev.set.ID], &ev.set.Options)
+	}
 }
 
 // planConfigure returns the queue after and before the request.

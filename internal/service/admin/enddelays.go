@@ -30,19 +30,9 @@ func (svc *Service) endDelays(rec *state.Record, before, after *state.QueueSet) 
 	for _, g := range q.Groups {
 		for _, id := range slices.Sorted(maps.Keys(delivery.Of(g).Alarms)) {
 			if p := svc.State.Partitions.Peek(id); p != nil {
-				endDelay(rec, p, p.Cursors.Find(g.ID))
+				state.EndDelay(rec, p, p.Cursors.Find(g.ID))
 			}
 		}
-	}
-}
-
-// endDelay clears the retry delay of cur, which may be nil.
-func endDelay(rec *state.Record, p *state.Partition, cur *state.Cursor) {
-	if cur.InflightOrZero().NotBefore > 0 {
-		next := cur.Clone()
-		next.Inflight.NotBefore = 0
-		next.Normalize()
-		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
 	}
 }
 
@@ -70,7 +60,7 @@ func (svc *Service) endManyDelays(ctx context.Context, c *Configure) error {
 	return svc.scanner.Busy(ctx, large, nil, func(_ *store.IDLookup, p *state.Partition) bool {
 		rec := svc.Begin()
 		for cur := range p.Cursors.All() {
-			endDelay(rec, p, cur)
+			state.EndDelay(rec, p, cur)
 		}
 		svc.Commit(rec)
 		return true

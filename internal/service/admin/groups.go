@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -121,6 +122,7 @@ func (svc *Service) SetSubscription(ctx context.Context, tenant queend.ID, group
 			if err != nil {
 				return
 			}
+			outcome.For(svc.Engine, rec, g).Doubt() // of where the group has started
 		}
 		for _, l := range svc.State.Labels {
 			if l.Tenant == tenant && l.Group == group && engine.OwnsLabel(engine.ScopeOf(ctx), l.LabelKey) {

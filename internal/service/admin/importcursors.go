@@ -7,6 +7,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 )
@@ -89,6 +90,7 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 		} else if len(x.done) == 0 {
 			continue
 		}
+		c.noteImported(rec, x)
 		if len(x.done) > 0 && x.before.Cursor.Parallel(x.partition) {
 			if err := c.finishJobs(rec, x); err != nil {
 				return 0, err
@@ -102,6 +104,19 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 		rec.Add(&state.CursorSet{Partition: x.partition.ID, Cursor: *cur})
 	}
 	return created, c.svc.RequireFormat(rec.Format)
+}
+
+// noteImported keeps the messages that are imported as done from being taken for completed (J2).
+func (c *cursorPlan) noteImported(rec *state.Record, x *cursorChange) {
+	if len(x.done) == 0 {
+		return
+	}
+	all := x.done[0]
+	for _, r := range x.done {
+		all.First, all.Last = min(all.First, r.First), max(all.Last, r.Last)
+	}
+	g := &state.Group{ID: x.group.ID, Name: x.group.Name, Queue: x.partition.Queue}
+	outcome.For(c.svc.Engine, rec, g).AddRange(outcome.Unknown, x.partition.ID, all.First, all.Last+1)
 }
 
 // finishJobs adds the change of a cursor that delivers jobs. The pending jobs between its ranges become spans.

@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -191,13 +192,17 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	if registration != nil {
 		rec.Add(registration)
 	}
+	g := q.Groups[s.req.Group]
+	if g == nil {
+		g = registration.Preview()
+		g.Queue = q
+	}
 	ready = true
 	noted := len(s.jobs)
 	var ev state.CursorSet // declared outside the loop, so that it is allocated once
 	for _, p := range parts {
 		off, known := s.target(lookup, p)
 		if s.req.OnlyBack && !sum.GroupCreated {
-			g := q.Groups[s.req.Group]
 			pos, exact := delivery.PositionOf(lookup, g, p)
 			ready = ready && known && exact
 			if pos.Next <= off {
@@ -211,12 +216,28 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 		if ready && (old == nil || *old != next) {
 			ev = state.CursorSet{Partition: p.ID, Cursor: next}
 			rec.Add(&ev)
+			s.noteMove(rec, lookup, g, p, off)
 		}
 	}
 	if !ready { // the step will be planned again
 		s.jobs = s.jobs[:noted]
 	}
 	return ready
+}
+
+// noteMove adds the outcomes of the messages between a group's position and the target (J1). If that position is an
+// estimate, it adds those that lie before the group's start, which were skipped too.
+func (s *seeker) noteMove(
+	rec *state.Record, lookup *store.IDLookup, g *state.Group, p *state.Partition, target queend.Offset,
+) {
+	if s.req.DryRun {
+		return
+	}
+	if s.unreadable {
+		lookup = nil
+	}
+	pos, _ := delivery.PositionOf(lookup, g, p)
+	outcome.For(s.svc.Engine, rec, g).AddMove(p, pos, target)
 }
 
 // seekGroup returns the group's number and, if the group is new or inactive, the event that

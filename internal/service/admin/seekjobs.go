@@ -3,6 +3,7 @@ package admin
 import (
 	"queend"
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 )
 
@@ -54,16 +55,19 @@ func (s *seeker) repeatSome(r *jobRepeat) {
 	if cur == nil || !p.Listed || s.svc.State.Groups[g.ID] != g {
 		return
 	}
-	rec := s.svc.Begin()
+	rec, reach := s.svc.Begin(), r.from
 	if from <= cur.Committed+1 {
 		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur.SetTo(g.ID, from)})
-		r.from = r.end
+		r.from, reach = r.end, p.End
 	} else if t := cur.Jobs(); t != nil {
 		edit := state.EditJobs(p, g, cur)
 		for first, end := range p.RangesFor(g.Name, from, min(r.from, t.Next)) {
 			edit.Put(state.JobSpan{First: first, Last: end - 1})
 		}
 		edit.AddTo(rec)
+	}
+	if !rec.Empty() {
+		outcome.For(s.svc.Engine, rec, g).AddRange(outcome.Reopened, p.ID, from, reach)
 	}
 	s.lsn = s.svc.Commit(rec)
 }

@@ -11,6 +11,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -187,6 +188,8 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 	}
 	if x.req.DeadLetter {
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
+	} else {
+		outcome.For(x.svc.Engine, rec, g).AddRange(outcome.Skipped, p.ID, entry.At, entry.At+1)
 	}
 	state.PassOne(rec, p, g, cur, entry.At)
 	x.svc.Commit(rec)

@@ -25,6 +25,13 @@ const maxDelayMS = 86400000
 func (svc *Service) Ack(ctx context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
 	a := svc.newAckPlan(tenant, ackError(items))
 	defer a.release()
+	if some := withResults(items); some != nil {
+		release, err := a.admitResults(ctx, some)
+		if err != nil {
+			return nil, err
+		}
+		defer release()
+	}
 	a.waitUntil(ctx)
 	a.patience.Hurried = namesSeveralPartitions(items)
 	run := a.runAroundBucket
@@ -176,7 +183,7 @@ func (a *ackPlan) ack(group string, items []AckItem) []AckResult {
 	for _, c := range calls {
 		entries := slices.Grow(a.buffers.entries[:0], len(c.at))
 		for _, at := range c.at {
-			entries = append(entries, ackEntry{item: &items[at], refused: itemRefusal(&items[at])})
+			entries = append(entries, a.entryOf(c.partition, &items[at]))
 		}
 		a.buffers.entries = entries
 		for i, r := range a.settleLease(c.partition, group, c.lease, entries) {
@@ -230,6 +237,14 @@ func (a *ackPlan) prefetch(items []AckItem) {
 
 func (it *AckItem) sharesCall(other *AckItem) bool {
 	return it.Partition == other.Partition && it.Lease == other.Lease && it.Refused == other.Refused
+}
+
+func (a *ackPlan) entryOf(p *state.Partition, it *AckItem) ackEntry {
+	e := ackEntry{item: it, refused: itemRefusal(it)}
+	if it.hasResult() && e.refused == "" {
+		_, e.refused = a.storedResult(p.Queue, it)
+	}
+	return e
 }
 
 // itemRefusal validates an item's delay, and returns the error text or "".

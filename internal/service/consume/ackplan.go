@@ -9,6 +9,7 @@ import (
 	"queend"
 	"queend/internal/base/encryption"
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
@@ -28,6 +29,8 @@ type ackPlan struct {
 	patience store.Patience // of both; see waitUntil
 	buffers  *ackBuffers
 	counted  bool // an earlier part has added the request to the totals
+
+	envelopes map[*byte][]byte // encrypted results, by the first byte of the original
 
 	unread    int   // items that were refused because of the bucket; see runAroundBucket
 	unreadErr error // the last of those failures
@@ -49,6 +52,7 @@ type ackTarget struct {
 	batch       *batchIDs     // ids of the leased batch; nil: not cached
 	jobs        jobChanges    // under parallel delivery, in place of changes to cursor
 	deadLetters []deadletter.Entry
+	outcomes    []outcome.Entry
 	retried     *deadletter.Failure // the last message that failed and will be redelivered, or nil
 	exhausted   int64               // messages that have used up their retries
 	done        int64               // accepted items
@@ -137,7 +141,7 @@ func (a *ackPlan) load() error {
 
 // finish adds the plan's events to its record, which may still be discarded.
 func (a *ackPlan) finish() {
-	a.rec.Encoder.Grow(a.deadLetterBytes())
+	a.rec.Encoder.Grow(a.storedBytes())
 	for _, target := range a.order {
 		a.emit(target)
 	}
@@ -146,12 +150,18 @@ func (a *ackPlan) finish() {
 func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
 		a.rec.AddCursor(target.Partition.ID, target.cursor)
+		if a.svc.State.HasCancels(target.Partition, target.Group) {
+			a.keepLateCancels(target)
+		}
 	}
 	if len(target.jobs.spans) > 0 {
 		target.emitJobs(a.rec)
 	}
 	for i := range target.deadLetters {
 		a.svc.deadLetters.File(a.rec, target.Group.Name, target.Partition, &target.deadLetters[i])
+	}
+	if len(target.outcomes) > 0 {
+		outcome.For(a.svc.Engine, a.rec, target.Group).Add(target.outcomes...)
 	}
 }
 
@@ -182,15 +192,15 @@ func (a *ackPlan) account(target *ackTarget) {
 	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
 }
 
-// deadLetterBytes estimates the size of the plan's dead letters in a record, erring high.
-func (a *ackPlan) deadLetterBytes() (n int) {
+// storedBytes estimates the size of the plan's dead letters and outcomes in a record, erring high.
+func (a *ackPlan) storedBytes() (n int) {
 	for _, target := range a.order {
-		n += target.deadLetterBytes()
+		n += target.storedBytes()
 	}
 	return n
 }
 
-func (target *ackTarget) deadLetterBytes() (n int) {
+func (target *ackTarget) storedBytes() (n int) {
 	for i := range target.deadLetters {
 		f := &target.deadLetters[i]
 		text := len(f.Text)
@@ -198,8 +208,9 @@ func (target *ackTarget) deadLetterBytes() (n int) {
 			text += text/3 + 2*encryption.EnvelopeOverhead
 		}
 		n += len(f.Message.Payload) + len(f.Message.TxnID) + len(f.Message.Headers) + len(f.Message.Producer) + len(target.Group.Name) + text + 2*len(f.LastError) + 3*produce.MessageOverhead
+		n += len(f.Message.TxnID) + len(target.Partition.Name) + len(f.Worker) + produce.MessageOverhead // its outcome
 	}
-	return n
+	return n + target.outcomeBytes()
 }
 
 // commit writes the plan. An ack is atomic only per cursor, so large dead letters of several
@@ -207,7 +218,7 @@ func (target *ackTarget) deadLetterBytes() (n int) {
 func (a *ackPlan) commit() queend.LSN {
 	a.rec.Encoder.Grow(len(a.order) * state.CursorBytes / 2) // most have no lease any more
 	for _, target := range a.order {
-		size := target.deadLetterBytes()
+		size := target.storedBytes()
 		if a.rec.Size()+size > produce.RecordBytes && !a.rec.Empty() {
 			a.svc.Commit(a.rec)
 			a.rec = a.svc.Begin()
@@ -302,6 +313,11 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 			a.resolve(target, e, &s.items[len(s.items)-1])
 		}
 	}
+	if a.svc.State.HasCancels(target.Partition, target.Group) {
+		for i := range s.items {
+			a.handBackIfCancelled(target, &s.items[i])
+		}
+	}
 	defer func() { a.buffers.items, a.buffers.verdicts = s.items, s.scratch }()
 	if a.ready = a.ready && len(a.questions) == 0; !a.ready {
 		return make([]AckResult, len(entries))
@@ -324,6 +340,14 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		target.deadLetters = filings
 	} else {
 		target.deadLetters = append(target.deadLetters, filings...)
+	}
+	for i, e := range entries {
+		switch r, at := &out.results[i], s.items[i].at; {
+		case r.Dropped:
+			a.keepDropped(target, at, e.item)
+		case e.item.hasResult() && r.Success && !r.Noop && !r.DLQ && out.cursor.IsDone(at):
+			a.keepResult(target, at, e.item)
+		}
 	}
 	target.countAll(s.items, out.results)
 	return out.results

@@ -22,7 +22,7 @@ type candidate struct {
 	queueTurn  delivery.QueueTurn
 	max        int   // the most messages to claim
 	noRoom     bool  // the claim found no room for it in the response, or within the limits
-	readsAhead bool  // its first message has expired, so more may have
+	readsAhead bool  // its first message is unwanted, so more may be
 	cold       bool  // its next message is offloaded
 	postponed  bool  // the bucket was slow or memory short, so the partition goes back to the ready queue
 	damage     error // why its messages are damaged or unavailable

@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
@@ -250,9 +251,9 @@ func (p *popPlan) pass(rec *state.Record, c *candidate, v *popVerdict) {
 	if v.passTo == 0 {
 		return
 	}
-	p.expire(rec, c, v.expired)
+	p.expire(rec, c, v.unwanted)
 	if c.read.filtering != nil && c.from < v.passTo {
-		c.countUnmatched(v.passTo, len(v.expired))
+		c.countUnmatched(v.passTo, len(v.unwanted))
 		if c.read.nextMatch(c.from) > c.from {
 			p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
 		}
@@ -454,10 +455,14 @@ const deliveryLimit = "delivery limit reached"
 // The message is filed, or dropped if the queue keeps no dead letters.
 func (p *popPlan) deadLetterHead(rec *state.Record, c *candidate) {
 	cur := c.pos.Cursor
-	if state.FilesDeadLetters(&c.partition.Queue.Options) && !c.msgs[0].Gone {
+	switch {
+	case p.passIfCancelled(rec, c, c.from):
+	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
+		outcome.For(p.svc.Engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
+	default:
 		failure := deadletter.Failure{
 			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from),
-			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts,
+			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts, Worker: cur.Inflight.Worker,
 		}
 		p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: c.msgs[0], Failure: failure})
 	}

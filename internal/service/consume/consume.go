@@ -2,6 +2,7 @@ package consume
 
 import (
 	"context"
+
 	"queend"
 	"queend/dedup"
 	"queend/internal/core/delivery"
@@ -146,6 +147,10 @@ type PopResult struct {
 	Conflation bool // conflation applies to this group
 	Conflict   bool // conflation was requested, but the group has it off
 	Autopilot  *AutopilotChoice
+
+	// MaxRunSeconds is when the first messages of the lease time out, or 0 (A21).
+	MaxRunSeconds int64
+
 	giveBack   []claimed
 	attemptEnd int64 // the end of the lease if the pop can be repeated (SQ36), or else 0
 }
@@ -171,6 +176,7 @@ type AckItem struct {
 	Error     string
 	DelayMS   int64  // retry delay (A2); -1: not sent
 	Refused   string // if set, the item is ignored and gets this error
+	Result    []byte // JSON that is kept with a completed job (J4)
 }
 
 // AckResult is the result of one ack item (S4).

@@ -236,7 +236,7 @@ func (x *cyclePlan) commit(pushes *produce.PushPlan) error {
 		return err
 	}
 	pushes.Finish()
-	if a.rec.Size()+a.deadLetterBytes() > engine.MaxAtomicRecord {
+	if a.rec.Size()+a.storedBytes() > engine.MaxAtomicRecord {
 		return rollback("too large: what a cycle stores must fit into 255 MiB")
 	}
 	a.finish()

@@ -27,6 +27,7 @@
 //	ack.go, ackplan.go, batchids.go    an ack: finding the messages that it names
 //	settle.go, backoff.go              the cursor after an ack, retries and dead letters
 //	repeatnack.go, workererrors.go     what a cursor remembers of a failure
+//	results.go, cancels.go             the results and outcomes of jobs, and those that are cancelled
 //	receive.go, receipts.go            a pop whose messages are counted, timed and completed one by one
 //	repeatreceive.go                   repeating such a pop after its response was lost
 //	jobselect.go, jobclaim.go          the verdict and the claim for the jobs of a parallel queue

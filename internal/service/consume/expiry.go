@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
 	"queend/segment"
@@ -18,18 +19,18 @@ const (
 	expiredBytes = 4 << 10
 )
 
-// splitExpired takes the expired messages from the front of msgs. The batch after them ends before the next one that
-// has expired.
-func (c *candidate) splitExpired(now int64) (expired []segment.Message) {
-	first := 0
-	for first < len(c.msgs) && state.Expiry(&c.msgs[first]) <= now {
+// splitUnwanted takes the expired and cancelled messages from the front of msgs. The batch after them ends before the
+// next such message.
+func (p *popPlan) splitUnwanted(c *candidate) (unwanted []segment.Message) {
+	now, first := p.svc.Now(), 0
+	for first < len(c.msgs) && p.isUnwanted(c, &c.msgs[first], now) {
 		first++
 	}
-	expired, c.msgs = c.msgs[:first], c.msgs[first:min(first+c.max, len(c.msgs))]
-	if end := slices.IndexFunc(c.msgs, func(m segment.Message) bool { return state.Expiry(&m) <= now }); end >= 0 {
+	unwanted, c.msgs = c.msgs[:first], c.msgs[first:min(first+c.max, len(c.msgs))]
+	if end := slices.IndexFunc(c.msgs, func(m segment.Message) bool { return p.isUnwanted(c, &m, now) }); end >= 0 {
 		c.msgs = c.msgs[:end]
 	}
-	return expired
+	return unwanted
 }
 
 // examine counts a message that is passed instead of delivered towards MaxExamined.
@@ -37,14 +38,19 @@ func (p *popPlan) examine(m *segment.Message) {
 	p.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
 }
 
-// expire counts expired messages. If the queue asks for it, they become dead letters, with the counts of their earlier
-// deliveries.
-func (p *popPlan) expire(rec *state.Record, c *candidate, expired []segment.Message) {
-	delivery.Of(c.group).Expired += uint64(len(expired))
-	for i := range expired {
-		p.examine(&expired[i])
+// expire counts the expired messages among unwanted ones. If the queue asks for it, they become dead letters, with the
+// counts of their earlier deliveries.
+func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Message) {
+	var expired []segment.Message
+	for i := range unwanted {
+		p.examine(&unwanted[i])
+		if !p.passIfCancelled(rec, c, unwanted[i].Offset) {
+			expired = append(expired, unwanted[i])
+		}
 	}
+	delivery.Of(c.group).Expired += uint64(len(expired))
 	if len(expired) == 0 || !c.partition.Queue.Options.FileExpired {
+		p.keepExpired(rec, c, expired)
 		return
 	}
 	cur := c.pos.Cursor.Within(expired[0].Offset)
@@ -59,6 +65,18 @@ func (p *popPlan) expire(rec *state.Record, c *candidate, expired []segment.Mess
 		p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
 	}
 	p.filed = true
+}
+
+// keepExpired adds the outcomes of expired messages that become no dead letters.
+func (p *popPlan) keepExpired(rec *state.Record, c *candidate, expired []segment.Message) {
+	entries := make([]outcome.Entry, len(expired))
+	for i := range expired {
+		m := &expired[i]
+		job := c.pos.Standing(c.partition, m.Offset)
+		entries[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, &job)
+		p.filed = true
+	}
+	outcome.For(p.svc.Engine, rec, c.group).Add(entries...)
 }
 
 // awaitRoom slows a pop that files very many expired messages down to the speed of the log and the flush. It is

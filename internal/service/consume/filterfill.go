@@ -42,7 +42,7 @@ func (p *popPlan) dropUnmatched() (left int, bytes int64) {
 		if v.action == actionDeliver {
 			left -= len(c.msgs)
 		}
-		if v.action != actionDrop || v.passTo == 0 || len(v.expired) > 0 {
+		if v.action != actionDrop || v.passTo == 0 || len(v.unwanted) > 0 {
 			return false
 		}
 		p.pass(rec, c, &v)

@@ -120,10 +120,20 @@ func (x *jobAck) run(entries []ackEntry) []AckResult {
 	for i, e := range entries {
 		if verdictOf[i] != noVerdict {
 			results[i] = outcomes[verdictOf[i]]
+			x.keepEnd(&x.verdicts[verdictOf[i]], e.item, &results[i])
 		}
 		x.target.count(e.item.Signal, &results[i])
 	}
 	return results
+}
+
+// keepEnd plans the outcome of an item's job, if it needs one.
+func (x *jobAck) keepEnd(v *verdict, it *AckItem, result *AckResult) {
+	if result.Dropped {
+		x.keepDropped(x.target, v.at, it)
+	} else if it.hasResult() && v.signal == Completed && result.Success {
+		x.keepResult(x.target, v.at, it)
+	}
 }
 
 const noVerdict = -1
@@ -245,6 +255,8 @@ func (x *jobAck) settle(v *verdict) AckResult {
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}
+	case x.svc.State.HasCancels(target.Partition, target.Group) && x.finishIfCancelled(target, v.at, v.signal):
+		return result
 	case v.signal == Completed:
 	case v.signal != DLQ && !exhausted:
 		target.jobs.set(v.at, x.handedBack(job, v))
@@ -269,6 +281,7 @@ func (x *jobAck) file(job *state.JobState, v *verdict) bool {
 	x.ready = x.ready && ready
 	if found {
 		f := deadletter.Failure{At: v.at, Text: v.text, Retries: int64(job.Failures), Attempts: int64(job.Deliveries)}
+		f.Worker = job.Worker.String()
 		if f.Text == "" {
 			f.Text, f.LastError = cmp.Or(x.fallback, retriesExhausted), job.Error.String()
 		}

@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/base/codec"
 	"queend/internal/core/delivery"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
 	"queend/segment"
@@ -85,6 +86,10 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
 	}
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
+	for i := range x.cancelled {
+		p.finishJob(c, &x.cancelled[i])
+		p.passIfCancelled(rec, c, x.cancelled[i].Offset)
+	}
 	for i := range x.expired {
 		m := &x.expired[i]
 		p.giveUpJob(rec, c, m, o.FileExpired, deadletter.Expired, c.job(m.Offset).Deliveries)
@@ -99,21 +104,30 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 	}
 }
 
+func (p *popPlan) finishJob(c *candidate, m *segment.Message) {
+	c.jobs.edit.Finish(m.Offset, m.Offset+1)
+	p.examine(m)
+}
+
 func (p *popPlan) giveUpJob(
 	rec *state.Record, c *candidate, m *segment.Message, file bool, why string, attempts int32,
 ) {
-	c.jobs.edit.Finish(m.Offset, m.Offset+1)
-	p.examine(m)
+	p.finishJob(c, m)
+	p.filed = true
+	job := c.job(m.Offset)
 	if !file || m.Gone {
+		entry := outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, job)
+		if why != deadletter.Expired {
+			entry.Kind, entry.Error = outcome.Dropped, why
+		}
+		outcome.For(p.svc.Engine, rec, c.group).Add(entry)
 		return
 	}
-	job := c.job(m.Offset)
 	failure := deadletter.Failure{
 		At: m.Offset, Text: why, LastError: job.Error.String(),
-		Retries: int64(job.Failures), Attempts: int64(attempts),
+		Retries: int64(job.Failures), Attempts: int64(attempts), Worker: job.Worker.String(),
 	}
 	p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
-	p.filed = true
 }
 
 // leaseJobs plans the claim of a candidate's jobs, and adds them to the result.

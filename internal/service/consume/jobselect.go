@@ -33,6 +33,7 @@ type jobClaim struct {
 type jobsToPass struct {
 	ranges    []state.DoneRange // removed or unmatched
 	unmatched int64
+	cancelled []segment.Message
 	expired   []segment.Message
 	givenUp   []segment.Message // at the delivery limit (A3)
 	damaged   []state.JobSpan   // with their delay
@@ -40,13 +41,14 @@ type jobsToPass struct {
 }
 
 func (x *jobsToPass) count() int {
-	return len(x.ranges) + len(x.expired) + len(x.givenUp) + len(x.damaged)
+	return len(x.ranges) + len(x.cancelled) + len(x.expired) + len(x.givenUp) + len(x.damaged)
 }
 
 // prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
 // and take turns at the front, where no limit of the response can cut them off.
 func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 	s := jobSelection{p: p, c: c, now: p.svc.Now(), bytes: maxBytes}
+	s.hasCancels = p.svc.State.HasCancels(c.partition, c.group)
 	first, second := retries, newJobs
 	if delivery.NewFirst(c.partition, c.group) {
 		first, second = second, first
@@ -109,6 +111,8 @@ type jobSelection struct {
 	lacks [jobSources]int // how many jobs it wants of each source, if it has met one that must be read
 	taken [jobSources]int
 	met   [jobSources]int64 // the jobs that the next take must skip
+
+	hasCancels bool
 
 	source jobSource
 	left   int  // the jobs that it still wants of that source
@@ -220,6 +224,8 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	s.bytes -= int64(len(m.Payload))
 	s.met[s.source]++
 	switch {
+	case s.hasCancels && s.p.svc.State.IsCancelled(c.partition, c.group, m.Offset):
+		c.jobs.cancelled = append(c.jobs.cancelled, *m)
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
 		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
 	case state.Expiry(m) <= s.now:

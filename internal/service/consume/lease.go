@@ -11,10 +11,19 @@ import (
 	"queend/internal/core/state"
 )
 
+// Renewal is the result of Extend. It is zero if the lease is unknown, expired or another tenant's.
+type Renewal struct {
+	Renewed   []queend.ID // an id for each partition and job
+	Earliest  int64       // the first end among them, in microseconds
+	Cancelled []CancelledJob
+}
+
 // Extend makes a lease last at least seconds (minimum 1) from now on each of its partitions and jobs (R16), or
-// on those among only unless that is nil. It returns an id for each and the earliest end in microseconds, or
-// zeros if the lease is unknown, expired or another tenant's.
-func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, seconds int64, only []queend.ID) (renewed []queend.ID, earliest int64, err error) {
+// on those among only unless that is nil.
+func (svc *Service) Extend(
+	ctx context.Context, tenant queend.ID, lease string, seconds int64, only []queend.ID,
+) (Renewal, error) {
+	var cancelled []CancelledJob
 	x, id := newExtension(seconds, only), parseLease(lease)
 	var lsn queend.LSN
 	svc.Locked(func() {
@@ -25,10 +34,11 @@ func (svc *Service) Extend(ctx context.Context, tenant queend.ID, lease string, 
 			} else if x.covers(at.Partition) {
 				x.extendPartition(rec, at.Partition, cur)
 			}
+			cancelled = svc.appendCancelled(cancelled, at, id)
 		}
 		lsn = svc.CommitWithTime(rec)
 	})
-	return x.renewed, x.earliest, svc.awaitLease(ctx, lsn, x.earliest)
+	return Renewal{x.renewed, x.earliest, cancelled}, svc.awaitLease(ctx, lsn, x.earliest)
 }
 
 // parseLease returns the zero id, which no lease has, for a malformed text.

@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 )
 
@@ -57,6 +59,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 	}
 	at := cursorKey{x.partition(partition), x.group(group)}
 	if pos.Forget {
+		x.noteMove(at, group, 0)
 		x.forget(at)
 		return nil
 	}
@@ -80,8 +83,25 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		x.rec.Add(ev)
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
+	x.noteMove(at, group, pos.Offset)
 	x.set(at, pos)
 	return nil
+}
+
+// noteMove adds the outcomes of a position. A client may have consumed the messages that it passes, or not (J2).
+func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Offset) {
+	if at.partition == 0 || at.group == 0 {
+		return
+	}
+	q := cmp.Or(x.svc.State.Queues[group.queue], &state.Queue{ID: group.queue})
+	outcomes := outcome.For(x.svc.Engine, x.rec, &state.Group{ID: at.group, Name: group.name, Queue: q})
+	outcomes.DoubtPosition()
+	p := cmp.Or(x.svc.State.Partitions.Get(at.partition), &state.Partition{})
+	if cur := p.Cursors.Find(at.group); cur != nil {
+		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
+		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
+	}
+	outcomes.AddRange(outcome.Unknown, at.partition, p.End, next)
 }
 
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).

@@ -138,6 +138,7 @@ func (x *receiptPlan) applyToJob(target *ackTarget, change *ReceiptChange) Recei
 	case !known, !inTime && !completesLate:
 		return ReceiptStale
 	case change.Complete:
+		x.finishIfCancelled(target, change.Offset, Completed)
 		job = state.JobState{Done: true}
 		x.countCompleted(target, 1)
 	default:

@@ -1,10 +1,12 @@
 package consume
 
 import (
+	"fmt"
 	"slices"
 
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
 	"queend/segment"
@@ -97,6 +99,12 @@ func (p *popPlan) redrive(c *candidate) {
 			text := "the dead-letter queue did not take the message: " + err.Error()
 			svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{
 				Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: text, Attempts: receives},
+			})
+		} else {
+			text := fmt.Sprintf("moved to the dead-letter queue %q", p.req.Receive.RedriveTo)
+			outcome.For(svc.Engine, rec, c.group).Add(outcome.Entry{
+				Kind: outcome.Dropped, Job: outcome.JobAt(c.partition, m.Offset, m.TxnID),
+				Attempts: receives, Error: text,
 			})
 		}
 		state.PassOne(rec, c.partition, c.group, cur, m.Offset)

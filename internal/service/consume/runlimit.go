@@ -1,6 +1,10 @@
 package consume
 
-import "queend/internal/core/state"
+import (
+	"cmp"
+
+	"queend/internal/core/state"
+)
 
 // The option maxRunSeconds gives a lease a limit (A21). A lease does not expire there, because a claim would then
 // deliver its messages again without charging a retry. Instead it outlasts the limit, and TimeOut ends it.
@@ -46,6 +50,7 @@ func (p *popPlan) limitRun(q *state.Queue, now, until int64) int64 {
 	if q.Options.MaxRunSeconds <= 0 || p.req.Receive != nil {
 		return until
 	}
+	p.result.MaxRunSeconds = min(cmp.Or(p.result.MaxRunSeconds, state.Never), q.Options.MaxRunSeconds)
 	limit := runLimit(q, now)
 	p.svc.Timeouts.checkAt(limit)
 	return outlast(until, limit)

@@ -166,7 +166,10 @@ func (a *ackPlan) failJobs(target *ackTarget, lease queend.ID, from queend.Offse
 				return at
 			}
 			left--
-			target.count(Failed, new(x.settle(&verdict{at: at, signal: Failed, text: timedOut, delay: -1})))
+			v := &verdict{at: at, signal: Failed, text: timedOut, delay: -1}
+			result := x.settle(v)
+			x.keepEnd(v, &AckItem{Error: timedOut}, &result)
+			target.count(Failed, &result)
 		}
 	}
 	return queend.NoOffset

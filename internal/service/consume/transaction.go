@@ -38,18 +38,24 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 		id, _ := queend.ParseID(lease) //nolint:errcheck // a malformed id matches no lease
 		x.required[id] = true
 	}
-	fallback, size := x.measure()
-	if size += riders.size(); size > 0 {
+	fallback, size, results := x.measure()
+	resultBytes, err := svc.measureResults(results, len(requiredLeases) > 0)
+	if err != nil {
+		return TxnOutcome{}, err
+	}
+	size += riders.size() + resultBytes
+	if size > 0 {
 		release, err := svc.Admit(ctx, size)
 		if err != nil {
 			return TxnOutcome{}, err
 		}
 		defer release()
-		x.envelopes = svc.producer.EncryptAhead(engine.Request, tenant, x.pushedItems)
+		x.payloads = svc.producer.EncryptAhead(engine.Request, tenant, x.pushedItems)
 	}
 	x.ackPlan = svc.newAckPlan(tenant, fallback)
 	defer x.release()
 	x.waitUntil(ctx)
+	x.encryptResults(results)
 	if err := x.run(); err != nil {
 		return TxnOutcome{}, err
 	}
@@ -59,28 +65,31 @@ func (svc *Service) Transaction(ctx context.Context, tenant queend.ID, producer 
 // transaction plans its acks and pushes into the same record.
 type transaction struct {
 	*ackPlan
-	producer  *string
-	ops       []TxnOp
-	riders    Riders
-	required  map[queend.ID]bool // the required leases; a malformed one is stored as the zero id
-	pushes    int
-	envelopes produce.Envelopes
+	producer *string
+	ops      []TxnOp
+	riders   Riders
+	required map[queend.ID]bool // the required leases; a malformed one is stored as the zero id
+	pushes   int
+	payloads produce.Envelopes
 
 	out TxnOutcome
 	lsn queend.LSN
 }
 
-// measure counts the pushes and their bytes, and finds the first error text.
-func (x *transaction) measure() (fallback string, size int64) {
+// measure counts the pushes and their bytes, and finds the first error text and the acks with results.
+func (x *transaction) measure() (fallback string, size int64, results []*AckItem) {
 	for i := range x.ops {
 		if it := x.ops[i].Push; it != nil {
 			x.pushes++
 			size += int64(len(it.Payload) + len(it.TxnID) + len(it.Headers) + 64)
-		} else if fallback == "" {
-			fallback = x.ops[i].Ack.Error
+			continue
+		}
+		fallback = cmp.Or(fallback, x.ops[i].Ack.Error)
+		if x.ops[i].Ack.hasResult() {
+			results = append(results, x.ops[i].Ack)
 		}
 	}
-	return sharedError(fallback, max(len(x.ops)-x.pushes, 1)), size
+	return sharedError(fallback, max(len(x.ops)-x.pushes, 1)), size, results
 }
 
 // pushedItems yields the items of the push operations.
@@ -118,14 +127,14 @@ func (x *transaction) plan() (done bool, err error) {
 		return false, nil
 	}
 	p := x.svc.producer.NewPushPlan(x.rec, x.lookup, x.tenant, x.producer)
-	p.Size, p.Envelopes = x.pushes, x.envelopes
+	p.Size, p.Envelopes = x.pushes, x.payloads
 	if reason == "" {
 		reason, text = x.planPushes(p)
 	}
 	if !x.ready {
 		return false, nil
 	}
-	if reason == "" && x.deadLetterBytes()+p.RecordSize() > engine.MaxAtomicRecord {
+	if reason == "" && x.storedBytes()+p.RecordSize() > engine.MaxAtomicRecord {
 		reason, text = reasonTooLarge, txnTooLarge // before the record is allocated
 	}
 	if reason == "" {
@@ -246,7 +255,7 @@ func (x *transaction) group(results []AckResult) []*txnCall {
 			results[i].Error = errNoConsumer
 			continue
 		}
-		e := ackEntry{item: it, refused: itemRefusal(it)}
+		e := x.entryOf(p, it)
 		if results[i].Error, e.ownsLease = x.fence(target, it.Lease); results[i].Error != "" {
 			continue
 		}

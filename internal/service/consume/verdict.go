@@ -7,8 +7,8 @@ import (
 
 // popVerdict is what a claim does with a candidate: it passes some messages, and then takes one action.
 type popVerdict struct {
-	passTo     queend.Offset     // the removed, unmatched and expired messages end here; 0 if there are none
-	expired    []segment.Message // those of them that have expired (FL44)
+	passTo     queend.Offset     // the removed, unmatched and unwanted messages end here; 0 if there are none
+	unwanted   []segment.Message // those of them that have expired (FL44) or are cancelled (J6)
 	passesJobs bool              // the same for the candidate's jobsToPass
 	action     action
 }
@@ -52,16 +52,16 @@ func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 		return popVerdict{action: a}
 	}
 	c.msgs = p.visibleOnly(c)
-	if c.readsAhead || c.partition.ExpiresFrom(c.from) {
-		v.expired = c.splitExpired(p.svc.Now())
+	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition, c.group) {
+		v.unwanted = p.splitUnwanted(c)
 	}
 	next := c.from
-	if n := len(v.expired); n > 0 {
+	if n := len(v.unwanted); n > 0 {
 		if !c.readsAhead && !c.group.Conflation {
 			c.readsAhead = true
 			return p.prepare(c, maxBytes)
 		}
-		next = v.expired[n-1].Offset + 1
+		next = v.unwanted[n-1].Offset + 1
 	}
 	if match := c.read.nextMatch(next); match > c.from {
 		v.passTo = match
@@ -92,7 +92,7 @@ func (p *popPlan) decide(c *candidate, left *room) popVerdict {
 		c.max = min(c.max, left.partitions)
 	}
 	v := p.prepare(c, left.payloadBytes)
-	switch passesMany := len(v.expired) > 0 || v.passesJobs; {
+	switch passesMany := len(v.unwanted) > 0 || v.passesJobs; {
 	case passesMany && p.examined >= MaxExamined: // this hold of the lock has done enough
 		return popVerdict{action: actionRequeue}
 	case v.action != actionDeliver:

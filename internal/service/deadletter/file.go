@@ -42,6 +42,7 @@ func (svc *Service) File(rec *state.Record, group string, p *state.Partition, f 
 		id: f.Message.ID, Retries: f.Retries, Attempts: f.Attempts, Enqueued: f.Message.Time, Payload: f.Message.Payload,
 		Text: f.Text, LastError: svc.Keys.DecryptText(f.LastError),
 	})
+	svc.noteFiled(rec, group, p, f)
 	rec.Totals.DeadLetters++
 	byConsumer := f.Text != Expired && f.Message.Offset != queend.NoOffset // that of a timer has no offset
 	if byConsumer {
@@ -75,6 +76,7 @@ type Failure struct {
 	Text     string // errorMessage (R30)
 	Retries  int64  // the failure count when it was filed
 	Attempts int64  // the delivery attempt of its batch
+	Worker   string // of that attempt
 	// LastError is an earlier error from Cursor.LastError. It is empty if Text is a worker's error for this message.
 	LastError string
 }

@@ -10,6 +10,7 @@ import (
 	"queend/internal/base/origin"
 	"queend/internal/base/where"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/produce"
@@ -48,15 +49,17 @@ type replay struct {
 	freshTxnID bool // the transaction id is the new message id instead of dlq:<id>
 	find       func(lookup *store.IDLookup) (dl *state.DeadLetter, ready bool)
 
-	lookup        *store.IDLookup
-	messages      *store.MessageLoader
-	chosen        *state.DeadLetter // the dead letter from which item was made
-	byBroker      bool              // the broker, not a client, has encrypted that dead letter's payload
-	item          produce.PushItem
-	filter        *where.Filter // that item must match, or nil
-	releaseBudget func()
-	out           Replayed
-	lsn           queend.LSN
+	lookup         *store.IDLookup
+	messages       *store.MessageLoader
+	links          *store.MessageLoader // for outcomes, because messages may have a budget
+	replayedBefore bool
+	chosen         *state.DeadLetter // the dead letter from which item was made
+	byBroker       bool              // the broker, not a client, has encrypted that dead letter's payload
+	item           produce.PushItem
+	filter         *where.Filter // that item must match, or nil
+	releaseBudget  func()
+	out            Replayed
+	lsn            queend.LSN
 }
 
 // ReplayByID pushes a dead letter with the transaction id "dlq:<id>" and removes it. producer is
@@ -110,6 +113,8 @@ func (r *replay) run(ctx context.Context) error {
 	if r.messages == nil {
 		r.messages = r.svc.store.NewLoader(&store.Patience{Context: ctx})
 	}
+	r.links = r.svc.store.NewLoader(&store.Patience{Context: ctx})
+	defer r.links.Reset()
 	defer r.lookup.Release()
 	defer func() {
 		if r.releaseBudget != nil {
@@ -126,7 +131,7 @@ func (r *replay) run(ctx context.Context) error {
 		if step == replayPrepare {
 			return r.prepare(ctx, stored)
 		}
-		return store.LoadBoth(r.lookup, r.messages)
+		return cmp.Or(store.LoadBoth(r.lookup, r.messages), r.links.Load())
 	})
 	return cmp.Or(err, refused)
 }
@@ -187,6 +192,8 @@ func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
 func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = dl, m.Encrypted
 	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Terms: produce.TermsOf(m)}
+	_, firstID := origin.Split(m.Headers)
+	r.replayedBefore = !firstID.IsZero()
 	r.item.Headers = origin.Add(m.Headers, d.MessageID)
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
@@ -268,6 +275,16 @@ var errPassedOver = engine.Refuse(engine.CodeBadRequest,
 		"a replay to that group alone (onlyGroup) is delivered anyway")
 
 func (r *replay) move() (replayStep, []byte, error) {
+	g := ownerOf(r.chosen.Queue, r.chosen.Group, r.chosen.Offset)
+	isFollowed := g != nil && r.item.Queue == g.Queue.Name
+	var own, first outcome.Job
+	if isFollowed {
+		var ready bool
+		own, first, ready = r.findFirst(g)
+		if !ready {
+			return replayRead, nil, nil
+		}
+	}
 	rec := r.svc.Begin()
 	out, ready := r.svc.producer.PlanOne(rec, r.lookup, r.tenant, r.producer, &r.item)
 	if !ready {
@@ -286,6 +303,10 @@ func (r *replay) move() (replayStep, []byte, error) {
 		return 0, nil, engine.Refuse(engine.CodeBadRequest, out.Error)
 	}
 	rec.Add(&state.DeadLetterGone{ID: r.chosen.ID})
+	if isFollowed {
+		at := state.Address{Partition: out.Partition, Offset: out.Offset}
+		r.addLinks(rec, g, own, first, outcome.Job{Home: state.JobHome(r.out.Partition), ID: out.TxnID, At: at})
+	}
 	if r.to.OnlyGroup {
 		rec.Add(&state.Reserved{Partition: out.Partition, Reservation: state.Reservation{First: out.Offset, Last: out.Offset, Group: r.chosen.Group}})
 	}

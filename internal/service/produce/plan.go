@@ -257,6 +257,11 @@ func (p *PushPlan) targetOf(it *PushItem, res *PushResult) *target {
 	return p.targetAt(targetKey{p.queue(it.Queue), cmp.Or(res.Partition, it.Partition, state.DefaultPartition)})
 }
 
+// AddressOf returns where an item that Add has queued will be stored.
+func (p *PushPlan) AddressOf(it *PushItem, res *PushResult) state.Address {
+	return state.Address{Partition: p.targetOf(it, res).id, Offset: res.Offset}
+}
+
 func (p *PushPlan) targetAt(key targetKey) *target {
 	if p.last != nil && p.last.targetKey == key {
 		return p.last

@@ -2,6 +2,7 @@ package produce
 
 import (
 	"math"
+	"slices"
 
 	"queend"
 	"queend/internal/core/state"
@@ -51,6 +52,30 @@ func (p *PushPlan) newPool(first *target, name string) *plannedPool {
 		pool.stored = append(pool.stored, target{targetKey: targetKey{q, live.Name}, live: live, since: since})
 	}
 	return pool
+}
+
+// Homes returns the partitions of a queue in which a push with a partition name may have stored a transaction id. The
+// caller holds the lock.
+func (svc *Service) Homes(q *state.Queue, name string, txn []byte) (all []*state.Partition) {
+	add := func(p *state.Partition) {
+		if p != nil && !slices.Contains(all, p) {
+			all = append(all, p)
+		}
+	}
+	add(svc.State.Partition(q, name))
+	home, _ := state.BaseName(name)
+	mayBePool := q.Options.HasPools() || q.PriorityPartitions > 0
+	if !mayBePool || !state.IsPoolName(home) {
+		return all
+	}
+	pool := state.PoolName(home)
+	for p := range svc.State.PoolPartitions(q, pool) {
+		add(p)
+	}
+	if q.Options.SpreadPartitions > 0 {
+		add(svc.State.Partition(q, (&PushItem{TxnID: txn}).partitionOfTxn(&q.Options, pool)))
+	}
+	return all
 }
 
 // inPool looks for the original of an item in the other partitions of its pool, and names the one that has it.

@@ -95,7 +95,7 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 		if !ready {
 			return false
 		}
-		since, ready := s.waitsSince(lookup, p)
+		since, ready := s.waitsSince(lookup, p, svc.Now())
 		if !ready {
 			return false
 		}
@@ -138,9 +138,9 @@ func (svc *Service) groupRow(ctx context.Context, g *state.Group) (GroupRow, err
 	return row, err
 }
 
-func (s *progress) waitsSince(lookup *store.IDLookup, p *state.Partition) (since int64, ready bool) {
+func (s *progress) waitsSince(lookup *store.IDLookup, p *state.Partition, now int64) (since int64, ready bool) {
 	switch {
-	case s.pending == 0:
+	case s.pending == 0, s.Cursor.Leased(now) && s.Leased(s.group, p, now) >= s.pending:
 		return state.Never, true
 	case s.Cursor.Jobs() == nil:
 		since, _ = p.TimestampBounds(s.Next)

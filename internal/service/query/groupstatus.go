@@ -7,6 +7,7 @@ import (
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/internal/service/job"
 )
 
 // StatusNotForGroup is the status of a message for a group that does not get it: it is reserved for
@@ -20,6 +21,7 @@ type GroupStanding struct {
 	LeaseExpires *int64 // microseconds; nil when no live lease holds the message
 	Status       MessageStatus
 	DeadLetter   queend.ID // the group's newest dead letter of the message, if Status says so
+	Job          job.Job
 }
 
 // groupsOf fills d.Groups. letters are the dead letters of the message, the oldest first.

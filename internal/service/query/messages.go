@@ -43,6 +43,8 @@ type Message struct {
 	Segment         queend.FileID // 0: in memory only
 	FrameIndex      int64         // index in its run, or in the tail
 	WasEncrypted    bool          // it was decrypted for this read
+
+	mayBeUnusual bool
 }
 
 // MessageMode describes the groups that read the selected queues.
@@ -84,6 +86,9 @@ func (svc *Service) Messages(ctx context.Context, q MessagesQuery) (*MessagesPag
 		page.Messages = append(page.Messages, m)
 		return true
 	})
+	if err == nil {
+		err = svc.correctAll(ctx, q.Tenant, "", page.Messages)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +151,7 @@ func (svc *Service) describe(lookup *store.IDLookup, p *state.Partition, v *stat
 	full = Message{
 		Message: m, TxnHash: segment.Hash(m.TxnID), Queue: p.Queue.Name, Partition: p.Name, PartitionUUID: p.UUID,
 		Namespace: p.Queue.Namespace, Task: p.Queue.Task, Status: v.status(m.Offset),
+		mayBeUnusual: svc.mayBeUnusual(p, m.Offset),
 	}
 	ready = true
 	for g := range p.Queue.ActiveGroups {
@@ -196,8 +202,8 @@ type MessageDetail struct {
 	Message
 	Dead      bool
 	Error     string // of its newest dead letter, "" without one
-	LastError string // the LastError of that dead letter
-	Retries   int64  // of its newest dead letter, 0 without one
+	LastError string // the LastError of that dead letter, or else the last error of its job
+	Retries   int64  // of its newest dead letter, or else the failures of its job
 	Groups    []GroupStanding
 	Mode      MessageMode
 	Options   state.Options
@@ -220,7 +226,10 @@ func (svc *Service) MessageByAddress(ctx context.Context, tenant queend.ID, part
 	}, func() error { return store.LoadBoth(lookup, messages) }); err != nil {
 		return nil, err
 	}
-	if err := svc.AwaitAll(ctx); err != nil {
+	if d != nil {
+		err = svc.addJobs(ctx, tenant, d)
+	}
+	if err := cmp.Or(err, svc.AwaitAll(ctx)); err != nil {
 		return nil, err
 	}
 	if d == nil {

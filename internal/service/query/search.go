@@ -80,6 +80,9 @@ func (svc *Service) SearchMessages(ctx context.Context, q SearchQuery) (*SearchP
 	if err := walk(ctx, queues, start); err != nil {
 		return nil, err
 	}
+	if err := svc.correctAll(ctx, q.Tenant, q.Group, s.page.Messages); err != nil {
+		return nil, err
+	}
 	if s.stopped() {
 		s.page.Next = s.at.String()
 	}

@@ -14,6 +14,7 @@ import (
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
 	"queend/internal/service/deadletter"
+	"queend/internal/service/job"
 )
 
 // Service serves read-only requests. It has no state of its own.
@@ -24,8 +25,12 @@ type Service struct {
 	traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
 	deadLetters *deadletter.Service
+	jobs        *job.Service
 }
 
-func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher, deadLetters *deadletter.Service) *Service {
-	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters}
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
+	deadLetters *deadletter.Service, jobs *job.Service,
+) *Service {
+	return &Service{Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, deadLetters: deadLetters, jobs: jobs}
 }

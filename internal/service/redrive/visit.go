@@ -12,6 +12,7 @@ import (
 	"queend/internal/base/sqsheader"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/deadletter"
@@ -155,6 +156,7 @@ func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 		return err.Error(), false
 	}
 	from.pass(rec, m)
+	outcome.For(svc.Engine, rec, from.group).AddRange(outcome.Skipped, from.partition.ID, m.Offset, m.Offset+1)
 	r.Moved++
 	rec.Add(svc.State.NewRow(rec, keyOf(countSpace, source.ID), strconv.FormatInt(r.Moved, 10), state.Never))
 	svc.Commit(rec)
@@ -167,6 +169,9 @@ func (r *run) expire(from place, m *segment.Message) {
 	if from.partition.Queue.Options.FileExpired {
 		letter := deadletter.Entry{Message: *m, Failure: deadletter.Failure{At: m.Offset, Text: deadletter.Expired}}
 		r.svc.deadLetters.File(rec, from.group.Name, from.partition, &letter)
+	} else {
+		job := outcome.JobAt(from.partition, m.Offset, m.TxnID)
+		outcome.For(r.svc.Engine, rec, from.group).Add(outcome.Entry{Kind: outcome.Expired, Job: job})
 	}
 	from.pass(rec, m)
 	delivery.Of(from.group).Expired++

@@ -22,6 +22,7 @@ func (svc *Service) removeUnusedPartitions() {
 		return
 	}
 	svc.cleanupAt = now + unusedTime
+	svc.LockedFor(engine.JobTimers, svc.dropEmptyIndexes)
 	svc.eachBodyPartition(engine.JobTimers, func(partitions []*state.Partition) {
 		rec := svc.Begin()
 		for _, p := range partitions {

@@ -16,6 +16,7 @@
 //	body.go                         reading bodies
 //	cleanup.go, compact.go          freeing the space of bodies that no timer uses
 //	read.go, search.go              looking timers up
+//	jobindex.go                     finding them by the id of their job
 //
 // Comments cite rules such as T6, which docs/rules/timer-rules.md defines.
 package timer

@@ -35,15 +35,13 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 	}
 	b := &t.body
 	f.item = produce.PushItem{
-		Queue: t.Space, Partition: b.Partition, TxnID: b.TxnID, TraceID: b.TraceID, Headers: b.Headers, Payload: b.Payload,
-		Terms: produce.TermsOf(&b.Message),
+		Queue: t.Space, Partition: b.Partition, TxnID: b.TxnID, TraceID: b.TraceID, Headers: b.Headers,
+		Payload: PayloadOf(b), Terms: produce.TermsOf(&b.Message),
 	}
 	produce.SetID(&f.item, b.ID)
 	if b.Encrypted {
 		produce.MarkEncrypted(&f.item, true)
 		produce.MarkConfidential(&f.item)
-	} else {
-		f.item.Payload = asJSON(b.Payload)
 	}
 	if b.Cron == "" {
 		return
@@ -56,6 +54,14 @@ func (svc *Service) prepare(f *firing, t *stored, wallNow int64) {
 		f.next, f.recurs = all.after(wallNow)
 		f.idle = !fires && f.recurs
 	}
+}
+
+// PayloadOf returns the payload that a timer pushes, which may be encrypted.
+func PayloadOf(b *produce.TimerBody) []byte {
+	if b.Encrypted {
+		return b.Payload
+	}
+	return asJSON(b.Payload)
 }
 
 // useNewestKey encrypts a payload again while keys are being rotated. A recurring timer would otherwise
@@ -153,6 +159,8 @@ func (svc *Service) planStep(step []*firing, lookup *store.IDLookup, envelopes p
 			return true, errRepeat
 		case out.Status == produce.PushDuplicate:
 			duplicates++
+		default:
+			svc.carryCancels(rec, f, func() state.Address { return p.AddressOf(&f.item, &out.PushResult) })
 		}
 	}
 	if !ready {

@@ -37,25 +37,11 @@ const (
 // Search returns a page of timers (T14, T32). It examines a frozen copy, without the lock. A timer whose
 // body cannot be read is listed with that error.
 func (svc *Service) Search(ctx context.Context, q Query) (page Page, err error) {
-	candidates, err := svc.candidates(q)
+	timers, cursors, more, err := svc.choose(ctx, q)
 	if err != nil {
 		return Page{}, err
 	}
-	var timers []state.Timer
-	var cursors []string
-	for firesAt, t := range candidates {
-		if ctx.Err() != nil {
-			return Page{}, engine.ErrReadDeadline
-		}
-		if !strings.HasPrefix(t.Name, q.Prefix) || !strings.Contains(t.Name, q.Contains) {
-			continue
-		}
-		if len(timers) == min(max(q.Limit, 1), MaxPageTimers) {
-			page.Truncated = true
-			break
-		}
-		timers, cursors = append(timers, t), append(cursors, q.cursor(firesAt, t.Name))
-	}
+	page.Truncated = more
 	size := 0
 	for t := range svc.withBodies(engine.Request, timers) {
 		if ctx.Err() != nil {
@@ -71,6 +57,38 @@ func (svc *Service) Search(ctx context.Context, q Query) (page Page, err error) 
 		page.NextAfter = cursors[len(page.Timers)-1]
 	}
 	return page, svc.AwaitAll(ctx)
+}
+
+// Select is Search without the bodies. next is "" at the end.
+func (svc *Service) Select(ctx context.Context, q Query) (timers []state.Timer, next string, err error) {
+	timers, cursors, more, err := svc.choose(ctx, q)
+	if more {
+		next = cursors[len(cursors)-1]
+	}
+	return timers, next, err
+}
+
+// choose returns the timers of a page, with the cursor behind each.
+func (svc *Service) choose(
+	ctx context.Context, q Query,
+) (timers []state.Timer, cursors []string, more bool, err error) {
+	candidates, err := svc.candidates(q)
+	if err != nil {
+		return nil, nil, false, err
+	}
+	for firesAt, t := range candidates {
+		if ctx.Err() != nil {
+			return nil, nil, false, engine.ErrReadDeadline
+		}
+		if !strings.HasPrefix(t.Name, q.Prefix) || !strings.Contains(t.Name, q.Contains) {
+			continue
+		}
+		if len(timers) == min(max(q.Limit, 1), MaxPageTimers) {
+			return timers, cursors, true, nil
+		}
+		timers, cursors = append(timers, t), append(cursors, q.cursor(firesAt, t.Name))
+	}
+	return timers, cursors, false, nil
 }
 
 // cursor returns the value of After that continues behind a timer.

@@ -30,6 +30,7 @@ func (b *Broker) tasks() []engine.Task {
 		{Job: engine.JobFlush, Every: time.Second, Wake: st.Signal, Run: st.FlushIfDue},
 		{Job: engine.JobSweep, Every: time.Second,
 			Run: steps(b.rows.Sweep, b.streams.Sweep, b.admin.ForgetEndedPauses, b.producer.DropExpiredKeys)},
+		{Job: engine.JobSweep, Every: time.Second, Run: steps(b.jobs.Sweep)},
 		{Job: engine.JobRetention, Every: retention, Run: steps(b.retention.Run)},
 		{Job: engine.JobOverflow, Every: time.Second, Run: b.capacity.Expire},
 		{Job: engine.JobLosses, Every: time.Second, Run: steps(func() { b.losses.Log(false) })},
