@@ -67,7 +67,7 @@ func TestMessagesThatEachFailOnceDoNotBlockTheirPartition(t *testing.T) {
 
 func TestAnOldLeaseBlocksItsPartitionOnlyIfTheCursorIsStill(t *testing.T) {
 	r := newRig(t)
-	r.push(series("m", 20)...)
+	r.push(series("m", 21)...) // the last one waits behind the lease
 	held := r.popBy("w", 20, func(q *PopRequest) { q.LeaseSeconds = 3600 })
 	for _, id := range series("m", 5) {
 		r.pass(4 * Minute)

@@ -128,6 +128,7 @@ type evidence struct {
 	expiring                        delivery.Worker // the worker that has let the most leases expire lately
 	othersExpiring                  int
 	oldestHolder                    delivery.Caller            // the worker that holds the lease of leased.example
+	holdingWorker, runningWorker    delivery.Caller            // the same for holding and running
 	rows                            map[*tally]*GroupPartition // the details of each tally's example
 }
 
@@ -185,6 +186,12 @@ func (svc *Service) gather(ctx context.Context, g *state.Group) (*evidence, erro
 		e.hasty, e.losses = delivery.Of(g).Hasty, svc.losses.Of(g.Queue)
 		if v.leased.partitions > 0 {
 			e.oldestHolder = svc.delivery.Holder(v.leased.example.cursor)
+		}
+		if v.holding.partitions > 0 {
+			e.holdingWorker = svc.delivery.Holder(v.holding.example.cursor)
+		}
+		if v.running.partitions > 0 {
+			e.runningWorker = svc.delivery.Holder(v.running.example.cursor)
 		}
 		e.findExpiring(g, svc.delivery.Workers())
 	})

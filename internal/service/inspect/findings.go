@@ -28,7 +28,7 @@ func (e *evidence) findings() (found []Finding) {
 	for _, rule := range []func([]Finding) *Finding{
 		e.popsOff, e.groupPaused, e.damage, e.bucketUnavailable, e.shortOfMemory,
 		e.messageFailing, e.tooManyOpen, e.jobsFailing,
-		e.leasesExpiring, e.messageUnacked, e.jobUnacked, e.jobRunning, e.leaseHeld,
+		e.leasesExpiring, e.messageUnacked, e.jobUnacked, e.jobRunning, e.batchRunning, e.leaseHeld,
 		e.notPolled, e.noWorker, e.starved, e.hotPartition, e.workersBehind, e.startedLate,
 		e.retryDelayed, e.jobsDelayed, e.behindJobs, e.processingDelayed, e.windowOpen, e.suspected,
 		e.keyPaused, e.atRate, e.atConcurrency,
@@ -264,15 +264,30 @@ func (e *evidence) messageUnacked([]Finding) *Finding {
 	return f
 }
 
+// batchRunning is jobRunning for an ordered partition in which nothing waits behind the lease.
+func (e *evidence) batchRunning(found []Finding) *Finding {
+	t := &e.running
+	if t.partitions == 0 || e.now-t.example.stillSince() < blockedLease || has(found, CauseJobRunning) {
+		return nil
+	}
+	lease, received := t.example.inflight(), t.example.cursor.Marks().ReceivedFrom(0)
+	f := e.about(t, CauseJobRunning, SeverityNotice)
+	f.Worker, f.Lease, f.Since = e.runningWorker, lease.Lease, lease.Claimed
+	f.Summary = fmt.Sprintf("Partition %q has been leased to %s for %s, and no message waits behind the lease. "+
+		"It ends in %s unless it is extended.", *f.Partition, who(f.Worker), span(e.now-f.Since), span(f.Until-e.now))
+	f.Remedy = e.runLimitAdvice(len(received) > 0 && received[0].Early != state.Never)
+	return f
+}
+
 func (e *evidence) leaseHeld([]Finding) *Finding {
-	t := &e.leased
+	t := &e.holding
 	lease := t.example.inflight()
 	held, still := e.now-lease.Claimed, e.now-t.example.stillSince()
 	if t.partitions == 0 || still < longLease {
 		return nil
 	}
 	f := e.about(t, CauseLeaseHeld, problemIf(still >= blockedLease))
-	f.Worker, f.Lease, f.Since, f.Partitions, f.Messages = e.oldestHolder, lease.Lease, lease.Claimed, 1, t.example.lag
+	f.Worker, f.Lease, f.Since, f.Partitions, f.Messages = e.holdingWorker, lease.Lease, lease.Claimed, 1, t.example.lag
 	f.Summary = fmt.Sprintf("Partition %q has been leased to %s for %s, and no other worker can get its %s meanwhile. The lease ends in %s unless it is extended.",
 		*f.Partition, who(f.Worker), span(held), count(f.Messages, "message"), span(f.Until-e.now))
 	f.Remedy = "Check whether that worker is still working. If it hangs or is gone, release the lease, and the messages are delivered again at once."
@@ -351,6 +366,9 @@ func (e *evidence) hotPartition([]Finding) *Finding {
 	s := &e.backlog.example
 	if e.conflation || s.lag < hotBacklog || 2*s.lag <= e.lag || s.blocked(e.now) || s.state != Ready && s.state != Leased {
 		return nil
+	}
+	if s.running {
+		return nil // it is one batch, and none of it waits
 	}
 	if s.outrankedBy > 0 {
 		return nil // its size is not why it waits

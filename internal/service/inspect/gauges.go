@@ -34,7 +34,7 @@ type GroupGauges struct {
 	DeadLetters     int
 	Paused          bool
 
-	LongestWait int64 // like OldestAge, but a job counts only while it is ready, and since then
+	LongestWait int64 // like OldestAge, but without what is running or, among jobs, delayed; see survey.longestWait
 	Parallel    bool  // the queue has that option
 	Jobs        delivery.JobCounts
 	OpenJobs    int64

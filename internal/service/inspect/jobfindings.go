@@ -166,8 +166,21 @@ func (e *evidence) jobRunning([]Finding) *Finding {
 	f.Worker, f.Lease, f.Since = e.runningOwner, job.Lease, job.Claimed
 	f.Summary = fmt.Sprintf("%s has been leased to %s for %s. The lease ends in %s unless it is extended.",
 		subject, who(f.Worker), span(e.now-job.Claimed), span(job.Until-e.now))
-	f.Remedy = "If that worker hangs or is gone, release the lease, and its jobs are delivered again at once."
+	f.Remedy = e.runLimitAdvice(job.Received)
 	return f
+}
+
+// runLimitAdvice is the remedy for a long job. It never advises a release, which would run a healthy job twice.
+// The option does not bound a message that was received through the SQS API (A21).
+func (e *evidence) runLimitAdvice(received bool) string {
+	const wait = "Nothing needs to be done if the job takes that long. "
+	switch limit := e.options.MaxRunSeconds; {
+	case received:
+		return wait + "If its worker is gone, it is delivered again when its visibility timeout ends."
+	case limit > 0:
+		return wait + "The queue's maxRunSeconds fails it once it has run for " + span(limit*state.Second) + "."
+	}
+	return wait + "To fail and retry a job that hangs, set the queue's maxRunSeconds above what any job needs."
 }
 
 func (e *evidence) jobsDelayed([]Finding) *Finding {

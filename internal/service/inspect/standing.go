@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 
 	"queend"
@@ -50,6 +51,10 @@ type standing struct {
 	move      delivery.Move
 	limits    flow.Outlook // zero unless a flow policy applies
 
+	// These are false if the lag consists of jobs.
+	running bool // a live lease covers the whole lag, so no message waits
+	lasting bool // and it has outlasted the queue's leaseTime, so earlier deliveries no longer count against it
+
 	outrankedBy uint8 // the priority for which it has been passed over for a minute, or 0
 
 	jobs *jobStanding // nil unless the lag consists of jobs; failing, failures and move are then zero
@@ -88,7 +93,7 @@ func (s *standing) unsettled() bool {
 	if s.partition.Queue.Options.RetryPerMessage && f.Retry > 0 {
 		return false // Retry leaves out the failures of earlier messages, which Attempts has counted
 	}
-	return s.lag > 0 && s.unfailed() >= blockedAttempts && s.head <= f.AttemptEnd
+	return s.lag > 0 && !s.lasting && s.unfailed() >= blockedAttempts && s.head <= f.AttemptEnd
 }
 
 // unfailed returns how often the head has been delivered without a failure.
@@ -107,7 +112,7 @@ func (s *standing) longRetry(now int64) bool {
 // stuckOnFailure reports whether a failing message holds up the partition. It does not if the cursor
 // has moved in the last delivery, or if this is the first failure since the cursor moved.
 func (s *standing) stuckOnFailure(now int64) bool {
-	if !s.failing {
+	if !s.failing || s.lasting {
 		return false
 	}
 	committed := s.cursor.Committed
@@ -120,7 +125,19 @@ func (s *standing) blocked(now int64) bool {
 	if s.jobs != nil {
 		return s.damaged || s.state == Unavailable
 	}
-	return s.damaged || s.state == Unavailable || s.stuckOnFailure(now) || s.unsettled() || s.state == Leased && now-s.stillSince() >= blockedLease
+	return s.damaged || s.state == Unavailable || s.stuckOnFailure(now) || s.unsettled() || s.stuckOnLease(now)
+}
+
+// stuckOnLease reports whether messages wait behind a lease under which the cursor has been still for too long.
+func (s *standing) stuckOnLease(now int64) bool {
+	return s.state == Leased && !s.running && now-s.stillSince() >= blockedLease
+}
+
+// lastingFrom returns when the lease will have outlasted the queue's leaseTime. Until then, a message that keeps
+// crashing its worker looks like one that runs, because it is leased again as soon as its lease expires.
+func (s *standing) lastingFrom() int64 {
+	seconds := cmp.Or(s.partition.Queue.Options.LeaseTime, state.ImplicitLeaseSeconds)
+	return s.inflight().Claimed + min(seconds, state.Day/state.Second)*state.Second
 }
 
 // judge fills in s from memory and from what lookup, which may be nil, has loaded. It returns false
@@ -157,6 +174,8 @@ func (svc *Service) judge(
 	}
 	if s.cursor.Leased(now) {
 		s.state, s.until = Leased, s.cursor.Inflight.LeaseUntil
+		s.running = s.lag > 0 && pos.Leased(g, p, now) >= s.lag
+		s.lasting = s.running && now >= s.lastingFrom()
 	}
 	s.applyLimits(g, now)
 	if s.state == Ready && svc.store.Unavailable(p, nextRead(s, g)) {

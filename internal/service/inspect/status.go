@@ -15,7 +15,7 @@ const (
 	StatusIdle    Status = iota
 	StatusFlowing        // messages are waiting or were consumed lately, and nothing is wrong
 	StatusNoGroup        // the queue has messages but no group
-	StatusBehind         // a message could have been delivered a minute ago, and is not done
+	StatusBehind         // a message could have been delivered a minute ago, and is neither done nor a long job
 	StatusPaused
 	StatusNoWorker
 	StatusBlocked // see standing.blocked
@@ -41,7 +41,7 @@ func detailOf(g *state.Group, v *survey, delay, now int64) groupDetail {
 	case v.hasJobs():
 		d.due = v.oldestDue + delay
 	case v.retryDelay.partitions+v.delayed.partitions+v.window.partitions+v.isolated.partitions == 0 && !v.limited:
-		d.due = v.oldest + delay // unlike oldestDue, this is exact
+		d.due = v.oldestWaiting + delay // unlike oldestDue, this is exact
 	default:
 		d.due = v.oldestDue + delay
 	}

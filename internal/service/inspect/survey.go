@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"slices"
 
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -12,16 +13,20 @@ import (
 type survey struct {
 	lag       int64
 	oldest    int64 // timestamp of the oldest message that is not done, if lag > 0
-	oldestDue int64 // like oldest, for ready and leased partitions and since no limit holds them; may be an estimate, or state.Never
+	oldestDue int64 // like oldestWaiting, if ready or leased and since no limit holds them; may be an estimate
 	blocked   int   // the number of blocked partitions; see standing.blocked
 	changes   int64 // when a lease or delay next ends or a lease becomes too old, or state.Never
 	reads     int   // partitions that were read from disk
+
+	oldestWaiting int64 // like oldest without the partitions that are running, or state.Never
 
 	// The partitions in each condition. The comment says which of them is the example.
 	backlog     tally // the largest lag
 	ready       tally // the head that has waited longest for a worker
 	outranked   tally // the same, among the ready ones that have been passed over for a minute
 	leased      tally // the lease under which the cursor has been still for longest
+	holding     tally // the same, among the leases behind which messages wait
+	running     tally // the same, among the leases that cover the whole lag
 	retryDelay  tally // the delay that ends first; the same for delayed, window and isolated
 	delayed     tally
 	window      tally
@@ -38,7 +43,7 @@ type survey struct {
 	limited                                     bool    // a limit holds some message, or has held it
 
 	jobs          jobSurvey
-	oldestOrdered int64 // like oldest without jobs; may be an estimate
+	oldestOrdered int64 // like oldestWaiting without jobs; may be an estimate
 
 	delivered bool // the group has received a message
 }
@@ -86,9 +91,10 @@ const oldestCandidates = 16
 // survey walks over the partitions of a group's queue.
 func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error) {
 	v := &survey{oldest: state.Never, oldestDue: state.Never, changes: state.Never, oldestOrdered: state.Never}
-	v.jobs.since = state.Never
+	v.oldestWaiting, v.jobs.since = state.Never, state.Never
 	var key ranked
-	candidates := newFirstRows(oldestCandidates, byRank)
+	// Long jobs have the oldest heads, and must not crowd out those that wait.
+	waiting, running := newFirstRows(oldestCandidates, byRank), newFirstRows(oldestCandidates, byRank)
 	addSums := func(sums *state.GroupSums) {
 		v.delivered = sums.Delivered > 0
 		v.passed = tally{partitions: sums.Passed, messages: sums.PassedMessages}
@@ -101,15 +107,19 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 		v.addStart(g, s)
 		if s.lag > 0 && !s.exact {
 			key = ByAge.rank(s)
-			candidates.offer(&key)
+			if s.running {
+				running.offer(&key)
+			} else {
+				waiting.offer(&key)
+			}
 		}
 	})
-	for _, c := range candidates.rows() {
+	for _, c := range slices.Concat(waiting.rows(), running.rows()) {
 		reads++
 		if err == nil {
 			err = svc.examine(engine.JobOf(ctx), g, c.partition, nil, func(s *standing, _ int64) {
 				if s.lag > 0 {
-					v.oldest = min(v.oldest, s.oldest)
+					v.addOldest(s)
 				}
 			})
 		}
@@ -119,6 +129,29 @@ func (svc *Service) survey(ctx context.Context, g *state.Group) (*survey, error)
 	}
 	v.reads = reads
 	return v, err
+}
+
+// addOldest notes the timestamp of a head.
+func (v *survey) addOldest(s *standing) {
+	v.oldest = min(v.oldest, s.oldest)
+	if !s.running {
+		v.oldestWaiting = min(v.oldestWaiting, s.oldest)
+	}
+}
+
+// addLeased counts an ordered partition with a live lease.
+func (v *survey) addLeased(s *standing, now int64) {
+	v.leased.add(s, s.lag, -s.stillSince())
+	changes := s.stillSince() + blockedLease
+	if s.running {
+		v.running.add(s, s.lag, -s.stillSince())
+		changes = s.lastingFrom()
+	} else if s.lag > 0 {
+		v.holding.add(s, s.lag, -s.stillSince())
+	}
+	if changes > now {
+		v.changes = min(v.changes, changes)
+	}
 }
 
 // addState counts a partition, or a part of its jobs, by its state.
@@ -147,10 +180,7 @@ func (v *survey) addState(s *standing, now int64) {
 			v.concurrencyLimited.add(s)
 		}
 	case Leased:
-		v.leased.add(s, s.lag, -s.stillSince())
-		if tooOld := s.stillSince() + blockedLease; tooOld > now {
-			v.changes = min(v.changes, tooOld)
-		}
+		v.addLeased(s, now)
 	case RetryDelay:
 		if !s.failing {
 			v.retryDelay.add(s, s.lag, -s.until)
@@ -175,15 +205,17 @@ func (v *survey) add(s *standing, now int64) {
 	if s.lag == 0 {
 		return
 	}
-	v.oldestOrdered = min(v.oldestOrdered, s.oldest)
 	v.lag += s.lag
 	v.limited = v.limited || s.limits.HeldBy != "" || s.limits.Freed > s.oldest
 	v.backlog.add(s, s.lag, s.lag)
 	if s.exact {
-		v.oldest = min(v.oldest, s.oldest)
+		v.addOldest(s)
 	}
-	if s.state == Ready || s.state == Leased {
-		v.oldestDue = min(v.oldestDue, s.unheldSince())
+	if !s.running {
+		v.oldestOrdered = min(v.oldestOrdered, s.oldest)
+		if s.state == Ready || s.state == Leased {
+			v.oldestDue = min(v.oldestDue, s.unheldSince())
+		}
 	}
 	if s.blocked(now) {
 		v.blocked++
@@ -227,10 +259,10 @@ func (v *survey) oldestAge(now int64) int64 { return max(now-v.oldest, 0) }
 // hasJobs reports whether some of the lag is jobs.
 func (v *survey) hasJobs() bool { return v.jobs.Ready+v.jobs.Running+v.jobs.Delayed > 0 }
 
-// longestWait is oldestAge, except that a job counts only while it is ready, and since then. It is 0 only if nothing
-// waits.
+// longestWait is oldestAge without the partitions that are running. A job counts only while it is ready, and since
+// then. It is 0 only if nothing waits.
 func (v *survey) longestWait(now int64) int64 {
-	since := v.oldest
+	since := v.oldestWaiting
 	if v.hasJobs() {
 		since = min(v.oldestOrdered, v.jobs.since)
 	}
@@ -243,6 +275,9 @@ func (v *survey) longestWait(now int64) int64 {
 // unattended reports whether messages are ready while no worker is busy. A worker that holds a lease
 // is taken to be busy, until that lease has become a problem. After a limit, workers get a moment to return.
 func (v *survey) unattended(now int64) bool {
-	busy := v.leased.partitions > 1 || v.leased.partitions == 1 && now-v.leased.example.stillSince() < blockedLease
+	busy := v.leased.partitions > 1 || v.running.partitions > 0
+	if !busy && v.leased.partitions == 1 {
+		busy = now-v.leased.example.stillSince() < blockedLease
+	}
 	return v.ready.partitions > 0 && !busy && v.jobs.Running == 0 && !v.ready.example.justFreed(now)
 }
