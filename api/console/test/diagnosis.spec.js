@@ -45,6 +45,17 @@ test('a lease that is held for long is released', async ({ ui, page, broker }) =
   expect(await broker.consume('orders', 'billing')).toHaveLength(2);
 });
 
+test('a long job leads to the options, and is not released', async ({ ui, page, broker }) => {
+  const [{ leaseId }] = await broker.pop('orders', 'billing', { leaseSeconds: 3600 });
+  const finding = { cause: 'job_running', severity: 'notice', summary: 'Running.', remedy: 'Set a limit.', leaseId };
+  await page.route('**/diagnosis', (route) => route.fulfill({ json: { healthy: true, findings: [finding] } }));
+  await ui.open(BILLING);
+  await expect(ui.link('Change the options')).toBeVisible();
+  await expect(page.locator('.findings').getByRole('button')).toHaveCount(0);
+  await ui.link('Change the options').click();
+  await expect(page.getByLabel('Time out after', { exact: true })).toBeVisible();
+});
+
 test('a paused group is resumed', async ({ ui, broker }) => {
   await broker.post('consumer-groups/billing/queues/orders/pause');
   await ui.open(BILLING);

@@ -60,7 +60,7 @@ func TestTheCommandThatWhyPrintsFixesTheQueue(t *testing.T) {
 			}
 		},
 		"lease_held": func(w world) {
-			w.pop("-lease", "3600", "-worker", "w\u202e")
+			w.pop("-n", "1", "-lease", "3600", "-worker", "w\u202e")
 			w.advance(10 * time.Minute)
 		},
 		"started_late": func(w world) {
@@ -97,6 +97,33 @@ func TestTheCommandThatWhyPrintsFixesTheQueue(t *testing.T) {
 				t.Errorf("%s did not help", commands[0])
 			}
 			w.pop()
+		})
+	}
+}
+
+func TestWhyAdvisesARunLimitThatSparesTheLongJob(t *testing.T) {
+	for _, delivery := range []string{"ordered", "parallel"} {
+		t.Run(delivery, func(t *testing.T) {
+			var ahead atomic.Int64
+			clock := newClock()
+			s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+			s.do("queue configure q -create delivery=" + delivery)
+			s.do("push q 1")
+			held := s.do("pop q -json -lease 12000")
+			ahead.Add((3 * time.Hour).Microseconds())
+
+			want := []string{"queend workers", "maxRunSeconds=7h"}
+			commands, _ := s.commandsFor("job_running", "q")
+			if text := s.do("why q"); len(commands) != len(want) || strings.Contains(text, "release") {
+				t.Fatal(text)
+			}
+			s.contains(strings.Join(commands, "\n"), want...)
+			s.stdoutOf(exit.OK, splitInBash(t, commands[1])[1:]...)
+			commands, _ = s.commandsFor("job_running", "q")
+			if len(commands) != 1 {
+				t.Errorf("the queue has a limit: %q", commands)
+			}
+			s.stdoutWithInput(exit.OK, held, "ack")
 		})
 	}
 }

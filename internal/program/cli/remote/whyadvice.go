@@ -2,6 +2,7 @@ package remote
 
 import (
 	"fmt"
+	"time"
 
 	"queend/client"
 	"queend/internal/base/where"
@@ -66,7 +67,14 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		if f.Offset != nil {
 			return []suggestion{a.skipAt(f, "To skip the job into the dead letters", "-dead-letter")}
 		}
-	case "lease_held", "job_running":
+	case "job_running":
+		if a.options.number("maxRunSeconds") > 0 {
+			return []suggestion{workers}
+		}
+		hours := runLimitHours(f)
+		purpose := fmt.Sprintf("If no job needs %dh, to fail and retry those that run longer", hours)
+		return []suggestion{workers, a.configure(purpose, fmt.Sprintf("maxRunSeconds=%dh", hours))}
+	case "lease_held":
 		return []suggestion{{"To release the lease", a.r.commandLine("release", nil, f.LeaseID)}}
 	case "no_worker", "partition_not_polled", "workers_behind":
 		return []suggestion{workers}
@@ -109,6 +117,17 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		return []suggestion{a.configure("To deliver without the window", "windowBuffer=0")}
 	}
 	return []suggestion{a.partitions()}
+}
+
+// runLimitHours returns more than twice the length of a finding's lease. The limit applies to live leases too, so a
+// fixed one could fail the job as soon as the command is pasted.
+func runLimitHours(f *client.Finding) int64 {
+	since, sinceErr := time.Parse(time.RFC3339, f.Since)
+	until, untilErr := time.Parse(time.RFC3339, f.Until)
+	if sinceErr != nil || untilErr != nil {
+		return 24
+	}
+	return int64(2*until.Sub(since).Hours()) + 1
 }
 
 // skip suggests to dead-letter the message of a finding. Only the group's next message can be

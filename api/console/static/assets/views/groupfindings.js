@@ -62,7 +62,6 @@ function fixes(at, finding) {
     case 'job_unacked':
       return [head, skip];
     case 'lease_held':
-    case 'job_running':
       return may('work') && leaseId && button('Release the lease', () => releaseLease(leaseId, holderOf(finding)), 'primary');
     case 'started_late':
       return may('work') && button('Rewind to the beginning', () => seekGroup(at, { to: 'toBeginning' }), 'primary');
@@ -79,6 +78,7 @@ function fixes(at, finding) {
     case 'rate_limited':
     case 'concurrency_limited':
       return waiting;
+    case 'job_running': // a release would run the job twice, so the remedy is maxRunSeconds
     case 'no_bucket':
     case 'removed_unconsumed':
     case 'immediate_retries':
