@@ -280,6 +280,19 @@ var routeCases = map[string]routeCase{
 		level: "RW", scope: refusesOther, body: `[{"op":"acquire","name":":queue","ttlSeconds":9}]`,
 		doc: operation{id: "locks", body: lockBatch{}, ok: lockAnswer{}},
 	},
+	"GET /api/v1/jobs/:queue/:txn": {level: "RO", scope: refusesOther, doc: operation{id: "job"}},
+	"GET /api/v1/jobs/:queue": {
+		level: "RO", scope: refusesOther, query: "state=waiting", doc: operation{id: "listJobs"},
+	},
+	"POST /api/v1/jobs/:queue": {
+		level: "RO", scope: refusesOther, body: `{"ids":["leased"]}`, doc: operation{id: "jobs"},
+	},
+	"POST /api/v1/jobs/:queue/:txn/progress": {
+		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","progress":1}`, unaudited: "traffic",
+		doc: operation{id: "jobProgress"},
+	},
+	"POST /api/v1/jobs/:queue/:txn/cancel": {level: "RW", scope: refusesOther, doc: operation{id: "cancelJob"}},
+	"POST /api/v1/jobs/:queue/:txn/retry":  {level: "RW", scope: refusesOther, doc: operation{id: "retryJob"}},
 	"POST /api/v1/timers": {
 		level: "WO", scope: refusesOther,
 		body: `[{"op":"cancel","queue":"mine.q","timerKey":"k"},{"op":"cancel","queue":":queue","timerKey":"l"}]`,

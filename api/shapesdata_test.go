@@ -87,6 +87,7 @@ type popAnswer struct {
 	Group       string          `json:"consumerGroup,omitempty"`
 	Messages    []poppedMessage `json:"messages"`
 	Claimed     int             `json:"partitionsClaimed,omitempty"`
+	MaxRun      int64           `json:"maxRunSeconds,omitempty"`
 	Conflation  bool            `json:"conflation,omitempty"`
 	Conflict    bool            `json:"conflationConflict,omitempty"`
 	Filtered    bool            `json:"filtered,omitempty"`
@@ -102,12 +103,13 @@ type popRefusal struct {
 }
 
 type ackItem struct {
-	Transaction string  `json:"transactionId"`
-	PartitionID string  `json:"partitionId"`
-	Lease       *string `json:"leaseId,omitempty"`
-	Status      *string `json:"status,omitempty"`
-	Error       *string `json:"error,omitempty"`
-	DelayMS     *int64  `json:"delayMs,omitempty"`
+	Transaction string   `json:"transactionId"`
+	PartitionID string   `json:"partitionId"`
+	Lease       *string  `json:"leaseId,omitempty"`
+	Status      *string  `json:"status,omitempty"`
+	Error       *string  `json:"error,omitempty"`
+	DelayMS     *int64   `json:"delayMs,omitempty"`
+	Result      anything `json:"result,omitempty"`
 }
 
 type ackBody struct {
@@ -140,7 +142,13 @@ type extendAnswer struct {
 	Expires  *moment `json:"expiresAt"`
 	Expires2 *moment `json:"lease_expires_at"`
 
-	Lost []string `json:"lostPartitionIds,omitempty"`
+	Lost      []string              `json:"lostPartitionIds,omitempty"`
+	Cancelled []cancelledUnderLease `json:"cancelled,omitempty"`
+}
+
+type cancelledUnderLease struct {
+	TxnID     string    `json:"transactionId"`
+	Partition queend.ID `json:"partitionId"`
 }
 
 type releaseAnswer struct {
@@ -168,6 +176,7 @@ type txnOperation struct {
 	Status      *string   `json:"status,omitempty"`
 	Error       *string   `json:"error,omitempty"`
 	DelayMS     *int64    `json:"delayMs,omitempty"`
+	Result      anything  `json:"result,omitempty"`
 }
 
 type txnBody struct {

@@ -12,7 +12,7 @@ type storedMessage struct {
 	Path        string     `json:"queuePath"`
 	Queue       string     `json:"queue"`
 	Partition   string     `json:"partition"`
-	Status      string     `json:"status" enum:"pending processing completed dead_letter"`
+	Status      string     `json:"status" enum:"pending processing completed dead_letter failed expired cancelled"`
 	Trace       *queend.ID `json:"traceId"`
 	Producer    *string    `json:"producerSub"`
 	Created     moment     `json:"createdAt"`
@@ -58,12 +58,16 @@ type messagesAnswer struct {
 }
 
 type messageGroup struct {
-	Name     string    `json:"name"`
-	Group    string    `json:"group"`
-	Consumed bool      `json:"consumed"`
-	Status   string    `json:"status" enum:"pending processing completed dead_letter not_for_group"`
-	Letter   queend.ID `json:"deadLetterId,omitzero"`
-	Lease    *moment   `json:"leaseExpiresAt"`
+	Name      string    `json:"name"`
+	Group     string    `json:"group"`
+	Consumed  bool      `json:"consumed"`
+	Status    string    `json:"status" enum:"pending processing completed dead_letter not_for_group failed expired cancelled"`
+	JobState  string    `json:"jobState,omitempty"`
+	Attempts  int64     `json:"attempts,omitempty"`
+	Retries   *int64    `json:"retryCount,omitempty"`
+	LastError string    `json:"lastError,omitempty"`
+	Letter    queend.ID `json:"deadLetterId,omitzero"`
+	Lease     *moment   `json:"leaseExpiresAt"`
 }
 
 type messageAnswer struct {

@@ -20,7 +20,7 @@ type progressStored struct {
 	Cancelled bool `json:"cancelled"` // the worker should stop
 }
 
-var _ = Routes.Add("POST /api/v1/jobs/:queue/:job/progress", httpx.ReadWrite, httpx.ByPath,
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/progress", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("progress", setProgress), httpx.Awaits|httpx.Strict, selectorParams)
 
 // setProgress follows rule J4.
@@ -46,7 +46,7 @@ type jobOfGroup struct {
 	CancelRequested bool   `json:"cancelRequested,omitempty"`
 }
 
-var _ = Routes.Add("POST /api/v1/jobs/:queue/:job/cancel", httpx.ReadWrite, httpx.ByPath,
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/cancel", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("cancel", cancelJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
 	httpx.Audit{Action: "job.cancel", Details: "state"})
 
@@ -68,7 +68,7 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 	return out, nil
 }
 
-var _ = Routes.Add("POST /api/v1/jobs/:queue/:job/retry", httpx.ReadWrite, httpx.ByPath,
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx.ByPath,
 	httpx.AnswerBody("retry", retryJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
 	httpx.Audit{Action: "job.retry"})
 

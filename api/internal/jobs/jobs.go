@@ -22,7 +22,7 @@ type job struct {
 
 	CancelRequested bool   `json:"cancelRequested,omitempty"`
 	Attempts        int64  `json:"attempts,omitempty"`
-	Failures        int64  `json:"failures,omitempty"`
+	Failures        int64  `json:"retryCount,omitempty"`
 	Error           string `json:"error,omitempty"`
 	LastError       string `json:"lastError,omitempty"`
 	Worker          string `json:"worker,omitempty"`
@@ -38,9 +38,9 @@ type job struct {
 	Payload    json.RawMessage `json:"payload,omitempty"`
 	Incomplete bool            `json:"incomplete,omitempty"`
 
-	Message      *jobMessage `json:"message,omitempty"`
-	DeadLetterID string      `json:"deadLetterId,omitempty"`
-	TimerKey     string      `json:"timerKey,omitempty"`
+	Message      jobMessage `json:"message,omitzero"`
+	DeadLetterID string     `json:"deadLetterId,omitempty"`
+	TimerKey     string     `json:"timerKey,omitempty"`
 }
 
 // jobMessage is where the routes of messages find a job, or its last replay.
@@ -62,7 +62,7 @@ func jobOf(queue string, j *broker.Job) job {
 		Progress: j.Progress, Result: j.Result, Payload: j.Payload, Incomplete: j.Incomplete, TimerKey: j.Timer,
 	}
 	if j.Offset != queend.NoOffset {
-		out.Message = &jobMessage{string(j.Current.ID), j.Current.Partition, j.PartitionUUID.String(), int64(j.Offset)}
+		out.Message = jobMessage{string(j.Current.ID), j.Current.Partition, j.PartitionUUID.String(), int64(j.Offset)}
 	}
 	if !j.DeadLetter.IsZero() {
 		out.DeadLetterID = j.DeadLetter.String()
@@ -100,7 +100,7 @@ func (s jobSelector) target(r *httpx.Request) (broker.JobScope, broker.JobRef, e
 	}
 	scope := broker.JobScope{Tenant: r.Tenant, Queue: r.Param("queue"), Group: either("group", s.Group)}
 	ref := broker.JobRef{Partition: either("partition", s.Partition)}
-	if id := r.OptionalParam("job"); id != nil {
+	if id := r.OptionalParam("txn"); id != nil {
 		ref.ID = []byte(*id)
 	}
 	return scope, ref, q.Err()

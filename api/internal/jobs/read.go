@@ -51,7 +51,7 @@ func lookUp(r *httpx.Request, q broker.JobQuery) ([]broker.Job, error) {
 	return r.Broker.Jobs(ctx, q)
 }
 
-var _ = Routes.Add("GET /api/v1/jobs/:queue/:job", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
+var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
 	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits))
 
 func getJob(_ context.Context, r *httpx.Request) (*job, error) {

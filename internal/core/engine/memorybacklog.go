@@ -36,7 +36,7 @@ func (e *Engine) CheckGroupSet(ev *state.GroupSet) error {
 	if !q.HasActiveGroup() && e.admitsFirstGroup(q, ev.Name) {
 		return nil
 	}
-	g := ev.Preview()
+	g := ev.Preview(e.State.Queues[ev.Queue])
 	return e.checkGain(q, ev.Name, func(p *state.Partition) bool {
 		return p.Cursors.Find(g.ID) == nil && p.LastPush >= g.SeedFor(p)
 	})

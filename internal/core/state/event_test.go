@@ -147,6 +147,10 @@ func format6Events() []Event {
 			Errors:   &WorkerErrors{[]WorkerError{{131, 131, "e"}}},
 		}}},
 		&QueueSet{ID: 1, Options: Options{PartitionIdleSeconds: 134}},
+		&Counted{Totals{PushRequests: 1, PushMessages: 135}, true},
+		&Counted{Totals{DeadLetters: 1}, true},
+		&NoteSet{Note{NoteKey{NoteProgress, 1, Address{2, 136}, "", "g"}, 137, "t", queend.ID{138}, "40"}},
+		&NoteGone{NoteKey{NoteTimerCancel, 1, Address{}, "k", "g"}},
 	}
 }
 

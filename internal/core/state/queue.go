@@ -105,8 +105,10 @@ type Group struct {
 }
 
 // Preview returns what a plan needs to find the positions of a group that its record registers. It is not in the state.
-func (v *GroupSet) Preview() *Group {
-	return &Group{ID: v.ID, Name: v.Name, Conflation: v.Conflation, Seed: v.Seed, SeedMax: v.SeedMax, Start: v.Start}
+func (v *GroupSet) Preview(q *Queue) *Group {
+	return &Group{
+		ID: v.ID, Queue: q, Name: v.Name, Conflation: v.Conflation, Seed: v.Seed, SeedMax: v.SeedMax, Start: v.Start,
+	}
 }
 
 // Event returns the event that would register the group as it is, after change has edited it.

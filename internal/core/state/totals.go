@@ -61,7 +61,7 @@ func (n *totalNumbers) decode(d *codec.Decoder) (keepsOutcomes bool) {
 // Counted adds the requests and messages of its record to the totals.
 type Counted struct {
 	Totals
-	keepsOutcomes bool // the program that has made the record does
+	keepsOutcomes bool `dump:"-"` // the program that has made the record does
 }
 
 func (v *Counted) encode(e *codec.Encoder) {

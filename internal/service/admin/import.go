@@ -343,7 +343,7 @@ func (p *importPlan) register(in *ImportGroup) (*state.Group, error) {
 	}
 	ev := p.svc.NewGroup(p.rec, p.queue.ID, in.Name, sub, in.Conflation && in.Name != state.QueueMode)
 	p.out.Groups++
-	return ev.Preview(), p.svc.AddGroupSet(p.rec, ev)
+	return ev.Preview(p.queue), p.svc.AddGroupSet(p.rec, ev)
 }
 
 func (p *importPlan) deadLetter(in *ImportLetter, envelope []byte) error {

@@ -194,8 +194,7 @@ func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.
 	}
 	g := q.Groups[s.req.Group]
 	if g == nil {
-		g = registration.Preview()
-		g.Queue = q
+		g = registration.Preview(q)
 	}
 	ready = true
 	noted := len(s.jobs)

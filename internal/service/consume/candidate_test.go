@@ -7,6 +7,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
@@ -51,7 +52,8 @@ func TestABatchSpansAsManyPendingMessagesAsWereAskedFor(t *testing.T) {
 }
 
 func TestFL44_AMessageExpiresAtTheEndOfItsLifetime(t *testing.T) {
-	c := candidate{max: 10, msgs: []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}}
-	assert.Equal(t, len(c.splitExpired(state.Second)), 1)
+	p := popPlan{svc: &Service{Engine: &engine.Engine{State: state.New()}}}
+	c := &candidate{max: 10, msgs: []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}}
+	assert.Equal(t, len(p.splitUnwanted(c, state.Second)), 1)
 	assert.Equal(t, len(c.msgs), 2)
 }

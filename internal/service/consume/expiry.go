@@ -21,8 +21,8 @@ const (
 
 // splitUnwanted takes the expired and cancelled messages from the front of msgs. The batch after them ends before the
 // next such message.
-func (p *popPlan) splitUnwanted(c *candidate) (unwanted []segment.Message) {
-	now, first := p.svc.Now(), 0
+func (p *popPlan) splitUnwanted(c *candidate, now int64) (unwanted []segment.Message) {
+	first := 0
 	for first < len(c.msgs) && p.isUnwanted(c, &c.msgs[first], now) {
 		first++
 	}

@@ -127,7 +127,6 @@ func (a *ackPlan) keepDropped(target *ackTarget, at queend.Offset, it *AckItem) 
 		a.ready = a.ready && ready
 	}
 	entry := target.ended(outcome.Dropped, at, txn)
-	entry.Failures++
 	if it.Error != "" {
 		entry.Error = a.svc.storedError(it.Error, &p.Queue.Options)
 	}

@@ -53,7 +53,7 @@ func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 	}
 	c.msgs = p.visibleOnly(c)
 	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition, c.group) {
-		v.unwanted = p.splitUnwanted(c)
+		v.unwanted = p.splitUnwanted(c, p.svc.Now())
 	}
 	next := c.from
 	if n := len(v.unwanted); n > 0 {

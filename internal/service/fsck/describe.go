@@ -34,6 +34,9 @@ type Field struct {
 func describe(v reflect.Value) []Field {
 	var out []Field
 	for f, value := range v.Fields() {
+		if f.Tag.Get("dump") == "-" {
+			continue
+		}
 		name, omitZero := strings.CutSuffix(f.Tag.Get("dump"), ",omitzero")
 		if f.Anonymous && value.Kind() == reflect.Struct {
 			out = append(out, describe(value)...)

@@ -45,6 +45,15 @@ func newWatches() watches {
 	return watches{messages: messages, timers: map[state.Key]map[*watch]bool{}}
 }
 
+// Len counts the watches.
+func (all *watches) Len() int {
+	n := all.messages.Len()
+	for _, ofTimer := range all.timers {
+		n += len(ofTimer)
+	}
+	return n
+}
+
 func (all *watches) add(w *watch, v *verdict) {
 	all.last++
 	w.number, w.active, w.due, w.timer = all.last, true, cmp.Or(v.changes, state.Never), nil

@@ -1,0 +1,154 @@
+package broker
+
+import (
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/test/harness"
+)
+
+func (r *rig) cancel(group, name string) []Job {
+	r.Helper()
+	jobs, err := r.b.CancelJob(r.Context(), scopeOfQ(group), refOf(name))
+	r.must(err)
+	return jobs
+}
+
+func TestACancelEndsOnlyItsOwnJobJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pushTo("q", "", "c", "d")
+		r.pop(1).want("a").ack("a=failed~60000")
+		r.cancel("", "c")
+		r.lastingStates("a=retrying b=waiting c=cancelled d=waiting")
+		r.cancel("", "a")
+		r.pop(5).want("b d").ack("b=completed d=completed")
+		r.cancel("", "d")
+		r.lastingStates("a=cancelled b=completed c=cancelled d=completed")
+		assert.Equal(r, r.deadLetters(), "")
+	})
+}
+
+func TestACancelHoldsForAGroupThatComesMuchLaterJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.cancel("", "a")
+		r.cancel("g", "b")
+		r.runFor(3 * 86400 * Second)
+		r.lastingStates("a=cancelled b=waiting")
+		r.popAs("h", 5).want("b").ack("b=completed")
+		r.popAs("g", 5).want("")
+		r.statesFor("g", "a=cancelled b=cancelled")
+		r.statesFor("h", "a=cancelled b=completed")
+		r.runFor(Second)
+		assert.Equal(r, r.b.engine.State.Notes.Len(), 0)
+	})
+}
+
+func TestARunningJobLearnsOfItsCancelAndIsNotRetriedJ6(t *testing.T) {
+	endings := map[string]func(*popped){
+		"failed":  func(p *popped) { p.ack("a=failed~60000") },
+		"dlq":     func(p *popped) { p.ack("a=dlq") },
+		"silence": func(p *popped) { p.r.pass(61 * Second) },
+		"late": func(p *popped) {
+			p.r.pass(61 * Second)
+			p.r.ackItems("", ackCallOf(p.r.T, p.Messages[0].PartitionUUID, "", "a=completed"))
+		},
+	}
+	for name, end := range endings {
+		t.Run(name, func(t *testing.T) {
+			inBothDeliveries(t, func(r *rig, parallel bool) {
+				held := r.pop(1).want("a")
+				assert.Assert(r, r.cancel("", "a")[0].CancelRequested)
+				renewal, err := r.b.Renew(r.Context(), DefaultTenant, held.LeaseID.String(), 1, nil)
+				r.must(err)
+				assert.Equal(r, renewal.Cancelled[0].TxnID, "a")
+				cancelled, err := held.report("a", "1")
+				assert.Assert(r, cancelled, err)
+				if !parallel {
+					r.pop(1).want("")
+				}
+				end(held)
+				r.states("a=cancelled")
+				r.pop(5).want("b")
+				r.lastingStates("a=cancelled")
+				assert.Equal(r, r.deadLetters(), "")
+			}, "maxDeliveries=1")
+		})
+	}
+}
+
+func TestAJobThatCompletesFirstStaysCompletedJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		held := r.pop(2)
+		r.cancel("", "a")
+		held.completeWith("a", "1")
+		r.lastingStates("a=completed b=running")
+	})
+}
+
+func TestTheFailureOfACancelledMessageCompletesNoEarlierOneJ6(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b", "c")
+	held := r.pop(3)
+	r.cancel("", "p/b")
+	held.ack("b=dlq")
+	r.states("p/a=retrying p/b=cancelled")
+	r.pop(3).want("a").ack("a=completed")
+	r.pop(3).want("c")
+}
+
+func TestAScheduledJobIsCancelledForOneGroupOrForAllJ6(t *testing.T) {
+	r := newRig(t)
+	for _, id := range []string{"a", "a", "b"} {
+		r.pushJob(id, inAnHour)
+	}
+	r.cancel("", "a")
+	r.cancel("g", "b")
+	r.lastingStates("a=cancelled b=scheduled")
+	r.statesFor("g", "a=cancelled b=cancelled")
+	r.runFor(3601 * Second)
+	r.popAs("g", 5).want("")
+	r.popAs("h", 5).want("b")
+	r.statesFor("g", "a=cancelled b=cancelled")
+	r.pushJob("a", inAnHour)
+	r.statesFor("g", "a=scheduled")
+}
+
+func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pushJob("brief", func(it *PushItem) { it.Terms.TTLSeconds = 20 })
+		r.pushJob("later", inAnHour)
+		query := JobQuery{Scope: scopeOfQ(""), WaitMS: 60_000}
+		for _, id := range []string{"a", "b", "later", "brief", "unknown"} {
+			query.Jobs = append(query.Jobs, refOf(id))
+		}
+		answer := make(chan []Job, 1)
+		go func() {
+			jobs, err := r.b.Jobs(r.Context(), query)
+			assert.Check(r, err)
+			answer <- jobs
+		}()
+		watching := func(n int) {
+			r.Helper()
+			harness.Await(r.T, 10*time.Second, time.Millisecond, "the watches", func() (is bool) {
+				r.b.engine.Locked(func() { is = r.b.jobs.Watches.Len() == n })
+				return is
+			})
+		}
+		watching(4)
+		r.pop(1).completeWith("a", "1")
+		watching(3)
+		r.cancel("", "b")
+		watching(2)
+		r.cancel("", "later")
+		watching(1)
+		r.pass(21 * Second)
+		var states []JobState
+		for _, job := range <-answer {
+			states = append(states, job.State)
+		}
+		assert.DeepEqual(r, states, []JobState{"completed", "cancelled", "cancelled", "expired", ""})
+		watching(0)
+	})
+}
