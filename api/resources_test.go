@@ -115,7 +115,8 @@ func TestMessagesAreListedAndShown(t *testing.T) {
 	keys(t, d, "id transactionId data payload traceId producerSub createdAt partitionId partition isEncrypted queue queuePath namespace task "+
 		"status errorMessage retryCount leaseExpiresAt consumerGroups mode queueConfig offset")
 	is(t, d, "status", "dead_letter", "errorMessage", "smtp 550", "retryCount", 0, "isEncrypted", false)
-	keys(t, at(t, d, "consumerGroups", 0), "name group consumed leaseExpiresAt status deadLetterId")
+	keys(t, at(t, d, "consumerGroups", 0), "name group consumed leaseExpiresAt status deadLetterId "+
+		"jobState attempts retryCount lastError")
 	keys(t, at(t, d, "queueConfig"), "leaseTime retryLimit retryDelay ttl priority")
 	for _, path := range []string{pid + "/ghost", "nowhere/a"} {
 		is(t, h.ask(404, "GET", "/api/v1/messages/"+path, ""), "error", "Message not found")

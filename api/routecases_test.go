@@ -285,7 +285,7 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, query: "state=waiting", doc: operation{id: "listJobs"},
 	},
 	"POST /api/v1/jobs/:queue": {
-		level: "RO", scope: refusesOther, body: `{"ids":["leased"]}`, doc: operation{id: "jobs"},
+		level: "RO", scope: refusesOther, body: `{"ids":["leased"]}`, unaudited: "only reads", doc: operation{id: "jobs"},
 	},
 	"POST /api/v1/jobs/:queue/:txn/progress": {
 		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","progress":1}`, unaudited: "traffic",
@@ -442,6 +442,14 @@ var routeCases = map[string]routeCase{
 	"POST /internal/export/done": {
 		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
 		doc: operation{id: "listCompletions"},
+	},
+	"POST /internal/export/jobs": {
+		level: "RO", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "only reads",
+		doc: operation{id: "exportJobs"},
+	},
+	"POST /internal/import/jobs": {
+		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`, unaudited: "traffic",
+		doc: operation{id: "importJobs"},
 	},
 	"GET /api/v1/raft/status": {
 		level: "RO", scope: allowsAll, doc: operation{id: "raftStatus"},

@@ -140,6 +140,15 @@ func TestRowsOfParallelDelivery(t *testing.T) {
 	}
 }
 
+func TestRowsOfSingleJobs(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "jobs-lookup,jobs-result,jobs-results-held,jobs-waits")
+	for _, want := range []string{"lookup_cpu_us", "against one without", "rss_bytes_per_result", "all_answered_s"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
 func TestTheSustainedRateIsFoundAndThenExceeded(t *testing.T) {
 	out := bench(t, "run", "-quick", "-rows", "sustained", "-systems", "queend,redis-always")
 	if !strings.Contains(out, "overload: largest_backlog") {

@@ -19,6 +19,8 @@ type (
 	JobPage      = job.Page
 	JobTotals    = job.Counts
 	JobReport    = job.Report
+	JobRecord    = job.Record
+	JobPlace     = job.Place
 	Renewal      = consume.Renewal
 )
 
@@ -49,6 +51,16 @@ func (b *Broker) RetryJob(ctx context.Context, scope JobScope, ref JobRef, produ
 // SetProgress stores the progress of a running job, and reports whether the job is cancelled.
 func (b *Broker) SetProgress(ctx context.Context, report JobReport) (cancelled bool, err error) {
 	return b.jobs.SetProgress(ctx, report)
+}
+
+// ExportJobs returns a page of the results and unusual outcomes of a queue. next is "" at the end.
+func (b *Broker) ExportJobs(ctx context.Context, scope JobScope, after string) (_ []JobRecord, next string, _ error) {
+	return b.jobs.Export(ctx, scope, after)
+}
+
+// ImportJobs stores those of them that are new, and returns their number.
+func (b *Broker) ImportJobs(ctx context.Context, scope JobScope, records []JobRecord) (int, error) {
+	return b.jobs.Import(ctx, scope, records)
 }
 
 // Renew is ExtendPartitions, and also names the jobs of the lease that are cancelled.

@@ -30,6 +30,7 @@ type exportedMessage struct {
 	Offset    *int64     `json:"offset,omitempty"`
 	Time      httpx.Time `json:"time,omitempty"`
 	Done      groupNames `json:"done,omitempty"`
+	Cancelled groupNames `json:"cancelled,omitempty"`
 	OnlyGroup string     `json:"onlyGroup,omitempty"`
 	Repeated  bool       `json:"repeated,omitempty"`
 	Missed    bool       `json:"missed,omitempty"`
@@ -40,7 +41,7 @@ type exportedMessage struct {
 func (m exportedMessage) Check() (broker.ImportMessage, error) {
 	out := broker.ImportMessage{
 		Offset: queend.NoOffset, Time: int64(m.Time), Done: m.Done, OnlyGroup: m.OnlyGroup, Repeated: m.Repeated,
-		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After),
+		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After), Cancelled: m.Cancelled,
 	}
 	out.Queue, out.Partition, out.TxnID, out.Payload = m.Queue, m.Partition, m.TxnID, m.Payload
 	out.Headers = origin.Add(m.Headers, queend.ID(m.OriginalID))
@@ -62,7 +63,7 @@ type groupNames []string
 
 func (g *groupNames) Decode(f httpx.Field) error {
 	if json.Unmarshal(f.Value.Raw, (*[]string)(g)) != nil {
-		return errors.New("done must be an array of the names of groups")
+		return errors.New(f.Key + " must be an array of the names of groups")
 	}
 	return nil
 }
@@ -111,6 +112,8 @@ type completions struct {
 	Reserved []groupRange `json:"reserved"`
 	Missed   []groupRange `json:"missed"`
 
+	Cancelled []groupRange `json:"cancelled,omitempty"` // the group "" stands for all
+
 	Pauses map[string]int64 `json:"pauses,omitempty"`
 	More   int64            `json:"more,omitempty"`
 }
@@ -135,7 +138,10 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 		return nil, httpx.ErrResponded
 	}
 	found, err := r.Broker.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
-	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, found.Pauses, int64(found.More)}
+	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Pauses, int64(found.More)}
+	for _, note := range found.Cancelled {
+		out.Cancelled = append(out.Cancelled, groupRange{note.Group, int64(note.At.Offset), int64(note.At.Offset)})
+	}
 	for _, g := range found.Groups {
 		if g.Joined > found.Start {
 			out.Missed = append(out.Missed, groupRange{g.Name, int64(found.Start), int64(g.Joined - 1)})

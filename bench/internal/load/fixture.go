@@ -57,6 +57,7 @@ type Shape struct {
 	Policy map[string]any `json:"policy,omitempty"`  // flow policy of the consumers' group
 	Held   int            `json:"held,omitempty"`    // further partitions, which have a message and belong to a paused key
 	Failed int            `json:"failed,omitempty"`  // how many of Messages fail, and wait an hour for their retry
+	Result int            `json:"result,omitempty"`  // bytes of the result of each job
 	WorkMS float64        `json:"work_ms,omitempty"` // mean time that a worker spends on the messages of one pop
 }
 

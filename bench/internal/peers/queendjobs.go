@@ -66,15 +66,15 @@ type Job struct {
 
 // Complete acks jobs, and returns how many of the acks were rejected.
 func Complete(ctx context.Context, c *client.Caller, jobs []Job) (rejected int, err error) {
-	return Settle(ctx, c, jobs, `"status":"completed"`)
+	return Settle(ctx, c, jobs, func(int) string { return `"status":"completed"` })
 }
 
-// Settle is Complete with other fields for the outcome.
-func Settle(ctx context.Context, c *client.Caller, jobs []Job, outcome string) (rejected int, err error) {
+// Settle is Complete with other fields for the outcome of each job.
+func Settle(ctx context.Context, c *client.Caller, jobs []Job, outcome func(i int) string) (rejected int, err error) {
 	body := []byte(`{"consumerGroup":"` + loadGroup + `","acknowledgments":[`)
-	for _, j := range jobs {
+	for i, j := range jobs {
 		body = fmt.Appendf(body, `{"transactionId":%q,"partitionId":%q,"leaseId":%q,%s},`,
-			j.TransactionID, j.PartitionID, j.LeaseID, outcome)
+			j.TransactionID, j.PartitionID, j.LeaseID, outcome(i))
 	}
 	var results json.RawMessage
 	err = c.Ask(ctx, "POST", "/api/v1/ack/batch", append(body[:len(body)-1], "]}"...), 200, &results)

@@ -67,24 +67,23 @@ func (c *jobClient) pop(ctx context.Context) (jobs []peers.Job, numbers []int, e
 // reports whether there was one.
 func (c *jobClient) workOnce(ctx context.Context) (found bool, err error) {
 	jobs, numbers, err := c.pop(ctx)
-	shape, byOutcome := c.fixture.Shape, map[string][]peers.Job{}
-	for i, job := range jobs {
-		outcome := `"status":"completed"`
-		if n := numbers[i]; n < shape.Messages && n*shape.Failed%shape.Messages < shape.Failed {
-			outcome = `"status":"failed","delayMs":3600000,"error":"the mail server is not reachable"`
-		}
-		byOutcome[outcome] = append(byOutcome[outcome], job)
+	if len(jobs) == 0 {
+		return false, err
 	}
-	for outcome, jobs := range byOutcome {
-		rejected, err := peers.Settle(ctx, &c.Caller, jobs, outcome)
-		if err != nil {
-			return false, err
+	shape := c.fixture.Shape
+	rejected, err := peers.Settle(ctx, &c.Caller, jobs, func(i int) string {
+		switch n := numbers[i]; {
+		case n < shape.Messages && n*shape.Failed%shape.Messages < shape.Failed:
+			return `"status":"failed","delayMs":3600000,"error":"the mail server is not reachable"`
+		case shape.Result > 0:
+			return `"status":"completed","result":` + resultOf(n, shape.Result)
 		}
-		if rejected > 0 {
-			return false, fmt.Errorf("%d of %d acks were rejected", rejected, len(jobs))
-		}
+		return `"status":"completed"`
+	})
+	if err == nil && rejected > 0 {
+		err = fmt.Errorf("%d of %d acks were rejected", rejected, len(jobs))
 	}
-	return len(jobs) > 0, err
+	return err == nil, err
 }
 
 // workDownTo works until only some jobs wait, or a pop is empty.

@@ -49,6 +49,10 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"jobcost":  runJobCost,
 	"jobscale": runJobScale,
 
+	"joblookup":  runJobLookup,
+	"jobresults": runJobResults,
+	"jobwaits":   runJobWaits,
+
 	"sustained": runSustained,
 	"orders":    runOrders,
 	"churn":     runChurn,

@@ -60,6 +60,9 @@ type Job struct {
 	At   state.Address
 }
 
+// Is reports whether two jobs are the same.
+func (j *Job) Is(other *Job) bool { return j.At == other.At && bytes.Equal(j.ID, other.ID) }
+
 // Nowhere is the address of a job that has never been a message, such as a cancelled timer.
 var Nowhere = state.Address{Offset: queend.NoOffset}
 
@@ -89,7 +92,7 @@ type Entry struct {
 	Error    string // may be encrypted
 	Value    []byte // a result or progress, which may be encrypted
 
-	// For a link: the job before its first replay, and after this one. At equals To.At in the link that leads back.
+	// For a link: the job before its first replay, and after this one. Job equals To in the link that leads back.
 	First, To Job
 
 	// Decode sets these.

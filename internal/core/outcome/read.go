@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"cmp"
+	"slices"
 
 	"queend"
 	"queend/internal/core/state"
@@ -35,6 +36,12 @@ func shelfOf(s *state.State, g *state.Group, content string) *state.Partition {
 // Shelf returns the partition with a group's entries of a kind, or nil.
 func Shelf(s *state.State, g *state.Group, kind Kind) *state.Partition {
 	return shelfOf(s, g, shelves[kind])
+}
+
+// HoldsJobs reports whether the entries of a shelf concern one job each.
+func HoldsJobs(shelf *state.Partition) bool {
+	content, _ := state.SplitShelfName(shelf.Name)
+	return slices.Contains(shelves[:], content)
 }
 
 // HasRanges reports whether a group has entries for ranges.
@@ -137,7 +144,7 @@ func (r *Reader) First(g *state.Group, job Job) Job {
 }
 
 // LeadsBack reports whether the entry is the link of a replay's new message.
-func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.At == x.To.At }
+func (x *Entry) LeadsBack() bool { return x.Kind == Replayed && x.Is(&x.To) }
 
 func (r *Reader) rangeOf(g *state.Group, at state.Address) (last Entry) {
 	if at == Nowhere || !HasRanges(r.State, g) {

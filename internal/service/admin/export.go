@@ -15,12 +15,13 @@ import (
 
 // Completions says which messages of a partition each group will not get, as of one moment.
 type Completions struct {
-	Start    queend.Offset      // the first retained message
-	Groups   []GroupCompletions // by name
-	Reserved []state.Reservation
-	Pauses   map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
+	Start     queend.Offset      // the first retained message
+	Groups    []GroupCompletions // by name
+	Reserved  []state.Reservation
+	Cancelled []state.NoteKey  // the messages that are cancelled for a group, or for all
+	Pauses    map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
 
-	// More, unless it is 0, is the offset from which the completed jobs need another call.
+	// More, unless it is 0, is the offset from which the completed and cancelled jobs need another call.
 	More queend.Offset
 }
 
@@ -49,6 +50,7 @@ func (svc *Service) Completions(
 			return true
 		}
 		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
+		out.addCancels(svc.State, p, from)
 		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
 			g := p.Queue.Groups[name]
 			pos, exact := delivery.PositionOf(lookup, g, p)
@@ -68,6 +70,21 @@ func (svc *Service) Completions(
 		return Completions{}, err
 	}
 	return out, svc.AwaitAll(ctx)
+}
+
+// addCancels fills Cancelled from an offset on. If they are too many, it sets More.
+func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend.Offset) {
+	at := state.Address{Partition: p.ID, Offset: max(from, p.Start)}
+	for note := range s.NotesFrom(state.NoteKey{Kind: state.NoteCancel, Queue: p.Queue.ID, At: at}) {
+		if note.At.Partition != p.ID {
+			return
+		}
+		if len(c.Cancelled) >= maxExportedSpans && note.At != at {
+			c.More = note.At.Offset
+			return
+		}
+		c.Cancelled, at = append(c.Cancelled, note.NoteKey), note.At
+	}
 }
 
 // doneJobs returns the finished jobs from an offset on. If it stops after the most spans, it lowers More.

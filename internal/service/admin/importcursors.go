@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -108,15 +109,10 @@ func (c *cursorPlan) finish(rec *state.Record) (created int, err error) {
 
 // noteImported keeps the messages that are imported as done from being taken for completed (J2).
 func (c *cursorPlan) noteImported(rec *state.Record, x *cursorChange) {
-	if len(x.done) == 0 {
-		return
-	}
-	all := x.done[0]
-	for _, r := range x.done {
-		all.First, all.Last = min(all.First, r.First), max(all.Last, r.Last)
-	}
 	g := &state.Group{ID: x.group.ID, Name: x.group.Name, Queue: x.partition.Queue}
-	outcome.For(c.svc.Engine, rec, g).AddRange(outcome.Unknown, x.partition.ID, all.First, all.Last+1)
+	for _, r := range new(state.Marks).WithDoneRanges(slices.Clone(x.done)).DoneFrom(0) {
+		outcome.For(c.svc.Engine, rec, g).AddRange(outcome.Unknown, x.partition.ID, r.First, r.Last+1)
+	}
 }
 
 // finishJobs adds the change of a cursor that delivers jobs. The pending jobs between its ranges become spans.

@@ -33,6 +33,7 @@ type ImportMessage struct {
 	Time      int64         // of its push there, as wall time in microseconds; 0: not known
 	Done      []string      // the groups that have completed it; those that the queue lacks are ignored
 	OnlyGroup string        // the group that it was replayed to, or ""
+	Cancelled []string      // the groups for which it is cancelled; "" stands for all
 	Repeated  bool          // an earlier message of the export has its transaction id
 	Missed    bool          // it is from this partition, and is appended again if it matches the filter of OnlyGroup
 
@@ -119,19 +120,24 @@ func (in *MessageImport) check() (size int64, err error) {
 	marks := 0
 	for i := range in.Messages {
 		m := &in.Messages[i]
-		marks += len(m.Done)
+		marks += len(m.Done) + len(m.Cancelled)
 		if marks > maxImportedMarks {
 			return 0, engine.Refuse(engine.CodePayloadTooLarge,
-				fmt.Sprintf("more than %d names in done", maxImportedMarks))
+				fmt.Sprintf("more than %d names in done and cancelled", maxImportedMarks))
 		}
 		m.Partition, m.Delay = cmp.Or(m.Partition, state.DefaultPartition), nil
 		if err := engine.CheckNames(m.Queue, m.Partition, m.OnlyGroup); err != nil {
 			return 0, err
 		}
+		for _, group := range m.Cancelled {
+			if err := engine.CheckNames(m.Queue, "", group); err != nil {
+				return 0, err
+			}
+		}
 		if len(m.TxnID) > produce.MaxTxnBytes {
 			return 0, errLongTxnID
 		}
-		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)))
+		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)) + (64+len(m.TxnID))*len(m.Cancelled))
 	}
 	return size, nil
 }
@@ -254,7 +260,13 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 		x.rec.Add(&state.Reserved{Partition: partition, Reservation: only})
 		x.reserved[partition] = append(x.reserved[partition], only)
 	}
-	if q := x.svc.State.Queue(x.in.Tenant, m.Queue); q != nil && len(m.Done) > 0 {
+	q := x.svc.State.Queue(x.in.Tenant, m.Queue)
+	for i := 0; i < len(m.Cancelled) && q != nil; i++ {
+		at := state.Address{Partition: partition, Offset: res.Offset}
+		key := state.NoteKey{Kind: state.NoteCancel, Queue: q.ID, At: at, Group: m.Cancelled[i]}
+		x.rec.Add(&state.NoteSet{Note: state.Note{NoteKey: key, Time: x.rec.Timestamp, TxnID: string(res.TxnID)}})
+	}
+	if q != nil && len(m.Done) > 0 {
 		x.markDone(m, cmp.Or(x.partitionOf(m), plannedPartition(q, m.Partition, partition)), res.Offset)
 	}
 }

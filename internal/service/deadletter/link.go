@@ -1,7 +1,6 @@
 package deadletter
 
 import (
-	"queend"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 )
@@ -9,9 +8,12 @@ import (
 // A replayed message has a new transaction id. Links among the outcomes of its group lead to it from the id of its dead
 // letter and from its first id, and back from it to the first (J2).
 
+// TimerGroup is the group of the dead letters that timers become.
+const TimerGroup = "__timer__"
+
 // ownerOf returns the group whose outcome a dead letter is, or nil if that is not registered.
-func ownerOf(q *state.Queue, group string, original queend.Offset) *state.Group {
-	if original == queend.NoOffset { // that of a timer
+func ownerOf(q *state.Queue, group string) *state.Group {
+	if group == TimerGroup && q.Groups[group] == nil {
 		return outcome.AllGroups(q)
 	}
 	return q.Groups[group]
@@ -24,7 +26,7 @@ func (svc *Service) noteFiled(rec *state.Record, group string, p *state.Partitio
 	if f.Text == Expired && state.Expiry(m) <= rec.Timestamp {
 		kind = outcome.Expired
 	}
-	if g := ownerOf(p.Queue, group, m.Offset); g != nil {
+	if g := ownerOf(p.Queue, group); g != nil {
 		outcome.For(svc.Engine, rec, g).Add(outcome.Entry{
 			Kind: kind, Job: outcome.JobAt(p, m.Offset, m.TxnID),
 			Attempts: f.Attempts, Failures: f.Retries, Worker: f.Worker,
@@ -45,7 +47,7 @@ func (r *replay) findFirst(g *state.Group) (own, first outcome.Job, ready bool) 
 // addLinks adds the links to the message that a record pushes.
 func (r *replay) addLinks(rec *state.Record, g *state.Group, own, first, to outcome.Job) {
 	from := []outcome.Job{own, to}
-	if first.At != own.At {
+	if !first.Is(&own) {
 		from = append(from, first)
 	}
 	links := make([]outcome.Entry, len(from))

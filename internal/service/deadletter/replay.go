@@ -275,7 +275,7 @@ var errPassedOver = engine.Refuse(engine.CodeBadRequest,
 		"a replay to that group alone (onlyGroup) is delivered anyway")
 
 func (r *replay) move() (replayStep, []byte, error) {
-	g := ownerOf(r.chosen.Queue, r.chosen.Group, r.chosen.Offset)
+	g := ownerOf(r.chosen.Queue, r.chosen.Group)
 	isFollowed := g != nil && r.item.Queue == g.Queue.Name
 	var own, first outcome.Job
 	if isFollowed {

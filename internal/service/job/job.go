@@ -11,6 +11,7 @@
 //	list.go, sources.go  the pages of jobs in one state
 //	count.go             how many there are in each
 //	cancel.go, retry.go, progress.go
+//	export.go, import.go the outcomes in an export
 //	sweep.go             removing the notes and links that are no longer needed
 package job
 

@@ -11,11 +11,12 @@ import (
 // verdict is the state of a job with its reasons. Its times are steady, and its texts may be encrypted.
 type verdict struct {
 	Job
-	group   *state.Group
-	subject subject       // of Job.Current
-	timer   *timer.Job    // if it has no message yet
-	ending  outcome.Entry // that has decided a final state, if any
-	changes int64         // when the state changes by itself, or 0
+	group       *state.Group
+	subject     subject       // of Job.Current
+	timer       *timer.Job    // if it has no message yet
+	ending      outcome.Entry // that has decided a final state, if any
+	letterGroup string        // of Job.DeadLetter
+	changes     int64         // when the state changes by itself, or 0
 }
 
 // maxLinks bounds the replays that follow passes. It needs one link from a first id, and more only from a later id.
@@ -128,9 +129,10 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	letter := r.letterOf(g, p, s)
 	switch {
 	case letter == nil:
+	case end.Kind == outcome.Expired: // an import gives its dead letter a later time
 	case letter.FailedAt > end.Time || end.Kind == outcome.Unknown:
 		end = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
-	case end.Kind != outcome.Filed && end.Kind != outcome.Expired: // the group has had the message again since
+	case end.Kind != outcome.Filed: // the group has had the message again since
 		letter = nil
 	}
 	v.ending, v.State = end, endStates[end.Kind]
@@ -195,7 +197,7 @@ func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
 	if !r.Needs(ready) || !found {
 		return
 	}
-	v.DeadLetter, v.Attempts, v.Failures = letter.ID, d.Attempts, d.RetryCount
+	v.DeadLetter, v.letterGroup, v.Attempts, v.Failures = letter.ID, letter.Group, d.Attempts, d.RetryCount
 	v.Error, v.LastError, v.CreatedAt = d.Error, d.LastError, d.EnqueuedAt
 	if r.payloads {
 		v.Payload = d.Payload
@@ -212,7 +214,7 @@ func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
 	if r.payloads {
 		v.Payload = timer.PayloadOf(&t.Message)
 	}
-	if cancel, found := r.State.Note(timerCancelKey(g, t)); found && cancel.ID == t.Message.ID {
+	if cancel, found := r.State.Note(timerCancelKey(g, t)); found && timer.Cancels(&cancel, &t.Message) {
 		v.State, v.NextAttemptAt, v.EndedAt = Cancelled, 0, cancel.Time
 	}
 	return v

@@ -129,5 +129,5 @@ func (r *reader) lettersOf(g *state.Group, p *state.Partition, txn []byte) []*st
 
 // concerns reports whether a dead letter is that of a group or of a timer.
 func concerns(l *state.DeadLetter, g *state.Group) bool {
-	return l.Group == g.Name || l.Offset == queend.NoOffset
+	return l.Group == g.Name || l.Group == timer.DeadLetterGroup
 }

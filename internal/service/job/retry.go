@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"queend/internal/core/engine"
-	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
 )
@@ -66,7 +65,7 @@ func (r *reader) revive(v *verdict, ref *Ref, producer *string) error {
 		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.Timer)
 		return ignoreGone(err)
 	case !v.DeadLetter.IsZero():
-		to := deadletter.ReplayTarget{OnlyGroup: v.subject.At != outcome.Nowhere && v.group.ID != 0}
+		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0}
 		_, err := r.svc.deadLetters.ReplayByID(r.ctx, r.scope.Tenant, v.DeadLetter, to, producer)
 		return ignoreGone(err)
 	case v.State == Failed:

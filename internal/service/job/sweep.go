@@ -85,7 +85,8 @@ func (svc *Service) needs(note *state.Note, now int64) bool {
 	}
 	if note.Kind == state.NoteTimerCancel {
 		_, pending := svc.State.Timers.Get(state.Key{Tenant: q.Tenant, Space: q.Name, Name: note.Timer})
-		return pending
+		mayFollow := note.ID.IsZero() && now < note.Time+state.Day // an import brings the note first
+		return pending || mayFollow
 	}
 	p := svc.State.Partitions.Peek(note.At.Partition)
 	if p == nil {

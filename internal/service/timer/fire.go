@@ -15,7 +15,7 @@ import (
 )
 
 // DeadLetterGroup is the group of the dead letters that timers become (T16).
-const DeadLetterGroup = "__timer__"
+const DeadLetterGroup = deadletter.TimerGroup
 
 // firing is a due timer, and the message that it pushes.
 type firing struct {

@@ -239,6 +239,14 @@ func (svc *Service) OfJob(
 	return all, true, ready
 }
 
+// Cancels reports whether a note for the key of a timer is about its present body. An imported note has no id.
+func Cancels(note *state.Note, body *produce.TimerBody) bool {
+	if note.ID.IsZero() {
+		return note.TxnID == string(body.TxnID)
+	}
+	return note.ID == body.ID
+}
+
 // carryCancels moves the notes that cancel a timer for single groups to the message that it pushes (J6).
 func (svc *Service) carryCancels(rec *state.Record, f *firing, to func() state.Address) {
 	if svc.State.Notes.Len() == 0 {
@@ -253,7 +261,7 @@ func (svc *Service) carryCancels(rec *state.Record, f *firing, to func() state.A
 			return
 		}
 		rec.Add(&state.NoteGone{NoteKey: note.NoteKey})
-		if note.ID == f.body.ID { // or the timer has been replaced
+		if Cancels(&note, &f.body) {
 			note.Kind, note.At, note.Timer, note.ID = state.NoteCancel, to(), "", queend.ID{}
 			rec.Add(&state.NoteSet{Note: note})
 		}

@@ -27,7 +27,7 @@ import (
 
 // exportLine is one line of an export. Kind determines which fields are set.
 type exportLine struct {
-	Kind          string          `json:"kind"` // queue, flow, flowKey, message, deadLetter, group, filteredGroup, kv, timer or empty
+	Kind          string          `json:"kind"` // queue, flow, flowKey, message, deadLetter, group, filteredGroup, job, kv, timer or empty
 	Queue         string          `json:"queue"`
 	Namespace     string          `json:"namespace,omitempty"`
 	Task          string          `json:"task,omitempty"`
@@ -51,6 +51,9 @@ type exportLine struct {
 	Pauses    map[string]int64       `json:"pauses,omitempty"`    // of those groups, in seconds; 0: no end
 	Done      []string               `json:"done,omitempty"`      // the groups that have completed a message
 	OnlyGroup string                 `json:"onlyGroup,omitempty"` // the group that a message was replayed to
+	Cancelled []string               `json:"cancelled,omitempty"` // the groups for which it is cancelled; "": all
+
+	Job *jobOutcome `json:"job,omitempty"`
 
 	// Fields of a dead letter.
 	ID         string  `json:"id,omitempty"`
@@ -131,9 +134,9 @@ func ExportCommand(c *console.Console) *cli.Command {
 	r := remote.New(c, "export", "", "print queues and their messages as JSON lines",
 		`Prints queues as JSON lines for queend import: each queue with its options and flow
 policies, its retained messages in partition order and its dead letters, then the
-groups with their cursors, the key-value store and the pending timers. Locks and the
-state of streams are left out. Takes no lease and moves no cursor. Covers one tenant:
-that of -tenant, or else the default tenant.`)
+groups with their cursors, the outcomes of jobs, the key-value store and the pending
+timers. Locks and the state of streams are left out. Takes no lease and moves no
+cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 	var queue string
 	r.StringFlag(&queue, "queue", "export only this queue with its timers, and no keys")
 	e := &exporter{
@@ -239,7 +242,11 @@ func (e *exporter) all(queue string) error {
 			return fmt.Errorf("queue %q: %w", name, err)
 		}
 	}
-	if err = e.groups(names); err == nil && queue == "" {
+	err = e.groups(names)
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = e.jobs(names[i])
+	}
+	if err == nil && queue == "" {
 		err = e.keyValues()
 	}
 	if err != nil {

@@ -24,6 +24,7 @@ type importer struct {
 	*remote.Remote
 	keyedImport
 	termsImport
+	jobImport
 	purged, deleted, overwrite bool // the flags
 	probed, plainPushes        bool // see probe
 
@@ -113,6 +114,10 @@ func (m *importer) run() int {
 			console.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
 	}
 	m.noteSpreadOff()
+	if m.lostOutcomes > 0 {
+		m.Note("left out %s of jobs, which need the role admin and a broker or cluster of version 0.4.0",
+			console.Count(m.lostOutcomes, "outcome"))
+	}
 	if m.missedSlots > 0 {
 		m.Note("%s became due after the export; that message is not sent, and the next one is", console.Count(m.missedSlots, "recurring timer"))
 	}
@@ -258,6 +263,9 @@ func (m *importer) apply(v exportLine, size int) error {
 	if v.Kind == "deadLetter" {
 		return m.addDeadLetter(&v, size)
 	}
+	if v.Kind == "job" {
+		return m.addOutcome(&v, size)
+	}
 	if v.Kind == "kv" {
 		return m.addRow(&v, size)
 	}
@@ -288,7 +296,7 @@ func (m *importer) apply(v exportLine, size int) error {
 	return fmt.Errorf("%q is no kind of line of an export", v.Kind)
 }
 
-// flush sends the pending messages, dead letters, flow keys, keys and timers.
+// flush sends the pending messages, dead letters, flow keys, outcomes, keys and timers.
 func (m *importer) flush() error {
 	if err := m.push(); err != nil {
 		return err
@@ -297,6 +305,9 @@ func (m *importer) flush() error {
 		return err
 	}
 	if err := m.storeFlowKeys(); err != nil {
+		return err
+	}
+	if err := m.outcomes.flush(m.storeOutcomes); err != nil {
 		return err
 	}
 	return m.flushKeyed()

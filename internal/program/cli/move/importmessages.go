@@ -22,6 +22,7 @@ type message struct {
 	Offset    *int64   `json:"offset,omitempty"`
 	Time      string   `json:"time,omitempty"`
 	Done      []string `json:"done,omitempty"`
+	Cancelled []string `json:"cancelled,omitempty"`
 	OnlyGroup string   `json:"onlyGroup,omitempty"`
 	Repeated  bool     `json:"repeated,omitempty"`
 	Missed    bool     `json:"missed,omitempty"`
@@ -58,6 +59,9 @@ func (m *importer) partition(queue, name string) *importedPartition {
 // addMessage adds a message to the batch.
 func (m *importer) addMessage(v *exportLine, size int) error {
 	if err := m.storeDeadLetters(); err != nil {
+		return err
+	}
+	if err := m.checkCancels(v); err != nil {
 		return err
 	}
 	if err := m.keepPartition(v); err != nil {
@@ -136,7 +140,7 @@ func (m *importer) hasSeen(id uint64) bool {
 func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
 	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
-	msg.OriginalID = v.OriginalID
+	msg.OriginalID, msg.Cancelled = v.OriginalID, v.Cancelled
 	if _, valid := broker.ParseTime(v.Time); !valid { // another tool may have written the line
 		msg.Time = ""
 	}

@@ -1,0 +1,42 @@
+package hostile
+
+import "fmt"
+
+func (s *loadedBroker) jobCases() []boundsCase {
+	n := min(s.batch, 1000)
+	// onScratch is a case on n jobs, of which prepare may lease some.
+	onScratch := func(route, form string, prepare func() boundsRequest) boundsCase {
+		return boundsCase{route: route, form: form, after: s.dropScratch, prepare: func() boundsRequest {
+			s.fill(n, func(i int) string { return fmt.Sprintf(`{"queue":"scratch","transactionId":"%d","payload":1}`, i) })
+			return prepare()
+		}}
+	}
+	simply := func(route, form, target, body, want string, count int) boundsCase {
+		return onScratch(route, form, fixed(route, form, target, body, want, count).prepare)
+	}
+	ids := listOf(`{"ids":`, n, func(i int) string { return fmt.Sprintf(`"%d"`, i) }, "}")
+	outcomes := listOf(`{"queue":"scratch","outcomes":`, n, func(i int) string {
+		return fmt.Sprintf(`{"outcome":"cancelled","transactionId":"gone%d","time":"2026-01-01T00:00:00Z"}`, i)
+	}, "}")
+	const one = "/api/v1/jobs/{queue}/{txn}"
+	return []boundsCase{
+		simply("GET "+one, "", "scratch 0?payload=true", "", `"waiting"`, 1),
+		simply("POST /api/v1/jobs/{queue}", "most ids", "scratch", string(ids), `"waiting"`, n),
+		simply("GET /api/v1/jobs/{queue}", "largest page", "scratch?state=waiting&limit=1000", "", `"waiting"`, n),
+		fixed("GET /api/v1/jobs/{queue}", "no match, with counts", "wide?group=w0&state=cancelled&counts=true", "", `"jobs":[]`, 1),
+		refusedWith(404, fixed("POST "+one+"/cancel", "unknown, many groups", "fan ghost", "", "has no job", 1)),
+		simply("POST "+one+"/cancel", "", "scratch 0", "", `"groups"`, 1),
+		onScratch("POST "+one+"/retry", "dead letter", func() boundsRequest {
+			s.must(200, "POST", "/api/v1/ack", s.leaseScratch(1)[0]+`,"status":"dlq"}`)
+			return boundsRequest{"/api/v1/jobs/scratch/0/retry", nil, `"waiting"`, 1}
+		}),
+		onScratch("POST "+one+"/progress", "largest", func() boundsRequest {
+			var pop struct{ LeaseID string }
+			s.get(fmt.Sprint("/api/v1/pop/queue/scratch?batch=", n), &pop)
+			body := fmt.Sprintf(`{"leaseId":%q,"progress":%s}`, pop.LeaseID, textOf(4000))
+			return boundsRequest{fmt.Sprintf("/api/v1/jobs/scratch/%d/progress", n-1), []byte(body), `"success":true`, 1}
+		}),
+		fixed("POST /internal/export/jobs", "outcomes of dead letters", "", `{"queue":"dead"}`, `"outcomes"`, 1),
+		simply("POST /internal/import/jobs", "most outcomes", "", string(outcomes), fmt.Sprintf(`"stored":%d`, n), 1),
+	}
+}
