@@ -29,6 +29,7 @@ var clientSchemas = map[string]any{
 	"OffloadPage":         client.OffloadStatus{},
 	"BucketPage":          client.BucketStatus{},
 	"BulkReplayBody":      client.BulkReplay{},
+	"CancelledJob":        client.Job{},
 	"ConfigureAnswer":     client.Configured{},
 	"DeadLettersAnswer":   client.DeadLetters{},
 	"DiagnosisPage":       client.Diagnosis{},
@@ -50,6 +51,7 @@ var clientSchemas = map[string]any{
 	"Identity":            client.Identity{},
 	"ImportBody":          client.Import{},
 	"Imported":            client.Imported{},
+	"JobPage":             client.JobPage{},
 	"KeyCount":            client.KVNamespace{},
 	"KvAnswer":            client.PreconditionError{},
 	"KvListing":           client.KVQuery{},
@@ -94,7 +96,8 @@ var clientSchemas = map[string]any{
 
 // notJSON lists the structs of package client that never pass through encoding/json as they are.
 const notJSON = `AuditQuery BacklogQuery Client Committed Config ConsumeOptions Error Health Lock PartitionQuery Pop
-	EphemeralPop FlowKeyQuery QueueConfig QueuePurge Search Seek Subscription TimerQuery TimerSelection Transaction WorkQuery`
+	EphemeralPop FlowKeyQuery JobQuery JobRef QueueConfig QueuePurge Search Seek Subscription TimerQuery
+	TimerSelection Transaction WorkQuery`
 
 // clientFields collects the members of client types, and whether some schema of the type has each of them. A type
 // may serve several routes, and then has the members of all.

@@ -31,6 +31,10 @@ type Ack struct {
 	Status        AckStatus `json:"status,omitempty"`  // empty means AckCompleted
 	Error         string    `json:"error,omitempty"`   // kept in a dead letter
 	DelayMs       int64     `json:"delayMs,omitempty"` // delays the redelivery after AckFailed or AckRetry
+
+	// Result is up to 256 KiB of JSON that [Client.Job] returns. It needs AckCompleted and a LeaseID. If the
+	// broker refuses a result, it carries out no ack of that request.
+	Result JSONText `json:"result,omitempty"`
 }
 
 // Ack returns an ack for m. group is the Group of the pop that delivered m.

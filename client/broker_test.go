@@ -32,9 +32,10 @@ type rig struct {
 	paths []string
 }
 
-func newRig(t *testing.T) *rig {
+// newRig starts a broker with some settings, each as NAME=value.
+func newRig(t *testing.T, env ...string) *rig {
 	t.Parallel()
-	r := &rig{T: t, broker: harness.ForTest(t)}
+	r := &rig{T: t, broker: harness.ForTest(t, env...)}
 	r.broker.KeepPort = true
 	r.ok(r.broker.Start())
 	target, err := url.Parse(r.broker.URL)

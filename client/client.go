@@ -3,7 +3,7 @@
 // broker's files.
 //
 // An application gets a client from [Open], stores messages with [Client.Push] and
-// processes them with [Client.Consume].
+// processes them with [Client.Consume]. [Client.Job] follows one of them by its id.
 package client
 
 import (
@@ -70,7 +70,7 @@ type Config struct {
 	OnWarning func(warning string)
 
 	// Audit is for the tools of operators. The broker then records the client's changes to keys,
-	// locks and timers, and its short pauses of flow keys, in its audit trail. Each costs one more sync.
+	// locks, timers and jobs, and its short pauses of flow keys, in its audit trail. Each costs one more sync.
 	Audit bool
 
 	// Verbatim is for tools that must send exactly what their user gave them. The client
@@ -85,8 +85,9 @@ type Config struct {
 // Every request is retried if it certainly had no effect: the connection could not be
 // made, or the broker asked for a retry. If a request may have been carried out, it is
 // retried only if it is a read, a push, a completed ack with a lease, an extension, a
-// release, a configure, the scheduling of timers, or the acquiring or renewal of a lock
-// with an owner. Any other call then returns [ErrOutcomeUnknown].
+// release, a configure, the scheduling of timers, the progress or the cancel of a job, or the
+// acquiring or renewal of a lock with an owner. Any other call then returns
+// [ErrOutcomeUnknown].
 //
 // A URL with the wrong scheme or an untrusted certificate is not retried.
 func Open(config Config) (*Client, error) {
@@ -262,6 +263,8 @@ func (c *Client) request(ctx context.Context, base, method, path string, body []
 	}
 	if c.audit {
 		req.Header.Set("X-Queen-Audit", "true")
+	} else if strings.HasPrefix(path, "/api/v1/jobs/") { // whose changes are recorded by default
+		req.Header.Set("X-Queen-Audit", "false")
 	}
 	if c.tenant != "" {
 		req.Header.Set("X-Queen-Tenant", c.tenant)

@@ -53,6 +53,9 @@ const (
 	requestTimeout = 30 * time.Second // after this, the connection of a pop or an ack counts as dead
 	settleGrace    = 5 * time.Second  // for the acks of a batch after a shutdown or a lost lease
 
+	// maxRenewalInterval bounds the time until a handler learns of a cancel. A shorter batch costs no renewal.
+	maxRenewalInterval = 3 * time.Second
+
 	// popGrace is the age up to which a shutdown lets a pop finish. The response to a young pop is
 	// probably on its way, and its messages would stay leased if nobody read it.
 	popGrace = 250 * time.Millisecond
@@ -65,9 +68,9 @@ const (
 // pops a partition for each free place, and acks each partition as soon as it is done, in one request
 // with the others that are ready.
 //
-// Consume renews its leases while handlers run. After a failure or a [RetryAfter] it skips the rest of
-// that partition's messages, which the broker delivers again. It backs off and continues while the
-// broker is unreachable.
+// Consume renews its leases while handlers run, at least every 3 seconds, and so learns of cancels.
+// After a failure, a cancel or a [RetryAfter] it skips the rest of that partition's messages, which the
+// broker delivers again. It backs off and continues while the broker is unreachable.
 //
 // When ctx ends, Consume waits for the running handlers, acks what is done, hands the rest back and
 // returns nil. It returns an error if the broker rejects a pop for a lasting reason, such as an invalid
@@ -120,12 +123,12 @@ func (s *session) consumeInline(ctx context.Context) error {
 	}
 	pop := Pop{Queue: s.options.Queue, Batch: cmp.Or(s.options.Batch, 20), Partitions: s.options.Partitions, Wait: pollTime}
 	for ctx.Err() == nil {
-		messages, err := s.pop(ctx, pop)
+		claimed, err := s.pop(ctx, pop)
 		if err != nil {
 			return err
 		}
-		if len(messages) > 0 {
-			s.newRuns(ctx, messages)[0].do(ctx)
+		if len(claimed.Messages) > 0 {
+			s.newRuns(ctx, claimed.MaxRunSeconds, claimed.Messages)[0].do(ctx)
 		}
 	}
 	return nil
@@ -133,37 +136,37 @@ func (s *session) consumeInline(ctx context.Context) error {
 
 // pop adds the session's options to p, and repeats it until the broker responds or ctx ends. An error
 // is a lasting rejection.
-func (s *session) pop(ctx context.Context, p Pop) ([]Message, error) {
+func (s *session) pop(ctx context.Context, p Pop) (Claimed, error) {
 	o := &s.options
 	p.Partition, p.Group, p.Mode, p.Worker, p.LeaseSeconds = o.Partition, o.Group, o.Mode, o.Worker, wholeSeconds(o.Lease)
 	p.Where = o.Where
 	for failures := 1; ctx.Err() == nil; failures++ {
-		messages, err := s.popOnce(ctx, p)
+		claimed, err := s.popOnce(ctx, p)
 		switch {
 		case err == nil:
-			for i := range messages {
-				messages[i].Queue = p.Queue
+			for i := range claimed.Messages {
+				claimed.Messages[i].Queue = p.Queue
 			}
-			return messages, nil
+			return claimed, nil
 		case ctx.Err() != nil:
 		case transient(err):
 			// If the pop took a lease, its messages return when that lease expires.
 			s.report(fmt.Errorf("pop: %w", err))
 			s.client.sleep(ctx, backoff(failures))
 		default:
-			return nil, err
+			return Claimed{}, err
 		}
 	}
-	return nil, nil
+	return Claimed{}, nil
 }
 
-func (s *session) popOnce(consuming context.Context, p Pop) ([]Message, error) {
+func (s *session) popOnce(consuming context.Context, p Pop) (Claimed, error) {
 	s.polling.RLock()
 	defer s.polling.RUnlock()
 	start := time.Now()
 	ctx, cancel := s.outlive(consuming, requestTimeout, func() time.Duration { return popGrace - time.Since(start) })
 	defer cancel()
-	return s.client.Pop(ctx, p)
+	return s.client.Claim(ctx, p)
 }
 
 // awaitPops waits until no pop is open. During a shutdown an ack must do so first: the message that it frees could

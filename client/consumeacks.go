@@ -15,6 +15,15 @@ type readyAcks struct {
 	result chan error
 }
 
+// size counts the acks, and each KiB of their results as one more.
+func (r readyAcks) size() int {
+	size := len(r.acks)
+	for i := range r.acks {
+		size += len(r.acks[i].Result) >> 10
+	}
+	return size
+}
+
 // startAckSender returns a sender that outlives ctx, because a shutdown still acks what is done.
 func (c *Client) startAckSender(ctx context.Context) *ackSender {
 	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -56,10 +65,10 @@ func (s *ackSender) ack(ctx context.Context, acks []Ack) error {
 func (s *ackSender) collect(first readyAcks) []readyAcks {
 	const enough = 4000
 	runs := []readyAcks{first}
-	for size := len(first.acks); size < enough; {
+	for size := first.size(); size < enough; {
 		select {
 		case next := <-s.ready:
-			runs, size = append(runs, next), size+len(next.acks)
+			runs, size = append(runs, next), size+next.size()
 		default:
 			return runs
 		}
@@ -75,6 +84,11 @@ func (c *Client) sendTogether(ctx context.Context, runs []readyAcks) {
 		all = append(all, run.acks...)
 	}
 	results, err := c.AckBatch(ctx, all)
+	if results == nil && len(runs) > 1 && mayRefuseResult(err, all) { // only the run at fault must get the error
+		c.sendTogether(ctx, runs[:len(runs)/2])
+		c.sendTogether(ctx, runs[len(runs)/2:])
+		return
+	}
 	for _, run := range runs {
 		if results != nil {
 			err, results = firstRejection(results[:len(run.acks)]), results[len(run.acks):]

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -26,7 +27,7 @@ type run struct {
 }
 
 // newRuns makes a run of each part of a pop, and starts to renew its lease. The caller must do each run.
-func (s *session) newRuns(ctx context.Context, parts ...[]Message) []*run {
+func (s *session) newRuns(ctx context.Context, maxRunSeconds int, parts ...[]Message) []*run {
 	b, partitions := &batch{session: s}, map[string]*heldPartition{}
 	runs := make([]*run, len(parts))
 	for i, messages := range parts {
@@ -41,7 +42,8 @@ func (s *session) newRuns(ctx context.Context, parts ...[]Message) []*run {
 		}
 	}
 	b.open.Store(int64(len(runs)))
-	b.lease = s.client.keepLease(ctx, parts[0][0].LeaseID, s.options.Lease, partitions)
+	maxRun := time.Duration(maxRunSeconds) * time.Second
+	b.lease = s.client.keepLease(ctx, parts[0][0].LeaseID, s.options.Lease, maxRun, partitions)
 	return runs
 }
 
@@ -64,15 +66,22 @@ func (r *run) do(ctx context.Context) {
 		if r.working.Err() != nil || r.lease.remaining() <= 0 {
 			return
 		}
-		hand := &inHand{run: r, message: m, later: r.messages[i+1:]}
-		panicked = true // unless the handler returns
-		err := r.handle(context.WithValue(r.working, inHandKey{}, hand), m)
-		panicked = false
-		switch {
+		hand := r.take(m, acks, r.messages[i+1:])
+		err := ErrJobCancelled
+		if r.lease.watch(hand) {
+			panicked = true // unless the handler returns
+			err = r.handle(context.WithValue(hand.working, inHandKey{}, hand), m)
+			panicked = false
+		}
+		completion, unusable := hand.completion()
+		switch err = cmp.Or(err, unusable); {
 		case hand.completed.Load(): // which has also completed the earlier messages of the partition
 			acks = slices.DeleteFunc(acks, func(ack Ack) bool { return ack.PartitionID == m.PartitionID })
 		case err == nil:
-			acks = append(acks, m.Ack(r.options.Group, AckCompleted))
+			acks = append(acks, completion)
+		case hand.cancelled.Load(): // this ack ends the job, and is no failure (J6)
+			acks, failed[m.PartitionID] = append(acks, m.Ack(r.options.Group, AckRetry)), true
+			continue
 		default:
 			nack, delayed := nackFor(m, r.options.Group, err)
 			if r.working.Err() != nil && !delayed { // a delay must also hold back the next worker
@@ -110,11 +119,7 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 	defer cancel()
 
 	r.lease.setEnding(true, r.messages...)
-	// Even a nack may be repeated. If it has taken effect, its lease has ended, so it is charged only once.
-	err := r.ack(ctx, acks)
-	for failures := 1; err != nil && transient(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
-		err = r.ack(ctx, acks)
-	}
+	err := r.ackAroundRefusals(ctx, acks, map[string]bool{})
 	r.lease.letGo(r.messages)
 	r.cancel(nil)
 	r.reportSettling(err)
@@ -127,9 +132,20 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 	if err := r.lease.stop(); err != nil {
 		r.report(err)
 	}
-	if r.leftOver.Load() {
+	// At the time limit, a release could come before the broker's failure, and would spare the retry budget.
+	if r.leftOver.Load() && !r.lease.atLimit() {
 		r.reportSettling(r.client.Release(ctx, r.lease.id))
 	}
+}
+
+// ackPatiently repeats acks until the broker responds or ctx ends. Even a nack may be repeated. If it has taken effect,
+// its lease has ended, so it is charged only once.
+func (r *run) ackPatiently(ctx context.Context, acks []Ack) error {
+	err := r.ack(ctx, acks)
+	for failures := 1; err != nil && transient(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
+		err = r.ack(ctx, acks)
+	}
+	return err
 }
 
 func (b *batch) reportSettling(err error) {

@@ -76,27 +76,27 @@ func (p *poller) poll(ctx context.Context) error {
 			pop.Wait = 0
 		}
 		pop.Batch = min(pop.Partitions*perPartition, maxPopBatch)
-		messages, err := p.pop(ctx, pop)
-		p.start(ctx, messages, taken)
+		claimed, err := p.pop(ctx, pop)
+		p.start(ctx, claimed, taken)
 		if err != nil {
 			return err
 		}
-		idle = len(messages) == 0
+		idle = len(claimed.Messages) == 0
 	}
 	return nil
 }
 
-// start starts a run for each partition of messages, and gives back the places that it does not need.
-func (p *poller) start(ctx context.Context, messages []Message, taken int) {
+// start starts a run for each partition of a pop, and gives back the places that it does not need.
+func (p *poller) start(ctx context.Context, claimed Claimed, taken int) {
 	parts := map[string][]Message{}
-	for _, m := range messages {
+	for _, m := range claimed.Messages {
 		parts[m.PartitionID] = append(parts[m.PartitionID], m)
 	}
 	p.places.give(taken - len(parts))
 	if len(parts) == 0 {
 		return
 	}
-	runs := p.newRuns(ctx, slices.Collect(maps.Values(parts))...)
+	runs := p.newRuns(ctx, claimed.MaxRunSeconds, slices.Collect(maps.Values(parts))...)
 	for ; taken < len(runs); taken++ {
 		p.places.take(1)
 	}

@@ -249,9 +249,10 @@ func TestAPartitionWhoseAckFailsIsNotRenewedWithTheOthers(t *testing.T) {
 	s := &session{client: r.direct, options: ConsumeOptions{Lease: time.Second}, report: func(error) {}}
 	s.handle = func(context.Context, Message) error { return nil }
 	s.ack = func(context.Context, []Ack) error { return &Error{Status: http.StatusBadRequest} }
-	messages, err := s.pop(t.Context(), Pop{Queue: "q", Partitions: 2})
+	claimed, err := s.pop(t.Context(), Pop{Queue: "q", Partitions: 2})
 	r.ok(err)
-	runs := s.newRuns(t.Context(), messages[:1], messages[1:])
+	messages := claimed.Messages
+	runs := s.newRuns(t.Context(), 0, messages[:1], messages[1:])
 	runs[0].do(t.Context())
 	defer runs[1].do(t.Context())
 	again, err := r.direct.Pop(t.Context(), Pop{Queue: "q", Partition: messages[0].Partition, Wait: 30 * time.Second})

@@ -59,6 +59,9 @@ var errorOfStatus = map[int]error{
 
 // Is reports whether target is an Err variable of this package that describes e.
 func (e *Error) Is(target error) bool {
+	if e.Status == http.StatusConflict { // the response to progress
+		return target == ErrLeaseLost && strings.HasPrefix(e.Text, textLeaseLost)
+	}
 	if e.Status != http.StatusOK {
 		return target != nil && target == errorOfStatus[e.Status]
 	}

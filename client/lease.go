@@ -18,6 +18,7 @@ type heldLease struct {
 	id     string
 	length time.Duration
 	expiry atomic.Pointer[time.Time]
+	limit  time.Time // from when the broker may have ended it for maxRunSeconds; zero means never
 
 	mu         sync.Mutex
 	partitions map[string]*heldPartition // those that are renewed, by id
@@ -30,24 +31,37 @@ type heldLease struct {
 type heldPartition struct {
 	lose   func(error) // ends its run
 	ending bool        // an ack may have ended the lease on it, which is then no loss
+
+	cancelled map[string]bool // by transaction id
+	current   *inHand         // the message whose handler has started last
 }
 
 // keepLease starts to renew a lease on partitions. Renewal outlives ctx, because a handler may still
-// be finishing during a shutdown.
-func (c *Client) keepLease(ctx context.Context, id string, length time.Duration, partitions map[string]*heldPartition) *heldLease {
+// be finishing during a shutdown. The runs end after maxRun, unless that is 0.
+func (c *Client) keepLease(
+	ctx context.Context, id string, length, maxRun time.Duration, partitions map[string]*heldPartition,
+) *heldLease {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	l := &heldLease{id: id, partitions: partitions, length: length, cancel: cancel, ended: make(chan struct{})}
 	l.expiry.Store(new(time.Now().Add(length)))
+	if maxRun > 0 {
+		// The broker counts from the claim, which was a little earlier than its response.
+		l.limit = time.Now().Add(maxRun - min(maxRun/4, time.Second))
+	}
 	go func() {
 		defer close(l.ended)
+		if maxRun > 0 {
+			defer time.AfterFunc(maxRun, l.timeOut).Stop()
+		}
 		c.renew(ctx, l)
 	}()
 	return l
 }
 
-// renew extends l after each third of its length, until ctx ends or l has expired.
+// renew extends l after each third of its length or sooner, until ctx ends or l has expired.
 func (c *Client) renew(ctx context.Context, l *heldLease) {
-	for wait, failures := l.length/3, 0; c.sleep(ctx, min(wait, l.remaining())); {
+	interval := min(l.length/3, maxRenewalInterval)
+	for wait, failures := interval, 0; c.sleep(ctx, min(wait, l.remaining())); {
 		sent := time.Now()
 		var out renewal
 		body := map[string]any{"seconds": wholeSeconds(l.length), "partitionIds": l.partitionIDs()}
@@ -59,8 +73,9 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 			return
 		case err == nil:
 			l.noteLosses(out)
+			l.noteCancels(out)
 			l.expiry.Store(new(sent.Add(l.length)))
-			wait, failures = l.length/3, 0
+			wait, failures = interval, 0
 		case l.remaining() <= 0:
 			l.expire(fmt.Errorf("%w: it could not be renewed in time: %w", ErrLeaseLost, err))
 			return
@@ -75,6 +90,8 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 type renewal struct {
 	Renewed int
 	Lost    []string `json:"lostPartitionIds"`
+
+	Cancelled []struct{ TransactionID, PartitionID string }
 }
 
 // noteLosses ends the runs that still need a partition which the broker has not renewed.
@@ -87,8 +104,57 @@ func (l *heldLease) noteLosses(r renewal) {
 	for id, p := range needed {
 		if unnamed || slices.Contains(r.Lost, id) {
 			cause := fmt.Errorf("%w on partition %s", ErrLeaseLost, id)
+			if l.atLimit() {
+				cause = ErrJobTimedOut
+			}
 			l.loss = cmp.Or(l.loss, cause)
 			p.lose(cause)
+		}
+	}
+}
+
+// noteCancels ends the handlers of cancelled jobs, and keeps those that are still to come from starting.
+func (l *heldLease) noteCancels(r renewal) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, job := range r.Cancelled {
+		p := l.partitions[job.PartitionID]
+		if p == nil {
+			continue
+		}
+		if p.cancelled == nil {
+			p.cancelled = map[string]bool{}
+		}
+		p.cancelled[job.TransactionID] = true
+		if p.current != nil && p.current.message.TransactionID == job.TransactionID {
+			p.current.cancel()
+		}
+	}
+}
+
+// watch passes a cancel of its job on to hand, and reports whether there has been none so far.
+func (l *heldLease) watch(hand *inHand) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p := l.partitions[hand.message.PartitionID]
+	p.current = hand
+	if p.cancelled[hand.message.TransactionID] {
+		hand.cancel()
+	}
+	return !hand.cancelled.Load()
+}
+
+// atLimit reports whether the broker may have ended the lease for maxRunSeconds.
+func (l *heldLease) atLimit() bool { return !l.limit.IsZero() && time.Now().After(l.limit) }
+
+// timeOut ends the runs that still need the lease.
+func (l *heldLease) timeOut() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, p := range l.partitions {
+		if !p.ending {
+			l.loss = cmp.Or(l.loss, ErrJobTimedOut)
+			p.lose(ErrJobTimedOut)
 		}
 	}
 }
@@ -136,5 +202,7 @@ func (l *heldLease) remaining() time.Duration { return time.Until(*l.expiry.Load
 func (l *heldLease) stop() error {
 	l.cancel()
 	<-l.ended
+	l.mu.Lock() // timeOut may still be running
+	defer l.mu.Unlock()
 	return l.loss
 }

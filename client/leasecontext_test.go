@@ -10,7 +10,7 @@ import (
 func TestLeaseContextKeepsValuesAndEndsOnlyWithTheLease(t *testing.T) {
 	type spanKey struct{}
 	leased, lose := context.WithCancelCause(t.Context())
-	handling, shutDown := context.WithCancel(context.WithValue(t.Context(), inHandKey{}, &inHand{run: &run{leased: leased}}))
+	handling, shutDown := context.WithCancel(context.WithValue(t.Context(), inHandKey{}, &inHand{leased: leased}))
 	ctx := LeaseContext(context.WithValue(handling, spanKey{}, "span"))
 	shutDown()
 	assert.NilError(t, ctx.Err())

@@ -431,6 +431,8 @@ type Claimed struct {
 	Messages []Message
 	Paused   bool // there are none because pop maintenance is on
 	Filtered bool // the broker has applied Where
+
+	MaxRunSeconds int // after this time from the pop, the broker fails what the lease still holds; 0 means never
 }
 
 // Claim is Pop that also reports whether pops are paused.

@@ -1,0 +1,285 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// JobState is the stage of a job for one group.
+type JobState string
+
+// The states of a job. Those from JobCompleted on are final.
+const (
+	JobScheduled JobState = "scheduled" // it is delayed, or its timer has not fired
+	JobWaiting   JobState = "waiting"
+	JobRunning   JobState = "running"
+	JobRetrying  JobState = "retrying" // it was delivered, and will be again
+	JobCompleted JobState = "completed"
+	JobFailed    JobState = "failed" // it has no retries left
+	JobExpired   JobState = "expired"
+	JobCancelled JobState = "cancelled"
+	JobSkipped   JobState = "skipped" // a seek, a skip or a filter has passed it
+	JobDone      JobState = "done"    // the group has passed it, and nothing says why
+)
+
+// Final reports whether a job in this state runs again only after a seek or a replay.
+func (s JobState) Final() bool {
+	return !slices.Contains([]JobState{"", JobScheduled, JobWaiting, JobRunning, JobRetrying}, s)
+}
+
+// JobRef names a job, which is any message, by its queue and its transaction id.
+type JobRef struct {
+	Queue, ID string
+	Partition string // its pool or ordered partition; empty means the default
+	Group     string // needed if the queue has several, except to cancel the job for all
+
+	WithPayload bool // a look-up or a wait returns the payload too
+}
+
+// Job is what the broker knows of a job. What it does not know is zero.
+type Job struct {
+	ID        string   `json:"id"`
+	Queue     string   `json:"queue"`
+	Partition string   `json:"partition"`
+	Group     string   `json:"group"`
+	State     JobState `json:"state,omitempty"`
+
+	CancelRequested bool   `json:"cancelRequested,omitempty"` // it is running, and its worker should stop
+	Attempts        int64  `json:"attempts,omitempty"`
+	RetryCount      int64  `json:"retryCount,omitempty"` // the failures that were charged to the retry budget
+	Error           string `json:"error,omitempty"`
+	LastError       string `json:"lastError,omitempty"` // the worker's, if Error is the broker's
+	Worker          string `json:"worker,omitempty"`
+
+	CreatedAt      string `json:"createdAt,omitempty"`
+	StartedAt      string `json:"startedAt,omitempty"`
+	NextAttemptAt  string `json:"nextAttemptAt,omitempty"`
+	LeaseExpiresAt string `json:"leaseExpiresAt,omitempty"`
+	EndedAt        string `json:"endedAt,omitempty"`
+
+	Progress json.RawMessage `json:"progress,omitempty"`
+	Result   json.RawMessage `json:"result,omitempty"` // not in a JobPage
+	Payload  json.RawMessage `json:"payload,omitempty"`
+
+	// Message is the job's message, or its last replay, for as long as the queue retains it.
+	Message struct {
+		TransactionID string `json:"transactionId"`
+		Partition     string `json:"partition"`
+		PartitionID   string `json:"partitionId"`
+		Offset        int64  `json:"offset"`
+	} `json:"message,omitzero"`
+	DeadLetterID string `json:"deadLetterId,omitempty"`
+	TimerKey     string `json:"timerKey,omitempty"`
+
+	// Groups is set by [Client.CancelJob], for each group that the cancel concerns.
+	Groups []struct {
+		Group           string   `json:"group"`
+		State           JobState `json:"state"`
+		CancelRequested bool     `json:"cancelRequested,omitempty"`
+	} `json:"groups,omitempty"`
+}
+
+// maxJobsAtOnce is the broker's limit for the ids of one look-up.
+const maxJobsAtOnce = 1000
+
+// check refuses a reference that would select another route, or whose encoding would name another job.
+func (ref JobRef) check() error {
+	if ref.ID == "" {
+		return fmt.Errorf("%w: the id of the job is empty", ErrBadRequest)
+	}
+	return checkUTF8(ref.ID, ref.Partition)
+}
+
+// callJob makes a request to the route of a job, or to that of an action below it.
+func callJob[T any](
+	ctx context.Context, c *Client, ref JobRef, repeatable bool, action string, body any,
+) (out T, err error) {
+	if err := ref.check(); err != nil {
+		return out, err
+	}
+	method, path := http.MethodGet, api("jobs", ref.Queue, ref.ID)
+	query := queryOf(map[string]string{"partition": ref.Partition, "group": ref.Group})
+	if action != "" {
+		method, path = http.MethodPost, path+Path(action)
+	} else if ref.WithPayload {
+		query.Set("payload", "true")
+	}
+	reply, err := c.send(ctx, repeatable, method, path, query, body)
+	if err == nil {
+		err = reply.decode(method, path, &out)
+	}
+	return out, err
+}
+
+// Job looks up a job. If the broker does not know it, the error matches [ErrNotFound].
+func (c *Client) Job(ctx context.Context, ref JobRef) (Job, error) {
+	return callJob[Job](ctx, c, ref, true, "", nil)
+}
+
+// Jobs looks up any number of jobs, and returns them in the same order. An unknown job has no State.
+// Neighbours of the same queue and group share a request.
+func (c *Client) Jobs(ctx context.Context, refs []JobRef) ([]Job, error) {
+	jobs := make([]Job, 0, len(refs))
+	for len(jobs) < len(refs) {
+		found, err := c.firstJobs(ctx, refs[len(jobs):], 0)
+		if err != nil {
+			return nil, err
+		}
+		jobs = append(jobs, found...)
+	}
+	return jobs, nil
+}
+
+// firstJobs returns as many jobs from the start of refs as one response holds whole, which is at least one. The broker
+// waits for up to wait until they are final.
+func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duration) ([]Job, error) {
+	type jobID struct {
+		ID        string `json:"id"`
+		Partition string `json:"partition,omitempty"`
+	}
+	first := refs[0]
+	var ids []jobID
+	for _, ref := range refs[:min(len(refs), maxJobsAtOnce)] {
+		if ref.Queue != first.Queue || ref.Group != first.Group || ref.WithPayload != first.WithPayload {
+			break
+		}
+		if err := ref.check(); err != nil {
+			return nil, err
+		}
+		ids = append(ids, jobID{ref.ID, ref.Partition})
+	}
+	path, query := api("jobs", first.Queue), queryOf(map[string]string{"group": first.Group})
+	query.Set("payload", strconv.FormatBool(first.WithPayload))
+	if wait > 0 {
+		query.Set("wait", "true")
+		query.Set("timeout", strconv.FormatInt(wait.Milliseconds(), 10))
+	}
+	var out struct {
+		Jobs []struct {
+			Job
+			Incomplete bool
+		}
+	}
+	reply, err := c.send(ctx, true, http.MethodPost, path, query, map[string]any{"ids": ids})
+	if err == nil {
+		err = reply.decode(http.MethodPost, path, &out)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(out.Jobs) != len(ids) {
+		return nil, fmt.Errorf("the broker returned %d jobs for %d ids", len(out.Jobs), len(ids))
+	}
+	jobs := make([]Job, 0, len(ids))
+	for i := range out.Jobs {
+		if i > 0 && out.Jobs[i].Incomplete {
+			break
+		}
+		jobs = append(jobs, out.Jobs[i].Job)
+	}
+	return jobs, nil
+}
+
+// WaitForJob is [Client.WaitForJobs] for one job. If the broker does not know it, the error matches [ErrNotFound].
+func (c *Client) WaitForJob(ctx context.Context, ref JobRef) (Job, error) {
+	jobs, err := c.WaitForJobs(ctx, []JobRef{ref})
+	if err != nil {
+		return Job{}, err
+	}
+	if jobs[0].State == "" {
+		text := fmt.Sprintf("queue %q has no job %q in partition %q", ref.Queue, ref.ID, jobs[0].Partition)
+		return Job{}, &Error{Status: http.StatusNotFound, Code: "not_found", Text: text}
+	}
+	return jobs[0], nil
+}
+
+// WaitForJobs is [Client.Jobs] that waits until each job is final or unknown. A job that has failed is no error, so
+// check its State. The wait has no limit but ctx, whose error it then returns. Unless the client is verbatim, it also
+// outlasts a broker that is unreachable.
+func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) {
+	jobs := make([]Job, 0, len(refs))
+	for fruitless := 0; len(jobs) < len(refs); {
+		began := time.Now()
+		attempt, cancel := context.WithTimeout(ctx, pollTime+requestTimeout)
+		found, err := c.firstJobs(attempt, refs[len(jobs):], pollTime)
+		cancel()
+		mayPass := !c.verbatim && transient(err) && !errors.Is(err, ErrBadRequest)
+		if err != nil && !mayPass {
+			return nil, err
+		}
+		if i := slices.IndexFunc(found, func(j Job) bool { return j.State != "" && !j.State.Final() }); i >= 0 {
+			found = found[:i]
+		}
+		jobs = append(jobs, found...)
+		if len(found) > 0 {
+			fruitless = 0
+			continue
+		}
+		fruitless++ // a broker that is stopping responds at once, so polls must not follow each other closely
+		if !c.sleep(ctx, backoff(fruitless)-time.Since(began)) {
+			if err != nil && !errors.Is(err, ctx.Err()) {
+				return nil, fmt.Errorf("%w; last attempt: %w", ctx.Err(), err)
+			}
+			return nil, ctx.Err()
+		}
+	}
+	return jobs, nil
+}
+
+// JobQuery selects a page of the jobs of a queue. It needs State, Counts or both.
+type JobQuery struct {
+	Queue  string
+	Group  string // needed if the queue has several
+	State  JobState
+	Counts bool   // also count the jobs in every state
+	After  string // the NextAfter of the previous page
+	Limit  int    // the default is 100, and the maximum 1,000
+}
+
+// JobPage holds some of the jobs in one state.
+type JobPage struct {
+	Jobs      []Job
+	NextAfter string `json:"next"` // empty on the last page, which an empty page need not be
+
+	Counts        map[JobState]int64
+	CountsPartial bool // there may be more completed, skipped and done jobs than Counts says
+}
+
+// ListJobs lists jobs without their results, and counts them.
+func (c *Client) ListJobs(ctx context.Context, q JobQuery) (JobPage, error) {
+	query := queryOf(map[string]string{
+		"group": q.Group, "state": string(q.State), "after": q.After, "limit": numberText(q.Limit),
+	})
+	if q.Counts {
+		query.Set("counts", "true")
+	}
+	return get[JobPage](ctx, c, api("jobs", q.Queue), query)
+}
+
+// CancelJob cancels a job for ref.Group, or else for all groups, and returns it as it is afterwards. A running job only
+// gets CancelRequested, and may still complete. One that is final stays as it is, which is no error.
+func (c *Client) CancelJob(ctx context.Context, ref JobRef) (Job, error) {
+	return callJob[Job](ctx, c, ref, true, "cancel", nil)
+}
+
+// RetryJob makes a scheduled or retrying job due now, or replays a failed one to its group. For a job in another state
+// it returns an [Error] with the status 409. It is not repeated after an unknown outcome.
+func (c *Client) RetryJob(ctx context.Context, ref JobRef) (Job, error) {
+	return callJob[Job](ctx, c, ref, false, "retry", nil)
+}
+
+// SetJobProgress replaces the progress of a job that a lease holds with up to 4 KiB of JSON, and reports whether the
+// job is cancelled. If the lease has ended, the error matches [ErrLeaseLost]. A [Handler] calls [SetProgress] instead.
+func (c *Client) SetJobProgress(
+	ctx context.Context, ref JobRef, leaseID string, progress any,
+) (cancelled bool, err error) {
+	body := map[string]any{"leaseId": leaseID, "progress": progress}
+	out, err := callJob[struct{ Cancelled bool }](ctx, c, ref, true, "progress", body)
+	return out.Cancelled, err
+}
