@@ -21,10 +21,10 @@ import (
 func demoCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "demo", "", "run a throw-away broker with a live order pipeline",
 		`Starts a broker on 127.0.0.1 and runs the order pipeline of an imaginary shop on
-it, with one stuck partition, a group without a worker, some dead letters, and a
-large seller whose backlog holds up no other. Open the address that it prints to
-see the console. Ctrl-C stops the demo and removes its data. It ignores the
-broker's settings in the environment.`)
+it, with one stuck partition, a group without a worker, some dead letters, a
+large seller whose backlog holds up no other, and long exports to watch or cancel.
+Open the address that it prints to see the console. Ctrl-C stops the demo and
+removes its data. It ignores the broker's settings in the environment.`)
 	port := 6632
 	cmd.IntFlag(&port, "port", "listen on port `N`; 0 picks a free one")
 	return cmd.Action(0, 0, func() int {

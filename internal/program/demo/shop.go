@@ -34,6 +34,8 @@ type shop struct {
 	orders      int64   // placed so far
 	images      int     // uploaded so far
 	due         float64 // the fraction of an order that the last step left over
+	exports     int     // requested so far
+	nextExport  time.Time
 
 	unlucky bool              // some new messages are doomed
 	doomed  map[string]string // errors by transaction id; a replay has a new id, and so succeeds

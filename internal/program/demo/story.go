@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"queend/client"
@@ -30,9 +31,10 @@ var incidents = map[time.Duration]incident{
 			err = errors.Join(err, failed)
 		}
 		s.unlucky = true
-		return errors.Join(err, openImages(ctx, s))
+		return errors.Join(err, openImages(ctx, s), openExports(ctx, s))
 	},
-	time.Minute: scheduleNewsletter,
+	time.Minute:     scheduleNewsletter,
+	8 * time.Minute: completeExport,
 	// The mail provider is down for a while, which leaves a hill in the chart of the backlog.
 	14 * time.Minute: func(ctx context.Context, s *shop) error {
 		_, err := s.client.Pause(ctx, client.Subscription{Queue: "emails", Group: "mailer"}, 0)
@@ -46,9 +48,11 @@ var incidents = map[time.Duration]incident{
 		_, err := s.client.Configure(ctx, client.QueueConfig{Queue: "webhooks", Merge: true, Options: map[string]any{"leaseTime": 120}})
 		return err
 	},
+	36 * time.Minute: cancelExport,
 	42 * time.Minute: func(ctx context.Context, s *shop) error {
 		return s.push(ctx, []client.Item{s.newOrder(stuckCustomer, "")})
 	},
+	47 * time.Minute: completeExport,
 	50 * time.Minute: uploadCatalogue,
 	53 * time.Minute: func(_ context.Context, s *shop) error {
 		s.absent = "search-index"
@@ -96,9 +100,12 @@ func (s *shop) playPast(ctx context.Context, now *clock, maintain func() error) 
 func (s *shop) playLive(ctx context.Context, now *clock, log *slog.Logger) {
 	tick := time.NewTicker(liveStep)
 	defer tick.Stop()
+	var exporting sync.WaitGroup
+	defer exporting.Wait()
+	exporting.Go(func() { runExporter(ctx, s.client, exportStep, log) })
 	for failing := false; ; {
 		s.now = now.time()
-		err := errors.Join(s.finish(ctx), s.produce(ctx, liveStep))
+		err := errors.Join(s.finish(ctx), s.produce(ctx, liveStep), s.requestExportIfDue(ctx))
 		for _, g := range groups {
 			err = errors.Join(err, s.claim(ctx, g, liveStep))
 		}
