@@ -60,7 +60,8 @@ func commands(c *console.Console) *cli.Command {
 		}},
 		{"Messages", []*cli.Command{
 			remote.PushCommand(c), remote.PopCommand(c), remote.AckCommand(c), remote.ReleaseCommand(c),
-			remote.PeekCommand(c), remote.SearchCommand(c), remote.TailCommand(c), remote.DLQCommand(c), remote.ForwardCommand(c),
+			remote.PeekCommand(c), remote.SearchCommand(c), remote.TailCommand(c), remote.JobCommand(c),
+			remote.DLQCommand(c), remote.ForwardCommand(c),
 		}},
 		{"State", []*cli.Command{
 			remote.KVCommand(c), remote.LockCommand(c), remote.TimerCommand(c), remote.StreamsCommand(c),

@@ -19,6 +19,9 @@ const (
 	Locked    = 4
 	LogFailed = 5
 	Empty     = 6
+
+	NotCompleted = 7
+	Unfinished   = 8
 )
 
 // Codes lists the exit codes for the help and the manual page.
@@ -33,6 +36,8 @@ var Codes = []struct {
 	{Locked, "the data directory is in use by another process"},
 	{LogFailed, "a write or sync of the log failed; a restart recovers"},
 	{Empty, "nothing to show, such as no message or no such key"},
+	{NotCompleted, "job wait: a job has ended without being completed"},
+	{Unfinished, "job wait: the time ran out before a job had ended"},
 }
 
 // CodeOf returns the exit code for an error from opening or reading a data directory.

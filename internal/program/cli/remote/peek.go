@@ -29,12 +29,18 @@ func messageColumns(name, meaning string) console.Columns {
 
 var messageStatuses = []string{"pending", "processing", "completed", "dead_letter"}
 
-var peekColumns = messageColumns("STATUS", "pending, processing, completed or dead_letter")
+// statusHelp explains why -status has fewer values than the column (J2).
+const statusHelp = `
+
+-status takes a failed, expired or cancelled message for completed once the group has
+passed it. To select by those states, use queend job list.`
+
+var peekColumns = messageColumns("STATUS", "pending, processing, completed, dead_letter, failed, expired or cancelled")
 
 func PeekCommand(c *console.Console) *cli.Command {
 	r := New(c, "peek", "QUEUE", "show messages without claiming them",
 		`Shows the newest messages of a queue, newest first. Claims nothing and moves no
-cursor. Exits with 6 if there are no messages.`+peekColumns.Help("Columns"))
+cursor. Exits with 6 if there are no messages.`+statusHelp+peekColumns.Help("Columns"))
 	partition, status, n := "", "", 10
 	r.StringFlag(&partition, "partition", "show only this partition, or this pool of jobs")
 	r.StringFlag(&status, "status", "show only this status: pending, processing, completed or dead_letter")
@@ -60,6 +66,7 @@ cursor. Exits with 6 if there are no messages.`+peekColumns.Help("Columns"))
 func statusCell(m *client.Message) any {
 	colour := map[string]console.Style{
 		"pending": console.Yellow, "completed": console.Green, "dead_letter": console.Red,
+		"failed": console.Red, "expired": console.Red,
 	}
 	return colour[m.Status].Cell(m.Status)
 }

@@ -16,7 +16,7 @@ func SearchCommand(c *console.Console) *cli.Command {
 	r := New(c, "search", "QUEUE", "find messages by id, header or content",
 		`Finds the stored messages that match all flags, newest first, without claiming them.
 It goes on until it has found -n or has examined the whole queue. Exits with 6 if
-there are none.`+filterHelp+command.TimeHelp+peekColumns.Help("Columns"))
+there are none.`+statusHelp+filterHelp+command.TimeHelp+peekColumns.Help("Columns"))
 	var s client.Search
 	n := 20
 	r.StringFlag(&s.TransactionID, "id", "the message has this transaction `ID`")
