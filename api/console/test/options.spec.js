@@ -52,3 +52,15 @@ test('a refresh keeps unsaved changes, and Discard drops them', async ({ ui, pag
   await expect(retries).toHaveValue('7');
   await expect(ui.button('Review the changes')).toBeHidden();
 });
+
+test('keeping results for less time warns, and 0 counts as a day', async ({ ui, page, broker }) => {
+  for (const [seconds, warns] of [[604_800, false], [0, true], [60, true], [0, false]]) {
+    await page.getByLabel('Keep results for').fill(String(seconds));
+    await ui.button('Review the changes').click();
+    await expect(ui.rows('Changes')).toHaveCount(1);
+    await expect(ui.dialog.getByText('cannot be restored')).toHaveCount(Number(warns));
+    await ui.confirm('Save');
+    expect((await broker.options('orders')).resultRetentionSeconds ?? 0).toBe(seconds);
+    await ui.open('queues/orders/options');
+  }
+});

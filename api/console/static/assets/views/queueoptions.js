@@ -152,6 +152,13 @@ const REMOVES = /^(retention|completedRetention|maxWaitTime|deadLetterRetention)
 /** The options that can do so on a queue that drops its oldest messages. */
 const LIMITS = ['overflow', 'maxMessages', 'maxBytes'];
 
+/** For how many seconds results are kept while resultRetentionSeconds is 0. */
+const RESULT_RETENTION = 86_400;
+
+/** @param {Change} change */
+const removesResults = ({ option, from, to }) =>
+  option.name === 'resultRetentionSeconds' && (to || RESULT_RETENTION) < (from || RESULT_RETENTION);
+
 /**
  * @param {string} queue
  * @param {Change[]} changes
@@ -160,7 +167,8 @@ const LIMITS = ['overflow', 'maxMessages', 'maxBytes'];
  */
 function saveOptions(queue, changes, overflow, onSaved) {
   const drops = (changes.find(({ option }) => option.name === 'overflow')?.to ?? overflow) === 'dropOldest';
-  const removes = changes.some(({ option: { name }, to }) => Boolean(to) && (REMOVES.test(name) || (drops && LIMITS.includes(name))));
+  const removes = changes.some(removesResults) || changes.some(({ option: { name }, to }) =>
+    Boolean(to) && (REMOVES.test(name) || (drops && LIMITS.includes(name))));
   openAction({
     title: `Change the options of “${queue}”`,
     confirm: 'Save',
