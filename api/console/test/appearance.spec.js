@@ -3,7 +3,7 @@
 import { check } from './support/appearance.js';
 import { WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
-import { fillFlow, fillShop, fillState } from './support/shop.js';
+import { fillFlow, fillJobs, fillShop, fillState } from './support/shop.js';
 
 test.use({ settings: WITH_TOKENS });
 
@@ -21,6 +21,14 @@ const VIEWS = {
     ['messages', 'bad-1'],
     ['dead-letters', 'billing (2)'],
     ['dead-letters?queue=orders', 'By error', ['dead-1', 'Replay', 'Delete', 'Replay all', 'Delete all']],
+  ],
+  'jobs': [
+    ['queues/exports/jobs', 'Writing the rows', ['Cancel']],
+    ['queues/exports/jobs?state=failed', 'no such report', ['Retry']],
+    ['queues/exports/jobs/running-1', 'Writing the rows', ['Cancel the job']],
+    ['queues/exports/jobs/scheduled-1', 'Show the timer', ['Run now']],
+    ['queues/exports/jobs/completed-1', 'Result'],
+    ['messages?by=transactionId&text=scheduled-1', 'Jobs with this id'],
   ],
   'timers and state': [
     ['timers/orders', 'Europe/Rome', ['Cancel', 'Fire now', 'Cancel many']],
@@ -50,6 +58,7 @@ for (const [name, views] of Object.entries(VIEWS)) {
     await fillShop(broker);
     await fillState(broker);
     await fillFlow(broker);
+    await fillJobs(broker);
     await broker.configure(`a-long-name-${'x'.repeat(200)}`);
     await ui.signIn({ role: 'admin', sub: 'olga' });
     for (const [route, text, buttons = []] of views) {
@@ -92,4 +101,22 @@ test('a message, the options, a selection and a paused group', async ({ ui, page
   await checkDialog(ui, ui.button('Replay the selection'));
   await ui.open('queues/orders/groups/billing');
   await checkDialog(ui, ui.button('Resume'));
+});
+
+test('a selection of jobs in a queue with two groups, and its results', async ({ ui, page, broker }) => {
+  ui.expectFailures(409);
+  await fillJobs(broker);
+  await broker.consume('exports', `a-long-name-${'x'.repeat(200)}`);
+  await broker.schedule('exports', ['daily'], '{}', { cron: '0 9 * * *' });
+  await ui.signIn({ role: 'admin' });
+  await ui.open('queues/exports/jobs/running-1');
+  await check(ui, 'a job');
+  await ui.open('queues/exports/jobs?state=scheduled&group=exporter');
+  await page.getByLabel('Select this page').check();
+  await check(ui, 'a selection');
+  await checkDialog(ui, ui.button('Cancel the selection'));
+  await ui.button('Run the selection now').click();
+  await ui.button('Run now', ui.dialog).click();
+  await expect(ui.rows('Results')).toHaveCount(2);
+  await check(ui, 'the results');
 });

@@ -22,7 +22,7 @@ test('the palette goes to a queue, searches, and closes', async ({ ui, page }) =
 
   await page.keyboard.press('Control+k');
   await page.keyboard.type('held-1');
-  await expect(ui.dialog.getByRole('link')).toHaveText([/^held-1/, /^held-1/]);
+  await expect(ui.dialog.getByRole('link')).toHaveText([/^held-1running job/, /^held-1/, /^held-1/]);
   await page.keyboard.press('ArrowUp');
   await page.keyboard.press('Enter');
   await expect(page).toHaveURL(/by=transactionId/);

@@ -1,6 +1,6 @@
 import { tokenFor, WITH_TOKENS } from './support/broker.js';
 import { expect, test } from './support/fixtures.js';
-import { fillFlow, fillShop, fillState } from './support/shop.js';
+import { fillFlow, fillJobs, fillShop, fillState } from './support/shop.js';
 
 test.use({ settings: WITH_TOKENS });
 
@@ -15,6 +15,9 @@ const OFFERS = {
   },
   '': { work: ['Create a queue', 'Push a message'], admin: [] },
   'queues/orders/partitions': { work: ['Push a message'], admin: ['Purge', 'Delete'] },
+  'queues/exports/jobs?state=retrying': { work: ['Push a message', 'Retry', 'Cancel'], admin: ['Purge', 'Delete'] },
+  'queues/exports/jobs/scheduled-1': { all: ['Copy', 'Download'], work: ['Run now', 'Cancel the job'], admin: [] },
+  'queues/exports/jobs/failed-1': { all: ['Copy', 'Download'], work: ['Retry'], admin: [] },
   'dead-letters?queue=orders': { work: ['Replay all', 'Delete all', 'Replay', 'Delete'], admin: [] },
   'timers/orders': { work: ['Fire now', 'Cancel'], admin: ['Cancel many'] },
   'timers/orders/daily': { all: ['Copy', 'Download'], work: ['Fire now', 'Cancel the timer'], admin: [] },
@@ -31,6 +34,7 @@ for (const [role, levels] of [['admin', ['work', 'admin']], ['read-write', ['wor
   test(`${role} is offered exactly what it may do`, async ({ ui, page, broker }) => {
     await fillState(broker);
     await fillFlow(broker);
+    await fillJobs(broker);
     await ui.signIn({ role, sub: 'olga' });
     await expect(page.getByRole('banner')).toContainText(`olga · ${role}`);
     for (const [route, offers] of Object.entries(OFFERS)) {
@@ -41,6 +45,8 @@ for (const [role, levels] of [['admin', ['work', 'admin']], ['read-write', ['wor
       await expect.poll(offered, route).toEqual(new Set([...(offers.all ?? []), ...levels.flatMap((level) => offers[level])]));
     }
     await expect(ui.link('Settings')).toHaveCount(role === 'admin' ? 1 : 0);
+    await ui.open('queues/exports/jobs?state=waiting');
+    await expect(ui.main.getByRole('checkbox')).toHaveCount(role === 'read-only' ? 0 : 3);
     await ui.open('system/audit');
     await expect(ui.card('Administrative changes')).toBeVisible();
     await ui.open('queues/orders/options');
@@ -70,7 +76,8 @@ test('write-only can push, and is not led to pages that it cannot read', async (
 test('a page that the role may not read says why', async ({ ui }) => {
   ui.expectFailures(403);
   await ui.signIn({ role: 'write-only' });
-  for (const route of ['messages', 'dead-letters', 'queues/orders', 'timers', 'state', 'system/settings']) {
+  const ofQueue = ['queues/orders', 'queues/orders/jobs', 'queues/orders/jobs/bad-1'];
+  for (const route of ['messages', 'dead-letters', ...ofQueue, 'timers', 'state', 'system/settings']) {
     await ui.open(route);
     await expect(ui.main).toContainText('It has the role write-only');
   }

@@ -62,6 +62,36 @@ test.describe('with markup and the syntax of URLs in every field', () => {
     await expect(ui.rows('Messages')).toHaveCount(3);
   });
 
+  test('a job shows it as text, and is found, cancelled and retried', async ({ ui, page, broker }) => {
+    const [{ leaseId }] = (await broker.get('leases')).leases;
+    const leased = { transactionId: id, partition, leaseId, consumerGroup: group };
+    await broker.progress(queue, leased, JSON.stringify({ percent: 5, message: event }));
+    async function expectText(...texts) {
+      for (const text of texts) await expect(ui.main).toContainText(text);
+      await expect(page.locator('i')).toHaveCount(0);
+    }
+    await ui.open(path`queues/${queue}/jobs`);
+    await expectText(id, partition, worker, event);
+    await page.keyboard.press('/');
+    await ui.dialog.getByRole('textbox').fill(id);
+    await page.keyboard.press('Enter');
+    await expect(page).toHaveTitle(`${id} · queend`);
+    await expectText(partition, group, worker, event, failure, JSON.stringify(payload));
+    await ui.button('Cancel the job').click();
+    await ui.confirm('Cancel the job');
+    expect(await broker.job(queue, id, { partition })).toMatchObject({ cancelRequested: true });
+
+    await ui.open(path`queues/${queue}/jobs?state=failed`);
+    await expectText(error);
+    await ui.button('Retry').click();
+    await ui.confirm('Retry');
+    expect(await broker.deadLetters(queue)).toEqual([]);
+    await ui.open('system/audit');
+    await expectText('state: running, and asked to stop');
+    await ui.link(id).click();
+    await expectText('Cancelling');
+  });
+
   test('every action hits its target', async ({ ui, page, broker }) => {
     ui.expectFailures(404); // a poll of what is deleted may be under way
     async function act(button, confirm, within) {

@@ -42,6 +42,7 @@ declare global {
   type FlowKey = Answer<'/api/v1/consumer-groups/{group}/queues/{queue}/flow/keys'>['keys'][number];
   type KeyLimits = NonNullable<Flow['perKey']>;
   type ListedMessage = Answer<'/api/v1/messages'>['messages'][number];
+  type Job = Answer<'/api/v1/jobs/{queue}/{txn}'>;
   type DeadLetter = Answer<'/api/v1/dlq'>['messages'][number];
   type Timer = NonNullable<Answer<'/api/v1/timers/{queue}'>['rows']>[number];
   type KVRow = Answer<'/api/v1/resources/kv/list', 'post'>['rows'][number];

@@ -9,6 +9,7 @@ import { identity, token } from './lib/session.js';
 import { refreshAll } from './lib/source.js';
 import { deadLettersView } from './views/deadletters.js';
 import { groupView } from './views/group.js';
+import { jobView } from './views/job.js';
 import { messageView } from './views/message.js';
 import { messagesView } from './views/messages.js';
 import { overviewView } from './views/overview.js';
@@ -27,6 +28,7 @@ import { timersView } from './views/timers.js';
 function viewOf([section, ...rest], page) {
   if (section === '') return overviewView(page);
   if (section === 'queues' && rest.length === 3 && rest[1] === 'groups') return groupView(page, { queue: rest[0], group: rest[2] });
+  if (section === 'queues' && rest.length === 3 && rest[1] === 'jobs') return jobView(page, rest[0], rest[2]);
   if (section === 'queues' && rest.length > 0) return queueView(page, rest[0], rest[1]);
   if (section === 'messages') return rest.length === 2 ? messageView(page, rest[0], rest[1]) : messagesView(page);
   if (section === 'dead-letters') return deadLettersView(page);

@@ -120,6 +120,22 @@ export class Broker {
     if (!results.every(({ success }) => success)) throw new Error(`An ack was rejected: ${JSON.stringify(results)}`);
   }
 
+  /** Reports the progress of a leased message, exactly as it is written. */
+  progress(queue, { transactionId, partition, leaseId, consumerGroup: group }, json) {
+    const members = JSON.stringify({ leaseId, partition, group }).slice(0, -1);
+    return this.post(path`jobs/${queue}/${transactionId}/progress`, `${members},"progress":${json}}`);
+  }
+
+  /** Completes a leased message with a result, exactly as it is written. */
+  complete({ transactionId, partitionId, leaseId, consumerGroup }, json) {
+    const members = JSON.stringify({ transactionId, partitionId, leaseId, consumerGroup, status: 'completed' });
+    return this.post('ack', `${members.slice(0, -1)},"result":${json}}`);
+  }
+
+  job(queue, id, params = {}) {
+    return this.get(path`jobs/${queue}/${id}`, params);
+  }
+
   /** Fails a group's next message twice, after which the diagnosis calls it a problem. */
   async block(queue, group, error = 'card declined', params = {}) {
     for (let i = 0; i < 2; i++) await this.ack(await this.pop(queue, group, { batch: 1, ...params }), 'failed', error);

@@ -31,3 +31,24 @@ export async function fillFlow(broker) {
   await broker.post('consumer-groups/mailer/queues/mail/flow/keys/welcome/pause', { seconds: 3600 });
   await broker.pop('mail', 'mailer');
 }
+
+/**
+ * Adds the parallel queue exports, in which the group exporter has a job in most states. Each is named after its state.
+ * @returns the leased message of the running job
+ */
+export async function fillJobs(broker) {
+  await broker.configure('exports', { delivery: 'parallel', redeliveryDelayMs: 3_600_000 });
+  async function start(id) {
+    await broker.push('exports', 'Default', [id]);
+    return (await broker.pop('exports', 'exporter', { worker: 'exporter-1', leaseSeconds: 3600 }))[0];
+  }
+  await broker.complete(await start('completed-1'), '{"rows":12345678901234567890}');
+  await broker.ack([await start('failed-1')], 'dlq', 'no such report');
+  await broker.ack([await start('retrying-1')], 'failed', 'the database is busy');
+  const running = await start('running-1');
+  await broker.progress('exports', running, '{"done":30,"total":120,"message":"Writing the rows"}');
+  await broker.push('exports', 'Default', ['waiting-1', 'waiting-2', 'cancelled-1']);
+  await broker.post('jobs/exports/cancelled-1/cancel');
+  await broker.push('exports', 'Default', ['scheduled-1'], { delayMs: 3_600_000 });
+  return running;
+}

@@ -31,6 +31,10 @@ const STATUSES = {
   processing: ['Leased', 'busy', 'A worker is processing it.'],
   completed: ['Done', 'ok', 'It has been processed.'],
   dead_letter: ['Dead letter', 'problem', 'It has failed and was set aside.'],
+  failed: ['Failed', 'problem', 'It has failed, and there is no dead letter of it.'],
+  expired: ['Expired', 'notice', 'Its lifetime ended before it was processed.'],
+  cancelled: ['Cancelled', 'quiet', 'Its job was cancelled.'],
+  skipped: ['Skipped', 'quiet', 'The group has passed it without processing it.'],
   not_for_group: ['Not for this group', 'quiet', 'It is older than the group, or was replayed to another one.'],
 
   healthy: ['Healthy', 'ok', 'The broker can write.'],

@@ -43,18 +43,31 @@ export function openDialog(label, content) {
  * @property {string} title
  * @property {Child} [fields]
  * @property {string} confirm the label of the button
+ * @property {string} [dismiss] the label of the button that closes the dialog, where Cancel would mislead
  * @property {boolean} [danger] it destroys something
  * @property {boolean} [bulk] only its plan tells how much it affects
  * @property {(values: Record<string, string>) => Plan | Promise<Plan>} plan
  */
 
+/** What a plan throws if only some of its requests had their effect. The dialog shows which, and cannot run again. */
+export class PartialFailure extends Error {
+  /**
+   * @param {string} message
+   * @param {Child} results
+   */
+  constructor(message, results) {
+    super(message);
+    this.results = results;
+  }
+}
+
 /** @param {Action} action */
-export function openAction({ title, fields, confirm, danger, bulk, plan }) {
+export function openAction({ title, fields, confirm, dismiss = 'Cancel', danger, bulk, plan }) {
   const effect = h('div', { class: 'effect', 'aria-live': 'polite' });
   const curl = h('div');
   const controls = h('fieldset', { class: 'stack' }, fields);
   const submit = h('button', { class: danger ? 'button primary danger' : 'button primary' }, confirm);
-  const cancel = button('Cancel', () => dialog.close());
+  const cancel = button(dismiss, () => dialog.close());
   const closed = new AbortController();
   /** The plan for the values that the form has now. @type {Plan | undefined} */
   let current;
@@ -100,8 +113,14 @@ export function openAction({ title, fields, confirm, danger, bulk, plan }) {
       const unsure = error instanceof APIError && (error.unreachable || error.timedOut) && ' The change may or may not have been made.';
       const text = `${sentence(/** @type {Error} */ (error).message)}${unsure || ''}`;
       if (closed.signal.aborted) toast(text);
-      show(effect, banner('problem', text));
-      submit.disabled = controls.disabled = false;
+      show(effect, [banner('problem', text), error instanceof PartialFailure && error.results]);
+      if (error instanceof PartialFailure) {
+        submit.hidden = true;
+        cancel.textContent = 'Close';
+        cancel.focus();
+      } else {
+        submit.disabled = controls.disabled = false;
+      }
     }
     refreshAll();
   }

@@ -1,8 +1,10 @@
-// Goes to any page or queue, or searches the messages, from the keyboard.
+// Goes to any page, queue or job, or searches the messages, from the keyboard.
 
 import { get } from '../lib/api.js';
 import { h, show } from '../lib/dom.js';
-import { href, queueHref } from '../lib/route.js';
+import { findJobs } from '../lib/findjob.js';
+import { clip } from '../lib/format.js';
+import { href, jobHref, queueHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { openDialog } from './dialog.js';
 import { input } from './form.js';
@@ -50,15 +52,42 @@ async function entriesFor(text) {
   ];
 }
 
+/** In milliseconds: the pause in typing after which jobs are looked up, and how long that may take. */
+const [PAUSE, PATIENCE] = [250, 3000];
+
+/**
+ * @param {string} id
+ * @param {AbortSignal} signal
+ * @returns {Promise<Entry[]>}
+ */
+async function jobEntries(id, signal) {
+  await new Promise((resolve) => setTimeout(resolve, PAUSE));
+  const patient = AbortSignal.any([signal, AbortSignal.timeout(PATIENCE)]);
+  // Without the jobs, the other entries still work.
+  const { jobs } = await findJobs(id, {}, patient).catch(() => ({ jobs: [] }));
+  return jobs.slice(0, 6).map((job) => [job.id, `${job.state} job in ${clip(job.queue, 24)}`, jobHref(job)]);
+}
+
 export function openPalette() {
   const list = h('div', { class: 'results' });
   let updated = Promise.resolve();
+  let typed = new AbortController();
+
+  /** @param {Entry} entry */
+  const entryLink = ([label, kind, href]) =>
+    h('a', { href, onclick: () => dialog.close() }, h('span', {}, label), note(kind));
 
   async function update() {
+    typed.abort();
+    const { signal } = (typed = new AbortController());
     const text = box.value;
     const entries = await entriesFor(text);
-    if (text !== box.value) return;
-    show(list, entries.map(([label, kind, href]) => h('a', { href, onclick: () => dialog.close() }, h('span', {}, label), note(kind))));
+    if (signal.aborted) return;
+    show(list, entries.map(entryLink));
+    // A look-up takes many requests, so it is made only for a text that names nothing else.
+    const mayBeID = may('read') && text.trim() !== '' && !entries.some(([, kind]) => ['queue', 'page'].includes(kind));
+    const jobs = mayBeID ? await jobEntries(text.trim(), signal) : [];
+    if (!signal.aborted) list.prepend(...jobs.map(entryLink));
   }
 
   /** @param {KeyboardEvent} event */
@@ -70,11 +99,13 @@ export function openPalette() {
       stops.at((stops.findIndex((stop) => stop === event.target) + step) % stops.length)?.focus();
     } else if (event.key === 'Enter' && event.target === box) {
       await updated;
-      list.querySelector('a')?.click();
+      if (dialog.open) list.querySelector('a')?.click();
     }
   }
 
-  const box = input('text', { 'aria-label': 'Search', placeholder: 'A queue, a page, a transaction id or text in a payload', oninput: () => (updated = update()) });
+  const placeholder = 'A queue, a page, the id of a job, or text in a payload';
+  const box = input('text', { 'aria-label': 'Search', placeholder, oninput: () => (updated = update()) });
   const dialog = openDialog('Search', h('div', { class: 'palette', onkeydown }, box, list));
+  dialog.addEventListener('close', () => typed.abort());
   updated = update();
 }

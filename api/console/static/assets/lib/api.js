@@ -1,6 +1,6 @@
 // Calls the broker's public routes, at addresses relative to the page, so that any path prefix works.
 
-import { parseResponse } from './rawjson.js';
+import { JOB_PAYLOADS, parseResponse } from './rawjson.js';
 import { token } from './session.js';
 
 /** A failed request. Its status is 0 if the broker did not answer. */
@@ -94,6 +94,7 @@ export async function send({ method, url, body }, signal) {
   if (response.type === 'opaqueredirect') throw new APIError(300, 'The request was redirected and not sent again. Reload the page.');
   if (response.status === 401) dispatchEvent(new Event('unauthorized'));
   if (!response.ok) throw errorOf(response.status, text);
+  if (url.startsWith(`${baseURL}api/v1/jobs/`)) return /** @type {Result} */ (parseResponse(text, JOB_PAYLOADS));
   return /** @type {Result} */ (url.endsWith('/openapi.json') ? JSON.parse(text) : parseResponse(text));
 }
 

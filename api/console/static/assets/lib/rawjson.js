@@ -4,12 +4,16 @@
 /** The members of a response that hold what a client has sent. */
 const PAYLOADS = new Set(['"data"', '"payload"', '"value"']);
 
+/** Those of a job. Other responses have a result or a progress that is the broker's. */
+export const JOB_PAYLOADS = new Set(['"payload"', '"progress"', '"result"']);
+
 /**
  * Parses a response, but leaves each payload as a string with its JSON.
  * @param {string} text valid JSON without white space between its tokens, except inside payloads
+ * @param {Set<string>} [members] the names of the payloads, in quotes
  * @returns {unknown}
  */
-export function parseResponse(text) {
+export function parseResponse(text, members = PAYLOADS) {
   /** @type {string[]} */
   const payloads = [];
   let outer = '';
@@ -19,7 +23,7 @@ export function parseResponse(text) {
     if (text[at] !== ':') continue;
     if (name === '"headers"') {
       at = endOfValue(text, at + 1); // a header may be called data
-    } else if (PAYLOADS.has(name)) {
+    } else if (members.has(name)) {
       outer += `${text.slice(copied, at + 1)}[${payloads.length}]`;
       copied = endOfValue(text, at + 1);
       payloads.push(text.slice(at + 1, copied));
@@ -28,7 +32,7 @@ export function parseResponse(text) {
   }
   if (payloads.length === 0) return JSON.parse(text);
   return JSON.parse(outer + text.slice(copied), (key, value) =>
-    PAYLOADS.has(`"${key}"`) && Array.isArray(value) ? payloads[value[0]] : value);
+    members.has(`"${key}"`) && Array.isArray(value) ? payloads[value[0]] : value);
 }
 
 /**

@@ -48,3 +48,12 @@ export const groupHref = ({ queue, group }) => href(['queues', queue, 'groups', 
 
 /** @param {{partitionId: string, transactionId: string, offset: number}} message */
 export const messageHref = ({ partitionId, transactionId, offset }) => href(['messages', partitionId, transactionId], { offset });
+
+/**
+ * @param {string} queue
+ * @param {Params} [params]
+ */
+export const jobsHref = (queue, params) => href(['queues', queue, 'jobs'], params);
+
+/** @param {{queue: string, id: string, partition?: string | null, group?: string | null}} job */
+export const jobHref = ({ queue, id, partition, group }) => href(['queues', queue, 'jobs', id], { partition, group });

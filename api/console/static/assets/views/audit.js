@@ -5,8 +5,8 @@ import { card, code, link, note, when } from '../components/page.js';
 import { empty } from '../components/states.js';
 import { cursorPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
-import { groupName } from '../lib/format.js';
-import { queueHref } from '../lib/route.js';
+import { clip, groupName } from '../lib/format.js';
+import { jobHref, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
 /** @typedef {Answer<'/api/v1/audit'>['entries'][number]} Entry */
@@ -32,21 +32,40 @@ export function auditTab(page) {
 }
 
 /** @param {Entry} entry */
-const target = ({ queue, consumerGroup, partition }) => [
+const target = ({ action, details, queue, consumerGroup, partition }) => [
   queue === null ? 'all queues' : link(queueHref(queue), queue),
   consumerGroup !== null && ` / ${groupName(consumerGroup)}`,
   partition !== null && ` / ${partition}`,
+  queue !== null && isOnJob(action) && [' / ', jobTarget({ queue, partition, group: consumerGroup }, details)],
 ];
 
+/** @param {string} action */
+const isOnJob = (action) => action.startsWith('job.');
+
+/** The trail cuts an id off at this many bytes, or up to three fewer. */
+const ID_BYTES = 512;
+
+/**
+ * @param {{queue: string, partition: string | null, group: string | null}} at
+ * @param {unknown} details
+ */
+function jobTarget(at, details) {
+  const { id = '' } = /** @type {{id?: string}} */ (details ?? {});
+  const label = code(clip(id, 100));
+  return new Blob([id]).size < ID_BYTES - 3 ? link(jobHref({ ...at, id }), label) : label;
+}
+
 /** @param {Entry} entry the api module has left its detail payload as JSON */
-const detailsOf = ({ details }) =>
-  Object.entries(details ?? {}).map(([name, value]) => `${name}: ${textOf(name, value)}`).join(', ');
+const detailsOf = ({ action, details }) => Object.entries(details ?? {})
+  .filter(([name]) => !(isOnJob(action) && name === 'id'))
+  .map(([name, value]) => `${name}: ${textOf(name, value)}`).join(', ');
 
 /**
  * @param {string} name
  * @param {unknown} value
  */
 function textOf(name, value) {
+  if (name === 'state' && value === 'running') return 'running, and asked to stop'; // after job.cancel
   if (name === 'payload') return JSON.parse(String(value));
   return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }

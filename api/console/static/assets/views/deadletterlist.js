@@ -10,7 +10,7 @@ import { actionsTitle, offsetPager, PAGE, table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, count, dateTime, groupName, groupNamed, plural } from '../lib/format.js';
-import { messageHref } from '../lib/route.js';
+import { messageHref, setParams } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
 
@@ -25,7 +25,12 @@ export function lettersCard(page, queue) {
   const source = new Source(page, async (signal) => {
     const { errorContains, consumerGroup, partition, offset } = Object.fromEntries(page.params);
     const filter = { queue, errorContains: errorContains || undefined, consumerGroup: groupNamed(consumerGroup), partition: partition || undefined };
-    return { filter, ...(await get('/api/v1/dlq', { ...filter, offset, limit: PAGE }, signal)) };
+    const found = await get('/api/v1/dlq', { ...filter, offset, limit: PAGE }, signal);
+    // The page of a job links to its dead letter.
+    const linked = found.messages.find(({ id }) => id === page.params.get('show'));
+    if (linked) showLetter(linked);
+    if (page.params.has('show')) setParams(page, { show: null });
+    return { filter, ...found };
   }, 5);
 
   /**

@@ -8,7 +8,7 @@ import { table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
 import { clip, dateTime, groupName, relative, upcoming } from '../lib/format.js';
-import { groupHref, href, queueHref } from '../lib/route.js';
+import { groupHref, href, jobHref, queueHref } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
 /** @typedef {Answer<'/api/v1/messages/{pid}/{txn}'>} Message */
@@ -50,6 +50,7 @@ const details = (m) => facts([
   ['Priority', m.priority],
   ['Pushed by', m.producerSub],
   ['Transaction id', code(clip(m.transactionId, 1000))],
+  ['Job', link(jobHref({ queue: m.queue, id: m.transactionId, partition: m.partition }), 'Show the job')],
   ['Message id', code(m.id)],
   ['Trace id', m.traceId && code(m.traceId)],
   ['Error', m.errorMessage && errorText(m.errorMessage)],
@@ -57,14 +58,17 @@ const details = (m) => facts([
 ]);
 
 /** @param {Message} m */
-const groupsCard = ({ queue, partition, consumerGroups }) => card('In each group', null,
+const groupsCard = ({ queue, partition, transactionId: id, consumerGroups }) => card('In each group', null,
   consumerGroups.length === 0 ? empty('No group reads this queue yet') : table('Groups', consumerGroups, [
     { title: 'Group', style: 'name', cell: ({ name }) => link(groupHref({ queue, group: name }), groupName(name)) },
     {
       title: 'Status',
-      cell: ({ name, status }) => h('span', { class: 'row' }, badge(status),
+      cell: ({ name, status, jobState }) => h('span', { class: 'row' },
+        badge(status === 'completed' && jobState === 'skipped' ? jobState : status),
         status === 'dead_letter' && link(href(['dead-letters'], { queue, partition, consumerGroup: name }), 'Replay or delete it')),
     },
+    consumerGroups.length > 1
+      && { title: 'Job', cell: ({ name }) => link(jobHref({ queue, id, partition, group: name }), 'Show') },
   ]));
 
 /** @param {{headers?: Record<string, string>}} of */

@@ -2,13 +2,16 @@
 
 import { labelOf } from '../components/badge.js';
 import { field, input, select, valuesOf } from '../components/form.js';
+import { jobBadge, jobLink } from '../components/job.js';
 import { messageTable } from '../components/messagetable.js';
-import { button, card, note, pageHead } from '../components/page.js';
+import { button, card, link, note, pageHead } from '../components/page.js';
 import { empty } from '../components/states.js';
+import { table } from '../components/table.js';
 import { get } from '../lib/api.js';
 import { h } from '../lib/dom.js';
-import { groupNamed, plural } from '../lib/format.js';
-import { setParams } from '../lib/route.js';
+import { findJobs } from '../lib/findjob.js';
+import { groupName, groupNamed, plural } from '../lib/format.js';
+import { jobsHref, setParams } from '../lib/route.js';
 import { Source } from '../lib/source.js';
 
 const SHOWN = 25;
@@ -50,15 +53,23 @@ export function messagesView(page) {
     return { ...found, scanned, withQueue: !queue };
   });
 
+  const jobs = new Source(page, async (signal) => {
+    const { text, by, queue, partition, consumerGroup } = Object.fromEntries(page.params);
+    if (by !== 'transactionId' || !text) return null;
+    return findJobs(text, { queue, partition, group: groupNamed(consumerGroup) }, signal);
+  });
+
   /** @param {Params} changes */
   function search(changes) {
     setParams(page, changes);
     void source.refresh();
+    void jobs.refresh();
   }
 
   return [
     pageHead({ title: 'Messages', beside: note('Searching consumes nothing.') }),
     searchForm(page.params, (values) => search({ ...values, after: null })),
+    jobs.extra((found) => found && jobsCard(found)),
     card('Results, the newest first', progress, source.view(({ messages, nextAfter, scanned, withQueue }) => [
       messages.length > 0 && messageTable(messages, withQueue),
       messages.length === 0 && (nextAfter
@@ -70,6 +81,20 @@ export function messagesView(page) {
     ])),
   ];
 }
+
+/**
+ * A job may have no message: not yet while it is scheduled, and no longer after retention.
+ * @param {import('../lib/findjob.js').Found} found
+ */
+const jobsCard = ({ jobs, partial }) => (jobs.length > 0 || partial) && card('Jobs with this id',
+  partial && note('Not every place was searched. Name the queue, the partition and the group to be sure.'),
+  jobs.length === 0 ? empty('No job found so far') : table('Jobs', jobs, [
+    { title: 'Id', style: 'name', cell: jobLink },
+    { title: 'Queue', style: 'name', cell: ({ queue }) => link(jobsHref(queue), queue) },
+    { title: 'Partition', style: 'name wide', cell: (job) => job.partition },
+    { title: 'Group', style: 'name wide', cell: (job) => groupName(job.group) },
+    { title: 'State', cell: jobBadge },
+  ]));
 
 /**
  * @param {URLSearchParams} params

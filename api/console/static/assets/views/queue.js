@@ -12,12 +12,14 @@ import { bytes, count, duration, groupName, NONE, plural, queueName } from '../l
 import { groupHref, href, queueHref, timersHref } from '../lib/route.js';
 import { may } from '../lib/session.js';
 import { Source } from '../lib/source.js';
+import { jobsTab } from './queuejobs.js';
 import { optionsTab } from './queueoptions.js';
 import { partitionsTab } from './queuepartitions.js';
 import { tailTab } from './queuetail.js';
 
 /** @type {Record<string, [label: string, view: (page: Page, queue: string) => Child]>} */
 const TABS = {
+  jobs: ['Jobs', jobsTab],
   partitions: ['Partitions', partitionsTab],
   tail: ['Live tail', tailTab],
   options: ['Options', optionsTab],

@@ -1,0 +1,118 @@
+// One job as one group has it, with its progress, payload and result.
+
+import { canCancel, cancelJobs, canRetry, retryJobs, retryLabel } from '../actions/jobs.js';
+import { groupChooser, JOB_STATES, jobBadge, progressView } from '../components/job.js';
+import { banner, button, card, code, errorText, facts, link, note, pageHead } from '../components/page.js';
+import { payloadView } from '../components/payload.js';
+import { empty } from '../components/states.js';
+import { h } from '../lib/dom.js';
+import { clip, count, dateTime, duration, groupName, relative, upcoming } from '../lib/format.js';
+import { groupsOf, lookUp, payloadKeyOf } from '../lib/jobs.js';
+import { groupHref, href, jobsHref, messageHref, queueHref } from '../lib/route.js';
+import { may } from '../lib/session.js';
+import { Source } from '../lib/source.js';
+
+/**
+ * @param {Page} page
+ * @param {string} queue
+ * @param {string} id
+ */
+export function jobView(page, queue, id) {
+  const wanted = [{ id, partition: page.params.get('partition') || undefined }];
+  /** The job when its payload was read. That may be large, so a poll leaves it out. @type {Job | undefined} */
+  let full;
+  const source = new Source(page, async (signal) => {
+    const { groups, group } = await groupsOf(page, queue, signal);
+    let job = full && (await lookUp({ queue, group }, wanted, signal))[0];
+    if (!job || !full || payloadKeyOf(job) !== payloadKeyOf(full) || !full.state) {
+      job = full = (await lookUp({ queue, group, payload: true }, wanted, signal))[0];
+    }
+    return { groups, group, job: { ...job, payload: full.payload } };
+  }, 2);
+  const list = jobsHref(queue, { group: page.params.get('group') });
+  return [
+    pageHead({
+      title: clip(id, 100),
+      trail: [['Overview', href([])], [queue, queueHref(queue)], ['Jobs', list]],
+      beside: source.extra(({ job }) => job.state && [jobBadge(job), note(JOB_STATES[job.state]?.[2])]),
+      actions: source.extra(({ groups, group, job }) => [
+        groupChooser(page, { groups, group }, () => source.refresh()),
+        may('work') && canRetry(job) && button(retryLabel(job), () => retryJobs([job])),
+        may('work') && canCancel(job) && button('Cancel the job', () => cancelJobs([job], groups), 'danger'),
+      ]),
+    }),
+    source.view(({ groups, job }) => (job.state ? body(job, groups) : empty('There is no such job',
+      `The partition “${job.partition}” has never had this id, or the job and its outcome have been removed.`))),
+  ];
+}
+
+/**
+ * @param {Job} job
+ * @param {string[]} groups
+ */
+const body = (job, groups) => [
+  h('div', { class: 'live' }, job.cancelRequested && banner('notice',
+    'The job is cancelled unless its worker completes it. The worker learns that from its next report or renewal.')),
+  h('div', { class: 'columns top' },
+    // Each card has a place of its own, so that one that appears does not make the others lose their scroll position.
+    h('div', { class: 'stack' }, [progressCard(job), errorCard(job), resultCard(job), payloadCard(job)]
+      .map((part) => h('div', { class: 'live' }, part))),
+    card('Job', null, details(job, groups))),
+];
+
+/** @param {Job} job */
+const progressCard = ({ state, progress }) => progress !== undefined && card(
+  state === 'running' ? 'Progress' : 'Last progress', null,
+  h('div', { class: 'card-body job-progress' },
+    progressView(progress, true)));
+
+/** @param {Job} job */
+const errorCard = ({ error, lastError }) => error && card('Last error', null,
+  h('div', { class: 'card-body stack' },
+    errorText(error),
+    lastError && h('div', {}, note('Last error of a worker'), errorText(lastError))));
+
+/** @param {Job} job */
+const resultCard = ({ result, group, endedAt }) => result !== undefined
+  && card('Result', null, payloadView(result, `${group} ${endedAt}`, 'Result'));
+
+/** @param {Job} job */
+const payloadCard = (job) => card('Payload', null,
+  job.payload === undefined ? empty('The payload is no longer stored') : payloadView(job.payload, payloadKeyOf(job)));
+
+/**
+ * @param {string | undefined} time
+ * @param {(time: string) => string} [describe]
+ */
+const moment = (time, describe = relative) => time && [dateTime(time), ' ', note(describe(time))];
+
+/** @param {Job} job */
+const runTime = ({ state, startedAt }) =>
+  (state === 'running' && startedAt ? duration((Date.now() - Date.parse(startedAt)) / 1000) : null);
+
+/**
+ * @param {Job} job
+ * @param {string[]} groups
+ */
+function details(job, groups) {
+  const { queue, group, message, timerKey, deadLetterId } = job;
+  // Without its message, the job does not say under which partition and group its dead letter is filed.
+  const letters = { queue, partition: message?.partition, consumerGroup: message && group, show: deadLetterId };
+  return facts([
+    ['Id', code(clip(job.id, 1000))],
+    ['Partition', job.partition],
+    ['Group', groups.includes(group) ? link(groupHref({ queue, group }), groupName(group)) : null],
+    ['Attempts', job.attempts && count(job.attempts)],
+    ['Failed attempts', job.retryCount && count(job.retryCount)],
+    ['Worker', job.worker],
+    [timerKey === undefined ? 'Pushed' : 'Scheduled', moment(job.createdAt)],
+    ['Started', moment(job.startedAt)],
+    ['Running for', runTime(job)],
+    ['Lease expires', moment(job.leaseExpiresAt, upcoming)],
+    [job.attempts ? 'Next attempt' : 'Due', moment(job.nextAttemptAt, upcoming)],
+    ['Ended', moment(job.endedAt)],
+    ['Message', message && link(messageHref(message), `${message.partition}, offset ${message.offset}`)],
+    ['Dead letter', deadLetterId && link(href(['dead-letters'], letters), 'Show the dead letter')],
+    ['Timer', timerKey && link(href(['timers', queue, timerKey]), 'Show the timer')],
+  ]);
+}
