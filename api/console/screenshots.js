@@ -1,11 +1,12 @@
 // Takes the screenshots of docs/operate/console.md from a demo and a cluster of its own: node screenshots.js QUEEND DIRECTORY
+// Further arguments name the pictures to take, instead of all.
 
 import { execSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { chromium } from '@playwright/test';
 import { Cluster } from './test/support/cluster.js';
 
-const [binary, directory] = process.argv.slice(2);
+const [binary, directory, ...only] = process.argv.slice(2);
 process.env.QUEEND_BINARY = binary;
 
 /** The address of each picture, and what to click there. */
@@ -15,8 +16,9 @@ const PICTURES = [
   { name: 'options', at: 'queues/orders/options' },
   { name: 'group', at: 'queues/orders/groups/fulfilment' },
   { name: 'flow', at: 'queues/images/groups/resizer?prefix=tea', height: 700, colorScheme: 'dark' },
+  { name: 'jobs', at: 'queues/exports/jobs?state=running', height: 424 },
   { name: 'messages', at: 'messages?queue=orders&text=customer-1042', height: 560, colorScheme: 'dark' },
-  { name: 'message', at: 'queues/orders/groups/fulfilment', click: ['td.fill a'], height: 900 },
+  { name: 'message', at: 'queues/orders/groups/fulfilment', click: ['td.fill a'], height: 960 },
   { name: 'dead-letters', at: 'dead-letters?queue=emails', height: 620 },
   { name: 'replay', at: 'dead-letters?queue=emails', click: ['td.actions button', 'dialog summary'], height: 780, colorScheme: 'dark' },
   { name: 'timers', at: 'timers/emails', height: 480 },
@@ -41,6 +43,7 @@ try {
   await cluster.start();
   await cluster.lose(2);
   for (const { name, at, click = [], height = 700, colorScheme, ofCluster } of PICTURES) {
+    if (only.length > 0 && !only.includes(name)) continue;
     const page = await browser.newPage({ viewport: { width: 1280, height }, colorScheme });
     await page.goto(`${ofCluster ? cluster.members[0].url : url}#/${at}`);
     for (const selector of click) await page.locator(selector).first().click();
