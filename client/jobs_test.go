@@ -163,6 +163,20 @@ func TestJobsAreListedCountedAndRetried(t *testing.T) {
 	r.equal([]any{failure.Status, errors.Is(err, ErrLeaseLost)}, []any{http.StatusConflict, false})
 }
 
+func TestACancelEndsBothTimersOfARepeatedDelayedPush(t *testing.T) {
+	r := newRig(t)
+	r.loseNext("/push")
+	delayed := Item{Queue: "q", TransactionID: "a", Payload: []byte("1"), DelayMs: 600_000}
+	_, err := r.proxied.Push(t.Context(), []Item{delayed})
+	r.ok(err)
+	for _, want := range []int{2, 0} {
+		page, err := r.direct.Timers(t.Context(), TimerQuery{Queue: "q"})
+		r.ok(err)
+		r.equal(len(page.Timers), want)
+		r.equal(r.cancelJob(jobRef("a")).State, JobCancelled)
+	}
+}
+
 func TestOnlyTheCancelsOfAnOperatorAreAudited(t *testing.T) {
 	r := newRig(t)
 	r.pushJobs(nil, "a", "b")
