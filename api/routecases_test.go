@@ -285,7 +285,8 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesOther, query: "state=waiting", doc: operation{id: "listJobs"},
 	},
 	"POST /api/v1/jobs/:queue": {
-		level: "RO", scope: refusesOther, body: `{"ids":["leased"]}`, unaudited: "only reads", doc: operation{id: "jobs"},
+		level: "RO", scope: refusesOther, body: `{"ids":["leased"]}`, unaudited: "only reads",
+		doc: operation{id: "jobs"},
 	},
 	"POST /api/v1/jobs/:queue/:txn/progress": {
 		level: "RW", scope: refusesOther, body: `{"leaseId":":leaseId","progress":1}`, unaudited: "traffic",

@@ -58,10 +58,12 @@ type messagesAnswer struct {
 }
 
 type messageGroup struct {
-	Name      string    `json:"name"`
-	Group     string    `json:"group"`
-	Consumed  bool      `json:"consumed"`
-	Status    string    `json:"status" enum:"pending processing completed dead_letter not_for_group failed expired cancelled"`
+	Name     string `json:"name"`
+	Group    string `json:"group"`
+	Consumed bool   `json:"consumed"`
+
+	Status string `json:"status" enum:"pending processing completed dead_letter not_for_group failed expired cancelled"`
+
 	JobState  string    `json:"jobState,omitempty"`
 	Attempts  int64     `json:"attempts,omitempty"`
 	Retries   *int64    `json:"retryCount,omitempty"`

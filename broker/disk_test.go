@@ -113,3 +113,17 @@ func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 	refusedWith(t, CodeTimeout, err)
 	release()
 }
+
+func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
+	used := uint64(0)
+	r := newRig(t, func(c *Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r.push("a")
+	held := r.pop(1)
+	used = 99
+	r.must(r.b.Maintain())
+	items := ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), "a=completed")
+	items[0].Result = []byte(strings.Repeat("1", 4<<10+1))
+	r.wantCode(errorOfRead(r.ackEitherWay(held.Group, items)), CodeStorageFull)
+	held.completeWith("a", strings.Repeat("1", 4<<10))
+	r.states("a=completed")
+}

@@ -112,3 +112,19 @@ func TestOS27_AStartWithoutEncryptionReadsNoObject(t *testing.T) {
 	r.reopen()
 	assert.Equal(t, reads.Load(), int64(0))
 }
+
+func TestAKeyCheckCoversResultsAndProgressJ4(t *testing.T) {
+	for want, end := range map[string]func(*popped){
+		`an outcome of a job of queue "q"`: func(p *popped) { p.completeWith("a", "1") },
+		"the progress of a job": func(p *popped) {
+			_, err := p.report("a", "1")
+			assert.NilError(t, err)
+		},
+	} {
+		r := encryptedRig(t)
+		r.push("a")
+		r.logOfStart(2, 1)
+		end(r.pop(1))
+		assert.Equal(t, r.checkKeys(1, 2).ByKey[1], keycheck.Tally{Count: 1, First: want})
+	}
+}

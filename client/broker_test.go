@@ -29,6 +29,7 @@ type rig struct {
 
 	mu    sync.Mutex
 	lose  string // the next response for a path with this text is lost
+	full  int    // this many acks get 507
 	paths []string
 }
 
@@ -48,7 +49,15 @@ func newRig(t *testing.T, env ...string) *rig {
 		if lose {
 			r.lose = ""
 		}
+		full := r.full > 0 && strings.Contains(req.URL.Path, "/ack")
+		if full {
+			r.full--
+		}
 		r.mu.Unlock()
+		if full {
+			http.Error(w, `{"error":"the disk is full"}`, http.StatusInsufficientStorage)
+			return
+		}
 		if lose {
 			forward.ServeHTTP(httptest.NewRecorder(), req)
 			panic(http.ErrAbortHandler)

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -142,10 +143,18 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 // its lease has ended, so it is charged only once.
 func (r *run) ackPatiently(ctx context.Context, acks []Ack) error {
 	err := r.ack(ctx, acks)
-	for failures := 1; err != nil && transient(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
+	for failures := 1; isNoFaultOfAcks(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
 		err = r.ack(ctx, acks)
 	}
 	return err
+}
+
+// isNoFaultOfAcks reports whether the same acks may succeed later. A full disk refuses large results.
+func isNoFaultOfAcks(err error) bool {
+	if err == nil {
+		return false
+	}
+	return transient(err) || errors.Is(err, ErrStorageFull)
 }
 
 func (b *batch) reportSettling(err error) {

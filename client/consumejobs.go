@@ -103,7 +103,7 @@ func hasResult(ack Ack) bool { return ack.Result != "" }
 // mayRefuseResult reports whether a result among acks can be the reason why sending them has returned err.
 func mayRefuseResult(err error, acks []Ack) bool {
 	_, isResponse := errors.AsType[*Error](err)
-	if !isResponse || transient(err) || !slices.ContainsFunc(acks, hasResult) {
+	if !isResponse || isNoFaultOfAcks(err) || !slices.ContainsFunc(acks, hasResult) {
 		return false
 	}
 	return !errors.Is(err, ErrLeaseLost) && !errors.Is(err, ErrUnauthorized) && !errors.Is(err, ErrForbidden)

@@ -216,3 +216,13 @@ func TestCompleteStoresItsResultAndThoseBeforeIt(t *testing.T) {
 	r.ends(orderedRef("a1"), JobCompleted, "1")
 	r.ends(orderedRef("a2"), JobCompleted, "2")
 }
+
+func TestAResultWaitsForRoomOnTheDisk(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(nil, "a")
+	r.full = 2
+	w := r.consume(r.proxied, ConsumeOptions{})
+	w.succeed(w.next("a"), 1)
+	r.equal(r.ends(jobRef("a"), JobCompleted, "1").Attempts, int64(1))
+	r.equal(r.requests("/ack"), 3)
+}

@@ -200,8 +200,8 @@ func (c *Client) WaitForJob(ctx context.Context, ref JobRef) (Job, error) {
 }
 
 // WaitForJobs is [Client.Jobs] that waits until each job is final or unknown. A job that has failed is no error, so
-// check its State. The wait has no limit but ctx, whose error it then returns. Unless the client is verbatim, it also
-// outlasts a broker that is unreachable.
+// check its State. The wait has no limit but ctx, whose error it then returns. It also outlasts a broker that is
+// unreachable.
 func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) {
 	jobs := make([]Job, 0, len(refs))
 	for fruitless := 0; len(jobs) < len(refs); {
@@ -209,7 +209,7 @@ func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) 
 		attempt, cancel := context.WithTimeout(ctx, pollTime+requestTimeout)
 		found, err := c.firstJobs(attempt, refs[len(jobs):], pollTime)
 		cancel()
-		mayPass := !c.verbatim && transient(err) && !errors.Is(err, ErrBadRequest)
+		mayPass := transient(err) && !errors.Is(err, ErrBadRequest)
 		if err != nil && !mayPass {
 			return nil, err
 		}

@@ -37,7 +37,8 @@ func TestJ1_AJobIsFoundInEachStateByItsID(t *testing.T) {
 	e.job(q, "a/b c").is("id", "a/b c", "state", "waiting").lacks("payload")
 	held := e.pop(q, "worker=w1").want("a/b c")
 	e.job(q, "a/b c").is("state", "running", "attempts", 1, "worker", "w1")
-	accepted(e.ackItems("", ackItem("a/b c", held.pid(), held.lease, "failed", `"error":"busy"`, `"delayMs":600000`))...)
+	failure := ackItem("a/b c", held.pid(), held.lease, "failed", `"error":"busy"`, `"delayMs":600000`)
+	accepted(e.ackItems("", failure)...)
 	e.job(q, "a/b c").is("state", "retrying", "retryCount", 1, "error", "busy")
 	e.get("/api/v1/messages/"+held.pid()+"/"+seg("a/b c")).obj(200).is("retryCount", 1, "lastError", "busy")
 	e.get(jobPath(q, "ghost", "")).obj(404).is("code", "not_found")
@@ -53,7 +54,8 @@ func TestJ2_AReplayedJobKeepsItsFirstID(t *testing.T) {
 	first := e.pop(q).want("a")
 	accepted(e.ackItems("", ackItem("a", first.pid(), first.lease, "dlq"))...)
 	e.job(q, "a").is("state", "failed").hasKeys("deadLetterId")
-	replay := e.post(jobPath(q, "a", "/retry"), "").obj(200).is("id", "a", "state", "waiting").str("message", "transactionId")
+	retried := e.post(jobPath(q, "a", "/retry"), "").obj(200).is("id", "a", "state", "waiting")
+	replay := retried.str("message", "transactionId")
 	second := e.pop(q).want(replay)
 	accepted(e.ackItems("", ackItem(replay, second.pid(), second.lease, "dlq"))...)
 	e.job(q, replay).is("id", "a", "state", "failed")
@@ -89,8 +91,9 @@ func TestJ4_ProgressAndResultsAreFencedAndBounded(t *testing.T) {
 	e.post(progress, progressBody("00000000-0000-7000-8000-000000000001", "1")).want(409)
 	e.post(progress, progressBody(held.lease, quote(strings.Repeat("x", 4096)))).want(400)
 	e.post(progress, `{"progress":1}`).want(400)
+	tooLarge := quote(strings.Repeat("x", 256<<10))
 	for cause, item := range map[string]string{
-		"at most 262144": ackItem("a", held.pid(), held.lease, "completed", `"result":`+quote(strings.Repeat("x", 256<<10))),
+		"at most 262144": ackItem("a", held.pid(), held.lease, "completed", `"result":`+tooLarge),
 		"completed":      ackItem("a", held.pid(), held.lease, "failed", `"result":1`),
 		"leaseId":        ackItem("a", held.pid(), "", "completed", `"result":1`),
 	} {

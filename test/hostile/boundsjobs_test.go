@@ -7,7 +7,9 @@ func (s *loadedBroker) jobCases() []boundsCase {
 	// onScratch is a case on n jobs, of which prepare may lease some.
 	onScratch := func(route, form string, prepare func() boundsRequest) boundsCase {
 		return boundsCase{route: route, form: form, after: s.dropScratch, prepare: func() boundsRequest {
-			s.fill(n, func(i int) string { return fmt.Sprintf(`{"queue":"scratch","transactionId":"%d","payload":1}`, i) })
+			s.fill(n, func(i int) string {
+				return fmt.Sprintf(`{"queue":"scratch","transactionId":"%d","payload":1}`, i)
+			})
 			return prepare()
 		}}
 	}
@@ -23,7 +25,8 @@ func (s *loadedBroker) jobCases() []boundsCase {
 		simply("GET "+one, "", "scratch 0?payload=true", "", `"waiting"`, 1),
 		simply("POST /api/v1/jobs/{queue}", "most ids", "scratch", string(ids), `"waiting"`, n),
 		simply("GET /api/v1/jobs/{queue}", "largest page", "scratch?state=waiting&limit=1000", "", `"waiting"`, n),
-		fixed("GET /api/v1/jobs/{queue}", "no match, with counts", "wide?group=w0&state=cancelled&counts=true", "", `"jobs":[]`, 1),
+		fixed("GET /api/v1/jobs/{queue}", "no match, with counts", "wide?group=w0&state=cancelled&counts=true", "",
+			`"jobs":[]`, 1),
 		refusedWith(404, fixed("POST "+one+"/cancel", "unknown, many groups", "fan ghost", "", "has no job", 1)),
 		simply("POST "+one+"/cancel", "", "scratch 0", "", `"groups"`, 1),
 		onScratch("POST "+one+"/retry", "dead letter", func() boundsRequest {
@@ -34,7 +37,8 @@ func (s *loadedBroker) jobCases() []boundsCase {
 			var pop struct{ LeaseID string }
 			s.get(fmt.Sprint("/api/v1/pop/queue/scratch?batch=", n), &pop)
 			body := fmt.Sprintf(`{"leaseId":%q,"progress":%s}`, pop.LeaseID, textOf(4000))
-			return boundsRequest{fmt.Sprintf("/api/v1/jobs/scratch/%d/progress", n-1), []byte(body), `"success":true`, 1}
+			path := fmt.Sprintf("/api/v1/jobs/scratch/%d/progress", n-1)
+			return boundsRequest{path, []byte(body), `"success":true`, 1}
 		}),
 		fixed("POST /internal/export/jobs", "outcomes of dead letters", "", `{"queue":"dead"}`, `"outcomes"`, 1),
 		simply("POST /internal/import/jobs", "most outcomes", "", string(outcomes), fmt.Sprintf(`"stored":%d`, n), 1),

@@ -135,7 +135,7 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 		dst = httpx.AppendText(dst, "group", g.Group)
 		dst = httpx.AppendBool(dst, "consumed", g.Consumed)
 		dst = httpx.AppendText(dst, "status", string(g.Status))
-		dst = appendJobOfGroup(dst, &g.Job)
+		dst = appendJobOfGroup(dst, g.Job)
 		if !g.DeadLetter.IsZero() {
 			dst = httpx.AppendID(dst, "deadLetterId", g.DeadLetter)
 		}
@@ -151,6 +151,9 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 
 // appendJobOfGroup writes what a group knows of the job of a message (J1).
 func appendJobOfGroup(dst []byte, j *broker.Job) []byte {
+	if j == nil {
+		return dst
+	}
 	if j.State != "" {
 		dst = httpx.AppendText(dst, "jobState", string(j.State))
 	}

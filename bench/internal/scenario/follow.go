@@ -126,7 +126,9 @@ func runJobResults(ctx context.Context, r *runner, f *scenarioFile) ([]report.Re
 	if err := row.fill(ctx, r, f); err != nil {
 		return nil, err
 	}
-	err := r.each(ctx, row.contenders, "looking up", func(s *contender) error { return row.clients[s].lookUpResults(ctx) })
+	err := r.each(ctx, row.contenders, "looking up", func(s *contender) error {
+		return row.clients[s].lookUpResults(ctx)
+	})
 	if err := cmp.Or(err, r.settle(ctx), r.settle(ctx)); err != nil { // as in measureHolding
 		return nil, err
 	}

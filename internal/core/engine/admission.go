@@ -29,10 +29,15 @@ type admitted struct {
 // Admit reserves bytes of the write budget, and waits up to AdmitHoldMS for them. The caller must
 // call release once the push is durable or has failed. The error is a *Refusal.
 func (e *Engine) Admit(ctx context.Context, bytes int64) (release func(), err error) {
-	a := &e.Admission
 	if err := e.DiskRefusal(); err != nil {
 		return nil, err
 	}
+	return e.AdmitDraining(ctx, bytes)
+}
+
+// AdmitDraining is Admit for a small write of a consumer, without which a full disk could not be emptied.
+func (e *Engine) AdmitDraining(ctx context.Context, bytes int64) (release func(), err error) {
+	a := &e.Admission
 	if a.budget < 0 {
 		return func() {}, nil
 	}

@@ -102,8 +102,8 @@ var endings = [...]Kind{Completed, Filed, Dropped, Expired, Cancelled, Replayed}
 func (r *Reader) Newest(g *state.Group, job Job) (newest Entry) {
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
 		for _, kind := range endings {
-			entry := r.last(Shelf(r.State, owner, kind), job.key(), 0, func(x *Entry) bool { return x.Group == owner.ID })
-			newest = later(newest, entry)
+			isOwn := func(x *Entry) bool { return x.Group == owner.ID }
+			newest = later(newest, r.last(Shelf(r.State, owner, kind), job.key(), 0, isOwn))
 		}
 	}
 	return newest

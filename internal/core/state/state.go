@@ -22,8 +22,8 @@ import (
 // State is the result of applying every record of the log in order. It has three parts:
 //
 //   - Logical state: queues, partitions, groups, cursors, dead letters, rows, timers, notes, objects
-//     with their runs, switches, the steps of the clock and totals. Only events change it, and every node that applies the same
-//     log has the same.
+//     with their runs, switches, the steps of the clock and totals. Only events change it, and every node that
+//     applies the same log has the same.
 //   - Local state: the catalog of segment files and the runs of each partition. Events
 //     change it too (see applyfile.go), but it describes the disk of this node.
 //   - Derived data, such as indexes, which is neither logged nor checkpointed.

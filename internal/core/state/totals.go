@@ -51,7 +51,8 @@ func (n *totalNumbers) encode(e *codec.Encoder, keepsOutcomes bool) {
 func (n *totalNumbers) decode(d *codec.Decoder) (keepsOutcomes bool) {
 	count := d.Count(1)
 	for i := range count {
-		if number := d.Uint(); i < len(n) {
+		number := d.Uint()
+		if i < len(n) {
 			n[i] = number
 		}
 	}

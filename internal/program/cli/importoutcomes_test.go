@@ -13,7 +13,8 @@ import (
 
 // settleNext acks the next job of g.
 func (s *testBroker) settleNext(signal broker.Signal, result string) {
-	res, err := s.broker.Pop(s.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Batch: 1})
+	request := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Batch: 1}
+	res, err := s.broker.Pop(s.Context(), request)
 	assert.NilError(s, err)
 	m := res.Messages[0]
 	results, err := s.broker.Ack(s.Context(), broker.DefaultTenant, "g", []broker.AckItem{{
@@ -74,7 +75,8 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 			`purged=completed:"kept" plain=done result=completed:12345678901234567890 replayed=completed:2`)
 		assert.Equal(t, to.jobsFor("g", "stopped open never notForG"),
 			"stopped=cancelled open=waiting never=cancelled notForG=cancelled")
-		assert.Equal(t, to.jobsFor("later", "stopped never notForG"), "stopped=cancelled never=cancelled notForG=scheduled")
+		assert.Equal(t, to.jobsFor("later", "stopped never notForG"),
+			"stopped=cancelled never=cancelled notForG=scheduled")
 	}
 	counts, err := to.broker.CountJobs(t.Context(), broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q"})
 	assert.NilError(t, err)

@@ -137,7 +137,8 @@ func (in *MessageImport) check() (size int64, err error) {
 		if len(m.TxnID) > produce.MaxTxnBytes {
 			return 0, errLongTxnID
 		}
-		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)) + (64+len(m.TxnID))*len(m.Cancelled))
+		size += int64(len(m.Payload) + len(m.TxnID) + len(m.Headers) + 64*(1+len(m.Done)))
+		size += int64((64 + len(m.TxnID)) * len(m.Cancelled))
 	}
 	return size, nil
 }

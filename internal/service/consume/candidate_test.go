@@ -53,7 +53,8 @@ func TestABatchSpansAsManyPendingMessagesAsWereAskedFor(t *testing.T) {
 
 func TestFL44_AMessageExpiresAtTheEndOfItsLifetime(t *testing.T) {
 	p := popPlan{svc: &Service{Engine: &engine.Engine{State: state.New()}}}
-	c := &candidate{max: 10, msgs: []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}}
+	msgs := []segment.Message{{TTLSeconds: 1}, {TTLSeconds: 1, Time: 1}, {}, {TTLSeconds: 1}, {}}
+	c := &candidate{max: 10, msgs: msgs}
 	assert.Equal(t, len(p.splitUnwanted(c, state.Second)), 1)
 	assert.Equal(t, len(c.msgs), 2)
 }

@@ -53,13 +53,20 @@ func (svc *Service) measureResults(items []*AckItem, fenced bool) (size int64, e
 	return size, err
 }
 
+// maxDrainingResultBytes bounds a result that a full disk accepts. The error of a failed job may take as much.
+const maxDrainingResultBytes = 4 << 10
+
 // admitResults is Engine.Admit for the results of an ack.
 func (a *ackPlan) admitResults(ctx context.Context, items []*AckItem) (release func(), err error) {
 	size, err := a.svc.measureResults(items, false)
 	if err != nil {
 		return nil, err
 	}
-	release, err = a.svc.Admit(ctx, size)
+	admit := a.svc.AdmitDraining
+	if slices.ContainsFunc(items, func(it *AckItem) bool { return len(it.Result) > maxDrainingResultBytes }) {
+		admit = a.svc.Admit
+	}
+	release, err = admit(ctx, size)
 	if err == nil {
 		a.encryptResults(items)
 	}

@@ -120,7 +120,8 @@ func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
 		v := &all[i]
 		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
 		forLaterGroups := r.scope.Group == "" && retains(p, off)
-		if v.timer != nil || v.State.Final() && !forLaterGroups {
+		isOver := v.State.Final() && !forLaterGroups
+		if v.timer != nil || isOver {
 			continue
 		}
 		key := state.NoteKey{Kind: state.NoteCancel, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}

@@ -58,7 +58,8 @@ func (r *reader) judge(g *state.Group, s subject) verdict {
 		pos, exact := delivery.PositionOf(r.Lookup, g, p)
 		job := pos.Standing(p, off)
 		removedWhileRunning := off < p.Start && job.Leased(r.Now) && !pos.Cursor.IsDone(off)
-		if r.Needs(exact) && (removedWhileRunning || pos.IsPending(g, p, off)) {
+		unfinished := removedWhileRunning || pos.IsPending(g, p, off)
+		if r.Needs(exact) && unfinished {
 			r.judgePending(&v, p, &job)
 			return v
 		}
@@ -73,7 +74,8 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 	v.Error, v.Worker = job.Error.String(), job.Worker.String()
 	progress, _ := r.State.Note(v.progressKey())
 	running := job.Leased(r.Now)
-	if job.Deliveries > 0 && (!running || progress.ID == job.Lease) { // an attempt does not inherit progress
+	ofEarlierAttempt := running && progress.ID != job.Lease
+	if job.Deliveries > 0 && !ofEarlierAttempt {
 		v.Progress = []byte(progress.Value)
 	}
 	cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset)
@@ -145,7 +147,8 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	if letter != nil {
 		r.addLetter(v, letter)
 	}
-	if p != nil && (v.State == Skipped || v.State == Expired) { // a cancel is final, however its message is passed
+	passedOver := v.State == Skipped || v.State == Expired
+	if p != nil && passedOver { // a cancel is final, however its message is passed
 		if cancel, found := r.State.CancelOf(p, g, s.At.Offset); found && cancel.Time < end.Time {
 			v.State, v.EndedAt = Cancelled, cancel.Time
 		}

@@ -49,7 +49,8 @@ func (r *reader) find(g *state.Group, ref *Ref) (v verdict) {
 	if found {
 		v = r.follow(g, s)
 	}
-	if !r.Ready || found && !v.State.Final() {
+	unfinished := found && !v.State.Final()
+	if !r.Ready || unfinished {
 		return v
 	}
 	if timers := r.timersOf(wanted); len(timers) > 0 {

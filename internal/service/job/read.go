@@ -178,7 +178,8 @@ func (r *reader) present(v *verdict) Job {
 		*value = bytes.Clone(plain) // or it would keep a whole block in memory
 	}
 	job.ID, job.Current.ID = bytes.Clone(job.ID), bytes.Clone(job.Current.ID)
-	for _, at := range [...]*int64{&job.CreatedAt, &job.StartedAt, &job.NextAttemptAt, &job.LeaseExpiresAt, &job.EndedAt} {
+	times := [...]*int64{&job.CreatedAt, &job.StartedAt, &job.NextAttemptAt, &job.LeaseExpiresAt, &job.EndedAt}
+	for _, at := range times {
 		if *at != 0 {
 			*at = r.State.Clock.Wall(*at)
 		}

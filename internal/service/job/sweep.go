@@ -106,8 +106,9 @@ func (svc *Service) needs(note *state.Note, now int64) bool {
 		groups = slices.DeleteFunc(groups, func(g *state.Group) bool { return g != named })
 	}
 	// Another group may yet register, or a seek go back.
-	mayReturn := len(groups) == 0 || now < note.Time+q.Options.ResultRetention()
-	return retains(p, note.At.Offset) && mayReturn || slices.ContainsFunc(groups, isUnfinished)
+	awaitsGroups := len(groups) == 0 || now < note.Time+q.Options.ResultRetention()
+	mayReturn := retains(p, note.At.Offset) && awaitsGroups
+	return mayReturn || slices.ContainsFunc(groups, isUnfinished)
 }
 
 // retire adds the removal of a note. The last progress of a job moves to the disk.

@@ -35,9 +35,17 @@ func byMessage(a, b *watch) bool {
 // watches holds the waits for jobs, ordered so that a change of the state finds those that it may end. Each is woken
 // once, and its request then looks the job up again.
 type watches struct {
-	messages *btree.BTreeG[*watch]
+	messages watchTree
 	timers   map[state.Key]map[*watch]bool
 	last     uint64
+}
+
+// watchTree is a *btree.BTreeG, whose methods every package that can reach the field would otherwise compile again.
+type watchTree interface {
+	Len() int
+	Set(*watch) (*watch, bool)
+	Delete(*watch) (*watch, bool)
+	Ascend(first *watch, yield func(*watch) bool)
 }
 
 func newWatches() watches {

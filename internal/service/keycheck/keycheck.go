@@ -77,13 +77,14 @@ func (s *Scan) walk() {
 		}
 		s.row(&row)
 	}
+	s.progressNotes()
 	var files []queend.FileID
 	stretches := map[queend.FileID][]stretch{}
 	for p := range s.State.Partitions.All() {
 		if s.spent() {
 			return
 		}
-		if p.Queue.Name == state.HistoryQueue {
+		if isHistory(p) {
 			continue
 		}
 		s.workerErrors(p)
@@ -99,6 +100,11 @@ func (s *Scan) walk() {
 	for _, id := range files {
 		s.read(id, stretches[id]...)
 	}
+}
+
+// isHistory reports whether a partition holds the history of the metrics, in which nothing is encrypted.
+func isHistory(p *state.Partition) bool {
+	return p.Queue.Name == state.HistoryQueue && p.Queue.ShelvesOwner() == 0
 }
 
 // stretch is the messages [from, end) of a run.

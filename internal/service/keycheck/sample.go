@@ -60,7 +60,7 @@ func (s *Scan) choosePartitions(encrypting bool) []*state.Partition {
 	oldestAt, newestAt := state.Never, int64(state.BeforeAll)
 	for p := range s.State.Partitions.AllViews() {
 		encrypts := p.Queue.Options.EncryptionEnabled || p.Queue.IsInternal()
-		if p.LocalStart() >= p.End || p.Queue.Name == state.HistoryQueue || encrypts != encrypting {
+		if p.LocalStart() >= p.End || isHistory(p) || encrypts != encrypting {
 			continue
 		}
 		all.add(p.ID)

@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/base/encryption"
+	"queend/internal/core/outcome"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/service/deadletter"
@@ -25,7 +26,7 @@ func (s *Scan) value(stored []byte, otherwise *Tally, describe func() string) {
 	}
 }
 
-// text is value for an error text, which is encrypted if it looks so.
+// text is value for a text, which is encrypted if it looks so.
 func (s *Scan) text(stored string, otherwise *Tally, describe func() string) {
 	if encryption.IsEnvelope([]byte(stored)) {
 		s.value([]byte(stored), otherwise, describe)
@@ -41,6 +42,27 @@ func (s *Scan) row(row *state.Row) {
 		s.charge(len(row.Value))
 		s.value([]byte(row.Value), &s.report.Missing, func() string { return "the key-value store" })
 	}
+}
+
+func (s *Scan) progressNotes() {
+	for note := range s.State.NotesFrom(state.NoteKey{Kind: state.NoteProgress}) {
+		if s.spent() {
+			return
+		}
+		s.charge(len(note.Value))
+		s.text(note.Value, &s.report.Doubtful, func() string { return "the progress of a job" })
+	}
+}
+
+// outcome examines a message of a shelf. It does not record who has encrypted its values.
+func (s *Scan) outcome(owner *state.Queue, m *segment.Message) {
+	entry, err := outcome.Decode(m)
+	if err != nil || owner == nil {
+		return
+	}
+	describe := func() string { return fmt.Sprintf("an outcome of a job of queue %q", owner.Name) }
+	s.text(string(entry.Value), &s.report.Doubtful, describe)
+	s.text(entry.Error, &s.report.Doubtful, describe)
 }
 
 func (s *Scan) workerErrors(p *state.Partition) {
@@ -103,6 +125,8 @@ func (s *Scan) message(p *state.Partition, m *segment.Message) {
 		if err == nil && s.State.TimerBodies[p.ID] > 0 { // a partition that no timer needs stays for a while
 			s.value(body.Payload, otherwise, describe)
 		}
+	case p.Queue.ShelvesOwner() != 0:
+		s.outcome(s.State.Queues[p.Queue.ShelvesOwner()], m)
 	case p == p.Queue.DeadLetterPartition:
 		var body deadletter.Body
 		if s.State.DeadLetters[m.ID] != nil && body.Decode(m.Payload) == nil { // so does a deleted dead letter

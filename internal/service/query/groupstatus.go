@@ -21,7 +21,7 @@ type GroupStanding struct {
 	LeaseExpires *int64 // microseconds; nil when no live lease holds the message
 	Status       MessageStatus
 	DeadLetter   queend.ID // the group's newest dead letter of the message, if Status says so
-	Job          job.Job
+	Job          *job.Job  // nil if it is unknown
 }
 
 // groupsOf fills d.Groups. letters are the dead letters of the message, the oldest first.

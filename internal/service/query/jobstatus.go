@@ -93,7 +93,7 @@ func (svc *Service) addJobs(ctx context.Context, tenant queend.ID, d *MessageDet
 }
 
 func (g *GroupStanding) take(j *job.Job) {
-	g.Job = *j
+	g.Job = j
 	if g.Status == StatusCompleted || g.Status == StatusPending {
 		g.Status, g.DeadLetter = statusOfJob(j), j.DeadLetter
 	}

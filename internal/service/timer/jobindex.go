@@ -27,9 +27,16 @@ import (
 // jobIndex finds the timers of one queue by the hashes of their jobs. The state lock guards it.
 type jobIndex struct {
 	hashes   map[string]uint64 // by the key of the timer
-	entries  btree.Set[string] // a hash followed by a key
+	entries  sortedSet         // a hash followed by a key
 	after    string            // the last key that IndexJobs has read
 	complete bool
+}
+
+// sortedSet is a *btree.Set, whose methods every package that can reach the field would otherwise compile again.
+type sortedSet interface {
+	Insert(string)
+	Delete(string)
+	Ascend(first string, yield func(string) bool)
 }
 
 var jobSeed = maphash.MakeSeed()
@@ -164,7 +171,7 @@ func (svc *Service) indexSome(queue state.QueueKey) (complete bool, err error) {
 func (svc *Service) nextToIndex(queue state.QueueKey) (x *jobIndex, timers []state.Timer) {
 	x = svc.jobs[queue]
 	if x == nil {
-		x = &jobIndex{hashes: map[string]uint64{}}
+		x = &jobIndex{hashes: map[string]uint64{}, entries: new(btree.Set[string])}
 		svc.jobs[queue] = x
 	}
 	for t := range svc.State.Timers.WithPrefix(state.Key{Tenant: queue.Tenant, Space: queue.Name}, x.after) {

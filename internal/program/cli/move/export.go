@@ -27,7 +27,9 @@ import (
 
 // exportLine is one line of an export. Kind determines which fields are set.
 type exportLine struct {
-	Kind          string          `json:"kind"` // queue, flow, flowKey, message, deadLetter, group, filteredGroup, job, kv, timer or empty
+	// Kind is queue, flow, flowKey, message, deadLetter, group, filteredGroup, job, kv, timer or empty.
+	Kind string `json:"kind"`
+
 	Queue         string          `json:"queue"`
 	Namespace     string          `json:"namespace,omitempty"`
 	Task          string          `json:"task,omitempty"`

@@ -65,7 +65,8 @@ func (e *exporter) jobs(queue string) error {
 func (e *exporter) covers(job *jobOutcome) bool {
 	inPartition := e.onlyPartition == "" || state.JobHome(job.Partition) == state.JobHome(e.onlyPartition)
 	inTime := !e.isTooNew(&client.Record{Time: job.Time})
-	return job.TimerKey != "" || inPartition && inTime
+	selected := inPartition && inTime
+	return job.TimerKey != "" || selected
 }
 
 // jobImport is the part of an importer that deals with the outcomes of jobs.
