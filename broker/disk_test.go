@@ -117,7 +117,7 @@ func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
 	used := uint64(0)
 	r := newRig(t, func(c *Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
-	r.push("a")
+	r.pushTo("q", "", "a")
 	held := r.pop(1)
 	used = 99
 	r.must(r.b.Maintain())

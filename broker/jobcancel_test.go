@@ -152,3 +152,76 @@ func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
 		watching(0)
 	})
 }
+
+func TestACancelLeavesAFinalJobAsItIsJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pushJob("mortal", func(it *PushItem) { it.Terms = shortLived })
+		r.pop(1).want("a").ack("a=completed")
+		r.runFor(11 * Second)
+		r.cancel("", "a")
+		r.cancel("", "mortal")
+		r.lastingStates("a=completed mortal=expired")
+		assert.Equal(r, r.b.engine.State.Notes.Len(), 0)
+	})
+}
+
+func TestAJobThatHasExpiredForOneGroupStaysSoWhenAnotherIsCancelledJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.popAs("h", 2).want("a b").ack("a=completed b=completed")
+		r.pushJob("mortal", func(it *PushItem) { it.Terms = shortLived })
+		r.pop(3).want("a b mortal")
+		r.runFor(11 * Second)
+		r.cancel("", "mortal")
+		r.statesFor("h", "mortal=expired")
+		r.popAs("h", 1).want("")
+		r.statesFor("h", "mortal=expired")
+	})
+}
+
+func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(1).completeWith("a", "1")
+		r.runFor(Second)
+		r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+		r.pushJob("a", inAnHour)
+		r.cancel("", "a")
+		r.lastingStates("a=cancelled")
+		assert.Equal(r, r.listed("completed"), "a")
+		assert.Equal(r, r.listed("cancelled"), "a")
+	})
+}
+
+func TestAJobThatIsDroppedAtTheDeliveryLimitIsListedJ9(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.options(func(o *Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
+		r.pop(1).want("a")
+		r.pass(61 * Second)
+		r.pop(1).want("b")
+		assert.Equal(r, r.listed("failed"), "a")
+	})
+}
+
+func TestAMoveLeavesACancelledMessageOutJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.popAs(QueueMode, 1).want("a")
+		r.cancel("", "a")
+		r.pass(61 * Second)
+		r.startMove(0)
+		r.moves("COMPLETED 1")
+		r.takesMoved("b")
+		r.statesFor(QueueMode, "a=cancelled")
+	})
+}
+
+func TestACycleMakesNoDeadLetterOfACancelledMessageJ6(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.pop(1)
+	r.cancel("", "p/a")
+	at := r.registerStream(DefaultTenant, "n", "h")
+	at.Partition = r.part("p").UUID.String()
+	ack := &CycleAck{TxnID: []byte("a"), DeadLetter: true}
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: ack}, CycleCommitted)
+	r.lastingStates("p/a=cancelled")
+	assert.Equal(t, r.deadLetters(), "")
+}

@@ -66,7 +66,7 @@ const (
 //
 // Without Concurrency, Consume pops a batch, handles it, and acks it at its end. With Concurrency it
 // pops a partition for each free place, and acks each partition as soon as it is done, in one request
-// with the others that are ready.
+// with the others that are ready. On a queue with maxRunSeconds, it pops each message when it can start.
 //
 // Consume renews its leases while handlers run, at least every 3 seconds, and so learns of cancels.
 // After a failure, a cancel or a [RetryAfter] it skips the rest of that partition's messages, which the
@@ -121,7 +121,8 @@ func (s *session) consumeInline(ctx context.Context) error {
 		_, err := s.client.AckBatch(ctx, acks)
 		return err
 	}
-	pop := Pop{Queue: s.options.Queue, Batch: cmp.Or(s.options.Batch, 20), Partitions: s.options.Partitions, Wait: pollTime}
+	batch := cmp.Or(s.options.Batch, 20)
+	pop := Pop{Queue: s.options.Queue, Batch: batch, Partitions: s.options.Partitions, Wait: pollTime}
 	for ctx.Err() == nil {
 		claimed, err := s.pop(ctx, pop)
 		if err != nil {
@@ -129,9 +130,19 @@ func (s *session) consumeInline(ctx context.Context) error {
 		}
 		if len(claimed.Messages) > 0 {
 			s.newRuns(ctx, claimed.MaxRunSeconds, claimed.Messages)[0].do(ctx)
+			pop.Batch = claimed.runLength(batch)
 		}
 	}
 	return nil
+}
+
+// runLength returns how many messages a run on the queue of a pop should have. A time limit counts from the pop, so
+// each message then needs a pop of its own.
+func (c *Claimed) runLength(wanted int) int {
+	if c.MaxRunSeconds > 0 {
+		return 1
+	}
+	return wanted
 }
 
 // pop adds the session's options to p, and repeats it until the broker responds or ctx ends. An error

@@ -64,7 +64,8 @@ func (r *run) do(ctx context.Context) {
 			continue // completing m would also complete the message that failed
 		}
 		rest = r.messages[i:]
-		if r.working.Err() != nil || r.lease.remaining() <= 0 {
+		lacksFullTime := i > 0 && !r.lease.limit.IsZero()
+		if r.working.Err() != nil || r.lease.remaining() <= 0 || lacksFullTime {
 			return
 		}
 		hand := r.take(m, acks, r.messages[i+1:])

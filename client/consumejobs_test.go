@@ -226,3 +226,25 @@ func TestAResultWaitsForRoomOnTheDisk(t *testing.T) {
 	r.equal(r.ends(jobRef("a"), JobCompleted, "1").Attempts, int64(1))
 	r.equal(r.requests("/ack"), 3)
 }
+
+func TestEachJobOfABatchHasTheWholeTimeLimit(t *testing.T) {
+	for name, options := range map[string]ConsumeOptions{
+		"inline": {}, "concurrent": {Concurrency: 1, Batch: 10}, "shared": {Queues: []string{"other"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.configure("q", map[string]any{"maxRunSeconds": 600})
+			r.push("a1 a2 a3")
+			w := r.consume(r.direct, options)
+			w.succeed(w.next("a1"), 1)
+			second := w.next("a2")
+			r.ends(orderedRef("a1"), JobCompleted, "1")
+			third, err := r.direct.Job(t.Context(), orderedRef("a3"))
+			r.ok(err)
+			r.equal(third.State != JobRunning, true)
+			w.succeed(second, 2)
+			w.succeed(w.next("a3"), 3)
+			r.equal(r.ends(orderedRef("a3"), JobCompleted, "3").RetryCount, int64(0))
+		})
+	}
+}

@@ -64,7 +64,8 @@ type poller struct {
 // waiting while it has messages. Once it has none, it waits for a single partition, and takes a place
 // when that has arrived.
 func (p *poller) poll(ctx context.Context) error {
-	perPartition := min(cmp.Or(p.options.Batch, 1), maxPopBatch)
+	wanted := min(cmp.Or(p.options.Batch, 1), maxPopBatch)
+	perPartition := wanted
 	most := min(cmp.Or(p.options.Partitions, maxPopPartitions), maxPopPartitions)
 	for idle := false; ctx.Err() == nil; {
 		taken := p.places.take(most)
@@ -82,6 +83,9 @@ func (p *poller) poll(ctx context.Context) error {
 			return err
 		}
 		idle = len(claimed.Messages) == 0
+		if !idle {
+			perPartition = claimed.runLength(wanted)
+		}
 	}
 	return nil
 }
@@ -97,10 +101,15 @@ func (p *poller) start(ctx context.Context, claimed Claimed, taken int) {
 		return
 	}
 	runs := p.newRuns(ctx, claimed.MaxRunSeconds, slices.Collect(maps.Values(parts))...)
-	for ; taken < len(runs); taken++ {
-		p.places.take(1)
-	}
-	for _, run := range runs {
+	for i, run := range runs {
+		switch {
+		case i < taken:
+		case claimed.MaxRunSeconds == 0:
+			p.places.take(1)
+		case !p.places.takeIfFree(): // the wait would count against its time limit
+			run.settle(ctx, run.handBack(run.messages, map[string]bool{}), true)
+			continue
+		}
 		p.running.Go(func() {
 			defer p.places.give(1)
 			run.do(ctx)
@@ -115,13 +124,20 @@ type places chan struct{}
 func (p places) take(most int) int {
 	p <- struct{}{}
 	for taken := 1; taken < most; taken++ {
-		select {
-		case p <- struct{}{}:
-		default:
+		if !p.takeIfFree() {
 			return taken
 		}
 	}
 	return most
+}
+
+func (p places) takeIfFree() bool {
+	select {
+	case p <- struct{}{}:
+		return true
+	default:
+		return false
+	}
 }
 
 func (p places) give(n int) {

@@ -123,6 +123,8 @@ func TestJ6_ACancelReachesTheWorkerAndNoOtherJob(t *testing.T) {
 	entries := e.get("/api/v1/audit?action=job.cancel&queue=" + arg(q)).obj(200).list("entries")
 	assert.Equal(t, len(entries), 2)
 	assert.Equal(t, entries[0].str("details", "id"), "running")
+	misspelled := e.post(jobPath(q, "other", "/cancel"), `{"group":"ltae"}`)
+	assert.Assert(t, strings.Contains(misspelled.header.Get("X-Queen-Warning"), "no consumer group of that name"))
 }
 
 func TestJ9_JobsAreListedInPagesAndCounted(t *testing.T) {

@@ -56,10 +56,12 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 	if err != nil {
 		return nil, err
 	}
+	r.Unchanged = r.DeclinesAudit()
 	all, err := r.Broker.CancelJob(ctx, scope, ref)
 	if err != nil {
 		return nil, err
 	}
+	warnOfGroup(r, all)
 	shown := slices.IndexFunc(all, func(j broker.Job) bool { return j.CancelRequested || j.State == "cancelled" })
 	out := &cancelledJob{job: jobOf(scope.Queue, &all[max(shown, 0)])}
 	for i := range all {
@@ -82,10 +84,9 @@ func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*job, e
 	return new(jobOf(scope.Queue, &found)), err
 }
 
-// auditedTarget is jobSelector.target for a change, which is recorded unless its application declines that.
+// auditedTarget is jobSelector.target for a change, which the audit trail records.
 func auditedTarget(r *httpx.Request, body *jobSelector) (broker.JobScope, broker.JobRef, error) {
 	scope, ref, err := body.target(r)
-	r.Unchanged = r.DeclinesAudit()
 	r.AuditDetails = map[string]any{"id": httpx.ShortDetail(string(ref.ID))}
 	for name, value := range map[string]string{"consumerGroup": scope.Group, "partition": ref.Partition} {
 		if value != "" {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"queend/api/internal/httpx"
@@ -48,7 +49,16 @@ func lookUp(r *httpx.Request, q broker.JobQuery) ([]broker.Job, error) {
 	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
-	return r.Broker.Jobs(ctx, q)
+	found, err := r.Broker.Jobs(ctx, q)
+	warnOfGroup(r, found)
+	return found, err
+}
+
+// warnOfGroup warns of a misspelled group, for which a job would wait for ever, and whose cancel would stop nothing.
+func warnOfGroup(r *httpx.Request, jobs []broker.Job) {
+	if slices.ContainsFunc(jobs, func(j broker.Job) bool { return j.UnknownGroup }) {
+		r.Top().Warn("group", "the queue has no consumer group of that name so far, but has others")
+	}
 }
 
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),

@@ -113,10 +113,14 @@ func (svc *Service) finishExpired(rec *state.Record, s *share, g *state.Group, m
 	edit, files := pos.EditJobs(g, p), p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
+		note, cancelled := svc.State.CancelInTime(p, g, m)
 		switch job := pos.Cursor.Jobs().At(m.Offset); {
 		case job == nil || m.Offset < p.Start:
 		case state.Expiry(m) > rec.Timestamp || job.Leased(rec.Timestamp):
 			s.expiries.note(m.Offset, state.Expiry(m))
+		case cancelled:
+			outcome.For(svc.Engine, rec, g).Add(outcome.CancelledBy(&note, p, &job.JobState))
+			edit.Finish(m.Offset, m.Offset+1)
 		case files && job.Deliveries == 0 && g.Filter != nil: // only a claim knows whether it is the group's
 		default:
 			if files && !m.Gone {

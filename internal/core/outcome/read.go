@@ -89,21 +89,23 @@ func (r *Reader) last(shelf *state.Partition, key []byte, after int64, keep func
 }
 
 // Find returns a group's newest entry of a kind for a message, which was pushed at a time, or 0 if that is not known.
-// An entry without an address counts too, because it is about a later job with the same id.
 func (r *Reader) Find(g *state.Group, kind Kind, job Job, pushed int64) Entry {
-	isAbout := func(x *Entry) bool { return x.At == job.At || x.At == Nowhere }
+	isAbout := func(x *Entry) bool { return x.At == job.At }
 	return r.last(Shelf(r.State, g, kind), job.key(), pushed-1, isAbout)
 }
 
 // endings are the kinds that say how a job has ended.
 var endings = [...]Kind{Completed, Filed, Dropped, Expired, Cancelled, Replayed}
 
-// Newest returns the last entry that ends a job with an id, whichever message that was.
-func (r *Reader) Newest(g *state.Group, job Job) (newest Entry) {
+// Newest returns the last entry that ends a job with an id, whichever message that was, if it came after a time.
+func (r *Reader) Newest(g *state.Group, job Job, after int64) (newest Entry) {
+	if r.State.ShelvesOf(g.Queue) == nil {
+		return newest
+	}
 	for _, owner := range [...]*state.Group{g, AllGroups(g.Queue)} {
 		for _, kind := range endings {
 			isOwn := func(x *Entry) bool { return x.Group == owner.ID }
-			newest = later(newest, r.last(Shelf(r.State, owner, kind), job.key(), 0, isOwn))
+			newest = later(newest, r.last(Shelf(r.State, owner, kind), job.key(), after, isOwn))
 		}
 	}
 	return newest
@@ -152,7 +154,11 @@ func (r *Reader) rangeOf(g *state.Group, at state.Address) (last Entry) {
 	}
 	shelf := shelfOf(r.State, g, rangeShelf)
 	covers := func(x *Entry) bool { return x.Group == g.ID && x.At.Offset <= at.Offset && at.Offset < x.End }
-	for level := range levels {
+	highest := levels - 1
+	if p := r.State.Partitions.Peek(at.Partition); p != nil {
+		highest = levelOf(max(p.End, 1))
+	}
+	for level := range highest + 1 {
 		last = later(last, r.last(shelf, blockKey(at.Partition, at.Offset, level), 0, covers))
 	}
 	return last

@@ -74,7 +74,7 @@ func (w Writer) AddPending(kind Kind, p *state.Partition, pos delivery.Position,
 // later ones pending.
 func (w Writer) AddMove(p *state.Partition, pos delivery.Position, target queend.Offset) {
 	w.AddPending(Skipped, p, pos, 0, target)
-	w.AddRange(Reopened, p.ID, target, pos.DoneEnd())
+	w.AddRange(Reopened, p.ID, target, min(pos.DoneEnd(), p.End))
 }
 
 // Doubt notes that the outcome of a message without an entry can no longer be derived, if it was pushed until now.

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"cmp"
+	"slices"
 
 	"queend"
 	"queend/internal/core/delivery"
@@ -16,6 +17,11 @@ import (
 // isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
 func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
 	return state.Expiry(m) <= now || p.svc.State.IsCancelled(c.partition, c.group, m.Offset)
+}
+
+func (p *popPlan) isCancelledInTime(c *candidate, m *segment.Message) bool {
+	_, found := p.svc.State.CancelInTime(c.partition, c.group, m)
+	return found
 }
 
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
@@ -56,11 +62,24 @@ func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal 
 // them.
 func (a *ackPlan) keepLateCancels(target *ackTarget) {
 	before := cmp.Or(target.before, &state.Cursor{Committed: queend.NoOffset})
-	end := delivery.Position{Cursor: target.cursor, Committed: target.cursor.Committed}.DoneEnd()
-	for note := range a.svc.State.Cancels(target.Partition, target.Group, before.Committed+1, end) {
-		off := note.At.Offset
-		job := target.standing(off)
-		if target.cursor.IsDone(off) && !before.IsDone(off) && !job.Leased(a.rec.Timestamp) {
+	old := before.Marks()
+	passed := state.DoneRange{First: before.Committed + 1, Last: target.cursor.Committed}
+	for _, done := range slices.Concat([]state.DoneRange{passed}, target.cursor.Marks().DoneFrom(0)) {
+		// Ranges that were done before are left out, because they may have any number of notes.
+		for from := old.Next(done.First); from <= done.Last; {
+			end := done.Last + 1
+			if later := old.DoneFrom(from); len(later) > 0 {
+				end = min(end, later[0].First)
+			}
+			a.keepCancelsIn(target, from, end)
+			from = old.Next(end)
+		}
+	}
+}
+
+func (a *ackPlan) keepCancelsIn(target *ackTarget, from, end queend.Offset) {
+	for note := range a.svc.State.Cancels(target.Partition, target.Group, from, end) {
+		if job := target.standing(note.At.Offset); !job.Leased(a.rec.Timestamp) {
 			target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
 		}
 	}

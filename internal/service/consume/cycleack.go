@@ -6,6 +6,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
+	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/core/traffic"
 	"queend/internal/service/deadletter"
@@ -154,7 +155,7 @@ func (x *cyclePlan) fence(cur *state.Cursor) error {
 	return nil
 }
 
-// fileMessage makes a message a dead letter, whatever the queue's options (ST40).
+// fileMessage makes a message a dead letter, whatever the queue's options (ST40), unless it is cancelled.
 func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	if target.cursor.IsDone(at) {
 		return rollback(errPassed) // a repeat must not file it twice
@@ -171,7 +172,13 @@ func (x *cyclePlan) fileMessage(target *ackTarget, at queend.Offset) error {
 	}
 	next.Inflight.Retry = 0
 	target.cursor = x.cursorAfter(next, at, false)
-	target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}
+	note, cancelled := x.acks.svc.State.CancelOf(x.source, target.Group, at)
+	job := target.standing(at)
+	if !cancelled {
+		target.deadLetters = []deadletter.Entry{{Failure: failure, Message: m}}
+	} else if job.Leased(x.acks.rec.Timestamp) { // otherwise keepLateCancels adds it
+		target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, x.source, &job))
+	}
 	target.done, target.traffic = 1, traffic.Traffic{AckRequests: 1, AckFailed: 1}
 	return nil
 }

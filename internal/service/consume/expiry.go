@@ -44,7 +44,9 @@ func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Mes
 	var expired []segment.Message
 	for i := range unwanted {
 		p.examine(&unwanted[i])
-		if !p.passIfCancelled(rec, c, unwanted[i].Offset) {
+		if p.isCancelledInTime(c, &unwanted[i]) {
+			p.passIfCancelled(rec, c, unwanted[i].Offset)
+		} else {
 			expired = append(expired, unwanted[i])
 		}
 	}

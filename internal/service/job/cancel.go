@@ -118,12 +118,10 @@ func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
 	noted := map[state.NoteKey]bool{}
 	for i := range all {
 		v := &all[i]
-		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
-		forLaterGroups := r.scope.Group == "" && retains(p, off)
-		isOver := v.State.Final() && !forLaterGroups
-		if v.timer != nil || isOver {
+		if v.timer != nil || v.State.Final() {
 			continue
 		}
+		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
 		key := state.NoteKey{Kind: state.NoteCancel, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}
 		note, exists := r.State.Note(key)
 		if !exists {

@@ -98,6 +98,8 @@ type Job struct {
 	Group string
 	State State // "" if there is no such job
 
+	UnknownGroup bool // the queue has groups, but not this one
+
 	// Its message, or that of its last replay. Offset is queend.NoOffset if none is retained.
 	Current       Ref
 	PartitionUUID queend.ID

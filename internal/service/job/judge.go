@@ -44,7 +44,7 @@ func (r *reader) judge(g *state.Group, s subject) verdict {
 	first := r.First(g, s.Job)
 	v := verdict{group: g, subject: s, Job: Job{
 		Ref: Ref{first.Home, first.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name,
-		Offset: queend.NoOffset, CreatedAt: s.pushed,
+		Offset: queend.NoOffset, CreatedAt: s.pushed, UnknownGroup: isUnknown(g),
 	}}
 	p, off := r.State.Partitions.Peek(s.At.Partition), s.At.Offset
 	if retains(p, off) {
@@ -79,22 +79,24 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 		v.Progress = []byte(progress.Value)
 	}
 	cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset)
-	switch {
-	case running:
+	if running {
 		v.State, v.LeaseExpiresAt, v.CancelRequested, v.changes = Running, job.Until, cancelled, job.Until
 		return
-	case cancelled:
-		v.State, v.EndedAt = Cancelled, cancel.Time
-		return
 	}
+	expiry := state.Never
 	if p.ExpiresFrom(v.Offset) {
 		m, _ := r.message(p, v.Offset)
-		if expiry := state.Expiry(&m); expiry <= r.Now {
-			v.State, v.EndedAt = Expired, expiry
-			return
-		} else if expiry != state.Never {
-			v.changes = expiry
-		}
+		expiry = state.Expiry(&m)
+	}
+	switch {
+	case cancelled && cancel.Time < expiry:
+		v.State, v.EndedAt = Cancelled, cancel.Time
+		return
+	case expiry <= r.Now:
+		v.State, v.EndedAt = Expired, expiry
+		return
+	case expiry != state.Never:
+		v.changes = expiry
 	}
 	v.State = stageOf(job, r.Now)
 	due := max(job.Until, v.CreatedAt+p.Queue.Options.DelayedProcessing*state.Second)
@@ -147,7 +149,8 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	if letter != nil {
 		r.addLetter(v, letter)
 	}
-	passedOver := v.State == Skipped || v.State == Expired
+	expiredInRange := v.State == Expired && end.End != 0
+	passedOver := v.State == Skipped || expiredInRange
 	if p != nil && passedOver { // a cancel is final, however its message is passed
 		if cancel, found := r.State.CancelOf(p, g, s.At.Offset); found && cancel.Time < end.Time {
 			v.State, v.EndedAt = Cancelled, cancel.Time
@@ -213,6 +216,7 @@ func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
 	v := verdict{group: g, timer: t, Job: Job{
 		Ref: ref, Current: ref, Group: g.Name, State: Scheduled, Offset: queend.NoOffset, Timer: t.Name,
 		Error: t.LastError, CreatedAt: t.Created, NextAttemptAt: t.FiresAt(r.State.Clock.Offset()),
+		UnknownGroup: isUnknown(g),
 	}}
 	if r.payloads {
 		v.Payload = timer.PayloadOf(&t.Message)

@@ -56,6 +56,10 @@ func (r *reader) find(g *state.Group, ref *Ref) (v verdict) {
 	if timers := r.timersOf(wanted); len(timers) > 0 {
 		return r.judgeTimer(g, &timers[0])
 	}
+	if found && r.Ready && r.endedAsTimer(g, wanted, s.pushed) {
+		wanted.At = outcome.Nowhere
+		return r.follow(g, r.subjectOf(wanted))
+	}
 	if found || !r.Ready {
 		return v
 	}
@@ -67,6 +71,12 @@ func (r *reader) find(g *state.Group, ref *Ref) (v verdict) {
 		return r.follow(g, s)
 	}
 	return verdict{Job: Job{Ref: Ref{name, ref.ID}, Group: g.Name, Offset: queend.NoOffset}}
+}
+
+// endedAsTimer reports whether the last job with an id has ended after a time without having become a message.
+func (r *reader) endedAsTimer(g *state.Group, wanted outcome.Job, after int64) bool {
+	last := r.Newest(g, wanted, after)
+	return last.At == outcome.Nowhere && last.Time > after
 }
 
 func (r *reader) homes(name string, txn []byte) []*state.Partition {
@@ -106,7 +116,7 @@ func (r *reader) removedMessage(g *state.Group, homes []*state.Partition, wanted
 	if r.queue == nil {
 		return s, false
 	}
-	last := r.Newest(g, wanted)
+	last := r.Newest(g, wanted, 0)
 	if last.Kind == outcome.Unknown {
 		last.At = outcome.Nowhere
 	}

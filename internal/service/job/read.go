@@ -139,6 +139,9 @@ func (r *reader) groups() []*state.Group {
 	return []*state.Group{cmp.Or(q.Groups[name], standIn)}
 }
 
+// isUnknown reports whether a group is a stand-in beside registered ones, so that its name may be a mistake.
+func isUnknown(g *state.Group) bool { return g.ID == 0 && len(g.Queue.Groups) > 0 }
+
 // listedGroups is how many groups a refusal names.
 const listedGroups = 10
 

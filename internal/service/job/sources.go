@@ -25,7 +25,7 @@ var sourcesOf = map[State][]source{
 	Running:   {messages(nextInStage)},
 	Retrying:  {messages(nextInStage)},
 	Completed: {shelf{kind: outcome.Completed}, messages(previousPassed)},
-	Failed:    {letters{}, shelf{kind: outcome.Dropped}},
+	Failed:    {letters{}, shelf{kind: outcome.Dropped}, messages(previousInRange)},
 	Expired:   {shelf{kind: outcome.Expired}, messages(nextMortal), messages(previousMortal)},
 	Cancelled: {shelf{kind: outcome.Cancelled}, shelf{outcome.Cancelled, true}, messages(nextCancelled)},
 	Skipped:   {messages(previousPassed)},
@@ -207,7 +207,15 @@ func previousPassed(_ *lister, at cursor, off queend.Offset) (met, next queend.O
 
 // previousMortal is previousPassed for the messages that may have expired within a range.
 func previousMortal(l *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
-	if !at.partition.ExpiresFrom(at.partition.Start) || !outcome.HasRanges(l.State, at.group) {
+	if !at.partition.ExpiresFrom(at.partition.Start) {
+		return queend.NoOffset, unbegun
+	}
+	return previousInRange(l, at, off)
+}
+
+// previousInRange is previousPassed for the messages that may share one outcome with others.
+func previousInRange(l *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
+	if !outcome.HasRanges(l.State, at.group) {
 		return queend.NoOffset, unbegun
 	}
 	return previousPassed(l, at, off)

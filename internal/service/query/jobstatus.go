@@ -41,6 +41,11 @@ var statusOrder = []MessageStatus{
 	MessageStatus(job.Failed), MessageStatus(job.Expired), MessageStatus(job.Cancelled), StatusCompleted,
 }
 
+// isFromCursors reports whether the status of a message is one that its jobs may correct.
+func (m *Message) isFromCursors() bool {
+	return m.Status == StatusCompleted || m.Status == StatusPending
+}
+
 // correct gives a message the status of its jobs. As in statusOf, queue mode decides if it reads the queue.
 func (m *Message) correct(jobs []job.Job) {
 	rank := len(statusOrder)
@@ -52,8 +57,7 @@ func (m *Message) correct(jobs []job.Job) {
 		}
 		rank = min(rank, slices.Index(statusOrder, status))
 	}
-	fromCursors := m.Status == StatusCompleted || m.Status == StatusPending
-	if fromCursors && rank < len(statusOrder) {
+	if m.isFromCursors() && rank < len(statusOrder) {
 		m.Status = statusOrder[rank]
 	}
 }
@@ -62,7 +66,7 @@ func (m *Message) correct(jobs []job.Job) {
 func (svc *Service) correctAll(ctx context.Context, tenant queend.ID, group string, page []Message) error {
 	for i := range page {
 		m := &page[i]
-		if !m.mayBeUnusual {
+		if !m.mayBeUnusual || !m.isFromCursors() {
 			continue
 		}
 		scope := job.Scope{Tenant: tenant, Queue: m.Queue, Group: group}

@@ -134,6 +134,13 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
+	if note, cancelled := svc.State.CancelInTime(from.partition, from.group, m); cancelled {
+		rec, job := svc.Begin(), from.Standing(from.partition, m.Offset)
+		outcome.For(svc.Engine, rec, from.group).Add(outcome.CancelledBy(&note, from.partition, &job))
+		from.pass(rec, m)
+		svc.Commit(rec)
+		return "", false
+	}
 	if state.Expiry(m) <= svc.Now() {
 		r.expire(from, m)
 		return "", false
