@@ -121,6 +121,7 @@ func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
 	held := r.pop(1)
 	used = 99
 	r.must(r.b.Maintain())
+	r.must(errorOfRead(held.report("a", "1")))
 	items := ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), "a=completed")
 	items[0].Result = []byte(strings.Repeat("1", 4<<10+1))
 	r.wantCode(errorOfRead(r.ackEitherWay(held.Group, items)), CodeStorageFull)

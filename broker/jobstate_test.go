@@ -284,3 +284,13 @@ func TestEachJobIsListedAndCountedInItsStateJ9(t *testing.T) {
 		r.reopen()
 	}
 }
+
+func TestAReplayedJobTakesProgressUnderItsFirstIDJ4(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(2).ack("a=completed b=dlq")
+		r.retryJob("b")
+		_, err := r.pop(1).report("b", "50")
+		r.must(err)
+		assert.Equal(r, string(r.job("b").Progress), "50")
+	})
+}

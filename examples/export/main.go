@@ -17,7 +17,7 @@ import (
 	"queend/client"
 )
 
-const queue = "downloads"
+const queue, group = "downloads", "exporter"
 
 func main() {
 	if len(os.Args) < 3 {
@@ -34,7 +34,8 @@ func main() {
 	}
 	server := http.Server{Addr: os.Args[1], Handler: routes(c), ReadHeaderTimeout: 10 * time.Second}
 	go func() { log.Fatal(server.ListenAndServe()) }()
-	if err := c.Consume(ctx, client.ConsumeOptions{Queue: queue, Concurrency: 8}, export); err != nil {
+	options := client.ConsumeOptions{Queue: queue, Group: group, Mode: "all", Concurrency: 8}
+	if err := c.Consume(ctx, options, export); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -77,11 +78,11 @@ func routes(c *client.Client) http.Handler {
 		respond(w, client.Job{ID: item.TransactionID, State: client.JobWaiting}, err)
 	})
 	mux.HandleFunc("GET /exports/{id}", func(w http.ResponseWriter, r *http.Request) {
-		job, err := c.Job(r.Context(), client.JobRef{Queue: queue, ID: r.PathValue("id")})
+		job, err := c.Job(r.Context(), client.JobRef{Queue: queue, Group: group, ID: r.PathValue("id")})
 		respond(w, job, err)
 	})
 	mux.HandleFunc("DELETE /exports/{id}", func(w http.ResponseWriter, r *http.Request) {
-		job, err := c.CancelJob(r.Context(), client.JobRef{Queue: queue, ID: r.PathValue("id")})
+		job, err := c.CancelJob(r.Context(), client.JobRef{Queue: queue, Group: group, ID: r.PathValue("id")})
 		respond(w, job, err)
 	})
 	return mux
@@ -93,7 +94,7 @@ func export(ctx context.Context, m client.Message) error {
 			return err
 		}
 		if err := client.SetProgress(ctx, map[string]int{"percent": percent}); err != nil {
-			return err
+			log.Print(err) // no reason to fail the job
 		}
 	}
 	return client.SetResult(ctx, map[string]string{"url": "/files/" + m.TransactionID + ".csv"})

@@ -33,7 +33,7 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 		return false, badRequest("progress has %d bytes, and may have at most %d",
 			len(report.Progress), MaxProgressBytes)
 	}
-	if err := cmp.Or(svc.RequireFormat(state.FormatJobs), svc.DiskRefusal()); err != nil {
+	if err := svc.RequireFormat(state.FormatJobs); err != nil {
 		return false, err
 	}
 	r := svc.newReader(ctx, report.Scope)
@@ -49,10 +49,14 @@ func (svc *Service) SetProgress(ctx context.Context, report Report) (cancelled b
 type heldJob struct {
 	delivery.GroupPartition
 	offset queend.Offset
+	txn    []byte
 }
 
 func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, err error) {
-	held := r.findHeld(&report.Ref, lease)
+	held := r.findHeld(&report.Ref, lease, false)
+	if len(held) == 0 && r.Ready {
+		held = r.findHeld(&report.Ref, lease, true)
+	}
 	switch {
 	case !r.Ready:
 		return false, nil
@@ -63,7 +67,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		return false, badRequest("the lease holds %.200q in several partitions, so partition must name one", report.ID)
 	}
 	p, g, off := held[0].Partition, held[0].Group, held[0].offset
-	note := state.Note{TxnID: string(report.ID), ID: lease, NoteKey: state.NoteKey{
+	note := state.Note{TxnID: string(held[0].txn), ID: lease, NoteKey: state.NoteKey{
 		Kind: state.NoteProgress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
 	}}
 	if _, exists := r.State.Note(note.NoteKey); !exists {
@@ -82,16 +86,24 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 	return r.State.IsCancelled(p, g, off), nil
 }
 
-// findHeld returns the first message with an id that a lease holds in each partition of the scope.
-func (r *reader) findHeld(ref *Ref, lease queend.ID) (held []heldJob) {
+// findHeld returns the first message with an id that a lease holds in each partition of the scope, or the last replay
+// of that id.
+func (r *reader) findHeld(ref *Ref, lease queend.ID, replayed bool) (held []heldJob) {
 	for _, at := range r.svc.delivery.LeasedBy(lease) {
 		inGroup := r.scope.Group == "" || r.scope.Group == at.Group.Name
 		inPartition := ref.Partition == "" || state.JobHome(ref.Partition) == state.JobHome(at.Partition.Name)
 		if at.Partition.Queue != r.queue || !inGroup || !inPartition {
 			continue
 		}
-		if off, found := r.findLeased(at, lease, ref.ID); found {
-			held = append(held, heldJob{at, off})
+		txn := ref.ID
+		if replayed {
+			txn = r.find(at.Group, &Ref{state.JobHome(at.Partition.Name), ref.ID}).Current.ID
+		}
+		if len(txn) == 0 {
+			continue
+		}
+		if off, found := r.findLeased(at, lease, txn); found {
+			held = append(held, heldJob{at, off, txn})
 		}
 	}
 	return held

@@ -71,7 +71,7 @@ func (r *reader) revive(v *verdict, ref *Ref, producer *string) error {
 	case v.State == Failed:
 		return conflict("the job has failed, but has no dead letter to replay")
 	}
-	return conflict("the job is %s; only one that is scheduled, retrying or failed can be retried", v.State)
+	return conflict("the job is %s; only one that is scheduled, retrying or a dead letter can be retried", v.State)
 }
 
 // ignoreGone drops the refusal that follows if another request was first. The response shows what that has done.
