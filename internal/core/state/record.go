@@ -27,7 +27,8 @@ type Record struct {
 	ShelfSlots                 map[queend.QueueID]*ShelfSlots
 	Drains                     bool // it completes a leased message while the memory is full (A20)
 
-	head [timestampBytes]byte // the buffer of Encoder until the first event
+	needsCounted bool                 // see movesGroup
+	head         [timestampBytes]byte // the buffer of Encoder until the first event
 }
 
 const timestampBytes = 8
@@ -52,6 +53,7 @@ func (r *Record) Add(ev Event) {
 	start := r.Size()
 	ev.encode(&r.Encoder)
 	r.Format = max(r.Format, formatOf(r.Encoder.Buf[start], ev))
+	r.needsCounted = r.needsCounted || movesGroup(r.Encoder.Buf[start])
 }
 
 // CursorBytes is the usual size of a CursorSet, erring high.
@@ -61,7 +63,7 @@ const CursorBytes = 96
 func (r *Record) AddCursor(partition queend.PartitionID, cur *Cursor) {
 	ev := CursorSet{partition, *cur}
 	ev.encode(&r.Encoder)
-	r.Format = max(r.Format, cur.format())
+	r.Format, r.needsCounted = max(r.Format, cur.format()), true
 }
 
 // AddMessage adds an event that appends one message to a partition.
@@ -73,9 +75,10 @@ func (r *Record) AddMessage(partition queend.PartitionID, at queend.Offset, m *s
 	}
 }
 
-// AddTotals encodes Totals into the record, unless they are zero. keepsOutcomes is for State.OutcomesSince.
+// AddTotals encodes Totals into the record, if they are not zero or State.OutcomesSince needs them.
 func (r *Record) AddTotals(keepsOutcomes bool) {
-	if r.Totals != (Totals{}) {
+	showsProgram := keepsOutcomes && r.needsCounted
+	if showsProgram || r.Totals != (Totals{}) {
 		(&Counted{r.Totals, keepsOutcomes}).encode(&r.Encoder) // Add would allocate the event
 	}
 }
@@ -188,9 +191,15 @@ func (s *State) ReserveGroup(rec *Record) queend.GroupID {
 // tails point into it.
 func (s *State) ApplyRecord(raw []byte) {
 	timestamp := int64(binary.LittleEndian.Uint64(raw))
-	if _, err := decodeRecord(raw, func(_ byte, ev Event, _ int) { ev.apply(s, timestamp) }); err != nil {
+	var author authorship
+	_, err := decodeRecord(raw, func(kind byte, ev Event, _ int) {
+		author.note(kind)
+		ev.apply(s, timestamp)
+	})
+	if err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
+	author.apply(s)
 	s.LastTimestamp = max(s.LastTimestamp, timestamp)
 }
 
@@ -199,8 +208,10 @@ func (s *State) ApplyRecord(raw []byte) {
 func (s *State) Replay(raw []byte) error {
 	timestamp, err := RecordTimestamp(raw)
 	var gap error
+	var author authorship
 	if err == nil {
 		_, err = decodeRecord(raw, func(kind byte, ev Event, _ int) {
+			author.note(kind)
 			gap = cmp.Or(gap, s.follows(ev))
 			s.ReplayedFormat = max(s.ReplayedFormat, formatOf(kind, ev))
 			ev.apply(s, timestamp)
@@ -208,6 +219,7 @@ func (s *State) Replay(raw []byte) error {
 	}
 	if err = cmp.Or(err, gap); err == nil {
 		s.LastTimestamp = max(s.LastTimestamp, timestamp)
+		author.apply(s)
 		s.packDuringReplay()
 	}
 	return err

@@ -90,6 +90,25 @@ func (v *Counted) apply(s *State, timestamp int64) {
 	}
 }
 
+// movesGroup reports whether an event of a release can make a group pass messages. A release counts no seek or skip, so
+// later versions add a Counted to every record with such an event, even an empty one.
+func movesGroup(kind byte) bool {
+	return kind == kindCursorSet || kind == kindCursorGone || kind == kindGroupSet || kind == kindGroupFiltered
+}
+
+// authorship recognizes a record of a release by the lack of that Counted.
+type authorship struct{ movesGroup, counted bool }
+
+func (a *authorship) note(kind byte) {
+	a.movesGroup, a.counted = a.movesGroup || movesGroup(kind), a.counted || kind == kindCounted
+}
+
+func (a *authorship) apply(s *State) {
+	if a.movesGroup && !a.counted {
+		s.OutcomesSince = 0
+	}
+}
+
 func (s *State) snapshotTotals(e *codec.Encoder) {
 	numbers := s.Totals.numbers()
 	numbers[releasedTotals] = uint64(s.OutcomesSince)
