@@ -113,7 +113,7 @@ func (svc *Service) finishExpired(rec *state.Record, s *share, g *state.Group, m
 	edit, files := pos.EditJobs(g, p), p.Queue.Options.FileExpired
 	for i := range messages {
 		m := &messages[i]
-		note, cancelled := svc.State.CancelInTime(p, g, m)
+		note, cancelled := svc.State.CancelOf(p, g, m.Offset)
 		switch job := pos.Cursor.Jobs().At(m.Offset); {
 		case job == nil || m.Offset < p.Start:
 		case state.Expiry(m) > rec.Timestamp || job.Leased(rec.Timestamp):

@@ -45,11 +45,12 @@ var shelves = [...]string{
 	Replayed: state.LinkShelf, Progress: "progress",
 }
 
-// The other shelves. Of the last three only the time of the newest entry matters.
+// The other shelves. Of all but the first only the time of the newest entry matters.
 const (
 	rangeShelf    = "ranges"
 	doubtShelf    = "doubts"
 	positionShelf = "positions"
+	leapShelf     = "leaps"
 	raiseShelf    = "raises"
 )
 

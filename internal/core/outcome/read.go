@@ -183,7 +183,7 @@ func (r *Reader) Vouches(g *state.Group, pushed int64) bool {
 	all := AllGroups(g.Queue)
 	positioned := r.lastMark(g, positionShelf)
 	nearPosition := positioned != 0 && pushed <= positioned+positionPeriod
-	if nearPosition || pushed <= r.lastMark(g, doubtShelf) {
+	if nearPosition || pushed <= r.lastMark(g, doubtShelf) || r.lastMark(g, leapShelf) >= max(g.Created, 1) {
 		return false
 	}
 	if pushed > max(r.Now-g.Queue.Options.ResultRetention(), r.lastMark(all, raiseShelf)) {
@@ -197,6 +197,11 @@ func (r *Reader) Vouches(g *state.Group, pushed int64) bool {
 		}
 	}
 	return pushed > r.trimmedUntil(shelfOf(r.State, g, rangeShelf))
+}
+
+// WasDoubted reports whether a group has had a Doubt of any kind.
+func (r *Reader) WasDoubted(g *state.Group) bool {
+	return max(r.lastMark(g, doubtShelf), r.lastMark(g, positionShelf)) != 0
 }
 
 func (r *Reader) lastMark(g *state.Group, content string) int64 {

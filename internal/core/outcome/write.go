@@ -55,8 +55,10 @@ func (w Writer) AddRange(kind Kind, p queend.PartitionID, from, end queend.Offse
 // maxPendingRanges bounds the ranges that one call of AddPending tells apart.
 const maxPendingRanges = state.MaxDoneRanges + 1
 
-// AddPending is AddRange for those messages in [from, end) that are pending at a position.
+// AddPending is AddRange for those messages in [from, end) that are pending at a position. Those that are
+// cancelled stay so.
 func (w Writer) AddPending(kind Kind, p *state.Partition, pos delivery.Position, from, end queend.Offset) {
+	w.AddCancelled(p, pos, from, end)
 	for range maxPendingRanges {
 		first, after := pos.NextPending(w.group, p, from)
 		if first >= min(after, end) {
@@ -68,6 +70,16 @@ func (w Writer) AddPending(kind Kind, p *state.Partition, pos delivery.Position,
 	touched := min(max(from, pos.DoneEnd()), end)
 	w.AddRange(Unknown, p.ID, from, touched)
 	w.AddRange(kind, p.ID, touched, end)
+}
+
+// AddCancelled adds the outcomes of the cancelled messages in [from, end) that are pending at a position. They outrank
+// a range in the same record.
+func (w Writer) AddCancelled(p *state.Partition, pos delivery.Position, from, end queend.Offset) {
+	for note := range w.engine.State.Cancels(p, w.group, max(from, pos.Next), end) {
+		if off := note.At.Offset; pos.IsPending(w.group, p, off) {
+			w.Add(CancelledBy(&note, p, new(pos.Standing(p, off))))
+		}
+	}
 }
 
 // AddMove adds the outcomes of setting a cursor to a target, which passes the pending messages before it and makes all
@@ -91,6 +103,13 @@ func (w Writer) DoubtPosition() {
 	isPlanned := slots != nil && slots.Next[state.ShelfName(positionShelf, w.group.Name)] != nil
 	if !isRecent && !isPlanned {
 		w.mark(positionShelf)
+	}
+}
+
+// DoubtForever is Doubt for a position beyond the end of a partition, which passes messages whenever they are pushed.
+func (w Writer) DoubtForever() {
+	if shelf := shelfOf(w.engine.State, w.group, leapShelf); shelf == nil || shelf.LastPush < w.group.Created {
+		w.mark(leapShelf)
 	}
 }
 

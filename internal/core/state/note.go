@@ -6,7 +6,6 @@ import (
 
 	"queend"
 	"queend/internal/base/codec"
-	"queend/segment"
 )
 
 // NoteKind says what a Note is about. Its values are on disk.
@@ -210,10 +209,4 @@ func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n Note, fou
 func (s *State) IsCancelled(p *Partition, g *Group, off queend.Offset) bool {
 	_, found := s.CancelOf(p, g, off)
 	return found
-}
-
-// CancelInTime is CancelOf for a message that stays expired if that came first.
-func (s *State) CancelInTime(p *Partition, g *Group, m *segment.Message) (n Note, found bool) {
-	n, found = s.CancelOf(p, g, m.Offset)
-	return n, found && n.Time < Expiry(m)
 }

@@ -186,10 +186,13 @@ func (x *skipper) commit(g *state.Group, p *state.Partition, pos delivery.Positi
 		entry.Retries, entry.Attempts, entry.LastError = f.Retry, f.Attempts, cur.LastError(entry.At)
 		f.ResetAttempts() // the rest of the batch was not to blame, as after a dead letter (R26)
 	}
-	if x.req.DeadLetter {
+	switch outcomes := outcome.For(x.svc.Engine, rec, g); {
+	case x.svc.State.IsCancelled(p, g, entry.At): // it leaves no dead letter (J6)
+		outcomes.AddCancelled(p, pos, entry.At, entry.At+1)
+	case x.req.DeadLetter:
 		x.result.DeadLetter = x.svc.deadLetters.File(rec, g.Name, p, entry)
-	} else {
-		outcome.For(x.svc.Engine, rec, g).AddRange(outcome.Skipped, p.ID, entry.At, entry.At+1)
+	default:
+		outcomes.AddRange(outcome.Skipped, p.ID, entry.At, entry.At+1)
 	}
 	state.PassOne(rec, p, g, cur, entry.At)
 	x.svc.Commit(rec)

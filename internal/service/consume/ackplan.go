@@ -345,7 +345,8 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		switch r, at := &out.results[i], s.items[i].at; {
 		case r.Dropped:
 			a.keepDropped(target, at, e.item)
-		case e.item.hasResult() && r.Success && !r.Noop && !r.DLQ && out.cursor.IsDone(at):
+		case !e.item.hasResult() || !r.Success || r.Noop || r.DLQ:
+		case out.cursor.IsDone(at) && new(target.standing(at)).Leased(a.rec.Timestamp): // an ack may name a removed one
 			a.keepResult(target, at, e.item)
 		}
 	}

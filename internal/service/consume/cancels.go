@@ -19,11 +19,6 @@ func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
 	return state.Expiry(m) <= now || p.svc.State.IsCancelled(c.partition, c.group, m.Offset)
 }
 
-func (p *popPlan) isCancelledInTime(c *candidate, m *segment.Message) bool {
-	_, found := p.svc.State.CancelInTime(c.partition, c.group, m)
-	return found
-}
-
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
 func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
 	note, found := p.svc.State.CancelOf(c.partition, c.group, off)

@@ -44,9 +44,7 @@ func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Mes
 	var expired []segment.Message
 	for i := range unwanted {
 		p.examine(&unwanted[i])
-		if p.isCancelledInTime(c, &unwanted[i]) {
-			p.passIfCancelled(rec, c, unwanted[i].Offset)
-		} else {
+		if !p.passIfCancelled(rec, c, unwanted[i].Offset) {
 			expired = append(expired, unwanted[i])
 		}
 	}

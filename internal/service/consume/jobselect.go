@@ -224,7 +224,7 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	s.bytes -= int64(len(m.Payload))
 	s.met[s.source]++
 	switch {
-	case s.hasCancels && s.p.isCancelledInTime(c, m):
+	case s.hasCancels && s.p.svc.State.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
 	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
 		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true

@@ -94,14 +94,21 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 		return
 	}
 	q := cmp.Or(x.svc.State.Queues[group.queue], &state.Queue{ID: group.queue})
-	outcomes := outcome.For(x.svc.Engine, x.rec, &state.Group{ID: at.group, Name: group.name, Queue: q})
+	planned := &state.Group{ID: at.group, Name: group.name, Queue: q, Created: x.rec.Timestamp}
+	outcomes := outcome.For(x.svc.Engine, x.rec, cmp.Or(x.svc.State.Groups[at.group], planned))
 	outcomes.DoubtPosition()
 	p := cmp.Or(x.svc.State.Partitions.Get(at.partition), &state.Partition{})
 	if cur := p.Cursors.Find(at.group); cur != nil {
 		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
 		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
 	}
-	outcomes.AddRange(outcome.Unknown, at.partition, p.End, next)
+	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p, g) {
+		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
+		outcomes.AddCancelled(p, before, 0, next)
+	}
+	if next > p.End {
+		outcomes.DoubtForever()
+	}
 }
 
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).

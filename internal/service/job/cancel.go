@@ -66,6 +66,9 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	all := r.findForAll(ref)
 	wanted := outcome.Job{Home: state.JobHome(cmp.Or(ref.Partition, state.DefaultPartition)), ID: ref.ID}
 	timers := r.timersOf(wanted)
+	for i := range all {
+		r.hasExpired(all[i].subject.At) // which may need the disk
+	}
 	switch {
 	case !r.Ready:
 		return false, nil
@@ -123,6 +126,9 @@ func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
 		}
 		p, off := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset
 		key := state.NoteKey{Kind: state.NoteCancel, Queue: r.queue.ID, At: v.subject.At, Group: r.scope.Group}
+		if r.hasExpired(v.subject.At) { // that is final for every group that is not running it
+			key.Group = v.Group
+		}
 		note, exists := r.State.Note(key)
 		if !exists {
 			note = state.Note{NoteKey: key, Time: rec.Timestamp, TxnID: string(v.subject.ID)}
@@ -139,6 +145,15 @@ func (r *reader) cancelMessages(rec *state.Record, all []verdict) {
 	if r.scope.Group == "" && len(noted) > 0 {
 		r.svc.Watches.GroupsChanged(r.queue) // some may wait for a group that is not registered
 	}
+}
+
+func (r *reader) hasExpired(at state.Address) bool {
+	p := r.State.Partitions.Peek(at.Partition)
+	if !retains(p, at.Offset) || !p.ExpiresFrom(at.Offset) {
+		return false
+	}
+	m, found := r.message(p, at.Offset)
+	return found && state.Expiry(&m) <= r.Now
 }
 
 // takeOut makes a message done that no lease holds, so that it neither counts as backlog nor holds others back. Where

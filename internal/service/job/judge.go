@@ -5,6 +5,7 @@ import (
 	"queend/internal/core/delivery"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
+	"queend/internal/service/deadletter"
 	"queend/internal/service/timer"
 )
 
@@ -74,8 +75,7 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 	v.Error, v.Worker = job.Error.String(), job.Worker.String()
 	progress, _ := r.State.Note(v.progressKey())
 	running := job.Leased(r.Now)
-	ofEarlierAttempt := running && progress.ID != job.Lease
-	if job.Deliveries > 0 && !ofEarlierAttempt {
+	if !running || progress.ID == job.Lease { // an attempt does not inherit progress
 		v.Progress = []byte(progress.Value)
 	}
 	cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset)
@@ -89,7 +89,7 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 		expiry = state.Expiry(&m)
 	}
 	switch {
-	case cancelled && cancel.Time < expiry:
+	case cancelled:
 		v.State, v.EndedAt = Cancelled, cancel.Time
 		return
 	case expiry <= r.Now:
@@ -149,13 +149,6 @@ func (r *reader) judgePassed(v *verdict, p *state.Partition) {
 	if letter != nil {
 		r.addLetter(v, letter)
 	}
-	expiredInRange := v.State == Expired && end.End != 0
-	passedOver := v.State == Skipped || expiredInRange
-	if p != nil && passedOver { // a cancel is final, however its message is passed
-		if cancel, found := r.State.CancelOf(p, g, s.At.Offset); found && cancel.Time < end.Time {
-			v.State, v.EndedAt = Cancelled, cancel.Time
-		}
-	}
 	if progress, found := r.State.Note(v.progressKey()); found {
 		v.Progress = []byte(progress.Value)
 	} else {
@@ -172,6 +165,8 @@ func (r *reader) derive(g *state.Group, p *state.Partition, s subject, reopened 
 	case p.Reservations().Next(g.Name, off) != off:
 		return Skipped
 	case !r.Vouches(g, s.pushed):
+		return Done
+	case g.Created < s.pushed && s.pushed < g.SeedFor(p) && r.WasDoubted(g): // a seek may have anticipated the start
 		return Done
 	case s.pushed < g.SeedFor(p) && !reopened, !r.isFor(g, p, off):
 		return Skipped
@@ -205,6 +200,10 @@ func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
 	}
 	v.DeadLetter, v.letterGroup, v.Attempts, v.Failures = letter.ID, letter.Group, d.Attempts, d.RetryCount
 	v.Error, v.LastError, v.CreatedAt = d.Error, d.LastError, d.EnqueuedAt
+	isAllThatIsLeft := v.ending.StoredAt == 0 && len(d.Error) <= maxErrorBytes
+	if isAllThatIsLeft && r.svc.Keys.DecryptText(d.Error) == deadletter.Expired {
+		v.State = Expired
+	}
 	if r.payloads {
 		v.Payload = d.Payload
 	}

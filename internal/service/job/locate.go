@@ -24,12 +24,26 @@ func retains(p *state.Partition, off queend.Offset) bool {
 func (r *reader) subjectOf(job outcome.Job) subject {
 	s := subject{Job: job}
 	p, off := r.State.Partitions.Peek(job.At.Partition), job.At.Offset
-	if p != nil && min(p.Start, p.LocalIDs()) <= off && off < p.End {
+	if retains(p, off) || hasTimeOf(p, off) {
 		var ready bool
 		s.pushed, ready = r.Lookup.TimeAt(p, off)
 		r.Needs(ready)
 	}
 	return s
+}
+
+// hasTimeOf reports whether the time of a removed message can still be read. Its id may outlast that, because the runs
+// before offloaded ones are out of reach.
+func hasTimeOf(p *state.Partition, off queend.Offset) bool {
+	if p == nil || off < p.LocalIDs() || off >= p.End {
+		return false
+	}
+	runs := p.Stored()
+	i := runs.At(off)
+	if i == runs.Len() {
+		return off >= p.TailFrom()
+	}
+	return runs.Get(i).First <= off
 }
 
 // subjectAt returns the subject for a retained message.

@@ -26,7 +26,7 @@ var sourcesOf = map[State][]source{
 	Retrying:  {messages(nextInStage)},
 	Completed: {shelf{kind: outcome.Completed}, messages(previousPassed)},
 	Failed:    {letters{}, shelf{kind: outcome.Dropped}, messages(previousInRange)},
-	Expired:   {shelf{kind: outcome.Expired}, messages(nextMortal), messages(previousMortal)},
+	Expired:   {shelf{kind: outcome.Expired}, letters{}, messages(nextMortal), messages(previousMortal)},
 	Cancelled: {shelf{kind: outcome.Cancelled}, shelf{outcome.Cancelled, true}, messages(nextCancelled)},
 	Skipped:   {messages(previousPassed)},
 	Done:      {messages(previousPassed)},
@@ -105,7 +105,7 @@ func (letters) judge(l *lister, g *state.Group, at state.Address) (v verdict, be
 		return v, false
 	}
 	v = l.judge(g, l.subjectOf(outcome.JobAt(p, letter.Offset, txn)))
-	return v, v.DeadLetter == letter.ID
+	return v, v.DeadLetter == letter.ID && v.ending.Kind == outcome.Filed // or the shelf of expired jobs has it
 }
 
 // messages is a source that walks over the partitions. The function takes one step in one of them, from an offset that
@@ -152,7 +152,8 @@ func (messages) judge(l *lister, g *state.Group, at state.Address) (v verdict, b
 		return v, false
 	}
 	v = l.judge(g, l.subjectAt(p, at.Offset))
-	isOnShelf := v.ending.Kind != 0 && v.ending.End == 0 && v.ending.Kind != outcome.Unknown
+	isVoid := v.ending.Kind == outcome.Unknown || v.ending.Kind == outcome.Reopened
+	isOnShelf := v.ending.Kind != 0 && v.ending.End == 0 && !isVoid
 	return v, !isOnShelf
 }
 
@@ -191,8 +192,11 @@ func nextCancelled(l *lister, at cursor, off queend.Offset) (met, next queend.Of
 }
 
 func previousPassed(_ *lister, at cursor, off queend.Offset) (met, next queend.Offset) {
-	p := at.partition
-	off = descendFrom(off, min(max(at.DoneEnd(), at.Next), p.End))
+	p, end := at.partition, max(at.DoneEnd(), at.Next)
+	if reserved := p.Reservations(); len(reserved) > 0 { // one for another group may follow pending messages
+		end = max(end, reserved[len(reserved)-1].Last+1)
+	}
+	off = descendFrom(off, min(end, p.End))
 	if off < p.Start {
 		return queend.NoOffset, unbegun
 	}

@@ -134,7 +134,7 @@ func (r *run) moveAll(from place, msgs []segment.Message) (done bool) {
 // move commits the move of one message, unless that is refused for good, or the destination is full for now.
 func (r *run) move(from place, m *segment.Message) (refusal string, full bool) {
 	svc, source := r.svc, from.partition.Queue
-	if note, cancelled := svc.State.CancelInTime(from.partition, from.group, m); cancelled {
+	if note, cancelled := svc.State.CancelOf(from.partition, from.group, m.Offset); cancelled {
 		rec, job := svc.Begin(), from.Standing(from.partition, m.Offset)
 		outcome.For(svc.Engine, rec, from.group).Add(outcome.CancelledBy(&note, from.partition, &job))
 		from.pass(rec, m)

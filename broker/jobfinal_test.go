@@ -1,0 +1,140 @@
+package broker
+
+import (
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+func brief(it *PushItem) { it.Terms.TTLSeconds = 5 }
+
+func TestACancelLeavesAnExpiredJobAsItIsJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(2).ack("a=completed b=completed")
+		r.pushJob("brief", brief)
+		r.pass(6 * Second)
+		r.cancel("", "brief")
+		r.states("brief=expired")
+		r.pop(1).want("")
+		r.lastingStates("brief=expired")
+	})
+}
+
+func TestAJobThatHasOutlivedItsLifetimeWhileRunningCanBeCancelledJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(2).ack("a=completed b=completed")
+		r.pushJob("brief", brief)
+		r.pop(1).want("brief")
+		r.pass(6 * Second)
+		r.cancel("", "brief")
+		r.pass(60 * Second)
+		r.pop(1).want("")
+		r.lastingStates("brief=cancelled")
+		r.statesFor("other", "brief=expired")
+		assert.Equal(r, r.deadLetters(), "")
+	}, "onExpiry=deadLetter")
+}
+
+// The worker falls silent, so no request has taken the cancelled job out of the line.
+func TestACancelledJobStaysSoHoweverItIsPassedJ6(t *testing.T) {
+	ways := map[string]func(*rig){
+		"seek": func(r *rig) { r.seekJobs(SeekTarget{ToEnd: true}) },
+		"skip": func(r *rig) {
+			req := SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: QueueMode, Partition: "Default"}
+			req.DeadLetter = true
+			_, err := r.b.Skip(r.Context(), req)
+			r.must(err)
+		},
+		"position": func(r *rig) {
+			riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 3}}}
+			_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+			r.must(err)
+		},
+		"room in a full queue": func(r *rig) {
+			r.runFor(Second)
+			r.runFor(Second)
+		},
+	}
+	for name, pass := range ways {
+		t.Run(name, func(t *testing.T) {
+			inBothDeliveries(t, func(r *rig, _ bool) {
+				r.pop(2).ack("a=completed b=completed")
+				r.pushJob("brief", brief)
+				r.pop(1).want("brief")
+				r.cancel("", "brief")
+				r.pass(61 * Second)
+				pass(r)
+				r.lastingStates("brief=cancelled")
+				assert.Equal(r, r.listed("cancelled"), "brief")
+				assert.Equal(r, r.deadLetters(), "")
+			}, "maxMessages=2", "onExpiry=deadLetter")
+		})
+	}
+}
+
+func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ1(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(1).completeWith("a", "1")
+		r.pass(6 * Second)
+		r.pushJob("a", inAnHour)
+		r.cancel("", "a")
+		r.lastingStates("a=cancelled")
+		assert.Equal(r, r.listed("cancelled")+" "+r.listed("completed"), "a a")
+	}, "dedupWindowSeconds=5")
+}
+
+func TestAReplayToAnotherGroupIsListedBehindPendingJobsJ9(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.popAs("other", 1).ack("a=dlq")
+		job, err := r.b.RetryJob(r.Context(), scopeOfQ("other"), refOf("a"), nil)
+		r.must(err)
+		page, err := r.b.ListJobs(r.Context(), JobListQuery{Scope: scopeOfQ("g"), State: "skipped", Limit: 9})
+		r.must(err)
+		assert.Assert(r, len(page.Jobs) == 1 && page.Jobs[0].Offset == job.Offset, "%+v", page)
+	})
+}
+
+func TestAJobIsListedAlthoughADeletedGroupHasLeftAnOutcomeJ9(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(1).completeWith("a", "1")
+		_, err := r.b.DeleteGroup(r.Context(), DefaultTenant, QueueMode, nil, true)
+		r.must(err)
+		r.pop(1).ack("a=completed")
+		assert.Equal(r, r.listed("completed"), "a")
+	})
+}
+
+func TestAJobThatASeekHasBroughtBeforeItsGroupsStartIsNotSkippedJ2(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		_, err := r.b.SeekQueue(r.Context(), DefaultTenant, "g", "q", SeekTarget{At: r.now + 3600*Second})
+		r.must(err)
+		r.pushTo("q", "", "c")
+		r.popAs("g", 1).want("c").ack("c=completed")
+		r.statesFor("g", "c=done")
+	})
+}
+
+func TestAPositionBeyondTheEndCompletesNoJobJ2(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", "a")
+	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 9}}}
+	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+	r.must(err)
+	r.runFor(2 * Day)
+	r.runFor(2 * Day)
+	r.pushTo("q", "", "b")
+	r.lastingStates("a=done b=done")
+}
+
+func TestAnExpiredJobWithADeadLetterKeepsItsStateJ2(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pushJob("brief", brief)
+		r.pass(6 * Second)
+		r.pop(5).want("a b")
+		for range 3 {
+			r.states("brief=expired")
+			assert.Equal(r, r.listed("expired")+","+r.listed("failed"), "brief,")
+			r.runFor(3600 * Second)
+		}
+	}, "onExpiry=deadLetter", "resultRetentionSeconds=60")
+}
