@@ -101,6 +101,7 @@ func (r *rig) inventory() []string {
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
 	lines = append(lines, keyedInventory(s)...)
 	lines = append(lines, steadyInventory(s)...)
+	lines = append(lines, notesInventory(s)...)
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
 		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
@@ -406,8 +407,8 @@ func opensWhole(t *testing.T, path string) {
 	}
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
 	six := count(`queue "exact-`)
-	five -= six // populateFormat6 leaves an error too
-	pushed, failed := 19+4*two+2*four+14*five+14*six, 4+2*two+2*five+4*six
+	two, five = two-six, five-six // populateFormat6 leaves a reservation and an error too
+	pushed, failed := 19+4*two+2*four+14*five+21*six, 4+2*two+2*five+6*six
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}
