@@ -40,6 +40,7 @@ import (
 //	simfilter_test.go     a filtered group
 //	simreceipts_test.go   sends, receives and redrives, as the SQS API makes them
 //	simjobs_test.go       the jobs of a parallel queue
+//	simfollow_test.go     cancels, progress, results and timeouts of single jobs
 //	simcauses_test.go     what must have happened before each step
 //	simfiles_test.go      the same for the files of a broker
 //	simbucket_test.go     the bucket of the continuous backup, and its faults
@@ -191,6 +192,7 @@ func (s *sim) runSeed() {
 	s.do(s.auditFilter)
 	s.do(s.auditReceipts)
 	s.do(s.auditJobs)
+	s.do(s.auditFollowed)
 	if s.bucket != nil {
 		s.auditBackup(simRestoresPerSeed)
 	}
@@ -262,6 +264,7 @@ var simMustReach = []string{
 	"permits", "permits renewed", "timers fired", "slots fired", "timers cancelled", "transactions with riders",
 	"jobs spread", "claims under limits", "pops that a limit held", "keys paused", "messages expired", "messages filtered out",
 	"messages completed out of order", "timeouts changed", "messages redriven", "jobs settled out of order",
+	"jobs cancelled", "running jobs cancelled", "results stored", "progress reported", "jobs timed out",
 	"members replaced", "members removed", "messages spooled", "answers maintenance", simPages,
 	"commit batches", "queues deleted", "groups deleted", "reads after retention", "requests to a deposed leader", "lost responses",
 	"answers no_leader", "answers outcome_unknown", "answers timeout", "answers storage_full",

@@ -127,6 +127,7 @@ func (s *sim) startClients() (stop func()) {
 		s.do(s.createMailbox)
 		s.do(s.createFilteredGroup)
 		s.do(s.createParallelQueue)
+		s.do(func() { s.createFollowedQueue(simRunLimit) })
 		every(400*time.Millisecond, s.useLock)
 		every(600*time.Millisecond, s.useTimer)
 		every(800*time.Millisecond, s.useRiders)
@@ -137,6 +138,7 @@ func (s *sim) startClients() (stop func()) {
 		every(200*time.Millisecond, s.useReceipts)
 		every(400*time.Millisecond, s.useFilter)
 		every(300*time.Millisecond, s.useParallelQueue)
+		every(200*time.Millisecond, s.useFollowedQueue)
 	}
 	every(200*time.Millisecond, s.produce)
 	every(120*time.Millisecond, s.consume)

@@ -46,6 +46,7 @@ type sim struct {
 	terms    simTerms
 	receipts simReceipts
 	jobs     []*simJobRecord
+	followed []*simFollowedJob
 	filtered map[string]bool // the transaction ids that simFiltered has received
 	timers   []*simTimer
 	digests  simDigests

@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/broker"
+	"queend/internal/service/job"
+)
+
+func refusalCode(err error) broker.ErrorCode {
+	if refusal, is := errors.AsType[*broker.Refusal](err); is {
+		return refusal.Code
+	}
+	return ""
+}
+
+var jobScope = broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q"}
+
+// startJob pushes a job and pops it. It returns the item that completes it.
+func startJob(t *testing.T, b *broker.Broker, id string) []broker.AckItem {
+	t.Helper()
+	item := broker.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")}
+	assert.NilError(t, errorOf(b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{item})))
+	got, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", LeaseSeconds: 3600})
+	assert.Assert(t, err == nil && len(got.Messages) == 1, err)
+	return []broker.AckItem{{
+		TxnID: item.TxnID, Partition: got.Messages[0].PartitionUUID.String(), Lease: got.LeaseID.String(),
+		Signal: broker.Completed, DelayMS: -1,
+	}}
+}
+
+func queryOf(id string, waitMS int64) broker.JobQuery {
+	return broker.JobQuery{Scope: jobScope, Jobs: []broker.JobRef{{ID: []byte(id)}}, WaitMS: waitMS}
+}
+
+func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
+	c := startCluster(t, func(c testCluster) {
+		_, _, err := initAt(c[0].config.Broker, c[0].address, 3)
+		assert.NilError(t, err)
+	})
+	leader, b := c.leader()
+	ctx, tenant := t.Context(), broker.DefaultTenant
+	wantState := func(id string, want broker.JobState) {
+		t.Helper()
+		jobs, err := b.Jobs(ctx, queryOf(id, 0))
+		assert.NilError(t, err)
+		assert.Equal(t, jobs[0].State, want, id)
+	}
+	use := func(id string, items []broker.AckItem) []error {
+		ref, withResult := broker.JobRef{ID: []byte(id)}, items[0]
+		withResult.Result = []byte("1")
+		report := broker.JobReport{Scope: jobScope, Ref: ref, Lease: items[0].Lease, Progress: []byte("1")}
+		retention := []broker.Setting{{Name: "resultRetentionSeconds", Int: 600}}
+		return []error{
+			errorOf(b.Configure(ctx, broker.Configure{Tenant: tenant, Queue: "q", Merge: true, Settings: retention})),
+			errorOf(b.SetProgress(ctx, report)),
+			errorOf(b.CancelJob(ctx, jobScope, ref)),
+			errorOf(b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Ack: &withResult}}, nil)),
+			errorOf(b.Ack(ctx, tenant, "", []broker.AckItem{withResult})),
+		}
+	}
+	items := startJob(t, b, "early")
+	for i, err := range use("early", items) {
+		assert.Equal(t, refusalCode(err), broker.CodeClusterVersion, "request %d: %v", i, err)
+	}
+	wantState("early", "running")
+	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", items)))
+	wantState("early", "done")
+	items = startJob(t, b, "across")
+	c.awaitEqualDigests()
+	for _, m := range c {
+		assert.Assert(t, m.backupFormat() < "queend 6\n")
+	}
+
+	eventually(t, "the version is raised", func() bool { return leader.Upgrade(ctx) == nil })
+	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", items)))
+	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", startJob(t, b, "plain"))))
+	assert.NilError(t, errors.Join(use("late", startJob(t, b, "late"))...))
+	c.awaitEqualDigests()
+	for range 2 {
+		wantState("early", "done")
+		wantState("across", "done")
+		wantState("plain", "completed")
+		wantState("late", "completed")
+		leader.stop()
+		leader.start()
+		leader, b = c.leader()
+	}
+}
+
+func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
+	endings := map[string]func(testCluster, *testMember){
+		"handover": func(_ testCluster, leader *testMember) { leader.HandOver(t.Context()) },
+		"stop":     func(_ testCluster, leader *testMember) { leader.stop() },
+		"no quorum": func(c testCluster, leader *testMember) {
+			for _, m := range c {
+				if m != leader {
+					m.stop()
+				}
+			}
+		},
+	}
+	for name, end := range endings {
+		t.Run(name, func(t *testing.T) {
+			c := startCluster(t, nil)
+			leader, b := c.leader()
+			startJob(t, b, "a")
+			answered := make(chan error, 1)
+			go func() {
+				jobs, err := b.Jobs(t.Context(), queryOf("a", 60_000))
+				assert.Check(t, err != nil || jobs[0].State == "running", "%+v", jobs)
+				answered <- err
+			}()
+			eventually(t, "the request waits", func() bool { return watchesOf(b) == 1 })
+			end(c, leader)
+			select {
+			case err := <-answered:
+				assert.Assert(t, err == nil || refusalCode(err) == broker.CodeNoLeader, "%v", err)
+			case <-time.After(30 * time.Second):
+				t.Fatal("the request still waits")
+			}
+		})
+	}
+}
+
+func watchesOf(b *broker.Broker) (n int) {
+	jobs := (*job.Service)(reflect.ValueOf(b).Elem().FieldByName("jobs").UnsafePointer())
+	jobs.Locked(func() { n = jobs.Watches.Len() })
+	return n
+}
