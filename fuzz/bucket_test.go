@@ -101,10 +101,21 @@ func TestSequencesThatOffloadReadFromTheBucket(t *testing.T) {
 
 // end compares what no single command does.
 func (h *harness) end() error {
-	if err := h.do(logOp{}); err != nil || !h.Bucket {
+	if err := h.do(logOp{}); err != nil {
 		return err
 	}
-	return h.verifyBackup()
+	return h.verifyEnd(slices.Concat(queueNames, h.m.names())...)
+}
+
+func (h *harness) verifyEnd(queues ...string) (err error) {
+	if h.Bucket {
+		err = h.verifyBackup()
+	}
+	if err != nil || !h.Jobs {
+		return err
+	}
+	h.ctx = context.Background()
+	return cmp.Or(h.hangUpAll(), h.verifyNothingIsLeft(queues...))
 }
 
 // verifyBackup ships the rest of the log, and checks that a restore gives the broker's state (OS14). The model

@@ -19,8 +19,12 @@ import (
 func TestBrokerFollowsItsRules(t *testing.T) {
 	t.Parallel()
 	length := setting(t, "QUEEND_OPS", 60)
-	forSeeds(t, 1000, func(seed uint64) { check(t, seed, length) })
+	forSeeds(t, 1000, func(seed uint64) {
+		check(t, seed, length, func(s *setup) { s.Jobs = !s.Windows && followsJobs(seed%23 < 6) })
+	})
 }
+
+func followsJobs(usually bool) bool { return usually || os.Getenv("QUEEND_JOBS") != "" }
 
 // forSeeds runs the sequences of consecutive seeds, several at a time, until one fails.
 func forSeeds(t *testing.T, usual int, run func(seed uint64)) {
@@ -112,6 +116,7 @@ func generate(seed uint64, length int, changes ...func(*setup)) (s setup, ops []
 // replay runs a recorded sequence.
 func replay(s setup, ops []op) error {
 	return with(s, func(h *harness) error {
+		h.replays = true
 		for i, o := range ops {
 			if err := h.do(o); err != nil {
 				return fmt.Errorf("command %d: %w", i, err)

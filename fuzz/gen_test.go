@@ -80,6 +80,13 @@ func newSetup(r *rand.Rand) setup {
 
 // next makes one command.
 func (g *gen) next() op {
+	if g.h.Jobs {
+		return g.followJobs()
+	}
+	return g.anyCommand()
+}
+
+func (g *gen) anyCommand() op {
 	if g.h.Offloads && g.oneIn(8) {
 		return maintainOp{}
 	}

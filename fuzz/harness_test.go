@@ -33,6 +33,7 @@ type setup struct {
 	Terms           bool // messages have priorities and lifetimes
 	Individual      bool // most queues have individual acks
 	Filters         bool // most named groups have a filter
+	Jobs            bool // there are commands about single jobs, and all jobs are looked up after each command
 	Bucket          bool // the broker has a continuous backup, which is restored in the end
 	Offloads        bool // with Bucket: each round of background work offloads all flushed messages
 	Packs           bool // every eligible partition is packed at once
@@ -43,6 +44,7 @@ type setup struct {
 type harness struct {
 	setup
 	base    string // directory for data directories
+	replays bool   // the sequence is a recorded one, so that no check may depend on the number of a command
 	used    int    // data directories used so far
 	opened  uint64 // how often a broker was opened
 	wall    atomic.Int64
@@ -261,6 +263,9 @@ func (o maintainOp) run(h *harness) error {
 	defer h.followColdRuns() // a round offloads after its retention
 	if err := h.maintain(); err != nil {
 		return fmt.Errorf("maintain: %w", err)
+	}
+	if err := h.followSweep(); err != nil {
+		return err
 	}
 	h.m.retain()
 	for _, q := range h.m.queues {

@@ -44,6 +44,9 @@ func (r *jobRun) ackOf(d jobDelivery, signal broker.Signal) jobAck {
 	if signal == broker.Failed || signal == broker.Retry {
 		item.DelayMS = r.number(-1, -1, 0, 5000, 3600_000)
 	}
+	if r.follows && signal == broker.Completed && item.Lease != "" && r.oneIn(2) {
+		item.Result = fmt.Append(nil, len(r.trace))
+	}
 	if signal != broker.Completed && r.oneIn(2) {
 		item.Error = fmt.Sprint("error ", r.IntN(100))
 	}
@@ -155,9 +158,13 @@ func (r *jobRun) applyAck(a *jobAck, filed bool) {
 	switch {
 	case filed:
 		a.lastError = orText(a.item.Error, a.lastError)
-		r.giveUp(a.task)
+		r.giveUp(a.task, failed)
 	case a.item.Signal == broker.Completed:
 		a.done = true
+		a.life.complete(r.now, string(a.item.Result))
+	case a.cancelledAt() != 0: // which leaves it doomed
+		r.handBack(a.task, &broker.AckItem{Signal: broker.Retry})
+		a.life.pass(r.now, noRecord, cancelled)
 	default:
 		r.handBack(a.task, &a.item)
 	}
@@ -210,11 +217,14 @@ func (r *jobRun) extend() {
 	}
 	seconds := r.number(1, 30, 600)
 	r.log("extend %v by %d s, only %v: %t", d.under, seconds, d.job, only != nil)
-	renewed, _, err := r.h.b.ExtendPartitions(r.h.ctx, broker.DefaultTenant, d.under.String(), seconds, only)
+	got, err := r.h.b.Renew(r.h.ctx, broker.DefaultTenant, d.under.String(), seconds, only)
 	r.must(err)
-	r.require(len(renewed) == len(held), "P5: %d jobs are renewed, want %v", len(renewed), held)
+	r.verifyRenewal(&got, d.under)
+	held = those(held, func(t *task) bool { return r.now < r.runLimit(t) })
+	r.require(len(got.Renewed) == len(held), "P5: %d jobs are renewed, want %v", len(got.Renewed), held)
 	for _, t := range held {
-		t.until = max(t.until, r.now+seconds*second)
+		r.require(got.Earliest <= r.runLimit(t)-millisecond || near(got.Earliest, r.runLimit(t)), "A21: %+v", got)
+		t.until = outlast(max(t.until, r.now+seconds*second), r.runLimit(t))
 	}
 }
 
@@ -254,6 +264,11 @@ func (r *jobRun) settle() {
 		mayBeLate := req.Late && d.open() // the model of the SQS API knows when exactly
 		allowed := applied && mayBeLate
 		r.require(allowed || applied == r.live(d), "SQ37: the receipt of %v gets %d", d.task, results[i])
+		if isLate := !r.running(d.task); applied && isLate && d.cancelledAt() != 0 {
+			d.life.pass(r.now, byID, cancelled)
+		} else if applied && req.Changes[i].Complete {
+			d.life.complete(r.now, "")
+		}
 		if applied {
 			d.done, d.until = req.Changes[i].Complete, r.now+req.Changes[i].Seconds*second
 		}

@@ -21,7 +21,10 @@ func (r *jobRun) restart() {
 // maintain flushes, merges, makes checkpoints and applies retention, which may remove only what the options allow.
 func (r *jobRun) maintain() {
 	r.log("maintain")
+	r.timeOut()
 	r.must(r.h.b.Maintain())
+	r.followSweep()
+	r.archive.trim(r.now, r.keepResults)
 	starts := map[string]queend.Offset{}
 	for _, j := range r.jobs {
 		if j.offset == 0 {
@@ -44,10 +47,11 @@ func (r *jobRun) maintain() {
 // remove ends a job for every group, except where it keeps its lease (P9).
 func (r *jobRun) remove(j *job, keepsLease func(*task) bool) {
 	r.log("  removed %v", j)
-	j.removed = true
-	for _, t := range r.tasks(func(t *task) bool { return t.job == j }) {
-		t.done = !keepsLease(t)
+	for _, t := range r.tasks(func(t *task) bool { return t.job == j && !keepsLease(t) }) {
+		r.passOver(t)
+		t.done = true
 	}
+	j.removed = true
 }
 
 // someMoment returns a time just before a push, or after all.
@@ -79,12 +83,18 @@ func (r *jobRun) seek() {
 	r.log("seek %s to %d", g.name, to-startTime)
 	_, err := r.h.b.SeekQueue(r.h.ctx, broker.DefaultTenant, g.name, jobQueue, broker.SeekTarget{At: to})
 	r.must(err)
-	g.beginAt(to)
+	r.archive.note(g.name, r.now)
+	r.beginAt(g, to)
 }
 
 // beginAt forgets the states of all jobs (P9).
-func (g *jobGroup) beginAt(time int64) {
+func (m *jobModel) beginAt(g *jobGroup, time int64) {
 	for _, t := range g.tasks {
+		if t.pushed >= time && !t.removed {
+			t.life.reopen()
+		} else if !t.removed {
+			m.passOver(t, skipped)
+		}
 		t.taskState = taskState{done: t.removed || t.pushed < time}
 	}
 }
@@ -97,7 +107,10 @@ func (r *jobRun) renewGroup() {
 	_, err := r.h.b.DeleteGroup(r.h.ctx, broker.DefaultTenant, g.name, new(jobQueue), true)
 	r.must(err)
 	g.paused, g.limit, g.keyLimit = false, 0, 0
-	g.beginAt(0)
+	r.beginAt(g, 0)
+	for _, t := range g.tasks {
+		t.life.reopen()
+	}
 	r.popWith(g, broker.PopRequest{Batch: 1, LeaseSeconds: 10})
 }
 
@@ -115,8 +128,13 @@ func (r *jobRun) skip() {
 	t := r.find(req.Group, req.Partition, got.Offset)
 	r.log("skip %s: %v", req.Group, t.job)
 	r.require(t.pending() && t.offset <= some.offset, "A12: %v is skipped", t)
-	if req.DeadLetter {
-		r.giveUp(t)
+	switch {
+	case t.cancelledAt() != 0:
+		t.life.pass(r.now, byID, cancelled)
+	case req.DeadLetter:
+		r.giveUp(t, failed)
+	default:
+		t.life.pass(r.now, byOffset, skipped)
 	}
 	t.done = true
 }

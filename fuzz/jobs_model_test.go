@@ -16,6 +16,10 @@ type jobModel struct {
 	ordered bool   // the queue is switched to ordered delivery
 	jobs    []*job // in the order of their pushes
 	groups  []*jobGroup
+	letters []*jobLetter
+
+	scheduled []*job // they have no partition yet
+	archive   *archive
 }
 
 // jobOptions stay the same throughout a sequence. Times are in seconds.
@@ -27,6 +31,8 @@ type jobOptions struct {
 	priorities                 bool
 	lifetimes, filesExpired    bool
 	switches, limits, receives bool // the sequence has such commands
+	follows                    bool // it has commands about single jobs, and checks their states
+	maxRun, keepResults        int64
 }
 
 type job struct {
@@ -37,6 +43,7 @@ type job struct {
 	matches             bool      // the filter of a group
 	only                *jobGroup // it was replayed to this group alone
 	removed             bool
+	cancels             map[string]int64 // their times, by group; "" stands for all
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s@%s:%d", j.id, j.partition, j.offset) }
@@ -64,12 +71,14 @@ type task struct {
 	*job
 	taskState
 	group *jobGroup
+	life  *life
 }
 
 type taskState struct {
 	done                         bool
 	lease                        queend.ID // zero once an ack has ended it
 	received                     bool
+	claimed                      int64
 	until                        int64 // the end of the lease or of the retry delay
 	deliveries, failures, losses int64
 	counted                      bool // losses includes the last delivery
@@ -92,7 +101,9 @@ func (m *jobModel) add(j *job) {
 	m.jobs = append(m.jobs, j)
 	for _, g := range m.groups {
 		if j.only == nil || j.only == g {
-			g.tasks = append(g.tasks, &task{job: j, group: g})
+			t := &task{job: j, group: g}
+			t.life = &life{facts: func() facts { return m.factsOf(t) }}
+			g.tasks = append(g.tasks, t)
 		}
 	}
 }
@@ -117,7 +128,7 @@ func (t *task) unmatched() bool { return t.group.filtered && !t.matches && t.onl
 
 // doomed reports whether a job is only left to be passed. The rules do not say which pop does that (FL46, G10).
 func (m *jobModel) doomed(t *task) bool {
-	unwanted := t.removed || t.expires <= m.now || t.unmatched()
+	unwanted := t.removed || t.expires <= m.now || t.unmatched() || t.cancelledAt() != 0
 	return unwanted && !t.done && !m.running(t)
 }
 
@@ -178,7 +189,8 @@ func (m *jobModel) maySettle(t *task, lease queend.ID, signal broker.Signal) boo
 // givesUp reports whether a signal makes a dead letter of a job.
 func (m *jobModel) givesUp(t *task, signal broker.Signal) bool {
 	exhausted := signal == broker.Failed && t.failures >= m.retryLimit
-	return exhausted || signal == broker.DLQ
+	isLast := exhausted || signal == broker.DLQ
+	return isLast && t.cancelledAt() == 0
 }
 
 // maxBackoffFactor bounds the doubling of the retry delay.

@@ -123,6 +123,11 @@ func (m *jobModel) mustFill(g *jobGroup) bool {
 
 func (m *jobModel) deliver(t *task, req *broker.PopRequest, lease queend.ID) {
 	t.done, t.lease, t.until, t.received = req.AutoAck, lease, m.now+req.LeaseSeconds*second, req.Receive != nil
+	t.claimed = m.now
+	t.until = outlast(t.until, m.runLimit(t))
+	if req.AutoAck {
+		t.life.complete(m.now, "")
+	}
 	t.deliveries++
 	exempt := req.Pinned || t.received
 	t.counted = m.maxDeliveries > 0 || !exempt

@@ -15,7 +15,7 @@ func (r *jobRun) newJob() *job {
 	j := &job{
 		id:     fmt.Sprintf("%08x", r.Uint32()),
 		pool:   pick(r.Rand, broker.DefaultPartition, broker.DefaultPartition, broker.DefaultPartition, "acme/~"),
-		pushed: r.now, expires: math.MaxInt64, matches: !r.oneIn(3),
+		pushed: r.now, expires: math.MaxInt64, matches: !r.oneIn(3), cancels: map[string]int64{},
 	}
 	if r.priorities {
 		j.priority = int32(r.number(0, 0, 0, 3, 9))
@@ -87,16 +87,26 @@ func (r *jobRun) replay() {
 	}
 	i := r.IntN(len(r.letters))
 	l := r.letters[i]
-	j := &job{pool: l.pool, priority: l.priority, pushed: r.now, expires: math.MaxInt64, matches: l.matches}
-	if r.oneIn(2) || !l.matches { // the group's filter could refuse it otherwise (G5)
-		j.only = l.group
-	}
-	r.log("replay %v, only to %s: %t", l.job, l.group.name, j.only != nil)
-	to := broker.ReplayTarget{OnlyGroup: j.only != nil}
+	to := broker.ReplayTarget{OnlyGroup: r.oneIn(2) || !l.matches} // the group's filter could refuse it otherwise (G5)
+	r.log("replay %v, only to %s: %t", l.job, l.group.name, to.OnlyGroup)
 	got, err := r.h.b.ReplayByID(r.h.ctx, broker.DefaultTenant, l.letterID, to, nil)
 	r.must(err)
-	j.id = string(got.Push.TxnID)
-	r.store(j, got.Partition)
+	j := r.noteReplay(i, to.OnlyGroup, string(got.Push.TxnID), got.Partition)
 	r.require(!got.Duplicate && got.Push.Offset == j.offset, "the replay gets %+v", got)
+}
+
+// noteReplay replaces the i-th dead letter with a new job.
+func (r *jobRun) noteReplay(i int, onlyGroup bool, id, partition string) *job {
+	l := r.letters[i]
+	j := &job{
+		id: id, pool: l.pool, priority: l.priority, pushed: r.now, expires: math.MaxInt64, matches: l.matches,
+		cancels: map[string]int64{},
+	}
+	if onlyGroup {
+		j.only = l.group
+	}
+	r.store(j, partition)
+	l.life.link(l.group.taskOf(j).life, r.now)
 	r.letters = slices.Delete(r.letters, i, i+1)
+	return j
 }

@@ -24,7 +24,6 @@ type jobRun struct {
 
 	partitions map[string]queend.ID
 	handed     []jobDelivery // all so far
-	letters    []*jobLetter
 	poll       *jobPoll
 	trace      []string
 }
@@ -34,16 +33,26 @@ func TestJobsFollowTheirRules(t *testing.T) {
 	t.Parallel()
 	length := min(setting(t, "QUEEND_OPS", 150), maxJobCommands)
 	forSeeds(t, 300, func(seed uint64) {
-		if err := runJobs(seed, length, func(*jobModel) {}); err != nil {
+		if err := runJobs(seed, length, followsJobs(seed%7 < 2), func(*jobModel) {}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	})
 }
 
+// With seed 20, a look-up of a removed job read its time from a later cold run, and took that object for damaged.
+func TestTheJobSeedsThatFoundSomething(t *testing.T) {
+	t.Parallel()
+	for _, seed := range []uint64{2, 3, 7, 20} {
+		if err := runJobs(seed, 150, true, func(*jobModel) {}); err != nil {
+			t.Errorf("seed %d: %v", seed, err)
+		}
+	}
+}
+
 // A model without the queue's retry delay sees jobs that the broker holds back.
 func TestAJobThatIsHeldBackShows(t *testing.T) {
 	for seed := range uint64(50) {
-		if runJobs(seed, 150, func(m *jobModel) { m.backoff = 0 }) != nil {
+		if runJobs(seed, 150, false, func(m *jobModel) { m.backoff = 0 }) != nil {
 			return
 		}
 	}
@@ -54,9 +63,11 @@ func TestAJobThatIsHeldBackShows(t *testing.T) {
 // coincides with one.
 const maxJobCommands = 600
 
-func runJobs(seed uint64, length int, mislead func(*jobModel)) error {
+func runJobs(seed uint64, length int, follows bool, mislead func(*jobModel)) error {
 	r := &jobRun{Rand: rand.New(rand.NewPCG(seed, 1)), partitions: map[string]queend.ID{}}
+	r.archive = newArchive()
 	s := newSetup(r.Rand)
+	s.Jobs = follows
 	s.CleanupDays, s.Bucket, s.Offloads = 0, seed%10 == 0, seed%20 == 0
 	return with(s, func(h *harness) (err error) {
 		defer func() {
@@ -73,10 +84,7 @@ func runJobs(seed uint64, length int, mislead func(*jobModel)) error {
 		}
 		r.drain()
 		r.hangUp()
-		if s.Bucket {
-			return h.verifyBackup()
-		}
-		return nil
+		return h.verifyEnd(jobQueue)
 	})
 }
 
@@ -90,6 +98,9 @@ func (r *jobRun) commands() []func() {
 		if !r.oneIn(3) {
 			all = append(all, rare)
 		}
+	}
+	if r.follows {
+		all = append(all, r.cancel, r.cancel, r.cancel, r.cancel, r.retry, r.retry, r.report, r.report, r.schedule)
 	}
 	if r.switches {
 		all = append(all, r.switchOver, r.switchOver, r.switchOver)
@@ -108,6 +119,9 @@ func (r *jobRun) do(command func()) {
 	r.verifyLetters()
 	for _, g := range r.groups {
 		r.verifyCounts(g)
+	}
+	if r.follows {
+		r.verifyStates()
 	}
 	r.require(r.h.failed.Load() == nil, "%v", r.h.failed.Load())
 }
@@ -147,6 +161,12 @@ func (r *jobRun) create() {
 		spread: r.number(0, 0, 3), lifetimes: r.oneIn(3), filesExpired: r.oneIn(2),
 		switches: r.oneIn(3), limits: r.oneIn(2), receives: r.oneIn(2), priorities: r.oneIn(2),
 	}
+	if r.h.Jobs {
+		r.follows, r.keepResults = true, r.number(0, 5, 60, 3600)
+	}
+	if r.follows && !r.switches { // an ordered batch is charged differently
+		r.maxRun = r.number(0, 3, 30)
+	}
 	r.log("%+v", r.jobOptions)
 	r.must(r.configure([]broker.Setting{
 		{Name: "retryLimit", Int: r.retryLimit},
@@ -159,6 +179,8 @@ func (r *jobRun) create() {
 		{Name: "completedRetentionSeconds", Int: r.keepCompleted},
 		{Name: "spreadPartitions", Int: r.spread},
 		{Name: "dedupWindowSeconds", Int: 30 * 86400},
+		{Name: "maxRunSeconds", Int: r.maxRun},
+		{Name: "resultRetentionSeconds", Int: r.keepResults},
 		{Name: "deadLetterQueue", Bool: true},
 		{Name: "priorities", Bool: r.priorities},
 		{Name: "namespace", Text: jobQueue},
@@ -202,7 +224,9 @@ func (r *jobRun) drain() {
 			left := those(g.tasks, r.owed)
 			r.require(len(left) == 0, "%s is left with %v", g.name, left)
 			r.require(r.depth(g).Pending == 0, "%s is left with %+v", g.name, r.depth(g))
-			unfiled := those(g.tasks, func(t *task) bool { return t.pending() && !t.unmatched() })
+			unfiled := those(g.tasks, func(t *task) bool {
+				return t.pending() && !t.unmatched() && t.cancelledAt() == 0
+			})
 			r.require(!r.filesExpired || len(unfiled) == 0, "FL45: %v have no dead letter", unfiled)
 		})
 	}
@@ -248,7 +272,9 @@ type jobLetter struct {
 	letterID queend.ID // zero until the broker has listed it
 }
 
-func (r *jobRun) giveUp(t *task) {
+func (r *jobRun) giveUp(t *task, end broker.JobState) {
+	r.require(t.cancelledAt() == 0, "J6: %v is cancelled, and becomes a dead letter", t)
+	t.life.pass(r.now, byID, end)
 	r.letters = append(r.letters, &jobLetter{task: *t})
 	t.done = true
 }
@@ -279,10 +305,10 @@ func (r *jobRun) verifyNewLetter(got *broker.DeadLetter) {
 	switch idle := t.pending() && !r.running(t); got.Error {
 	case "expired":
 		r.require(idle && r.filesExpired && t.expires <= r.now, "FL45: %v has expired", t)
-		r.giveUp(t)
+		r.giveUp(t, expired)
 	case "delivery limit reached":
 		r.require(idle && r.maxDeliveries > 0 && t.losses >= r.maxDeliveries, "A3: %v is given up", t)
-		r.giveUp(t)
+		r.giveUp(t, failed)
 	}
 	due := those(r.letters, func(l *jobLetter) bool {
 		return l.letterID.IsZero() && l.job == t.job && l.group == t.group

@@ -19,6 +19,7 @@ const (
 // ackCall is the items of one (partition, lease) of a call.
 type ackCall struct {
 	groupPartition
+	offsets  []int  // by item, if the broker has made them
 	own      []bool // by item: names the live lease
 	items    []broker.AckItem
 	fallback string // first error text of the call (R30)
@@ -38,6 +39,9 @@ type settled struct {
 	cursor  *mCursor // nil: unchanged
 	filings []pendingDeadLetter
 	results []broker.AckResult
+
+	terminal map[int]bool   // see walk
+	values   map[int]string // the results of jobs, by offset
 }
 
 // ackLease settles items that named one lease, or none (R20, R33, R34, A7).
@@ -82,6 +86,7 @@ func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 		m.file(c.groupPartition, f)
 	}
 	if s.cursor != nil {
+		c.complete(&s, now)
 		c.g.set(c.p, s.cursor, now)
 	}
 	return s.results
@@ -126,6 +131,9 @@ func delayRefusal(it *broker.AckItem) string {
 // offsetOf finds the offset that an item refers to, or the reason for rejecting it (R21).
 func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, refused string) {
 	it := &c.items[i]
+	if c.offsets != nil {
+		return c.offsets[i], ""
+	}
 	if text := delayRefusal(it); text != "" {
 		return -1, text
 	}
@@ -179,7 +187,7 @@ type verdict struct {
 func (m *model) settle(c *ackCall, now int64) settled {
 	r := c.g.cursor(c.p)
 	offs, results := make([]int, len(c.items)), make([]broker.AckResult, len(c.items))
-	verdicts := map[int]*verdict{}
+	verdicts, values := map[int]*verdict{}, map[int]string{}
 	ownLease := false
 	for i := range c.items {
 		ownLease = ownLease || c.own[i]
@@ -189,7 +197,12 @@ func (m *model) settle(c *ackCall, now int64) settled {
 		case c.unmatched(offs[i]) && (r.isDone(offs[i]) || offs[i] > r.lastSpan()):
 			results[i].Error = errUnresolvable
 		case !r.isDone(offs[i]):
-			note(verdicts, offs[i], &c.items[i])
+			it := c.items[i]
+			if it.Signal != broker.Completed && c.cancelledAt(offs[i]) != 0 { // the next claim passes it (J6)
+				it.Signal, it.DelayMS = broker.Retry, -1
+			}
+			note(verdicts, offs[i], &it)
+			values[offs[i]] = orText(string(it.Result), values[offs[i]])
 			results[i].Success = true
 		case c.items[i].Signal == broker.Completed:
 			results[i].Success, results[i].Noop = true, true
@@ -224,7 +237,7 @@ func (m *model) settle(c *ackCall, now int64) settled {
 			results[i].Conflated = int64(r.batchEnd-r.committed) - 1
 		}
 	}
-	return settled{cursor: next, filings: w.filings, results: results}
+	return settled{cursor: next, filings: w.filings, results: results, terminal: w.terminal, values: values}
 }
 
 // note adds an item to the verdict on its offset: dlq > failed > retry >

@@ -105,12 +105,12 @@ func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueu
 	q := m.queues[queue]
 	isNew := q == nil
 	if isNew {
-		q = newQueue(queue)
+		q = m.newQueue(queue)
 		m.queues[queue] = q
 		merge = false
 	}
 	ns, task := q.ns, q.task
-	spaced := q.opts.RedeliveryDelayMS > 0
+	spaced, kept := q.opts.RedeliveryDelayMS > 0, retentionOf(q.opts.ResultRetentionSeconds)
 	if !merge {
 		q.opts, q.ns, q.task = broker.DefaultOptions(), "", ""
 	}
@@ -123,6 +123,9 @@ func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueu
 		default:
 			setOption(&q.opts, s)
 		}
+	}
+	if retentionOf(q.opts.ResultRetentionSeconds) > kept {
+		q.archive.raised = m.clock()
 	}
 	if spaced && q.opts.RedeliveryDelayMS == 0 {
 		m.endDelays(q)
@@ -183,6 +186,7 @@ func (m *model) deleteGroup(group string, queue *string, metadata bool) int {
 				l.stale = true
 			}
 		}
+		g.forgetJobs()
 		delete(q.groups, group)
 		delete(q.lost, group)
 		kept := *g
@@ -213,6 +217,7 @@ func (m *model) setSubscription(group string, at int64) int {
 		if g := q.groups[group]; g != nil {
 			n++
 			g.start = at
+			q.archive.doubt(group, m.clock())
 			if !g.popped {
 				g.seed = at
 			}
@@ -256,6 +261,9 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 		q.groups[group] = g
 	}
 	g.popped = true
+	if max(g.seed, g.start) > now+1 {
+		q.archive.doubt(group, now)
+	}
 	for _, p := range parts {
 		r := &mCursor{committed: p.end() - 1}
 		if !toEnd {
@@ -265,6 +273,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 			r.lastDelivery = old.lastDelivery
 		}
 		if old := p.cursors[g]; old == nil || *old != *r { // else nothing happened (R94)
+			groupPartition{g, p}.move(r.committed+1, now)
 			g.set(p, r, now)
 		}
 		delete(g.unsure, p)
@@ -275,6 +284,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 // retain removes expired messages (R90-R92) and dead letters (A16).
 func (m *model) retain() {
 	for _, q := range m.queues {
+		q.archive.trim(m.clock(), q.opts.ResultRetentionSeconds)
 		for _, p := range q.order {
 			if start := m.newStart(q, p); start > p.start {
 				m.remove(p, start)
@@ -361,5 +371,6 @@ func (m *model) hasDeadLetters(p *mPart) bool {
 // dropPart removes a partition.
 func (m *model) dropPart(p *mPart) {
 	delete(p.q.parts, p.name)
+	p.q.dropped = append(p.q.dropped, p)
 	p.q.order = slices.DeleteFunc(p.q.order, func(x *mPart) bool { return x == p })
 }

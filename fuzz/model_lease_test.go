@@ -29,13 +29,16 @@ func (m *model) holders(lease queend.ID, now int64) (all []groupPartition) {
 func (m *model) extend(lease queend.ID, seconds int64) (renewed int, earliest int64) {
 	now := m.timestamp()
 	for _, l := range m.holders(lease, now) {
-		r := l.p.cursors[l.g].clone()
-		r.until = max(r.until, now+max(seconds, 1)*second)
+		r, limit := l.p.cursors[l.g].clone(), l.runLimit()
+		if limit <= now {
+			continue
+		}
+		r.until = outlast(max(r.until, now+max(seconds, 1)*second), limit)
 		if r.until != l.p.cursors[l.g].until {
 			l.g.set(l.p, r, now)
 		}
-		if renewed == 0 || r.until < earliest {
-			earliest = r.until
+		if renewed == 0 || min(r.until, limit) < earliest {
+			earliest = min(r.until, limit)
 		}
 		renewed++
 	}
@@ -137,6 +140,9 @@ func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string
 	msg := m.store(it, producer, now)
 	msg.payload, msg.headers, msg.trace = l.msg.payload, l.msg.headers, l.msg.trace
 	msg.headers = string(origin.Add([]byte(msg.headers), l.msg.id))
+	if g := l.q.groups[l.group]; g != nil && queue == l.q.name {
+		groupPartition{g, l.part}.life(l.msg.off).link(groupPartition{g, m.find(queue, part)}.life(msg.off), now)
+	}
 	m.dropDeadLetters([]*mDeadLetter{l})
 	return msg
 }

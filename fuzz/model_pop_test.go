@@ -48,7 +48,8 @@ type offer struct {
 	hadHeads bool  // earlier in this command: of several pops that respond together, any may have passed them
 }
 
-// head is a first message that has expired (FL44), does not match (G7), or else has reached its delivery limit (A3).
+// head is a first message that has expired (FL44) or is cancelled (J6), does not match (G7), or else has reached its
+// delivery limit (A3).
 type head struct {
 	off       int
 	expired   bool
@@ -97,7 +98,7 @@ func (m *model) offer(l groupPartition) offer {
 		return o
 	}
 	r = r.retained(l.p)
-	expired := func(off int) bool { return l.p.msgs[off].expiry() <= m.clock() }
+	expired := func(off int) bool { return l.p.msgs[off].expiry() <= m.clock() || l.cancelledAt(off) != 0 }
 	for least, passing := noLimit, false; passing || m.ready(l, r, l.next(r)); {
 		next := l.next(r)
 		if !m.ready(l, r, next) {
@@ -179,10 +180,17 @@ func (m *model) fileHead(l groupPartition, first head) {
 		l.g.set(l.p, r.passed(off), m.timestamp())
 		return
 	}
+	if l.cancelledAt(off) != 0 {
+		l.life(off).pass(m.clock(), byID, cancelled)
+		l.g.set(l.p, r.retained(l.p).passed(off), m.timestamp())
+		return
+	}
+	l.conflateBefore(off)
 	if first.expired {
 		m.passExpired(l, off)
 		return
 	}
+	l.life(off).pass(m.clock(), byOffset, failed)
 	if l.p.q.opts.DeadLetterQueue || l.p.q.opts.DLQAfterMaxRetries {
 		m.file(l, pendingDeadLetter{off, "delivery limit reached", r.lastError(off), r.retry, r.headCount})
 	}
@@ -373,12 +381,17 @@ func (m *model) take(c *popCall, cl claim, lease queend.ID, now int64) (claimed,
 	attempt := int64(1)
 	if c.AutoAck {
 		r = r.passed(last)
+		cl.complete(&settled{cursor: r}, now)
 	} else {
+		for _, off := range cl.offs[:len(cl.msgs)] {
+			cl.life(off).delivered = true
+		}
 		m.countDelivery(cl.groupPartition, r, from, last, cl.g.conflation)
 		if c.Pinned && cl.p.q.opts.MaxDeliveries == 0 {
 			r.headCount = 0
 		}
 		r.lease, r.until, r.batchEnd = lease, now+leaseLength(c, cl.p.q)*second, last
+		r.until = outlast(r.until, runLimit(now, cl.p.q.opts.MaxRunSeconds))
 		r.conflated, r.notBefore = cl.g.conflation, 0
 		attempt = r.attempts
 	}

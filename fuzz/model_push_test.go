@@ -95,6 +95,7 @@ func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 	msg := &mMsg{
 		off: p.end(), time: now, txn: it.Txn, payload: it.payload(), headers: it.headers(), producer: producer,
 		encrypted: q.opts.EncryptionEnabled && m.rules.Encrypts, terms: m.accept(it).terms(),
+		lives: map[string]*life{}, cancels: map[string]int64{},
 	}
 	if msg.createdAt = now + m.system.wrongBy; len(p.msgs) > 0 {
 		msg.createdAt = max(msg.createdAt, p.msgs[len(p.msgs)-1].createdAt) // A18

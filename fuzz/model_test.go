@@ -45,6 +45,7 @@ type settings struct {
 }
 
 type mQueue struct {
+	m        *model
 	name     string
 	opts     broker.Options
 	ns, task string
@@ -54,6 +55,10 @@ type mQueue struct {
 	flows    map[string]*mFlow    // by group
 	lost     map[string]lossRange // by group
 	grown    bool                 // the present command has pushed to it
+
+	archive         *archive
+	dropped         []*mPart          // by cleanup
+	cancelledTimers map[jobName]int64 // when each job was last cancelled before it became a message
 
 	lastFired     int  // the last command in which a timer has fired into it
 	firedTogether bool // several have in one command, and may or may not count as one push
@@ -88,21 +93,25 @@ type mMsg struct {
 	encrypted bool
 	terms     broker.Terms
 	only      string // the group that it is reserved for (A13), or ""
+
+	lives   map[string]*life // by group
+	cancels map[string]int64 // their times, by group; "" stands for all
 }
 
 type mGroup struct {
-	name        string
-	q           *mQueue
-	conflation  bool
-	seed, start int64
-	seedMax     int // partitions up to this number existed at registration
-	popped      bool
-	pausedUntil int64
-	filter      int             // in filters
-	expired     uint64          // messages that it has passed since the broker started (FL46)
-	unsure      map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
-	deliveries  []*mDelivery    // those that can show which message crashes workers (A3)
-	passedBy    map[*mPart]int  // the command during which some pop has last passed heads of a partition
+	name         string
+	q            *mQueue
+	conflation   bool
+	seed, start  int64
+	seedMax      int // partitions up to this number existed at registration
+	popped       bool
+	pausedUntil  int64
+	filter       int             // in filters
+	expired      uint64          // messages that it has passed since the broker started (FL46)
+	unsure       map[*mPart]bool // partitions where the cursor may have moved to the end (R9)
+	deliveries   []*mDelivery    // those that can show which message crashes workers (A3)
+	positionedBy int             // the command whose position has registered it, if any
+	passedBy     map[*mPart]int  // the command during which some pop has last passed heads of a partition
 }
 
 type mLabelKey struct{ ns, task, group string }
@@ -174,9 +183,10 @@ func (m *model) timestamp() int64 {
 // clock returns the current time, which is never before the last timestamp.
 func (m *model) clock() int64 { return max(m.now, m.last) }
 
-func newQueue(name string) *mQueue {
+func (m *model) newQueue(name string) *mQueue {
 	return &mQueue{
 		name: name, opts: broker.DefaultOptions(), parts: map[string]*mPart{}, groups: map[string]*mGroup{}, flows: map[string]*mFlow{},
+		m: m, archive: newArchive(), cancelledTimers: map[jobName]int64{},
 	}
 }
 
@@ -185,7 +195,7 @@ func (m *model) queue(name string) *mQueue {
 	if q := m.queues[name]; q != nil {
 		return q
 	}
-	q := newQueue(name)
+	q := m.newQueue(name)
 	q.opts.LeaseTime, q.opts.EncryptionEnabled = implicitTime, m.encrypts(name)
 	ns, rest, _ := strings.Cut(name, ".")
 	q.ns = ns

@@ -19,6 +19,8 @@ type mTimer struct {
 	// As the broker has reported them. deliverAt is near due, and decides only the order.
 	deliverAt int64
 	id        queend.ID
+
+	cancels map[timerCancel]int64 // their times
 }
 
 const minute = 60 * second
@@ -52,6 +54,7 @@ func (m *model) fire() {
 			p.msg.encrypted = p.msg.encrypted || t.encrypted
 			p.msg.settleID(t.id)
 			q := m.queues[k.space]
+			t.carryCancels(q, p.msg)
 			q.firedTogether, q.lastFired = q.firedTogether || q.lastFired == m.command, m.command
 		}
 		if t.recurs {

@@ -3,6 +3,7 @@ package fuzz
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"queend"
@@ -18,6 +19,7 @@ type ackItem struct {
 	Signal      broker.Signal
 	Error       string
 	Delay       int64
+	Result      bool
 }
 
 // ackOp settles messages.
@@ -34,6 +36,9 @@ func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPa
 	}
 	if it.Delay > 0 {
 		item.DelayMS = it.Delay
+	}
+	if it.Result {
+		item.Result = []byte(itoa(h.m.command))
 	}
 	p = h.m.find(it.Queue, it.Part)
 	if p == nil || p.uuid.IsZero() {
@@ -80,6 +85,9 @@ func (o ackOp) run(h *harness) error {
 		calls[k] = append(calls[k], i)
 	}
 	got, err := h.b.Ack(h.ctx, broker.DefaultTenant, group, items)
+	if slices.ContainsFunc(items, func(it broker.AckItem) bool { return refusesResult(&it, false) }) {
+		return wantRefusal("ack", err, broker.CodeBadRequest)
+	}
 	if err != nil {
 		return fmt.Errorf("ack: %w", err)
 	}
@@ -143,7 +151,8 @@ func (o txnOp) run(h *harness) error {
 	}
 	riders := h.m.newRiders(o.Riders)
 	got, ridden, err := h.b.TransactionWith(h.ctx, broker.DefaultTenant, o.Producer, ops, required, riders.request)
-	if h.m.refusesTerms(pushes, o.Riders.Timers) {
+	isBad := func(p txnPart) bool { return p.ack != nil && refusesResult(p.ack, len(required) > 0) }
+	if slices.ContainsFunc(parts, isBad) || h.m.refusesTerms(pushes, o.Riders.Timers) {
 		return wantNoCommit(got.Success, err)
 	}
 	if refusal(err) == broker.CodeQueueFull {

@@ -74,8 +74,15 @@ func (o skipOp) run(h *harness) error {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)
 	}
 	r = r.retained(l.p).clone()
-	if o.DeadLetter {
+	l.conflateBefore(head)
+	switch life := l.life(head); {
+	case l.cancelledAt(head) != 0:
+		life.pass(h.m.clock(), byID, cancelled)
+	case o.DeadLetter:
 		h.m.file(l, pendingDeadLetter{head, "skipped by an operator", r.lastError(head), r.retry, r.attempts})
+		life.pass(h.m.clock(), byID, failed)
+	default:
+		life.pass(h.m.clock(), byOffset, skipped)
 	}
 	l.g.popped = true
 	r.forgetSpan()

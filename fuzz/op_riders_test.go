@@ -55,6 +55,7 @@ func (m *model) setPosition(pos broker.Position, partsBefore int) {
 	q := m.queues[pos.Queue]
 	if pos.Forget {
 		if p, g := m.find(pos.Queue, pos.Partition), q.groups[pos.Group]; p != nil && g != nil {
+			groupPartition{g, p}.reposition(0, m.clock())
 			groupPartition{g, p}.followDelivery(&mCursor{}, m.clock())
 			delete(p.cursors, g)
 			delete(p.metadata, g)
@@ -67,12 +68,13 @@ func (m *model) setPosition(pos broker.Position, partsBefore int) {
 	isNew := q.groups[pos.Group] == nil
 	g := m.register(pos.Queue, pos.Group, subscription{Mode: pos.Mode}, false)
 	if isNew {
-		g.seedMax = partsBefore
+		g.seedMax, g.positionedBy = partsBefore, m.command
 	}
 	r := &mCursor{committed: int(pos.Offset) - 1}
 	if old := p.cursors[g]; old != nil {
 		r.lastDelivery = old.lastDelivery
 	}
+	groupPartition{g, p}.reposition(int(pos.Offset), now)
 	g.set(p, r, now)
 	p.metadata[g] = pos.Metadata
 	delete(g.unsure, p)

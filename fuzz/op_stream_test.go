@@ -81,6 +81,7 @@ func (o cycleOp) run(h *harness) error {
 		r.committed, r.notBefore, r.retry = r.batchEnd, 0, 0
 		r.endLease()
 		r.forgetSpan()
+		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {

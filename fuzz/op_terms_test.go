@@ -31,7 +31,8 @@ func (g *gen) outlive() op {
 		r, queue, part := l.g.cursor(l.p), l.p.q.name, l.p.name
 		first := l.next(r)
 		ack := func(signal broker.Signal, delay int64) op {
-			return ackOp{l.g.name, []ackItem{{queue, part, first, leaseRef{"row", queue, part, l.g.name}, signal, "boom", delay}}}
+			lease := leaseRef{"row", queue, part, l.g.name}
+			return ackOp{l.g.name, []ackItem{{queue, part, first, lease, signal, "boom", delay, false}}}
 		}
 		switch {
 		case first >= l.p.end():

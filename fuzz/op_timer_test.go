@@ -109,11 +109,20 @@ func (h *harness) fireWith(work func() error) error {
 
 // maintain does the broker's background work, with firing switched off if its outcome is open.
 func (h *harness) maintain() error {
+	if len(h.m.overdue()) > 0 { // a waiting pop would race with the rest of the round
+		if err := h.hangUpAll(); err != nil {
+			return err
+		}
+	}
+	round := func() error {
+		h.m.timeOut()
+		return h.b.Maintain()
+	}
 	if h.m.noFiring || !h.firingIsUnsure(true) {
-		return h.fireWith(h.b.Maintain)
+		return h.fireWith(round)
 	}
 	h.m.forgetDeletions()
-	return cmp.Or(switchOp{NoFiring: true}.run(h), h.b.Maintain(), switchOp{}.run(h))
+	return cmp.Or(switchOp{NoFiring: true}.run(h), round(), switchOp{}.run(h))
 }
 
 // switchOp stops or resumes the firing of timers.

@@ -134,6 +134,7 @@ func (m *model) fireNow(k mKey) (fired broker.TimerFired, refusal broker.ErrorCo
 	if !fired.Duplicate {
 		p.msg.encrypted = p.msg.encrypted || t.encrypted
 		p.msg.settleID(t.id)
+		t.carryCancels(m.queues[k.space], p.msg)
 	}
 	if t.recurs {
 		fired.Next, t.id = t.deliverAt, queend.ID{}

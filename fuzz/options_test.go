@@ -71,6 +71,10 @@ func setOption(o *broker.Options, s broker.Setting) {
 		number(&o.OffloadAfterSeconds, 0)
 	case "partitionIdleSeconds":
 		number(&o.PartitionIdleSeconds, 0)
+	case "maxRunSeconds":
+		number(&o.MaxRunSeconds, 0)
+	case "resultRetentionSeconds":
+		number(&o.ResultRetentionSeconds, 0)
 	case "priorities":
 		toggle(&o.Priorities, false)
 	case "onExpiry":

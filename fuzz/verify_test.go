@@ -72,7 +72,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 		return nil
 	}
 	for _, g := range q.groups {
-		if err := cmp.Or(h.verifyDepth(g), h.verifyPositions(g), h.verifyExpired(g)); err != nil {
+		if err := cmp.Or(h.verifyDepth(g), h.verifyPositions(g), h.verifyExpired(g), h.verifyJobs(g)); err != nil {
 			return fmt.Errorf("group %q: %w", g.name, err)
 		}
 	}

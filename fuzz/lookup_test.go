@@ -1,0 +1,122 @@
+package fuzz
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+
+	"queend"
+	"queend/broker"
+	"queend/internal/core/state"
+	jobs "queend/internal/service/job"
+)
+
+func scopeOf(queue, group string) broker.JobScope {
+	return broker.JobScope{Tenant: broker.DefaultTenant, Queue: queue, Group: group}
+}
+
+func (h *harness) lookUp(scope broker.JobScope, refs ...broker.JobRef) ([]broker.Job, error) {
+	return h.b.Jobs(h.ctx, broker.JobQuery{Scope: scope, Jobs: refs})
+}
+
+// place is where a retained message is.
+type place struct {
+	partition string
+	offset    queend.Offset
+}
+
+// verifyListings checks that each of some jobs is listed once, in its state (J9).
+func (h *harness) verifyListings(scope broker.JobScope, known []broker.Job) error {
+	listed, timers := map[place][]broker.JobState{}, map[string]bool{}
+	for _, s := range jobStates {
+		query := broker.JobListQuery{Scope: scope, State: s, Limit: 7}
+		for more := true; more; more = query.After != "" {
+			page, err := h.b.ListJobs(h.ctx, query)
+			if err != nil {
+				return fmt.Errorf("listing %s: %w", s, err)
+			}
+			for i := range page.Jobs {
+				got := &page.Jobs[i]
+				at := place{got.Current.Partition, got.Offset}
+				listed[at], timers[got.Timer] = append(listed[at], got.State), true
+			}
+			query.After = page.Next
+		}
+	}
+	for i := range known {
+		job := &known[i]
+		got := listed[place{job.Current.Partition, job.Offset}]
+		hasNoLetter := job.State == failed && job.DeadLetter.IsZero()
+		switch {
+		case job.Timer != "" && timers[job.Timer] != (job.State == scheduled):
+			return fmt.Errorf("J9: the timer of %s is %s, and listed: %t", job.ID, job.State, timers[job.Timer])
+		case job.Offset == queend.NoOffset, hasNoLetter && len(got) == 0:
+		case !slices.Equal(got, []broker.JobState{job.State}):
+			return fmt.Errorf("J9: %s:%d is %s, and listed as %q", job.Current.Partition, job.Offset, job.State, got)
+		}
+	}
+	return nil
+}
+
+// noteAt names a note in the broker's memory.
+type noteAt struct {
+	kind         state.NoteKind
+	queue, group string
+	place
+}
+
+// notes returns those about messages whose partitions exist.
+func (h *harness) notes() map[noteAt]bool {
+	svc, all := h.offloader(), map[noteAt]bool{}
+	svc.Locked(func() {
+		for _, kind := range []state.NoteKind{state.NoteCancel, state.NoteProgress} {
+			for n := range svc.State.NotesFrom(state.NoteKey{Kind: kind}) {
+				if p := svc.State.Partitions.Peek(n.At.Partition); p != nil {
+					all[noteAt{kind, p.Queue.Name, n.Group, place{p.Name, n.At.Offset}}] = true
+				}
+			}
+		}
+	})
+	return all
+}
+
+// verifyNothingIsLeft deletes some queues, after which no note and no outcome may be left.
+func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
+	for _, name := range queues {
+		if _, err := h.b.DeleteQueue(h.ctx, broker.DefaultTenant, name); err != nil {
+			return err
+		}
+	}
+	(*jobs.Service)(reflect.ValueOf(h.b).Elem().FieldByName("jobs").UnsafePointer()).Sweep()
+	svc := h.offloader()
+	svc.Locked(func() {
+		for _, q := range svc.State.Queues {
+			if owner := q.ShelvesOwner(); owner != 0 && svc.State.Queues[owner] == nil {
+				err = fmt.Errorf("J5: the outcomes of queue %d are left", owner)
+			}
+		}
+		if n := svc.State.Notes.Len(); n > 0 {
+			err = fmt.Errorf("%d notes are left", n)
+		}
+	})
+	return err
+}
+
+// timeoutGrace is how late the broker may be in ending a lease at its limit, before that expires as usual (A21).
+const timeoutGrace = 10 * second
+
+// runLimit returns the limit of a lease that began at a time.
+func runLimit(claimed, seconds int64) int64 {
+	if seconds == 0 {
+		return state.Never
+	}
+	return claimed + seconds*second
+}
+
+// outlast returns until when a lease is live unless the broker ends it.
+func outlast(until, limit int64) int64 {
+	if until < limit {
+		return until
+	}
+	return max(until, limit+timeoutGrace)
+}
