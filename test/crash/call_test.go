@@ -234,6 +234,8 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		r.allowPages()
 	case "jobs":
 		err = r.jobsStep(ctx, c.N)
+	case "follow":
+		err = r.followStep(ctx, c.N)
 	case "filter":
 		err = r.filterStep(ctx, c.N)
 	case "flow", "override", "pause-key", "lease":

@@ -65,6 +65,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 	}
 	c.run()
 	c.checkTerms(string(format))
+	c.checkFollowed(string(format))
 	c.checkInterventions(string(format))
 	c.checkKeyed(string(format))
 	c.checkFlow(string(format))
@@ -293,8 +294,8 @@ func (c *checker) drain(r reader) {
 func (c *checker) checkDeadLetters() {
 	ids := map[string]bool{}
 	for _, l := range c.call(call{Op: "letters"}).Letters {
-		if l.Queue == termsQueue || l.Queue == jobsQueue {
-			continue // see checkUrgentAndExpired and checkJobs
+		if l.Queue == termsQueue || l.Queue == jobsQueue || l.Queue == followedQueue {
+			continue // see checkUrgentAndExpired, checkJobs and checkFollowed
 		}
 		at := address{reader{partitionKey{l.Queue, l.Part}, l.Group}, l.Txn}
 		if _, twice := c.listed[at]; twice {

@@ -1,0 +1,234 @@
+//go:build linux
+
+package crash
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"queend/broker"
+	"queend/test/fusedisk"
+)
+
+const followedQueue = "followed"
+
+var followedScope = broker.JobScope{Tenant: broker.DefaultTenant, Queue: followedQueue}
+
+// followedJobs are its ids. A small letter has an ordered partition of its own, and a capital is in the pool.
+const followedJobs = "abcdeABCDE"
+
+// followScript has every call of TestPowerCutWhileJobsAreFollowed, with the states that it changes. A state is
+// followed by "!" for a requested cancel, by "~" and the progress, and by ":" and the result.
+var followScript = []struct{ op, jobs, changes string }{
+	{"push", "abcd", "a=waiting b=waiting c=waiting d=waiting"},
+	{"pop", "a", "a=running"},
+	{"complete", "a", "a=completed:1"},
+	{"cancel", "b", "b=cancelled"}, // the first that needs format 6
+	{"pop", "c", "c=running"},
+	{"progress", "c", "c=running~40"},
+	{op: "checkpoint"},
+	{"cancel", "c", "c=running!~40"},
+	{"give-up", "c", "c=cancelled~40"},
+	{"pop", "d", "d=running"},
+	{"give-up", "d", "d=failed"},
+	{"retry", "d", "d=waiting"},
+	{"schedule", "e", "e=scheduled"},
+	{"cancel-for-group", "e", "e=cancelled"},
+	{"fire", "e", ""},
+	{op: "checkpoint"},
+	{"parallel", "", ""},
+	{"push", "ABCD", "A=waiting B=waiting C=waiting D=waiting"},
+	{"pop", "ABC", "A=running B=running C=running"},
+	{"progress", "A", "A=running~40"},
+	{"transaction", "A", "A=completed~40:1"},
+	{"cancel", "B", "B=running!"},
+	{"cancel", "D", "D=cancelled"},
+	{"schedule", "E", "E=scheduled"},
+	{"cancel", "E", "E=cancelled"},
+	{op: "checkpoint"},
+	{"limit", "", ""},
+	{"time-out", "", "B=cancelled C=failed"},
+	{op: "checkpoint"},
+}
+
+func TestPowerCutWhileJobsAreFollowed(t *testing.T) {
+	m := newMount(t, fusedisk.ChangesOnly)
+	for i, mode := range modes {
+		t.Run(mode.name, func(t *testing.T) { cutEverywhere(t, m, mode.sync, writerOf(i), followJobs) })
+	}
+}
+
+func followJobs(s *session) {
+	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
+	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
+	s.do(call{Op: "spool", On: false})
+	s.do(call{Op: "drain"})
+	for i, step := range followScript {
+		if step.op == "checkpoint" {
+			s.checkpoint()
+		} else {
+			s.do(call{Op: "follow", N: int64(i)})
+		}
+	}
+	s.do(call{Op: "close"})
+}
+
+func followedRef(id string) broker.JobRef {
+	if id == strings.ToUpper(id) {
+		return broker.JobRef{Partition: broker.DefaultPartition, ID: []byte(id)}
+	}
+	return broker.JobRef{Partition: id, ID: []byte(id)}
+}
+
+// followStep carries out a step of followScript.
+func (r *rig) followStep(ctx context.Context, i int64) (err error) {
+	step, tenant, scope := followScript[i], broker.DefaultTenant, followedScope
+	ref := followedRef(step.jobs)
+	configure := func(settings ...broker.Setting) {
+		change := broker.Configure{Tenant: tenant, Queue: scope.Queue, Merge: true, Settings: settings}
+		_, err = r.b.Configure(ctx, change)
+	}
+	switch step.op {
+	case "push", "schedule":
+		err = r.pushFollowed(ctx, step.jobs, step.op == "schedule")
+	case "pop":
+		r.received, err = r.b.Pop(ctx, broker.PopRequest{
+			Tenant: tenant, Queue: scope.Queue, Pinned: true, Partition: ref.Partition, Batch: len(step.jobs),
+			LeaseSeconds: distant,
+		})
+	case "complete", "transaction":
+		items := r.jobAcks(step.jobs, broker.Completed, -1)
+		items[0].Result = []byte("1")
+		if step.op == "complete" {
+			_, err = r.b.Ack(ctx, tenant, "", items)
+		} else {
+			_, err = r.b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Ack: &items[0]}}, nil)
+		}
+	case "give-up":
+		_, err = r.b.Ack(ctx, tenant, "", r.jobAcks(step.jobs, broker.DLQ, -1))
+	case "progress":
+		report := broker.JobReport{Scope: scope, Ref: ref, Lease: r.received.LeaseID.String(), Progress: []byte("40")}
+		_, err = r.b.SetProgress(ctx, report)
+	case "cancel":
+		_, err = r.b.CancelJob(ctx, scope, ref)
+	case "cancel-for-group":
+		scope.Group = broker.QueueMode
+		_, err = r.b.CancelJob(ctx, scope, ref)
+	case "retry":
+		_, err = r.b.RetryJob(ctx, scope, ref, nil)
+	case "fire":
+		err = r.fireFollowed(ctx, ref)
+	case "parallel":
+		configure(broker.Setting{Name: "delivery", Text: "parallel"}, broker.Setting{Name: "retryLimit"})
+	case "limit":
+		configure(broker.Setting{Name: "maxRunSeconds", Int: 1})
+	case "time-out":
+		err = r.b.Maintain()
+		_, durable := r.b.Jobs(ctx, broker.JobQuery{Scope: scope}) // which waits for the log
+		err = errors.Join(err, durable)
+	}
+	return err
+}
+
+func (r *rig) pushFollowed(ctx context.Context, letters string, delayed bool) error {
+	var items []item
+	for id := range strings.SplitSeq(letters, "") {
+		items = append(items, item{followedQueue, followedRef(id).Partition, id})
+	}
+	requests := pushItems(items)
+	if delayed {
+		requests[0].Delay = &broker.Delay{Micros: distant * broker.Second}
+	}
+	_, err := r.b.Push(ctx, broker.DefaultTenant, nil, requests)
+	return err
+}
+
+func (r *rig) fireFollowed(ctx context.Context, ref broker.JobRef) error {
+	jobs, err := r.b.Jobs(ctx, broker.JobQuery{Scope: followedScope, Jobs: []broker.JobRef{ref}})
+	if err == nil {
+		_, err = r.b.FireTimerNow(ctx, broker.DefaultTenant, followedQueue, jobs[0].Timer)
+	}
+	return err
+}
+
+// followedAfter returns the states of the known jobs after a step.
+func followedAfter(last int64) string {
+	states := map[byte]string{}
+	for _, step := range followScript[:last+1] {
+		for change := range strings.FieldsSeq(step.changes) {
+			states[change[0]] = change
+		}
+	}
+	var all []string
+	for _, id := range []byte(followedJobs) {
+		if states[id] != "" {
+			all = append(all, states[id])
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+func describeJob(job *broker.Job) string {
+	text := fmt.Sprintf("%s=%s", job.ID, job.State)
+	if job.CancelRequested {
+		text += "!"
+	}
+	if len(job.Progress) > 0 {
+		text += "~" + string(job.Progress)
+	}
+	if len(job.Result) > 0 {
+		text += ":" + string(job.Result)
+	}
+	return text
+}
+
+// checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J7). format
+// is the text of the image's FORMAT file.
+func (c *checker) checkFollowed(format string) {
+	ctx, query := context.Background(), broker.JobQuery{Scope: followedScope}
+	for id := range strings.SplitSeq(followedJobs, "") {
+		query.Jobs = append(query.Jobs, followedRef(id))
+	}
+	jobs, err := c.r.b.Jobs(ctx, query)
+	c.must("jobs", err)
+	var states, waiting []string
+	for i := range jobs {
+		if jobs[i].State != "" {
+			states = append(states, describeJob(&jobs[i]))
+		}
+		if jobs[i].State == "waiting" {
+			waiting = append(waiting, string(jobs[i].Current.ID))
+		}
+	}
+	got := strings.Join(states, " ")
+	if possible := possibleStates(c.certain, "follow", followedAfter); !slices.Contains(possible, got) {
+		c.fail("the followed jobs are %q, possible: %q", got, possible)
+	}
+	if strings.Contains(got, "cancelled") && format < "queend 6\n" {
+		c.fail("a job is cancelled, and FORMAT has %q", format)
+	}
+	if got != "" {
+		c.checkDeliverable(waiting)
+	}
+}
+
+func (c *checker) checkDeliverable(want []string) {
+	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: followedQueue, Partitions: 64, AutoAck: true}
+	res, err := c.r.b.Pop(context.Background(), req)
+	if !c.must("pop", err) {
+		return
+	}
+	var got []string
+	for _, m := range res.Messages {
+		got = append(got, string(m.TxnID))
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		c.fail("the followed queue delivers %q, want %q", got, want)
+	}
+}
