@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -29,7 +31,7 @@ type rig struct {
 
 	mu    sync.Mutex
 	lose  string // the next response for a path with this text is lost
-	full  int    // this many acks get 507
+	full  bool   // an ack with the text "large" gets 507
 	paths []string
 }
 
@@ -49,12 +51,9 @@ func newRig(t *testing.T, env ...string) *rig {
 		if lose {
 			r.lose = ""
 		}
-		full := r.full > 0 && strings.Contains(req.URL.Path, "/ack")
-		if full {
-			r.full--
-		}
+		full := r.full
 		r.mu.Unlock()
-		if full {
+		if full && strings.Contains(peekBody(t, req), "large") {
 			http.Error(w, `{"error":"the disk is full"}`, http.StatusInsufficientStorage)
 			return
 		}
@@ -67,6 +66,21 @@ func newRig(t *testing.T, env ...string) *rig {
 	t.Cleanup(proxy.Close)
 	r.direct, r.proxied = r.open(r.broker.URL), r.open(proxy.URL)
 	return r
+}
+
+func peekBody(t *testing.T, req *http.Request) string {
+	body, err := io.ReadAll(req.Body)
+	if err != nil {
+		t.Log(err)
+	}
+	req.Body = io.NopCloser(bytes.NewReader(body))
+	return string(body)
+}
+
+func (r *rig) setDiskFull(full bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.full = full
 }
 
 // open returns a client with its own connections, which no other test can close.

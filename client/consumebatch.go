@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -59,13 +58,15 @@ func (r *run) do(ctx context.Context) {
 		}
 		r.settle(ctx, append(acks, r.handBack(rest, failed)...), !panicked && !r.lost())
 	}()
+	if len(r.messages) > 1 && !r.lease.limit.IsZero() {
+		return // they would share one time limit, which the pop did not know of
+	}
 	for i, m := range r.messages {
 		if failed[m.PartitionID] {
 			continue // completing m would also complete the message that failed
 		}
 		rest = r.messages[i:]
-		lacksFullTime := i > 0 && !r.lease.limit.IsZero()
-		if r.working.Err() != nil || r.lease.remaining() <= 0 || lacksFullTime {
+		if r.working.Err() != nil || r.lease.remaining() <= 0 {
 			return
 		}
 		hand := r.take(m, acks, r.messages[i+1:])
@@ -117,11 +118,8 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 	if consuming.Err() != nil {
 		r.awaitPops()
 	}
-	ctx, cancel := r.outlive(consuming, max(r.lease.remaining(), settleGrace), func() time.Duration { return settleGrace })
-	defer cancel()
-
 	r.lease.setEnding(true, r.messages...)
-	err := r.ackAroundRefusals(ctx, acks, map[string]bool{})
+	err := r.ackOnceThereIsRoom(consuming, acks)
 	r.lease.letGo(r.messages)
 	r.cancel(nil)
 	r.reportSettling(err)
@@ -136,26 +134,25 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 	}
 	// At the time limit, a release could come before the broker's failure, and would spare the retry budget.
 	if r.leftOver.Load() && !r.lease.atLimit() {
+		ctx, cancel := r.settlingContext(consuming)
+		defer cancel()
 		r.reportSettling(r.client.Release(ctx, r.lease.id))
 	}
+}
+
+// settlingContext lasts as long as the lease, and a little beyond a shutdown.
+func (r *run) settlingContext(consuming context.Context) (context.Context, context.CancelFunc) {
+	return r.outlive(consuming, max(r.lease.remaining(), settleGrace), func() time.Duration { return settleGrace })
 }
 
 // ackPatiently repeats acks until the broker responds or ctx ends. Even a nack may be repeated. If it has taken effect,
 // its lease has ended, so it is charged only once.
 func (r *run) ackPatiently(ctx context.Context, acks []Ack) error {
 	err := r.ack(ctx, acks)
-	for failures := 1; isNoFaultOfAcks(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
+	for failures := 1; err != nil && transient(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
 		err = r.ack(ctx, acks)
 	}
 	return err
-}
-
-// isNoFaultOfAcks reports whether the same acks may succeed later. A full disk refuses large results.
-func isNoFaultOfAcks(err error) bool {
-	if err == nil {
-		return false
-	}
-	return transient(err) || errors.Is(err, ErrStorageFull)
 }
 
 func (b *batch) reportSettling(err error) {

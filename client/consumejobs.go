@@ -54,7 +54,8 @@ func SetProgress(ctx context.Context, v any) error {
 // [Complete]. A later call replaces it.
 //
 // If v is too large or cannot be encoded, SetResult returns an error, with which the job fails even if
-// the handler returns nil. The job also fails if the broker refuses the result.
+// the handler returns nil. The job also fails if the broker refuses the result, unless its disk is
+// full. Consume then keeps the lease and waits for room.
 func SetResult(ctx context.Context, v any) error {
 	hand, ok := ctx.Value(inHandKey{}).(*inHand)
 	if !ok {
@@ -103,29 +104,64 @@ func hasResult(ack Ack) bool { return ack.Result != "" }
 // mayRefuseResult reports whether a result among acks can be the reason why sending them has returned err.
 func mayRefuseResult(err error, acks []Ack) bool {
 	_, isResponse := errors.AsType[*Error](err)
-	if !isResponse || isNoFaultOfAcks(err) || !slices.ContainsFunc(acks, hasResult) {
+	if !isResponse || transient(err) || !slices.ContainsFunc(acks, hasResult) {
 		return false
 	}
 	return !errors.Is(err, ErrLeaseLost) && !errors.Is(err, ErrUnauthorized) && !errors.Is(err, ErrForbidden)
 }
 
-// ackAroundRefusals sends acks in their order. The broker refuses a whole request for one result, or for their total
-// size, so it then sends each half alone, and fails the message whose result is refused. failed collects the
-// partitions of those, whose later acks are left out because they would complete the failed message.
-func (r *run) ackAroundRefusals(ctx context.Context, acks []Ack, failed map[string]bool) error {
-	acks = slices.DeleteFunc(acks, func(ack Ack) bool { return failed[ack.PartitionID] })
-	err := r.ackPatiently(ctx, acks)
-	if !mayRefuseResult(err, acks) {
-		return err
+// ackOnceThereIsRoom sends acks, and repeats those whose results a full disk refuses until a shutdown.
+func (r *run) ackOnceThereIsRoom(consuming context.Context, acks []Ack) error {
+	for waits := 1; ; waits++ {
+		round := ackRound{run: r, failed: map[string]bool{}, noRoom: map[string]bool{}}
+		ctx, cancel := r.settlingContext(consuming)
+		err := round.send(ctx, acks)
+		cancel()
+		acks = round.postponed
+		if len(acks) == 0 {
+			return err
+		}
+		r.reportSettling(errors.Join(err, ErrStorageFull))
+		if r.lost() || !r.client.sleep(consuming, backoff(waits)) {
+			return ErrStorageFull
+		}
 	}
-	if half := len(acks) / 2; half > 0 {
-		err = r.ackAroundRefusals(ctx, acks[:half], failed)
-		return cmp.Or(err, r.ackAroundRefusals(ctx, acks[half:], failed))
+}
+
+// ackRound is one attempt to send the acks of a run. The later acks of a partition must not pass one that is refused,
+// because they would complete its message.
+type ackRound struct {
+	*run
+	failed, noRoom map[string]bool // by partition id
+	postponed      []Ack           // those of the partitions in noRoom
+}
+
+// send sends acks in their order. The broker refuses a whole request for one result, or for their total size, so it
+// then sends each half alone, and fails or postpones the message whose result is refused.
+func (r *ackRound) send(ctx context.Context, all []Ack) error {
+	var acks []Ack
+	for _, ack := range all {
+		if r.noRoom[ack.PartitionID] {
+			r.postponed = append(r.postponed, ack)
+		} else if !r.failed[ack.PartitionID] {
+			acks = append(acks, ack)
+		}
+	}
+	err := r.ackPatiently(ctx, acks)
+	switch half := len(acks) / 2; {
+	case !mayRefuseResult(err, acks):
+		return err
+	case half > 0:
+		err = r.send(ctx, acks[:half])
+		return cmp.Or(err, r.send(ctx, acks[half:]))
+	case errors.Is(err, ErrStorageFull):
+		r.noRoom[acks[0].PartitionID], r.postponed = true, append(r.postponed, acks[0])
+		return nil
 	}
 	nack := acks[0]
 	err = fmt.Errorf("the broker has refused the result: %w", err)
 	nack.Status, nack.Result, nack.Error = AckFailed, "", err.Error()
-	failed[nack.PartitionID] = true
+	r.failed[nack.PartitionID] = true
 	r.report(fmt.Errorf("message %q: %w", nack.TransactionID, err))
 	return r.ackPatiently(ctx, []Ack{nack})
 }

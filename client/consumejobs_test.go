@@ -217,14 +217,27 @@ func TestCompleteStoresItsResultAndThoseBeforeIt(t *testing.T) {
 	r.ends(orderedRef("a2"), JobCompleted, "2")
 }
 
-func TestAResultWaitsForRoomOnTheDisk(t *testing.T) {
+func TestAResultWaitsForRoomOnTheDiskAndHoldsUpNoOther(t *testing.T) {
 	r := newRig(t)
-	r.pushJobs(nil, "a")
-	r.full = 2
+	r.pushJobs(nil, "a", "b")
+	r.setDiskFull(true)
 	w := r.consume(r.proxied, ConsumeOptions{})
-	w.succeed(w.next("a"), 1)
-	r.equal(r.ends(jobRef("a"), JobCompleted, "1").Attempts, int64(1))
-	r.equal(r.requests("/ack"), 3)
+	w.succeed(w.next("a"), "large")
+	w.succeed(w.next("b"), 2)
+	r.ends(jobRef("b"), JobCompleted, "2")
+	r.is(receive(r, w.errs), ErrStorageFull)
+	r.setDiskFull(false)
+	r.equal(r.ends(jobRef("a"), JobCompleted, `"large"`).Attempts, int64(1))
+}
+
+func TestAJobThatHangsFailsNoOtherOfTheFirstPop(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(map[string]any{"maxRunSeconds": 3, "retryLimit": 0}, "a", "b")
+	w := r.consume(r.direct, ConsumeOptions{})
+	w.stopped(w.next("a"), ErrJobTimedOut)
+	w.succeed(w.next("b"), 2)
+	r.ends(jobRef("a"), JobFailed, "")
+	r.ends(jobRef("b"), JobCompleted, "2")
 }
 
 func TestEachJobOfABatchHasTheWholeTimeLimit(t *testing.T) {
