@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -137,4 +138,37 @@ func TestAnExpiredJobWithADeadLetterKeepsItsStateJ2(t *testing.T) {
 			r.runFor(3600 * Second)
 		}
 	}, "onExpiry=deadLetter", "resultRetentionSeconds=60")
+}
+
+func TestASeekOverHugeCancelsWritesABoundedRecordJ2(t *testing.T) {
+	r := newRig(t)
+	ids := series(strings.Repeat("x", 60_000), 80)
+	r.pushTo("q", "", ids...)
+	for _, id := range ids {
+		r.cancel("", id)
+	}
+	r.seekJobs(SeekTarget{ToEnd: true})
+	assert.Equal(t, r.job(ids[0]).State, JobState("cancelled"))
+	assert.Equal(t, r.job(ids[79]).State, JobState("done"))
+}
+
+func TestAPositionBehindThePushOfItsTransactionIsNotBeyondTheEndJ2(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", "a")
+	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 2}}}
+	ops := []TxnOp{{Push: &PushItem{Queue: "q", TxnID: []byte("b"), Payload: []byte("1")}}}
+	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, ops, nil, riders)
+	r.must(err)
+	r.pass(2 * 3600 * Second)
+	r.pushTo("q", "", "c")
+	r.pop(1).want("c").ack("c=completed")
+	r.states("c=completed")
+}
+
+func TestAWorkersErrorDoesNotMakeAJobExpiredJ1(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(1).ack("a=dlq:expired")
+		r.runFor(2 * 86400 * Second)
+		r.lastingStates("a=failed")
+	}, "onExpiry=deadLetter")
 }

@@ -58,7 +58,9 @@ const maxPendingRanges = state.MaxDoneRanges + 1
 // AddPending is AddRange for those messages in [from, end) that are pending at a position. Those that are
 // cancelled stay so.
 func (w Writer) AddPending(kind Kind, p *state.Partition, pos delivery.Position, from, end queend.Offset) {
-	w.AddCancelled(p, pos, from, end)
+	examined := w.AddCancelled(p, pos, from, end)
+	w.AddRange(Unknown, p.ID, examined, end)
+	end = examined
 	for range maxPendingRanges {
 		first, after := pos.NextPending(w.group, p, from)
 		if first >= min(after, end) {
@@ -72,12 +74,28 @@ func (w Writer) AddPending(kind Kind, p *state.Partition, pos delivery.Position,
 	w.AddRange(kind, p.ID, touched, end)
 }
 
+// maxCancelBytes is the size of a record from which AddCancelled adds nothing more.
+const maxCancelBytes = 4 << 20
+
 // AddCancelled adds the outcomes of the cancelled messages in [from, end) that are pending at a position. They outrank
-// a range in the same record.
-func (w Writer) AddCancelled(p *state.Partition, pos delivery.Position, from, end queend.Offset) {
-	for note := range w.engine.State.Cancels(p, w.group, max(from, pos.Next), end) {
-		if off := note.At.Offset; pos.IsPending(w.group, p, off) {
+// a range in the same record. It returns end, or the first message for which the record has no room.
+func (w Writer) AddCancelled(p *state.Partition, pos delivery.Position, from, end queend.Offset) queend.Offset {
+	for {
+		note, found := w.engine.State.FirstCancel(p, w.group, from, end)
+		if !found {
+			return end
+		}
+		off := note.At.Offset
+		switch first, after := pos.NextPending(w.group, p, off); {
+		case first >= after:
+			return end
+		case first > off:
+			from = first
+		case w.rec.Size() > maxCancelBytes:
+			return off
+		default:
 			w.Add(CancelledBy(&note, p, new(pos.Standing(p, off))))
+			from = off + 1
 		}
 	}
 }

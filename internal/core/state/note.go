@@ -191,6 +191,14 @@ func (s *State) Cancels(p *Partition, g *Group, from, end queend.Offset) iter.Se
 	}
 }
 
+// FirstCancel returns the first note that Cancels yields.
+func (s *State) FirstCancel(p *Partition, g *Group, from, end queend.Offset) (first Note, found bool) {
+	for n := range s.Cancels(p, g, from, end) {
+		return n, true
+	}
+	return first, false
+}
+
 // CancelOf returns the note that cancels a message for a group.
 func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n Note, found bool) {
 	if !s.HasCancels(p, g) {

@@ -23,6 +23,7 @@ type positionPlan struct {
 	queues     map[string]queend.QueueID
 	partitions map[nameInQueue]queend.PartitionID
 	groups     map[nameInQueue]queend.GroupID
+	ends       map[queend.PartitionID]queend.Offset // see pushedEnd
 
 	activated map[queend.GroupID]bool
 	metadata  map[cursorKey]string // the metadata that the record has set so far
@@ -104,11 +105,28 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 	}
 	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p, g) {
 		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
-		outcomes.AddCancelled(p, before, 0, next)
+		from := queend.Offset(0)
+		if before.Cursor.Leased(x.rec.Timestamp) { // its holder may complete them, even in this transaction
+			from = before.Cursor.Inflight.BatchEnd + 1
+		}
+		outcomes.AddCancelled(p, before, from, next)
 	}
-	if next > p.End {
+	if next > p.End && next > x.pushedEnd(at.partition) {
 		outcomes.DoubtForever()
 	}
+}
+
+// pushedEnd returns the offset after the messages that the record pushes to a partition, or 0.
+func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
+	if x.ends == nil {
+		x.ends = map[queend.PartitionID]queend.Offset{}
+		x.eachEvent(func(ev state.Event) {
+			if pushed, is := ev.(*state.Pushed); is {
+				x.ends[pushed.Partition] = pushed.First + queend.Offset(pushed.Count)
+			}
+		})
+	}
+	return x.ends[p]
 }
 
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
@@ -180,7 +198,7 @@ func (x *positionPlan) readRecord() {
 	if x.rec.Queues+x.rec.Partitions == 0 {
 		return
 	}
-	_, err := state.DecodeRecord(x.rec.Encoder.Buf, func(ev state.Event) {
+	x.eachEvent(func(ev state.Event) {
 		switch ev := ev.(type) {
 		case *state.QueueSet:
 			if ev.Tenant == x.tenant {
@@ -194,7 +212,13 @@ func (x *positionPlan) readRecord() {
 			x.groups[nameInQueue{ev.Queue, ev.Name}] = ev.ID
 		}
 	})
-	if err != nil {
+}
+
+func (x *positionPlan) eachEvent(visit func(state.Event)) {
+	if x.rec.Empty() {
+		return
+	}
+	if _, err := state.DecodeRecord(x.rec.Encoder.Buf, visit); err != nil {
 		panic("broker: own record does not decode: " + err.Error())
 	}
 }

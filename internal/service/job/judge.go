@@ -201,12 +201,21 @@ func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
 	v.DeadLetter, v.letterGroup, v.Attempts, v.Failures = letter.ID, letter.Group, d.Attempts, d.RetryCount
 	v.Error, v.LastError, v.CreatedAt = d.Error, d.LastError, d.EnqueuedAt
 	isAllThatIsLeft := v.ending.StoredAt == 0 && len(d.Error) <= maxErrorBytes
-	if isAllThatIsLeft && r.svc.Keys.DecryptText(d.Error) == deadletter.Expired {
+	if isAllThatIsLeft && r.svc.Keys.DecryptText(d.Error) == deadletter.Expired && r.mayHaveExpired(v, letter) {
 		v.State = Expired
 	}
 	if r.payloads {
 		v.Payload = d.Payload
 	}
+}
+
+// mayHaveExpired tells the dead letter of an expired job from one whose worker has sent the same error.
+func (r *reader) mayHaveExpired(v *verdict, letter *state.DeadLetter) bool {
+	if v.Offset == queend.NoOffset {
+		return letter.Queue.Options.FileExpired
+	}
+	m, found := r.message(r.State.Partitions.Peek(v.subject.At.Partition), v.Offset)
+	return found && state.Expiry(&m) <= letter.FailedAt
 }
 
 // judgeTimer returns the state of a job that is not a message yet.
