@@ -14,8 +14,9 @@
 // The files jobs_*_test.go check parallel delivery against a third model, which knows only jobs and their states. It
 // also checks progress: no pop is empty, and no long poll sleeps, while the model has a deliverable job.
 //
-// In a quarter of the sequences of the first and the third model, jobs are also cancelled, retried and timed out, and
-// get progress and results. Every job is then looked up for every group after each command, and now and then listed.
+// In a quarter of the sequences of the first model and a seventh of the third, jobs are also cancelled, retried and
+// timed out, and get progress and results. Every job is then looked up for every group after each command, and now
+// and then listed.
 // life_test.go derives the answers that docs/rules/job-rules.md allows. QUEEND_JOBS=1 does this in all sequences.
 //
 // The package contains only tests.

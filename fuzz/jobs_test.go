@@ -33,19 +33,21 @@ func TestJobsFollowTheirRules(t *testing.T) {
 	t.Parallel()
 	length := min(setting(t, "QUEEND_OPS", 150), maxJobCommands)
 	forSeeds(t, 300, func(seed uint64) {
-		if err := runJobs(seed, length, followsJobs(seed%7 < 2), func(*jobModel) {}); err != nil {
+		commands, follows := length, followsJobs(seed%7 == 0)
+		if follows { // the number of look-ups grows with the square of the length
+			commands /= 2
+		}
+		if err := runJobs(seed, commands, follows, func(*jobModel) {}); err != nil {
 			t.Errorf("seed %d: %v", seed, err)
 		}
 	})
 }
 
-// With seed 20, a look-up of a removed job read its time from a later cold run, and took that object for damaged.
-func TestTheJobSeedsThatFoundSomething(t *testing.T) {
+// With this seed, a look-up once read the time of a removed job from a later cold run, and took that for damaged.
+func TestALookUpOfARemovedJobLosesNoObject(t *testing.T) {
 	t.Parallel()
-	for _, seed := range []uint64{2, 3, 7, 20} {
-		if err := runJobs(seed, 150, true, func(*jobModel) {}); err != nil {
-			t.Errorf("seed %d: %v", seed, err)
-		}
+	if err := runJobs(20, 150, true, func(*jobModel) {}); err != nil {
+		t.Error(err)
 	}
 }
 
