@@ -55,6 +55,7 @@ func (r *Reader) IDsRange(e Entry, from, to queend.Offset) (*IDs, error) {
 // add appends the messages of an id block.
 func (d *IDs) add(c *columns) bool {
 	d.rows = slices.Grow(d.rows, len(c.ids))
+	d.bytes = slices.Grow(d.bytes, len(c.packed)+len(c.txnBytes))
 	for i, f := range c.flags {
 		f &= flagPacked | flagVerbatim
 		switch f {
