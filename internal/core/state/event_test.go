@@ -218,8 +218,12 @@ func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
 			rec := NewRecord(0)
 			rec.Add(ev)
 			rec.Add(&QueueGone{ID: 1})
-			if rec.Format != format {
-				t.Errorf("%+v needs format %d, want %d", ev, rec.Format, format)
+			want := format
+			if _, is := ev.(*Counted); is { // every release reads its new form
+				want = 1
+			}
+			if rec.Format != want {
+				t.Errorf("%+v needs format %d, want %d", ev, rec.Format, want)
 			}
 		}
 	}
