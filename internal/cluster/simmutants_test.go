@@ -98,7 +98,8 @@ var simMutants = []simMutant{
 	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
-		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn x.", "Commit(rec)\n\t})\n\treturn x."},
+		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn Renewal",
+			"Commit(rec)\n\t})\n\treturn Renewal"},
 	}},
 	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && ch.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
 	{"CL21 promote before the predecessor is removed", []simEdit{{"changes.go", "case ch.members.find(m.Replaces).ID != 0:", "case false:"}}},
