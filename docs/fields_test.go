@@ -208,6 +208,8 @@ var otherWords = map[string]string{
 	"GET /api/v1/status/analytics":                                "day hour minute",
 	"POST /internal/backup":                                       "kept maintenance retry storage_unavailable",
 	"POST /internal/import":                                       "maintenance subscriptionTimestamp",
+
+	"POST /internal/export/jobs": "cancelled completed deadLettered dropped expired progress replayed timerCancelled",
 }
 
 // fieldInSpan matches a code span that is one name, a name with a value, or a name in a JSON object.

@@ -89,7 +89,7 @@ const PackVariable = "QUEEND_PACK"
 // The number of objects then depends on timing, so pops read any number of chunks. With their limit (OS26), the size of
 // every batch would depend on it too.
 func EagerOffloading() []Edit {
-	const jobs, messages = "broker/jobs.go", "broker/messages.go"
+	const jobs, messages = "broker/tasks.go", "broker/messages.go"
 	first := func(file, statement string) Edit {
 		return Edit{File: file, Old: statement, New: "defer b.offloadAll()\n" + statement}
 	}
