@@ -225,3 +225,14 @@ func TestACycleMakesNoDeadLetterOfACancelledMessageJ6(t *testing.T) {
 	r.lastingStates("p/a=cancelled")
 	assert.Equal(t, r.deadLetters(), "")
 }
+
+func TestTheRefusalForASpooledJobNamesTheSpoolJ1(t *testing.T) {
+	r := newRig(t)
+	r.maintenance(true)
+	r.spoolTo("q", "", "a")
+	_, err := r.b.CancelJob(r.Context(), scopeOfQ(""), refOf("a"))
+	assert.ErrorContains(t, err, "may still be in the spool")
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	r.states("a=waiting")
+}

@@ -56,11 +56,12 @@ func (s *sim) pushFollowed(partition string, delay *broker.Delay) *simFollowedJo
 	s.followed = append(s.followed, job)
 	item := broker.PushItem{Queue: simFollowed, Partition: partition, TxnID: job.ref.ID, Payload: []byte("1")}
 	item.Delay = delay
-	outcome := s.request("push a followed job", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
+	var results []broker.PushResult
+	outcome := s.request("push a followed job", func(ctx context.Context, b *simBroker) (err error) {
+		results, err = b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
 		return err
 	})
-	job.stored = simKnown[bool]{outcome == simDone, s.now}
+	job.stored = simKnown[bool]{outcome == simDone && results[0].Status != broker.PushBuffered, s.now}
 	return job
 }
 

@@ -40,7 +40,7 @@ func (r *reader) afterChange(ref *Ref) ([]Job, error) {
 	err := r.plan(func() error {
 		all = r.findForAll(ref)
 		if len(all) == 0 { // its queue has been deleted meanwhile
-			return notFound(&r.scope, ref)
+			return r.notFound(ref)
 		}
 		return nil
 	})
@@ -73,7 +73,7 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	case !r.Ready:
 		return false, nil
 	case len(all) == 0:
-		return false, notFound(&r.scope, ref)
+		return false, r.notFound(ref)
 	}
 	if err := r.checkCancel(all, timers); err != nil {
 		return false, err

@@ -119,10 +119,13 @@ type Job struct {
 	Incomplete                bool   // those three are left out, because the response is full
 }
 
-// notFound is the refusal for an unknown id.
-func notFound(scope *Scope, ref *Ref) error {
+// notFound is the refusal for an unknown id. The caller holds the lock.
+func (r *reader) notFound(ref *Ref) error {
 	text := fmt.Sprintf("queue %.411q has no job %.200q in partition %.411q",
-		scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition))
+		r.scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition))
+	if r.State.Maintenance {
+		text += "; push maintenance is on, so it may still be in the spool"
+	}
 	return engine.Refuse(engine.CodeNotFound, text)
 }
 

@@ -224,7 +224,7 @@ func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
 		err := r.plan(func() (err error) {
 			v, err = r.lookUp(&q.Jobs[i])
 			if err == nil && q.MustExist && v.State == "" {
-				return notFound(&q.Scope, &q.Jobs[i])
+				return r.notFound(&q.Jobs[i])
 			}
 			return err
 		})

@@ -18,13 +18,17 @@ func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *s
 	var v verdict
 	err := r.plan(func() (err error) {
 		v, err = r.lookUp(&ref)
-		if err == nil && r.Ready && v.State == Retrying {
+		switch {
+		case err != nil || !r.Ready:
+		case v.State == "":
+			return r.notFound(&ref)
+		case v.State == Retrying:
 			r.endDelay(&v)
 		}
 		return err
 	})
 	if err == nil {
-		err = r.revive(&v, &ref, producer)
+		err = r.revive(&v, producer)
 	}
 	if err != nil {
 		return Job{}, cmp.Or(svc.AwaitAll(ctx), err)
@@ -52,10 +56,8 @@ func (r *reader) endDelay(v *verdict) {
 }
 
 // revive does the part of Retry that other services plan. Each checks again that its timer or dead letter exists.
-func (r *reader) revive(v *verdict, ref *Ref, producer *string) error {
+func (r *reader) revive(v *verdict, producer *string) error {
 	switch {
-	case v.State == "":
-		return notFound(&r.scope, ref)
 	case v.State == Retrying:
 		return nil
 	case v.State == Scheduled:
