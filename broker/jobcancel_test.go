@@ -226,13 +226,63 @@ func TestACycleMakesNoDeadLetterOfACancelledMessageJ6(t *testing.T) {
 	assert.Equal(t, r.deadLetters(), "")
 }
 
-func TestTheRefusalForASpooledJobNamesTheSpoolJ1(t *testing.T) {
+func TestASpooledJobIsNotCalledUnknownJ1(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
 	r.spoolTo("q", "", "a")
 	_, err := r.b.CancelJob(r.Context(), scopeOfQ(""), refOf("a"))
-	assert.ErrorContains(t, err, "may still be in the spool")
+	r.wantCode(err, CodeMaintenance)
+	_, err = r.b.Jobs(r.Context(), JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{refOf("a")}})
+	r.wantCode(err, CodeMaintenance)
 	r.maintenance(false)
 	r.must(r.b.DrainSpool())
 	r.states("a=waiting")
+	_, err = r.b.CancelJob(r.Context(), scopeOfQ(""), refOf("b"))
+	r.wantCode(err, CodeNotFound)
+}
+
+func TestAGroupThatConflatesGetsTheNewestMessageThatIsNotCancelledJ6(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", "a", "b", "c", "d", "e")
+	for _, name := range []string{"b", "d", "e"} {
+		r.cancel("", name)
+	}
+	conflate := func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
+	got := popped{r: r, PopResult: r.popReq(conflate)}
+	got.want("c").ack("c=completed")
+	r.popAs("g", 1).want("")
+	r.statesFor("g", "a=done b=cancelled c=done d=done e=cancelled")
+	assert.Equal(t, r.depthOfGroup("g").Pending, int64(0))
+}
+
+func TestAPositionDoesNotCancelAJobThatItsTransactionCompletesJ6(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "", "a", "b")
+	got := r.pop(1).want("a")
+	r.cancel("", "a")
+	item := ackCallOf(t, got.Messages[0].PartitionUUID, got.LeaseID.String(), "a=completed")[0]
+	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 2}}}
+	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, []TxnOp{{Ack: &item}}, nil, riders)
+	r.must(err)
+	r.lastingStates("a=done") // a position leaves no certainty (J2)
+}
+
+// Each note that an ack reads is an allocation.
+func TestAnAckDoesNotReadTheCancelsAheadOfItJ6(t *testing.T) {
+	allocations := func(cancels int) float64 {
+		r := newRig(t)
+		r.pushTo("q", "", series("a", 20)...)
+		r.pushTo("q", "", series("c", cancels)...)
+		completeOne := func() {
+			got := r.pop(1)
+			got.ack(string(got.Messages[0].TxnID) + "=completed")
+		}
+		completeOne()
+		for _, name := range series("c", cancels) {
+			r.cancel("", name)
+		}
+		return testing.AllocsPerRun(10, completeOne)
+	}
+	few, many := allocations(1), allocations(1000)
+	assert.Assert(t, many < few+100, "%v allocations with one cancel, and %v with 1,000", few, many)
 }

@@ -60,7 +60,7 @@ func (l groupPartition) holds(off int, now int64) bool {
 
 // cancelledAt returns the time of the cancel that holds for a message, or 0.
 func (l groupPartition) cancelledAt(off int) int64 {
-	if l.g.conflation || off >= l.p.end() {
+	if off >= l.p.end() {
 		return 0
 	}
 	return cmp.Or(l.p.msgs[off].cancels[""], l.p.msgs[off].cancels[l.g.name])

@@ -110,6 +110,10 @@ func (m *model) offer(l groupPartition) offer {
 		}
 		visible = r.withoutDone(slices.DeleteFunc(visible, l.excludes))
 		if l.g.conflation {
+			isCancelled := func(off int) bool { return l.cancelledAt(off) != 0 }
+			if wanted := slices.DeleteFunc(slices.Clone(visible), isCancelled); len(wanted) > 0 {
+				visible = wanted
+			}
 			visible = visible[max(len(visible)-1, 0):]
 		}
 		isolated := l.p.q.opts.MaxDeliveries > 0 && (r.redelivers(next) || 0 < r.isolate && next <= r.isolate)
@@ -180,12 +184,12 @@ func (m *model) fileHead(l groupPartition, first head) {
 		l.g.set(l.p, r.passed(off), m.timestamp())
 		return
 	}
+	l.conflateBefore(off)
 	if l.cancelledAt(off) != 0 {
 		l.life(off).pass(m.clock(), byID, cancelled)
 		l.g.set(l.p, r.retained(l.p).passed(off), m.timestamp())
 		return
 	}
-	l.conflateBefore(off)
 	if first.expired {
 		m.passExpired(l, off)
 		return

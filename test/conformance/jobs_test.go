@@ -127,6 +127,19 @@ func TestJ6_ACancelReachesTheWorkerAndNoOtherJob(t *testing.T) {
 	assert.Assert(t, strings.Contains(misspelled.header.Get("X-Queen-Warning"), "no consumer group of that name"))
 }
 
+func TestJ7_AnApplicationCanDeclineTheAuditOfACancelButNotOfARetry(t *testing.T) {
+	e := shared(t).with("X-Queen-Audit", "false")
+	q := e.jobQueue("failed", "waiting")
+	held := e.pop(q, "batch=1").want("failed")
+	accepted(e.ackItems("", ackItem("failed", held.pid(), held.lease, "dlq"))...)
+	e.post(jobPath(q, "waiting", "/cancel"), "").want(200)
+	e.post(jobPath(q, "failed", "/retry"), "").want(200)
+	for action, want := range map[string]int{"job.cancel": 0, "job.retry": 1} {
+		entries := e.get("/api/v1/audit?action=" + action + "&queue=" + arg(q)).obj(200).list("entries")
+		assert.Equal(t, len(entries), want, action)
+	}
+}
+
 func TestJ9_JobsAreListedInPagesAndCounted(t *testing.T) {
 	e := shared(t)
 	q := e.jobQueue("a", "b", "c", "d")

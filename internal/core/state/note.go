@@ -162,16 +162,15 @@ func (s *State) NotesFrom(first NoteKey) iter.Seq[Note] {
 	}
 }
 
-// HasCancels reports whether a message of a partition may be cancelled for a group. No message is for a group that
-// conflates, because passing its newest message would pass the older ones too.
-func (s *State) HasCancels(p *Partition, g *Group) bool {
-	return len(s.cancels) > 0 && s.cancels[p.ID] > 0 && !g.Conflation
+// HasCancels reports whether a message of a partition may be cancelled.
+func (s *State) HasCancels(p *Partition) bool {
+	return len(s.cancels) > 0 && s.cancels[p.ID] > 0
 }
 
 // Cancels yields one note for each message in [from, end) that is cancelled for a group.
 func (s *State) Cancels(p *Partition, g *Group, from, end queend.Offset) iter.Seq[Note] {
 	return func(yield func(Note) bool) {
-		if !s.HasCancels(p, g) {
+		if !s.HasCancels(p) {
 			return
 		}
 		next := max(from, 0)
@@ -201,7 +200,7 @@ func (s *State) FirstCancel(p *Partition, g *Group, from, end queend.Offset) (fi
 
 // CancelOf returns the note that cancels a message for a group.
 func (s *State) CancelOf(p *Partition, g *Group, off queend.Offset) (n Note, found bool) {
-	if !s.HasCancels(p, g) {
+	if !s.HasCancels(p) {
 		return n, false
 	}
 	key := NoteKey{Kind: NoteCancel, Queue: p.Queue.ID, At: Address{p.ID, off}}

@@ -150,7 +150,7 @@ func (a *ackPlan) finish() {
 func (a *ackPlan) emit(target *ackTarget) {
 	if target.cursor != target.before {
 		a.rec.AddCursor(target.Partition.ID, target.cursor)
-		if a.svc.State.HasCancels(target.Partition, target.Group) {
+		if a.svc.State.HasCancels(target.Partition) {
 			a.keepLateCancels(target)
 		}
 	}
@@ -313,7 +313,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 			a.resolve(target, e, &s.items[len(s.items)-1])
 		}
 	}
-	if a.svc.State.HasCancels(target.Partition, target.Group) {
+	if a.svc.State.HasCancels(target.Partition) {
 		for i := range s.items {
 			a.handBackIfCancelled(target, &s.items[i])
 		}

@@ -255,7 +255,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 	switch {
 	case job.Deliveries == 0 && x.svc.delivery.ShortOfMemory(): // the jobs before it would need a span
 		return AckResult{Error: errTooManyGaps}
-	case x.svc.State.HasCancels(target.Partition, target.Group) && x.finishIfCancelled(target, v.at, v.signal):
+	case x.svc.State.HasCancels(target.Partition) && x.finishIfCancelled(target, v.at, v.signal):
 		return result
 	case v.signal == Completed:
 	case v.signal != DLQ && !exhausted:

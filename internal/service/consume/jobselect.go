@@ -48,7 +48,7 @@ func (x *jobsToPass) count() int {
 // and take turns at the front, where no limit of the response can cut them off.
 func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 	s := jobSelection{p: p, c: c, now: p.svc.Now(), bytes: maxBytes}
-	s.hasCancels = p.svc.State.HasCancels(c.partition, c.group)
+	s.hasCancels = p.svc.State.HasCancels(c.partition)
 	first, second := retries, newJobs
 	if delivery.NewFirst(c.partition, c.group) {
 		first, second = second, first

@@ -103,7 +103,7 @@ func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Off
 		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
 		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
 	}
-	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p, g) {
+	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p) {
 		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
 		from := queend.Offset(0)
 		if before.Cursor.Leased(x.rec.Timestamp) { // its holder may complete them, even in this transaction

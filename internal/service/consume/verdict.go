@@ -52,7 +52,7 @@ func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 		return popVerdict{action: a}
 	}
 	c.msgs = p.visibleOnly(c)
-	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition, c.group) {
+	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition) {
 		v.unwanted = p.splitUnwanted(c, p.svc.Now())
 	}
 	next := c.from

@@ -119,14 +119,17 @@ type Job struct {
 	Incomplete                bool   // those three are left out, because the response is full
 }
 
+// errMayBeSpooled answers for an unknown id while the spool has pushes, because that has no index of their ids.
+var errMayBeSpooled = engine.Refuse(engine.CodeMaintenance,
+	"the job may be among the pushes in the spool of maintenance mode; ask again when those are stored")
+
 // notFound is the refusal for an unknown id. The caller holds the lock.
 func (r *reader) notFound(ref *Ref) error {
-	text := fmt.Sprintf("queue %.411q has no job %.200q in partition %.411q",
-		r.scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition))
-	if r.State.Maintenance {
-		text += "; push maintenance is on, so it may still be in the spool"
+	if r.svc.producer.HasSpooled() {
+		return errMayBeSpooled
 	}
-	return engine.Refuse(engine.CodeNotFound, text)
+	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q has no job %.200q in partition %.411q",
+		r.scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition)))
 }
 
 func badRequest(format string, args ...any) error {

@@ -165,7 +165,11 @@ func (r *reader) lookUp(ref *Ref) (verdict, error) {
 	if err != nil {
 		return verdict{}, err
 	}
-	return r.find(g, ref), nil
+	v := r.find(g, ref)
+	if r.Ready && v.State == "" && r.svc.producer.HasSpooled() {
+		return v, errMayBeSpooled
+	}
+	return v, nil
 }
 
 // maxErrorBytes bounds the error that a job takes from its dead letter.

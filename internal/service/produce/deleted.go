@@ -33,11 +33,7 @@ func (svc *Service) mayReturn(q state.QueueKey, deleted int64) bool {
 	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.State.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {
 		return true
 	}
-	if svc.Replica != nil {
-		pending, _ := svc.State.SpoolPartitions()
-		return pending != nil && pending.Retained() > 0
-	}
-	return svc.spool.Pending.Load() > 0
+	return svc.HasSpooled()
 }
 
 // forgetStep is how many names one call of ForgetDeletions examines.

@@ -33,6 +33,15 @@ func (svc *Service) DrainSpool() error {
 	return err
 }
 
+// HasSpooled reports whether pushes wait in the spool. The caller holds the lock.
+func (svc *Service) HasSpooled() bool {
+	if svc.Replica != nil {
+		pending, _ := svc.State.SpoolPartitions()
+		return pending != nil && pending.Retained() > 0
+	}
+	return svc.spool.Pending.Load() > 0
+}
+
 func (svc *Service) mayDrain() (yes bool) {
 	if svc.Stopping() || !svc.Plans() {
 		return false

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/core/outcome"
 	"queend/internal/core/state"
 	"queend/internal/service/job"
 )
@@ -17,7 +16,7 @@ import (
 // mayBeUnusual reports whether the job of a message may be in another state than the cursors suggest.
 func (svc *Service) mayBeUnusual(p *state.Partition, off queend.Offset) bool {
 	s := svc.State
-	return s.ShelvesOf(p.Queue) != nil || p.ExpiresFrom(off) || s.HasCancels(p, outcome.AllGroups(p.Queue))
+	return s.ShelvesOf(p.Queue) != nil || p.ExpiresFrom(off) || s.HasCancels(p)
 }
 
 // statusOfJob returns the status of a message for the group of a job.
