@@ -78,6 +78,8 @@ func (l groupPartition) complete(s *settled, now int64) {
 		switch life := l.life(off); {
 		case givenUp:
 			life.pass(now, byID, failed)
+		case l.cancelledAt(off) != 0 && l.unmatched(off) && !l.holds(off, now): // J1 lets a filter overrule a cancel
+			life.pass(now, byID, cancelled, skipped)
 		case l.cancelledAt(off) != 0 && !l.holds(off, now):
 			life.pass(now, byID, cancelled)
 		case l.g.conflation && s.values[off] == "":
@@ -127,7 +129,7 @@ func (l groupPartition) reposition(target int, now int64) {
 		case off >= target:
 			life.reopen()
 		case !l.isPending(off):
-		case l.cancelledAt(off) != 0 && l.g.positionedBy != l.p.q.m.command:
+		case l.cancelledAt(off) != 0 && !l.holds(off, now) && l.g.positionedBy != l.p.q.m.command:
 			life.pass(now, byID, cancelled)
 		default:
 			life.pass(now, noRecord, done)

@@ -250,9 +250,17 @@ func (o progressOp) run(h *harness) error {
 	l, text := groupPartition{q.groups[o.At.Group], q.parts[name.part]}, itoa(h.m.command)
 	report := broker.JobReport{Scope: scopeOf(q.name, ""), Ref: name.ref(), Progress: []byte(text)}
 	report.Lease = h.lease(leaseRef{"row", q.name, name.part, l.g.name})
-	off := slices.IndexFunc(l.p.msgs, func(msg *mMsg) bool {
-		return msg.txn == name.id && l.holds(msg.off, h.m.clock())
-	})
+	held := func(id string) int {
+		return slices.IndexFunc(l.p.msgs, func(msg *mMsg) bool { return msg.txn == id && l.holds(msg.off, h.m.clock()) })
+	}
+	off := held(name.id)
+	if off < 0 { // the lease may hold its replay
+		f, err := h.follow(l.g, name)
+		if err != nil {
+			return err
+		}
+		off = held(string(f.Current.ID))
+	}
 	if off >= 0 && off < l.p.start { // its id may be gone too
 		return nil
 	}
