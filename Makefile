@@ -395,6 +395,8 @@ cluster-kills: test-broker ## kill members of a cluster under load KILLS times, 
 cluster-faults: deps-cluster ## check HISTORIES histories of clusters under partitions, power cuts and other faults (needs root)
 	$(CAMPAIGN) HISTORIES=$(HISTORIES) $(GOTEST) -timeout 0 -run '^TestFaults' -v ./test/cluster
 
+# The histories check progress against real timeouts. Six clusters at once can starve each other on two slow cores.
+cluster-faults-short: PARALLEL = 3
 cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kills, cluster-faults and cluster-faults-init
 	$(CAMPAIGN) HISTORIES=6 $(PLAIN_BROKER) $(GOTEST) -short -skip '^TestEveryPlanted' -v ./test/cluster
 
