@@ -55,7 +55,7 @@ func SetProgress(ctx context.Context, v any) error {
 //
 // If v is too large or cannot be encoded, SetResult returns an error, with which the job fails even if
 // the handler returns nil. The job also fails if the broker refuses the result, unless its disk is
-// full. Consume then keeps the lease and waits for room.
+// full. Consume then waits for room for as long as it can keep the lease.
 func SetResult(ctx context.Context, v any) error {
 	hand, ok := ctx.Value(inHandKey{}).(*inHand)
 	if !ok {
@@ -110,7 +110,8 @@ func mayRefuseResult(err error, acks []Ack) bool {
 	return !errors.Is(err, ErrLeaseLost) && !errors.Is(err, ErrUnauthorized) && !errors.Is(err, ErrForbidden)
 }
 
-// ackOnceThereIsRoom sends acks, and repeats those whose results a full disk refuses until a shutdown.
+// ackOnceThereIsRoom sends acks, and repeats those whose results a full disk refuses. A shutdown or the end of the
+// lease stops that.
 func (r *run) ackOnceThereIsRoom(consuming context.Context, acks []Ack) error {
 	for waits := 1; ; waits++ {
 		round := ackRound{run: r, failed: map[string]bool{}, noRoom: map[string]bool{}}
@@ -122,7 +123,7 @@ func (r *run) ackOnceThereIsRoom(consuming context.Context, acks []Ack) error {
 			return err
 		}
 		r.reportSettling(errors.Join(err, ErrStorageFull))
-		if r.lost() || !r.client.sleep(consuming, backoff(waits)) {
+		if r.lost() || r.lease.atLimit() || !r.client.sleep(consuming, backoff(waits)) {
 			return ErrStorageFull
 		}
 	}

@@ -230,6 +230,16 @@ func TestAResultWaitsForRoomOnTheDiskAndHoldsUpNoOther(t *testing.T) {
 	r.equal(r.ends(jobRef("a"), JobCompleted, `"large"`).Attempts, int64(1))
 }
 
+func TestAResultStopsWaitingForRoomAtTheTimeLimit(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(map[string]any{"maxRunSeconds": 2, "retryLimit": 0}, "a", "b")
+	r.setDiskFull(true)
+	w := r.consume(r.proxied, ConsumeOptions{})
+	w.succeed(w.next("a"), "large")
+	w.succeed(w.next("b"), 2)
+	r.ends(jobRef("b"), JobCompleted, "2")
+}
+
 func TestAJobThatHangsFailsNoOtherOfTheFirstPop(t *testing.T) {
 	r := newRig(t)
 	r.pushJobs(map[string]any{"maxRunSeconds": 3, "retryLimit": 0}, "a", "b")

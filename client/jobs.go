@@ -123,7 +123,8 @@ func (c *Client) Job(ctx context.Context, ref JobRef) (Job, error) {
 }
 
 // Jobs looks up any number of jobs, and returns them in the same order. An unknown job has no State.
-// Neighbours of the same queue and group share a request.
+// Neighbours of the same queue and group share a request. While the spool of maintenance mode has
+// pushes, an unknown job may be among them, which gives an [Error] with the code "maintenance".
 func (c *Client) Jobs(ctx context.Context, refs []JobRef) ([]Job, error) {
 	jobs := make([]Job, 0, len(refs))
 	for len(jobs) < len(refs) {
@@ -201,7 +202,7 @@ func (c *Client) WaitForJob(ctx context.Context, ref JobRef) (Job, error) {
 
 // WaitForJobs is [Client.Jobs] that waits until each job is final or unknown. A job that has failed is no error, so
 // check its State. The wait has no limit but ctx, whose error it then returns. It also outlasts a broker that is
-// unreachable.
+// unreachable, and maintenance that keeps a job in the spool.
 func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) {
 	jobs := make([]Job, 0, len(refs))
 	for fruitless := 0; len(jobs) < len(refs); {
@@ -210,7 +211,7 @@ func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) 
 		found, err := c.firstJobs(attempt, refs[len(jobs):], pollTime)
 		cancel()
 		mayPass := transient(err) && !errors.Is(err, ErrBadRequest)
-		if err != nil && !mayPass {
+		if err != nil && !mayPass && !mayBeSpooled(err) {
 			return nil, err
 		}
 		if i := slices.IndexFunc(found, func(j Job) bool { return j.State != "" && !j.State.Final() }); i >= 0 {
@@ -230,6 +231,11 @@ func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) 
 		}
 	}
 	return jobs, nil
+}
+
+func mayBeSpooled(err error) bool {
+	failure, isResponse := errors.AsType[*Error](err)
+	return isResponse && failure.Code == "maintenance"
 }
 
 // JobQuery selects a page of the jobs of a queue. It needs State, Counts or both.

@@ -135,6 +135,17 @@ func TestAWaitEndsWithItsContextAndOutlastsARestart(t *testing.T) {
 	r.equal(receive(r, done), "<nil>,cancelled,,failed")
 }
 
+func TestAWaitOutlastsTheTimeOfItsJobInTheSpool(t *testing.T) {
+	r := newRig(t)
+	r.ok(r.direct.SetPushMaintenance(t.Context(), true))
+	_, err := r.direct.Push(t.Context(), []Item{{Queue: "q", TransactionID: "a", Payload: []byte("1")}})
+	r.ok(err)
+	brief, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	defer cancel()
+	_, err = r.direct.WaitForJob(brief, jobRef("a"))
+	r.is(err, context.DeadlineExceeded)
+}
+
 func TestJobsAreListedCountedAndRetried(t *testing.T) {
 	r := newRig(t)
 	c, ctx := r.direct, t.Context()

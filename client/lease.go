@@ -74,7 +74,9 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 		case err == nil:
 			l.noteLosses(out)
 			l.noteCancels(out)
-			l.expiry.Store(new(sent.Add(l.length)))
+			if out.Renewed > 0 {
+				l.expiry.Store(new(sent.Add(l.length)))
+			}
 			wait, failures = interval, 0
 		case l.remaining() <= 0:
 			l.expire(fmt.Errorf("%w: it could not be renewed in time: %w", ErrLeaseLost, err))

@@ -76,6 +76,18 @@ func TestTheExitCodeOfAWaitTellsHowItsJobsHaveEnded(t *testing.T) {
 	}
 }
 
+func TestAWaitOutlastsTheTimeOfItsJobInTheSpool(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure q -create -jobs")
+	s.do("maintenance -push on")
+	s.do("push q -id j 1")
+	const limit = 300 * time.Millisecond
+	began := time.Now()
+	s.refused(exit.Failure, "job wait q j -for "+limit.String(), "spool")
+	assert.Assert(t, time.Since(began) >= limit)
+}
+
 func TestACancelAsksFirstIsAuditedAndFailsIfItIsTooLate(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)

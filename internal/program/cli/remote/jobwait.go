@@ -31,7 +31,10 @@ if one is unknown.`+jobWaitColumns.Help("Columns"))
 	return r.jobAction(math.MaxInt, jobGroupUsage, func(refs []client.JobRef) int {
 		// The first look-up also reports a broker that does not respond within -timeout.
 		jobs, err := Request(r, r.Jobs, refs)
-		if err == nil && !slices.ContainsFunc(jobs, isUnknownJob) && slices.ContainsFunc(jobs, isUnfinishedJob) {
+		refusal, isRefused := errors.AsType[*client.Error](err)
+		mayBeSpooled := isRefused && refusal.Code == "maintenance"
+		areUnderWay := !slices.ContainsFunc(jobs, isUnknownJob) && slices.ContainsFunc(jobs, isUnfinishedJob)
+		if mayBeSpooled || areUnderWay {
 			jobs, err = r.waitForJobs(refs, limit)
 		}
 		if err != nil {
