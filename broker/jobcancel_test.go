@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -253,6 +254,31 @@ func TestAGroupThatConflatesGetsTheNewestMessageThatIsNotCancelledJ6(t *testing.
 	r.popAs("g", 1).want("")
 	r.statesFor("g", "a=done b=cancelled c=done d=done e=cancelled")
 	assert.Equal(t, r.depthOfGroup("g").Pending, int64(0))
+}
+
+func TestAGroupThatConflatesGetsPastAnyNumberOfCancelsJ6(t *testing.T) {
+	r := newRig(t)
+	before, after := series("b", 600), series("c", 600)
+	r.pushTo("q", "", slices.Concat(before, []string{"a"}, after)...)
+	for _, name := range slices.Concat(before, after) {
+		r.cancel("", name)
+	}
+	conflate := func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
+	got := popped{r: r, PopResult: r.popReq(conflate)}
+	got.want("a").ack("a=completed")
+	r.popAs("g", 1).want("")
+	assert.Equal(t, r.depthOfGroup("g").Pending, int64(0))
+}
+
+func TestASkipTakesTheMessageThatAGroupThatConflatesWouldGetJ6(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("q", "p", "a", "b", "c")
+	r.cancel("", "p/c")
+	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "new", true })
+	r.seek("g", SeekTarget{ToBeginning: true})
+	skipped, err := r.b.Skip(t.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "p"})
+	r.must(err)
+	assert.Equal(t, string(skipped.TxnID), "b")
 }
 
 func TestAPositionDoesNotCancelAJobThatItsTransactionCompletesJ6(t *testing.T) {

@@ -73,6 +73,8 @@ const (
 
 // life is the history of one message for the groups with one name.
 type life struct {
+	interruptedBy int // the command whose position has ended its lease, if any
+
 	facts func() facts
 
 	ends    []broker.JobState // how it was passed; several if the rules leave that open

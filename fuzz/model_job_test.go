@@ -92,6 +92,15 @@ func (l groupPartition) complete(s *settled, now int64) {
 	}
 }
 
+// standIn returns the message among some, if any, that stands for all in a group that conflates (R71, J6).
+func (l groupPartition) standIn(offs []int) []int {
+	isCancelled := func(off int) bool { return l.cancelledAt(off) != 0 }
+	if wanted := slices.DeleteFunc(slices.Clone(offs), isCancelled); len(wanted) > 0 {
+		offs = wanted
+	}
+	return offs[max(len(offs)-1, 0):]
+}
+
 // conflateBefore notes the ends of the messages for which a later one has stood.
 func (l groupPartition) conflateBefore(end int) {
 	for off := range end {
@@ -125,11 +134,15 @@ func (l groupPartition) reposition(target int, now int64) {
 		l.p.q.archive.doubt(l.g.name, state.Never)
 	}
 	for off := range l.p.end() {
-		switch life := l.life(off); {
+		life, command := l.life(off), l.p.q.m.command
+		if l.holds(off, now) {
+			life.interruptedBy = command
+		}
+		switch {
 		case off >= target:
 			life.reopen()
 		case !l.isPending(off):
-		case l.cancelledAt(off) != 0 && !l.holds(off, now) && l.g.positionedBy != l.p.q.m.command:
+		case l.cancelledAt(off) != 0 && life.interruptedBy != command && l.g.positionedBy != command:
 			life.pass(now, byID, cancelled)
 		default:
 			life.pass(now, noRecord, done)

@@ -110,11 +110,7 @@ func (m *model) offer(l groupPartition) offer {
 		}
 		visible = r.withoutDone(slices.DeleteFunc(visible, l.excludes))
 		if l.g.conflation {
-			isCancelled := func(off int) bool { return l.cancelledAt(off) != 0 }
-			if wanted := slices.DeleteFunc(slices.Clone(visible), isCancelled); len(wanted) > 0 {
-				visible = wanted
-			}
-			visible = visible[max(len(visible)-1, 0):]
+			visible = l.standIn(visible)
 		}
 		isolated := l.p.q.opts.MaxDeliveries > 0 && (r.redelivers(next) || 0 < r.isolate && next <= r.isolate)
 		if l.unmatched(next) && (len(visible) > 0 || passing && !l.excludes(next-1)) {

@@ -3,6 +3,7 @@ package fuzz
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"queend/broker"
 )
@@ -66,9 +67,11 @@ func (o skipOp) run(h *harness) error {
 	if l.g.conflation && r.lastSpan() >= head {
 		head = r.lastSpan()
 	} else if l.g.conflation {
-		for head = l.p.end() - 1; l.excludes(head); {
-			head--
+		var offs []int
+		for off := head; off < l.p.end(); off++ {
+			offs = append(offs, off)
 		}
+		head = l.standIn(slices.DeleteFunc(offs, l.excludes))[0]
 	}
 	if err != nil || int(got.Offset) != head || string(got.TxnID) != l.p.msgs[head].txn {
 		return fmt.Errorf("skip: %+v, %v, want offset %d", got, err, head)

@@ -251,7 +251,7 @@ func (o progressOp) run(h *harness) error {
 	report := broker.JobReport{Scope: scopeOf(q.name, ""), Ref: name.ref(), Progress: []byte(text)}
 	report.Lease = h.lease(leaseRef{"row", q.name, name.part, l.g.name})
 	held := func(id string) int {
-		return slices.IndexFunc(l.p.msgs, func(msg *mMsg) bool { return msg.txn == id && l.holds(msg.off, h.m.clock()) })
+		return slices.IndexFunc(l.p.msgs, func(m *mMsg) bool { return m.txn == id && l.holds(m.off, h.m.clock()) })
 	}
 	off := held(name.id)
 	if off < 0 { // the lease may hold its replay

@@ -90,7 +90,7 @@ func (x *skipper) plan() (done bool, refused error) {
 	if !ready && !x.damaged { // otherwise the group starts within a damaged run, and the estimate must do
 		return false, nil
 	}
-	head := nextDelivery(g, p, pos.Next)
+	head := nextDelivery(svc.State, g, p, pos.Next)
 	if x.req.Offset != nil && p.HoldsJobs() && pos.Cursor.Parallel(p) {
 		head = *x.req.Offset
 		if head >= p.End || head < pos.Next || pos.Count(g, p, head, head+1) == 0 {
@@ -116,14 +116,15 @@ func (x *skipper) plan() (done bool, refused error) {
 
 // nextDelivery returns the message that a group is processing or will get next, given its first
 // unconsumed one. A conflating group is given only the newest, which stands for those before it (R71).
-func nextDelivery(g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
+func nextDelivery(s *state.State, g *state.Group, p *state.Partition, first queend.Offset) queend.Offset {
 	if !g.Conflation || p.Cursors.Find(g.ID).Parallel(p) {
 		return first
 	}
 	if cur := p.Cursors.Find(g.ID); cur != nil && cur.Inflight.SpanEnd() >= first {
 		return cur.Inflight.SpanEnd()
 	}
-	return max(p.Reservations().Previous(g.Name, p.End-1), first)
+	newest := max(p.Reservations().Previous(g.Name, p.End-1), first)
+	return s.AvoidCancelled(p, g, first, newest)
 }
 
 func (x *skipper) check(g *state.Group, p *state.Partition, first, head queend.Offset) error {

@@ -19,18 +19,6 @@ func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
 	return state.Expiry(m) <= now || p.svc.State.IsCancelled(c.partition, c.group, m.Offset)
 }
 
-// avoidCancelled returns the message that stands for the others in a claim of a group that conflates: the newest up to
-// c.from that is not cancelled. If all are, it returns c.from, with which the claim passes them.
-func (p *popPlan) avoidCancelled(c *candidate) queend.Offset {
-	reserved := c.partition.Reservations()
-	for off := c.from; off >= c.pos.Next; off = reserved.Previous(c.group.Name, off-1) {
-		if !p.svc.State.IsCancelled(c.partition, c.group, off) {
-			return off
-		}
-	}
-	return c.from
-}
-
 // passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
 func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
 	note, found := p.svc.State.CancelOf(c.partition, c.group, off)

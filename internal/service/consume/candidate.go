@@ -172,7 +172,7 @@ func (p *popPlan) gather(c *candidate, maxBytes int64) action {
 		if c.from < c.pos.Next {
 			return p.armForDelayed(c, c.pos.Next)
 		}
-		c.from = p.avoidCancelled(c)
+		c.from = p.svc.State.AvoidCancelled(c.partition, c.group, c.pos.Next, c.from)
 	}
 	if c.atLimit() {
 		return p.gatherHead(c)
