@@ -73,8 +73,6 @@ const (
 
 // life is the history of one message for the groups with one name.
 type life struct {
-	interruptedBy int // the command whose position has ended its lease, if any
-
 	facts func() facts
 
 	ends    []broker.JobState // how it was passed; several if the rules leave that open
@@ -83,6 +81,7 @@ type life struct {
 	result  string
 
 	delivered, reopened bool
+	freedBy             int // the last command whose position has ended its lease or made it pending again
 
 	progress   string
 	reporter   queend.ID // the lease

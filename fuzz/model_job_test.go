@@ -135,14 +135,14 @@ func (l groupPartition) reposition(target int, now int64) {
 	}
 	for off := range l.p.end() {
 		life, command := l.life(off), l.p.q.m.command
-		if l.holds(off, now) {
-			life.interruptedBy = command
+		if l.holds(off, now) || off >= target && !l.isPending(off) {
+			life.freedBy = command
 		}
 		switch {
 		case off >= target:
 			life.reopen()
 		case !l.isPending(off):
-		case l.cancelledAt(off) != 0 && life.interruptedBy != command && l.g.positionedBy != command:
+		case l.cancelledAt(off) != 0 && life.freedBy != command && l.g.positionedBy != command:
 			life.pass(now, byID, cancelled)
 		default:
 			life.pass(now, noRecord, done)
