@@ -79,6 +79,15 @@ func TestARunningJobLearnsOfItsCancelAndIsNotRetriedJ6(t *testing.T) {
 	}
 }
 
+func TestACancelledJobEndsWithItsLeaseJ6(t *testing.T) {
+	inBothDeliveries(t, func(r *rig, _ bool) {
+		r.pop(1).want("a")
+		leaseEnd := r.cancel("", "a")[0].LeaseExpiresAt
+		r.pass(61 * Second)
+		assert.Equal(r, r.job("a").EndedAt, leaseEnd)
+	})
+}
+
 func TestAJobThatCompletesFirstStaysCompletedJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		held := r.pop(2)

@@ -135,7 +135,8 @@ func (l groupPartition) reposition(target int, now int64) {
 	}
 	for off := range l.p.end() {
 		life, command := l.life(off), l.p.q.m.command
-		if l.holds(off, now) || off >= target && !l.isPending(off) {
+		reopens := off >= target && !l.isPending(off)
+		if reopens || l.holds(off, now) {
 			life.freedBy = command
 		}
 		switch {

@@ -84,7 +84,7 @@ func TestAWaitOutlastsTheTimeOfItsJobInTheSpool(t *testing.T) {
 	s.do("push q -id j 1")
 	const limit = 300 * time.Millisecond
 	began := time.Now()
-	s.refused(exit.Failure, "job wait q j -for "+limit.String(), "spool")
+	s.refused(exit.Unfinished, "job wait q j -for "+limit.String(), "spool")
 	assert.Assert(t, time.Since(began) >= limit)
 }
 

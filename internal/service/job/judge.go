@@ -91,6 +91,9 @@ func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobStat
 	switch {
 	case cancelled:
 		v.State, v.EndedAt = Cancelled, cancel.Time
+		if job.Unacked { // it may have run on until its lease ended
+			v.EndedAt = max(cancel.Time, job.Until)
+		}
 		return
 	case expiry <= r.Now:
 		v.State, v.EndedAt = Expired, expiry

@@ -31,11 +31,13 @@ if one is unknown.`+jobWaitColumns.Help("Columns"))
 	return r.jobAction(math.MaxInt, jobGroupUsage, func(refs []client.JobRef) int {
 		// The first look-up also reports a broker that does not respond within -timeout.
 		jobs, err := Request(r, r.Jobs, refs)
-		refusal, isRefused := errors.AsType[*client.Error](err)
-		mayBeSpooled := isRefused && refusal.Code == "maintenance"
 		areUnderWay := !slices.ContainsFunc(jobs, isUnknownJob) && slices.ContainsFunc(jobs, isUnfinishedJob)
-		if mayBeSpooled || areUnderWay {
+		if mayBeSpooled(err) || areUnderWay {
 			jobs, err = r.waitForJobs(refs, limit)
+		}
+		if mayBeSpooled(err) {
+			r.Note("%v", err)
+			return exit.Unfinished
 		}
 		if err != nil {
 			return r.jobLookUpFailed(err)
@@ -55,6 +57,11 @@ if one is unknown.`+jobWaitColumns.Help("Columns"))
 		}
 		return exit.OK
 	})
+}
+
+func mayBeSpooled(err error) bool {
+	refusal, isRefused := errors.AsType[*client.Error](err)
+	return isRefused && refusal.Code == "maintenance"
 }
 
 func isUnknownJob(job client.Job) bool    { return job.State == "" }
