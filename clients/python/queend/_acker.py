@@ -1,0 +1,85 @@
+"""Sends the acks of a worker. This runs on the private loop."""
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from . import _wire
+from ._lease import Delivery
+from ._queue import QueueRef
+from ._transport import log
+from .errors import Error, Refused, StorageFull, Unauthorized
+
+MAX_BYTES = 1 << 20  # of the results in one request
+MAX_ERROR_CHARACTERS = 4096
+
+
+@dataclass(frozen=True)
+class Ack:
+    delivery: Delivery
+    item: _wire.AckItem
+    result: str | None = None  # as JSON
+
+    def encode(self) -> str:
+        item = _wire.encode(self.item)
+        return item if self.result is None else _wire.with_member(item, "result", self.result)
+
+
+def nack(delivery: Delivery, status: str, error: BaseException | str) -> Ack:
+    item = delivery.ack(status)
+    try:
+        text = str(error)
+    except Exception:  # an error class of the application is broken, and its job must still end
+        text = ""
+    item["error"] = (text or type(error).__name__)[:MAX_ERROR_CHARACTERS].encode(errors="replace").decode()
+    return Ack(delivery, item)
+
+
+def unstorable(delivery: Delivery, problem: object) -> Ack:
+    """Makes a dead letter, because a retry would repeat the work only to end in the same way."""
+    log.error("the result of job %r cannot be stored: %s", delivery.id, problem)
+    return nack(delivery, "dlq", f"the result cannot be stored: {problem}")
+
+
+async def send(queue: QueueRef, acks: list[Ack], on_full_disk: Callable[[Ack], None]) -> None:
+    """Sends acks together, and halves a refused request until it has found the results that are the cause."""
+    if len(acks) == 1 or sum(len(ack.result or "") for ack in acks) <= MAX_BYTES:
+        try:
+            await _request(queue, acks)
+            return
+        except Error as error:
+            about_results = isinstance(error, Refused) and not isinstance(error, Unauthorized)
+            if not about_results or all(ack.result is None for ack in acks):
+                log.warning("%d acks failed, so their jobs may run again: %s", len(acks), error)
+                _release(acks)
+                return
+            if len(acks) == 1:
+                if isinstance(error, StorageFull):
+                    on_full_disk(acks[0])
+                else:
+                    await send(queue, [unstorable(acks[0].delivery, error)], on_full_disk)
+                return
+    middle = len(acks) // 2
+    await asyncio.gather(send(queue, acks[:middle], on_full_disk), send(queue, acks[middle:], on_full_disk))
+
+
+async def _request(queue: QueueRef, acks: list[Ack]) -> None:
+    items = ",".join(ack.encode() for ack in acks)
+    body = f'{{"consumerGroup":{_wire.encode(queue.group)},"acknowledgments":[{items}]}}'
+    # An ack that is repeated has no second effect, because the first has ended its lease.
+    answers: list[_wire.AckAnswer] = await queue.transport.request(
+        "/ack/batch",
+        body,
+        repeatable=True,
+        deadline=max(ack.delivery.lease.expiry for ack in acks),
+        patience=min(acks[0].delivery.lease.patience, queue.transport.timeout),
+    )
+    _release(acks)
+    for ack, answer in zip(acks, answers, strict=True):
+        if not answer["success"] and ack.delivery.stop_reason not in ("lost", "timeout"):
+            log.warning("the ack of %r was rejected: %s", ack.delivery.id, answer["error"])
+
+
+def _release(acks: list[Ack]) -> None:
+    for ack in acks:
+        ack.delivery.lease.release(ack.delivery)

@@ -1,0 +1,126 @@
+"""The requests of a handler: its progress and its atomic step. They run on the private loop."""
+
+import asyncio
+import contextlib
+import itertools
+import time
+from collections.abc import Iterable
+
+from . import _runtime, _wire
+from ._lease import Delivery
+from ._messages import Message, Timer
+from ._queue import JobRef
+from ._transport import route
+from .errors import Conflict, Duplicate, Error, JobStopped, OutcomeUnknown, Refused, StorageFull, Unavailable
+
+ROOM_SECONDS = 1  # between two attempts while the disk is full
+
+
+async def report(delivery: Delivery, progress: str) -> None:
+    queue = delivery.lease.queue
+    request: _wire.ProgressRequest = {"leaseId": delivery.lease.id, "partition": delivery.message["partition"]}
+    request["group"] = queue.group or "__QUEUE_MODE__"
+    body = _wire.with_member(_wire.encode(request), "progress", progress)
+    path = route("jobs", queue.name, delivery.id, "progress")
+    try:
+        stored: _wire.ProgressStored = await queue.transport.request(path, body, repeatable=True)
+    except Conflict as error:
+        if delivery.ending:
+            raise
+        raise delivery.lose(str(error)) from error
+    if stored["cancelled"]:
+        delivery.stop("cancelled")
+        raise JobStopped(f"job {delivery.id!r} is cancelled")
+
+
+def encode(
+    delivery: Delivery,
+    result: object,
+    push: Iterable[Message],
+    kv: Iterable[_wire.KvOperation],
+    timers: Iterable[Timer],
+) -> str:
+    """Returns the transaction of a step. It runs in the handler's thread."""
+    ack = {"type": "ack", "consumerGroup": delivery.lease.queue.group, **delivery.ack("completed")}
+    if result is not None:
+        ack["result"] = result
+    operations = [_wire.encode(ack)]
+    if items := ",".join(message.encoded for message in push):
+        operations.append(f'{{"type":"push","items":[{items}]}}')
+    body = f'{{"operations":[{",".join(operations)}]}}'
+    if kv := list(kv):
+        body = _wire.with_member(body, "kv", _wire.encode(kv))
+    if scheduled := ",".join(timer.encoded for timer in timers):
+        body = _wire.with_member(body, "timers", f"[{scheduled}]")
+    return body
+
+
+async def complete(delivery: Delivery, body: str) -> None:
+    """Takes the step. It goes on if the handler is cancelled, and the worker waits for it before it acks."""
+    if delivery.ending:
+        raise RuntimeError(f"job {delivery.id!r} is already completed, or may be")
+    delivery.ending = True
+    delivery.step = _runtime.loop().spawn(_take(delivery, body))
+    await asyncio.shield(delivery.step)
+
+
+async def _take(delivery: Delivery, body: str) -> None:
+    try:
+        await _commit(delivery, body)
+    except (Refused, Unavailable, JobStopped):
+        delivery.ending = False  # nothing has changed, so the handler may try another step
+        raise
+    delivery.lease.release(delivery)
+
+
+async def _commit(delivery: Delivery, body: str) -> None:
+    """Repeats the transaction after a lost response. It cannot commit twice, as it ends the lease that it needs."""
+    lease = delivery.lease
+    transport = lease.queue.transport
+    deadline = lease.expiry
+    uncertain = False
+    for failures in itertools.count():
+        try:
+            answer: _wire.TxnAnswer = await transport.attempt("/transaction", body, lease.patience)
+            break
+        except Error as error:
+            uncertain |= isinstance(error, OutcomeUnknown)
+            if isinstance(error, StorageFull) and not uncertain:
+                await _wait_for_room(delivery, error)
+                deadline = lease.expiry
+            elif not isinstance(error, Refused) and time.monotonic() < deadline:
+                await asyncio.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
+            elif uncertain:
+                raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {error}") from error
+            else:
+                raise
+    if answer["success"] or (uncertain and await _has_committed(delivery, deadline)):
+        return
+    reason = answer.get("reason", "")
+    text = answer.get("error", reason)
+    if uncertain and reason == "rejected_ack":
+        raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {text}")
+    if reason == "rejected_ack":
+        raise delivery.lose(text)
+    if reason == "kv_precondition":
+        raise Conflict(text, code=answer.get("kvReason", reason))
+    raise (Duplicate if reason == "duplicate" else Refused)(text, code=reason)
+
+
+async def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
+    delivery.ending = False  # so that a renewal reports a lost lease
+    try:
+        await asyncio.sleep(ROOM_SECONDS)
+    finally:
+        delivery.ending = True
+    if delivery.stop_reason:
+        raise error
+
+
+async def _has_committed(delivery: Delivery, expiry: float) -> bool:
+    """Until the lease expires, nobody else can have completed the job."""
+    with contextlib.suppress(Error):
+        status = await JobRef(delivery.lease.queue, delivery.id, delivery.message["partition"]).status()
+        ours = status.attempts in (None, delivery.message["deliveryAttempt"])
+        return status.state == "completed" and ours and time.monotonic() < expiry
+    return False

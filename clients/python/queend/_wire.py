@@ -1,0 +1,178 @@
+"""The JSON of the API. Each type has the name of its schema in api/openapi.json, and the members that are used."""
+
+import json
+from typing import Any, Literal, TypedDict
+
+# NaN is not JSON, and would make the broker refuse a request that other calls share.
+encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+def decode(body: bytes) -> Any:
+    text = body.decode(errors="replace")
+    try:
+        return json.loads(text)
+    except ValueError:
+        return json.loads(text, parse_int=_integer)
+
+
+def _integer(digits: str) -> int | float:
+    """int refuses thousands of digits, and one such payload must not fail the whole pop."""
+    return int(digits) if len(digits) <= 4000 else float(digits)
+
+
+def with_member(encoded_object: str, name: str, encoded_value: str) -> str:
+    """Adds a member to an object that is not empty. Values are encoded early, so that later changes miss them."""
+    return f'{encoded_object[:-1]},"{name}":{encoded_value}}}'
+
+
+class PushedItem(TypedDict, total=False):
+    queue: str
+    payload: Any
+    transactionId: str
+    partition: str
+    delayMs: float
+    priority: int
+    ttlSeconds: int
+    headers: dict[str, str]
+
+
+class PushResult(TypedDict, total=False):
+    status: str
+    partition: str
+    error: str
+
+
+class TimerOperation(TypedDict, total=False):
+    op: Literal["schedule", "cancel"]
+    queue: str
+    timerKey: str
+    txn: str
+    payload: str
+    delayMs: float
+    cron: str
+    timeZone: str
+    headers: dict[str, str]
+
+
+class ConfigureRequest(TypedDict, total=False):
+    queue: str
+    mode: str
+    preset: str
+    options: dict[str, Any]
+
+
+class Job(TypedDict, total=False):
+    id: str
+    state: str
+    attempts: int
+    error: str
+    worker: str
+    cancelRequested: bool
+    progress: Any
+    result: Any
+
+
+class PoppedMessage(TypedDict, total=False):
+    id: str
+    transactionId: str
+    partition: str
+    partitionId: str
+    leaseId: str
+    deliveryAttempt: int
+    headers: dict[str, str]
+    data: Any
+
+
+class PopAnswer(TypedDict, total=False):
+    messages: list[PoppedMessage]
+    maxRunSeconds: int
+
+
+class AckItem(TypedDict, total=False):
+    transactionId: str
+    partitionId: str
+    leaseId: str
+    status: str
+    error: str
+    delayMs: int
+    result: Any
+
+
+class AckAnswer(TypedDict, total=False):
+    success: bool
+    error: str
+
+
+class ExtendBody(TypedDict, total=False):
+    seconds: int
+    partitionIds: list[str]
+
+
+class CancelledUnderLease(TypedDict, total=False):
+    partitionId: str
+
+
+class ExtendAnswer(TypedDict, total=False):
+    renewed: int
+    lostPartitionIds: list[str]
+    cancelled: list[CancelledUnderLease]
+
+
+class ProgressRequest(TypedDict, total=False):
+    leaseId: str
+    partition: str
+    group: str
+    progress: Any
+
+
+class ProgressStored(TypedDict, total=False):
+    cancelled: bool
+
+
+class TxnAnswer(TypedDict, total=False):
+    success: bool
+    reason: str
+    kvReason: str
+    error: str
+
+
+class KvOperation(TypedDict, total=False):
+    op: Literal["get", "getMany", "getPrefix", "put", "putIfAbsent", "delete", "incr", "check"]
+    ns: str
+    key: str
+    keys: list[str]
+    prefix: str
+    after: str
+    limit: int
+    keysOnly: bool
+    value: Any
+    ttlSeconds: int
+    forever: bool
+    expect: int
+    required: bool
+    delta: float
+    min: float
+    max: float
+
+
+class KvResult(TypedDict, total=False):
+    found: bool
+    applied: bool
+    reason: str
+    value: Any
+    version: int
+
+
+class LockOperation(TypedDict, total=False):
+    op: Literal["acquire", "renew", "release"]
+    name: str
+    owner: str
+    token: int
+    ttlSeconds: int
+
+
+class LockResult(TypedDict, total=False):
+    acquired: bool
+    renewed: bool
+    token: int
+    guard: KvOperation

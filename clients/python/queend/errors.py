@@ -1,0 +1,95 @@
+"""The errors that the client raises, and the two that a handler raises to choose the outcome of its job."""
+
+import math
+
+MAX_DELAY_SECONDS = 86_400  # the broker's limit of a retry delay
+
+
+class Error(Exception):
+    """The base of the client's errors. status and code are those of the broker's response, or 0 and "" without one."""
+
+    def __init__(self, text: str, status: int = 0, code: str = "", retry_after: float = 0) -> None:
+        super().__init__(text)
+        self.status = status
+        self.code = code
+        self.retry_after = retry_after  # the seconds that the broker has asked to wait
+
+
+class Unavailable(Error):
+    """No broker has carried out the request in time. It had no effect."""
+
+
+class Overloaded(Unavailable):
+    """The broker has kept responding with 429, for example because the queue is full."""
+
+
+class OutcomeUnknown(Error):
+    """A response was lost, so the request may or may not have taken effect."""
+
+
+class Refused(Error):
+    """The broker has refused the request, and would refuse it again. It had no effect."""
+
+
+class Unauthorized(Refused):
+    """The token is missing or invalid, or does not allow the request."""
+
+
+class NotFound(Refused):
+    """The job does not exist, or is no longer remembered."""
+
+
+class StorageFull(Refused):
+    """The broker's disk is nearly full."""
+
+
+class Conflict(Refused):
+    """A key or a job is not in the state that the request needs. For a key, code says why, such as "version"."""
+
+
+class Duplicate(Refused):
+    """An atomic step has pushed an id that its queue already has."""
+
+
+class LockHeld(Refused):
+    """Somebody else holds the lock."""
+
+
+class LockLost(Refused):
+    """The lock has expired or was released."""
+
+
+class PartlyPushed(Error):
+    """push_many has stored only some items. errors has the error of each other item, by its index."""
+
+    def __init__(self, text: str, errors: dict[int, BaseException] | None = None) -> None:
+        super().__init__(text)
+        self.errors = errors or {}
+
+
+class JobFailed(Error):
+    """The job has no result, because its final state is not "completed"."""
+
+    def __init__(self, text: str, state: str = "failed") -> None:
+        super().__init__(text)
+        self.state = state
+
+
+class ResultTimeout(Error, TimeoutError):
+    """The job has not ended in time. It may still do so."""
+
+
+class JobStopped(Error):
+    """The handler should stop, for the reason in its job's stop_reason."""
+
+
+class RetryLater(Exception):
+    """Raised by a handler, this delivers the job again after a delay, without charging the retry budget."""
+
+    def __init__(self, seconds: float, reason: str = "retry later") -> None:
+        super().__init__(reason)
+        self.delay_ms = math.ceil(min(max(seconds, 0), MAX_DELAY_SECONDS) * 1000)
+
+
+class DeadLetter(Exception):
+    """Raised by a handler, this makes the job a dead letter without further retries."""
