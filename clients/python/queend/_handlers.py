@@ -101,7 +101,7 @@ class Tasks:
         self._finish = finish
         self._loop = loop
         self._context = contextvars.copy_context()
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks: dict[asyncio.Task[None], Delivery] = {}
 
     def start(self, deliveries: list[Delivery]) -> None:
         self._loop.call_soon_threadsafe(self._create, deliveries, context=self._context)
@@ -109,8 +109,13 @@ class Tasks:
     def _create(self, deliveries: list[Delivery]) -> None:
         for delivery in deliveries:
             task = self._loop.create_task(self._run(delivery))
-            self._tasks.add(task)
-            task.add_done_callback(self._tasks.discard)
+            self._tasks[task] = delivery
+            task.add_done_callback(self._forget)
+
+    def _forget(self, task: asyncio.Task[None]) -> None:
+        delivery = self._tasks.pop(task)
+        if task.cancelled():  # before it began, as when the application cancels all tasks
+            self._finish(Ack(delivery, delivery.ack("retry")))
 
     async def _run(self, delivery: Delivery) -> None:
         self._finish(await self._handler.run(delivery, lambda work: _interruptibly(delivery, work)))

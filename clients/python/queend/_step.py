@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import itertools
 import time
 from collections.abc import Iterable
@@ -13,13 +14,14 @@ from ._queue import JobRef
 from ._transport import route
 from .errors import Conflict, Duplicate, Error, JobStopped, OutcomeUnknown, Refused, StorageFull, Unavailable
 
+OWN_GROUP = "__QUEUE_MODE__"  # a queue with several groups needs even its own to be named
 ROOM_SECONDS = 1  # between two attempts while the disk is full
 
 
 async def report(delivery: Delivery, progress: str) -> None:
     queue = delivery.lease.queue
     request: _wire.ProgressRequest = {"leaseId": delivery.lease.id, "partition": delivery.message["partition"]}
-    request["group"] = queue.group or "__QUEUE_MODE__"
+    request["group"] = queue.group or OWN_GROUP
     body = _wire.with_member(_wire.encode(request), "progress", progress)
     path = route("jobs", queue.name, delivery.id, "progress")
     try:
@@ -119,8 +121,9 @@ async def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
 
 async def _has_committed(delivery: Delivery, expiry: float) -> bool:
     """Until the lease expires, nobody else can have completed the job."""
+    queue = dataclasses.replace(delivery.lease.queue, group=delivery.lease.queue.group or OWN_GROUP)
     with contextlib.suppress(Error):
-        status = await JobRef(delivery.lease.queue, delivery.id, delivery.message["partition"]).status()
+        status = await JobRef(queue, delivery.id, delivery.message["partition"]).status()
         ours = status.attempts in (None, delivery.message["deliveryAttempt"])
         return status.state == "completed" and ours and time.monotonic() < expiry
     return False

@@ -5,6 +5,7 @@ import itertools
 import logging
 import os
 import random
+import re
 import ssl
 import time
 import weakref
@@ -220,8 +221,9 @@ def _failure(status: int, headers: Mapping[str, str], content: bytes) -> Error:
     except (ValueError, TypeError, RecursionError):
         body = {}
     # The routes of keys, locks and timers have their code in "error", and a finer one in "reason".
-    detailed = "reason" in body and "success" not in body
-    code = str(body.get("code") or body.get("error" if detailed else "reason", ""))
+    # A transaction has its code in "reason".
+    names = (str(body.get(member, "")) for member in ("code", "error", "reason"))
+    code = next((name for name in names if re.fullmatch("[a-z_]+", name)), "")
     detail = body.get("detail") or body.get("error") or content[:500].decode(errors="replace")
     kind: type[Error] = Refused if code in LIMITS else REFUSALS.get(status, Refused)
     if status == 429:

@@ -1,0 +1,96 @@
+import http.client
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+
+import pytest
+
+import queend
+from queend.pytest_plugin import queend_broker
+
+__all__ = ["queend_broker"]
+
+
+@pytest.fixture(autouse=True)
+def _package_for_subprocesses(monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).resolve().parents[1]))
+
+
+@pytest.fixture
+def client(queend_broker):
+    with queend.Client() as client:
+        yield client
+
+
+@pytest.fixture
+def jobs(client):
+    queue = client.queue("jobs")
+    queue.declare(jobs=True, options={"retryLimit": 1, "redeliveryDelayMs": 0})
+    return queue
+
+
+@pytest.fixture
+def work(client):
+    """Runs workers until the test ends, and returns the future of each run."""
+    started = []
+    with ThreadPoolExecutor() as pool:
+
+        def start(worker):
+            started.append((worker, pool.submit(worker.run)))
+            return started[-1][1]
+
+        yield start
+        for worker, _ in started:
+            worker.stop(0)
+        for _, run in started:
+            run.result(20)
+
+
+class Proxy(ThreadingHTTPServer):
+    """Passes each request to serve(path, body, forward), which returns (status, body, headers) or None to drop it."""
+
+    request_queue_size = 128
+
+    def __init__(self, target):
+        super().__init__(("127.0.0.1", 0), ProxyHandler)
+        self.target = target
+        self.url = f"http://127.0.0.1:{self.server_port}"
+        self.serve = lambda path, body, forward: forward()
+
+    def handle_error(self, request, client_address):
+        """A worker that stops hangs up, and the broker ends before its long polls."""
+
+
+class ProxyHandler(BaseHTTPRequestHandler):
+    def respond(self):
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+        def forward():
+            connection = http.client.HTTPConnection(self.server.target)
+            connection.request(self.command, self.path, body)
+            with connection.getresponse() as response:
+                answer = (response.status, response.read(), {})
+            connection.close()
+            return answer
+
+        if answer := self.server.serve(self.path, body, forward):
+            status, content, headers = answer
+            self.send_response(status)
+            for name, value in {"Content-Length": len(content), **headers}.items():
+                self.send_header(name, value)
+            self.end_headers()
+            self.wfile.write(content)
+
+    do_GET = do_POST = respond
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def proxy(queend_broker):
+    with Proxy(queend_broker.url.removeprefix("http://")) as server:
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        yield server
+        server.shutdown()

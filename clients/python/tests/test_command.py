@@ -1,0 +1,67 @@
+import signal
+import subprocess
+import sys
+import time
+
+import pytest
+
+APP = """
+import asyncio, time, queend
+
+def handle(job):
+    print("started", flush=True)
+    time.sleep(job.data)
+    return "finished"
+
+async def handle_async(job):
+    print("started", flush=True)
+    await asyncio.sleep(job.data)
+    return "finished"
+
+worker = queend.Client().queue("jobs").worker(handle)
+async_worker = queend.AsyncClient().queue("jobs").worker(handle_async)
+"""
+
+
+@pytest.fixture
+def start(tmp_path, queend_broker):
+    (tmp_path / "app.py").write_text(APP)
+    started = []
+
+    def start(target):
+        command = [sys.executable, "-m", "queend", "worker", target]
+        started.append(
+            subprocess.Popen(command, cwd=tmp_path, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+        )
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+        process.wait()
+
+
+@pytest.mark.parametrize("name", ["worker", "async_worker"])
+@pytest.mark.parametrize(
+    ("signals", "seconds", "state"),
+    [([signal.SIGTERM], 0.5, "completed"), ([signal.SIGINT, signal.SIGINT], 60, "retrying")],
+)
+def test_one_signal_finishes_the_jobs_and_two_hand_them_back(jobs, start, name, signals, seconds, state):
+    job = jobs.push(seconds)
+    process = start(f"app:{name}")
+    assert process.stdout.readline() == "started\n"
+    for number in signals:
+        process.send_signal(number)
+        time.sleep(0.3)
+    assert process.communicate(timeout=20) == ("", "")
+    assert process.returncode == 0
+    assert job.status().state == state
+
+
+@pytest.mark.parametrize(
+    ("target", "text"), [("app", "must look like"), ("app:handle", "not a worker"), ("missing:worker", "No module")]
+)
+def test_a_wrong_target_is_explained(start, target, text):
+    process = start(target)
+    assert text in process.communicate(timeout=20)[1]
+    assert process.returncode == 2

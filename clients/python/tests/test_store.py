@@ -1,0 +1,53 @@
+import asyncio
+
+import pytest
+
+import queend
+
+
+def test_keys(client):
+    keys = client.keys("ns")
+    assert keys.get("a/b") is None
+    version = keys.put("a/b", None, ttl=60, expect=0)
+    assert keys.get("a/b") == queend.Entry(None, version)
+    with pytest.raises(queend.Conflict):
+        keys.put("a/b", 2, expect=0)
+    with pytest.raises(queend.Conflict):
+        keys.delete("a/b", expect=version + 1)
+    assert keys.delete("a/b")
+    assert not keys.delete("a/b")
+    assert [keys.increment("n"), keys.increment("n", 2**60)] == [1, 2**60 + 1]
+    with pytest.raises(queend.Refused) as failure:
+        client.keys("Not Valid").get("a")
+    assert (failure.value.status, failure.value.code) == (400, "kv_bad_request")
+
+
+def test_a_write_whose_response_is_lost_is_not_repeated(proxy, client):
+    proxy.serve = lambda path, body, forward: forward() and None
+    with pytest.raises(queend.OutcomeUnknown):
+        queend.Client(proxy.url).keys("ns").increment("n")
+    assert client.keys("ns").get("n").value == 1
+
+
+def test_locks(client):
+    with client.lock("l", ttl=60) as lock:
+        with pytest.raises(queend.LockHeld):
+            client.lock("l", ttl=60)
+        token = lock.token
+        lock.renew()
+        assert lock.guard()["expect"] == lock.token > token
+    with pytest.raises(queend.LockLost):
+        lock.renew()
+    assert client.lock("l", ttl=60).token > lock.token
+
+
+def test_keys_and_locks_with_asyncio(queend_broker):
+    async def main():
+        async with queend.AsyncClient() as client, await client.lock("l", ttl=60) as lock:
+            await lock.renew()
+            keys = client.keys("ns")
+            await keys.put("n", 1)
+            assert await keys.increment("n") == (await keys.get("n")).value == 2
+            assert await keys.delete("n")
+
+    asyncio.run(main())

@@ -1,0 +1,110 @@
+import base64
+import hmac
+import json
+import shutil
+import socket
+import subprocess
+import time
+
+import pytest
+
+import queend
+from queend.testing import Broker
+
+SECRET = "s" * 32
+
+
+@pytest.fixture
+def dead_url():
+    with socket.socket() as reserved:  # bound but not listening, so it refuses connections
+        reserved.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{reserved.getsockname()[1]}"
+
+
+def token(role):
+    def part(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    claims = {"sub": "test", "role": role, "exp": int(time.time()) + 600}
+    signed = part(b'{"alg":"HS256","typ":"JWT"}') + b"." + part(json.dumps(claims).encode())
+    return (signed + b"." + part(hmac.digest(SECRET.encode(), signed, "sha256"))).decode()
+
+
+def test_a_write_moves_on_from_an_address_that_refuses_connections(queend_broker, dead_url):
+    assert queend.Client(f"{dead_url}, {queend_broker.url}").keys("ns").increment("n") == 1
+    with pytest.raises(queend.Unavailable):
+        queend.Client(dead_url, timeout=0.2).queue("q").push(1)
+
+
+def test_retry_after_is_obeyed(proxy):
+    answers = [(429, b'{"error":"busy","code":"overloaded"}', {"Retry-After": 1})]
+    proxy.serve = lambda path, body, forward: answers.pop() if answers else forward()
+    began = time.monotonic()
+    assert queend.Client(proxy.url).keys("ns").increment("n") == 1
+    assert time.monotonic() - began >= 1
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "error"),
+    [
+        (503, {"error": "kv_unavailable", "reason": "kv_no_leader"}, queend.Unavailable),
+        (503, {"error": "kv_disabled"}, queend.Unavailable),
+        (503, {"error": "kv_unavailable", "reason": "kv_timeout"}, queend.OutcomeUnknown),
+        (503, {"error": "text", "code": "outcome_unknown"}, queend.OutcomeUnknown),
+        (502, "Bad Gateway", queend.OutcomeUnknown),
+        (507, {"error": "text", "code": "storage_full"}, queend.StorageFull),
+        (403, {"error": "kv_quota_exceeded", "reason": "kv_store_full"}, queend.Refused),
+        (302, "", queend.Refused),
+    ],
+)
+def test_errors_have_types(proxy, status, body, error):
+    proxy.serve = lambda *_: (status, json.dumps(body).encode(), {})
+    with pytest.raises(queend.Error) as failure:
+        queend.Client(proxy.url, timeout=0.2).keys("ns").increment("n")
+    assert (type(failure.value), failure.value.status) == (error, status)
+
+
+def test_a_token_function_is_asked_for_each_request():
+    tokens = [token("read-write"), token("read-only"), "invalid", token("read-write")]
+    with Broker({"JWT_ENABLED": "true", "JWT_SECRET": SECRET}) as broker:
+        queue = queend.Client(broker.url, token=tokens.pop).queue("q")
+        queue.push(1)
+        for status in (401, 403):
+            with pytest.raises(queend.Unauthorized) as failure:
+                queue.push(1)
+            assert failure.value.status == status
+        queue.push(1)
+        with pytest.raises(queend.Unauthorized):
+            queend.Client(broker.url, token="").queue("q").worker(print).run()
+
+
+def test_invalid_settings_are_refused_without_showing_the_token():
+    with pytest.raises(ValueError, match="must look like"):
+        queend.Client("localhost:6632")
+    with pytest.raises(ValueError) as failure:
+        queend.Client(token="hid\nden")
+    assert "hid" not in str(failure.value)
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="openssl is missing")
+def test_tls_with_a_private_authority(tmp_path):
+    def certificate(name, *arguments):
+        key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-keyout", f"{name}.key"]
+        command = ["openssl", "req", "-x509", *key, "-subj", f"/CN={name}", "-out", f"{name}.pem", *arguments]
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+
+    certificate("ca", "-addext", "keyUsage=keyCertSign")
+    extensions = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE"]
+    certificate("broker", "-CA", "ca.pem", "-CAkey", "ca.key", *extensions)
+    with Broker({"QUEEN_TLS_CERT": f"{tmp_path}/broker.pem", "QUEEN_TLS_KEY": f"{tmp_path}/broker.key"}) as broker:
+        assert queend.Client(broker.url, ca_file=tmp_path / "ca.pem").queue("q").push(1).status().state == "waiting"
+        with pytest.raises(queend.Unavailable, match="CERTIFICATE_VERIFY_FAILED"):
+            queend.Client(broker.url).queue("q").push(1)
+
+
+def test_warnings_go_to_the_callback_or_the_log(queend_broker, caplog):
+    warnings = []
+    queend.Client(on_warning=warnings.append).queue("q").declare(options={"retryLimt": 1})
+    assert 'did you mean "retryLimit"' in warnings[0]
+    queend.Client().queue("q").declare(options={"retryLimt": 1})
+    assert "retryLimt" in caplog.text

@@ -1,0 +1,260 @@
+import asyncio
+import contextlib
+import json
+import threading
+import time
+from queue import SimpleQueue
+
+import pytest
+from opentelemetry import trace
+from opentelemetry.sdk.trace import TracerProvider
+
+import queend
+
+
+def failure_of(handle):
+    with pytest.raises(queend.JobFailed) as failure:
+        handle.result(20)
+    return failure.value
+
+
+def test_the_end_of_a_handler_decides_the_outcome(jobs, work):
+    def handle(job):
+        if job.data == "later" and job.attempt < 4:
+            raise queend.RetryLater(0.01)
+        if job.data == "dead":
+            raise queend.DeadLetter("hopeless")
+        if job.data == "exit":
+            raise SystemExit("declined")
+        return {"attempt": job.attempt}
+
+    later, dead, exits = jobs.push_many(["later", "dead", "exit"])
+    work(jobs.worker(handle))
+    assert later.result(20) == {"attempt": 4}
+    assert "hopeless" in str(failure_of(dead))
+    assert "declined" in str(failure_of(exits))
+    assert (dead.status().attempts, exits.status().attempts) == (1, 2)
+
+
+def test_returned_work_runs_and_gives_the_result(jobs, work):
+    work(jobs.worker(lambda job: {"all": [asyncio.sleep(0, result=1), (n for n in (2, 3))]}))
+    assert jobs.push(0).result(20) == {"all": [1, [2, 3]]}
+
+
+def test_a_result_that_cannot_be_stored_makes_one_dead_letter(jobs, work):
+    deep = []
+    for _ in range(600):  # only the broker refuses this
+        deep = [deep]
+    results = [object(), "x" * 300_000, float("inf"), deep, "fine"]
+    together = threading.Barrier(len(results))
+
+    def handle(job):
+        together.wait(20)
+        return results[job.data]
+
+    *bad, good = jobs.push_many(range(len(results)))
+    work(jobs.worker(handle))
+    assert good.result(20) == "fine"
+    for handle in bad:
+        assert "cannot be stored" in str(failure_of(handle))
+        assert handle.status().attempts == 1
+
+
+@pytest.mark.parametrize("step", [False, True])
+def test_a_result_waits_for_a_full_disk_under_its_lease(proxy, jobs, work, step):
+    full = (507, b'{"error":"full","code":"storage_full"}', {})
+    proxy.serve = lambda path, body, forward: full if b"large" in body else forward()
+
+    def handle(job):
+        result = [job.data, job.attempt]
+        return job.complete(result=result) if step else result
+
+    large, small = jobs.push_many(["large", "small"])
+    work(queend.Client(proxy.url).queue("jobs").worker(handle, lease_seconds=2))
+    assert small.result(20) == ["small", 1]
+    time.sleep(2.5)
+    proxy.serve = lambda path, body, forward: forward()
+    assert large.result(20) == ["large", 1]
+
+
+@pytest.mark.parametrize("kind", ["thread", "async"])
+def test_a_handler_that_blocks_keeps_its_lease(jobs, work, kind):
+    def block(job):
+        time.sleep(3)
+        return [job.attempt, job.stop_reason]
+
+    async def block_loop(job):
+        return block(job)
+
+    work(jobs.worker(block if kind == "thread" else block_loop, lease_seconds=2))
+    assert jobs.push(1).result(20) == [1, None]
+
+
+def test_progress_is_visible_and_reports_a_cancel(jobs, work):
+    reported = threading.Event()
+
+    def handle(job):
+        while True:
+            job.progress({"percent": 40})
+            reported.set()
+
+    job = jobs.push(1, partition="p")
+    work(jobs.worker(handle, name="w1"))
+    assert reported.wait(20)
+    status = job.status()
+    assert (status.state, status.progress, status.worker) == ("running", {"percent": 40}, "w1")
+    job.cancel()
+    assert failure_of(job).state == "cancelled"
+
+
+@pytest.mark.parametrize("reason", ["cancelled", "timeout", "lost", "shutdown"])
+@pytest.mark.parametrize("kind", ["thread", "async"])
+def test_a_handler_learns_why_it_should_stop(proxy, jobs, work, kind, reason):
+    events = SimpleQueue()
+
+    def wait(job):
+        events.put("started")
+        job.stopping.wait(20)
+        events.put(job.stop_reason)
+        raise RuntimeError("stopped")
+
+    async def sleep(job):
+        events.put("started")
+        try:
+            await asyncio.sleep(20)
+        finally:
+            events.put(job.stop_reason)
+
+    jobs.declare(options={"retryLimit": 0, "maxRunSeconds": int(reason == "timeout")})
+    job = jobs.push(1)
+    queue = queend.Client(proxy.url).queue("jobs")
+    worker = queue.worker(wait if kind == "thread" else sleep, concurrency=1, lease_seconds=2)
+    run = work(worker)
+    assert events.get(timeout=20) == "started"
+    if reason == "cancelled":
+        job.cancel()
+    if reason == "lost":
+        proxy.serve = lambda path, body, forward: None if "/lease/" in path else forward()
+    if reason == "shutdown":
+        worker.stop(0.1)
+    assert events.get(timeout=10) == reason
+    if reason == "shutdown":
+        run.result(20)
+        assert job.status().state == "retrying"
+    elif reason != "lost":
+        assert failure_of(job).state == {"cancelled": "cancelled", "timeout": "failed"}[reason]
+
+
+def test_a_shutdown_hands_back_the_job_of_a_handler_that_does_not_stop(jobs, work):
+    release = threading.Event()
+    job = jobs.push(1)
+    worker = jobs.worker(lambda job: worker.stop(0) or release.wait(20))
+    work(worker).result(10)
+    assert job.status().state == "retrying"
+    release.set()
+
+
+def test_a_worker_that_is_stopped_before_it_runs_returns(jobs):
+    worker = jobs.worker(print)
+    worker.stop()
+    worker.run()
+    with pytest.raises(RuntimeError, match="only once"):
+        worker.run()
+
+
+def test_cancelling_an_async_worker_finishes_its_jobs(jobs):
+    async def main():
+        async def handle(job):
+            running.cancel()
+            await asyncio.sleep(0.5)
+            return "finished"
+
+        running = asyncio.create_task(queend.AsyncClient().queue("jobs").worker(handle).run())
+        await running
+
+    job = jobs.push(1)
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main())
+    assert job.status().result == "finished"
+
+
+COUNT = {"op": "incr", "ns": "steps", "key": "count", "delta": 1, "forever": True}
+
+
+@pytest.mark.parametrize("lost", ["request", "response"])
+@pytest.mark.parametrize("partitions", [[None] * 3, ["a", "b", "a"]])
+def test_a_step_is_taken_once_after_a_loss(proxy, client, jobs, work, lost, partitions):
+    seen = set()
+
+    def lose_first(path, body, forward):
+        if not path.endswith("/transaction"):
+            return forward()
+        job = json.loads(body)["operations"][0]["transactionId"]
+        if job in seen:
+            return forward()
+        seen.add(job)
+        if lost == "response":
+            forward()
+        return None
+
+    outcomes = SimpleQueue()
+
+    def handle(job):
+        time.sleep(job.data / 5)  # so the lease that they share outlives the first step
+        job.complete(result=job.attempt, kv=[COUNT])
+        outcomes.put("ok")
+        raise RuntimeError("too late to matter")
+
+    proxy.serve = lose_first
+    handles = [jobs.push(n, partition=partition) for n, partition in enumerate(partitions)]
+    work(queend.Client(proxy.url).queue("jobs").worker(handle))
+    assert [outcomes.get(timeout=20) for _ in handles] == ["ok"] * 3
+    assert [handle.result(20) for handle in handles] == [1] * 3
+    assert client.keys("steps").get("count").value == 3
+
+
+def test_a_job_whose_step_has_an_unknown_outcome_is_not_completed_without_it(proxy, client, jobs, work):
+    def handle(job):
+        proxy.serve = lambda path, body, forward: None if job.attempt == 1 and "/transaction" in path else forward()
+        with contextlib.suppress(queend.OutcomeUnknown):
+            job.complete(kv=[COUNT])
+
+    work(queend.Client(proxy.url).queue("jobs").worker(handle, lease_seconds=2))
+    jobs.push(1).result(20)
+    assert client.keys("steps").get("count").value == 1
+
+
+def test_a_step_that_is_refused_changes_nothing(client, jobs, work):
+    out = client.queue("out")
+    out.push(1, id="taken")
+    with client.lock("l", ttl=60) as released:
+        pass
+
+    def handle(job):
+        with pytest.raises(queend.Duplicate):
+            job.complete(push=[out.message(1, id="taken")], kv=[COUNT])
+        with pytest.raises(queend.Conflict):
+            job.complete(kv=[COUNT, released.guard()])
+        job.complete(push=[out.message(1, id="new")], kv=[COUNT], timers=[out.timer("t", 1, delay=60)])
+
+    work(jobs.worker(handle))
+    assert jobs.push(1).result(20) is None
+    assert client.keys("steps").get("count").value == 1
+    assert out.job("new").status().state == "waiting"
+
+
+@pytest.mark.parametrize("kind", ["thread", "async"])
+def test_a_handler_continues_the_trace_of_its_push(jobs, work, kind):
+    def trace_id(job):
+        return hex(trace.get_current_span().get_span_context().trace_id)
+
+    async def async_trace_id(job):
+        await asyncio.sleep(0)
+        return trace_id(job)
+
+    with TracerProvider().get_tracer("test").start_as_current_span("request"):
+        traced = jobs.push(1)
+        expected = trace_id(None)
+    work(jobs.worker(trace_id if kind == "thread" else async_trace_id, concurrency=1))
+    assert traced.result(20) == expected != "0x0"
+    assert jobs.push(2).result(20) == "0x0"
