@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/test/harness"
 )
 
 func TestAWorkerRunsWhatItsHandlerReturns(t *testing.T) {
@@ -29,6 +31,7 @@ func TestAWorkerRunsWhatItsHandlerReturns(t *testing.T) {
 
 func TestTheNodeWorkerRunsOnlyTheApplicationInABundle(t *testing.T) {
 	t.Parallel()
+	harness.Node(t)
 	const esbuild = "node_modules/.bin/esbuild"
 	if _, err := os.Stat(esbuild); err != nil {
 		t.Skip("esbuild is missing: run make examples/node_modules")

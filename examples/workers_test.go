@@ -66,8 +66,10 @@ func inBothLanguages(t *testing.T, test func(*workerRig), settings ...string) {
 }
 
 func newWorkerRig(t *testing.T, l language, settings ...string) *workerRig {
-	if _, err := exec.LookPath(l.program); err != nil {
-		t.Skip(err)
+	if l.program == "node" {
+		l.program = harness.Node(t)
+	} else {
+		l.program = harness.Python(t)
 	}
 	r := &workerRig{T: t, language: l, broker: harness.ForTest(t, settings...), jobs: make(chan job, 1000)}
 	r.broker.KeepPort = true

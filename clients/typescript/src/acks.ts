@@ -1,0 +1,79 @@
+// Sends the acks of finished jobs.
+
+import { type Outcome, outcomeOf, OutcomeUnknown, QueendError, Refused } from './errors.js';
+import type { Place } from './handle.js';
+import type { Delivery } from './job.js';
+import type { Lease } from './lease.js';
+import type { AckResult } from './wire.js';
+
+export interface Finished {
+  job: Delivery;
+  lease: Lease;
+  /** The JSON of its ack. */
+  text: string;
+  hasResult: boolean;
+}
+
+export class AckSender {
+  constructor(
+    private readonly place: Place,
+    private readonly signal: AbortSignal,
+    private readonly report: (error: unknown, job?: Delivery) => void,
+  ) {}
+
+  /** Encodes the ack of a job. A result that is not JSON makes a dead letter, because a retry would repeat the work. */
+  prepare(job: Delivery, lease: Lease, outcome: Outcome): Finished {
+    try {
+      const text = this.place.connection.encode(job.ack(outcome));
+      return { job, lease, text, hasResult: outcome.result !== undefined };
+    } catch (cause) {
+      return this.#withoutResult(job, lease, cause);
+    }
+  }
+
+  /** Sends acks, and returns those whose results must wait for room on the broker's disk. */
+  async send(all: Finished[]): Promise<Finished[]> {
+    const { connection, group } = this.place;
+    const acks = all.map(({ text }) => text).join();
+    const body = `{"consumerGroup":${JSON.stringify(group ?? null)},"acknowledgments":[${acks}]}`;
+    const deadline = all.reduce((latest, { lease }) => Math.max(latest, lease.expiry), 0);
+    let isRepeated = false;
+    try {
+      // An ack that is repeated has no second effect, because the first has ended its lease.
+      const onRetry = () => (isRepeated = true);
+      const request = { path: '/ack/batch', body, deadline, onRetry, signal: this.signal };
+      const results = await connection.send<AckResult[]>(request);
+      all.forEach(({ job }, i) => {
+        const { success, error } = results[i]!;
+        const isExpected = isRepeated || job.stopped !== undefined;
+        if (!success && !isExpected) this.report(new QueendError(`the ack was rejected: ${error}`), job);
+      });
+    } catch (cause) {
+      const refusal = cause instanceof OutcomeUnknown ? cause.cause : cause;
+      if (refusesResults(refusal) && all.some(({ hasResult }) => hasResult)) return this.#isolate(all, refusal);
+      this.report(new QueendError(`${all.length} acks have failed, so their jobs may run again`, { cause }));
+    }
+    for (const { job, lease } of all) lease.drop(job);
+    return [];
+  }
+
+  /** The broker refuses a whole request for one result, so each half is then sent alone. */
+  async #isolate(all: Finished[], cause: Refused): Promise<Finished[]> {
+    const half = all.length >> 1;
+    if (half > 0) return [...await this.send(all.slice(0, half)), ...await this.send(all.slice(half))];
+    const { job, lease } = all[0]!;
+    if (cause.status !== 507) return this.send([this.#withoutResult(job, lease, cause)]);
+    this.report(cause, job);
+    return all;
+  }
+
+  #withoutResult(job: Delivery, lease: Lease, cause: unknown): Finished {
+    const error = `the result cannot be stored: ${outcomeOf(cause).error}`;
+    this.report(new QueendError(error, { cause }), job);
+    return { job, lease, text: JSON.stringify(job.ack({ status: 'dlq', error })), hasResult: false };
+  }
+}
+
+function refusesResults(error: unknown): error is Refused {
+  return error instanceof Refused && [400, 413, 507].includes(error.status);
+}

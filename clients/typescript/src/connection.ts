@@ -1,0 +1,154 @@
+// Requests to a broker or a cluster, with their retries.
+
+import { notify, OutcomeUnknown, Refused, Unavailable } from './errors.js';
+import { type Exchange, type Failure, Member, type Response, SILENCE_MS } from './member.js';
+import { backOff, pause, within } from './time.js';
+
+export interface ClientOptions {
+  /** The broker, or the members of a cluster. The default is QUEEND_URL, with commas between several. */
+  url?: string | string[];
+  /** A function is called for every request, so it should cache its token. The default is QUEEND_TOKEN. */
+  token?: string | (() => string | Promise<string>);
+  /** The certificate of a private authority, in PEM. */
+  ca?: string | Buffer;
+  /** How long a call keeps trying. The default is 30,000. */
+  timeoutMs?: number;
+  /** Replaces the global JSON. `parse` must return ordinary numbers for small integers. */
+  json?: { parse(text: string): unknown; stringify(value: unknown): string | undefined };
+  /** Gets the warnings of the broker, each text once. The default is process.emitWarning. */
+  onWarning?: (text: string) => void;
+}
+
+export interface Request extends Exchange {
+  /** A second copy would have a second effect, so the request is repeated only if it certainly had none. */
+  once?: boolean;
+  /** By performance.now. The default follows from timeoutMs. */
+  deadline?: number;
+  onRetry?: (cause: Error) => void;
+  /** A code of a temporary refusal that the caller wants to handle, if the request certainly had no effect. */
+  handles?: string;
+}
+
+/** The length of a long poll. */
+export const POLL_MS = 20_000;
+
+const MAX_WARNINGS = 1000; // that are remembered
+
+/** The codes of a 503 that has changed nothing. */
+const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full']);
+
+/** The statuses that an earlier attempt of the same request need not have got. */
+const CHANGEABLE = [401, 403, 507];
+
+const isFault = (status: number) => status >= 500 && status !== 507;
+
+export class Connection {
+  readonly json: NonNullable<ClientOptions['json']>;
+  readonly #members: Member[];
+  readonly #token: ClientOptions['token'];
+  readonly #timeoutMs: number;
+  readonly #onWarning: (text: string) => void;
+  readonly #warned = new Set<string>();
+
+  constructor(options: ClientOptions) {
+    const url = options.url ?? (process.env.QUEEND_URL || 'http://127.0.0.1:6632');
+    const urls = typeof url === 'string' ? url.split(',') : url;
+    if (urls.length === 0) throw new TypeError('a client needs at least one URL');
+    this.#members = urls.map((one) => new Member(one.trim(), options.ca));
+    this.#token = options.token ?? process.env.QUEEND_TOKEN;
+    this.#timeoutMs = options.timeoutMs ?? 30_000;
+    this.#onWarning = options.onWarning ?? ((text) => process.emitWarning(text, 'QueendWarning'));
+    this.json = options.json ?? JSON;
+  }
+
+  encode(value: unknown): string {
+    const text = this.json.stringify(value);
+    if (text === undefined) throw new TypeError(`a value of the type ${typeof value} is not JSON`);
+    return text;
+  }
+
+  warn(text: string): void {
+    if (this.#warned.has(text)) return;
+    if (this.#warned.size < MAX_WARNINGS) this.#warned.add(text);
+    notify(this.#onWarning, text);
+  }
+
+  /** Returns the decoded response, or undefined for 204. */
+  async send<T>(request: Request): Promise<T> {
+    const { deadline = performance.now() + this.#timeoutMs, signal } = request;
+    let mayHaveEffect = false;
+    let previous: Error | undefined;
+    for (let failures = 0; ; failures++) {
+      const member = this.#members[0]!;
+      const attempt = await this.#attempt(member, request, deadline);
+      if ('value' in attempt) return attempt.value as T;
+      signal?.throwIfAborted();
+      mayHaveEffect ||= attempt.mayHaveEffect && request.body !== undefined;
+      const { cause, retryAfterMs = 0 } = attempt;
+      if (cause instanceof Refused) {
+        const isHandled = cause.code === request.handles && !mayHaveEffect;
+        const hidesEffect = mayHaveEffect && CHANGEABLE.includes(cause.status);
+        const isFinal = isHandled || !this.#mayPass(cause, previous);
+        if (isFinal) throw hidesEffect ? new OutcomeUnknown(cause.message, { cause }) : cause;
+      }
+      if (member === this.#members[0]) this.#members.push(this.#members.shift()!);
+      const left = deadline - performance.now();
+      const isUnsafe = mayHaveEffect && request.once;
+      if (left <= 0 || isUnsafe) throw new (mayHaveEffect ? OutcomeUnknown : Unavailable)(cause.message, { cause });
+      previous = cause;
+      request.onRetry?.(cause);
+      await pause(Math.min(Math.max(backOff(failures), retryAfterMs), left), signal);
+    }
+  }
+
+  #mayPass({ status }: Refused, previous?: Error): boolean {
+    if (status !== 401) return status === 408 || status === 429 || isFault(status);
+    const wasRenewed = previous instanceof Refused && previous.status === 401;
+    return typeof this.#token === 'function' && !wasRenewed;
+  }
+
+  async #attempt(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
+    // A member that hangs must leave time for the others.
+    const share = (deadline - performance.now()) / (request.once ? 1 : 3);
+    const silenceMs = Math.min(Math.max(share, 1000), SILENCE_MS);
+    let token = this.#token;
+    try {
+      if (typeof token === 'function') token = await within(silenceMs, token());
+    } catch (cause) {
+      return { cause: new Error('the function for the token has failed', { cause }), mayHaveEffect: false };
+    }
+    const response = await member.exchange(request, token?.trim(), silenceMs);
+    if ('cause' in response) return response;
+    const { status, headers, text } = response;
+    if (headers['x-queen-warning']) this.warn(String(headers['x-queen-warning']));
+    if (status < 300) return this.#decode(text);
+    const cause = refusalOf(response);
+    const retryAfterMs = Number(headers['retry-after']) * 1000 || 0;
+    return { cause, mayHaveEffect: isFault(status) && !HARMLESS.has(cause.code), retryAfterMs };
+  }
+
+  #decode(text: string): { value: unknown } | Failure {
+    try {
+      return { value: text ? this.json.parse(text) : undefined };
+    } catch (cause) {
+      return { cause: new Error('the response is not JSON', { cause }), mayHaveEffect: true };
+    }
+  }
+}
+
+/** Reads both shapes of the broker's errors, and the text of a proxy. */
+function refusalOf({ status, text }: Response): Refused {
+  const prefix = `the broker responded with ${status}`;
+  try {
+    const { error, code, reason, detail } = JSON.parse(text) as Record<string, string | undefined>;
+    return new Refused(`${prefix}: ${detail ?? error}`, status, code ?? reason);
+  } catch {
+    return new Refused(`${prefix}: ${text.slice(0, 500)}`, status);
+  }
+}
+
+/** Returns a query string without the parameters that are undefined. */
+export function query(parameters: Record<string, string | number | boolean | undefined>): string {
+  const present = Object.entries(parameters).filter(([, value]) => value !== undefined);
+  return present.map(([name, value]) => `${name}=${encodeURIComponent(value!)}`).join('&');
+}

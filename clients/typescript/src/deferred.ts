@@ -1,0 +1,46 @@
+const NOT_CALLED = 'the handler returned a function instead of calling it';
+
+/**
+ * Runs the work that a handler has returned instead of doing it, such as the promises of items.map(async ...), and
+ * returns the value with their results in their places. It waits for all of that, also after an error, so that a retry
+ * does not overlap with it.
+ */
+export async function finish(result: unknown): Promise<unknown> {
+  if (typeof result === 'function') throw new TypeError(NOT_CALLED);
+  return resolve(result, new Map());
+}
+
+/** begun has the containers seen so far, because a result may contain itself. */
+async function resolve(value: unknown, begun: Map<object, unknown>): Promise<unknown> {
+  if (value === null || typeof value !== 'object') return value;
+  if (begun.has(value)) return begun.get(value);
+  if (hasMethods(value, 'then')) return resolve(await Promise.resolve(value), begun);
+  if (hasMethods(value, 'next', 'return')) { // a generator, even a compiled one
+    const items = [];
+    for await (const item of value as AsyncIterable<unknown>) items.push(await resolve(item, begun));
+    return items;
+  }
+  const isList = Array.isArray(value) || value instanceof Set;
+  const isRecord = value instanceof Map || Object.getPrototypeOf(value) === Object.prototype;
+  if (!isList && !isRecord) return value;
+  const copy = (isList ? [] : {}) as Record<string, unknown>;
+  begun.set(value, copy);
+  const members = entriesOf(value);
+  const outcomes = await Promise.allSettled(members.map(([, member]) => resolve(member, begun)));
+  outcomes.forEach((outcome, i) => {
+    if (outcome.status === 'rejected') throw outcome.reason;
+    const isCall = isList || value instanceof Map; // a record may have callbacks
+    if (isCall && typeof outcome.value === 'function') throw new TypeError(NOT_CALLED);
+    Object.defineProperty(copy, String(members[i]![0]), { value: outcome.value, enumerable: true }); // even __proto__
+  });
+  return copy;
+}
+
+function hasMethods(value: object, ...names: string[]): boolean {
+  return names.every((name) => typeof (value as Record<string, unknown>)[name] === 'function');
+}
+
+function entriesOf(container: object): [unknown, unknown][] {
+  if (container instanceof Map) return [...(container as Map<unknown, unknown>)];
+  return Object.entries(container instanceof Set ? [...container] : container);
+}

@@ -1,0 +1,101 @@
+import { randomUUID } from 'node:crypto';
+import { JobHandle, type Place } from './handle.js';
+import { withTraceContext } from './trace.js';
+import type { Message, PushResult, QueueOptions, TimerOperation } from './wire.js';
+import { type Handler, Worker, type WorkerOptions } from './worker.js';
+
+export interface PushOptions {
+  /** A second push with this id is dropped within the queue's dedupWindowSeconds. The default is a random one. */
+  id?: string;
+  /** The jobs of a partition run one at a time and in order. */
+  partition?: string;
+  delayMs?: number;
+  /** From 0 to 9, the highest first. The queue needs the option `priorities`. */
+  priority?: number;
+  /** The job is not started once it is this old. */
+  ttlSeconds?: number;
+  headers?: Record<string, string>;
+}
+
+/** A timer fires once after a delay, or at each time of a crontab expression. */
+export type TimerOptions = Omit<PushOptions, 'delayMs'> & ({ delayMs: number } | { cron: string; timeZone?: string });
+
+/** A queue whose jobs have payloads of the type Data and results of the type Result. */
+export class Queue<Data = unknown, Result = unknown> {
+  readonly #place: Place;
+  readonly #push: (text: string) => Promise<PushResult>;
+
+  /** @internal */
+  constructor(place: Place, push: (text: string) => Promise<PushResult>) {
+    this.#place = place;
+    this.#push = push;
+  }
+
+  get name(): string {
+    return this.#place.queue;
+  }
+
+  /** Creates the queue or changes these options. With `jobs`, the jobs without a partition run in parallel. */
+  async declare({ jobs, ...options }: QueueOptions & { jobs?: boolean } = {}): Promise<void> {
+    const { connection, queue } = this.#place;
+    const body = JSON.stringify({ queue, mode: 'merge', preset: jobs ? 'jobs' : undefined, options });
+    const { warnings = [] } = await connection.send<{ warnings?: string[] }>({ path: '/configure', body });
+    for (const warning of warnings) connection.warn(warning);
+  }
+
+  /** Resolves when the job is durable. Concurrent pushes share requests, and keep the order of their calls. */
+  async push(data: Data, options: PushOptions = {}): Promise<JobHandle<Result>> {
+    const message = this.message(data, options);
+    const stored = await this.#push(this.#place.connection.encode(message));
+    return this.job(message.transactionId, { partition: options.partition ?? stored.partition });
+  }
+
+  /** Pushes several jobs. If it throws, some of them may be stored, so give them ids if you repeat it. */
+  pushMany(jobs: Iterable<{ data: Data } & PushOptions>): Promise<JobHandle<Result>[]> {
+    return Promise.all(Array.from(jobs, ({ data, ...options }) => this.push(data, options)));
+  }
+
+  /** Returns the handle of a job that was pushed earlier. */
+  job(id: string, { partition }: { partition?: string } = {}): JobHandle<Result> {
+    return new JobHandle(this.#place, id, partition);
+  }
+
+  /** Sets the timer with a key, or replaces it. An application can do that at every start. */
+  async schedule(key: string, data: Data, options: TimerOptions): Promise<void> {
+    await this.#changeTimer(this.timer(key, data, options));
+  }
+
+  /** Removes the timer with a key, unless it has fired. */
+  async unschedule(key: string): Promise<void> {
+    await this.#changeTimer({ op: 'cancel', queue: this.name, timerKey: key });
+  }
+
+  /** Starts a worker. A new group begins with the oldest job. */
+  work(handle: Handler<Data, Result>, options: WorkerOptions = {}): Worker {
+    return new Worker(this.#place, handle as Handler<unknown, unknown>, options);
+  }
+
+  /** Returns a push for the step of a job. */
+  message(data: Data, { id = randomUUID(), headers, ...terms }: PushOptions = {}): Message {
+    if (!id) throw new TypeError('the id of a job must not be empty');
+    return { ...terms, queue: this.name, transactionId: id, payload: data ?? null, headers: withTraceContext(headers) };
+  }
+
+  /** Returns a timer for the step of a job. */
+  timer(key: string, data: Data, { id, headers, ...terms }: TimerOptions): TimerOperation {
+    const recurs = 'cron' in terms; // each firing then adds its time to the id, and begins a trace of its own
+    return {
+      ...terms,
+      op: 'schedule',
+      queue: this.name,
+      timerKey: key,
+      txn: id ?? (recurs ? key : randomUUID()),
+      payload: Buffer.from(this.#place.connection.encode(data ?? null)).toString('base64'),
+      headers: recurs ? headers : withTraceContext(headers),
+    };
+  }
+
+  async #changeTimer(operation: TimerOperation): Promise<void> {
+    await this.#place.connection.send({ path: '/timers', body: JSON.stringify({ operations: [operation] }) });
+  }
+}

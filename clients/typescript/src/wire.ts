@@ -1,0 +1,172 @@
+// The parts of the broker's JSON that this package uses. test/openapi.ts compares them with api/openapi.json.
+
+/** A message for a push. `Queue.message` makes one. */
+export interface Message {
+  queue: string;
+  payload: unknown;
+  transactionId: string;
+  partition?: string;
+  headers?: Record<string, string>;
+  delayMs?: number;
+  priority?: number;
+  ttlSeconds?: number;
+}
+
+export interface PushResult {
+  status: 'queued' | 'duplicate' | 'buffered' | 'scheduled' | 'failed';
+  partition?: string;
+  error?: string;
+}
+
+/** A message as a pop delivers it. */
+export interface Delivered {
+  id: string;
+  transactionId: string;
+  data: unknown;
+  headers?: Record<string, string>;
+  partition: string;
+  partitionId: string;
+  leaseId: string;
+  deliveryAttempt: number;
+  createdAt: string;
+}
+
+export interface Popped {
+  messages: Delivered[];
+  maxRunSeconds?: number;
+}
+
+export interface Ack {
+  transactionId: string;
+  partitionId: string;
+  leaseId: string;
+  status: 'completed' | 'failed' | 'retry' | 'dlq';
+  error?: string;
+  delayMs?: number;
+  result?: unknown;
+}
+
+export interface AckResult {
+  success: boolean;
+  error: string | null;
+}
+
+export interface Renewal {
+  renewed: number;
+  lostPartitionIds?: string[];
+  cancelled?: { partitionId: string }[];
+}
+
+export interface Committed {
+  success: boolean;
+  reason?: string;
+  kvReason?: string;
+  error?: string;
+}
+
+/** The states from `completed` on are final. */
+export type JobState = 'scheduled' | 'waiting' | 'running' | 'retrying'
+  | 'completed' | 'failed' | 'expired' | 'cancelled' | 'skipped' | 'done';
+
+/** What the broker knows of a job. Times are in ISO 8601. */
+export interface JobStatus<Result = unknown> {
+  id: string;
+  state: JobState;
+  attempts?: number;
+  error?: string;
+  worker?: string;
+  cancelRequested?: boolean;
+  progress?: unknown;
+  result?: Result;
+  createdAt?: string;
+  startedAt?: string;
+  nextAttemptAt?: string;
+  endedAt?: string;
+}
+
+/** Every write of a key says how long the key lives. */
+export type Expiry = { ttlSeconds: number } | { forever: true };
+
+/** An operation on a key. If one with `required` is not applied, its whole step is rolled back. */
+export type KeyOperation = { ns: string; key: string; required?: boolean } & (
+  | ({ op: 'put'; value: unknown; expect?: number } & Expiry)
+  | ({ op: 'putIfAbsent'; value: unknown } & Expiry)
+  | ({ op: 'incr'; delta: number; min?: number; max?: number } & Expiry)
+  | { op: 'delete'; expect?: number }
+  | { op: 'check'; expect: number }
+);
+
+export interface KeyResult {
+  found?: boolean;
+  applied?: boolean;
+  value?: unknown;
+  version?: number;
+}
+
+export interface LockOperation {
+  op: 'acquire' | 'renew' | 'release';
+  name: string;
+  owner?: string;
+  ttlSeconds?: number;
+  limit?: number;
+  slot?: number;
+  token?: number;
+}
+
+export interface LockResult {
+  acquired?: boolean;
+  renewed?: boolean;
+  slot?: number;
+  token?: number;
+}
+
+/** An operation on a timer. `Queue.timer` makes one that schedules. */
+export interface TimerOperation {
+  op: 'schedule' | 'cancel';
+  queue: string;
+  timerKey: string;
+  txn?: string;
+  payload?: string;
+  delayMs?: number;
+  cron?: string;
+  timeZone?: string;
+  partition?: string;
+  headers?: Record<string, string>;
+  priority?: number;
+  ttlSeconds?: number;
+}
+
+/** The options of a queue, which docs/reference/options.md describes. */
+export interface QueueOptions {
+  leaseTime?: number;
+  retryLimit?: number;
+  retryScope?: 'partition' | 'message';
+  redeliveryDelayMs?: number;
+  redeliveryDelayMaxMs?: number;
+  redeliveryJitterPercent?: number;
+  maxDeliveries?: number;
+  requireLease?: boolean;
+  ackMode?: 'cumulative' | 'individual';
+  maxRunSeconds?: number;
+  deadLetterQueue?: boolean;
+  dlqAfterMaxRetries?: boolean;
+  deadLetterRetentionSeconds?: number;
+  onExpiry?: 'drop' | 'deadLetter';
+  delayedProcessing?: number;
+  windowBuffer?: number;
+  dedupWindowSeconds?: number;
+  spreadPartitions?: number;
+  priorities?: boolean;
+  delivery?: 'ordered' | 'parallel';
+  retentionEnabled?: boolean;
+  retentionSeconds?: number;
+  completedRetentionSeconds?: number;
+  maxWaitTimeSeconds?: number;
+  offloadAfterSeconds?: number;
+  partitionIdleSeconds?: number;
+  resultRetentionSeconds?: number;
+  maxMessages?: number;
+  maxBytes?: number;
+  overflow?: 'reject' | 'dropOldest';
+  encryptionEnabled?: boolean;
+}

@@ -1,0 +1,75 @@
+// Installs the tarball into an empty project, and runs the examples of the manual there.
+
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { after, before, test, type TestContext } from 'node:test';
+import { startBroker } from 'queend';
+
+const project = mkdtempSync(join(tmpdir(), 'queend-project-'));
+const tool = (name: string) => resolve('node_modules/.bin', name);
+
+function run(program: string, args: string[], env = {}) {
+  return execFileSync(program, args, { cwd: project, env: { ...process.env, ...env }, encoding: 'utf8', timeout: 60_000 });
+}
+
+function checkTypes(...files: string[]) {
+  run(tool('tsc'), ['--strict', '--module', 'nodenext', '--skipLibCheck', '--types', 'node',
+    '--typeRoots', resolve('node_modules/@types'), '--outDir', 'out', ...files]);
+}
+
+async function withBroker(t: TestContext, program: string, ...args: string[]) {
+  const { url, stop } = await startBroker();
+  t.after(stop);
+  return run(program, args, { QUEEND_URL: url, QUEEND_TOKEN: '' });
+}
+
+/** Writes the TypeScript blocks of a page as one program, and returns the output that its comments promise. */
+function extract(page: string, name: string) {
+  const blocks = [...readFileSync(`../../${page}`, 'utf8').matchAll(/^```ts\n(.*?)^```$/gms)];
+  const code = blocks.map(([, block]) => block).join('');
+  writeFileSync(join(project, name), code);
+  const output = [...code.matchAll(/\/\/ prints (.*)/g)].map(([, line]) => `${line}\n`).join('');
+  assert.notEqual(output, '');
+  return output;
+}
+
+before(() => {
+  writeFileSync(join(project, 'package.json'), '{"type":"module"}');
+  const tarball = run('npm', ['pack', '--silent', resolve('.')]).trim();
+  run('npm', ['install', '--offline', '--no-audit', '--silent', `./${tarball}`]);
+});
+after(() => rmSync(project, { recursive: true }));
+
+test("the README's example runs under tsx and in a bundle", async (t) => {
+  const output = extract('README.md', 'readme.ts');
+  assert.equal(await withBroker(t, tool('tsx'), 'readme.ts'), output);
+  run(tool('esbuild'), ['readme.ts', '--bundle', '--platform=node', '--format=esm', '--outfile=bundle.js', '--log-level=warning']);
+  assert.equal(await withBroker(t, 'node', 'bundle.js'), output);
+});
+
+test("the examples of the client's page run, and have the right types for ESM and CommonJS", async (t) => {
+  const output = extract('docs/start/typescript-client.md', 'page.ts');
+  assert.equal(await withBroker(t, tool('tsx'), 'page.ts'), output);
+  writeFileSync(join(project, 'old.cts'), `import queend = require('queend');
+    const queue = new queend.Queend().queue<number>('q');
+    // @ts-expect-error the payload has another type
+    void (() => queue.push('text'));
+    queue.push(1, { id: 'a' }).then(({ id }) => console.log(id));`);
+  checkTypes('page.ts', 'old.cts');
+  assert.equal(await withBroker(t, 'node', 'out/old.cjs'), 'a\n');
+});
+
+test('the example application does all its work', async (t) => {
+  copyFileSync('../../examples/shop/shop.ts', join(project, 'shop.ts'));
+  checkTypes('shop.ts');
+  const script = `"\${QUEEND_BINARY:-queend}" apply "$1" && "$2" shop.ts`;
+  const output = await withBroker(t, 'sh', '-c', script, 'sh', resolve('../../examples/shop/queues.yaml'), tool('tsx'));
+  const lines = output.trim().split('\n');
+  assert.deepEqual(lines.filter((line) => line.startsWith('order 7')), ['order 7 placed', 'order 7 paid', 'order 7 shipped']);
+  assert.equal(lines.filter((line) => line.startsWith('mail')).length, 6);
+  assert.ok(lines.includes('the export is at /files/sales.csv'), lines.join('\n'));
+  assert.ok(lines.includes('the other export is cancelled'), lines.join('\n'));
+});
