@@ -39,11 +39,8 @@ const (
 
 // SetFlow replaces the flow policy of a group, which need not exist. Zero values get their defaults.
 func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.FlowPolicy) (FlowStatus, error) {
-	if len(policy.KeySeparator) > maxSeparatorBytes {
-		return FlowStatus{}, engine.Refuse(engine.CodeBadRequest, "keySeparator must have 1 to 8 bytes")
-	}
-	err := cmp.Or(engine.CheckNames(at.Queue, "", at.Group), checkRange("concurrency", policy.Concurrency, maxFlowLimit),
-		completeRate("rate", &policy.Rate), completeLimits("perKey.", &policy.PerKey), svc.RequireFormat(state.FormatSteady))
+	err := cmp.Or(engine.CheckNames(at.Queue, "", at.Group), CompleteFlow(&policy),
+		svc.RequireFormat(state.FormatSteady))
 	if err != nil {
 		return FlowStatus{}, err
 	}
@@ -64,6 +61,15 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 		return nil
 	})
 	return status, err
+}
+
+// CompleteFlow checks the ranges of a policy, and fills in its defaults.
+func CompleteFlow(policy *state.FlowPolicy) error {
+	if len(policy.KeySeparator) > maxSeparatorBytes {
+		return engine.Refuse(engine.CodeBadRequest, "keySeparator must have 1 to 8 bytes")
+	}
+	return cmp.Or(checkRange("concurrency", policy.Concurrency, maxFlowLimit), completeRate("rate", &policy.Rate),
+		CompleteLimits("perKey.", &policy.PerKey))
 }
 
 // checkRange refuses a number that is neither 0, which stands for its default, nor within a range from 1.
@@ -89,8 +95,8 @@ func completeRate(name string, r *state.FlowRate) error {
 	return nil
 }
 
-// completeLimits is completeRate for the limits of a key.
-func completeLimits(prefix string, l *state.KeyLimits) error {
+// CompleteLimits is completeRate for the limits of a key.
+func CompleteLimits(prefix string, l *state.KeyLimits) error {
 	return cmp.Or(checkRange(prefix+"concurrency", l.Concurrency, maxFlowLimit), completeRate(prefix+"rate", &l.Rate),
 		checkRange(prefix+"weight", l.Weight, maxWeight))
 }

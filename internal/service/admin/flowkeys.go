@@ -39,7 +39,7 @@ func (svc *Service) OverrideKey(ctx context.Context, at FlowTarget, key string, 
 	return svc.changeKey(ctx, at, key, func(k *state.FlowKey, _ int64) { k.Override = override })
 }
 
-// completeOverride is completeLimits for limits that may be lifted.
+// completeOverride is CompleteLimits for limits that may be lifted.
 func completeOverride(override *state.KeyLimits) error {
 	checked := *override
 	if override.Concurrency == state.Lifted {
@@ -48,7 +48,7 @@ func completeOverride(override *state.KeyLimits) error {
 	if override.Rate == (state.FlowRate{Messages: state.Lifted}) {
 		checked.Rate = state.FlowRate{}
 	}
-	if err := completeLimits("", &checked); err != nil {
+	if err := CompleteLimits("", &checked); err != nil {
 		return err
 	}
 	override.Rate = cmp.Or(checked.Rate, override.Rate)

@@ -1,6 +1,7 @@
 package timer
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"sync"
@@ -29,6 +30,24 @@ func parseRecurrence(expression, zone string) (*recurrence, error) {
 	}
 	spec.Location = location
 	return &recurrence{spec}, nil
+}
+
+// CheckCron returns the reason for which a new timer cannot have an expression, or nil.
+func CheckCron(expression string, now time.Time) error {
+	r, err := parseRecurrence(expression, "")
+	if err != nil {
+		return err
+	}
+	if _, ok := r.next(now.UnixMicro()); !ok {
+		return errors.New("cron matches no date")
+	}
+	return crontab.Ambiguity(expression)
+}
+
+// CheckZone returns the reason for which a timer cannot have a time zone, or nil.
+func CheckZone(name string) error {
+	_, err := loadZone(name)
+	return err
 }
 
 // zoneName admits one spelling of each zone, which bounds the size of zones.
