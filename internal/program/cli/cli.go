@@ -56,7 +56,7 @@ func commands(c *console.Console) *cli.Command {
 		{"Queues", []*cli.Command{
 			remote.QueuesCommand(c, "queues"), remote.QueueCommand(c), remote.GroupsCommand(c, "groups"),
 			remote.GroupCommand(c), remote.TopCommand(c), remote.WhyCommand(c), remote.LeasesCommand(c),
-			remote.WorkersCommand(c), remote.EphemeralCommand(c),
+			remote.WorkersCommand(c), remote.EphemeralCommand(c), remote.ApplyCommand(c),
 		}},
 		{"Messages", []*cli.Command{
 			remote.PushCommand(c), remote.PopCommand(c), remote.AckCommand(c), remote.ReleaseCommand(c),

@@ -22,6 +22,7 @@ const (
 
 	NotCompleted = 7
 	Unfinished   = 8
+	Drift        = 9
 )
 
 // Codes lists the exit codes for the help and the manual page.
@@ -38,6 +39,7 @@ var Codes = []struct {
 	{Empty, "nothing to show, such as no message or no such key"},
 	{NotCompleted, "job wait: a job has ended without being completed"},
 	{Unfinished, "job wait: the time ran out before a job had ended"},
+	{Drift, "apply -dry-run: the broker differs from the file"},
 }
 
 // CodeOf returns the exit code for an error from opening or reading a data directory.

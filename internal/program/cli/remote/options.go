@@ -104,7 +104,8 @@ func parseOptionValue(name, text string) (any, error) {
 		}
 		return text == "true", nil
 	case broker.OptionInt:
-		return parseOptionNumber(name, text)
+		option, _ := state.OptionNamed(name)
+		return parseAmount(option.Unit, text)
 	}
 	if !utf8.ValidString(text) {
 		return nil, fmt.Errorf("%q is not valid UTF-8", text)
@@ -112,16 +113,15 @@ func parseOptionValue(name, text string) (any, error) {
 	return text, nil
 }
 
-// parseOptionNumber reads a plain number in the option's own unit, or a span or a size if
-// the option is one.
-func parseOptionNumber(name, text string) (int64, error) {
+// parseAmount reads a plain number in the unit of an option, or a span or a size if the
+// unit is one of time or bytes.
+func parseAmount(unitName, text string) (int64, error) {
 	if n, err := strconv.ParseUint(text, 10, 63); err == nil {
 		return int64(n), nil
 	}
-	option, _ := state.OptionNamed(name)
-	unit := timeUnits[option.Unit]
+	unit := timeUnits[unitName]
 	switch {
-	case option.Unit == state.UnitBytes:
+	case unitName == state.UnitBytes:
 		return parseSize(text)
 	case unit == 0:
 		return 0, fmt.Errorf("%q is not a whole number of 0 or more", text)

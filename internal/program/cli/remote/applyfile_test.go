@@ -1,0 +1,117 @@
+package remote
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/program/cli/console"
+)
+
+func sampleSetup(t testing.TB) string {
+	t.Helper()
+	data, err := os.ReadFile("testdata/queues.yaml")
+	assert.NilError(t, err)
+	return string(data)
+}
+
+// parsedAsJSON returns what a file means, with its payloads as -print would write them.
+func parsedAsJSON(t *testing.T, text string) (*setup, string) {
+	t.Helper()
+	s, err := parseSetup(strings.NewReader(text))
+	assert.NilError(t, err, text)
+	for _, q := range s.Queues {
+		for _, timer := range q.Timers {
+			*timer = timer.encodable()
+		}
+	}
+	return s, jsonText(s)
+}
+
+func TestSetupIsReadAsEditorsSaveIt(t *testing.T) {
+	sample := sampleSetup(t)
+	_, want := parsedAsJSON(t, sample)
+	const payload = `{"user":12345678901234567890123,"price":1.10,"country":"no","text":"<😀>","none":null}`
+	assert.Assert(t, strings.Contains(want, `"headers":{"version":"1.10"},"payload":`+payload), want)
+	crlf := strings.ReplaceAll(sample, "\n", "\r\n")
+	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+crlf)))
+	assert.NilError(t, err)
+	for _, text := range []string{
+		"\ufeff" + crlf, string(wide), strings.ReplaceAll(sample, "\n", "\r"), sample + "\x1a",
+		"---\n" + sample + "---\n", strings.ReplaceAll(sample, "true", "True"),
+		"\ufeff" + strings.NewReplacer("😀", `\ud83d\ude00`, "/", `\/`, `{"`, "{\r\n\t\"").Replace(want),
+	} {
+		_, got := parsedAsJSON(t, text)
+		assert.Equal(t, got, want)
+	}
+}
+
+func TestAMistakeInASetupHasItsLine(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		_, err := parseSetup(strings.NewReader(text))
+		assert.ErrorContains(t, err, want)
+	}
+	const queue = "queues:\n  q:\n    "
+	const group = queue + "groups:\n      g:\n        "
+	const timer = queue + "timers:\n      t:\n        "
+	f("# nothing\n", "the file is empty")
+	f("queus:", `line 1: queus: unknown key; did you mean "queues"?`)
+	f("queues:\n- name: q", "line 1: queues: expected lines")
+	f("queues:\n  q:\n  q:", "line 3: q: this key is already at line 2")
+	f("queues:\n  '':", "line 2: queues: a name is empty")
+	f("queues:\n\tq:", "line 2: invalid YAML")
+	f("queues:\n\u00a0 q:", "line 2: the indentation has a no-break space")
+	f("queues:\n  caf\xe9:", "line 2: this is not valid UTF-8")
+	f("queues:\n---\nqueues:", "line 2: a second document")
+	f("queues: &a\n  q: *a", "nested too deeply")
+	f("{\"queues\": {\n\"q\": {},\n}}", "line 3: invalid JSON")
+	f("{\"queues\": {\n\"q\": {},\n\"q\": {}}}", "line 3: q: this key is already at line 2")
+	f(queue+"leaseTime: 5", `line 3: leaseTime: unknown key; an option of a queue belongs below "options"`)
+	f(queue+"options: {leasTime: 5}", `line 3: leasTime: there is no such option; did you mean "leaseTime"?`)
+	f(queue+"options: {leaseTime: 1.5}", "line 3: leaseTime:")
+	f(queue+"options:\n      leaseTime:", "line 4: leaseTime: expected a single value")
+	f(queue+"options: {overflow: drop}", `line 3: overflow: "drop" is not reject or dropOldest`)
+	f(queue+"options: {redeliveryJitterPercent: 101}", "101 is more than 100")
+	f(queue+"options: {namespace: !Ref x}", "line 3: the tag !Ref")
+	f(queue+"{create: false, preset: jobs}", "line 2: q: with create: false")
+	f(group+"where: data.a ==== 1", "line 5: where:")
+	f(group+"start: 1h", "line 5: start:")
+	f(group+"{where: data exists, conflation: true}", "line 4: g: a group cannot have both")
+	f(group+"flow: {rate: {burst: 1}}", "line 5: flow: rate.messages is required")
+	f(group+"flow: {perKey: {weight: 1001}}", "line 5: perKey: weight must be between")
+	f(group+"flow: {keySeparator: /, overrides: {a/b: {weight: 2}}}", "line 5: a/b: a key ends before")
+	f(group+"flow: {overrides: {a: {rate: 2, lifted: [rate]}}}", "both set and lifted")
+	f(queue+`groups: {"a\tb": }`, "has a control character")
+	f(timer+`partition: "a\tb"`, `line 5: partition: "a\tb" has a control character`)
+	f(timer+"payload:", "line 5: payload: it is empty")
+	f(timer+"cron: 61 * * * *", "line 5: cron:")
+	f(timer+"cron: 0 0 30 2 *", "line 5: cron: cron matches no date")
+	f(timer+"cron: */5 * * * *", "quote a value that starts with *")
+	f(timer+"timeZone: Europe/Roma", "line 5: timeZone:")
+	f(timer+"cron: '@daily'", "line 4: t: the timer needs either payload")
+	f(timer+"payload: {zip: 01234}", "line 5: zip: 01234 is not a number of JSON")
+}
+
+// A file that is accepted must mean the same after it has been printed.
+func FuzzSetup(f *testing.F) {
+	f.Add([]byte(sampleSetup(f)))
+	f.Add([]byte(`{"queues":{"\u202e\u001b \ufeff":{"timers":{"<<":{"cron":"@daily","payload":[1e999,-0,"~",{}]}}}}}`))
+	f.Add([]byte("x-a: &a [*a, *a]"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if _, err := parseSetup(bytes.NewReader(data)); err != nil {
+			return
+		}
+		s, want := parsedAsJSON(t, string(data))
+		printed, err := formatSetup(s)
+		assert.NilError(t, err)
+		assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(printed, "\n", ""), console.UnsafeForTerminal))
+		_, got := parsedAsJSON(t, printed)
+		assert.Assert(t, sameJSON([]byte(got), []byte(want)), "%s\n%s", got, want)
+	})
+}
