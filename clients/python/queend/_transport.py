@@ -1,6 +1,7 @@
 """HTTP requests with tokens, retries and a choice of addresses. This runs on the private loop."""
 
 import asyncio
+import contextlib
 import itertools
 import logging
 import os
@@ -240,5 +241,9 @@ def _failure(status: int, headers: Mapping[str, str], content: bytes) -> Error:
 def _abandon(sessions: Sessions) -> None:
     """Closes the connections of a client that the application has not closed."""
     for loop, session in sessions.items():
-        if not loop.is_closed():
+        if loop.is_closed():
+            # In a forked child this only marks the session as closed, so that aiohttp does not report it at the exit.
+            with contextlib.suppress(StopIteration):
+                session.close().send(None)
+        else:
             asyncio.run_coroutine_threadsafe(session.close(), loop)

@@ -2,6 +2,8 @@ import asyncio
 import json
 import os
 import signal
+import subprocess
+import sys
 import threading
 import time
 from queue import SimpleQueue
@@ -126,3 +128,21 @@ def test_a_client_works_on_both_sides_of_a_fork(client, jobs, work):
     began = time.monotonic()
     assert jobs.push("after").result(20) == "after"
     assert time.monotonic() - began < 10  # no connection has gone deaf
+
+
+FORK_AND_EXIT = """
+import os, sys, queend
+queue = queend.Client().queue("q")
+queue.push("before")
+if os.fork() == 0:
+    queue.push("child")
+    sys.exit()
+os.wait()
+queue.push("after")
+"""
+
+
+def test_a_forked_child_exits_silently_and_spares_the_connections_of_its_parent(queend_broker):
+    command = [sys.executable, "-W", "ignore::DeprecationWarning", "-c", FORK_AND_EXIT]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=12)
+    assert (done.returncode, done.stderr) == (0, "")
