@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -122,7 +121,7 @@ func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
 // make bench-quick runs row 31, for which it installs BullMQ.
 func TestTheNodeWorkerIsMeasured(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("node"); err != nil {
+	if _, err := os.Stat("../clients/typescript/dist"); err != nil {
 		t.Skip(err)
 	}
 	out := bench(t, "run", "-quick", "-rows", "32", "-node", "node")

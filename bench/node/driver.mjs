@@ -8,7 +8,7 @@
 // The process serves all rounds, so that its code stays compiled. Any error ends it.
 
 import { createInterface } from 'node:readline';
-import { work } from '../../examples/node/worker.mjs';
+import { Queend } from '../../clients/typescript/dist/esm/index.js';
 
 /**
  * @typedef {object} System
@@ -28,12 +28,13 @@ function fail(error) {
 
 /** @returns {System} */
 function queend() {
+  const jobs = new Queend({ url: `http://${address}` }).queue(queue, { group });
   return {
     versions: `Node.js ${process.version}`,
-    run(concurrency, handle, done) {
-      const stop = new AbortController();
-      done.then(() => stop.abort());
-      return work({ url: `http://${address}`, queue, group, concurrency, signal: stop.signal, onError: fail }, handle);
+    async run(concurrency, handle, done) {
+      const worker = jobs.work(handle, { concurrency, onError: fail });
+      await done;
+      await worker.stop();
     },
   };
 }

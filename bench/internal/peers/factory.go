@@ -1,6 +1,6 @@
 // Package peers implements [load.System] for everything that bench measures: queend itself, the
 // floor (an HTTP server that only appends and syncs), NATS with and without JetStream, the streams
-// of Valkey or Redis, BullMQ and PostgreSQL. To add a system, list its constructor in [Makers].
+// of Valkey or Redis, BullMQ, Celery and PostgreSQL. To add a system, list its constructor in [Makers].
 package peers
 
 import (
@@ -49,6 +49,8 @@ var Makers = map[string]func(w *Factory, dir string, s load.Shape) (load.System,
 	"nats-3-confirmed": func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newNATSCluster(dir, natsSure) },
 	nodeName:           newQueendNode,
 	"bullmq":           newBullMQ,
+	"queend-python":    newQueendPython,
+	"celery":           newCelery,
 	RedisName:          newRedis,
 	"postgres":         func(_ *Factory, dir string, s load.Shape) (load.System, error) { return newPostgres(dir) },
 }
