@@ -55,7 +55,7 @@ GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest come first.
-PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./internal/program/cli ./examples ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(cluster|conformance|hostile|linear|s3|upgrade))$$')
+PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./internal/program/cli ./examples ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(clients|cluster|conformance|hostile|linear|s3|upgrade))$$')
 
 # The race detector makes tests several times slower. It leaves out segment and the commands, which do
 # one thing at a time, and test/operator, whose changes internal/cluster makes too. A single test opts
@@ -112,11 +112,10 @@ CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(ab
 # No target with a plain name is a file.
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 
-# The tools that check the Python examples. Their directory names the versions, so a change installs them again.
-RUFF = 0.16.9
-MYPY = 2.3.0
-PYTHON_LINTERS = ruff==$(RUFF) mypy==$(MYPY)
-PYTHON_TOOLS   = bin/ruff-$(RUFF)-mypy-$(MYPY)
+# The Python client's dependencies and the tools that check it, as clients/python/environment.txt lists them.
+PYTHON_ENV = bin/python-env
+PYTHON     = "$(CURDIR)/$(PYTHON_ENV)/bin/python"
+TYPESCRIPT = clients/typescript
 
 # The S3 server of test/s3.
 SEAWEEDFS = 4.18
@@ -157,9 +156,12 @@ test-full: ## like test, with every test at full size
 test test-full: test-broker
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) ./test/conformance ./docs
+	@test -d $(TYPESCRIPT)/dist -a -d $(PYTHON_ENV) || \
+	  echo "Skipped: the examples that use the clients for TypeScript and Python. make clients builds those."
+	@echo "Skipped: the tests of these two clients, which make test-clients runs."
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
-lint: lint-style api-check lint-console lint-examples ## run lint-style, api-check, lint-console, lint-examples and golangci-lint (errcheck only on lines changed since the first release)
+lint: lint-style api-check lint-console lint-clients lint-examples ## run lint-style, api-check, lint-console, lint-clients, lint-examples and golangci-lint (errcheck only on lines changed since the first release)
 	set -e; for module in $(MODULES); do ( cd $$module; \
 	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
@@ -192,11 +194,25 @@ uninstall: ## remove the files of make install
 	  "$(INSTALLED)"/share/bash-completion/completions/queend "$(INSTALLED)"/share/zsh/site-functions/_queend
 
 # The tests of the benchmark program, in test-tools, run the other rows.
-test-long: ROWS = push-1,consume,wake,stored,dedup-one,dedup-spread,dedup-small-cache,large-push,keys-write,keys-held,timers-late,timers-held,retained,jobs-node
+test-long: ROWS = push-1,consume,wake,stored,dedup-one,dedup-spread,dedup-small-cache,large-push,keys-write,keys-held,timers-late,timers-held,retained,jobs-node,jobs-python
 test-long: SHORT =
 test-long: deps test-race test-portable conformance-offload-short fuzz-short test-console test-packaging test-tools bench-quick ## run what .ci/run shortens or leaves out; a release needs both
 
-release: ## build archives, .deb and .rpm packages, SBOMs and checksums for TARGETS in dist
+clients: $(TYPESCRIPT)/dist $(PYTHON_ENV) ## build the TypeScript client, and install what the Python client needs (needs Node.js and micromamba)
+
+$(TYPESCRIPT)/dist: $(TYPESCRIPT)/node_modules $(wildcard $(TYPESCRIPT)/src/* $(TYPESCRIPT)/*.json)
+	cd $(TYPESCRIPT) && npm run --silent build || { rm -rf dist; exit 1; }
+
+bin/bench-python: bench/python/environment.txt
+$(PYTHON_ENV) bin/bench-python: clients/python/environment.txt
+	rm -rf $@
+	micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge $$(cat $^) || { rm -rf $@; exit 1; }
+	touch $@
+
+client-packages: clients ## build the npm tarball and the wheel of the clients in bin/packages
+	./packaging/client-packages bin/packages
+
+release: clients ## build archives, .deb and .rpm packages, SBOMs, the clients' packages and checksums for TARGETS in dist
 	GO="$(GO)" ./packaging/release "$(DIST)" "$(VERSION)" "$(RELEASE)" $(TARGETS)
 
 ##@ Single checks
@@ -208,23 +224,24 @@ lint-style: ## check new lines for their length, statements hidden in an if, and
 lint-console: api/console/node_modules ## check the console with tsc, against the types of openapi.json, and with ESLint (needs Node.js)
 	cd api/console && npm run --silent lint
 
-lint-examples: examples/node_modules bench/node/node_modules $(PYTHON_TOOLS) ## check the example workers and their benchmark with tsc, ESLint, Ruff and mypy (needs Node.js, and micromamba or pip)
+lint-clients: clients ## check the TypeScript client with tsc, against the types of openapi.json, and with ESLint, and the Python client with Ruff and mypy
+	cd $(TYPESCRIPT) && npm run --silent lint
+	cd clients/python && $(PYTHON) -m ruff check --no-cache
+	cd clients/python && $(PYTHON) -m mypy --cache-dir /dev/null
+
+lint-examples: clients examples/node_modules bench/node/node_modules ## check the example workers and their benchmark with the same tools
 	cd examples && npm run --silent lint
 	cd bench/node && ../../examples/node_modules/.bin/tsc
 	cd bench/node && ../../examples/node_modules/.bin/eslint --max-warnings 0 -c ../../examples/eslint.config.js
-	cd examples/python && ../../$(PYTHON_TOOLS)/bin/ruff check --no-cache
-	cd examples/python && ../../$(PYTHON_TOOLS)/bin/mypy --cache-dir /dev/null
+	set -e; for dir in examples/python bench/python; do ( cd $$dir; \
+	  $(PYTHON) -m ruff check --no-cache; $(PYTHON) -m mypy --cache-dir /dev/null ); done
 
-api/console/node_modules examples/node_modules bench/node/node_modules: %/node_modules: %/package-lock.json
+api/console/node_modules examples/node_modules bench/node/node_modules $(TYPESCRIPT)/node_modules: %/node_modules: %/package-lock.json
 	cd $* && npm ci --ignore-scripts
 	touch $@
 
 api-check: ## check that the exported Go API is compatible with that of each commit in RELEASED
 	$(GO) run -C test/compat . $(RELEASED)
-
-$(PYTHON_TOOLS):
-	if command -v micromamba >/dev/null; then micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge $(PYTHON_LINTERS); \
-	else python3 -m venv $@ && $@/bin/pip install --quiet $(PYTHON_LINTERS); fi || { rm -rf $@; exit 1; }
 
 cross: cross-vet ## build and vet for macOS, FreeBSD and Windows
 	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
@@ -241,7 +258,7 @@ cross-vet: ## like cross, but only check the types and run vet, without compilin
 
 ##@ Test suites
 
-test-all: deps test-full test-race test-console test-s3 test-model test-packaging test-hostile test-tools ## run the slower suites: test-full, race detector, console, S3, models, packaging, hostile, tools
+test-all: deps clients test-full test-race test-clients test-console test-s3 test-model test-packaging test-hostile test-tools ## run the slower suites: test-full, race detector, clients, console, S3, models, packaging, hostile, tools
 
 # The suite asserts limits on the broker's memory, CPU time and latency, so it runs alone and
 # without the race detector.
@@ -288,6 +305,11 @@ $(VALIDATOR):
 
 test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
 	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
+
+test-clients: clients test-broker ## test the TypeScript and Python clients, their packages, and all three clients under faults
+	cd $(TYPESCRIPT) && $(PLAIN_BROKER) npm test --silent
+	cd clients/python && $(PLAIN_BROKER) $(PYTHON) -B -m pytest -q -p no:cacheprovider
+	$(PLAIN_BROKER) $(GOTEST) ./test/clients
 
 test-s3: $(WEED) test-broker ## test against SeaweedFS, an S3 server (needs micromamba, or weed on PATH)
 	PATH="$(CURDIR)/$(WEED)/bin:$$PATH" $(PLAIN_BROKER) $(GOTEST) ./test/s3
@@ -448,7 +470,7 @@ bench-cluster: build bench-tool ## compare a cluster with NATS and with a single
 bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots and the README's table from the output kept in docs/results/benchmarks
 	rm -f docs/results/benchmarks/*.svg
 	./bin/bench report -in docs/results/benchmarks/results.jsonl,docs/results/benchmarks/soak.jsonl \
-	  -tables push-1,push-100,consume,both-20k,sustained,soak,dedup-spread,retained,orders,jobs-node,restore,request-reply,cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
+	  -tables push-1,push-100,consume,both-20k,sustained,soak,dedup-spread,retained,orders,jobs-node,jobs-python,restore,request-reply,cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
 	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks -readme README.md
 
 bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
@@ -496,8 +518,9 @@ deps-console: ## install Chromium, curl and jq from Debian if they are missing (
 	@{ command -v curl && command -v jq; } >/dev/null || { apt-get update -qq && apt-get install -y -qq curl jq; } || \
 	  { echo "curl or jq is missing: the tests run the commands that the console offers"; exit 1; }
 
-deps-bench: ## install Redis, PostgreSQL and BullMQ, which bench compares queend with; it prefers Valkey if that is on PATH (needs root)
+deps-bench: ## install Redis, PostgreSQL, BullMQ and Celery, which bench compares queend with; it prefers Valkey if that is on PATH (needs root)
 	@{ command -v valkey-server || command -v redis-server; } >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends redis-server postgresql; } || \
 	  echo "redis-server or postgresql is missing: the report will list it as not measured"
-	@$(MAKE) -s bench/node/node_modules || echo "BullMQ is missing: the report will list it as not measured"
+	@$(MAKE) -s bench/node/node_modules $(TYPESCRIPT)/dist || echo "BullMQ is missing: the report will list it as not measured"
+	@$(MAKE) -s bin/bench-python || echo "Celery is missing: the report will list it as not measured"

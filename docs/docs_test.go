@@ -29,6 +29,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/golden"
+
+	"queend/test/harness"
 )
 
 // pages are the files with sessions, relative to this directory.
@@ -173,6 +175,9 @@ func (p *page) run(t *testing.T) {
 		if exec.Command("python3", "-c", "import boto3").Run() != nil {
 			t.Skip("python3 lacks boto3; make deps installs it")
 		}
+	}
+	if slices.ContainsFunc(p.parts, func(c part) bool { return strings.Contains(c.script(), "/worker.mjs") }) {
+		harness.Node(t)
 	}
 	sh := startShell(t, startBroker(t, p.env))
 	changed := false

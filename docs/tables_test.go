@@ -58,6 +58,7 @@ func settingsTable() string {
 func TestTheSettingsThatPagesNameExist(t *testing.T) {
 	// These belong to the commands, or to Queen and its clients.
 	code := setOf(strings.Fields("QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN QUEEN_RAFT_PEERS"))
+	code["QUEEND_BINARY"] = true // of the clients' helpers for tests
 	for _, s := range config.Settings() {
 		code[s.Name] = true
 		for i, c := range s.Name { // Pages name a family of settings by its prefix, such as QUEEN_RAFT_.

@@ -106,8 +106,8 @@ func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
 	case "cancel":
 		_, err = d.client.CancelJob(ctx, ref)
 	case "work":
-		lease := time.Duration(c.LeaseSeconds) * time.Second
-		o := client.ConsumeOptions{Queue: c.Queue, Group: c.Group, Mode: "all", Concurrency: c.Concurrency, Lease: lease}
+		o := client.ConsumeOptions{Queue: c.Queue, Group: c.Group, Mode: "all", Concurrency: c.Concurrency}
+		o.Lease = time.Duration(c.LeaseSeconds) * time.Second
 		ctx, d.stop = context.WithCancel(ctx)
 		go func() { d.stopped <- d.client.Consume(ctx, o, d.handle) }()
 	case "stop":

@@ -5,10 +5,27 @@ import subprocess
 import sys
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/start/python-client.md"
+import pytest
+
+ROOT = Path(__file__).resolve().parents[3]
+PAGE = ROOT / "docs/start/python-client.md"
 
 
-def test_the_examples_run(queend_broker, tmp_path):
+@pytest.fixture(params=["wheel", "git"])
+def installed(request, tmp_path_factory, monkeypatch):
+    """Installs the package outside the checkout, where subprocesses find it. The git URL gives the last commit."""
+    target = tmp_path_factory.mktemp("installed")
+    source = f"git+{ROOT.as_uri()}#subdirectory=clients/python"
+    if request.param == "wheel":
+        subprocess.run([ROOT / "packaging/client-packages", target], check=True)
+        (source,) = target.glob("*.whl")
+    offline = ["--no-index", "--no-deps", "--no-build-isolation"]
+    subprocess.run([sys.executable, "-m", "pip", "install", *offline, "--target", target, source], check=True)
+    assert (target / "queend/py.typed").exists()
+    monkeypatch.setenv("PYTHONPATH", str(target))
+
+
+def test_the_examples_run(installed, queend_broker, tmp_path):
     app, *programs, test = re.findall(r"```python\n(.*?)```", PAGE.read_text(), re.DOTALL)
     (tmp_path / "app.py").write_text(app)
     (tmp_path / "test_app.py").write_text(test)
@@ -25,4 +42,4 @@ def test_the_examples_run(queend_broker, tmp_path):
         finally:
             worker.terminate()
     assert worker.returncode == 0
-    run("-m", "pytest", "--disable-plugin-autoload", "-p", "queend.pytest_plugin")
+    run("-m", "pytest")
