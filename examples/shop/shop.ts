@@ -1,0 +1,56 @@
+// A small shop: orders in sequence, mail at a limited rate, exports with progress and cancel, and a nightly job.
+// Run `queend apply queues.yaml` first, which declares the queues, the rate of the mail and the nightly timer.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { NotCompleted, Queend } from 'queend';
+
+const queend = new Queend();
+const orders = queend.queue<{ order: number; event: string }>('orders', { group: 'shop' });
+const mail = queend.queue<{ subject: string }>('mail', { group: 'shop' });
+const reports = queend.queue<{ name: string; pages: number }, string>('reports', { group: 'shop' });
+
+const workers = [
+  // The events of an order run in sequence. Each is acked together with its mail, so a crash doubles no mail job.
+  orders.work(async (job) => {
+    const subject = `order ${job.data.order} ${job.data.event}`;
+    console.log(subject);
+    await job.complete({ push: [mail.message({ subject }, { id: job.id })] });
+  }),
+
+  // The broker keeps all workers together to the rate.
+  mail.work((job) => console.log(`mail: ${job.data.subject}`)),
+
+  // This also runs the nightly export. A cancel aborts the signal.
+  reports.work(async (job) => {
+    for (let page = 1; page <= job.data.pages; page++) {
+      await sleep(100, null, { signal: job.signal });
+      await job.progress({ percent: Math.round((100 * page) / job.data.pages) });
+    }
+    return `/files/${job.data.name}.csv`;
+  }),
+];
+
+// The rest is what the shop's web requests would do.
+
+const events = await orders.pushMany([7, 8].flatMap((order) => (
+  ['placed', 'paid', 'shipped'].map((event) => ({ data: { order, event }, partition: `order-${order}` }))
+)));
+
+const sales = await reports.push({ name: 'sales', pages: 3 });
+const everything = await reports.push({ name: 'everything', pages: 10_000 });
+console.log(`the export is at ${await sales.result()}`);
+
+console.log('the other export has reached', (await everything.status()).progress);
+await everything.cancel();
+try {
+  await everything.result();
+} catch (error) {
+  if (!(error instanceof NotCompleted)) throw error;
+  console.log(`the other export is ${error.job.state}`);
+}
+
+for (const event of events) {
+  await event.result();
+  await mail.job(event.id).result();
+}
+await Promise.all(workers.map((worker) => worker.stop()));
