@@ -121,9 +121,23 @@ func TestApplyAsksBeforeItRemovesMessages(t *testing.T) {
 	}
 	f("{options: {retentionEnabled: true, completedRetentionSeconds: 2h}}", "removes consumed messages older than 7200")
 	f("{groups: {g: {start: new}}}", "may remove earlier messages")
+	f(`{groups: {f: {where: "data.a = 1"}}}`, "may remove earlier messages")
+	f(`{groups: {f: {where: "data.a = 2"}}}`, "skips the waiting messages")
+	f("{options: {retentionEnabled: false}, groups: {late: {start: new}}}", "may remove earlier messages")
 	f("{options: {maxMessages: 5, overflow: dropOldest}}", "removes the oldest messages")
 	f("{groups: {h: }}", "removes the oldest messages")
 	f("{timers: {t: {cron: '@daily', payload: 1}}}", "removes its message")
+}
+
+func TestApplyCanSetTheIDOfATimerBackToItsKey(t *testing.T) {
+	s := newTestBroker(t)
+	withID := func(id string) string {
+		return "queues: {q: {timers: {t: {cron: '@daily', payload: 1, transactionId: " + id + "}}}}"
+	}
+	s.apply(exit.OK, withID("other"))
+	s.apply(exit.Drift, withID("t"), "-dry-run")
+	s.apply(exit.OK, withID("t"))
+	assert.Equal(t, s.apply(exit.OK, withID("t")), noDrift)
 }
 
 func TestApplyContinuesAfterARefusal(t *testing.T) {

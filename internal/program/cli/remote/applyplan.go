@@ -46,6 +46,7 @@ type plannedQueue struct {
 	exists  bool
 	stored  int64   // its messages
 	options options // as they will be
+	current options // as they are while its groups are created
 }
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -112,7 +113,8 @@ func (p *planner) options(q *plannedQueue, want *queueSetup) error {
 	if err == nil {
 		q.exists = true
 		q.stored = detail.Totals.Total
-		q.options, err = optionsAndLabels(&detail)
+		q.current, err = optionsAndLabels(&detail)
+		q.options = q.current
 	}
 	if err != nil && !lacksResource(err) {
 		return err
@@ -176,6 +178,10 @@ func (p *planner) group(q *plannedQueue, at client.Subscription, want *groupSetu
 	}
 	text := fmt.Sprintf("%s: filter from %s to %s", groupName(at), have.Where, want.Where)
 	s := step{Kind: "group", Queue: at.Queue, Group: at.Group, Line: want.line, Text: text}
+	if q.stored > 0 {
+		s.Removes = true
+		s.Text += ", so that the group skips the waiting messages that do not match"
+	}
 	p.add(true, s, func(ctx context.Context) error { return p.SetFilter(ctx, at, want.Where) })
 	return p.checkFilter(at.Queue, want.Where)
 }
@@ -197,7 +203,10 @@ func (p *planner) newGroup(q *plannedQueue, at client.Subscription, want *groupS
 	if g.Where != "" {
 		text += ", filter " + g.Where
 	}
-	removals := q.removalsBy(want)
+	var removals string
+	if q.stored > 0 {
+		removals = cmp.Or(removalsBy(want, q.options), removalsBy(want, q.current))
+	}
 	s := step{
 		Kind: "group", Queue: at.Queue, Group: at.Group, Line: want.line,
 		Text: text + removals, Removes: removals != "",
@@ -209,14 +218,14 @@ func (p *planner) newGroup(q *plannedQueue, at client.Subscription, want *groupS
 }
 
 // removalsBy returns the end of a sentence about the stored messages that a new group may expose to removal, or "".
-func (q *plannedQueue) removalsBy(g *groupSetup) string {
-	removesConsumed := hasRetention(q.options) && q.options.number("completedRetentionSeconds") > 0
-	limited := q.options.number("maxMessages") > 0 || q.options.number("maxBytes") > 0
+func removalsBy(g *groupSetup, o options) string {
+	removesConsumed := hasRetention(o) && o.number("completedRetentionSeconds") > 0
+	limited := o.number("maxMessages") > 0 || o.number("maxBytes") > 0
+	skips := g.Start != "" || g.Where != "" || isTrue(g.Conflation)
 	switch {
-	case q.stored == 0:
-	case g.Start != "" && removesConsumed:
+	case skips && removesConsumed:
 		return ", so that the broker may remove earlier messages as consumed"
-	case g.Start != startNew && limited && dropsOldest(q.options):
+	case g.Start != startNew && limited && dropsOldest(o):
 		return ", so that the broker removes the oldest messages if its backlog is over the limit"
 	}
 	return ""
@@ -284,8 +293,8 @@ func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 		return err
 	}
 	have := timerSetupOf(&pending)
-	want.dropDefaults(key)
 	want.TransactionID = cmp.Or(want.TransactionID, have.TransactionID)
+	want.dropDefaults(key)
 	name := fmt.Sprintf("timer %q of queue %q", key, q.name)
 	if want.Priority > 0 && q.options["priorities"] != true { // the broker would not store it
 		p.Note("%s: priority has no effect without the queue option priorities", name)
