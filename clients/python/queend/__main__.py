@@ -5,6 +5,7 @@ import asyncio
 import importlib
 import itertools
 import logging
+import os
 import signal
 import sys
 from collections.abc import Callable
@@ -32,6 +33,8 @@ def main() -> None:
     if not isinstance(worker, Worker | AsyncWorker):
         parser.error(f"{target} is not a worker; make one with queue.worker(handler)")
     logging.basicConfig(format="%(asctime)s %(levelname)s %(message)s")  # unless the application has done so
+    if sys.platform != "win32":
+        _spare_children()
     try:
         if isinstance(worker, Worker):
             _run(worker)
@@ -39,6 +42,27 @@ def main() -> None:
             asyncio.run(_run_async(worker))
     except Error as error:
         sys.exit(f"queend: {error}")
+
+
+def _spare_children() -> None:
+    """Gives a forked child the signal handlers from before the worker's. Signals wait until it has them."""
+    handlers = {number: signal.getsignal(number) or signal.SIG_DFL for number in SIGNALS}
+
+    def unblock() -> None:
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)
+
+    def restore() -> None:
+        if handlers:  # only once, since the child may set its own and fork again
+            signal.set_wakeup_fd(-1)  # through which the child's signals would reach the parent's event loop
+        while handlers:
+            signal.signal(*handlers.popitem())
+        unblock()
+
+    os.register_at_fork(
+        before=lambda: signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS),
+        after_in_parent=unblock,
+        after_in_child=restore,
+    )
 
 
 def _stopper(worker: Worker | AsyncWorker) -> Callable[..., None]:

@@ -1,13 +1,15 @@
 """Sends the acks of a worker. This runs on the private loop."""
 
 import asyncio
+import itertools
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from . import _wire
 from ._lease import Delivery
 from ._queue import QueueRef
-from ._transport import log
+from ._transport import last_failure, log
 from .errors import Error, Refused, StorageFull, Unauthorized
 
 MAX_BYTES = 1 << 20  # of the results in one request
@@ -45,22 +47,44 @@ async def send(queue: QueueRef, acks: list[Ack], on_full_disk: Callable[[Ack], N
     """Sends acks together, and halves a refused request until it has found the results that are the cause."""
     if len(acks) == 1 or sum(len(ack.result or "") for ack in acks) <= MAX_BYTES:
         try:
-            await _request(queue, acks)
+            await _persist(queue, acks)
             return
         except Error as error:
-            about_results = isinstance(error, Refused) and not isinstance(error, Unauthorized)
+            last = last_failure(error)
+            about_results = isinstance(last, Refused) and not isinstance(last, Unauthorized)
             if not about_results or all(ack.result is None for ack in acks):
                 log.warning("%d acks failed, so their jobs may run again: %s", len(acks), error)
                 _release(acks)
                 return
             if len(acks) == 1:
-                if isinstance(error, StorageFull):
+                if isinstance(last, StorageFull):
                     on_full_disk(acks[0])
                 else:
-                    await send(queue, [unstorable(acks[0].delivery, error)], on_full_disk)
+                    await send(queue, [unstorable(acks[0].delivery, last)], on_full_disk)
                 return
     middle = len(acks) // 2
     await asyncio.gather(send(queue, acks[:middle], on_full_disk), send(queue, acks[middle:], on_full_disk))
+
+
+async def _persist(queue: QueueRef, acks: list[Ack]) -> None:
+    """Keeps trying while renewals keep a lease alive, also after a 401, as the token may just be changing.
+
+    It has a limit, because the worker's other acks wait behind these.
+    """
+    limit = _expiry(acks) + queue.transport.timeout
+    for failures in itertools.count():
+        try:
+            await _request(queue, acks)
+            return
+        except Error as error:
+            final = isinstance(last_failure(error), Refused) and error.status != 401
+            if final or time.monotonic() >= min(_expiry(acks), limit):
+                raise
+            await asyncio.sleep(queue.transport.pause(failures, error))
+
+
+def _expiry(acks: list[Ack]) -> float:
+    return max(ack.delivery.lease.expiry for ack in acks)
 
 
 async def _request(queue: QueueRef, acks: list[Ack]) -> None:
@@ -71,7 +95,7 @@ async def _request(queue: QueueRef, acks: list[Ack]) -> None:
         "/ack/batch",
         body,
         repeatable=True,
-        deadline=max(ack.delivery.lease.expiry for ack in acks),
+        deadline=_expiry(acks),
         patience=min(acks[0].delivery.lease.patience, queue.transport.timeout),
     )
     _release(acks)

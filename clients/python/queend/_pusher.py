@@ -1,14 +1,15 @@
 """Lets concurrent pushes share requests."""
 
+import itertools
 import time
 from collections import deque
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from . import _runtime, _wire
 from ._messages import Message
-from ._transport import Transport
-from .errors import Overloaded, PartlyPushed, Refused, StorageFull, Unauthorized
+from ._transport import Transport, last_failure
+from .errors import OutcomeUnknown, Overloaded, PartlyPushed, Refused, StorageFull, Unauthorized, Unavailable
 
 MAX_ITEMS = 1000
 MAX_BYTES = 1 << 20  # of a request with several items
@@ -19,10 +20,12 @@ class _Call:
     """One push or push_many. Its future gets the partition of each message."""
 
     future: Future[list[str | None]]
-    deadline: float
+    deadline: float  # moves on whenever the broker takes some of the items
+    messages: list[Message]
     partitions: list[str | None]
     unsettled: int
-    errors: dict[int, BaseException]
+    errors: dict[int, BaseException] = field(default_factory=dict)
+    halted: dict[str | None, Exception] = field(default_factory=dict)  # partitions where an item would follow a hole
 
     def settle(self, index: int, error: BaseException | None) -> None:
         if error:
@@ -30,13 +33,24 @@ class _Call:
         self.unsettled -= 1
         if self.unsettled or not self.future.set_running_or_notify_cancel():
             return
-        if not self.errors:
+        if self.errors:
+            self.future.set_exception(self._failure())
+        else:
             self.future.set_result(self.partitions)
-            return
+
+    def _failure(self) -> BaseException:
         first = self.errors[min(self.errors)]
-        if len(self.errors) < len(self.partitions):
-            first = PartlyPushed(f"{len(self.errors)} of {len(self.partitions)} items failed: {first}", self.errors)
-        self.future.set_exception(first)
+        unknown = next((error for error in self.errors.values() if isinstance(error, OutcomeUnknown)), None)
+        failure: PartlyPushed | OutcomeUnknown
+        if len(self.errors) < len(self.messages):
+            failure = PartlyPushed(f"{len(self.errors)} of {len(self.messages)} items failed: {first}", self.errors)
+        elif unknown:
+            failure = OutcomeUnknown(str(unknown), unknown.status, unknown.code)  # other calls share the original
+            failure.__cause__ = unknown.__cause__
+        else:
+            return first
+        failure.ids = [message.id for message in self.messages]
+        return failure
 
 
 _Item = tuple[Message, _Call, int]  # with its index in the call
@@ -53,7 +67,7 @@ class Pusher:
     def push(self, messages: list[Message]) -> Future[list[str | None]]:
         """Pushes messages of one queue, and returns their partitions. Any thread may call it."""
         partitions = [message.partition for message in messages]
-        call = _Call(Future(), time.monotonic() + self._transport.timeout, partitions, len(messages), {})
+        call = _Call(Future(), time.monotonic() + self._transport.timeout, messages, partitions, len(messages))
         if messages:
             loop = _runtime.loop()
             loop.post(self._add, loop, messages, call)
@@ -78,33 +92,72 @@ class Pusher:
                 if size > MAX_BYTES:
                     break
                 batch.append(waiting.popleft())
-            await self._send(batch)
+            await self._send(batch, uncertain=False)
         del self._waiting[key]
 
-    async def _send(self, batch: list[_Item]) -> None:
-        """Halves a batch that is refused as a whole, until it has found the items that are the cause."""
-        several = len(batch) > 1
-        try:
-            errors = await self._request(batch, "queue_full" if several else None)
-        except Exception as error:
-            about_items = isinstance(error, Refused) and not isinstance(error, Unauthorized | StorageFull)
-            too_many = isinstance(error, Overloaded) and error.code == "queue_full"
-            if several and (about_items or too_many):
-                await self._send(batch[: len(batch) // 2])
-                await self._send(batch[len(batch) // 2 :])
-                return
-            errors = [error] * len(batch)
-        for (_, call, index), failure in zip(batch, errors, strict=True):
-            call.settle(index, failure)
+    async def _send(self, batch: list[_Item], uncertain: bool) -> None:
+        """Halves a batch that is refused as a whole, until it has found the items that are the cause.
 
-    async def _request(self, batch: list[_Item], final_code: str | None) -> list[Exception | None]:
-        body = '{"items":[' + ",".join(message.encoded for message, _, _ in batch) + "]}"
-        deadline = max(call.deadline for _, call, _ in batch)
+        uncertain says that the items may be stored already.
+        """
+        while batch := [item for item in batch if _admit(item, uncertain)]:
+            try:
+                errors = await self._request(batch, uncertain)
+            except Exception as error:
+                uncertain |= isinstance(error, OutcomeUnknown)
+                last = last_failure(error)
+                about_items = isinstance(last, Refused) and not isinstance(last, Unauthorized | StorageFull)
+                too_many = isinstance(last, Overloaded) and last.code == "queue_full"
+                if len(batch) > 1 and (about_items or too_many):
+                    await self._send(batch[: len(batch) // 2], uncertain)
+                    await self._send(batch[len(batch) // 2 :], uncertain)
+                    return
+                if not about_items:
+                    batch = _give_up(batch, error)
+                    continue
+                errors = [error]
+            for (_, call, index), failure in zip(batch, errors, strict=True):
+                call.settle(index, failure)
+            return
+
+    async def _request(self, batch: list[_Item], uncertain: bool) -> list[Exception | None]:
         results: list[_wire.PushResult] = await self._transport.request(
-            "/push", body, repeatable=True, deadline=deadline, final_code=final_code
+            "/push",
+            '{"items":[' + ",".join(message.encoded for message, _, _ in batch) + "]}",
+            repeatable=True,
+            deadline=min(call.deadline for _, call, _ in batch),
+            final_code="queue_full" if len(batch) > 1 else None,
+            uncertain=uncertain,
+            withdrawn=lambda: any(call.future.cancelled() for _, call, _ in batch),
         )
+        deadline = time.monotonic() + self._transport.timeout
         errors: list[Exception | None] = []
         for (message, call, index), result in zip(batch, results, strict=True):
+            call.deadline = deadline
             call.partitions[index] = result.get("partition", message.partition)
             errors.append(Refused(result.get("error", "the push has failed")) if result["status"] == "failed" else None)
         return errors
+
+
+def _admit(item: _Item, uncertain: bool) -> bool:
+    """Reports whether an item is still to be sent, and fails it if it would overtake one of its call."""
+    message, call, index = item
+    error = call.halted.get(message.partition)
+    if error is None:
+        return not call.future.cancelled()
+    if uncertain != isinstance(error, OutcomeUnknown):
+        error = (OutcomeUnknown if uncertain else Unavailable)(f"an earlier item has failed: {error}")
+    call.settle(index, error)
+    return False
+
+
+def _give_up(batch: list[_Item], error: Exception) -> list[_Item]:
+    """Fails the calls that have ended a request by running out of time, or else all. Returns the other items."""
+    now = time.monotonic()
+    over = [call.deadline <= now or call.future.cancelled() for _, call, _ in batch]
+    if not any(over) or not isinstance(last_failure(error), Unavailable | OutcomeUnknown):
+        over = [True] * len(batch)
+    for message, call, index in itertools.compress(batch, over):
+        call.halted[message.partition] = error
+        call.settle(index, error)
+    return [item for item, failed in zip(batch, over, strict=True) if not failed]

@@ -9,7 +9,7 @@ from typing import Any, Generic, TypeVar
 
 from . import _wire
 from ._messages import Timer
-from ._transport import Transport, route
+from ._transport import MIN_ATTEMPT_SECONDS, Transport, route
 from .errors import JobFailed, OutcomeUnknown, ResultTimeout, Unavailable
 
 R = TypeVar("R")
@@ -49,7 +49,8 @@ class QueueRef:
         if jobs:
             body["preset"] = "jobs"
         answer = await self.transport.request("/configure", _wire.encode(body), repeatable=True)
-        await self.transport.warn(answer.get("warnings") or [])
+        if reports := self.transport.warn(answer.get("warnings") or []):
+            await asyncio.wait(reports, timeout=self.transport.timeout)  # a script may end right after this call
 
     async def schedule(self, timer: Timer) -> None:
         await self._timers(timer.encoded)
@@ -86,11 +87,13 @@ class JobRef:
         transport = self.queue.transport
         failures = 0
         while True:
-            seconds = min(max(deadline - time.monotonic(), 0.001), POLL_SECONDS)
+            left = max(deadline - time.monotonic(), 0.001)
+            share = max(left / 4, MIN_ATTEMPT_SECONDS)  # so that a silent address leaves time for another
+            seconds = min(left, share, POLL_SECONDS)
             path = self._route(wait="true", timeout=math.ceil(seconds * 1000))
             failure = None
             try:
-                status = _status(await transport.attempt(path, None, seconds + min(transport.timeout, 5)))
+                status = _status(await transport.attempt(path, None, seconds + min(share, transport.timeout, 5)))
                 if status.state not in UNFINISHED:
                     return status
                 failures = 0

@@ -47,6 +47,20 @@ class Loop(asyncio.SelectorEventLoop):
         task.add_done_callback(self._spawned.discard)
         return task
 
+    def run_in_executor(self, executor: object, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
+        """Uses a daemon thread. A pool is joined at the exit, and refuses work once the main thread has ended."""
+        future: Future[T] = Future()
+
+        def call() -> None:
+            if future.set_running_or_notify_cancel():
+                try:
+                    future.set_result(func(*args))
+                except BaseException as error:
+                    future.set_exception(error)
+
+        threading.Thread(target=call, name="queend-call", daemon=True).start()
+        return asyncio.wrap_future(future, loop=self)
+
 
 _loops: list[Loop] = []  # the last is that of this process, and the others were inherited through a fork
 _starting: dict[int, threading.Lock] = {}  # by process id, because a child may inherit a lock that is held

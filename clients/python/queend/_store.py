@@ -75,6 +75,7 @@ class Permit:
         self._name = name
         self._ttl = math.ceil(ttl)
         self._owner = new_id()
+        self._given_up = False
 
     async def acquire(self) -> "Permit":
         result = await self._apply({"op": "acquire", "owner": self._owner, "ttlSeconds": self._ttl})
@@ -84,13 +85,21 @@ class Permit:
         return self
 
     async def renew(self) -> None:
-        result = await self._apply({"op": "renew", "owner": self._owner, "token": self.token, "ttlSeconds": self._ttl})
-        if not result["renewed"]:
+        if self._given_up or not await self._renew():
             raise LockLost(f"lock {self._name!r} is lost")
-        self._hold(result)
 
     async def release(self) -> None:
-        await self._apply({"op": "release", "token": self.token})
+        """A renewal whose response has not arrived may have replaced the token. Another one tells the current token."""
+        self._given_up = True
+        while not (await self._apply({"op": "release", "token": self.token}))["released"]:
+            if not await self._renew():
+                return
+
+    async def _renew(self) -> bool:
+        result = await self._apply({"op": "renew", "owner": self._owner, "token": self.token, "ttlSeconds": self._ttl})
+        if result["renewed"] and result["token"] > self.token:  # responses may overtake each other
+            self._hold(result)
+        return result["renewed"]
 
     def _hold(self, result: _wire.LockResult) -> None:
         self.token = result["token"]

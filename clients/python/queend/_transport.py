@@ -17,7 +17,7 @@ from urllib.parse import quote, urlencode
 import aiohttp
 from yarl import URL
 
-from . import _wire
+from . import _runtime, _wire
 from .errors import (
     Conflict,
     Error,
@@ -75,6 +75,7 @@ class Transport:
         self._tls: ssl.SSLContext | bool = ssl.create_default_context(cafile=ca_file) if ca_file else True
         self._on_warning = on_warning
         self._last_warnings: list[str] = []
+        self._reporting: set[tuple[_runtime.Loop, str]] = set()  # the warnings that are on their way to on_warning
         self._sessions: Sessions = {}  # by loop, so that a forked child gets its own
         weakref.finalize(self, _abandon, self._sessions)
 
@@ -91,18 +92,20 @@ class Transport:
         deadline: float | None = None,
         patience: float | None = None,
         final_code: str | None = None,
+        uncertain: bool = False,
+        withdrawn: Callable[[], bool] = lambda: False,
     ) -> Any:
         """Makes a GET request, or a POST if there is a body, and returns the JSON of the response or None.
 
         It tries until time.monotonic reaches deadline, but at least once. After an attempt that may have had an
         effect, it goes on only if the request is repeatable. patience limits the seconds of one attempt, so that a
-        silent address leaves time for another. A failure with final_code is not retried.
+        silent address leaves time for another. A failure with final_code is not retried, and neither is a request that
+        is withdrawn. uncertain says that an earlier request may have had the effect of this one.
         """
         if deadline is None:
             deadline = time.monotonic() + self.timeout
         if patience is None:
             patience = self.timeout / 2 if repeatable else self.timeout
-        uncertain = False
         untrusted = 0
         for failures in itertools.count():
             try:
@@ -110,6 +113,10 @@ class Transport:
                 return await self.attempt(path, body, seconds)
             except (Unavailable, OutcomeUnknown) as error:
                 failure = error
+            except Refused as error:
+                if uncertain and not isinstance(error, Conflict | NotFound):  # these two tell the state of a job
+                    raise OutcomeUnknown(f"a response was lost, and then {error}", error.status, error.code) from error
+                raise
             uncertain |= body is not None and isinstance(failure, OutcomeUnknown)
             untrusted += isinstance(failure.__cause__, aiohttp.ClientConnectorCertificateError)
             left = deadline - time.monotonic()
@@ -118,6 +125,8 @@ class Transport:
             if uncertain and not repeatable:
                 break
             await asyncio.sleep(min(self.pause(failures, failure), left))
+            if withdrawn():
+                break
         if uncertain == isinstance(failure, OutcomeUnknown):
             raise failure
         raise (OutcomeUnknown if uncertain else Unavailable)(str(failure), failure.status, failure.code) from failure
@@ -130,16 +139,18 @@ class Transport:
 
     async def attempt(self, path: str, body: str | None, seconds: float) -> Any:
         """Makes one attempt. If the address fails, the next attempt goes to the next one."""
+        began = time.monotonic()
+        headers = await self._headers(seconds)
+        seconds = max(began + seconds - time.monotonic(), min(seconds, MIN_ATTEMPT_SECONDS))
         index = self._current
         try:
-            return await self._exchange(self._apis[index], path, body, seconds)
-        except (Unavailable, OutcomeUnknown):
-            if self._current == index:
+            return await self._exchange(self._apis[index], path, body, headers, seconds)
+        except (Unavailable, OutcomeUnknown) as error:
+            if self._current == index and not isinstance(error, Overloaded):
                 self._current = (index + 1) % len(self._apis)
             raise
 
-    async def _exchange(self, api: str, path: str, body: str | None, seconds: float) -> Any:
-        headers = await self._headers()
+    async def _exchange(self, api: str, path: str, body: str | None, headers: dict[str, str], seconds: float) -> Any:
         try:
             async with self._session().request(
                 "GET" if body is None else "POST",
@@ -155,7 +166,7 @@ class Transport:
         except (aiohttp.ClientError, asyncio.TimeoutError, OSError) as error:
             raise OutcomeUnknown(f"no response from {api}: {str(error) or type(error).__name__}") from error
         if warnings := response.headers.getall("X-Queen-Warning", None):
-            await self.warn(warnings)
+            self.warn(warnings)
         if response.status >= 300:
             raise _failure(response.status, response.headers, content)
         try:
@@ -171,9 +182,11 @@ class Transport:
             self._sessions[loop] = aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar())
         return self._sessions[loop]
 
-    async def _headers(self) -> dict[str, str]:
+    async def _headers(self, seconds: float) -> dict[str, str]:
+        token = self._token
         try:
-            token = _checked(await asyncio.to_thread(self._token)) if callable(self._token) else self._token
+            if callable(token):
+                token = _checked(await asyncio.wait_for(asyncio.to_thread(token), seconds))
         except Exception as error:
             raise Unavailable(f"the token function has failed: {error!r}") from error
         headers = {"Content-Type": "application/json"}
@@ -181,18 +194,32 @@ class Transport:
             headers["Authorization"] = f"Bearer {token}"
         return headers
 
-    async def warn(self, warnings: list[str]) -> None:
-        """Passes warnings to on_warning, or else logs those that are not a repetition."""
+    def warn(self, warnings: list[str]) -> list[asyncio.Task[None]]:
+        """Starts to pass warnings to on_warning, unless it is still busy with them, or else logs those that are new."""
         previous = self._last_warnings
         self._last_warnings = warnings
+        loop = _runtime.loop()
+        reports = []
         for warning in warnings:
-            if self._on_warning:
-                try:
-                    await asyncio.to_thread(self._on_warning, warning)
-                except Exception:
-                    log.exception("on_warning has failed")
-            elif warning not in previous:
+            if self._on_warning and (loop, warning) not in self._reporting:
+                self._reporting.add((loop, warning))
+                reports.append(loop.spawn(self._report(self._on_warning, warning)))
+            elif not self._on_warning and warning not in previous:
                 log.warning("the broker warns: %s", warning)
+        return reports
+
+    async def _report(self, on_warning: Callable[[str], object], warning: str) -> None:
+        try:
+            await asyncio.to_thread(on_warning, warning)
+        except Exception:
+            log.exception("on_warning has failed")
+        finally:
+            self._reporting.remove((_runtime.loop(), warning))
+
+
+def last_failure(error: BaseException) -> BaseException:
+    """Returns how the last attempt of a request has failed, even if an earlier one has made its outcome unknown."""
+    return error.__cause__ if isinstance(error, OutcomeUnknown) and isinstance(error.__cause__, Error) else error
 
 
 def route(*segments: str, **query: object) -> str:

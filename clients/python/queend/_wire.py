@@ -174,5 +174,6 @@ class LockOperation(TypedDict, total=False):
 class LockResult(TypedDict, total=False):
     acquired: bool
     renewed: bool
+    released: bool
     token: int
     guard: KvOperation

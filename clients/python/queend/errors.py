@@ -1,6 +1,7 @@
 """The errors that the client raises, and the two that a handler raises to choose the outcome of its job."""
 
 import math
+from collections.abc import Sequence
 
 MAX_DELAY_SECONDS = 86_400  # the broker's limit of a retry delay
 
@@ -25,6 +26,8 @@ class Overloaded(Unavailable):
 
 class OutcomeUnknown(Error):
     """A response was lost, so the request may or may not have taken effect."""
+
+    ids: Sequence[str] = ()  # of the items of a push, with which it is safe to repeat
 
 
 class Refused(Error):
@@ -61,6 +64,8 @@ class LockLost(Refused):
 
 class PartlyPushed(Error):
     """push_many has stored only some items. errors has the error of each other item, by its index."""
+
+    ids: Sequence[str] = ()  # of all items
 
     def __init__(self, text: str, errors: dict[int, BaseException] | None = None) -> None:
         super().__init__(text)

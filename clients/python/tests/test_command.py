@@ -6,7 +6,7 @@ import time
 import pytest
 
 APP = """
-import asyncio, time, queend
+import asyncio, multiprocessing, time, queend
 
 def handle(job):
     print("started", flush=True)
@@ -18,6 +18,18 @@ async def handle_async(job):
     await asyncio.sleep(job.data)
     return "finished"
 
+def fork(job):
+    child = multiprocessing.get_context("fork").Process(target=time.sleep, args=[30])
+    child.start()
+    child.terminate()
+    child.join()
+    return child.exitcode
+
+async def fork_async(job):
+    return fork(job)
+
+forking = queend.Client().queue("jobs").worker(fork)
+async_forking = queend.AsyncClient().queue("jobs").worker(fork_async)
 worker = queend.Client().queue("jobs").worker(handle)
 async_worker = queend.AsyncClient().queue("jobs").worker(handle_async)
 """
@@ -65,3 +77,10 @@ def test_a_wrong_target_is_explained(start, target, text):
     process = start(target)
     assert text in process.communicate(timeout=20)[1]
     assert process.returncode == 2
+
+
+@pytest.mark.parametrize("name", ["forking", "async_forking"])
+def test_a_signal_to_a_forked_child_ends_only_that(jobs, start, name):
+    start(f"app:{name}")
+    for _ in range(2):
+        assert jobs.push(1).result(20) == -signal.SIGTERM
