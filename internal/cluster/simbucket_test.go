@@ -188,8 +188,11 @@ func (p *simProcess) noteCall(op faultystore.Op, key string, flipped bool) {
 	if op != faultystore.GetRange || !slices.Contains([]string{"log", "base", "OWNER"}, folder) {
 		return
 	}
+	// A finding about a manifest does not name it, and follows its read at once.
+	isSuperseded := func(old string) bool { return old == key || folder == "base" && simFolder(old) == "base" }
+	seen.round.misreadTwice = slices.DeleteFunc(seen.round.misreadTwice, isSuperseded)
 	if flipped && seen.misread == key {
-		seen.misreadTwice = append(seen.misreadTwice, key)
+		seen.round.misreadTwice = append(seen.round.misreadTwice, key)
 	}
 	seen.misread = ""
 	if flipped {
@@ -313,15 +316,16 @@ func (p *simProcess) checkGap(text string) {
 	b.gapAt = s.causes.lsn
 }
 
-// wasMisled reports whether a text calls an object damaged that the process has misread twice in a row.
+// wasMisled reports whether a text calls an object damaged that the process has just misread twice in a row.
 func (p *simProcess) wasMisled(text string) bool {
-	return slices.ContainsFunc(p.seen.misreadTwice, func(key string) bool {
+	return slices.ContainsFunc(p.seen.round.misreadTwice, func(key string) bool {
 		finding := map[string]string{
 			"log":   "with record " + strings.TrimLeft(path.Base(key), "0") + " is damaged",
 			"base":  "the manifest of the newest base",
 			"OWNER": "has lost the OWNER",
 		}[simFolder(key)]
-		isNamed := strings.Contains(text, key) || strings.Contains(text, finding)
+		isReadError := strings.Contains(text, key) && strings.Contains(text, timeline.ErrDamaged.Error())
+		isNamed := isReadError || strings.Contains(text, finding)
 		return isNamed && p.sim.bucket.Object(key) != nil
 	})
 }
@@ -332,6 +336,8 @@ type simBackupRound struct {
 	diskFull    bool // at one of its checks
 	probeMisled bool // by a wrong bit or a late deletion; a probe that has passed all the same clears it
 	probeError  error
+
+	misreadTwice []string // the objects whose last two reads had a wrong bit
 }
 
 func (p *simProcess) beginBackupRound() {

@@ -44,9 +44,8 @@ type simObserved struct {
 	filesChanged bool
 	fileChecks   int
 
-	misread      string   // the object of the backup that it has read last, if that read had a wrong bit
-	misreadTwice []string // those of which two reads in a row had one
-	round        simBackupRound
+	misread string // the object of the backup that it has read last, if that read had a wrong bit
+	round   simBackupRound
 
 	coldReads, coldFailures int
 	flipped                 []string // the objects that it has misread
