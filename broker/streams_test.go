@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/core/state"
 )
 
 // streamPartition is a partition id that names no partition.
@@ -122,36 +121,5 @@ func TestST20_StateThatCannotBeDecryptedIsAnError(t *testing.T) {
 	r.reopen()
 	if n, err := r.streamRows(at); n != 0 || err == nil {
 		t.Errorf("%d rows, %v", n, err)
-	}
-}
-
-// The runners for JavaScript and Python sort the messages of a millisecond by id, here into the order y, z, x.
-func TestST46_ASortedBatchIsReadFromTheDisk(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		ack  CycleAck
-		left string
-	}{
-		{CycleAck{TxnID: []byte("y"), Count: 1, KeepLease: true}, "x z"},
-		{CycleAck{TxnID: []byte("z"), Count: 2, KeepLease: true}, "x"},
-		{CycleAck{TxnID: []byte("x"), Count: 3}, ""},
-	} {
-		r := newRig(t)
-		for i, id := range []byte{3, 1, 2} {
-			it := PushItem{Queue: "q", Partition: "p", TxnID: []byte{"xyz"[i]}, Payload: []byte("1")}
-			SetMessageID(&it, queend.ID{id})
-			_, err := r.storeEitherWay([]PushItem{it})
-			r.must(err)
-			r.later(1)
-		}
-		c.ack.Lease, c.ack.Counted = r.pop(10).want("x y z").LeaseID.String(), true
-		r.flushed()
-		r.reopen()
-		at := r.registerStream(DefaultTenant, "n", "h")
-		at.Partition = r.part("p").UUID.String()
-		r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: &c.ack}, CycleCommitted)
-		r.reopen()
-		r.pass(state.Hour)
-		r.pop(10).want(c.left)
 	}
 }

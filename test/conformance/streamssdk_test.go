@@ -55,43 +55,6 @@ func TestST46_IdsAndTimesRiseInLogOrder(t *testing.T) {
 	}
 }
 
-// The Go runner sorts the messages of one push by their transaction ids.
-func TestST46_ASortedBatchIsProcessedOnce(t *testing.T) {
-	r := newRunner(shared(t), "b", "c", "a")
-	r.commit(cycleAck("c", r.take().want("b", "c", "a").lease, `"count":3`))
-	r.takeNone()
-}
-
-func TestST46_AGateCompletesOnlyWhatItHasAdmitted(t *testing.T) {
-	r := newRunner(shared(t), "d", "a", "e", "b", "c")
-	r.configure(r.source, `{"maxDeliveries":1}`)
-	b := r.take()
-	admitted := []string{r.emit("", ""), cycleAck("b", b.lease, `"count":2`), keepLease}
-	r.commit(admitted...)
-	noEffect(r.commit(admitted...))
-	r.del("/api/v1/lease/" + b.lease).want(http.StatusOK)
-	r.commit(cycleAck("e", r.take().want("d", "e", "c").attempt(1).lease, `"count":3`))
-	r.takeNone()
-}
-
-func TestST46_AnAckThatNoRunnerSendsKeepsTheOrderOfThePartition(t *testing.T) {
-	for name, ack := range map[string]func(lease string) []string{
-		"no count":        func(lease string) []string { return []string{cycleAck("a", lease), keepLease} },
-		"no lease":        func(string) []string { return []string{cycleAck("a", "", `"count":1`), keepLease} },
-		"a wrong count":   func(lease string) []string { return []string{cycleAck("a", lease, `"count":3`)} },
-		"an early end":    func(lease string) []string { return []string{cycleAck("a", lease, `"count":1`)} },
-		"a count too low": func(lease string) []string { return []string{cycleAck("a", lease, `"count":-1`), keepLease} },
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRunner(shared(t), "b", "a", "c")
-			lease := r.take().lease
-			r.commit(ack(lease)...)
-			r.del("/api/v1/lease/" + lease)
-			r.take().want("c")
-		})
-	}
-}
-
 func TestST47_ThePopOfARunner(t *testing.T) {
 	r := newRunner(shared(t))
 	for _, p := range series(1, 5) {

@@ -182,9 +182,8 @@ func decodeAck(v jsonscan.Value, at httpx.Place, ack *broker.CycleAck) error {
 		return err
 	}
 	ack.TxnID, ack.Lease, ack.Error = []byte(id), textOr(lease, ""), textOr(text, "")
-	ack.Count, err = count.Int64()
-	if ack.Counted = err == nil; !ack.Counted {
-		ack.Count = 1 // a count cannot refuse a cycle (ST37)
+	if ack.Count, err = count.Int64(); err != nil {
+		ack.Count = 1 // it only feeds the metrics, so it cannot refuse a cycle (ST37)
 	}
 	switch word := textOr(status, "completed"); word {
 	case "completed", "success":

@@ -20,8 +20,7 @@ type CycleAck struct {
 	KeepLease  bool   // the lease continues after the ack (ST39); ignored with DeadLetter
 	DeadLetter bool   // make the message a dead letter (ST40)
 	Error      string // the error text of that dead letter
-	Count      int64  // messages consumed, for the metrics
-	Counted    bool   // Count is not a default, so it can show that the batch was sorted (ST46)
+	Count      int64  // messages consumed, for the metrics only
 	Refused    string // if set, the cycle is refused with this error
 }
 
@@ -74,10 +73,6 @@ func (x *cyclePlan) planAck() (repeated bool, err error) {
 	}
 	if ack.KeepLease && target.cursor.IsDone(at) {
 		return true, nil
-	}
-	if processed := x.processedOutOfOrder(target.cursor, at); processed != nil {
-		target.cursor = withProcessed(target.cursor, processed)
-		at = target.cursor.Committed
 	}
 	target.cursor = x.cursorAfter(target.cursor, at, ack.KeepLease)
 	target.done = ack.counted()
