@@ -3,6 +3,8 @@ package broker
 import (
 	"bytes"
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -236,6 +238,22 @@ func TestTheLagOutlastsARestartOS34(t *testing.T) {
 	r.reopen()
 	assert.ErrorContains(t, r.tryWork(0), "injected")
 	assert.Equal(t, (r.b.BucketStatus().Lag+Second/2)/Second, int64(100))
+}
+
+// A new member of a cluster has no hint either. One that claimed too much would later report a loss.
+func TestAMissingHintIsNotReplacedByAGuessOS39(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	shipped := r.b.engine.Shipped()
+	r.fail(everyCall)
+	r.push("b")
+	r.close()
+	r.must(os.Remove(filepath.Join(r.cfg.Dir, "SHIPPED")))
+	r.open()
+	assert.ErrorContains(t, r.tryWork(0), "injected")
+	hint, err := r.b.store.Dir().Shipped()
+	r.must(err)
+	assert.Assert(t, hint.LSN <= shipped, "%d records are said to be shipped, but only %d are", hint.LSN, shipped)
 }
 
 func TestTheDowntimeAfterACleanStopIsNoLagOS34(t *testing.T) {

@@ -61,7 +61,7 @@ func (svc *Service) recallLag() {
 	svc.keepHint()
 	hint := svc.hint()
 	if hint.At == 0 {
-		svc.setHint(svc.Log.Durable())
+		svc.setHint(0) // a guess would later look like a loss
 		return
 	}
 	oldest, err := svc.firstWriteAfter(hint.LSN)
