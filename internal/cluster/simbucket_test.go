@@ -189,7 +189,10 @@ func (p *simProcess) noteCall(op faultystore.Op, key string, flipped bool) {
 		return
 	}
 	// A finding about a manifest does not name it, and follows its read at once.
-	isSuperseded := func(old string) bool { return old == key || folder == "base" && simFolder(old) == "base" }
+	isSuperseded := func(old string) bool {
+		bothManifests := folder == "base" && simFolder(old) == "base"
+		return old == key || bothManifests
+	}
 	seen.round.misreadTwice = slices.DeleteFunc(seen.round.misreadTwice, isSuperseded)
 	if flipped && seen.misread == key {
 		seen.round.misreadTwice = append(seen.round.misreadTwice, key)
