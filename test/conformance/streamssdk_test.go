@@ -1,6 +1,7 @@
 package conformance
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,6 +53,32 @@ func TestST46_IdsAndTimesRiseInLogOrder(t *testing.T) {
 	b := r.output()
 	if inRunnerOrder(t, b); len(b.msgs) != 48 {
 		t.Errorf("%d messages", len(b.msgs))
+	}
+}
+
+func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
+	r := newRunner(shared(t))
+	var items []string
+	for i, id := range []int{3, 4, 5, 1, 2, 0} {
+		const format = `{"queue":%q,"transactionId":"%c","messageId":"7c0e0000-0000-4000-8000-00000000000%d"}`
+		items = append(items, fmt.Sprintf(format, r.source, "cbdeaf"[i], id))
+	}
+	r.commit(cyclePushes(items...))
+	plain := r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
+	sorted := r.take().want("c", "b", "d", "e", "a", "f").msgs
+	stored := plain[0].when("createdAt")
+	for i := 1; i < len(sorted); i++ {
+		before, m := sorted[i-1], sorted[i]
+		earlier, at := before.when("createdAt"), m.when("createdAt")
+		by := func(member string) int { return cmp.Compare(before.str(member), m.str(member)) }
+		inJavaScript := cmp.Or(cmp.Compare(earlier.UnixMilli(), at.UnixMilli()), by("id"))
+		inGo := cmp.Or(earlier.Compare(at), by("transactionId"))
+		if inJavaScript >= 0 || inGo >= 0 || at.Sub(stored) > 3*time.Millisecond {
+			t.Errorf("%s follows %s", m.text(), before.text())
+		}
+		if !plain[i].when("createdAt").Equal(stored) {
+			t.Errorf("another group gets %s", plain[i].text())
+		}
 	}
 }
 
