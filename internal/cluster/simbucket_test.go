@@ -328,7 +328,8 @@ func (p *simProcess) wasMisled(text string) bool {
 			"OWNER": "has lost the OWNER",
 		}[simFolder(key)]
 		isReadError := strings.Contains(text, key) && strings.Contains(text, timeline.ErrDamaged.Error())
-		hidesEnd := simFolder(key) == "log" && strings.Contains(text, "has lost the end of the log")
+		isLastLog := simFolder(key) == "log" && key == p.seen.misread
+		hidesEnd := isLastLog && strings.Contains(text, "has lost the end of the log")
 		isNamed := isReadError || hidesEnd || strings.Contains(text, finding)
 		return isNamed && p.sim.bucket.Object(key) != nil
 	})

@@ -327,7 +327,7 @@ func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *brok
 	dst = httpx.AppendIDOrEmpty(dst, "leaseId", res.LeaseID)
 	dst = httpx.AppendText(dst, "consumerGroup", res.Group)
 	dst = httpx.AppendKey(dst, "messages")
-	done := previousMessage{clock: clock, forRunner: isRunnerGroup(res.Group)}
+	done := previousMessage{clock: clock}
 	dst = httpx.AppendList(dst, len(res.Messages), func(dst []byte, i int) []byte {
 		return done.appendDelivered(dst, &res.Messages[i], res)
 	})
@@ -354,9 +354,6 @@ type previousMessage struct {
 	lease   span              // from leaseId to deliveryAttempt
 
 	partitionID int // where that id begins within origin
-
-	forRunner bool  // the client sorts the messages by their time
-	createdAt int64 // as it was written
 }
 
 // span is a byte range of the response.
@@ -374,16 +371,10 @@ func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *
 	before := w.message
 	w.message = m
 	at := len(dst)
-	samePartition := before != nil && before.PartitionUUID == m.PartitionUUID
-	if samePartition && before.Time == m.Time && !w.forRunner {
+	if before != nil && before.Time == m.Time && before.PartitionUUID == m.PartitionUUID {
 		dst = append(dst, dst[w.origin.from:w.origin.to]...)
 	} else {
-		createdAt := w.clock.CreatedAt(m.PartitionUUID, m.Time)
-		if w.forRunner && samePartition && m.JobHandle.IsZero() {
-			createdAt = max(createdAt, earliestAfter(before, m, w.createdAt))
-		}
-		w.createdAt = createdAt
-		dst = httpx.AppendTime(dst, "createdAt", createdAt, httpx.LayoutMicros)
+		dst = httpx.AppendTime(dst, "createdAt", w.clock.CreatedAt(m.PartitionUUID, m.Time), httpx.LayoutMicros)
 		dst = httpx.AppendText(dst, "queue", m.Queue)
 		dst = httpx.AppendID(dst, "partitionId", m.PartitionUUID)
 		w.partitionID = len(dst) - len(`00000000-0000-0000-0000-000000000000"`) - at

@@ -273,6 +273,9 @@ func (p *popPlan) movePast(rec *state.Record, c *candidate, last queend.Offset) 
 
 // deliver plans the claim of a candidate's messages, and adds them to the result.
 func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left *room) {
+	if c.jobs == nil && isRunnerGroup(c.group) {
+		c.msgs = inRunnerOrder(&p.svc.State.Clock, c.partition, c.msgs)
+	}
 	c.msgs = store.ChargeOther(c.msgs, &left.otherBytes)
 	left.payloadBytes -= payloadBytes(c.msgs)
 	left.batch -= len(c.msgs)
