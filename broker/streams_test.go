@@ -124,16 +124,19 @@ func TestST20_StateThatCannotBeDecryptedIsAnError(t *testing.T) {
 	}
 }
 
-func TestST46_TheTimeOfARunnersMessageStaysInItsMillisecond(t *testing.T) {
+func TestST46_ARunnersBatchEndsWithItsSecondUnlessItIsRedelivered(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.later(2*Millisecond - r.now%Millisecond - 3)
+	r.later(2*Second - r.now%Second - 3)
 	stored := r.now
 	r.push("e", "d", "f", "c", "b", "a")
 	r.popAs("other", 10).want("e d f c b a")
-	for i, m := range r.popAs("streams.query", 10).want("e d f c").Messages {
-		if want := []int64{0, 1, 1, 2}[i]; m.Time-stored != want {
-			t.Errorf("%s is %d microseconds late, want %d", m.TxnID, m.Time-stored, want)
+	for _, ids := range []string{"e d f c", "e d f c b a"} {
+		for i, m := range r.popAs("streams.query", 10).want(ids).Messages {
+			if want := []int64{0, 1, 1, 2, 3, 4}[i]; m.Time-stored != want {
+				t.Errorf("%s is %d microseconds late, want %d", m.TxnID, m.Time-stored, want)
+			}
 		}
+		r.pass(1000 * Second)
 	}
 }

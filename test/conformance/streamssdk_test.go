@@ -58,33 +58,28 @@ func TestST46_IdsAndTimesRiseInLogOrder(t *testing.T) {
 
 func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 	r := newRunner(shared(t))
-	txnIDs := []string{"c", "b", "d", "e", "a", "f"}
-	var items, got []string
+	var items []string
 	for i, id := range []int{3, 4, 5, 1, 2, 0} {
-		const format = `{"queue":%q,"transactionId":%q,"messageId":"7c0e0000-0000-4000-8000-00000000000%d"}`
-		items = append(items, fmt.Sprintf(format, r.source, txnIDs[i], id))
+		const format = `{"queue":%q,"transactionId":"%c","messageId":"7c0e0000-0000-4000-8000-00000000000%d"}`
+		items = append(items, fmt.Sprintf(format, r.source, "cbdeaf"[i], id))
 	}
 	r.commit(cyclePushes(items...))
-	plain := r.pop(r.source, all("plain")).want(txnIDs...)
-	r.partitionID = plain.pid()
-	stored := plain.msgs[len(txnIDs)-1].when("createdAt")
-	for len(got) < len(txnIDs) {
-		b := r.take()
-		inGo := slices.IsSortedFunc(b.msgs, func(x, y node) int {
-			byTime := x.when("createdAt").Compare(y.when("createdAt"))
-			return cmp.Or(byTime, cmp.Compare(x.str("transactionId"), y.str("transactionId")))
-		})
-		inRunnerOrder(t, b)
-		for _, m := range b.msgs {
-			if !inGo || m.when("createdAt").UnixMilli() != stored.UnixMilli() {
-				t.Errorf("a batch has %s", m.text())
-			}
-			got = append(got, m.str("transactionId"))
+	plain := r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
+	r.del("/api/v1/lease/" + r.take().lease).want(http.StatusOK) // a first delivery may end with its second
+	sorted := r.take().want("c", "b", "d", "e", "a", "f").msgs
+	stored := plain[0].when("createdAt")
+	for i := 1; i < len(sorted); i++ {
+		before, m := sorted[i-1], sorted[i]
+		earlier, at := before.when("createdAt"), m.when("createdAt")
+		by := func(member string) int { return cmp.Compare(before.str(member), m.str(member)) }
+		inJavaScript := cmp.Or(cmp.Compare(earlier.UnixMilli(), at.UnixMilli()), by("id"))
+		inGo := cmp.Or(earlier.Compare(at), by("transactionId"))
+		if inJavaScript >= 0 || inGo >= 0 || at.Sub(stored) > 3*time.Millisecond {
+			t.Errorf("%s follows %s", m.text(), before.text())
 		}
-		r.commit(cycleAck(got[len(got)-1], b.lease))
-	}
-	if !slices.Equal(got, txnIDs) {
-		t.Errorf("the runner gets %q", got)
+		if !plain[i].when("createdAt").Equal(stored) {
+			t.Errorf("another group gets %s", plain[i].text())
+		}
 	}
 }
 

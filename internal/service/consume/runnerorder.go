@@ -2,6 +2,7 @@ package consume
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"queend/internal/core/state"
@@ -13,27 +14,34 @@ import (
 
 func isRunnerGroup(g *state.Group) bool { return strings.HasPrefix(g.Name, "streams.") }
 
-// inRunnerOrder returns as much of a batch as every runner leaves in its order. Transaction ids fall often, so those
-// messages get a slightly later time. That stays within its millisecond, because runners choose windows by it.
-func inRunnerOrder(clock *state.Clock, p *state.Partition, msgs []segment.Message) []segment.Message {
-	const ms = state.Millisecond
-	kept := []segment.Message{msgs[0]}
-	for _, m := range msgs[1:] {
-		before := &kept[len(kept)-1]
-		stored := clock.CreatedAt(p.UUID, m.Time)
-		txnIDFalls := bytes.Compare(m.TxnID, before.TxnID) < 0
-		idFalls := bytes.Compare(m.ID[:], before.ID[:]) < 0
-		m.Time = max(m.Time, before.Time)
-		if txnIDFalls {
-			m.Time = max(m.Time, before.Time+1)
+// inRunnerOrder returns the candidate's batch with times that keep its order. Runners also choose windows by them, so
+// the batch ends before a message would leave its second. A redelivery goes on, because a runner with a gate never
+// acks a batch that its filter has emptied, and would get the same short one for ever.
+func (c *candidate) inRunnerOrder(clock *state.Clock) []segment.Message {
+	msgs := slices.Clone(c.msgs)
+	shown := clock.CreatedAt(c.partition.UUID, msgs[0].Time)
+	for i := 1; i < len(msgs); i++ {
+		stored := clock.CreatedAt(c.partition.UUID, msgs[i].Time)
+		shown = max(stored, earliestAfter(&msgs[i-1], &msgs[i], shown))
+		if shown/state.Second != stored/state.Second && !c.pos.Redelivers() {
+			return msgs[:i]
 		}
-		shown, earlier := clock.CreatedAt(p.UUID, m.Time), clock.CreatedAt(p.UUID, before.Time)
-		swappedByGo := txnIDFalls && shown <= earlier            // the time stands still after the clock was set back
-		swappedByOthers := idFalls && (shown-1)/ms <= earlier/ms // Python may round the start of a millisecond down
-		if swappedByGo || swappedByOthers || shown/ms != stored/ms {
-			break
+		if shown != stored {
+			msgs[i].Time = clock.Steady(shown)
 		}
-		kept = append(kept, m)
 	}
-	return kept
+	return msgs
+}
+
+// earliestAfter returns the earliest time with which every runner sorts a message after the one before it, which has
+// the time shown.
+func earliestAfter(before, m *segment.Message, shown int64) int64 {
+	switch {
+	case bytes.Compare(m.ID[:], before.ID[:]) < 0:
+		// JavaScript and Python compare milliseconds. Python may round the start of one down, so this is its middle.
+		return shown - shown%state.Millisecond + state.Millisecond*3/2
+	case bytes.Compare(m.TxnID, before.TxnID) < 0: // Go compares microseconds
+		return shown + 1
+	}
+	return shown
 }
