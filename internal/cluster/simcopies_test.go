@@ -275,6 +275,8 @@ func TestScriptedOffloadingOfACopyThatReturnsAfterTheWindowOS10(t *testing.T) {
 		_, err := late.DeleteQueue(context.Background(), broker.DefaultTenant, simArchive[0].queue)
 		s.checkNoError(err, "deleting a queue")
 		late.cut(false)
+		x.pass(time.Minute)
+		s.require(late.BucketStatus().Forked, "OS10: the copy has not looked for a fork before its first upload")
 		for range simBackupDays + 5 {
 			late.write()
 			x.pass(simDay + time.Minute)
