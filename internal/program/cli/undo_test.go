@@ -332,7 +332,8 @@ func TestOffloadedMessagesAreRestoredWithoutWritingToTheBucket(t *testing.T) {
 	timeline := u.broker.BucketStatus().Timeline.String()
 	assert.NilError(t, filepath.WalkDir(u.bucket, func(path string, d fs.DirEntry, err error) error {
 		foreign := strings.Contains(path, "users") || !strings.Contains(path, timeline)
-		assert.Check(t, err != nil || d.IsDir() || !foreign, path)
+		uploading := strings.HasPrefix(filepath.Base(path), ".upload-") // the running broker has yet to name it
+		assert.Check(t, err != nil || d.IsDir() || uploading || !foreign, path)
 		return nil
 	}))
 }
