@@ -3,8 +3,11 @@ package broker
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend"
 )
@@ -139,4 +142,58 @@ func TestST46_ARunnersBatchEndsWithItsSecondUnlessItIsRedelivered(t *testing.T) 
 		}
 		r.pass(1000 * Second)
 	}
+}
+
+// keepsRunnerOrder pops a batch of falling transaction ids, and reports whether its times rise.
+func (r *rig) keepsRunnerOrder(group, ids string) bool {
+	r.Helper()
+	var times []int64
+	for _, m := range r.popAs(group, 10).want(ids).Messages {
+		times = append(times, r.b.engine.State.Clock.CreatedAt(m.PartitionUUID, m.Time))
+	}
+	return slices.IsSorted(times) && len(slices.Compact(times)) == len(strings.Fields(ids))
+}
+
+func TestST46_ARunnersBatchKeepsItsOrderAcrossAClockStep(t *testing.T) {
+	t.Parallel()
+	for name, step := range map[string]int64{"forward": Hour, "back": -Hour} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.push("j", "i", "h", "g", "f", "e", "d", "c")
+			e := r.b.engine
+			e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + step }
+			r.must(e.FollowClock())
+			r.push("b", "a")
+			r.popAs("streams.query", 10) // a first delivery may end at the step
+			r.pass(1000 * Second)
+			assert.Assert(t, r.keepsRunnerOrder("streams.query", "j i h g f e d c b a"))
+		})
+	}
+}
+
+func TestST46_AnyNamedGroupMayBeThatOfAQueryUntilItsDefaultGroupGetsMessages(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("c", "b", "a")
+	assert.Assert(t, !r.keepsRunnerOrder("before", "c b a"))
+	r.registerStream(queend.ID{7}, "foreign", "h")
+	assert.Assert(t, !r.keepsRunnerOrder("beside another tenant", "c b a"))
+
+	r.registerStream(DefaultTenant, "first", "h")
+	assert.Assert(t, r.keepsRunnerOrder("own", "c b a"))
+	assert.Assert(t, !r.keepsRunnerOrder("", "c b a"))
+	r.reopen()
+	assert.Assert(t, r.keepsRunnerOrder("after a restart", "c b a"))
+	assert.Assert(t, r.keepsRunnerOrder("streams.first", "c b a"))
+	assert.Assert(t, !r.keepsRunnerOrder("beside the default", "c b a"))
+	r.registerStream(DefaultTenant, "first", "h")
+	assert.Assert(t, r.keepsRunnerOrder("instead of the default", "c b a"))
+	r.pass(1000 * Second)
+	assert.Assert(t, r.keepsRunnerOrder("streams.first", "c b a"))
+
+	r.registerStream(DefaultTenant, "second", "h")
+	assert.Assert(t, r.keepsRunnerOrder("of the second", "c b a"))
+	_, err := r.b.RegisterStream(r.Context(), DefaultTenant, StreamRegistration{Name: "second", Source: "other", ConfigHash: "h"})
+	r.must(err)
+	assert.Assert(t, !r.keepsRunnerOrder("after the move", "c b a"))
 }

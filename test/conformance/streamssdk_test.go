@@ -64,6 +64,7 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 		items = append(items, fmt.Sprintf(format, r.source, "cbdeaf"[i], id))
 	}
 	r.commit(cyclePushes(items...))
+	r.del("/api/v1/lease/" + r.pop(r.source, all("streams."+r.queryName)).lease).want(http.StatusOK)
 	plain := r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
 	r.del("/api/v1/lease/" + r.take().lease).want(http.StatusOK) // a first delivery may end with its second
 	sorted := r.take().want("c", "b", "d", "e", "a", "f").msgs

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"queend"
 	"queend/internal/core/state"
 	"queend/segment"
 )
@@ -12,7 +13,44 @@ import (
 // The stream runners of the SDKs sort a batch by time and id, and ack the last message that they have processed. In any
 // order but that of the partition, such an ack would repeat some messages and skip others (ST46).
 
-func isRunnerGroup(g *state.Group) bool { return strings.HasPrefix(g.Name, "streams.") }
+// runnerPrefix and the name of a query make up the group that its runners have by default.
+const runnerPrefix = "streams."
+
+// Sources holds the queries whose runners may have any group, because a registration does not name it. A query
+// leaves when its default group gets messages. The state lock guards it.
+type Sources map[source]map[string]struct{} // the names of the queries that read each queue
+
+type source struct {
+	tenant queend.ID
+	queue  string
+}
+
+// Add notes that a query reads a queue, as a group that is not known.
+func (s Sources) Add(tenant queend.ID, queue, query string) {
+	key := source{tenant, queue}
+	if s[key] == nil {
+		s[key] = map[string]struct{}{}
+	}
+	s[key][query] = struct{}{}
+}
+
+// Remove undoes Add.
+func (s Sources) Remove(tenant queend.ID, queue, query string) {
+	key := source{tenant, queue}
+	delete(s[key], query)
+	if len(s[key]) == 0 {
+		delete(s, key)
+	}
+}
+
+// noteDelivery notes that a group gets messages, and reports whether it may be that of a runner.
+func (s Sources) noteDelivery(g *state.Group) (mayBeRunner bool) {
+	if query, isDefault := strings.CutPrefix(g.Name, runnerPrefix); isDefault {
+		s.Remove(g.Queue.Tenant, g.Queue.Name, query)
+		return true
+	}
+	return g.Name != state.QueueMode && len(s[source{g.Queue.Tenant, g.Queue.Name}]) > 0
+}
 
 // inRunnerOrder returns the candidate's batch with times that keep its order. Runners also choose windows by them, so
 // the batch ends before a message would leave its second. A redelivery goes on, because a runner with a gate never
@@ -23,11 +61,12 @@ func (c *candidate) inRunnerOrder(clock *state.Clock) []segment.Message {
 	for i := 1; i < len(msgs); i++ {
 		stored := clock.CreatedAt(c.partition.UUID, msgs[i].Time)
 		shown = max(stored, earliestAfter(&msgs[i-1], &msgs[i], shown))
-		if shown/state.Second != stored/state.Second && !c.pos.Redelivers() {
-			return msgs[:i]
-		}
 		if shown != stored {
 			msgs[i].Time = clock.Steady(shown)
+			shown = clock.CreatedAt(c.partition.UUID, msgs[i].Time) // later, if a clock step has skipped that time
+		}
+		if shown/state.Second != stored/state.Second && !c.pos.Redelivers() {
+			return msgs[:i]
 		}
 	}
 	return msgs

@@ -53,12 +53,13 @@ func New(e *engine.Engine, rows *kv.Service, consumer *consume.Service) *Service
 	return &Service{Engine: e, rows: rows, consumer: consumer, reads: readLog{current: map[source]reads{}}}
 }
 
-// Start notes that all records so far are of an earlier broker, which may have served reads and left
-// rows of deleted partitions behind.
+// Start notes that all records so far are of an earlier broker, which may have served reads, left
+// rows of deleted partitions behind, and registered queries.
 func (svc *Service) Start() {
 	svc.Locked(func() {
 		svc.reads.startedAt, svc.reads.lastForeign = svc.Now(), svc.State.LastTimestamp
 		svc.orphans.wanted = true
+		svc.loadSources()
 	})
 }
 
