@@ -10,6 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/service/produce"
 )
 
 // streamPartition is a partition id that names no partition.
@@ -127,31 +128,48 @@ func TestST20_StateThatCannotBeDecryptedIsAnError(t *testing.T) {
 	}
 }
 
-func TestST46_ARunnersBatchEndsWithItsSecondUnlessItIsRedelivered(t *testing.T) {
+// shownTimes returns the createdAt of each popped message.
+func (p *popped) shownTimes() (times []int64) {
+	for _, m := range p.Messages {
+		times = append(times, p.r.b.engine.State.Clock.CreatedAt(m.PartitionUUID, m.Time))
+	}
+	return times
+}
+
+// rises reports whether each message has a later time than the one before it.
+func (p *popped) rises() bool {
+	times := p.shownTimes()
+	return slices.IsSorted(times) && len(slices.Compact(times)) == len(p.Messages)
+}
+
+func TestST46_ARunnersBatchBeginsEarlierToStayInItsSecond(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.later(2*Second - r.now%Second - 3)
-	stored := r.now
+	start := r.now - r.now%Second
 	r.push("e", "d", "f", "c", "b", "a")
-	r.popAs("other", 10).want("e d f c b a")
-	for _, ids := range []string{"e d f c", "e d f c b a"} {
-		for i, m := range r.popAs("streams.query", 10).want(ids).Messages {
-			if want := []int64{0, 1, 1, 2, 3, 4}[i]; m.Time-stored != want {
-				t.Errorf("%s is %d microseconds late, want %d", m.TxnID, m.Time-stored, want)
-			}
-		}
-		r.pass(1000 * Second)
-	}
+	r.later(Second)
+	next := r.now
+	r.push("g")
+	assert.DeepEqual(t, r.popAs("streams.query", 10).want("e d f c b a g").shownTimes(),
+		[]int64{start, start + 1, start + 1, start + 2, start + 3, start + 4, next})
 }
 
-// keepsRunnerOrder pops a batch of falling transaction ids, and reports whether its times rise.
-func (r *rig) keepsRunnerOrder(group, ids string) bool {
-	r.Helper()
-	var times []int64
-	for _, m := range r.popAs(group, 10).want(ids).Messages {
-		times = append(times, r.b.engine.State.Clock.CreatedAt(m.PartitionUUID, m.Time))
+func TestST46_ARunnersBatchEndsWithAFullSecondUnlessItIsRedelivered(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	items := make([]PushItem, 1200)
+	for i := range items {
+		items[i] = PushItem{Queue: "q", TxnID: fmt.Append(nil, i), Payload: []byte("1")}
+		produce.SetClientsID(&items[i], queend.ID{0: ^byte(i >> 8), 1: ^byte(i)})
 	}
-	return slices.IsSorted(times) && len(slices.Compact(times)) == len(strings.Fields(ids))
+	r.pushItems(items)
+	for _, want := range []int{1000, 1200} {
+		p := r.popAs("streams.query", 2000)
+		assert.Equal(t, len(p.Messages), want)
+		assert.Assert(t, p.rises())
+		r.pass(1000 * Second)
+	}
 }
 
 func TestST46_ARunnersBatchKeepsItsOrderAcrossAClockStep(t *testing.T) {
@@ -159,41 +177,45 @@ func TestST46_ARunnersBatchKeepsItsOrderAcrossAClockStep(t *testing.T) {
 	for name, step := range map[string]int64{"forward": Hour, "back": -Hour} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
+			stored := r.now
+			r.push("l", "k")
+			r.later(600 * Second)
 			r.push("j", "i", "h", "g", "f", "e", "d", "c")
 			e := r.b.engine
 			e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + step }
 			r.must(e.FollowClock())
 			r.push("b", "a")
-			r.popAs("streams.query", 10) // a first delivery may end at the step
+			r.popAs("streams.query", 20) // a first delivery may end at the step
 			r.pass(1000 * Second)
-			assert.Assert(t, r.keepsRunnerOrder("streams.query", "j i h g f e d c b a"))
+			p := r.popAs("streams.query", 20).want("l k j i h g f e d c b a")
+			assert.Assert(t, p.rises(), p.shownTimes())
+			assert.Assert(t, p.shownTimes()[1]-stored < Millisecond, p.shownTimes())
 		})
 	}
 }
 
-func TestST46_AnyNamedGroupMayBeThatOfAQueryUntilItsDefaultGroupGetsMessages(t *testing.T) {
+func TestST46_AnyNamedGroupMayBeARunnersUntilItsQueryHasShownWhich(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.push("c", "b", "a")
-	assert.Assert(t, !r.keepsRunnerOrder("before", "c b a"))
+	isRunner := func(group string) bool { return r.popAs(group, 10).want("c b a").rises() }
 	r.registerStream(queend.ID{7}, "foreign", "h")
-	assert.Assert(t, !r.keepsRunnerOrder("beside another tenant", "c b a"))
+	assert.Assert(t, !isRunner("beside another tenant"))
 
-	r.registerStream(DefaultTenant, "first", "h")
-	assert.Assert(t, r.keepsRunnerOrder("own", "c b a"))
-	assert.Assert(t, !r.keepsRunnerOrder("", "c b a"))
+	at := r.registerStream(DefaultTenant, "query", "h")
+	assert.Assert(t, isRunner("before the first cycle"))
+	assert.Assert(t, !isRunner(""))
 	r.reopen()
-	assert.Assert(t, r.keepsRunnerOrder("after a restart", "c b a"))
-	assert.Assert(t, r.keepsRunnerOrder("streams.first", "c b a"))
-	assert.Assert(t, !r.keepsRunnerOrder("beside the default", "c b a"))
-	r.registerStream(DefaultTenant, "first", "h")
-	assert.Assert(t, r.keepsRunnerOrder("instead of the default", "c b a"))
-	r.pass(1000 * Second)
-	assert.Assert(t, r.keepsRunnerOrder("streams.first", "c b a"))
+	own := r.popAs("own", 10).want("c b a")
+	assert.Assert(t, own.rises())
 
-	r.registerStream(DefaultTenant, "second", "h")
-	assert.Assert(t, r.keepsRunnerOrder("of the second", "c b a"))
-	_, err := r.b.RegisterStream(r.Context(), DefaultTenant, StreamRegistration{Name: "second", Source: "other", ConfigHash: "h"})
-	r.must(err)
-	assert.Assert(t, !r.keepsRunnerOrder("after the move", "c b a"))
+	at.Partition = own.Messages[0].PartitionUUID.String()
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
+	assert.Assert(t, !isRunner("after the first cycle"))
+	r.push("e", "d")
+	assert.Assert(t, r.popAs("own", 10).want("e d").rises())
+
+	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
+	r.reopen()
+	assert.Assert(t, !r.popAs("beside the default group", 3).want("c b a").rises())
 }

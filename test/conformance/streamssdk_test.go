@@ -64,9 +64,9 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 		items = append(items, fmt.Sprintf(format, r.source, "cbdeaf"[i], id))
 	}
 	r.commit(cyclePushes(items...))
-	r.del("/api/v1/lease/" + r.pop(r.source, all("streams."+r.queryName)).lease).want(http.StatusOK)
+	r.pop(r.source, all("streams."+r.queryName))
+	r.register("h1").want(http.StatusOK) // finds its default group, so no other is taken for a runner's
 	plain := r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
-	r.del("/api/v1/lease/" + r.take().lease).want(http.StatusOK) // a first delivery may end with its second
 	sorted := r.take().want("c", "b", "d", "e", "a", "f").msgs
 	stored := plain[0].when("createdAt")
 	for i := 1; i < len(sorted); i++ {
@@ -75,7 +75,8 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 		by := func(member string) int { return cmp.Compare(before.str(member), m.str(member)) }
 		inJavaScript := cmp.Or(cmp.Compare(earlier.UnixMilli(), at.UnixMilli()), by("id"))
 		inGo := cmp.Or(earlier.Compare(at), by("transactionId"))
-		if inJavaScript >= 0 || inGo >= 0 || at.Sub(stored) > 3*time.Millisecond {
+		movedTooFar := at.Sub(stored) > 3*time.Millisecond || at.Unix() != stored.Unix()
+		if inJavaScript >= 0 || inGo >= 0 || movedTooFar {
 			t.Errorf("%s follows %s", m.text(), before.text())
 		}
 		if !plain[i].when("createdAt").Equal(stored) {

@@ -36,7 +36,7 @@ type Service struct {
 	claimedCursor state.CursorCopy
 
 	Timeouts timeouts
-	Sources  Sources
+	Runners  RunnerGroups
 
 	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }
@@ -44,7 +44,6 @@ type Service struct {
 func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
 	svc := &Service{
 		Engine: e, store: st, traffic: tr, delivery: dl, producer: producer, deadLetters: deadLetters,
-		Sources:   Sources{},
 		Batches:   dedup.NewCache[cursorKey, *batchIDs](int(engine.FitCache(&e.Config, batchIDBytes))),
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](int(engine.FitCache(&e.Config, bookmarkBytes))),
 		windows:   dedup.NewCache[windowKey, *jobWindow](int(engine.FitCache(&e.Config, windowCacheBytes))),

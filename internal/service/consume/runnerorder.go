@@ -3,7 +3,6 @@ package consume
 import (
 	"bytes"
 	"slices"
-	"strings"
 
 	"queend"
 	"queend/internal/core/state"
@@ -13,63 +12,68 @@ import (
 // The stream runners of the SDKs sort a batch by time and id, and ack the last message that they have processed. In any
 // order but that of the partition, such an ack would repeat some messages and skip others (ST46).
 
-// runnerPrefix and the name of a query make up the group that its runners have by default.
-const runnerPrefix = "streams."
-
-// Sources holds the queries whose runners may have any group, because a registration does not name it. A query
-// leaves when its default group gets messages. The state lock guards it.
-type Sources map[source]map[string]struct{} // the names of the queries that read each queue
-
-type source struct {
-	tenant queend.ID
-	queue  string
-}
-
-// Add notes that a query reads a queue, as a group that is not known.
-func (s Sources) Add(tenant queend.ID, queue, query string) {
-	key := source{tenant, queue}
-	if s[key] == nil {
-		s[key] = map[string]struct{}{}
-	}
-	s[key][query] = struct{}{}
-}
-
-// Remove undoes Add.
-func (s Sources) Remove(tenant queend.ID, queue, query string) {
-	key := source{tenant, queue}
-	delete(s[key], query)
-	if len(s[key]) == 0 {
-		delete(s, key)
-	}
-}
-
-// noteDelivery notes that a group gets messages, and reports whether it may be that of a runner.
-func (s Sources) noteDelivery(g *state.Group) (mayBeRunner bool) {
-	if query, isDefault := strings.CutPrefix(g.Name, runnerPrefix); isDefault {
-		s.Remove(g.Queue.Tenant, g.Queue.Name, query)
-		return true
-	}
-	return g.Name != state.QueueMode && len(s[source{g.Queue.Tenant, g.Queue.Name}]) > 0
+// runnerOrder gives the messages of a batch times that keep their order.
+type runnerOrder struct {
+	clock         *state.Clock
+	partition     queend.ID
+	stored, shown []segment.Message
 }
 
 // inRunnerOrder returns the candidate's batch with times that keep its order. Runners also choose windows by them, so
-// the batch ends before a message would leave its second. A redelivery goes on, because a runner with a gate never
-// acks a batch that its filter has emptied, and would get the same short one for ever.
+// each message stays in its second, and the batch ends before one that does not fit. A redelivery goes on, because a
+// runner with a gate never acks a batch that its filter has emptied, and would get the same short one for ever.
 func (c *candidate) inRunnerOrder(clock *state.Clock) []segment.Message {
-	msgs := slices.Clone(c.msgs)
-	shown := clock.CreatedAt(c.partition.UUID, msgs[0].Time)
-	for i := 1; i < len(msgs); i++ {
-		stored := clock.CreatedAt(c.partition.UUID, msgs[i].Time)
-		shown = max(stored, earliestAfter(&msgs[i-1], &msgs[i], shown))
-		if shown != stored {
-			msgs[i].Time = clock.Steady(shown)
-			shown = clock.CreatedAt(c.partition.UUID, msgs[i].Time) // later, if a clock step has skipped that time
+	o := runnerOrder{clock, c.partition.UUID, c.msgs, slices.Clone(c.msgs)}
+	for from := 0; from < len(o.stored); {
+		to := o.endOfSecond(from)
+		fitting := o.place(from, to, false)
+		if fitting < to {
+			fitting = o.place(from, to, true)
 		}
-		if shown/state.Second != stored/state.Second && !c.pos.Redelivers() {
-			return msgs[:i]
+		if fitting < to && !c.pos.Redelivers() {
+			return o.shown[:fitting]
+		}
+		from = to
+	}
+	return o.shown
+}
+
+func (o *runnerOrder) createdAt(steady int64) int64 { return o.clock.CreatedAt(o.partition, steady) }
+
+// endOfSecond returns the index of the first message that was stored in a later second than the one at from.
+func (o *runnerOrder) endOfSecond(from int) (to int) {
+	second := o.createdAt(o.stored[from].Time) / state.Second
+	to = from + 1
+	for to < len(o.stored) && o.createdAt(o.stored[to].Time)/state.Second == second {
+		to++
+	}
+	return to
+}
+
+// place sets the times of the messages of one second, and returns the index of the first that has left it, or to. Each
+// time is at least the stored one or, if early is set, the start of the second.
+func (o *runnerOrder) place(from, to int, early bool) (fitting int) {
+	fitting = to
+	for i := from; i < to; i++ {
+		steady := o.stored[i].Time
+		stored := o.createdAt(steady)
+		shown := stored
+		if into := stored % state.Second; early && o.createdAt(steady-into) == stored-into {
+			shown -= into
+		}
+		if i > 0 {
+			shown = max(shown, earliestAfter(&o.shown[i-1], &o.shown[i], o.createdAt(o.shown[i-1].Time)))
+		}
+		steady += shown - stored
+		if o.createdAt(steady) != shown { // a clock step is in between
+			steady = o.clock.Steady(shown)
+		}
+		o.shown[i].Time = steady
+		if o.createdAt(steady)/state.Second != stored/state.Second {
+			fitting = min(fitting, i)
 		}
 	}
-	return msgs
+	return fitting
 }
 
 // earliestAfter returns the earliest time with which every runner sorts a message after the one before it, which has

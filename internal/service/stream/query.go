@@ -119,7 +119,6 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		w.Set(discardedKey(tenant, q.Generation), kv.Sealed{Value: "null"}, state.Never)
 		q.Generation, out.Reset = w.Now(), true
 	}
-	formerSource := q.Source
 	out.ID, q.Source, q.Sink, q.ConfigHash, q.Updated = q.ID, req.Source, req.Sink, req.ConfigHash, w.Now()
 	value, err := json.Marshal(q)
 	if err != nil {
@@ -133,34 +132,9 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	}
 	if err == nil {
 		svc.Commit(rec)
-		svc.consumer.Sources.Remove(tenant, formerSource, q.Name)
-		svc.consumer.Sources.Add(tenant, q.Source, q.Name)
+		svc.guessGroup(tenant, q)
 	}
 	return out, err
-}
-
-// loadSources tells the consumer the sources of all stored queries. The caller holds the lock.
-func (svc *Service) loadSources() {
-	clear(svc.consumer.Sources)
-	for tenant := range svc.tenantsWithRows {
-		for row := range svc.State.Rows.WithPrefix(state.Key{Tenant: tenant, Space: querySpace}, "") {
-			// A query that cannot be decoded has no runner, because each of its cycles fails with that error.
-			if q, err := findQuery(svc.State.Rows.View, tenant, row.Name); err == nil && q != nil {
-				svc.consumer.Sources.Add(tenant, q.Source, q.Name)
-			}
-		}
-	}
-}
-
-// tenantsWithRows yields the tenants that have rows. The caller holds the lock.
-func (svc *Service) tenantsWithRows(yield func(queend.ID) bool) {
-	for next := new(state.Key); next != nil; {
-		row, found := first(svc.State.Rows.From(state.Key{Tenant: next.Tenant}))
-		if !found || !yield(row.Tenant) {
-			return
-		}
-		next = afterTenant(row.Tenant)
-	}
 }
 
 // Listed is a query with the number of its state rows.

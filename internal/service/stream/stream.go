@@ -59,7 +59,7 @@ func (svc *Service) Start() {
 	svc.Locked(func() {
 		svc.reads.startedAt, svc.reads.lastForeign = svc.Now(), svc.State.LastTimestamp
 		svc.orphans.wanted = true
-		svc.loadSources()
+		svc.guessAllGroups()
 	})
 }
 

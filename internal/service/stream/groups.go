@@ -1,0 +1,45 @@
+package stream
+
+import (
+	"queend"
+	"queend/internal/core/state"
+	"queend/internal/service/consume"
+)
+
+// The consumer needs the group of each query (ST46), but only cycles name it. The callers in this file hold the lock.
+
+// noteGroup tells the consumer as which group a query reads its source.
+func (svc *Service) noteGroup(tenant queend.ID, q *Query, group string) {
+	svc.consumer.Runners.Set(q.ID, consume.Reader{Tenant: tenant, Queue: q.Source, Group: group})
+}
+
+// guessGroup is noteGroup for the time until a query's next cycle.
+func (svc *Service) guessGroup(tenant queend.ID, q *Query) {
+	group := consume.RunnerPrefix + q.Name
+	if source := svc.State.Queue(tenant, q.Source); source == nil || source.Groups[group] == nil {
+		group = consume.AnyGroup
+	}
+	svc.noteGroup(tenant, q, group)
+}
+
+// guessAllGroups calls guessGroup for every stored query.
+func (svc *Service) guessAllGroups() {
+	for tenant := range svc.tenantsWithRows {
+		for row := range svc.State.Rows.WithPrefix(state.Key{Tenant: tenant, Space: querySpace}, "") {
+			// A query that cannot be decoded has no runner, because each of its cycles fails with that error.
+			if q, err := findQuery(svc.State.Rows.View, tenant, row.Name); err == nil && q != nil {
+				svc.guessGroup(tenant, q)
+			}
+		}
+	}
+}
+
+func (svc *Service) tenantsWithRows(yield func(queend.ID) bool) {
+	for next := new(state.Key); next != nil; {
+		row, found := first(svc.State.Rows.From(state.Key{Tenant: next.Tenant}))
+		if !found || !yield(row.Tenant) {
+			return
+		}
+		next = afterTenant(row.Tenant)
+	}
+}
