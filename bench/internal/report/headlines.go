@@ -18,6 +18,8 @@ type headline struct {
 }
 
 var headlines = []headline{
+	{"**sustained rate** of pushes, pops and acks on 100,000 keys", "46", peers.ValkeyName, "msg_per_s", asRate},
+	{"**p99** from push to consumer at that rate", "46", peers.ValkeyName, "e2e_p99_us", asMilliseconds},
 	{"pushes of one message, 64 connections", "1", peers.ValkeyName, "msg_per_s", asRate},
 	{"pushes of 100 messages, 8 connections", "2", peers.ValkeyName, "msg_per_s", asRate},
 	{"the same, each message to another of 10,000 partitions", "14", peers.ValkeyName, "msg_per_s", asRate},

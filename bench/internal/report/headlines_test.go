@@ -26,6 +26,9 @@ func TestTheHeadlinesAreRoundedAndNeedEveryRow(t *testing.T) {
 	if err != nil || !strings.Contains(table, "| 1,200,000 msg/s | 1,000 msg/s |") || !strings.Contains(table, "| 0.7 ms | 18 ms |\n| p99 of that time | 7 ms | 180 ms |") {
 		t.Errorf("%v:\n%s", err, table)
 	}
+	if !strings.Contains(table, "---: |\n| **sustained rate**") {
+		t.Errorf("the sustained rate does not lead:\n%s", table)
+	}
 	d.Machines = append(d.Machines, MachineLine{Versions: map[string]string{"queend": "another"}})
 	if _, err := d.Headlines(); err != nil {
 		t.Errorf("with another build for other rows: %v", err)
