@@ -146,7 +146,7 @@ func TestST46_ARunnersBatchBeginsEarlierToStayInItsSecond(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.later(2*Second - r.now%Second - 3)
-	start := r.now - r.now%Second
+	start := r.now - Millisecond
 	r.push("e", "d", "f", "c", "b", "a")
 	r.later(Second)
 	next := r.now
@@ -213,9 +213,26 @@ func TestST46_AnyNamedGroupMayBeARunnersUntilItsQueryHasShownWhich(t *testing.T)
 	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
 	assert.Assert(t, !isRunner("after the first cycle"))
 	r.push("e", "d")
+	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
+	r.registerStream(DefaultTenant, "query", "h")
 	assert.Assert(t, r.popAs("own", 10).want("e d").rises())
 
-	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
 	r.reopen()
 	assert.Assert(t, !r.popAs("beside the default group", 3).want("c b a").rises())
+}
+
+func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("c", "b", "a")
+	names := []string{"first", "second"}
+	for _, name := range slices.Concat(names, names) {
+		r.registerStream(DefaultTenant, name, "h")
+	}
+	for _, name := range names {
+		assert.Assert(t, r.popAs("before "+name, 3).want("c b a").rises())
+		_, err := r.b.RegisterStream(r.Context(), DefaultTenant, StreamRegistration{Name: name, Source: "other", ConfigHash: "h"})
+		r.must(err)
+	}
+	assert.Assert(t, !r.popAs("afterwards", 3).want("c b a").rises())
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
 	"queend/internal/service/produce"
@@ -169,6 +170,7 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 	}
 	err = x.commit(pushes)
 	if err == nil && lease != nil {
+		delivery.Of(x.source.Queue.Groups[state.OrQueueMode(x.Group)]).HasCycled = true
 		x.Rows.Acked(lease.Claimed)
 	}
 	return CycleCommitted, err

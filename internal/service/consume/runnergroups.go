@@ -4,44 +4,48 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/core/delivery"
 	"queend/internal/core/state"
 )
 
 // RunnerPrefix and the name of a stream query make up the group that its runners have by default.
 const RunnerPrefix = "streams."
 
-// AnyGroup stands for the group of a query while that is not known.
-const AnyGroup = ""
-
-// RunnerGroups knows as which groups the stream queries read their sources (ST46). The state lock guards it.
-type RunnerGroups struct {
-	byQuery map[queend.ID]Reader
-	queries map[Reader]int // how many of byQuery have each reader
+// UnknownGroups holds the stream queries that may read their source as any group (ST46). The state lock guards it.
+type UnknownGroups struct {
+	sources map[queend.ID]source // by query
+	queries map[source]int
 }
 
-// Reader is a group of a queue.
-type Reader struct {
-	Tenant       queend.ID
-	Queue, Group string
+type source struct {
+	tenant queend.ID
+	queue  string
 }
 
-// Set notes the reader of a query, in place of its last one.
-func (r *RunnerGroups) Set(query queend.ID, reader Reader) {
-	if r.byQuery == nil {
-		r.byQuery, r.queries = map[queend.ID]Reader{}, map[Reader]int{}
+// Add notes a query that it does not hold yet.
+func (u *UnknownGroups) Add(query, tenant queend.ID, queue string) {
+	if u.sources == nil {
+		u.sources, u.queries = map[queend.ID]source{}, map[source]int{}
 	}
-	r.queries[reader]++
-	if last, known := r.byQuery[query]; known {
-		r.queries[last]--
-		if r.queries[last] == 0 {
-			delete(r.queries, last)
-		}
-	}
-	r.byQuery[query] = reader
+	u.sources[query] = source{tenant, queue}
+	u.queries[source{tenant, queue}]++
 }
 
-// mayInclude reports whether a group may be that of a runner.
-func (r *RunnerGroups) mayInclude(g *state.Group) bool {
-	has := func(group string) bool { return r.queries[Reader{g.Queue.Tenant, g.Queue.Name, group}] > 0 }
-	return strings.HasPrefix(g.Name, RunnerPrefix) || has(g.Name) || g.Name != state.QueueMode && has(AnyGroup)
+// Remove forgets a query, if it holds it.
+func (u *UnknownGroups) Remove(query queend.ID) {
+	from, held := u.sources[query]
+	if !held {
+		return
+	}
+	delete(u.sources, query)
+	u.queries[from]--
+	if u.queries[from] == 0 {
+		delete(u.queries, from)
+	}
+}
+
+// mayBeRunner reports whether a group may be that of a stream runner.
+func (svc *Service) mayBeRunner(g *state.Group) bool {
+	isKnown := strings.HasPrefix(g.Name, RunnerPrefix) || delivery.Of(g).HasCycled
+	return isKnown || g.Name != state.QueueMode && svc.Unknown.queries[source{g.Queue.Tenant, g.Queue.Name}] > 0
 }

@@ -20,15 +20,15 @@ type runnerOrder struct {
 }
 
 // inRunnerOrder returns the candidate's batch with times that keep its order. Runners also choose windows by them, so
-// each message stays in its second, and the batch ends before one that does not fit. A redelivery goes on, because a
+// the batch ends before a message that does not fit into its second. A redelivery goes on into the next, because a
 // runner with a gate never acks a batch that its filter has emptied, and would get the same short one for ever.
 func (c *candidate) inRunnerOrder(clock *state.Clock) []segment.Message {
 	o := runnerOrder{clock, c.partition.UUID, c.msgs, slices.Clone(c.msgs)}
 	for from := 0; from < len(o.stored); {
 		to := o.endOfSecond(from)
-		fitting := o.place(from, to, false)
+		fitting := o.place(from, to, 0)
 		if fitting < to {
-			fitting = o.place(from, to, true)
+			fitting = o.place(from, to, o.overflow(to-1))
 		}
 		if fitting < to && !c.pos.Redelivers() {
 			return o.shown[:fitting]
@@ -50,16 +50,23 @@ func (o *runnerOrder) endOfSecond(from int) (to int) {
 	return to
 }
 
-// place sets the times of the messages of one second, and returns the index of the first that has left it, or to. Each
-// time is at least the stored one or, if early is set, the start of the second.
-func (o *runnerOrder) place(from, to int, early bool) (fitting int) {
+// overflow returns the whole milliseconds that bring a message back into its second.
+func (o *runnerOrder) overflow(i int) int64 {
+	stored := o.createdAt(o.stored[i].Time)
+	beyond := o.createdAt(o.shown[i].Time) - (stored - stored%state.Second + state.Second)
+	return beyond - beyond%state.Millisecond + state.Millisecond
+}
+
+// place sets the times of the messages of one second, and returns the index of the first that has left it, or to. No
+// time precedes the stored one by more than lead.
+func (o *runnerOrder) place(from, to int, lead int64) (fitting int) {
 	fitting = to
 	for i := from; i < to; i++ {
 		steady := o.stored[i].Time
 		stored := o.createdAt(steady)
 		shown := stored
-		if into := stored % state.Second; early && o.createdAt(steady-into) == stored-into {
-			shown -= into
+		if back := min(lead, stored%state.Second); o.createdAt(steady-back) == stored-back {
+			shown -= back
 		}
 		if i > 0 {
 			shown = max(shown, earliestAfter(&o.shown[i-1], &o.shown[i], o.createdAt(o.shown[i-1].Time)))

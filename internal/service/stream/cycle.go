@@ -188,9 +188,9 @@ func (p *rowPlan) Yields(leased bool) bool {
 	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
 }
 
-// Acked forgets the state read that the main loop made for this cycle, and notes the query's group.
+// Acked forgets the state read that the main loop made for this cycle, which has also shown the query's group.
 func (p *rowPlan) Acked(claimed int64) {
-	p.svc.noteGroup(p.tenant, p.query, state.OrQueueMode(p.Group))
+	p.svc.consumer.Unknown.Remove(p.query.ID)
 	s := source{p.query.ID, p.partition}
 	p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(claimed))
 }

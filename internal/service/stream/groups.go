@@ -8,18 +8,13 @@ import (
 
 // The consumer needs the group of each query (ST46), but only cycles name it. The callers in this file hold the lock.
 
-// noteGroup tells the consumer as which group a query reads its source.
-func (svc *Service) noteGroup(tenant queend.ID, q *Query, group string) {
-	svc.consumer.Runners.Set(q.ID, consume.Reader{Tenant: tenant, Queue: q.Source, Group: group})
-}
-
-// guessGroup is noteGroup for the time until a query's next cycle.
+// guessGroup assumes, until a query's next ack, that it has its default group if that exists, and else any.
 func (svc *Service) guessGroup(tenant queend.ID, q *Query) {
-	group := consume.RunnerPrefix + q.Name
-	if source := svc.State.Queue(tenant, q.Source); source == nil || source.Groups[group] == nil {
-		group = consume.AnyGroup
+	svc.consumer.Unknown.Remove(q.ID)
+	source := svc.State.Queue(tenant, q.Source)
+	if source == nil || source.Groups[consume.RunnerPrefix+q.Name] == nil {
+		svc.consumer.Unknown.Add(q.ID, tenant, q.Source)
 	}
-	svc.noteGroup(tenant, q, group)
 }
 
 // guessAllGroups calls guessGroup for every stored query.
