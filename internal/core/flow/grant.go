@@ -180,7 +180,7 @@ func (s *Scheduler) PutFirst(p *state.Partition, priority uint8) {
 		k := s.keys[s.KeyOf(p)]
 		s.dequeue(k, p)
 		s.enqueue(k, p, priority)
-		k.first[priority] = s.slots[p.ID]
+		*k.first(priority) = s.slots[p.ID]
 	}
 }
 
@@ -193,10 +193,10 @@ func (s *Scheduler) PutAfter(p, other *state.Partition) bool {
 	if p != other {
 		k := s.keys[s.KeyOf(p)]
 		s.dequeue(k, p)
-		first := k.first[priority]
-		k.first[priority] = s.slots[other.ID].next // enqueue inserts before the first
+		first := *k.first(priority)
+		*k.first(priority) = s.slots[other.ID].next // enqueue inserts before the first
 		s.enqueue(k, p, priority)
-		k.first[priority] = first
+		*k.first(priority) = first
 	}
 	return true
 }

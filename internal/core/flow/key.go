@@ -2,7 +2,7 @@ package flow
 
 import (
 	"container/heap"
-	"slices"
+	"math/bits"
 
 	"queend/internal/core/state"
 )
@@ -29,12 +29,12 @@ type key struct {
 	usage
 
 	// Its ready partitions are in one circular list for each priority.
-	first     [priorities]*slot // of each list, or nil
-	ready     int32             // the length of all lists
-	morePops  int32             // the sum of theirs
-	claimable int32             // how many pops its limits allowed when it was last placed
-	lists     uint16            // a bit for each list that is not empty
-	priority  uint8             // the highest with a ready partition, when it last had one
+	heads     listHeads
+	ready     int32  // the length of all lists
+	morePops  int32  // the sum of theirs
+	claimable int32  // how many pops its limits allowed when it was last placed
+	lists     uint16 // a bit for each list that is not empty
+	priority  uint8  // the highest with a ready partition, when it last had one
 
 	turn    float64 // in the virtual time of its priority; see Scheduler
 	arrival uint64  // orders the keys with the same turn
@@ -50,6 +50,24 @@ type key struct {
 	ownRate bool // an override set its rate when it was last placed
 }
 
+// listHeads holds the first slot of each list of a key, or nil. Most keys use only the lowest priority, so the room for
+// the others is allocated when it is needed.
+type listHeads struct {
+	lowest *slot
+	higher *[priorities - 1]*slot
+}
+
+// first returns the head of one of the key's lists.
+func (k *key) first(priority uint8) **slot {
+	if priority == 0 {
+		return &k.heads.lowest
+	}
+	if k.heads.higher == nil {
+		k.heads.higher = new([priorities - 1]*slot)
+	}
+	return &k.heads.higher[priority-1]
+}
+
 // slot is what the scheduler knows of a partition that is ready or leased.
 type slot struct {
 	ready      *state.Partition // nil unless it is in the list of its key
@@ -63,9 +81,9 @@ type slot struct {
 func (s *Scheduler) enqueue(k *key, p *state.Partition, priority uint8) {
 	at := s.slots[p.ID]
 	at.ready, at.priority = p, priority
-	if first := k.first[priority]; first == nil {
+	if first := *k.first(priority); first == nil {
 		k.lists |= 1 << priority
-		k.first[priority], at.prev, at.next = at, at, at
+		*k.first(priority), at.prev, at.next = at, at, at
 	} else {
 		at.prev, at.next = first.prev, first
 		at.prev.next, at.next.prev = at, at
@@ -80,9 +98,9 @@ func (s *Scheduler) dequeue(k *key, p *state.Partition) {
 	at := s.slots[p.ID]
 	if at.next == at {
 		k.lists &^= 1 << at.priority
-		k.first[at.priority] = nil
-	} else if k.first[at.priority] == at {
-		k.first[at.priority] = at.next
+		*k.first(at.priority) = nil
+	} else if *k.first(at.priority) == at {
+		*k.first(at.priority) = at.next
 	}
 	at.prev.next, at.next.prev = at.next, at.prev
 	at.ready, at.prev, at.next = nil, nil, nil
@@ -93,7 +111,8 @@ func (s *Scheduler) dequeue(k *key, p *state.Partition) {
 
 // eachOf passes the ready partitions of a key to yield, the most urgent first, and reports whether it wants more.
 func (s *Scheduler) eachOf(k *key, yield func(*state.Partition) bool) bool {
-	for _, first := range slices.Backward(k.first[:]) {
+	for priority := bits.Len16(k.lists) - 1; priority >= 0; priority-- {
+		first := *k.first(uint8(priority))
 		for at, more := first, first != nil; more; more = at != first {
 			if !yield(at.ready) {
 				return false

@@ -286,7 +286,7 @@ func (s *Scheduler) Next(leases bool, now int64) *state.Partition {
 	if k == nil || s.groupTokens(now) < 1 || leases && s.places(s.flow.Policy.Concurrency) < 1 {
 		return nil
 	}
-	return k.first[k.priority].ready
+	return (*k.first(k.priority)).ready
 }
 
 // Claimable returns how many pops with a lease could claim a ready partition now. It does not count the tokens
