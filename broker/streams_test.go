@@ -210,7 +210,8 @@ func TestST46_AnyNamedGroupMayBeARunnersUntilItsQueryHasShownWhich(t *testing.T)
 	assert.Assert(t, own.rises())
 
 	at.Partition = own.Messages[0].PartitionUUID.String()
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
+	cycle := &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}
+	r.streamCycle(DefaultTenant, cycle, CycleCommitted)
 	assert.Assert(t, !isRunner("after the first cycle"))
 	r.push("e", "d")
 	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
@@ -231,7 +232,8 @@ func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {
 	}
 	for _, name := range names {
 		assert.Assert(t, r.popAs("before "+name, 3).want("c b a").rises())
-		_, err := r.b.RegisterStream(r.Context(), DefaultTenant, StreamRegistration{Name: name, Source: "other", ConfigHash: "h"})
+		moved := StreamRegistration{Name: name, Source: "other", ConfigHash: "h"}
+		_, err := r.b.RegisterStream(r.Context(), DefaultTenant, moved)
 		r.must(err)
 	}
 	assert.Assert(t, !r.popAs("afterwards", 3).want("c b a").rises())

@@ -47,5 +47,6 @@ func (u *UnknownGroups) Remove(query queend.ID) {
 // mayBeRunner reports whether a group may be that of a stream runner.
 func (svc *Service) mayBeRunner(g *state.Group) bool {
 	isKnown := strings.HasPrefix(g.Name, RunnerPrefix) || delivery.Of(g).HasCycled
-	return isKnown || g.Name != state.QueueMode && svc.Unknown.queries[source{g.Queue.Tenant, g.Queue.Name}] > 0
+	isPossible := g.Name != state.QueueMode && svc.Unknown.queries[source{g.Queue.Tenant, g.Queue.Name}] > 0
+	return isKnown || isPossible
 }
