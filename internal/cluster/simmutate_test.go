@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -48,7 +49,8 @@ func TestEveryMutantIsCaught(t *testing.T) {
 	for _, m := range simMutants {
 		t.Run(m.name, func(t *testing.T) {
 			program := m.build(t)
-			if !simCaught(t, program, "^TestScripted") && !simCaught(t, program, "^TestSimulatedFaults") {
+			quickestFirst := []string{"^TestScripted", "^TestSimulatedFaultsOf", "^TestSimulatedFaultsBreak"}
+			if !slices.ContainsFunc(quickestFirst, func(tests string) bool { return simCaught(t, program, tests) }) {
 				t.Error("no scripted case and no seed has noticed")
 			}
 		})
