@@ -105,7 +105,9 @@ const PromoteLag = 1000
 
 func (ch *changes) learnerCaughtUp(id uint64) bool {
 	p := ch.peers.of(id)
-	return ch.peers.reachable(p) && p.Loaded && p.Applied+PromoteLag >= ch.applied && ch.peers.matchOf(id) > 0
+	isClose := p.Loaded && p.Applied+PromoteLag >= ch.applied
+	needsSnapshot := ch.peers.matchOf(id) < ch.disk.log.Base().Index // for which it may delete its state (CL32)
+	return ch.peers.reachable(p) && isClose && !needsSnapshot
 }
 
 func (ch *changes) proposeLearner(m memberInfo) error {

@@ -417,6 +417,26 @@ func TestScriptedFollowerThatStoresNothingAllowsNoRemovalCL21(t *testing.T) {
 	})
 }
 
+func TestScriptedLearnerThatNeedsAnotherSnapshotIsNotPromotedCL21(t *testing.T) {
+	script(t, func(s *sim, leader *simMember, followers []*simMember) {
+		followers[0].kill() // which holds the promotion back
+		s.runFor(5 * time.Second)
+		s.addMember()
+		c, learner := leader.process.core, s.members[len(s.members)-1]
+		s.await(simRecovery, "the learner has caught up", func() bool { return c.changes.learnerCaughtUp(learner.id) })
+		s.network.intercept = func(_, to *simMember, m *raftpb.Message) bool {
+			return to == learner && m.GetType() == raftpb.MsgApp
+		}
+		s.mustPush(leader)
+		last := c.applied
+		s.checkNoError(c.disk.log.Compact(last, c.members.encode()), "dropping the log")
+		_, err := c.changes.pursue(c.term, promote([]uint64{learner.id}, false))
+		s.require(err != nil && strings.Contains(err.Error(), "has not caught up"), "CL21: the promotion has met with: %v", err)
+		s.network.intercept = nil
+		followers[0].start()
+	})
+}
+
 func TestScriptedFollowerWithASteadyLagWithinTheLimitIsASpareCL28(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
 		s.runFor(time.Second)
