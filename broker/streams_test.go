@@ -217,9 +217,25 @@ func TestST46_AnyNamedGroupMayBeARunnersUntilItsQueryHasShownWhich(t *testing.T)
 	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
 	r.registerStream(DefaultTenant, "query", "h")
 	assert.Assert(t, r.popAs("own", 10).want("e d").rises())
+}
 
-	r.reopen()
-	assert.Assert(t, !r.popAs("beside the default group", 3).want("c b a").rises())
+func TestST46_AQueryKeepsItsGroupAcrossARestartUntilItRegistersAgain(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	runAs := func(group string) {
+		at := r.registerStream(DefaultTenant, "query", "h")
+		r.reopen()
+		p := r.popAs(group, 3).want("c b a")
+		assert.Assert(t, p.rises(), group)
+		at.Partition = p.Messages[0].PartitionUUID.String()
+		r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: group, Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
+		r.reopen()
+		assert.Assert(t, !r.popAs("beside "+group, 3).want("c b a").rises(), group)
+	}
+	r.push("c", "b", "a", "e", "d")
+	runAs("streams.query")
+	runAs("own")
+	assert.Assert(t, r.popAs("own", 2).want("e d").rises())
 }
 
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {

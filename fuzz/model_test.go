@@ -106,6 +106,7 @@ type mGroup struct {
 	seed, start  int64
 	seedMax      int // partitions up to this number existed at registration
 	popped       bool
+	cycledIn     uint64 // how often a broker had been opened at the last ack of a cycle, or 0
 	pausedUntil  int64
 	filter       int             // in filters
 	expired      uint64          // messages that it has passed since the broker started (FL46)

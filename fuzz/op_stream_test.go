@@ -9,10 +9,13 @@ import (
 	"queend/broker"
 )
 
+const streamSource = "jobs"
+
 // mStream is the only query of a sequence, with its state by source partition.
 type mStream struct {
 	id    queend.ID
 	hash  string
+	group string // of its last ack since its last registration, or ""
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
 }
@@ -21,7 +24,7 @@ type mStream struct {
 type registerOp struct{ Hash string }
 
 func (o registerOp) run(h *harness) error {
-	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, broker.StreamRegistration{Name: "query", Source: "jobs", ConfigHash: o.Hash, Reset: true})
+	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, broker.StreamRegistration{Name: "query", Source: streamSource, ConfigHash: o.Hash, Reset: true})
 	if err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
@@ -35,7 +38,55 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh || got.Reset {
 		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
+	h.m.stream.group = ""
 	return nil
+}
+
+// mayBeRunner reports whether the broker moves the times of a group's messages (ST46).
+func (h *harness) mayBeRunner(g *mGroup) bool {
+	hasCycled := g.cycledIn == h.opened
+	stream := h.m.stream
+	if stream == nil || g.q.name != streamSource {
+		return hasCycled
+	}
+	isPossible := stream.group == "" && g.name != broker.QueueMode
+	return hasCycled || stream.group == g.name || isPossible
+}
+
+// allowEndAtStep lets a runner's batch end early if it lies so close to a clock step that its times may not fit (ST46).
+func (h *harness) allowEndAtStep(c *popCall, claims []claim) {
+	clock := h.b.Clock()
+	for i := range claims {
+		cl := &claims[i]
+		if len(cl.msgs) >= cl.due || c.AutoAck || !h.mayBeRunner(cl.g) {
+			continue
+		}
+		next, reach := cl.p.msgs[cl.offs[len(cl.msgs)]].time, int64(len(cl.offs))*2*millisecond
+		if clock.CreatedAt(cl.p.uuid, next+reach)-clock.CreatedAt(cl.p.uuid, next-reach) != 2*reach {
+			cl.due = len(cl.msgs)
+		}
+	}
+}
+
+// withStoredTimes checks the times of a runner's batch, and returns the batch with those that were stored. Each
+// message may have moved as far as the whole batch needs, and must sort after the one before it (ST46).
+func (cl claim) withStoredTimes(clock broker.Clock) ([]broker.Delivered, error) {
+	msgs := slices.Clone(cl.msgs)
+	limit := int64(len(msgs)) * 2 * millisecond
+	var before int64
+	for i := range msgs {
+		stored := cl.p.msgs[cl.offs[i]]
+		shown := clock.CreatedAt(cl.p.uuid, msgs[i].Time)
+		hasMovedFar := max(shown-stored.createdAt, stored.createdAt-shown) > limit
+		idFalls := i > 0 && msgs[i].ID.String() < msgs[i-1].ID.String()
+		txnFalls := i > 0 && string(msgs[i].TxnID) < string(msgs[i-1].TxnID)
+		sortsEarlier := shown < before || txnFalls && shown == before || idFalls && shown/millisecond == before/millisecond
+		if hasMovedFar || sortsEarlier {
+			return nil, fmt.Errorf("a runner gets offset %d at %d after %d, and it was stored at %d", cl.offs[i], shown, before, stored.createdAt)
+		}
+		before, msgs[i].Time = shown, stored.time
+	}
+	return msgs, nil
 }
 
 // stateItem writes a row of the query's state, or without a value deletes it.
@@ -83,6 +134,7 @@ func (o cycleOp) run(h *harness) error {
 		r.forgetSpan()
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
+		l.g.cycledIn, m.stream.group = h.opened, l.g.name
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

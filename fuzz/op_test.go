@@ -233,6 +233,7 @@ func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, clai
 		batch, partitions = res.Autopilot.Batch, res.Autopilot.Partitions
 	}
 	h.m.setDue(c, gps, offers, claims, batch)
+	h.allowEndAtStep(c, claims)
 	err = cmp.Or(h.m.checkLimits(c, claims), h.m.checkAnswer(gps, offers, claims, batch, partitions),
 		h.m.checkPriorities(c, gps, offers, claims, partitions), h.m.checkEmptyReason(c, gps, offers, res))
 	if err != nil {
@@ -255,6 +256,11 @@ func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 	rec := &popped{res: res}
 	left := offers[:0:0]
 	for _, cl := range claims {
+		if !c.AutoAck && h.mayBeRunner(cl.g) {
+			if cl.msgs, err = cl.withStoredTimes(h.b.Clock()); err != nil {
+				return err
+			}
+		}
 		undo, err := h.m.take(c, cl, res.LeaseID, now)
 		if err != nil {
 			return err

@@ -36,7 +36,7 @@ type Service struct {
 	claimedCursor state.CursorCopy
 
 	Timeouts timeouts
-	Unknown  UnknownGroups
+	Runners  RunnerGroups
 
 	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }

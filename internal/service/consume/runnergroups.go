@@ -8,45 +8,41 @@ import (
 	"queend/internal/core/state"
 )
 
-// RunnerPrefix and the name of a stream query make up the group that its runners have by default.
-const RunnerPrefix = "streams."
+// runnerPrefix and the name of a stream query make up the group that its runners have by default.
+const runnerPrefix = "streams."
 
-// UnknownGroups holds the stream queries that may read their source as any group (ST46). The state lock guards it.
-type UnknownGroups struct {
-	sources map[queend.ID]source // by query
-	queries map[source]int
+// Reader says how the runners of a stream query read its source.
+type Reader struct {
+	Tenant queend.ID
+	Queue  string
+	Group  string // "" if it is unknown, so that it may be any named group
 }
 
-type source struct {
-	tenant queend.ID
-	queue  string
+// RunnerGroups holds the Reader of each stream query (ST46). The state lock guards it.
+type RunnerGroups struct {
+	readers map[queend.ID]Reader // by query
+	queries map[Reader]int
 }
 
-// Add notes a query that it does not hold yet.
-func (u *UnknownGroups) Add(query, tenant queend.ID, queue string) {
-	if u.sources == nil {
-		u.sources, u.queries = map[queend.ID]source{}, map[source]int{}
+// Set replaces the Reader of a query.
+func (r *RunnerGroups) Set(query queend.ID, reader Reader) {
+	if r.readers == nil {
+		r.readers, r.queries = map[queend.ID]Reader{}, map[Reader]int{}
 	}
-	u.sources[query] = source{tenant, queue}
-	u.queries[source{tenant, queue}]++
-}
-
-// Remove forgets a query, if it holds it.
-func (u *UnknownGroups) Remove(query queend.ID) {
-	from, held := u.sources[query]
-	if !held {
-		return
+	r.queries[reader]++
+	if old, held := r.readers[query]; held {
+		r.queries[old]--
+		if r.queries[old] == 0 {
+			delete(r.queries, old)
+		}
 	}
-	delete(u.sources, query)
-	u.queries[from]--
-	if u.queries[from] == 0 {
-		delete(u.queries, from)
-	}
+	r.readers[query] = reader
 }
 
 // mayBeRunner reports whether a group may be that of a stream runner.
-func (svc *Service) mayBeRunner(g *state.Group) bool {
-	isKnown := strings.HasPrefix(g.Name, RunnerPrefix) || delivery.Of(g).HasCycled
-	isPossible := g.Name != state.QueueMode && svc.Unknown.queries[source{g.Queue.Tenant, g.Queue.Name}] > 0
+func (r *RunnerGroups) mayBeRunner(g *state.Group) bool {
+	hasQuery := func(group string) bool { return r.queries[Reader{g.Queue.Tenant, g.Queue.Name, group}] > 0 }
+	isKnown := strings.HasPrefix(g.Name, runnerPrefix) || hasQuery(g.Name) || delivery.Of(g).HasCycled
+	isPossible := g.Name != state.QueueMode && hasQuery("")
 	return isKnown || isPossible
 }

@@ -4,26 +4,37 @@ import (
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/service/consume"
+	"queend/internal/service/kv"
 )
 
 // The consumer needs the group of each query (ST46), but only cycles name it. The callers in this file hold the lock.
 
-// guessGroup assumes, until a query's next ack, that it has its default group if that exists, and else any.
-func (svc *Service) guessGroup(tenant queend.ID, q *Query) {
-	svc.consumer.Unknown.Remove(q.ID)
-	source := svc.State.Queue(tenant, q.Source)
-	if source == nil || source.Groups[consume.RunnerPrefix+q.Name] == nil {
-		svc.consumer.Unknown.Add(q.ID, tenant, q.Source)
+// storeGroup stores the group of a cycle's ack with the query, unless it has that one already.
+func (p *rowPlan) storeGroup(w *kv.Writer) error {
+	group := state.OrQueueMode(p.Group)
+	if p.Ack == nil || p.query.Group == group {
+		return nil
 	}
+	p.query.Group = group
+	key, value, err := p.query.asRow(p.tenant)
+	if err == nil {
+		w.Extend(key, value, state.Never)
+	}
+	return err
 }
 
-// guessAllGroups calls guessGroup for every stored query.
-func (svc *Service) guessAllGroups() {
+// announceGroup tells the consumer as which group a query reads its source.
+func (svc *Service) announceGroup(tenant queend.ID, q *storedQuery) {
+	svc.consumer.Runners.Set(q.ID, consume.Reader{Tenant: tenant, Queue: q.Source, Group: q.Group})
+}
+
+// announceAllGroups calls announceGroup for every stored query.
+func (svc *Service) announceAllGroups() {
 	for tenant := range svc.tenantsWithRows {
 		for row := range svc.State.Rows.WithPrefix(state.Key{Tenant: tenant, Space: querySpace}, "") {
 			// A query that cannot be decoded has no runner, because each of its cycles fails with that error.
 			if q, err := findQuery(svc.State.Rows.View, tenant, row.Name); err == nil && q != nil {
-				svc.guessGroup(tenant, q)
+				svc.announceGroup(tenant, q)
 			}
 		}
 	}
