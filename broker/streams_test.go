@@ -238,6 +238,17 @@ func TestST46_AQueryKeepsItsGroupAcrossARestartUntilItRegistersAgain(t *testing.
 	assert.Assert(t, r.popAs("own", 2).want("e d").rises())
 }
 
+func TestST46_AnAckWithoutALeaseShowsTheGroupToo(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("c", "b", "a")
+	at := r.registerStream(DefaultTenant, "query", "h")
+	at.Partition = r.popAs("own", 3).Messages[0].PartitionUUID.String()
+	r.pass(1000 * Second)
+	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
+	assert.Assert(t, !r.popAs("other", 3).want("c b a").rises())
+}
+
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

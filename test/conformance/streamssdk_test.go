@@ -64,10 +64,10 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 		items = append(items, fmt.Sprintf(format, r.source, "cbdeaf"[i], id))
 	}
 	r.commit(cyclePushes(items...))
-	r.pop(r.source, all("streams."+r.queryName))
-	r.register("h1").want(http.StatusOK) // finds its default group, so no other is taken for a runner's
-	plain := r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
-	sorted := r.take().want("c", "b", "d", "e", "a", "f").msgs
+	taken := r.take().want("c", "b", "d", "e", "a", "f")
+	r.partitionID = taken.msgs[0].str("partitionId")
+	r.commit(cycleAck("f", taken.lease)) // shows the query's group, so no other is taken for a runner's
+	sorted, plain := taken.msgs, r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
 	stored := plain[0].when("createdAt")
 	for i := 1; i < len(sorted); i++ {
 		before, m := sorted[i-1], sorted[i]

@@ -35,8 +35,8 @@ type CycleRows interface {
 	// Yields reports whether a cycle without an ack must be skipped (ST57). leased means that a worker
 	// is processing the source partition. It is called at most once.
 	Yields(leased bool) bool
-	// Acked is called when a cycle with an ack has committed. claimed is when the acked lease began.
-	Acked(claimed int64)
+	// Acked is called when a cycle with an ack has committed. lease is the one that was live, or nil.
+	Acked(lease *state.Inflight)
 }
 
 // CycleStatus says what became of a cycle.
@@ -169,11 +169,14 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 		return CycleRepeated, err
 	}
 	err = x.commit(pushes)
-	if err == nil && lease != nil {
-		delivery.Of(x.source.Queue.Groups[state.OrQueueMode(x.Group)]).HasCycled = true
-		x.Rows.Acked(lease.Claimed)
+	if err != nil {
+		return 0, err
 	}
-	return CycleCommitted, err
+	if g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]; g != nil {
+		delivery.Of(g).HasCycled = true
+	}
+	x.Rows.Acked(lease)
+	return CycleCommitted, nil
 }
 
 // readsJobs reports whether the source partition is delivered in parallel (P9).

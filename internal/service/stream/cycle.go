@@ -191,9 +191,11 @@ func (p *rowPlan) Yields(leased bool) bool {
 	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
 }
 
-// Acked forgets the state read that the main loop made for this cycle, which has also shown the query's group.
-func (p *rowPlan) Acked(claimed int64) {
+// Acked announces the query's group, and forgets the state read that the main loop made for this cycle.
+func (p *rowPlan) Acked(lease *state.Inflight) {
 	p.svc.announceGroup(p.tenant, p.query)
-	s := source{p.query.ID, p.partition}
-	p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(claimed))
+	if lease != nil {
+		s := source{p.query.ID, p.partition}
+		p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(lease.Claimed))
+	}
 }
