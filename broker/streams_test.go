@@ -194,59 +194,58 @@ func TestST46_ARunnersBatchKeepsItsOrderAcrossAClockStep(t *testing.T) {
 	}
 }
 
-func TestST46_AnyNamedGroupMayBeARunnersUntilItsQueryHasShownWhich(t *testing.T) {
+func (p *popped) ackLast() {
+	assert.Assert(p.r, p.ack(string(p.Messages[len(p.Messages)-1].TxnID) + "=completed")[0].Success)
+}
+
+// ackInCycle acks the last message of a group's batch as a runner does.
+func (p *popped) ackInCycle(at StreamAddress, group string) {
+	last := p.Messages[len(p.Messages)-1]
+	at.Partition = last.PartitionUUID.String()
+	p.r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: group, Ack: &CycleAck{TxnID: last.TxnID}}, CycleCommitted)
+}
+
+func TestST46_ANamedGroupMayBeARunnersUntilItAcksOutsideACycle(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.push("c", "b", "a")
-	isRunner := func(group string) bool { return r.popAs(group, 10).want("c b a").rises() }
+	r.push("h", "g", "f", "e", "d", "c", "b", "a")
 	r.registerStream(queend.ID{7}, "foreign", "h")
-	assert.Assert(t, !isRunner("beside another tenant"))
+	assert.Assert(t, !r.popAs("beside another tenant", 2).rises())
 
 	at := r.registerStream(DefaultTenant, "query", "h")
-	assert.Assert(t, isRunner("before the first cycle"))
-	assert.Assert(t, !isRunner(""))
-	r.reopen()
-	own := r.popAs("own", 10).want("c b a")
-	assert.Assert(t, own.rises())
-
-	at.Partition = own.Messages[0].PartitionUUID.String()
-	cycle := &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}
-	r.streamCycle(DefaultTenant, cycle, CycleCommitted)
-	assert.Assert(t, !isRunner("after the first cycle"))
-	r.push("e", "d")
-	assert.Assert(t, r.popAs("streams.query", 3).want("c b a").rises())
-	r.registerStream(DefaultTenant, "query", "h")
-	assert.Assert(t, r.popAs("own", 10).want("e d").rises())
-}
-
-func TestST46_AQueryKeepsItsGroupAcrossARestartUntilItRegistersAgain(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	runAs := func(group string) {
-		at := r.registerStream(DefaultTenant, "query", "h")
+	assert.Assert(t, !r.popAs("", 2).rises())
+	for range 2 { // a restart forgets what the acks have shown
+		for _, group := range []string{"old", "new"} { // the old runner's ack says nothing about the new one
+			p := r.popAs(group, 2)
+			assert.Assert(t, p.rises(), group)
+			p.ackInCycle(at, group)
+		}
+		first := r.popAs("plain", 2)
+		assert.Assert(t, first.rises())
+		first.ackLast()
+		second := r.popAs("plain", 2)
+		assert.Assert(t, !second.rises())
+		second.ackLast()
+		assert.Assert(t, r.popAs("new", 2).rises())
+		r.pass(1000 * Second)
 		r.reopen()
-		p := r.popAs(group, 3).want("c b a")
-		assert.Assert(t, p.rises(), group)
-		at.Partition = p.Messages[0].PartitionUUID.String()
-		r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: group, Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
-		r.reopen()
-		assert.Assert(t, !r.popAs("beside "+group, 3).want("c b a").rises(), group)
 	}
-	r.push("c", "b", "a", "e", "d")
-	runAs("streams.query")
-	runAs("own")
-	assert.Assert(t, r.popAs("own", 2).want("e d").rises())
 }
 
-func TestST46_AnAckWithoutALeaseShowsTheGroupToo(t *testing.T) {
+func TestST46_ARunnerMayTakeOverTheGroupOfAnotherConsumer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.push("c", "b", "a")
+	r.push("f", "e", "d", "c", "b", "a")
 	at := r.registerStream(DefaultTenant, "query", "h")
-	at.Partition = r.popAs("own", 3).Messages[0].PartitionUUID.String()
-	r.pass(1000 * Second)
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "own", Ack: &CycleAck{TxnID: []byte("a")}}, CycleCommitted)
-	assert.Assert(t, !r.popAs("other", 3).want("c b a").rises())
+	for _, group := range []string{"taken", "plain"} {
+		r.popAs(group, 2).ackLast()
+	}
+	p := r.popAs("taken", 2)
+	assert.Assert(t, p.rises())
+	r.pass(1000 * Second) // an ack needs no lease
+	p.ackInCycle(at, "taken")
+	assert.Assert(t, r.popAs("taken", 2).want("b a").rises())
+	assert.Assert(t, !r.popAs("plain", 2).want("d c").rises())
 }
 
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {

@@ -185,6 +185,7 @@ type verdict struct {
 
 // settle applies R20-R32 to a call.
 func (m *model) settle(c *ackCall, now int64) settled {
+	c.g.hasSettled = true
 	r := c.g.cursor(c.p)
 	offs, results := make([]int, len(c.items)), make([]broker.AckResult, len(c.items))
 	verdicts, values := map[int]*verdict{}, map[int]string{}

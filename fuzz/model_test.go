@@ -104,7 +104,8 @@ type mGroup struct {
 	q            *mQueue
 	conflation   bool
 	seed, start  int64
-	seedMax      int // partitions up to this number existed at registration
+	seedMax      int  // partitions up to this number existed at registration
+	hasSettled   bool // outside a cycle
 	popped       bool
 	cycledIn     uint64 // how often a broker had been opened at the last ack of a cycle, or 0
 	pausedUntil  int64

@@ -15,9 +15,9 @@ const streamSource = "jobs"
 type mStream struct {
 	id    queend.ID
 	hash  string
-	group string // of its last ack since its last registration, or ""
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
+	newIn uint64 // and when it was last registered, or 0 after an ack
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -38,19 +38,20 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh || got.Reset {
 		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
-	h.m.stream.group = ""
+	h.m.stream.newIn = h.opened
 	return nil
 }
 
-// mayBeRunner reports whether the broker moves the times of a group's messages (ST46).
-func (h *harness) mayBeRunner(g *mGroup) bool {
-	hasCycled := g.cycledIn == h.opened
-	stream := h.m.stream
-	if stream == nil || g.q.name != streamSource {
-		return hasCycled
+// mayBeRunner reports whether the broker may move the times of a group's messages, and whether it must (ST46).
+func (h *harness) mayBeRunner(c *popCall, g *mGroup) (may, must bool) {
+	isCandidate := h.m.stream != nil && g.q.name == streamSource && g.name != broker.QueueMode
+	switch {
+	case c.AutoAck:
+		return false, false
+	case g.cycledIn == h.opened:
+		return true, true
 	}
-	isPossible := stream.group == "" && g.name != broker.QueueMode
-	return hasCycled || stream.group == g.name || isPossible
+	return isCandidate, isCandidate && (h.m.stream.newIn == h.opened || !g.hasSettled)
 }
 
 // allowEndAtStep lets a runner's batch end early if it lies so close to a clock step that its times may not fit (ST46).
@@ -58,7 +59,7 @@ func (h *harness) allowEndAtStep(c *popCall, claims []claim) {
 	clock := h.b.Clock()
 	for i := range claims {
 		cl := &claims[i]
-		if len(cl.msgs) >= cl.due || c.AutoAck || !h.mayBeRunner(cl.g) {
+		if may, _ := h.mayBeRunner(c, cl.g); !may || len(cl.msgs) >= cl.due {
 			continue
 		}
 		next, reach := cl.p.msgs[cl.offs[len(cl.msgs)]].time, int64(len(cl.offs))*2*millisecond
@@ -134,7 +135,7 @@ func (o cycleOp) run(h *harness) error {
 		r.forgetSpan()
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
-		l.g.cycledIn, m.stream.group = h.opened, l.g.name
+		l.g.cycledIn, m.stream.newIn = h.opened, 0
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

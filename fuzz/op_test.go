@@ -256,8 +256,10 @@ func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 	rec := &popped{res: res}
 	left := offers[:0:0]
 	for _, cl := range claims {
-		if !c.AutoAck && h.mayBeRunner(cl.g) {
-			if cl.msgs, err = cl.withStoredTimes(h.b.Clock()); err != nil {
+		if may, must := h.mayBeRunner(c, cl.g); may {
+			if msgs, err := cl.withStoredTimes(h.b.Clock()); err == nil {
+				cl.msgs = msgs
+			} else if must {
 				return err
 			}
 		}

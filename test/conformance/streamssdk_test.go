@@ -66,9 +66,11 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 	r.commit(cyclePushes(items...))
 	taken := r.take().want("c", "b", "d", "e", "a", "f")
 	r.partitionID = taken.msgs[0].str("partitionId")
-	r.commit(cycleAck("f", taken.lease)) // shows the query's group, so no other is taken for a runner's
-	sorted, plain := taken.msgs, r.pop(r.source, all("plain")).want("c", "b", "d", "e", "a", "f").msgs
-	stored := plain[0].when("createdAt")
+	r.commit(cycleAck("f", taken.lease))
+	first := r.pop(r.source, all("plain"), "batch=1").want("c")
+	r.ack("plain", first, "c=completed") // which no runner does
+	sorted, plain := taken.msgs, r.pop(r.source, all("plain")).want("b", "d", "e", "a", "f").msgs
+	stored := first.msgs[0].when("createdAt")
 	for i := 1; i < len(sorted); i++ {
 		before, m := sorted[i-1], sorted[i]
 		earlier, at := before.when("createdAt"), m.when("createdAt")
@@ -79,8 +81,8 @@ func TestST46_ARunnerSortsFallingIdsIntoLogOrder(t *testing.T) {
 		if inJavaScript >= 0 || inGo >= 0 || movedTooFar {
 			t.Errorf("%s follows %s", m.text(), before.text())
 		}
-		if !plain[i].when("createdAt").Equal(stored) {
-			t.Errorf("another group gets %s", plain[i].text())
+		if !plain[i-1].when("createdAt").Equal(stored) {
+			t.Errorf("another group gets %s", plain[i-1].text())
 		}
 	}
 }

@@ -74,7 +74,8 @@ type Group struct {
 	Filtered uint64    // or because they did not match its filter (G7)
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
-	HasCycled bool // a stream cycle has acked its messages (ST46)
+	HasAcked  bool // a client has completed one of its messages (ST46)
+	HasCycled bool // a stream cycle has acked one
 
 	scheduled *scheduled // takes the place of Ready under a flow policy, or with priorities or jobs; else nil
 	leased    int        // its cursors and jobs with a lease, live or expired

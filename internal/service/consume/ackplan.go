@@ -190,7 +190,9 @@ func (a *ackPlan) account(target *ackTarget) {
 		delayed := target.cursor.InflightOrZero().NotBefore > 0 || target.job(f.At).Until > a.rec.Timestamp
 		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
 	}
-	delivery.Of(target.Group).AckRate.Add(a.rec.Timestamp, target.done)
+	group := delivery.Of(target.Group)
+	group.HasAcked = group.HasAcked || target.traffic.AckSuccess > 0
+	group.AckRate.Add(a.rec.Timestamp, target.done)
 	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
 }
 

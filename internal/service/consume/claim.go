@@ -273,7 +273,7 @@ func (p *popPlan) movePast(rec *state.Record, c *candidate, last queend.Offset) 
 
 // deliver plans the claim of a candidate's messages, and adds them to the result.
 func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left *room) {
-	if c.jobs == nil && !p.req.AutoAck && p.svc.Runners.mayBeRunner(c.group) {
+	if c.jobs == nil && !p.req.AutoAck && p.svc.Sources.mayBeRunner(c.group) {
 		c.msgs = c.inRunnerOrder(&p.svc.State.Clock)
 	}
 	c.msgs = store.ChargeOther(c.msgs, &left.otherBytes)

@@ -36,7 +36,7 @@ type Service struct {
 	claimedCursor state.CursorCopy
 
 	Timeouts timeouts
-	Runners  RunnerGroups
+	Sources  Sources
 
 	leasesMoved int64 // the last timestamp before MoveLeases, or 0; the state lock guards it
 }

@@ -11,38 +11,41 @@ import (
 // runnerPrefix and the name of a stream query make up the group that its runners have by default.
 const runnerPrefix = "streams."
 
-// Reader says how the runners of a stream query read its source.
-type Reader struct {
-	Tenant queend.ID
-	Queue  string
-	Group  string // "" if it is unknown, so that it may be any named group
+// Source is the queue that a stream query reads.
+type Source struct {
+	Tenant       queend.ID
+	Queue        string
+	HasNewRunner bool // the query has been registered since its last ack
 }
 
-// RunnerGroups holds the Reader of each stream query (ST46). The state lock guards it.
-type RunnerGroups struct {
-	readers map[queend.ID]Reader // by query
-	queries map[Reader]int
+// Sources holds the Source of each stream query. The state lock guards it.
+type Sources struct {
+	byQuery map[queend.ID]Source
+	queries map[Source]int
 }
 
-// Set replaces the Reader of a query.
-func (r *RunnerGroups) Set(query queend.ID, reader Reader) {
-	if r.readers == nil {
-		r.readers, r.queries = map[queend.ID]Reader{}, map[Reader]int{}
+// Set replaces the Source of a query.
+func (s *Sources) Set(query queend.ID, source Source) {
+	if s.byQuery == nil {
+		s.byQuery, s.queries = map[queend.ID]Source{}, map[Source]int{}
 	}
-	r.queries[reader]++
-	if old, held := r.readers[query]; held {
-		r.queries[old]--
-		if r.queries[old] == 0 {
-			delete(r.queries, old)
+	s.queries[source]++
+	if old, held := s.byQuery[query]; held {
+		s.queries[old]--
+		if s.queries[old] == 0 {
+			delete(s.queries, old)
 		}
 	}
-	r.readers[query] = reader
+	s.byQuery[query] = source
 }
 
-// mayBeRunner reports whether a group may be that of a stream runner.
-func (r *RunnerGroups) mayBeRunner(g *state.Group) bool {
-	hasQuery := func(group string) bool { return r.queries[Reader{g.Queue.Tenant, g.Queue.Name, group}] > 0 }
-	isKnown := strings.HasPrefix(g.Name, runnerPrefix) || hasQuery(g.Name) || delivery.Of(g).HasCycled
-	isPossible := g.Name != state.QueueMode && hasQuery("")
-	return isKnown || isPossible
+// mayBeRunner reports whether a group may be that of a stream runner. Only its acks tell, because a registration names
+// no group: a runner acks in cycles alone (ST46).
+func (s *Sources) mayBeRunner(g *state.Group) bool {
+	seen := delivery.Of(g)
+	if strings.HasPrefix(g.Name, runnerPrefix) || seen.HasCycled {
+		return true
+	}
+	isSource := func(hasNewRunner bool) bool { return s.queries[Source{g.Queue.Tenant, g.Queue.Name, hasNewRunner}] > 0 }
+	return g.Name != state.QueueMode && (isSource(true) || !seen.HasAcked && isSource(false))
 }

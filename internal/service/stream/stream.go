@@ -3,7 +3,7 @@
 // Both are rows of the key-value store, in namespaces that clients cannot name:
 //
 //	namespace            key                  value
-//	\0queries            query id             the storedQuery
+//	\0queries            query id             the Query
 //	\0query-names        query name           its id
 //	\0state/GENERATION   partition id, key    the client's
 //	\0state/GENERATION   "~", partition id    none; see orphans.go
@@ -59,7 +59,7 @@ func (svc *Service) Start() {
 	svc.Locked(func() {
 		svc.reads.startedAt, svc.reads.lastForeign = svc.Now(), svc.State.LastTimestamp
 		svc.orphans.wanted = true
-		svc.announceAllGroups()
+		svc.announceSources()
 	})
 }
 
