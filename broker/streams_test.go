@@ -232,6 +232,19 @@ func TestST46_ANamedGroupMayBeARunnersUntilItAcksOutsideACycle(t *testing.T) {
 	}
 }
 
+func TestST46_AnOperatorsAckOrAReleaseShowsNoOtherConsumer(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("d", "c", "b", "a")
+	r.registerStream(DefaultTenant, "query", "h")
+	r.reopen()
+	r.popAs("own", 3).ack("d=retry")
+	assert.Assert(t, r.popAs("own", 3).want("d c b").rises())
+	assert.Assert(t, r.leaseless("own", "b=completed")[0].Success)
+	r.push("9")
+	assert.Assert(t, r.popAs("own", 3).want("a 9").rises())
+}
+
 func TestST46_ARunnerMayTakeOverTheGroupOfAnotherConsumer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

@@ -120,6 +120,7 @@ func (h *harness) open() error {
 		h.offloader().PageThreshold = 1
 	}
 	h.m.forgetLosses()
+	h.m.forgetRunners()
 	h.m.recallDeliveries()
 	h.m.emptyBuckets()
 	return nil

@@ -82,6 +82,10 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 
 // apply applies the outcome of a call to the model.
 func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
+	for i, result := range s.results {
+		completes := c.items[i].Signal == broker.Completed && result.Success && !result.Noop
+		c.g.hasAcked = c.g.hasAcked || c.own[i] && completes
+	}
 	for _, f := range s.filings {
 		m.file(c.groupPartition, f)
 	}
@@ -185,7 +189,6 @@ type verdict struct {
 
 // settle applies R20-R32 to a call.
 func (m *model) settle(c *ackCall, now int64) settled {
-	c.g.hasSettled = true
 	r := c.g.cursor(c.p)
 	offs, results := make([]int, len(c.items)), make([]broker.AckResult, len(c.items))
 	verdicts, values := map[int]*verdict{}, map[int]string{}

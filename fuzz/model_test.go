@@ -105,9 +105,9 @@ type mGroup struct {
 	conflation   bool
 	seed, start  int64
 	seedMax      int  // partitions up to this number existed at registration
-	hasSettled   bool // outside a cycle
+	hasAcked     bool // under a lease, outside a cycle (ST46)
 	popped       bool
-	cycledIn     uint64 // how often a broker had been opened at the last ack of a cycle, or 0
+	hasCycled    bool
 	pausedUntil  int64
 	filter       int             // in filters
 	expired      uint64          // messages that it has passed since the broker started (FL46)

@@ -17,7 +17,7 @@ type mStream struct {
 	hash  string
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
-	newIn uint64 // and when it was last registered, or 0 after an ack
+	isNew bool   // it has been registered since its last ack, and since the broker started
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -38,20 +38,27 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh || got.Reset {
 		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
-	h.m.stream.newIn = h.opened
+	h.m.stream.isNew = true
 	return nil
 }
 
-// mayBeRunner reports whether the broker may move the times of a group's messages, and whether it must (ST46).
-func (h *harness) mayBeRunner(c *popCall, g *mGroup) (may, must bool) {
-	isCandidate := h.m.stream != nil && g.q.name == streamSource && g.name != broker.QueueMode
-	switch {
-	case c.AutoAck:
-		return false, false
-	case g.cycledIn == h.opened:
-		return true, true
+// movesTimes reports whether a pop gets the times of a runner (ST46).
+func (m *model) movesTimes(c *popCall, g *mGroup) bool {
+	isCandidate := m.stream != nil && g.q.name == streamSource && g.name != broker.QueueMode
+	mayBeRunner := g.hasCycled || isCandidate && (m.stream.isNew || !g.hasAcked)
+	return mayBeRunner && !c.AutoAck
+}
+
+// forgetRunners drops what only the memory of a broker holds.
+func (m *model) forgetRunners() {
+	if m.stream != nil {
+		m.stream.isNew = false
 	}
-	return isCandidate, isCandidate && (h.m.stream.newIn == h.opened || !g.hasSettled)
+	for _, q := range m.queues {
+		for _, g := range q.groups {
+			g.hasAcked, g.hasCycled = false, false
+		}
+	}
 }
 
 // allowEndAtStep lets a runner's batch end early if it lies so close to a clock step that its times may not fit (ST46).
@@ -59,7 +66,7 @@ func (h *harness) allowEndAtStep(c *popCall, claims []claim) {
 	clock := h.b.Clock()
 	for i := range claims {
 		cl := &claims[i]
-		if may, _ := h.mayBeRunner(c, cl.g); !may || len(cl.msgs) >= cl.due {
+		if !h.m.movesTimes(c, cl.g) || len(cl.msgs) >= cl.due {
 			continue
 		}
 		next, reach := cl.p.msgs[cl.offs[len(cl.msgs)]].time, int64(len(cl.offs))*2*millisecond
@@ -135,7 +142,7 @@ func (o cycleOp) run(h *harness) error {
 		r.forgetSpan()
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
-		l.g.cycledIn, m.stream.newIn = h.opened, 0
+		l.g.hasCycled, m.stream.isNew = true, false
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

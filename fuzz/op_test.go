@@ -256,10 +256,8 @@ func (h *harness) compare(c *popCall, res *broker.PopResult) error {
 	rec := &popped{res: res}
 	left := offers[:0:0]
 	for _, cl := range claims {
-		if may, must := h.mayBeRunner(c, cl.g); may {
-			if msgs, err := cl.withStoredTimes(h.b.Clock()); err == nil {
-				cl.msgs = msgs
-			} else if must {
+		if h.m.movesTimes(c, cl.g) {
+			if cl.msgs, err = cl.withStoredTimes(h.b.Clock()); err != nil {
 				return err
 			}
 		}

@@ -74,7 +74,7 @@ type Group struct {
 	Filtered uint64    // or because they did not match its filter (G7)
 	turn     uint64    // when a pop with byPriority last chose it, by Dispatcher.turns
 
-	HasAcked  bool // a client has completed one of its messages (ST46)
+	HasAcked  bool // the holder of a lease has completed one of its messages outside a cycle (ST46)
 	HasCycled bool // a stream cycle has acked one
 
 	scheduled *scheduled // takes the place of Ready under a flow policy, or with priorities or jobs; else nil

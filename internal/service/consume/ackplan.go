@@ -58,6 +58,7 @@ type ackTarget struct {
 	retried     *deadletter.Failure // the last message that failed and will be redelivered, or nil
 	exhausted   int64               // messages that have used up their retries
 	done        int64               // accepted items
+	byHolder    bool                // the holder of the lease has completed a message
 	traffic     traffic.Traffic
 	firstChange state.CursorCopy // the memory for cursor
 }
@@ -191,7 +192,7 @@ func (a *ackPlan) account(target *ackTarget) {
 		a.svc.delivery.NoteFailure(target.Partition, target.Group, f.At, f.Text, delayed)
 	}
 	group := delivery.Of(target.Group)
-	group.HasAcked = group.HasAcked || target.traffic.AckSuccess > 0
+	group.HasAcked = group.HasAcked || target.byHolder
 	group.AckRate.Add(a.rec.Timestamp, target.done)
 	a.svc.traffic.Record(target.Partition.Queue, a.rec.Timestamp, &target.traffic)
 }
@@ -346,7 +347,10 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		target.deadLetters = append(target.deadLetters, filings...)
 	}
 	for i, e := range entries {
-		switch r, at := &out.results[i], s.items[i].at; {
+		r, at := &out.results[i], s.items[i].at
+		completes := e.item.Signal == Completed && r.Success && !r.Noop
+		target.byHolder = target.byHolder || e.ownsLease && completes
+		switch {
 		case r.Dropped:
 			a.keepDropped(target, at, e.item)
 		case !e.item.hasResult() || !r.Success || r.Noop || r.DLQ:
