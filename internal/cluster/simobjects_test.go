@@ -274,7 +274,8 @@ func (s *sim) runDays() {
 		s.heal()
 		clients.stop()
 		s.awaitQuiet()
-		for slices.ContainsFunc(s.members, func(m *simMember) bool { return m.process != nil && m.process.foundDiskFull }) {
+		countsAsFull := func(m *simMember) bool { return m.process != nil && (m.process.foundDiskFull || m.process.core.room.full) }
+		for slices.ContainsFunc(s.members, countsAsFull) {
 			s.runFor(2 * time.Second) // until its next check, of which the others must hear
 		}
 		s.do(s.endMaintenance)
