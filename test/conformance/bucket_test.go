@@ -276,5 +276,9 @@ func TestOS39_AStartReportsTheManifestsThatWereDeleted(t *testing.T) {
 	assert.NilError(t, err)
 	assert.NilError(t, os.RemoveAll(bases[0]))
 	b.Restart(t).shipped()
+	manifests, err := os.ReadDir(bases[0])
+	assert.NilError(t, err)
+	assert.Equal(t, len(manifests), 1)
+	singleNodeOnly(t, "another member may lead, which does not know of the deleted base (OS39)")
 	assert.Assert(t, strings.Contains(b.Log(), "lifecycle rule"), b.Log())
 }
