@@ -202,7 +202,8 @@ func (p *popped) ackLast() {
 func (p *popped) ackInCycle(at StreamAddress, group string) {
 	last := p.Messages[len(p.Messages)-1]
 	at.Partition = last.PartitionUUID.String()
-	p.r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: group, Ack: &CycleAck{TxnID: last.TxnID}}, CycleCommitted)
+	cycle := &StreamCycle{Address: at, Group: group, Ack: &CycleAck{TxnID: last.TxnID}}
+	p.r.streamCycle(DefaultTenant, cycle, CycleCommitted)
 }
 
 func TestST46_ANamedGroupMayBeARunnersUntilItAcksOutsideACycle(t *testing.T) {

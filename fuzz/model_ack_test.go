@@ -83,8 +83,9 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 // apply applies the outcome of a call to the model.
 func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 	for i, result := range s.results {
-		completes := c.items[i].Signal == broker.Completed && result.Success && !result.Noop
-		c.g.hasAcked = c.g.hasAcked || c.own[i] && completes
+		if c.own[i] && c.items[i].Signal == broker.Completed && result.Success && !result.Noop {
+			c.g.hasAcked = true
+		}
 	}
 	for _, f := range s.filings {
 		m.file(c.groupPartition, f)

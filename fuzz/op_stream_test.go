@@ -24,7 +24,8 @@ type mStream struct {
 type registerOp struct{ Hash string }
 
 func (o registerOp) run(h *harness) error {
-	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, broker.StreamRegistration{Name: "query", Source: streamSource, ConfigHash: o.Hash, Reset: true})
+	req := broker.StreamRegistration{Name: "query", Source: streamSource, ConfigHash: o.Hash, Reset: true}
+	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, req)
 	if err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
@@ -45,8 +46,15 @@ func (o registerOp) run(h *harness) error {
 // movesTimes reports whether a pop gets the times of a runner (ST46).
 func (m *model) movesTimes(c *popCall, g *mGroup) bool {
 	isCandidate := m.stream != nil && g.q.name == streamSource && g.name != broker.QueueMode
-	mayBeRunner := g.hasCycled || isCandidate && (m.stream.isNew || !g.hasAcked)
-	return mayBeRunner && !c.AutoAck
+	switch {
+	case c.AutoAck:
+		return false
+	case g.hasCycled:
+		return true
+	case !isCandidate:
+		return false
+	}
+	return m.stream.isNew || !g.hasAcked
 }
 
 // forgetRunners drops what only the memory of a broker holds.
@@ -88,9 +96,11 @@ func (cl claim) withStoredTimes(clock broker.Clock) ([]broker.Delivered, error) 
 		hasMovedFar := max(shown-stored.createdAt, stored.createdAt-shown) > limit
 		idFalls := i > 0 && msgs[i].ID.String() < msgs[i-1].ID.String()
 		txnFalls := i > 0 && string(msgs[i].TxnID) < string(msgs[i-1].TxnID)
-		sortsEarlier := shown < before || txnFalls && shown == before || idFalls && shown/millisecond == before/millisecond
-		if hasMovedFar || sortsEarlier {
-			return nil, fmt.Errorf("a runner gets offset %d at %d after %d, and it was stored at %d", cl.offs[i], shown, before, stored.createdAt)
+		swapsInGo := txnFalls && shown == before
+		swapsInJavaScript := idFalls && shown/millisecond == before/millisecond
+		if hasMovedFar || shown < before || swapsInGo || swapsInJavaScript {
+			return nil, fmt.Errorf("a runner gets offset %d at %d after %d, and it was stored at %d",
+				cl.offs[i], shown, before, stored.createdAt)
 		}
 		before, msgs[i].Time = shown, stored.time
 	}

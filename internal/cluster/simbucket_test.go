@@ -188,10 +188,12 @@ func (p *simProcess) noteCall(op faultystore.Op, key string, flipped bool) {
 	if op != faultystore.GetRange || !slices.Contains([]string{"log", "base", "OWNER"}, folder) {
 		return
 	}
-	// A finding about a manifest does not name it, and follows its read at once. One about the OWNER follows a further read.
+	// A finding about a manifest does not name it, and follows its read at once.
+	// One about the OWNER follows a further read.
 	isSuperseded := func(old string) bool {
 		bothManifests := folder == "base" && simFolder(old) == "base"
-		return old == key && folder != "OWNER" || bothManifests
+		isReadAgain := old == key && folder != "OWNER"
+		return isReadAgain || bothManifests
 	}
 	seen.round.misreadTwice = slices.DeleteFunc(seen.round.misreadTwice, isSuperseded)
 	if flipped && seen.misread == key {

@@ -274,7 +274,12 @@ func (s *sim) runDays() {
 		s.heal()
 		clients.stop()
 		s.awaitQuiet()
-		countsAsFull := func(m *simMember) bool { return m.process != nil && (m.process.foundDiskFull || m.process.core.room.full) }
+		countsAsFull := func(m *simMember) bool {
+			if m.process == nil {
+				return false
+			}
+			return m.process.foundDiskFull || m.process.core.room.full
+		}
 		for slices.ContainsFunc(s.members, countsAsFull) {
 			s.runFor(2 * time.Second) // until its next check, of which the others must hear
 		}

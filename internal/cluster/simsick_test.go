@@ -431,7 +431,8 @@ func TestScriptedLearnerThatNeedsAnotherSnapshotIsNotPromotedCL21(t *testing.T) 
 		last := c.applied
 		s.checkNoError(c.disk.log.Compact(last, c.members.encode()), "dropping the log")
 		_, err := c.changes.pursue(c.term, promote([]uint64{learner.id}, false))
-		s.require(err != nil && strings.Contains(err.Error(), "has not caught up"), "CL21: the promotion has met with: %v", err)
+		isBehind := err != nil && strings.Contains(err.Error(), "has not caught up")
+		s.require(isBehind, "CL21: the promotion has met with: %v", err)
 		s.network.intercept = nil
 		followers[0].start()
 	})

@@ -102,17 +102,13 @@ func TestS9_ClusterCountersSurviveARestart(t *testing.T) {
 		}
 		return ""
 	}
-	if got := value("queen_cluster_push_messages_total"); got != "3" {
-		t.Errorf("pushed %s, want 3", got)
+	counted := func() bool { // a follower counts what it has applied
+		return value("queen_cluster_push_messages_total") == "3" && value("queen_cluster_dlq_total") == "1"
 	}
-	if got := value("queen_cluster_dlq_total"); got != "1" {
-		t.Errorf("dead letters %s, want 1", got)
-	}
+	e.eventually("3 pushes and a dead letter are counted", counted)
 	b.Stop()
 	e = b.Restart(t)
-	if got := value("queen_cluster_push_messages_total"); got != "3" {
-		t.Errorf("after the restart %s", got)
-	}
+	e.eventually("they are counted after the restart", counted)
 	if got := value("queen_process_push_messages_total"); got != "0" {
 		t.Errorf("since start %s", got)
 	}

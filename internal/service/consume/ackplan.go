@@ -348,8 +348,9 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 	}
 	for i, e := range entries {
 		r, at := &out.results[i], s.items[i].at
-		completes := e.item.Signal == Completed && r.Success && !r.Noop
-		target.byHolder = target.byHolder || e.ownsLease && completes
+		if e.ownsLease && e.item.Signal == Completed && r.Success && !r.Noop {
+			target.byHolder = true
+		}
 		switch {
 		case r.Dropped:
 			a.keepDropped(target, at, e.item)

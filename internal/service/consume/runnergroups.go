@@ -46,6 +46,11 @@ func (s *Sources) mayBeRunner(g *state.Group) bool {
 	if strings.HasPrefix(g.Name, runnerPrefix) || seen.HasCycled {
 		return true
 	}
-	isSource := func(hasNewRunner bool) bool { return s.queries[Source{g.Queue.Tenant, g.Queue.Name, hasNewRunner}] > 0 }
-	return g.Name != state.QueueMode && (isSource(true) || !seen.HasAcked && isSource(false))
+	if g.Name == state.QueueMode || len(s.queries) == 0 {
+		return false
+	}
+	source := Source{Tenant: g.Queue.Tenant, Queue: g.Queue.Name}
+	isUnproven := !seen.HasAcked && s.queries[source] > 0
+	source.HasNewRunner = true
+	return isUnproven || s.queries[source] > 0
 }
