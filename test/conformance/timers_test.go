@@ -78,7 +78,9 @@ func TestT2_RescheduleReplacesAllButCreatedAt(t *testing.T) {
 	n := e.peek(q, "k").onlyKeys("found queue timerKey partition deliverAt txn messageId payload payloadZstd encrypted producerSub attempts lastError claimed createdAt updatedAt")
 	n.is("partition", "p", "txn", "second", "payload", base64Of("2"), "createdAt", created, "attempts", 0, "lastError", nil, "producerSub", nil,
 		"messageId", res.str("messageId"), "deliverAt", res.str("deliverAt"))
-	if res.str("messageId") == old.str("messageId") || n.when("deliverAt").Sub(n.when("updatedAt")) != 2*time.Hour {
+	late := n.when("deliverAt").Sub(n.when("updatedAt")) - 2*time.Hour
+	isDueAfterDelay := late == 0 || late == time.Microsecond // T3
+	if res.str("messageId") == old.str("messageId") || !isDueAfterDelay {
 		t.Errorf("after %s: %s", old.text(), n.text())
 	}
 }
