@@ -215,7 +215,7 @@ func TestST46_ANamedGroupMayBeARunnersUntilItAcksOutsideACycle(t *testing.T) {
 
 	at := r.registerStream(DefaultTenant, "query", "h")
 	assert.Assert(t, !r.popAs("", 2).rises())
-	for range 2 { // a restart forgets what the acks have shown
+	for range 2 { // a restart forgets which groups have acked outside a cycle
 		for _, group := range []string{"old", "new"} { // the old runner's ack says nothing about the new one
 			p := r.popAs(group, 2)
 			assert.Assert(t, p.rises(), group)
@@ -237,8 +237,8 @@ func TestST46_AnOperatorsAckOrAReleaseShowsNoOtherConsumer(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.push("d", "c", "b", "a")
-	r.registerStream(DefaultTenant, "query", "h")
-	r.reopen()
+	at := r.registerStream(DefaultTenant, "query", "h")
+	r.popAs("old", 1).ackInCycle(at, "old") // until an ack, every group counts as a runner's
 	r.popAs("own", 3).ack("d=retry")
 	assert.Assert(t, r.popAs("own", 3).want("d c b").rises())
 	assert.Assert(t, r.leaseless("own", "b=completed")[0].Success)
@@ -260,6 +260,23 @@ func TestST46_ARunnerMayTakeOverTheGroupOfAnotherConsumer(t *testing.T) {
 	p.ackInCycle(at, "taken")
 	assert.Assert(t, r.popAs("taken", 2).want("b a").rises())
 	assert.Assert(t, !r.popAs("plain", 2).want("d c").rises())
+}
+
+func TestST46_ATakeoverOfAGroupSurvivesRestarts(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("h", "g", "f", "e", "d", "c", "b", "a")
+	at := r.registerStream(DefaultTenant, "query", "h")
+	for range 2 { // before and after the runner's first ack
+		r.reopen()
+		r.popAs("taken", 2).ackLast() // the other consumer still runs
+		p := r.popAs("taken", 2)
+		assert.Assert(t, p.rises())
+		p.ackInCycle(at, "taken")
+	}
+	r.reopen()
+	r.popAs("plain", 2).ackLast()
+	assert.Assert(t, !r.popAs("plain", 2).want("f e").rises())
 }
 
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {

@@ -17,7 +17,8 @@ type mStream struct {
 	hash  string
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
-	isNew bool   // it has been registered since its last ack, and since the broker started
+	group string // of its last ack
+	isNew bool   // it has been registered since then
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -59,12 +60,10 @@ func (m *model) movesTimes(c *popCall, g *mGroup) bool {
 
 // forgetRunners drops what only the memory of a broker holds.
 func (m *model) forgetRunners() {
-	if m.stream != nil {
-		m.stream.isNew = false
-	}
 	for _, q := range m.queues {
 		for _, g := range q.groups {
-			g.hasAcked, g.hasCycled = false, false
+			g.hasAcked = false
+			g.hasCycled = m.stream != nil && q.name == streamSource && g.name == m.stream.group
 		}
 	}
 }
@@ -152,7 +151,8 @@ func (o cycleOp) run(h *harness) error {
 		r.forgetSpan()
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
-		l.g.hasCycled, m.stream.isNew = true, false
+		l.g.hasCycled = true
+		m.stream.group, m.stream.isNew = l.g.name, false
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

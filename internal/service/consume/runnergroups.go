@@ -39,6 +39,13 @@ func (s *Sources) Set(query queend.ID, source Source) {
 	s.byQuery[query] = source
 }
 
+// RecallCycle notes that a cycle has acked in a group before the broker started. The caller holds the lock.
+func (svc *Service) RecallCycle(tenant queend.ID, queue, group string) {
+	if q := svc.State.Queue(tenant, queue); q != nil && q.Groups[group] != nil {
+		delivery.Of(q.Groups[group]).HasCycled = true
+	}
+}
+
 // mayBeRunner reports whether a group may be that of a stream runner. Only its acks tell, because a registration names
 // no group: a runner acks in cycles alone (ST46).
 func (s *Sources) mayBeRunner(g *state.Group) bool {

@@ -113,7 +113,7 @@ type rowPlan struct {
 	bytes     int64       // the size of the keys and values that are written
 
 	// What the last call of Plan has found.
-	query             *Query
+	query             *storedQuery
 	flush             flush
 	deletesMissingRow bool
 }
@@ -147,6 +147,9 @@ func (p *rowPlan) Plan(rec *state.Record) (err error) {
 	w := p.svc.rows.NewWriter(rec)
 	w.Reserve(len(p.Ops), p.bytes)
 	p.write(w)
+	if err := p.storeGroup(w); err != nil {
+		return err
+	}
 	err = w.Check()
 	if full, ok := errors.AsType[*engine.Rejection](err); ok {
 		err = &engine.Rollback{Text: full.Detail}
@@ -183,14 +186,14 @@ func isWindow(key string) bool { return strings.Contains(key, "\x1f") }
 func (p *rowPlan) Yields(leased bool) bool {
 	mayBeStale := false
 	if p.flush.changed != 0 || p.deletesMissingRow {
-		mayBeStale = !p.svc.reads.admit(p.query, p.partition, p.flush, p.svc.Now()) && p.flush.changed != 0
+		mayBeStale = !p.svc.reads.admit(&p.query.Query, p.partition, p.flush, p.svc.Now()) && p.flush.changed != 0
 	}
 	return mayBeStale || p.flush.pushes && (leased || p.deletesMissingRow)
 }
 
 // Acked notes that a runner has shown its group, and forgets the state read that the main loop made for this cycle.
 func (p *rowPlan) Acked(lease *state.Inflight) {
-	p.svc.consumer.Sources.Set(p.query.ID, consume.Source{Tenant: p.tenant, Queue: p.query.Source})
+	p.svc.announceSource(p.tenant, p.query)
 	if lease != nil {
 		s := source{p.query.ID, p.partition}
 		p.svc.reads.put(s, p.svc.reads.get(s).withoutMainLoop(lease.Claimed))

@@ -11,7 +11,6 @@ import (
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
-	"queend/internal/service/consume"
 	"queend/internal/service/kv"
 )
 
@@ -33,18 +32,31 @@ type Query struct {
 	Generation int64 `json:"generation"`
 }
 
+// storedQuery is a Query with what the broker knows of its runners (ST46).
+type storedQuery struct {
+	Query
+	Group        string `json:"group,omitempty"`        // of its last ack
+	HasNewRunner bool   `json:"hasNewRunner,omitempty"` // it has been registered since then
+}
+
+// asRow returns the key and the value under which the query is stored.
+func (q *storedQuery) asRow(tenant queend.ID) (state.Key, kv.Sealed, error) {
+	value, err := json.Marshal(q)
+	return state.Key{Tenant: tenant, Space: querySpace, Name: q.ID.String()}, kv.Sealed{Value: string(value)}, err
+}
+
 func (q *Query) allowedBy(scope queend.Scope) bool {
 	return scope.Allows(q.Source) && (q.Sink == "" || scope.Allows(q.Sink))
 }
 
 // findQuery returns the query with an id, or nil if there is none.
-func findQuery(rows state.View[state.Row], tenant queend.ID, id string) (*Query, error) {
+func findQuery(rows state.View[state.Row], tenant queend.ID, id string) (*storedQuery, error) {
 	parsed, malformed := queend.ParseID(id)
 	row, found := rows.Get(state.Key{Tenant: tenant, Space: querySpace, Name: parsed.String()})
 	if malformed != nil || !found {
 		return nil, nil //nolint:nilerr // a malformed id names no query
 	}
-	q := &Query{ID: parsed}
+	q := &storedQuery{Query: Query{ID: parsed}}
 	if err := json.Unmarshal([]byte(row.Value), q); err != nil {
 		return nil, fmt.Errorf("query %v: %w", parsed, err)
 	}
@@ -52,7 +64,7 @@ func findQuery(rows state.View[state.Row], tenant queend.ID, id string) (*Query,
 }
 
 // useQuery is findQuery for a caller, who gets ErrScope if the query is outside its scope.
-func useQuery(scope queend.Scope, rows state.View[state.Row], tenant queend.ID, id string) (*Query, error) {
+func useQuery(scope queend.Scope, rows state.View[state.Row], tenant queend.ID, id string) (*storedQuery, error) {
 	q, err := findQuery(rows, tenant, id)
 	if q != nil && !q.allowedBy(scope) {
 		return nil, ErrScope
@@ -110,7 +122,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	case err != nil:
 		return out, err
 	case q == nil:
-		q = &Query{ID: svc.MintID(w.Now()), Name: req.Name, Created: w.Now(), Generation: w.Now()}
+		q = &storedQuery{Query: Query{ID: svc.MintID(w.Now()), Name: req.Name, Created: w.Now(), Generation: w.Now()}}
 		w.Set(nameKey, kv.Sealed{Value: `"` + q.ID.String() + `"`}, state.Never)
 		out.Fresh = true
 	case q.ConfigHash == req.ConfigHash:
@@ -121,11 +133,12 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		q.Generation, out.Reset = w.Now(), true
 	}
 	out.ID, q.Source, q.Sink, q.ConfigHash, q.Updated = q.ID, req.Source, req.Sink, req.ConfigHash, w.Now()
-	value, err := json.Marshal(q)
+	q.HasNewRunner = true
+	key, value, err := q.asRow(tenant)
 	if err != nil {
 		return out, err
 	}
-	w.Set(state.Key{Tenant: tenant, Space: querySpace, Name: q.ID.String()}, kv.Sealed{Value: string(value)}, state.Never)
+	w.Set(key, value, state.Never)
 	if out.Fresh {
 		err = cmp.Or(w.Check(), svc.DiskRefusal())
 	} else { // a full store must not refuse the reset that would make room
@@ -133,7 +146,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 	}
 	if err == nil {
 		svc.Commit(rec)
-		svc.consumer.Sources.Set(q.ID, consume.Source{Tenant: tenant, Queue: q.Source, HasNewRunner: true})
+		svc.announceSource(tenant, q)
 	}
 	return out, err
 }
@@ -162,7 +175,7 @@ func (svc *Service) Queries(ctx context.Context, tenant queend.ID, after string,
 			return page, true, nil
 		case q != nil:
 			all := generationKey(tenant, q.Generation)
-			page = append(page, Listed{*q, rows.Count(all) - rows.Count(markerKey(all))})
+			page = append(page, Listed{q.Query, rows.Count(all) - rows.Count(markerKey(all))})
 		}
 	}
 	return page, false, nil
