@@ -279,6 +279,18 @@ func TestST46_ATakeoverOfAGroupSurvivesRestarts(t *testing.T) {
 	assert.Assert(t, !r.popAs("plain", 2).want("f e").rises())
 }
 
+func TestST46_ARestartKeepsTheGroupOfAnAckOutsideTheSource(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("d", "c", "b", "a")
+	elsewhere := StreamRegistration{Name: "query", Source: "other", ConfigHash: "h"}
+	registered, err := r.b.RegisterStream(r.Context(), DefaultTenant, elsewhere)
+	r.must(err)
+	r.popAs("own", 2).ackInCycle(StreamAddress{Query: registered.ID.String()}, "own")
+	r.reopen()
+	assert.Assert(t, r.popAs("own", 2).want("b a").rises())
+}
+
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)

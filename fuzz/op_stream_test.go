@@ -17,8 +17,8 @@ type mStream struct {
 	hash  string
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
-	group string // of its last ack
-	isNew bool   // it has been registered since then
+
+	ackQueue, ackGroup string // of its last ack; empty if it has been registered since
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -40,7 +40,7 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh || got.Reset {
 		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
-	h.m.stream.isNew = true
+	h.m.stream.ackQueue, h.m.stream.ackGroup = "", ""
 	return nil
 }
 
@@ -55,7 +55,7 @@ func (m *model) movesTimes(c *popCall, g *mGroup) bool {
 	case !isCandidate:
 		return false
 	}
-	return m.stream.isNew || !g.hasAcked
+	return m.stream.ackGroup == "" || !g.hasAcked
 }
 
 // forgetRunners drops what only the memory of a broker holds.
@@ -63,7 +63,7 @@ func (m *model) forgetRunners() {
 	for _, q := range m.queues {
 		for _, g := range q.groups {
 			g.hasAcked = false
-			g.hasCycled = m.stream != nil && q.name == streamSource && g.name == m.stream.group
+			g.hasCycled = m.stream != nil && q.name == m.stream.ackQueue && g.name == m.stream.ackGroup
 		}
 	}
 }
@@ -152,7 +152,7 @@ func (o cycleOp) run(h *harness) error {
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
 		l.g.hasCycled = true
-		m.stream.group, m.stream.isNew = l.g.name, false
+		m.stream.ackQueue, m.stream.ackGroup = p.q.name, l.g.name
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

@@ -35,6 +35,8 @@ type CycleRows interface {
 	// Yields reports whether a cycle without an ack must be skipped (ST57). leased means that a worker
 	// is processing the source partition. It is called at most once.
 	Yields(leased bool) bool
+	// PlanAck is called after Plan, once the cycle's ack in a group of a queue has been found valid.
+	PlanAck(rec *state.Record, queue, group string) error
 	// Acked is called when a cycle with an ack has committed. lease is the one that was live, or nil.
 	Acked(lease *state.Inflight)
 }
@@ -168,11 +170,14 @@ func (x *cyclePlan) plan() (CycleStatus, error) {
 	if repeated, err := x.planAck(); err != nil || repeated || !a.ready {
 		return CycleRepeated, err
 	}
-	err = x.commit(pushes)
-	if err != nil {
+	group := state.OrQueueMode(x.Group)
+	if err := x.Rows.PlanAck(a.rec, x.source.Queue.Name, group); err != nil {
 		return 0, err
 	}
-	if g := x.source.Queue.Groups[state.OrQueueMode(x.Group)]; g != nil {
+	if err := x.commit(pushes); err != nil {
+		return 0, err
+	}
+	if g := x.source.Queue.Groups[group]; g != nil {
 		delivery.Of(g).HasCycled = true
 	}
 	x.Rows.Acked(lease)

@@ -147,9 +147,6 @@ func (p *rowPlan) Plan(rec *state.Record) (err error) {
 	w := p.svc.rows.NewWriter(rec)
 	w.Reserve(len(p.Ops), p.bytes)
 	p.write(w)
-	if err := p.storeGroup(w); err != nil {
-		return err
-	}
 	err = w.Check()
 	if full, ok := errors.AsType[*engine.Rejection](err); ok {
 		err = &engine.Rollback{Text: full.Detail}

@@ -35,8 +35,13 @@ type Query struct {
 // storedQuery is a Query with what the broker knows of its runners (ST46).
 type storedQuery struct {
 	Query
-	Group        string `json:"group,omitempty"`        // of its last ack
-	HasNewRunner bool   `json:"hasNewRunner,omitempty"` // it has been registered since then
+	LastAck queueGroup `json:"lastAck,omitzero"` // zero if it has been registered since
+}
+
+// queueGroup names a group of a queue.
+type queueGroup struct {
+	Queue string `json:"queue"`
+	Group string `json:"group"`
 }
 
 // asRow returns the key and the value under which the query is stored.
@@ -133,7 +138,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		q.Generation, out.Reset = w.Now(), true
 	}
 	out.ID, q.Source, q.Sink, q.ConfigHash, q.Updated = q.ID, req.Source, req.Sink, req.ConfigHash, w.Now()
-	q.HasNewRunner = true
+	q.LastAck = queueGroup{} // the runner that registers may have another group
 	key, value, err := q.asRow(tenant)
 	if err != nil {
 		return out, err

@@ -4,28 +4,26 @@ import (
 	"queend"
 	"queend/internal/core/state"
 	"queend/internal/service/consume"
-	"queend/internal/service/kv"
 )
 
 // The consumer must know which groups may be those of runners (ST46). The callers in this file hold the lock.
 
-// storeGroup stores the group of a cycle's ack with the query, unless that would change nothing.
-func (p *rowPlan) storeGroup(w *kv.Writer) error {
-	group := state.OrQueueMode(p.Group)
-	isStored := p.query.Group == group && !p.query.HasNewRunner
-	if p.Ack == nil || isStored {
+// PlanAck stores the group of a cycle's ack with the query, unless it has that one already.
+func (p *rowPlan) PlanAck(rec *state.Record, queue, group string) error {
+	ack := queueGroup{queue, group}
+	if p.query.LastAck == ack {
 		return nil
 	}
-	p.query.Group, p.query.HasNewRunner = group, false
+	p.query.LastAck = ack
 	key, value, err := p.query.asRow(p.tenant)
 	if err == nil {
-		w.Extend(key, value, state.Never)
+		p.svc.rows.NewWriter(rec).Extend(key, value, state.Never)
 	}
 	return err
 }
 
 func (svc *Service) announceSource(tenant queend.ID, q *storedQuery) {
-	svc.consumer.Sources.Set(q.ID, consume.Source{Tenant: tenant, Queue: q.Source, HasNewRunner: q.HasNewRunner})
+	svc.consumer.Sources.Set(q.ID, consume.Source{Tenant: tenant, Queue: q.Source, HasNewRunner: q.LastAck.Group == ""})
 }
 
 // announceSources tells the consumer the source and the group of every stored query.
@@ -35,7 +33,7 @@ func (svc *Service) announceSources() {
 			// A query that cannot be decoded has no runner, because each of its cycles fails with that error.
 			if q, err := findQuery(svc.State.Rows.View, tenant, row.Name); err == nil && q != nil {
 				svc.announceSource(tenant, q)
-				svc.consumer.RecallCycle(tenant, q.Source, q.Group)
+				svc.consumer.RecallCycle(tenant, q.LastAck.Queue, q.LastAck.Group)
 			}
 		}
 	}
