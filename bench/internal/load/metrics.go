@@ -67,7 +67,7 @@ func Median(values []float64) float64 {
 	return (sorted[mid-1] + sorted[mid]) / 2
 }
 
-// latencies is a histogram of durations from 1 us to 2 minutes, with three significant digits.
+// latencies is a histogram of durations from 1 us to 10 minutes, with three significant digits.
 // It is safe for concurrent use.
 type latencies struct {
 	mu    sync.Mutex
@@ -77,7 +77,7 @@ type latencies struct {
 }
 
 func NewLatencies() *latencies {
-	return &latencies{hist: hdrhistogram.New(1, (2 * time.Minute).Microseconds(), 3)}
+	return &latencies{hist: hdrhistogram.New(1, (10 * time.Minute).Microseconds(), 3)}
 }
 
 // Add records n occurrences of d.

@@ -140,6 +140,9 @@ func countPartitions(ctx context.Context, b *load.Fixture) (float64, error) {
 	defer c.Close()
 	var overview struct{ Partitions float64 }
 	err := c.Ask(ctx, "GET", "/api/v1/resources/overview", nil, 200, &overview)
+	if err == nil && overview.Partitions == 0 {
+		err = errors.New("the overview counts no partitions")
+	}
 	return overview.Partitions, err
 }
 
