@@ -155,13 +155,19 @@ var errVersion = errors.New("checkpoint format is newer than this program")
 // Read passes every entry of a file to visit, which may be nil. After an error the caller must
 // discard those entries. Corruption wraps datadir.ErrDamaged.
 func Read(path string, visit func(entry []byte) error) (Info, error) {
+	if visit == nil {
+		return readFrames(path, func(f frame) ([]byte, error) { return f.entries, f.visitEntries(nil) })
+	}
 	// Another goroutine decompresses the next frame meanwhile, which shortens the start of a large broker.
 	frames := make(chan frame, 1)
 	var info Info
 	var readErr, visitErr error
 	go func() {
 		defer close(frames)
-		info, readErr = readFrames(path, frames)
+		info, readErr = readFrames(path, func(f frame) ([]byte, error) {
+			frames <- f
+			return nil, nil // the visitor may keep the entries
+		})
 	}()
 	for f := range frames {
 		if visitErr == nil {
@@ -174,8 +180,11 @@ func Read(path string, visit func(entry []byte) error) (Info, error) {
 	return info, nil
 }
 
-// readFrames checks the checksums of a file. Unless to is nil, it also decompresses the frames and sends them there.
-func readFrames(path string, to chan<- frame) (Info, error) {
+// A frameSink receives a decompressed frame. It returns the buffer for the next one, or nil for a new buffer.
+type frameSink func(frame) (spare []byte, err error)
+
+// readFrames checks the checksums of a file. Unless sink is nil, it also decompresses the frames and passes them to it.
+func readFrames(path string, sink frameSink) (Info, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return Info{}, err
@@ -185,7 +194,7 @@ func readFrames(path string, to chan<- frame) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	r := &reader{in: bufio.NewReaderSize(f, int(min(st.Size(), 1<<20))), position: position{path: path}, frames: to}
+	r := &reader{in: bufio.NewReaderSize(f, int(min(st.Size(), 1<<20))), position: position{path: path}, sink: sink}
 	info, err := r.read()
 	if err != nil {
 		return Info{}, err
@@ -209,9 +218,10 @@ func ReadHeader(path string) (Header, error) {
 type reader struct {
 	position
 	in     io.Reader
-	frames chan<- frame
+	sink   frameSink
 	zstd   *zstd.Decoder
 	stored []byte // reused between frames
+	spare  []byte // the buffer that sink has returned
 }
 
 // frame holds the entries that end at a position.
@@ -301,16 +311,16 @@ func (r *reader) frame(serial uint64, number uint32, lengths []byte, stored, raw
 	if frameSum(serial, number, lengths, data) != binary.LittleEndian.Uint32(sum[:]) {
 		return r.damage("frame %d does not match its checksum", number)
 	}
-	if r.frames == nil {
+	if r.sink == nil {
 		return nil
 	}
-	const slack = 16                                                   // lets the decoder copy whole words
-	entries, err := r.zstd.DecodeAll(data, make([]byte, 0, raw+slack)) // the visitor may keep the entries
+	const slack = 16 // lets the decoder copy whole words
+	entries, err := r.zstd.DecodeAll(data, slices.Grow(r.spare[:0], int(raw)+slack))
 	if err != nil || len(entries) != int(raw) {
 		return r.damage("frame %d does not decode", number)
 	}
-	r.frames <- frame{r.position, entries}
-	return nil
+	r.spare, err = r.sink(frame{r.position, entries})
+	return err
 }
 
 // take reads n bytes in steps, so that a damaged length allocates little more
