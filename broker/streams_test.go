@@ -10,6 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/core/state"
 	"queend/internal/service/produce"
 )
 
@@ -289,6 +290,34 @@ func TestST46_ARestartKeepsTheGroupOfAnAckOutsideTheSource(t *testing.T) {
 	r.popAs("own", 2).ackInCycle(StreamAddress{Query: registered.ID.String()}, "own")
 	r.reopen()
 	assert.Assert(t, r.popAs("own", 2).want("b a").rises())
+}
+
+func TestST46_ARegistrationKeepsTheGroupOfTheLastAck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("d", "c", "b", "a")
+	at := r.registerStream(DefaultTenant, "query", "h")
+	r.popAs("", 2).ackInCycle(at, QueueMode)
+	r.registerStream(DefaultTenant, "query", "h") // a second instance of the runner starts
+	r.reopen()
+	assert.Assert(t, r.popAs("", 2).want("b a").rises())
+}
+
+func TestST46_AQueryIsStoredAgainOnlyWhenTheGroupOfItsAckChanges(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("b", "a")
+	at := r.registerStream(DefaultTenant, "query", "h")
+	storedAfterAck := func(group string) (row state.Row) {
+		r.popAs(group, 1).ackInCycle(at, group)
+		key := state.Key{Tenant: DefaultTenant, Space: "\x00queries", Name: at.Query}
+		r.b.engine.Locked(func() { row, _ = r.b.engine.State.Rows.Get(key) })
+		return row
+	}
+	first := storedAfterAck("own")
+	assert.Assert(t, strings.HasSuffix(first.Value, `"lastAck":{"queue":"q","group":"own"},"hasAcked":true}`), first.Value)
+	assert.Equal(t, storedAfterAck("own").Version, first.Version)
+	assert.Assert(t, storedAfterAck("other").Version > first.Version)
 }
 
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {

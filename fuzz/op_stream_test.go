@@ -18,7 +18,8 @@ type mStream struct {
 	state map[queend.ID]map[string]string
 	since uint64 // how often a broker had been opened when the query was first registered
 
-	ackQueue, ackGroup string // of its last ack; empty if it has been registered since
+	ackQueue, ackGroup string // of its last ack
+	hasAcked           bool   // since its last registration
 }
 
 // registerOp registers the query. Another hash discards its state.
@@ -40,7 +41,7 @@ func (o registerOp) run(h *harness) error {
 	if got.Fresh || got.Reset {
 		h.m.stream.hash, h.m.stream.state = o.Hash, map[queend.ID]map[string]string{}
 	}
-	h.m.stream.ackQueue, h.m.stream.ackGroup = "", ""
+	h.m.stream.hasAcked = false
 	return nil
 }
 
@@ -55,7 +56,7 @@ func (m *model) movesTimes(c *popCall, g *mGroup) bool {
 	case !isCandidate:
 		return false
 	}
-	return m.stream.ackGroup == "" || !g.hasAcked
+	return !m.stream.hasAcked || !g.hasAcked
 }
 
 // forgetRunners drops what only the memory of a broker holds.
@@ -152,7 +153,7 @@ func (o cycleOp) run(h *harness) error {
 		l.complete(&settled{cursor: r}, m.clock())
 		l.g.set(p, r, m.clock())
 		l.g.hasCycled = true
-		m.stream.ackQueue, m.stream.ackGroup = p.q.name, l.g.name
+		m.stream.ackQueue, m.stream.ackGroup, m.stream.hasAcked = p.q.name, l.g.name, true
 	}
 	for i, pushed := range m.push(o.Pushes, nil) {
 		if err := pushed.matches(m, &got.Pushes[i].PushResult, o.Pushes[i].Queue); err != nil {

@@ -16,7 +16,7 @@ import (
 // fullEntry returns an entry that fills a frame with one byte value, without its length.
 func fullEntry(value int) []byte { return bytes.Repeat([]byte{byte(value)}, FrameBytes) }
 
-// writeFile writes a checkpoint of frames frames, each with a full entry, and then one of the bytes in last, if any.
+// writeFile writes a checkpoint of frames with a full entry each, and then a frame that holds last, unless that is nil.
 func writeFile(t *testing.T, frames int, last []byte) string {
 	t.Helper()
 	f, err := os.Create(filepath.Join(t.TempDir(), "1.base"))

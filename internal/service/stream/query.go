@@ -35,7 +35,8 @@ type Query struct {
 // storedQuery is a Query with what the broker knows of its runners (ST46).
 type storedQuery struct {
 	Query
-	LastAck queueGroup `json:"lastAck,omitzero"` // zero if it has been registered since
+	LastAck  queueGroup `json:"lastAck,omitzero"`
+	HasAcked bool       `json:"hasAcked,omitzero"` // since its last registration
 }
 
 // queueGroup names a group of a queue.
@@ -138,7 +139,7 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		q.Generation, out.Reset = w.Now(), true
 	}
 	out.ID, q.Source, q.Sink, q.ConfigHash, q.Updated = q.ID, req.Source, req.Sink, req.ConfigHash, w.Now()
-	q.LastAck = queueGroup{} // the runner that registers may have another group
+	q.HasAcked = false // the runner that registers may have another group
 	key, value, err := q.asRow(tenant)
 	if err != nil {
 		return out, err

@@ -11,10 +11,10 @@ import (
 // PlanAck stores the group of a cycle's ack with the query, unless it has that one already.
 func (p *rowPlan) PlanAck(rec *state.Record, queue, group string) error {
 	ack := queueGroup{queue, group}
-	if p.query.LastAck == ack {
+	if p.query.HasAcked && p.query.LastAck == ack {
 		return nil
 	}
-	p.query.LastAck = ack
+	p.query.LastAck, p.query.HasAcked = ack, true
 	key, value, err := p.query.asRow(p.tenant)
 	if err == nil {
 		p.svc.rows.NewWriter(rec).Extend(key, value, state.Never)
@@ -23,7 +23,7 @@ func (p *rowPlan) PlanAck(rec *state.Record, queue, group string) error {
 }
 
 func (svc *Service) announceSource(tenant queend.ID, q *storedQuery) {
-	svc.consumer.Sources.Set(q.ID, consume.Source{Tenant: tenant, Queue: q.Source, HasNewRunner: q.LastAck.Group == ""})
+	svc.consumer.Sources.Set(q.ID, consume.Source{Tenant: tenant, Queue: q.Source, HasNewRunner: !q.HasAcked})
 }
 
 // announceSources tells the consumer the source and the group of every stored query.
