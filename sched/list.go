@@ -80,8 +80,15 @@ func (h *soonest) push(e entry) {
 	h.entries[i] = e
 }
 
-// soonestKeep is the capacity, in entries, that an emptied heap may keep.
+// soonestKeep is the capacity, in entries, that an emptied heap may always keep.
 const soonestKeep = 4096
+
+// trim frees an empty heap, unless the entries that wait in the wheel could fill it again.
+func (h *soonest) trim(waiting int) {
+	if len(h.entries) == 0 && cap(h.entries) > max(soonestKeep, waiting) {
+		h.entries = nil
+	}
+}
 
 func (h *soonest) pop() entry {
 	top := h.entries[0]
@@ -89,9 +96,6 @@ func (h *soonest) pop() entry {
 	last := h.entries[end]
 	h.entries = h.entries[:end]
 	if end == 0 {
-		if cap(h.entries) > soonestKeep {
-			h.entries = nil
-		}
 		return top
 	}
 	i := 0

@@ -80,6 +80,7 @@ func (w *Wheel) Due(now int64, fire func(due int64, k Key)) {
 		}
 		w.enter(level, slot, start, fire)
 	}
+	w.soon.trim(w.count)
 	// No occupied slot starts at or before now's tick, so this changes no entry's level.
 	w.at = max(w.at, uint64(now)>>tickBits)
 }

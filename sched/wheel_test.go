@@ -202,6 +202,27 @@ func TestAnEntryCostsAtMost26Bytes(t *testing.T) {
 	}
 }
 
+// Garbage from every burst would keep an idle broker from returning memory until its last timer has fired.
+func TestBurstsShareOneHeapWhichIsFreedAfterTheLast(t *testing.T) {
+	const bursts, size = 50, 10_000
+	w := New(0)
+	for i := range int64(bursts * size) {
+		w.Add((1+i/size)*second, Key{})
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for i := range int64(bursts) {
+		w.Due((1+i)*second, func(int64, Key) {})
+	}
+	runtime.ReadMemStats(&after)
+	if per := float64(after.TotalAlloc-before.TotalAlloc) / (bursts * size); per > 12 {
+		t.Errorf("firing allocates %.1f bytes per entry", per)
+	}
+	if w.Len() > 0 || cap(w.soon.entries) > soonestKeep {
+		t.Errorf("%d entries are left, and room for %d", w.Len(), cap(w.soon.entries))
+	}
+}
+
 func heap() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
