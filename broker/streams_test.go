@@ -303,7 +303,19 @@ func TestST46_ARegistrationKeepsTheGroupOfTheLastAck(t *testing.T) {
 	assert.Assert(t, r.popAs("", 2).want("b a").rises())
 }
 
-func TestST46_AQueryIsStoredAgainOnlyWhenTheGroupOfItsAckChanges(t *testing.T) {
+func TestST46_ARetiredQueryForgetsTheGroupOfItsLastAck(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.push("d", "c", "b", "a")
+	r.popAs("", 2).ackInCycle(r.registerStream(DefaultTenant, "query", "h"), QueueMode)
+	retired := StreamRegistration{Name: "query", Source: "unused", ConfigHash: "retired", Reset: true}
+	_, err := r.b.RegisterStream(r.Context(), DefaultTenant, retired)
+	r.must(err)
+	r.reopen()
+	assert.Assert(t, !r.popAs("", 2).want("b a").rises())
+}
+
+func TestST46_AQueryIsStoredAgainOnlyByAnAckThatSaysSomethingNew(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	r.push("b", "a")
@@ -318,6 +330,8 @@ func TestST46_AQueryIsStoredAgainOnlyWhenTheGroupOfItsAckChanges(t *testing.T) {
 	assert.Assert(t, strings.HasSuffix(first.Value, `"lastAck":{"queue":"q","group":"own"},"hasAcked":true}`), first.Value)
 	assert.Equal(t, storedAfterAck("own").Version, first.Version)
 	assert.Assert(t, storedAfterAck("other").Version > first.Version)
+	r.registerStream(DefaultTenant, "query", "h")
+	assert.Assert(t, strings.HasSuffix(storedAfterAck("other").Value, `"hasAcked":true}`))
 }
 
 func TestST46_AQueueIsASourceUntilItsLastQueryHasMoved(t *testing.T) {

@@ -138,6 +138,9 @@ func (svc *Service) register(ctx context.Context, tenant queend.ID, req Registra
 		w.Set(discardedKey(tenant, q.Generation), kv.Sealed{Value: "null"}, state.Never)
 		q.Generation, out.Reset = w.Now(), true
 	}
+	if q.Source != req.Source {
+		q.LastAck = queueGroup{} // the query may be retired, and its group left to other consumers
+	}
 	out.ID, q.Source, q.Sink, q.ConfigHash, q.Updated = q.ID, req.Source, req.Sink, req.ConfigHash, w.Now()
 	q.HasAcked = false // the runner that registers may have another group
 	key, value, err := q.asRow(tenant)
