@@ -154,16 +154,17 @@ func (p *popPlan) requestMoreReads() {
 }
 
 // returnCandidates puts the candidates that are still ready back into their ready queues. If the response has no
-// room for them, they go to the front, and their keys and queues keep their turns (FL16, FL41). A failed read, or a slow
-// one from the bucket, must make way for other partitions (OS26).
+// room for them, they go to the front, and their keys and queues keep their turns (FL16, FL41). So they do if another
+// goroutine repeats the pop. A failed read, or a slow one from the bucket, must make way for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
+	keepsPlaces := len(p.result.Messages) > 0 || p.handedOver
 	first := p.picked[:0]
 	for _, c := range p.picked {
 		turn := c.taking.Turn()
 		p.drop(c, 0)
 		if p.exists(c) {
 			p.svc.delivery.UpdateReadiness(c.partition, c.group)
-			if len(p.result.Messages) > 0 && !c.postponed {
+			if keepsPlaces && !c.postponed {
 				p.svc.delivery.RestoreTurn(turn)
 				first = append(first, c)
 			}
@@ -171,7 +172,8 @@ func (p *popPlan) returnCandidates() {
 	}
 	for _, c := range slices.Backward(first) {
 		c.taking.PutFirst()
-		if c.noRoom && !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
+		isLeftOut := c.noRoom || p.handedOver
+		if isLeftOut && !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
 			c.queueTurn.Restore(c.group)
 		}
 	}

@@ -18,8 +18,8 @@ type Poll struct {
 }
 
 // Once limits the poll to one attempt. If that would have to read or park, it fails with
-// ErrMustWait and frees its partitions. Calling Leave instead would not do: a running read keeps
-// its partitions from all other pops, including the one that repeats this poll.
+// ErrMustWait and puts its partitions back in their places. Calling Leave instead would not do: a
+// running read keeps its partitions from all other pops, including the one that repeats this poll.
 func (poll *Poll) Once() { poll.once = true }
 
 func (poll *Poll) read() {
@@ -91,11 +91,13 @@ func (svc *Service) PollInBatch(batch *Batch, poll *Poll) (res *PopResult, done 
 	}
 	var s step
 	svc.Locked(func() {
-		if s = p.attempt(); s == stepDone || poll.once {
+		s = p.attempt()
+		p.handedOver = poll.once && s != stepDone
+		if s == stepDone || p.handedOver {
 			p.finish()
 		}
 	})
-	if poll.once && s != stepDone {
+	if p.handedOver {
 		p.lookup.Release()
 		return nil, true, engine.ErrMustWait
 	}

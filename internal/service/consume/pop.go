@@ -40,6 +40,8 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
+	handedOver bool // a Poll has given up, and its caller will repeat the pop
+
 	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
 	yielded   bool            // the pop has waited for such a read, for memory or for a thaw
 
