@@ -1,6 +1,9 @@
 package load
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"fmt"
+)
 
 // Worker is a System whose messages are consumed by another process, with a library for workers.
 type Worker interface {
@@ -26,6 +29,9 @@ func (b *Fixture) measureWorker(w Worker) (Metrics, error) {
 		return nil, err
 	}
 	jobs := b.Total - b.Checker.Total.Load()
+	if jobs < 2 { // the worker would wait for ever, or have no interval to measure
+		return nil, fmt.Errorf("%d jobs are too few for a worker; the backlog must hold at least one batch", jobs)
+	}
 	drained, err := w.Drain(jobs, b.Shape.Consumers)
 	if err != nil {
 		return nil, err
