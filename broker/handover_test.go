@@ -1,21 +1,32 @@
 package broker
 
 import (
+	"bytes"
+	"errors"
 	"testing"
+	"time"
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/base/membudget"
 	"queend/internal/service/consume"
 )
+
+// pollOnce makes the single attempt of a member's event loop.
+func (r *rig) pollOnce(req PopRequest) (*PopResult, error) {
+	r.Helper()
+	poll, err := r.b.consumer.BeginPoll(&req, func() {})
+	r.must(err)
+	poll.Once()
+	res, _, err := r.b.consumer.PollInBatch(new(consume.Batch), poll)
+	return res, err
+}
 
 // popAsMember pops as the event loop of a cluster's member does: it tries once, and leaves a pop that must wait to a
 // goroutine.
 func (r *rig) popAsMember(req PopRequest) (res *PopResult, handedOver bool) {
 	r.Helper()
-	poll, err := r.b.consumer.BeginPoll(new(req), func() {})
-	r.must(err)
-	poll.Once()
-	res, _, err = r.b.consumer.PollInBatch(new(consume.Batch), poll)
+	res, err := r.pollOnce(req)
 	handedOver = err == ErrMustWait
 	if handedOver {
 		res, err = r.b.Pop(r.Context(), req)
@@ -27,12 +38,13 @@ func (r *rig) popAsMember(req PopRequest) (res *PopResult, handedOver bool) {
 // A partition that lost its place with each such pop would wait for as long as the next one has a backlog.
 func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 	t.Parallel()
+	policy := FlowPolicy{Rate: FlowRate{Messages: 99, PerSeconds: 1}}
 	discover := func(_ *rig, q *PopRequest) { q.Discovery, q.Namespace = true, "n" }
 	for name, prepare := range map[string]func(*rig, *PopRequest){
 		"plain":      func(*rig, *PopRequest) {},
 		"priorities": func(r *rig, _ *PopRequest) { r.options(func(o *Options) { o.Priorities = true }) },
 		"jobs":       func(r *rig, _ *PopRequest) { r.options(func(o *Options) { o.Parallel = true }) },
-		"policy":     func(r *rig, _ *PopRequest) { r.setFlow(FlowPolicy{Rate: FlowRate{Messages: 99, PerSeconds: 1}}) },
+		"policy":     func(r *rig, _ *PopRequest) { r.setFlow(policy) },
 		"discovery":  discover,
 		"by priority": func(r *rig, q *PopRequest) {
 			discover(r, q)
@@ -65,5 +77,50 @@ func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 			assert.Assert(t, handovers > 1, "%d pops were handed over", handovers)
 			assert.Assert(t, order == "ababab" || order == "bababa", order)
 		})
+	}
+}
+
+func TestAPinnedPopThatIsHandedOverMovesNoPartitionForward(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	for _, part := range []string{"a", "b", "c"} {
+		r.pushTo("q", part, part+"1", part+"2")
+	}
+	r.reopen()
+	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	req.Pinned, req.Partition = true, "c"
+	_, handedOver := r.popAsMember(req)
+	assert.Assert(t, handedOver)
+	assert.Equal(t, r.drainOneByOne(1), "a1")
+}
+
+// Otherwise it would wait for as long as memory is short and another partition has small messages.
+func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
+	t.Parallel()
+	for _, isMember := range []bool{false, true} {
+		r := newRig(t)
+		large := append(append([]byte(`"`), bytes.Repeat([]byte("x"), 100<<10)...), '"')
+		_, err := r.storeEitherWay([]PushItem{{Queue: "q", Partition: "a", TxnID: []byte("large"), Payload: large}})
+		r.must(err)
+		r.pushTo("q", "b", "small")
+		budget := membudget.New(0, time.Minute, errors.New("no memory"), nil)
+		other, own := budget.NewShare(), budget.NewShare()
+		assert.Assert(t, other.Try(1<<20), "it has the overdraft")
+
+		req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all"}
+		req.Context = membudget.With(t.Context(), own)
+		if isMember {
+			_, err = r.pollOnce(req)
+			assert.Equal(t, err, ErrMustWait)
+		}
+		go func() {
+			for !own.Waited() && t.Context().Err() == nil {
+				time.Sleep(time.Millisecond)
+			}
+			other.Release()
+		}()
+		res, err := r.b.Pop(req.Context, req)
+		r.must(err)
+		(&popped{r, res}).want("large")
 	}
 }

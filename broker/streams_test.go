@@ -327,7 +327,8 @@ func TestST46_AQueryIsStoredAgainOnlyByAnAckThatSaysSomethingNew(t *testing.T) {
 		return row
 	}
 	first := storedAfterAck("own")
-	assert.Assert(t, strings.HasSuffix(first.Value, `"lastAck":{"queue":"q","group":"own"},"hasAcked":true}`), first.Value)
+	const stored = `"lastAck":{"queue":"q","group":"own"},"hasAcked":true}`
+	assert.Assert(t, strings.HasSuffix(first.Value, stored), first.Value)
 	assert.Equal(t, storedAfterAck("own").Version, first.Version)
 	assert.Assert(t, storedAfterAck("other").Version > first.Version)
 	r.registerStream(DefaultTenant, "query", "h")

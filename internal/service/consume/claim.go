@@ -157,7 +157,8 @@ func (p *popPlan) requestMoreReads() {
 // room for them, they go to the front, and their keys and queues keep their turns (FL16, FL41). So they do if another
 // goroutine repeats the pop. A failed read, or a slow one from the bucket, must make way for other partitions (OS26).
 func (p *popPlan) returnCandidates() {
-	keepsPlaces := len(p.result.Messages) > 0 || p.handedOver
+	isRepeated := p.handedOver && !p.req.Pinned // a pinned pop has taken no turn
+	keepsPlaces := len(p.result.Messages) > 0 || isRepeated
 	first := p.picked[:0]
 	for _, c := range p.picked {
 		turn := c.taking.Turn()
@@ -172,7 +173,7 @@ func (p *popPlan) returnCandidates() {
 	}
 	for _, c := range slices.Backward(first) {
 		c.taking.PutFirst()
-		isLeftOut := c.noRoom || p.handedOver
+		isLeftOut := c.noRoom || isRepeated
 		if isLeftOut && !slices.ContainsFunc(p.result.giveBack, func(x claimed) bool { return x.group == c.group }) {
 			c.queueTurn.Restore(c.group)
 		}

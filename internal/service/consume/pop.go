@@ -33,7 +33,7 @@ type popPlan struct {
 	filter *where.Filter // of req, or nil
 	lookup *store.IDLookup
 	meter  store.Meter
-	lacks  int64      // the memory without which the last attempt could claim no message, or 0
+	lack   memoryLack
 	cold   *coldReads // nil until it meets offloaded messages
 
 	hangup  <-chan struct{} // closed when the client hangs up; nil until watched
@@ -60,7 +60,7 @@ type popPlan struct {
 	picked       []*candidate
 	spare        *candidate   // an unused candidate, for reuse
 	unswept      *state.Group // a group whose ready queue a sweep is still filling, or nil
-	reading      bool         // some of picked wait for a read from disk
+	reading      bool         // some of picked wait for a read from disk, or for memory
 	rounds       int          // calls of requestMoreReads so far, up to maxRounds
 	failed       error        // a rejection, or the result of damageError
 	cursorMoved  bool         // a cursor moved, or a priority fell, without a delivery: try again
@@ -376,15 +376,13 @@ func (p *popPlan) take() step {
 		if !p.needsDisk() && p.claim() {
 			return stepDone
 		}
-		if p.needsDisk() {
+		if p.needsDisk() || p.needsMemory() {
+			p.keepWhatLacksMemory()
 			p.reading = true
 			p.countReads()
 			return stepRead
 		}
 		p.returnCandidates()
-		if p.lacks > 0 {
-			return stepRead
-		}
 		if fresh && !p.cursorMoved {
 			return stepPark
 		}

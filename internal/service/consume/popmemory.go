@@ -2,7 +2,9 @@ package consume
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"slices"
 
 	"queend/internal/base/membudget"
 	"queend/internal/core/store"
@@ -20,6 +22,14 @@ func meterOf(ctx context.Context, req *PopRequest) store.Meter {
 	return m
 }
 
+// memoryLack names the first candidate for whose first message an attempt has had no memory, and what that costs.
+type memoryLack struct {
+	candidate *candidate
+	bytes     int64
+}
+
+func (p *popPlan) needsMemory() bool { return p.lack.candidate != nil }
+
 // afford cuts the messages of a candidate to those that there is memory for, and reports whether any is left.
 func (p *popPlan) afford(c *candidate) bool {
 	if c.read.loaded != nil { // a view has charged for what it has read
@@ -32,18 +42,30 @@ func (p *popPlan) afford(c *candidate) bool {
 	all := c.msgs
 	c.msgs = membudget.Afford(p.meter.Share, all, p.meter.Cost)
 	if len(c.msgs) == 0 {
-		p.lacks, c.noRoom = max(p.lacks, p.meter.Cost(all[:1])), true
+		p.lack, c.noRoom = cmp.Or(p.lack, memoryLack{c, p.meter.Cost(all[:1])}), true
 	}
 	return len(c.msgs) > 0
 }
 
+// keepWhatLacksMemory prepares a wait for memory, unless a read comes first. That candidate keeps its turn, or
+// partitions with small messages would overtake it for as long as memory is short. The others are free meanwhile.
+func (p *popPlan) keepWhatLacksMemory() {
+	if p.needsDisk() {
+		p.lack = memoryLack{}
+		return
+	}
+	p.picked = slices.DeleteFunc(p.picked, func(c *candidate) bool { return c == p.lack.candidate })
+	p.returnCandidates()
+	p.picked = append(p.picked, p.lack.candidate)
+}
+
 // awaitMemory waits for what the last attempt has lacked. The caller does not hold the lock.
 func (p *popPlan) awaitMemory() error {
-	lacks := p.lacks
-	p.lacks = 0
-	if lacks == 0 || p.reading {
+	if !p.needsMemory() {
 		return nil
 	}
+	lacks := p.lack.bytes
+	p.lack = memoryLack{}
 	p.meter.Share.Restart()
 	return p.meter.Share.Wait(lacks)
 }
