@@ -1,14 +1,10 @@
 package broker
 
 import (
-	"bytes"
-	"errors"
 	"testing"
-	"time"
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/membudget"
 	"queend/internal/service/consume"
 )
 
@@ -61,7 +57,7 @@ func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 				if req.Discovery {
 					queue = "n." + part
 				}
-				r.pushTo(queue, part, series(part, 6)...)
+				r.pushTo(queue, part+"/~", series(part, 6)...) // a flow key, and in a parallel queue a pool
 			}
 			r.reopen() // so that a pop needs the disk
 			r.pass(Second)
@@ -92,35 +88,4 @@ func TestAPinnedPopThatIsHandedOverMovesNoPartitionForward(t *testing.T) {
 	_, handedOver := r.popAsMember(req)
 	assert.Assert(t, handedOver)
 	assert.Equal(t, r.drainOneByOne(1), "a1")
-}
-
-// Otherwise it would wait for as long as memory is short and another partition has small messages.
-func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
-	t.Parallel()
-	for _, isMember := range []bool{false, true} {
-		r := newRig(t)
-		large := append(append([]byte(`"`), bytes.Repeat([]byte("x"), 100<<10)...), '"')
-		_, err := r.storeEitherWay([]PushItem{{Queue: "q", Partition: "a", TxnID: []byte("large"), Payload: large}})
-		r.must(err)
-		r.pushTo("q", "b", "small")
-		budget := membudget.New(0, time.Minute, errors.New("no memory"), nil)
-		other, own := budget.NewShare(), budget.NewShare()
-		assert.Assert(t, other.Try(1<<20), "it has the overdraft")
-
-		req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all"}
-		req.Context = membudget.With(t.Context(), own)
-		if isMember {
-			_, err = r.pollOnce(req)
-			assert.Equal(t, err, ErrMustWait)
-		}
-		go func() {
-			for !own.Waited() && t.Context().Err() == nil {
-				time.Sleep(time.Millisecond)
-			}
-			other.Release()
-		}()
-		res, err := r.b.Pop(req.Context, req)
-		r.must(err)
-		(&popped{r, res}).want("large")
-	}
 }

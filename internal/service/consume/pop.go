@@ -295,6 +295,7 @@ func (p *popPlan) attempt() step {
 	}
 	if !p.req.Wait && !p.stopsExamining() {
 		if p.otherRead = p.nextOtherRead(); p.otherRead != nil {
+			p.meter.Share.Release() // the other pop may be waiting for this memory
 			p.yielded = true
 			return stepRead
 		}

@@ -36,6 +36,7 @@ func (p *popPlan) afford(c *candidate) bool {
 		return true
 	}
 	if c.jobs != nil { // what was read ahead belongs to the cache now
+		p.meter.Share.Secure(0) // so that no other request gets the memory of the jobs that it is about to deliver
 		p.meter.Share.Add(-c.jobs.charged)
 		c.jobs.charged = 0
 	}

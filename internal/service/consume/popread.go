@@ -85,7 +85,8 @@ func (p *popPlan) countReads() {
 			c.read.counted = true
 			delivery.Of(c.group).Reads.Begin()
 		}
-		if c.jobs.pending() {
+		jobsLackMemory := c.jobs != nil && c == p.lack.candidate
+		if c.jobs.pending() || jobsLackMemory {
 			p.shareReads(c)
 		}
 	}

@@ -1,0 +1,105 @@
+package broker
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/base/membudget"
+)
+
+// shortage is a rig whose budget for responses is used up until hog is released.
+type shortage struct {
+	*rig
+	budget *membudget.Budget
+	hog    *membudget.Share
+}
+
+func newShortage(t *testing.T) *shortage {
+	budget := membudget.New(0, 20*time.Second, errors.New("no memory"), nil)
+	s := &shortage{newRig(t), budget, budget.NewShare()}
+	assert.Assert(t, s.hog.Try(1<<20), "it has the overdraft")
+	return s
+}
+
+// pushLarge pushes a message that needs more than the free memory of a request.
+func (s *shortage) pushLarge(terms Terms, part, id string) {
+	item := itemWith(terms, part, id)
+	item.Payload = []byte(`"` + strings.Repeat("x", 100<<10) + `"`)
+	_, err := s.storeEitherWay([]PushItem{item})
+	s.must(err)
+}
+
+// request returns a pop of one message that is charged to the budget.
+func (s *shortage) request() PopRequest {
+	return PopRequest{
+		Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true,
+		Context: membudget.With(s.Context(), s.budget.NewShare()),
+	}
+}
+
+// beginPop returns once a pop waits for memory, or has ended. result waits for its end.
+func (s *shortage) beginPop(req PopRequest) (result func() *popped) {
+	share, ended := membudget.From(req.Context), make(chan error, 1)
+	var res *PopResult
+	go func() {
+		var err error
+		res, err = s.b.Pop(req.Context, req)
+		share.Release()
+		ended <- err
+	}()
+	for !share.Waited() && len(ended) == 0 {
+		time.Sleep(time.Millisecond)
+	}
+	return func() *popped {
+		s.must(<-ended)
+		return &popped{s.rig, res}
+	}
+}
+
+// Otherwise it would wait for as long as memory is short and another partition has small messages.
+func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
+	t.Parallel()
+	for _, isMember := range []bool{false, true} {
+		s := newShortage(t)
+		s.pushLarge(Terms{}, "a", "large")
+		s.pushTo("q", "b", "small")
+		req := s.request()
+		if isMember {
+			_, err := s.pollOnce(req)
+			assert.Equal(t, err, ErrMustWait)
+		}
+		result := s.beginPop(req)
+		s.hog.Release()
+		result().want("large")
+	}
+}
+
+func TestAPopThatWaitsForAnotherKeepsNoMemoryFromIt(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.pushLarge(Terms{}, "a", "taken")
+	s.pushLarge(Terms{}, "b", "left")
+	first := s.beginPop(s.request())
+	second := s.beginPop(s.request())
+	s.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.AutoAck = true, "a", true })
+	s.hog.Release()
+	second().want("left")
+	first().want("")
+}
+
+func TestP4_APopThatWaitsForMemoryHidesNoOtherJobOfItsPool(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.options(func(o *Options) { o.Parallel, o.Priorities = true, true })
+	s.pushLarge(Terms{Priority: 9}, "", "first")
+	s.pushLarge(Terms{Priority: 9}, "", "second")
+	s.pushTo("q", "", "later")
+	waiting := s.beginPop(s.request())
+	s.pop(1).want("first")
+	s.hog.Release()
+	waiting().want("second")
+}
