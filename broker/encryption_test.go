@@ -175,8 +175,9 @@ func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
 func (r *rig) dumpAll() string {
 	r.Helper()
 	var text strings.Builder
+	copied := copyDir(r.T, r.cfg.Dir) // a running broker renames files
 	for _, dir := range []string{"wal", "segments", "checkpoints"} {
-		r.must(filepath.WalkDir(filepath.Join(r.cfg.Dir, dir), func(path string, e fs.DirEntry, err error) error {
+		r.must(filepath.WalkDir(filepath.Join(copied, dir), func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return err
 			}

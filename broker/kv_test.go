@@ -77,7 +77,7 @@ func TestWithAKeyNoValueOrOwnerReachesTheDiskInClear(t *testing.T) {
 	_, err := r.b.Locks(t.Context(), DefaultTenant, acquire)
 	r.must(err)
 	r.reopen()
-	r.must(filepath.WalkDir(r.cfg.Dir, func(path string, entry fs.DirEntry, err error) error {
+	r.must(filepath.WalkDir(copyDir(t, r.cfg.Dir), func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
