@@ -103,3 +103,20 @@ func TestP4_APopThatWaitsForMemoryHidesNoOtherJobOfItsPool(t *testing.T) {
 	s.hog.Release()
 	waiting().want("second")
 }
+
+func TestP4_APopThatHasReadItsJobsKeepsTheirMemory(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.options(func(o *Options) { o.Parallel = true })
+	s.pushLarge(Terms{}, "", "large")
+	s.reopen() // so that the pop needs the disk
+	result := s.beginPop(s.request())
+	next, granted := s.budget.NewShare(), make(chan error, 1)
+	go func() { granted <- next.Wait(1 << 20) }()
+	for !next.Waited() {
+		time.Sleep(time.Millisecond)
+	}
+	s.hog.Release()
+	result().want("large")
+	s.must(<-granted)
+}
