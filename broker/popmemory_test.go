@@ -120,3 +120,52 @@ func TestP4_APopThatHasReadItsJobsKeepsTheirMemory(t *testing.T) {
 	result().want("large")
 	s.must(<-granted)
 }
+
+// The first pop gets the overdraft, for which the second waits in the middle of its read.
+func TestAPopWithTheOverdraftJoinsNoRead(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.options(func(o *Options) { o.Parallel = true })
+	s.pushLarge(Terms{}, "", "a")
+	s.pushLarge(Terms{}, "", "b")
+	first := s.beginPop(s.request())
+	s.flushed()
+	second := s.beginPop(s.request())
+	s.hog.Release()
+	first().want("a")
+	second().want("b")
+}
+
+func TestAPopWithTheOverdraftLeavesAReadThatAnotherRuns(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.options(func(o *Options) { o.Parallel = true })
+	s.pushLarge(Terms{}, "a/~", "a1")
+	s.pushLarge(Terms{}, "b/~", "b1")
+	s.pushLarge(Terms{}, "b/~", "b2")
+	s.flushed()
+	ofBoth := s.request()
+	ofBoth.Batch, ofBoth.Partitions, ofBoth.PerPartition = 2, 2, 1
+	first := s.beginPop(ofBoth)
+	second := s.beginPop(s.request())
+	s.hog.Release()
+	first().want("a1 b1")
+	second().want("b2")
+}
+
+func TestNoMorePopsWaitForMemoryThanAPoolHasJobs(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.options(func(o *Options) { o.Parallel, o.Priorities = true, true })
+	for _, round := range []string{"1", "2"} { // the pops of one round do not count in the next
+		assert.Assert(t, s.hog.Try(1<<20))
+		s.pushLarge(Terms{Priority: 9}, "", "a"+round)
+		s.pushLarge(Terms{Priority: 9}, "", "b"+round)
+		s.pushTo("q", "", "small"+round)
+		first := s.beginPop(s.request())
+		second := s.beginPop(s.request())
+		s.beginPop(s.request())().want("small" + round)
+		s.hog.Release()
+		assert.Equal(t, len(first().Messages)+len(second().Messages), 2)
+	}
+}

@@ -96,6 +96,12 @@ func (s *Share) Waited() (waited bool) {
 	return waited
 }
 
+// Overdrawn reports whether the request has the overdraft. It must then wait for no other request, which may need that.
+func (s *Share) Overdrawn() (overdrawn bool) {
+	s.change(func() { overdrawn = s.budget.overdrawn == s })
+	return overdrawn
+}
+
 // Add adds memory that is in use already, or with a negative n returns some.
 func (s *Share) Add(n int64) { s.change(func() { s.used = max(s.used+n, 0) }) }
 

@@ -29,6 +29,8 @@ type Service struct {
 	windows   *dedup.Cache[windowKey, *jobWindow]        // jobs that were read ahead
 	jobReads  map[windowKey]*jobRead                     // the state lock guards it
 
+	jobsAwaitingMemory map[cursorKey]int // the jobs that pops want which wait for memory; the state lock guards it
+
 	errorForm func(string, *state.Options) string // storedError, kept here so that no ack allocates it
 
 	// Memory that claims reuse; the state lock guards it.
@@ -48,6 +50,8 @@ func New(e *engine.Engine, st *store.Store, tr *traffic.Recorder, dl *delivery.D
 		bookmarks: dedup.NewCache[cursorKey, *segment.Bookmark](int(engine.FitCache(&e.Config, bookmarkBytes))),
 		windows:   dedup.NewCache[windowKey, *jobWindow](int(engine.FitCache(&e.Config, windowCacheBytes))),
 		jobReads:  map[windowKey]*jobRead{},
+
+		jobsAwaitingMemory: map[cursorKey]int{},
 	}
 	svc.errorForm = svc.storedError
 	svc.Timeouts.init(e)

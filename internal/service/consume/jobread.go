@@ -133,10 +133,13 @@ func (p *popPlan) startJobRead(c *candidate, source jobSource, spans iter.Seq[st
 	p.svc.leaveRead(&c.jobs.reads[source])
 	key := c.windowKey(source)
 	r := p.svc.jobReads[key]
-	if r == nil || r.isOver() || r.cold {
+	switch {
+	case p.meter.Share.Overdrawn(): // so it shares no read
+		r = p.svc.newJobRead(c, source, spans, want)
+	case r == nil || r.isOver() || r.cold:
 		r = p.svc.newJobRead(c, source, spans, want)
 		p.svc.jobReads[key] = r
-	} else {
+	default:
 		p.yielded = true
 	}
 	r.pops++
@@ -190,10 +193,10 @@ func (svc *Service) leaveRead(own *sourceRead) {
 	}
 }
 
-// shareReads makes a partition ready again while it has more jobs than the pops of its reads want. Other pops would
-// otherwise take less urgent jobs meanwhile (P4).
+// shareReads makes a partition ready again while it has more jobs than the pops want that wait for its reads or for
+// memory. Other pops would otherwise take less urgent jobs meanwhile (P4).
 func (p *popPlan) shareReads(c *candidate) {
-	wanted := 0
+	wanted := p.svc.jobsAwaitingMemory[cursorKey{c.partition.ID, c.group.ID}]
 	for _, r := range c.jobs.reads {
 		if r.pending() && r.shared.cold {
 			return
@@ -208,7 +211,7 @@ func (p *popPlan) shareReads(c *candidate) {
 }
 
 // readJobs runs or awaits the reads of a candidate, and returns their size. A pop that has only waited reads for
-// itself after a failure. The caller does not hold the lock.
+// itself after a failure, and so does one with the overdraft. The caller does not hold the lock.
 func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error) {
 	for source := range jobSources {
 		own := &c.jobs.reads[source]
@@ -216,9 +219,13 @@ func (p *popPlan) readJobs(c *candidate, maxBytes int64) (bytes int64, err error
 			continue
 		}
 		var err error
-		if own.shared.begun.CompareAndSwap(false, true) {
+		switch {
+		case own.shared.begun.CompareAndSwap(false, true):
 			err = p.runJobRead(c, own.shared, maxBytes)
-		} else {
+		case !own.shared.isOver() && p.meter.Share.Overdrawn():
+			own.finished = true
+			continue
+		default:
 			select {
 			case <-own.shared.over:
 			case <-p.ctx.Done(): // the next attempt ends the pop

@@ -40,6 +40,8 @@ type popPlan struct {
 	unwatch func()
 	onWake  func() // set only for a Poll
 
+	awaited awaitedJobs
+
 	handedOver bool // a Poll has given up, and its caller will repeat the pop
 
 	otherRead <-chan struct{} // closed when another pop's read ends; see nextOtherRead
@@ -242,6 +244,7 @@ func (p *popPlan) start() {
 
 // finish returns the candidates and removes the waiter, which passes on an unused wake-up.
 func (p *popPlan) finish() {
+	p.forgetAwaitedJobs()
 	p.returnCandidates()
 	if p.filling {
 		p.svc.traffic.Meters.FillMicros.Add(uint64(min(p.svc.Now(), p.fillEnd) - p.startedAt))
@@ -256,6 +259,7 @@ func (p *popPlan) attempt() step {
 	svc := p.svc
 	defer svc.delivery.PassFurther(p.waiter)
 	svc.CatchUp()
+	p.forgetAwaitedJobs()
 	p.examined = 0
 	p.lsn = svc.Log.Last()
 	if svc.State.PopMaintenance {
@@ -347,6 +351,7 @@ func (p *popPlan) paused() step {
 	svc := p.svc
 	if end := min(p.startedAt+PausedHold, p.deadline); p.req.Wait && !p.waiter.Expired && !svc.delivery.Closing && svc.Now() < end {
 		p.returnCandidates()
+		p.meter.Share.Release()
 		p.reading, p.slept = false, true
 		if p.waiter.Parked != nil {
 			p.waiter.Parked.Remove(p.waiter)

@@ -60,6 +60,30 @@ func (p *popPlan) keepWhatLacksMemory() {
 	p.picked = append(p.picked, p.lack.candidate)
 }
 
+// awaitedJobs is the part that one pop has in Service.jobsAwaitingMemory.
+type awaitedJobs struct {
+	key   cursorKey
+	count int
+}
+
+// countAwaitedJobs notes the jobs that the pop will take once it has memory, so that no other pop waits for them too.
+func (p *popPlan) countAwaitedJobs(c *candidate) {
+	p.awaited = awaitedJobs{cursorKey{c.partition.ID, c.group.ID}, c.max}
+	p.svc.jobsAwaitingMemory[p.awaited.key] += c.max
+}
+
+func (p *popPlan) forgetAwaitedJobs() {
+	if p.awaited.count == 0 {
+		return
+	}
+	all := p.svc.jobsAwaitingMemory
+	all[p.awaited.key] -= p.awaited.count
+	if all[p.awaited.key] == 0 {
+		delete(all, p.awaited.key)
+	}
+	p.awaited = awaitedJobs{}
+}
+
 // awaitMemory waits for what the last attempt has lacked. The caller does not hold the lock.
 func (p *popPlan) awaitMemory() error {
 	if !p.needsMemory() {

@@ -86,6 +86,9 @@ func (p *popPlan) countReads() {
 			delivery.Of(c.group).Reads.Begin()
 		}
 		jobsLackMemory := c.jobs != nil && c == p.lack.candidate
+		if jobsLackMemory {
+			p.countAwaitedJobs(c)
+		}
 		if c.jobs.pending() || jobsLackMemory {
 			p.shareReads(c)
 		}
