@@ -2,10 +2,14 @@ package broker
 
 import (
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"gotest.tools/v3/assert"
 
 	"queend/internal/base/membudget"
@@ -167,5 +171,46 @@ func TestNoMorePopsWaitForMemoryThanAPoolHasJobs(t *testing.T) {
 		s.beginPop(s.request())().want("small" + round)
 		s.hog.Release()
 		assert.Equal(t, len(first().Messages)+len(second().Messages), 2)
+	}
+}
+
+// With a budget of nothing, every large response needs the overdraft.
+func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	const messages, workers = 200, 12
+	for _, parallel := range []bool{false, true} {
+		s, random := newShortage(t), rand.New(rand.NewPCG(1, 1))
+		s.options(func(o *Options) { o.Parallel = parallel })
+		for i := range messages {
+			part, id := fmt.Sprint(random.IntN(3), "/~"), fmt.Sprint(i)
+			if random.IntN(3) == 0 {
+				s.pushLarge(Terms{}, part, id)
+			} else {
+				s.pushTo("q", part, id)
+			}
+			if i == messages*3/4 {
+				s.flushed()
+			}
+		}
+		s.hog.Release()
+		var delivered atomic.Int64
+		var pops errgroup.Group
+		for worker := range workers {
+			pops.Go(func() error {
+				for {
+					req := s.request()
+					req.Batch, req.Partitions = 1+worker, 1+worker%3
+					res, err := s.b.Pop(req.Context, req)
+					membudget.From(req.Context).Release()
+					if err != nil || len(res.Messages) == 0 {
+						return err
+					}
+					delivered.Add(int64(len(res.Messages)))
+				}
+			})
+		}
+		s.must(pops.Wait())
+		assert.Equal(t, delivered.Load(), int64(messages))
+		assert.Equal(t, s.budget.Held(), int64(0))
 	}
 }
