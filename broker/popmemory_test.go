@@ -22,9 +22,9 @@ type shortage struct {
 	hog    *membudget.Share
 }
 
-func newShortage(t *testing.T) *shortage {
+func newShortage(t *testing.T, changes ...func(*Config)) *shortage {
 	budget := membudget.New(0, 20*time.Second, errors.New("no memory"), nil)
-	s := &shortage{newRig(t), budget, budget.NewShare()}
+	s := &shortage{newRig(t, changes...), budget, budget.NewShare()}
 	assert.Assert(t, s.hog.Try(1<<20), "it has the overdraft")
 	return s
 }
@@ -213,4 +213,52 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 		assert.Equal(t, delivered.Load(), int64(messages))
 		assert.Equal(t, s.budget.Held(), int64(0))
 	}
+}
+
+func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t)
+	s.pushLarge(Terms{}, "a", "large")
+	result := s.beginPop(s.request())
+	thaw := s.b.FreezeQueue(DefaultTenant, "q")
+	s.hog.Release()
+	assert.Check(t, s.hog.Take(1<<20))
+	s.hog.Release()
+	thaw()
+	result().want("large")
+}
+
+// The transaction has its part of the write budget and waits for memory, and the push waits for that part.
+func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
+	t.Parallel()
+	s := newShortage(t, func(c *Config) { c.AdmitBytes = 1 << 20 })
+	s.pushLarge(Terms{}, "a", "large")
+	leased := s.pop(1)
+	s.flushed()
+	item := func(bytes int) *PushItem {
+		return &PushItem{Queue: "other", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", bytes))}
+	}
+	var others errgroup.Group
+	share := s.budget.NewShare()
+	others.Go(func() error {
+		defer share.Release()
+		ack := ackCallOf(t, leased.Messages[0].PartitionUUID, leased.LeaseID.String(), "large=dlq")[0]
+		_, err := s.b.Transaction(membudget.With(t.Context(), share), DefaultTenant, nil, []TxnOp{{Ack: &ack}, {Push: item(1)}}, nil)
+		return err
+	})
+	for !share.Waited() {
+		time.Sleep(time.Millisecond)
+	}
+	others.Go(func() error {
+		_, err := s.b.Push(t.Context(), DefaultTenant, nil, []PushItem{*item(1 << 20)})
+		return err
+	})
+	for s.b.engine.Admission.Stats().Waiting == 0 {
+		time.Sleep(time.Millisecond)
+	}
+
+	_, err := s.b.Push(membudget.With(t.Context(), s.hog), DefaultTenant, nil, []PushItem{*item(1 << 20)})
+	assert.Check(t, err)
+	s.hog.Release()
+	s.must(others.Wait())
 }

@@ -108,6 +108,9 @@ func (s *Share) Add(n int64) { s.change(func() { s.used = max(s.used+n, 0) }) }
 // Restart returns all that the request uses, but keeps what it has waited for.
 func (s *Share) Restart() { s.change(func() { s.used = 0 }) }
 
+// Forgo returns what the request has waited for, but keeps what it uses.
+func (s *Share) Forgo() { s.change(func() { s.promised = 0 }) }
+
 // Keep ends a request, of which only the n bytes of its response stay.
 func (s *Share) Keep(n int64) { s.change(func() { s.used, s.promised, s.waited = n, 0, false }) }
 

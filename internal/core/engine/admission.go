@@ -5,11 +5,16 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"queend/internal/base/membudget"
 )
 
 // admission is the write budget, which applies backpressure to producers. It bounds the bytes of
 // pushes in progress, plus the bytes by which flushes and joins have fallen behind. A push that
 // does not fit waits in a FIFO queue.
+//
+// The request that has the overdraft of the memory for reads goes first, and waits only for flushes and joins. An
+// admitted request may be waiting for that overdraft.
 type admission struct {
 	budget int64        // negative: unlimited
 	over   func() int64 // bytes by which flushing has fallen behind
@@ -22,8 +27,9 @@ type admission struct {
 
 // admitted is a push that waits for the budget or holds a part of it.
 type admitted struct {
-	bytes int64
-	in    chan struct{} // closed when it is admitted
+	bytes     int64
+	overdrawn bool
+	in        chan struct{} // closed when it is admitted
 }
 
 // Admit reserves bytes of the write budget, and waits up to AdmitHoldMS for them. The caller must
@@ -41,7 +47,7 @@ func (e *Engine) AdmitDraining(ctx context.Context, bytes int64) (release func()
 	if a.budget < 0 {
 		return func() {}, nil
 	}
-	w := a.enter(bytes)
+	w := a.enter(bytes, membudget.From(ctx).Overdrawn())
 	release = func() { a.leave(w) }
 	select {
 	case <-w.in:
@@ -72,11 +78,15 @@ func (a *admission) Fits(bytes int64) bool {
 	return a.budget < 0 || len(a.waiters) == 0 && a.taken+a.over()+a.lag.excess()+bytes <= a.budget
 }
 
-func (a *admission) enter(bytes int64) *admitted {
-	w := &admitted{bytes: bytes, in: make(chan struct{})}
+func (a *admission) enter(bytes int64, overdrawn bool) *admitted {
+	w := &admitted{bytes: bytes, overdrawn: overdrawn, in: make(chan struct{})}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.waiters = append(a.waiters, w)
+	place := len(a.waiters)
+	if overdrawn {
+		place = 0
+	}
+	a.waiters = slices.Insert(a.waiters, place, w)
 	a.advance()
 	return w
 }
@@ -106,8 +116,8 @@ func (a *admission) advance() {
 	over := a.over() + a.lag.excess()
 	for len(a.waiters) > 0 {
 		w := a.waiters[0]
-		alone := a.taken == 0 && over == 0
-		if a.taken+over+w.bytes > a.budget && !alone {
+		mayExceed := over == 0 && (a.taken == 0 || w.overdrawn)
+		if a.taken+over+w.bytes > a.budget && !mayExceed {
 			return
 		}
 		a.taken += w.bytes

@@ -27,12 +27,12 @@ func TestTheWriteBudgetLetsInFirstWhoCameFirst(t *testing.T) {
 			t.Fatalf("%s: %s, want %s", what, got, want)
 		}
 	}
-	first, second, third := a.enter(60), a.enter(60), a.enter(10)
+	first, second, third := a.enter(60, false), a.enter(60, false), a.enter(10, false)
 	check("a small one does not overtake", "ynn", first, second, third)
 	a.leave(first)
 	check("room for both", "yyy", first, second, third)
-	big := a.enter(1000)
-	small := a.enter(1)
+	big := a.enter(1000, false)
+	small := a.enter(1, false)
 	a.leave(second)
 	check("too large while others are in", "nn", big, small)
 	a.leave(third)
@@ -40,13 +40,21 @@ func TestTheWriteBudgetLetsInFirstWhoCameFirst(t *testing.T) {
 	a.leave(big)
 	check("then the next", "y", small)
 	over = 100
-	waits := a.enter(5)
+	waits := a.enter(5, false)
 	check("the tail takes the budget", "n", waits)
 	over = 0
 	a.Changed()
 	check("a flush gives it back", "y", waits)
-	waits, gone := a.enter(94), a.enter(50)
+	waits, gone := a.enter(94, false), a.enter(50, false)
 	a.leave(gone)
+	a.leave(waits)
+	over = 1
+	waits, overdrawn := a.enter(100, false), a.enter(1000, true)
+	check("the request with the overdraft waits for a flush", "nn", waits, overdrawn)
+	over = 0
+	a.Changed()
+	check("but not for other requests", "ny", waits, overdrawn)
+	a.leave(overdrawn)
 	a.leave(waits)
 	a.leave(small)
 	if len(a.waiters) > 0 {
