@@ -19,7 +19,7 @@ import (
 // and the garbage collector. The tail counts twice, because it may double while it is flushed.
 var memoryShares = map[string]int64{
 	"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8,
-	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8,
+	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8, "QUEEN_POP_MAX_BYTES": 8,
 }
 
 // memoryQuotas follow only the limit of a cgroup, because released versions have stored that much on any machine.
@@ -71,7 +71,11 @@ func (c *Config) fitMemory(ofProcess, ofCgroup int64) error {
 		if limit == 0 || share == 0 || v.Source != FromDefault || v.Name == "QUEEN_DEDUP_CACHE_MB" && !c.dedupOn {
 			continue
 		}
-		usual, err := strconv.ParseInt(v.Default, 10, 64)
+		usualText := v.Default
+		if v.Name == "QUEEN_POP_MAX_BYTES" {
+			usualText = strconv.FormatInt(c.Broker.PopMaxBytes, 10)
+		}
+		usual, err := strconv.ParseInt(usualText, 10, 64)
 		fitted := max(limit/share/mebi, 1)
 		if strings.HasSuffix(v.Name, "_BYTES") {
 			fitted *= mebi

@@ -40,3 +40,24 @@ func TestASmallMachineKeepsTheQuotas(t *testing.T) {
 		t.Errorf("%d bytes for keys, and %d for ephemeral queues", b.KVMaxBytes, b.Ephemeral.MaxBytes)
 	}
 }
+
+func TestTheResponseOfAPopFitsTheMemoryLimitUnlessItsSizeIsSet(t *testing.T) {
+	for _, c := range []struct {
+		limit, want int64 // MiB
+		variable    string
+	}{
+		{512, 64, "QUEEN_POP_MAX_BYTES="},
+		{128, 16, "QUEEN_POP_MAX_BYTES="},
+		{128, 64, "QUEEN_POP_MAX_BYTES=67108864"},
+		{128, 1, "QUEEN_MAX_BODY_BYTES=1048576"},
+		{1024, 128, "QUEEN_MAX_BODY_BYTES=268435456"},
+	} {
+		got := mustLoad(t, c.variable)
+		if err := got.fitMemory(c.limit*mebi, 0); err != nil {
+			t.Fatal(err)
+		}
+		if got.Broker.PopMaxBytes != c.want*mebi {
+			t.Errorf("%+v: %d bytes", c, got.Broker.PopMaxBytes)
+		}
+	}
+}
