@@ -243,7 +243,8 @@ func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 	others.Go(func() error {
 		defer share.Release()
 		ack := ackCallOf(t, leased.Messages[0].PartitionUUID, leased.LeaseID.String(), "large=dlq")[0]
-		_, err := s.b.Transaction(membudget.With(t.Context(), share), DefaultTenant, nil, []TxnOp{{Ack: &ack}, {Push: item(1)}}, nil)
+		operations := []TxnOp{{Ack: &ack}, {Push: item(1)}}
+		_, err := s.b.Transaction(membudget.With(t.Context(), share), DefaultTenant, nil, operations, nil)
 		return err
 	})
 	for !share.Waited() {

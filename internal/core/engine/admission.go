@@ -116,7 +116,8 @@ func (a *admission) advance() {
 	over := a.over() + a.lag.excess()
 	for len(a.waiters) > 0 {
 		w := a.waiters[0]
-		mayExceed := over == 0 && (a.taken == 0 || w.overdrawn)
+		waitsForOthers := a.taken > 0 && !w.overdrawn
+		mayExceed := over == 0 && !waitsForOthers
 		if a.taken+over+w.bytes > a.budget && !mayExceed {
 			return
 		}

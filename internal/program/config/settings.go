@@ -130,7 +130,9 @@ var settings = []Setting{
 		set: number(1, func(c *Config) *int64 { return &c.StatementMS })},
 	{Name: "QUEEN_POP_REPLY_MARGIN_MS", Default: "50", Effect: "an empty long poll returns this long before its timeout, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.ReplyMarginMS })},
-	{Name: "QUEEN_POP_MAX_BYTES", Default: "", Effect: "payload bytes in one pop response; defaults to QUEEN_MAX_BODY_BYTES, but at most an eighth of the memory limit",
+	{Name: "QUEEN_POP_MAX_BYTES", Default: "",
+		Effect: "payload bytes in one pop response; defaults to QUEEN_MAX_BODY_BYTES, " +
+			"but at most an eighth of the memory limit",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.PopMaxBytes })},
 	{Name: "DEFAULT_SUBSCRIPTION_MODE", Default: "new", Effect: "where a new consumer group starts: new or all", set: setMode},
 	{Name: "QUEEN_WHERE_MAX_CONDITIONS", Default: "16", Effect: "conditions in one filter, at most 1024",
