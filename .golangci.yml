@@ -110,7 +110,7 @@ linters:
           files: ["!$test", "${base-path}/internal/core/engine/*.go"]
           allow: [queend$, queend/log, queend/sched, queend/internal/base/datadir, queend/internal/base/encryption,
             queend/internal/base/journal, queend/internal/base/objstore$, queend/internal/base/where, queend/segment,
-            queend/internal/base/sqsheader, queend/internal/core/state]
+            queend/internal/base/membudget, queend/internal/base/sqsheader, queend/internal/core/state]
         state-machine-does-no-io:
           list-mode: lax
           files: ["!$test", "${base-path}/internal/core/state/*.go", "${base-path}/index/*.go"]

@@ -217,15 +217,20 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 
 func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 	t.Parallel()
-	s := newShortage(t)
-	s.pushLarge(Terms{}, "a", "large")
-	result := s.beginPop(s.request())
-	thaw := s.b.FreezeQueue(DefaultTenant, "q")
-	s.hog.Release()
-	assert.Check(t, s.hog.Take(1<<20))
-	s.hog.Release()
-	thaw()
-	result().want("large")
+	for _, isOnDisk := range []bool{false, true} {
+		s := newShortage(t)
+		s.pushLarge(Terms{}, "a", "large")
+		if isOnDisk {
+			s.flushed()
+		}
+		result := s.beginPop(s.request())
+		thaw := s.b.FreezeQueue(DefaultTenant, "q")
+		s.hog.Release()
+		assert.Check(t, s.hog.Take(1<<20), "on disk: %t", isOnDisk)
+		s.hog.Release()
+		thaw()
+		result().want("large")
+	}
 }
 
 // The transaction has its part of the write budget and waits for memory, and the push waits for that part.

@@ -96,7 +96,7 @@ func (s *Share) Waited() (waited bool) {
 	return waited
 }
 
-// Overdrawn reports whether the request has the overdraft. It must then wait for no other request, which may need that.
+// Overdrawn reports whether the request has the overdraft. It must then wait for no request that may need memory.
 func (s *Share) Overdrawn() (overdrawn bool) {
 	s.change(func() { overdrawn = s.budget.overdrawn == s })
 	return overdrawn
@@ -107,9 +107,6 @@ func (s *Share) Add(n int64) { s.change(func() { s.used = max(s.used+n, 0) }) }
 
 // Restart returns all that the request uses, but keeps what it has waited for.
 func (s *Share) Restart() { s.change(func() { s.used = 0 }) }
-
-// Forgo returns what the request has waited for, but keeps what it uses.
-func (s *Share) Forgo() { s.change(func() { s.promised = 0 }) }
 
 // Keep ends a request, of which only the n bytes of its response stay.
 func (s *Share) Keep(n int64) { s.change(func() { s.used, s.promised, s.waited = n, 0, false }) }

@@ -12,7 +12,8 @@ type freeze struct {
 // records then has the effect of one at its start, so a restore of that moment has exactly what was removed. The queue
 // need not exist, and nothing is logged.
 //
-// The caller does not hold the lock. Until thaw it must not call Admit, because the waiting pushes keep their budget.
+// The caller does not hold the lock. Until thaw it must neither call Admit nor wait for memory, because the waiting
+// writes keep their budget and the messages that they have read.
 func (e *Engine) Freeze(q state.QueueKey) (thaw func()) {
 	var f *freeze
 	e.Locked(func() {

@@ -142,6 +142,9 @@ func (l *IDLookup) WaitsFor(q state.QueueKey) bool {
 	return thawed != nil
 }
 
+// AwaitsThaw reports whether Load will wait for a frozen queue.
+func (l *IDLookup) AwaitsThaw() bool { return l.thawed != nil }
+
 // Find returns the lowest offset in [lo, hi] whose message has a transaction id and was pushed at
 // or after since. It reads objects only for the offsets before p.LocalIDs.
 func (l *IDLookup) Find(p *state.Partition, txn []byte, since int64, lo, hi queend.Offset) (m Match, ready bool) {
@@ -389,7 +392,7 @@ func (l *IDLookup) LoadedItems() int { return len(l.parts) + len(l.timestamps) }
 // Pending reports whether Load has something to read or to wait for.
 func (l *IDLookup) Pending() bool {
 	reads := len(l.partReads) + len(l.timeReads) + len(l.timestampReads) + len(l.findReads) + len(l.indexPending)
-	return reads > 0 || l.thawed != nil
+	return reads > 0 || l.AwaitsThaw()
 }
 
 // PlanWithLookup is Engine.Plan for a step that needs only an IDLookup, and no offloaded message.

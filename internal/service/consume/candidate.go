@@ -131,10 +131,7 @@ func (p *popPlan) waitsForThaw(q *state.Queue) bool {
 	r := p.req.Receive
 	forRedrive := r != nil && p.lookup.WaitsFor(state.QueueKey{Tenant: q.Tenant, Name: r.RedriveTo})
 	waits := forRedrive || p.lookup.WaitsFor(q.QueueKey)
-	if waits {
-		p.yielded = true
-		p.meter.Share.Forgo() // other queues need it meanwhile
-	}
+	p.yielded = p.yielded || waits
 	return waits
 }
 
