@@ -41,7 +41,7 @@ const (
 // Append adds to the output that is sent at the end of the batch. write appends it to dst.
 func (c *Conn) Append(write func(dst []byte) []byte) {
 	if c.out == nil {
-		c.out = c.loop.getBuffer()
+		c.out = c.loop.buffers.get()
 	}
 	c.out = write(c.out)
 	c.loop.list(c)
@@ -240,31 +240,8 @@ func (l *Loop) finish(c *Conn) {
 		l.drop(c)
 		return
 	}
-	l.putBuffer(c.out)
+	l.buffers.put(c.out)
 	c.out = nil
-}
-
-// Output buffers are pooled, so that an idle connection holds none.
-const (
-	maxPooledBytes   = 1 << 20 // larger buffers are dropped
-	maxPooledBuffers = 64
-)
-
-// getBuffer returns an empty buffer.
-func (l *Loop) getBuffer() []byte {
-	n := len(l.buffers) - 1
-	if n < 0 {
-		return make([]byte, 0, 4<<10)
-	}
-	buffer := l.buffers[n]
-	l.buffers = l.buffers[:n]
-	return buffer[:0]
-}
-
-func (l *Loop) putBuffer(buffer []byte) {
-	if buffer != nil && cap(buffer) <= maxPooledBytes && len(l.buffers) < maxPooledBuffers {
-		l.buffers = append(l.buffers, buffer)
-	}
 }
 
 // handOff removes c from the loop and passes it to Handler.Leave.

@@ -96,7 +96,7 @@ type Loop struct {
 	conns    map[int32]*Conn // by socket
 	batch    []*Conn         // connections with output to send, or to hand off or close
 	buffer   []byte          // for input
-	buffers  [][]byte        // pool of output buffers
+	buffers  bufferPool      // for output
 	now      time.Time       // read once for each round of events
 	swept    time.Time
 	yielded  time.Time

@@ -121,6 +121,7 @@ func (s *Server) Start(routes []Route) error {
 		r.seconds = s.Metrics.Latency(r.Operation)
 	}
 	s.routes, s.Actions = NewRouter(routes), actionsOf(routes)
+	fasthttp.SetBodySizePoolLimit(-1, transport.PooledBody) // Upload keeps large request bodies out of their pool
 	s.HTTP = fasthttp.Server{
 		Handler:        s.Serve,
 		ErrorHandler:   s.serveMalformed,

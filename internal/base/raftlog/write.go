@@ -10,7 +10,7 @@ import (
 )
 
 // keepBufferBytes is the size of the largest buffer that is reused for the next Append.
-const keepBufferBytes = 16 << 20
+const keepBufferBytes = 4 << 20
 
 // Append makes entries and a commit index durable with one sync, on the caller's goroutine. If the
 // first entry's index is not above the last one, the entries replace that suffix of the log. A

@@ -37,7 +37,7 @@ const (
 	maxEntriesMessage = log.MaxRecord + 1<<20
 
 	// A larger buffer is released after use, so that one huge entry does not hold memory for good.
-	maxKeptBuffer = 16 << 20
+	maxKeptBuffer = 4 << 20
 	// A buffer grows by its own size or by this much, whichever is more, as the payload arrives.
 	minReadStep = 64 << 10
 )
