@@ -82,3 +82,28 @@ func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing
 	left.finish().want("")
 	r.pop(1).want("a")
 }
+
+// The first pop keeps the frozen partition while it waits. Otherwise every pop of the label would find it and wait.
+func TestAFrozenPartitionHoldsUpOneDiscoveryPop(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("shop.a", "p", "frozen")
+	req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1}
+	thaw := r.b.FreezeQueue(DefaultTenant, "shop.a")
+	results := make(chan *PopResult, 2)
+	pop := func() {
+		res, err := r.b.Pop(r.Context(), req)
+		assert.Check(t, err)
+		results <- res
+	}
+	go pop()
+	go pop()
+	select {
+	case res := <-results:
+		thaw()
+		(&popped{r, res}).want("")
+		(&popped{r, <-results}).want("frozen")
+	case <-time.After(10 * time.Second):
+		thaw()
+		t.Fatal("both pops wait for the thaw")
+	}
+}

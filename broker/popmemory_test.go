@@ -217,16 +217,17 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 
 func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 	t.Parallel()
-	for _, isOnDisk := range []bool{false, true} {
+	for _, c := range []struct{ isParallel, isOnDisk bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		s := newShortage(t)
-		s.pushLarge(Terms{}, "a", "large")
-		if isOnDisk {
-			s.flushed()
+		s.options(func(o *Options) { o.Parallel = c.isParallel })
+		s.pushLarge(Terms{}, "", "large")
+		if c.isOnDisk {
+			s.reopen()
 		}
 		result := s.beginPop(s.request())
 		thaw := s.b.FreezeQueue(DefaultTenant, "q")
 		s.hog.Release()
-		assert.Check(t, s.hog.Take(1<<20), "on disk: %t", isOnDisk)
+		assert.Check(t, s.hog.Take(1<<20), "%+v", c)
 		s.hog.Release()
 		thaw()
 		result().want("large")

@@ -382,11 +382,8 @@ func (p *popPlan) take() step {
 		if !p.needsDisk() && p.claim() {
 			return stepDone
 		}
-		if p.lookup.AwaitsThaw() { // other pops may need its candidates and its memory meanwhile
-			p.lack = memoryLack{}
-			p.returnCandidates()
-			p.meter.Share.Release()
-			return stepRead
+		if p.lookup.AwaitsThaw() {
+			p.releaseMemory()
 		}
 		if p.needsDisk() || p.needsMemory() {
 			p.keepWhatLacksMemory()

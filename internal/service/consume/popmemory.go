@@ -60,6 +60,18 @@ func (p *popPlan) keepWhatLacksMemory() {
 	p.picked = append(p.picked, p.lack.candidate)
 }
 
+// releaseMemory prepares a wait for a thaw, during which other queues need the memory. The candidates keep their turns.
+func (p *popPlan) releaseMemory() {
+	for _, c := range p.picked {
+		c.read.end(c.group)
+		c.msgs, c.fromTail = nil, nil
+		if c.jobs != nil { // what was read ahead belongs to the cache
+			c.jobs.charged = 0
+		}
+	}
+	p.meter.Share.Release()
+}
+
 // awaitedJobs is the part that one pop has in Service.jobsAwaitingMemory.
 type awaitedJobs struct {
 	key   cursorKey
