@@ -217,7 +217,8 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 
 func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct{ isParallel, isOnDisk bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+	cases := []struct{ isParallel, isOnDisk bool }{{false, false}, {false, true}, {true, false}, {true, true}}
+	for _, c := range cases {
 		s := newShortage(t)
 		s.options(func(o *Options) { o.Parallel = c.isParallel })
 		s.pushLarge(Terms{}, "", "large")
