@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"cmp"
+	"context"
 	"sync"
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	"gotest.tools/v3/assert"
 
 	"queend/internal/service/produce"
@@ -84,7 +87,7 @@ func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing
 }
 
 // The first pop keeps the frozen partition while it waits. Otherwise every pop of the label would find it and wait.
-func TestAFrozenPartitionHoldsUpOneDiscoveryPop(t *testing.T) {
+func TestAFrozenPartitionHoldsUpOneDiscoveryPopWithALease(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("shop.a", "p", "frozen")
 	req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1}
@@ -106,4 +109,30 @@ func TestAFrozenPartitionHoldsUpOneDiscoveryPop(t *testing.T) {
 		thaw()
 		t.Fatal("both pops wait for the thaw")
 	}
+}
+
+func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
+	r := newRig(t)
+	r.pushTo("shop.a", "p", "frozen")
+	r.pushTo("shop.b", "p", "free")
+	named := PopRequest{Tenant: DefaultTenant, Queue: "shop.b", Group: "g", Mode: "all", Batch: 10, Partitions: 4}
+	ofBoth := named
+	ofBoth.Queue, ofBoth.Discovery, ofBoth.Namespace = "", true, "shop"
+	thaw := r.b.FreezeQueue(DefaultTenant, "shop.a")
+	var waiting errgroup.Group
+	var later *PopResult
+	waiting.Go(func() (err error) {
+		later, err = r.b.Pop(r.Context(), ofBoth)
+		return err
+	})
+	time.Sleep(30 * time.Millisecond)
+
+	var cancel context.CancelFunc
+	named.Context, cancel = context.WithTimeout(r.Context(), 10*time.Second)
+	defer cancel()
+	res, err := r.b.Pop(named.Context, named)
+	thaw()
+	r.must(cmp.Or(waiting.Wait(), err))
+	(&popped{r, res}).want("free")
+	(&popped{r, later}).want("frozen")
 }

@@ -270,3 +270,24 @@ func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 	s.hog.Release()
 	s.must(others.Wait())
 }
+
+// It is not parallel, because it measures the heap.
+func TestAPopThatWaitsForAThawDropsWhatItHasRead(t *testing.T) {
+	const size = 16 << 20
+	for _, isParallel := range []bool{false, true} {
+		s := newShortage(t)
+		s.options(func(o *Options) { o.Parallel = isParallel })
+		s.pushJobs(PushItem{Queue: "q", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", size))})
+		s.reopen()
+		result := s.beginPop(s.request())
+		before := heapInUse()
+		thaw := s.b.FreezeQueue(DefaultTenant, "q")
+		s.hog.Release()
+		assert.Check(t, s.hog.Take(1<<20))
+		growth := heapInUse() - before
+		assert.Check(t, growth < size/2, "parallel: %t, %d bytes", isParallel, growth)
+		s.hog.Release()
+		thaw()
+		assert.Equal(t, len(result().Messages), 1)
+	}
+}

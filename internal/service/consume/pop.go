@@ -383,7 +383,7 @@ func (p *popPlan) take() step {
 			return stepDone
 		}
 		if p.lookup.AwaitsThaw() {
-			p.releaseMemory()
+			p.keepWhatIsFrozen()
 		}
 		if p.needsDisk() || p.needsMemory() {
 			p.keepWhatLacksMemory()

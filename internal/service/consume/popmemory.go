@@ -60,15 +60,24 @@ func (p *popPlan) keepWhatLacksMemory() {
 	p.picked = append(p.picked, p.lack.candidate)
 }
 
-// releaseMemory prepares a wait for a thaw, during which other queues need the memory. The candidates keep their turns.
-func (p *popPlan) releaseMemory() {
-	for _, c := range p.picked {
-		c.read.end(c.group)
-		c.msgs, c.fromTail = nil, nil
-		if c.jobs != nil { // what was read ahead belongs to the cache
-			c.jobs.charged = 0
+// keepWhatIsFrozen prepares a wait for a thaw, during which other pops need the memory and the other candidates. The
+// frozen ones keep their turns, but not what they have read.
+func (p *popPlan) keepWhatIsFrozen() {
+	var frozen []*candidate
+	p.picked = slices.DeleteFunc(p.picked, func(c *candidate) bool {
+		isFrozen := p.exists(c) && p.waitsForThaw(c.partition.Queue)
+		if isFrozen {
+			frozen = append(frozen, c)
 		}
+		return isFrozen
+	})
+	p.returnCandidates()
+	for _, c := range frozen {
+		c.read.end(c.group)
+		p.endJobs(c)
+		c.msgs, c.fromTail = nil, nil
 	}
+	p.picked = append(p.picked, frozen...)
 	p.meter.Share.Release()
 }
 
