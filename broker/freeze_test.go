@@ -136,3 +136,22 @@ func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
 	(&popped{r, res}).want("free")
 	(&popped{r, later}).want("frozen")
 }
+
+func TestR12_NoPopOfAFrozenParallelQueueIsEmptyWhileAJobIsFree(t *testing.T) {
+	r := newRig(t)
+	r.options(func(o *Options) { o.Parallel = true })
+	r.pushTo("q", "", "a", "b")
+	thaw := r.b.FreezeQueue(DefaultTenant, "q")
+	var pops sync.WaitGroup
+	for range 2 {
+		pops.Go(func() {
+			res, err := r.b.Pop(r.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1})
+			if assert.Check(t, err) {
+				assert.Check(t, len(res.Messages) == 1)
+			}
+		})
+	}
+	time.Sleep(30 * time.Millisecond)
+	thaw()
+	pops.Wait()
+}

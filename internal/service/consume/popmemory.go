@@ -74,7 +74,10 @@ func (p *popPlan) keepWhatIsFrozen() {
 	p.returnCandidates()
 	for _, c := range frozen {
 		c.read.end(c.group)
-		p.endJobs(c)
+		if c.jobs != nil {
+			p.endJobs(c)
+			c.jobs = new(jobClaim) // countReads must still see that it delivers jobs (R12)
+		}
 		c.msgs, c.fromTail = nil, nil
 	}
 	p.picked = append(p.picked, frozen...)
