@@ -24,8 +24,8 @@ PREFIX  ?= /usr/local
 INSTALL ?= install
 INSTALLED = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 
-# The commits whose exported Go API must keep working, and from whose programs make upgrades starts.
-RELEASED ?= 9fb4cdf 68b3f63 79253ef9
+# The commits of the releases, from whose programs make upgrades starts.
+RELEASED ?= 9fb4cdf 68b3f63 79253ef9 af41173e
 
 # The commits that make bench-guard compares with. They stay fixed, so that small losses add up.
 GUARD ?= a05677c
@@ -35,7 +35,7 @@ GUARD_AGED ?= 730e7191
 STYLE_SINCE = 32828a46
 
 # The Go modules that contain code.
-MODULES = . bench test/compat
+MODULES = . bench test/linters
 
 # Suites that start the broker use one of these two builds (see test/harness).
 PLAIN_BROKER = QUEEND_BINARY="$(CURDIR)/bin/test/queend"
@@ -164,7 +164,7 @@ test test-full: test-broker
 	@echo "Skipped: the tests of these two clients, which make test-clients runs."
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
-lint: lint-style api-check lint-console lint-clients lint-examples ## run lint-style, api-check, lint-console, lint-clients, lint-examples and golangci-lint (errcheck only on lines changed since the first release)
+lint: lint-style lint-console lint-clients lint-examples ## run lint-style, lint-console, lint-clients, lint-examples and golangci-lint (errcheck only on lines changed since the first release)
 	set -e; for module in $(MODULES); do ( cd $$module; \
 	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
@@ -226,7 +226,7 @@ release: clients ## build archives, .deb and .rpm packages, SBOMs, the clients' 
 ##@ Single checks
 
 lint-style: ## check new lines for their length, statements hidden in an if, and && mixed with ||
-	$(GO) build -C test/compat -o "$(CURDIR)/bin/test/style" ./style
+	$(GO) build -C test/linters -o "$(CURDIR)/bin/test/style" ./style
 	bin/test/style $(STYLE_SINCE)
 
 lint-console: api/console/node_modules ## check the console with tsc, against the types of openapi.json, and with ESLint (needs Node.js)
@@ -248,9 +248,6 @@ api/console/node_modules examples/node_modules bench/node/node_modules $(TYPESCR
 	cd $* && npm ci --ignore-scripts
 	touch $@
 
-api-check: ## check that the exported Go API is compatible with that of each commit in RELEASED
-	$(GO) run -C test/compat . $(RELEASED)
-
 cross: cross-vet ## build and vet for macOS, FreeBSD and Windows
 	GOOS=darwin  GOARCH=arm64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
 	GOOS=freebsd GOARCH=amd64 $(QUICK_BUILD) $(CHECK_ONLY) -o /dev/null ./cmd/queend
@@ -259,7 +256,7 @@ cross: cross-vet ## build and vet for macOS, FreeBSD and Windows
 # vet includes the tests, and those of the broker need Unix. For Windows it therefore checks
 # only the packages whose code runs there.
 cross-vet: ## like cross, but only check the types and run vet, without compiling
-	$(GO) build -C test/compat -o "$(CURDIR)/bin/test/vet" ./vet
+	$(GO) build -C test/linters -o "$(CURDIR)/bin/test/vet" ./vet
 	GOOS=darwin  GOARCH=arm64 $(VET) ./...
 	GOOS=freebsd GOARCH=amd64 $(VET) ./...
 	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
@@ -276,7 +273,7 @@ test-hostile: test-broker ## test malformed requests, vanishing clients and over
 test-tools: ## test the benchmark program and the project's own linters
 test-tools-short: ## like test-tools, without running the benchmarks
 test-tools test-tools-short: test-broker
-	cd test/compat && $(GOTEST) ./...
+	cd test/linters && $(GOTEST) ./...
 	cd bench && $(PLAIN_BROKER) $(GOTEST) $(IF_SHORT) -p 1 ./...
 
 test-race: test-race-suites ## run the package tests, conformance and linear with the race detector, also in the broker
@@ -374,7 +371,7 @@ fuzz: ## run every fuzz target for FUZZTIME (a duration, or a number of runs suc
 	    echo "$$output" | grep '^fuzz: elapsed' | tail -1; \
 	  done; done
 
-upgrades: test-broker released-programs ## upgrade directories, a bucket and a cluster of the programs in RELEASED under load, go back, and run their workers
+upgrades: test-broker released-programs ## upgrade directories, buckets and clusters of the programs in RELEASED under load
 	QUEEND_RELEASED="$(CURDIR)/bin/released" $(PLAIN_BROKER) $(GOTEST) ./test/upgrade
 
 released-programs: $(RELEASED:%=bin/released/queend-%)

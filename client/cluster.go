@@ -91,7 +91,7 @@ func (c *Client) TransferLead(ctx context.Context, id uint64) (Membership, error
 	return c.changeCluster(ctx, true, http.MethodPost, map[string]any{"id": id}, "transfer")
 }
 
-// UpgradeCluster raises the cluster version. No member can go back to an older program afterwards.
+// UpgradeCluster raises the cluster version. An older program refuses to start afterwards.
 func (c *Client) UpgradeCluster(ctx context.Context) (Membership, error) {
 	return c.changeCluster(ctx, true, http.MethodPost, nil, "upgrade")
 }

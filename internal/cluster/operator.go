@@ -231,7 +231,7 @@ func transferLead(to uint64) change {
 }
 
 // Upgrade raises the cluster version to the highest that this program knows, if every member knows it
-// too. No member can go back to an older program afterwards (CL25).
+// too. An older program refuses to start afterwards (CL25).
 func (n *Node) Upgrade(ctx context.Context) error { return n.change(ctx, upgrade) }
 
 func upgrade(ch *changes) (bool, error) {

@@ -90,6 +90,13 @@ func (n *bucketNode) renewBase() {
 
 func TestABucketOfAReleaseIsContinuedAndRestoredAgain(t *testing.T) {
 	t.Parallel()
+	for _, r := range []release{release3, release4} {
+		t.Run(r.version, func(t *testing.T) { continueBucket(t, r) })
+	}
+}
+
+func continueBucket(t *testing.T, r release) {
+	t.Parallel()
 	restore := func(n *bucketNode) { n.restore() }
 	takeOver := func(n *bucketNode) { n.restore("-take-over") }
 	for name, changes := range map[string][2]func(*bucketNode){
@@ -100,21 +107,21 @@ func TestABucketOfAReleaseIsContinuedAndRestoredAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := &bucketNode{node: &node{release: release3, t: t}, dir: t.TempDir()}
+			n := &bucketNode{node: &node{release: r, t: t}, dir: t.TempDir()}
 			bucket := []string{"QUEEN_OBJECT_URL=file://" + n.dir, "QUEEN_BACKUP_INTERVAL_S=1", "QUEEN_SEAL_AGE_S=1"}
 			n.Broker = harness.ForTest(t, slices.Concat(settings, bucket)...)
 			n.KeepPort, n.end = true, n.Kill
-			n.start(release3.program(t))
+			n.start(r.program(t))
 			n.c = newClient(t, n.Broker)
 			n.c.configure("archive", object{"offloadAfterSeconds": 1, "dedupWindowSeconds": 1})
 			n.archive = producer{c: n.c, queue: "archive", partition: "Default"}
-			l := newLoad(n.c, true)
-			checkBase := storeSamples(n.c, "base", true)
+			l := newLoad(n.c, r)
+			checkBase := storeSamples(n.c, "base", r)
 			l.during(n.offload)
 			n.renewBase()
 
 			for i, change := range changes {
-				checkLog := storeSamples(n.c, fmt.Sprint("log", i), true)
+				checkLog := storeSamples(n.c, fmt.Sprint("log", i), r)
 				l.during(n.offload)
 				offloaded := n.status().Offload
 				change(n)

@@ -15,7 +15,7 @@ import (
 type cluster struct {
 	*harness.Cluster
 	t    *testing.T
-	old  string
+	old  release
 	c    *client
 	load *load
 
@@ -25,11 +25,11 @@ type cluster struct {
 
 func startCluster(t *testing.T, r release) *cluster {
 	t.Parallel()
-	c := &cluster{t: t, old: r.program(t)}
-	c.Cluster = harness.ClusterOfProgram(t, c.old, settings...)
+	c := &cluster{t: t, old: r}
+	c.Cluster = harness.ClusterOfProgram(t, r.program(t), settings...)
 	assert.NilError(t, c.Start())
 	c.c = newClient(t, c.Members...)
-	c.load, c.checkSamples = newLoad(c.c, true), storeSamples(c.c, "first", true)
+	c.load, c.checkSamples = newLoad(c.c, r), storeSamples(c.c, "first", r)
 	return c
 }
 
@@ -44,7 +44,7 @@ func (c *cluster) step(change func()) {
 		assert.NilError(c.t, c.AwaitHealthy())
 	})
 	c.checkSamples()
-	c.checkSamples = storeSamples(c.c, fmt.Sprint("step", c.steps), true)
+	c.checkSamples = storeSamples(c.c, fmt.Sprint("step", c.steps), c.old)
 	assert.NilError(c.t, c.AwaitEqualDigests())
 }
 
@@ -132,52 +132,45 @@ func (c *cluster) finish() {
 	}
 }
 
-func TestCL25_AClusterIsUpgradedAndTakenBackUnderLoad(t *testing.T) {
+func TestCL25_AClusterIsUpgradedOneMemberAtATimeUnderLoad(t *testing.T) {
 	t.Parallel()
-	for _, r := range []release{release2, release3} {
-		t.Run(r.version, func(t *testing.T) { upgradeAndGoBack(t, startCluster(t, r)) })
+	for _, r := range []release{release2, release3, release4} {
+		t.Run(r.version, func(t *testing.T) { upgradeInTurn(t, startCluster(t, r)) })
 	}
 }
 
-func upgradeAndGoBack(t *testing.T, c *cluster) {
+func upgradeInTurn(t *testing.T, c *cluster) {
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 
 	c.lead(first)
 	c.restart(second, current)
 	c.crash(third, current)
-	c.transfer(first)
-	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
+	if c.old != release4 { // whose cluster version is the latest
+		c.transfer(first)
+		run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
+		c.transfer(second)
+		run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
+	}
 	c.lead(second)
-	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
-	c.restart(first, current)
-
-	c.crash(second, c.old) // the leader
-	c.lead(third)
-	c.restart(first, c.old)
-	c.restart(third, c.old)
-
 	c.lead(first)
 	c.crash(first, current)
-	c.restart(second, current)
-	c.restart(third, current)
+	c.step(func() { upgradeCluster(t, second) })
 	c.finish()
 }
 
 func TestCL13_SnapshotsPassBetweenTheVersions(t *testing.T) {
-	c := startCluster(t, release2)
+	c := startCluster(t, release4)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 
 	c.lead(first)
 	c.replace(second, first, current)
 	c.lead(second)
-	c.replace(third, second, c.old)
-	c.lead(third)
-	c.restart(second, c.old) // on a directory that only the current program has written
+	c.replace(third, second, c.old.program(t))
 	c.finish()
 }
 
 func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
-	c := startCluster(t, release2)
+	c := startCluster(t, release4)
 	first, second := c.Members[0], c.Members[1]
 	c.restart(second, current)
 
@@ -195,8 +188,6 @@ func TestCL26_EitherVersionDrainsTheSpoolOfTheOther(t *testing.T) {
 	c.finish()
 }
 
-const needsFormat6 = "GET /api/v1/pop/queue/later?consumerGroup=exact&where=data.kind+!exists"
-
 // laterFeatures need cluster version 3 or 4. They use the queue "later", which exists.
 var laterFeatures = []struct {
 	request string
@@ -212,7 +203,7 @@ var laterFeatures = []struct {
 	{"POST /api/v1/push", object{"items": []object{{"queue": "later", "payload": 1, "ttlSeconds": 3600, "delayMs": 3600_000}}}},
 	{"PUT /api/v1/consumer-groups/limited/queues/later/flow", object{"concurrency": 1}},
 	{"GET /api/v1/pop/queue/later?consumerGroup=filtered&where=data.kind%3D1", nil},
-	{needsFormat6, nil},
+	{"GET /api/v1/pop/queue/later?consumerGroup=exact&where=data.kind+!exists", nil},
 	{"POST /api/v1/configure", object{"queue": "parallel", "options": object{"delivery": "parallel"}}},
 }
 
@@ -238,15 +229,13 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 	c.restart(second, current)
 	c.restart(third, current)
 	checkRefused(c.Members...)
-	c.restart(third, c.old) // the refusals have left nothing that it cannot read
-	c.restart(third, current)
 	c.lead(first)
 	assert.Equal(t, c.view(first).ClusterVersion, 2)
 
 	c.step(func() { run(t, second, 0, "the cluster version is 4", "cluster", "upgrade") })
 	lockedOut := func() {
 		stop(t, third)
-		checkRefusal(t, third, c.old, "the cluster has version 4")
+		checkRefusal(t, third, c.old.program(t), "the cluster has version 4")
 		c.start(third, current)
 	}
 	c.step(lockedOut)

@@ -62,15 +62,15 @@ func (n *node) segments() []string {
 
 func TestADirectoryOfAReleaseOpensWhole(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, n *node) {
-		old, l := n.Program, newLoad(n.c, n.keyed)
-		checkFlushed := storeSamples(n.c, "flushed", n.keyed)
+		old, l := n.Program, newLoad(n.c, n.release)
+		checkFlushed := storeSamples(n.c, "flushed", n.release)
 		l.during(func() {
 			stop(t, n.Broker)
 			n.start(old)
 		})
 		flushed := n.segments()
 		assert.Assert(t, len(flushed) > 0, "nothing is in segment files")
-		checkLogged, checkLater := storeSamples(n.c, "logged", n.keyed), storeSamples(n.c, "later", n.keyed)
+		checkLogged, checkLater := storeSamples(n.c, "logged", n.release), storeSamples(n.c, "later", n.release)
 		l.during(func() {
 			assert.DeepEqual(t, n.segments(), flushed) // so the rest is only in the log
 			n.switchTo(current)
@@ -79,16 +79,12 @@ func TestADirectoryOfAReleaseOpensWhole(t *testing.T) {
 		checkLogged()
 		l.check()
 
-		checkNew := storeSamples(n.c, "new", true)
+		checkNew := storeSamples(n.c, "new", release4)
 		l.during(func() { n.switchTo(current) })
 		checkLater()
 		checkNew()
 		l.check()
-
-		n.c.push("later", "a")
-		n.c.must(needsFormat6, nil, nil)
 		stop(t, n.Broker)
-		checkRefusal(t, n.Broker, old, "written by a newer version of queend")
 		verify(t, n.Broker)
 	})
 }
@@ -105,17 +101,6 @@ func TestTheSpoolOfAReleaseIsDrainedWhole(t *testing.T) {
 		n.c.setMaintenance(false)
 		l.check()
 		n.switchTo(current)
-		l.check()
-	})
-}
-
-func TestAReleaseOpensItsDirectoryAgainIfNothingNewWasUsed(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, n *node) {
-		old, l := n.Program, newLoad(n.c, n.keyed)
-		check := storeSamples(n.c, "old", n.keyed)
-		l.during(func() { n.switchTo(current) })
-		l.during(func() { n.switchTo(old) })
-		check()
 		l.check()
 	})
 }

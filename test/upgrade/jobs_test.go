@@ -256,17 +256,7 @@ func upgradeCluster(t *testing.T, b *harness.Broker) {
 
 func TestP10_ThePresetSpreadsUntilTheClusterIsUpgraded(t *testing.T) {
 	t.Parallel()
-	members := harness.ClusterOfProgram(t, release3.program(t), settings...)
-	assert.NilError(t, members.Start())
-	restart := func(program string) {
-		members.Stop()
-		for _, b := range members.Members {
-			b.Program = program
-		}
-		assert.NilError(t, members.Start())
-	}
-	restart(current)
-	first := members.Members[0]
+	first := clusterBeforeItsUpgrade(t, settings...).Members[0]
 	c := newClient(t, first)
 	usePreset := func(queue string) {
 		c.must("POST /api/v1/configure", object{"queue": queue + ".http", "preset": "jobs"}, nil)
@@ -283,10 +273,8 @@ func TestP10_ThePresetSpreadsUntilTheClusterIsUpgraded(t *testing.T) {
 	err := c.try("POST /api/v1/configure", object{"queue": "refused", "options": object{"delivery": "parallel"}}, nil)
 	assert.ErrorContains(t, err, `"cluster_version"`)
 	usePreset("before")
-	restart(release3.program(t))
 	checkDelivery("before", false)
 
-	restart(current)
 	upgradeCluster(t, first)
 	usePreset("after")
 	checkDelivery("after", true)

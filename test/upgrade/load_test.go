@@ -22,8 +22,8 @@ type load struct {
 	workers []worker
 }
 
-// newLoad returns producers and a consumer, and if keyed is set also workers for keys, locks, timers and a stream.
-func newLoad(c *client, keyed bool) *load {
+// newLoad returns producers and a consumer, and workers for keys, locks, timers and a stream if r has those.
+func newLoad(c *client, r release) *load {
 	c.configure("secrets", object{"encryptionEnabled": true})
 	c.configure("receipts", object{"dedupWindowSeconds": 0})
 	orders := []*producer{{c: c, queue: "orders", partition: "a"}, {c: c, queue: "orders", partition: "b"}}
@@ -31,7 +31,7 @@ func newLoad(c *client, keyed bool) *load {
 		orders[0], orders[1], &producer{c: c, queue: "secrets", partition: "a"},
 		&forwarder{newConsumer(c, "forwarder", orders)},
 	}}
-	if keyed {
+	if r.format >= keyedFormat {
 		c.configure("fired", object{"dedupWindowSeconds": 0})
 		counter := &counter{newConsumer(c, "counter", orders), c.register("counter", "orders"), map[string]string{}}
 		l.workers = append(l.workers, counter, &keyWriter{c: c}, &locker{c: c}, &scheduler{c: c})

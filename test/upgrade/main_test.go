@@ -32,14 +32,22 @@ var settings = []string{"QUEEN_ENCRYPTION_KEY=" + strings.Repeat("5a", 32), "DEF
 
 type release struct {
 	version, commit string
-	keyed           bool // it has keys, locks, timers and streams
+	format          int // the latest data format that it knows
 }
 
+// The first data formats with some features.
+const (
+	keyedFormat   = 4 // keys, locks, timers and streams
+	spreadFormat  = 5 // spread queues
+	outcomeFormat = 6 // the outcomes of jobs
+)
+
 var (
-	release1 = release{version: "0.1.0", commit: "9fb4cdf"}
-	release2 = release{version: "0.2.0", commit: "68b3f63", keyed: true}
-	release3 = release{version: "0.3.0", commit: "79253ef9", keyed: true}
-	releases = []release{release1, release2, release3}
+	release1 = release{version: "0.1.0", commit: "9fb4cdf", format: 1}
+	release2 = release{version: "0.2.0", commit: "68b3f63", format: 4}
+	release3 = release{version: "0.3.0", commit: "79253ef9", format: 5}
+	release4 = release{version: "0.4.0", commit: "af41173e", format: 6}
+	releases = []release{release1, release2, release3, release4}
 )
 
 func TestEveryReleasedProgramIsKnown(t *testing.T) {

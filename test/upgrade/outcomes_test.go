@@ -44,9 +44,12 @@ func (c *client) wantJobs(want string) {
 
 var withoutDeadLetters = object{"retryLimit": 0, "deadLetterQueue": false, "dlqAfterMaxRetries": false}
 
-func TestJ2_NoJobIsTakenForCompletedOnceAReleaseHasRun(t *testing.T) {
+func TestJ2_AJobOfAReleaseWithoutOutcomesIsNotTakenForCompleted(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, n *node) {
-		old, c := n.Program, n.c
+		c, old := n.c, "old=done oldFailure=done"
+		if n.format >= outcomeFormat {
+			old = "old=completed oldFailure=failed"
+		}
 		c.configure(followed, withoutDeadLetters)
 		c.runJob("old", "completed", nil)
 		c.runJob("oldFailure", "failed", nil)
@@ -56,42 +59,8 @@ func TestJ2_NoJobIsTakenForCompletedOnceAReleaseHasRun(t *testing.T) {
 		c.runJob("failure", "failed", nil)
 		c.push(followed, "left")
 		n.switchTo(current)
-		c.wantJobs("old=done oldFailure=done plain=completed result=completed:7 failure=failed left=waiting")
-
-		n.switchTo(old)
-		checkOnlyQueue(c, followed)
-		c.ack(c.pop(followed, "batch=1", "left")[0].ack("failed"))
-		n.switchTo(current)
-		c.runJob("new", "completed", nil)
-		for range 2 {
-			c.wantJobs("old=done plain=done result=completed:7 failure=failed left=done new=completed")
-			n.switchTo(current)
-		}
+		c.wantJobs(old + " plain=completed result=completed:7 failure=failed left=waiting")
 	})
-}
-
-// A seek is not counted in the totals, by which a later version notices a release.
-func TestJ2_TheSeekOfAReleaseCompletesNoJob(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, n *node) {
-		old, c := n.Program, n.c
-		n.switchTo(current)
-		c.push(followed, "first", "skipped")
-		c.complete(c.pop(followed, "batch=1&consumerGroup=g", "first")[0])
-		n.switchTo(old)
-		c.must("POST /api/v1/consumer-groups/g/queues/"+followed+"/seek", object{"toEnd": true}, nil)
-		n.switchTo(current)
-		c.wantJobs("skipped=done")
-	})
-}
-
-// checkOnlyQueue checks that neither the list of queues nor the metrics show the hidden one.
-func checkOnlyQueue(c *client, name string) {
-	var list struct{ Queues []struct{ Name string } }
-	c.must("GET /api/v1/resources/queues", nil, &list)
-	assert.Equal(c.t, fmt.Sprint(list.Queues), "[{"+name+"}]")
-	var overview struct{ Queues, Partitions int }
-	c.must("GET /api/v1/resources/overview", nil, &overview)
-	assert.Equal(c.t, fmt.Sprint(overview), "{1 1}")
 }
 
 func TestJ5_ABackupKeepsNotesAndOutcomes(t *testing.T) {

@@ -16,10 +16,14 @@ var (
 	keyedSamples = []sample{laterOptions, pausedGroup, expiringKey, heldLock, pendingTimers}
 )
 
-func storeSamples(c *client, prefix string, keyed bool) (check func()) {
-	all := samples
-	if keyed {
-		all = slices.Concat(samples, keyedSamples)
+// storeSamples stores all samples that a release has the features for.
+func storeSamples(c *client, prefix string, r release) (check func()) {
+	all := slices.Clone(samples)
+	if r.format >= keyedFormat {
+		all = append(all, keyedSamples...)
+	}
+	if r.format >= spreadFormat {
+		all = append(all, spreadQueue)
 	}
 	var checks []func()
 	for i, store := range all {
@@ -145,6 +149,34 @@ func encrypted(c *client, queue string) func() {
 		}
 		c.must("GET /api/v1/messages/"+m.PartitionID+"/a", nil, &stored)
 		assert.Assert(c.t, stored.IsEncrypted && stored.ID == pushed[0].MessageID, "%+v", stored)
+	}
+}
+
+// spreadQueue has more jobs than partitions, of which one is completed and one is running.
+func spreadQueue(c *client, queue string) func() {
+	c.configure(queue, object{"spreadPartitions": 3})
+	ids := []string{"a", "b", "c", "d", "e", "f", "g"}
+	first := c.push(queue, ids...)
+	var delivered []string
+	next := func() []message {
+		var got batch
+		c.must("GET /api/v1/pop/queue/"+queue+"?leaseSeconds=3600&batch=1", nil, &got)
+		for _, m := range got.Messages {
+			assert.Equal(c.t, m.Data, m.TransactionID)
+			delivered = append(delivered, m.TransactionID)
+		}
+		return got.Messages
+	}
+	c.complete(next()[0])
+	running := next()
+	return func() {
+		for i, again := range c.push(queue, ids...) {
+			assert.Assert(c.t, again.Status == "duplicate" && again.MessageID == first[i].MessageID, "%+v", again)
+		}
+		for held := running; len(held) > 0; held = next() {
+			c.complete(held[0])
+		}
+		assert.DeepEqual(c.t, slices.Sorted(slices.Values(delivered)), ids)
 	}
 }
 

@@ -176,8 +176,8 @@ func (r *Remote) awaitLeader(wanted, after uint64) (client.Cluster, error) {
 func ClusterUpgradeCommand(c *console.Console) *cli.Command {
 	r := New(c, "cluster upgrade", "", "raise the cluster version after an upgrade",
 		`Raises the cluster version to the highest that the leader's program knows. It is
-refused while a member is unreachable or runs an older program. Afterwards no
-member can go back to an older program.`)
+refused while a member is unreachable or runs an older program. Afterwards an
+older program refuses to start.`)
 	return r.Action(0, 0, func() int {
 		view, err := Read(r, r.Cluster)
 		if err == nil {

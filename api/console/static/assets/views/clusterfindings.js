@@ -52,7 +52,7 @@ function ofCluster({ ready, reason = '', spare, voters, clusterVersion, members,
     ready && versions.length === members.length && lowest === highest && lowest > clusterVersion && {
       severity: 'notice',
       summary: `Every member knows cluster version ${lowest}.`,
-      remedy: 'Raise the version once you no longer want to go back to the older program.',
+      remedy: 'Raise the version to enable the features that need it.',
       command: remote('upgrade'),
     },
   ];
