@@ -51,7 +51,7 @@ CHECK_ONLY = -trimpath -gcflags='all=-N -l -dwarf=false'
 VET = PATH="$$($(GO) env GOROOT)/bin:$$PATH" bin/test/vet
 
 # make lint runs vet.
-GOTEST = $(GO) test -vet=off -count=1 -timeout 20m
+GOTEST = $(GO) test -vet=off -count=1 -timeout 20m -run '$(RUN)'
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest come first.
@@ -73,8 +73,11 @@ SKIP =
 # With -short, the longest tests run fewer seeds or cases, or skip.
 SHORT = -short
 
-# In a recipe that two targets share, this passes -short for the one whose name ends in it.
-IF_SHORT = $(if $(filter %-short,$@),-short)
+# The suites that make test and make test-full run in place of the usual tests. make help lists them.
+SUITE =
+
+# A pattern of the tests to run, for the suites that select none themselves.
+RUN =
 
 # A directory in memory, which speeds up the model tests and the package tests with the race detector.
 # There the tests of cached reads skip, and before Linux 6.6 those of the direct writer; make test-full runs them.
@@ -91,10 +94,10 @@ LINEAR_TIME ?= 10m
 LINEAR_SEED ?=
 STRESS_TIME ?= 10m
 STRESS_SEED ?=
-CRASH_TIME  ?= 5m
+CRASH_TIME  ?= $(if $(SHORT),15s,5m)
 CRASH_SEED  ?=
 
-# How many random sequences make test-model runs for each model, if not the usual number.
+# How many random sequences the suite model runs for each model, if not the usual number.
 SEQUENCES ?= $(QUEEND_SEQUENCES)
 
 # How many seeds the simulation of a cluster runs, or the one that it replays with a trace.
@@ -102,12 +105,11 @@ SIM_SEEDS ?= 10000
 SIM_SEED  ?=
 SIM_TIMEOUT ?= 0
 
-# How often make cluster-kills kills a member.
-KILLS ?= 100
-
 # The fault campaign: how many histories, how many at once, the first seed, and where failures are kept.
-HISTORIES ?= 300
-PARALLEL  ?= 6
+# The histories check progress against real timeouts. Six clusters at once can starve each other on two slow cores.
+HISTORIES ?= $(if $(SHORT),6,300)
+PARALLEL  ?= $(if $(SHORT),3,6)
+KILLS     ?= $(if $(SHORT),,100)
 SEED      ?=
 OUT       ?= cluster-faults
 CAMPAIGN   = QUEEND_CLUSTER_FAULTS=1 PARALLEL=$(PARALLEL) SEED=$(SEED) OUT="$(abspath $(OUT))"
@@ -124,9 +126,13 @@ TYPESCRIPT = clients/typescript
 SEAWEEDFS = 4.18
 WEED      = bin/seaweedfs-$(SEAWEEDFS)
 
-# The validator of test-kubernetes. It contains the schemas of Kubernetes 1.23 to 1.30.
+# The validator of the suite kubernetes. It contains the schemas of Kubernetes 1.23 to 1.30.
 KUBECTL_VALIDATE = v0.0.4
 VALIDATOR        = bin/kubectl-validate-$(KUBECTL_VALIDATE)
+
+# The benchmarks to run, separated by commas, and a commit whose program they measure too.
+ROWS   ?=
+BEFORE ?=
 
 # Arguments for Playwright, such as the name of a test file.
 CONSOLE_TESTS ?=
@@ -136,8 +142,9 @@ CONSOLE_TESTS ?=
 
 ##@ Every day
 
-help: ## list the targets
-	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-26s%s\n", $$1, $$2 }' Makefile
+help: ## list the targets and the suites
+	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } \
+	  /^[a-z0-9-]+:.*## / { sub(/^suite-/, "SUITE="); printf "  %-24s%s\n", $$1, $$2 }' Makefile
 
 run: quick-build ## build the broker and start it with its data in ./queen-data
 	./bin/queend
@@ -154,17 +161,19 @@ build: ## build bin/queend
 	$(GO) build $(RELEASE) -o $(BIN)/queend ./cmd/queend
 
 test-full: SHORT =
-test: ## run the package tests, the conformance suite and the examples in the docs, the longest in short forms; needs only Go
+test: ## run the package tests, the conformance suite and the examples in the docs, or SUITE; the longest in short forms
 test-full: ## like test, with every test at full size
-test test-full: test-broker
+test test-full: $(addprefix suite-,$(or $(SUITE),usual))
+
+suite-usual: test-broker
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) -p $(AT_ONCE) -skip '$(SKIP)' $(PACKAGES)
 	$(PLAIN_BROKER) $(GOTEST) $(SHORT) ./test/conformance ./docs
 	@test -d $(TYPESCRIPT)/dist -a -d $(PYTHON_ENV) || \
 	  echo "Skipped: the examples that use the clients for TypeScript and Python. make clients builds those."
-	@echo "Skipped: the tests of these two clients, which make test-clients runs."
+	@echo "Skipped: the tests of these two clients, which make test SUITE=clients runs."
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
-lint: lint-style lint-console lint-clients lint-examples ## run lint-style, lint-console, lint-clients, lint-examples and golangci-lint (errcheck only on lines changed since the first release)
+lint: lint-style lint-console lint-clients ## run lint-style, lint-console, lint-clients and golangci-lint (errcheck only on lines changed since the first release)
 	set -e; for module in $(MODULES); do ( cd $$module; \
 	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
@@ -196,16 +205,6 @@ uninstall: ## remove the files of make install
 	rm -f "$(INSTALLED)"/bin/queend "$(INSTALLED)"/share/man/man1/queend.1 \
 	  "$(INSTALLED)"/share/bash-completion/completions/queend "$(INSTALLED)"/share/zsh/site-functions/_queend
 
-# The tests of the benchmark program, in test-tools, run the other rows.
-test-long: ROWS = push-1,consume,wake,stored,dedup-one,dedup-spread,dedup-small-cache,large-push,keys-write,keys-held,timers-late,timers-held,retained,jobs-node,jobs-python
-test-long: SHORT =
-test-long: PARALLEL = 3
-test-long: FUZZTIME = 1m
-test-long: SEQUENCES = 5000
-test-long: deps test-race test-portable conformance-offload-short test-console test-packaging test-tools \
-  bench-quick cluster-faults cluster-sim cluster-mutants crash test-model fuzz
-test-long: ## run what .ci/run shortens or leaves out, for several hours (needs root); a release needs both
-
 clients: $(TYPESCRIPT)/dist $(PYTHON_ENV) ## build the TypeScript client, and install what the Python client needs (needs Node.js and micromamba)
 
 $(TYPESCRIPT)/dist: $(TYPESCRIPT)/node_modules $(wildcard $(TYPESCRIPT)/src/* $(TYPESCRIPT)/*.json)
@@ -232,16 +231,12 @@ lint-style: ## check new lines for their length, statements hidden in an if, and
 lint-console: api/console/node_modules ## check the console with tsc, against the types of openapi.json, and with ESLint (needs Node.js)
 	cd api/console && npm run --silent lint
 
-lint-clients: clients ## check the TypeScript client with tsc, against the types of openapi.json, and with ESLint, and the Python client with Ruff and mypy
+lint-clients: clients examples/node_modules bench/node/node_modules ## check the TypeScript and Python clients, the examples and the benchmark drivers with tsc, ESLint, Ruff and mypy
 	cd $(TYPESCRIPT) && npm run --silent lint
-	cd clients/python && $(PYTHON) -m ruff check --no-cache
-	cd clients/python && $(PYTHON) -m mypy --cache-dir /dev/null
-
-lint-examples: clients examples/node_modules bench/node/node_modules ## check the example workers and their benchmark with the same tools
 	cd examples && npm run --silent lint
 	cd bench/node && ../../examples/node_modules/.bin/tsc
 	cd bench/node && ../../examples/node_modules/.bin/eslint --max-warnings 0 -c ../../examples/eslint.config.js
-	set -e; for dir in examples/python bench/python; do ( cd $$dir; \
+	set -e; for dir in clients/python bench/python; do ( cd $$dir; \
 	  $(PYTHON) -m ruff check --no-cache; $(PYTHON) -m mypy --cache-dir /dev/null ); done
 
 api/console/node_modules examples/node_modules bench/node/node_modules $(TYPESCRIPT)/node_modules: %/node_modules: %/package-lock.json
@@ -261,103 +256,21 @@ cross-vet: ## like cross, but only check the types and run vet, without compilin
 	GOOS=freebsd GOARCH=amd64 $(VET) ./...
 	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
 
-##@ Test suites
+##@ More tests
 
-test-all: deps clients test-full test-race test-clients test-console test-s3 test-model test-packaging test-hostile test-tools ## run the slower suites: test-full, race detector, clients, console, S3, models, packaging, hostile, tools
+test-all: SHORT =
+test-all: ## run test-full, and at full size the suites race, clients, console, s3, model, packaging, hostile and tools
+test-all: deps clients $(addprefix suite-,usual race clients console s3 model packaging hostile tools)
 
-# The suite asserts limits on the broker's memory, CPU time and latency, so it runs alone and
-# without the race detector.
-test-hostile: test-broker ## test malformed requests, vanishing clients and overload
-	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
-
-test-tools: ## test the benchmark program and the project's own linters
-test-tools-short: ## like test-tools, without running the benchmarks
-test-tools test-tools-short: test-broker
-	cd test/linters && $(GOTEST) ./...
-	cd bench && $(PLAIN_BROKER) $(GOTEST) $(IF_SHORT) -p 1 ./...
-
-test-race: test-race-suites ## run the package tests, conformance and linear with the race detector, also in the broker
-	$(IN_MEMORY) $(RACE_TEST) -parallel $(CORES) ./internal/cluster/... $(RACE_PACKAGES)
-
-# The members of a cluster run concurrently whatever their tests do.
-test-race-short: test-race-suites ## like test-race, but of the packages only the cluster and the test files that start goroutines
-	$(IN_MEMORY) $(RACE_TEST) -parallel $(CORES) -short ./internal/cluster/...
-	tests=$$(test/concurrent-tests $(RACE_PACKAGES)) && $(IN_MEMORY) $(RACE_TEST) -parallel $(CORES) -short $$tests
-
-# The suites use real timeouts, which expire if the CPU is saturated, so they run one at a time and
-# conformance runs fewer tests at once. It runs only through the event loop, because the tests of api
-# cover the same routes on goroutines.
-test-race-suites: test-broker-race
-	$(RACE_TEST) -parallel 8 ./test/conformance -loop
-	$(RACE_TEST) ./test/linear
-
-test-model: ## compare the broker with a model of its rules, on random operations
-	QUEEND_SEQUENCES=$(SEQUENCES) $(IN_MEMORY) $(GOTEST) $(if $(SEQUENCES),-timeout 0) ./fuzz
-
-test-packaging: ## build a release, and install and run what it contains
-test-packaging-short: ## like test-packaging, but only with the program of make build and make install
-test-packaging test-packaging-short:
-	$(GOTEST) $(IF_SHORT) ./packaging
-
-test-deb: ## run lintian, and install, upgrade and purge the .deb in a new Debian root (needs root, lintian and mmdebstrap)
-	$(GOTEST) -v -run '^TestDebian' ./packaging -debian -targets linux/$$($(GO) env GOARCH)
-
-test-kubernetes: $(VALIDATOR) ## validate packaging/kubernetes.yaml with kubectl-validate, without a cluster
-	$(GOTEST) -v -run '^TestKubernetes' ./packaging -validator "$(CURDIR)/$(VALIDATOR)/kubectl-validate"
-
-$(VALIDATOR):
-	GOBIN="$(CURDIR)/$@" $(GO) install $(CHECK_ONLY) sigs.k8s.io/kubectl-validate@$(KUBECTL_VALIDATE)
-
-test-console: deps-console api/console/node_modules test-broker ## test the console in Chromium, against real brokers (needs Node.js)
-	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
-
-test-clients: clients test-broker ## test the TypeScript and Python clients, their packages, and all three clients under faults
-	cd $(TYPESCRIPT) && $(PLAIN_BROKER) npm test --silent
-	cd clients/python && $(PLAIN_BROKER) $(PYTHON) -B -m pytest -q -p no:cacheprovider
-	$(PLAIN_BROKER) $(GOTEST) ./test/clients
-
-test-s3: $(WEED) test-broker ## test against SeaweedFS, an S3 server (needs micromamba, or weed on PATH)
-	PATH="$(CURDIR)/$(WEED)/bin:$$PATH" $(PLAIN_BROKER) $(GOTEST) ./test/s3
-
-$(WEED):
-	@if command -v micromamba >/dev/null; then \
-	  micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge seaweedfs=$(SEAWEEDFS) || { rm -rf $@; exit 1; }; \
-	else command -v weed >/dev/null || echo "micromamba and weed are missing: the tests against SeaweedFS are skipped"; fi
-
-# The suite's second run, which is meant for the event loop, here tests connections that stay open.
-test-portable: test-portable-short ## run the conformance suite against the code for macOS and FreeBSD, on this system
-	$(QUICK_BUILD) -tags portable -o bin/test/queend-portable ./cmd/queend
-	QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance
-
-test-portable-short: ## test only the packages that are closest to that code
-	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
-
-# Without version control information these report the version "dev", which the docs show.
-test-broker:
-	$(QUICK_BUILD) -o bin/test/queend ./cmd/queend
-
-test-broker-race:
-	$(RACE) $(QUICK_BUILD) -race -o bin/test/queend-race ./cmd/queend
-
-conformance: test-broker ## run the black-box suite and print the result of each rule
-	$(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
-
-conformance-cluster: test-broker ## run the black-box suite against clusters of three members: through a follower, and through the leader's event loop
-	QUEEND_CLUSTER=1 $(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
-
-conformance-follower: test-broker ## like conformance-cluster, but only through a follower
-	QUEEND_CLUSTER=follower $(PLAIN_BROKER) $(GOTEST) ./test/conformance
-
-# Each push waits for its upload, so fewer tests run at once.
-conformance-offload: ## run the black-box suite against brokers that offload every message at once, with a cache of one chunk
-	QUEEND_OFFLOAD=1 $(GOTEST) -parallel 8 -v ./test/conformance
-
-conformance-offload-short: ## like conformance-offload, for the rules about reading messages, with packed partitions
-	QUEEND_PACK=1 QUEEND_OFFLOAD=1 $(GOTEST) $(SHORT) -parallel 8 -run '^Test(R[1-9]|R2[0-9]|R3[01]|R4[0-4]|R7[0-3]|R11[0-4]|A3|S[5-7]|S11|SQ3[0-9])_' ./test/conformance
-
-test-packed: ## run the black-box suite and the model test with every eligible partition packed at once
-	QUEEND_PACK=1 $(GOTEST) -parallel 8 ./test/conformance
-	QUEEND_PACK=1 $(IN_MEMORY) $(GOTEST) ./fuzz
+# The tests of the benchmark program, in the suite tools, run the other rows.
+test-long: ROWS = push-1,consume,stored,keys-write,keys-held,timers-held,retained,jobs-node,jobs-python
+test-long: SHORT =
+test-long: PARALLEL = 3
+test-long: FUZZTIME = 1m
+test-long: SEQUENCES = 5000
+test-long: ## run what .ci/run shortens or leaves out, for several hours (needs root); a release needs both
+test-long: deps $(addprefix suite-,race portable offload console packaging tools bench \
+  cluster-faults cluster-sim cluster-mutants crash model) fuzz
 
 # By default, a worker spends up to a minute on shrinking each input that reaches new code.
 # Go before 1.27 sometimes reports the end of FUZZTIME as a failure, with only that line and without an input.
@@ -381,62 +294,17 @@ bin/released/queend-%:
 	  git archive -o "$$source/tree.tar" $*; tar -xf "$$source/tree.tar" -C "$$source"; \
 	  cd "$$source"; $(QUICK_BUILD) -trimpath -o "$(CURDIR)/$@" ./cmd/queend
 
-##@ Faults
+# Without version control information these report the version "dev", which the docs show.
+test-broker:
+	$(QUICK_BUILD) -o bin/test/queend ./cmd/queend
 
-faults: deps test-broker ## run the load tests of known faults at full size: 10 million messages, 100,000 partitions (30 minutes)
-	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
-
-crash: ## simulate a power cut after every disk operation, then under load for CRASH_TIME (needs root and /dev/fuse)
-	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(GOTEST) -timeout 0 -v ./test/crash
-
-crash-short: ## like crash, for a sample of the operations (about a minute)
-	QUEEND_CRASH=1 CRASH_TIME=15s CRASH_SEED=$(CRASH_SEED) $(GOTEST) -short -v ./test/crash
-
-crash-real: deps build bench-tool ## like bench-real, with kill -9 at random moments
-	./bin/bench crash -kills 200
-
-linear: test-broker ## check that histories of concurrent clients are linearizable, for LINEAR_TIME
-	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
-
-stress: ## run all kinds of requests concurrently with the race detector, for STRESS_TIME
-	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress' -v ./test/linear
-
-cluster-sim: ## simulate a cluster with faults for SIM_SEEDS seeds, or replay SIM_SEED with a trace
-	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout $(SIM_TIMEOUT) -run '^TestSimulatedFaults' -v ./internal/cluster
-
-cluster-snapshot: ## break and resume a snapshot of 4 GB of messages while writes go on (needs 15 GB of disk space)
-	SNAPSHOT_MB=4096 $(GOTEST) -run '^TestABrokenSnapshotResumes' -v ./internal/cluster
-
-cluster-mutants: ## break one rule of the cluster at a time, and check that the simulation notices
-	SIM_MUTANTS=1 $(GOTEST) -timeout 0 -run '^TestEveryMutantIsCaught$$' -v ./internal/cluster
-
-cluster-kills: test-broker ## kill members of a cluster under load KILLS times, then restart all of them in turn
-	KILLS=$(KILLS) SEED=$(SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^Test(Kills|ARollingRestart)' -v ./test/cluster
-
-cluster-faults: deps-cluster ## check HISTORIES histories of clusters under partitions, power cuts and other faults (needs root)
-	$(CAMPAIGN) HISTORIES=$(HISTORIES) $(GOTEST) -timeout 0 -run '^TestFaults' -v ./test/cluster
-
-# The histories check progress against real timeouts. Six clusters at once can starve each other on two slow cores.
-cluster-faults-short: PARALLEL = 3
-cluster-faults-short: deps-cluster test-broker ## run short forms of cluster-kills, cluster-faults and cluster-faults-init
-	$(CAMPAIGN) HISTORIES=6 $(PLAIN_BROKER) $(GOTEST) -short -skip '^TestEveryPlanted' -v ./test/cluster
-
-cluster-faults-init: deps-cluster ## cut the power after every step of converting a single node (needs root)
-	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestAPowerCut' -v ./test/cluster
-
-cluster-faults-planted: deps-cluster ## plant six bugs, and check that cluster-faults catches each (needs root)
-	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
+test-broker-race:
+	$(RACE) $(QUICK_BUILD) -race -o bin/test/queend-race ./cmd/queend
 
 ##@ Benchmarks
 
 bench-tool: ## build bin/bench, the benchmark program
 	$(GO) build -C bench -o ../bin/bench .
-
-bench: deps-bench build bench-tool ## run every benchmark of docs/results/benchmarks.md that needs one node and little disk, or ROWS; results go to bench-report
-	./bin/bench run -rows "$(ROWS)" -out bench-report -limit 2h
-
-bench-quick: deps-bench build bench-tool ## run the benchmarks with small loads, only to check that they work; ROWS selects some
-	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
 
 # Builds bin/queend-before from the commit $(1).
 define build-before
@@ -445,26 +313,15 @@ define build-before
 	  $(GO) build -C "$$source" $(RELEASE) -o "$(CURDIR)/bin/queend-before" ./cmd/queend
 endef
 
+bench: deps-bench build bench-tool ## run the benchmarks that need one node and little disk, or ROWS; results go to bench-report
+	$(if $(BEFORE),$(call build-before,$(BEFORE)))
+	./bin/bench run -rows "$(ROWS)" $(if $(BEFORE),-before bin/queend-before) -out "bench-report/$(ROWS)" -limit 3h
+
 bench-guard: build bench-tool ## fail if pushes, pops, key writes or an aged load take 3 % more CPU time than at a fixed commit
 	$(call build-before,$(GUARD))
 	./bin/bench guard -before bin/queend-before -rows push-1,push-100,consume,keys-write
 	$(call build-before,$(GUARD_AGED))
 	./bin/bench guard -before bin/queend-before -rows aged
-
-bench-sustained: deps-bench build bench-tool ## compare the highest rate with full windows with 0.3.0, Valkey and NATS; results go to bench-report/sustained
-	$(call build-before,79253ef9)
-	./bin/bench run -rows sustained -before bin/queend-before -out bench-report/sustained -limit 2h
-
-bench-orders: build bench-tool ## measure a partition for each order: 20 million, 30 minutes of churn, and a memory limit; results go to bench-report/orders
-	$(call build-before,79253ef9)
-	./bin/bench run -rows orders,orders-churn,orders-limit -before bin/queend-before -out bench-report/orders -limit 3h
-
-bench-soak: build bench-tool ## run a mixed load for 100 minutes at 9,400 messages a second; results go to bench-report/soak
-	./bin/bench run -rows soak -out bench-report/soak -limit 2h
-
-bench-cluster: build bench-tool ## compare a cluster with NATS and with a single node; results go to bench-report/cluster
-	./bin/bench run -rows cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
-	  -out bench-report/cluster -limit 1h
 
 bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots and the README's table from the output kept in docs/results/benchmarks
 	rm -f docs/results/benchmarks/*.svg
@@ -472,26 +329,126 @@ bench-page: bench-tool ## generate docs/results/benchmark-results.md, its plots 
 	  -tables push-1,push-100,consume,both-20k,sustained,soak,dedup-spread,retained,orders,jobs-node,jobs-python,restore,request-reply,cluster-push-1,cluster-push-100,cluster-consume,cluster-failover \
 	  -page docs/results/benchmark-results.md -plots docs/results/benchmarks -readme README.md
 
-bench-real: deps build bench-tool ## push, consume, dead-letter and replay 13,000 real records
-	./bin/bench real
-
-bench-ratio: build bench-tool ## compare the push rate with the limits of this machine
-	./bin/bench ratio
-
-bench-bounds: test-broker ## measure the memory and the delay that each route causes on a large state (docs/results/route-costs.md)
-	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
-
 pgo: build bench-tool ## renew cmd/queend/default.pgo, the CPU profile that guides the compiler
 	./bin/bench run -rows push-1,push-100,consume,keys-write,sqs-fifo,aged -systems queend,queend-sqs \
 	  -rounds 3 -profile cpu -out bench-report/pgo
 	$(GO) tool pprof -proto -output cmd/queend/default.pgo bin/queend \
-	  $(patsubst %,bench-report/pgo/%-cpu.pprof,1-queend 2-queend 5-queend 26-queend-keys 37b-queend-sqs 47-queend)
+	  $(patsubst %,bench-report/pgo/%-cpu.pprof,\
+	    push-1-queend push-100-queend consume-queend keys-write-queend-keys sqs-fifo-queend-sqs aged-queend)
+
+##@ Suites, for make test or, at full size, make test-full
+
+suite-conformance: test-broker ## the black-box suite, with the result of each rule
+	$(PLAIN_BROKER) $(GOTEST) -v ./test/conformance
+
+suite-cluster: test-broker ## the black-box suite through a follower; at full size also through the leader's event loop
+	QUEEND_CLUSTER=$(if $(SHORT),follower,1) $(PLAIN_BROKER) $(GOTEST) $(if $(SHORT),,-v) ./test/conformance
+
+# Each push waits for its upload, so fewer tests run at once.
+suite-offload: ## the rules about reading messages, with every message offloaded and partitions packed; at full size also all others
+	QUEEND_PACK=1 QUEEND_OFFLOAD=1 $(GOTEST) $(SHORT) -parallel 8 -run '^Test(R[1-9]|R2[0-9]|R3[01]|R4[0-4]|R7[0-3]|R11[0-4]|A3|S[5-7]|S11|SQ3[0-9])_' ./test/conformance
+	$(if $(SHORT),,QUEEND_OFFLOAD=1 $(GOTEST) -parallel 8 ./test/conformance)
+
+suite-packed: ## the black-box suite and the model test, with every eligible partition packed at once
+	QUEEND_PACK=1 $(GOTEST) -parallel 8 ./test/conformance
+	QUEEND_PACK=1 $(IN_MEMORY) $(GOTEST) ./fuzz
+
+# The second run of conformance, which is meant for the event loop, here tests connections that stay open.
+suite-portable: ## the packages closest to the system with the code for macOS and FreeBSD; at full size also conformance
+	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
+	$(if $(SHORT),,$(QUICK_BUILD) -tags portable -o bin/test/queend-portable ./cmd/queend)
+	$(if $(SHORT),,QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance)
+
+# Conformance and linear use real timeouts, which expire if the CPU is saturated, so they run one at a time and
+# conformance runs fewer tests at once. It runs only through the event loop, because the tests of api
+# cover the same routes on goroutines. The members of a cluster run concurrently whatever their tests do.
+suite-race: test-broker-race ## the race detector: conformance, linear, the cluster and the test files that start goroutines; at full size all packages
+	$(RACE_TEST) -parallel 8 ./test/conformance -loop
+	$(RACE_TEST) ./test/linear
+	$(IN_MEMORY) $(RACE_TEST) -parallel $(CORES) $(SHORT) ./internal/cluster/...
+	tests=$$($(if $(SHORT),test/concurrent-tests,echo) $(RACE_PACKAGES)) && \
+	  $(IN_MEMORY) $(RACE_TEST) -parallel $(CORES) $(SHORT) $$tests
+
+suite-model: ## random operations against a model of the rules
+	QUEEND_SEQUENCES=$(SEQUENCES) $(IN_MEMORY) $(GOTEST) $(if $(SEQUENCES),-timeout 0) ./fuzz
+
+# The suite asserts limits on the broker's memory, CPU time and latency, so it runs alone and
+# without the race detector.
+suite-hostile: test-broker ## malformed requests, vanishing clients and overload
+	$(PLAIN_BROKER) $(GOTEST) ./test/hostile
+
+suite-clients: clients test-broker ## the TypeScript and Python clients, their packages, and all three clients under faults
+	cd $(TYPESCRIPT) && $(PLAIN_BROKER) npm test --silent
+	cd clients/python && $(PLAIN_BROKER) $(PYTHON) -B -m pytest -q -p no:cacheprovider
+	$(PLAIN_BROKER) $(GOTEST) ./test/clients
+
+suite-console: deps-console api/console/node_modules test-broker ## the console in Chromium, against real brokers (needs Node.js)
+	cd api/console && $(PLAIN_BROKER) npm test --silent -- $(CONSOLE_TESTS)
+
+suite-s3: $(WEED) test-broker ## a bucket on SeaweedFS, an S3 server (needs micromamba, or weed on PATH)
+	PATH="$(CURDIR)/$(WEED)/bin:$$PATH" $(PLAIN_BROKER) $(GOTEST) ./test/s3
+
+$(WEED):
+	@if command -v micromamba >/dev/null; then \
+	  micromamba create -q -y -p "$(CURDIR)/$@" -c conda-forge seaweedfs=$(SEAWEEDFS) || { rm -rf $@; exit 1; }; \
+	else command -v weed >/dev/null || echo "micromamba and weed are missing: the tests against SeaweedFS are skipped"; fi
+
+suite-packaging: ## the program of make build and make install; at full size all that a release contains
+	$(GOTEST) $(SHORT) ./packaging
+
+suite-deb: ## lintian, and installing, upgrading and purging the .deb in a new Debian root (needs root, lintian and mmdebstrap)
+	$(GOTEST) -v -run '^TestDebian' ./packaging -debian -targets linux/$$($(GO) env GOARCH)
+
+suite-kubernetes: $(VALIDATOR) ## packaging/kubernetes.yaml with kubectl-validate, without a cluster
+	$(GOTEST) -v -run '^TestKubernetes' ./packaging -validator "$(CURDIR)/$(VALIDATOR)/kubectl-validate"
+
+$(VALIDATOR):
+	GOBIN="$(CURDIR)/$@" $(GO) install $(CHECK_ONLY) sigs.k8s.io/kubectl-validate@$(KUBECTL_VALIDATE)
+
+suite-tools: test-broker ## the project's own linters and the benchmark program; at full size with small runs of the benchmarks
+	cd test/linters && $(GOTEST) ./...
+	cd bench && $(PLAIN_BROKER) $(GOTEST) $(SHORT) -p 1 ./...
+
+suite-bench: deps-bench build bench-tool ## the benchmarks, or ROWS, with small loads, only to check that they work
+	./bin/bench run -quick -rows "$(ROWS)" -out bench-report
+
+suite-crash: test-broker ## power cuts after a sample of the disk operations, then under load for CRASH_TIME; at full size after all (needs root and /dev/fuse)
+	QUEEND_CRASH=1 CRASH_TIME=$(CRASH_TIME) CRASH_SEED=$(CRASH_SEED) $(PLAIN_BROKER) $(GOTEST) $(or $(SHORT),-timeout 0) -v ./test/crash
+
+suite-cluster-faults: deps-cluster test-broker ## HISTORIES histories of clusters under faults, KILLS kills, and power cuts while a node is converted (needs root)
+	$(CAMPAIGN) HISTORIES=$(HISTORIES) KILLS=$(KILLS) $(PLAIN_BROKER) $(GOTEST) $(or $(SHORT),-timeout 0) \
+	  -skip '^TestEveryPlanted' -v ./test/cluster
+
+##@ Long suites, which have no short form
+
+suite-faults: deps test-broker ## the load tests of known faults: 10 million messages, 100,000 partitions (30 minutes)
+	QUEEND_FAULTS=1 $(PLAIN_BROKER) $(GOTEST) -timeout 2h -parallel 1 -v -run '$(FAULTS)' ./test/hostile
+
+suite-bounds: test-broker ## the memory and the delay that each route causes on a large state (docs/results/route-costs.md)
+	$(PLAIN_BROKER) $(GO) test -run '^$$' -bench '^BenchmarkBounds$$' -benchtime 1x -timeout 1h ./test/hostile
+
+suite-linear: test-broker ## histories of concurrent clients, which must be linearizable, for LINEAR_TIME
+	LINEAR_TIME=$(LINEAR_TIME) LINEAR_SEED=$(LINEAR_SEED) $(PLAIN_BROKER) $(GOTEST) -timeout 0 -run '^TestLinear$$' -v ./test/linear
+
+suite-stress: ## all kinds of requests at once with the race detector, for STRESS_TIME
+	STRESS_TIME=$(STRESS_TIME) STRESS_SEED=$(STRESS_SEED) $(RACE) $(GOTEST) -race -timeout 0 -run '^TestStress' -v ./test/linear
+
+suite-cluster-sim: ## a simulated cluster with faults for SIM_SEEDS seeds, or a replay of SIM_SEED with a trace
+	SIM_SEEDS=$(SIM_SEEDS) SIM_SEED=$(SIM_SEED) $(GOTEST) -timeout $(SIM_TIMEOUT) -run '^TestSimulatedFaults' -v ./internal/cluster
+
+suite-cluster-mutants: ## one broken rule of the cluster at a time, which the simulation must notice
+	SIM_MUTANTS=1 $(GOTEST) -timeout 0 -run '^TestEveryMutantIsCaught$$' -v ./internal/cluster
+
+suite-cluster-planted: PARALLEL = 6
+suite-cluster-planted: deps-cluster ## six planted bugs, which cluster-faults must catch (needs root)
+	$(CAMPAIGN) $(GOTEST) -timeout 0 -run '^TestEveryPlanted' -v ./test/cluster
+
+suite-cluster-snapshot: ## a snapshot of 4 GB that is broken and resumed while writes go on (needs 15 GB of disk space)
+	SNAPSHOT_MB=4096 $(GOTEST) -run '^TestABrokenSnapshotResumes' -v ./internal/cluster
 
 ##@ Tools that tests need
 
-deps: ## install iso-codes (test records), jq, strace, boto3, promtool and nginx from Debian if they are missing (needs root)
-	@test -d /usr/share/iso-codes/json || { apt-get update -qq && apt-get install -y -qq iso-codes; } || \
-	  echo "iso-codes is missing: the tests that push its records are skipped"
+deps: ## install jq, strace, boto3, promtool and nginx from Debian if they are missing (needs root)
 	@command -v jq >/dev/null || { apt-get update -qq && apt-get install -y -qq jq; } || \
 	  echo "jq is missing: the examples of the pages that use it are skipped"
 	@command -v strace >/dev/null || { apt-get update -qq && apt-get install -y -qq strace; } || \
@@ -505,19 +462,22 @@ deps: ## install iso-codes (test records), jq, strace, boto3, promtool and nginx
 	  dpkg-deb -x nginx_*.deb . && install usr/sbin/nginx /usr/local/bin/ && rm -rf "$$PWD"; } || \
 	  echo "nginx is missing: the test of packaging/nginx.conf is skipped"
 
-deps-cluster: ## install iproute2 and nftables from Debian if they are missing (needs root)
+# This installs iproute2 and nftables from Debian if they are missing.
+deps-cluster:
 	@{ command -v ip && command -v nft; } >/dev/null || { apt-get update -qq && apt-get install -y -qq --no-install-recommends iproute2 nftables; } || \
 	  echo "ip or nft is missing: the fault campaign is skipped"
 
+# This installs Chromium, curl and jq from Debian if they are missing; CHROMIUM names another browser.
 # Unlike the tools of deps, these are not optional: without them the console would go untested.
-deps-console: ## install Chromium, curl and jq from Debian if they are missing (needs root); CHROMIUM names another browser
+deps-console:
 	@test -n "$$CHROMIUM" || { command -v chromium-headless-shell || command -v chromium; } >/dev/null || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends chromium-headless-shell; } || \
 	  { echo "chromium is missing: put it on PATH, or set CHROMIUM to its path"; exit 1; }
 	@{ command -v curl && command -v jq; } >/dev/null || { apt-get update -qq && apt-get install -y -qq curl jq; } || \
 	  { echo "curl or jq is missing: the tests run the commands that the console offers"; exit 1; }
 
-deps-bench: ## install Redis, PostgreSQL, BullMQ and Celery, which bench compares queend with; it prefers Valkey if that is on PATH (needs root)
+# This installs Redis, PostgreSQL, BullMQ and Celery, which bench compares queend with; it prefers Valkey if that is on PATH.
+deps-bench:
 	@{ command -v valkey-server || command -v redis-server; } >/dev/null && ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || \
 	  { apt-get update -qq && apt-get install -y -qq --no-install-recommends redis-server postgresql; } || \
 	  echo "redis-server or postgresql is missing: the report will list it as not measured"

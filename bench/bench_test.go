@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"queend/bench/internal/audit"
 	"queend/bench/internal/benchtest"
 	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
@@ -25,8 +24,8 @@ func TestMain(m *testing.M) {
 // bench runs the command and fails the test unless it ends with code 0.
 func bench(t *testing.T, args ...string) string {
 	t.Helper()
-	if testing.Short() && args[0] != "real" && args[0] != "crash" {
-		t.Skip("-short runs only the commands that look for lost messages; make test-long runs all")
+	if testing.Short() {
+		t.Skip("-short runs no benchmark; make test-long runs all")
 	}
 	var out, errOut bytes.Buffer
 	args = append(args, "-binary", benchtest.Binary, "-dir", t.TempDir())
@@ -36,33 +35,12 @@ func bench(t *testing.T, args ...string) string {
 	return out.String()
 }
 
-func TestRealRecordsComeBackWholeInOrderAndOnce(t *testing.T) {
-	t.Parallel()
-	benchtest.NeedRecords(t, audit.RecordsDir)
-	t.Log("\n" + bench(t, "real"))
-}
-
-func TestTwentyKillsLoseNothing(t *testing.T) {
-	benchtest.NeedRecords(t, audit.RecordsDir)
-	t.Log("\n" + bench(t, "crash", "-kills", "20", "-count", "2000", "-rate", "2500", "-up", "500ms", "-limit", "60s"))
-}
-
-func TestRatioComparesWithTheFloor(t *testing.T) {
-	t.Parallel()
-	out := bench(t, "ratio", "-rounds", "1", "-seconds", "0.2")
-	for _, name := range []string{"push-1", "push-100"} {
-		if !strings.Contains(out, `"name":"`+name+`"`) {
-			t.Errorf("no row %s in\n%s", name, out)
-		}
-	}
-}
-
 // The push and push-and-consume rows work on the broker and on all installed peers. A row
-// checks its own messages and is void if they are wrong. make bench-quick runs all rows.
+// checks its own messages and is void if they are wrong. make test SUITE=bench runs all rows.
 func TestRowsOnEverySystem(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	out := bench(t, "run", "-quick", "-rows", "2,6a", "-out", dir)
+	out := bench(t, "run", "-quick", "-rows", "push-100,both-20k", "-out", dir)
 	if strings.Contains(out, `"void"`) {
 		t.Errorf("a row is void:\n%s", out)
 	}
@@ -93,38 +71,36 @@ func TestRowsOnEverySystem(t *testing.T) {
 func TestRowsOfTheBrokerAlone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	out := bench(t, "run", "-quick", "-rows", "8,12,13", "-systems", "queend", "-out", dir)
+	out := bench(t, "run", "-quick", "-rows", "many,soak", "-systems", "queend", "-out", dir)
 	if strings.Contains(out, `"void"`) {
 		t.Errorf("a row is void:\n%s", out)
 	}
 	if strings.Contains(out, "| not known |") || !strings.Contains(out, "| jobs |") {
 		t.Errorf("a target or a load of the soak is not measured:\n%s", out)
 	}
-	for _, name := range []string{"many-take.svg", "growth-partitions.svg", "soak-memory.svg", "soak-stolen.svg"} {
+	for _, name := range []string{"many-take.svg", "soak-memory.svg", "soak-stolen.svg"} {
 		if text, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Contains(text, []byte("</svg>")) {
 			t.Errorf("%s is no plot (%v)", name, err)
 		}
 	}
 }
 
-// The broker refuses a wrong token or certificate, and a wrong verdict or delivery voids a row.
-func TestRowsWithRandomIDsTokensAndGroupsRunBesideAnOlderBinary(t *testing.T) {
+// A wrong verdict or delivery voids a row.
+func TestARowWithRandomIDsRunsBesideAnOlderBinary(t *testing.T) {
 	t.Parallel()
-	out := bench(t, "run", "-quick", "-rows", "15,17,18,19,20b,21", "-before", benchtest.Binary)
-	for _, entry := range []string{"queend-17m", "queend-tls-rs256", "queend-sdk", "queend-10-groups"} {
-		if !strings.Contains(out, "| "+entry+" |") || !strings.Contains(out, "| "+entry+"-before |") {
-			t.Errorf("no %s of both binaries in\n%s", entry, out)
-		}
+	out := bench(t, "run", "-quick", "-rows", "dedup-spread", "-systems", "queend", "-before", benchtest.Binary)
+	if !strings.Contains(out, "| queend |") || !strings.Contains(out, "| queend-before |") {
+		t.Errorf("want both binaries in\n%s", out)
 	}
 }
 
-// make bench-quick runs row 31, for which it installs BullMQ.
+// make test SUITE=bench runs jobs-node, for which it installs BullMQ.
 func TestTheNodeWorkerIsMeasured(t *testing.T) {
 	t.Parallel()
 	if _, err := os.Stat("../clients/typescript/dist"); err != nil {
 		t.Skip(err)
 	}
-	out := bench(t, "run", "-quick", "-rows", "32", "-node", "node")
+	out := bench(t, "run", "-quick", "-rows", "jobs-policy", "-node", "node")
 	if !strings.Contains(out, "| worker CPU us/msg |") {
 		t.Errorf("the worker has not run:\n%s", out)
 	}
@@ -139,9 +115,9 @@ func TestRowsOfParallelDelivery(t *testing.T) {
 	}
 }
 
-func TestRowsOfSingleJobs(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "jobs-lookup,jobs-result,jobs-results-held,jobs-waits")
-	for _, want := range []string{"lookup_cpu_us", "against one without", "rss_bytes_per_result", "all_answered_s"} {
+func TestRowsOfTheMemoryOfResultsAndKeys(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "jobs-results-held,jobs-keys")
+	for _, want := range []string{"rss_bytes_per_result", `"rss_bytes_per_key":`} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
@@ -162,40 +138,20 @@ func TestRowsOfOrdersMeasureEveryTarget(t *testing.T) {
 	}
 }
 
-func TestRowsOfFlowPolicies(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "33,34,35,36")
-	for _, want := range []string{"| queend-held |", "workers_busy_pct", "in any period | <= 0 | 0 | met |", `"rss_bytes_per_key":`} {
+func TestRowsOfTheSQSAPIAndOfARestore(t *testing.T) {
+	t.Parallel()
+	out := bench(t, "run", "-quick", "-rows", "sqs-fifo,restore")
+	for _, want := range []string{"| queend-sqs |", "| restore s |"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
 	}
 }
 
-func TestRowsOfTheSQSAPI(t *testing.T) {
-	t.Parallel()
-	if out := bench(t, "run", "-quick", "-rows", "37"); strings.Count(out, "| queend-sqs |") < 2 {
-		t.Errorf("want a standard queue and a FIFO queue:\n%s", out)
-	}
-}
-
-func TestRowsOfTheContinuousBackup(t *testing.T) {
-	t.Parallel()
-	if out := bench(t, "run", "-quick", "-rows", "38b,39"); !strings.Contains(out, "| queend-bucket |") || !strings.Contains(out, "| restore s |") {
-		t.Errorf("want a broker with a bucket, and a restore:\n%s", out)
-	}
-}
-
-func TestTheRowOfOffloadingReplaysFromTheBucket(t *testing.T) {
-	t.Parallel()
-	if out := bench(t, "run", "-quick", "-rows", "40"); !strings.Contains(out, "| offloaded MB |") {
-		t.Errorf("want offloaded messages:\n%s", out)
-	}
-}
-
-// It runs alone, because row 42 must list its inboxes before they expire.
-func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "41,42,43")
-	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb", "| queend-filtered |"} {
+// It runs alone, because the inboxes must be listed before they expire.
+func TestRowsOfEphemeralQueues(t *testing.T) {
+	out := bench(t, "run", "-quick", "-rows", "request-reply,inboxes")
+	for _, want := range []string{"| queend-ephemeral |", "| queend-durable |", "| nats-core |", "rss_growth_mb"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}
@@ -204,7 +160,7 @@ func TestRowsOfEphemeralQueuesAndFilters(t *testing.T) {
 
 func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	t.Parallel()
-	row, err := os.ReadFile("scenarios/36-jobs-keys.json")
+	row, err := os.ReadFile("scenarios/jobs-keys.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,9 +176,10 @@ func TestTheRowOfActiveKeysIsVoidWithoutBucketsInUse(t *testing.T) {
 	}
 }
 
-// Starting a NATS cluster takes many seconds, so it is left to make bench-cluster.
+// Starting a NATS cluster takes many seconds, so it is left to make bench.
 func TestAClusterIsMeasuredThroughAFollowerAndAfterAKill(t *testing.T) {
-	out := bench(t, "run", "-quick", "-rows", "24,25", "-systems", "queend-3,queend-3-follower")
+	const rows = "cluster-consume,cluster-failover"
+	out := bench(t, "run", "-quick", "-rows", rows, "-systems", "queend-3,queend-3-follower")
 	for _, want := range []string{"| queend-3-follower |", "longest failover s"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
@@ -239,7 +196,7 @@ func TestTheGuardFailsOnlyAboveItsLimit(t *testing.T) {
 		t.Errorf("want five rows:\n%s", rows)
 	}
 	var out bytes.Buffer
-	args = append(args, "-most", "0.01", "-rows", "2", "-binary", benchtest.Binary, "-dir", t.TempDir())
+	args = append(args, "-most", "0.01", "-rows", "push-100", "-binary", benchtest.Binary, "-dir", t.TempDir())
 	if code := run(t.Context(), args, &out, &out); code != 1 || !strings.Contains(out.String(), "earlier broker: push-100") {
 		t.Errorf("code %d\n%s", code, out.String())
 	}
@@ -259,8 +216,8 @@ func TestProfilesAreFetched(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []string{"cpu", "trace"} {
 		dir := t.TempDir()
-		bench(t, "run", "-quick", "-rows", "2", "-systems", "queend", "-profile", mode, "-out", dir)
-		found, err := filepath.Glob(filepath.Join(dir, "2-queend-"+mode+".*"))
+		bench(t, "run", "-quick", "-rows", "push-100", "-systems", "queend", "-profile", mode, "-out", dir)
+		found, err := filepath.Glob(filepath.Join(dir, "push-100-queend-"+mode+".*"))
 		if err != nil || len(found) != 1 {
 			t.Fatalf("%s: %v, %v", mode, found, err)
 		}
@@ -310,12 +267,12 @@ func TestThePublishedTablesAreThoseOfTheKeptOutput(t *testing.T) {
 	}
 }
 
-func TestUsageListsTheScenarios(t *testing.T) {
+func TestUsageListsTheCommands(t *testing.T) {
 	var out, errOut bytes.Buffer
 	if code := run(context.Background(), nil, &out, &errOut); code != 0 {
 		t.Errorf("code %d", code)
 	}
-	for _, name := range []string{"real", "crash", "run", "report", "floor", "ratio"} {
+	for _, name := range []string{"run", "guard", "report"} {
 		if !strings.Contains(out.String(), "  "+name+" ") {
 			t.Errorf("%s is not listed in\n%s", name, out.String())
 		}
@@ -326,7 +283,10 @@ func TestUsageListsTheScenarios(t *testing.T) {
 }
 
 func TestBadUsageIsCode2(t *testing.T) {
-	for _, args := range [][]string{{"nothing"}, {"real", "-nosuchflag"}, {"real", "extra"}, {"ratio", "-binary", "/nonexistent"}, {"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"}} {
+	for _, args := range [][]string{
+		{"nothing"}, {"run", "-nosuchflag"}, {"run", "extra"}, {"run", "-binary", "/nonexistent"},
+		{"run", "-rows", "nothing"}, {"run", "-profile", "cpu"}, {"guard"},
+	} {
 		var out bytes.Buffer
 		if code := run(context.Background(), args, &out, &out); code != 2 {
 			t.Errorf("%v: code %d\n%s", args, code, out.String())

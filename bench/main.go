@@ -1,13 +1,13 @@
-// Command bench measures queend and checks its guarantees under load. It uses the broker only
+// Command bench measures queend, and checks every message of the load. It uses the broker only
 // through HTTP on loopback: it starts the program named by -binary on a temporary data
 // directory, which it removes at the end.
 //
 //	bench              lists the commands
-//	bench real -help   shows the flags of one
+//	bench run -help    shows the flags of one
 //
 // The packages under internal import only those before them in this list: cli (shared flags),
 // client (HTTP), process (server processes), load (load generator), peers (the measured
-// systems), report (results), scenario (benchmark rows) and audit (correctness runs).
+// systems), report (results) and scenario (benchmark rows).
 package main
 
 import (
@@ -20,7 +20,6 @@ import (
 	"os/signal"
 	"syscall"
 
-	"queend/bench/internal/audit"
 	"queend/bench/internal/cli"
 	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
@@ -38,13 +37,9 @@ type command struct {
 // hidden: bench uses them to start itself as a server.
 func commands() []command {
 	return []command{
-		{"real", "push the records of iso-codes, consume, dead-letter and replay them, and check every one", audit.RunReal},
-		{"crash", "the same records with kill -9 at random moments, then an audit of everything answered", audit.RunCrash},
 		{"run", "measure the rows of docs/results/benchmarks.md, the broker and its peers in turn, and write a report", scenario.RunRows},
 		{"guard", "short turns of the broker and an earlier one; fails if a message takes more CPU time", scenario.RunGuard},
 		{"report", "make tables and plots from the results of earlier runs", report.Run},
-		{"ratio", "rounds of broker and floor in turn, and how far the broker is from the floor", scenario.RunRatio},
-		{"floor", "what this machine can do: the same HTTP and the same fdatasync, and no broker", scenario.RunFloor},
 		{peers.ServeFloorName, "", peers.RunServeFloor},
 		{peers.ServeNATSName, "", peers.RunServeNATS},
 	}
@@ -80,13 +75,13 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) int {
 		fmt.Fprintf(errOut, "bench %s: FAILED: %v\n", s.name, err)
 		return 1
 	}
-	fmt.Fprintf(errOut, "bench: no scenario %q\n", args[0])
+	fmt.Fprintf(errOut, "bench: no command %q\n", args[0])
 	printUsage(errOut)
 	return 2
 }
 
 func printUsage(w io.Writer) {
-	fmt.Fprint(w, "usage: bench <scenario> [flags]\n\n")
+	fmt.Fprint(w, "usage: bench <command> [flags]\n\n")
 	for _, s := range commands() {
 		if s.summary != "" {
 			fmt.Fprintf(w, "  %-7s %s\n", s.name, s.summary)

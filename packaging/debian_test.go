@@ -21,7 +21,7 @@ const previousCommit, previousVersion = "79253ef9", "v0.3.0"
 func debUnderTest(t *testing.T) string {
 	t.Helper()
 	if !*debian {
-		t.Skip("make test-deb runs it")
+		t.Skip("make test SUITE=deb runs it")
 	}
 	return filepath.Join(release(t), native+".deb")
 }

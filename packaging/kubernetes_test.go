@@ -18,7 +18,7 @@ var validator = flag.String("validator", "", "the `path` of kubectl-validate")
 func validate(t *testing.T, kubernetes, manifest string) (string, error) {
 	t.Helper()
 	if *validator == "" {
-		t.Skip("make test-kubernetes runs it, because the validator takes minutes to compile")
+		t.Skip("make test SUITE=kubernetes runs it, because the validator takes minutes to compile")
 	}
 	path := filepath.Join(t.TempDir(), "manifest.yaml")
 	assert.NilError(t, os.WriteFile(path, []byte(manifest), 0o600))

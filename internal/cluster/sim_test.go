@@ -318,7 +318,7 @@ func runSeeds(t *testing.T, first, last uint64, run func(*testing.T, uint64) *si
 		})
 		if !passed {
 			failed++
-			t.Logf("to see the trace: make cluster-sim SIM_SEED=%d", seed)
+			t.Logf("to see the trace: make test SUITE=cluster-sim SIM_SEED=%d", seed)
 		}
 	}
 	for _, what := range slices.Sorted(maps.Keys(reached)) {

@@ -44,7 +44,7 @@ var simCatch = regexp.MustCompile(`--- FAIL: (\S+) .*\n.*(violation at .*)`)
 
 func TestEveryMutantIsCaught(t *testing.T) {
 	if os.Getenv("SIM_MUTANTS") == "" {
-		t.Skip("it compiles the package once for each mutant: run make cluster-mutants")
+		t.Skip("it compiles the package once for each mutant: run make test SUITE=cluster-mutants")
 	}
 	for _, m := range simMutants {
 		t.Run(m.name, func(t *testing.T) {

@@ -59,7 +59,7 @@ func keepWriting(t *testing.T, b *broker.Broker) (stop func() (written int, peak
 	return stop
 }
 
-// SNAPSHOT_MB sets the size. The heap is judged only then, because make cluster-snapshot runs this
+// SNAPSHOT_MB sets the size. The heap is judged only then, because make test SUITE=cluster-snapshot runs this
 // test alone.
 func TestABrokenSnapshotResumesWhileWritesGoOn(t *testing.T) {
 	harness.SkipUnderRace(t)

@@ -5,5 +5,6 @@
 // last command to /next, and gets the next one. Its handler posts the job to /job, and gets an action. After an action
 // that does not end the job, it asks again with a note. godriver_test.go is the reference for both.
 //
-// The package contains only tests. make test-clients builds what they need; without that, only the Go client is tested.
+// The package contains only tests. make test SUITE=clients builds what they need; without that,
+// only the Go client is tested.
 package clients

@@ -36,11 +36,11 @@ func isolated(t *testing.T) bool {
 		return true
 	}
 	if os.Getenv("QUEEND_CLUSTER_FAULTS") == "" {
-		t.Skip("run it with make cluster-faults, as root")
+		t.Skip("run it with make test-full SUITE=cluster-faults, as root")
 	}
 	for _, tool := range []string{"ip", "nft", "nsenter"} {
 		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("NO FAULTS WERE INJECTED: %v; run make deps-cluster", err)
+			t.Skipf("NO FAULTS WERE INJECTED: %v; install iproute2 and nftables", err)
 		}
 	}
 	runtime.LockOSThread() // Pdeathsig refers to the thread

@@ -71,9 +71,10 @@ func (h *history) readLogs() (takeovers []time.Time) {
 
 // keep writes all that is known about a history to a directory.
 func (h *history) keep(dir string, verdict error) error {
+	const repeat = "make test-full SUITE=cluster-faults RUN=TestFaults HISTORIES=1"
 	messages, err := json.Marshal(h.ledger.messages)
 	files := map[string]string{
-		"verdict.txt": fmt.Sprintf("make cluster-faults HISTORIES=1 SEED=%d\n\n%v\n", h.seed, verdict),
+		"verdict.txt": fmt.Sprintf("%s SEED=%d\n\n%v\n", repeat, h.seed, verdict),
 		"faults.txt":  strings.Join(h.notes, "\n") + "\n",
 		"ledger.json": string(messages),
 	}

@@ -3,17 +3,17 @@
 // tests.
 //
 //	go test ./test/conformance   # also a part of make test
-//	make conformance             # prints the result of each rule
+//	make test SUITE=conformance  # prints the result of each rule
 //
 // Most tests share one broker and use their own queues and groups. Tests that need a restart or
 // special settings start their own. A second process runs the suite again through the broker's
 // event loop; see paths_test.go.
 //
-// With QUEEND_CLUSTER=1 (make conformance-cluster), each broker is a cluster of three members. The
+// With QUEEND_CLUSTER=1 (make test-full SUITE=cluster), each broker is a cluster of three members. The
 // first run then talks to a follower, and the second to the leader; see cluster_test.go.
-// QUEEND_CLUSTER=follower (make conformance-follower) leaves out the second.
+// QUEEND_CLUSTER=follower (make test SUITE=cluster) leaves out the second.
 //
-// With QUEEND_OFFLOAD=1 (make conformance-offload), each broker offloads every message at once; see
+// With QUEEND_OFFLOAD=1 (make test-full SUITE=offload), each broker offloads every message at once; see
 // eager_test.go.
 //
 // With QUEEND_URL set, the tests run against that broker instead, and those that need their own

@@ -42,10 +42,11 @@
 // report any other error, except that of a stat or of closing a file that it only read, and
 // recover without a restart. The data it leaves is checked in the same way.
 //
-// These tests need root and /dev/fuse, and run only with QUEEND_CRASH=1:
+// One test kills the real program under load, and always runs. The others need root and /dev/fuse, and run only
+// with QUEEND_CRASH=1:
 //
-//	make crash         # every step, then CRASH_TIME of concurrent load
-//	make crash-short   # a sample of the steps, about a minute
+//	make test-full SUITE=crash  # every step, then CRASH_TIME of concurrent load
+//	make test SUITE=crash       # a sample of the steps, about a minute
 //
 // CRASH_SEED sets the random seed, CRASH_OUT names a directory for images that fail a check,
 // and CRASH_LOG=1 sends the brokers' logs to standard error.

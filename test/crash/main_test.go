@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"queend/test/fusedisk"
+	"queend/test/harness"
 )
 
 // These environment variables select the role of a copy of the test binary.
@@ -30,7 +31,7 @@ func TestMain(m *testing.M) {
 			os.Exit(code)
 		}
 	}
-	code := m.Run()
+	code := harness.Run(0, m.Run)
 	total.print(os.Stderr)
 	os.Exit(code)
 }
@@ -73,7 +74,7 @@ func childEnv(settings string) []string {
 func newMount(t *testing.T, mode fusedisk.Mode) *fusedisk.Mount {
 	t.Helper()
 	if os.Getenv("QUEEND_CRASH") == "" {
-		t.Skip("run it with: make crash (QUEEND_CRASH=1 go test ./test/crash, as root, with /dev/fuse)")
+		t.Skip("run it with: make test-full SUITE=crash (QUEEND_CRASH=1 go test ./test/crash, as root, with /dev/fuse)")
 	}
 	return fusedisk.NewMount(t, mode)
 }

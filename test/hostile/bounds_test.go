@@ -55,7 +55,7 @@ func TestEveryRouteHasAnExpensiveCase(t *testing.T) {
 }
 
 // BenchmarkBounds sends every route its most expensive requests on a large state, and
-// prints the table of docs/results/route-costs.md. Run it with -benchtime 1x, as make bench-bounds does.
+// prints the table of docs/results/route-costs.md. Run it with -benchtime 1x, as make test SUITE=bounds does.
 func BenchmarkBounds(b *testing.B) {
 	s := newLoadedBroker(b, fullLayout)
 	s.settle()

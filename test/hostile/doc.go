@@ -4,9 +4,9 @@
 // hold. A comment with an F number describes the known fault of other brokers (docs/rules/rules.md)
 // that the test guards against. The package contains only tests.
 //
-//	go test ./test/hostile   # also a part of make test-all
-//	make faults              # the load tests at full size (30 minutes)
-//	make bench-bounds        # the table of docs/results/route-costs.md
+//	go test ./test/hostile  # also a part of make test-all
+//	make test SUITE=faults  # the load tests at full size (30 minutes)
+//	make test SUITE=bounds  # the table of docs/results/route-costs.md
 //
 // Some tests need strace or root and are skipped without them. Do not use -race: the broker
 // would be built with the race detector and exceed the limits on memory and CPU time that these

@@ -8,8 +8,8 @@
 // process.
 //
 //	go test ./test/linear   # short runs; make test-all runs them with the race detector
-//	make linear             # TestLinear for LINEAR_TIME
-//	make stress             # TestStress for STRESS_TIME, with the race detector
+//	make test SUITE=linear  # TestLinear for LINEAR_TIME
+//	make test SUITE=stress  # TestStress for STRESS_TIME, with the race detector
 //
 // LINEAR_SEED and STRESS_SEED set the random seeds. LINEAR_OUT names a directory for
 // visualizations of the histories that are not linearizable.

@@ -1,4 +1,4 @@
-// Package s3 tests against a real server with the S3 API. make test-s3 runs it.
+// Package s3 tests against a real server with the S3 API. make test SUITE=s3 runs it.
 package s3
 
 import (

@@ -48,7 +48,7 @@ func Start(t testing.TB) *Server {
 	t.Helper()
 	program, err := exec.LookPath("weed")
 	if err != nil {
-		t.Skip("weed, the program of SeaweedFS, is not on PATH; make test-s3 installs it with micromamba")
+		t.Skip("weed, the program of SeaweedFS, is not on PATH; make test SUITE=s3 installs it with micromamba")
 	}
 	dir := t.TempDir()
 	assert.NilError(t, os.WriteFile(filepath.Join(dir, "s3.json"), []byte(identities), 0o600))

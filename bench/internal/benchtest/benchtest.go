@@ -2,9 +2,7 @@
 package benchtest
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,12 +37,4 @@ func Run(m *testing.M) int {
 		return 1
 	}
 	return m.Run()
-}
-
-// NeedRecords skips the test if dir, the directory of the iso-codes files, is missing.
-func NeedRecords(t *testing.T, dir string) {
-	t.Helper()
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		t.Skipf("SKIPPED, NOT TESTED: %s does not exist; make deps installs it (Debian package iso-codes)", dir)
-	}
 }

@@ -7,7 +7,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -27,16 +26,15 @@ const CallLimit = 20 * time.Second
 // Conn is an HTTP/1.1 connection with one request in flight. It avoids net/http because the
 // load generator shares the CPU with the broker and must use as little of it as possible.
 type Conn struct {
-	Net   net.Conn
-	Token string // bearer token that Call sends; empty for none
-	in    *bufio.Reader
-	out   []byte // the request being built
-	body  []byte // body of the last response
-	last  bool   // the server closes the connection after the last response
+	Net  net.Conn
+	in   *bufio.Reader
+	out  []byte // the request being built
+	body []byte // body of the last response
+	last bool   // the server closes the connection after the last response
 }
 
-// Dial connects to addr. If secure is not nil, it also completes a TLS handshake.
-func Dial(ctx context.Context, addr string, secure *tls.Config) (*Conn, error) {
+// Dial connects to addr.
+func Dial(ctx context.Context, addr string) (*Conn, error) {
 	var d net.Dialer
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -47,16 +45,6 @@ func Dial(ctx context.Context, addr string, secure *tls.Config) (*Conn, error) {
 		_ = c.Close() //nolint:errcheck // no request was sent
 		return nil, fmt.Errorf("%w: nobody listens at %s", errLost, addr)
 	}
-	if secure != nil {
-		t := tls.Client(c, secure)
-		limited, cancel := context.WithTimeout(ctx, CallLimit)
-		defer cancel()
-		if err := t.HandshakeContext(limited); err != nil {
-			_ = c.Close() //nolint:errcheck // no request was sent
-			return nil, fmt.Errorf("%w: %w", errLost, err)
-		}
-		c = t
-	}
 	return &Conn{Net: c, in: bufio.NewReaderSize(c, 16<<10)}, nil
 }
 
@@ -64,21 +52,16 @@ func (c *Conn) Close() { _ = c.Net.Close() } //nolint:errcheck // no response is
 
 // Call sends a request and returns the response. The body is valid until the next call.
 func (c *Conn) Call(method, path string, body []byte) (int, []byte, error) {
-	c.out = AppendRequest(c.out[:0], c.Token, method, path, body)
+	c.out = AppendRequest(c.out[:0], method, path, body)
 	return c.RoundTrip(c.out)
 }
 
-// AppendRequest appends a whole request to dst. An empty token sends no Authorization header.
-func AppendRequest(dst []byte, token, method, path string, body []byte) []byte {
+// AppendRequest appends a whole request to dst.
+func AppendRequest(dst []byte, method, path string, body []byte) []byte {
 	dst = append(dst, method...)
 	dst = append(dst, ' ')
 	dst = append(dst, path...)
 	dst = append(dst, " HTTP/1.1\r\nHost: queend\r\n"...)
-	if token != "" {
-		dst = append(dst, "Authorization: Bearer "...)
-		dst = append(dst, token...)
-		dst = append(dst, "\r\n"...)
-	}
 	if body != nil {
 		dst = append(dst, "Content-Type: application/json\r\nContent-Length: "...)
 		dst = strconv.AppendInt(dst, int64(len(body)), 10)
@@ -188,10 +171,6 @@ func (c *Conn) line() ([]byte, error) {
 // Target publishes a server's address to its clients. The address changes with every start and
 // is empty while the server is down.
 type Target struct {
-	// These two are set before the server starts, and never change.
-	TLS   *tls.Config // nil if the server speaks plain HTTP
-	Token string      // bearer token that allows every request; empty if the server needs none
-
 	mu   sync.Mutex
 	addr string
 	up   chan struct{} // closed while there is an address
@@ -235,7 +214,7 @@ func (t *Target) Dial(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Dial(ctx, addr, t.TLS)
+	return Dial(ctx, addr)
 }
 
 // Caller sends one request at a time to the target's current address.
@@ -256,10 +235,10 @@ func (c *Caller) Call(ctx context.Context, method, path string, body []byte) (in
 		c.Close()
 	}
 	if c.conn == nil {
-		if c.conn, err = Dial(ctx, addr, c.Target.TLS); err != nil {
+		if c.conn, err = Dial(ctx, addr); err != nil {
 			return 0, nil, err
 		}
-		c.addr, c.conn.Token = addr, c.Target.Token
+		c.addr = addr
 	}
 	_ = c.conn.Net.SetDeadline(time.Now().Add(CallLimit)) //nolint:errcheck // if it fails, so does the call
 	status, answer, err := c.conn.Call(method, path, body)

@@ -29,7 +29,7 @@ func served(t *testing.T, text string) (int, string, error) {
 		}
 		_, _ = c.Write([]byte(text))
 	}()
-	c, err := Dial(context.Background(), ln.Addr().String(), nil)
+	c, err := Dial(context.Background(), ln.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 )
 
@@ -16,15 +15,6 @@ type StatusError struct {
 
 func (e *StatusError) Error() string {
 	return fmt.Sprintf("%s answered %d: %.300s", e.Request, e.Status, e.Body)
-}
-
-// Uncertain reports whether a request that failed with err may still have been executed.
-func Uncertain(err error) bool {
-	var s *StatusError
-	if errors.As(err, &s) {
-		return s.Status == 503
-	}
-	return errors.Is(err, errLost)
 }
 
 // Ask sends a request, checks that the status is want, and decodes the response into answer.

@@ -10,10 +10,9 @@ import (
 // checker verifies that every message of every partition is delivered exactly once. It is safe
 // for concurrent use.
 type checker struct {
-	ordered  bool // the system promises the order of a partition
-	filtered bool // only the messages that match Filter are due; it needs order
-	next     []atomic.Uint32
-	Total    atomic.Int64
+	ordered bool // the system promises the order of a partition
+	next    []atomic.Uint32
+	Total   atomic.Int64
 
 	mu   sync.Mutex
 	seen [][]uint64 // by partition, a bit per message; only without order
@@ -39,9 +38,7 @@ func (t *checker) Take(s Slot) error {
 	if int(s.Partition) >= len(t.next) {
 		return fmt.Errorf("partition %d does not exist", s.Partition)
 	}
-	switch next := t.nextDue(s.Partition, s.Seq); {
-	case t.filtered && !matches(s):
-		return fmt.Errorf("message %d of partition %d does not match the filter", s.Seq, s.Partition)
+	switch next := t.next[s.Partition].Load(); {
 	case s.Seq < next:
 		return fmt.Errorf("duplicate or order violation: message %d of partition %d comes after %d", s.Seq, s.Partition, next-1)
 	case s.Seq > next:
@@ -50,15 +47,6 @@ func (t *checker) Take(s Slot) error {
 	t.next[s.Partition].Store(s.Seq + 1)
 	t.Total.Add(1)
 	return nil
-}
-
-// nextDue returns the message of an ordered partition that must come next. It passes over none from end on.
-func (t *checker) nextDue(partition, end uint32) uint32 {
-	next := t.next[partition].Load()
-	if t.filtered {
-		return nextMatch(Slot{partition, next}, end)
-	}
-	return next
 }
 
 // mark is take for a system that does not keep order.
@@ -86,13 +74,10 @@ func (t *checker) mark(s Slot) error {
 func (t *checker) Complete(sent []uint32) error {
 	total := int64(0)
 	for partition, want := range sent {
-		if got := t.count(partition, want); got != want {
+		if got := t.count(partition); got != want {
 			return fmt.Errorf("partition %d: %d messages were acknowledged, %d came without a gap", partition, want, got)
 		}
 		total += int64(want)
-	}
-	if t.filtered {
-		total = countMatches(sent)
 	}
 	if got := t.Total.Load(); got != total {
 		return fmt.Errorf("%d messages were acknowledged, %d came", total, got)
@@ -100,10 +85,10 @@ func (t *checker) Complete(sent []uint32) error {
 	return nil
 }
 
-// count returns how many messages of a partition precede the first gap, given how many were sent.
-func (t *checker) count(partition int, sent uint32) uint32 {
+// count returns how many messages of a partition precede the first gap.
+func (t *checker) count(partition int) uint32 {
 	if t.ordered {
-		return t.nextDue(uint32(partition), sent)
+		return t.next[partition].Load()
 	}
 	n := uint32(0)
 	for _, word := range t.seen[partition] {

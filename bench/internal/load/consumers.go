@@ -28,7 +28,10 @@ type ConsumerPool struct {
 
 // Consumption returns the consumer side of the load.
 func (s Shape) Consumption(wait time.Duration) Consumption {
-	return Consumption{Partitions: max(s.Partitions, s.Traffic), Consumers: s.Consumers, Groups: s.groups(), Batch: s.TakeBatch, TakeFrom: max(1, s.TakeFrom), Wait: wait}
+	return Consumption{
+		Partitions: max(s.Partitions, s.Traffic), Consumers: s.Consumers,
+		Batch: s.TakeBatch, TakeFrom: max(1, s.TakeFrom), Wait: wait,
+	}
 }
 
 // ConnectConsumers creates the consumers of a row.
@@ -36,7 +39,7 @@ func (b *Fixture) ConnectConsumers(ctx context.Context, how Consumption) (*Consu
 	c := &ConsumerPool{fixture: b, how: how, Ends: NewLatencies(), takes: NewLatencies()}
 	c.throttled, c.retries = NewLatencies(), NewLatencies()
 	c.until.Store(1 << 62)
-	for n := range how.Consumers * how.Groups {
+	for n := range how.Consumers {
 		one, err := b.Consumer(ctx, n, how)
 		if err != nil {
 			c.Close()
@@ -58,8 +61,8 @@ func (c *ConsumerPool) Close() {
 // first message that is out of order, missing or duplicated.
 func (c *ConsumerPool) Work(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for n, one := range c.consumers {
-		g.Go(func() error { return c.consume(ctx, one, c.how.Group(n)) })
+	for _, one := range c.consumers {
+		g.Go(func() error { return c.consume(ctx, one) })
 	}
 	return g.Wait()
 }
@@ -71,9 +74,9 @@ func (c *ConsumerPool) WorkUntil(ctx context.Context, total int64) error {
 }
 
 // consume runs one consumer.
-func (c *ConsumerPool) consume(ctx context.Context, one Consumer, group int) error {
+func (c *ConsumerPool) consume(ctx context.Context, one Consumer) error {
 	in := &Intake{
-		checker: c.fixture.Checker, reader: NewPayloadReader(c.fixture.Shape), first: uint32(group * len(c.fixture.Sent)),
+		checker: c.fixture.Checker, reader: NewPayloadReader(c.fixture.Shape),
 		Clock: c.fixture.Clock, ends: c.Ends, takes: c.takes, pool: c,
 	}
 	for ctx.Err() == nil {
@@ -133,8 +136,7 @@ func (c *ConsumerPool) done() {
 // DrainWait is how long a consumer of a backlog waits for more.
 const DrainWait = 200 * time.Millisecond
 
-// MeasureDrain consumes all stored messages and returns the metrics of that run, in which a
-// message counts once for each group, and also if a filter has passed over it.
+// MeasureDrain consumes all stored messages and returns the metrics of that run.
 func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, error) {
 	if w, ok := b.System.(Worker); ok {
 		return b.measureWorker(w)
@@ -144,7 +146,7 @@ func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, e
 		return nil, err
 	}
 	defer c.Close()
-	c.want(b.deliveries())
+	c.want(b.Total)
 	before := b.Checker.Total.Load()
 	m, err := b.Meter()
 	if err != nil {
@@ -153,12 +155,7 @@ func (b *Fixture) MeasureDrain(ctx context.Context, how Consumption) (Metrics, e
 	if err := c.Work(ctx); err != nil {
 		return nil, err
 	}
-	n := b.Checker.Total.Load() - before
-	if b.Shape.Filtered {
-		n = b.Total - b.drained
-	}
-	b.drained = b.Total
-	f, err := m.Stop(n, c.last.Load())
+	f, err := m.Stop(b.Checker.Total.Load()-before, c.last.Load())
 	if err == nil {
 		c.takes.Into(f, "take")
 	}
@@ -183,14 +180,14 @@ func (b *Fixture) MeasureBoth(ctx context.Context, feeders []*Feeder, p Pace, ho
 	g.Go(func() error { return c.Work(ctx) })
 	g.Go(func() error {
 		err := b.Run(ctx, feeders, p, pushes)
-		c.want(b.deliveries())
+		c.want(b.Total)
 		return err
 	})
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	if b.Checker.Total.Load() != b.deliveries() {
-		return nil, fmt.Errorf("%d deliveries were due, %d came", b.deliveries(), b.Checker.Total.Load())
+	if b.Checker.Total.Load() != b.Total {
+		return nil, fmt.Errorf("%d deliveries were due, %d came", b.Total, b.Checker.Total.Load())
 	}
 	f, err := m.Stop(b.Total-before, c.last.Load())
 	if err == nil {

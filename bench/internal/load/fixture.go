@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,16 +31,12 @@ type Shape struct {
 	Env         []string `json:"env,omitempty"`             // environment of the broker
 	Turn        int      `json:"turn,omitempty"`            // messages per round, where a round is not a time
 	Payload     int      `json:"payload,omitempty"`         // bytes per payload; 0 means PayloadBytes
-	Groups      int      `json:"groups,omitempty"`          // consumer groups, each with Consumers consumers; 0 means 1
 	SDK         bool     `json:"sdk,omitempty"`             // a consumer pops with autopilot and acks on the same connection
 	DedupOff    bool     `json:"dedup_off,omitempty"`       // the queue has a dedupWindowSeconds of 0
-	Tokens      bool     `json:"tokens,omitempty"`          // every request carries an RS256 token
 	Keys        bool     `json:"keys,omitempty"`            // each message is written to the key-value store, under a key of its own
 	KeySeconds  int      `json:"key_seconds,omitempty"`     // how long such a key lives; 0 means an hour
 	DelayMS     int      `json:"delay_ms,omitempty"`        // each message is delayed, and its latency counts from the end of that
-	Filtered    bool     `json:"filtered,omitempty"`        // the consumers' group has Filter
-	TLS         bool     `json:"tls,omitempty"`
-	Bucket      bool     `json:"bucket,omitempty"` // the broker keeps a continuous backup in a directory beside its data
+	Bucket      bool     `json:"bucket,omitempty"`          // the broker ships its log to a directory beside its data
 
 	WindowSeconds int `json:"window_seconds,omitempty"` // messages and their IDs expire at this age
 	Streams       int `json:"streams,omitempty"`        // Redis and NATS hash the partitions to this many streams
@@ -52,13 +47,11 @@ type Shape struct {
 
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 
-	Jobs   bool           `json:"jobs,omitempty"`    // the queue has the options for jobs, and items have neither an ID nor a partition
-	Pools  bool           `json:"pools,omitempty"`   // with Jobs, each partition of the load is a pool of the broker
-	Policy map[string]any `json:"policy,omitempty"`  // flow policy of the consumers' group
-	Held   int            `json:"held,omitempty"`    // further partitions, which have a message and belong to a paused key
-	Failed int            `json:"failed,omitempty"`  // how many of Messages fail, and wait an hour for their retry
-	Result int            `json:"result,omitempty"`  // bytes of the result of each job
-	WorkMS float64        `json:"work_ms,omitempty"` // mean time that a worker spends on the messages of one pop
+	Jobs   bool           `json:"jobs,omitempty"`   // the queue has the options for jobs, and items have neither an ID nor a partition
+	Pools  bool           `json:"pools,omitempty"`  // with Jobs, each partition of the load is a pool
+	Policy map[string]any `json:"policy,omitempty"` // flow policy of the consumers' group
+	Failed int            `json:"failed,omitempty"` // how many of Messages fail, and wait an hour for their retry
+	Result int            `json:"result,omitempty"` // bytes of the result of each job
 
 	FailPct   int            `json:"fail_pct,omitempty"`  // share of the jobs whose first attempt fails
 	Throttled int            `json:"throttled,omitempty"` // the first keys have Override, and their own latencies
@@ -79,8 +72,6 @@ func StreamOf(partition uint32, streams int) uint32 {
 	return uint32(mix(uint64(partition)) % uint64(streams))
 }
 
-func (s Shape) groups() int { return max(1, s.Groups) }
-
 // Fixture is a running system together with the record of what was pushed to it and what its
 // consumers received. Comparing the two proves that no message was lost or duplicated.
 type Fixture struct {
@@ -91,8 +82,7 @@ type Fixture struct {
 	Clock   *clock
 	Sent    []uint32 // acknowledged messages by partition; only one feeder at a time writes a partition
 	Total   int64    // sum of the above
-	drained int64    // Total at the end of the last MeasureDrain
-	Checker *checker // checks the messages that consumers receive; it has every partition once for each group
+	Checker *checker // checks the messages that consumers receive
 
 	failures *checker // of the attempts that failed
 
@@ -111,8 +101,10 @@ func NewFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fi
 // OpenFixture is NewFixture for a system whose server is running.
 func OpenFixture(ctx context.Context, sys System, name, dir string, s Shape) (*Fixture, error) {
 	partitions := max(s.Partitions, s.Traffic)
-	b := &Fixture{System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()}, Sent: make([]uint32, partitions), Checker: NewChecker(partitions*s.groups(), sys.Ordered())}
-	b.Checker.filtered = s.Filtered
+	b := &Fixture{
+		System: sys, Name: name, Dir: dir, Shape: s, Clock: &clock{time.Now()},
+		Sent: make([]uint32, partitions), Checker: NewChecker(partitions, sys.Ordered()),
+	}
 	if s.FailPct > 0 {
 		b.failures = NewChecker(partitions, false)
 	}
@@ -123,17 +115,9 @@ func OpenFixture(ctx context.Context, sys System, name, dir string, s Shape) (*F
 	return b, nil
 }
 
-// deliveries returns how many messages all groups together must receive.
-func (b *Fixture) deliveries() int64 {
-	if b.Shape.Filtered {
-		return countMatches(b.Sent)
-	}
-	return b.Total * int64(b.Shape.groups())
-}
-
-// CheckDelivered checks that every group has received exactly the acknowledged messages.
+// CheckDelivered checks that the consumers have received exactly the acknowledged messages.
 func (b *Fixture) CheckDelivered() error {
-	return cmp.Or(b.Checker.Complete(slices.Repeat(b.Sent, b.Shape.groups())), b.checkFailures())
+	return cmp.Or(b.Checker.Complete(b.Sent), b.checkFailures())
 }
 
 // End kills the server if it is still running.

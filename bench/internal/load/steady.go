@@ -80,7 +80,7 @@ func (s *Steady) CatchUp(ctx context.Context) error { return s.consumers.WaitFor
 // Finish lets the consumers take what is left, and checks that they have got exactly the acknowledged messages. If their
 // latencies raise the p99 of the last measurement, it changes that in last.
 func (s *Steady) Finish(last Metrics) error {
-	s.consumers.want(s.deliveries())
+	s.consumers.want(s.Total)
 	err := <-s.ended
 	if s.Shape.DelayMS == 0 { // without a delay, too few are left for a p99 of their own
 		s.consumers.Ends.Restore()

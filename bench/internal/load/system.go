@@ -63,24 +63,16 @@ type Consumer interface {
 
 // Consumption describes how the consumers of a row take messages.
 type Consumption struct {
-	Partitions int  // all partitions of the row
-	Consumers  int  // number of consumers in each group
-	Groups     int  // consumer groups, each of which receives every message
-	Batch      int  // messages per take
-	TakeFrom   int  // partitions per take, if the system can mix them
-	Pinned     bool // the n-th consumer takes from partition n only
+	Partitions int // all partitions of the row
+	Consumers  int
+	Batch      int // messages per take
+	TakeFrom   int // partitions per take, if the system can mix them
 	Wait       time.Duration
 }
-
-// Group returns the group of the n-th consumer, counted from 0.
-func (c Consumption) Group(n int) int { return n / c.Consumers }
 
 // Own returns the partitions of the n-th consumer (first, first+step, ...), for systems whose
 // consumers cannot share one.
 func (c Consumption) Own(n int) (first, step int) {
-	if c.Pinned {
-		return n, c.Partitions
-	}
 	return n, c.Consumers
 }
 
@@ -89,7 +81,6 @@ type Intake struct {
 	pool    *ConsumerPool // nil for a Worker
 	checker *checker
 	reader  PayloadReader
-	first   uint32 // where the partitions of the consumer's group begin in the checker
 	Clock   *clock
 	ends    *latencies // from the time a message was due until it arrived; may be nil
 	takes   *latencies // of the requests that returned messages; may be nil
@@ -119,7 +110,6 @@ func (in *Intake) Message(payload []byte) error {
 		in.lastAt = at
 		in.run++
 	}
-	s.Partition += in.first
 	return in.checker.Take(s)
 }
 

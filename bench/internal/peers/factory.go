@@ -61,14 +61,12 @@ func Supports(name string, s load.Shape) error {
 	hashes := name == RedisName || name == "nats-always"
 	configured := s.Options != nil || s.Jobs || s.DedupOff
 	expires := hashes || name == "queend" || name == BeforeName
-	worksOnJobs := name == "queend" && s.Jobs && s.Result > 0 && s.Groups <= 1
+	worksOnJobs := name == "queend" && s.Jobs && s.Result > 0
 	switch {
 	case size < load.MinPayloadBytes || size > load.MaxPayloadBytes:
 		return fmt.Errorf("a payload must have %d to %d bytes", load.MinPayloadBytes, load.MaxPayloadBytes)
-	case s.Filtered && (name != "queend" || s.Groups > 1 || s.Jobs):
-		return errors.New("filtered applies only to one group of queend, without jobs")
 	case s.FailPct > 0 && !worksOnJobs:
-		return errors.New("fail_pct applies only to one group of queend, with jobs and a result")
+		return errors.New("fail_pct applies only to queend, with jobs and a result")
 	case s.Throttled > 0 && s.FailPct == 0:
 		return errors.New("throttled needs fail_pct")
 	case s.Streams != 0 && !hashes:
@@ -87,8 +85,8 @@ func Supports(name string, s load.Shape) error {
 		return fmt.Errorf("pools, policy and options do not apply to %s", name)
 	case (s.Jobs || s.Policy != nil || s.Options != nil) && !strings.HasPrefix(name, "queend"):
 		return fmt.Errorf("jobs, policy and options do not apply to %s", name)
-	case s.Groups > 1 || s.SDK || s.Tokens || s.TLS || s.Keys || s.DelayMS > 0 || s.Bucket:
-		return fmt.Errorf("groups, sdk, tokens, tls, keys, delay_ms and bucket do not apply to %s", name)
+	case s.SDK || s.Keys || s.DelayMS > 0 || s.Bucket:
+		return fmt.Errorf("sdk, keys, delay_ms and bucket do not apply to %s", name)
 	case size == load.PayloadBytes, name == "floor", name == RedisName && size < load.PayloadBytes:
 		return nil
 	}

@@ -247,9 +247,6 @@ func (n *natsBatcher) Push(items []load.Slot, at int64) error {
 const natsAhead = 1000
 
 func (p *natsPeer) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
-	if how.Pinned {
-		return nil, &load.MissingError{Why: "consumers of one subject each are not part of this setup"}
-	}
 	nc, js, err := p.connect(ctx)
 	if err != nil {
 		return nil, err

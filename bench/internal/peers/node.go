@@ -28,7 +28,7 @@ func newBullMQ(w *Factory, dir string, s load.Shape) (load.System, error) {
 		return nil, err
 	}
 	if _, err := os.Stat(filepath.Join(w.NodeDir, "node_modules", "bullmq")); err != nil {
-		return nil, &load.MissingError{Why: fmt.Sprintf("%v (make deps-bench installs BullMQ)", err)}
+		return nil, &load.MissingError{Why: fmt.Sprintf("%v (make bench installs BullMQ)", err)}
 	}
 	product, _ := RedisProgram()
 	n, err := withNode(w, server, "bullmq", "the server is "+product+" with appendfsync always, no snapshots and no rewrite of the file; one Worker over ioredis, with removeOnComplete and otherwise the defaults")

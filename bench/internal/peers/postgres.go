@@ -61,7 +61,7 @@ func PostgresPrograms() (string, error) {
 	if path, err := exec.LookPath("postgres"); err == nil {
 		return filepath.Dir(path), nil
 	}
-	return "", &load.MissingError{Why: "postgresql is not installed (make deps-bench installs it)"}
+	return "", &load.MissingError{Why: "postgresql is not installed (make bench installs it)"}
 }
 
 // unprivileged returns the user to run a program as that refuses to run as root, or nil for the
@@ -211,9 +211,6 @@ func (p *postgresProducer) Push(items []load.Slot, at int64) error {
 }
 
 func (p *postgresPeer) Consumer(ctx context.Context, _ int, how load.Consumption) (load.Consumer, error) {
-	if how.Pinned {
-		return nil, &load.MissingError{Why: "a table has no consumers that wait for one partition each"}
-	}
 	c, err := p.connect(ctx)
 	if err != nil {
 		return nil, err

@@ -23,7 +23,6 @@ type pusherHTTP struct {
 	ids     load.IDs
 	payload []byte // the template
 	form    requestForm
-	tokens  *tokenRing // nil if the server needs no tokens
 }
 
 func newPusher(p *process.Process, s load.Shape) pusherHTTP {
@@ -49,7 +48,7 @@ func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*
 		return nil, err
 	}
 	h := &HTTPProducer{conn: c, ids: p.ids, form: p.form}
-	h.prepare(queue, p.tokens.next(), p.payload, batch)
+	h.prepare(queue, p.payload, batch)
 	return h, nil
 }
 
@@ -99,7 +98,7 @@ func formOf(s load.Shape) requestForm {
 var duplicateWord = []byte(`"status":"duplicate"`)
 
 // prepare builds the request template.
-func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
+func (h *HTTPProducer) prepare(queue string, payload []byte, batch int) {
 	h.size = len(payload)
 	prefix, digits := "p", load.PartitionDigits
 	if h.form.hashed {
@@ -119,7 +118,7 @@ func (h *HTTPProducer) prepare(queue, token string, payload []byte, batch int) {
 		body = append(append(body, payload...), '}')
 	}
 	body = append(body, "]}"...)
-	h.request = client.AppendRequest(nil, token, "POST", h.form.path, body)
+	h.request = client.AppendRequest(nil, "POST", h.form.path, body)
 	head := len(h.request) - len(body)
 	for i := range batch {
 		h.partitions[i] += head

@@ -10,7 +10,7 @@ import (
 
 func TestPushRequestIsWhatItShouldBe(t *testing.T) {
 	h := &HTTPProducer{form: formOf(load.Shape{})}
-	h.prepare(Queue, "", load.PayloadText, 3)
+	h.prepare(Queue, load.PayloadText, 3)
 	items := []load.Slot{{Partition: 5, Seq: 0}, {Partition: 6, Seq: 3}, {Partition: 7, Seq: 9}}
 	for i, s := range items {
 		load.PutDecimal(h.request[h.partitions[i]:h.partitions[i]+load.PartitionDigits], s.Partition)

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -64,24 +63,19 @@ func makeQueend(w *Factory, dir string, s load.Shape) (*Queend, error) {
 	if s.LimitMB > 0 {
 		env = append(env, fmt.Sprintf("GOMEMLIMIT=%dMiB", s.LimitMB-s.LimitMB/10)) // as the broker does under a cgroup
 	}
-	access, err := newAccess(dir, s)
-	if err != nil {
-		return nil, err
-	}
+	var backup []string // not in env, which the results show
 	if s.Bucket {
 		bucket, err := makeBucket(dir)
 		if err != nil {
 			return nil, err
 		}
-		access.env = append(access.env, "QUEEN_OBJECT_URL="+bucket)
+		backup = []string{"QUEEN_OBJECT_URL=" + bucket}
 	}
-	p, err := process.NewBroker(w.Binary, dir, append(access.env, env...)...)
+	p, err := process.NewBroker(w.Binary, dir, append(backup, env...)...)
 	if err != nil {
 		return nil, err
 	}
-	p.Target.TLS, p.Target.Token = access.tls, access.admin
 	q := &Queend{pusherHTTP: newPusher(p, s), env: env, shape: s}
-	q.tokens = access.workers
 	if w.Profile != "" {
 		p.Flags = []string{"-profile", w.Profile}
 	}
@@ -132,7 +126,7 @@ func (q *Queend) Open(ctx context.Context, _ int) error {
 
 // dialConsumer connects a consumer that does not have its requests yet.
 func (q *Queend) dialConsumer(ctx context.Context, how load.Consumption) (*queendConsumer, error) {
-	c := &queendConsumer{group: loadGroup, token: q.tokens.next(), size: len(q.payload), limit: client.CallLimit + how.Wait}
+	c := &queendConsumer{size: len(q.payload), limit: client.CallLimit + how.Wait}
 	var err error
 	if c.pops, err = q.process.Target.Dial(ctx); err != nil {
 		return nil, err
@@ -146,40 +140,26 @@ func (q *Queend) dialConsumer(ctx context.Context, how load.Consumption) (*queen
 	return c, nil
 }
 
-func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (load.Consumer, error) {
+func (q *Queend) Consumer(ctx context.Context, _ int, how load.Consumption) (load.Consumer, error) {
 	c, err := q.dialConsumer(ctx, how)
 	if err != nil {
 		return nil, err
-	}
-	if group := how.Group(n); group > 0 {
-		c.group += strconv.Itoa(group)
 	}
 	c.read = c.scan
 	if q.shape.FailPct > 0 {
 		c.read = func(body []byte, in *load.Intake) (int, error) { return q.runJobs(c, body, in) }
 	}
 	c.acked = func(body []byte) int { return bytes.Count(body, successWord) }
-	path := "/api/v1/pop/queue/" + q.queue
-	if how.Pinned {
-		path += "/partition/" + load.PartitionName(n)
-	}
-	path += "?consumerGroup=" + c.group + "&subscriptionMode=all"
-	switch {
-	case q.shape.SDK:
+	path := "/api/v1/pop/queue/" + q.queue + "?consumerGroup=" + loadGroup + "&subscriptionMode=all"
+	if q.shape.SDK {
 		path += "&autopilot=true"
-	case how.Pinned:
-		path += "&batch=" + strconv.Itoa(how.Batch)
-	default:
+	} else {
 		path += "&batch=" + strconv.Itoa(how.Batch) + "&partitions=" + strconv.Itoa(max(1, how.TakeFrom))
-	}
-	if q.shape.Filtered {
-		path += "&where=" + url.QueryEscape(load.Filter)
-		c.filtered = true
 	}
 	if how.Wait > 0 {
 		path += "&wait=true&timeout=" + strconv.FormatInt(how.Wait.Milliseconds(), 10)
 	}
-	c.pop = client.AppendRequest(nil, c.token, "GET", path, nil)
+	c.pop = client.AppendRequest(nil, "GET", path, nil)
 	return c, nil
 }
 
@@ -187,15 +167,13 @@ func (q *Queend) Consumer(ctx context.Context, n int, how load.Consumption) (loa
 // pop without waiting for the ack's response. If both are the same connection, it waits for that
 // response first, as the SDKs do.
 type queendConsumer struct {
-	pops, acks   *client.Conn
-	group, token string
-	size         int    // of a payload
-	pop          []byte // the request
-	body         []byte // of the ack
-	ack          []byte // the request
-	sent         int    // items of the ack in flight; 0 if there is none
-	limit        time.Duration
-	filtered     bool // an empty pop then has a body
+	pops, acks *client.Conn
+	size       int    // of a payload
+	pop        []byte // the request
+	body       []byte // of the ack
+	ack        []byte // the request
+	sent       int    // items of the ack in flight; 0 if there is none
+	limit      time.Duration
 
 	read  func(body []byte, in *load.Intake) (n int, err error) // checks the messages of a pop and builds ack
 	acked func(body []byte) int                                 // counts the successes in the response to an ack
@@ -220,8 +198,6 @@ func (c *queendConsumer) Take(in *load.Intake) error {
 	case err != nil:
 		return err
 	case status == 204, status == 200 && string(body) == "{}": // the second is an empty receive of the SQS API
-		return nil
-	case status == 200 && c.filtered && bytes.Contains(body, noMessages):
 		return nil
 	case status != 200:
 		return fmt.Errorf("a pop was answered %d: %.300s", status, body)
@@ -277,7 +253,7 @@ func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
 	if !ok {
 		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 	}
-	c.body = append(append(c.body[:0], `{"consumerGroup":"`...), c.group...)
+	c.body = append(append(c.body[:0], `{"consumerGroup":"`...), loadGroup...)
 	c.body = append(c.body, `","acknowledgments":[`...)
 	for {
 		txn, rest, ok := between(body, txnKey)
@@ -311,7 +287,7 @@ func (c *queendConsumer) scan(body []byte, in *load.Intake) (n int, err error) {
 	if n == 0 {
 		return 0, fmt.Errorf("%w: %.300s", errAnswer, body)
 	}
-	c.ack = client.AppendRequest(c.ack[:0], c.token, "POST", "/api/v1/ack/batch", c.body)
+	c.ack = client.AppendRequest(c.ack[:0], "POST", "/api/v1/ack/batch", c.body)
 	return n, nil
 }
 
@@ -378,19 +354,6 @@ func eachPayload(body []byte, size int, message func([]byte) error) error {
 // Beside returns the same broker with another load, which has a queue of its own.
 func (q *Queend) Beside(queue string, s load.Shape) load.System {
 	other := &Queend{pusherHTTP: newPusher(q.process, s), env: q.env, shape: s}
-	other.queue, other.tokens = queue, q.tokens
+	other.queue = queue
 	return other
-}
-
-// otherQueue is the broker with its producers directed to a different queue.
-type otherQueue struct {
-	*Queend
-	to string
-}
-
-// ToQueue returns the same broker with its producers directed to another queue.
-func (q *Queend) ToQueue(queue string) load.System { return &otherQueue{q, queue} }
-
-func (p *otherQueue) Producer(ctx context.Context, batch int) (load.Producer, error) {
-	return p.producerTo(ctx, p.to, batch)
 }

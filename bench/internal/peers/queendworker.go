@@ -43,7 +43,7 @@ func (q *Queend) runJobs(c *queendConsumer, body []byte, in *load.Intake) (n int
 		}
 	}
 	acks := ackBody(popped.Messages, func(i int) string { return outcomes[i] })
-	c.ack = client.AppendRequest(c.ack[:0], c.token, "POST", "/api/v1/ack/batch", acks)
+	c.ack = client.AppendRequest(c.ack[:0], "POST", "/api/v1/ack/batch", acks)
 	return len(outcomes), nil
 }
 

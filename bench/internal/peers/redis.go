@@ -48,7 +48,7 @@ type redisPeer struct {
 func newRedis(_ *Factory, dir string, s load.Shape) (load.System, error) {
 	product, path := RedisProgram()
 	if path == "" {
-		return nil, &load.MissingError{Why: "neither valkey-server nor redis-server is installed (make deps-bench installs Redis)"}
+		return nil, &load.MissingError{Why: "neither Valkey nor Redis is installed (make bench installs Redis)"}
 	}
 	rewriteAt := "0"
 	if s.WindowSeconds > 0 {

@@ -114,7 +114,7 @@ func (p *Process) healthy(ctx context.Context, addr string) bool {
 	if p.Ready != nil {
 		return p.Ready(ctx, addr)
 	}
-	c, err := client.Dial(ctx, addr, p.Target.TLS)
+	c, err := client.Dial(ctx, addr)
 	if err != nil {
 		return false
 	}

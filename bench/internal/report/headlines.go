@@ -18,15 +18,14 @@ type headline struct {
 }
 
 var headlines = []headline{
-	{"**sustained rate** of pushes, pops and acks on 100,000 keys", "46", peers.ValkeyName, "msg_per_s", asRate},
-	{"**p99** from push to consumer at that rate", "46", peers.ValkeyName, "e2e_p99_us", asMilliseconds},
-	{"pushes of one message, 64 connections", "1", peers.ValkeyName, "msg_per_s", asRate},
-	{"pushes of 100 messages, 8 connections", "2", peers.ValkeyName, "msg_per_s", asRate},
-	{"the same, each message to another of 10,000 partitions", "14", peers.ValkeyName, "msg_per_s", asRate},
-	{"pops and acks of 100 messages, 8 consumers", "5", peers.ValkeyName, "msg_per_s", asRate},
-	{"median time from push to consumer at 20,000 msg/s", "6a", peers.ValkeyName, "e2e_p50_us", asMilliseconds},
-	{"p99 of that time", "6a", peers.ValkeyName, "e2e_p99_us", asMilliseconds},
-	{"jobs without ids, one Node.js worker with a concurrency of 64; on Valkey with BullMQ", "31", "bullmq", "msg_per_s", asRate},
+	{"pushes of one message, 64 connections", "push-1", peers.ValkeyName, "msg_per_s", asRate},
+	{"pushes of 100 messages, 8 connections", "push-100", peers.ValkeyName, "msg_per_s", asRate},
+	{"the same, each message to another of 10,000 partitions", "dedup-spread", peers.ValkeyName, "msg_per_s", asRate},
+	{"pops and acks of 100 messages, 8 consumers", "consume", peers.ValkeyName, "msg_per_s", asRate},
+	{"median time from push to consumer at 20,000 msg/s", "both-20k", peers.ValkeyName, "e2e_p50_us", asMilliseconds},
+	{"p99 of that time", "both-20k", peers.ValkeyName, "e2e_p99_us", asMilliseconds},
+	{"jobs without ids, one Node.js worker with a concurrency of 64; on Valkey with BullMQ",
+		"jobs-node", "bullmq", "msg_per_s", asRate},
 }
 
 // Headlines returns the README's table. It fails unless all its rows were measured at full size, on one build.
@@ -38,7 +37,7 @@ func (d *Data) Headlines() (string, error) {
 	var first *MachineLine
 	b.WriteString("| Load | queend | Valkey streams, `appendfsync always` |\n| --- | ---: | ---: |\n")
 	for _, h := range headlines {
-		i := slices.IndexFunc(d.Rows, func(l RowLine) bool { return l.Row == h.row })
+		i := slices.IndexFunc(d.Rows, func(l RowLine) bool { return l.Name == h.row })
 		if i < 0 {
 			return "", fmt.Errorf("the headlines need row %s", h.row)
 		}

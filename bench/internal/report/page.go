@@ -2,7 +2,6 @@ package report
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -104,14 +103,6 @@ func (d *Data) put(row RowLine) {
 		return
 	}
 	d.Rows = append(d.Rows, row)
-	slices.SortStableFunc(d.Rows, func(a, b RowLine) int { return cmp.Compare(a.number(), b.number()) })
-}
-
-// number is the first number of a row, by which rows are listed.
-func (l RowLine) number() int {
-	var n int
-	fmt.Sscanf(l.Row, "%d", &n) //nolint:errcheck // a row without a number comes first
-	return n
 }
 
 // publish writes the tables to page, or to out if page is empty, and the plots to the directory

@@ -149,7 +149,6 @@ func addLine(p *plot.Plot, name string, n int, points plotter.XYs) error {
 type seriesPlot struct {
 	series, name string
 	x, y         string
-	log          bool
 	lines        []seriesLine
 }
 
@@ -162,20 +161,17 @@ type seriesLine struct {
 var costLines = []seriesLine{{"push", "push_cost", 1}, {"pop and ack", "pop_cost", 1}}
 
 var seriesPlots = []seriesPlot{
-	{"partitions", "partitions", "partitions", "CPU a message, 1 is a new broker's", true, costLines},
-	{"stored", "stored", "millions of messages stored", "CPU a message, 1 is a new broker's", false, costLines},
-	{"minutes", "latency", "minutes", "end to end, ms", false, []seriesLine{{"p50", "e2e_p50_us", 1000}, {"p99", "e2e_p99_us", 1000}}},
-	{"minutes", "stolen", "minutes", "% of processor time", false, []seriesLine{{"withheld by the host", "stolen_pct", 1}}},
-	{"minutes", "memory", "minutes", "MB", false, []seriesLine{{"RSS", "rss_mb", 1}, {"disk", "disk_mb", 1}}},
+	{"stored", "stored", "millions of messages stored", "CPU a message, 1 is a new broker's", costLines},
+	{"minutes", "latency", "minutes", "end to end, ms",
+		[]seriesLine{{"p50", "e2e_p50_us", 1000}, {"p99", "e2e_p99_us", 1000}}},
+	{"minutes", "stolen", "minutes", "% of processor time", []seriesLine{{"withheld by the host", "stolen_pct", 1}}},
+	{"minutes", "memory", "minutes", "MB", []seriesLine{{"RSS", "rss_mb", 1}, {"disk", "disk_mb", 1}}},
 }
 
 func (s seriesPlot) draw(title string, series []load.Metrics) (*plot.Plot, error) {
 	p := newPlot(title, s.x, s.y)
 	p.Title.TextStyle.Font.Size = font.Length(9)
 	p.Y.Min = 0
-	if s.log {
-		p.X.Scale, p.X.Tick.Marker = plot.LogScale{}, plot.LogTicks{}
-	}
 	top := 0.0
 	for i, line := range s.lines {
 		var points plotter.XYs

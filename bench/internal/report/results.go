@@ -17,7 +17,6 @@ import (
 // generated from it.
 type RowLine struct {
 	Kind    string   `json:"type"` // "row"
-	Row     string   `json:"row"`
 	Name    string   `json:"name"`
 	Title   string   `json:"title"`
 	Command string   `json:"command"`

@@ -85,8 +85,6 @@ var columns = slices.Concat(mainColumns, []column{
 	{"pop p99 ms", "take_p99_us", 1000, 2},
 	{"longest failover s", "failover_max_s", 1, 2},
 	{"peak RSS of the restore MB", "restore_peak_rss_mb", 1, 0},
-	{"offloaded MB", "offloaded_mb", 1, 0},
-	{"peak disk MB", "peak_disk_mb", 1, 0},
 	{"server CPU us/msg, all rounds", "total_cpu_us_per_msg", 1, 2},
 	{"loader CPU us/msg", "loader_cpu_us_per_msg", 1, 2},
 	{"worker CPU us/msg", "worker_cpu_us_per_msg", 1, 2},

@@ -7,45 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"queend/bench/internal/client"
 	"queend/bench/internal/load"
 	"queend/bench/internal/peers"
-	"queend/bench/internal/report"
 )
-
-// offQueue is a queue with deduplication turned off.
-const offQueue = "benchoff"
-
-// runDedup stores a large number of IDs, compares the push rates with and without
-// deduplication, and checks that a mix of old and new IDs is classified exactly.
-func runDedup(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
-	return r.one(ctx, f, func(b *load.Fixture, found *report.Result) error {
-		q, ok := b.System.(*peers.Queend)
-		if !ok {
-			return fmt.Errorf("%s does not detect duplicates", b.Name)
-		}
-		c := client.Caller{Target: b.Server().Target}
-		defer c.Close()
-		if err := c.Configure(ctx, offQueue, `{"dedupWindowSeconds":0}`); err != nil {
-			return err
-		}
-		off := &load.Fixture{System: q.ToQueue(offQueue), Name: b.Name, Shape: b.Shape, Clock: b.Clock, Sent: make([]uint32, len(b.Sent))}
-		if err := r.fillIDs(ctx, b, int64(b.Shape.Messages)); err != nil {
-			return err
-		}
-		if err := r.compareDedup(ctx, f, found, b, off); err != nil {
-			return err
-		}
-		found.Median = load.Medians(found.Rounds)
-		r.say("pushing %d ids, half of them old", b.Shape.Again)
-		if err := pushMixed(ctx, b, found.Median); err != nil {
-			return err
-		}
-		var err error
-		found.Checked, err = b.Verify(ctx, sampleSize(b))
-		return err
-	})
-}
 
 // fillStep is how many ids are pushed between two reports of progress.
 const fillStep = 1_000_000
@@ -63,39 +27,6 @@ func (r *runner) fillIDs(ctx context.Context, b *load.Fixture, n int64) error {
 		if err := b.Run(ctx, feeders, load.Pace{Messages: step}, nil); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// compareDedup pushes to both queues in turn.
-func (r *runner) compareDedup(ctx context.Context, f *scenarioFile, found *report.Result, on, off *load.Fixture) error {
-	sides := []*load.Fixture{on, off}
-	feeders := make([][]*load.Feeder, 2)
-	for i, b := range sides {
-		var err error
-		if feeders[i], err = b.Connect(ctx, b.Shape.Flow()); err != nil {
-			return err
-		}
-		defer load.CloseFeeders(feeders[i])
-		if err := b.Run(ctx, feeders[i], load.Pace{Time: seconds(f.WarmUp)}, nil); err != nil {
-			return err
-		}
-	}
-	for i := range f.Rounds {
-		var each [2]load.Metrics
-		for j := range sides {
-			side := (i + j) % 2
-			m, err := sides[side].MeasurePush(ctx, feeders[side], load.Pace{Time: seconds(f.Seconds)})
-			if err != nil {
-				return err
-			}
-			each[side] = m
-		}
-		m := each[0]
-		m["off_msg_per_s"] = each[1]["msg_per_s"]
-		m["on_over_off"] = each[0]["msg_per_s"] / each[1]["msg_per_s"]
-		found.Rounds = append(found.Rounds, m)
-		r.say("round %d/%d on %.0f msg/s, off %.0f msg/s", i+1, f.Rounds, m["msg_per_s"], m["off_msg_per_s"])
 	}
 	return nil
 }
@@ -144,3 +75,15 @@ func pushMixed(ctx context.Context, b *load.Fixture, f load.Metrics) error {
 
 // sampleSize returns how many partitions are read back where reading all would take too long.
 func sampleSize(b *load.Fixture) int { return min(max(1, len(b.Sent)/16), 100) }
+
+// dedupProducer connects a producer that can check the verdicts on duplicates.
+func dedupProducer(ctx context.Context, b *load.Fixture) (*peers.HTTPProducer, error) {
+	if _, ok := b.System.(*peers.Queend); !ok {
+		return nil, fmt.Errorf("%s does not detect duplicates", b.Name)
+	}
+	p, err := b.Producer(ctx, b.Shape.Batch)
+	if err != nil {
+		return nil, err
+	}
+	return p.(*peers.HTTPProducer), nil
+}

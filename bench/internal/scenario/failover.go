@@ -15,7 +15,25 @@ import (
 // runFailover measures the time from kill -9 of the leader to the next acknowledged write, and checks
 // afterwards that the messages from before the kills are all there.
 func runFailover(ctx context.Context, r *runner, f *scenarioFile) ([]report.Result, error) {
-	return r.oneByOne(ctx, f, r.failover)
+	var results []report.Result
+	for _, e := range f.Entries {
+		b, found, err := r.setUp(ctx, f, e)
+		if err != nil {
+			return nil, err
+		}
+		if b != nil {
+			err := r.failover(ctx, f, b, &found)
+			b.End()
+			if ctx.Err() != nil {
+				return nil, errors.Join(err, context.Cause(ctx))
+			}
+			if err != nil {
+				found.Void = err.Error()
+			}
+		}
+		results = append(results, found)
+	}
+	return results, nil
 }
 
 func (r *runner) failover(ctx context.Context, f *scenarioFile, b *load.Fixture, found *report.Result) error {

@@ -26,7 +26,6 @@ import (
 // scenarioFile defines one row of the benchmark: a load, the systems that receive it, and the
 // targets for the results.
 type scenarioFile struct {
-	Row     string  `json:"row"`
 	Name    string  `json:"name"`
 	Title   string  `json:"title"`
 	Kind    string  `json:"kind"` // a key of rowKinds
@@ -42,7 +41,7 @@ type scenarioFile struct {
 
 // interleaved reports whether the row measures any number of entries in turns.
 func (f *scenarioFile) interleaved() bool {
-	return slices.Contains([]string{"push", "consume", "both", "filled", "repeat"}, f.Kind)
+	return slices.Contains([]string{"push", "consume", "both", "filled"}, f.Kind)
 }
 
 // rowEntry is one system in a row. It may override parts of the row's load.
@@ -144,18 +143,15 @@ func readScenarios(dir string, quick bool) ([]*scenarioFile, error) {
 	return rows, nil
 }
 
-// is reports whether word names the row: 20 stands for 20a and 20b, 8 or 9 for 8+9, and "all" for every
-// row but the longest.
+// is reports whether word names the row. "all" stands for every row but the longest.
 func (f *scenarioFile) is(word string) bool {
 	if word == "all" {
 		return !slices.Contains([]string{"soak", "sustained", "orders", "churn", "memory"}, f.Kind)
 	}
-	return f.Row == word || f.Name == word || slices.ContainsFunc(strings.Split(f.Row, "+"), func(part string) bool {
-		return part == word || strings.TrimRight(part, "ab") == word
-	})
+	return f.Name == word
 }
 
-// pick keeps the rows that asked lists by number or name. If asked is empty, it keeps all rows
+// pick keeps the rows that asked lists by name. If asked is empty, it keeps all rows
 // that are not marked Apart.
 func pick(rows []*scenarioFile, asked string) ([]*scenarioFile, error) {
 	if asked == "" {

@@ -24,14 +24,14 @@ func TestScenarioFilesAreWhole(t *testing.T) {
 			for _, goal := range f.Targets {
 				for _, name := range append([]string{f.Entries[0].name(), goal.Of}, goal.Against...) {
 					if name != "" && !names[name] {
-						t.Errorf("row %s: %q looks at %s, which does not run", f.Row, goal.Claim, name)
+						t.Errorf("row %s: %q looks at %s, which does not run", f.Name, goal.Claim, name)
 					}
 				}
 				if goal.Min == nil && goal.Max == nil {
-					t.Errorf("row %s: %q has no bound", f.Row, goal.Claim)
+					t.Errorf("row %s: %q has no bound", f.Name, goal.Claim)
 				}
 				if goal.Min != nil && goal.Max != nil && len(goal.Against) > 0 {
-					t.Errorf("row %s: %q has two bounds, so none of the other entries is the best", f.Row, goal.Claim)
+					t.Errorf("row %s: %q has two bounds, so none of the other entries is the best", f.Name, goal.Claim)
 				}
 			}
 		}
@@ -72,7 +72,7 @@ func TestLoadsThatASystemCannotTakeAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"kind":"push","payload":10,"entries":[{"system":"queend"}]}`:    "a payload must have",
 		`{"kind":"push","payload":230,"entries":[{"system":"postgres"}]}`: "230 bytes",
-		`{"kind":"push","tls":true,"entries":[{"system":"floor"}]}`:       "do not apply",
+		`{"kind":"push","sdk":true,"entries":[{"system":"floor"}]}`:       "do not apply",
 		`{"kind":"push","jobs":true,"entries":[{"system":"bullmq"}]}`:     "do not apply",
 		`{"kind":"filled","batch":100,"entries":[{"system":"queend"}]}`:   "a turn",
 
@@ -94,23 +94,24 @@ func TestLoadsThatASystemCannotTakeAreRefused(t *testing.T) {
 }
 
 func TestTheOlderBinaryIsComparedWithItself(t *testing.T) {
-	rows, err := (&runner{rows: "15", Factory: peers.Factory{Before: "old"}}).read()
+	rows, err := (&runner{rows: "keys-write", Factory: peers.Factory{Before: "old"}}).read()
 	if err != nil {
 		t.Fatal(err)
 	}
-	cost := map[string]float64{"queend-17m": 5, "queend-2m": 4, "queend-17m-before": 12, "queend-2m-before": 6}
+	rate := map[string]float64{"queend-keys": 5, "queend": 4, "queend-keys-before": 12, "queend-before": 6}
 	var l report.RowLine
 	for _, e := range rows[0].Entries {
-		l.Results = append(l.Results, report.Result{Entry: e.name(), Rounds: []load.Metrics{{}}, Median: load.Metrics{"total_cpu_us_per_msg": cost[e.name()]}})
+		median := load.Metrics{"msg_per_s": rate[e.name()]}
+		l.Results = append(l.Results, report.Result{Entry: e.name(), Rounds: []load.Metrics{{}}, Median: median})
 	}
 	if l.Judge(rows[0].Targets); len(l.Checks) != 2 || l.Checks[0].Got != 1.25 || l.Checks[1].Got != 2 {
 		t.Errorf("checks: %+v", l.Checks)
 	}
 }
 
-func TestRowsArePickedByNumberAndName(t *testing.T) {
+func TestRowsArePickedByName(t *testing.T) {
 	for asked, want := range map[string]string{
-		"20": "large-push large-take", "9": "many", "12,1": "push-1 stored growth", "20b": "large-take", "soak": "soak", "11": "dedup-one",
+		"soak": "soak", "stored,push-1": "push-1 stored", "orders": "orders",
 	} {
 		rows, err := readScenarios("", false)
 		if err != nil {

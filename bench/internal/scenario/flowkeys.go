@@ -6,36 +6,10 @@ import (
 	"errors"
 	"fmt"
 
-	"queend/bench/internal/client"
 	"queend/bench/internal/load"
 	"queend/bench/internal/peers"
 	"queend/bench/internal/report"
 )
-
-// holdPartitions gives a paused key Shape.Held partitions with one message each.
-func holdPartitions(ctx context.Context, b *load.Fixture) error {
-	if b.Shape.Held == 0 {
-		return nil
-	}
-	c := client.Caller{Target: b.Server().Target}
-	defer c.Close()
-	if err := c.Ask(ctx, "POST", peers.FlowPath+"/keys/held/pause", []byte("{}"), 200, &struct{}{}); err != nil {
-		return err
-	}
-	for first := 0; first < b.Shape.Held; first += callOperations {
-		err := peers.PushItems(ctx, &c, peers.Queue, min(callOperations, b.Shape.Held-first), func(dst []byte, i int) []byte {
-			return fmt.Appendf(dst, `"partition":"held/%d","payload":0`, first+i)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	if err := checkFirstKey(ctx, b, b.Shape.Held); err != nil {
-		return err
-	}
-	_, err := b.Server().WaitIdle()
-	return err
-}
 
 // flowKey is an entry in the listing of a policy's keys.
 type flowKey struct {
@@ -139,4 +113,26 @@ func (s *contender) activateKeys(ctx context.Context, readyPerKey int) error {
 		return err
 	}
 	return checkFirstKey(ctx, b, readyPerKey)
+}
+
+// pushFlow lets new producers push until pace says to stop.
+func pushFlow(ctx context.Context, b *load.Fixture, flow load.Flow, pace load.Pace) error {
+	feeders, err := b.Connect(ctx, flow)
+	if err != nil {
+		return err
+	}
+	defer load.CloseFeeders(feeders)
+	return b.Run(ctx, feeders, pace, nil)
+}
+
+// drainRest consumes the remaining backlog, checks that every message has then been delivered
+// once, and returns their number.
+func drainRest(ctx context.Context, b *load.Fixture) (int64, error) {
+	if err := b.Server().Resume(); err != nil {
+		return 0, err
+	}
+	if _, err := b.MeasureDrain(ctx, b.Shape.Consumption(load.DrainWait)); err != nil {
+		return 0, err
+	}
+	return b.Total, b.CheckDelivered()
 }

@@ -94,6 +94,6 @@ func (r *runner) alone(ctx context.Context, f *scenarioFile, e rowEntry, work fu
 		found.Void = fmt.Sprintf("%v\n%s", err, b.Server().LogTail(5))
 		return found, nil
 	}
-	found.Profile, err = r.keepProfile(b.Server(), f.Row, found.Entry)
+	found.Profile, err = r.keepProfile(b.Server(), f.Name, found.Entry)
 	return found, err
 }

@@ -46,7 +46,7 @@ func RunGuard(ctx context.Context, args []string, out io.Writer) error {
 	var g guard
 	flags := flag.NewFlagSet("guard", flag.ContinueOnError)
 	flags.StringVar(&g.Before, "before", "", "the earlier broker")
-	flags.StringVar(&g.rows, "rows", "all", "only these rows, by number or name, separated by commas")
+	flags.StringVar(&g.rows, "rows", "all", "only these rows, by name, separated by commas")
 	flags.IntVar(&g.pairs, "pairs", 5, "how often each row starts both brokers afresh")
 	flags.IntVar(&g.turns, "turns", 50, "turns of each broker in a pair")
 	flags.Float64Var(&g.most, "most", 1.03, "the highest ratio that passes")

@@ -19,17 +19,6 @@ type jobRow struct {
 }
 
 func (row *jobRow) fill(ctx context.Context, r *runner, f *scenarioFile) error {
-	return row.fillWith(ctx, r, f, func(c *jobClient) error {
-		defer c.Close()
-		if err := c.push(ctx, c.fixture.Shape.Messages, callOperations, ""); err != nil {
-			return err
-		}
-		return c.workDownTo(ctx, c.fixture.Shape.Backlog)
-	})
-}
-
-// fillWith is fill with another way to give a broker its jobs.
-func (row *jobRow) fillWith(ctx context.Context, r *runner, f *scenarioFile, fill func(*jobClient) error) error {
 	row.clients = map[*contender]*jobClient{}
 	for _, e := range f.Entries {
 		b, found, err := r.setUp(ctx, f, e)
@@ -40,8 +29,13 @@ func (row *jobRow) fillWith(ctx context.Context, r *runner, f *scenarioFile, fil
 	}
 	return r.each(ctx, row.contenders, "filling", func(s *contender) error {
 		r.say("filling %s", s.Entry)
-		row.clients[s] = &jobClient{Caller: client.Caller{Target: s.Server().Target}, fixture: s.Fixture}
-		return fill(row.clients[s])
+		c := &jobClient{Caller: client.Caller{Target: s.Server().Target}, fixture: s.Fixture}
+		row.clients[s] = c
+		defer c.Close()
+		if err := c.push(ctx, c.fixture.Shape.Messages, callOperations, ""); err != nil {
+			return err
+		}
+		return c.workDownTo(ctx, c.fixture.Shape.Backlog)
 	})
 }
 

@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"context"
+	"time"
 
 	"queend/bench/internal/load"
 	"queend/bench/internal/report"
@@ -72,4 +73,20 @@ func (r *runner) awaitJoins(ctx context.Context, b *load.Fixture) error {
 			return err
 		}
 	}
+}
+
+// idleCPU returns the CPU use of the idle server, in percent of one core.
+func idleCPU(ctx context.Context, b *load.Fixture, d time.Duration) (float64, error) {
+	time.Sleep(time.Second) // let the last acks complete
+	before, err := b.Server().Usage()
+	if err != nil {
+		return 0, err
+	}
+	began := time.Now()
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	after, err := b.Server().Usage()
+	return load.Round4(100 * (after.CPU - before.CPU).Seconds() / time.Since(began).Seconds()), err
 }

@@ -129,15 +129,6 @@ func (r *runner) newContender(ctx context.Context, f *scenarioFile, e rowEntry) 
 			return s, nil
 		}
 	}
-	switch f.Kind {
-	case "held":
-		err = holdPartitions(ctx, b)
-	case "fair":
-		err = fillLargeCustomer(ctx, b)
-	}
-	if err != nil {
-		s.Void = fmt.Sprintf("filling: %v", err)
-	}
 	return s, b.Server().Pause()
 }
 
@@ -173,15 +164,13 @@ func (s *contender) measure(ctx context.Context, f *scenarioFile, d time.Duratio
 	switch f.Kind {
 	case "calls":
 		return s.measureCalls(ctx, d)
-	case "consume", "held", "filtered":
+	case "consume":
 		if err := s.Run(ctx, s.feeders, load.Pace{Messages: int64(s.Fixture.Shape.Backlog)}, nil); err != nil {
 			return nil, err
 		}
 		return s.MeasureDrain(ctx, s.how)
 	case "filled":
 		return s.measureFilled(ctx, len(s.Rounds) == f.Rounds-1)
-	case "fair":
-		return measureSmallCustomer(ctx, s.Fixture, d)
 	case "both":
 		return s.MeasureBoth(ctx, s.feeders, load.Pace{Time: d, Rate: s.Fixture.Shape.Rate}, s.how)
 	}
@@ -202,7 +191,7 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 		s.Checked, err = s.checkFilled(ctx)
 	case "calls", "jobcost", "jobscale":
 		s.Checked = s.Total // each caller has checked what it has got
-	case "fair", "active":
+	case "active":
 		s.Checked, err = drainRest(ctx, s.Fixture)
 	default:
 		err = s.CheckDelivered()
@@ -223,7 +212,7 @@ func (s *contender) finish(ctx context.Context, r *runner, f *scenarioFile) erro
 	if err := s.Quit(); err != nil {
 		return err
 	}
-	s.Profile, err = r.keepProfile(s.Server(), f.Row, s.Entry)
+	s.Profile, err = r.keepProfile(s.Server(), f.Name, s.Entry)
 	return err
 }
 

@@ -25,33 +25,22 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 	"push":     measureRounds,
 	"consume":  measureRounds,
 	"both":     measureRounds,
-	"wake":     runWake,
 	"many":     runMany,
-	"growth":   runGrowth,
 	"stored":   runStored,
-	"dedup":    runDedup,
 	"soak":     runSoak,
 	"filled":   runFilled,
-	"repeat":   runRepeat,
 	"failover": runFailover,
 	"keys":     runKeys,
 	"timers":   runTimers,
 	"retained": runRetained,
-	"held":     measureRounds,
-	"fair":     measureRounds,
-	"limit":    runLimit,
 	"active":   runActiveKeys,
 	"restore":  runRestore,
-	"offload":  runOffload,
 	"calls":    measureRounds,
 	"inboxes":  runInboxes,
-	"filtered": measureRounds,
 	"jobcost":  runJobCost,
 	"jobscale": runJobScale,
 
-	"joblookup":  runJobLookup,
 	"jobresults": runJobResults,
-	"jobwaits":   runJobWaits,
 
 	"sustained": runSustained,
 	"orders":    runOrders,
@@ -62,7 +51,7 @@ var rowKinds = map[string]func(ctx context.Context, r *runner, f *scenarioFile) 
 // loaderGCPercent is high because the load generator shares the cores with what it measures.
 const loaderGCPercent = 400
 
-// runner holds the flags and state of one invocation of run, ratio or floor.
+// runner holds the flags and state of one invocation of run or guard.
 type runner struct {
 	cli.Common
 	peers.Factory
@@ -79,33 +68,19 @@ type runner struct {
 
 // RunRows measures rows and writes a report.
 func RunRows(ctx context.Context, args []string, out io.Writer) error {
-	return (&runner{}).main(ctx, "run", args, out)
-}
-
-// RunRatio is the short comparison of the broker with the floor.
-func RunRatio(ctx context.Context, args []string, out io.Writer) error {
-	return (&runner{rows: "1,2", systems: "queend,floor", seconds: 3, rounds: 5}).main(ctx, "ratio", args, out)
-}
-
-// RunFloor measures the floor alone.
-func RunFloor(ctx context.Context, args []string, out io.Writer) error {
-	return (&runner{rows: "1,2", systems: "floor", seconds: 3, rounds: 1}).main(ctx, "floor", args, out)
-}
-
-// main parses the flags, measures and reports. The initial values of r are the defaults.
-func (r *runner) main(ctx context.Context, name string, args []string, out io.Writer) error {
-	flags := flag.NewFlagSet(name, flag.ContinueOnError)
+	r := &runner{}
+	flags := flag.NewFlagSet("run", flag.ContinueOnError)
 	flags.StringVar(&r.out, "out", "", "directory for the report: results.jsonl, report.md and plots; none if empty")
 	flags.StringVar(&r.files, "scenarios", "", "directory of scenario files instead of those that come along")
-	flags.StringVar(&r.rows, "rows", r.rows,
-		"only these rows, by number or name, separated by commas; all is every row but soak, sustained and orders*")
-	flags.StringVar(&r.systems, "systems", r.systems, "only these systems, separated by commas")
+	flags.StringVar(&r.rows, "rows", "",
+		"only these rows, by name, separated by commas; all is every row but soak, sustained and orders*")
+	flags.StringVar(&r.systems, "systems", "", "only these systems, separated by commas")
 	flags.StringVar(&r.Before, "before", "", "another broker binary, measured beside the first where a row allows it")
 	flags.StringVar(&r.NodeDir, "node", "bench/node", "directory of the driver of the Node.js workers")
 	flags.StringVar(&r.Profile, "profile", "", "fetch a profile of the broker for every row: cpu, mem, mutex, block or trace; needs -out")
 	flags.BoolVar(&r.quick, "quick", false, "small loads: does it work, and roughly how fast")
-	flags.IntVar(&r.rounds, "rounds", r.rounds, "rounds of each row instead of what its file says")
-	flags.Float64Var(&r.seconds, "seconds", r.seconds, "length of a round instead of what its file says")
+	flags.IntVar(&r.rounds, "rounds", 0, "rounds of each row instead of what its file says")
+	flags.Float64Var(&r.seconds, "seconds", 0, "length of a round instead of what its file says")
 	if err := r.Parse(flags, args, out); err != nil {
 		return err
 	}
@@ -218,7 +193,10 @@ func (r *runner) measure(ctx context.Context, rows []*scenarioFile, args []strin
 // row measures one row in a directory of its own.
 func (r *runner) row(ctx context.Context, f *scenarioFile, dir, at string) (report.RowLine, error) {
 	began := time.Now()
-	line := report.RowLine{Kind: "row", Row: f.Row, Name: f.Name, Title: f.Title, Rounds: f.Rounds, Seconds: f.Seconds, Command: "bench run -rows " + f.Row}
+	line := report.RowLine{
+		Kind: "row", Name: f.Name, Title: f.Title, Rounds: f.Rounds, Seconds: f.Seconds,
+		Command: "bench run -rows " + f.Name,
+	}
 	if r.quick {
 		line.Command += " -quick"
 	}

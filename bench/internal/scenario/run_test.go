@@ -36,7 +36,7 @@ func TestAFailedRowEndsTheRunOnlyIfTheContextIsDone(t *testing.T) {
 	defer delete(rowKinds, "stub")
 	var rows []*scenarioFile
 	for _, name := range []string{"broken", "infinite", "void", "last", "skipped"} {
-		rows = append(rows, &scenarioFile{Row: name, Name: name, Kind: "stub"})
+		rows = append(rows, &scenarioFile{Name: name, Kind: "stub"})
 	}
 	var printed strings.Builder
 	r := &runner{out: t.TempDir(), progress: newProgress(&printed)}

@@ -44,7 +44,7 @@ export class Broker {
   }
 
   async start() {
-    if (!process.env.QUEEND_BINARY) throw new Error('Set QUEEND_BINARY to the path of the broker, or run make test-console.');
+    if (!process.env.QUEEND_BINARY) throw new Error('Set QUEEND_BINARY to the broker, or run make test SUITE=console.');
     const env = { PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1', QUEEN_LOG_JSON: 'true', QUEEN_FSYNC: 'never', ...this.#settings };
     this.#process = spawn(process.env.QUEEND_BINARY, ['-data', this.directory], { env, stdio: ['ignore', 'ignore', 'pipe'] });
     this.url = await new Promise((resolve, reject) => {
