@@ -15,7 +15,7 @@ func TestRemovedMessagesAreCountedForTheirTenantOnly(t *testing.T) {
 
 	const series = `queend_removed_unconsumed_messages_total{group="",queue="lossy",reason="dropOldest"} 1` + "\n"
 	for tenant, want := range map[string]bool{"": true, otherTenant: true, broker.DefaultTenant.String(): false} {
-		page := h.do("GET", "/metrics/prometheus", "", "X-Queen-Tenant", tenant).body
+		page := h.do("GET", "/metrics/prometheus", "", "Authorization", h.bearer(), "X-Queen-Tenant", tenant).body
 		if strings.Contains(page, series) != want {
 			t.Errorf("for the tenant %q:\n%s", tenant, page)
 		}

@@ -117,7 +117,7 @@ func TestOS25_RoutesThatNeedAFailingBucketAnswer503(t *testing.T) {
 	public := guarded(t, "/health")
 	public.server.Attach(h.broker)
 	is(t, at(t, public.ask(200, "GET", "/health", ""), "failing", 0),
-		"error", "reading objects fails; the cause is in the log, and is shown here with a token")
+		"error", "the details are in the log, and are shown here with a token for all queues")
 }
 
 func TestOS27_NoOtherReadingRouteReadsAnObject(t *testing.T) {

@@ -87,7 +87,7 @@ var routeCases = map[string]routeCase{
 		level: "PUB", scope: allowsAll, doc: operation{id: "metrics"},
 	},
 	"GET /metrics/prometheus": {
-		level: "PUB", scope: allowsAll, doc: operation{id: "prometheus", ok: "", media: "text/plain"},
+		level: "RO", scope: hidesOther, doc: operation{id: "prometheus", ok: "", media: "text/plain"},
 	},
 	"GET /openapi.json": {
 		level: "PUB", scope: allowsAll, doc: operation{id: "openAPI", ok: map[string]any{}},

@@ -119,6 +119,9 @@ func (s *schemas) fields(t reflect.Type) map[string]any {
 		if s.inRequest && isDecoded(t) {
 			f.Type = s.sentAs(f, optional)
 		}
+		if optional && f.Type.Kind() == reflect.Pointer && s.of(f.Type.Elem())["$ref"] != nil {
+			f.Type = f.Type.Elem() // nil is left out
+		}
 		schema := s.of(f.Type)
 		if words := f.Tag.Get("enum"); words != "" {
 			schema["enum"] = strings.Fields(words)

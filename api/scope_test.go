@@ -103,8 +103,8 @@ func (h *teams) send(token string, r httpx.Route, team *strings.Replacer) respon
 	return h.do(r.Method, team.Replace(r.Pattern+"?"+c.query), team.Replace(c.body), "Authorization", token)
 }
 
-// ofTheProcess matches the values in responses that depend on neither the state nor the clock.
-var ofTheProcess = regexp.MustCompile(`"(memoryBytes|uptimeSeconds|queen\w+)":[^,}]+`)
+// ofTheProcess matches the values in responses that do not depend on the state, and the ages in the metrics.
+var ofTheProcess = regexp.MustCompile(`"(memoryBytes|uptimeSeconds|queen\w+)":[^,}]+|_seconds\{.*`)
 
 // view returns what a token sees in each listing.
 func (h *teams) view(token string, team *strings.Replacer) map[string]string {

@@ -436,7 +436,7 @@ func TestAConnectionAboveTheLimitGets503InJSON(t *testing.T) {
 	first.Close() //nolint:errcheck // a second Close must not free another slot
 	dial()
 	(<-accepted).Close() //nolint:errcheck // test socket
-	page, err := m.Scrape(nil)
+	page, err := m.Scrape(metrics.Viewer{})
 	if err != nil {
 		t.Fatal(err)
 	}

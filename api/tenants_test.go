@@ -1,9 +1,12 @@
 package api
 
 import (
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"gotest.tools/v3/assert"
 
 	"queend/broker"
 )
@@ -62,7 +65,7 @@ func TestTheMetricsOfATenantNameOnlyItsQueues(t *testing.T) {
 	h.do("POST", "/api/v1/push", `{"items":[{"queue":"mine.q","payload":1}]}`, "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
 	f := func(tenant string, mine, theirs bool) {
 		t.Helper()
-		page := h.do("GET", "/metrics/prometheus", "", "X-Queen-Tenant", tenant).body
+		page := h.do("GET", "/metrics/prometheus", "", "Authorization", h.bearer(), "X-Queen-Tenant", tenant).body
 		if strings.Contains(page, `queue="mine.q"`) != mine || strings.Contains(page, `queue="theirs.q"`) != theirs {
 			t.Errorf("for the tenant %q:\n%s", tenant, page)
 		}
@@ -85,4 +88,31 @@ func TestABackupIsRefusedToARequestForATenant(t *testing.T) {
 	if got := served(t).do("POST", "/internal/backup", "", "X-Queen-Tenant", otherTenant); got.status != 200 {
 		t.Errorf("on a broker without tenants: %d %s", got.status, got.body)
 	}
+}
+
+func TestNoRouteOfTheWholeBrokerServesATenant(t *testing.T) {
+	h, _ := newTenants(t)
+	shared := regexp.MustCompile(`^/api/v1/(system/|raft/|status/buffers|analytics/system-metrics|stats/refresh)`)
+	for _, r := range routes() {
+		if shared.MatchString(r.Pattern) {
+			got := h.do(r.Method, r.Pattern, "", "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
+			expectError(t, got, 403, "forbidden")
+		}
+	}
+}
+
+func TestTheTotalsOfTheProcessNeedATokenForAllQueuesAndNoTenant(t *testing.T) {
+	h, _ := newTenants(t)
+	f := func(want bool, headers ...string) {
+		t.Helper()
+		summary := h.do("GET", "/metrics", "", headers...)
+		assert.Equal(t, summary.status, 200)
+		assert.Equal(t, strings.Contains(summary.body, "messages"), want)
+		page := h.do("GET", "/metrics/prometheus", "", headers...).body
+		assert.Equal(t, strings.Contains(page, "\ngo_goroutines "), want)
+	}
+	f(true, "Authorization", h.bearer())
+	f(false)
+	f(false, "Authorization", h.bearer("theirs.*"))
+	f(false, "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
 }

@@ -38,7 +38,7 @@ type Config struct {
 	JWKSRefresh time.Duration // 0: an hour
 	JWKSTimeout time.Duration // 0: 5 s
 	Issuer      string        // "": not checked
-	Audience    string        // one, or several separated by commas; "": not checked
+	Audience    string        // one, or several separated by commas; "": queend, or none
 	ClockSkew   time.Duration // allowed for exp, nbf and iat
 
 	RolesClaim, RolesArrayClaim string // names, or paths like realm_access.roles
@@ -109,7 +109,7 @@ type Verifier struct {
 	c          Config
 	algorithms []string
 	parser     *jwt.Parser
-	pem        *publicKey // nil if none is configured or it is unusable
+	pem        *publicKey // nil if none is configured, or the algorithm needs none
 	keys       *keySet    // nil without a JWKS
 	verdicts   *dedup.Cache[string, verdict]
 }
@@ -135,8 +135,6 @@ func New(c Config) (*Verifier, error) {
 		c.Log.Warn("JWT_PUBLIC_KEY and JWT_JWKS_URL have no effect: JWT_ALGORITHM accepts only tokens signed with JWT_SECRET", "algorithm", c.Algorithm)
 	case c.PublicKey != "" && c.JWKSURL != "":
 		c.Log.Warn("JWT_JWKS_URL has no effect: JWT_PUBLIC_KEY is set, and is used instead")
-	case c.JWKSURL != "" && c.Audience == "":
-		c.Log.Warn("JWT_AUDIENCE is not set: tokens that the provider has issued for other applications are accepted too")
 	}
 	v := &Verifier{c: c, algorithms: algorithms, parser: jwt.NewParser(jwt.WithoutClaimsValidation())}
 	v.verdicts = dedup.NewCache[string, verdict](cacheBytes)
@@ -145,11 +143,8 @@ func New(c Config) (*Verifier, error) {
 		if v.pem, err = parsePEM(c.PublicKey); err == nil {
 			err = v.pem.checkFits(algorithms)
 		}
-		if err != nil && !bySecret {
-			return nil, fmt.Errorf("JWT_PUBLIC_KEY can check no token of JWT_ALGORITHM=%s: %w", c.Algorithm, err)
-		}
 		if err != nil {
-			c.Log.Warn("JWT_PUBLIC_KEY cannot be used; only tokens signed with JWT_SECRET are accepted", "reason", err)
+			return nil, fmt.Errorf("JWT_PUBLIC_KEY can check no token of JWT_ALGORITHM=%s: %w", c.Algorithm, err)
 		}
 	}
 	if c.JWKSURL != "" {

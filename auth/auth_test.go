@@ -174,9 +174,9 @@ func TestFaultsOfTheConfigurationAreOurs(t *testing.T) {
 		token string
 		want  string
 	}{
-		{Config{Algorithm: "auto", Secret: "s", PublicKey: "nonsense"}, sign(t, jwt.SigningMethodRS256, rsaPrivate, nil, nil), "invalid RSA public key PEM"},
 		{Config{Algorithm: "auto", PublicKey: pemOf(t, edPublic)}, sign(t, jwt.SigningMethodRS256, rsaPrivate, nil, nil), "invalid RSA public key PEM"},
-		{Config{Algorithm: "auto", Secret: "s", PublicKey: "nonsense"}, sign(t, jwt.SigningMethodEdDSA, edPrivate, nil, nil), "invalid Ed public key PEM"},
+		{Config{Algorithm: "auto", PublicKey: pemOf(t, &rsaPrivate.PublicKey)},
+			sign(t, jwt.SigningMethodEdDSA, edPrivate, nil, nil), "invalid Ed public key PEM"},
 		{Config{Algorithm: "auto", PublicKey: pemOf(t, edPublic)}, hs(t, nil), "HS secret not configured"},
 	} {
 		_, err := verifier(t, row.c).Verify(row.token)
@@ -192,6 +192,7 @@ func TestAConfigurationWithoutAKeyIsRefused(t *testing.T) {
 		{}, {Algorithm: "auto"}, {Algorithm: "HS512"}, {Algorithm: "RS256"}, {Algorithm: "RS256", Secret: "s"}, {Algorithm: "EdDSA", Secret: "s"},
 		{Algorithm: "XX1", Secret: "s"}, {Algorithm: "none", Secret: "s"}, {Algorithm: "ES256", PublicKey: "k"},
 		{Algorithm: "auto", JWKSURL: "file:///etc/keys"}, {Algorithm: "auto", JWKSURL: "keys"},
+		{Algorithm: "auto", Secret: "s", PublicKey: "nonsense"},
 	} {
 		if _, err := New(c); err == nil {
 			t.Errorf("%+v is accepted", c)
@@ -251,15 +252,23 @@ func TestTimesAreCheckedWithSkew(t *testing.T) {
 	}
 }
 
-func TestIssuerAndAudienceAreCheckedOnlyWhenSet(t *testing.T) {
+func TestIssuerAndAudience(t *testing.T) {
 	open := verifier(t, Config{Secret: "s3cret"})
-	refuses(t, open, hs(t, jwt.MapClaims{"iss": "anyone", "aud": "anything"}), "")
+	refuses(t, open, hs(t, jwt.MapClaims{"iss": "anyone", "client_id": "any"}), "")
+	refuses(t, open, hs(t, jwt.MapClaims{"aud": []string{"wiki", "queend"}}), "")
+	for _, foreign := range []any{"wiki", []string{"wiki"}, "", 7} {
+		refuses(t, open, hs(t, jwt.MapClaims{"aud": foreign}), "Invalid token audience")
+	}
 	v := verifier(t, Config{Secret: "s3cret", Issuer: "us", Audience: "queue"})
 	for _, row := range []struct {
 		claims jwt.MapClaims
 		want   string
 	}{
 		{jwt.MapClaims{"iss": "us", "aud": "queue"}, ""},
+		{jwt.MapClaims{"iss": "us", "client_id": "queue"}, ""},
+		{jwt.MapClaims{"iss": "us", "client_id": "web"}, "Invalid token audience"},
+		{jwt.MapClaims{"iss": "us", "client_id": "queue", "aud": "web"}, "Invalid token audience"},
+		{jwt.MapClaims{"iss": "us", "aud": "queend"}, "Invalid token audience"},
 		{jwt.MapClaims{"iss": "us", "aud": []string{"web", "queue"}}, ""},
 		{jwt.MapClaims{"iss": "them", "aud": "queue"}, "Invalid token issuer"},
 		{jwt.MapClaims{"aud": "queue"}, "Invalid token issuer"},

@@ -63,12 +63,31 @@ func (v *Verifier) checkIssuerAndAudience(claims jwt.MapClaims) error {
 			return errIssuer
 		}
 	}
-	if v.c.Audience != "" {
-		if audience, err := claims.GetAudience(); err != nil || !slices.ContainsFunc(audience, v.isAudience) {
-			return errAudience
-		}
+	if !v.isForThisBroker(claims) {
+		return errAudience
 	}
 	return nil
+}
+
+// defaultAudience is the name of a broker whose Config gives it none.
+const defaultAudience = "queend"
+
+// isForThisBroker rejects a token that was issued for another application (RFC 7519, 4.1.3). One that names no
+// audience passes unless an audience is configured. Then its client_id must be that, since the access tokens of
+// Amazon Cognito name their application only there.
+func (v *Verifier) isForThisBroker(claims jwt.MapClaims) bool {
+	audience, err := claims.GetAudience()
+	hasAudience := claims["aud"] != nil
+	switch {
+	case err != nil:
+		return false
+	case v.c.Audience == "":
+		return !hasAudience || slices.Contains(audience, defaultAudience)
+	case hasAudience:
+		return slices.ContainsFunc(audience, v.isAudience)
+	}
+	client, ok := claims["client_id"].(string)
+	return ok && v.isAudience(client)
 }
 
 // isAudience reports whether name is the configured audience or one of its

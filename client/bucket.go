@@ -40,7 +40,7 @@ type OffloadStatus struct {
 
 // BucketStatus reads the state of the continuous backup. It needs the role admin.
 func (c *Client) BucketStatus(ctx context.Context) (BucketStatus, error) {
-	return get[BucketStatus](ctx, c, api("system", "bucket"), nil)
+	return get[BucketStatus](ctx, c.WithTenant(""), api("system", "bucket"), nil)
 }
 
 // NewTimeline lets a broker that has found a fork upload again, to a timeline of its own. Any other

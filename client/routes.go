@@ -544,7 +544,7 @@ type Maintenance struct {
 
 // Maintenance reads the switches. It needs the role admin.
 func (c *Client) Maintenance(ctx context.Context) (Maintenance, error) {
-	return get[Maintenance](ctx, c, api("system", "maintenance"), nil)
+	return get[Maintenance](ctx, c.WithTenant(""), api("system", "maintenance"), nil)
 }
 
 // HasTenants reports whether the broker separates tenants by the header that

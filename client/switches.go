@@ -20,7 +20,7 @@ type SwitchChange struct {
 // needs the role admin.
 func (c *Client) SetSwitches(ctx context.Context, change SwitchChange) (Switches, error) {
 	if change == (SwitchChange{}) {
-		return get[Switches](ctx, c, api("system", "kv-timers"), nil)
+		return get[Switches](ctx, c.WithTenant(""), api("system", "kv-timers"), nil)
 	}
 	return post[Switches](ctx, c, true, api("system", "kv-timers"), change)
 }

@@ -68,7 +68,7 @@ func TestTheSettingsThatPagesNameExist(t *testing.T) {
 		}
 	}
 	const setting = `\b((?:QUEEND?|JWT|DEFAULT|RETENTION|METRICS|FILE_BUFFER|PARTITION|LOG)_[A-Z0-9_]*)`
-	for _, path := range append(pages(t), "../CHANGELOG.md") {
+	for _, path := range pages(t) {
 		reportMissing(t, path, setOf(submatches(setting, read(t, path))), "the table of settings", code)
 	}
 }

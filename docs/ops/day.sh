@@ -15,7 +15,7 @@ mkdir -p vm elsewhere
 install -m 755 bin/queend vm/queend
 
 # Require tokens from the start, and sign one for each role.
-export JWT_ENABLED=true JWT_SECRET=$(openssl rand -hex 32)
+export JWT_SECRET=$(openssl rand -hex 32)
 text() { openssl base64 -A | tr '+/' '-_' | tr -d =; }
 token() {
   claims=$(printf '{"alg":"HS256"}' | text).$(printf '{"sub":"%s","role":"%s","exp":%d}' "$1" "$2" $(($(date +%s) + 3600)) | text)
@@ -67,7 +67,7 @@ while [ $(($(date +%s) % 60)) -ge 52 ]; do sleep 0.5; done
 as $writer push -id late slow '{"n":1}' >/dev/null
 sleep 1.2
 as $worker pop -group billing -mode all -ack slow >/dev/null
-curl -s $here/metrics/prometheus | grep '^queen_queue_pop_lag_milliseconds{.*queue="slow".*stat="max"' >vm/scraped
+curl -s -H "Authorization: Bearer $reader" $here/metrics/prometheus | grep '^queen_queue_pop_lag_milliseconds{.*queue="slow".*stat="max"' >vm/scraped
 read series value <vm/scraped
 sed 's/> 60000/> 1000/' ops/alerts.yml >vm/alerts.yml
 cat >vm/scrape.yml <<EOF

@@ -145,10 +145,11 @@ func TestS2_TokenErrors(t *testing.T) {
 }
 
 func TestS2_PublicPaths(t *testing.T) {
-	b, e := own(t, "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret)
-	for _, path := range []string{"/health", "/metrics", "/metrics/prometheus"} {
+	b, e := own(t, "JWT_SECRET="+jwtSecret)
+	for _, path := range []string{"/health", "/metrics"} {
 		e.get(path).want(http.StatusOK)
 	}
+	e.get("/metrics/prometheus").want(http.StatusUnauthorized)
 	e.get("/api/v1/status").want(http.StatusUnauthorized)
 	b.Stop()
 	e = b.Restart(t, "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret, "JWT_SKIP_PATHS=/health,/api/v1/resources/")

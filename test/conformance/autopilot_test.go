@@ -100,8 +100,9 @@ func TestS13_BadSettingsAreFatal(t *testing.T) {
 	refusesToStart(t, "QUEEN_ENCRYPTION_REQUIRED=true", "QUEEN_ENCRYPTION_KEY=abc")
 }
 
-func TestS13_BadNumberFallsBackToTheDefault(t *testing.T) {
-	_, e := own(t, "RETENTION_INTERVAL=abc", "QUEEN_HOTLIST_WINDOW_BATCH=x", "QUEEN_HOTLIST= Yes ", "QUEEN_LOG_JSON=")
+func TestS13_ABadNumberIsFatalAndABlankOneIsTheDefault(t *testing.T) {
+	refusesToStart(t, "QUEEN_HOTLIST_WINDOW_BATCH=x")
+	_, e := own(t, "QUEEN_HOTLIST_WINDOW_BATCH=", "QUEEN_HOTLIST= Yes ", "QUEEN_LOG_JSON=")
 	q := e.queue()
 	e.configure(q, `{"windowBuffer":600}`)
 	e.push(q, "p", series(1, 99)...)

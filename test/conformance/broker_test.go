@@ -43,7 +43,7 @@ func startBroker(t *testing.T, env ...string) *broker {
 	}
 	t.Cleanup(func() {
 		if !t.Failed() && b.Running() {
-			if err := bodiesReleased(b.URL); err != nil {
+			if err := bodiesReleased(b.Broker); err != nil {
 				t.Error(err)
 			}
 		}
@@ -56,9 +56,9 @@ func startBroker(t *testing.T, env ...string) *broker {
 
 // bodiesReleased waits until no request body is charged to the broker's memory budget. If that
 // does not happen soon after the last response, the budget leaks.
-func bodiesReleased(base string) error {
+func bodiesReleased(b *harness.Broker) error {
 	for end := time.Now().Add(bootLimit); ; time.Sleep(25 * time.Millisecond) {
-		page, err := metricsOf(base)
+		page, err := metricsOf(b)
 		if err != nil {
 			return err
 		}
@@ -71,8 +71,12 @@ func bodiesReleased(base string) error {
 	}
 }
 
-func metricsOf(base string) (string, error) {
-	resp, err := httpClient.Get(base + "/metrics/prometheus")
+func metricsOf(b *harness.Broker) (string, error) {
+	req, err := b.ReadRequest("/metrics/prometheus")
+	if err != nil {
+		return "", err
+	}
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return "", err
 	}

@@ -71,7 +71,7 @@ func (b *broker) readObjectsIfEager() error {
 		return nil
 	}
 	for _, m := range b.members() {
-		page, err := metricsOf(m.URL)
+		page, err := metricsOf(m)
 		if err != nil {
 			return err
 		}

@@ -120,7 +120,7 @@ func leaderGauge(t *testing.T, b *broker, name string) int {
 		leader, err = b.cluster.Leader()
 		assert.NilError(t, err)
 	}
-	page, err := metricsOf(leader.URL)
+	page, err := metricsOf(leader)
 	assert.NilError(t, err)
 	m := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindStringSubmatch(page)
 	assert.Assert(t, m != nil, "no metric %s", name)
@@ -424,7 +424,7 @@ func TestE21_AnInboxLeavesNoTrace(t *testing.T) {
 	r := shared(t).ring()
 	waiting := r.await("g", "autoAck=true")
 	r.add("1").delivered(waiting.wait(bootLimit), "1")
-	page, err := metricsOf(r.base)
+	page, err := metricsOf(&harness.Broker{URL: r.base})
 	assert.NilError(t, err)
 	assert.Assert(t, strings.Contains(page, "queend_ephemeral_queues") && !strings.Contains(page, `"`+r.name+`"`))
 	r.remove()

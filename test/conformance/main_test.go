@@ -50,7 +50,7 @@ func run(m *testing.M) (code int) {
 	if !check("building the broker", useEditedProgram(dir)) {
 		return code
 	}
-	settings := []string{"RETENTION_INTERVAL=250", "STATS_INTERVAL_MS=1000", "METRICS_FLUSH_MS=1000", "QUEEN_SQS_ENABLED=true"}
+	settings := []string{"RETENTION_INTERVAL=250", "METRICS_FLUSH_MS=1000", "QUEEN_SQS_ENABLED=true"}
 	b := &broker{Broker: harness.New(dir, settings...)}
 	if clustered {
 		c, err := harness.NewCluster(dir, 3, settings...)
@@ -70,7 +70,7 @@ func run(m *testing.M) (code int) {
 		defer func() { check("through the event loop", wait()) }()
 	}
 	code = runAndReport(m)
-	check("the shared broker", bodiesReleased(sharedURL))
+	check("the shared broker", bodiesReleased(&harness.Broker{URL: sharedURL}))
 	check("the shared broker", b.readObjectsIfEager())
 	if !b.Running() {
 		fmt.Printf("the shared broker ended by itself:\n%s\n", b.LogTail(40))

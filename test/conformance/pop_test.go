@@ -238,20 +238,13 @@ func TestS4_PopWithoutWaitAnswersAtOnce(t *testing.T) {
 }
 
 func TestS13_DefaultTimeoutAppliesWhenNoneIsSent(t *testing.T) {
-	_, e := own(t, "DEFAULT_TIMEOUT=900", "POP_DEFAULT_TIMEOUT_MS=45000")
+	_, e := own(t, "DEFAULT_TIMEOUT=900")
 	q := e.queue()
 	for _, param := range []string{"wait=true", "wait=true&timeout=0", "wait=true&timeout=-1"} {
 		begun := time.Now()
 		e.start("GET", popPath(q, param), "").wait(20 * time.Second).empty()
 		e.atLeast(begun, 600*time.Millisecond, "empty answer")
 	}
-}
-
-func TestS13_PopDefaultTimeoutIsTheSecondName(t *testing.T) {
-	_, e := own(t, "POP_DEFAULT_TIMEOUT_MS=900")
-	begun := time.Now()
-	e.start("GET", popPath(e.queue(), "wait=true"), "").wait(20 * time.Second).empty()
-	e.atLeast(begun, 600*time.Millisecond, "empty answer")
 }
 
 func TestR2_ClaimRunsFromTheCursorToTheBudget(t *testing.T) {

@@ -216,9 +216,13 @@ func (c *Cluster) Close() (err error) {
 // probe gives up soon, because a test may have paused the member with SIGSTOP.
 var probe = http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 
-// ask returns the status and the body of a route that needs no token, or 0 if there is no response.
+// ask returns the status and the body of a route that reads, or 0 if there is no response.
 func (b *Broker) ask(path string) (status int, body []byte) {
-	resp, err := probe.Get(b.URL + path)
+	req, err := b.ReadRequest(path)
+	if err != nil {
+		return 0, nil
+	}
+	resp, err := probe.Do(req)
 	if err != nil {
 		return 0, nil
 	}
@@ -241,8 +245,7 @@ func (b *Broker) role() (ready bool, role string) {
 
 var voterSample = regexp.MustCompile(`(?m)^queend_raft_member_voter\{.*\} 1$`)
 
-// voters returns how many voters a member knows. Unlike the routes of /api/v1/raft, the metrics
-// need no token.
+// voters returns how many voters a member knows.
 func (b *Broker) voters() int {
 	_, page := b.ask("/metrics/prometheus")
 	return len(voterSample.FindAll(page, -1))

@@ -28,10 +28,6 @@ var _ = Routes.Add("POST /internal/backup", httpx.AdminOnly, httpx.BrokerWide, h
 // takeBackup streams a full backup in the format of package backup. A refusal is sent before the first byte.
 // If the backup fails later, the response ends without its manifest and its final chunk, and if possible with the reason.
 func takeBackup(r *httpx.Request) {
-	if err := r.CheckNoTenant(); err != nil {
-		r.Refuse(err, "backup")
-		return
-	}
 	var requested BackupRequest
 	if body := r.Body(); len(body) > 0 {
 		r.IgnoreBody(func(name string) bool { return strings.EqualFold(name, "have") }) // as encoding/json compares

@@ -134,9 +134,6 @@ func changeCluster(r *httpx.Request, invalid error, details map[string]any, chan
 	if m == nil {
 		invalid = errors.New(`this broker is a single node: "queend cluster init" makes it the first member of a cluster`)
 	}
-	if !withoutTenant(r) {
-		return
-	}
 	if invalid != nil {
 		refuseChange(r, &cluster.ChangeError{Code: cluster.CodeBadRequest, Text: invalid.Error()})
 		return
@@ -207,15 +204,6 @@ func (ids *memberIDs) Decode(f httpx.Field) error {
 func membershipTraits(r *httpx.Request) httpx.Traits {
 	timeout, _ := changeTimeout(r) //nolint:errcheck // the handler reports it
 	return httpx.Traits{Timeout: timeout, Refuse: refuseChange}
-}
-
-// withoutTenant responds 403 to a request for a tenant, and returns false then.
-func withoutTenant(r *httpx.Request) bool {
-	if r.Tenant != broker.DefaultTenant {
-		r.Code = "forbidden"
-		respondRefused(r, fasthttp.StatusForbidden, r.Code, "the cluster belongs to all tenants: send the request without x-queen-tenant")
-	}
-	return r.Tenant == broker.DefaultTenant
 }
 
 // refuseChange writes the error response. Two codes have other names on these routes. Request.Code

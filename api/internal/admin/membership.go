@@ -85,8 +85,5 @@ var _ = Routes.Add("GET /api/v1/system/raft/membership", httpx.AdminOnly, httpx.
 	httpx.Answer("membership", getMembership), httpx.Steers, httpx.TraitsFunc(membershipTraits))
 
 func getMembership(_ context.Context, r *httpx.Request) (*membershipPage, error) {
-	if !withoutTenant(r) {
-		return nil, httpx.ErrResponded
-	}
 	return &membershipPage{"queend", membershipOf(ClusterStatus(r))}, nil
 }

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -42,7 +41,7 @@ var _ = Routes.Add("GET /api/v1/system/spool/failed", httpx.AdminOnly, httpx.Bro
 func listSetAside(ctx context.Context, r *httpx.Request) (*setAsidePage, error) {
 	q := &r.Query
 	after, limit, whole := q.Text("after", ""), q.Limit(100, 1000), q.Bool("payloads", false)
-	if err := cmp.Or(r.TakesOnly(), r.CheckNoTenant()); err != nil {
+	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
 	found, err := r.Broker.ListSetAside(ctx, after, limit)
@@ -88,7 +87,7 @@ var _ = Routes.Add("DELETE /api/v1/system/spool/failed", httpx.AdminOnly, httpx.
 // looked.
 func clearSetAside(ctx context.Context, r *httpx.Request) (*setAsideCleared, error) {
 	through := r.Query.Text("through", "")
-	if err := cmp.Or(r.TakesOnly(), r.CheckNoTenant()); err != nil {
+	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
 	if through == "" {

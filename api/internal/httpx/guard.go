@@ -140,14 +140,17 @@ func (r *Request) authorize(level Level) bool {
 	return true
 }
 
-// MayRead reports whether the caller of a public route could also use the read-only ones. It never
-// waits for signing keys.
-func (r *Request) MayRead() bool {
-	if r.Server.Auth == nil {
+// MaySeeAll reports whether the caller of a public route could also read what concerns all queues and tenants. It
+// never waits for signing keys.
+func (r *Request) MaySeeAll() bool {
+	switch {
+	case r.NamedTenant() != nil:
+		return false
+	case r.Server.Auth == nil:
 		return true
 	}
 	caller, err := r.Server.Auth.Tokens.VerifyNow(r.authorization())
-	return err == nil && caller.Roles&allowedRoles[ReadOnly] != 0
+	return err == nil && caller.Roles&allowedRoles[ReadOnly] != 0 && !caller.Queues.Limited()
 }
 
 // tokenCheck returns what the leader is told about the token.
@@ -243,21 +246,22 @@ func (r *Request) NamedTenant() *queend.ID {
 	return new(r.Tenant)
 }
 
-// CheckNoTenant returns an error if the request names a tenant. It is for routes that show the data of all.
-func (r *Request) CheckNoTenant() error {
-	if r.NamedTenant() == nil {
-		return nil
-	}
-	const text = "this route shows the data of all tenants: send the request without x-queen-tenant"
-	return &broker.Refusal{Code: "forbidden", Text: text}
-}
-
 // readTenant sets Tenant. It returns false if it has written an error response.
 func (r *Request) readTenant() bool {
 	r.Tenant = broker.DefaultTenant
+	if r.Server.Tenancy && len(r.Ctx.Request.Header.PeekAll("X-Queen-Tenant")) > 1 {
+		// A proxy that appends the header instead of replacing it would let the client choose.
+		r.BadRequest("invalid x-queen-tenant header (sent more than once)")
+		return false
+	}
 	text := r.tenantHeader()
 	if text == "" {
 		return true
+	}
+	if r.Route.Scoping == BrokerWide || r.Route.Scoping == OfCluster {
+		const why = "this route concerns all tenants: send the request without x-queen-tenant"
+		r.fail(fasthttp.StatusForbidden, "forbidden", why)
+		return false
 	}
 	id, err := queend.ParseID(text)
 	if err != nil {

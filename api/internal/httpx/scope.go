@@ -17,7 +17,8 @@ type Scoping uint8
 
 const (
 	Undeclared Scoping = iota // refused like BrokerWide, so that a forgotten route is closed
-	BrokerWide                // it concerns all queues at once, and is refused
+	BrokerWide                // it concerns all queues at once, and is refused, also to a tenant
+	OfCluster                 // like NoQueues, but it shows the members, and is refused to a tenant
 	NoQueues                  // it neither shows nor changes a queue
 	ByPath                    // it concerns only what the path names
 	ByHandler                 // the handler checks the queues of the body with MayUse
@@ -45,7 +46,7 @@ func (r *Request) withinScope() bool {
 	switch r.Route.Scoping {
 	case Undeclared, BrokerWide:
 		return r.refuseScope("this route concerns the whole broker, and the token is limited to some queues")
-	case NoQueues:
+	case NoQueues, OfCluster:
 		return true
 	case Filtered:
 		if queue := r.Query.Optional("queue"); queue != nil && !r.MayUse(*queue) {

@@ -16,7 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
-	"queend"
 	"queend/broker"
 	"queend/internal/base/platform"
 	"queend/internal/cluster"
@@ -285,11 +284,14 @@ func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
 func (m *Registry) Uptime() time.Duration { return time.Since(m.started) }
 
 // Scrape returns all metrics in the Prometheus text format, with HELP and TYPE lines for those of
-// Families that have no sample. Unless tenant is nil, it leaves out the queues of other tenants.
-func (m *Registry) Scrape(tenant *queend.ID) ([]byte, error) {
+// Families that have no sample. A viewer who is limited gets only the series that name its queues.
+func (m *Registry) Scrape(v Viewer) ([]byte, error) {
 	queues := prometheus.NewRegistry()
 	if b := m.broker(); b != nil {
-		queues.MustRegister(queueCollector{b, tenant})
+		queues.MustRegister(queueCollector{b, v})
+	}
+	if v.Tenant != nil || v.Queues.Limited() {
+		return textOf(queues)
 	}
 	return textOf(prometheus.Gatherers{m.gatherer, m.lockFree, queues})
 }
@@ -305,7 +307,7 @@ func (m *Registry) ScrapeWithin(ctx context.Context) (page []byte, whole bool, e
 	select {
 	case m.scraping <- struct{}{}:
 		go func() {
-			page, err := m.Scrape(nil)
+			page, err := m.Scrape(Viewer{})
 			<-m.scraping
 			done <- result{page, err}
 		}()

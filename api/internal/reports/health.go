@@ -22,7 +22,10 @@ func health(r *httpx.Request) {
 	if r.Broker != nil {
 		h = r.Broker.Health()
 	}
-	hideBucketErrors(r, h.Jobs)
+	details := r.MaySeeAll()
+	if !details {
+		hideDetails(&h)
+	}
 	status, word, database := fasthttp.StatusOK, "healthy", "connected"
 	if h.Degraded() {
 		word = "degraded"
@@ -50,26 +53,21 @@ func health(r *httpx.Request) {
 			dst = httpx.AppendText(dst, "progress", r.Server.Progress("reading the data directory"))
 		}
 		if member != nil {
-			dst = appendRaft(dst, member, r.MayRead())
+			dst = appendRaft(dst, member, details)
 		}
 		return append(dst, '}')
 	})
 }
 
-// bucketWork describes the jobs that call the bucket.
-var bucketWork = map[string]string{
-	"backup_log": "the continuous backup", "backup_base": "the continuous backup", "offload": "offloading",
-	"backup_check": "the check of the backup", "object_cleanup": "deleting objects", "object_read": "reading objects",
-}
-
-// hideBucketErrors keeps the errors of those jobs from a caller without a token. They may name the bucket, its server
-// and the account.
-func hideBucketErrors(r *httpx.Request, jobs []broker.JobStatus) {
-	for i, j := range jobs {
-		if work := bucketWork[j.Name]; j.Error != "" && work != "" && !r.MayRead() {
-			jobs[i].Error = work + " fails; the cause is in the log, and is shown here with a token"
+// hideDetails replaces the texts that may name a queue, a path, the bucket, its server or the account.
+func hideDetails(h *broker.Health) {
+	const hidden = "the details are in the log, and are shown here with a token for all queues"
+	for i, j := range h.Jobs {
+		if j.Error != "" {
+			h.Jobs[i].Error = hidden
 		}
 	}
+	h.Damaged, h.Lost = slices.Repeat([]string{hidden}, len(h.Damaged)), slices.Repeat([]string{hidden}, len(h.Lost))
 }
 
 func appendStorage(dst []byte, h *broker.Health) []byte {

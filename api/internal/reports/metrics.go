@@ -8,6 +8,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
+	"queend/broker"
 	"queend/internal/base/platform"
 )
 
@@ -17,50 +18,62 @@ type metered struct {
 	Rate  httpx.Rounded `json:"rate"`
 }
 
-// metricsPage is the response to GET /metrics (docs/rules/rules.md, S9).
+// metricsPage is the response to GET /metrics (docs/rules/rules.md, S9). The route is public for the sake of liveness
+// probes, which get only the uptime.
 type metricsPage struct {
-	Uptime   httpx.Rounded `json:"uptime"` // seconds
-	Requests metered       `json:"requests"`
-	Messages metered       `json:"messages"`
-	Binary   metered       `json:"binaryRequests"`
-	Memory   struct {
-		RSS       int64  `json:"rss"`
-		HeapUsed  uint64 `json:"heapUsed"`
-		HeapTotal uint64 `json:"heapTotal"`
-	} `json:"memory"`
-	CPU struct {
-		User   int64 `json:"user"` // microseconds
-		System int64 `json:"system"`
-		Cores  int   `json:"cores"`
-	} `json:"cpu"`
+	Uptime   httpx.Rounded  `json:"uptime"` // seconds
+	Requests *metered       `json:"requests,omitempty"`
+	Messages *metered       `json:"messages,omitempty"`
+	Binary   *metered       `json:"binaryRequests,omitempty"`
+	Memory   *processMemory `json:"memory,omitempty"`
+	CPU      *processCPU    `json:"cpu,omitempty"`
+}
+
+type processMemory struct {
+	RSS       int64  `json:"rss"`
+	HeapUsed  uint64 `json:"heapUsed"`
+	HeapTotal uint64 `json:"heapTotal"`
+}
+
+type processCPU struct {
+	User   int64 `json:"user"` // microseconds
+	System int64 `json:"system"`
+	Cores  int   `json:"cores"`
 }
 
 var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Answer("metrics", metricsJSON))
 
 func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
-	page := metricsPage{Uptime: httpx.Rounded(seconds), Binary: meteredOf(r.Server.Metrics.BinaryRequests(), seconds)}
+	page := metricsPage{Uptime: httpx.Rounded(seconds)}
+	var stats broker.Stats
 	if r.Broker != nil {
-		c := r.Broker.Stats().Counters
-		page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)
-		page.Messages = meteredOf(c.PushMessages, seconds)
+		stats = r.Broker.Stats() // also for a probe, which must notice a stuck state lock
 	}
+	if !r.MaySeeAll() {
+		return &page, nil
+	}
+	c := &stats.Counters
+	page.Requests = meteredOf(c.PushRequests+c.PopRequests+c.AckRequests, seconds)
+	page.Messages = meteredOf(c.PushMessages, seconds)
+	page.Binary = meteredOf(r.Server.Metrics.BinaryRequests(), seconds)
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
-	page.Memory.RSS, page.Memory.HeapUsed, page.Memory.HeapTotal = platform.ResidentMemory(), memory.HeapAlloc, memory.HeapSys
+	page.Memory = &processMemory{platform.ResidentMemory(), memory.HeapAlloc, memory.HeapSys}
+	page.CPU = &processCPU{Cores: runtime.NumCPU()}
 	page.CPU.User, page.CPU.System = metrics.CPUTime()
-	page.CPU.Cores = runtime.NumCPU()
 	return &page, nil
 }
 
-func meteredOf(total uint64, seconds float64) metered {
-	return metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
+func meteredOf(total uint64, seconds float64) *metered {
+	return &metered{total, httpx.Rounded(float64(total) / max(seconds, 1))}
 }
 
-var _ = Routes.Add("GET /metrics/prometheus", httpx.Public, httpx.BrokerWide, httpx.Plain(metricsText))
+var _ = Routes.Add("GET /metrics/prometheus", httpx.ReadOnly, httpx.Filtered, httpx.Plain(metricsText),
+	httpx.DuringBoot)
 
 func metricsText(r *httpx.Request) {
-	page, err := r.Server.Metrics.Scrape(r.NamedTenant())
+	page, err := r.Server.Metrics.Scrape(metrics.Viewer{Tenant: r.NamedTenant(), Queues: r.Scope()})
 	if err != nil {
 		r.Refuse(err, "metrics")
 		return

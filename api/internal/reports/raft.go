@@ -207,7 +207,7 @@ func millisIfKnown(d time.Duration) *int64 {
 	return new(d.Milliseconds())
 }
 
-var _ = Routes.Add("GET /api/v1/raft/status", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftStatus),
+var _ = Routes.Add("GET /api/v1/raft/status", httpx.ReadOnly, httpx.OfCluster, httpx.Answer("raft", raftStatus),
 	httpx.Local)
 
 func raftStatus(_ context.Context, r *httpx.Request) (*raftStatusPage, error) {
@@ -219,7 +219,7 @@ func raftStatus(_ context.Context, r *httpx.Request) (*raftStatusPage, error) {
 	}, nil
 }
 
-var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftMembers),
+var _ = Routes.Add("GET /api/v1/raft/members", httpx.ReadOnly, httpx.OfCluster, httpx.Answer("raft", raftMembers),
 	httpx.Local)
 
 func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) {
@@ -239,7 +239,7 @@ func raftMembers(_ context.Context, r *httpx.Request) (*raftMembersPage, error) 
 	return &page, nil
 }
 
-var _ = Routes.Add("GET /api/v1/raft/liveness", httpx.ReadOnly, httpx.NoQueues, httpx.Answer("raft", raftLiveness),
+var _ = Routes.Add("GET /api/v1/raft/liveness", httpx.ReadOnly, httpx.OfCluster, httpx.Answer("raft", raftLiveness),
 	httpx.Local)
 
 func raftLiveness(_ context.Context, r *httpx.Request) (*raftLivenessPage, error) {

@@ -22,8 +22,8 @@ var settingColumns = console.Columns{
 func configCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "config", "", "print the value and source of every setting",
 		`Prints the value that every setting has in this environment, and its source:
-default, environment, file, flag or memory limit. Secrets are masked. Exits with
-2 if the broker would not start with these settings.`+settingColumns.Help("Columns"))
+default, environment, file, flag, tokens or memory limit. Secrets are masked.
+Exits with 2 if the broker would not start with these settings.`+settingColumns.Help("Columns"))
 	var data string
 	var asJSON, changed bool
 	cmd.StringFlag(&data, "data", "the data directory `DIR`, as for serve")
@@ -31,6 +31,9 @@ default, environment, file, flag or memory limit. Secrets are masked. Exits with
 	cmd.BoolFlag(&changed, "changed", "omit the settings that have their default")
 	return cmd.Action(0, 0, func() int {
 		loaded, err := config.Load(c.Environ, data)
+		if err == nil {
+			err = loaded.CheckServing()
+		}
 		if err != nil {
 			fmt.Fprintf(c.Stderr, "queend: %v\n", err)
 			return exit.Usage

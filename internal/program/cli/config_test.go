@@ -29,11 +29,11 @@ func shownConfig(t *testing.T, environ []string, args ...string) (values map[str
 
 func TestConfigSaysWhereEachValueIsFrom(t *testing.T) {
 	got, stderr := shownConfig(t, []string{
-		"PORT=7000", "QUEEN_DATA_DIR=/a", "QUEEN_TAIL_MB=lots", "POP_DEFAULT_TIMEOUT_MS=7", "QUEEN_MAX_BODY_BYTES=1000",
+		"PORT=7000", "QUEEN_DATA_DIR=/a", "QUEEN_TAIL_MBS=7", "JWT_SECRET=s", "QUEEN_MAX_BODY_BYTES=1000",
 	}, "-data", "/b")
 	for name, want := range map[string][2]string{
 		"PORT": {"7000", "environment"}, "QUEEN_FSYNC": {"always", "default"}, "QUEEN_DATA_DIR": {"/b", "flag"},
-		"QUEEN_TAIL_MB": {"64", "default"}, "DEFAULT_TIMEOUT": {"7", "environment"},
+		"QUEEN_TAIL_MB": {"64", "default"}, "QUEEN_BIND_ADDR": {"0.0.0.0", "tokens"},
 		"QUEEN_POP_MAX_BYTES": {"1000", "default"}, "FILE_BUFFER_DIR": {"/b/spool", "default"},
 	} {
 		if got[name] != want {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"net"
 	"os/signal"
 	"syscall"
 
@@ -14,13 +13,15 @@ import (
 	"queend/internal/base/platform"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
+	"queend/internal/program/config"
 	"queend/internal/program/demo"
 	"queend/internal/program/exit"
+	"queend/internal/program/server"
 )
 
 func demoCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "demo", "", "run a throw-away broker with a live order pipeline",
-		`Starts a broker on 127.0.0.1 and runs the order pipeline of an imaginary shop on
+		`Starts a broker on localhost and runs the order pipeline of an imaginary shop on
 it, with one stuck partition, a group without a worker, some dead letters, a
 large seller whose backlog holds up no other, and long exports to watch or cancel.
 Open the address that it prints to see the console. Ctrl-C stops the demo and
@@ -43,7 +44,7 @@ func runDemo(c *console.Console, port int) error {
 	if err := platform.CheckBroker(); err != nil {
 		return err
 	}
-	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+	ln, err := server.Listen(config.Loopback, port)
 	if err != nil {
 		return fmt.Errorf("%w; choose another port with -port", err)
 	}

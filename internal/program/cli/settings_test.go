@@ -89,13 +89,13 @@ func TestEverySecretCanComeFromAFile(t *testing.T) {
 		name := s.Name + config.FileSuffix
 		for _, content := range []string{secret, secret + "\n", "\ufeff" + secret + "\r\n", inUTF16(t, secret+"\r\n", unicode.LittleEndian, unicode.UseBOM)} {
 			fileWith(t, "secret", content)
-			for _, v := range mustLoad(t, name+"=secret\r").Values {
+			for _, v := range mustLoad(t, name+"=secret\r", "JWT_ENABLED=false").Values {
 				if v.Name == s.Name && (v.Text != secret || v.Source != config.FromFile || v.Redacted() != config.Masked) {
 					t.Errorf("%s with %q: %q from %s", name, content, v.Text, v.Source)
 				}
 			}
 		}
-		mustLoad(t, name+"=secret", s.Name+"="+secret)
+		mustLoad(t, name+"=secret", s.Name+"="+secret, "JWT_ENABLED=false")
 		said := stopsNaming(t, name, name+"=secret", s.Name+"=other") + stopsNaming(t, name, name+"="+secret) +
 			stopsNaming(t, name, name+"="+fileWith(t, "empty", "\n")) + stopsNaming(t, name, name+"=/dev/zero")
 		if strings.Contains(said, secret) {

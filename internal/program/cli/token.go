@@ -20,7 +20,8 @@ import (
 )
 
 func tokenCommand(c *console.Console) *cli.Command {
-	return command.NewParent(c, "token", "make a token, or show the rights of one", "Works on the tokens that a broker with JWT_ENABLED=true requires.",
+	return command.NewParent(c, "token", "make a token, or show the rights of one",
+		"Works on the tokens that a broker with a key for tokens requires.",
 		tokenCreateCommand(c), tokenShowCommand(c))
 }
 

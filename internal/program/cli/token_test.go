@@ -62,7 +62,7 @@ func TestATokenCanBeLimitedToQueues(t *testing.T) {
 func TestNoTokenIsMadeThatWouldNotWorkAsAsked(t *testing.T) {
 	for _, c := range [][3]string{
 		{"", "-role admin", "JWT_SECRET"},
-		{"JWT_SECRET=s JWT_ALGORITHM=RS256", "-role admin", "identity provider"},
+		{"JWT_JWKS_URL=http://127.0.0.1:1 JWT_ALGORITHM=RS256", "-role admin", "identity provider"},
 		{"JWT_SECRET=s", "", "-role is required"},
 		{"JWT_SECRET=s JWT_ROLE_ADMIN=boss", "-role admin", "read-write, boss"},
 		{"JWT_SECRET=s", "-role admin -queue=", "-queue is empty"},

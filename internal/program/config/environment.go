@@ -164,7 +164,7 @@ func ReadSecret(path string) (string, error) {
 // LocalURL returns the URL at which this machine reaches a broker that was started
 // with env.
 func LocalURL(env Environment) string {
-	host := cmp.Or(strings.Trim(env.Get("QUEEN_BIND_ADDR"), "[]"), "0.0.0.0")
+	host := cmp.Or(strings.Trim(env.Get("QUEEN_BIND_ADDR"), "[]"), "127.0.0.1")
 	if addr, err := netip.ParseAddr(host); err == nil && addr.IsUnspecified() {
 		host = "127.0.0.1" // Go listens on both families for either unspecified address
 	}

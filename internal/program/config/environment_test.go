@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/golang-jwt/jwt/v5"
+	"gotest.tools/v3/assert"
 )
 
 // leftovers are the ways in which env files leave a value, which stands for %.
@@ -96,15 +97,19 @@ func FuzzCleanValue(f *testing.F) {
 }
 
 func TestWholeNumbersAreUnderstoodInOtherSpellings(t *testing.T) {
-	const fallback = 64 << 20
+	const refused = 0
 	for text, want := range map[string]int64{
 		"1.048576e+06": 1 << 20, "1e6": 1e6, "1E6": 1e6, "2048.0": 2048, "1_000_000": 1e6, "010": 10, "010.0": 10, "7910 #x": 7910,
-		"9.007199254740993e15": 1<<53 + 1, "1.5": fallback, "1e-3": fallback, "1e30": fallback, "1e999999999": fallback,
-		"1.000": fallback, "1,000": fallback, "4/2": fallback, "0x10": fallback, "-1e3": fallback, "64 MB": fallback,
+		"9.007199254740993e15": 1<<53 + 1, "1.5": refused, "1e-3": refused, "1e30": refused, "1e999999999": refused,
+		"1.000": refused, "1,000": refused, "4/2": refused, "0x10": refused, "-1e3": refused, "64 MB": refused,
 	} {
-		if c := mustLoad(t, "QUEEN_MAX_BODY_BYTES="+text); c.MaxBodyBytes != want || strings.Contains(strings.Join(c.Notices, ""), "QUEEN_MAX_BODY_BYTES") != (want == fallback) {
-			t.Errorf("%q: %d, want %d; notices %q", text, c.MaxBodyBytes, want, c.Notices)
+		c, err := Parse([]string{"QUEEN_MAX_BODY_BYTES=" + text})
+		if want == refused {
+			assert.ErrorContains(t, err, "QUEEN_MAX_BODY_BYTES")
+			continue
 		}
+		assert.NilError(t, err)
+		assert.Equal(t, c.MaxBodyBytes, want, text)
 	}
 	environ := []string{"PORT=7910 #x", "QUEEN_ZSTD_LEVEL=2.0", "QUEEN_FSYNC=interval:1e3"}
 	if c := mustLoad(t, environ...); c.Port != 7910 || c.Broker.ZstdLevel != 2 || c.Broker.SyncInterval.Seconds() != 1 {
@@ -113,16 +118,13 @@ func TestWholeNumbersAreUnderstoodInOtherSpellings(t *testing.T) {
 	if got := LocalURL(NewEnvironment(environ)); got != "http://127.0.0.1:7910" {
 		t.Errorf("health asks %s", got)
 	}
-	if c := mustLoad(t, "PORT=http"); c.Port != 6632 || !strings.Contains(strings.Join(c.Notices, ""), "PORT") {
-		t.Errorf("port %d, notices %q", c.Port, c.Notices)
-	}
 }
 
 func TestTheItemsOfAListMayBeQuoted(t *testing.T) {
-	want := mustLoad(t, "QUEEN_CORS_ORIGINS=http://a.test,http://b.test", "JWT_SKIP_PATHS=/a,/b")
+	want := mustLoad(t, "QUEEN_CORS_ORIGINS=http://a.test,http://b.test", "JWT_SKIP_PATHS=/a,/b", "JWT_SECRET=s")
 	for _, form := range []string{`"%a","%b"`, `'%a', '%b'`, `%a,"%b",`} {
 		got := mustLoad(t, "QUEEN_CORS_ORIGINS="+strings.NewReplacer("%a", "http://a.test", "%b", "http://b.test").Replace(form),
-			"JWT_SKIP_PATHS="+strings.ReplaceAll(form, "%", "/"))
+			"JWT_SKIP_PATHS="+strings.ReplaceAll(form, "%", "/"), "JWT_SECRET=s")
 		if !reflect.DeepEqual(got.Origins, want.Origins) || !reflect.DeepEqual(got.JWT.skip, want.JWT.skip) {
 			t.Errorf("%s: origins %v, paths %q", form, got.Origins, got.JWT.skip)
 		}

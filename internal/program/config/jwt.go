@@ -20,7 +20,7 @@ type JWT struct {
 }
 
 var jwtSettings = []Setting{
-	{Name: "JWT_ENABLED", Default: "false", Effect: "require a bearer token",
+	{Name: "JWT_ENABLED", Default: "false", Effect: "require a bearer token; with a key for tokens the default is true",
 		set: toggle(func(c *Config) *bool { return &c.JWT.Enabled })},
 	{Name: "JWT_ALGORITHM", Default: "HS256", Effect: "HS256/384/512, RS256 (all RS), RS384, RS512, PS256/384/512, ES256/384/512, EdDSA or auto (all)",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Algorithm })},
@@ -36,8 +36,9 @@ var jwtSettings = []Setting{
 		set: number(1, func(c *Config) *int64 { return &c.JWT.timeoutMS })},
 	{Name: "JWT_ISSUER", Default: "", Effect: "required iss claim",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.Issuer })},
-	{Name: "JWT_AUDIENCE", Default: "", Effect: "required aud claim, or several separated by commas",
-		set: text(func(c *Config) *string { return &c.JWT.tokens.Audience })},
+	{Name: "JWT_AUDIENCE", Default: "",
+		Effect: "required aud claim, or several separated by commas; if unset, aud must be queend or absent",
+		set:    text(func(c *Config) *string { return &c.JWT.tokens.Audience })},
 	{Name: "JWT_CLOCK_SKEW", Default: "30", Effect: "tolerated clock difference, in s",
 		set: number(0, func(c *Config) *int64 { return &c.JWT.skewS })},
 	{Name: "JWT_ROLES_CLAIM", Default: "role", Effect: "claim that holds one role, or scope; write a nested claim as a.b",
@@ -52,23 +53,12 @@ var jwtSettings = []Setting{
 		set: text(func(c *Config) *string { return &c.JWT.tokens.ReadOnlyName })},
 	{Name: "JWT_ROLE_WRITE_ONLY", Default: "write-only", Effect: "name of the role that may only push",
 		set: text(func(c *Config) *string { return &c.JWT.tokens.WriteOnlyName })},
-	{Name: "JWT_SKIP_PATHS", Default: "/health,/metrics/prometheus,/metrics,/", allowBlank: true,
-		Effect: "paths that need no token; an empty value means none", set: setSkipPaths},
+	{Name: "JWT_SKIP_PATHS", Default: "", Effect: "further paths that need no token", set: setSkipPaths},
 }
 
 func setSkipPaths(c *Config, text string) error {
 	c.JWT.skip = slices.DeleteFunc(listItems(text), func(path string) bool { return path == "" })
 	return nil
-}
-
-// unusedTokenKeys warns of keys without the switch, which may have been forgotten or given some other name.
-func unusedTokenKeys(env Environment) (notices []string) {
-	for _, name := range []string{"JWT_SECRET", "JWT_PUBLIC_KEY", "JWT_JWKS_URL"} {
-		if env.Get("JWT_ENABLED") == "" && env.Get(name)+env.Get(name+FileSuffix) != "" {
-			notices = append(notices, name+" is set but JWT_ENABLED is not, so no token is required")
-		}
-	}
-	return notices
 }
 
 // check builds a verifier once, so that a missing or unusable key stops the start.

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTokensAreRequiredOnlyWhenEnabled(t *testing.T) {
-	c, err := Parse([]string{"JWT_ALGORITHM=XX1"})
+	c, err := Parse([]string{"JWT_ALGORITHM=XX1", "JWT_ENABLED=false"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,26 +23,18 @@ func TestTokensAreRequiredOnlyWhenEnabled(t *testing.T) {
 	}
 }
 
-func TestSkipPathsMayBeCleared(t *testing.T) {
-	for _, row := range []struct {
-		environ []string
-		want    string
-	}{
-		{nil, "[/health /metrics/prometheus /metrics /]"}, {[]string{"JWT_SKIP_PATHS="}, "[]"}, {[]string{"JWT_SKIP_PATHS= , "}, "[]"},
-		{[]string{"JWT_SKIP_PATHS=/status, /docs/ "}, "[/status /docs/]"},
-	} {
-		c, err := Parse(row.environ)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := fmt.Sprint(c.JWT.skip); got != row.want {
-			t.Errorf("%v: %s, want %s", row.environ, got, row.want)
+func TestNoPathIsSkippedUnlessItIsListed(t *testing.T) {
+	for list, want := range map[string]string{"": "[]", " , ": "[]", "/status, /docs/ ": "[/status /docs/]"} {
+		if got := fmt.Sprint(mustLoad(t, "JWT_SECRET=s", "JWT_SKIP_PATHS="+list).JWT.skip); got != want {
+			t.Errorf("%q: %s, want %s", list, got, want)
 		}
 	}
 }
 
 func TestTokenSettingsAreTaken(t *testing.T) {
-	c, err := Parse([]string{"JWT_ROLE_ADMIN=root", "JWT_JWKS_TIMEOUT_MS=250", "JWT_CLOCK_SKEW=0", "JWT_AUDIENCE=queue"})
+	c, err := Parse([]string{
+		"JWT_SECRET=s", "JWT_ROLE_ADMIN=root", "JWT_JWKS_TIMEOUT_MS=250", "JWT_CLOCK_SKEW=0", "JWT_AUDIENCE=queue",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

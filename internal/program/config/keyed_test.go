@@ -1,7 +1,6 @@
 package config
 
 import (
-	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -20,15 +19,8 @@ func TestKeyedSettingsReachTheirFields(t *testing.T) {
 		[]broker.Rate{{PerSecond: 5, Burst: 6}, {PerSecond: 7, Burst: 8}, {PerSecond: 9, Burst: 10}})
 }
 
-func TestKeyedSettingsOutOfRangeFallBackWithANotice(t *testing.T) {
-	for _, s := range keyedSettings {
-		for _, value := range []string{"-1", "9223372036854775807"} {
-			c := mustLoad(t, s.Name+"="+value)
-			assert.Assert(t, strings.Contains(strings.Join(c.Notices, "\n"), s.Name), "%s=%s", s.Name, value)
-		}
-	}
+func TestTheBoundOfASettingIsAccepted(t *testing.T) {
 	assert.Equal(t, mustLoad(t, "QUEEN_KV_MAX_KEYS_PER_CALL=4096").Broker.KVMaxKeys, 4096)
-	assert.Equal(t, mustLoad(t, "QUEEN_KV_MAX_KEYS_PER_CALL=4097").Broker.KVMaxKeys, 1024)
 }
 
 func TestTheKeyValueStoreFitsTheMemoryLimitUnlessItsSizeIsSet(t *testing.T) {
@@ -46,13 +38,13 @@ func TestUnknownAPIDefaultsAreAnError(t *testing.T) {
 	assert.Error(t, err, `QUEEN_API_DEFAULTS: "2.x" is not 1 or 2`)
 }
 
-func TestTheNoticeOfABadNumberNamesItsRange(t *testing.T) {
+func TestTheErrorOfABadNumberNamesItsRange(t *testing.T) {
 	for variable, want := range map[string]string{
 		"QUEEN_KV_MAX_MB=0":               `"0" is not a whole number of 1 or more`,
 		"QUEEN_KV_MAX_MB=4398046511105":   "from 1 to 4398046511104",
-		"QUEEN_KV_MAX_KEYS_PER_CALL=many": "from 1 to 4096",
+		"QUEEN_KV_MAX_KEYS_PER_CALL=4097": "from 1 to 4096",
 	} {
-		notices := strings.Join(mustLoad(t, variable).Notices, "\n")
-		assert.Assert(t, strings.Contains(notices, want), "%s: %s", variable, notices)
+		_, err := Parse([]string{variable})
+		assert.ErrorContains(t, err, want)
 	}
 }

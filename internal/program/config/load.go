@@ -4,8 +4,8 @@
 // jwt.go) that drives parsing, the help, the manual page and docs/reference/configuration.md. To
 // add a setting, add an entry there and run the tests of internal/program/cli and docs with -update.
 //
-// An invalid number falls back to its default with a notice. Any other invalid value
-// is an error that names the variable, except a malformed encryption key (see setKey).
+// An invalid value is an error that names the variable, except a malformed encryption key (see setKey). So is a
+// misspelled or lost setting without which data would be exposed or deleted (see unknown.go and protections.go).
 // Errors and notices never contain a secret.
 package config
 
@@ -27,6 +27,7 @@ type Config struct {
 	Broker        broker.Config
 	Port          int64
 	Bind          string
+	inContainer   bool
 	MaxBodyBytes  int64
 	StatementMS   int64
 	Tenancy       bool
@@ -53,16 +54,12 @@ type Config struct {
 	Values        []Value  // the value of each setting, in the order of Settings
 }
 
-// pollPrefix starts the names of Queen MQ's polling settings, which have no effect
-// here.
-const pollPrefix = "POP_WAIT_"
-
 // Parse builds a Config from variables in the form of os.Environ. An unset or blank
 // variable has its default.
 func Parse(environ []string) (*Config, error) {
 	c := &Config{hotlist: true, dedupOn: true, cleanup: true}
 	env := NewEnvironment(environ)
-	c.Notices = env.unknownVariables()
+	c.Notices = env.unknownNotices()
 	for _, s := range Settings() {
 		v, err := c.read(env, s)
 		if err != nil && !s.member {
@@ -71,7 +68,9 @@ func Parse(environ []string) (*Config, error) {
 		c.member.invalid = cmp.Or(c.member.invalid, err)
 		c.Values = append(c.Values, v)
 	}
-	c.Notices = append(c.Notices, unusedTokenKeys(env)...)
+	if err := c.resolveAccess(env); err != nil {
+		return nil, err
+	}
 	c.member.tokenFile = env.Get("QUEEN_RAFT_TOKEN"+FileSuffix) != ""
 	if c.KeyWarning != "" && env.Get("QUEEN_ENCRYPTION_KEY"+FileSuffix) != "" {
 		return nil, errors.New("QUEEN_ENCRYPTION_KEY_FILE: the file does not hold a key of 64 hex characters")
@@ -88,12 +87,7 @@ func (c *Config) read(env Environment, s Setting) (Value, error) {
 	if err != nil {
 		return Value{s, "", FromEnvironment}, err
 	}
-	_, present := env[s.Name]
-	set := text != "" || present && s.allowBlank
-	if s.Name == "POP_DEFAULT_TIMEOUT_MS" && env.Get("DEFAULT_TIMEOUT") != "" {
-		set = false
-	}
-	v, err := c.apply(s, text, set)
+	v, err := c.apply(s, text)
 	if err != nil {
 		return v, fmt.Errorf("%s: %w", s.Name, err)
 	}
@@ -110,10 +104,14 @@ func Load(environ []string, data string) (*Config, error) {
 		environ = append(slices.Clone(environ), "QUEEN_DATA_DIR="+data)
 	}
 	c, err := Parse(environ)
+	env := NewEnvironment(environ)
 	if err != nil {
-		for _, notice := range NewEnvironment(environ).unknownVariables() { // one of them may be the cause
+		for _, notice := range env.unknownNotices() { // one of them may be the cause
 			err = fmt.Errorf("%w (%s)", err, notice)
 		}
+		return nil, err
+	}
+	if err := c.checkMisspellings(env); err != nil {
 		return nil, err
 	}
 	limit, err := cgroupLimit()
@@ -176,15 +174,10 @@ func (c *Config) signingSecret(raw string) string {
 	return secret
 }
 
-// apply stores one setting in c. It uses the default if the variable is not set or is
-// an invalid number.
-func (c *Config) apply(s Setting, text string, set bool) (Value, error) {
-	if set {
-		err := s.set(c, text)
-		if _, bad := err.(errNumber); !bad {
-			return Value{s, text, FromEnvironment}, err
-		}
-		c.Notices = append(c.Notices, fmt.Sprintf("%s: %v; the default %s is used", s.Name, err, s.Default))
+// apply stores one setting in c. It uses the default if the text is empty.
+func (c *Config) apply(s Setting, text string) (Value, error) {
+	if text != "" {
+		return Value{s, text, FromEnvironment}, s.set(c, text)
 	}
 	if s.Default == "" {
 		return Value{s, "", FromDefault}, nil
@@ -195,9 +188,6 @@ func (c *Config) apply(s Setting, text string, set bool) (Value, error) {
 // resolve validates combinations of settings and derives the values that depend on
 // several of them.
 func (c *Config) resolve() error {
-	if c.Port > 65535 {
-		return fmt.Errorf("PORT: %d is not a port", c.Port)
-	}
 	if c.Tenancy && !c.proxy {
 		return fmt.Errorf("QUEEN_TENANCY_HEADER needs QUEEN_KV_TRUSTED_PROXY=true")
 	}

@@ -3,31 +3,27 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
 )
 
-func TestBadNumbersFallBackToTheDefaultWithANotice(t *testing.T) {
-	c, err := Parse([]string{"QUEEN_TAIL_MB=lots", "DEFAULT_TIMEOUT=-5", "QUEEN_ZSTD_LEVEL=9"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c.Broker.TailBytes != 64*mebi || c.Broker.DefaultTimeoutMS != 30000 || c.Broker.ZstdLevel != 1 {
-		t.Errorf("tail %d, timeout %d, level %d", c.Broker.TailBytes, c.Broker.DefaultTimeoutMS, c.Broker.ZstdLevel)
-	}
-	for _, name := range []string{"QUEEN_TAIL_MB", "DEFAULT_TIMEOUT", "QUEEN_ZSTD_LEVEL"} {
-		if !strings.Contains(strings.Join(c.Notices, "\n"), name) {
-			t.Errorf("no notice names %s", name)
+func TestNoSettingFallsBackToItsDefault(t *testing.T) {
+	for _, s := range Settings() {
+		if _, isNumber := wholeNumber(s.Default); !isNumber || s.member {
+			continue
+		}
+		for _, value := range []string{"730d", "-5", "9223372036854775807"} {
+			_, err := Parse([]string{s.Name + "=" + value, "QUEEN_OBJECT_URL=file:///bucket", "JWT_SECRET=s"})
+			assert.Check(t, cmp.ErrorContains(err, s.Name), "%s=%s", s.Name, value)
 		}
 	}
 }
 
-func TestFirstTimeoutSettingWins(t *testing.T) {
-	c, err := Parse([]string{"POP_DEFAULT_TIMEOUT_MS=7", "DEFAULT_TIMEOUT=9"})
-	if err != nil || c.Broker.DefaultTimeoutMS != 9 {
-		t.Errorf("timeout %d, %v", c.Broker.DefaultTimeoutMS, err)
-	}
-	c, err = Parse([]string{"POP_DEFAULT_TIMEOUT_MS=7"})
-	if err != nil || c.Broker.DefaultTimeoutMS != 7 {
-		t.Errorf("timeout %d, %v", c.Broker.DefaultTimeoutMS, err)
+func TestAnAgeThatWouldOverflowIsRefused(t *testing.T) {
+	for _, name := range []string{"PARTITION_CLEANUP_DAYS", "QUEEN_TRACE_RETENTION_S", "QUEEN_TXN_WINDOW_MIN_S"} {
+		_, err := Parse([]string{name + "=99999999999999"})
+		assert.ErrorContains(t, err, name)
 	}
 }
 

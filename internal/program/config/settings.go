@@ -17,25 +17,17 @@ import (
 
 // Setting describes one environment variable.
 type Setting struct {
-	Name       string
-	Default    string // as text; "" if there is none
-	Effect     string // one line for the help and the documentation
-	Secret     bool   // masked in output; can be read from the file that Name_FILE names
-	Path       bool   // names a file or directory; see choosePath
-	allowBlank bool   // a blank value is used as it is instead of the default
-	member     bool   // only a member of a cluster uses it, so an invalid value does not stop a single node
-	set        func(c *Config, text string) error
-}
-
-// errNumber reports an invalid number. It is not fatal: the default is used instead.
-type errNumber struct{ text, bounds string }
-
-func (e errNumber) Error() string {
-	return fmt.Sprintf("%q is not a whole number %s", e.text, e.bounds)
+	Name    string
+	Default string // as text; "" if there is none
+	Effect  string // one line for the help and the documentation
+	Secret  bool   // masked in output; can be read from the file that Name_FILE names
+	Path    bool   // names a file or directory; see choosePath
+	member  bool   // only a member of a cluster uses it, so an invalid value does not stop a single node
+	set     func(c *Config, text string) error
 }
 
 func outOfRange(text string, low, high int64) error {
-	return errNumber{text, fmt.Sprintf("from %d to %d", low, high)}
+	return fmt.Errorf("%q is not a whole number from %d to %d", text, low, high)
 }
 
 // number returns a parser for a whole number of at least low.
@@ -51,7 +43,7 @@ func scaled(low, unit int64, field func(*Config) *int64) func(*Config, string) e
 		if high := (1 << 62) / unit; n > high || !ok && strings.Trim(text, "0123456789") == "" {
 			return outOfRange(text, low, high)
 		} else if !ok || n < low {
-			return errNumber{text, fmt.Sprintf("of %d or more", low)}
+			return fmt.Errorf("%q is not a whole number of %d or more", text, low)
 		}
 		*field(c) = n * unit
 		return nil
@@ -95,27 +87,31 @@ func text(field func(*Config) *string) func(*Config, string) error {
 	}
 }
 
-// ignored returns a parser for a variable that has no effect. It adds why to the
-// notices unless that is empty.
-func ignored(why string) func(*Config, string) error {
-	return func(c *Config, _ string) error {
-		if why != "" {
-			c.Notices = append(c.Notices, why)
-		}
-		return nil
-	}
-}
+// readElsewhere is the parser of a variable that other code takes from the environment.
+func readElsewhere(*Config, string) error { return nil }
+
+// ignored is readElsewhere.
+func ignored(string) func(*Config, string) error { return readElsewhere }
 
 const mebi = 1 << 20
 
 const defaultPort = "6632"
 
+// These bounds keep the age at which data is deleted from overflowing a timestamp, which would delete it at once.
+const (
+	maxAgeDays    = 10_000_000
+	maxAgeSeconds = maxAgeDays * 24 * 3600
+)
+
 // settings lists the variables other than keyedSettings, ephemeralSettings, bucketSettings, QUEEN_RAFT_* and JWT_*,
 // in the order of the help.
 var settings = []Setting{
 	{Name: "PORT", Default: defaultPort, Effect: "TCP port of the HTTP API",
-		set: number(0, func(c *Config) *int64 { return &c.Port })},
-	{Name: "QUEEN_BIND_ADDR", Default: "0.0.0.0", Effect: "address to listen on, without a port", set: setBind},
+		set: between(0, math.MaxUint16, func(c *Config) *int64 { return &c.Port })},
+	{Name: "QUEEN_BIND_ADDR", Default: Loopback, set: setBind,
+		Effect: "address to listen on, without a port; with tokens the default is 0.0.0.0"},
+	{Name: "QUEEN_IN_CONTAINER", Default: "false", set: toggle(func(c *Config) *bool { return &c.inContainer }),
+		Effect: "set by the image: refuse to start without tokens or QUEEN_BIND_ADDR"},
 	{Name: "QUEEN_DATA_DIR", Default: "./queen-data", Effect: "data directory; the flag -data overrides it", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.Dir })},
 	{Name: "QUEEN_FSYNC", Default: "always", Effect: "when acknowledged writes are synced to disk: always, interval:<ms> or never", set: setFsync},
@@ -123,8 +119,6 @@ var settings = []Setting{
 	{Name: "QUEEN_MAX_BODY_BYTES", Default: "67108864", Effect: "largest request body, in bytes; a larger one gets 413",
 		set: number(1, func(c *Config) *int64 { return &c.MaxBodyBytes })},
 	{Name: "DEFAULT_TIMEOUT", Default: "30000", Effect: "default wait of a long-polling pop, in ms",
-		set: number(1, func(c *Config) *int64 { return &c.Broker.DefaultTimeoutMS })},
-	{Name: "POP_DEFAULT_TIMEOUT_MS", Default: "", Effect: "older name of DEFAULT_TIMEOUT, used only if that is unset",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.DefaultTimeoutMS })},
 	{Name: "QUEEN_STMT_TIMEOUT_MS", Default: "30000", Effect: "deadline of an ack, a lease extension or a transaction, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.StatementMS })},
@@ -145,16 +139,15 @@ var settings = []Setting{
 	{Name: "QUEEN_HOTLIST_WINDOW_BATCH", Default: "100", Effect: "number of waiting messages that ends a windowBuffer early",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.WindowBatch })},
 	{Name: "QUEEN_POP_AUTOPILOT", Default: "on", Effect: "lets the broker size pops that have autopilot=true: on, off or shadow", set: setAutopilot},
-	{Name: "QUEEN_POP_AUTOPILOT_BATCH", Default: "100", Effect: "ignored: the autopilot starts a group with a batch of 100", set: ignored("")},
 	{Name: "RETENTION_INTERVAL", Default: "5000", Effect: "time between retention cycles, in ms",
 		set: number(1, func(c *Config) *int64 { return &c.Broker.RetentionMS })},
 	{Name: "PARTITION_CLEANUP_DAYS", Default: "30",
 		Effect: "an empty partition is deleted after this many idle days, unless its queue has its own time",
-		set:    number(1, func(c *Config) *int64 { return &c.Broker.CleanupDays })},
+		set:    between(1, maxAgeDays, func(c *Config) *int64 { return &c.Broker.CleanupDays })},
 	{Name: "QUEEN_PARTITION_CLEANUP_ENABLED", Default: "true", Effect: "delete idle empty partitions",
 		set: toggle(func(c *Config) *bool { return &c.cleanup })},
 	{Name: "QUEEN_TXN_WINDOW_MIN_S", Default: "900", Effect: "minimum time for which an ack can find a message by transaction id, in s",
-		set: number(1, func(c *Config) *int64 { return &c.Broker.TxnWindowSeconds })},
+		set: between(1, maxAgeSeconds, func(c *Config) *int64 { return &c.Broker.TxnWindowSeconds })},
 	{Name: "QUEEN_DEDUP_CACHE", Default: "on", Effect: "if off, the deduplication cache is minimal; the same duplicates are found",
 		set: toggle(func(c *Config) *bool { return &c.dedupOn })},
 	{Name: "QUEEN_DEDUP_CACHE_MB", Default: "512", Effect: "memory for finding duplicates among stored messages, in MiB",
@@ -189,11 +182,11 @@ var settings = []Setting{
 	{Name: "FILE_BUFFER_DIR", Default: "", Effect: "spool directory for pushes during maintenance; defaults to <data>/spool", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.SpoolDir })},
 	{Name: "QUEEN_TRACE_RETENTION_S", Default: "0", Effect: "age at which traces are deleted, in s; 0 keeps them forever",
-		set: number(0, func(c *Config) *int64 { return &c.Broker.TraceRetentionSeconds })},
+		set: between(0, maxAgeSeconds, func(c *Config) *int64 { return &c.Broker.TraceRetentionSeconds })},
 	{Name: "METRICS_RETENTION_DAYS", Default: "90", Effect: "days of metrics history to keep; 0 keeps none on disk",
 		set: number(0, func(c *Config) *int64 { return &c.Broker.HistoryDays })},
 	{Name: "METRICS_FLUSH_MS", Default: "60000", Effect: "time between writes of the metrics history, in ms",
-		set: number(1000, func(c *Config) *int64 { return &c.Broker.HistoryFlushMS })},
+		set: number(100, func(c *Config) *int64 { return &c.Broker.HistoryFlushMS })},
 	{Name: "QUEEN_TENANCY_HEADER", Default: "false", Effect: "separate tenants by the x-queen-tenant header; needs QUEEN_KV_TRUSTED_PROXY",
 		set: toggle(func(c *Config) *bool { return &c.Tenancy })},
 	{Name: "QUEEN_KV_TRUSTED_PROXY", Default: "false", Effect: "confirms that a trusted proxy sets x-queen-tenant",
@@ -217,14 +210,6 @@ var settings = []Setting{
 		set: toggle(func(c *Config) *bool { return &c.LogJSON })},
 	{Name: "QUEEN_SLOW_REQUEST_MS", Default: "1000", Effect: "log requests that take longer than this, in ms; 0 logs none",
 		set: number(0, func(c *Config) *int64 { return &c.SlowRequestMS })},
-	{Name: "RETENTION_BATCH_SIZE", Default: "", Effect: "ignored: retention bounds its own steps",
-		set: ignored("RETENTION_BATCH_SIZE is ignored: a retention cycle works in bounded steps of its own")},
-	{Name: "STATS_INTERVAL_MS", Default: "", Effect: "ignored: statistics are computed on request",
-		set: ignored("STATS_INTERVAL_MS is ignored: figures are counted as they are asked for")},
-	{Name: "RETAINED_BYTES_INTERVAL_MS", Default: "", Effect: "ignored: statistics are computed on request",
-		set: ignored("RETAINED_BYTES_INTERVAL_MS is ignored: figures are counted as they are asked for")},
-	{Name: "QUEEN_CACHE_REFRESH_INTERVAL_MS", Default: "", Effect: "ignored: queue options take effect immediately",
-		set: ignored("QUEEN_CACHE_REFRESH_INTERVAL_MS is ignored: options act at once")},
 }
 
 // Settings returns every variable. Each secret is followed by its _FILE form, which is
@@ -233,7 +218,8 @@ func Settings() (all []Setting) {
 	for _, s := range slices.Concat(settings, keyedSettings, ephemeralSettings, bucketSettings, clusterSettings, jwtSettings) {
 		all = append(all, s)
 		if s.Secret {
-			all = append(all, Setting{Name: s.Name + FileSuffix, Effect: "file to read " + s.Name + " from", set: ignored("")})
+			effect := "file to read " + s.Name + " from"
+			all = append(all, Setting{Name: s.Name + FileSuffix, Effect: effect, set: readElsewhere})
 		}
 	}
 	return all
@@ -292,8 +278,6 @@ func setMode(c *Config, text string) error {
 	return nil
 }
 
-// setAPIDefaults does not fall back to the default, with which a configure that is meant to merge would
-// reset options.
 func setAPIDefaults(c *Config, text string) error {
 	n, ok := wholeNumber(text)
 	if !ok || n != 1 && n != 2 {

@@ -11,18 +11,16 @@ import (
 )
 
 // perMember lists the settings, besides paths, in which the members of a cluster may differ. Those
-// that reach each other have a QUEEN_RAFT_TOKEN in common, and the older name of a timeout counts
-// under the newer one.
+// that reach each other have a QUEEN_RAFT_TOKEN in common.
 var perMember = []string{
 	"PORT", "QUEEN_BIND_ADDR", "QUEEN_RAFT_LISTEN", "QUEEN_RAFT_TOKEN", "QUEEN_WAL_WRITER", "LOG_LEVEL", "QUEEN_LOG_JSON",
-	"POP_DEFAULT_TIMEOUT_MS", "QUEEN_OBJECT_USE_ROLE", "QUEEN_OBJECT_CACHE_MB", "QUEEN_OPEN_JOBS_MB",
+	"QUEEN_IN_CONTAINER", "QUEEN_OBJECT_USE_ROLE", "QUEEN_OBJECT_CACHE_MB", "QUEEN_OPEN_JOBS_MB",
 	"QUEEN_BACKUP_STOP_S",
 	"QUEEN_OBJECT_RESTORE", // a member refuses it
 }
 
 func (s *Setting) isShared() bool {
-	hasEffect := !strings.HasPrefix(s.Effect, "ignored:")
-	return hasEffect && !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
+	return !s.Path && !strings.HasSuffix(s.Name, FileSuffix) && !slices.Contains(perMember, s.Name)
 }
 
 // sharedName is the name of a setting's digest. Those of ephemeral queues have one together, because older members

@@ -16,48 +16,89 @@ var otherVariables = strings.Fields(`QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE Q
 	AWS_REGION AWS_DEFAULT_REGION`)
 
 var (
-	// ownPrefix matches the names that are meant for the broker, whatever follows.
-	ownPrefix = regexp.MustCompile(`(?i)^(QUEEN|JWT)[_.-]`)
+	// ownPrefix matches the names that are meant for the broker, or for Queen's, whatever follows.
+	ownPrefix = regexp.MustCompile(`(?i)^(QUEEN|JWT|POP|RETENTION|RETAINED|STATS)[_.-]`)
+	// vital matches the settings whose default may expose, lose or keep data against the operator's wish.
+	vital = regexp.MustCompile(`^JWT_(ENABLED|SECRET|PUBLIC_KEY|JWKS_URL|ISSUER|AUDIENCE|ROLE_.*)$|` +
+		`^QUEEN_(BIND_ADDR|DATA_DIR|TENANCY_HEADER|API_DEFAULTS|RAFT_TOKEN|OBJECT_(URL|SSE)|TLS_.*|ENCRYPTION_.*)$|` +
+		`^DEFAULT_SUBSCRIPTION_MODE$|_DAYS$|_RETENTION_S$|_CLEANUP_ENABLED$`)
 	// serviceLink matches the variables, with their values, that Kubernetes sets for a service, which may be "queen".
 	serviceLink = regexp.MustCompile(`^\w+_(SERVICE_HOST=|SERVICE_PORT|PORT_\d+_[A-Z]|PORT=[a-z]+://)`)
 	// leadingName leaves out the rest of a malformed line such as "JWT_SECRET: c2VjcmV0=", which has the value.
 	leadingName = regexp.MustCompile(`^(?:export +)?([\w.-]*)`)
 )
 
-// unknownVariables returns a notice for each variable that seems meant for the broker, but has no effect.
-func (e Environment) unknownVariables() (notices []string) {
+// unknownVariable is a variable that seems meant for the broker, but has no effect.
+type unknownVariable struct {
+	name  string
+	meant string // the known variable that it resembles, or ""
+}
+
+func (u unknownVariable) String() string {
+	switch u.meant {
+	case "":
+		return u.name + " is ignored: there is no such setting"
+	case u.name:
+		return u.name + " is ignored: its line does not have the form NAME=VALUE"
+	}
+	return fmt.Sprintf("%s is ignored; did you mean %s?", u.name, u.meant)
+}
+
+func (e Environment) unknownVariables() (unknown []unknownVariable) {
 	known := knownVariables()
 	for _, key := range slices.Sorted(maps.Keys(e)) {
 		if slices.Contains(known, key) || serviceLink.MatchString(key+"="+e[key].raw) {
 			continue
 		}
 		name := leadingName.FindStringSubmatch(key)[1]
-		switch meant := nearest(name, known); {
-		case strings.HasPrefix(name, pollPrefix):
-			notices = append(notices, name+" is ignored: parked pops are woken, never polled")
-		case slices.Contains(known, name):
-			notices = append(notices, name+" is ignored: its line does not have the form NAME=VALUE")
-		case meant != "":
-			notices = append(notices, didYouMean(name, meant))
-		case ownPrefix.MatchString(name):
-			notices = append(notices, name+" is ignored: there is no such setting")
+		meant := name
+		if !slices.Contains(known, name) {
+			meant = nearest(name, known)
 		}
+		if meant != "" || ownPrefix.MatchString(name) {
+			unknown = append(unknown, unknownVariable{name, meant})
+		}
+	}
+	return unknown
+}
+
+func (e Environment) unknownNotices() (notices []string) {
+	for _, u := range e.unknownVariables() {
+		notices = append(notices, u.String())
 	}
 	return notices
 }
 
 // Misspellings returns a notice for each variable that seems to be an attempt at one that is not set.
-func (e Environment) Misspellings(meant string) []string {
-	if e.Get(meant) != "" {
-		return nil
+func (e Environment) Misspellings(meant string) (notices []string) {
+	for _, u := range e.unknownVariables() {
+		if u.meant == meant && e.Get(meant) == "" {
+			notices = append(notices, u.String())
+		}
 	}
-	return slices.DeleteFunc(e.unknownVariables(), func(notice string) bool {
-		return !strings.HasSuffix(notice, didYouMean("", meant))
-	})
+	return notices
 }
 
-func didYouMean(name, meant string) string {
-	return fmt.Sprintf("%s is ignored; did you mean %s?", name, meant)
+// checkMisspellings fails if a variable seems to be an attempt at a vital setting that has its default. The variable
+// may belong to another program, so an empty value under the right name confirms that default.
+func (c *Config) checkMisspellings(env Environment) error {
+	tokensTurnedOff := !c.JWT.Enabled && c.value("JWT_ENABLED").isSet()
+	for _, u := range env.unknownVariables() {
+		setting := strings.TrimSuffix(u.meant, FileSuffix)
+		_, confirmed := env[setting]
+		if !vital.MatchString(setting) || confirmed || c.value(setting).isSet() {
+			continue
+		}
+		isForTokens := strings.HasPrefix(setting, "JWT_")
+		switch {
+		case isForTokens && tokensTurnedOff, setting == "JWT_ENABLED" && c.JWT.Enabled:
+		case isForTokens && !c.JWT.Enabled:
+			return fmt.Errorf("%v (correct it, or %s)", u, tokensOffHint)
+		default:
+			return fmt.Errorf("%v (correct it, or set %s to an empty value to keep its default)", u, setting)
+		}
+	}
+	return nil
 }
 
 func knownVariables() (names []string) {
@@ -124,8 +165,17 @@ func (n nameParts) likenessTo(known nameParts) likeness {
 		return sameWords
 	case !isGeneric && hasTypo, typo.Of(n.prefix+letters, known.prefix+knownLetters):
 		return misspelled
-	case !isForAWS && common >= 2 && common >= max(len(n.words), len(known.words))-1:
+	case isForAWS, common < max(len(n.words), len(known.words))-1:
+	case common >= 2, common == 1 && n.abbreviates(known):
 		return otherEnding
 	}
 	return unlike
+}
+
+// abbreviates reports whether one of two names of two words is the beginning of the other, like JWT_AUD.
+func (n nameParts) abbreviates(known nameParts) bool {
+	if len(n.words) != 2 || len(known.words) != 2 {
+		return false
+	}
+	return strings.HasPrefix(n.words[1], known.words[1]) || strings.HasPrefix(known.words[1], n.words[1])
 }

@@ -20,7 +20,7 @@ func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
 			"ENABLED_JWT ENABLE_JWT JWT-ENABLED",
 		"QUEEN_DATA_DIR":       "QUEEND_DATA_DIR DATA_DIR QUEEN_DATADIR QEEN_DATA_DIR",
 		"QUEEN_ENCRYPTION_KEY": "QUEEN_ENCRYPTION_KEYS ENCRYPTION_KEY",
-		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT",
+		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT QUEEN_TLS_CERTIFICATE",
 		"RETENTION_INTERVAL":   "RETENTION_INTERVAL_SECONDS",
 		"PORT":                 "QUEEN_PORT QUEEND_PORT PROT port",
 		"AWS_ACCESS_KEY_ID":    "AWS_ACCESS_KEY",
@@ -53,10 +53,36 @@ func TestAMisspellingIsNamedWhenItStopsTheStart(t *testing.T) {
 	assert.ErrorContains(t, err, "JWT_SECERT is ignored; did you mean JWT_SECRET?")
 }
 
-func TestAKeyForTokensWithoutTheSwitchGetsANotice(t *testing.T) {
-	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden"),
-		"JWT_SECRET is set but JWT_ENABLED is not, so no token is required")
-	assert.Equal(t, noticesOf(t, "JWT_SECRET=hidden", "JWT_ENABLED=false"), "")
+func TestAMisspelledVitalSettingStopsTheStartUnlessItsDefaultIsConfirmed(t *testing.T) {
+	f := func(misspelled, remedy string, others ...string) {
+		t.Helper()
+		_, err := Load(append(others, misspelled+"=hidden"), "")
+		name, _, _ := strings.Cut(remedy, "=")
+		assert.ErrorContains(t, err, "set "+name)
+		assert.Assert(t, !strings.Contains(err.Error(), "hidden"))
+		_, err = Load(append(others, misspelled+"=hidden", remedy), "")
+		assert.NilError(t, err)
+	}
+	f("JWT_ENABLE", "JWT_ENABLED=false")
+	f("JWT_SECERT", "JWT_ENABLED=false")
+	f("JWT_SECRET_FIEL", "JWT_ENABLED=false")
+	f("export JWT_SECRET", "JWT_ENABLED=false")
+	f("JWT_AUDIANCE", "JWT_AUDIENCE=", "JWT_SECRET=s")
+	f("QUEEN_BIND_ADDRESS", "QUEEN_BIND_ADDR=", "JWT_SECRET=s")
+	f("QUEEN_ENCRYPTION_KEYS", "QUEEN_ENCRYPTION_KEY=")
+	f("QUEEN_TLS_CRT", "QUEEN_TLS_CERT=")
+	f("QUEEN_TENANCY_HEADERS", "QUEEN_TENANCY_HEADER=false")
+	f("QUEEN_OBJECT_URI", "QUEEN_OBJECT_URL=")
+	f("QUEEN_DATADIR", "QUEEN_DATA_DIR=data")
+	f("METRICS_RETENTION_DAY", "METRICS_RETENTION_DAYS=")
+}
+
+func TestAHarmlessMisspellingGetsOnlyANotice(t *testing.T) {
+	for _, name := range []string{"JWT_ENABLE", "QUEEN_TAIL_MBS", "STATS_INTERVAL_MS", "POP_DEFAULT_TIMEOUT_MS"} {
+		c, err := Load([]string{"JWT_SECRET=s", name + "=1"}, "")
+		assert.NilError(t, err)
+		assert.Assert(t, strings.HasPrefix(c.Notices[0], name+" is ignored"))
+	}
 }
 
 func TestMisspellingsAreThoseOfOneVariableThatIsNotSet(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"slices"
 
 	"queend/api"
 )
@@ -15,6 +16,7 @@ const (
 	FromFile        = "file"
 	FromMemoryLimit = "memory limit"
 	FromFlag        = "flag"
+	FromTokens      = "tokens" // follows from a key for tokens
 )
 
 // Value is the effective value of a setting and its source.
@@ -22,6 +24,16 @@ type Value struct {
 	Setting
 	Text   string
 	Source string
+}
+
+// isSet reports whether the operator has chosen the value.
+func (v *Value) isSet() bool {
+	return v.Source == FromEnvironment || v.Source == FromFile || v.Source == FromFlag
+}
+
+// value returns the value of a setting, which must exist.
+func (c *Config) value(name string) *Value {
+	return &c.Values[slices.IndexFunc(c.Values, func(v Value) bool { return v.Name == name })]
 }
 
 // Masked replaces a secret in output.
@@ -49,24 +61,17 @@ func (v *Value) Redacted() string {
 // Effective returns Values, completed with the values that derive from other settings.
 // data is the argument that Load was given.
 func (c *Config) Effective(data string) []Value {
-	byName := map[string]*Value{}
-	for i := range c.Values {
-		byName[c.Values[i].Name] = &c.Values[i]
-	}
-	dir := byName["QUEEN_DATA_DIR"]
+	dir := c.value("QUEEN_DATA_DIR")
 	if data != "" {
 		dir.Source = FromFlag
 	}
 	fill := func(name, text string) {
-		if v := byName[name]; v.Text == "" {
+		if v := c.value(name); v.Text == "" {
 			v.Text = text
 		}
 	}
 	fill("QUEEN_POP_MAX_BYTES", fmt.Sprint(c.MaxBodyBytes))
 	fill("FILE_BUFFER_DIR", filepath.Join(dir.Text, "spool"))
-	if old := byName["POP_DEFAULT_TIMEOUT_MS"]; old.Source == FromEnvironment {
-		byName["DEFAULT_TIMEOUT"].Text, byName["DEFAULT_TIMEOUT"].Source = old.Text, FromEnvironment
-	}
 	return c.Values
 }
 
@@ -75,7 +80,7 @@ func (c *Config) Shown() (shown []api.Setting) {
 	for _, v := range c.Effective("") {
 		shown = append(shown, api.Setting{
 			Name: v.Name, Value: v.Redacted(), Default: v.Default, Secret: v.Secret, Description: v.Effect,
-			IsSet: v.Source != FromDefault && v.Source != FromMemoryLimit,
+			IsSet: v.isSet(),
 		})
 	}
 	return shown

@@ -24,7 +24,7 @@ import (
 
 // Run serves the demo on ln, which it closes, until ctx ends. It calls ready with the broker's URL once
 // the past has been played. The data is in a temporary directory, which it removes.
-func Run(ctx context.Context, ln *net.TCPListener, log *slog.Logger, ready func(url string)) (err error) {
+func Run(ctx context.Context, ln net.Listener, log *slog.Logger, ready func(url string)) (err error) {
 	defer ln.Close() //nolint:errcheck // the server has closed it already, unless that never started
 	dir, err := os.MkdirTemp("", "queend-demo-")
 	if err != nil {
@@ -63,7 +63,8 @@ var errBroker = errors.New("the broker failed")
 
 // start opens a broker and serves it. Its settings never come from the environment, which may point
 // at real data.
-func start(ln *net.TCPListener, dir string, now *clock, log *slog.Logger, fail func(error)) (_ *broker.Broker, stop func() error, err error) {
+func start(ln net.Listener, dir string, now *clock, log *slog.Logger, fail func(error),
+) (_ *broker.Broker, stop func() error, err error) {
 	address := ln.Addr().(*net.TCPAddr)
 	c, err := config.Parse([]string{
 		"QUEEN_DATA_DIR=" + dir, "QUEEN_BIND_ADDR=" + address.IP.String(), fmt.Sprint("PORT=", address.Port),

@@ -36,6 +36,9 @@ func loadWithin(ctx context.Context, limit time.Duration, environ []string, data
 	for first := true; ; first = false {
 		c, err := config.Load(environ, data)
 		if err == nil {
+			err = c.CheckServing()
+		}
+		if err == nil {
 			trial := *c // Member adds notices, and Run calls it again
 			if _, err = trial.Member(); !config.MayMend(err) || exit.CodeOf(err) != exit.Usage {
 				return c, exit.OK // Run reports any other error

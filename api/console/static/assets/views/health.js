@@ -105,7 +105,7 @@ const callerCard = () => card('Your access', null, facts([
 function binaryCard(page) {
   const source = new Source(page, (signal) => get('/metrics', {}, signal), 5);
   return card('Binary pushes', null, source.view(({ binaryRequests }) => [
-    facts([['Requests', count(binaryRequests.total)]]),
+    facts([['Requests', binaryRequests ? count(binaryRequests.total) : 'Shown only with a token for all queues.']]),
     note('Pushes and transactions with a binary body that this process has accepted since its start. In a cluster, the leader counts them.'),
   ]));
 }

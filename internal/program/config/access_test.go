@@ -1,0 +1,84 @@
+package config
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+func TestOnlyTokensOrAnAddressOpenTheBrokerToTheNetwork(t *testing.T) {
+	t.Chdir(t.TempDir())
+	assert.NilError(t, os.WriteFile("secret", []byte("s\n"), 0o600))
+	f := func(environ string, tokens bool, address string) {
+		t.Helper()
+		c := mustLoad(t, strings.Fields(environ)...)
+		assert.Equal(t, c.JWT.Enabled, tokens)
+		assert.Equal(t, c.Bind, address)
+		assert.Equal(t, c.value("QUEEN_BIND_ADDR").Text, address)
+	}
+	f("", false, "localhost")
+	f("QUEEN_BIND_ADDR=0.0.0.0", false, "0.0.0.0")
+	f("JWT_SECRET=s", true, "0.0.0.0")
+	f("JWT_SECRET=s JWT_ENABLED=", true, "0.0.0.0")
+	f("JWT_SECRET_FILE=secret", true, "0.0.0.0")
+	f("JWT_JWKS_URL=http://127.0.0.1:1/keys JWT_ALGORITHM=auto", true, "0.0.0.0")
+	f("JWT_SECRET=s QUEEN_BIND_ADDR=localhost", true, "localhost")
+	f("JWT_SECRET=s JWT_ENABLED=false", false, "localhost")
+}
+
+func TestAKeyThatCannotBeUsedStopsTheStart(t *testing.T) {
+	for _, environ := range []string{
+		"JWT_PUBLIC_KEY=x", "JWT_PUBLIC_KEY=x JWT_ALGORITHM=RS256", "JWT_PUBLIC_KEY=x JWT_ALGORITHM=auto JWT_SECRET=s",
+	} {
+		_, err := Parse(strings.Fields(environ))
+		assert.ErrorContains(t, err, "JWT_PUBLIC_KEY")
+	}
+}
+
+func TestTokenSettingsWithoutAKeyStopTheStart(t *testing.T) {
+	for _, variable := range []string{"JWT_SECRET=", "JWT_SECRET_FILE=", "JWT_JWKS_URL= ", "JWT_ISSUER=me"} {
+		_, err := Parse([]string{variable})
+		name, _, _ := strings.Cut(variable, "=")
+		assert.ErrorContains(t, err, name)
+		assert.ErrorContains(t, err, "JWT_ENABLED=false")
+		mustLoad(t, variable, "JWT_ENABLED=false")
+	}
+}
+
+func TestAContainerNeedsTokensOrAnAddress(t *testing.T) {
+	check := func(variable string) error {
+		return mustLoad(t, "QUEEN_DATA_DIR="+t.TempDir(), "QUEEN_IN_CONTAINER=true", variable).CheckServing()
+	}
+	for _, variable := range []string{"QUEEN_BIND_ADDR=", "JWT_ENABLED=false"} {
+		assert.ErrorContains(t, check(variable), "JWT_SECRET")
+		assert.ErrorContains(t, check(variable), "QUEEN_BIND_ADDR")
+	}
+	assert.NilError(t, check("JWT_SECRET=s"))
+	assert.NilError(t, check("QUEEN_BIND_ADDR=0.0.0.0"))
+}
+
+func TestAProtectionIsTurnedOffOnlyOnPurpose(t *testing.T) {
+	for name, on := range map[string]string{
+		"JWT_ENABLED":               "JWT_SECRET=s",
+		"QUEEN_TENANCY_HEADER":      "QUEEN_TENANCY_HEADER=1 QUEEN_KV_TRUSTED_PROXY=1",
+		"QUEEN_ENCRYPTION_REQUIRED": "QUEEN_ENCRYPTION_REQUIRED=yes QUEEN_ENCRYPTION_KEY=" + strings.Repeat("ab", 32),
+	} {
+		dir := t.TempDir()
+		start := func(environ string) error {
+			c := mustLoad(t, append(strings.Fields(environ), "QUEEN_DATA_DIR="+dir)...)
+			if err := c.CheckServing(); err != nil {
+				return err
+			}
+			return c.RecordProtections()
+		}
+		assert.NilError(t, start(""))
+		assert.NilError(t, start(on))
+		assert.NilError(t, start(on))
+		assert.ErrorContains(t, start(""), name+"=false")
+		assert.ErrorContains(t, start(name+"="), name+"=false")
+		assert.NilError(t, start(name+"=false"))
+		assert.NilError(t, start(""))
+	}
+}
