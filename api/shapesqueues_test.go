@@ -15,6 +15,8 @@ type configureRequest struct {
 	Preset    *string      `json:"preset,omitempty"`
 	Options   *someOptions `json:"options,omitzero"`
 	DryRun    *bool        `json:"dryRun,omitempty"`
+
+	RequireKey *bool `json:"requireKey,omitempty"`
 }
 
 type configureAnswer struct {

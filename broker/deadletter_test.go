@@ -344,7 +344,7 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	if got := r.b.engine.State.Partition(r.b.engine.State.Queue(DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)
 	}
-	// Without the key it goes as it is, and is not encrypted again.
+	// Without the key it is shown as stored, and stays a dead letter.
 	r.close()
 	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
 	r.open()
@@ -353,8 +353,8 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 		t.Fatalf("%+v", l)
 	}
 	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)
-	r.must(err)
-	if got := r.pop(1).Messages[0].Payload; !bytes.Equal(got, l.Payload) {
-		t.Fatalf("stored as %s, was %s", got, l.Payload)
+	r.wantCode(err, CodeUndecryptable)
+	if got := r.page().Letters[0]; got.ID != l.ID {
+		t.Fatalf("the newest dead letter is %+v", got)
 	}
 }

@@ -146,8 +146,11 @@ func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 	r.wantKeysFit(false, 2)
 	r.useKeys()
 	r.reopen()
-	r.pop(2).want("a b")
-	if h := r.b.Health(); h.Undecryptable != 2 || !h.Degraded() {
+	if h := r.b.Health(); h.Degraded() {
+		t.Errorf("before any read, health is %+v", h)
+	}
+	r.wantHeldBack(PopRequest{})
+	if h := r.b.Health(); h.Undecryptable == 0 || !h.Degraded() {
 		t.Errorf("health is %+v", h)
 	}
 }

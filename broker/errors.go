@@ -25,6 +25,9 @@ const (
 	CodeQueueFull   = engine.CodeQueueFull
 	CodeStorageFull = engine.CodeStorageFull
 	CodeMemoryFull  = engine.CodeMemoryFull
+
+	CodeUndecryptable = engine.CodeUndecryptable
+
 	CodeTimeout     = engine.CodeTimeout
 	CodeRetry       = engine.CodeRetry
 	CodeMaintenance = engine.CodeMaintenance

@@ -141,9 +141,10 @@ func TestW13_AWrongKeyPassesNoMessage(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("x0", "a1", "x2", "a3", "x4")
 	r.matching(1).want("a1").ack("a1=completed")
-	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
-	r.reopen()
-	assert.Assert(t, strings.Contains(string(r.matching(5).want("a3 x4").Messages[0].Payload), "authTag"))
+	r.restartWithKeys(2)
+	r.wantHeldBack(PopRequest{Group: "g", Where: "data prefix 'a'"})
+	r.restartWithKeys(1)
+	r.matching(5).want("a3")
 }
 
 func TestG8_AFilterReadsOffloadedMessages(t *testing.T) {
@@ -186,8 +187,9 @@ func TestW13_AWrongKeyPassesNoReplayedDeadLetter(t *testing.T) {
 	id := r.page().Letters[0].ID
 	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
 	r.must(err)
-	r.cfg.EncryptionKey = bytes.Repeat([]byte{2}, 32)
-	r.reopen()
+	r.restartWithKeys(2)
+	r.wantHeldBack(PopRequest{Group: "g", Where: "data prefix 'a'"})
+	r.restartWithKeys(1)
 	r.matching(1).want("dlq:" + id.String())
 }
 

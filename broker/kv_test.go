@@ -2,7 +2,6 @@ package broker
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -178,7 +177,7 @@ func TestAWrongKeySpoilsNoPermitAndNoCounter(t *testing.T) {
 	_, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
 	r.must(err)
 	_, err = r.b.KV(t.Context(), DefaultTenant, []KVOp{incr})
-	assert.Check(t, errors.Is(err, ErrEncryptionKey), err)
+	r.wantCode(err, CodeUndecryptable)
 	r.wantKeysFit(true, 1)
 	permits, err = r.b.Locks(t.Context(), DefaultTenant, []LockOp{{Kind: LockGet, Name: "l"}})
 	r.must(err)

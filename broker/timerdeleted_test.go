@@ -58,18 +58,17 @@ func TestT27_TheDeadLetterOfATimerBringsEncryptionBack(t *testing.T) {
 	r.wantEncryption(true)
 }
 
-func TestT27_TheNameEncryptsOnlyWhileTimersOutliveItsQueue(t *testing.T) {
+func TestT27_TheNameEncryptsUntilAQueueIsConfiguredOtherwise(t *testing.T) {
 	r := encryptedRig(t)
-	r.applyTimers(hourly())
 	r.deleteQueue("q")
 	r.applyTimers(hourly())
 	assert.Assert(t, r.peekTimer("tick").Encrypted)
-	r.push("a")
-	r.wantEncryption(true)
-
-	r.deleteQueue("q")
 	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "tick"})
-	r.must(r.b.FireTimers())
+	for _, merge := range []bool{true, false} {
+		r.must(errorOnly(r.b.Configure(r.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Merge: merge})))
+		r.wantEncryption(merge)
+		r.deleteQueue("q")
+	}
 	r.push("a")
 	r.wantEncryption(false)
 }
@@ -110,15 +109,30 @@ func (r *rig) populateEncryptedName(queue string) {
 	r.deleteQueue(queue)
 }
 
-func TestT27_RequiredEncryptionOutlivesAQueueForThirtyDays(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EncryptionKey, c.EncryptionRequired = bytes.Repeat([]byte{1}, 32), true })
-	r.setEncryption(true)
-	for _, days := range []int64{0, 29, 31} {
+func TestT27_EncryptionOutlivesAQueue(t *testing.T) {
+	r := encryptedRig(t)
+	for _, days := range []int64{0, 400} {
 		r.deleteQueue("q")
 		r.reopen()
 		r.fireAfter(days * Day)
 		r.push("a")
-		r.wantEncryption(days < 30)
+		r.wantEncryption(true)
 	}
+	r.fireAfter(Minute)
 	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+}
+
+func TestT27_TheNamesOfTemporaryQueuesAreBounded(t *testing.T) {
+	const kept = 10_000
+	r := encryptedRig(t)
+	for _, name := range series("temporary-", kept+64) {
+		settings := []Setting{{Name: "encryptionEnabled", Bool: true}}
+		r.must(errorOnly(r.b.Configure(r.Context(), Configure{Tenant: DefaultTenant, Queue: name, Settings: settings})))
+		r.deleteQueue(name)
+	}
+	r.fireAfter(29 * Day)
+	assert.Equal(t, r.b.engine.State.Rows.Len(), kept+64)
+	r.fireAfter(2 * Day)
+	r.fireAfter(Minute)
+	assert.Equal(t, r.b.engine.State.Rows.Len(), kept)
 }

@@ -26,7 +26,8 @@ type Configured struct {
 	Warnings []string // for example about a misspelled option, which the broker ignores
 }
 
-// Configure sets the options of a queue, and creates the queue if it does not exist.
+// Configure sets the options of a queue, and creates the queue if it does not exist. It fails for
+// encryptionEnabled if the broker has no key.
 func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured, error) {
 	if err := c.checkQueue(config.Queue); err != nil {
 		return Configured{}, err
@@ -34,7 +35,7 @@ func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured,
 	if err := c.checkNewMembers(ctx, config.DryRun); err != nil {
 		return Configured{}, err
 	}
-	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace"}
+	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace", "requireKey": true}
 	if config.Merge {
 		body["mode"] = "merge"
 	}

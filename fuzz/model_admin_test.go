@@ -107,12 +107,13 @@ func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueu
 	if isNew {
 		q = m.newQueue(queue)
 		m.queues[queue] = q
-		merge = false
 	}
 	ns, task := q.ns, q.task
 	spaced, kept := q.opts.RedeliveryDelayMS > 0, retentionOf(q.opts.ResultRetentionSeconds)
-	if !merge {
+	if !merge || isNew {
+		staysEncrypted := merge && q.opts.EncryptionEnabled // T27
 		q.opts, q.ns, q.task = broker.DefaultOptions(), "", ""
+		q.opts.EncryptionEnabled = staysEncrypted
 	}
 	for _, s := range set {
 		switch s.Name {

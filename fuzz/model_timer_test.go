@@ -79,14 +79,14 @@ func (m *model) hasTimers(queue string) bool {
 
 func (m *model) noteDeletion(q *mQueue) {
 	m.wasEncrypted = slices.DeleteFunc(m.wasEncrypted, func(name string) bool { return name == q.name })
-	if q.opts.EncryptionEnabled && m.hasTimers(q.name) {
+	if q.opts.EncryptionEnabled {
 		m.wasEncrypted = append(m.wasEncrypted, q.name)
 	}
 }
 
 // forgetDeletions follows every round of firing.
 func (m *model) forgetDeletions() {
-	m.wasEncrypted = slices.DeleteFunc(m.wasEncrypted, func(name string) bool { return m.queues[name] != nil || !m.hasTimers(name) })
+	m.wasEncrypted = slices.DeleteFunc(m.wasEncrypted, func(name string) bool { return m.queues[name] != nil })
 }
 
 // firingIsUnsure reports whether the rules leave open what firing the due timers does. They may take

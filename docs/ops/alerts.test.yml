@@ -182,7 +182,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: "a cannot decrypt stored messages and delivers ciphertext."
+              summary: "a cannot decrypt stored messages and holds them back."
               action: Stop the consumers, add the missing key to QUEEN_ENCRYPTION_KEY and restart the broker.
   # The follower b shows the same lateness as its leader.
   - interval: 1m

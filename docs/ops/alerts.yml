@@ -40,7 +40,7 @@ groups:
         expr: queend_encryption_key_mismatch == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot decrypt stored messages and delivers ciphertext."
+          summary: "{{ $labels.instance }} cannot decrypt stored messages and holds them back."
           action: Stop the consumers, add the missing key to QUEEN_ENCRYPTION_KEY and restart the broker.
       - alert: QueendDiskFull
         expr: queen_raft_storage_full == 1

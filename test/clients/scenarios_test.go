@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
 
 	"queend/client"
 	"queend/test/harness"
@@ -237,5 +238,14 @@ func TestAPushAndAnAckOutlastAKillOfTheLeader(t *testing.T) {
 		r.next(2)
 		d.ends(id, "completed", "kept")
 		assert.Equal(r, len(r.steal(queue, "other", 0)), 2)
+	})
+}
+
+func TestEncryptionIsRefusedWithoutAKey(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.begin(command{Do: "declare", Options: map[string]any{"encryptionEnabled": true}})
+		assert.Assert(r, cmp.Contains(receive(r, d.answers).Error, "the broker has no key"))
 	})
 }

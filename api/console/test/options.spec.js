@@ -8,7 +8,18 @@ test.beforeEach(async ({ ui, broker }) => {
   await ui.open('queues/orders/options');
 });
 
+test('encryption cannot be turned on while the broker has no key', async ({ ui, broker }) => {
+  ui.expectFailures(400);
+  await ui.main.locator('[name="encryptionEnabled"]').check();
+  await ui.button('Review the changes').click();
+  await expect(ui.dialog).toContainText('the broker has no key');
+  expect((await broker.options('orders')).encryptionEnabled).toBe(false);
+});
+
 test('the form has every option that has an effect, and saves each', async ({ ui, broker }) => {
+  await broker.configure('orders', { retryLimit: 7, encryptionEnabled: true }); // so that the form turns it off
+  await ui.page.reload();
+  await expect(ui.main.locator('[name="encryptionEnabled"]')).toBeChecked();
   const { properties } = (await broker.get('/openapi.json')).components.schemas.QueueOptions;
   const names = Object.keys(properties).filter((name) => !WITHOUT_EFFECT.includes(name));
   expect((await ui.main.locator('[name]').evaluateAll((all) => all.map(({ name }) => name))).sort()).toEqual(names.sort());

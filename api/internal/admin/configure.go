@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
@@ -133,7 +134,7 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 		b.hasNest = true
 		return s.Object(func(key []byte) error { return b.readSetting(s, b.at.In("options"), string(key), &b.nested) })
 	}
-	if key != "queue" && key != "mode" && key != "dryRun" && key != "preset" && key != "options" {
+	if !slices.Contains([]string{"queue", "mode", "dryRun", "requireKey", "preset", "options"}, key) {
 		return b.readSetting(s, b.at, key, &b.top)
 	}
 	v, err := s.Value()
@@ -150,6 +151,10 @@ func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
 	case "dryRun":
 		if v.Kind != jsonscan.Null {
 			return httpx.ReadBool(key, v, &b.c.DryRun)
+		}
+	case "requireKey":
+		if v.Kind != jsonscan.Null {
+			return httpx.ReadBool(key, v, &b.c.RequireKey)
 		}
 	case "preset":
 		return b.setPreset(v)

@@ -91,7 +91,7 @@ func statusOf(code broker.ErrorCode) int {
 	case broker.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
 	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
-		broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled, broker.CodeMemoryFull:
+		broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled, broker.CodeMemoryFull, broker.CodeUndecryptable:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusInternalServerError
@@ -112,7 +112,7 @@ func (r *Request) Classify(err error, operation string) (status int, code, text 
 	}
 	if refused != nil {
 		switch refused.Code {
-		case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeMemoryFull:
+		case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeMemoryFull, broker.CodeUndecryptable:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
 		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
 			broker.CodeRateLimited, broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled:

@@ -47,6 +47,7 @@ class QueueRef:
 
     async def declare(self, jobs: bool, options: Mapping[str, Any] | None) -> None:
         body: _wire.ConfigureRequest = {"queue": self.name, "mode": "merge", "options": dict(options or {})}
+        body["requireKey"] = True
         if jobs and not await self._is_parallel():  # the preset would reset the options that an operator has tuned
             body["preset"] = "jobs"
         answer = await self.transport.request("/configure", _wire.encode(body), repeatable=True)

@@ -42,6 +42,7 @@ NO_EFFECT = {
     "storage_unavailable",
     "maintenance",
     "memory_full",
+    "undecryptable",
     "kv_disabled",
     "timers_disabled",
 }

@@ -64,6 +64,7 @@ class ConfigureRequest(TypedDict, total=False):
     queue: str
     mode: str
     preset: str
+    requireKey: bool
     options: dict[str, Any]
 
 

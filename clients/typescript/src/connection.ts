@@ -35,7 +35,7 @@ export const POLL_MS = 20_000;
 const MAX_WARNINGS = 1000; // that are remembered
 
 /** The codes of a 503 that has changed nothing. */
-const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full']);
+const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full', 'undecryptable']);
 
 /** The statuses that an earlier attempt of the same request need not have got. */
 const CHANGEABLE = [401, 403, 507];

@@ -43,7 +43,7 @@ export class Queue<Data = unknown, Result = unknown> {
   async declare({ jobs, ...options }: QueueOptions & { jobs?: boolean } = {}): Promise<void> {
     const { connection, queue } = this.#place;
     const preset = jobs && !(await this.#isParallel()) ? 'jobs' : undefined;
-    const body = JSON.stringify({ queue, mode: 'merge', preset, options });
+    const body = JSON.stringify({ queue, mode: 'merge', preset, options, requireKey: true });
     const { warnings = [] } = await connection.send<{ warnings?: string[] }>({ path: '/configure', body });
     for (const warning of warnings) connection.warn(warning);
   }

@@ -31,6 +31,7 @@ type Keyring struct {
 	required bool          // data of encrypted queues must not be stored without a key
 	ciphers  []cipher.AEAD // the first one encrypts, and all decrypt
 	ivs      ivSource
+	known    knownRuns
 	random   io.Reader
 	logger   *slog.Logger
 
@@ -155,7 +156,7 @@ func (k *Keyring) KeyError() error {
 // NoteUndecryptable counts data that no key decrypts, and logs where the first case was.
 func (k *Keyring) NoteUndecryptable(where string) {
 	if k.Undecryptable.Add(1) == 1 {
-		k.logger.Error("wrong or missing encryption key: consumers receive ciphertext", "found", where, "error", k.KeyError())
+		k.logger.Error("wrong or missing encryption key: what it cannot decrypt is held back", "found", where, "error", k.KeyError())
 	}
 }
 

@@ -24,6 +24,7 @@ const (
 	CodeInternal    ErrorCode = "internal"
 
 	CodeStorageUnavailable ErrorCode = "storage_unavailable" // OS25
+	CodeUndecryptable      ErrorCode = "undecryptable"       // R101
 
 	// Only for the keys of a flow policy (FL12).
 	CodeNoFlowPolicy     ErrorCode = "no_flow_policy"

@@ -29,6 +29,11 @@ func (s *State) Encrypts(tenant queend.ID, name string) bool {
 	return remembered
 }
 
+// CountEncryptedNames returns how many deleted queues are remembered.
+func (s *State) CountEncryptedNames() int {
+	return s.Rows.Count(Key{Tenant: DefaultTenant, Space: encryptedNamesSpace})
+}
+
 // EncryptedNames yields the remembered queues whose rows have names after a name, which may be empty.
 func (s *State) EncryptedNames(after string) iter.Seq[QueueKey] {
 	return func(yield func(QueueKey) bool) {

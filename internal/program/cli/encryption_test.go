@@ -38,17 +38,24 @@ func TestCommandsReportAWrongKey(t *testing.T) {
 	dir := t.TempDir()
 	exportEncrypted(t, dir)
 	s := newKeyed(t, dir, 2)
-	s.contains(s.stderrOf(exit.OK, "export"), "may hold ciphertext", "QUEEN_ENCRYPTION_KEY")
+	s.contains(s.stderrOf(exit.Failure, "export"), "held back", "QUEEN_ENCRYPTION_KEY")
 	out, said := s.run(exit.OK, "", "health")
 	s.contains(out, "degraded")
 	s.contains(said, "QUEEN_ENCRYPTION_KEY")
 }
 
-func TestImportSaysThatABrokerWithoutAKeyStoresPlaintext(t *testing.T) {
+func TestCommandsDoNotTurnEncryptionOnWithoutAKey(t *testing.T) {
 	export := exportEncrypted(t, t.TempDir())
 	s := newTestBroker(t)
-	_, said := s.run(exit.OK, export, "import")
-	s.contains(said, `queue "q"`, "plaintext")
+	for command, input := range map[string]string{
+		"import":  export,
+		"apply -": "queues: {q: {options: {encryptionEnabled: true}}}",
+		"queue configure q -create encryptionEnabled=true": "",
+	} {
+		_, said := s.run(exit.Failure, input, strings.Fields(command)...)
+		s.contains(said, "the broker has no key")
+		assert.Assert(t, !strings.Contains(s.do("queues -json"), `"q"`), command)
+	}
 	if _, said := newKeyed(t, t.TempDir(), 2).run(exit.OK, export, "import"); said != "" {
 		t.Errorf("with a key: %s", said)
 	}
@@ -67,8 +74,10 @@ func TestReadsOfKeysAndTimersReportAWrongKey(t *testing.T) {
 		}
 	})
 	s := newKeyed(t, dir, 2)
-	for _, args := range [][]string{{"timer", "show", "q", "k"}, {"kv", "get", "n", "k"}, {"kv", "list", "n"}} {
-		s.contains(s.stderrOf(exit.OK, args...), "ciphertext", "QUEEN_ENCRYPTION_KEY")
+	s.contains(s.stderrOf(exit.OK, "timer", "show", "q", "k"), "ciphertext", "QUEEN_ENCRYPTION_KEY")
+	s.contains(s.stderrOf(exit.Failure, "export", "-queue", "q"), "ciphertext", "QUEEN_ENCRYPTION_KEY")
+	for _, args := range [][]string{{"kv", "get", "n", "k"}, {"kv", "list", "n"}} {
+		s.contains(s.stderrOf(exit.Failure, args...), "held back", "QUEEN_ENCRYPTION_KEY")
 	}
 }
 
@@ -90,7 +99,8 @@ func TestTheTimersOfADeletedEncryptedQueueStayEncryptedThroughAnImport(t *testin
 		target.do("timer fire deleted k -yes")
 		target.contains(target.do("queue show deleted -json"), `"encryptionEnabled":true`)
 		target.contains(target.do("queue show deleted -json"), `"retryLimit":9`)
-		target.contains(newTestBroker(t).importLines(lines), `queue "deleted"`, "plaintext")
+		_, said := newTestBroker(t).run(exit.Failure, lines, "import")
+		target.contains(said, "the broker has no key")
 	}
 }
 

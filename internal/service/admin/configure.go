@@ -23,6 +23,8 @@ type Configure struct {
 	Settings []state.Setting
 	DryRun   bool   // return the result without changing anything
 	Preset   string // "jobs" sets the options for background jobs, and Settings overrule them; "": none
+	// RequireKey refuses encryptionEnabled on a broker without a key, which would store plaintext (R102).
+	RequireKey bool
 }
 
 func (c *Configure) sends(option string) bool {
@@ -107,6 +109,7 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		ev.isNew = true
 		ev.set = svc.AddQueue(rec, c.Tenant, c.Queue)
 		ev.set.Options, ev.set.Namespace, ev.set.Task = state.DefaultOptions(), "", ""
+		ev.set.Options.EncryptionEnabled = svc.State.Encrypts(c.Tenant, c.Queue) // a merge keeps that (T27)
 	}
 	before := *ev.set
 	ev.set.Implicit = false
@@ -122,6 +125,11 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		if err := applySetting(ev.set, &s); err != nil {
 			return nil, nil, err
 		}
+	}
+	asksForEncryption := c.sends("encryptionEnabled") && ev.set.Options.EncryptionEnabled
+	if asksForEncryption && c.RequireKey && !svc.Keys.HasKey {
+		return nil, nil, engine.Refuse(engine.CodeBadRequest,
+			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
 	if ev.set.Options.Parallel && !c.sends("spreadPartitions") {
 		ev.set.Options.SpreadPartitions = before.Options.SpreadPartitions // it finds the ids of earlier jobs (P11)

@@ -102,17 +102,13 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 
 // commitEdit also returns the queue if it has become parallel.
 func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (queend.LSN, *state.Queue, error) {
-	c := &Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings}
+	c := &Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings, RequireKey: true}
 	if e.Unordered {
 		c.Settings = append(slices.Clip(c.Settings), state.Unordered(svc.mayBeParallel(name)))
 	}
 	ev, before, err := svc.planConfigure(c)
 	if err != nil {
 		return 0, nil, err
-	}
-	if ev.set.Options.EncryptionEnabled && !before.Options.EncryptionEnabled && !svc.Keys.HasKey {
-		return 0, nil, engine.Refuse(engine.CodeBadRequest,
-			"the queue cannot be encrypted, because the broker has no key (QUEEN_ENCRYPTION_KEY)")
 	}
 	if ev.isNew || len(c.Settings) > 0 {
 		svc.addConfigured(ev, before)

@@ -37,7 +37,7 @@ func (p *popPlan) collect(left int) {
 	case p.stopsExamining():
 	case p.req.Pinned:
 		for _, part := range p.pinned {
-			if left > 0 && p.examined < MaxExamined {
+			if left > 0 && p.examined < MaxExamined && !slices.Contains(p.heldBack, part) {
 				p.pick(part, p.group, &left)
 			}
 		}

@@ -67,6 +67,8 @@ func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
 	case s.startReads(nothing):
 		c.msgs = nil
 		return popVerdict{action: actionLoad}
+	case nothing && s.undecryptable != nil:
+		return p.holdBack(c, *s.undecryptable)
 	case nothing:
 		return p.withoutJobs(c)
 	case c.jobs.unread && s.isLopsided():
@@ -116,7 +118,8 @@ type jobSelection struct {
 	taken [jobSources]int
 	met   [jobSources]int64 // the jobs that the next take must skip
 
-	hasCancels bool
+	hasCancels    bool
+	undecryptable *queend.Offset // a job before which it has stopped
 
 	source jobSource
 	left   int  // the jobs that it still wants of that source
@@ -226,8 +229,6 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 	if s.left == 0 || tooLarge || s.hasPassedEnough() || s.isDelayed(m) {
 		return false
 	}
-	s.bytes -= int64(len(m.Payload))
-	s.met[s.source]++
 	switch {
 	case s.hasCancels && s.p.svc.State.IsCancelled(c.partition, c.group, m.Offset):
 		c.jobs.cancelled = append(c.jobs.cancelled, *m)
@@ -235,11 +236,16 @@ func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
 		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
 	case state.Expiry(m) <= s.now:
 		c.jobs.expired = append(c.jobs.expired, *m)
+	case s.p.svc.Undecryptable(c.partition.Queue.Options.EncryptionEnabled, m):
+		s.undecryptable = new(m.Offset)
+		return false
 	default:
 		c.msgs = append(c.msgs, *m)
 		s.left--
 		s.taken[s.source]++
 	}
+	s.bytes -= int64(len(m.Payload))
+	s.met[s.source]++
 	return true
 }
 

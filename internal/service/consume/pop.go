@@ -56,6 +56,7 @@ type popPlan struct {
 	fillEnd      int64 // when that wait ends
 	group        *state.Group
 	pinned       []*state.Partition // that a pinned pop claims from: one, or the priorities of a pool
+	heldBack     []*state.Partition // those of them that it has found undecryptable since it last parked
 	label        *state.Label
 	queueTurn    delivery.QueueTurn // of the label's group that collect has reached
 	limits       popLimits
@@ -439,7 +440,7 @@ func (p *popPlan) resolve() (err error) {
 func (p *popPlan) park() step {
 	p.waiter.AutoAck, p.waiter.Filling = p.req.AutoAck, !p.slept
 	p.waiter.Room = min(p.limits.batch, p.limits.partitions)
-	p.passingSince, p.refills = 0, 0
+	p.passingSince, p.refills, p.heldBack = 0, 0, nil
 	p.meter.Share.Release()
 	p.svc.delivery.PassWake(p.waiter)
 	p.svc.delivery.ArmWaiter(p.waiter)

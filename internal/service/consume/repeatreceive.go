@@ -151,7 +151,8 @@ func (p *popPlan) planRepetition(loader *store.MessageLoader) (done bool, err er
 	return true, nil
 }
 
-// loadUnchanged returns the messages of an attempt, or nil if one was removed or changed. The caller holds the lock.
+// loadUnchanged returns the messages of an attempt, or nil if one was removed or changed, or cannot be decrypted.
+// The caller holds the lock.
 func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.MessageLoader, now int64) (
 	all []Delivered, ready bool,
 ) {
@@ -164,7 +165,8 @@ func (p *popPlan) loadUnchanged(a *attempt, g *state.Group, loader *store.Messag
 		cur := part.Cursors.Find(g.ID)
 		m, found, loaded := loader.Get(part, at.Offset)
 		removed := loaded && !found
-		if removed || !a.stillHolds(cur, at.Offset, now) {
+		unusable := removed || p.svc.Undecryptable(part.Queue.Options.EncryptionEnabled, &m)
+		if unusable || !a.stillHolds(cur, at.Offset, now) {
 			return nil, true
 		}
 		ready = ready && loaded

@@ -67,6 +67,12 @@ func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
 	if match := c.read.nextMatch(next); match > c.from {
 		v.passTo = match
 	}
+	if n := p.decryptable(c); n < len(c.msgs) {
+		if n == 0 && v.passTo == 0 {
+			return p.holdBack(c, c.msgs[0].Offset)
+		}
+		c.msgs = c.msgs[:n]
+	}
 	if len(c.msgs) > 0 {
 		v.action = actionDeliver
 	}

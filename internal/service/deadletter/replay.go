@@ -228,19 +228,23 @@ func (r *replay) place(dl *state.DeadLetter) {
 	}
 }
 
-// prepare decrypts the payload and reserves write budget, outside the lock. A payload that cannot
-// be decrypted is pushed unchanged (R103, S20).
+// prepare decrypts the payload and reserves write budget, outside the lock. A client's own envelope is pushed unchanged,
+// and a payload that the broker can no longer decrypt stays a dead letter (R103, S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
-	payload, ciphertext := []byte(r.to.Payload), false
+	payload := []byte(r.to.Payload)
 	if len(payload) == 0 {
 		var decrypted bool
-		if payload, decrypted = r.svc.Keys.Decrypt(stored); !decrypted && encryption.IsEnvelope(stored) {
-			produce.MarkEncrypted(&r.item, r.byBroker)
-			ciphertext = r.byBroker
+		payload, decrypted = r.svc.Keys.Decrypt(stored)
+		switch {
+		case decrypted || !encryption.IsEnvelope(stored):
+		case r.byBroker:
+			return r.svc.KeyRefusal("the payload of a dead letter")
+		default:
+			produce.MarkEncrypted(&r.item, false)
 		}
 	}
 	r.item.Payload = payload
-	if err := r.checkFilter(ciphertext); err != nil {
+	if err := r.checkFilter(); err != nil {
 		return err
 	}
 	if r.releaseBudget != nil {
@@ -254,17 +258,17 @@ func (r *replay) prepare(ctx context.Context, stored []byte) error {
 
 // checkFilter refuses a replay that the group which gave up on the message would pass over, so that it would be neither
 // a dead letter nor delivered (G5).
-func (r *replay) checkFilter(ciphertext bool) error {
+func (r *replay) checkFilter() error {
 	if r.filter == nil {
 		return nil
 	}
-	m := segment.Message{TxnID: r.item.TxnID, Headers: r.item.Headers, Payload: r.item.Payload, Encrypted: ciphertext}
+	m := segment.Message{TxnID: r.item.TxnID, Headers: r.item.Headers, Payload: r.item.Payload}
 	if r.freshTxnID && r.filter.ReadsTxnID() || !r.svc.Matches(r.filter, r.item.Queue, r.item.Partition, &m) { // a fresh id is not known yet
 		return errPassedOver
 	}
 	// Matches has decrypted the payload if it could. A claim does not if the push encrypts it once more.
 	asItIs := where.Message{Queue: r.item.Queue, Partition: r.item.Partition, TxnID: m.TxnID, Headers: m.Headers, Payload: m.Payload}
-	if !ciphertext && !r.filter.Matches(&asItIs) {
+	if !r.filter.Matches(&asItIs) {
 		return errPassedOver
 	}
 	return nil

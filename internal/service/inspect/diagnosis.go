@@ -22,6 +22,7 @@ const (
 	CausePopMaintenance     Cause = "pop_maintenance"
 	CausePaused             Cause = "paused"
 	CauseDamaged            Cause = "damaged"
+	CauseUndecryptable      Cause = "undecryptable"
 	CauseUnavailable        Cause = "storage_unavailable"
 	CauseMessageFailing     Cause = "message_failing"
 	CauseCrowded            Cause = "too_many_open_jobs"

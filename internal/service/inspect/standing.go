@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/core/delivery"
+	"queend/internal/core/engine"
 	"queend/internal/core/flow"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -46,10 +47,13 @@ type standing struct {
 	until     int64 // when the state ends by itself, or 0
 	damaged   bool  // the head is unreadable; this and failing do not depend on state
 	lost      bool  // the damage is a lost object
-	failing   bool  // a message that is not done has been acked as failed
-	failures  int64 // the failures of that message, or if they are unknown those of the partition
-	move      delivery.Move
-	limits    flow.Outlook // zero unless a flow policy applies
+
+	undecryptable bool // the damage is a missing key
+
+	failing  bool  // a message that is not done has been acked as failed
+	failures int64 // the failures of that message, or if they are unknown those of the partition
+	move     delivery.Move
+	limits   flow.Outlook // zero unless a flow policy applies
 
 	// These are false if the lag consists of jobs.
 	running bool // a live lease covers the whole lag, so no message waits
@@ -158,6 +162,7 @@ func (svc *Service) judge(
 		}
 		if err := delivery.Of(g).Damaged[p.ID]; err != nil && !errors.Is(err, store.ErrUnavailable) {
 			s.damaged, s.lost = true, store.IsBucketFailure(err)
+			s.undecryptable = engine.IsKeyRefusal(err)
 		}
 	}
 	if s.lag > 0 && s.cursor.Parallel(p) {

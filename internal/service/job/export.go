@@ -60,6 +60,7 @@ func (svc *Service) Export(ctx context.Context, scope Scope, after string) (reco
 			return nil
 		})
 		for i := range some {
+			err = cmp.Or(err, r.checkKey(some[i].Value))
 			size += r.reveal(&some[i])
 		}
 		records = append(records, some...)

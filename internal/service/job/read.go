@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/base/encryption"
 	"queend/internal/base/membudget"
 	"queend/internal/base/where"
 	"queend/internal/core/delivery"
@@ -268,8 +269,25 @@ func (p *valuePage) add(r *reader, v *verdict) error {
 	if err := membudget.From(r.ctx).Take(2 * int64(size)); err != nil {
 		return err
 	}
+	if err := cmp.Or(r.checkKey(v.Result), r.checkKey(v.Progress)); err != nil {
+		return err
+	}
 	p.jobs = append(p.jobs, r.present(v))
 	return nil
+}
+
+// checkKey refuses to show a result or progress that no key decrypts (R101). Nothing records who has encrypted it, so
+// in a queue that does not encrypt it counts as the worker's own envelope. The caller does not hold the lock.
+func (r *reader) checkKey(stored []byte) error {
+	if !encryption.IsEnvelope(stored) || r.svc.Keys.CanDecrypt(stored) {
+		return nil
+	}
+	var encrypts bool
+	r.svc.Locked(func() { encrypts = r.queue != nil && r.queue.Options.EncryptionEnabled })
+	if !encrypts {
+		return nil
+	}
+	return r.svc.KeyRefusal("the result or progress of a job")
 }
 
 // OfMessage returns the job of a retained message for each group of a scope, without its values.

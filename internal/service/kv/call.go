@@ -159,6 +159,9 @@ func (c *Call) plan(w *Writer) error {
 	for i := range c.steps {
 		s := &c.steps[i]
 		res, err := c.planStep(w, s)
+		if err == nil {
+			err = cmp.Or(c.svc.checkKeys(res.Row), c.svc.checkKeys(res.Rows...))
+		}
 		if err != nil {
 			return err
 		}
@@ -175,6 +178,11 @@ func (c *Call) plan(w *Writer) error {
 func (c *Call) run() (lsn queend.LSN, err error) {
 	var after snapshot
 	scans := slices.ContainsFunc(c.steps, func(s step) bool { return s.Kind == GetPrefix })
+	if scans && slices.ContainsFunc(c.steps, func(s step) bool { return !s.Kind.Reads() }) {
+		if err := c.tryScans(); err != nil {
+			return 0, err
+		}
+	}
 	c.svc.Locked(func() {
 		w := c.svc.NewWriter(c.svc.Begin())
 		if err = c.plan(w); err == errLost {
@@ -190,13 +198,35 @@ func (c *Call) run() (lsn queend.LSN, err error) {
 	if err != nil || c.out.Lost >= 0 || !scans {
 		return lsn, err
 	}
-	for _, s := range c.steps {
-		if s.Kind == GetPrefix {
-			q := Listing{Namespace: s.Namespace, Prefix: s.Key, After: s.After, Limit: s.Limit, KeysOnly: s.KeysOnly}
-			c.out.Results[s.index].Page = after.page(c.tenant, q, &c.budget)
-		}
+	if err := c.scan(&after); err != nil {
+		return 0, err
 	}
 	return after.lsnOfAnswer(), nil
+}
+
+// scan runs the steps of GetPrefix.
+func (c *Call) scan(rows *snapshot) error {
+	for _, s := range c.steps {
+		if s.Kind != GetPrefix {
+			continue
+		}
+		q := Listing{Namespace: s.Namespace, Prefix: s.Key, After: s.After, Limit: s.Limit, KeysOnly: s.KeysOnly}
+		page := rows.page(c.tenant, q, &c.budget)
+		if err := c.svc.checkKeys(page.Rows...); err != nil {
+			return err
+		}
+		c.out.Results[s.index].Page = page
+	}
+	return nil
+}
+
+// tryScans finds a missing key before the call writes. The scans that count run after its commit, when it is too late
+// for a refusal.
+func (c *Call) tryScans() error {
+	var before snapshot
+	c.svc.Locked(func() { before = c.svc.snapshot(c.svc.Now()) })
+	c.out, c.budget = Outcome{Results: make([]Result, len(c.steps))}, readBudget
+	return c.scan(&before)
 }
 
 // Finish returns the outcome of a call that has committed or lost, with its values decrypted. It runs
@@ -224,8 +254,20 @@ func (c *Call) Finish() Outcome {
 	return c.out
 }
 
-// unseal decrypts the value of a row. Like a payload, it stays an envelope if no key fits (R101).
+const heldValue = "a value of the key-value store"
+
+// checkKeys refuses to show rows that no key decrypts, because a client would take an envelope for the value (R101).
+func (svc *Service) checkKeys(rows ...state.Row) error {
+	for i := range rows {
+		if rows[i].Encrypted && !svc.Keys.CanDecrypt([]byte(rows[i].Value)) {
+			return svc.KeyRefusal(heldValue)
+		}
+	}
+	return nil
+}
+
+// unseal decrypts the value of a row that has passed checkKeys.
 func (svc *Service) unseal(row *state.Row) {
-	value, ok := svc.Plain(row)
-	row.Value, row.Encrypted = value, !ok
+	row.Value, _ = svc.Plain(row)
+	row.Encrypted = false
 }

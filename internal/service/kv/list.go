@@ -84,6 +84,9 @@ func (svc *Service) List(ctx context.Context, tenant queend.ID, q Listing) (p Pa
 	svc.Locked(func() { s = svc.snapshot(svc.Now()) })
 	budget := readBudget
 	p = s.page(tenant, q, &budget)
+	if err := svc.checkKeys(p.Rows...); err != nil {
+		return Page{}, 0, err
+	}
 	for i := range p.Rows {
 		svc.unseal(&p.Rows[i])
 	}

@@ -7,27 +7,29 @@ import (
 	"queend/internal/core/state"
 )
 
-// NoteDeletion adds the event that keeps a queue's encryption beyond its deletion, if a timer or the
-// spool may create it again, or encryption is required (T27). The caller holds the lock.
+// NoteDeletion adds the event that keeps a queue's encryption beyond its deletion, because a producer, a timer or the
+// spool may create it again (T27). The caller holds the lock.
 func (svc *Service) NoteDeletion(rec *state.Record, q *state.Queue) {
 	key := state.EncryptedName(q.QueueKey)
 	_, remembered := svc.State.Rows.Get(key)
-	needed := q.Options.EncryptionEnabled && svc.mayReturn(q.QueueKey, rec.Timestamp)
 	switch {
-	case needed && svc.RequireFormat(state.FormatKeyed) == nil:
+	case q.Options.EncryptionEnabled && svc.RequireFormat(state.FormatKeyed) == nil:
 		svc.State.SetHiddenRow(rec, key, "true")
 	case remembered:
 		rec.Add(&state.RowGone{Key: key})
 	}
 }
 
-// producersStopWithin is how long a broker that requires encryption expects pushes to a deleted queue. Without an end,
-// the names of temporary queues would fill its memory.
-const producersStopWithin = 30 * state.Day
+// The names of temporary queues must not fill the memory. Beyond keptNames, those are forgotten to which nobody has
+// pushed for producersStopWithin.
+const (
+	keptNames           = 10_000
+	producersStopWithin = 30 * state.Day
+)
 
 // mayReturn reports whether a queue that was deleted at a time is expected back. The caller holds the lock.
 func (svc *Service) mayReturn(q state.QueueKey, deleted int64) bool {
-	if svc.Config.EncryptionRequired && svc.Now() < deleted+producersStopWithin {
+	if svc.State.CountEncryptedNames() <= keptNames || svc.Now() < deleted+producersStopWithin {
 		return true
 	}
 	if q.Name != "" && !strings.Contains(q.Name, "\x00") && svc.State.Timers.Count(state.Key{Tenant: q.Tenant, Space: q.Name}) > 0 {

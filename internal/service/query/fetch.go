@@ -54,12 +54,13 @@ type FetchRequest struct {
 // Fetched is the result of a FetchEntry.
 type Fetched struct {
 	Queue, Partition string
-	Records          []segment.Message // decrypted if possible, and with wall times
+	Records          []segment.Message // decrypted, and with wall times
 	HighWatermark    queend.Offset     // the next offset to be assigned
 	LogStart         queend.Offset     // the first retained offset
 	Error            FetchError
 
 	partition queend.ID
+	encrypts  bool // the option of the queue
 }
 
 // pendingFetch is a fetch in progress.
@@ -78,8 +79,8 @@ type pendingFetch struct {
 
 // Fetch reads messages by offset, delayed ones included. It waits up to MaxWaitMS until the
 // entries together have MinBytes of payload, MaxBytes is reached or one fails. The response ends at
-// Config.PopMaxBytes of payload, after at least one message. An entry also ends where the bucket fails,
-// and the request fails if that is at its first message.
+// Config.PopMaxBytes of payload, after at least one message. An entry also ends where the bucket fails or a key
+// is missing, and the request fails if that is at its first message.
 func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error) {
 	x := &pendingFetch{svc: svc, req: &r}
 	svc.Locked(func() { x.due = svc.Now() + min(max(r.MaxWaitMS, 0), maxFetchWaitMS)*state.Millisecond })
@@ -147,6 +148,7 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 		return nil
 	}
 	out.HighWatermark, out.LogStart, out.partition = p.End, p.Start, p.UUID
+	out.encrypts = q.Options.EncryptionEnabled
 	if e.Offset < p.Start || e.Offset > p.End {
 		out.Error, x.failed = FetchOutOfRange, true
 		return nil
@@ -179,6 +181,9 @@ func (x *pendingFetch) read(ctx context.Context) error {
 		msgs, err := v.Read(want)
 		v.Bookmark.Release() // or each entry would keep a decoded block
 		other = v.OtherBudget
+		if err == nil {
+			msgs, err = x.decryptable(&x.out[i], msgs)
+		}
 		if err != nil {
 			return err
 		}
@@ -193,6 +198,20 @@ func (x *pendingFetch) read(ctx context.Context) error {
 		x.full = x.full || x.bytes >= most || want == room && unread
 	}
 	return nil
+}
+
+// decryptable returns the messages of an entry before the first that no key decrypts (R101).
+func (x *pendingFetch) decryptable(entry *Fetched, msgs []segment.Message) ([]segment.Message, error) {
+	for i := range msgs {
+		switch {
+		case !x.svc.Undecryptable(entry.encrypts, &msgs[i]):
+		case i == 0:
+			return nil, x.svc.MessageKeyRefusal(entry.Queue, entry.Partition, msgs[0].Offset)
+		default:
+			return msgs[:i], nil
+		}
+	}
+	return msgs, nil
 }
 
 // stopWaiting removes the waiter. The caller holds the lock.

@@ -21,6 +21,7 @@ import (
 
 	"queend/broker"
 	"queend/client"
+	"queend/internal/base/encryption"
 	"queend/internal/program/cli/console"
 	"queend/internal/program/cli/remote"
 	"queend/internal/program/exit"
@@ -129,8 +130,10 @@ type exporter struct {
 	timers, keys int
 	ciphertexts  int             // timers whose payload is encrypted
 	unprotected  map[string]bool // queues that their timers would create encrypted, and that have no line yet
-	groupNames   []string
-	hasPermits   bool // the namespace of locks was left out
+
+	deadEnvelopes int // dead letters whose payload looks encrypted
+	groupNames    []string
+	hasPermits    bool // the namespace of locks was left out
 }
 
 // partitionName identifies a partition across queues.
@@ -168,8 +171,10 @@ cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 		}
 		fmt.Fprintf(c.Stderr, "%s exported\n", console.Count(e.messages, "message"))
 		e.noteKeyed(queue)
-		e.NoteWrongKey("the export may hold ciphertext in place of payloads; keep the data directory")
 		e.noteOmissions()
+		if e.ciphertexts+e.deadEnvelopes > 0 && e.NoteWrongKey("the export has ciphertext in place of some payloads") {
+			return exit.Failure
+		}
 		return exit.OK
 	})
 }
@@ -482,6 +487,9 @@ func (e *exporter) deadLetters(queue string) error {
 		all = append(all, page.Messages...)
 	}
 	for _, d := range slices.Backward(all) {
+		if encryption.IsEnvelope(d.Data) {
+			e.deadEnvelopes++
+		}
 		if err := e.line(exportLine{
 			Kind: "deadLetter", Queue: queue, Partition: d.Partition, TransactionID: d.TransactionID, Payload: d.Data, Headers: d.Headers,
 			Offset: d.Offset, Time: d.FailedAt, Group: d.ConsumerGroup, ID: d.ID, Error: d.ErrorMessage, RetryCount: d.RetryCount,

@@ -60,7 +60,7 @@ func (m *importer) queue(v *exportLine) error {
 	for _, text := range warnings {
 		// configure has reported unknown options. The other warnings also applied to the source
 		// queue, or concern the retention that was just turned off.
-		if strings.Contains(text, "encryption") || strings.HasPrefix(text, "delivery stays") {
+		if strings.Contains(text, "encryptionEnabled is now") || strings.HasPrefix(text, "delivery stays") {
 			m.Note("queue %q: %s", v.Queue, text)
 		}
 	}
@@ -115,6 +115,7 @@ func (m *importer) configure(body map[string]any) (warnings []string, err error)
 	ctx, cancel := m.Context(0)
 	defer cancel()
 	var reply struct{ Warnings []string }
+	body["requireKey"] = true
 	err = m.Post(ctx, "/api/v1/configure", body, &reply)
 	for _, name := range remote.UnknownOptions(reply.Warnings) {
 		if !m.unknownOptions[name] {

@@ -155,13 +155,12 @@ func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writ
 	ofOthers := b.Health().Undecryptable // the start has read samples of all queues
 	e := newExporter(r)
 	e.undo, e.onlyPartition, e.progress = f, s.Partition, p
-	if err := e.writeTo(out, u.queue); err != nil {
-		return err
-	}
-	if b.Health().Undecryptable > ofOthers || f.ciphertexts > 0 {
+	err = e.writeTo(out, u.queue)
+	lacksDeadLetters := e.deadEnvelopes > 0 && ofOthers > 0
+	if b.Health().Undecryptable > ofOthers || f.ciphertexts > 0 || lacksDeadLetters {
 		return errMissingKey
 	}
-	return nil
+	return err
 }
 
 var errMissingKey = errors.New("the queue has encrypted data, and this command lacks its key; " +

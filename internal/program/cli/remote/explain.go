@@ -142,13 +142,14 @@ func (r *Remote) QueueFailed(queue string, err error) int {
 	return r.Failed(fmt.Errorf("queue %q: %w", queue, err))
 }
 
-// NoteWrongKey warns if the broker has found data that it cannot decrypt, which it
-// returns as ciphertext. Call it after the command's own reads, because they may find it.
-func (r *Remote) NoteWrongKey(consequence string) {
+// NoteWrongKey warns if the broker has found data that it cannot decrypt, and reports whether it has. It shows dead
+// letters and timers as ciphertext then. Call it after the command's own reads, because they may find such data.
+func (r *Remote) NoteWrongKey(consequence string) bool {
 	ctx, cancel := r.Context(0)
 	defer cancel()
 	var health struct{ EncryptionError string }
 	if err := r.Get(ctx, client.Path("health"), nil, &health); err == nil && health.EncryptionError != "" {
 		r.Note("%s. The broker reports: %s", consequence, health.EncryptionError)
 	}
+	return health.EncryptionError != ""
 }

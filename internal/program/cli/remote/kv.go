@@ -1,13 +1,11 @@
 package remote
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"github.com/urfave/cli/v3"
@@ -47,7 +45,6 @@ func kvGetCommand(c *console.Console) *cli.Command {
 			r.Note("%s does not exist", r.keyName())
 			return exit.Empty
 		}
-		r.noteEncryptedRows(res.KVRow)
 		return r.Result(res.KVRow, "%s", res.Value)
 	})
 }
@@ -139,7 +136,6 @@ func kvListCommand(c *console.Console) *cli.Command {
 			return printList(r, "namespaces", namespaceColumns, firstRows(r, all, n), err, func(ns *client.KVNamespace) []any { return []any{ns.Name, ns.Keys} })
 		}
 		rows, err := collect(r, n, r.KeyPages(r.Arg(0), prefix))
-		r.noteEncryptedRows(rows...)
 		return printList(r, fmt.Sprintf("matching keys in namespace %q", r.Arg(0)), rowColumns, rows, err, func(row *client.KVRow) []any {
 			return []any{row.Key, row.Version, console.TimeUntil(row.ExpiresAt),
 				console.Excerpt(console.PayloadText(row.Value))}
@@ -198,13 +194,6 @@ func (r *Remote) keyName() string { return fmt.Sprintf("key %q of namespace %q",
 
 func (r *Remote) readKey(namespace, key string) (client.KVResult, error) {
 	return Read(r, func(ctx context.Context) (client.KVResult, error) { return r.KVGet(ctx, namespace, key) })
-}
-
-// noteEncryptedRows warns if the broker has returned envelopes because its key is wrong.
-func (r *Remote) noteEncryptedRows(rows ...client.KVRow) {
-	if slices.ContainsFunc(rows, func(row client.KVRow) bool { return bytes.Contains(row.Value, []byte(`"authTag"`)) }) {
-		r.NoteWrongKey("the output may hold ciphertext in place of values")
-	}
 }
 
 func (r *Remote) SendKV(ops []client.KVOp) ([]client.KVResult, error) {

@@ -42,6 +42,8 @@ func (a advisor) commandsFor(f *client.Finding) []suggestion {
 		}
 	case "paused":
 		return []suggestion{a.onGroup("To resume it", "resume")}
+	case "undecryptable":
+		return []suggestion{a.skipAt(f, "If the key is lost for good, to give up on the first of them")}
 	case "damaged":
 		if _, pooled := state.JobPool(f.Partition); pooled && a.options.parallel() {
 			return []suggestion{a.skipAt(f, "To give up on that job")} // a seek would move all others too

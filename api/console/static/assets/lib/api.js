@@ -18,7 +18,7 @@ export class APIError extends Error {
 
   /** Whether the broker is down or starting, or a proxy cannot reach it. */
   get unreachable() {
-    return [0, 502, 503, 504].includes(this.status) && !['maintenance', 'storage_unavailable'].includes(String(this.body.code)) && !this.timedOut;
+    return [0, 502, 503, 504].includes(this.status) && !['maintenance', 'storage_unavailable', 'undecryptable'].includes(String(this.body.code)) && !this.timedOut;
   }
 
   /** Whether the broker is up, but gave up on the request. Repeating it at once would add to its load. */

@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"gotest.tools/v3/assert"
+)
+
+func (r *rig) restartWithKeys(keys ...byte) {
+	r.Helper()
+	r.close()
+	r.useKeys(keys...)
+	r.open()
+}
+
+func (r *rig) wantHeldBack(req PopRequest) {
+	r.Helper()
+	req.Tenant, req.Queue, req.Mode = DefaultTenant, "q", "all"
+	r.wantCode(errorOnly(r.popEitherWay(req)), CodeUndecryptable)
+}
+
+func TestR101_PopsHoldBackWhatNoKeyDecrypts(t *testing.T) {
+	requests := map[string]PopRequest{
+		"leased":   {},
+		"autoAck":  {AutoAck: true},
+		"pinned":   {Pinned: true, Partition: "p"},
+		"filtered": {Group: "g", Where: `transactionId exists`},
+	}
+	for name, req := range requests {
+		for _, keys := range [][]byte{nil, {2}} {
+			t.Run(fmt.Sprint(name, keys), func(t *testing.T) {
+				r := encryptedRig(t)
+				r.setEncryption(false)
+				r.push("plain")
+				r.setEncryption(true)
+				r.push("a", "b")
+				pop := func() *popped {
+					return &popped{r, r.popReq(func(q *PopRequest) {
+						q.AutoAck, q.Pinned, q.Partition, q.Group, q.Where = true, req.Pinned, req.Partition, req.Group, req.Where
+					})}
+				}
+				r.restartWithKeys(keys...)
+				pop().want("plain")
+				r.wantHeldBack(req)
+				r.wantHeldBack(req)
+				r.pass(Hour)
+				r.wantHeldBack(req)
+
+				r.restartWithKeys(1)
+				assert.Equal(t, string(pop().want("a b").attempt(1).Messages[0].Payload), `"a"`)
+			})
+		}
+	}
+}
+
+func TestR101_OtherPartitionsPassAHeldOneAndTheDiagnosisNamesIt(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.restartWithKeys(2)
+	r.pushTo("q", "other", "b")
+	r.popAs("g", 10).want("b").ack("b=completed")
+	r.wantHeldBack(PopRequest{Group: "g"})
+	r.wantFindings("g", "undecryptable:problem", `Partition "p" cannot be read from offset 0 on, because no key`)
+}
+
+func TestR101_AWaitingPopEndsWithTheReason(t *testing.T) {
+	for _, parallel := range []bool{false, true} {
+		for _, pinned := range []bool{false, true} {
+			r := encryptedRig(t)
+			r.options(func(o *Options) { o.Parallel = parallel })
+			r.pushTo("q", "", "a")
+			r.restartWithKeys()
+			poll := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Pinned: pinned, Wait: true, TimeoutMS: 1000})
+			_, done, _ := poll.next()
+			assert.Assert(t, !done)
+			r.pass(2 * Second)
+			r.wantCode(errorOnly(poll.wait()), CodeUndecryptable)
+		}
+	}
+}
+
+func TestR101_JobsWaitForTheirKey(t *testing.T) {
+	r := encryptedRig(t)
+	r.options(func(o *Options) { o.Parallel = true })
+	r.pushTo("q", "", "retried")
+	r.popAs("g", 1).settleJobs("retry")
+	r.pushTo("q", "", "a", "b")
+	r.restartWithKeys()
+	r.wantHeldBack(PopRequest{Group: "g", AutoAck: true})
+	r.wantHeldBack(PopRequest{Group: "g"})
+	assert.Equal(t, string(r.diagnose("g").Findings[0].Cause), "undecryptable")
+	r.restartWithKeys(1)
+	r.popAs("g", 10).want("retried a b")
+}
+
+func TestR101_AFetchEndsBeforeWhatNoKeyDecrypts(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.restartWithKeys(2, 1)
+	r.push("b")
+	r.restartWithKeys(1)
+	assert.Equal(t, len(r.fetch(0, FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
+	second := FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
+	r.wantCode(errorOnly(r.b.Fetch(r.Context(), second)), CodeUndecryptable)
+}
+
+func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.pop(1).ack("a=dlq:why")
+	replay := func() error {
+		return errorOnly(r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil))
+	}
+	r.restartWithKeys()
+	r.wantCode(replay(), CodeUndecryptable)
+	r.restartWithKeys(1)
+	r.must(replay())
+	r.restartWithKeys()
+	r.wantHeldBack(PopRequest{})
+}
+
+func TestR101_ValuesThatNoKeyDecryptsAreNotShown(t *testing.T) {
+	r := encryptedRig(t)
+	r.kv(putKey("k", "1", 0))
+	r.restartWithKeys(2)
+	for _, op := range []KVOp{
+		{Kind: KVGet, Key: "k"},
+		{Kind: KVGetMany, Keys: []string{"k"}},
+		{Kind: KVGetPrefix, Key: "k", Limit: 10},
+		{Kind: KVPutIfAbsent, Key: "k", Value: "2"},
+	} {
+		op.Namespace = "n"
+		r.wantCode(errorOnly(r.b.KV(r.Context(), DefaultTenant, []KVOp{putKey("other", "1", 0), op})), CodeUndecryptable)
+		assert.Assert(t, !r.getKey("other").OK)
+	}
+	r.kv(putKey("k", "3", 0))
+	assert.Equal(t, r.getKey("k").Row.Value, "3")
+}
+
+func TestR101_AResultThatNoKeyDecryptsIsNotShown(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.pop(1).completeWith("a", "1")
+	r.restartWithKeys()
+	query := JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{refOf("p/a")}}
+	r.wantCode(errorOnly(r.b.Jobs(r.Context(), query)), CodeUndecryptable)
+}
+
+func TestR102_ARequestCanRequireTheKey(t *testing.T) {
+	r := newRig(t)
+	c := Configure{Tenant: DefaultTenant, Queue: "q", Merge: true, RequireKey: true}
+	c.Settings = []Setting{{Name: "encryptionEnabled", Bool: true}}
+	r.wantCode(errorOnly(r.b.Configure(r.Context(), c)), CodeBadRequest)
+	assert.Assert(t, r.b.engine.State.Queue(DefaultTenant, "q") == nil)
+
+	r.setEncryption(true) // as Queen's SDKs can
+	r.wantCode(errorOnly(r.b.Configure(r.Context(), c)), CodeBadRequest)
+	c.Settings = []Setting{{Name: "leaseTime", Int: 5}}
+	r.must(errorOnly(r.b.Configure(r.Context(), c)))
+}
