@@ -210,7 +210,7 @@ groups:
       - alert: QueendConsumersBehind
         # The retry of a job is delivered long after its push, but has not waited for a worker.
         expr: >-
-          queen_queue_pop_lag_milliseconds{stat="max"} > 60000
+          max_over_time(queen_queue_pop_lag_milliseconds{stat="max"}[5m]) > 60000
           unless on (instance, queue)
             max by (instance, queue) (queen_group_longest_wait_seconds and queen_group_open_jobs) <= 60
           unless on (instance) queend_raft_is_leader == 0
@@ -220,7 +220,10 @@ groups:
           summary: "Messages of {{ $labels.queue }} are delivered more than a minute after their push."
           action: queend groups shows which groups are lagging.
       - alert: QueendNobodyConsumes
-        expr: queen_queue_push_messages_per_minute > 0 and queen_queue_pop_messages_per_minute == 0 unless on (instance) queend_raft_is_leader == 0
+        expr: >-
+          max_over_time(queen_queue_push_messages_per_minute[5m]) > 0
+          and max_over_time(queen_queue_pop_messages_per_minute[5m]) == 0
+          unless on (instance) queend_raft_is_leader == 0
         for: 15m
         labels: {severity: warning}
         annotations:
