@@ -46,6 +46,8 @@ func TestAPrintedSetupReproducesTheBroker(t *testing.T) {
 	s.stdoutOf(exit.OK, "timer", "schedule", odd, "spaced", `{ "b": "\u00e9", "a": 1.0 }`, "-cron", "@daily",
 		"-header", "h=\x1b[2J")
 	s.do("timer schedule orders once 1 -delay 1h")
+	s.stdoutOf(exit.OK, "timer", "schedule", odd, "string", `"[1]"`, "-cron", "@daily")
+	s.apply(exit.OK, s.do("apply -print")) // claims those timers
 	for _, line := range []string{"apply -print", "apply -print -json"} {
 		printed := s.do(line)
 		assert.Assert(t, !strings.ContainsAny(printed, "\x1b\u202e") && !strings.Contains(printed, "once"), printed)
@@ -57,11 +59,59 @@ func TestAPrintedSetupReproducesTheBroker(t *testing.T) {
 	}
 }
 
+func cronTimers(keys ...string) string {
+	file := "queues:\n  q:\n    timers:\n"
+	for _, key := range keys {
+		file += "      " + key + ": {cron: '@daily', payload: 1}\n"
+	}
+	return file
+}
+
+func (s *testBroker) wantTimers(queue string, want ...string) {
+	s.Helper()
+	var keys []string
+	for _, line := range s.lines(s.do("timer list -json " + queue)) {
+		keys = append(keys, line["timerKey"].(string))
+	}
+	assert.DeepEqual(s, keys, want)
+}
+
+func TestApplyNamesTheTimersThatItsFileOmitsAndPrunesOnlyItsOwn(t *testing.T) {
+	s := newTestBroker(t)
+	s.apply(exit.OK, cronTimers("old", "taken")+"  other: {timers: {far: {cron: '@daily', payload: 1}}}")
+	s.do("timer schedule q taken 1 -cron @daily")
+	s.do("timer schedule q copied 1 -cron @daily -header queen:applied=q/old")
+	s.do("timer schedule q once 1 -delay 1h")
+	renamed := cronTimers("new")
+	s.contains(s.apply(exit.Drift, renamed, "-dry-run"), `omits: "old"; add -prune`)
+	s.contains(s.apply(exit.OK, renamed), `omits: "old"; add -prune`, `omits: "copied", "taken"`, `omits: "far"`)
+	s.contains(s.apply(exit.OK, renamed, "-dry-run"), `omits: "old"; add -prune`)
+	s.contains(s.apply(exit.Drift, renamed, "-dry-run", "-prune"), `would remove timer "old" of queue "q"`)
+	s.wantTimers("q", "copied", "new", "old", "once", "taken")
+	s.contains(s.apply(exit.OK, renamed, "-prune"), `removed timer "old" of queue "q"`)
+	s.wantTimers("q", "copied", "new", "once", "taken")
+	s.wantTimers("other", "far")
+	s.apply(exit.OK, cronTimers(), "-prune")
+	s.wantTimers("q", "copied", "once", "taken")
+}
+
+func TestApplyClaimsATimerThatAlreadyMatches(t *testing.T) {
+	s := newTestBroker(t)
+	s.do("queue configure q -create")
+	s.do("timer schedule q t 1 -cron @daily")
+	s.do("timer schedule q once 1 -delay 1h")
+	assert.Equal(t, s.apply(exit.OK, cronTimers("t"), "-dry-run"), "would claim timer \"t\" of queue \"q\"\n")
+	s.contains(s.apply(exit.OK, cronTimers("t")), "claimed timer")
+	assert.Equal(t, s.apply(exit.OK, cronTimers("t")), noDrift)
+	s.apply(exit.OK, cronTimers(), "-prune")
+	s.wantTimers("q", "once")
+}
+
 func TestApplyChangesOnlyWhatTheFileNames(t *testing.T) {
 	s := newTestBroker(t)
 	s.do("apply " + sampleSetup)
 	before := s.do("apply -print")
-	assert.Equal(t, s.apply(exit.OK, "queues: {emails: {groups: {mailer: }}, orders: }"), noDrift)
+	s.contains(s.apply(exit.OK, "queues: {emails: {groups: {mailer: }}, orders: }"), noDrift)
 	const changed = `queues:
   emails:
     options: {leaseTime: null, namespace: null}
@@ -69,7 +119,7 @@ func TestApplyChangesOnlyWhatTheFileNames(t *testing.T) {
     timers: {daily: {cron: "@weekly", payload: 1}}`
 	s.contains(s.apply(exit.OK, changed), "leaseTime from 120 to 300", "to data.n = 1", "concurrency from 20 to none",
 		"weight from 3 to 4", `cron from "0 9 * * MON-FRI" to "@weekly"`)
-	assert.Equal(t, s.apply(exit.OK, changed), noDrift)
+	s.contains(s.apply(exit.OK, changed), noDrift)
 	assert.Equal(t, len(s.lines(s.stdoutOf(exit.Drift, "apply", "-json", "-dry-run", sampleSetup))), 5)
 	s.do("apply " + sampleSetup)
 	assert.Equal(t, s.do("apply -print"), before)
@@ -117,7 +167,7 @@ func TestApplyAsksBeforeItRemovesMessages(t *testing.T) {
 		s.contains(s.apply(exit.Usage, file), want, "add -yes")
 		assert.Equal(t, s.do("apply -print"), before)
 		s.apply(exit.OK, file, "-yes")
-		assert.Equal(t, s.apply(exit.OK, file), noDrift)
+		s.contains(s.apply(exit.OK, file), noDrift)
 	}
 	f("{options: {retentionEnabled: true, completedRetentionSeconds: 2h}}", "removes consumed messages older than 7200")
 	f("{groups: {g: {start: new}}}", "may remove earlier messages")

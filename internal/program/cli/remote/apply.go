@@ -30,21 +30,27 @@ The whole file is checked before the first change. Queues, options, groups, filt
 policies and timers that it omits stay as they are, and no group is moved. A new group
 starts at the oldest message, unless its "start" is "new" or a time.
 
+Cron timers that the file omits are named. -prune removes those that apply has
+scheduled, from the queues that the file names, and never those of applications.
+
 -dry-run exits with 9 if the broker differs from the file. If a change makes the
 broker remove messages, the command asks. Without a terminal it then needs -yes.`
 
 // applyOptions holds the flags of apply. A file passes through applysyntax.go, which makes a tree of it,
-// applyfile.go, which reads that with the help of applytree.go, and applyplan.go, which compares it with the broker.
+// applyfile.go, which reads that with the help of applytree.go and applyyaml.go, and applyplan.go and applyprune.go,
+// which compare it with the broker.
 type applyOptions struct {
 	*Remote
 	consent *guard
 	print   bool
+	prune   bool
 }
 
 func ApplyCommand(c *console.Console) *cli.Command {
 	o := &applyOptions{Remote: New(c, "apply", "[FILE]", "make queues, groups and timers match a file",
 		applyDescription)}
 	o.BoolFlag(&o.print, "print", "print the file that describes the broker")
+	o.BoolFlag(&o.prune, "prune", "remove the timers of an earlier apply that the file omits")
 	o.consent = o.guard()
 	return o.Action(0, 1, o.run)
 }
@@ -55,6 +61,8 @@ func (o *applyOptions) run() int {
 		return o.UsageError(errors.New("give either a FILE to apply, or -print, which writes to the standard output"))
 	case o.print && o.consent.dryRun:
 		return o.UsageError(errors.New("-dry-run compares the broker with a FILE, so it does not go with -print"))
+	case o.print && o.prune:
+		return o.UsageError(errors.New("-prune removes what a FILE omits, so it does not go with -print"))
 	case o.print:
 		return o.printSetup()
 	}
@@ -62,20 +70,28 @@ func (o *applyOptions) run() int {
 	if err != nil {
 		return o.UsageError(err)
 	}
-	steps, err := o.planSetup(wanted)
+	steps, err := o.planSetup(wanted, o.prune)
 	switch {
 	case err != nil:
 		return o.Failed(fmt.Errorf("nothing was changed: %w", err))
 	case len(steps) == 0 && !o.JSON:
 		o.Printf("nothing to change\n")
 	case len(steps) > 0 && o.consent.dryRun:
-		for _, s := range steps {
-			s.DryRun = true
-			o.Result(s, "would %s %s", s.Action, s.Text)
-		}
-		return exit.Drift
+		return o.preview(steps)
 	}
 	return o.take(steps)
+}
+
+func (o *applyOptions) preview(steps []step) int {
+	code := exit.OK
+	for _, s := range steps {
+		s.DryRun = true
+		o.Result(s, "would %s %s", s.Action, s.Text)
+		if s.Action != actionClaim {
+			code = exit.Drift
+		}
+	}
+	return code
 }
 
 func (o *applyOptions) parseFile() (*setup, error) {
@@ -115,7 +131,7 @@ func (o *applyOptions) take(steps []step) int {
 				i, console.Count(len(steps), "change"))
 			return code
 		}
-		o.Result(s, "%sd %s", s.Action, s.Text)
+		o.Result(s, "%s %s", s.done(), s.Text)
 	}
 	return exit.OK
 }

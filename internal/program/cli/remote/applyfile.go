@@ -72,6 +72,9 @@ const (
 	startNew    = "new"
 )
 
+// anchorsPrefix begins the keys at the top of a file that are only a place for anchors.
+const anchorsPrefix = "x-"
+
 func isFalse(p *bool) bool { return p != nil && !*p }
 func isTrue(p *bool) bool  { return p != nil && *p }
 
@@ -83,13 +86,13 @@ func parseSetup(r io.Reader) (*setup, error) {
 	}
 	var t treeReader
 	s := &setup{Queues: map[string]*queueSetup{}}
-	for _, m := range t.members(member{"the file", root.Line, root}) {
+	for _, m := range t.members(member{name: "the file", line: root.Line, value: root}) {
 		switch {
 		case m.name == "queues":
 			for _, q := range t.named(m, "") {
 				s.Queues[q.name] = t.queue(q)
 			}
-		case !strings.HasPrefix(m.name, "x-"): // such a key is a place for anchors
+		case !strings.HasPrefix(m.name, anchorsPrefix):
 			t.unknown(m, []string{"queues"})
 		}
 	}
@@ -158,6 +161,9 @@ func (t *treeReader) option(m member) any {
 		return t.oneOf(m, "true", "false") == "true"
 	}
 	value, err := parseOptionValue(m.name, t.text(m))
+	if _, isText := value.(string); isText {
+		t.freeText(m)
+	}
 	t.check(m, err)
 	if n, _ := value.(int64); option.Max > 0 && n > option.Max {
 		t.fail(m, "%d is more than %d", n, option.Max)
@@ -298,15 +304,21 @@ func (t *treeReader) seconds(p *int64) func(member) {
 func (t *treeReader) headers(of member) map[string]string {
 	headers := map[string]string{}
 	for _, m := range t.members(of) {
-		headers[m.name] = t.text(m)
+		headers[m.name] = t.freeText(m)
 	}
+	delete(headers, appliedHeader) // it was copied from a timer, and the plan sets it
+	t.checkNamed(of, checkHeaderLimits(headers))
+	return headers
+}
+
+func checkHeaderLimits(headers map[string]string) error {
 	switch {
 	case len(headers) > headerlimit.MaxKeys:
-		t.checkNamed(of, fmt.Errorf("headers have more than %d keys", headerlimit.MaxKeys))
+		return fmt.Errorf("headers have more than %d keys", headerlimit.MaxKeys)
 	case !headerlimit.Fit([]byte(jsonText(headers)), headerlimit.MaxBytes):
-		t.checkNamed(of, fmt.Errorf("headers are larger than %d KiB", headerlimit.MaxBytes>>10))
+		return fmt.Errorf("headers are larger than %d KiB", headerlimit.MaxBytes>>10)
 	}
-	return headers
+	return nil
 }
 
 func (t *treeReader) timer(of member, queue string) *timerSetup {
@@ -322,7 +334,7 @@ func (t *treeReader) timer(of member, queue string) *timerSetup {
 			t.checkNamed(m, timer.CheckZone(s.TimeZone))
 		},
 		"transactionId": func(m member) {
-			s.TransactionID = t.name(m, t.text(m))
+			s.TransactionID = t.name(m, t.freeText(m))
 			if len(s.TransactionID) > timer.MaxCronTxnBytes {
 				t.fail(m, "it is longer than %d bytes", timer.MaxCronTxnBytes)
 			}
@@ -331,12 +343,7 @@ func (t *treeReader) timer(of member, queue string) *timerSetup {
 		"priority":   &s.Priority,
 		"ttlSeconds": t.seconds(&s.TTLSeconds),
 		"headers":    func(m member) { s.Headers = t.headers(m) },
-		"payload": func(m member) {
-			if isBlank(m.value) {
-				t.fail(m, "it is empty; write {} or null for a message without content")
-			}
-			payloads = append(payloads, t.appendJSON(nil, m))
-		},
+		"payload":    func(m member) { payloads = append(payloads, t.payload(m)) },
 		"payloadBase64": func(m member) {
 			payload, err := base64.StdEncoding.DecodeString(t.text(m))
 			t.check(m, err)

@@ -120,11 +120,80 @@ func TestAMistakeInASetupHasItsLine(t *testing.T) {
 	f(timer+"payload: {zip: 01234}", "line 5: zip: 01234 is not a number of JSON")
 }
 
+func withPayload(typed string) string {
+	return "queues:\n  q:\n    timers:\n      t:\n        cron: '@daily'\n        payload: " +
+		strings.ReplaceAll(typed, "\n", "\n          ")
+}
+
+func TestYAMLThatIsOftenMeantDifferentlyIsRefused(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		_, err := parseSetup(strings.NewReader(text))
+		assert.Check(t, cmp.ErrorContains(err, want), text)
+	}
+	const group = "queues:\n  q:\n    groups:\n      g:\n        "
+	f(group+"where: ! data.test = true", "line 5: YAML drops a !")
+	f(group+"where: &a ! data.test = true", "line 5: YAML drops a !")
+	f(group+`where: ! "data.test = true"`, "line 5: YAML drops a !")
+	f(group+"where: !\n          data.test = true", "line 5: YAML drops a !")
+	f(group+`where: ! [{field: data.a, op: exists}]`, "line 5: YAML drops a !")
+	f(group+`where: [{field: data.a, op: "=", value: yes}]`, "line 5: value: yes may be a text")
+	f("# \u2028\nqueues: {é😀: {groups: {g: {where: ! data exists}}}}", "YAML drops a !")
+	f("queues: {q:jobs}", "line 1: q:jobs: YAML takes all of this for a key")
+	f("queues:\n  q:\n    options:\n      task: team #1", `line 4: task: YAML takes "#1" for a comment`)
+	f(withPayload("1")+"\n        partition: team #1", `line 7: partition: YAML takes "#1"`)
+	f(withPayload("1")+"\n        headers:\n          a: b,", `line 8: a: YAML takes all of "b,"`)
+	f(withPayload("{kind:paper}"), "line 6: kind:paper: YAML takes all of this for a key")
+	f(withPayload("{kind=paper}"), "line 6: kind=paper: YAML takes all of this for a key")
+	f(withPayload("{text: Hello, world}"), "line 6: world: the value is missing")
+	f(withPayload("{price: 1,50}"), "line 6: 50: the value is missing")
+	f(withPayload("\nchannel: #alerts"), "line 7: channel: the value is missing")
+	f(withPayload("\n- a\n- #b"), "line 8: payload: the value is missing")
+	f(withPayload("\ntext: Order #5 has shipped"), `line 7: text: YAML takes "#5 has shipped" for a comment`)
+	f(withPayload("\n- Order #5"), `line 7: payload: YAML takes "#5" for a comment`)
+	f(withPayload("Order #5"), `line 6: payload: YAML takes "#5" for a comment`)
+	f(withPayload("{text: ! urgent}"), "line 6: YAML drops a !")
+	f(withPayload("\n! text: urgent"), "line 7: YAML drops a !")
+	f(withPayload("{text: &more to come}"), "line 6: YAML takes &more for an anchor")
+	f(withPayload("\nop: >\nn: 1"), "line 7: YAML takes > and |")
+	f(withPayload("{enabled: Off}"), "line 6: enabled: Off may be a text or a truth value")
+	f(withPayload("{appVersion: 1.10}"), "line 6: appVersion: 1.10 would be a number")
+	f(withPayload("{phone: +39061234}"), "line 6: phone: +39061234 is not a number of JSON")
+	f(withPayload("{mode: 0o644}"), "line 6: mode: 0o644 is not a number of JSON")
+	f(withPayload("\na: 1,\nb: 2"), `line 7: a: YAML takes all of "1,"`)
+	f(withPayload("\na: 1 // one"), `line 7: a: YAML takes all of "1 // one"`)
+	f(withPayload("{“a”: 1}"), "line 6: “a”: curly quotes")
+	f(withPayload("{a: ‘b’}"), "line 6: a: curly quotes")
+	f(withPayload("\nkind:paper"), `line 6: payload: YAML takes "kind:paper" for a text`)
+	f(withPayload("\n- a\n  - b"), "line 8: YAML joins this line")
+	f(withPayload("\na: 1\n  b:c"), "line 8: YAML joins this line")
+	f(withPayload(`'{"a": 1}'`), "line 6: payload: this is JSON within a text")
+	f(withPayload("|\n[1]"), "line 6: payload: this is JSON within a text")
+}
+
+func TestAPayloadThatIsPlainlyMeantIsKept(t *testing.T) {
+	f := func(typed, want string) {
+		t.Helper()
+		s, err := parseSetup(strings.NewReader("x-unused: &unused 1\n" + withPayload(typed)))
+		assert.NilError(t, err, typed)
+		assert.Check(t, cmp.Equal(string(s.Queues["q"].Timers["t"].Payload), want))
+	}
+	f("{at: 12:30, day: 2026-01-31, url: http://a/b#c, axis: y}",
+		`{"at":"12:30","day":"2026-01-31","url":"http://a/b#c","axis":"y"}`)
+	f(`{on: "no", a: null, b: '! #c', d: !!str 5, e: Hi!}`, `{"on":"no","a":null,"b":"! #c","d":"5","e":"Hi!"}`)
+	f(`{price: 1.10, version: 1.5, "release": 2.0}`, `{"price":1.10,"version":1.5,"release":2.0}`)
+	f("\na: b # note\nn: 5 #note\nc: #note\n  d: e, f", `{"a":"b","n":5,"c":{"d":"e, f"}}`)
+	f("\ntext: two\n  lines\nblock: |\n  - a", `{"text":"two lines","block":"- a"}`)
+	f("[&a x, *a]", `["x","x"]`)
+	f("report:daily", `"report:daily"`)
+}
+
 // A file that is accepted must mean the same after it has been printed.
 func FuzzSetup(f *testing.F) {
 	f.Add([]byte(sampleSetup(f)))
 	f.Add([]byte(`{"queues":{"\u202e\u001b \ufeff":{"timers":{"<<":{"cron":"@daily","payload":[1e999,-0,"~",{}]}}}}}`))
 	f.Add([]byte("x-a: &a [*a, *a]"))
+	f.Add([]byte(withPayload(`{"version": 1.10, a: "yes", b: "c,"}`)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if _, err := parseSetup(bytes.NewReader(data)); err != nil {
 			return

@@ -20,7 +20,7 @@ import (
 
 // step is one request that brings the broker closer to the file, as -json prints it.
 type step struct {
-	Action  string `json:"action"` // "create" or "change"
+	Action  string `json:"action"` // "create", "change", "remove" or actionClaim
 	Kind    string `json:"kind"`   // "queue", "group", "flow", "override" or "timer"
 	Queue   string `json:"queue"`
 	Group   string `json:"group,omitempty"`
@@ -32,6 +32,12 @@ type step struct {
 
 	send func(context.Context) error
 }
+
+// actionClaim marks a timer as that of apply, although it already matches the file. That is no difference.
+const actionClaim = "claim"
+
+// done returns the past tense of the action.
+func (s *step) done() string { return strings.TrimSuffix(s.Action, "e") + "ed" }
 
 // planner compares a file with the broker. It only reads, and makes dry runs.
 type planner struct {
@@ -52,7 +58,7 @@ type plannedQueue struct {
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 // planSetup returns the steps that make the broker match a file, in the order in which to take them.
-func (r *Remote) planSetup(s *setup) ([]step, error) {
+func (r *Remote) planSetup(s *setup, prune bool) ([]step, error) {
 	groups, err := Read(r, r.Groups)
 	if err != nil {
 		return nil, err
@@ -66,7 +72,8 @@ func (r *Remote) planSetup(s *setup) ([]step, error) {
 			return nil, err
 		}
 	}
-	return p.steps, nil
+	err = p.omittedTimers(s, prune) // last, so that a renamed timer is not lost if the new one is refused
+	return p.steps, err
 }
 
 func (p *planner) add(exists bool, s step, send func(context.Context) error) {
@@ -292,7 +299,7 @@ func (p *planner) flow(q *plannedQueue, at client.Subscription, want *flowSetup)
 	return nil
 }
 
-// timer plans a timer that differs. One that matches is not sent again, so it keeps its next time.
+// timer plans a timer that differs. One that matches and has its mark is not sent again, so it keeps its next time.
 func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 	pending, err := p.ReadTimer(q.name, key)
 	exists := err == nil
@@ -302,7 +309,7 @@ func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 	have := timerSetupOf(&pending)
 	want.TransactionID = cmp.Or(want.TransactionID, have.TransactionID)
 	want.dropDefaults(key)
-	name := fmt.Sprintf("timer %q of queue %q", key, q.name)
+	name := timerName(q.name, key)
 	if want.Priority > 0 && q.options["priorities"] != true { // the broker would not store it
 		p.Note("%s: priority has no effect without the queue option priorities", name)
 		want.Priority = have.Priority
@@ -314,7 +321,9 @@ func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 		have.Payload = want.Payload
 	}
 	changes := difference(exists, have.encodable(), want.encodable())
-	if changes == "" {
+	headers, marks := withMark(want.Headers, q.name, key)
+	lacksMark := marks && !isApplied(&pending)
+	if changes == "" && !lacksMark {
 		return nil
 	}
 	s := step{Kind: "timer", Queue: q.name, Key: key, Line: want.line, Text: name + changes}
@@ -324,10 +333,13 @@ func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 	}
 	op := client.TimerOp{
 		Queue: q.name, Key: key, Cron: want.Cron, TimeZone: want.TimeZone, Partition: want.Partition,
-		TransactionID: cmp.Or(want.TransactionID, key), Payload: want.Payload, Headers: want.Headers,
+		TransactionID: cmp.Or(want.TransactionID, key), Payload: want.Payload, Headers: headers,
 		Priority: int(want.Priority), TTLSeconds: int(want.TTLSeconds),
 	}
 	p.add(exists, s, func(ctx context.Context) error { return errorOf(p.ApplyTimers(ctx, op)) })
+	if changes == "" {
+		p.steps[len(p.steps)-1].Action = actionClaim
+	}
 	return nil
 }
 

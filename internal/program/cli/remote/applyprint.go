@@ -159,8 +159,10 @@ func (r *Remote) readCronTimers(queue string) (map[string]*timerSetup, error) {
 func timerSetupOf(t *client.Timer) timerSetup {
 	s := timerSetup{
 		Cron: t.Cron, TimeZone: t.TimeZone, Partition: t.Partition, TransactionID: t.TransactionID,
-		Priority: int64(t.Priority), TTLSeconds: int64(t.TTLSeconds), Headers: t.Headers, Payload: t.Payload,
+		Priority: int64(t.Priority), TTLSeconds: int64(t.TTLSeconds),
+		Headers: maps.Clone(t.Headers), Payload: t.Payload,
 	}
+	delete(s.Headers, appliedHeader)
 	if crontab.Ambiguity(t.Cron) != nil { // it is from an older version, and a new timer could not have it
 		s.Cron = crontab.Plain(t.Cron)
 	}
@@ -169,11 +171,11 @@ func timerSetupOf(t *client.Timer) timerSetup {
 }
 
 // encodable returns the timer with its payload in base64 if a file cannot hold that as a value: it is not JSON,
-// or it repeats a key.
+// repeats a key, or is a string that holds JSON.
 func (s timerSetup) encodable() timerSetup {
 	var t treeReader
 	if tree, err := jsonTree(JSONPayload(s.Payload)); err == nil {
-		t.appendJSON(nil, member{value: tree})
+		t.payload(member{value: tree})
 		if t.err == nil {
 			return s
 		}
@@ -203,9 +205,10 @@ var (
 	yamlWords = []string{"true", "false", "null", "yes", "no", "on", "off", "y", "n"}
 )
 
-// unquoteWords removes the quotes that no version of YAML needs.
+// unquoteWords removes the quotes that neither apply nor any version of YAML needs.
 func unquoteWords(n *yaml.Node) {
-	if plainWord.MatchString(n.Value) && !slices.Contains(yamlWords, strings.ToLower(n.Value)) {
+	isAmbiguous := slices.Contains(yamlWords, strings.ToLower(n.Value)) || versionKey.MatchString(n.Value)
+	if plainWord.MatchString(n.Value) && !isAmbiguous {
 		n.Style = 0
 	}
 	for _, child := range n.Content {

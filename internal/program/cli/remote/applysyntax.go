@@ -71,7 +71,10 @@ func yamlTree(text string) (root *yaml.Node, err error) {
 		case errors.Is(err, io.EOF) && root == nil:
 			return nil, errors.New("the file is empty; queend apply -help shows an example")
 		case errors.Is(err, io.EOF):
-			return root, checkExpansion(root, 0, new(maxSetupBytes))
+			if err := checkExpansion(root, 0, new(maxSetupBytes)); err != nil {
+				return nil, err
+			}
+			return root, checkSource(root, text)
 		case located && syntax.Mark.Line > 0:
 			return nil, yamlMistake(syntax)
 		case err != nil:
@@ -168,7 +171,7 @@ func jsonTree(data []byte) (*yaml.Node, error) {
 }
 
 func isNull(n *yaml.Node) bool {
-	return n.Kind == yaml.ScalarNode && n.Style == 0 && n.ShortTag() == "!!null"
+	return isPlain(n) && n.ShortTag() == "!!null"
 }
 
 // isBlank reports whether a key has no value at all, which is more likely an unset variable of a template than a null.

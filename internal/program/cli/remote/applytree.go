@@ -19,6 +19,8 @@ type member struct {
 	name  string
 	line  int
 	value *yaml.Node
+
+	plainKey bool // the name has no quotes
 }
 
 // treeReader turns the nodes of a file into values. It keeps the first mistake and returns zero values for what is
@@ -63,7 +65,8 @@ func (t *treeReader) members(of member) (all []member) {
 	lines := map[string]int{}
 	for pair := range slices.Chunk(of.value.Content, 2) {
 		key := followAlias(pair[0])
-		m := member{key.Value, pair[0].Line, followAlias(pair[1])}
+		m := member{name: key.Value, line: pair[0].Line, value: followAlias(pair[1]), plainKey: isPlain(key)}
+		t.checkKey(m, of)
 		if first, repeated := lines[m.name]; repeated {
 			t.fail(m, "this key is already at line %d", first)
 		}
@@ -71,7 +74,7 @@ func (t *treeReader) members(of member) (all []member) {
 		switch {
 		case key.Kind != yaml.ScalarNode:
 			t.fail(member{name: of.name, line: m.line}, "a key must be a text")
-		case m.name != "<<" || key.Style != 0:
+		case m.name != "<<" || !m.plainKey:
 			all = append(all, m)
 		case m.value.Kind == yaml.SequenceNode:
 			for _, base := range t.elements(m) {
@@ -95,7 +98,7 @@ func (t *treeReader) elements(of member) (all []member) {
 		t.fail(of, "expected a list")
 	}
 	for _, n := range of.value.Content {
-		all = append(all, member{of.name, n.Line, followAlias(n)})
+		all = append(all, member{name: of.name, line: n.Line, value: followAlias(n)})
 	}
 	return all
 }
@@ -108,7 +111,7 @@ func (t *treeReader) read(of member, known keys) {
 	for _, m := range t.members(of) {
 		switch into := known[m.name].(type) {
 		case *string:
-			*into = t.name(m, t.text(m))
+			*into = t.name(m, t.freeText(m))
 		case *int64:
 			*into = t.number(m)
 		case func(member):
@@ -167,6 +170,9 @@ var jsonNumber = regexp.MustCompile(`^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][-+]?[0-9
 // appendJSON converts a value to JSON. Keys keep their order, and numbers their digits.
 func (t *treeReader) appendJSON(out []byte, m member) []byte {
 	n := m.value
+	if isPlain(n) {
+		t.checkPlainValue(m)
+	}
 	switch tag := n.ShortTag(); {
 	case n.Kind == yaml.MappingNode:
 		out = append(out, '{')

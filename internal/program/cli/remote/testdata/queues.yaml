@@ -31,7 +31,7 @@ queues:
         priority: 3
         ttlSeconds: 1h
         headers: {version: 1.10}
-        payload: {user: 12345678901234567890123, price: 1.10, country: no, text: "<\U0001F600>", none: null}
+        payload: {user: 12345678901234567890123, price: 1.10, country: "no", text: "<\U0001F600>", none: null}
   orders:
     groups:
       __QUEUE_MODE__:
