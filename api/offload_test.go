@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -40,7 +41,9 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	h.server.Attach(b)
 	t.Cleanup(func() {
 		assert.Check(t, h.shutdown())
-		assert.Check(t, b.Close(context.Background()))
+		if err := b.Close(context.Background()); !errors.Is(err, broker.ErrNotBackedUp) { // tests lose objects
+			assert.Check(t, err)
+		}
 	})
 
 	configured := h.do("POST", "/api/v1/configure", `{"queue":"q","options":{"offloadAfterSeconds":60}}`)

@@ -8,6 +8,9 @@ import (
 	"queend/internal/service/ship"
 )
 
+// ErrNotBackedUp means that a broker has stopped, but that its bucket may not restore all that it had acknowledged.
+var ErrNotBackedUp = ship.ErrNotBackedUp
+
 // BucketStatus describes the continuous backup.
 type BucketStatus = ship.Status
 
@@ -48,8 +51,9 @@ func (r *Replica) MayDrop(covered queend.LSN, bytesThrough func(queend.LSN) int6
 	return r.engine.MayDrop(covered, bytesThrough)
 }
 
-// FinishShipping ships the last records of a leader that is about to stop. It may be called at any time.
-func (r *Replica) FinishShipping(ctx context.Context) { r.shipper.Finish(ctx) }
+// FinishShipping ships the last records of a leader that is about to stop. An error wraps ErrNotBackedUp. It may be
+// called at any time.
+func (r *Replica) FinishShipping(ctx context.Context) error { return r.shipper.Finish(ctx) }
 
 // ShipSoon makes a leader ship its records without waiting for the interval. It may be called at any time.
 func (r *Replica) ShipSoon() { r.shipper.ShipSoon() }

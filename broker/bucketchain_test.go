@@ -380,20 +380,15 @@ func TestOS36_OnlyADirectoryWithoutDataIsRestored(t *testing.T) {
 	assert.DeepEqual(t, namesIn(t, volume), before)
 }
 
-func TestOS36_ABrokerThatStartsEmptyNamesTheEarlierBackup(t *testing.T) {
+func TestOS36_ABrokerWithOtherDataDoesNotForkTheBackup(t *testing.T) {
 	r := newBucketRig(t)
 	m := r.shipped("a")
-	resumed, empty := r.resumed(), r.startOn(t.TempDir())
-	empty.work(Second)
-	empty.reopen()
-	empty.work(Second)
-	assert.Equal(t, empty.b.BucketStatus().PassedOver, m.timeline)
-	r.wantFork()
-	r.reopen()
-	for _, other := range []*bucketRig{r, resumed} {
-		other.work(Minute)
-		assert.Assert(t, other.b.BucketStatus().PassedOver.IsZero())
-	}
+	other := r.startOn(t.TempDir())
+	other.push("b")
+	assert.ErrorContains(t, other.tryWork(Second), "a prefix of its own")
+	assert.Equal(t, other.b.BucketStatus().PassedOver, m.timeline)
+	assert.ErrorIs(t, other.stop(), ErrNotBackedUp)
+	r.wantNewest(m)
 }
 
 func TestOS36_AResumedBrokerDeletesTheObjectsThatItHasAdopted(t *testing.T) {

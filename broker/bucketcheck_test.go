@@ -158,7 +158,7 @@ func restoresItself(c *Config) { c.Objects.RestoreIfEmpty = true }
 func TestABrokerWhoseRestoreWouldBeRefusedIsNotGreenUntilItTakesOverOS39(t *testing.T) {
 	for name, fork := range map[string]func(old, next *bucketRig){
 		"the old broker writes": func(old, _ *bucketRig) { old.shipped("late") },
-		"an empty start":        func(old, _ *bucketRig) { old.startOn(old.TempDir()).shipped("other") },
+		"a second restore":      func(old, _ *bucketRig) { old.restored(old.moment()).shipped("other") },
 		"no origin": func(_, next *bucketRig) {
 			next.forgetOrigin()
 			next.reopen()

@@ -44,7 +44,7 @@ func (r *bucketRig) beforeCleanup() (before *bucketRig) {
 		r.must(err)
 		assert.Equal(r, restored.Digest, moments[day].digest)
 		r.wantLogOfOldestBase()
-		r.b.shipper.Finish(r.Context())
+		r.must(r.b.shipper.Finish(r.Context()))
 		moments = append(moments, r.moment())
 	}
 	return before

@@ -27,11 +27,12 @@ func (r *bucketRig) populateBucket() (moments []moment) {
 			moments = append(moments, r.moment())
 			more(stage)
 		}
-		if r.b.shipper.Finish(r.Context()); stage == "delta" { // the clock has been set back
+		r.must(r.b.shipper.Finish(r.Context()))
+		if stage == "delta" { // the clock has been set back
 			r.must(r.b.shipper.BaseIfDue())
 		}
 	})
-	r.b.shipper.Finish(r.Context())
+	r.must(r.b.shipper.Finish(r.Context()))
 	return append(moments, r.moment())
 }
 

@@ -35,9 +35,8 @@ func TestAStopMendsWhatNoCheckHasFoundYetOS8(t *testing.T) {
 				before(r.rig)
 				keys := r.keys(folder)
 				r.bucket.Remove(keys[max(len(keys)-2, 0)])
-				r.close()
+				assert.NilError(t, r.stop())
 				assert.Check(t, is.Contains(logged.String(), "lifecycle rule"))
-				assert.Check(t, !strings.Contains(logged.String(), "keep the data directory"), logged.String())
 				dir, _, err := restoreFrom(t, r.bucket, queend.ID{}, time.Time{})
 				r.must(err)
 				r.startOn(dir).pop(3).want("a b c")
@@ -58,10 +57,32 @@ func TestAStopSaysWhatItCouldNotMendOS8(t *testing.T) {
 				r.bucket.Remove(key)
 			}
 			r.fail(func(c faultystore.Call) bool { return c.Op == faultystore.Put })
-			r.close()
-			assert.Assert(t, is.Contains(logged.String(), want))
+			err := r.stop()
+			assert.ErrorIs(t, err, ErrNotBackedUp)
+			assert.ErrorContains(t, err, want)
 		})
 	}
+}
+
+func TestAStopFailsIfTheBucketLacksWritesOS8(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	r.fail(everyCall)
+	r.push("b")
+	assert.ErrorIs(t, r.stop(), ErrNotBackedUp)
+	r.fail(nil)
+	r.open()
+	r.push("c")
+	assert.NilError(t, r.stop())
+	r.resumed().pop(3).want("a b c")
+}
+
+func TestTheLoserOfAForkDoesNotStopWellOS8(t *testing.T) {
+	r := newBucketRig(t)
+	r.shipped("a")
+	r.startOn(copyDir(t, r.cfg.Dir)).shipped("b")
+	r.push("c")
+	assert.ErrorIs(t, r.stop(), ErrNotBackedUp)
 }
 
 func TestAStopWhoseCheckTakesTooLongDoesNotWarnOS8(t *testing.T) {
@@ -77,7 +98,7 @@ func TestAStopWhoseCheckTakesTooLongDoesNotWarnOS8(t *testing.T) {
 		}
 		return faultystore.None
 	})
-	r.b.shipper.Finish(t.Context())
+	assert.NilError(t, r.b.shipper.Finish(t.Context()))
 	assert.Assert(t, listed)
 	assert.Equal(t, logged.String(), "")
 	assert.DeepEqual(t, r.keys("base/"), keys)

@@ -104,7 +104,7 @@ func TestAForkThatOnlyTheDeletionsFindDegradesTheBroker(t *testing.T) {
 	copied := r.startOn(copyDir(t, r.cfg.Dir))
 	copied.ship()
 	r.shipped("a")
-	copied.b.shipper.Finish(t.Context())
+	copied.must(copied.b.shipper.Finish(t.Context()))
 	copied.later(Hour)
 	copied.must(copied.b.shipper.BaseIfDue())
 	assert.Assert(t, copied.b.BucketStatus().Forked)

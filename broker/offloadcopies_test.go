@@ -120,7 +120,7 @@ func TestOS30_TheFilesOfABackupMoveIntoTheBrokersOwnTimeline(t *testing.T) {
 			var moments []moment
 			for _, files := range []int{6, 2, 0} {
 				assert.Equal(t, r.b.OffloadStatus().Files, files)
-				r.b.shipper.Finish(t.Context())
+				r.must(r.b.shipper.Finish(t.Context()))
 				moments = append(moments, r.moment())
 				r.reopen()
 				r.work(Minute)
@@ -387,7 +387,7 @@ func (r *bucketRig) loseTimeline() {
 	settled(r.T, r.b)
 	r.startOn(copyDir(r.T, r.cfg.Dir)).shipped("of the copy")
 	r.push("of the loser")
-	r.b.shipper.Finish(r.Context())
+	assert.ErrorIs(r, r.b.shipper.Finish(r.Context()), ErrNotBackedUp)
 	_, err := r.b.NewTimeline(r.Context())
 	r.must(err)
 }

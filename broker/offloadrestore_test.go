@@ -139,7 +139,7 @@ func TestOS31_ATakeOverAdoptsWhatTheSourceHasUploadedOfABackupFile(t *testing.T)
 	first := newCopiesRig(t, 6)
 	source := first.startWith(first.backedUp(first.b.Backup).dir, faultystore.New())
 	source.work(0) // the base has all files, and four are uploaded after it
-	source.b.shipper.Finish(t.Context())
+	source.must(source.b.shipper.Finish(t.Context()))
 	m := source.moment()
 	source.close()
 	heir := source.restored(m, takeOver)
@@ -297,7 +297,7 @@ func writeOffloadSample(r *bucketRig) {
 	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("p"), Before: &before})
 	r.must(err)
 	r.push("local")
-	r.b.shipper.Finish(r.Context())
+	r.must(r.b.shipper.Finish(r.Context()))
 
 	settled(r.T, r.b)
 	dir, bucket := copyDir(r.T, r.cfg.Dir), r.TempDir()

@@ -18,8 +18,8 @@ type Rate = engine.Rate
 // Open opens or creates a data directory. It loads the newest complete checkpoint, replays the
 // log, and checks that no acknowledged data is missing. The broker runs until Close.
 //
-// Errors wrap ErrLocked, ErrFormat, ErrMember, ErrDamaged, ErrEncryptionKey or a system error. After an
-// error, only the lock file may have changed.
+// Errors wrap ErrLocked, ErrFormat, ErrMember, ErrDamaged, ErrEncryptionKey, ErrWrongBucket or a
+// system error. After an error, only the lock file may have changed.
 func Open(cfg Config) (*Broker, error) { return open(cfg, nil) }
 
 // open opens the directory of a single node, or with replica that of a cluster member.
@@ -41,6 +41,9 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	}
 	b.restore()
 	if replica == nil {
+		if !b.store.Dir().IsNew() {
+			b.engine.State.SkipLostVersions(b.engine.WallNow())
+		}
 		b.shipper.NoteDeparture()
 		b.startPlanning()
 	}
@@ -82,24 +85,27 @@ func (b *Broker) startPlanning() {
 	b.admin.WarnOfHold()
 }
 
-// Close ends the long polls, ships the log, flushes and writes a checkpoint unless ctx is done, and marks the log
-// as cleanly closed. It returns the log's failure, if any. Later calls fail.
+// Close ends the long polls, ships the log, flushes and writes a checkpoint, and marks the log as cleanly closed.
+// It returns the log's failure, if any, and otherwise wraps ErrNotBackedUp if a restore from the bucket would lack
+// something. With a ctx that is already done, it skips the shipping and the checkpoint. Later calls fail.
 func (b *Broker) Close(ctx context.Context) error {
+	skips := ctx.Err() != nil
 	b.StopWaiting()
 	b.engine.StopBackground()
 	b.losses.Log(true)
 	if err := b.spool.Rotate(); err != nil {
 		b.engine.Report(engine.JobSpool, err)
 	}
-	if ctx.Err() == nil {
-		b.engine.NoteClockStep(engine.Request)
-		b.telemetry.SaveHistory(true)
-		b.shipper.Finish(ctx)
-		if err := b.store.CheckpointNow(false, true); err != nil {
-			b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
-		}
+	if skips {
+		return b.store.Shutdown()
 	}
-	return b.store.Shutdown()
+	b.engine.NoteClockStep(engine.Request)
+	b.telemetry.SaveHistory(true)
+	unshipped := b.shipper.Finish(ctx)
+	if err := b.store.CheckpointNow(false, true); err != nil {
+		b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
+	}
+	return cmp.Or(b.store.Shutdown(), unshipped)
 }
 
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.

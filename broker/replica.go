@@ -148,6 +148,9 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 	e.LockedFor(engine.JobReplica, func() {
 		e.Lead()
 		last, r.step = e.State.LastTimestamp, max(wall-e.WallNow(), 0)
+		if e.Log.Last() != 0 {
+			e.State.SkipLostVersions(e.WallNow() + r.step)
+		}
 	})
 	r.shipper.NoteDeparture()
 	before := e.Log.Last()

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -45,11 +46,19 @@ func (r *rig) open() {
 	r.b = b
 }
 
+// close allows for a backup that is incomplete, because many tests end with a bucket that fails.
 func (r *rig) close() {
-	if r.b != nil {
-		r.must(r.b.Close(context.Background()))
-		r.b = nil
+	if r.b == nil {
+		return
 	}
+	if err := r.stop(); !errors.Is(err, ErrNotBackedUp) {
+		r.must(err)
+	}
+}
+
+func (r *rig) stop() error {
+	defer func() { r.b = nil }()
+	return r.b.Close(context.Background())
 }
 
 func (r *rig) reopen() {

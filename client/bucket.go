@@ -17,7 +17,7 @@ type BucketStatus struct {
 	Error      string  `json:"error,omitempty"`   // why the last attempt has failed
 	Finding    bool    `json:"finding,omitempty"` // Error is a finding of the check, and uploads work
 
-	// PassedOver is a timeline with an earlier backup, which the broker has not restored.
+	// PassedOver is the timeline of another backup, which keeps the broker from beginning its own.
 	PassedOver string `json:"passedOver,omitempty"`
 
 	Offload *OffloadStatus `json:"offload,omitempty"` // nil if nothing is offloaded or due, and nothing fails

@@ -67,6 +67,11 @@ func startBroker(t *testing.T, env []string) *harness.Broker {
 	b.Dir, b.Data, b.KeepPort = dir, "", true
 	for i := range b.Env {
 		b.Env[i] = strings.ReplaceAll(b.Env[i], "$HOME", dir)
+		if bucket, found := strings.CutPrefix(b.Env[i], "QUEEN_OBJECT_URL=file://"); found {
+			if err := os.Mkdir(bucket, 0o700); err != nil { // a new broker waits for it
+				t.Fatal(err)
+			}
+		}
 	}
 	linkProgram(t, dir)
 	clients, err := filepath.Abs("../clients")

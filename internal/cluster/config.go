@@ -33,6 +33,8 @@ type Config struct {
 	Settings Settings
 	// OnWait, if set, is told what Start is waiting for.
 	OnWait func(what string)
+	// CheckEmpty, if set, is called before a cluster begins without data, and may refuse that (OS36).
+	CheckEmpty func() error
 
 	simulated *raftlog.Machine // in place of this one
 }

@@ -104,6 +104,12 @@ func openCore(config Config, h host) (_ *core, err error) {
 	if err := c.openDisk(); err != nil {
 		return nil, err
 	}
+	beginsEmpty := len(c.members.Members) == 1 && c.disk.log.LSNAt(c.lastIndex) == 0
+	if beginsEmpty && config.CheckEmpty != nil {
+		if err := config.CheckEmpty(); err != nil {
+			return nil, err
+		}
+	}
 	if err := c.receiver.freeSpaceAtStart(); err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"queend"
@@ -58,16 +59,15 @@ func (c *core) noteShipping(r, previous *report) {
 	}
 }
 
-// finishShipping returns when the bucket has the last writes, or logs that it may not.
-func (n *Node) finishShipping(ctx context.Context) {
+// finishShipping returns when the bucket has the last writes, or with an error that wraps broker.ErrNotBackedUp.
+func (n *Node) finishShipping(ctx context.Context) error {
 	c := n.core
 	if c.config.Broker.Objects.Store == nil {
-		return
+		return nil
 	}
 	if r := c.keeper.leading(); r != nil { // no successor will ship its last records
-		r.FinishShipping(ctx)
-		peer.Sleep(ctx, stopNotice) // for the reports that tell the others
-		return
+		defer peer.Sleep(ctx, stopNotice) // for the reports that tell the others
+		return r.FinishShipping(ctx)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.config.Broker.Objects.StopTime)
 	defer cancel()
@@ -79,7 +79,7 @@ func (n *Node) finishShipping(ctx context.Context) {
 	}
 	var backup broker.BackupSummary
 	c.do(func() {
-		backup = s.backup
+		backup, waiting = s.backup, waiting && c.hasState()
 		if t := c.tenure; waiting && t != nil && !t.retired() { // a leader may have shipped all before it stopped
 			through := t.replica.Committed()
 			if hasLeader { // it ships the later records without this member
@@ -88,19 +88,29 @@ func (n *Node) finishShipping(ctx context.Context) {
 			waiting = max(t.replica.Shipped(), s.shipped) < through
 		}
 	})
-	logger := c.logger
-	if waiting && backup.LacksSince != 0 {
-		logger = logger.With("since", time.UnixMicro(backup.LacksSince).UTC())
+	return unshipped(waiting, hasLeader, backup)
+}
+
+// unshipped says what the bucket may lack after the wait of a member that does not lead, or returns nil.
+func unshipped(waiting, hasLeader bool, backup broker.BackupSummary) error {
+	writes := "the last writes"
+	if backup.LacksSince != 0 {
+		writes = "the writes since " + time.UnixMicro(backup.LacksSince).UTC().Format(time.RFC3339Nano)
 	}
 	switch {
 	case waiting && hasLeader:
-		logger.Error("backup: the leader has not shipped the last writes; " +
-			`see its "queend bucket status", and keep the data directories`)
+		return fmt.Errorf(`%w: the leader has not shipped %s; see its "queend bucket status", `+
+			"and keep the data directories", broker.ErrNotBackedUp, writes)
 	case waiting:
-		logger.Error("backup: no leader has confirmed that the bucket has the last writes; " +
-			"they are uploaded only while a majority runs, so keep the data directories")
+		return fmt.Errorf("%w: no leader has confirmed that the bucket has %s; "+
+			"they are uploaded only while a majority runs, so keep the data directories",
+			broker.ErrNotBackedUp, writes)
 	case backup.LacksBase:
-		logger.Error("backup: the bucket has the last writes, but the leader has not completed a base for them; " +
-			`keep the data directories unless "queend bucket drill" succeeds`)
+		return fmt.Errorf("%w: the bucket has the last writes, but the leader has not completed a base for them; "+
+			`keep the data directories unless "queend bucket drill" succeeds`, broker.ErrNotBackedUp)
+	case backup.Unmendable:
+		return fmt.Errorf(`%w: the bucket has lost offloaded messages; see "queend bucket status"`,
+			broker.ErrNotBackedUp)
 	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	mayMend := func(err error) bool { return c.probeMayMend(id, err) }
 	err = c.awaitAddress(deadline, mayMend, func() error { return n.transport.ReachesItself(n.ctx) })
 	if err != nil {
-		return nil, errors.Join(addressError(id, err), n.Close(context.Background()))
+		return nil, errors.Join(addressError(id, err), n.close(context.Background()))
 	}
 	close(n.started)
 	n.core.logger.Info("cluster: member started", "id", id.Member, "address", id.Address, "cluster", id.Cluster.String())
@@ -166,9 +167,18 @@ func (n *Node) HandOver(ctx context.Context) {
 	}
 }
 
-// Close stops the member. If ctx ends first, it returns while the files are still being closed.
+// Close stops the member. If ctx ends first, it returns while the files are still being closed. Unless closing them
+// fails, the error wraps broker.ErrNotBackedUp if the bucket may lack something.
 func (n *Node) Close(ctx context.Context) error {
-	n.finishShipping(ctx)
+	unshipped := n.finishShipping(ctx)
+	err := n.close(ctx)
+	if err == ctx.Err() {
+		return cmp.Or(unshipped, err)
+	}
+	return cmp.Or(err, unshipped)
+}
+
+func (n *Node) close(ctx context.Context) error {
 	n.core.stop() // before cancel, so that no job is started that spawn would refuse
 	n.mu.Lock()
 	n.cancel()

@@ -177,7 +177,7 @@ var simMutants = []simMutant{
 	{"OS36 start beside a writer", []simEdit{{simRestoreDir + "watch.go", "if grown {", "if grown && false {"}}},
 	{"OS36 start empty while the bucket is down", []simEdit{
 		{simRestoreDir + "survey.go", "nil, bucketError{err}", "nil, ctx.Err()"},
-		{simRestoreDir + "automatic.go", "checkNoBackup(ctx, a.Bucket, all); err", "error(nil); err"},
+		{simRestoreDir + "automatic.go", "findBackup(ctx, a.Bucket, all); err", "(queend.ID{}), error(nil); err"},
 	}},
 	{"OS36 resume with a hold", []simEdit{{simRestoreDir + "replay.go", "if !r.Resume {", "if true {"}}},
 	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},

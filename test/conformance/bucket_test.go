@@ -24,6 +24,14 @@ func bucketAt(dir string) []string {
 	return []string{"QUEEN_OBJECT_URL=file://" + dir, "QUEEN_BACKUP_INTERVAL_S=1", "QUEEN_BACKUP_STOP_S=2"}
 }
 
+// ownWithFailingBucket is own for settings whose bucket fails. A new broker would wait for that, so it gets them later.
+func ownWithFailingBucket(t *testing.T, vars ...string) (*broker, *env) {
+	b, e := own(t, "QUEEN_OBJECT_URL=off")
+	e.push("earlier", "p", "a")
+	b.Stop()
+	return b, b.Restart(t, vars...)
+}
+
 // nodeOn returns a single node on a data directory. It is not started yet.
 func nodeOn(t *testing.T, data string, env ...string) *broker {
 	b := newBroker(t, env...)
@@ -138,7 +146,8 @@ func TestOS8_AStopSaysWhatItCouldNotShip(t *testing.T) {
 	member := b.members()[0]
 	member.Stop()
 	said := member.Log()
-	assert.Assert(t, strings.Contains(said, "the last writes") && strings.Contains(said, " since="), said)
+	assert.Assert(t, strings.Contains(said, "the writes since "), said)
+	assert.Equal(t, member.State().ExitCode(), 10)
 	assert.Assert(t, !strings.Contains(said, "majority"), said)
 }
 
@@ -196,7 +205,7 @@ func TestOS14_AnInterruptedRestoreLeavesNothing(t *testing.T) {
 
 func TestOS34_AMissingBucketDegradesEveryMemberAndStopsNothing(t *testing.T) {
 	bucket := filepath.Join(t.TempDir(), "unmounted")
-	b, e := own(t, bucketAt(bucket)...)
+	b, e := ownWithFailingBucket(t, bucketAt(bucket)...)
 	covers(t, "OS6")
 	for _, member := range b.members() {
 		e := newEnv(t, member.URL)
@@ -220,7 +229,7 @@ func TestOS34_AMissingBucketDegradesEveryMemberAndStopsNothing(t *testing.T) {
 
 func TestOS34_HealthNamesTheBucketOnlyToACallerWithAToken(t *testing.T) {
 	bucket := filepath.Join(t.TempDir(), "unmounted")
-	_, e := own(t, append(bucketAt(bucket), "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret)...)
+	_, e := ownWithFailingBucket(t, append(bucketAt(bucket), "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret)...)
 	reader := e.as(`{"role":"read-only"}`)
 	e.eventually("/health names the bucket", func() bool { return strings.Contains(string(reader.get("/health").body), bucket) })
 	health := e.get("/health").obj(http.StatusOK).is("status", "degraded")

@@ -17,7 +17,8 @@ func TestS2_ADebugArchiveHoldsNoPayloadOrSecret(t *testing.T) {
 	remote := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(remote.Close)
 	key := hex.EncodeToString([]byte(strings.Repeat("canary..", 4)))
-	_, e := own(t, "JWT_ENABLED=true", "JWT_SECRET="+jwtSecret, "JWT_ALGORITHM=auto", "QUEEN_ENCRYPTION_KEY="+key,
+	_, e := ownWithFailingBucket(t,
+		"JWT_ENABLED=true", "JWT_SECRET="+jwtSecret, "JWT_ALGORITHM=auto", "QUEEN_ENCRYPTION_KEY="+key,
 		"JWT_JWKS_URL=http://canary:canary@"+remote.Listener.Addr().String()+"/keys?key=canary",
 		"QUEEN_OBJECT_URL=s3://bucket/prefix", "QUEEN_OBJECT_ENDPOINT="+remote.URL,
 		"AWS_ACCESS_KEY_ID=canary1", "AWS_SECRET_ACCESS_KEY=canary2", "AWS_SESSION_TOKEN=canary3",

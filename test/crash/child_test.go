@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -86,7 +87,8 @@ func childMain(settings string) int {
 			return 0
 		}
 		if c.Op == "close" {
-			if err := r.b.Close(context.Background()); err != nil {
+			// An injected error may also fail the last upload, which the check of the bucket allows for.
+			if err := r.b.Close(context.Background()); err != nil && !errors.Is(err, broker.ErrNotBackedUp) {
 				fmt.Fprintln(os.Stderr, err)
 				return exitFailed
 			}

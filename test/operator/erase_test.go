@@ -100,7 +100,9 @@ func (c *cluster) exported(b *harness.Broker, customer string) (lines string) {
 func (c *cluster) awaitOffloaded(b *harness.Broker, bytes int64) {
 	c.await("the large messages are offloaded", func() bool {
 		var status struct{ Offload struct{ ColdBytes int64 } }
-		c.must(json.Unmarshal([]byte(c.run(b, 0, "", "bucket", "status", "-json")), &status))
+		_, output, err := b.Command("bucket", "status", "-json") // it exits with 1 until there is a base
+		c.must(err)
+		c.must(json.Unmarshal([]byte(output), &status))
 		return status.Offload.ColdBytes > bytes
 	})
 }

@@ -31,7 +31,11 @@ type Dir struct {
 	Path   string
 	lock   *os.File
 	format int // the version in FORMAT
+	isNew  bool
 }
+
+// IsNew reports whether Open has found the directory without data.
+func (d *Dir) IsNew() bool { return d.isNew }
 
 func (d *Dir) WAL() string         { return filepath.Join(d.Path, "wal") }
 func (d *Dir) Journal() string     { return filepath.Join(d.Path, "journal") }
@@ -102,6 +106,7 @@ func (d *Dir) prepare() (err error) {
 	if d.format > 0 {
 		return SyncDir(d.Path)
 	}
+	d.isNew = true
 	return d.RaiseFormat(1)
 }
 

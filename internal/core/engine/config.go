@@ -141,6 +141,8 @@ func (c *EphemeralConfig) fill() {
 type ObjectConfig struct {
 	Store objstore.Store
 	URL   string // QUEEN_OBJECT_URL, only to be shown
+	// Off is QUEEN_OBJECT_URL=off. Without it, data that has a continuous backup needs a Store (OS32).
+	Off bool
 
 	BackupSeconds int64 // QUEEN_BACKUP_INTERVAL_S, 0: 10
 	BackupDays    int64 // QUEEN_BACKUP_DAYS, 0: 7

@@ -92,7 +92,27 @@ func (v *VersionsUsed) apply(s *State, _ int64) { s.LastVersion = max(s.LastVers
 // ReserveVersion returns the version for a row that the record will set.
 func (s *State) ReserveVersion(rec *Record) int64 {
 	rec.Versions++
-	return s.LastVersion + rec.Versions
+	return max(s.LastVersion, s.versionFloor) + rec.Versions
+}
+
+const (
+	// latestFloor, in the year 2112, keeps a clock that is far ahead from using up the versions (K4).
+	latestFloor = 1 << 52
+	// versionGap is skipped instead if the clock is of no use.
+	versionGap = 1 << 32
+)
+
+// SkipLostVersions makes the next versions higher than any that a later copy of this state has given out (K3). Nothing
+// in a state shows that it is a restored one, or that a power cut has taken its last records, so every broker that
+// begins to plan on existing data calls it.
+//
+// A broker gives out less than one version in a microsecond, so none has overtaken the wall time. The skip needs no
+// event, because the next row that is set carries it into LastVersion.
+func (s *State) SkipLostVersions(wall int64) {
+	s.versionFloor = wall
+	if wall <= s.LastVersion || wall > latestFloor {
+		s.versionFloor = s.LastVersion + versionGap
+	}
 }
 
 // NewRow returns the event with which a record sets one of the broker's own rows.

@@ -61,6 +61,7 @@ type State struct {
 	Names           map[QueueKey]*Queue
 	publicIDs       PartitionIndex // partitions by UUID, without dead-letter partitions
 	DeadLetterIndex DeadLetterIndex
+	versionFloor    int64                        // see SkipLostVersions
 	CursorsAdded    int64                        // since the start, for the memory gate
 	ExpiringRows    int                          // rows with an expiry, whether or not it has passed
 	TimerBodies     map[queend.PartitionID]int64 // the sum of BodyBytes of the timers that use a partition

@@ -132,15 +132,19 @@ func TestTheCommandsShowWhatIsOffloaded(t *testing.T) {
 		t.Cleanup(server.Close)
 		return &testBroker{T: t, url: server.URL}
 	}
-	s := answering(`{"enabled":true,"offload":{"coldBytes":2048,"objects":3,"adopted":["old"],"marks":["new/users/1-copy"],"keptBytes":1024}}`)
+	const reaching = `{"enabled":true,"reaches":"2026-01-31T09:30:00.000000Z",`
+	s := answering(reaching + `"offload":{"coldBytes":2048,"objects":3,` +
+		`"adopted":["old"],"marks":["new/users/1-copy"],"keptBytes":1024}}`)
 	out, notes := s.run(exit.OK, "", "bucket", "status")
 	s.contains(out, "offloaded", "2.0 KiB")
 	s.contains(notes, "old/ holds or protects offloaded messages", "delete only the mark new/users/1-copy", "1.0 KiB")
 
-	s = answering(`{"enabled":true,"offload":{"lostObjects":1,"lost":["the object k is lost"]}}`)
+	s = answering(reaching + `"offload":{"lostObjects":1,"lost":["the object k is lost"]}}`)
 	s.contains(s.stderrOf(exit.Failure, "bucket", "status"), "the object k is lost")
-	s = answering(`{"enabled":true,"offload":{"error":"denied"}}`)
+	s = answering(reaching + `"offload":{"error":"denied"}}`)
 	s.contains(s.stderrOf(exit.Failure, "bucket", "status"), "offloading: denied")
+	s = answering(`{"enabled":true}`)
+	s.contains(s.stdoutOf(exit.Failure, "bucket", "status"), "waiting for a base")
 	s = answering(`{"offload":{"files":2}}`)
 	s.contains(s.stderrOf(exit.Empty, "bucket", "status"), "still in the data directory")
 	s = answering(`{"name":"q","options":{},"retainedBytes":4096,"offloadedBytes":3072}`)
@@ -150,7 +154,7 @@ func TestTheCommandsShowWhatIsOffloaded(t *testing.T) {
 func TestBucketStatusWaitsForNoBaseThatTheBucketHas(t *testing.T) {
 	d := newOffloadedDir(t)
 	s := newTestBrokerWith(t, d.config, api.Config{}) // its jobs run only in Maintain
-	s.contains(s.stdoutOf(exit.OK, "bucket", "status"), "checking the bucket")
+	s.contains(s.stdoutOf(exit.Failure, "bucket", "status"), "checking the bucket")
 	assert.NilError(t, s.broker.Maintain())
 	out := s.stdoutOf(exit.OK, "bucket", "status")
 	assert.Assert(t, strings.Contains(out, "newest base") && !strings.Contains(out, "checking"), out)

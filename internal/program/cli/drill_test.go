@@ -35,7 +35,7 @@ func TestADrillChangesNothingAndFindsWhatIsLost(t *testing.T) {
 	assert.DeepEqual(t, names(), before)
 
 	assert.NilError(t, os.Remove(d.objects[0]))
-	drill(d.bucket, exit.Damaged, "has lost 1 of 2 objects")
+	drill(d.bucket, exit.Damaged, "does not serve 1 of 2 objects")
 	for _, part := range d.glob(d.bucket, "*", "file", "*") {
 		assert.NilError(t, os.Remove(part))
 	}

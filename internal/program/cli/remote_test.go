@@ -52,7 +52,7 @@ func newTestBrokerWith(t *testing.T, storage broker.Config, front api.Config) *t
 		if err := errors.Join(server.Shutdown(context.Background()), <-ended); err != nil {
 			t.Error(err)
 		}
-		if err := b.Close(context.Background()); err != nil {
+		if err := b.Close(context.Background()); err != nil && !errors.Is(err, broker.ErrNotBackedUp) {
 			t.Error(err)
 		}
 	})

@@ -21,16 +21,20 @@ const (
 	maxBackupDays    = 100 * 365
 )
 
+// noBucket is the value of QUEEN_OBJECT_URL that turns the continuous backup off on purpose.
+const noBucket = "off"
+
 // bucketSettings lists the variables of continuous backup. Most are read by resolveBucket, and only if there is a
 // bucket. The AWS variables are not listed, so that they are never shown or compared.
 var bucketSettings = []Setting{
-	{Name: "QUEEN_OBJECT_URL", Default: "", Effect: "bucket for continuous backup and offloading: s3://bucket/prefix or file:///path",
-		set: text(func(c *Config) *string { return &c.Broker.Objects.URL })},
+	{Name: "QUEEN_OBJECT_URL", Default: "",
+		Effect: "bucket for continuous backup and offloading: s3://bucket/prefix, file:///path or off",
+		set:    text(func(c *Config) *string { return &c.Broker.Objects.URL })},
 	{Name: "QUEEN_OBJECT_ENDPOINT", Default: "", Effect: "URL of the S3 server, which an s3:// bucket needs", set: ignored("")},
 	{Name: "QUEEN_OBJECT_USE_ROLE", Default: "false", Effect: "take the credentials for the bucket from the machine's AWS role", set: ignored("")},
 	{Name: "QUEEN_OBJECT_SSE", Default: "", Effect: "server-side encryption of uploads: AES256, aws:kms or aws:kms:<key>", set: ignored("")},
 	{Name: "QUEEN_OBJECT_RESTORE", Default: "never", set: setRestore,
-		Effect: "if-empty: a single node whose data directory is empty restores its backup and goes on"},
+		Effect: "an empty data directory beside a backup stops the start; with if-empty, a single node restores it"},
 	{Name: "QUEEN_BACKUP_INTERVAL_S", Default: "10", Effect: "time between uploads of the log to the bucket, in s",
 		set: between(1, maxBackupSeconds, func(c *Config) *int64 { return &c.Broker.Objects.BackupSeconds })},
 	{Name: "QUEEN_BACKUP_STOP_S", Default: "20", Effect: "how long a stop tries to upload the last writes, in s",
@@ -52,6 +56,9 @@ func setRestore(c *Config, text string) error {
 // resolveBucket opens the broker's bucket, if it has one.
 func (c *Config) resolveBucket(env Environment) (err error) {
 	objects := &c.Broker.Objects
+	if objects.URL == noBucket {
+		objects.URL, objects.Off = "", true
+	}
 	if objects.URL == "" && objects.RestoreIfEmpty {
 		return errors.New("QUEEN_OBJECT_RESTORE: there is nothing to restore from without QUEEN_OBJECT_URL")
 	}
@@ -89,7 +96,7 @@ func OpenBucket(env Environment, bucketURL string) (objstore.Store, error) {
 
 // OwnBucket is OpenBucket for QUEEN_OBJECT_URL, which must be set.
 func OwnBucket(env Environment) (objstore.Store, error) {
-	if env.Get("QUEEN_OBJECT_URL") == "" {
+	if where := env.Get("QUEEN_OBJECT_URL"); where == "" || where == noBucket {
 		return nil, errors.New("QUEEN_OBJECT_URL is not set")
 	}
 	return OpenBucket(env, env.Get("QUEEN_OBJECT_URL"))

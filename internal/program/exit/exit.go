@@ -25,6 +25,7 @@ const (
 	NotCompleted = 7
 	Unfinished   = 8
 	Drift        = 9
+	NotBackedUp  = 10
 )
 
 // Codes lists the exit codes for the help and the manual page.
@@ -42,6 +43,7 @@ var Codes = []struct {
 	{NotCompleted, "job wait: a job has ended without being completed"},
 	{Unfinished, "job wait: the time ran out before a job had ended"},
 	{Drift, "apply -dry-run: the broker differs from the file"},
+	{NotBackedUp, "the broker has stopped, but its continuous backup may lack writes"},
 }
 
 // CodeOf returns the exit code for an error from opening or reading a data directory.
@@ -52,7 +54,8 @@ func CodeOf(err error) int {
 	case errors.Is(err, broker.ErrLocked):
 		return Locked
 	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, broker.ErrWrongBucket),
-		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup), errors.Is(err, restore.ErrAmbiguous):
+		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup), errors.Is(err, restore.ErrAmbiguous),
+		errors.Is(err, restore.ErrHasBackup):
 		return Usage
 	}
 	return Failure

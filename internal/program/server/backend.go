@@ -9,8 +9,10 @@ import (
 
 	"queend/api"
 	"queend/broker"
+	"queend/internal/base/datadir"
 	"queend/internal/cluster"
 	"queend/internal/program/config"
+	"queend/internal/service/restore"
 )
 
 // backend is what the HTTP server serves: a single node's broker, or a member of a cluster.
@@ -60,8 +62,16 @@ func (m member) handOver() {
 }
 
 // InitMember makes the data directory of c the first member of a new cluster. It opens a single
-// node's data as Run would, and logs only what needs attention.
+// node's data as Run would, and logs only what needs attention. It refuses an empty directory beside a
+// backup, so that the backup can still be restored into it.
 func InitMember(c *config.Config, advertise string, stderr io.Writer) (id cluster.Identity, created bool, err error) {
+	format, err := datadir.ReadFormat(c.Broker.Dir)
+	if bucket := c.Broker.Objects.Store; err == nil && format == 0 && bucket != nil {
+		err = restore.RefuseBackup(context.Background(), bucket)
+	}
+	if err != nil {
+		return id, false, err
+	}
 	return cluster.Init(offline(c, stderr), advertise)
 }
 
@@ -75,6 +85,7 @@ func offline(c *config.Config, stderr io.Writer) broker.Config {
 	b := c.Broker
 	b.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	setClocks(&b)
-	b.OnFail = func(error) {} // the failure is returned too
+	b.Objects.Off = b.Objects.Store == nil // it acknowledges no write that a backup would lack
+	b.OnFail = func(error) {}              // the failure is returned too
 	return b
 }

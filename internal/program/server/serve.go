@@ -17,12 +17,14 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"queend/api"
+	"queend/broker"
 	"queend/internal/cluster"
 	"queend/internal/program/build"
 	"queend/internal/program/config"
@@ -41,6 +43,7 @@ type process struct {
 	listener   net.Listener
 	tls        *tls.Config // nil for plain HTTP
 	failed     chan error  // receives the failure that ends the process
+	isEmpty    atomic.Bool // the broker has no data, and is looking at the bucket or restoring from it
 }
 
 // Run serves until a signal or a failure ends the broker, and returns the exit code.
@@ -104,6 +107,7 @@ func (p *process) listen() (net.Listener, error) {
 	}
 	if p.membership != nil {
 		p.membership.APIAddress, p.membership.OnWait = ln.Addr().(*net.TCPAddr), p.server.Await
+		p.membership.CheckEmpty = p.refuseBackup
 	}
 	p.tls, err = loadTLS(p.config, p.logger)
 	return ln, err
@@ -124,7 +128,7 @@ func (p *process) serve() int {
 	defer started()
 	boot := make(chan openResult, 1)
 	go func() {
-		if err := p.restoreIfEmpty(); err != nil {
+		if err := p.restoreOrRefuse(); err != nil {
 			boot <- openResult{nil, err}
 			return
 		}
@@ -146,7 +150,7 @@ func (p *process) serve() int {
 			p.logger.Info("stopping", "signal", s.String())
 			notifySystemd(p.logger, daemon.SdNotifyStopping)
 			if b == nil {
-				return exit.OK // recovery is safe to interrupt; the next start repeats it
+				return p.interruptStart()
 			}
 			return stop(p.logger, p.server, b, p.config.Broker.Objects.StopTime)
 		case err := <-p.failed:
@@ -154,6 +158,16 @@ func (p *process) serve() int {
 			return failureCode(err, p.membership != nil)
 		}
 	}
+}
+
+// interruptStart returns the exit code for a signal that comes before the broker is open. Recovery is safe to
+// interrupt, because the next start repeats it. But a crash may have left writes that only that start can upload.
+func (p *process) interruptStart() int {
+	if p.config.Broker.Objects.Store == nil || p.isEmpty.Load() {
+		return exit.OK
+	}
+	p.logger.Error("stopped before the last writes were compared with the backup; keep the data directory")
+	return exit.NotBackedUp
 }
 
 func (p *process) announceReady(boot time.Duration) {
@@ -237,7 +251,7 @@ func consoleURL(c *config.Config, ln net.Listener) string {
 
 // stop hands over the lead of a cluster, releases the waiting long polls, lets running requests
 // finish and closes the broker. That may also take the time for shipping, and fails if the log
-// cannot be written.
+// cannot be written or the backup is incomplete.
 func stop(logger *slog.Logger, server *api.Server, b backend, shipping time.Duration) int {
 	b.handOver()
 	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout-time.Second)
@@ -247,7 +261,11 @@ func stop(logger *slog.Logger, server *api.Server, b backend, shipping time.Dura
 	if err := server.Shutdown(ctx); err != nil {
 		logger.Warn("some requests were cut off", "error", err)
 	}
-	if err := b.Close(closing); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+	switch err := b.Close(closing); {
+	case errors.Is(err, broker.ErrNotBackedUp):
+		logger.Error("stopped", "error", err)
+		return exit.NotBackedUp
+	case err != nil && !errors.Is(err, context.DeadlineExceeded):
 		logger.Error("closing", "error", err)
 		return exit.LogFailed
 	}

@@ -148,8 +148,10 @@ func (a *Automatic) attempt(ctx context.Context) error {
 	}
 	history, err := Choose(all, queend.ID{}, time.Time{})
 	if errors.Is(err, ErrNoBackup) || errors.Is(err, errNoBase) {
-		if err := checkNoBackup(ctx, a.Bucket, all); err != nil {
+		if id, err := findBackup(ctx, a.Bucket, all); err != nil {
 			return err
+		} else if !id.IsZero() {
+			return fmt.Errorf("%w: timeline %s has no complete base, or its log is missing", timeline.ErrDamaged, id)
 		}
 		a.Log.Info("restore: the bucket has no backup, so the broker starts empty")
 		return nil
@@ -218,35 +220,4 @@ func (a *Automatic) commit(reaches time.Time) error {
 	return datadir.ChangeDir(a.staging(""), func() error {
 		return os.Rename(a.staging(partialDir), a.staging(verifiedDir))
 	})
-}
-
-// checkNoBackup is for a bucket in which nothing can be restored. It returns nil if no broker has ever shipped to it.
-func checkNoBackup(ctx context.Context, bucket objstore.Store, all []History) error {
-	errIncomplete := func(id queend.ID) error {
-		return fmt.Errorf("%w: timeline %s has no complete base, or its log is missing", timeline.ErrDamaged, id)
-	}
-	for _, h := range all {
-		if !h.Unused || h.Marked || !h.Owner.Origin.Parent.IsZero() {
-			return errIncomplete(h.Timeline)
-		}
-	}
-	timelines, err := timeline.All(ctx, patient{bucket})
-	if err != nil {
-		return err
-	}
-	for _, t := range timelines {
-		objects, objectsErr := t.Objects(ctx)
-		found := len(objects) > 0
-		partsErr := t.Parts(ctx, func(timeline.Part, uint64) bool {
-			found = true
-			return false
-		})
-		if err := errors.Join(objectsErr, partsErr); err != nil {
-			return err
-		}
-		if found {
-			return errIncomplete(t.ID)
-		}
-	}
-	return nil
 }

@@ -46,6 +46,9 @@ func Choose(all []History, id queend.ID, to time.Time) (*History, error) {
 		return h, nil
 	}
 	for _, h := range named {
+		if h.parent != nil && h.parent.unlisted { // it may have the base
+			return nil, h.parent.unreadable()
+		}
 		if len(h.Periods) > 0 {
 			return nil, fmt.Errorf("the backup does not reach back to %s: it begins at %s",
 				Format(to), Format(h.Periods[0].From))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -166,8 +167,34 @@ func (r *restorer) adoptObjects(ctx context.Context, rebuild *store.Rebuild, own
 
 // countMissing looks for the objects in use in the listings of their folders.
 func (r *restorer) countMissing(ctx context.Context, rebuild *store.Rebuild) error {
-	absent, err := store.AbsentObjects(ctx, r.bucket, r.needed(rebuild))
+	needed := r.needed(rebuild)
+	if r.Drill {
+		return r.countUnreadable(ctx, needed)
+	}
+	absent, err := store.AbsentObjects(ctx, r.bucket, needed)
 	r.objects.Missing = len(absent)
+	return err
+}
+
+// countUnreadable reads the last byte of each object, and asks for one more to see that it is the last.
+func (r *restorer) countUnreadable(ctx context.Context, objects []state.ObjectInfo) error {
+	var unreadable atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(aheadObjects)
+	for i := range objects {
+		group.Go(func() error {
+			end, err := r.bucket.GetRange(ctx, store.ObjectKey(&objects[i]), objects[i].Bytes-1, 2)
+			if !isAnswer(err) {
+				return err
+			}
+			if len(end) != 1 {
+				unreadable.Add(1)
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	r.objects.Missing = int(unreadable.Load())
 	return err
 }
 

@@ -41,7 +41,10 @@ type Request struct {
 	// Resume means that the broker goes on by itself (OS36). It gets no hold, and the restore writes nothing to the
 	// bucket, because the broker adopts the offloaded messages when it begins its timeline.
 	Resume bool
-	Home   string // where the directory will be; "" for Dir
+	// Drill is for a restore that resumes. It also reads the end of each object with offloaded messages, because a
+	// listing does not show one whose key or rights are gone (OS37).
+	Drill bool
+	Home  string // where the directory will be; "" for Dir
 
 	// Claim is told about how many bytes will be written, and may refuse that. Progress is told what has been done,
 	// and Note of a damaged base that was passed over. Each may be nil, and calls do not overlap.

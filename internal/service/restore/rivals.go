@@ -25,8 +25,8 @@ func (r *Rivals) Find(ctx context.Context, own timeline.Timeline) (found []queen
 	if current, err := r.isCurrent(ctx, own.ID, timelines); current || err != nil {
 		return nil, err
 	}
-	all, err := readAll(ctx, own.Store, timelines)
-	if err != nil {
+	all := historiesOf(timelines)
+	if err := forEach(ctx, own.Store, all, (*History).read); err != nil {
 		return nil, err
 	}
 	*r = Rivals{own: own.ID, lastKeys: map[queend.ID]queend.LSN{}}

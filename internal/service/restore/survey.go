@@ -25,7 +25,7 @@ type History struct {
 	Adopted  bool           // it is marked, and the folder still has such objects, or the marks of several brokers
 
 	unclaimed bool
-	unlisted  bool            // a listing was denied, so it may have any records
+	unlisted  bool            // it could not be listed, so it may have any records
 	bases     []timeline.Base // without their files
 	logs      []timeline.LogEntry
 	end       timeline.Header // of the last log object; zero if that cannot be read
@@ -79,29 +79,47 @@ const surveys = 4
 // Survey describes every timeline of a bucket, the oldest first. It reads the manifests, and a few headers. An object
 // that cannot be read matters only to a restore of its own timeline.
 func Survey(ctx context.Context, bucket objstore.Store) ([]History, error) {
+	return SurveyFor(ctx, bucket, queend.ID{})
+}
+
+// SurveyFor is Survey for the restore of one timeline, unless that is zero. The others may then fail in any way, and
+// such a failure is only noted as their damage.
+func SurveyFor(ctx context.Context, bucket objstore.Store, wanted queend.ID) ([]History, error) {
 	timelines, err := timeline.All(ctx, bucket) // not repeated, so that a wrong setting is named at once
 	if err != nil {
 		return nil, bucketError{err}
 	}
-	all, err := readAll(ctx, patient{bucket}, timelines)
-	if err != nil {
+	all := historiesOf(timelines)
+	if err := forEach(ctx, patient{bucket}, all, neededFor(wanted, (*History).read)); err != nil {
 		return nil, err
 	}
 	// A folder without an owner and a record has only marks, or the copies of a restore that was interrupted.
 	all = slices.DeleteFunc(all, func(h History) bool { return h.unclaimed && h.Unused })
 	link(all)
-	return all, forEach(ctx, patient{bucket}, all, (*History).findPeriods)
+	return all, forEach(ctx, patient{bucket}, all, neededFor(wanted, (*History).findPeriods))
 }
 
-func readAll(ctx context.Context, bucket objstore.Store, timelines []timeline.Timeline) ([]History, error) {
+func historiesOf(timelines []timeline.Timeline) []History {
 	all := make([]History, len(timelines))
 	for i, t := range timelines {
 		all[i].Timeline = t.ID
 	}
-	return all, forEach(ctx, bucket, all, (*History).read)
+	return all
 }
 
 type surveyStep func(*History, context.Context, timeline.Timeline) error
+
+// neededFor returns a step that may fail for other timelines than the wanted one, if there is one.
+func neededFor(wanted queend.ID, step surveyStep) surveyStep {
+	return func(h *History, ctx context.Context, t timeline.Timeline) error {
+		err := step(h, ctx, t)
+		if err == nil || wanted.IsZero() || wanted == h.Timeline || ctx.Err() != nil {
+			return err
+		}
+		h.Damage, h.unlisted = append(h.Damage, err), true
+		return nil
+	}
+}
 
 func forEach(ctx context.Context, bucket objstore.Store, all []History, step surveyStep) error {
 	group, ctx := errgroup.WithContext(ctx)

@@ -76,7 +76,10 @@ func (svc *Service) check(ctx context.Context, p position) error {
 func (svc *Service) noteFindings(found findings) {
 	isReported := found.base != nil && errors.Is(found.base, svc.base.found.base)
 	svc.base.found = found
-	svc.update(func(p *progress) { p.hasRivals, p.baseFails = found.rivals != nil, found.base != nil })
+	svc.update(func(p *progress) {
+		p.hasRivals, p.baseFails = found.rivals != nil, found.base != nil
+		p.unmendable = cmp.Or(found.objects, found.rivals)
+	})
 	if !isReported {
 		svc.Report(engine.JobBackupCheck, cmp.Or(found.base, found.objects, found.rivals))
 	}

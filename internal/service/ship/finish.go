@@ -1,8 +1,10 @@
 package ship
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -15,10 +17,13 @@ const finishPause = 500 * time.Millisecond
 
 var errBaseUnfinished = errors.New("the upload of a base has not ended")
 
-// Finish makes every acknowledged write restorable before the broker closes, or logs what the bucket lacks (OS8).
-func (svc *Service) Finish(ctx context.Context) {
+// ErrNotBackedUp is wrapped by the errors of a stop after which the bucket may not restore every acknowledged write.
+var ErrNotBackedUp = errors.New("the backup is incomplete")
+
+// Finish makes every acknowledged write restorable before the broker closes, or says what the bucket lacks (OS8).
+func (svc *Service) Finish(ctx context.Context) error {
 	if !svc.enabled() || !svc.Plans() {
-		return
+		return nil
 	}
 	limit := svc.Config.Objects.StopTime
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -40,12 +45,17 @@ func (svc *Service) Finish(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		svc.logUnfinished(err)
+		err = svc.unfinished(err)
 	}
+	if err = cmp.Or(err, svc.snapshot().unmendable); err != nil {
+		return fmt.Errorf("%w: %w", ErrNotBackedUp, err)
+	}
+	return nil
 }
 
 func mayPass(err error) bool {
-	return err != nil && !errors.Is(err, errForked) && !errors.Is(err, engine.ErrRetired)
+	isFinal := errors.Is(err, errForked) || errors.Is(err, errOtherBackup) || errors.Is(err, engine.ErrRetired)
+	return err != nil && !isFinal
 }
 
 // shipAll ships the log, and a base if there is none from which that can be restored. Before it decides that, it calls
@@ -107,17 +117,16 @@ func (svc *Service) mend(ctx context.Context, p position) error {
 	return svc.makeBase(engine.WithJob(ctx, engine.JobBackupBase))
 }
 
-func (svc *Service) logUnfinished(cause error) {
-	p, last := svc.snapshot(), svc.Log.Durable()
-	if last < p.position.nextKey {
-		if p.knowsNewest() && !p.lacksBase() {
-			return // only the last look at the bucket has failed
-		}
-		svc.Config.Log.Error("backup: the bucket has the last writes, but no base for them in this timeline; "+
-			`keep the data directory unless "queend bucket drill" succeeds`, "error", cause)
-		return
+// unfinished says what the bucket lacks after a failure. It returns nil if only the last look at the bucket has failed.
+func (svc *Service) unfinished(cause error) error {
+	p := svc.snapshot()
+	switch {
+	case svc.Log.Durable() >= p.position.nextKey:
+		return fmt.Errorf("the bucket lacks the writes since %s; keep the data directory, which has them: %v",
+			time.UnixMicro(p.lacksSince()).UTC().Format(time.RFC3339Nano), cause)
+	case !p.knowsNewest() || p.lacksBase():
+		return fmt.Errorf("the bucket has the last writes, but no base for them in this timeline; "+
+			`keep the data directory unless "queend bucket drill" succeeds: %v`, cause)
 	}
-	since := time.UnixMicro(p.lacksSince()).UTC()
-	svc.Config.Log.Error("backup: the bucket lacks the last writes; keep the data directory, which has them",
-		"since", since, "error", cause)
+	return nil
 }

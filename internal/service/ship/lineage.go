@@ -69,8 +69,7 @@ func AddTimeline(s *state.State, rec *state.Record, t NewTimeline) error {
 	} else if _, found := s.Rows.Get(state.AncestorsRow); found {
 		rec.Add(&state.RowGone{Key: state.AncestorsRow})
 	}
-	r := row{Timeline: t.ID, Owner: t.Owner, Began: rec.Timestamp, Since: t.Since}
-	r.First, r.Origin = old.Timeline.IsZero(), t.Origin
+	r := row{Timeline: t.ID, Owner: t.Owner, Began: rec.Timestamp, Since: t.Since, Origin: t.Origin}
 	return errors.Join(err, setRow(s, rec, state.TimelineRow, r))
 }
 
@@ -125,8 +124,11 @@ func lastThrough(marks []timeline.Mark) queend.FileID {
 	return marks[len(marks)-1].Through
 }
 
-// ErrWrongBucket is wrapped by the errors for a broker that is not given the bucket with its offloaded messages (OS32).
-var ErrWrongBucket = errors.New("messages of this data directory are offloaded to a bucket")
+// ErrWrongBucket is wrapped by the errors for a broker that is not given the bucket with its offloaded messages or its
+// backup (OS32).
+var ErrWrongBucket = errors.New("this data directory needs its bucket")
+
+var errOffloaded = fmt.Errorf("%w: messages are offloaded", ErrWrongBucket)
 
 // ErrNotBegun is the result of CheckBucket while the bucket answers, and the timeline need not be there yet.
 var ErrNotBegun = errors.New("the timeline has not begun in the bucket")
@@ -146,7 +148,7 @@ func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case !svc.enabled() && offloaded:
-		return fmt.Errorf("%w, but QUEEN_OBJECT_URL is not set", ErrWrongBucket)
+		return fmt.Errorf("%w, but QUEEN_OBJECT_URL is not set", errOffloaded)
 	case !svc.enabled():
 		return errors.New("QUEEN_OBJECT_URL is not set")
 	}
@@ -158,7 +160,8 @@ func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	}
 	switch {
 	case errors.Is(err, timeline.ErrMissing) && offloaded:
-		return fmt.Errorf("%w, but %s is not that bucket: it has no timeline %s", ErrWrongBucket, svc.Config.Objects.URL, t.ID)
+		return fmt.Errorf("%w, but %s is not that bucket: it has no timeline %s",
+			errOffloaded, svc.Config.Objects.URL, t.ID)
 	case errors.Is(err, timeline.ErrMissing) && (t.ID.IsZero() || shipped < r.Since || shipped == engine.NothingToShip):
 		return ErrNotBegun
 	case errors.Is(err, timeline.ErrMissing):
@@ -166,7 +169,8 @@ func (svc *Service) CheckBucket(ctx context.Context) (err error) {
 	case errors.Is(err, timeline.ErrDamaged): // the objects may be sound
 		return nil
 	case err == nil && offloaded && t.ID == r.Timeline && owner.ID != r.Owner:
-		return fmt.Errorf("%w, but the timeline %s in %s belongs to another broker", ErrWrongBucket, t.ID, svc.Config.Objects.URL)
+		return fmt.Errorf("%w, but the timeline %s in %s belongs to another broker",
+			errOffloaded, t.ID, svc.Config.Objects.URL)
 	}
 	return err
 }
@@ -198,7 +202,25 @@ func (svc *Service) CheckStart() error {
 	if err := svc.checkOffloaded(ctx); errors.Is(err, ErrWrongBucket) {
 		return err
 	}
-	return nil
+	return svc.checkSetting()
+}
+
+// checkSetting fails if a broker that has a timeline of its own has no bucket, unless that is on purpose. A restored
+// copy still has the timeline of its source.
+func (svc *Service) checkSetting() (err error) {
+	if !svc.lacksSetting() {
+		return nil
+	}
+	var r row
+	svc.Locked(func() { r, err = svc.readRow() })
+	if err != nil || r.Timeline.IsZero() {
+		return err
+	}
+	if own, err := svc.store.IsOwner(r.Owner); err != nil || !own {
+		return err
+	}
+	return fmt.Errorf("%w: it has a continuous backup, but QUEEN_OBJECT_URL is not set; "+
+		"set it again, or set QUEEN_OBJECT_URL=off to go on without a backup", ErrWrongBucket)
 }
 
 // checkOffloaded is CheckBucket if the broker has objects in a bucket.

@@ -121,7 +121,7 @@ func (svc *Service) ship(ctx context.Context, look bool) error {
 	// The first timeline waits for a bucket that works, because the log is kept for it. A later one begins at once, so
 	// that its start tells a restore from when on there were two histories.
 	probeErr := svc.probe(ctx)
-	if err := cmp.Or(svc.ownTimeline(probeErr == nil), probeErr); err != nil {
+	if err := cmp.Or(svc.ownTimeline(ctx, probeErr == nil), probeErr); err != nil {
 		return err
 	}
 	to, err := svc.target(ctx)
@@ -147,12 +147,17 @@ func (svc *Service) ship(ctx context.Context, look bool) error {
 }
 
 // ownTimeline begins a timeline unless the row names one of this directory or cluster (OS7).
-func (svc *Service) ownTimeline(mayBeFirst bool) error {
+func (svc *Service) ownTimeline(ctx context.Context, mayBeFirst bool) error {
 	had := false
 	svc.LockedFor(svc.log.user, func() { _, had = svc.State.Rows.Get(state.TimelineRow) })
 	tooEarly := !had && !mayBeFirst
 	if !svc.log.owner.IsZero() || tooEarly {
 		return nil
+	}
+	if !had {
+		if err := svc.checkPrefixIsFree(ctx); err != nil {
+			return err
+		}
 	}
 	owner, err := svc.store.Owner(svc.log.user)
 	if err != nil {

@@ -3,6 +3,7 @@ package ship
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"queend"
@@ -52,39 +53,32 @@ func (svc *Service) NoteDeparture() {
 	}
 }
 
-// noteOtherBackup warns if a first timeline finds that its prefix already had a backup (OS36).
-func (svc *Service) noteOtherBackup(ctx context.Context, r row) error {
-	var other queend.ID
-	if r.First {
-		var err error
-		if other, err = newestBackupBefore(ctx, svc.Bucket, r.Timeline); err != nil {
-			return err
-		}
+var errOtherBackup = errors.New("QUEEN_OBJECT_URL has the backup of other data, which an upload would fork")
+
+// checkPrefixIsFree must precede the first timeline of a state. The start has checked that for an empty directory, but
+// a broker can also get its bucket later (OS36).
+func (svc *Service) checkPrefixIsFree(ctx context.Context) error {
+	other, err := newestBackup(ctx, svc.Bucket)
+	if err != nil {
+		return err
 	}
 	svc.update(func(p *progress) { p.passedOver = other })
-	if !other.IsZero() {
-		svc.Config.Log.Warn("backup: the bucket has an earlier backup, which this broker has not restored; "+
-			"see queend restore -list, and QUEEN_OBJECT_RESTORE", "timeline", other.String())
+	if other.IsZero() {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("%w, in timeline %s; give this broker a prefix of its own, or restore that backup",
+		errOtherBackup, other)
 }
 
-// newestBackupBefore returns the newest timeline with records among those that are older than one, or zero.
-func newestBackupBefore(ctx context.Context, bucket objstore.Store, id queend.ID) (queend.ID, error) {
+// newestBackup returns the newest timeline with records, or zero.
+func newestBackup(ctx context.Context, bucket objstore.Store) (queend.ID, error) {
 	all, err := timeline.All(ctx, bucket)
 	if err != nil {
 		return queend.ID{}, err
 	}
 	for _, t := range slices.Backward(all) {
-		if t.ID.String() >= id.String() {
-			continue
-		}
-		found, err := t.HasLogAfter(ctx, 0)
-		if found || objstore.IsDenied(err) { // a folder that is not this broker's must not stop its uploads
-			return t.ID, nil
-		}
-		if err != nil {
-			return queend.ID{}, err
+		if found, err := t.HasLogAfter(ctx, 0); found || err != nil {
+			return t.ID, err
 		}
 	}
 	return queend.ID{}, nil

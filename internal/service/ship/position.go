@@ -33,9 +33,6 @@ func (svc *Service) join(ctx context.Context, r row) error {
 	if err != nil {
 		return err
 	}
-	if err := svc.noteOtherBackup(ctx, r); err != nil {
-		return err
-	}
 	hint := svc.hint()
 	wasThere := hint.Base.Timeline == t.ID
 	if wasThere {

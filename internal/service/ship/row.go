@@ -23,7 +23,6 @@ type row struct {
 	GapAt  int64      `json:"gapAt,omitempty"` // the steady time of the last gap
 	Forked bool       `json:"forked,omitempty"`
 
-	First  bool            `json:"first,omitempty"` // the state has had no other timeline
 	Origin timeline.Origin `json:"origin,omitzero"`
 	Left   timeline.Origin `json:"left,omitzero"` // the origin of the next timeline, once the state has left this one
 }
@@ -158,7 +157,7 @@ func (svc *Service) takeOver(ctx context.Context, owner queend.ID) (begun bool, 
 		hasRivals := svc.snapshot().hasRivals
 		begun, err = svc.beginTimeline(engine.Request, owner, over, func(r row) bool { return r.Forked || hasRivals })
 		if begun && err == nil {
-			svc.update(func(p *progress) { p.hasRivals = false })
+			svc.update(func(p *progress) { p.hasRivals, p.unmendable = false, nil })
 		}
 		return err
 	})

@@ -54,6 +54,9 @@ func New(e *engine.Engine, st *store.Store) *Service {
 
 func (svc *Service) enabled() bool { return svc.Bucket != nil }
 
+// lacksSetting reports whether the broker has no bucket, and was not told to do without one.
+func (svc *Service) lacksSetting() bool { return !svc.enabled() && !svc.Config.Objects.Off }
+
 // Lead notes that this broker begins to plan, and with that to ship.
 func (svc *Service) Lead() {
 	now := svc.wallNow(engine.Request)
@@ -66,8 +69,10 @@ func (svc *Service) Lead() {
 			svc.SetShipped(0)
 		}
 	})
-	if begun && !svc.enabled() {
-		svc.Config.Log.Warn("backup: this data has had a continuous backup, but QUEEN_OBJECT_URL is not set, so nothing is uploaded")
+	if err := svc.checkSetting(); err != nil { // the backup has begun since this member has started
+		svc.Report(engine.JobBackupLog, err)
+	} else if begun && svc.lacksSetting() {
+		svc.Config.Log.Warn("backup: this copy of another broker's data uploads nothing without QUEEN_OBJECT_URL")
 	}
 }
 

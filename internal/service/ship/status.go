@@ -29,7 +29,7 @@ type Status struct {
 	BaseAt    int64 // when the newest base was made
 	BaseBytes int64
 
-	PassedOver queend.ID // an earlier timeline with a backup that this broker has started without, or zero (OS36)
+	PassedOver queend.ID // the timeline of another backup that keeps this broker from beginning one, or zero (OS36)
 }
 
 // progress is what the jobs tell each other and Status.
@@ -42,6 +42,7 @@ type progress struct {
 
 	passedOver queend.ID // see Status
 	hasRivals  bool      // the last check has found some
+	unmendable error     // what the last check has found that no base can mend
 
 	seen      datadir.BaseID // the newest base that this node has known of, also before its start or as a follower
 	newest    timeline.Base  // baseJob.newest without its files
@@ -66,7 +67,8 @@ func (p *progress) lacksSince() int64 { return cmp.Or(p.reached, p.started) }
 type Summary struct {
 	LacksSince int64          `json:"lacksSince,omitempty"` // the wall time from which on the bucket may lack records
 	LacksBase  bool           `json:"lacksBase,omitempty"`
-	Checking   bool           `json:"checking,omitempty"` // its first check, or one after CheckSoon, has not ended
+	Unmendable bool           `json:"unmendable,omitempty"` // the check has found what no base can mend
+	Checking   bool           `json:"checking,omitempty"`   // its first check, or one after CheckSoon, has not ended
 	Base       datadir.BaseID `json:"base,omitzero"`
 }
 
@@ -76,7 +78,7 @@ func (svc *Service) Summary() Summary {
 	p := svc.snapshot()
 	checking = checking || p.base.Timeline.IsZero()
 	return Summary{
-		LacksSince: p.lacksSince(), LacksBase: p.lacksBase(), Base: p.seen,
+		LacksSince: p.lacksSince(), LacksBase: p.lacksBase(), Unmendable: p.unmendable != nil, Base: p.seen,
 		Checking: checking && !svc.Jobs.Failing(engine.JobBackupLog),
 	}
 }

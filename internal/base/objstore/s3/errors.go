@@ -93,6 +93,8 @@ func (s *store) explain(err error, keys Keys) error {
 			cmp.Or(response.Region, "another region"), s.Region)
 	case fromS3 && response.Code == "AccessDenied":
 		kind, text = objstore.ErrDenied, fmt.Sprintf("check the policy of the access key and of the bucket (AccessDenied: %s)", response.Message)
+	case fromS3 && strings.HasPrefix(response.Code, "KMS.") && response.Code != "KMS.ThrottlingException":
+		kind, text = objstore.ErrDenied, fmt.Sprintf("check the KMS key (%s: %s)", response.Code, response.Message)
 	case fromS3 && response.Code == "InvalidObjectState":
 		kind, text = objstore.ErrArchived, "restore it, and remove the rule that archives objects (InvalidObjectState)"
 	case fromS3 && isUnsupported(err):

@@ -51,6 +51,7 @@ type store struct {
 	copies    *http.Transport // has no answerTimeout, because some servers are silent until a copy is complete
 	checksums atomic.Int32    // those that uploads carry
 	writes    writePace
+	online    onlineKeys
 }
 
 // New returns a store. It makes no request.
@@ -137,7 +138,11 @@ func (s *store) List(ctx context.Context, folder, after string, visit func(objst
 		if err != nil {
 			return err
 		}
-		for _, entry := range entriesOf(&page, prefix) {
+		archived, err := s.findArchived(ctx, page.Contents)
+		if err != nil {
+			return err
+		}
+		for _, entry := range entriesOf(&page, prefix, archived) {
 			if entry.Name <= after || entry.Name == last {
 				continue // a folder that has keys on both sides of the page's start
 			} else if entry.Name < last {
@@ -157,18 +162,17 @@ func (s *store) List(ctx context.Context, folder, after string, visit func(objst
 
 // entriesOf merges the objects and the folders of a page. It leaves out the names that no key can have, such as that
 // of the empty object with which other tools mark a folder.
-func entriesOf(page *minio.ListBucketV2Result, prefix string) (entries []objstore.Entry) {
-	add := func(key string, size int64, class string) {
+func entriesOf(page *minio.ListBucketV2Result, prefix string, archived []bool) (entries []objstore.Entry) {
+	add := func(key string, size int64, archived bool) {
 		if name, ok := strings.CutPrefix(key, prefix); ok && objstore.CheckKey(strings.TrimSuffix(name, "/")) == nil {
-			archived := class == "GLACIER" || class == "DEEP_ARCHIVE"
 			entries = append(entries, objstore.Entry{Name: name, Size: size, Archived: archived})
 		}
 	}
-	for _, object := range page.Contents {
-		add(object.Key, object.Size, object.StorageClass)
+	for i, object := range page.Contents {
+		add(object.Key, object.Size, archived[i])
 	}
 	for _, folder := range page.CommonPrefixes {
-		add(folder.Prefix, 0, "")
+		add(folder.Prefix, 0, false)
 	}
 	slices.SortFunc(entries, func(a, b objstore.Entry) int { return strings.Compare(a.Name, b.Name) })
 	return entries

@@ -454,3 +454,42 @@ func TestArchivedObjectsAreNamedInListingsAndReads(t *testing.T) {
 	_, err := s.GetRange(t.Context(), "GLACIER", 0, 1)
 	assert.ErrorIs(t, err, objstore.ErrArchived)
 }
+
+func TestAListingAsksForTheTierOfOldObjectsInIntelligentTiering(t *testing.T) {
+	listing := "<ListBucketResult><Name>bucket</Name>"
+	for key, age := range map[string]time.Duration{"archived": 90, "gone": 90, "new": 88, "online": 90} {
+		listing += fmt.Sprintf("<Contents><Key>p/%s</Key><LastModified>%s</LastModified>"+
+			"<StorageClass>INTELLIGENT_TIERING</StorageClass></Contents>",
+			key, time.Now().Add(-age*24*time.Hour).Format(time.RFC3339))
+	}
+	var heads atomic.Int64
+	s := New(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodHead {
+			respond(200, listing+"</ListBucketResult>")(w, r)
+			return
+		}
+		heads.Add(1)
+		map[string]http.HandlerFunc{
+			"archived": object(200, "1", "X-Amz-Archive-Status", "ARCHIVE_ACCESS"),
+			"gone":     respond(404, ""),
+			"online":   object(200, "1"),
+		}[strings.TrimPrefix(r.URL.Path, "/bucket/p/")](w, r)
+	}))
+	for _, wantHeads := range []int64{3, 2} { // the object that is online is remembered
+		var archived []bool
+		assert.NilError(t, s.List(t.Context(), "", "", func(e objstore.Entry) error {
+			archived = append(archived, e.Archived)
+			return nil
+		}))
+		assert.DeepEqual(t, archived, []bool{true, true, false, false})
+		assert.Equal(t, heads.Swap(0), wantHeads)
+	}
+}
+
+func TestAnObjectWhoseKMSKeyIsUnusableIsDenied(t *testing.T) {
+	for code, denied := range map[string]bool{"KMS.DisabledException": true, "KMS.ThrottlingException": false} {
+		_, err := New(serve(t, refuse(400, code, ""))).GetRange(t.Context(), "key", 0, 1)
+		checkFailure(t, err, code)
+		assert.Equal(t, objstore.IsDenied(err), denied)
+	}
+}

@@ -21,10 +21,10 @@ import (
 func BucketDrillCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "bucket drill", "", "prove that the backup can be restored, and time that",
 		`Restores the newest state from QUEEN_OBJECT_URL into a scratch directory below
-TMPDIR, as QUEEN_OBJECT_RESTORE would. It verifies that, checks that the bucket lists
+TMPDIR, as QUEEN_OBJECT_RESTORE would. It verifies that, reads the end of
 every object with offloaded messages, and removes the directory. It only reads the
 bucket, and the broker may run meanwhile. Exits with 3 if the backup is damaged or
-an object is missing, with 2 at a fork, and with 1 if there is nothing to restore.`)
+an object cannot be read, with 2 at a fork, and with 1 if there is nothing to restore.`)
 	b := &bucketRestore{Command: cmd, name: "bucket drill"}
 	b.timelineFlag()
 	cmd.BoolFlag(&b.asJSON, "json", "print one JSON object")
@@ -54,7 +54,7 @@ func (b *bucketRestore) drill() int {
 	defer stop()
 	began := time.Now()
 	var all []restore.History
-	b.Progress().During("reading the bucket", func() { all, err = restore.Survey(ctx, bucket) })
+	b.Progress().During("reading the bucket", func() { all, err = restore.SurveyFor(ctx, bucket, b.timeline) })
 	if err != nil {
 		return b.failed(ctx, err)
 	}
@@ -62,7 +62,7 @@ func (b *bucketRestore) drill() int {
 	if history == nil {
 		return code
 	}
-	req := restore.Request{Bucket: bucket, History: history, Now: time.Now, Resume: true}
+	req := restore.Request{Bucket: bucket, History: history, Now: time.Now, Resume: true, Drill: true}
 	report, err := b.inScratch(ctx, req, env.Get("TMPDIR"))
 	if err != nil {
 		return b.failed(ctx, err)
@@ -70,7 +70,7 @@ func (b *bucketRestore) drill() int {
 	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
 	b.printDrill(&report)
 	if report.MissingObjects > 0 {
-		b.Note("the bucket has lost %d of %s with offloaded messages", report.MissingObjects,
+		b.Note("the bucket has lost or does not serve %d of %s with offloaded messages", report.MissingObjects,
 			console.Count(report.Objects, "object"))
 		return exit.Damaged
 	}
@@ -110,6 +110,7 @@ func (b *bucketRestore) printDrill(r *drillReport) {
 	b.Printf("restored and verified %s in %.3f s\n", console.FormatBytes(r.Bytes), r.Seconds)
 	b.Printf("timeline %s, record %d of %s\n", r.Timeline, r.LSN, r.Time)
 	if r.Objects > 0 && r.MissingObjects == 0 {
-		b.Printf("%s with offloaded messages listed, and not read\n", console.Count(r.Objects, "object"))
+		b.Printf("%s with offloaded messages can be read; queend verify -cold checks all their bytes\n",
+			console.Count(r.Objects, "object"))
 	}
 }

@@ -32,7 +32,8 @@ queend maintenance -release.
 
 Offloaded messages are copied within the bucket, which needs the right to write.
 With -take-over, for a broker that is gone for good, they are used where they are,
-and the restored broker succeeds all timelines, which ends a fork.
+and the restored broker succeeds all timelines, which ends a fork. If some are lost,
+it restores the rest and exits with 3.
 
 A TIME is a span before now, such as 90s, 1h30m or "10 minutes ago", or a time with
 its zone, such as 2026-01-31T09:30:00.25Z.`
@@ -132,7 +133,7 @@ func (b *bucketRestore) run(check bool) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	var all []restore.History
-	b.Progress().During("reading the bucket", func() { all, err = restore.Survey(ctx, bucket) })
+	b.Progress().During("reading the bucket", func() { all, err = restore.SurveyFor(ctx, bucket, b.timeline) })
 	switch {
 	case err != nil:
 		return b.failed(ctx, err)
@@ -152,6 +153,10 @@ func (b *bucketRestore) run(check bool) int {
 		return b.failed(ctx, err)
 	}
 	b.printResult(history.Timeline, res)
+	if res.Objects.Missing > 0 {
+		b.Note("%s is restored, but without the messages of the objects that are lost", b.Arg(1))
+		return exit.Damaged
+	}
 	return exit.OK
 }
 

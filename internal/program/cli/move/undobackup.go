@@ -48,7 +48,9 @@ func (u *undo) openBackup(ctx context.Context) (*liveBackup, error) {
 	if b.timeline, err = queend.ParseID(status.Timeline); err != nil {
 		return nil, errors.New("the backup has not begun yet; see queend bucket status")
 	}
-	u.Progress().During("reading the bucket", func() { b.histories, err = restore.Survey(ctx, b.bucket) })
+	u.Progress().During("reading the bucket", func() {
+		b.histories, err = restore.SurveyFor(ctx, b.bucket, b.timeline)
+	})
 	return b, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
@@ -18,10 +19,10 @@ func BucketStatusCommand(c *console.Console) *cli.Command {
 	r := New(c, "bucket status", "", "show how far the continuous backup reaches",
 		`Shows the moment up to which the bucket can restore a running broker, the newest
 base, the last gap, what is offloaded, and why uploads fail if they do. Exits
-with 1 if work on the bucket fails or has stopped, or if an object is lost, and
-with 6 if the broker has no bucket.`)
+with 1 if the backup reaches no moment, if work on the bucket fails or has
+stopped, or if an object is lost, and with 6 if the broker has no bucket.`)
 	return r.Action(0, 0, func() int {
-		s, err := Read(r, r.BucketStatus)
+		s, err := r.checkedBucketStatus()
 		switch {
 		case err != nil:
 			return r.Failed(err)
@@ -34,11 +35,28 @@ with 6 if the broker has no bucket.`)
 		default:
 			r.printBucket(&s)
 		}
-		if o := s.Offload; s.Forked || s.Error != "" || o != nil && (o.Error != "" || o.LostObjects > 0) {
+		if s.Reaches == "" || s.Error != "" {
 			return exit.Failure
+		}
+		if o := s.Offload; o != nil {
+			if o.Error != "" || o.LostObjects > 0 {
+				return exit.Failure
+			}
 		}
 		return exit.OK
 	})
+}
+
+// checkedBucketStatus waits briefly for the first check of a broker that has just started, because until then its
+// backup reaches no moment.
+func (r *Remote) checkedBucketStatus() (client.BucketStatus, error) {
+	const patience, pause = 3 * time.Second, 100 * time.Millisecond
+	for began := time.Now(); ; time.Sleep(pause) {
+		s, err := Read(r, r.BucketStatus)
+		if err != nil || !s.Checking || s.Error != "" || time.Since(began) >= patience {
+			return s, err
+		}
+	}
 }
 
 func (r *Remote) printBucket(s *client.BucketStatus) {
@@ -78,10 +96,6 @@ func (r *Remote) printBucket(s *client.BucketStatus) {
 	t.Flush()
 	if s.Error != "" {
 		r.Explain("%s", s.Error)
-	}
-	if s.PassedOver != "" {
-		r.Explain("warning: the bucket has an earlier backup in timeline %s, which this broker has not restored; "+
-			"see queend restore -list, and QUEEN_OBJECT_RESTORE", s.PassedOver)
 	}
 	r.explainOffload(s.Offload)
 }
