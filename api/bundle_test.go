@@ -344,23 +344,3 @@ func TestAFollowersShutdownWaitsForItsBundles(t *testing.T) {
 	}
 }
 
-func TestAnOlderLeaderIsAskedAboutBundlesOnce(t *testing.T) {
-	m := newMember(t)
-	var asked atomic.Int32
-	scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
-		for err := error(nil); err == nil; req, err = http.ReadRequest(bufio.NewReader(c)) {
-			status := 201
-			if req.Method == forward.BundleMethod {
-				asked.Add(1)
-				status = 404
-			}
-			reply(t, c, response11(status, ""))
-		}
-	})
-	c := m.relayed()
-	for range 3 * transport.ReturnStreak {
-		c.send(pushOf("a", 1))
-		c.expect(201)
-	}
-	assert.Equal(t, asked.Load(), int32(1))
-}

@@ -3,7 +3,6 @@ package api
 import (
 	"bufio"
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"strings"
@@ -101,28 +100,4 @@ func TestTheLowerLimitForBodiesApplies(t *testing.T) {
 	follower.begin(request11("POST", "/api/v1/push", body)).expect(413)
 	_, follower = pair(t, unchanged, low)
 	follower.begin(request11("POST", "/api/v1/push", body[:2000])).expect(413)
-}
-
-func TestAnOlderLeaderGetsALimitedRequestOnlyIfItWillEnforceTheLimit(t *testing.T) {
-	f := func(queues string, withoutToken, want int) {
-		t.Helper()
-		m := newMember(t, withTokens(t))
-		scriptedLeader(t, m, func(c net.Conn, req *http.Request) {
-			for err := error(nil); err == nil; req, err = http.ReadRequest(bufio.NewReader(c)) {
-				switch body := `{"queues":` + queues + `}`; {
-				case req.URL.Path == "/api/v1/whoami":
-					reply(t, c, fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
-				case req.Header.Get("Authorization") == "":
-					reply(t, c, fmt.Sprintf("HTTP/1.1 %d No\r\nContent-Length: 0\r\n\r\n", withoutToken))
-				default:
-					reply(t, c, "HTTP/1.1 204 No Content\r\n\r\n")
-				}
-			}
-		})
-		m.begin(request11("GET", "/api/v1/pop/queue/mine.q", "", limitedTo(t, "mine.*"))).expect(want)
-	}
-	f(`["mine.*"]`, 401, 204)
-	f(`["mine.*"]`, 404, 403) // it skips the path
-	f(`["*"]`, 401, 403)
-	f(`null`, 404, 403)
 }

@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
 	"time"
 )
 
@@ -20,22 +18,6 @@ type Identity struct {
 // WhoAmI returns the rights of the client's token.
 func (c *Client) WhoAmI(ctx context.Context) (Identity, error) {
 	return get[Identity](ctx, c, api("whoami"), nil)
-}
-
-// checkNewMembers fails for a broker that is older than searches, dry runs of configure and
-// seek, the options of a replay, delayed items and riders. Such a broker may ignore those members
-// and do something other than was requested. It is recognized by lacking whoami, which came with
-// them. A success is remembered, so that pushes and transactions need no second request.
-func (c *Client) checkNewMembers(ctx context.Context, used bool) error {
-	if !used || c.urls.recent.Load() {
-		return nil
-	}
-	_, err := c.WhoAmI(ctx)
-	if errors.Is(err, ErrNotFound) {
-		return fmt.Errorf("%w: this broker is too old for the request, and nothing was changed", errors.ErrUnsupported)
-	}
-	c.urls.recent.Store(err == nil)
-	return err
 }
 
 // AuditQuery selects entries of the audit trail. A zero field matches everything.

@@ -3,11 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 )
-
-var errFilterIgnored = fmt.Errorf("%w: this broker has ignored the filter of the pop", errors.ErrUnsupported)
 
 // JSONText is a JSON value as text. Unlike a json.RawMessage, it keeps a struct comparable.
 type JSONText string
@@ -28,12 +24,5 @@ func (t JSONText) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(t, "null"
 func (c *Client) SetFilter(ctx context.Context, s Subscription, where string) error {
 	path := api("consumer-groups", cmp.Or(s.Group, DefaultGroup), "subscription")
 	_, err := post[struct{}](ctx, c, true, path, map[string]string{"queue": s.Queue, "where": where})
-	return err
-}
-
-// checkFilters fails unless the broker knows filters. It precedes a request in which an older one would ignore them.
-// A search refuses the parameters that it does not know.
-func (c *Client) checkFilters(ctx context.Context, queue string) error {
-	_, err := c.Search(ctx, Search{Queue: queue, Where: "transactionId = ''", ScanLimit: 1})
 	return err
 }

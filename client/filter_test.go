@@ -2,10 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 )
 
@@ -33,39 +29,4 @@ func TestAFilterIsStoredListedAndReplaced(t *testing.T) {
 	r.is(c.Consume(ctx, o, func(context.Context, Message) error { return nil }), ErrBadRequest)
 	r.push("a4 a5")
 	r.pop("g", "a5")
-}
-
-func TestABrokerThatIgnoresFiltersIsAnError(t *testing.T) {
-	for _, body := range []string{"", `{"messages":[{"transactionId":"unfiltered"}]}`} {
-		old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.URL.Path == "/internal/import":
-				t.Error("the import was sent")
-			case r.URL.Path == "/api/v1/messages":
-				w.WriteHeader(http.StatusBadRequest)
-			case r.URL.Path == "/api/v1/whoami":
-				_, _ = io.WriteString(w, "{}") //nolint:errcheck // the client would fail
-			case body == "":
-				w.WriteHeader(http.StatusNoContent)
-			default:
-				_, _ = io.WriteString(w, body) //nolint:errcheck // likewise
-			}
-		}))
-		defer old.Close()
-		c, err := Open(Config{URLs: []string{old.URL}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		err = c.Consume(t.Context(), ConsumeOptions{Queue: "q", Group: "g", Where: "data = 1"}, func(context.Context, Message) error {
-			t.Error("a message was handled")
-			return nil
-		})
-		if !errors.Is(err, errors.ErrUnsupported) {
-			t.Errorf("consuming: %v", err)
-		}
-		_, err = c.Import(t.Context(), Import{Queue: "q", Groups: []ImportedGroup{{Name: "g", Where: "data = 1"}}})
-		if !errors.Is(err, ErrBadRequest) {
-			t.Errorf("importing: %v", err)
-		}
-	}
 }

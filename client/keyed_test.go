@@ -3,8 +3,6 @@ package client
 import (
 	"encoding/json"
 	"errors"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 )
@@ -101,21 +99,4 @@ func TestRidersCommitOnlyWhileTheGuardHolds(t *testing.T) {
 	r.equal(refusal.Reason, "kv_expiry_not_specified")
 	_, err = c.KV(ctx, KVOp{Op: KVGet, Namespace: "n", Key: "\xff"})
 	r.is(err, ErrBadRequest)
-}
-
-// The first release would deliver a delayed item at once, and commit without the riders.
-func TestAnOldBrokerGetsNoDelayAndNoRider(t *testing.T) {
-	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		if req.Method != http.MethodGet {
-			t.Errorf("%s was sent", req.URL)
-		}
-		w.WriteHeader(http.StatusNotFound)
-	}))
-	defer old.Close()
-	r := &rig{T: t}
-	c := r.open(old.URL)
-	_, err := c.Push(t.Context(), []Item{{Queue: "q", Payload: []byte("1"), DelayMs: 1}})
-	r.is(err, errors.ErrUnsupported)
-	_, err = c.Commit(t.Context(), Transaction{KV: []KVOp{Permit{Name: "l", Token: 1}.Guard()}})
-	r.is(err, errors.ErrUnsupported)
 }

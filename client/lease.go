@@ -89,7 +89,6 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 
 // renewal is the response to an extension.
 type renewal struct {
-	Renewed int
 	Lost    []string `json:"lostPartitionIds"`
 
 	Cancelled []struct{ TransactionID, PartitionID string }
@@ -104,11 +103,8 @@ func (l *heldLease) noteLosses(r renewal) {
 			p.over = true
 		}
 	}
-	needed := maps.Clone(l.partitions)
-	maps.DeleteFunc(needed, func(_ string, p *heldPartition) bool { return p.ending })
-	unnamed := r.Renewed+len(r.Lost) < len(needed) // an older broker only counts, so any may be lost
-	for id, p := range needed {
-		if unnamed || slices.Contains(r.Lost, id) {
+	for id, p := range l.partitions {
+		if !p.ending && slices.Contains(r.Lost, id) {
 			cause := fmt.Errorf("%w on partition %s", ErrLeaseLost, id)
 			if l.atLimit() {
 				cause = ErrJobTimedOut

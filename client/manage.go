@@ -14,8 +14,7 @@ type QueueConfig struct {
 	Options map[string]any // by the broker's names, such as "retryLimit"
 	Merge   bool           // keep the options that are left out, instead of resetting them
 	DryRun  bool           // only report what would change
-	// Preset "jobs" sets the options for background jobs, and Options overrule them. A broker up to 0.3.0 ignores it
-	// with a warning.
+	// Preset "jobs" sets the options for background jobs, and Options overrule them.
 	Preset string
 }
 
@@ -30,9 +29,6 @@ type Configured struct {
 // encryptionEnabled if the broker has no key.
 func (c *Client) Configure(ctx context.Context, config QueueConfig) (Configured, error) {
 	if err := c.checkQueue(config.Queue); err != nil {
-		return Configured{}, err
-	}
-	if err := c.checkNewMembers(ctx, config.DryRun); err != nil {
 		return Configured{}, err
 	}
 	body := map[string]any{"queue": config.Queue, "options": config.Options, "mode": "replace", "requireKey": true}
@@ -89,9 +85,6 @@ func (c *Client) Seek(ctx context.Context, s Seek) (Moved, error) {
 	if len(body) != 1 {
 		return Moved{}, fmt.Errorf("%w: a seek needs exactly one of Time, ToEnd, ToBeginning and Offset", ErrBadRequest)
 	}
-	if err := c.checkNewMembers(ctx, s.DryRun || s.OnlyBack || s.ToBeginning || s.Offset != nil); err != nil {
-		return Moved{}, err
-	}
 	if s.DryRun {
 		body["dryRun"] = true
 	}
@@ -133,9 +126,6 @@ type SingleReplay struct {
 
 // ReplayOne is ReplayDeadLetter that can correct the payload and spare the other groups.
 func (c *Client) ReplayOne(ctx context.Context, r SingleReplay) (Pushed, error) {
-	if err := c.checkNewMembers(ctx, r.OnlyGroup || r.Payload != nil); err != nil {
-		return Pushed{}, err
-	}
 	var out struct{ ReplayedAs Pushed }
 	err := c.Post(ctx, api("dlq", r.ID, "replay"), r, &out)
 	return out.ReplayedAs, err

@@ -22,7 +22,6 @@ type addresses struct {
 	all   []string
 	inUse atomic.Int64
 
-	recent atomic.Bool // checkNewMembers has passed
 }
 
 func parseAddresses(bases []string) (*addresses, error) {
@@ -142,7 +141,7 @@ var lastingRefusals = []string{"maintenance", "kv_disabled", "timers_disabled", 
 func transient(err error) bool {
 	var failure *Error
 	if !errors.As(err, &failure) {
-		return !errors.Is(err, errUnusableURL) && !errors.Is(err, errFilterIgnored)
+		return !errors.Is(err, errUnusableURL)
 	}
 	switch failure.Status {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,

@@ -187,9 +187,6 @@ type BulkReplay struct {
 
 // ReplayMany is Replay that can spare the other groups.
 func (c *Client) ReplayMany(ctx context.Context, r BulkReplay) (Replay, error) {
-	if err := c.checkNewMembers(ctx, r.OnlyGroup); err != nil {
-		return Replay{}, err
-	}
 	var out Replay
 	err := c.Post(ctx, api("dlq", "replay"), r, &out)
 	return out, err
@@ -258,11 +255,6 @@ type Imported struct {
 
 // Import creates groups, cursors and dead letters in a queue.
 func (c *Client) Import(ctx context.Context, in Import) (Imported, error) {
-	if slices.ContainsFunc(in.Groups, func(g ImportedGroup) bool { return g.Where != "" }) {
-		if err := c.checkFilters(ctx, in.Queue); err != nil {
-			return Imported{}, fmt.Errorf("asking whether the broker has filters: %w", err)
-		}
-	}
 	var out Imported
 	err := c.Post(ctx, Path("internal", "import"), in, &out)
 	return out, err
@@ -282,10 +274,6 @@ type Item struct {
 
 	Priority   int `json:"priority,omitempty"`   // 0 to 9, the most urgent; it needs the queue option priorities
 	TTLSeconds int `json:"ttlSeconds,omitempty"` // for how long it may be delivered once it is in its partition
-}
-
-func anyDelayed(items []Item) bool {
-	return slices.ContainsFunc(items, func(item Item) bool { return item.DelayMs > 0 || !item.DeliverAt.IsZero() })
 }
 
 // Pushed is the result of pushing one Item.
@@ -349,9 +337,6 @@ func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
 				items[i].TransactionID = rand.Text()
 			}
 		}
-	}
-	if err := c.checkNewMembers(ctx, anyDelayed(items)); err != nil {
-		return nil, err
 	}
 	return post[[]Pushed](ctx, c, true, api("push"), map[string]any{"items": items})
 }
@@ -462,9 +447,6 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 	}
 	out := Claimed{Paused: answer.header.Get("X-Queen-Empty") == "paused"}
 	err = answer.decode(http.MethodGet, path, &out)
-	if err == nil && q.Has("where") && !out.Filtered {
-		return Claimed{}, errFilterIgnored
-	}
 	return out, err
 }
 

@@ -30,10 +30,6 @@ type SearchPage struct {
 
 // Search finds messages, newest first, without claiming them.
 func (c *Client) Search(ctx context.Context, s Search) (SearchPage, error) {
-	// An older broker would ignore the filters and list other messages.
-	if err := c.checkNewMembers(ctx, s.After == ""); err != nil {
-		return SearchPage{}, err
-	}
 	query := queryOf(map[string]string{
 		"partition": s.Partition, "transactionId": s.TransactionID, "header": s.Header, "contains": s.Contains, "where": s.Where,
 		"consumerGroup": s.Group, "status": s.Status, "from": timeText(s.From), "to": timeText(s.To), "after": s.After,

@@ -135,7 +135,7 @@ type TimerPage struct {
 
 // Timers lists pending timers without their payloads.
 func (c *Client) Timers(ctx context.Context, q TimerQuery) (TimerPage, error) {
-	path := api("timers", q.Queue) // which older brokers have too
+	path := api("timers", q.Queue) // which has no filters
 	params := map[string]string{"after": q.After, "limit": numberText(q.Limit), "prefix": q.Prefix, "contains": q.Contains}
 	if q.ByDue {
 		params["sort"] = "due"

@@ -73,9 +73,6 @@ func (c *Client) Commit(ctx context.Context, t Transaction) (Committed, error) {
 	if err = cmp.Or(c.checkItems(t.Items), checkKV(t.KV), checkPositions(t.Positions), err); err != nil {
 		return Committed{}, err
 	}
-	if err := c.checkNewMembers(ctx, len(t.KV)+len(t.Timers)+len(t.Positions) > 0 || anyDelayed(t.Items)); err != nil {
-		return Committed{}, err
-	}
 	body := struct {
 		Operations []any           `json:"operations"`
 		KV         []KVOp          `json:"kv,omitempty"`

@@ -134,7 +134,7 @@ func (c *cluster) finish() {
 
 func TestCL25_AClusterIsUpgradedOneMemberAtATimeUnderLoad(t *testing.T) {
 	t.Parallel()
-	for _, r := range []release{release2, release3, release4} {
+	for _, r := range []release{release3, release4} {
 		t.Run(r.version, func(t *testing.T) { upgradeInTurn(t, startCluster(t, r)) })
 	}
 }
@@ -211,25 +211,23 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 	c := startCluster(t, release2)
 	first, second, third := c.Members[0], c.Members[1], c.Members[2]
 	c.c.push("later", "a")
-	checkRefused := func(through ...*harness.Broker) {
-		t.Helper()
-		for _, b := range through {
-			for _, f := range laterFeatures {
-				err := newClient(t, b).try(f.request, f.body, nil)
-				for _, want := range []string{"status 400", `"cluster_version"`, "queend cluster upgrade"} {
-					assert.ErrorContains(t, err, want, "%+v", f)
-				}
+
+	c.step(func() { // the members of this release cannot work with the current ones
+		c.Stop()
+		for _, b := range c.Members {
+			b.Program = current
+		}
+		assert.NilError(t, c.Start())
+	})
+	c.lead(first)
+	for _, b := range c.Members {
+		for _, f := range laterFeatures {
+			err := newClient(t, b).try(f.request, f.body, nil)
+			for _, want := range []string{"status 400", `"cluster_version"`, "queend cluster upgrade"} {
+				assert.ErrorContains(t, err, want, "%+v", f)
 			}
 		}
 	}
-
-	c.restart(first, current)
-	c.lead(first)
-	checkRefused(first)
-	c.restart(second, current)
-	c.restart(third, current)
-	checkRefused(c.Members...)
-	c.lead(first)
 	assert.Equal(t, c.view(first).ClusterVersion, 2)
 
 	c.step(func() { run(t, second, 0, "the cluster version is 4", "cluster", "upgrade") })

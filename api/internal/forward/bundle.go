@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	// BundleMethod is the method of a bundle. No route has it, so an older leader refuses it, and a client
-	// cannot make a member forward it.
+	// BundleMethod is the method of a bundle. No route has it, so a client cannot make a member forward it.
 	BundleMethod = "BUNDLE"
 
 	// BundleBytes bounds the body of a bundle, so that it never waits for memory behind large requests.
@@ -30,8 +29,6 @@ const (
 	// addedBytes is more than a member adds to the head of a request.
 	addedBytes = 512
 )
-
-var errNoBundles = errors.New("the leader takes no bundles")
 
 // Bundle is one HTTP request that carries many small ones. The leader reads all of it before it carries out
 // any, and answers or declines each. The zero value is empty. Call Add, then Pool.Send once, and then
@@ -84,8 +81,8 @@ func (p *Pool) Send(b *Bundle, deadline time.Time, tenancy bool) {
 	if err != nil {
 		return
 	}
-	err = c.agreeOnBundles(&x)
-	if errors.Is(err, errNoBundles) || errors.Is(err, ErrTenancy) {
+	err = c.agreeOnTenancy(&x)
+	if errors.Is(err, ErrTenancy) {
 		p.noBundles.Store(true) // a leader that restarts begins a new term, which gets a new pool
 		p.put(c)
 		return
@@ -100,22 +97,6 @@ func (p *Pool) Send(b *Bundle, deadline time.Time, tenancy bool) {
 		return
 	}
 	p.put(c)
-}
-
-// agreeOnBundles is agree for all requests that a bundle may have. It asks with an empty bundle. A leader
-// that takes it also enforces the claims that this member has verified.
-func (c *conn) agreeOnBundles(x *Exchange) error {
-	if !c.leader.bundles {
-		status, _, err := c.ask(x, BundleMethod+" /", "Content-Length: 0\r\n")
-		if err != nil {
-			return err
-		}
-		if status != fasthttp.StatusOK {
-			return errNoBundles
-		}
-		c.leader.bundles = true
-	}
-	return c.agreeOnTenancy(x)
 }
 
 func (c *conn) sendBundle(b *Bundle, deadline time.Time) error {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend"
 	"queend/api/internal/transport"
 )
 
@@ -40,8 +39,7 @@ type Exchange struct {
 	ID     string    // of the request
 	DialBy time.Time // when to give up connecting
 
-	Queues  queend.Scope // what the token allows, if this member has read it
-	Tenancy bool         // this member reads the header X-Queen-Tenant
+	Tenancy bool // this member reads the header X-Queen-Tenant
 
 	// These are set for a request of another product's API, whose token is not in its Authorization header.
 	Authorization string // replaces that header
@@ -61,8 +59,11 @@ func (p *Pool) Do(x *Exchange) (code string, err error) {
 	if err != nil {
 		return "", err
 	}
-	switch err := c.agree(x); {
-	case errors.Is(err, ErrScopeIgnored), errors.Is(err, ErrTenancy):
+	if len(x.Ctx.Request.Header.Peek("X-Queen-Tenant")) > 0 {
+		err = c.agreeOnTenancy(x)
+	}
+	switch {
+	case errors.Is(err, ErrTenancy):
 		p.put(c)
 		return "", err
 	case err != nil:

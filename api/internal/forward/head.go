@@ -16,7 +16,7 @@ const (
 	waitLeftHeader = "X-Queen-Wait-Left" // milliseconds
 	tokenHeader    = "X-Queen-Token"     // a TokenCheck
 
-	// AdoptsHeader in a response says that the leader has read tokenHeader.
+	// AdoptsHeader in a response says that the leader has read tokenHeader. A follower of 0.4.0 asks for that.
 	AdoptsHeader = "X-Queen-Adopts"
 
 	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it.
@@ -28,7 +28,7 @@ type TokenCheck string
 
 // The values of TokenCheck.
 const (
-	TokenUntold   TokenCheck = "" // the request has none, or the member runs an older program
+	TokenUntold   TokenCheck = "" // the request has none
 	TokenUnread   TokenCheck = "unread"
 	TokenVerified TokenCheck = "verified"
 )

@@ -42,7 +42,7 @@ type Pool struct {
 	usable  context.Context // ends Grace later, and closes every connection
 	cutOff  context.CancelFunc
 
-	noBundles atomic.Bool // the leader is older, or disagrees on tenancy
+	noBundles atomic.Bool // the leader disagrees on tenancy
 
 	mu   sync.Mutex
 	idle []*conn // the longest unused first
@@ -72,7 +72,7 @@ type conn struct {
 	close   func()      // may be called more than once, from any goroutine
 	unwatch func() bool // keeps the pool from closing it
 
-	leader leaderChecks
+	leaderTenancy *bool // whether the leader reads the tenant; nil until it has been asked
 }
 
 // get returns an idle connection that the leader has not closed, or dials one until the deadline.

@@ -144,8 +144,6 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	case err == nil:
 	case errors.Is(err, forward.ErrAnswerLost):
 		d.replaceResponse(answerLost(err))
-	case errors.Is(err, forward.ErrScopeIgnored) && !d.uncertain:
-		d.refuseScope(err.Error())
 	case errors.Is(err, forward.ErrTenancy) && !d.uncertain:
 		d.fail(fasthttp.StatusForbidden, "forbidden", err.Error())
 	case errors.Is(err, forward.ErrNoSlot) && !d.uncertain:
@@ -217,7 +215,7 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Token: d.tokenCheck(),
 		},
 		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
-		Queues: d.Scope(), Tenancy: d.Server.Tenancy,
+		Tenancy: d.Server.Tenancy,
 	}
 	if d.IsForeign() {
 		x.Authorization, x.Lines = d.authorization(), d.Server.Dialect.Forwarded(d.Request)

@@ -111,9 +111,6 @@ class Lease:
         for cancelled in answer.get("cancelled", []):
             if delivery := self.held.get(cancelled["partitionId"]):
                 delivery.stop("cancelled")
-        running = {key: self.held[key] for key in asked if key in self.held and not self.held[key].ending}
-        lost = answer.get("lostPartitionIds", [])
-        if answer["renewed"] + len(lost) < len(running):
-            lost = asked  # an older broker only counts
-        for key in running.keys() & lost:
-            running[key].lose("it has expired or was ended")
+        for key in answer.get("lostPartitionIds", []):
+            if key in self.held and not self.held[key].ending:
+                self.held[key].lose("it has expired or was ended")

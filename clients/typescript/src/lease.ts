@@ -58,14 +58,12 @@ export class Lease {
     if (this.#held.size > 0) this.#renewal.refresh();
   }
 
-  #follow(jobs: Delivery[], { renewed, lostPartitionIds = [], cancelled = [] }: Renewal): void {
+  #follow(jobs: Delivery[], { lostPartitionIds = [], cancelled = [] }: Renewal): void {
     for (const job of jobs) {
       const isCancelled = cancelled.some(({ partitionId }) => partitionId === job.message.partitionId);
       if (isCancelled) job.stop(new Stopped('cancelled'));
     }
-    const needed = jobs.filter((job) => !job.isEnding);
-    const onlyCounts = renewed + lostPartitionIds.length < needed.length; // as an older broker does
-    this.#lose(onlyCounts ? jobs : jobs.filter(({ message }) => lostPartitionIds.includes(message.partitionId)));
+    this.#lose(jobs.filter(({ message }) => lostPartitionIds.includes(message.partitionId)));
   }
 
   #lose(jobs: Delivery[], cause?: unknown): void {

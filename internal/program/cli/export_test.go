@@ -255,7 +255,7 @@ func TestAQueueIsSpreadBeforeItsTimersAreImported(t *testing.T) {
 }
 
 // The timers of an earlier import may fire at any time. Their ids are found again only in the partitions that spreading gives them.
-func TestAnImportKeepsAQueueSpreadUnlessAMessageWouldMove(t *testing.T) {
+func TestAnImportKeepsAQueueSpread(t *testing.T) {
 	t.Parallel()
 	to := newTestBroker(t)
 	_, stderr := to.run(exit.Failure, `{"kind":"queue","queue":"q","options":{"spreadPartitions":10},"first":true}`+"\n"+
@@ -264,17 +264,3 @@ func TestAnImportKeepsAQueueSpreadUnlessAMessageWouldMove(t *testing.T) {
 	to.contains(to.do("export"), `"spreadPartitions":10`, `"partition":"~3"`)
 }
 
-func TestAnInterruptedImportNamesTheQueueThatItLeavesUnspread(t *testing.T) {
-	t.Parallel()
-	to := newTestBroker(t).asOlder()
-	const part = `{"kind":"queue","queue":"q","options":{"spreadPartitions":10},"first":true}` + "\n" +
-		`{"kind":"message","queue":"q","partition":"x~","transactionId":"t","payload":"stored"}`
-	_, stderr := to.run(exit.Failure, part, "import")
-	to.contains(stderr, `spreadPartitions stays off for queue "q"`)
-	assert.Assert(t, !strings.Contains(to.do("export"), `"spreadPartitions":10`))
-
-	stdout, stderr := to.run(exit.OK, part, "import", "-partial")
-	to.contains(stdout, "0 messages queued, 1 known already")
-	assert.Assert(t, !strings.Contains(stderr, "stays off"), stderr)
-	to.contains(to.do("export"), `"spreadPartitions":10`, `"partition":"x~"`)
-}

@@ -41,11 +41,6 @@ func (s *testBroker) throughOr(status int, pass func(*http.Request) bool) *testB
 	return &testBroker{s.T, front.URL, s.broker}
 }
 
-// asOlder returns the broker without the route for importing messages.
-func (s *testBroker) asOlder() *testBroker {
-	return s.through(func(path string) bool { return path != "/internal/import/messages" })
-}
-
 // drain completes all that a group gets of q, and returns the payloads.
 func (s *testBroker) drain(group string) string {
 	var got []string
@@ -102,15 +97,15 @@ func TestAnImportKeepsALeaseAndPassesNoMessageOfAProducer(t *testing.T) {
 	assert.Equal(t, to.drain("g"), "11 3 4")
 }
 
-func TestAnImportIntoAnOlderBrokerPassesNoMessageOfAProducer(t *testing.T) {
+func TestAnImportThatMayNotStoreMessagesChangesNothing(t *testing.T) {
 	t.Parallel()
-	export, empty, used := halfDone(t, "").do("export"), newTestBroker(t), newTestBroker(t)
-	empty.asOlder().importLines(export)
-	assert.Equal(t, empty.drain("g"), "3 4")
-	used.do("push q 10")
-	_, said := used.asOlder().run(exit.OK, export, "import")
-	used.contains(said, "may deliver completed messages again")
-	assert.Equal(t, used.drain("g"), "10 1 2 3 4")
+	export, to := halfDone(t, "").do("export"), newTestBroker(t)
+	before := to.do("export")
+	notAdmin := to.throughOr(http.StatusForbidden, func(r *http.Request) bool {
+		return !strings.HasPrefix(r.URL.Path, "/internal/")
+	})
+	notAdmin.run(exit.Failure, export, "import")
+	assert.Equal(t, to.do("export"), before)
 }
 
 func TestAnImportCanBeInterruptedAnywhereAndRepeatedWithoutADedupWindow(t *testing.T) {

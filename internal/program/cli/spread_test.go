@@ -72,8 +72,7 @@ func TestOneCommandMakesAQueueForJobs(t *testing.T) {
 func TestConfigureChangesNothingOnABrokerThatLacksAnOption(t *testing.T) {
 	t.Parallel()
 	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reply := `{"options":{},"warnings":["spreadPartitions is ignored: there is no such option",
-			"preset is ignored: there is no such option"]}`
+		reply := `{"options":{},"warnings":["spreadPartitions is ignored: there is no such option"]}`
 		if r.Method == http.MethodPost {
 			var body struct {
 				DryRun  bool
@@ -87,6 +86,6 @@ func TestConfigureChangesNothingOnABrokerThatLacksAnOption(t *testing.T) {
 	}))
 	defer older.Close()
 	s := &testBroker{T: t, url: older.URL}
-	s.refused(exit.Failure, "queue configure q -create -jobs", "has no option spreadPartitions")
+	s.refused(exit.Failure, "queue configure q -create spreadPartitions=4", "has no option spreadPartitions")
 	s.do("queue configure q -create -reset spreadPartitions")
 }

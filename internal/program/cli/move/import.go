@@ -1,7 +1,6 @@
 package move
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -26,7 +25,7 @@ type importer struct {
 	termsImport
 	jobImport
 	purged, deleted, overwrite bool // the flags
-	probed, plainPushes        bool // see probe
+	permitted                  bool // see checkRole
 
 	undo *undoImport // nil unless the input is from queue restore, and has only what was lost
 
@@ -52,17 +51,15 @@ type importer struct {
 	poolIDs  map[string]map[uint64]bool
 	parallel map[string]bool // by queue; see deliversJobs
 
-	options             map[string]json.RawMessage // by queue, as imported
-	unknownOptions      map[string]bool            // those that the broker lacks
-	deadLetters         client.Import              // the pending batch of dead letters
+	unknownOptions      map[string]bool // those that the broker lacks
+	deadLetters         client.Import   // the pending batch of dead letters
 	deadLetterLocations []string
 	flowKeys            flowKeyBatch
 	limit               remote.BatchLimit
 
 	location     string // of the line being imported
 	marks        exportMarks
-	retentionOff []exportLine // lines of the queues whose heldOptions are switched off
-	spread       map[string]*spreadQueue
+	retentionOff []exportLine    // lines of the queues whose heldOptions are switched off
 	resumed      map[string]bool // queues that had some of their messages already
 	missed       int64           // messages that retention removed before a resumed import
 	removed      int             // messages that were not stored, because their queue has had and removed them
@@ -79,8 +76,8 @@ func newImporter() *importer {
 	return &importer{
 		partitions: map[partitionName]*importedPartition{}, used: map[string]*client.QueueDetail{},
 		overridden: map[flowKeyName]bool{}, pendingTimers: map[string]map[string]bool{},
-		seed: maphash.MakeSeed(), options: map[string]json.RawMessage{},
-		statusCounts: map[string]int{}, resumed: map[string]bool{}, spread: map[string]*spreadQueue{},
+		seed:         maphash.MakeSeed(),
+		statusCounts: map[string]int{}, resumed: map[string]bool{},
 		termsImport: termsImport{withoutPriorities: map[string]bool{}}, unknownOptions: map[string]bool{},
 	}
 }
@@ -138,9 +135,8 @@ func (m *importer) conclude(err error) int {
 		m.Note("retention stays off for %s, %q the first, until an import succeeds; so do the limits",
 			console.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
 	}
-	m.noteSpreadOff()
 	if m.lostOutcomes > 0 {
-		m.Note("left out %s of jobs, which need the role admin and a broker or cluster of version 0.4.0",
+		m.Note("left out %s of jobs, which need cluster version 4",
 			console.Count(m.lostOutcomes, "outcome"))
 	}
 	if m.missedSlots > 0 {
@@ -219,11 +215,6 @@ func (m *importer) all(in io.Reader) error {
 	if err := m.marks.end(m.location); err != nil || m.statusCounts["failed"] > 0 {
 		return err
 	}
-	for queue := range m.spread {
-		if err := m.setSpreading(queue, true); err != nil {
-			return err
-		}
-	}
 	return m.resumeRetention()
 }
 
@@ -262,7 +253,7 @@ func (m *importer) line(text []byte) error {
 		clear(m.partitions)
 		m.ids, m.parallel = nil, nil
 	}
-	if err := m.probe(); err != nil {
+	if err := m.checkRole(); err != nil {
 		return err
 	}
 	if m.undo != nil {
@@ -278,6 +269,15 @@ func (m *importer) line(text []byte) error {
 		return nil
 	}
 	return m.apply(v, len(text))
+}
+
+// checkRole imports no messages, so that a token without the role admin is refused before anything has changed.
+func (m *importer) checkRole() (err error) {
+	if !m.permitted {
+		_, err = m.send(nil)
+		m.permitted = err == nil
+	}
+	return err
 }
 
 // apply imports a line that has some bytes.
@@ -364,10 +364,7 @@ func (m *importer) addDeadLetter(v *exportLine, size int) error {
 	l := client.ImportedLetter{
 		ID: v.ID, Partition: v.Partition, ConsumerGroup: v.Group, TransactionID: v.TransactionID, Producer: v.Producer,
 		Headers: v.Headers, ErrorMessage: v.Error, RetryCount: v.RetryCount, Attempts: v.Attempts, EnqueuedAt: v.EnqueuedAt,
-		LastError: v.LastError, Priority: v.Priority, Payload: m.withinDepth(v.Payload),
-	}
-	if !m.plainPushes {
-		l.OriginalID = v.OriginalID
+		LastError: v.LastError, Priority: v.Priority, OriginalID: v.OriginalID, Payload: m.withinDepth(v.Payload),
 	}
 	if v.Offset != nil {
 		l.Offset = m.partition(v.Queue, v.Partition).stored.translate(*v.Offset)

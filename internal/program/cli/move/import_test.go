@@ -24,7 +24,4 @@ func TestSpansSayWhereMessagesAre(t *testing.T) {
 			t.Errorf("%d is at %v, want %d", source, got, want)
 		}
 	}
-	if got := plainCursor("p", s).Next; got != 5 {
-		t.Errorf("a plain cursor is at %d, and not at the first message of a producer", got)
-	}
 }

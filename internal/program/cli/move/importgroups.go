@@ -23,11 +23,6 @@ func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
 	switch {
 	case err != nil, v.Merge, v.Last:
 		return nil, err
-	case m.plainPushes && used != nil:
-		m.Note("queue %q is in use, and a broker of this version may deliver completed messages again", v.Queue)
-		return nil, nil
-	case m.plainPushes:
-		return nil, nil
 	case v.Groups != nil && m.marks.partial: // the filter may have dropped the line of a group
 		return nil, nil
 	case v.Groups != nil:
@@ -44,13 +39,7 @@ func (m *importer) groupsOf(v *exportLine) ([]client.ImportedGroup, error) {
 // register creates groups one by one, because the filters of a request are limited in size.
 func (m *importer) register(queue string, groups ...client.ImportedGroup) error {
 	for i := range groups {
-		var err error
-		if m.plainPushes { // the client checks that the broker has filters
-			err = m.sendImport(client.Import{Queue: queue, Groups: groups[i : i+1]})
-		} else {
-			err = m.sendGroup(queue, groups[i])
-		}
-		if err != nil {
+		if err := m.sendGroup(queue, groups[i]); err != nil {
 			return err
 		}
 	}
@@ -96,11 +85,6 @@ func (m *importer) group(v *exportLine) error {
 		client.ImportedGroup
 		Cursors []cursor `json:"cursors,omitempty"`
 	}{ImportedGroup: v.importedGroup()}
-	if v.Where != "" && m.plainPushes {
-		if err := m.register(v.Queue, g.ImportedGroup); err != nil {
-			return err
-		}
-	}
 	limit := remote.BatchLimit(cursorsPerRequest)
 	_, err := limit.Send(len(v.Cursors), func(from, to int) error {
 		g.Cursors = nil
@@ -118,11 +102,7 @@ func (m *importer) group(v *exportLine) error {
 // translate returns what an exported cursor means in the importing broker.
 func (m *importer) translate(queue string, c client.Cursor) (all []cursor) {
 	copies := m.partition(queue, c.Partition).copies
-	done := copies.before(c.Next)
-	if m.plainPushes {
-		return []cursor{plainCursor(c.Partition, done)}
-	}
-	for _, x := range done {
+	for _, x := range copies.before(c.Next) {
 		all = append(all, cursor{c.Partition, &x.target, x.target + x.count})
 	}
 	if len(all) > 0 {

@@ -32,7 +32,7 @@ func (m *importer) usedQueue(name string) (*client.QueueDetail, error) {
 		return q, nil
 	}
 	q, err := remote.Request(m.Remote, m.Queue, name)
-	if lacksRoute(err) {
+	if errors.Is(err, client.ErrNotFound) {
 		m.used[name] = nil
 		return nil, nil
 	} else if err != nil {
@@ -86,7 +86,7 @@ func (m *importer) keepSettings(v *exportLine, options map[string]json.RawMessag
 		}
 		if string(own[name]) != string(options[name]) {
 			differing = append(differing, name)
-		} else if m.plainPushes || m.marks.partial {
+		} else if m.marks.partial {
 			continue // the groups come last then, so it may have to be held
 		}
 		options[name], kept = own[name], append(kept, name)
@@ -243,7 +243,7 @@ func (m *importer) knowsTimer(t *dueTimer) (bool, error) {
 			m.pendingTimers[queue][listed.Key] = true
 			return nil
 		})
-		if err != nil && !lacksRoute(err) {
+		if err != nil {
 			return false, err
 		}
 	}

@@ -160,9 +160,6 @@ func (m *importer) addTimer(v *exportLine, size int) error {
 		m.knownTimers++
 		return nil
 	}
-	if err := m.setSpreading(v.Queue, true); err != nil { // it may fire at once
-		return err
-	}
 	t.op.Payload = m.withinDepth(t.op.Payload)
 	if v.Cron != "" {
 		return m.scheduleRecurring(t)

@@ -64,9 +64,6 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 	if err := m.checkCancels(v); err != nil {
 		return err
 	}
-	if err := m.keepPartition(v); err != nil {
-		return err
-	}
 	msg, err := m.messageOf(v)
 	if err != nil {
 		return err
@@ -81,13 +78,11 @@ func (m *importer) addMessage(v *exportLine, size int) error {
 		if err := m.push(); err != nil {
 			return err
 		}
-		msg.Repeated = m.ids[id] || (!m.plainPushes && msg.Offset != nil && msg.Time != "")
+		hasPlace := msg.Offset != nil && msg.Time != ""
+		msg.Repeated = m.ids[id] || hasPlace
 	}
 	m.ids[id] = false
 	m.batch, m.bytes = append(m.batch, msg), m.bytes+size
-	if msg.Repeated && m.plainPushes {
-		return m.pushWithoutDedup(v.Queue)
-	}
 	if len(m.batch) >= remote.MaxPushItems || m.bytes >= remote.MaxPushBytes {
 		return m.push()
 	}
@@ -102,7 +97,7 @@ func (m *importer) beginPartition(at partitionName) (err error) {
 	}
 	m.current, m.ids = at, map[uint64]bool{}
 	pool, shares := state.JobPool(at.partition)
-	if !shares || m.plainPushes {
+	if !shares {
 		return nil
 	}
 	if _, _, numbered := state.SplitPoolMember(at.partition); numbered {
@@ -180,9 +175,6 @@ func (m *importer) push() error {
 	if err != nil {
 		return located(batch[at].location, err)
 	}
-	if w := m.dedupWindow(m.current.queue); m.plainPushes && w != nil && *w == 0 {
-		clear(m.ids) // without a window, the broker compares ids only within a request
-	}
 	return nil
 }
 
@@ -205,9 +197,6 @@ func (m *importer) pushPart(batch []message) error {
 
 // send makes one request.
 func (m *importer) send(batch []message) ([]messageResult, error) {
-	if m.plainPushes {
-		return m.sendAsPush(batch)
-	}
 	body, err := exactBody(fmt.Appendf(nil, `{"purged":%v,"items":[`, m.purged), len(batch), func(i int) (any, []byte) {
 		msg := batch[i]
 		p := m.partition(msg.Queue, msg.Partition)

@@ -40,12 +40,12 @@ func (m *importer) queue(v *exportLine) error {
 	if err != nil {
 		return err
 	}
-	hold, effective := false, v.Options
-	hasPools := m.noteSpread(v.Queue, options["spreadPartitions"]) || string(options["delivery"]) == `"parallel"`
+	hold, spreads := false, options["spreadPartitions"] != nil && string(options["spreadPartitions"]) != "0"
+	hasPools := spreads || string(options["delivery"]) == `"parallel"`
 	if hasPools && string(options["dedupWindowSeconds"]) == "0" && !slices.Contains(kept, "dedupWindowSeconds") {
 		// A standard queue of SQS has no window, and a timer that is also in the export as a message would repeat it.
 		delete(options, "dedupWindowSeconds")
-		hold, effective = true, nil
+		hold = true
 	}
 	for name, off := range heldOptions {
 		// If one that is kept were turned off, an interrupted import would forget it.
@@ -64,11 +64,8 @@ func (m *importer) queue(v *exportLine) error {
 			m.Note("queue %q: %s", v.Queue, text)
 		}
 	}
-	if _, again := m.options[v.Queue]; again {
-		m.retentionOff = slices.DeleteFunc(m.retentionOff,
-			func(earlier exportLine) bool { return earlier.Queue == v.Queue })
-	}
-	m.options[v.Queue] = effective
+	// An earlier export of the same input may have had this queue.
+	m.retentionOff = slices.DeleteFunc(m.retentionOff, func(old exportLine) bool { return old.Queue == v.Queue })
 	m.notePriorities(v, string(options["priorities"]) == "true")
 	if hold {
 		m.retentionOff = append(m.retentionOff, *v)

@@ -73,7 +73,7 @@ func (e *exporter) covers(job *jobOutcome) bool {
 type jobImport struct {
 	outcomes     keyedBatch[*jobOutcome]
 	outcomesOf   string // the queue of that batch
-	lostOutcomes int    // the broker cannot store them
+	lostOutcomes int    // the cluster cannot store them yet
 	knowsCancels bool
 }
 
@@ -102,21 +102,20 @@ func (m *importer) addOutcome(v *exportLine, size int) error {
 func (m *importer) storeOutcomes(batch []*jobOutcome) error {
 	err := m.postOutcomes(m.outcomesOf, batch)
 	refusal, _ := errors.AsType[*client.Error](err)
-	isTooOld := refusal != nil && refusal.Code == string(broker.CodeClusterVersion)
-	if isTooOld || lacksRoute(err) {
+	if refusal != nil && refusal.Code == string(broker.CodeClusterVersion) {
 		m.lostOutcomes += len(batch)
 		return nil
 	}
 	return err
 }
 
-// checkCancels refuses a cancelled message for a broker that would ignore the cancel, and deliver it.
+// checkCancels refuses a cancelled message for a cluster that would ignore the cancel, and deliver it.
 func (m *importer) checkCancels(v *exportLine) error {
 	if len(v.Cancelled) == 0 || m.knowsCancels {
 		return nil
 	}
 	if err := m.postOutcomes(v.Queue, []*jobOutcome{}); err != nil {
-		return fmt.Errorf("the message is cancelled, which needs the role admin and version 0.4.0: %w", err)
+		return fmt.Errorf("the message is cancelled, which needs cluster version 4: %w", err)
 	}
 	m.knowsCancels = true
 	return nil

@@ -94,14 +94,6 @@ func exactBody(head []byte, n int, element func(i int) (v any, payload []byte)) 
 	return append(body, "]}"...), err
 }
 
-func pushBody(items []client.Item) (json.RawMessage, error) {
-	return exactBody([]byte(`{"items":[`), len(items), func(i int) (any, []byte) {
-		item := items[i]
-		item.Payload = noPayload
-		return item, items[i].Payload
-	})
-}
-
 func lettersBody(queue string, letters []client.ImportedLetter) (json.RawMessage, error) {
 	name, err := encode(queue)
 	if err != nil {

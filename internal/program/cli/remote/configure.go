@@ -3,7 +3,6 @@ package remote
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -65,7 +64,7 @@ func (o *configureOptions) run() int {
 	if o.jobs {
 		config.Preset = state.PresetJobs
 	}
-	planned, err := o.plan(&config, before)
+	planned, err := o.plan(config, before)
 	if err != nil {
 		return o.Failed(err)
 	}
@@ -88,25 +87,13 @@ func (o *configureOptions) run() int {
 	return o.consent.run(planned.describe("create", "change", "change nothing in")+removals, planned, apply)
 }
 
-// plan makes a dry run. For a broker that knows no preset, it replaces that by the options which such a broker has.
-func (o *configureOptions) plan(config *client.QueueConfig, before options) (*optionChange, error) {
-	planned, err := o.configure(*config, before)
+// plan makes a dry run.
+func (o *configureOptions) plan(config client.QueueConfig, before options) (*optionChange, error) {
+	planned, err := o.configure(config, before)
 	if err != nil {
 		return nil, err
 	}
-	if config.Preset == "" || !slices.Contains(UnknownOptions(planned.Warnings), "preset") {
-		return planned, checkSupported(config.Options, planned.Warnings)
-	}
-	all := options{}
-	for _, s := range state.JobSettings(false) {
-		all[s.Name] = s.Int
-		if s.Text != "" {
-			all[s.Name] = s.Text
-		}
-	}
-	maps.Copy(all, config.Options)
-	config.Preset, config.Options = "", all
-	return o.plan(config, before)
+	return planned, checkSupported(config.Options, planned.Warnings)
 }
 
 // checkSupported fails if an option is set that the broker lacks. An older broker only warns, and would apply the others.

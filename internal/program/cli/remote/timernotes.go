@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"net/http"
 	"slices"
 	"time"
 
@@ -16,7 +15,7 @@ const overdueAfter = 2 * time.Second
 // do their job without the answer.
 func (r *Remote) pendingTimers(queue string) (_ client.TimerQueue, found bool) {
 	all, err := Read(r, r.TimerQueues)
-	if err != nil && !HasStatus(err, http.StatusNotFound) { // an older broker has no timers
+	if err != nil {
 		r.Note("it is not known whether queue %q has pending timers: %v", queue, err)
 	}
 	if i := slices.IndexFunc(all, func(q client.TimerQueue) bool { return q.Queue == queue }); i >= 0 {
