@@ -29,12 +29,6 @@ func TestABackupRefusesAnUnclearLocalOnly(t *testing.T) {
 	is(t, h.ask(400, "POST", "/internal/backup?localOnly=maybe", ""), "code", "bad_request")
 }
 
-func TestABackupThatWouldMissTheSpoolIsRefused(t *testing.T) {
-	h := served(t)
-	h.ask(200, "POST", "/api/v1/system/maintenance", `{"enabled":true}`)
-	is(t, h.ask(503, "POST", "/internal/backup", ""), "code", "maintenance")
-}
-
 // A backup leaves out the segment files its reader has, and nothing else.
 func TestABackupLeavesOutOnlySegmentsThatTheReaderHas(t *testing.T) {
 	h := served(t)

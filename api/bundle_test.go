@@ -343,4 +343,3 @@ func TestAFollowersShutdownWaitsForItsBundles(t *testing.T) {
 		assert.NilError(t, <-stopped)
 	}
 }
-

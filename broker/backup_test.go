@@ -42,9 +42,6 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(9, 9))}
 	for range 3 {
 		w.acts(150)
-		if _, err := b.SetMaintenance(t.Context(), false); err != nil {
-			t.Fatal(err)
-		}
 		want := ""
 		to := &folder{dir: t.TempDir()}
 		var lsn queend.LSN
@@ -79,19 +76,24 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 	kill(t, b)
 }
 
-func TestALiveBackupIsRefusedWhenItCouldMissSomething(t *testing.T) {
+func TestOnlyOneLiveBackupRunsAtATime(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	if _, err := r.b.SetMaintenance(t.Context(), true); err != nil {
-		t.Fatal(err)
-	}
 	to := &folder{dir: t.TempDir()}
-	r.wantCode(r.b.Backup(t.Context(), to), CodeMaintenance)
-	if _, err := r.b.SetMaintenance(t.Context(), false); err != nil {
-		t.Fatal(err)
-	}
 	to.begun = func() { r.wantCode(r.b.Backup(t.Context(), to), CodeRetry) }
 	r.must(r.b.Backup(t.Context(), to))
+}
+
+func TestALiveBackupHasTheSpool(t *testing.T) {
+	r := newRig(t)
+	r.maintenance(true)
+	r.spoolTo("q", "p", "a", "b")
+	to := &folder{dir: t.TempDir()}
+	r.must(r.b.Backup(t.Context(), to))
+	restored := newRig(t, func(c *Config) { c.Dir = to.dir })
+	restored.maintenance(false)
+	restored.must(restored.b.DrainSpool())
+	restored.pop(10).want("a b")
 }
 
 // broken is a sink that fails at its first file.

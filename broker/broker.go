@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"cmp"
-	"path/filepath"
-
 	"queend/internal/base/datadir"
 	"queend/internal/core/capacity"
 	"queend/internal/core/delivery"
@@ -11,7 +8,6 @@ import (
 	"queend/internal/core/loss"
 	"queend/internal/core/retention"
 	"queend/internal/core/scan"
-	"queend/internal/core/spool"
 	"queend/internal/core/spread"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
@@ -34,14 +30,12 @@ import (
 	"queend/internal/service/stream"
 	"queend/internal/service/telemetry"
 	"queend/internal/service/timer"
-	"queend/log"
 )
 
 // Broker is an open data directory. Its methods are safe for concurrent use. Each of its parts may
 // use only those listed above it.
 type Broker struct {
 	engine      *engine.Engine
-	spool       *spool.Spool
 	store       *store.Store
 	traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
@@ -81,8 +75,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	}
 	e.Replica = replica
 	b := &Broker{engine: e}
-	b.spool = spool.New(cmp.Or(cfg.SpoolDir, filepath.Join(cfg.Dir, "spool")), cfg.Sync != log.SyncNever, e.Config.Log)
-	b.store = store.New(e, dir, b.spool)
+	b.store = store.New(e, dir)
 	scanner := scan.New(e, b.store)
 	b.traffic = traffic.New(e)
 	b.delivery = delivery.New(e)
@@ -90,7 +83,7 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.retention = retention.New(e, b.store, b.losses)
 	b.capacity = capacity.New(e, b.store, b.delivery, b.losses)
 	b.spread = spread.New(e)
-	b.producer = produce.New(e, b.spool, b.store, b.traffic, b.capacity, b.spread)
+	b.producer = produce.New(e, b.store, b.traffic, b.capacity, b.spread)
 	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
 	b.capacity.FileExpired = b.deadLetters.FileExpiredJob
 	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
@@ -103,17 +96,17 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.ephemeral = ephemeral.New(e, b.rows)
 	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters, b.jobs)
 	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
-	b.admin = admin.New(e, b.spool, b.store, scanner, b.delivery, b.producer, b.deadLetters)
+	b.admin = admin.New(e, b.store, scanner, b.delivery, b.producer, b.deadLetters)
 	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
 	b.shipper = ship.New(e, b.store)
 	if cfg.Objects.RestoreIfEmpty {
 		b.shipper.FindRivals = new(restore.Rivals).Find
 	}
 	b.store.CheckBucketWith(b.shipper.CheckBucket)
-	b.keys = keycheck.New(e, b.store, b.spool)
+	b.keys = keycheck.New(e, b.store)
 	b.offloader = offload.New(e, b.store, b.shipper)
 	b.eraser = erase.New(e, erase.Parts{
-		Spool: b.spool, Store: b.store, DeadLetters: b.deadLetters, Timers: b.timers, Admin: b.admin,
+		Store: b.store, DeadLetters: b.deadLetters, Timers: b.timers, Admin: b.admin,
 		Shipper: b.shipper, Offloader: b.offloader,
 	})
 	return b, nil

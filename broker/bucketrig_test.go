@@ -112,7 +112,7 @@ func (r *bucketRig) moment() moment {
 	return m
 }
 
-// restorable leaves out the rows that a restore changes, and the spool.
+// restorable leaves out the rows that a restore changes, and the spool, which the kept buckets lack.
 func restorable(inventory []string) []string {
 	for i, line := range inventory {
 		inventory[i], _, _ = strings.Cut(line, ", spooled ")

@@ -20,7 +20,7 @@ import (
 )
 
 // everyKind builds a stopped directory with every kind of file, several where possible: two chains
-// with deltas, segments, complete log files after them, and an undrained spool.
+// with deltas, segments, and complete log files after them.
 func everyKind(t *testing.T) (r *rig, want string) {
 	t.Helper()
 	r = newRig(t)
@@ -49,8 +49,6 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	cut(false)
 	r.pushTo("ended", "p", "last")
 	push(40)
-	r.maintenance(true)
-	r.spoolTo("later", "p", "s1", "s2", "s3")
 	kill(t, r.b) // closes the log, with its mark
 	want = dump(t, r.b)
 	r.b = nil
@@ -138,7 +136,9 @@ func swap(t *testing.T, path string, others []string) bool {
 }
 
 // kinds are the files of a data directory, by pattern.
-var kinds = []string{"FORMAT", "LOCK", "wal/clean", "wal/0*/*", "segments/*", "checkpoints/*.base", "checkpoints/*.delta", "spool/*.spool"}
+var kinds = []string{
+	"FORMAT", "LOCK", "wal/clean", "wal/0*/*", "segments/*", "checkpoints/*.base", "checkpoints/*.delta",
+}
 
 // For any damage, a start either fails and names the file, or has all data, or serves the readable
 // part and reports the rest. Verify reports the damage, verify and a dry repair change nothing,
@@ -195,10 +195,10 @@ type damageCase struct {
 
 // unseen reports whether damage is undetectable or harmless: LOCK is empty, a newline in FORMAT is
 // ignored, the clean mark and the end of a chain are optional, and a renamed copy is just one more
-// file. A crash can also leave bytes after the last commit group, and empty spool files.
+// file. A crash can also leave bytes after the last commit group.
 func (c *damageCase) unseen() bool {
 	unseen := map[string][]string{
-		"wal/0*/*": {"longer"}, "checkpoints/*.delta": {"missing"}, "spool/*.spool": {"missing", "emptied"},
+		"wal/0*/*": {"longer"}, "checkpoints/*.delta": {"missing"},
 	}
 	switch c.kind {
 	case "LOCK", "FORMAT", "wal/clean":
@@ -316,9 +316,6 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 	if got := dump(c.t, b); got != want {
 		c.t.Errorf("%s: started with something else than there was; its log:\n%s", c.name, said)
 	}
-	if c.kind == "spool/*.spool" {
-		return c.spool(b)
-	}
 	return "nothing lost"
 }
 
@@ -347,36 +344,4 @@ func (c *damageCase) readable(b *Broker, p *state.Partition) bool {
 		}
 	}
 	return true
-}
-
-// spool drains the spool: each message is stored once, or set aside and
-// counted. Nothing else says that there was a file.
-func (c *damageCase) spool(b *Broker) string {
-	if _, err := b.SetMaintenance(context.Background(), false); err != nil {
-		c.t.Fatal(err)
-	}
-	if err := b.DrainSpool(); err != nil {
-		c.t.Errorf("%s: drain: %v", c.name, err)
-	}
-	found := 0
-	for p := range b.engine.State.Partitions.All() {
-		if p.Queue.Name == "later" {
-			found += int(p.End - p.Start)
-			c.readable(b, p)
-		}
-	}
-	s, err := b.MaintenanceStatus(context.Background())
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	switch {
-	case found == 3:
-		return "nothing lost"
-	case found < 3 && s.FailedFiles > 0:
-		return "set aside"
-	case c.harm == "missing", c.harm == "emptied":
-		return "not noticed"
-	}
-	c.t.Errorf("%s: %d of 3 messages, %+v", c.name, found, s)
-	return "wrong"
 }

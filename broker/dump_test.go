@@ -30,16 +30,13 @@ func everyFile(t *testing.T) (files []string) {
 	c := newClock()
 	dir, _ := storedWorld(t, c)
 	b := openTest(t, testConfig(dir, c))
-	if _, err := b.SetMaintenance(t.Context(), true); err != nil {
-		t.Fatal(err)
-	}
 	if _, err := b.Push(t.Context(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"FORMAT", "wal/clean", "wal/*/*", "checkpoints/*", "segments/*", "spool/*"} {
+	for _, part := range []string{"FORMAT", "wal/clean", "wal/*/*", "checkpoints/*", "segments/*"} {
 		names, err := filepath.Glob(filepath.Join(dir, part))
 		if err != nil || len(names) == 0 {
 			t.Fatalf("%s: %v, %v", part, names, err)
@@ -62,7 +59,7 @@ func TestEveryKindOfFileCanBeDumped(t *testing.T) {
 	}
 	for _, kind := range []string{
 		"format", "closed", "group", "record", "pushed", "rowSet", "message", "checkpoint", "queueSet", "partition",
-		"deadLetter", "numbers", "end", "segment", "run", "spooled",
+		"deadLetter", "numbers", "end", "segment", "run",
 	} {
 		if all[kind] == 0 {
 			t.Errorf("no %s anywhere: %v", kind, all)
@@ -103,7 +100,7 @@ func TestADumpOfAnotherFileIsRefused(t *testing.T) {
 func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
 	dir := unpack(t, filepath.Join(formats, "1", "killed.tar.gz"))
 	var got strings.Builder
-	for _, part := range []string{"FORMAT", "wal/*/*", "checkpoints/*", "segments/*", "spool/*"} {
+	for _, part := range []string{"FORMAT", "wal/*/*", "checkpoints/*", "segments/*"} {
 		paths, err := filepath.Glob(filepath.Join(dir, part))
 		if err != nil || len(paths) == 0 {
 			t.Fatalf("%s: %v, %v", part, paths, err)

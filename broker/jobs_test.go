@@ -89,7 +89,8 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.maintenance(true)
 			r.spoolTo("q", "p", "a")
 			r.maintenance(false)
-			return r.hide(filepath.Join(r.cfg.Dir, "spool"))
+			r.reopen()
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
 		{engine.JobHistory, func(r *rig) func() {
 			r.cfg.HistoryDays = 1

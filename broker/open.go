@@ -6,6 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
+	"queend/internal/core/spool"
 	"queend/internal/core/state"
 )
 
@@ -19,7 +20,8 @@ type Rate = engine.Rate
 // log, and checks that no acknowledged data is missing. The broker runs until Close.
 //
 // Errors wrap ErrLocked, ErrFormat, ErrMember, ErrDamaged, ErrEncryptionKey, ErrWrongBucket or a
-// system error. After an error, only the lock file may have changed.
+// system error. After an error, only the lock file may have changed, and spool files of an
+// earlier version may have moved into the log.
 func Open(cfg Config) (*Broker, error) { return open(cfg, nil) }
 
 // open opens the directory of a single node, or with replica that of a cluster member.
@@ -30,11 +32,7 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 		return nil, err
 	}
 	if err := b.store.Recover(b.checkSettings); err != nil {
-		if b.engine.Log != nil {
-			_ = b.engine.CloseLog() //nolint:errcheck // the first error is the cause
-		}
-		b.store.Close()
-		return nil, err
+		return nil, b.abandon(err)
 	}
 	if replica == nil {
 		b.store.StartClock()
@@ -46,12 +44,46 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 		}
 		b.shipper.NoteDeparture()
 		b.startPlanning()
+		if err := b.migrateSpoolFiles(); err != nil {
+			return nil, b.abandon(err)
+		}
 	}
 	if !cfg.Manual {
 		b.startBackground()
 	}
 	b.telemetry.BootTime = cfg.Now() - began
 	return b, nil
+}
+
+// abandon releases the directory of a broker that cannot start, and returns the cause.
+func (b *Broker) abandon(cause error) error {
+	if b.engine.Log != nil {
+		_ = b.engine.CloseLog() //nolint:errcheck // the first error is the cause
+	}
+	b.store.Close()
+	return cause
+}
+
+// migrateSpoolFiles takes over the spool files of an earlier version, which the first check of the keys has not read.
+func (b *Broker) migrateSpoolFiles() error {
+	found, err := b.producer.MigrateSpoolFiles()
+	if err != nil || !found {
+		return err
+	}
+	return b.keys.Check()
+}
+
+// MigrateSpoolFiles does that part of Open for a single node that is not to serve.
+func MigrateSpoolFiles(cfg Config) error {
+	if found, err := spool.HasOldFiles(spool.OldDirs(cfg.Dir, cfg.SpoolDir)...); !found {
+		return err
+	}
+	cfg.Manual = true
+	b, err := Open(cfg)
+	if err != nil {
+		return err
+	}
+	return b.store.Shutdown()
 }
 
 // checkSettings checks that the broker has the keys and the bucket that its data needs.
@@ -71,7 +103,6 @@ func (b *Broker) restore() {
 	b.engine.CheckDisk()
 	b.store.TrimCache()
 	b.checkMemory()
-	b.spool.Recover(b.engine.State.SpoolPosition, func(err error) { b.engine.Report(engine.JobSpool, err) })
 }
 
 // startPlanning does the steps of a start that may write records. A follower does them when it leads.
@@ -93,9 +124,6 @@ func (b *Broker) Close(ctx context.Context) error {
 	b.StopWaiting()
 	b.engine.StopBackground()
 	b.losses.Log(true)
-	if err := b.spool.Rotate(); err != nil {
-		b.engine.Report(engine.JobSpool, err)
-	}
 	if skips {
 		return b.store.Shutdown()
 	}

@@ -45,7 +45,7 @@ func OpenReplica(cfg Config, log ReplicatedLog, idWindowSeconds int64) (*Replica
 // the directory's last LSN to newLog, which must return a log that stands at the LSN that the state
 // is to have. After an error or a crash the directory is unusable, so it must be a copy.
 func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) error {
-	cfg.Manual, cfg.SpoolDir = true, ""
+	cfg.Manual = true
 	b, err := newBroker(cfg, nil)
 	if err != nil {
 		return err
@@ -177,7 +177,7 @@ func (r *Replica) Serve() {
 	r.engine.NoteClockStep(engine.JobReplica)
 	r.capacity.Wake()
 	r.timers.Wake()
-	r.spool.WakeDrain()
+	r.producer.WakeDrain()
 }
 
 // Snapshot passes the files of a single node with this replica's state to a sink, as Backup does.

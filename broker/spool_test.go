@@ -4,18 +4,18 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
+	"log/slog"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/core/spool"
+	"queend/internal/core/store"
 	"queend/internal/service/consume"
 	"queend/internal/service/produce"
-	"queend/log"
 )
 
 func (r *rig) maintenance(on bool) {
@@ -75,101 +75,71 @@ func TestSpooledPushesComeInOrderOnceMaintenanceEnds(t *testing.T) {
 	if m := got.Messages[3]; m.ID != minted.ID || string(m.Producer) != "me" || string(m.Payload) != `""` {
 		t.Errorf("the minted message came as %+v, want id %s", m, minted.ID)
 	}
-	if files, err := r.b.spool.Files(); err != nil || len(files) != 0 {
-		t.Errorf("spool files %v are left; %v", files, err)
-	}
+}
+
+// onLogLine is a log that calls a function for each line.
+type onLogLine struct{ call func() }
+
+func (l *onLogLine) Write(line []byte) (int, error) {
+	l.call()
+	return len(line), nil
 }
 
 func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
-	r := newRig(t)
+	lines := &onLogLine{func() {}}
+	r := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(lines, nil)) })
 	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
 	r.maintenance(true)
-	r.spoolTo("q", "p", "a", "b")
+	r.spoolTo("q", "p", "a", strings.Repeat("x", 1000), "b")
+	r.cfg.EntryMaxBytes = 1000
+	r.reopen()
 	r.maintenance(false)
-	// A drained file is still there, as after a crash before its removal, and has more records
-	// after the drained ones.
-	path := r.b.spool.Path(r.newestSpoolFile())
-	whole, err := os.ReadFile(path)
-	r.must(err)
-	r.must(r.b.DrainSpool())
-	r.reopen()
-	r.must(os.WriteFile(path, append(whole, whole[len(spool.Magic):]...), 0o600))
-	r.reopen()
-	r.buffered(2)
-	r.must(r.b.DrainSpool())
-	r.pop(10).want("a b a b")
-}
-
-func TestADamagedSpoolRecordIsSetAsideAlone(t *testing.T) {
-	for name, damage := range map[string]func([]byte) []byte{
-		"a bit of the body": func(b []byte) []byte { b[bytes.LastIndex(b, []byte("second"))] ^= 1; return b },
-		"a length":          func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spool.Mark))+20+5] ^= 1; return b },
-		"a mark":            func(b []byte) []byte { b[bytes.Index(b[20:], []byte(spool.Mark))+20] ^= 1; return b },
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t)
-			r.maintenance(true)
-			r.spoolTo("q", "p", "first")
-			r.spoolTo("q", "p", "second")
-			r.spoolTo("q", "p", "third")
-			path := r.b.spool.Path(r.newestSpoolFile())
-			r.close()
-			raw, err := os.ReadFile(path)
-			r.must(err)
-			r.must(os.WriteFile(path, damage(raw), 0o600))
-			r.open()
-			r.maintenance(false)
-			r.must(r.b.DrainSpool())
-			r.pop(10).want("first third")
-			if s, _ := r.b.MaintenanceStatus(context.Background()); s.FailedFiles != 1 {
-				t.Errorf("status %+v", s)
-			}
-			kept, err := r.b.ListSetAside(t.Context(), "", 10)
-			if err != nil || len(kept) != 1 || !kept[0].Damaged || !bytes.Contains(kept[0].Raw, []byte("econd")) {
-				t.Errorf("%+v, %v", kept, err)
-			}
-		})
+	lines.call = func() { // when the large one is set aside
+		lines.call = func() {}
+		r.maintenance(true)
 	}
+	r.must(r.b.DrainSpool())
+	r.reopen()
+	r.pop(10).want("a")
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	assert.Equal(t, r.buffered(0).FailedFiles, int64(1))
+	r.popAs("all", 10).want("a b")
 }
 
-func TestATornSpoolRecordIsSetAside(t *testing.T) {
+func TestARepairReportsTheDamagedPushesOfTheSpoolAndLetsTheOthersDrain(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
-	r.spoolTo("q", "p", "a", "b")
-	path := r.b.spool.Path(r.newestSpoolFile())
-	r.close()
-	st, err := os.Stat(path)
+	r.spoolTo("q", "p", "damaged")
+	r.flushed()
+	segments, err := filepath.Glob(filepath.Join(r.cfg.Dir, "segments", "*.seg"))
 	r.must(err)
-	r.must(os.Truncate(path, st.Size()-3))
-	r.open()
-	r.spoolTo("q", "p", "c")
+	r.spoolTo("q", "p", "sound")
 	r.maintenance(false)
+	r.close()
+	flip(t, segments[0], 30)
+	r.open()
+	assert.Assert(t, store.IsDamage(r.b.DrainSpool()))
+	assert.Assert(t, !r.buffered(2).Healthy)
+	r.close()
+	done, err := RepairDir(r.cfg.Dir, true)
+	r.must(err)
+	assert.Equal(t, len(done.Losses), 1)
+	r.open()
 	r.must(r.b.DrainSpool())
-	r.pop(10).want("a c")
+	r.pop(10).want("sound")
 }
 
-// The torn remains of an unacknowledged file must not block later files. A file of a later version
-// does.
-func TestATornBeginningOfASpoolFileStopsNothing(t *testing.T) {
-	for _, row := range []struct{ magic, want string }{
-		{"", "a b"}, {"QSP", "a b"}, {"QSPOOL0\x00", "a b"}, {"QSPOOL\x00\x00", "a b"}, {"QSPOOL0\x00\x00\x00\x00\x00", "a b"}, {"QSPOOL02", "a"},
-	} {
-		t.Run(row.magic, func(t *testing.T) {
-			r := newRig(t)
-			r.maintenance(true)
-			r.spoolTo("q", "p", "a")
-			torn := r.b.spool.Path(r.newestSpoolFile() + 1)
-			r.close()
-			r.must(os.WriteFile(torn, []byte(row.magic), 0o600))
-			r.open()
-			r.spoolTo("q", "p", "b")
-			r.maintenance(false)
-			if err := r.b.DrainSpool(); (err != nil) != (row.want == "a") {
-				t.Fatalf("drain: %v", err)
-			}
-			r.pop(10).want(row.want)
-		})
-	}
+func TestTheContinuousBackupHasTheSpool(t *testing.T) {
+	r := newBucketRig(t)
+	r.push("a")
+	r.maintenance(true)
+	r.spoolTo("q", "p", "b", "c")
+	r.ship()
+	restored := r.restores(r.moment())
+	restored.maintenance(false)
+	restored.must(restored.b.DrainSpool())
+	restored.pop(10).want("a b c")
 }
 
 func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
@@ -177,10 +147,8 @@ func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
 	r.options(func(o *Options) { o.EncryptionEnabled = true })
 	r.maintenance(true)
 	r.spoolTo("q", "p", "secret-text")
-	raw, err := os.ReadFile(r.b.spool.Path(r.newestSpoolFile()))
-	r.must(err)
-	if strings.Contains(string(raw), `"secret-text"`) {
-		t.Error("the spool holds the payload as plain text")
+	if files := r.filesWith(`"secret-text"`); len(files) > 0 {
+		t.Errorf("%v hold the payload as plain text", files)
 	}
 	r.maintenance(false)
 	r.must(r.b.DrainSpool())
@@ -203,19 +171,6 @@ func TestTenantsInTheSpoolStayApart(t *testing.T) {
 	(&popped{r, res}).want("theirs")
 	if m := res.Messages[0]; m.HasProducer {
 		t.Errorf("its producer is %q", m.Producer)
-	}
-}
-
-func TestAPushThatCannotBeSpooledFails(t *testing.T) {
-	r := newRig(t)
-	r.must(os.WriteFile(filepath.Join(r.cfg.Dir, "spool"), nil, 0o600))
-	r.maintenance(true)
-	_, err := r.b.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Payload: []byte("1")}})
-	if err == nil {
-		t.Fatal("the push was taken")
-	}
-	if s := r.buffered(0); s.Healthy {
-		t.Error("the spool counts as healthy")
 	}
 }
 
@@ -272,38 +227,6 @@ func TestPushesDuringTheSwitchAreStoredOnce(t *testing.T) {
 	if len(seen) != pushers*each || len(res.Messages) != len(seen) {
 		t.Errorf("%d messages, %d of them different, want %d", len(res.Messages), len(seen), pushers*each)
 	}
-}
-
-// When responses do not wait for a log sync, the spool file is the only copy that survives a power
-// cut.
-func TestASpoolFileStaysUntilTheLogIsSynced(t *testing.T) {
-	for _, mode := range []log.SyncMode{log.SyncAlways, log.SyncInterval, log.SyncNever} {
-		r := newRig(t)
-		r.close()
-		r.cfg.Sync, r.cfg.SyncInterval = mode, time.Hour
-		r.open()
-		r.maintenance(true)
-		r.spoolTo("q", "p", "a")
-		r.maintenance(false)
-		r.must(r.b.DrainSpool())
-		r.buffered(0)
-		if left := byName(t, filepath.Join(r.cfg.Dir, "spool")); len(left) > 0 {
-			t.Fatalf("the spool has %v", left)
-		}
-		if st := r.b.engine.Log.Stats(); st.Synced < r.b.engine.Log.Last() {
-			t.Errorf("mode %d: the file is gone, the log is synced to record %d of %d", mode, st.Synced, r.b.engine.Log.Last())
-		}
-	}
-}
-
-// newestSpoolFile returns the number of the spool file that was written last.
-func (r *rig) newestSpoolFile() uint64 {
-	r.Helper()
-	files, err := r.b.spool.Files()
-	if r.must(err); len(files) == 0 {
-		return 0
-	}
-	return files[len(files)-1]
 }
 
 func TestWhatWasBufferedIsNeverTooLargeToDrain(t *testing.T) {

@@ -119,7 +119,7 @@ func (r *cutRig) script() []cutStep {
 	merge := cutStep{"merge", r.mergeAndDelete, false}
 	return []cutStep{
 		{"open", open, false}, push, checkpoint, pop,
-		maintenance(true), push, maintenance(false), {"drain", func() error { return r.b.DrainSpool() }, true},
+		maintenance(true), push, maintenance(false), {"drain", func() error { return r.b.DrainSpool() }, false},
 		checkpoint, merge, checkpoint, merge, push,
 	}
 }
@@ -209,7 +209,7 @@ func TestNothingIsAnsweredOrDeletedBeforeItsSyncHasSucceeded(t *testing.T) {
 				t.Run(fmt.Sprint(mode, " fails sync ", failing), func(t *testing.T) {
 					cuts, n := newCutRig(t, mode, failing).runScript()
 					syncs = max(syncs, n)
-					for _, pattern := range []string{"segments/*", "checkpoints/*.base", "spool/*", "wal/*[0-9]/*"} {
+					for _, pattern := range []string{"segments/*", "checkpoints/*.base", "wal/*[0-9]/*"} {
 						assert.Assert(t, failing > 0 || deletesIn(cuts, pattern), "all of %s stays", pattern)
 					}
 					for _, cut := range cuts {

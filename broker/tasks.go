@@ -19,7 +19,7 @@ func (b *Broker) tasks() []engine.Task {
 	return []engine.Task{
 		{Job: engine.JobWheel, Every: time.Microsecond, Wake: e.TimerSignal, Tick: e.TickTask},
 		{Job: engine.JobEphemeral, Every: time.Second, Wake: ephemeralOf(b).Signal, Tick: ephemeralOf(b).TickTask},
-		{Job: engine.JobSpool, Every: time.Second, Wake: b.spool.Signal, Run: b.DrainSpool},
+		{Job: engine.JobSpool, Every: time.Second, Wake: b.producer.DrainSignal, Run: b.DrainSpool},
 		{Job: engine.JobClock, Every: time.Second, Run: e.FollowClock},
 		{Job: engine.JobMemoryCheck, Every: time.Second, Wake: e.MemorySignal, Run: steps(b.checkMemory)},
 		{Job: engine.JobTimers, Every: time.Second, Wake: b.timers.Signal, Run: b.timers.Fire},

@@ -75,27 +75,6 @@ func TestVerifySaysWhichMessagesADamagedSegmentHeld(t *testing.T) {
 	flip(t, path, 30)
 }
 
-func TestVerifyReadsTheSpool(t *testing.T) {
-	r := newRig(t)
-	_, err := r.b.SetMaintenance(t.Context(), true)
-	r.must(err)
-	if _, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{
-		{Queue: "q", Partition: "p", Payload: []byte("1")}, {Queue: "q", Partition: "p", Payload: []byte("2")},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	r.close()
-	if got := verified(t, r.cfg.Dir); len(got) != 0 {
-		t.Fatalf("%+v", got)
-	}
-	path := filepath.Join(r.cfg.Dir, "spool", "00000000000000000001.spool")
-	flip(t, path, 25)
-	if got := live(verified(t, r.cfg.Dir)); len(got) != 1 || got[0].File != path || got[0].Offset != 8 {
-		t.Fatalf("%+v", got)
-	}
-	flip(t, path, 25)
-}
-
 func TestVerifyTellsWhatAStartCopesWith(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")

@@ -89,7 +89,7 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 
 // renewal is the response to an extension.
 type renewal struct {
-	Lost    []string `json:"lostPartitionIds"`
+	Lost []string `json:"lostPartitionIds"`
 
 	Cancelled []struct{ TransactionID, PartitionID string }
 }

@@ -21,7 +21,6 @@ import (
 type addresses struct {
 	all   []string
 	inUse atomic.Int64
-
 }
 
 func parseAddresses(bases []string) (*addresses, error) {

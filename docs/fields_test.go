@@ -206,7 +206,7 @@ var otherWords = map[string]string{
 	"DELETE /api/v1/kv/:ns/:key":                                  "delete",
 	"GET /api/v1/resources/timers/:queue":                         "due key",
 	"GET /api/v1/status/analytics":                                "day hour minute",
-	"POST /internal/backup":                                       "kept maintenance retry storage_unavailable",
+	"POST /internal/backup":                                       "kept retry storage_unavailable",
 	"POST /internal/import":                                       "maintenance subscriptionTimestamp",
 
 	"POST /internal/export/jobs": "cancelled completed deadLettered dropped expired progress replayed timerCancelled",

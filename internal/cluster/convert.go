@@ -73,9 +73,6 @@ type linker struct {
 func (l *linker) Begin(store.Moment) error { return nil }
 
 func (l *linker) Add(name string, _ int64, content io.Reader) error {
-	if strings.HasPrefix(name, "spool/") {
-		return nil // only what could not be drained, which stays where the operator knows it
-	}
 	path := filepath.Join(l.to, filepath.FromSlash(name))
 	if dir := filepath.Dir(path); !l.dirs[dir] {
 		if err := datadir.MakeDir(dir); err != nil {

@@ -54,14 +54,12 @@ func TestInitAndJoinCanBeRepeatedButNotContradicted(t *testing.T) {
 	assert.DeepEqual(t, before, []map[string]string{files(t, founder.config.Broker.Dir), files(t, joiner.config.Broker.Dir)})
 }
 
-func TestTheDataOfASingleNodeIsNotGivenUpForAJoinOrWithASpool(t *testing.T) {
+func TestTheDataOfASingleNodeIsNotGivenUpForAJoin(t *testing.T) {
 	m := newTestMember(t)
 	b, err := broker.Open(m.config.Broker)
 	assert.NilError(t, err)
 	_, _, err = Init(m.config.Broker, m.address)
 	assert.ErrorIs(t, err, broker.ErrLocked)
-	_, err = b.SetMaintenance(t.Context(), true)
-	assert.NilError(t, err)
 	_, err = b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{{Queue: "q", Payload: []byte("1")}})
 	assert.NilError(t, err)
 	assert.NilError(t, b.Close(t.Context()))
@@ -69,8 +67,6 @@ func TestTheDataOfASingleNodeIsNotGivenUpForAJoinOrWithASpool(t *testing.T) {
 
 	_, _, err = Join(m.config.Broker.Dir, m.address, "127.0.0.1:1")
 	assert.ErrorContains(t, err, "holds the data of a single node")
-	_, _, err = Init(m.config.Broker, m.address)
-	assert.ErrorContains(t, err, "switch maintenance off")
 	assert.DeepEqual(t, before, files(t, m.config.Broker.Dir))
 }
 

@@ -16,7 +16,6 @@ import (
 	"queend/internal/base/member"
 	"queend/internal/base/raftlog"
 	"queend/internal/cluster/peer"
-	"queend/internal/core/spool"
 )
 
 // Identity says who a member is.
@@ -59,29 +58,18 @@ func InitBytes(dir string) (int64, error) {
 	return datadir.Size(filepath.Join(dir, "wal"), filepath.Join(dir, "checkpoints"))
 }
 
-func spoolDir(c broker.Config) string { return cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool")) }
-
-// LeftAside returns how many records the spool of a single node has set aside, and their directory.
-// Init leaves them there, where a member does not look.
-func LeftAside(c broker.Config) (n int, dir string, err error) {
-	files := spool.New(spoolDir(c), false, c.Log)
-	ids, err := files.ListFailed()
-	return len(ids), files.FailedDir(), err
-}
-
 func initAt(c broker.Config, advertise string, version int) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
 	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
 	if err := checkAdvertised(id); err != nil {
 		return id, false, err
 	}
-	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
-		if files, _, err := datadir.Numbered(spoolDir(c), spool.Suffix); len(files) > 0 {
-			return raftlog.Base{}, fmt.Errorf("%w: %s holds pushes from maintenance mode: start the node, switch maintenance off, "+
-				"wait until nothing is buffered, stop it and try again", ErrSetup, spoolDir(c))
-		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return raftlog.Base{}, err
+	if is, err := IsMember(c.Dir); err == nil && !is { // prepare reports the error
+		if err := broker.MigrateSpoolFiles(c); err != nil {
+			return id, false, err
 		}
+	}
+	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
 		if err := linkFiles(dir.Path, dir.Incoming()); err != nil {
 			return raftlog.Base{}, err
 		}

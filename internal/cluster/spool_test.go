@@ -120,9 +120,6 @@ func TestBufferedPushesSurviveTheLeaderWithIDsTenantsProducersAndOrder(t *testin
 		broker.PushItem{Queue: "q", TxnID: []byte("id-0"), Payload: []byte(`"a duplicate"`)},
 		broker.PushItem{Queue: "q", TxnID: []byte("id-1"), Payload: []byte("1"), Headers: []byte(`{"h":"v"}`), TraceID: other})
 	buffer(t, b, other, nil, broker.PushItem{Queue: "q", Payload: []byte(`"theirs"`)})
-	files, err := filepath.Glob(filepath.Join(first.config.Broker.Dir, "replica", "*", "spool"))
-	assert.NilError(t, err)
-	assert.Equal(t, len(files), 0)
 
 	first.stop()
 	_, b = c.leader()
@@ -174,9 +171,11 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	for i, m := range got {
 		assert.Equal(t, string(m.Payload), fmt.Sprint(i))
 	}
-	record := spool.AppendRecord(nil, state.DefaultTenant, "large", state.DefaultPartition,
-		&segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload})
-	want := broker.MaintenanceStatus{Healthy: true, FailedFiles: 1, FailedBytes: int64(len(record))}
+	record := spool.Record{
+		Tenant: state.DefaultTenant, Queue: "large", Partition: state.DefaultPartition,
+		Message: segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload},
+	}
+	want := broker.MaintenanceStatus{Healthy: true, FailedFiles: 1, FailedBytes: int64(len(record.Encode()))}
 	assert.Equal(t, spoolStatus(t, b), want)
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // which flushes
 
@@ -187,13 +186,12 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	}
 }
 
-func TestBufferedPushesTravelInASnapshotButPreventABackup(t *testing.T) {
+func TestBufferedPushesTravelInASnapshot(t *testing.T) {
 	t.Parallel()
 	first, b := startAlone(t, func(c *broker.Config) { c.Manual = true })
 	switchMaintenance(t, b, true)
 	bufferNumbers(t, b, 0, 50)
 	switchMaintenance(t, b, false) // this leader does not drain by itself
-	assert.ErrorContains(t, b.Backup(t.Context(), backupFolder(t.TempDir())), "pushes are in the spool")
 
 	c := testCluster{first, newTestMember(t), newTestMember(t)}
 	c[1].joinThrough(first)
@@ -209,7 +207,6 @@ func TestBufferedPushesTravelInASnapshotButPreventABackup(t *testing.T) {
 	_, b = c.leader()
 	awaitDrained(t, b)
 	assertMessages(t, b, 50)
-	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir())))
 }
 
 func TestTheSpoolQueueIsHiddenNeverExpiresAndFreesWhatIsDrained(t *testing.T) {
@@ -277,7 +274,7 @@ func TestTheSpoolQueueIsEncryptedAndItsKeyIsChecked(t *testing.T) {
 	buffer(t, b, state.DefaultTenant, nil, secret, secret)
 	_, err = b.DeleteQueue(t.Context(), state.DefaultTenant, "q")
 	assert.NilError(t, err)
-	assert.ErrorContains(t, b.Backup(t.Context(), backupFolder(t.TempDir())), "spool") // after a checkpoint
+	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
 	m.stop()
 	for name, data := range readTree(t, m.config.Broker.Dir) {
 		assert.Assert(t, !bytes.Contains(data, secret.Payload), name)

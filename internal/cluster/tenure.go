@@ -47,7 +47,7 @@ func (t *tenure) adopt(members membership) {
 // load opens the broker of a replica directory. It does not use the core's lock.
 func (k *keeper) load(dir string, log *raftlog.Log, members membership, cluster queend.ID) (*tenure, error) {
 	config := k.config.Broker
-	config.Dir, config.SpoolDir, config.Objects.Cluster = dir, "", cluster
+	config.Dir, config.Objects.Cluster = dir, cluster
 	stream := newStream(log, func() { k.do(func() {}) })
 	replica, err := broker.OpenReplica(config, stream, members.idWindow())
 	if err != nil {

@@ -35,6 +35,9 @@
 // must continue the timeline without a fork or a gap, and a restore must give its state. It also offloads messages,
 // and rewrites and deletes an object. Every retained message must stay readable, and no object may be left unknown.
 //
+// A start that moves the spool files of an earlier version into the log is cut after every step, and each of its disk
+// operations fails once. The next start must have every record once and in order.
+//
 // The tests also make each disk operation fail once with an I/O error, and fill the disk at each
 // step. A failed write is half done, and the data of a failed sync never becomes durable, even if
 // a later sync succeeds. Writes also fail behind the kernel's write-back cache, which reports the

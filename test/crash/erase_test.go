@@ -40,7 +40,7 @@ func useErasure(s *session) {
 	s.checkpoint()
 	s.do(call{Op: "erase", N: erasureBegun})
 	s.do(call{Op: "erase", N: erasureDone})
-	closeWithSpool(s)
+	s.do(call{Op: "close"})
 }
 
 func (r *rig) eraseStep(ctx context.Context, step int64) (err error) {

@@ -18,7 +18,7 @@ import (
 )
 
 // callFault fails one call with EIO: number nth of its class, such as "read of
-// spool". Later calls succeed, so an error that the broker drops is gone for
+// segment". Later calls succeed, so an error that the broker drops is gone for
 // good. Its methods are called under the lock of the disk.
 type callFault struct {
 	class string // "": nothing fails
@@ -161,7 +161,7 @@ func failEveryCall(t *testing.T, sc scenario, writer log.Writer) {
 // shortRuns is how many calls of a class fail with -short. It is more where the
 // disk has the only copy of acknowledged messages, and it matters which call fails.
 func shortRuns(mode fusedisk.Mode, class string) int {
-	if class == "read of spool" || mode == fusedisk.WriteBack && class == "write of segment" {
+	if mode == fusedisk.WriteBack && class == "write of segment" {
 		return 8
 	}
 	return 1

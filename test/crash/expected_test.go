@@ -160,7 +160,7 @@ func (f *expectedState) addPush(h *history, e *event, done bool) {
 	if done {
 		return
 	}
-	f.addAtomic(e.Items)
+	f.atomic = append(f.atomic, e.Items)
 	for _, it := range e.Items {
 		p := partitionKey{it.Queue, it.Part}
 		last := int64(-1)
@@ -175,14 +175,6 @@ func (f *expectedState) addPush(h *history, e *event, done bool) {
 			}
 		}
 		f.after = append(f.after, ordered{p, it.Txn, last})
-	}
-}
-
-// addAtomic records a request that is stored completely or not at all. The spool guarantees
-// this only for each single message.
-func (f *expectedState) addAtomic(items []item) {
-	if items[0].Queue != spooledQueue {
-		f.atomic = append(f.atomic, items)
 	}
 }
 

@@ -63,9 +63,6 @@ func TestPowerCutWhileJobsAreFollowed(t *testing.T) {
 }
 
 func followJobs(s *session) {
-	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
-	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
-	s.do(call{Op: "spool", On: false})
 	s.do(call{Op: "drain"})
 	for i, step := range followScript {
 		if step.op == "checkpoint" {

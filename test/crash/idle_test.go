@@ -55,13 +55,6 @@ func useIdlePartition(s *session) {
 			s.do(call{Op: "idle", N: int64(i)})
 		}
 	}
-	closeWithSpool(s)
-}
-
-// closeWithSpool ends a script. cutEverywhere checks a spool file too.
-func closeWithSpool(s *session) {
-	s.do(call{Op: "spool", On: true})
-	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
 	s.do(call{Op: "close"})
 }
 
@@ -137,7 +130,7 @@ func usePages(s *session) {
 		s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
 		s.checkpoint()
 	}
-	closeWithSpool(s)
+	s.do(call{Op: "close"})
 }
 
 // allowPages makes the broker pack partitions at once, and copy them into checkpoints however few they are.

@@ -64,9 +64,6 @@ func TestPowerCutWhileJobsAreOpen(t *testing.T) {
 }
 
 func useJobs(s *session) {
-	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
-	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
-	s.do(call{Op: "spool", On: false})
 	s.do(call{Op: "drain"})
 	for i, step := range jobsScript {
 		if step.op == "checkpoint" {

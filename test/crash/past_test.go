@@ -4,7 +4,6 @@ package crash
 
 import (
 	"bytes"
-	"slices"
 	"testing"
 
 	"queend/broker"
@@ -15,9 +14,7 @@ import (
 // past is the history of a broker at a power cut, with the responses that must survive it.
 //
 // With log.SyncAlways every response is certain. In the other modes a response is certain once
-// the log has been synced after it; with log.SyncInterval a spooled push is certain at once,
-// because the spool is synced, and with log.SyncNever only once a later drain is certain,
-// because it is not. Unsynced writes may be lost, but only as a suffix: if one is
+// the log has been synced after it. Unsynced writes may be lost, but only as a suffix: if one is
 // gone, so is every request that was sent after its response.
 type past struct {
 	certain *history // without the responses that the cut may undo
@@ -30,7 +27,7 @@ func (c *campaign) past(d *fusedisk.Disk, h *history, k int) past {
 	if c.sync == log.SyncAlways {
 		return past{told, told}
 	}
-	return past{told.through(syncedThrough(d.Trace()[:k]), c.sync), told}
+	return past{told.through(syncedThrough(d.Trace()[:k])), told}
 }
 
 // syncedThrough returns the last step up to which all responses are covered by a sync of the
@@ -51,32 +48,16 @@ func syncedThrough(ops []fusedisk.Step) int {
 }
 
 // through returns the history without the responses that may be undone if the log is synced through step.
-func (h *history) through(step int, sync log.SyncMode) *history {
+func (h *history) through(step int) *history {
 	out := &history{}
 	for _, e := range h.events {
 		own := *e
-		certain := e.done <= step
-		if e.spooled() {
-			certain = sync == log.SyncInterval || h.drainedBetween(e.done, step)
-		}
-		if !certain {
+		if e.done > step {
 			own.done, own.reply = never, reply{}
 		}
 		out.events = append(out.events, &own)
 	}
 	return out
-}
-
-// drainedBetween reports whether a drain has begun and succeeded between two steps.
-func (h *history) drainedBetween(from, through int) bool {
-	return slices.ContainsFunc(h.events, func(e *event) bool {
-		return e.Op == "drain" && e.sent >= from && e.done <= through
-	})
-}
-
-// spooled reports whether a push was answered from the spool.
-func (e *event) spooled() bool {
-	return e.Op == "push" && len(e.Pushed) > 0 && e.Pushed[0].Status == broker.PushBuffered
 }
 
 // checkSuffixLost checks that only a suffix of the history was lost: no surviving request may
@@ -98,7 +79,7 @@ func (c *checker) checkSuffixLost() {
 // traceOf reports whether the effect of a call is certainly present or certainly lost. Both can
 // be false, because an effect that another call could also have had proves nothing.
 func (c *checker) traceOf(e *event) (there, gone bool) {
-	if e.done != never && e.Refused != "" || len(e.Items) > 0 && (e.Items[0].Queue == spooledQueue || e.spooled()) {
+	if e.done != never && e.Refused != "" {
 		return false, false
 	}
 	switch e.Op {
@@ -154,22 +135,4 @@ func TestTheSyncOfAFileThatBecomesASpareMakesNoAnswerCertain(t *testing.T) {
 			t.Errorf("after %d steps the log is synced through %d, want %d", steps, got, want)
 		}
 	}
-}
-
-func TestAnUnsyncedSpooledPushIsCertainOnceItsDrainIs(t *testing.T) {
-	spooled := &event{call: call{Op: "push"}, sent: 2, done: 3}
-	spooled.Pushed = []pushed{{Status: broker.PushBuffered}}
-	drain := call{Op: "drain"}
-	h := &history{events: []*event{{call: drain, done: 1}, spooled, {call: drain, sent: 5, done: 7}}}
-	f := func(sync log.SyncMode, step int, want bool) {
-		t.Helper()
-		certain := h.through(step, sync).events[1].done != never
-		if certain != want {
-			t.Errorf("mode %v, synced through %d: certain is %v, want %v", sync, step, certain, want)
-		}
-	}
-	f(log.SyncInterval, 0, true)
-	f(log.SyncNever, 4, false)
-	f(log.SyncNever, 6, false)
-	f(log.SyncNever, 7, true)
 }

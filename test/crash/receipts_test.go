@@ -70,9 +70,6 @@ func TestPowerCutWhileMessagesHaveReceipts(t *testing.T) {
 }
 
 func useReceipts(s *session) {
-	s.do(call{Op: "spool", On: true}) // cutEverywhere checks a spool file too
-	s.do(call{Op: "push", Items: []item{{spooledQueue, "p", "spooled"}}})
-	s.do(call{Op: "spool", On: false})
 	s.do(call{Op: "drain"})
 	s.do(call{Op: "configure", Queue: redrivenQueue})
 	for i, step := range receiptScript {

@@ -138,33 +138,6 @@ func checkNamesAreSyncedAtOnce(t *testing.T, d *fusedisk.Disk) {
 	}
 }
 
-// checkSpoolFilesBeginAtOnce checks that a failed sync of its name cannot leave a spool file without its
-// header, which "queend verify" would report as damage.
-func checkSpoolFilesBeginAtOnce(t *testing.T, d *fusedisk.Disk) {
-	files := 0
-	for i, step := range d.Ops {
-		if step.Kind != fusedisk.OpLink || path.Ext(step.Path) != ".spool" {
-			continue
-		}
-		files++
-		var next []fusedisk.Kind
-		for _, later := range d.Ops[i+1:] {
-			if later.Path == path.Dir(step.Path) {
-				break
-			}
-			if later.Path == step.Path {
-				next = append(next, later.Kind)
-			}
-		}
-		if len(next) != 1 || next[0] != fusedisk.OpWrite {
-			t.Errorf("%s has the steps %v before its name is synced, want one write", step.Path, next)
-		}
-	}
-	if files == 0 {
-		t.Error("the script has created no spool file")
-	}
-}
-
 func cutEverywhere(t *testing.T, m *fusedisk.Mount, sync log.SyncMode, writer log.Writer, script func(*session)) {
 	d := fusedisk.New(fusedisk.EmptyDir())
 	s := &session{t: t, d: d, h: &history{}, sync: sync, writer: writer}
@@ -176,7 +149,6 @@ func cutEverywhere(t *testing.T, m *fusedisk.Mount, sync log.SyncMode, writer lo
 	d.Cut()
 	logSteps(t, d)
 	checkNamesAreSyncedAtOnce(t, d)
-	checkSpoolFilesBeginAtOnce(t, d)
 	total.add(countRounds, "script, "+t.Name(), 1)
 	total.calls(s.h)
 

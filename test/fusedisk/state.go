@@ -3,6 +3,7 @@
 package fusedisk
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -385,15 +386,17 @@ func (s *Image) Files() map[string][]byte {
 	return files
 }
 
-// SetFile replaces the contents of one of Files. With nil it removes the file.
+// SetFile creates a file or replaces its contents. With nil it removes the file.
 func (s *Image) SetFile(path string, data []byte) {
 	name, rest, nested := strings.Cut(path[1:], "/")
 	switch {
 	case nested:
+		s.dir[name] = cmp.Or(s.dir[name], EmptyDir())
 		s.dir[name].SetFile("/"+rest, data)
 	case data == nil:
 		delete(s.dir, name)
 	default:
+		s.dir[name] = cmp.Or(s.dir[name], &Image{})
 		s.dir[name].data = data
 	}
 }

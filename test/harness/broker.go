@@ -195,7 +195,7 @@ func (b *Broker) command(args ...string) (cmd *exec.Cmd, err error) {
 		"GORACE=atexit_sleep_ms=0",
 	}
 	if b.Data != "" {
-		cmd.Env = append(cmd.Env, "QUEEN_DATA_DIR="+b.Data, "FILE_BUFFER_DIR="+filepath.Join(b.Dir, "buffers"))
+		cmd.Env = append(cmd.Env, "QUEEN_DATA_DIR="+b.Data)
 	}
 	if b.secret != "" {
 		cmd.Env = append(cmd.Env, "QUEEN_RAFT_TOKEN="+b.secret)

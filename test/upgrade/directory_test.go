@@ -88,19 +88,3 @@ func TestADirectoryOfAReleaseOpensWhole(t *testing.T) {
 		verify(t, n.Broker)
 	})
 }
-
-func TestTheSpoolOfAReleaseIsDrainedWhole(t *testing.T) {
-	forEachRelease(t, func(t *testing.T, n *node) {
-		n.c.configure("secrets", object{"encryptionEnabled": true})
-		n.c.setMaintenance(true)
-		l := &load{t: t}
-		for _, queue := range []string{"orders", "secrets"} {
-			l.workers = append(l.workers, &producer{c: n.c, queue: queue, partition: "a", spooled: true})
-		}
-		l.during(func() { n.switchTo(current) })
-		n.c.setMaintenance(false)
-		l.check()
-		n.switchTo(current)
-		l.check()
-	})
-}

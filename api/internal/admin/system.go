@@ -8,7 +8,7 @@ import (
 	"queend/broker"
 )
 
-// failedFiles counts the spool records that were set aside, one file each.
+// failedFiles counts the spool records that were set aside.
 type failedFiles struct {
 	Count      int64         `json:"count"`
 	TotalBytes int64         `json:"totalBytes"`

@@ -171,7 +171,7 @@ var (
 	maintenanceOn   = gauge("queen_maintenance_mode_enabled", "1 while pushes go to the spool.")
 	bufferPending   = gauge("queen_file_buffer_pending", "Messages in the spool.")
 	bufferFailed    = gauge("queen_file_buffer_failed", "Records of the spool that were set aside.")
-	bufferHealthy   = gauge("queen_file_buffer_db_healthy", "1 when the spool was last written or read without an error.")
+	bufferHealthy   = gauge("queen_file_buffer_db_healthy", "1 when the spool was last read without an error.")
 	batchesFired    = counter("queen_batches_fired_total", "Groups of log records written and synced together.", "op")
 	batchItems      = counter("queen_batch_items_fired_total", "Log records in these groups.", "op")
 	itemsPerBatch   = gauge("queen_fusion_items_per_batch", "Log records per group, on average since the start.", "op")

@@ -47,7 +47,7 @@ type Shape struct {
 
 	Options map[string]any `json:"options,omitempty"` // options of the broker's queue, in place of the usual ones
 
-	Jobs   bool           `json:"jobs,omitempty"`   // the queue is for jobs, and items have neither an ID nor a partition
+	Jobs   bool           `json:"jobs,omitempty"`   // the queue is for jobs, and items have no ID or partition
 	Pools  bool           `json:"pools,omitempty"`  // with Jobs, each partition of the load is a pool
 	Policy map[string]any `json:"policy,omitempty"` // flow policy of the consumers' group
 	Failed int            `json:"failed,omitempty"` // how many of Messages fail, and wait an hour for their retry

@@ -1,7 +1,7 @@
 // Package datadir locks a data directory, checks its format and provides durable file operations.
 // A data directory contains:
 //
-//	LOCK  FORMAT  OWNER  wal/  checkpoints/  segments/<n>.seg  spool/  dedup/  quarantine/
+//	LOCK  FORMAT  OWNER  wal/  checkpoints/  segments/<n>.seg  dedup/  quarantine/
 //	cold/<n>.seg  cache/
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and

@@ -64,7 +64,7 @@ type Config struct {
 	AdmitBytes         int64        // QUEEN_ADMIT_MAX_MB, 0: 128 MiB; negative: no budget
 	AdmitHoldMS        int64        // 0: 15000
 	LogSegmentBytes    int          // size of a log file, 0: 4 MiB
-	SpoolDir           string       // "": the directory spool in Dir
+	SpoolDir           string       // where the spool files of an earlier version may be, besides Dir
 	Where              where.Limits // QUEEN_WHERE_MAX_CONDITIONS, 0: 16; QUEEN_WHERE_MAX_IN, 0: 64
 	// TraceRetentionSeconds is QUEEN_TRACE_RETENTION_S. Zero keeps traces forever.
 	TraceRetentionSeconds int64

@@ -21,7 +21,7 @@ const (
 	JobCleanup       // delete old checkpoints and the log before them
 	JobRetention     // read message times to decide what has expired
 	JobDelete        // delete segment files that are no longer needed
-	JobSpool         // write and drain the maintenance spool
+	JobSpool         // drain the maintenance spool
 	JobHistory       // read the traffic history
 	JobLogSpare      // preallocate log files, and delete the surplus
 	JobDiskCheck     // measure the free disk space

@@ -423,7 +423,7 @@ func (v *FlagsSet) decode(d *codec.Decoder) {
 	v.PopMaintenance = d.Bool()
 }
 
-// SpoolPosition is how far the spool has been drained: all files before File, and File up to
+// SpoolPosition is how far the files of an old spool were drained: all files before File, and File up to
 // Offset. It changes in the same record that stores the drained messages, so none is pushed twice
 // or skipped, whatever the dedup window.
 type SpoolPosition struct {
@@ -431,7 +431,7 @@ type SpoolPosition struct {
 	Offset int64  `dump:"pos"` // in bytes
 }
 
-// SpoolDrained sets the spool position.
+// SpoolDrained sets the spool position. Only versions up to 0.4.0 have logged it.
 type SpoolDrained struct{ SpoolPosition }
 
 func (v *SpoolDrained) encode(e *codec.Encoder) {

@@ -38,7 +38,7 @@ var (
 	HistoryPartition = "history"
 )
 
-// The queue in which a cluster keeps the spool of all tenants (CL26), and its partitions: one for the
+// The queue that keeps the spool of all tenants (CL26), and its partitions: one for the
 // pushes that wait for the drain, and one for those that it could not store.
 var (
 	SpoolQueue            = "\x00spool" + strings.Repeat("\x00", MaxNameBytes)
@@ -49,7 +49,12 @@ var (
 // TimersQueue belongs to DefaultTenant, and holds the bodies of the timers of all tenants.
 var TimersQueue = "\x00timers" + strings.Repeat("\x00", MaxNameBytes)
 
-// SpoolPartitions returns the partitions of SpoolQueue, or nil if no cluster has spooled a push yet.
+// MigratedFileRow says how much of an old spool file has been moved into SpoolQueue.
+func MigratedFileRow(file string) Key {
+	return Key{Tenant: DefaultTenant, Space: "\x00spool", Name: file}
+}
+
+// SpoolPartitions returns the partitions of SpoolQueue, or nil if no push has been spooled yet.
 func (s *State) SpoolPartitions() (pending, failed *Partition) {
 	q := s.Queue(DefaultTenant, SpoolQueue)
 	if q == nil {

@@ -24,9 +24,8 @@ import (
 // logs joined into one. The snapshot for a member that has fallen behind is the same.
 
 var (
-	errBackupBusy  = engine.Refuse(engine.CodeRetry, "another backup is being made")
-	errBackupSpool = engine.Refuse(engine.CodeMaintenance, "pushes are in the spool of maintenance mode, which a backup does not hold")
-	errBaseYields  = errors.New("the disk is nearly full, so the base has let go of files that can be deleted")
+	errBackupBusy = engine.Refuse(engine.CodeRetry, "another backup is being made")
+	errBaseYields = errors.New("the disk is nearly full, so the base has let go of files that can be deleted")
 )
 
 // ErrHasCopy accompanies the damage that a BackupSink has found in a segment file, if the sink has a sound copy of that
@@ -67,9 +66,8 @@ func (s *Store) Backup(ctx context.Context, to BackupSink, localOnly bool) error
 	return l.run(ctx, to)
 }
 
-// Snapshot is Backup for another member of the cluster. That shares the objects, and can also take over
-// the spool, which members keep in the state. It runs beside other snapshots and a backup, so that a slow
-// receiver holds up nobody else.
+// Snapshot is Backup for another member of the cluster. That shares the objects. It runs beside other
+// snapshots and a backup, so that a slow receiver holds up nobody else.
 func (s *Store) Snapshot(ctx context.Context, to BackupSink) error {
 	return s.newBackup(engine.JobOf(ctx), backupDir).run(ctx, to)
 }
@@ -132,11 +130,8 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 		}
 		l.chain = append(l.chain, f)
 	}
-	spooled := false
 	var lsn, local queend.LSN
 	s.LockedFor(engine.JobOf(ctx), func() {
-		pending, _ := s.State.SpoolPartitions()
-		spooled = s.State.Maintenance || s.spool.Pending.Load() > 0 || pending != nil && !pending.Empty()
 		lsn, local = s.Log.Last(), s.LastLocal()
 		l.moment = MomentOf(lsn, s.State)
 		for _, id := range s.State.Catalog.IDs() {
@@ -155,9 +150,6 @@ func (l *liveBackup) prepare(ctx context.Context) error {
 			l.objects = s.ObjectsInBucket()
 		}
 	})
-	if spooled && l.isFile {
-		return errBackupSpool
-	}
 	if err := s.AwaitSynced(lsn); err != nil {
 		return err
 	}

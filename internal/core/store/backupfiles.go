@@ -40,7 +40,7 @@ func MomentOf(lsn queend.LSN, s *state.State) Moment {
 	return m
 }
 
-// backupParts are the parts of a data directory that recovery reads.
+// backupParts are the parts of a data directory that a start reads. Only an earlier version leaves a spool.
 var backupParts = []string{"FORMAT", "wal", "checkpoints", "segments", "cold", "spool"}
 
 // MeasureFiles adds the sizes of the files that AddFiles would add to m.

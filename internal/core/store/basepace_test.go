@@ -11,7 +11,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 )
 
@@ -37,7 +36,6 @@ func (s slowSink) Add(name string, size int64, r io.Reader) error {
 
 func TestABaseIsLateAfterAnHourOrIfItIsUrgentOrTheDiskIsTight(t *testing.T) {
 	r := newStoreRig(t)
-	r.spool = &spool.Spool{}
 	r.push("q", 2000, numberedIDs("m", 100)...)
 	r.mustFlush()
 	r.setDiskFull(false)

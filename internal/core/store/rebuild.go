@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 
 	"queend"
 	"queend/internal/base/datadir"
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/log"
 )
@@ -36,7 +34,7 @@ func OpenRebuild(cfg engine.Config, lsn queend.LSN) (_ *Rebuild, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s := New(e, dir, spool.New(filepath.Join(cfg.Dir, "spool"), false, e.Config.Log))
+	s := New(e, dir)
 	if err = s.Recover(func() error { return nil }); s.Log != nil {
 		err = cmp.Or(err, s.Log.Close())
 	}

@@ -39,7 +39,7 @@ func (r *storeRig) open(cfg engine.Config) {
 	r.must(err)
 	dir, err := datadir.Open(cfg.Dir)
 	r.must(err)
-	r.Store = New(e, dir, nil)
+	r.Store = New(e, dir)
 	r.must(r.Recover(func() error { return nil }))
 	r.Restore()
 }

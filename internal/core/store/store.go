@@ -19,7 +19,6 @@ import (
 	"queend/internal/base/datadir"
 	"queend/internal/base/platform"
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/log"
 )
@@ -29,7 +28,6 @@ import (
 type Store struct {
 	*engine.Engine
 	decoding chan struct{} // has an element for each step that a view decodes
-	spool    *spool.Spool
 	dir      *datadir.Dir
 	wal      *log.Log // Log, on a single node
 	Files    *segmentFiles
@@ -77,9 +75,9 @@ type Store struct {
 }
 
 // New returns the store of a locked data directory. Call Recover next.
-func New(e *engine.Engine, dir *datadir.Dir, spool *spool.Spool) *Store {
+func New(e *engine.Engine, dir *datadir.Dir) *Store {
 	s := &Store{
-		Engine: e, spool: spool, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
+		Engine: e, dir: dir, Files: newSegmentFiles(dir, e.Config.Log), ids: newIDCache(e.Config.DedupCacheBytes),
 		Signal: make(chan struct{}, 1), rest: e.Sleep, yield: platform.Yield,
 		WalkStep: state.WalkStep, InstallStep: installStep,
 		IndexAfter: indexAfter, salvageAt: map[queend.FileID]int64{}, lives: map[queend.FileID]*fileLife{},

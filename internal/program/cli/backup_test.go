@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"gotest.tools/v3/assert"
+
 	"queend/api"
 	"queend/broker"
 	"queend/internal/program/exit"
@@ -136,12 +138,25 @@ func TestABackupThatCannotBeRestoredIsNotApproved(t *testing.T) {
 	s.stderrOf(exit.Damaged, "restore", out, t.TempDir())
 }
 
-func TestVerifyAndBackupSayThatTheyLeaveOutASpoolElsewhere(t *testing.T) {
+// oldSpool returns a directory with a spool file of version 0.4.0, whose only record is damaged.
+func oldSpool(t *testing.T) string {
+	dir := t.TempDir()
+	assert.NilError(t, os.WriteFile(filepath.Join(dir, "00000000000000000001.spool"), []byte("QSPOOL01damaged"), 0o600))
+	return dir
+}
+
+func TestABackupOfADirectoryLeavesNoSpoolFileOut(t *testing.T) {
 	dir, _ := dataDir(t)
-	for _, args := range [][]string{{"verify", dir}, {"backup", dir, filepath.Join(t.TempDir(), "b")}} {
-		_, _, said := start(t, []string{"FILE_BUFFER_DIR=" + t.TempDir()}, args...)
-		if !strings.Contains(said, "not read") {
-			t.Errorf("%s says %q", args[0], said)
-		}
-	}
+	out := filepath.Join(t.TempDir(), "b")
+	code, _, said := start(t, []string{"FILE_BUFFER_DIR=" + oldSpool(t)}, "backup", dir, out)
+	assert.Assert(t, code == exit.Failure && strings.Contains(said, "start the broker once"), said)
+	code, _, said = start(t, []string{"FILE_BUFFER_DIR=" + t.TempDir()}, "backup", dir, out)
+	assert.Equal(t, code, exit.OK, said)
+}
+
+func TestNoKeyIsCalledUnusedBesideSpoolFiles(t *testing.T) {
+	dir, _ := dataDir(t)
+	env := []string{"FILE_BUFFER_DIR=" + oldSpool(t), "QUEEN_ENCRYPTION_KEY=" + strings.Repeat("07", 32)}
+	code, _, said := start(t, env, "key", "check", dir)
+	assert.Assert(t, code == exit.Failure && strings.Contains(said, "start the broker once"), said)
 }

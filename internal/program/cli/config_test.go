@@ -34,7 +34,7 @@ func TestConfigSaysWhereEachValueIsFrom(t *testing.T) {
 	for name, want := range map[string][2]string{
 		"PORT": {"7000", "environment"}, "QUEEN_FSYNC": {"always", "default"}, "QUEEN_DATA_DIR": {"/b", "flag"},
 		"QUEEN_TAIL_MB": {"64", "default"}, "QUEEN_BIND_ADDR": {"0.0.0.0", "tokens"},
-		"QUEEN_POP_MAX_BYTES": {"1000", "default"}, "FILE_BUFFER_DIR": {"/b/spool", "default"},
+		"QUEEN_POP_MAX_BYTES": {"1000", "default"},
 	} {
 		if got[name] != want {
 			t.Errorf("%s: %v, want %v", name, got[name], want)

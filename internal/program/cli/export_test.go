@@ -263,4 +263,3 @@ func TestAnImportKeepsAQueueSpread(t *testing.T) {
 	to.contains(stderr, "it is cut off")
 	to.contains(to.do("export"), `"spreadPartitions":10`, `"partition":"~3"`)
 }
-

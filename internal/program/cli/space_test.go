@@ -88,17 +88,6 @@ func TestTheSpaceCheckCanBeSkipped(t *testing.T) {
 	}
 }
 
-func TestInitSaysWhereItLeavesTheRecordsThatWereSetAside(t *testing.T) {
-	dir, _ := dataDir(t)
-	record := filepath.Join(dir, "spool", "failed", "00000000000000000001-8.bin")
-	assert.NilError(t, os.MkdirAll(filepath.Dir(record), 0o700))
-	assert.NilError(t, os.WriteFile(record, []byte("damaged"), 0o600))
-	code, _, said := start(t, nil, "cluster", "init", "-json", "-data", dir, "-advertise", "127.0.0.1:7401")
-	assert.Assert(t, code == exit.OK && strings.Contains(said, filepath.Dir(record)+" holds 1 record"), said)
-	_, err := os.Stat(record)
-	assert.NilError(t, err)
-}
-
 func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {
 	large := func(dir string) {
 		replicas, err := filepath.Glob(filepath.Join(dir, "replica", "*"))

@@ -179,7 +179,7 @@ var settings = []Setting{
 	{Name: "QUEEN_ENCRYPTION_KEY", Default: "", Effect: "key for encrypted queues, 64 hex characters; in a list (new,old) the later keys only decrypt", Secret: true, set: setKey},
 	{Name: "QUEEN_ENCRYPTION_REQUIRED", Default: "false", Effect: "without a key, refuse to start and never store plaintext in encrypted queues",
 		set: toggle(func(c *Config) *bool { return &c.Broker.EncryptionRequired })},
-	{Name: "FILE_BUFFER_DIR", Default: "", Effect: "spool directory for pushes during maintenance; defaults to <data>/spool", Path: true,
+	{Name: "FILE_BUFFER_DIR", Default: "", Effect: "old spool files, which a start moves into the log", Path: true,
 		set: text(func(c *Config) *string { return &c.Broker.SpoolDir })},
 	{Name: "QUEEN_TRACE_RETENTION_S", Default: "0", Effect: "age at which traces are deleted, in s; 0 keeps them forever",
 		set: between(0, maxAgeSeconds, func(c *Config) *int64 { return &c.Broker.TraceRetentionSeconds })},

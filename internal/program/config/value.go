@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"slices"
 
 	"queend/api"
@@ -71,7 +70,6 @@ func (c *Config) Effective(data string) []Value {
 		}
 	}
 	fill("QUEEN_POP_MAX_BYTES", fmt.Sprint(c.MaxBodyBytes))
-	fill("FILE_BUFFER_DIR", filepath.Join(dir.Text, "spool"))
 	return c.Values
 }
 

@@ -14,8 +14,8 @@ type MaintenanceStatus struct {
 	PopMaintenance bool // pops are empty
 	Held           bool // retention and timers wait, as they do after a restore (OS15)
 	Buffered       int64
-	Healthy        bool  // the last spool write or drain succeeded
-	FailedFiles    int64 // records that could not be drained; a single node keeps each in its own file
+	Healthy        bool  // the last drain succeeded
+	FailedFiles    int64 // records that could not be drained
 	FailedBytes    int64
 }
 
@@ -30,17 +30,14 @@ func (svc *Service) MaintenanceStatus(ctx context.Context) (MaintenanceStatus, e
 
 // SpoolStatus reads only the spool. The caller must not hold the state lock.
 func (svc *Service) SpoolStatus() MaintenanceStatus {
-	s := MaintenanceStatus{Healthy: !svc.Jobs.Failing(engine.JobSpool)}
-	if svc.Replica != nil {
-		counts, err := svc.producer.CountSpoolQueue()
-		if err != nil {
-			svc.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
-		}
-		s.Buffered, s.FailedFiles, s.FailedBytes, s.Healthy = counts.Pending, counts.Failed, counts.FailedBytes, s.Healthy && err == nil
-	} else {
-		s.Buffered, s.FailedFiles, s.FailedBytes = max(svc.spool.Pending.Load(), 0), svc.spool.Failed.Load(), svc.spool.FailedBytes.Load()
+	counts, err := svc.producer.CountSpool()
+	if err != nil {
+		svc.Config.Log.Error("spool: the records that were set aside cannot be read", "error", err)
 	}
-	return s
+	return MaintenanceStatus{
+		Buffered: counts.Pending, FailedFiles: counts.Failed, FailedBytes: counts.FailedBytes,
+		Healthy: err == nil && !svc.Jobs.Failing(engine.JobSpool),
+	}
 }
 
 // SetMaintenance durably switches push maintenance (R120). Switching it off starts the drain.
@@ -49,7 +46,7 @@ func (svc *Service) SetMaintenance(ctx context.Context, on bool) (MaintenanceSta
 	if err != nil {
 		return MaintenanceStatus{}, err
 	}
-	svc.spool.WakeDrain()
+	svc.producer.WakeDrain()
 	return svc.MaintenanceStatus(ctx)
 }
 

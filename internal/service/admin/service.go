@@ -7,7 +7,6 @@ import (
 	"queend/internal/core/delivery"
 	"queend/internal/core/engine"
 	"queend/internal/core/scan"
-	"queend/internal/core/spool"
 	"queend/internal/core/store"
 	"queend/internal/service/deadletter"
 	"queend/internal/service/produce"
@@ -16,7 +15,6 @@ import (
 // Service serves administrative requests. It has no state of its own.
 type Service struct {
 	*engine.Engine
-	spool       *spool.Spool
 	store       *store.Store
 	scanner     *scan.Scanner
 	delivery    *delivery.Dispatcher
@@ -24,6 +22,9 @@ type Service struct {
 	deadLetters *deadletter.Service
 }
 
-func New(e *engine.Engine, sp *spool.Spool, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher, producer *produce.Service, deadLetters *deadletter.Service) *Service {
-	return &Service{Engine: e, spool: sp, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher, producer *produce.Service,
+	deadLetters *deadletter.Service,
+) *Service {
+	return &Service{Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}
 }

@@ -18,7 +18,6 @@ import (
 
 	"queend"
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/internal/service/admin"
@@ -30,7 +29,6 @@ import (
 
 // Parts are the services that an erasure works through.
 type Parts struct {
-	Spool       *spool.Spool
 	Store       *store.Store
 	DeadLetters *deadletter.Service
 	Timers      *timer.Service
@@ -159,18 +157,14 @@ var (
 		`the spool has set pushes aside, which are not erased; delete them with "queend spool clear"`)
 )
 
-func (svc *Service) checkSpool() (err error) {
-	var files []uint64
-	if svc.Replica == nil {
-		files, err = svc.parts.Spool.Files() // one stays for a moment after its drain
-	}
+func (svc *Service) checkSpool() error {
 	switch status := svc.parts.Admin.SpoolStatus(); {
-	case status.Buffered > 0 || len(files) > 0:
+	case status.Buffered > 0:
 		return errSpooled
 	case status.FailedFiles > 0:
 		return errSetAside
 	}
-	return err
+	return nil
 }
 
 // begin logs an erasure, and does its removal.

@@ -16,7 +16,7 @@ import (
 // redactor is the store.Redactor of some erasures whose removals have ended.
 //
 // Some of the removed data no longer says whose it was: the runs of a deleted partition or queue, the bodies of deleted
-// dead letters and of ended timers, and the drained spool of a cluster. Nothing needs those, so all of them go.
+// dead letters and of ended timers, and the drained spool. Nothing needs those, so all of them go.
 type redactor struct {
 	svc     *Service
 	job     engine.Job

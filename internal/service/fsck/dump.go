@@ -14,7 +14,6 @@ import (
 	"queend/internal/base/datadir"
 	"queend/internal/base/member"
 	"queend/internal/base/raftlog"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/log"
@@ -29,7 +28,7 @@ const damageKind = "damage"
 // Damaged reports whether the item is about damage.
 func (i *Item) Damaged() bool { return i.Kind == damageKind }
 
-// Dump visits the contents of a segment, checkpoint, log or spool file, the log's close mark, FORMAT,
+// Dump visits the contents of a segment, checkpoint or log file, the log's close mark, FORMAT,
 // or a file of a cluster member. It detects the type from the contents, so quarantined files work
 // too. Damage is an item as well, and reading continues after it where possible.
 func Dump(path string, visit func(Item) error) error {
@@ -43,8 +42,6 @@ func Dump(path string, visit func(Item) error) error {
 		err = d.segment()
 	case strings.HasPrefix(head, checkpoint.Magic):
 		err = d.checkpoint()
-	case strings.HasPrefix(head, spool.Magic[:6]):
-		err = d.spool()
 	case raftlog.IsVote(head):
 		err = d.vote()
 	case raftlog.IsBase(head):
@@ -200,23 +197,6 @@ func (d *dumper) checkpoint() error {
 		return d.damage(err)
 	}
 	return d.item(info.Size-checkpoint.TrailerSize, "end", []Field{{"durable", uint64(info.Durable)}, {"size", info.Size}})
-}
-
-func (d *dumper) spool() error {
-	var failed error
-	err := spool.Read(d.path, func(at int64, damaged []byte, rec *spool.Record) {
-		switch {
-		case failed != nil:
-		case damaged != nil:
-			failed = d.item(at, damageKind, []Field{{"text", spool.DescribeDamage(damaged)}})
-		default:
-			m := describeMessage(&rec.Message)[1:] // it has no offset yet
-			failed = d.item(at, "spooled", append([]Field{
-				{"tenant", rec.Tenant.String()}, {"queue", rec.Queue}, {"partition", rec.Partition},
-			}, m...))
-		}
-	})
-	return errors.Join(failed, err)
 }
 
 func (d *dumper) segment() error {

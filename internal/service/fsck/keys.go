@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"path/filepath"
 	"strings"
 
 	"queend"
@@ -23,7 +22,7 @@ import (
 	"queend/segment"
 )
 
-// CheckKeys decrypts everything that a stopped broker with these settings retains, in its directory, its spool and its
+// CheckKeys decrypts everything that a stopped broker with these settings retains, in its directory and its
 // bucket. Damage counts as unread.
 func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, err error) {
 	silent := slog.New(slog.DiscardHandler)
@@ -36,6 +35,9 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 		return report, err
 	}
 	defer unlock()
+	if err := spool.CheckMigrated(spool.OldDirs(c.Dir, c.SpoolDir)...); err != nil {
+		return report, err
+	}
 	var damage keycheck.Tally
 	v := &verifier{dir: &datadir.Dir{Path: c.Dir}, report: func(d Damage) {
 		if !d.Moot {
@@ -50,7 +52,6 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 	}
 	scan := keycheck.Scan{
 		State: v.recovered.State, Keys: keys,
-		Spool: spool.New(cmp.Or(c.SpoolDir, filepath.Join(c.Dir, "spool")), false, silent),
 		Open: func(id queend.FileID, fn func(*segment.Reader) error) error {
 			if state.IsObject(id) {
 				return v.readObject(ctx, c.Objects.Store, &v.recovered.State.Objects.Get(id).ObjectInfo, fn)

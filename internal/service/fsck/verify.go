@@ -84,7 +84,7 @@ func (v *verifier) directory(dir string) error {
 
 // all checks everything in the directory of a single node but FORMAT.
 func (v *verifier) all() error {
-	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.objectFiles, v.spool} {
+	for _, part := range []func() error{v.checkpoints, v.log, v.segments, v.objectFiles} {
 		if err := part(); err != nil {
 			return err
 		}

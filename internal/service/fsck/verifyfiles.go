@@ -12,7 +12,6 @@ import (
 	"queend"
 	"queend/index"
 	"queend/internal/base/datadir"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/log"
@@ -145,31 +144,6 @@ func (v *verifier) mark(dir string) error {
 	}
 	if _, ok, err := log.ParseMark(data); err != nil || !ok {
 		v.report(Damage{File: path, Offset: 0, Text: "this does not say that the log was closed", Moot: true})
-	}
-	return nil
-}
-
-// spool verifies the spool files. Damage in drained parts is moot.
-func (v *verifier) spool() error {
-	dir := filepath.Join(v.dir.Path, "spool")
-	files, _, err := datadir.Numbered(dir, spool.Suffix)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, n := range slices.Sorted(maps.Keys(files)) {
-		path := filepath.Join(dir, files[n].Name())
-		drained := n < v.recovered.State.SpoolPosition.File
-		from := spool.ResumeOffset(v.recovered.State.SpoolPosition, n)
-		if err := spool.Read(path, func(at int64, damaged []byte, _ *spool.Record) {
-			if damaged != nil {
-				v.report(Damage{File: path, Offset: at, Text: spool.DescribeDamage(damaged), Moot: drained || at < from})
-			}
-		}); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -5,12 +5,10 @@ package keycheck
 
 import (
 	"math"
-	"os"
 
 	"queend"
 	"queend/index"
 	"queend/internal/base/encryption"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
@@ -43,7 +41,6 @@ type Report struct {
 type Scan struct {
 	State *state.State
 	Keys  *encryption.Keyring
-	Spool *spool.Spool
 	// Open calls fn with the reader of a segment file or an object.
 	Open func(id queend.FileID, fn func(*segment.Reader) error) error
 
@@ -69,8 +66,6 @@ func (s *Scan) spent() bool { return s.budget < 0 }
 
 // walk examines values until the budget is spent. It opens each file once, because an object must be downloaded.
 func (s *Scan) walk() {
-	s.spoolFiles(math.MaxInt64)
-	s.setAsideFiles()
 	for row := range s.State.Rows.From(state.Key{}) {
 		if s.spent() {
 			return
@@ -176,37 +171,5 @@ func (s *Scan) tail(p *state.Partition, from, end queend.Offset) {
 func (s *Scan) noteUnread(err error) {
 	if err != nil {
 		s.report.Unread.Add(err.Error)
-	}
-}
-
-// spoolFiles examines the undrained records in at most count files of a single node's spool.
-func (s *Scan) spoolFiles(count int64) {
-	files, err := s.Spool.Files()
-	s.noteUnread(err)
-	for len(files) > 0 && files[0] < s.State.SpoolPosition.File {
-		files = files[1:]
-	}
-	for i := range evenly(int64(len(files)), count) {
-		if s.spent() {
-			return
-		}
-		from := spool.ResumeOffset(s.State.SpoolPosition, files[i])
-		s.noteUnread(spool.Read(s.Spool.Path(files[i]), func(at int64, _ []byte, rec *spool.Record) {
-			if rec != nil && at >= from {
-				s.spooled(rec, &s.report.Missing)
-			}
-		}))
-	}
-}
-
-func (s *Scan) setAsideFiles() {
-	ids, err := s.Spool.ListFailed()
-	s.noteUnread(err)
-	for i := 0; i < len(ids) && !s.spent(); i++ {
-		raw, err := os.ReadFile(s.Spool.FailedPath(ids[i]))
-		s.noteUnread(err)
-		if rec, err := spool.Decode(raw); err == nil { // no key helps with a damaged record
-			s.spooled(rec, &s.report.Doubtful)
-		}
 	}
 }

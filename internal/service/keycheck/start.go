@@ -11,7 +11,6 @@ import (
 
 	"queend/internal/base/objstore"
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
@@ -36,13 +35,13 @@ const (
 const advice = `run "queend key check" before you destroy a key`
 
 // New returns a Service.
-func New(e *engine.Engine, st *store.Store, sp *spool.Spool) *Service {
+func New(e *engine.Engine, st *store.Store) *Service {
 	svc := &Service{Engine: e, store: st}
-	svc.scan = Scan{State: e.State, Keys: e.Keys, Spool: sp, Open: st.ReadIfLocal}
+	svc.scan = Scan{State: e.State, Keys: e.Keys, Open: st.ReadIfLocal}
 	return svc
 }
 
-// Check runs at startup, before anything on disk changes. It fails only if encryption is required.
+// Check runs at startup. It fails only if encryption is required.
 func (svc *Service) Check() error {
 	s := &svc.scan
 	s.begin(sampleBytes)
@@ -72,7 +71,6 @@ func (svc *Service) checkFiles() {
 	for _, step := range []func(){
 		func() { s.sampleQueues(true) },
 		func() { s.sampleQueues(false) }, // the option may have been switched off since
-		func() { s.spoolFiles(2) },
 		s.walk,
 	} {
 		s.budget = sampleBytes

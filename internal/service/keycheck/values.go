@@ -88,7 +88,6 @@ func (s *Scan) workerErrors(p *state.Partition) {
 }
 
 func (s *Scan) spooled(rec *spool.Record, otherwise *Tally) {
-	s.charge(rec.Size)
 	if !rec.Message.Encrypted {
 		otherwise = nil
 	}
@@ -109,7 +108,7 @@ func (s *Scan) message(p *state.Partition, m *segment.Message) {
 	case m.Gone:
 	case p.Queue.Name == state.SpoolQueue:
 		otherwise = &s.report.Missing
-		if _, setAside := s.State.SpoolPartitions(); p == setAside {
+		if p.Name == state.SpoolFailedPartition {
 			otherwise = &s.report.Doubtful
 		}
 		if rec, err := spool.Decode(m.Payload); err == nil {

@@ -2,13 +2,13 @@ package produce
 
 import (
 	"context"
-	"errors"
-	"io"
 
+	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
+	"queend/segment"
 )
 
 // The limits of one drained log record.
@@ -21,26 +21,23 @@ const (
 // when the spool is empty, maintenance is on, the broker closes or an error occurs; the next call
 // continues. New pushes do not wait for it. In a cluster only the leader drains.
 func (svc *Service) DrainSpool() error {
-	drainAll := svc.drainFiles
-	if svc.Replica != nil {
-		drainAll = svc.drainQueue
+	svc.draining.Lock()
+	defer svc.draining.Unlock()
+	for svc.mayDrain() {
+		d, err := svc.readPending()
+		if d != nil {
+			err = d.run()
+		}
+		if d == nil || err != nil {
+			svc.Report(engine.JobSpool, err)
+			return err
+		}
 	}
-	err := drainAll()
-	// Under maintenance nothing was drained, so a failed write stays reported.
-	if err != nil || svc.mayDrain() {
-		svc.Report(engine.JobSpool, err)
-	}
-	return err
+	return nil
 }
 
-// HasSpooled reports whether pushes wait in the spool. The caller holds the lock.
-func (svc *Service) HasSpooled() bool {
-	if svc.Replica != nil {
-		pending, _ := svc.State.SpoolPartitions()
-		return pending != nil && pending.Retained() > 0
-	}
-	return svc.spool.Pending.Load() > 0
-}
+// WakeDrain has the background job call DrainSpool soon.
+func (svc *Service) WakeDrain() { engine.Notify(svc.DrainSignal) }
 
 func (svc *Service) mayDrain() (yes bool) {
 	if svc.Stopping() || !svc.Plans() {
@@ -50,98 +47,101 @@ func (svc *Service) mayDrain() (yes bool) {
 	return yes
 }
 
-// drainSource is a part of the spool: a file, or some messages of a cluster's spool queue.
-type drainSource interface {
-	// next returns the next record, or io.EOF. It sets aside what is damaged.
-	next() (*spool.Record, error)
-	// setAside keeps a record that cannot be pushed, and logs why.
-	setAside(rec *spool.Record, why string) error
-	// advance adds the events that remove the records before end from the spool. The caller holds
-	// the lock, and commits rec.
-	advance(rec *state.Record, end int64)
-	// pushed reports that n records have been stored durably.
-	pushed(n int)
-}
-
-// drainFrom pushes the records of a source. done is false if maintenance or shutdown interrupted it.
-func (svc *Service) drainFrom(source drainSource) (done bool, err error) {
-	d := &drain{svc: svc, source: source}
-	for svc.mayDrain() {
-		err := d.batch()
-		if errors.Is(err, io.EOF) {
-			return true, nil
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return false, nil
-}
-
-// drain moves the records of one source into the log.
+// drain moves some messages of the pending partition to their queues. They fit into one log record even if all are
+// set aside.
 type drain struct {
-	svc       *Service
-	source    drainSource
-	lookahead *spooledItem // a record that was read already, but belongs to the next batch
+	svc             *Service
+	pending, failed *state.Partition
+	messages        []segment.Message
+	isSetAside      map[queend.Offset]bool
+}
+
+// readPending returns the drain of the oldest pending messages, or nil if there are none.
+func (svc *Service) readPending() (*drain, error) {
+	d := &drain{svc: svc, isSetAside: map[queend.Offset]bool{}}
+	var view *store.View
+	svc.LockedFor(engine.JobSpool, func() {
+		d.pending, d.failed = svc.State.SpoolPartitions()
+		if d.pending != nil {
+			view = svc.store.View(d.pending, d.pending.Start, drainItems)
+		}
+	})
+	if view == nil {
+		return nil, nil
+	}
+	defer view.Release()
+	messages, err := view.Read(drainBytes)
+	if err != nil || len(messages) == 0 {
+		return nil, err
+	}
+	d.messages = messages
+	return d, nil
+}
+
+// run pushes the messages in batches, unless maintenance or a shutdown interrupts it.
+func (d *drain) run() error {
+	for left := d.decode(); len(left) > 0; {
+		if !d.svc.mayDrain() {
+			return nil
+		}
+		n, size := d.nextBatch(left)
+		if err := d.push(left[:n], size); err != nil {
+			return err
+		}
+		left = left[n:]
+	}
+	var lsn queend.LSN
+	d.svc.LockedFor(engine.JobSpool, func() { // for those that were set aside after the last push
+		rec := d.svc.Begin()
+		d.advance(rec, d.messages[len(d.messages)-1].Offset+1)
+		lsn = d.svc.Commit(rec)
+	})
+	return d.svc.Log.Wait(context.Background(), lsn)
 }
 
 // spooledItem is a spool record and the item that it is pushed as.
 type spooledItem struct {
 	*spool.Record
-	item PushItem
+	item   PushItem
+	offset queend.Offset // in the pending partition
+	size   int64
 }
 
-func itemOf(rec *spool.Record) *spooledItem {
-	return &spooledItem{rec, PushItem{
-		Queue: rec.Queue, Partition: rec.Partition, id: rec.Message.ID, TxnID: rec.Message.TxnID, TraceID: rec.Message.TraceID,
-		Headers: rec.Message.Headers, Payload: rec.Message.Payload, Terms: TermsOf(&rec.Message), confidential: rec.Message.Encrypted,
-	}}
+func itemOf(rec *spool.Record) PushItem {
+	m := &rec.Message
+	return PushItem{
+		Queue: rec.Queue, Partition: rec.Partition, id: m.ID, TxnID: m.TxnID, TraceID: m.TraceID,
+		Headers: m.Headers, Payload: m.Payload, Terms: TermsOf(m), confidential: m.Encrypted,
+	}
 }
 
-// batch pushes the next records that share a tenant and producer, or returns io.EOF. They may all be
+// decode returns the usable records, and sets aside damaged or undecryptable ones.
+func (d *drain) decode() (all []*spooledItem) {
+	for i := range d.messages {
+		m := &d.messages[i]
+		rec, err := spool.Decode(m.Payload)
+		if err != nil {
+			d.setAside(m.Offset, err.Error())
+			continue
+		}
+		it := &spooledItem{rec, itemOf(rec), m.Offset, int64(len(m.Payload) + MessageOverhead)}
+		if d.decrypt(it) {
+			all = append(all, it)
+		} else {
+			d.setAside(m.Offset, "encrypted with a key that is not the one configured")
+		}
+	}
+	return all
+}
+
+// nextBatch returns how many of the first records share a tenant and a producer, and their size. They may all be
 // for one partition, so together they must not exceed Config.EntryMaxBytes.
-func (d *drain) batch() error {
-	var all []*spooledItem
-	size, limit := 0, int(min(drainBytes, d.svc.Config.EntryMaxBytes))
-	for len(all) < drainItems && size < limit {
-		rec, err := d.next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		if len(all) > 0 && (!rec.joins(all[0]) || size+rec.Size+MessageOverhead > limit) {
-			d.lookahead = rec
-			break
-		}
-		size += rec.Size + MessageOverhead
-		all = append(all, rec)
+func (d *drain) nextBatch(all []*spooledItem) (n int, size int64) {
+	limit := min(drainBytes, d.svc.Config.EntryMaxBytes)
+	for n, size = 1, all[0].size; n < len(all) && all[n].joins(all[0]) && size+all[n].size <= limit; n++ {
+		size += all[n].size
 	}
-	if len(all) == 0 {
-		return io.EOF
-	}
-	return d.push(all, int64(size))
-}
-
-// next returns the next usable record, and sets aside damaged or undecryptable ones.
-func (d *drain) next() (*spooledItem, error) {
-	if rec := d.lookahead; rec != nil {
-		d.lookahead = nil
-		return rec, nil
-	}
-	for {
-		rec, err := d.source.next()
-		if err != nil {
-			return nil, err
-		}
-		if it := itemOf(rec); d.decrypt(it) {
-			return it, nil
-		}
-		if err := d.source.setAside(rec, "encrypted with a key that is not the one configured"); err != nil {
-			return nil, err
-		}
-	}
+	return n, size
 }
 
 // decrypt decrypts a payload, so that the queue's current option decides how it is stored. If no
@@ -188,7 +188,7 @@ func (d *drain) store(ctx context.Context, all []*spooledItem) error {
 		for i, rec := range all {
 			items[i] = rec.item
 		}
-		advance := func(rec *state.Record) { d.source.advance(rec, last.End) }
+		advance := func(rec *state.Record) { d.advance(rec, last.offset+1) }
 		results, _, err := d.svc.storePush(ctx, nil, tenant, producer, items, advance)
 		switch {
 		case store.IsDamage(err) && len(all) > 1:
@@ -202,26 +202,39 @@ func (d *drain) store(ctx context.Context, all []*spooledItem) error {
 		case err != nil:
 			return err
 		}
-		taken, err := d.setAsideFailed(all, results)
-		if err != nil {
-			return err
+		var taken []*spooledItem
+		for i, rec := range all {
+			if results[i].failed() {
+				d.setAside(rec.offset, results[i].Error)
+			} else {
+				taken = append(taken, rec)
+			}
 		}
 		if len(taken) == len(all) {
-			d.source.pushed(len(all))
 			return nil
 		}
 		all = taken
 	}
 }
 
-// setAsideFailed sets aside the records that failed, and returns the others.
-func (d *drain) setAsideFailed(all []*spooledItem, results []PushResult) (rest []*spooledItem, err error) {
-	for i, rec := range all {
-		if results[i].Status != PushFailed {
-			rest = append(rest, rec)
-		} else if err := d.source.setAside(rec.Record, results[i].Error); err != nil {
-			return nil, err
+// setAside makes advance copy a message to the failed partition, and logs why.
+func (d *drain) setAside(at queend.Offset, why string) {
+	d.isSetAside[at] = true
+	d.svc.Config.Log.Error("spool: a record was set aside", "id", d.messages[at-d.messages[0].Offset].ID, "why", why,
+		"see", "queend spool list")
+}
+
+// advance adds the events that remove the messages before end from the spool. The caller holds the lock, and
+// commits rec.
+func (d *drain) advance(rec *state.Record, end queend.Offset) {
+	var failed []segment.Message
+	for _, m := range d.messages {
+		if d.isSetAside[m.Offset] && d.pending.Start <= m.Offset && m.Offset < end {
+			failed = append(failed, m)
 		}
 	}
-	return rest, nil
+	addMessages(rec, d.failed, failed)
+	if d.pending.Start < end {
+		rec.Add(&state.LogStart{Partition: d.pending.ID, Start: end})
+	}
 }

@@ -2,8 +2,8 @@
 //
 // A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
 // messages as events. Transactions and replays use it too. A large push is stored in parts. During
-// push maintenance, pushes go to the spool and are drained later. A single node keeps the spool in
-// files (drainfile.go), and a cluster in a hidden queue (spoolqueue.go). An item with a delay is
+// push maintenance, pushes go to the spool, a hidden queue (spoolqueue.go), and are drained later
+// (drain.go). An item with a delay is
 // stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread or parallel queue the plan
 // chooses the partition (spread.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
 // checked in terms.go. A send (send.go) finds duplicates across partitions.
@@ -15,7 +15,6 @@ import (
 	"queend"
 	"queend/internal/core/capacity"
 	"queend/internal/core/engine"
-	"queend/internal/core/spool"
 	"queend/internal/core/spread"
 	"queend/internal/core/store"
 	"queend/internal/core/traffic"
@@ -24,7 +23,6 @@ import (
 // Service stores pushed messages. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
-	spool   *spool.Spool
 	store   *store.Store
 	traffic *traffic.Recorder
 	spread  *spread.Service
@@ -44,12 +42,18 @@ type Service struct {
 	spoolOrder  sync.Mutex
 	lastSpooled int64 // the timestamp in the last spooled id
 
-	draining   sync.Mutex // held while the spool queue is drained
-	failedSize failedSize
+	DrainSignal chan struct{} // see WakeDrain
+	draining    sync.Mutex    // held while the spool queue is drained
+	failedSize  failedSize
 }
 
-func New(e *engine.Engine, sp *spool.Spool, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service) *Service {
-	return &Service{Engine: e, spool: sp, store: st, traffic: tr, spread: pools, Capacity: limits, keyIndexes: map[queend.QueueID]*keyIndex{}}
+func New(
+	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service,
+) *Service {
+	return &Service{
+		Engine: e, store: st, traffic: tr, spread: pools, Capacity: limits,
+		keyIndexes: map[queend.QueueID]*keyIndex{}, DrainSignal: make(chan struct{}, 1),
+	}
 }
 
 // PushItem is one message to store. Its byte slices are not kept after the push.

@@ -3,10 +3,9 @@ package produce
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
+	"strconv"
+	"strings"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -28,12 +27,15 @@ type SetAside struct {
 	Message          segment.Message
 }
 
-func parseSetAsideID(text string) (spool.FailedID, error) {
-	id, ok := spool.ParseFailedID(text)
-	if !ok {
-		return id, refuseSetAsideID(text)
+// setAsideID returns the id of the record at an offset of the failed partition. Clients treat it as opaque.
+func setAsideID(at queend.Offset) string { return fmt.Sprint("0-", int64(at)) }
+
+func parseSetAsideID(text string) (queend.Offset, error) {
+	at, err := strconv.ParseUint(strings.TrimPrefix(text, "0-"), 10, 62)
+	if err != nil || setAsideID(queend.Offset(at)) != text {
+		return 0, refuseSetAsideID(text)
 	}
-	return id, nil
+	return queend.Offset(at), nil
 }
 
 func refuseSetAsideID(text string) error {
@@ -43,46 +45,23 @@ func refuseSetAsideID(text string) error {
 // ListSetAside returns the records that follow the id after, or with "" the oldest. A page has at most
 // limit of them, and ends early at drainBytes. It is empty only at the end.
 func (svc *Service) ListSetAside(ctx context.Context, after string, limit int) (page []SetAside, err error) {
-	last := spool.FailedID{At: -1}
+	last := queend.Offset(-1)
 	if after != "" {
 		if last, err = parseSetAsideID(after); err != nil {
 			return nil, err
 		}
 	}
-	read := svc.readFailedFiles
-	if svc.Replica != nil {
-		read = svc.readFailedPartition
-	}
-	if page, err = read(last, limit); err != nil {
+	if page, err = svc.readFailed(last+1, limit); err != nil {
 		return nil, err
 	}
 	return page, svc.AwaitAll(ctx)
 }
 
-func (svc *Service) readFailedFiles(after spool.FailedID, limit int) (page []SetAside, err error) {
-	ids, err := svc.spool.ListSettled(svc.spoolPosition(engine.Request))
-	size := 0
-	for _, id := range ids {
-		if id.Compare(after) <= 0 || len(page) == limit || size >= drainBytes {
-			continue
-		}
-		raw, err := os.ReadFile(svc.spool.FailedPath(id))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // it has been deleted meanwhile
-		}
-		if err != nil {
-			return nil, err
-		}
-		page, size = append(page, svc.decodeSetAside(id, raw)), size+len(raw)
-	}
-	return page, err
-}
-
-func (svc *Service) readFailedPartition(after spool.FailedID, limit int) (page []SetAside, err error) {
+func (svc *Service) readFailed(from queend.Offset, limit int) (page []SetAside, err error) {
 	var view *store.View
 	svc.Locked(func() {
 		if _, failed := svc.State.SpoolPartitions(); failed != nil {
-			view = svc.store.View(failed, offsetAfter(failed, after), int64(limit))
+			view = svc.store.View(failed, min(max(from, failed.Start), failed.End), int64(limit))
 		}
 	})
 	if view == nil {
@@ -91,21 +70,13 @@ func (svc *Service) readFailedPartition(after spool.FailedID, limit int) (page [
 	defer view.Release()
 	messages, err := view.Read(drainBytes)
 	for _, m := range messages {
-		page = append(page, svc.decodeSetAside(spool.FailedID{At: int64(m.Offset)}, m.Payload))
+		page = append(page, svc.decodeSetAside(m.Offset, m.Payload))
 	}
 	return page, err
 }
 
-// offsetAfter returns the first offset of the failed partition whose id follows id, or its end.
-func offsetAfter(failed *state.Partition, id spool.FailedID) queend.Offset {
-	if id.Compare(spool.FailedID{At: int64(failed.End)}) >= 0 {
-		return failed.End
-	}
-	return max(queend.Offset(id.At+1), failed.Start)
-}
-
-func (svc *Service) decodeSetAside(id spool.FailedID, raw []byte) SetAside {
-	out := SetAside{ID: id.String(), Raw: raw}
+func (svc *Service) decodeSetAside(at queend.Offset, raw []byte) SetAside {
+	out := SetAside{ID: setAsideID(at), Raw: raw}
 	rec, err := spool.Decode(raw)
 	if out.Damaged = err != nil; out.Damaged {
 		return out
@@ -125,27 +96,14 @@ func (svc *Service) ClearSetAside(ctx context.Context, through string) (deleted 
 	if err != nil {
 		return 0, err
 	}
-	if svc.Replica == nil {
-		deleted, err = svc.spool.ClearFailed(last, svc.spoolPosition(engine.Request))
-	} else {
-		deleted, err = svc.clearFailedPartition(ctx, last)
-	}
-	if errors.Is(err, spool.ErrUnknownID) {
-		err = refuseSetAsideID(through)
-	}
-	return deleted, err
-}
-
-// clearFailedPartition moves the start of the failed partition, an event that every release knows.
-func (svc *Service) clearFailedPartition(ctx context.Context, last spool.FailedID) (deleted int64, err error) {
 	var lsn queend.LSN
 	svc.Locked(func() {
 		rec := svc.Begin()
-		if _, failed := svc.State.SpoolPartitions(); failed == nil || last.File != 0 || last.At >= int64(failed.End) {
-			err = spool.ErrUnknownID
-		} else if start := offsetAfter(failed, last); start > failed.Start {
-			deleted = int64(start - failed.Start)
-			rec.Add(&state.LogStart{Partition: failed.ID, Start: start})
+		if _, failed := svc.State.SpoolPartitions(); failed == nil || last >= failed.End {
+			err = refuseSetAsideID(through)
+		} else if last >= failed.Start {
+			deleted = int64(last + 1 - failed.Start)
+			rec.Add(&state.LogStart{Partition: failed.ID, Start: last + 1})
 		}
 		lsn = svc.Commit(rec)
 	})

@@ -3,11 +3,9 @@ package produce
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 
 	"queend"
-	"queend/internal/core/engine"
 	"queend/internal/core/spool"
 	"queend/segment"
 )
@@ -22,23 +20,14 @@ func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *s
 	if slices.ContainsFunc(items, PushItem.delayed) {
 		return svc.spoolUndelayed(ctx, tenant, producer, items)
 	}
-	results, g := svc.spoolItems(tenant, producer, items, terms)
-	if g != nil {
-		err := svc.spool.Commit(g)
-		svc.Report(engine.JobSpool, err)
-		if err != nil {
-			return nil, fmt.Errorf("spool: %w", err)
-		}
-	}
-	// Maintenance may have ended since the caller checked.
-	svc.spool.WakeDrain()
+	results := svc.spoolItems(tenant, producer, items, terms)
+	svc.WakeDrain() // maintenance may have ended since the caller checked
 	svc.countPush(results)
 	return results, svc.AwaitAll(ctx)
 }
 
-// spoolItems assigns ids and adds the items to a commit group of the spool. The group is nil if
-// all items failed, and on a cluster member, which appends them to the log instead.
-func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem, terms []Terms) ([]PushResult, *spool.Group) {
+// spoolItems assigns ids and appends the items to the log.
+func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushItem, terms []Terms) []PushResult {
 	svc.spoolOrder.Lock()
 	defer svc.spoolOrder.Unlock()
 	var id queend.ID
@@ -50,8 +39,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 			encrypts[i], partitions[i] = svc.State.Encrypts(tenant, items[i].Queue), svc.spooledPartition(tenant, &items[i])
 		}
 	})
-	var recs []byte
-	spooled := 0
+	var spooled []segment.Message
 	results := make([]PushResult, len(items))
 	for i := range items {
 		id = svc.NextMessageID(id, 0)
@@ -62,17 +50,11 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
 			continue
 		}
-		recs = spool.AppendRecord(recs, tenant, it.Queue, partitions[i], m)
-		spooled++
+		rec := spool.Record{Tenant: tenant, Queue: it.Queue, Partition: partitions[i], Message: *m}
+		spooled = append(spooled, queueMessage(m.ID, rec.Encode()))
 	}
-	if spooled == 0 {
-		return results, nil
-	}
-	if svc.Replica != nil {
-		svc.appendToSpoolQueue(recs, results)
-		return results, nil
-	}
-	return results, svc.spool.Join(recs, spooled)
+	svc.appendPending(spooled)
+	return results
 }
 
 func (svc *Service) spoolMessage(it *PushItem, id queend.ID, producer *string) *segment.Message {

@@ -5,52 +5,49 @@ import (
 
 	"queend"
 	"queend/internal/base/codec"
-	"queend/internal/core/spool"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
 	"queend/segment"
 )
 
-// A cluster keeps its spool in state.SpoolQueue, because files would be lost with their member
-// (CL26). Each message there has the id of a spooled push, and its spool record as the payload. The
-// start of the pending partition is the spool position. One log record pushes messages, copies those
-// that cannot be pushed to the failed partition, and moves that start, so a new leader continues
-// exactly where the committed records end.
+// The spool is the hidden queue state.SpoolQueue, so it is flushed, backed up and replicated like any message (CL26).
+// Each message there has the id of a spooled push, and its spool record as the payload. One log record pushes
+// messages, copies those that cannot be pushed to the failed partition, and moves the start of the pending one. A
+// restarted broker or a new leader therefore continues exactly where the committed records end.
 
-// appendToSpoolQueue logs spool records, of which recs has one for each buffered result. The caller
-// holds spoolOrder.
-func (svc *Service) appendToSpoolQueue(recs []byte, results []PushResult) {
-	var messages []segment.Message
-	size := 0
-	for i := range results {
-		if results[i].Status != PushBuffered {
-			continue
+// queueMessage returns the message that holds a spool record.
+func queueMessage(id queend.ID, record []byte) segment.Message {
+	return segment.Message{ID: id, TxnID: id.Append(nil), Payload: record}
+}
+
+// appendPending logs messages for the pending partition, in records of about RecordBytes. The caller holds spoolOrder.
+func (svc *Service) appendPending(messages []segment.Message) {
+	for len(messages) > 0 {
+		n, size := 1, len(messages[0].Payload)
+		for ; n < len(messages) && size+len(messages[n].Payload) <= RecordBytes; n++ {
+			size += len(messages[n].Payload)
 		}
-		m := segment.Message{ID: results[i].ID, TxnID: results[i].ID.Append(nil)}
-		m.Payload, recs = spool.Cut(recs)
-		if len(messages) > 0 && size+len(m.Payload) > RecordBytes {
-			svc.commitSpooled(messages)
-			messages, size = messages[:0], 0
-		}
-		messages, size = append(messages, m), size+len(m.Payload)
+		svc.Locked(func() {
+			pending, _ := svc.ensureSpoolQueue()
+			rec := svc.Begin()
+			addMessages(rec, pending, messages[:n])
+			svc.Commit(rec)
+		})
+		messages = messages[n:]
 	}
-	svc.commitSpooled(messages)
 }
 
-func (svc *Service) commitSpooled(messages []segment.Message) {
-	svc.Locked(func() {
-		pending := svc.ensureSpoolQueue()
-		rec := svc.Begin()
-		addMessages(rec, pending, messages)
-		svc.Commit(rec)
-	})
+// HasSpooled reports whether pushes wait in the spool. The caller holds the lock.
+func (svc *Service) HasSpooled() bool {
+	pending, _ := svc.State.SpoolPartitions()
+	return pending != nil && pending.Retained() > 0
 }
 
-// ensureSpoolQueue returns the pending partition, and creates the queue if needed. No retention rule
+// ensureSpoolQueue returns the partitions of the queue, and creates it if needed. No retention rule
 // applies to it. The caller holds the lock.
-func (svc *Service) ensureSpoolQueue() *state.Partition {
-	if pending, _ := svc.State.SpoolPartitions(); pending != nil {
-		return pending
+func (svc *Service) ensureSpoolQueue() (pending, failed *state.Partition) {
+	if pending, failed := svc.State.SpoolPartitions(); pending != nil {
+		return pending, failed
 	}
 	rec := svc.Begin()
 	q := svc.AddQueue(rec, state.DefaultTenant, state.SpoolQueue)
@@ -59,12 +56,14 @@ func (svc *Service) ensureSpoolQueue() *state.Partition {
 	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolPendingPartition))
 	rec.Add(svc.NewPartition(rec, q.ID, state.SpoolFailedPartition))
 	svc.Commit(rec)
-	pending, _ := svc.State.SpoolPartitions()
-	return pending
+	return svc.State.SpoolPartitions()
 }
 
-// addMessages adds the event that appends messages to a partition.
+// addMessages adds the event that appends messages to a partition, if there are any.
 func addMessages(rec *state.Record, p *state.Partition, messages []segment.Message) {
+	if len(messages) == 0 {
+		return
+	}
 	size := MessageOverhead
 	for i := range messages {
 		size += codec.MessageHead + codec.FramedBytes(messages[i].Payload)
@@ -76,7 +75,7 @@ func addMessages(rec *state.Record, p *state.Partition, messages []segment.Messa
 	}
 }
 
-// SpoolCounts are the sizes of a cluster's spool.
+// SpoolCounts are the sizes of the spool.
 type SpoolCounts struct {
 	Pending     int64 // messages that wait for the drain
 	Failed      int64 // records that it has set aside
@@ -91,8 +90,8 @@ type failedSize struct {
 	bytes      int64 // the size of the records from start up to end
 }
 
-// CountSpoolQueue returns the sizes of a cluster's spool. The caller must not hold the lock.
-func (svc *Service) CountSpoolQueue() (counts SpoolCounts, err error) {
+// CountSpool returns the sizes of the spool. The caller must not hold the lock.
+func (svc *Service) CountSpool() (counts SpoolCounts, err error) {
 	size := &svc.failedSize
 	size.mu.Lock()
 	defer size.mu.Unlock()

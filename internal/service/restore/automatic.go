@@ -170,10 +170,6 @@ func (a *Automatic) attempt(ctx context.Context) error {
 	if res.Objects.Missing > 0 {
 		a.Log.Error("restore: the bucket has lost objects with offloaded messages", "objects", res.Objects.Missing)
 	}
-	if res.Spooled > 0 {
-		a.Log.Warn("restore: the spool has pushes from the maintenance of a cluster, which only a cluster delivers",
-			"messages", res.Spooled)
-	}
 	return a.commit(res.Time)
 }
 

@@ -67,7 +67,7 @@ type Result struct {
 	Digest state.Digest // at that record; the directory also has the hold (OS15), and its own objects
 	// AtEnd means that the bucket has no later record. Writes after Time, if there were any, had not been shipped.
 	AtEnd bool
-	// Spooled counts the pushes that a cluster had accepted during maintenance. Only a cluster delivers them.
+	// Spooled counts the pushes that were accepted during maintenance, and not drained yet.
 	Spooled int64
 	Objects Objects
 }

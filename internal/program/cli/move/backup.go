@@ -19,6 +19,7 @@ import (
 	"queend/broker"
 	"queend/internal/base/objstore"
 	"queend/internal/base/platform"
+	"queend/internal/core/spool"
 	"queend/internal/program/cli/command"
 	"queend/internal/program/cli/console"
 	"queend/internal/program/cli/offline"
@@ -99,10 +100,10 @@ bucket of QUEEN_OBJECT_URL.`)
 			return c.Fail("backup", err)
 		}
 		noteLeftOut(cmd, s.point)
-		if !running {
-			offline.NoteOuterSpool(cmd, cmd.Arg(0))
-		} else if code := checkSegments(cmd, cmd.Arg(1)); code != exit.OK {
-			return code
+		if running {
+			if code := checkSegments(cmd, cmd.Arg(1)); code != exit.OK {
+				return code
+			}
 		}
 		if asJSON {
 			console.PrintJSON(c.Stdout,
@@ -121,6 +122,12 @@ bucket of QUEEN_OBJECT_URL.`)
 // fromDirectory backs up a data directory that is not in use.
 func (s *backupSink) fromDirectory(c *console.Console, dir string, out io.Writer) error {
 	s.out = out
+	outer := config.NewEnvironment(c.Environ).Get("FILE_BUFFER_DIR")
+	if outer != "" && filepath.Clean(outer) != filepath.Join(dir, "spool") { // the backup has only those in dir
+		if err := spool.CheckMigrated(outer); err != nil {
+			return err
+		}
+	}
 	bucket := func() (objstore.Store, error) { return config.OwnBucket(config.NewEnvironment(c.Environ)) }
 	report := func(d broker.Damage) { offline.PrintDamage(c.Stderr, d) }
 	if err := fsck.BackupDir(context.Background(), dir, fsck.Offloaded{Bucket: bucket, LocalOnly: s.localOnly}, s, report); err != nil {

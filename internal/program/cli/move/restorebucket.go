@@ -255,7 +255,7 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 		say("The bucket has nothing later. If there were later writes, they had not been uploaded.")
 	}
 	if res.Spooled > 0 {
-		say(fmt.Sprintf("The spool has %s from push maintenance, which only a cluster delivers; queend cluster init founds one.",
+		say(fmt.Sprintf("The spool has %s, which the broker delivers once push maintenance is off.",
 			console.Count(res.Spooled, "message")))
 	}
 	if res.Objects.Count > 0 {

@@ -113,16 +113,7 @@ func (s *memberSetup) found(cfg *config.Config) (id cluster.Identity, created bo
 		}
 		s.Note("converting %s", console.SpaceText(dir, need))
 	}
-	if id, created, err = server.InitMember(cfg, s.advertise, s.Stderr); err != nil {
-		return id, false, err
-	}
-	if n, path, err := cluster.LeftAside(cfg.Broker); err != nil {
-		s.Note("cannot tell whether the spool has set records aside: %v", err)
-	} else if n > 0 {
-		s.Note("%s holds %s that the single node had set aside; the files stay there, "+
-			"but the cluster does not replicate them, and queend spool does not show them", path, console.Count(int64(n), "record"))
-	}
-	return id, created, nil
+	return server.InitMember(cfg, s.advertise, s.Stderr)
 }
 
 func ClusterInitCommand(c *console.Console) *cli.Command {

@@ -16,8 +16,8 @@ import (
 
 func DumpCommand(c *console.Console) *cli.Command {
 	cmd := command.New(c, "dump", "FILE", "print one file of a data directory",
-		`Prints the contents of a log file, checkpoint, segment file, spool file, the
-marker of a closed log, FORMAT, or a file in quarantine. It also reads the Raft
+		`Prints the contents of a log file, checkpoint, segment file, the marker of a
+closed log, FORMAT, or a file in quarantine. It also reads the Raft
 log, journal, MEMBER and VOTE of a cluster's member. The file may be in use, but
 its end may then be incomplete. Exits with 3 if the file is damaged.`)
 	var asJSON bool

@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"path/filepath"
 
 	"github.com/urfave/cli/v3"
 
@@ -74,7 +73,6 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 		if err != nil {
 			return c.Fail("verify", err)
 		}
-		NoteOuterSpool(cmd, cmd.Arg(0))
 		if asJSON {
 			printObjects(c.Stderr, objects)
 		} else {
@@ -86,14 +84,6 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 		}
 		return exit.OK
 	})
-}
-
-// NoteOuterSpool says that a command has not read the spool, if that is outside the data directory.
-func NoteOuterSpool(cmd *command.Command, dir string) {
-	spool := config.NewEnvironment(cmd.Environ).Get("FILE_BUFFER_DIR")
-	if spool != "" && filepath.Clean(spool) != filepath.Join(dir, "spool") {
-		cmd.Note("not read: the pushes in FILE_BUFFER_DIR, unless that is the folder spool in %s", dir)
-	}
 }
 
 // PrintDamage prints one line that says where the damage is and what it is.
