@@ -113,7 +113,7 @@ func TestRefusalsAreCountedByOperationAndReason(t *testing.T) {
 	if total != 7 {
 		t.Errorf("%d series of refusals", total)
 	}
-	guarded := guarded(t)
+	guarded := guarded(t, "/metrics/prometheus")
 	guarded.do("GET", "/api/v1/dlq", "")
 	hasLine(t, guarded.scraped(), `queend_refused_total{operation="dlq",reason="unauthorized"} 1`)
 }

@@ -116,3 +116,13 @@ func TestTheTotalsOfTheProcessNeedATokenForAllQueuesAndNoTenant(t *testing.T) {
 	f(false, "Authorization", h.bearer("theirs.*"))
 	f(false, "Authorization", h.bearer(), "X-Queen-Tenant", otherTenant)
 }
+
+func TestASecondTenantHeaderIsRefusedOnEveryPath(t *testing.T) {
+	onBothPaths(t, func(c *Config) { c.Tenancy = true }, func(t *testing.T, _ *testServer, c *rawConn) {
+		for _, first := range []string{"", broker.DefaultTenant.String()} {
+			c.send(request11("POST", "/api/v1/push", `{"items":[]}`, "X-Queen-Tenant: "+first,
+				"x-queen-tenant: "+otherTenant))
+			c.expect(400, "more than once")
+		}
+	})
+}

@@ -53,6 +53,20 @@ func TestS13_BindAddressWithAPortIsFatal(t *testing.T) {
 	refusesToStart(t, "QUEEN_BIND_ADDR=127.0.0.1:7000")
 }
 
+func TestS13_AStartThatHasLostItsKeyForTokensIsRefused(t *testing.T) {
+	singleNodeOnly(t, "each member keeps the record for itself")
+	b, _ := own(t, "JWT_SECRET="+jwtSecret)
+	b.Stop()
+	b.Env = nil
+	if err := b.Spawn(); err != nil {
+		t.Fatal(err)
+	}
+	if !b.Wait(15*time.Second) || !strings.Contains(b.Log(), "JWT_ENABLED=false") {
+		t.Fatalf("the log:\n%s", b.LogTail(10))
+	}
+	b.Restart(t, "JWT_ENABLED=false").get("/api/v1/status").want(http.StatusOK)
+}
+
 func TestS13_WeakerFsyncIsNamedInHealth(t *testing.T) {
 	singleNodeOnly(t, needsFsync)
 	b, e := own(t, "QUEEN_FSYNC=never")

@@ -30,9 +30,12 @@ var bucketSettings = []Setting{
 	{Name: "QUEEN_OBJECT_URL", Default: "",
 		Effect: "bucket for continuous backup and offloading: s3://bucket/prefix, file:///path or off",
 		set:    text(func(c *Config) *string { return &c.Broker.Objects.URL })},
-	{Name: "QUEEN_OBJECT_ENDPOINT", Default: "", Effect: "URL of the S3 server, which an s3:// bucket needs", set: ignored("")},
-	{Name: "QUEEN_OBJECT_USE_ROLE", Default: "false", Effect: "take the credentials for the bucket from the machine's AWS role", set: ignored("")},
-	{Name: "QUEEN_OBJECT_SSE", Default: "", Effect: "server-side encryption of uploads: AES256, aws:kms or aws:kms:<key>", set: ignored("")},
+	{Name: "QUEEN_OBJECT_ENDPOINT", Default: "", Effect: "URL of the S3 server, which an s3:// bucket needs",
+		set: readElsewhere},
+	{Name: "QUEEN_OBJECT_USE_ROLE", Default: "false", Effect: "take the credentials for the bucket from the machine's AWS role",
+		set: readElsewhere},
+	{Name: "QUEEN_OBJECT_SSE", Default: "", Effect: "server-side encryption of uploads: AES256, aws:kms or aws:kms:<key>",
+		set: readElsewhere},
 	{Name: "QUEEN_OBJECT_RESTORE", Default: "never", set: setRestore,
 		Effect: "an empty data directory beside a backup stops the start; with if-empty, a single node restores it"},
 	{Name: "QUEEN_BACKUP_INTERVAL_S", Default: "10", Effect: "time between uploads of the log to the bucket, in s",
@@ -65,7 +68,6 @@ func (c *Config) resolveBucket(env Environment) (err error) {
 	if objects.URL == "" {
 		return nil
 	}
-	// The default does not replace an invalid value, because it might delete backups that were meant to be kept.
 	days, ok := wholeNumber(c.backupDays)
 	if !ok || days < 1 || days > maxBackupDays {
 		return fmt.Errorf("QUEEN_BACKUP_DAYS: %v", outOfRange(c.backupDays, 1, maxBackupDays))

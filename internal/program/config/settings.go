@@ -90,9 +90,6 @@ func text(field func(*Config) *string) func(*Config, string) error {
 // readElsewhere is the parser of a variable that other code takes from the environment.
 func readElsewhere(*Config, string) error { return nil }
 
-// ignored is readElsewhere.
-func ignored(string) func(*Config, string) error { return readElsewhere }
-
 const mebi = 1 << 20
 
 const defaultPort = "6632"

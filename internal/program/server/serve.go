@@ -101,7 +101,7 @@ func (p *process) newServer(processors int) (*api.Server, error) {
 }
 
 func (p *process) listen() (net.Listener, error) {
-	ln, err := net.Listen("tcp", net.JoinHostPort(p.config.Bind, strconv.FormatInt(p.config.Port, 10)))
+	ln, err := Listen(p.config.Bind, int(p.config.Port))
 	if err != nil {
 		return nil, err
 	}
@@ -133,6 +133,9 @@ func (p *process) serve() int {
 			return
 		}
 		b, err := open(p.config.Broker, p.membership)
+		if err == nil {
+			err = p.config.RecordProtections()
+		}
 		boot <- openResult{b, err}
 	}()
 	var b backend
