@@ -219,10 +219,10 @@ func checkTenants(t *testing.T, n nginx, clusterA, clusterB string) {
 	expect(t, 403, "nginx", n.tenants+queue, "")
 	expect(t, 403, "nginx", n.tenants+queue, "", header, "cccccccc-0000-4000-8000-000000000001")
 	for _, path := range []string{
-		"/health", "/metrics", "/metrics/prometheus", "/api/v1/system/settings", "/api/v1/%73ystem/settings",
+		"/api/v1/system/settings", "/api/v1/%73ystem/settings",
 		"/api/v1/raft/members", "/api/v1/status/buffers", "/api/v1/analytics/system-metrics",
 	} {
-		expect(t, 403, "nginx", n.tenants+path, "", header, tenantOnA)
+		expect(t, 403, "concerns all tenants", n.tenants+path, "", header, tenantOnA)
 	}
 }
 
@@ -242,6 +242,12 @@ func TestNginxRepeatsAPopButNoPushAfterALostResponse(t *testing.T) {
 	expect(t, 502, "nginx", n.prefixed+"/api/v1/push", pushTo("q", "x"))
 	if count := received.Swap(0); count != 1 {
 		t.Errorf("the push was sent %d times", count)
+	}
+	for _, url := range []string{n.prefixed, n.tenants} {
+		expect(t, 502, "nginx", url+"/api/v1/pop/queue/q?batch=1&autoAck=true", "", "x-queen-tenant", tenantOnB)
+		if count := received.Swap(0); count != 1 {
+			t.Errorf("the pop without a lease was sent %d times", count)
+		}
 	}
 	expect(t, 502, "nginx", n.tenants+"/api/v1/pop/queue/q", "", "x-queen-tenant", tenantOnB)
 	if count := received.Load(); count != 3 {

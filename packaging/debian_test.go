@@ -114,12 +114,12 @@ func TestDebianUpgradesAndRemovalsKeepTheData(t *testing.T) {
 	assert.Equal(t, read(t, settings), edited)
 
 	r.sh("dpkg --purge queend")
-	assert.Equal(t, r.sh("find / -name '*queend*' ! -name queend.deb -prune"), "/var/lib/queend\n")
+	assert.Equal(t, r.sh("find / -name '*queend*' ! -name queend.deb -prune | sort"), "/etc/queend\n/var/lib/queend\n")
 	assert.Equal(t, r.sh("id queend"), user)
 
 	r.install(deb)
 	assertMissing(t, enabled)
-	assert.NilError(t, os.WriteFile(settings, []byte(edited), 0o600))
+	assert.NilError(t, os.Rename(settings+".saved", settings))
 	b = r.start()
 	assert.Assert(t, cmp.Contains(r.command(b, "pop -ack orders"), "order-3"))
 	b.stop()

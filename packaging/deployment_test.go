@@ -9,13 +9,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 
 	"go.yaml.in/yaml/v4"
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
 
+	"queend/auth"
 	"queend/client"
 	"queend/test/harness"
 )
@@ -44,7 +48,7 @@ func TestTheComposeFileFoundsOneCluster(t *testing.T) {
 	}
 	containerOf := func(name string, i int) container {
 		service := file.Services[name]
-		if fmt.Sprint(service.Volumes) != fmt.Sprintf("[data-%d:/queen-data]", i) {
+		if fmt.Sprint(service.Volumes) != fmt.Sprintf("[data-%d:/queen-data /tmp]", i) {
 			t.Errorf("%s has the volumes %v", name, service.Volumes)
 		}
 		c := container{args: service.Command}
@@ -78,6 +82,7 @@ func TestTheStatefulSetFoundsOneCluster(t *testing.T) {
 		Spec     struct {
 			Service  string `yaml:"serviceName"`
 			Replicas int
+			Update   struct{ Type string } `yaml:"updateStrategy"`
 			Template struct {
 				Spec struct {
 					Init       []spec `yaml:"initContainers"`
@@ -90,13 +95,16 @@ func TestTheStatefulSetFoundsOneCluster(t *testing.T) {
 	if err := yaml.Unmarshal([]byte(documents[len(documents)-1]), &set); err != nil {
 		t.Fatal(err)
 	}
+	assert.Equal(t, set.Spec.Update.Type, "OnDelete") // a rolling update would ignore the disruption budget
 	prepare, main := set.Spec.Template.Spec.Init[0], set.Spec.Template.Spec.Containers[0]
 	var pods []pod
 	for i := range set.Spec.Replicas {
 		name := fmt.Sprint(set.Metadata.Name, "-", i)
+		provided := map[string]string{"POD_NAME": name, "QUEEN_RAFT_TOKEN": deployedSecret,
+			"JWT_SECRET": deployedSecret}
 		containerOf := func(s spec) (c container) {
 			for _, v := range s.Env {
-				c.env = append(c.env, v.Name+"="+v.Value+map[string]string{"POD_NAME": name, "QUEEN_RAFT_TOKEN": deployedSecret}[v.Name])
+				c.env = append(c.env, v.Name+"="+v.Value+provided[v.Name])
 			}
 			for _, arg := range s.Args {
 				c.args = append(c.args, strings.ReplaceAll(arg, "$(POD_NAME)", name))
@@ -105,7 +113,24 @@ func TestTheStatefulSetFoundsOneCluster(t *testing.T) {
 		}
 		pods = append(pods, pod{name + "." + set.Spec.Service, containerOf(prepare), containerOf(main)})
 	}
+	assert.Assert(t, cmp.Regexp(`JWT_ENABLED +true`, settingsInImage(t, pods[0].main.env...)))
 	checkDeployment(t, pods, main.Readiness.HTTPGet.Path, main.Liveness.HTTPGet.Path)
+}
+
+// settingsInImage returns what queend config prints with the variables of the image, and then those of env.
+func settingsInImage(t *testing.T, env ...string) string {
+	t.Helper()
+	cmd := exec.Command(queend(t), "config", "-data", ".") // a member's directory must not be empty
+	for _, m := range regexp.MustCompile(`(?m)^ENV (.+)$`).FindAllStringSubmatch(read(t, "Dockerfile"), -1) {
+		cmd.Env = append(cmd.Env, m[1])
+	}
+	cmd.Env = append(cmd.Env, env...)
+	out, err := cmd.CombinedOutput()
+	return fmt.Sprintln(string(out), err)
+}
+
+func TestTheImageAsksForTokensOrAnAddress(t *testing.T) {
+	assert.Assert(t, cmp.Regexp(`(?s)JWT_SECRET.*QUEEN_BIND_ADDR.*exit status 2`, settingsInImage(t)))
 }
 
 // checkDeployment runs the pods as processes, through a first start and the loss of the first volume.
@@ -117,6 +142,7 @@ func checkDeployment(t *testing.T, pods []pod, readiness, liveness string) {
 	if len(pods) != 3 {
 		t.Fatalf("%d members", len(pods))
 	}
+	assert.Assert(t, cmp.Regexp(`QUEEN_BIND_ADDR +0.0.0.0`, settingsInImage(t, pods[0].main.env...)))
 	d := deployment{t: t, pods: pods, dir: t.TempDir(), network: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), ends: map[int]func(){}}
 	t.Cleanup(func() { d.kill(0, 1, 2) })
 	d.wipe(0, 1, 2)
@@ -237,7 +263,9 @@ func (d *deployment) kill(pods ...int) {
 }
 
 func (d *deployment) client(i int) *client.Client {
-	c, err := client.New(d.url(i), "")
+	token, err := auth.Sign(auth.Config{Secret: deployedSecret}, auth.Grant{Roles: []string{"admin"}})
+	assert.NilError(d.t, err)
+	c, err := client.New(d.url(i), token)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -103,6 +103,27 @@ func TestTheDebInstallsAndItsRemovalKeepsTheData(t *testing.T) {
 	b.stop()
 }
 
+func TestAPurgeKeepsEveryEncryptionKey(t *testing.T) {
+	root := t.TempDir()
+	settings := root + "/etc/queend/queend.env"
+	assert.NilError(t, os.MkdirAll(filepath.Dir(settings), 0o700))
+	purge := func(text string) { // in the order of dpkg
+		t.Helper()
+		assert.NilError(t, os.WriteFile(settings, []byte(text), 0o600))
+		run(t, ".", "env", "DPKG_ROOT="+root, "scripts/postremove", "remove")
+		assert.NilError(t, os.Remove(settings))
+		run(t, ".", "env", "DPKG_ROOT="+root, "scripts/postremove", "purge")
+	}
+	purge(read(t, "queend.env") + "JWT_SECRET=s\n")
+	assertMissing(t, settings+".saved")
+
+	purge("QUEEN_ENCRYPTION_KEY=first\n")
+	purge("QUEEN_ENCRYPTION_KEY=second\n")
+	purge("QUEEN_ENCRYPTION_KEY=second\n")
+	assert.Equal(t, run(t, filepath.Dir(settings), "sh", "-c", "cat *; stat -c %a *"),
+		"QUEEN_ENCRYPTION_KEY=second\nQUEEN_ENCRYPTION_KEY=first\n600\n600\n")
+}
+
 func TestPostinstallWarnsIfItCannotCreateTheUserInAnotherRoot(t *testing.T) {
 	// PATH has no systemd-sysusers, and the commands for the running system only report their call.
 	bin := t.TempDir()

@@ -1,5 +1,6 @@
 # A cluster of three members; see docs/cluster/cluster-deployment.md. It needs a secret:
-#   kubectl create secret generic queend --from-literal=raft-token="$(openssl rand -hex 32)"
+#   kubectl create secret generic queend \
+#     --from-literal=raft-token="$(openssl rand -hex 32)" --from-literal=jwt-secret="$(openssl rand -hex 32)"
 
 # For clients. It leads only to members that are ready.
 apiVersion: v1
@@ -40,7 +41,9 @@ spec:
   serviceName: queend-peers
   replicas: 3 # -members below must list them all
   podManagementPolicy: Parallel # one pod alone never becomes ready
-  minReadySeconds: 10
+  # With Parallel, a rolling update stops the last pod even while the first is down, which loses the majority.
+  # Evict the pods instead, as the manual shows: an eviction obeys the disruption budget.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app.kubernetes.io/name: queend}
   template:
@@ -69,6 +72,8 @@ spec:
                 topologyKey: topology.kubernetes.io/zone
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: queend}
+      volumes:
+        - {name: tmp, emptyDir: {}}
       initContainers:
         - name: prepare
           image: &image queend
@@ -84,9 +89,13 @@ spec:
             - name: QUEEN_RAFT_TOKEN
               valueFrom:
                 secretKeyRef: {name: queend, key: raft-token}
+            - name: JWT_SECRET
+              valueFrom:
+                secretKeyRef: {name: queend, key: jwt-secret}
             - {name: QUEEN_RAFT_LISTEN, value: "0.0.0.0:7400"}
           volumeMounts: &mounts
             - {name: data, mountPath: /queen-data}
+            - {name: tmp, mountPath: /tmp}
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

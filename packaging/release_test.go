@@ -1,6 +1,7 @@
 package packaging
 
 import (
+	"crypto/x509"
 	"debug/buildinfo"
 	"debug/elf"
 	"encoding/json"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -76,6 +78,14 @@ func TestAReleaseIsWhole(t *testing.T) {
 	summed := strings.Fields(strings.ReplaceAll(run(t, dist, "sha256sum", "--check", "--strict", "SHA256SUMS"), ": OK", ""))
 	slices.Sort(want)
 	assert.DeepEqual(t, summed, want)
+
+	source := regexp.MustCompile(`(?m)^COPY (?:--\S+ )?(\S+)`)
+	for _, copied := range source.FindAllStringSubmatch(read(t, "Dockerfile"), -1) {
+		_, err := os.Stat(filepath.Join(dist, strings.ReplaceAll(copied[1], "${TARGETARCH}", runtime.GOARCH)))
+		assert.Check(t, err)
+	}
+	roots := []byte(read(t, filepath.Join(dist, "ca-certificates.crt")))
+	assert.Assert(t, x509.NewCertPool().AppendCertsFromPEM(roots))
 }
 
 // checkArchive unpacks the archive of a target, checks its files and returns its name.
