@@ -83,7 +83,7 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	}
 	f(200, "POST", "/configure", `{"queue":"new"}`, `queue.configure new - - {"created":true}`)
 	f(200, "POST", "/configure", `{"queue":"new"}`)
-	f(200, "POST", "/configure?queue=other", `{"queue":"new","task":"t","options":{"maxDeliveries":2,"requireLease":true}}`,
+	f(200, "POST", "/configure", `{"queue":"new","task":"t","options":{"maxDeliveries":2,"requireLease":true}}`,
 		`queue.configure new - - {"maxDeliveries":2,"requireLease":true,"task":"t"}`)
 	f(200, "POST", "/configure", `{"queue":"new"}`, `{"maxDeliveries":null,"requireLease":null,"task":""}`)
 	f(400, "POST", "/configure", `{"queue":"new","options":{"leaseTime":-1}}`)
@@ -132,7 +132,7 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 
 	f(200, "POST", "/internal/backup", "", "backup - - - {}")
 	f(200, "POST", "/system/maintenance/pop", `{"enabled":true}`, `maintenance.pop - - - {"enabled":true}`)
-	f(200, "POST", "/system/maintenance", `{"enabled":true,"dryRun":true,"queue":"q"}`, `maintenance.push - - - {"enabled":true}`)
+	f(200, "POST", "/system/maintenance", `{"enabled":true,"queue":"q"}`, `maintenance.push - - - {"enabled":true}`)
 	f(503, "POST", "/internal/backup", "")
 	if all := strings.Join(h.trail(""), "\n"); strings.Contains(all, `4111"`) {
 		t.Errorf("the trail has the content of a message:\n%s", all)

@@ -158,16 +158,20 @@ func TestOnlyMembersCanSendABundleOrNameItsClients(t *testing.T) {
 	assert.Assert(t, !strings.Contains(sent, "192.0.2.1") && !strings.Contains(sent, "verified"), sent)
 }
 
-const misspelled = `{"items":[{"queue":"q","transactionId":"a","payload":1,"partiton":"p"}]}`
+const (
+	pushWithID = `{"items":[{"queue":"q","transactionId":"a","payload":1}]}`
+	misspelled = `{"items":[{"queue":"q","transactionId":"a","payload":1,"partiton":"p"}]}`
+)
 
 func TestAPushGetsTheSameResponseInABundleAsAlone(t *testing.T) {
 	const tenant = "X-Queen-Tenant: 11111111-1111-4111-8111-111111111111"
 	tokens, tenancy := withTokens(t), func(c *Config) { c.Tenancy = true }
 	cors := func(c *Config) { c.Origins = mustOrigins(t, "https://app.example") }
+	body := pushWithID
 	f := func(ofLeader, ofFollower func(*Config), status int, headers ...string) {
 		t.Helper()
 		_, follower := pair(t, ofLeader, ofFollower)
-		request := request11("POST", "/api/v1/push", misspelled, append(headers, "X-Request-Id: mine")...)
+		request := request11("POST", "/api/v1/push", body, append(headers, "X-Request-Id: mine")...)
 		follower.begin(request).expect(status) // the later ones are duplicates of it, with equal bodies
 		want := follower.begin(request).expect(status)
 		c := follower.relayed()
@@ -193,16 +197,20 @@ func TestAPushGetsTheSameResponseInABundleAsAlone(t *testing.T) {
 		f(of[0], of[1], 201, limitedTo(t, "q"))
 		f(of[0], of[1], 403, limitedTo(t, "other"))
 	}
+	body = misspelled
+	f(unchanged, unchanged, 400)
 }
 
 func TestABundledPushKeepsItsProducerAndIDAndIsCounted(t *testing.T) {
 	leader, follower := pair(t, unchanged, withTokens(t, "/metrics/prometheus"))
 	c, token := follower.relayed(), signedToken(t, jwt.MapClaims{"role": "admin", "sub": "alice"})
 	c.send(request11("POST", "/api/v1/push", misspelled, "Authorization: Bearer "+token, "X-Request-Id: mine"))
+	c.expect(400)
+	c.send(request11("POST", "/api/v1/push", pushWithID, "Authorization: Bearer "+token))
 	c.expect(201)
 	assert.Assert(t, strings.Contains(leader.testServer.log.String(), "request=mine")) // in the warning
 	is(t, at(t, leader.pop("q", ""), "messages", 0), "producerSub", "alice")
-	hasLine(t, follower.scraped(), "queend_raft_forwarded_requests_total 1")
+	hasLine(t, follower.scraped(), "queend_raft_forwarded_requests_total 2")
 }
 
 func TestPipelinedPushesOfAHalfClosedClientStayInOrderThroughAFollower(t *testing.T) {

@@ -23,12 +23,12 @@ func TestT24_OnlyATimerThatRunsByAnAmbiguousExpressionMayHaveIt(t *testing.T) {
 		`it means "0 12 * * * *"`
 	refused("/api/v1/timers", cronOp("k", aws))
 	refused("/api/v1/transaction", `{"operations":[],"timers":`+cronOp("k", aws)+`}`)
-	h.warns("POST /timers " + cronOp("k", "0\t12\t*\t*\t*"))
+	h.accepts("POST /timers " + cronOp("k", "0\t12\t*\t*\t*"))
 	refused("/api/v1/timers", cronOp("k", aws))
 
-	h.warns("POST /timers " + cronOp("k", "0 12 * * * *"))
-	h.warns("POST /timers "+cronOp("k", aws), warning)
-	h.warns(`POST /transaction {"operations":[],"timers":`+cronOp("k", aws)+`}`, warning)
+	h.accepts("POST /timers " + cronOp("k", "0 12 * * * *"))
+	h.accepts("POST /timers "+cronOp("k", aws), warning)
+	h.accepts(`POST /transaction {"operations":[],"timers":`+cronOp("k", aws)+`}`, warning)
 	refused("/api/v1/timers", cronOp("other", aws))
 	refused("/api/v1/timers", cronOp("k", "0 13 * * ? *"))
 	if got := h.do("GET", "/api/v1/timers/q/k", "").body; !strings.Contains(got, aws) || !strings.Contains(got, ":12:00.") {

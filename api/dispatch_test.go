@@ -129,20 +129,18 @@ func TestCL14_ARefusalOnTheEventLoopWaitsForProofOfLeadership(t *testing.T) {
 	c.expect(201, "queued")
 }
 
-func TestARepeatedAttemptWarnsOfAnIgnoredPriority(t *testing.T) {
+func TestARepeatedAttemptChecksItsPriorityAgain(t *testing.T) {
 	old, next := newMember(t), newMember(t)
 	old.lead()
 	next.lead()
-	old.begin(request11("POST", "/api/v1/configure", `{"queue":"q","options":{"maxMessages":1}}`)).expect(200)
+	old.begin(request11("POST", "/api/v1/configure", `{"queue":"q","maxMessages":1,"priorities":true}`)).expect(200)
 	old.begin(pushOf("a", 1)).expect(201) // the queue is full, so the first attempt is refused
 	old.log.cut.Store(true)
 	c := old.begin(request11("POST", "/api/v1/push", `{"items":[{"queue":"q","payload":1,"priority":1}]}`))
 	old.awaitBlocked()
 	old.depose()
 	old.setRoute(next.Route()) // it leads again, with a new broker
-	if got := c.expect(201).header; !strings.Contains(got.Get("X-Queen-Warning"), "priority has no effect") {
-		t.Errorf("got %v", got)
-	}
+	c.expect(400, "the option priorities")
 }
 
 func TestAnAuditedChangeIsNotReportedAsNotDone(t *testing.T) {

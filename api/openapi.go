@@ -30,7 +30,7 @@ var pathParameter = regexp.MustCompile(`[:*](\w+)`)
 // templateOf is a pattern as OpenAPI writes it.
 func templateOf(pattern string) string { return pathParameter.ReplaceAllString(pattern, "{$1}") }
 
-var _ = ownRoutes.Add("GET /openapi.json", httpx.Public, httpx.NoQueues, httpx.Plain(serveOpenAPI))
+var _ = ownRoutes.Add("GET /openapi.json", httpx.Public, httpx.NoQueues, httpx.Plain(serveOpenAPI), httpx.Strict)
 
 func serveOpenAPI(r *httpx.Request) {
 	r.WriteJSON(200, func(dst []byte) []byte { return append(dst, openAPIDocument...) })

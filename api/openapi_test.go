@@ -85,7 +85,8 @@ func describe(t *testing.T) []byte {
 		"components": map[string]any{
 			"schemas": s.components,
 			"securitySchemes": map[string]any{
-				"token": map[string]any{"type": "http", "scheme": "bearer", "bearerFormat": "JWT", "description": "Asked for when tokens are on."},
+				"token": map[string]any{"type": "http", "scheme": "bearer", "bearerFormat": "JWT",
+					"description": "Asked for when tokens are on."},
 			},
 		},
 	}, "", " ")

@@ -51,11 +51,10 @@ func TestEveryChangingRouteIsAuditedOrExempt(t *testing.T) {
 	}
 }
 
-// The flag has no effect on a handler that is Plain and never decodes.
 func TestEveryStrictRouteRefusesAnUnknownParameter(t *testing.T) {
 	h := served(t)
 	for _, r := range routes() {
-		if !r.Is(httpx.Strict) || r.Is(httpx.Steers) { // a single node refuses those that steer for another reason
+		if !r.Is(httpx.Strict) {
 			continue
 		}
 		got := h.do(r.Method, strings.ReplaceAll(r.Pattern, ":", "")+"?unknown=1", "{}")

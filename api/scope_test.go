@@ -213,7 +213,7 @@ func TestOtherWaysToAnotherQueueAreRefused(t *testing.T) {
 	f(limited, "POST", "/transaction", `{"positions":[{"queue":"theirs.q","consumerGroup":"g","offset":0}]}`)
 	f(limited, "GET", "/kv/queen-locks/theirs.q%230", "")
 	f(limited, "POST", "/kv", `[{"op":"getPrefix","ns":"queen-locks","prefix":"mine.q"}]`)
-	f(limited, "POST", "/kv", `[{"op":"getMany","ns":"queen-locks","key":"mine.q#0","keys":["theirs.q#0"]}]`)
+	f(limited, "POST", "/kv", `[{"op":"getMany","ns":"queen-locks","keys":["mine.q#0","theirs.q#0"]}]`)
 	h.as(limited, "POST", "/transaction", `{"kv":[{"op":"check","ns":"queen-locks","key":"mine.q#0","expect":0}]}`)
 	h.as(h.bearer(), "POST", "/locks", `[{"op":"acquire","name":"mine.l","ttlSeconds":9},{"op":"acquire","name":"a","ttlSeconds":9},{"op":"acquire","name":"z","ttlSeconds":9}]`)
 	permits := h.as(limited, "POST", "/resources/kv/list", `{"namespace":"queen-locks","limit":1}`)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/test/harness"
 )
@@ -104,8 +103,7 @@ func TestConfigureWarnsOfWhatWillNotWorkAsExpected(t *testing.T) {
 	h := served(t)
 	for i, row := range []struct{ before, body, warning string }{
 		{`{}`, `"options":{"leaseTime":300,"priority":0,"maxSize":0,"retentionSeconds":0,"encryptionEnabled":false}`, ""},
-		{`{}`, `"options":{"leasetime":5}`, "leasetime is ignored: there is no such option"},
-		{`{}`, `"leaseTime":5,"options":{}`, "leaseTime is ignored: it must be inside options"},
+		{`{}`, `"options":{"colour":5}`, "colour is ignored: there is no such option"},
 		{`{}`, `"options":{"maxSize":2}`, "maxSize has no effect"},
 		{`{}`, `"options":{"ttl":2}`, "ttl has no effect"},
 		{`{}`, `"options":{"retryDelay":2}`, "retryDelay has no effect"},
@@ -155,7 +153,7 @@ func TestAnAckThatNamesAGroupDoesNotSettleQueueMode(t *testing.T) {
 	h.push("q", "a")
 	h.pop("q", "consumerGroup=g&subscriptionMode=all")
 	item := fmt.Sprintf(`{"transactionId":"a","partitionId":%q,"consumerGroup":"g"}`, at(t, h.pop("q", ""), "partitionId"))
-	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+item+`]}`), 0), "success", false, "error", data.ErrGroupOfItem)
+	h.refuses(`POST /ack/batch {"acknowledgments":[`+item+`]}`, "consumerGroup belongs beside acknowledgments")
 	is(t, at(t, h.ask(200, "POST", "/api/v1/ack/batch", `{"acknowledgments":[`+item+`],"consumerGroup":"g"}`), 0), "success", true)
 	is(t, h.ask(200, "GET", "/api/v1/resources/queues/q/depth?group=__QUEUE_MODE__", ""), "pending", 1)
 }

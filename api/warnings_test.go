@@ -5,36 +5,62 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
+	"gotest.tools/v3/assert"
+
+	"queend/api/internal/httpx"
+	"queend/test/binaryform"
 )
 
 func warningsOf(got response) string {
 	return strings.Join(got.header.Values("X-Queen-Warning"), "\n")
 }
 
-// warns sends a request such as "POST /push {…}", whose path is below /api/v1 unless it has /v1/.
-func (h *testServer) warns(request string, want ...string) {
+// request sends one such as "POST /push {…}", whose path is below /api/v1 unless it has /v1/ or /internal/.
+func (h *testServer) request(text string, headers ...string) response {
 	h.t.Helper()
-	method, rest, _ := strings.Cut(request, " ")
+	method, rest, _ := strings.Cut(text, " ")
 	path, body, _ := strings.Cut(rest, " ")
-	if !strings.Contains(path, "/v1/") {
+	if !strings.Contains(path, "/v1/") && !strings.HasPrefix(path, "/internal/") {
 		path = "/api/v1" + path
 	}
-	got := h.do(method, path, body)
-	if warningsOf(got) != strings.Join(want, "\n") || len(want) == 0 && got.status >= 400 {
-		h.t.Errorf("%s: %d %.200s\nhas  %s\nwant %s", request, got.status, got.body, warningsOf(got), strings.Join(want, "\n"))
+	return h.do(method, path, body, headers...)
+}
+
+// says reports whether a response is a 400 whose body has a text.
+func says(got response, text string) bool {
+	quoted := httpx.AppendString(nil, text)
+	return got.status == http.StatusBadRequest && strings.Contains(got.body, string(quoted[1:len(quoted)-1]))
+}
+
+// refuses checks that a request gets 400 with an explanation, and writes nothing to the log.
+func (h *testServer) refuses(request, want string, headers ...string) {
+	h.t.Helper()
+	b := h.server.core.Serving()
+	written := b.Stats().LogLast
+	if got := h.request(request, headers...); !says(got, want) || b.Stats().LogLast != written {
+		h.t.Errorf("%s: %d %.300s\nwant %s", request, got.status, got.body, want)
+	}
+}
+
+// accepts checks that a request succeeds with exactly these warnings.
+func (h *testServer) accepts(request string, warnings ...string) {
+	h.t.Helper()
+	if got := h.request(request); got.status >= 400 || warningsOf(got) != strings.Join(warnings, "\n") {
+		h.t.Errorf("%s: %d %.200s %s", request, got.status, got.body, warningsOf(got))
 	}
 }
 
 func meant(kind, sent, known string) string {
-	return fmt.Sprintf("unknown %s %q is ignored; did you mean %q?", kind, sent, known)
+	return fmt.Sprintf("unknown %s %q; did you mean %q?", kind, sent, known)
 }
 
-func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
+func TestAnAttemptAtAKnownNameIsRefused(t *testing.T) {
 	h := served(t)
 	for known, attempts := range map[string]string{
 		"delayMs": "delayms DelayMs delay_ms delay-ms DELAY_MS delay delaySeconds delay_secs " +
@@ -47,89 +73,100 @@ func TestAnAttemptAtAKnownNameGetsAWarning(t *testing.T) {
 		"priority":      "Priority priorty priorityLevel jobPriority",
 	} {
 		for sent := range strings.FieldsSeq(attempts) {
-			h.warns(`POST /push {"items":[{"queue":"q","payload":1,"`+sent+`":1}]}`, meant("member", sent, known))
+			h.refuses(`POST /push {"items":[{"queue":"q","payload":1,"`+sent+`":1}]}`, meant("member", sent, known))
 		}
 	}
 	for sent, known := range map[string]string{
 		"group": "consumerGroup", "consumer_group": "consumerGroup", "groupId": "consumerGroup", "autoack": "autoAck",
 		"timeoutMs": "timeout", "limit": "batch", "batchSize": "batch", "leaseTime": "leaseSeconds", "lease": "leaseSeconds",
 	} {
-		h.warns("GET /pop/queue/none?"+sent+"=1", meant("parameter", sent, known))
+		h.refuses("GET /pop/queue/none?"+sent+"=1", meant("parameter", sent, known))
 	}
 	for _, sent := range []string{"timeZoneId", "time_zone_name", "zoneId", "cronTimezone"} {
 		timer := `{"op":"schedule","queue":"q","timerKey":"k","txn":"t","payload":"MQ==","cron":"@daily",` +
 			`"` + sent + `":"UTC"}`
-		h.warns(`POST /timers [`+timer+`]`, meant("member", sent, "timeZone"))
-		h.warns(`POST /transaction {"operations":[],"timers":[`+timer+`]}`, meant("member", sent, "timeZone"))
+		h.refuses(`POST /timers [`+timer+`]`, meant("member", sent, "timeZone"))
+		h.refuses(`POST /transaction {"operations":[],"timers":[`+timer+`]}`, meant("member", sent, "timeZone"))
 	}
-	h.warns("GET /resources/queues/q/depth?consumerGroup=g", meant("parameter", "consumerGroup", "group"))
-	h.warns(`PUT /kv/n/k {"value":1,"forever":true,"version":1,"ttl":5}`, meant("member", "version", "expect"), meant("member", "ttl", "ttlSeconds"))
-	h.warns(`POST /transaction {"operations":[],"guard":{}}`, meant("member", "guard", "kv"))
-	h.warns(`POST /lease/l/extend {"leaseSeconds":5}`, meant("member", "leaseSeconds", "seconds"))
-	h.warns(`POST /configure {"queue":"q","options":{"maxRetries":5}}`, meant("member", "maxRetries", "retryLimit"))
-	h.warns(`POST /push {"items":[{"queue":"q","payload":1,"del\u00e4yMs\n":1,"Delay\u004ds":1}]}`, meant("member", "DelayMs", "delayMs"))
-	h.warns(`POST /push {"items":[{"queue":"q","payload":1,"delay\rMs":1}]}`, `unknown member "delay\rMs" is ignored; did you mean "delayMs"?`)
+	h.refuses("GET /resources/queues/q/depth?consumerGroup=g", meant("parameter", "consumerGroup", "group"))
+	h.refuses(`PUT /kv/n/k {"value":1,"forever":true,"version":1}`, meant("member", "version", "expect"))
+	h.refuses(`POST /transaction {"operations":[],"guard":{}}`, meant("member", "guard", "kv"))
+	h.refuses(`POST /lease/l/extend {"leaseSeconds":5}`, meant("member", "leaseSeconds", "seconds"))
+	h.refuses(`POST /configure {"queue":"q","options":{"maxRetries":5}}`, meant("member", "maxRetries", "retryLimit"))
+	h.refuses(`POST /push {"items":[{"queue":"q","payload":1,"del\u00e4yMs\n":1,"Delay\u004ds":1}]}`, meant("member",
+		"DelayMs", "delayMs"))
+	h.refuses(`POST /push {"items":[{"queue":"q","payload":1,"delay\rMs":1}]}`,
+		`unknown member "delay\rMs"; did you mean "delayMs"?`)
 }
 
-func TestAKnownNameInTheWrongPlaceGetsAWarning(t *testing.T) {
+func TestAKnownNameInTheWrongPlaceIsRefused(t *testing.T) {
 	h := served(t)
 	const item, inItems = `{"queue":"q","payload":1}`, `in each element of "items"`
-	h.warns(`POST /push {"delayMs":5,"items":[`+item+`]}`, `member "delayMs" is ignored here; it belongs `+inItems)
-	h.warns(`POST /push {"items":[`+item+`],"delay":5}`, `unknown member "delay" is ignored; did you mean "delayMs" `+inItems+"?")
-	h.warns(`POST /push?partition=p {"items":[`+item+`]}`, `parameter "partition" is ignored here; it belongs `+inItems)
-	h.warns(`POST /transaction {"operations":[{"type":"push","delayMs":5,"items":[`+item+`]}]}`,
-		`member "delayMs" is ignored in this operation; it has an effect `+inItems)
-	h.warns(`POST /transaction {"consumerGroup":"g","operations":[]}`, `member "consumerGroup" is ignored here; it belongs in each element of "operations"`)
-	h.warns(`POST /ack?consumerGroup=g {}`, `parameter "consumerGroup" is ignored here; it belongs at the top of the body`)
-	h.warns(`POST /ack/batch {"acknowledgments":[{"consumerGroup":"g"},{"consumerGroup":"h"}],"consumerGroup":"g"}`,
-		`member "consumerGroup" is ignored here; it belongs at the top of the body`)
-	h.warns(`GET /pop/queue/none {"consumerGroup":"g"}`, `member "consumerGroup" is ignored here; it belongs in the query`)
-	h.warns(`GET /pop/queue/none?partition=p`, `parameter "partition" is ignored here; it belongs in the path: /api/v1/pop/queue/{queue}/partition/{partition}`)
-	h.warns(`POST /kv [{"op":"get","ns":"n","key":"k","expect":1}]`, `member "expect" is ignored in this operation`)
-	h.warns(`POST /configure {"queue":"q","leaseTime":5,"options":{}}`, `member "leaseTime" is ignored here; it belongs in "options"`)
+	h.refuses(`POST /push {"delayMs":5,"items":[`+item+`]}`, `member "delayMs" has no effect here; it belongs `+inItems)
+	h.refuses(`POST /push {"items":[`+item+`],"delay":5}`,
+		`unknown member "delay"; did you mean "delayMs" `+inItems+"?")
+	h.refuses(`POST /push?partition=p {"items":[`+item+`]}`,
+		`parameter "partition" has no effect here; it belongs `+inItems)
+	h.refuses(`POST /transaction {"operations":[{"type":"push","delayMs":5,"items":[`+item+`]}]}`,
+		`member "delayMs" has no effect in this operation; it has an effect `+inItems)
+	h.refuses(`POST /transaction {"consumerGroup":"g","operations":[]}`,
+		`member "consumerGroup" has no effect here; it belongs in each element of "operations"`)
+	h.refuses(`POST /ack?consumerGroup=g {}`,
+		`parameter "consumerGroup" has no effect here; it belongs at the top of the body`)
+	h.refuses(`POST /ack/batch {"acknowledgments":[{"consumerGroup":"g"},{"consumerGroup":"h"}],"consumerGroup":"g"}`,
+		`consumerGroup belongs beside acknowledgments`)
+	h.refuses(`GET /pop/queue/none {"consumerGroup":"g"}`,
+		`member "consumerGroup" has no effect here; it belongs in the query`)
+	h.refuses(`GET /pop/queue/none?partition=p`,
+		`parameter "partition" has no effect here; it belongs in the path: /api/v1/pop/queue/{queue}/partition/{partition}`)
+	h.refuses(`POST /kv [{"op":"get","ns":"n","key":"k","expect":0}]`,
+		`member "expect" has no effect in this operation`)
+	h.refuses(`POST /configure {"queue":"q","leaseTime":5,"options":{}}`, "leaseTime must be inside options")
 }
 
-func TestAFeatureThatARouteLacksGetsAWarning(t *testing.T) {
+func TestAFeatureThatARouteLacksIsRefused(t *testing.T) {
 	h := served(t)
-	const noDryRun = `"dryRun" is ignored; this route has no dry run`
+	const noDryRun = `"dryRun" has no effect; this route has no dry run`
 	for _, route := range []string{"DELETE /timers/q/k?dryRun=true", "GET /pop/queue/q?dryRun=true", "POST /kv?dryRun=true []"} {
-		h.warns(route, "parameter "+noDryRun)
+		h.refuses(route, "parameter "+noDryRun)
 	}
 	for _, route := range []string{
 		`DELETE /timers/q/k {"dryRun":true}`, `POST /push {"dryRun":true,"items":[]}`, `POST /transaction {"dryRun":true,"operations":[]}`,
 		`POST /timers [{"op":"cancel","queue":"q","timerKey":"k","dryRun":true}]`, `PUT /kv/n/k {"value":1,"forever":true,"dryRun":true}`,
 		`POST /system/maintenance {"enabled":false,"dryRun":true}`,
 	} {
-		h.warns(route, "member "+noDryRun)
+		h.refuses(route, "member "+noDryRun)
 	}
-	h.warns(`POST /push {"items":[{"queue":"q","payload":1,"cron":"@daily","dueInstant":"2030-01-01T00:00:00Z"}]}`,
-		`member "cron" is ignored; only a timer can recur: use POST /api/v1/timers`, meant("member", "dueInstant", "deliverAt"))
-	h.warns("GET /timers/q?prefix=a", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
-	h.warns("GET /timers/q?prefix=a&mode=count")
-	h.warns("GET /dlq?queue=q&where=data=5", `parameter "where" is ignored; this route takes no filter expression`)
-	h.warns("GET /pop/queue/q?consumerGroup=g&filter=data=5", meant("parameter", "filter", "where"))
-	h.warns(`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,"delayMs":5,"deliverAt":"2030-01-01T00:00:00Z"}]}`,
-		`member "delayMs" is ignored; this route cannot delay a message`, `member "deliverAt" is ignored; this route cannot delay a message`)
+	h.refuses(`POST /push {"items":[{"queue":"q","payload":1,"cron":"@daily"}]}`,
+		`member "cron" has no effect; only a timer can recur: use POST /api/v1/timers`)
+	h.refuses("GET /timers/q?prefix=a", "prefix needs mode=count")
+	h.accepts("GET /timers/q?prefix=a&mode=count")
+	h.refuses("GET /dlq?queue=q&where=data=5", `parameter "where" has no effect; this route takes no filter expression`)
+	h.refuses("GET /pop/queue/q?consumerGroup=g&filter=data=5", meant("parameter", "filter", "where"))
+	h.refuses(`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,"delayMs":5}]}`,
+		`member "delayMs" has no effect; this route cannot delay a message`)
 	durable := func(kind, sent, name string) string {
-		return fmt.Sprintf("%s %q is ignored; only the route for durable queues has %q", kind, sent, name)
+		return fmt.Sprintf("%s %q has no effect; only the route for durable queues has %q", kind, sent, name)
 	}
 	option := func(kind, sent, name string) string {
-		return fmt.Sprintf("%s %q is ignored; set the queue's option %q with POST /api/v1/ephemeral/configure", kind, sent, name)
+		return fmt.Sprintf("%s %q has no effect; set the queue's option %q with POST /api/v1/ephemeral/configure", kind,
+			sent, name)
 	}
-	h.warns(`POST /ephemeral/push {"queue":"q","options":{"ttlSeconds":1},"messages":[{"payload":1}]}`,
-		`member "options" is ignored; set the queue's options with POST /api/v1/ephemeral/configure`)
-	h.warns(`POST /ephemeral/push {"queue":"q","items":[{"payload":1}]}`, `unknown member "items" is not recognized; did you mean "messages"?`)
-	h.warns(`POST /ephemeral/push {"queue":"q","priority":1,"messages":[{"payload":1,"headers":{},"ttl":5,"transactionId":"a","colour":1}]}`,
-		durable("member", "priority", "priority"), durable("member", "headers", "headers"), option("member", "ttl", "ttlSeconds"),
-		durable("member", "transactionId", "transactionId"))
-	h.warns("GET /ephemeral/pop?queue=q&filter=data=5&lease_seconds=5&subscriptionMode=all&colour=1",
-		durable("parameter", "filter", "where"), option("parameter", "lease_seconds", "leaseSeconds"),
-		durable("parameter", "subscriptionMode", "subscriptionMode"))
+	h.refuses(`POST /ephemeral/push {"queue":"q","options":{"ttlSeconds":1},"messages":[{"payload":1}]}`,
+		`member "options" has no effect; set the queue's options with POST /api/v1/ephemeral/configure`)
+	for member, want := range map[string]string{
+		"priority": durable("member", "priority", "priority"), "headers": durable("member", "headers", "headers"),
+		"ttl": option("member", "ttl", "ttlSeconds"), "transactionId": durable("member", "transactionId",
+			"transactionId"),
+	} {
+		h.refuses(`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,"colour":1,"`+member+`":1}]}`, want)
+	}
+	const pop = "GET /ephemeral/pop?queue=q&colour=1&"
+	h.refuses(pop+"filter=data=5", durable("parameter", "filter", "where"))
+	h.refuses(pop+"lease_seconds=5", option("parameter", "lease_seconds", "leaseSeconds"))
+	h.refuses(pop+"subscriptionMode=all", durable("parameter", "subscriptionMode", "subscriptionMode"))
 	for _, header := range []string{"If-Match", "If-None-Match"} {
-		got := h.do("POST", "/api/v1/kv", `[{"op":"get","ns":"n","key":"k"}]`, header, "*")
-		if got.status != http.StatusOK || !strings.Contains(warningsOf(got), header) {
-			t.Errorf("%s: %d %v", header, got.status, got.header)
-		}
+		h.refuses(`POST /kv [{"op":"put","ns":"n","key":"k","value":1,"forever":true}]`, header, header, "*")
 	}
 }
 
@@ -150,11 +187,14 @@ func TestARefusalSaysWhatToWriteInstead(t *testing.T) {
 
 func TestARefusalNamesTheRightSpellingToo(t *testing.T) {
 	h := served(t)
-	h.warns(`POST /push {"items":[{"queue":"q","data":1}]}`, `unknown member "data" is not recognized; did you mean "payload"?`)
-	h.warns(`DELETE /dlq?queue=q&dry_run=true`, `unknown parameter "dry_run" is not recognized; did you mean "dryRun"?`)
+	h.refuses(`DELETE /dlq?queue=q&dry_run=true`, meant("parameter", "dry_run", "dryRun"))
+	// Beside a payload this name would be no mistake, so it is not the cause of the refusal.
+	got := h.request(`POST /push {"items":[{"queue":"q","data":1}]}`)
+	assert.Assert(t, says(got, "payload is required"))
+	assert.Equal(t, warningsOf(got), meant("member", "data", "payload"))
 }
 
-func TestOtherNamesGetNoWarning(t *testing.T) {
+func TestOtherNamesAreIgnored(t *testing.T) {
 	h := served(t)
 	for _, request := range []string{
 		`POST /push {"items":[{"queue":"q","payload":{"delay_ms":1},"headers":{"delay_ms":"1"},"delay":null,"color":1,"producerSub":"x"}]}`,
@@ -183,57 +223,99 @@ func TestOtherNamesGetNoWarning(t *testing.T) {
 			`"push_items":[{"queue":"q","partition":"p","payload":{}}],"ack":{"transactionId":"t","leaseId":"l","status":"completed","count":1},"release_lease":true}`,
 		`GET /dlq?queue=q&limit=1&offset=0&consumerGroup=g&partition=p&from=2026-01-01&to=2027-01-01`,
 		`GET /resources/queues?namespace=n&task=t&limit=1&offset=0`,
+		`GET /messages?queue=q&partition=p&status=pending&limit=1&offset=0`,
+		`GET /status?queue=q&namespace=n&task=t`,
+		`GET /status/queues/q?includePartitions=true`,
+		`POST /stats/refresh {}`,
+		`POST /lease/l/extend {"consumerGroup":"g","leaseId":"l"}`,
+		`POST /kv [{"op":"get","ns":"n","key":"k","prefix":"","keys":[],"ttlSeconds":0,"forever":false}]`,
+		`POST /traces {"transactionId":"t","partitionId":"p","consumerGroup":"g","traceNames":["n"],` +
+			`"eventType":"info","data":{}}`,
+		`POST /timers {"operations":[{"op":"cancel","queue":"q","timerKey":"k","txn":"t"}]}`,
+		`POST /locks {"operations":[{"op":"acquire","name":"l","ttlSeconds":1,"owner":"o","limit":2}]}`,
+		`POST /locks {"operations":[{"op":"renew","name":"l","token":1,"ttlSeconds":1,"slot":0,"owner":"o"}]}`,
+		`POST /kv {"operations":[{"op":"putIfAbsent","ns":"n","key":"a","value":1,"required":true,"ttlSeconds":5},` +
+			`{"op":"delete","ns":"n","key":"b","expect":1,"required":true},` +
+			`{"op":"incr","ns":"n","key":"d","delta":1,"min":0,"max":5,"required":true,"forever":true}]}`,
+		`POST /kv {"operations":[{"op":"getPrefix","ns":"n","prefix":"p","limit":1,"after":"p","keysOnly":true}]}`,
+		`POST /ephemeral/ack {"queue":"e","group":"g","acks":[{"id":"1","status":"failed","error":"e"}]}`,
 	} {
-		h.warns(request)
+		h.accepts(request)
 	}
 }
 
-func TestWarningsAreSentCountedAndLoggedOnEveryPath(t *testing.T) {
+func TestMistakesAreRefusedCountedAndLoggedOnEveryPath(t *testing.T) {
 	onEveryPath(t, func(t *testing.T, h *testServer, c *rawConn) {
-		f := func(status int, want ...string) {
+		f := func(want string) {
 			t.Helper()
-			if got := warningsOf(c.expect(status)); got != strings.Join(want, "\n") {
-				t.Errorf("%q, want %q", got, want)
+			if got := c.expect(400); !says(got, want) || warningsOf(got) != want {
+				t.Errorf("%s %q, want %q", got.body, warningsOf(got), want)
 			}
 		}
-		const wrong = `{"queue":"q","payload":1,"delay":1,"Partition":"p"}`
+		const items = `{"queue":"new","payload":1},{"queue":"new","payload":1,"delay":1}`
 		for range 2 {
-			c.send(request11("POST", "/api/v1/push", `{"items":[`+wrong+`,`+wrong+`]}`) + pushOf("right", 1))
-			f(201, meant("member", "delay", "delayMs"), meant("member", "Partition", "partition"))
-			f(201)
+			c.send(request11("POST", "/api/v1/push", `{"items":[`+items+`]}`) + pushOf("right", 1))
+			f(meant("member", "delay", "delayMs"))
+			c.expect(201)
 		}
-		// This pop parks, while other requests use the event loop.
-		c.send(request11("GET", "/api/v1/pop/queue/later?wait=true&group=g", ""))
-		h.until("the pop has parked", func() bool { return h.server.core.Serving().Stats().Parked == 1 })
-		h.push("later", "a")
-		f(200, meant("parameter", "group", "consumerGroup"))
-		// The event loop decodes this call, and then hands it to a goroutine.
+		c.send(request11("GET", "/api/v1/pop/queue/new?wait=true&group=g", ""))
+		f(meant("parameter", "group", "consumerGroup"))
 		c.send(request11("POST", "/api/v1/kv", `[{"op":"getPrefix","ns":"n","prefix":"p","keysonly":true}]`))
-		f(200, meant("member", "keysonly", "keysOnly"))
+		f(meant("member", "keysonly", "keysOnly"))
 
+		h.ask(404, "GET", "/api/v1/resources/queues/new", "")
 		hasLine(t, h.scraped(), `queend_request_warnings_total{name="delayMs",operation="push"} 2`)
 		hasLine(t, h.scraped(), `queend_request_warnings_total{name="keysOnly",operation="kv"} 1`)
-		if lines := strings.Count(h.log.String(), "misspelled or misplaced"); lines != 4 {
-			t.Errorf("%d lines for 4 names:\n%s", lines, h.log)
+		if lines := strings.Count(h.log.String(), "misspelled or misplaced"); lines != 3 {
+			t.Errorf("%d lines for 3 names:\n%s", lines, h.log)
 		}
 	})
 }
 
-func TestWarningsAreBounded(t *testing.T) {
+func TestAMistakeBesideABinaryBodyIsRefused(t *testing.T) {
+	h, message := served(t), binaryMessage("a", 1)
+	h.refuses("POST /push?dryRun=true "+binaryform.Push(0, message), "no dry run")
+	h.refuses("POST /transaction "+binaryform.Transaction(0, `{"guard":{}}`, message), meant("member", "guard", "kv"))
+}
+
+func TestTheLogOfMistakesIsBounded(t *testing.T) {
 	h := served(t)
-	for request := range 130 {
-		var members strings.Builder
-		for i := range 20 { // the separators spell a number, so that each name is new
-			dashes := strings.NewReplacer("0", "-", "1", "_").Replace(fmt.Sprintf("%b", request*20+i))
-			fmt.Fprintf(&members, `"delay%sms":1,`, dashes)
-		}
-		got := h.do("POST", "/api/v1/push", `{`+members.String()+`"items":[]}`)
-		if n := len(got.header.Values("X-Queen-Warning")); got.status != 201 || n != 8 {
-			t.Fatalf("%d with %d warnings", got.status, n)
-		}
+	for i := range 1100 { // the separators spell a number, so that each name is new
+		dashes := strings.NewReplacer("0", "-", "1", "_").Replace(fmt.Sprintf("%b", i))
+		h.refuses(`POST /push {"delay`+dashes+`ms":1,"items":[]}`, "delayMs")
 	}
 	if lines := strings.Count(h.log.String(), "\n"); lines != 1000 {
 		t.Errorf("%d lines in the log", lines)
+	}
+}
+
+func TestAMistakeCannotHideBehindManyOtherNames(t *testing.T) {
+	h := served(t)
+	var members strings.Builder
+	for i := range 64 {
+		fmt.Fprintf(&members, `"colour%d":1,`, i)
+	}
+	const item = `"queue":"q","payload":1}`
+	h.accepts(`POST /push {"items":[{` + members.String() + item + `,{` + members.String() + item + `]}`)
+	h.refuses(`POST /push {"items":[{`+members.String()+`"delay":1,`+item+`]}`, "delayMs")
+	h.refuses(`POST /push {"items":[{`+members.String()+`"shade":1,`+item+`]}`, "at most 64 different names")
+}
+
+func TestRoutesThatQueenLacksRefuseEveryUnknownName(t *testing.T) {
+	h := served(t)
+	own := regexp.MustCompile(`^/internal/|^/openapi|/(audit|backlog|jobs|leases|workers|whoami|digest)\b|` +
+		`/(flows?|diagnosis|pause|resume|skip|purge|erase|erasures|bucket|release|settings|spool)\b|` +
+		`/resources/timers|:queue/partitions$`)
+	for _, r := range routes() {
+		if !own.MatchString(r.Pattern) {
+			continue
+		}
+		path := strings.ReplaceAll(r.Pattern, ":", "")
+		for _, got := range []response{h.do(r.Method, path+"?colour=1", "{}"), h.do(r.Method, path, `{"colour":1}`)} {
+			if !says(got, "not known to this route") {
+				t.Errorf("%s: %d %.200s", r.Name(), got.status, got.body)
+			}
+		}
 	}
 }
 
@@ -292,8 +374,8 @@ func objectWith(s *openapi3.Schema, first, value string) string {
 	return object + "}"
 }
 
-// A decoder that does not report what it skips to its httpx.Place fails this test.
-func TestEveryNameOfEveryRouteGetsAWarningIfItIsMisspelled(t *testing.T) {
+// A decoder that does not ask its httpx.Place about what it skips fails this test.
+func TestEveryNameOfEveryRouteIsRefusedIfItIsMisspelled(t *testing.T) {
 	doc, err := openapi3.NewLoader().LoadFromData(openAPIDocument)
 	if err != nil {
 		t.Fatal(err)
@@ -304,8 +386,11 @@ func TestEveryNameOfEveryRouteGetsAWarningIfItIsMisspelled(t *testing.T) {
 		for method, o := range item.Operations() {
 			f := func(query, body, name string) {
 				tried++
-				if got := warningsOf(h.do(method, path+query, body)); !strings.Contains(got, fmt.Sprintf("did you mean %q?", name)) {
-					t.Errorf("%s %s%s %s: %q", method, path, query, body, got)
+				got := h.do(method, path+query, body)
+				// A single node refuses every change of the members.
+				isRefused := got.status == http.StatusBadRequest || got.status == http.StatusConflict
+				if !isRefused || !strings.Contains(warningsOf(got), fmt.Sprintf("did you mean %q?", name)) {
+					t.Errorf("%s %s%s %s: %d %q", method, path, query, body, got.status, warningsOf(got))
 				}
 			}
 			for _, p := range o.Parameters {
@@ -318,11 +403,7 @@ func TestEveryNameOfEveryRouteGetsAWarningIfItIsMisspelled(t *testing.T) {
 			}
 			bodies := misspelledBodies(o.RequestBody.Value.Content["application/json"].Schema.Value)
 			for _, member := range slices.Sorted(maps.Keys(bodies)) {
-				body := bodies[member]
-				if member == "have" { // the decoder of a backup accepts it in any case
-					body = `{"haves":[]}`
-				}
-				f("", body, member[strings.LastIndex(member, ".")+1:])
+				f("", bodies[member], member[strings.LastIndex(member, ".")+1:])
 			}
 		}
 	}

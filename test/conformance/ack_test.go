@@ -124,12 +124,16 @@ func TestS4_AckOfAnUnknownPartitionIsAnItemError(t *testing.T) {
 	e.popNone(q)
 }
 
-func TestS4_AckItemsIgnoreAGroupOfTheirOwn(t *testing.T) {
+func TestS4_AckItemsMayNameOnlyTheGroupOfTheirBatch(t *testing.T) {
 	e := shared(t)
 	q, g := e.queue(), e.name("g")
 	e.push(q, "p", "a")
 	b := e.pop(q, all(g))
-	accepted(e.ackItems(g, ackItem("a", b.pid(), b.lease, "completed", `"consumerGroup":"elsewhere"`))...)
+	other := ackItem("a", b.pid(), b.lease, "completed", `"consumerGroup":"elsewhere"`)
+	e.post("/api/v1/ack/batch",
+		`{"consumerGroup":`+quote(g)+`,"acknowledgments":[`+other+`]}`).want(http.StatusBadRequest)
+	e.depth(q, g).is("pending", 1)
+	accepted(e.ackItems(g, ackItem("a", b.pid(), b.lease, "completed", `"consumerGroup":`+quote(g)))...)
 	e.depth(q, g).is("pending", 0)
 }
 

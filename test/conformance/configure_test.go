@@ -117,8 +117,8 @@ func TestS5_ConfigureUnknownMode(t *testing.T) {
 func TestS5_ConfigureTopLevelOptions(t *testing.T) {
 	e := shared(t)
 	e.post("/api/v1/configure", `{"queue":`+quote(e.queue())+`,"leaseTime":77,"retryLimit":0}`).obj(http.StatusOK).at("options").is("leaseTime", 77, "retryLimit", 0)
-	n := e.post("/api/v1/configure", `{"queue":`+quote(e.queue())+`,"leaseTime":77,"options":{"retryLimit":0}}`).obj(http.StatusOK)
-	n.at("options").is("leaseTime", 300, "retryLimit", 0)
+	e.post("/api/v1/configure",
+		`{"queue":`+quote(e.queue())+`,"leaseTime":77,"options":{}}`).want(http.StatusBadRequest)
 	e.post("/api/v1/configure", `{"queue":`+quote(e.queue())+`,"options":null,"leaseTime":77}`).obj(http.StatusOK).at("options").is("leaseTime", 77)
 }
 

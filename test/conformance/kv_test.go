@@ -81,7 +81,10 @@ func TestK6_Verdicts(t *testing.T) {
 			if i > 0 {
 				version = n.store(key, "1") + int64(i-1)
 			}
-			members := []string{`"value":2`, forever}
+			var members []string
+			if strings.HasPrefix(kind, "put") {
+				members = []string{`"value":2`, forever}
+			}
 			if condition != "" {
 				members = append(members, strings.Replace(condition, "N", fmt.Sprint(version), 1))
 			}

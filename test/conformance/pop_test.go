@@ -183,11 +183,12 @@ func TestS1_WrongTypeInAPopParameterIs400(t *testing.T) {
 	e.pop(q).want("a").attempt(1)
 }
 
-func TestS1_UnknownPopParametersAreIgnored(t *testing.T) {
+func TestS1_UnknownPopParametersAreIgnoredUnlessTheyAreMistakes(t *testing.T) {
 	e := shared(t)
 	q := e.queue()
 	e.push(q, "p", "a")
-	e.pop(q, "nope=1", "Batch=x", "batch_size=y").want("a")
+	e.get(popPath(q, "batch_size=1")).obj(http.StatusBadRequest).is("success", false, "code", "bad_request")
+	e.pop(q, "nope=1").want("a")
 }
 
 func TestS4_PopOfAnUnknownQueueCreatesIt(t *testing.T) {

@@ -104,19 +104,11 @@ func TestFL35_ABadPriorityRefusesTheRequest(t *testing.T) {
 	e.refusesEveryWay(e.rankedQueue(), "priority", "10", "-1", "1.5", "4294967297", `"high"`, `"1"`, "true", "{}")
 }
 
-func TestFL35_WithoutTheOptionAnyPriorityIsIgnoredWithAWarning(t *testing.T) {
+func TestFL35_WithoutTheOptionAPriorityIsRefused(t *testing.T) {
 	e := shared(t)
-	for _, value := range []string{"5", "99", `"high"`, "{}"} {
-		q := e.queue()
-		for _, r := range e.postEveryWay(q, `"priority":`+value) {
-			if warning := r.header.Get("X-Queen-Warning"); !strings.Contains(warning, "the option priorities") {
-				t.Errorf("%s has the warning %q", r.what, warning)
-			}
-		}
-		for _, m := range e.receiveEveryWay(q) {
-			m.lacks("priority")
-		}
-	}
+	q := e.queue()
+	e.configure(q, `{}`)
+	e.refusesEveryWay(q, "priority", "5", "99", `"high"`, "{}")
 }
 
 func TestFL35_ASpooledItemKeepsItsPriorityAndLifetime(t *testing.T) {

@@ -29,6 +29,12 @@ func withSamples(e *env) whereEnv {
 	return whereEnv{e, q}
 }
 
+// refuses checks that a filter is taken for a mistake (W15).
+func (e whereEnv) refuses(filter string) {
+	e.Helper()
+	e.get(popPath(e.q, all(e.name("g")), where(filter))).obj(http.StatusBadRequest).is("code", "bad_where")
+}
+
 // selects checks that a new group with the filter, and a search with it, both get these messages.
 func (e whereEnv) selects(filter, ids string) {
 	e.Helper()
@@ -72,7 +78,7 @@ func TestW2_TheTextFormJoinsConditionsWithAnd(t *testing.T) {
 	e := withSamples(shared(t))
 	e.selects("data.kind in ('paid', 'refunded')\n\tand data.n <= 1", "a")
 	e.selects(`data.kind in ["n"]`, "d")
-	e.selects(`data.kind in ()`, "")
+	e.refuses(`data.kind in ()`)
 	e.selects(`data.vip exists`, "b d")
 	e.selects(`data.tags.1 = 'y'`, "a")
 	e.selects(`data >= 7`, "e")
@@ -107,7 +113,7 @@ func TestW6_QuotesAreDoubledOrEscaped(t *testing.T) {
 	e := withSamples(shared(t))
 	e.selects(`data.kind = 'it''s'`, "c")
 	e.selects(`data.kind = "it's"`, "c")
-	e.selects(`data.kind in ('it\'s', '\n')`, "c d")
+	e.selects(`data.kind in ('it\'s', 'n')`, "c d")
 	e.selects(`data.n = 25e-1`, "b")
 	e.invalid(`data.n = 01`, `data.n = +1`)
 }
@@ -132,7 +138,7 @@ func TestW9_TypesAreNotConverted(t *testing.T) {
 	e.selects(`data.n = 1.0`, "a")
 	e.selects(`data.n <> 1`, "b c")
 	e.selects(`data.n < 9`, "a b")
-	e.selects(`headers.Shop.Id = 7`, "")
+	e.refuses(`headers.Shop.Id = 7`)
 }
 
 func TestW10_TheLimitsAreSettings(t *testing.T) {
@@ -158,7 +164,7 @@ func TestW11_FiltersAreComparedInTheCanonicalForm(t *testing.T) {
 	e := withSamples(shared(t))
 	g := e.name("g")
 	e.pop(e.q, all(g), where(`data.n <> 1 and data.vip exists`)).want("b")
-	e.get(popPath(e.q, group(g), where(`[["data.n","!=",1],["data.vip","exists",5]]`))).want(http.StatusOK)
+	e.get(popPath(e.q, group(g), where(`[["data.n","!=",1],["data.vip","exists",true]]`))).want(http.StatusOK)
 	e.get(popPath(e.q, group(g), where(`data.vip exists and data.n <> 1`))).obj(http.StatusBadRequest).is("code", "where_mismatch")
 	const want = `[{"field":"data.n","op":"!=","value":1},{"field":"data.vip","op":"exists"}]`
 	if got := e.groupRow(g).at("whereConditions").text(); got != want {
@@ -201,22 +207,26 @@ func TestW8_ExistsFalseSelectsTheMessagesWithoutTheField(t *testing.T) {
 	e.selects(`[["data.kind","exists",true],["data.vip","exists",false]]`, "a c")
 }
 
-func TestW15_ADoubtfulFilterGetsAWarningWhereverItIsSent(t *testing.T) {
+func TestW15_AMistakenFilterIsRefusedUnlessItIsImported(t *testing.T) {
 	e := withFilter(shared(t), `{}`, "y1")
 	const filter = `headers.version = 2 and queue = 'other'`
-	imported := `{"queue":` + quote(e.q) + `,"groups":[{"name":"imported","where":` + quote(filter) + `}]}`
-	for route, header := range map[string]http.Header{
-		"pop":         e.get(popPath(e.q, all(e.g), where(filter))).header,
-		"long poll":   e.get(popPath(e.q, all(e.g), where(filter), patiently(50))).header,
-		"search":      e.get("/api/v1/messages?queue=" + e.q + "&" + where(filter)).header,
-		"replacement": e.setFilter(e.g, e.q, quote(filter)).header,
-		"import":      e.post("/internal/import", imported).header,
+	for _, r := range []reply{
+		e.get(popPath(e.q, all("new"), where(filter))),
+		e.get(popPath(e.q, all("new"), where(filter), patiently(50))),
+		e.get("/api/v1/messages?queue=" + e.q + "&" + where(filter)),
+		e.setFilter(e.g, e.q, quote(filter)),
 	} {
-		if got := header.Values("X-Queen-Warning"); len(got) != 2 || !strings.Contains(got[0], "headers.version = 2") {
-			t.Errorf("%s: %q", route, got)
+		got := r.obj(http.StatusBadRequest).is("code", "bad_where").str("error")
+		if !strings.Contains(got, "in quotes") {
+			t.Errorf("%s: %s", r.what, got)
 		}
 	}
-	if got := e.get(groupPath(e.g, e.q) + "/diagnosis").json().text(); !strings.Contains(got, "in quotes") {
+	imported := `{"queue":` + quote(e.q) + `,"groups":[{"name":"imported","where":` + quote(filter) + `}]}`
+	warnings := e.post("/internal/import", imported).want(http.StatusOK).header.Values("X-Queen-Warning")
+	if len(warnings) != 2 || !strings.Contains(warnings[0], "headers.version = 2") {
+		t.Errorf("the import warns %q", warnings)
+	}
+	if got := e.get(groupPath("imported", e.q) + "/diagnosis").json().text(); !strings.Contains(got, "in quotes") {
 		t.Errorf("the diagnosis is %s", got)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"strings"
 	"time"
 
 	"queend/api/internal/httpx"
@@ -20,25 +19,25 @@ type BackupRequest struct {
 	Have []string `json:"have"` // names of segment files that need not be sent
 }
 
-var errHave = errors.New("have must be an array of strings, in an object")
+var errHave = errors.New("have must be an array of strings")
 
 var _ = Routes.Add("POST /internal/backup", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(takeBackup),
-	httpx.Params("localOnly:boolean"), httpx.Audit{Action: "backup"})
+	httpx.Strict|httpx.OptionalBody|httpx.NullBody, httpx.Params("localOnly:boolean"), httpx.Audit{Action: "backup"})
 
 // takeBackup streams a full backup in the format of package backup. A refusal is sent before the first byte.
 // If the backup fails later, the response ends without its manifest and its final chunk, and if possible with the reason.
 func takeBackup(r *httpx.Request) {
 	var requested BackupRequest
-	if body := r.Body(); len(body) > 0 {
-		r.IgnoreBody(func(name string) bool { return strings.EqualFold(name, "have") }) // as encoding/json compares
-		err := json.Unmarshal(body, &requested)
-		if errors.As(err, new(*json.UnmarshalTypeError)) {
-			err = errHave
-		}
-		if err != nil {
-			r.BadBody(err)
-			return
-		}
+	var body struct {
+		Have json.RawMessage `json:"have"`
+	}
+	if err := r.Decode(&body); err != nil {
+		r.Refuse(err, "backup")
+		return
+	}
+	if body.Have != nil && json.Unmarshal(body.Have, &requested.Have) != nil {
+		r.BadBody(errHave)
+		return
 	}
 	take := r.Broker.Backup
 	if r.Query.Flag("localOnly", false) {

@@ -69,14 +69,16 @@ func bucketPageOf(s broker.BucketStatus, offloaded broker.OffloadStatus) *bucket
 	return page
 }
 
-var _ = Routes.Add("GET /api/v1/system/bucket", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("bucket", getBucket))
+var _ = Routes.Add("GET /api/v1/system/bucket", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("bucket", getBucket),
+	httpx.Strict)
 
 func getBucket(_ context.Context, r *httpx.Request) (*bucketPage, error) {
 	return bucketPageOf(r.Broker.BucketStatus(), r.Broker.OffloadStatus()), nil
 }
 
 var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Answer("new timeline", newTimeline), httpx.Audit{Action: "bucket.timeline", Details: "timeline"})
+	httpx.Answer("new timeline", newTimeline), httpx.Audit{Action: "bucket.timeline", Details: "timeline"},
+	httpx.Strict)
 
 func newTimeline(ctx context.Context, r *httpx.Request) (*bucketPage, error) {
 	s, err := r.Broker.NewTimeline(ctx)
@@ -88,7 +90,8 @@ type holdReleased struct {
 }
 
 var _ = Routes.Add("POST /api/v1/system/maintenance/release", httpx.AdminOnly, httpx.BrokerWide,
-	httpx.Answer("maintenance", releaseHold), httpx.Audit{Action: "maintenance.release", Effect: "released"})
+	httpx.Answer("maintenance", releaseHold), httpx.Audit{Action: "maintenance.release", Effect: "released"},
+	httpx.Strict)
 
 // releaseHold follows OS15. Only a restore begins a hold, so none can appear after the check.
 func releaseHold(ctx context.Context, r *httpx.Request) (*holdReleased, error) {

@@ -22,9 +22,6 @@ var _ = Routes.Add("POST /api/v1/configure", httpx.ReadWrite, httpx.ByHandler, h
 
 // configure follows docs/rules/rules.md, S5.
 func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
-	if r.Query.Has("dryRun") { // ignoring it would make the change
-		return nil, httpx.Invalid("dryRun must be a member of the body, not a query parameter")
-	}
 	c, warnings, err := decodeConfigure(r.JSONBody(), r.Top(), r.Broker.MergesByDefault())
 	switch {
 	case errors.As(err, new(*modeError)):
@@ -102,12 +99,12 @@ type configureBody struct {
 // maxIgnoredWarnings bounds how many ignored members a response names.
 const maxIgnoredWarnings = 20
 
-// ignore notes that a member has no effect, and why.
-func (b *configureBody) ignore(at httpx.Place, name, reason string) {
-	at.Ignore(name, jsonscan.String)
+// ignore returns an error if a name is an attempt at an option, and otherwise notes that it has no effect.
+func (b *configureBody) ignore(at httpx.Place, name string) error {
 	if len(b.warnings) < maxIgnoredWarnings {
-		b.warnings = append(b.warnings, fmt.Sprintf("%.64s is ignored: %s", name, reason))
+		b.warnings = append(b.warnings, fmt.Sprintf("%.64s is ignored: there is no such option", name))
 	}
+	return at.Ignore(name, jsonscan.String)
 }
 
 // decodeConfigure reads the body. merge applies if it names no mode. The warnings name the members
@@ -125,8 +122,10 @@ func decodeConfigure(body []byte, top httpx.Place, merge bool) (c broker.Configu
 	if err == nil && !b.hasQueue {
 		err = errors.New("queue must be a string")
 	}
-	c = b.resolve()
-	return c, b.warnings, err
+	if err == nil {
+		err = b.resolve()
+	}
+	return b.c, b.warnings, err
 }
 
 func (b *configureBody) member(s *jsonscan.Scanner, key string) error {
@@ -195,19 +194,20 @@ func (b *configureBody) setMode(v jsonscan.Value) error {
 
 // resolve orders the settings so that those inside "options" win. At the top level, namespace and
 // task count if they are not empty, and other options only if there is no "options" object.
-func (b *configureBody) resolve() broker.Configure {
+func (b *configureBody) resolve() error {
 	for _, s := range b.top {
 		label := s.Name == "namespace" || s.Name == "task"
 		switch {
 		case label && (s.Null || s.Text == ""):
+		case !label && b.hasNest && s.Null:
 		case !label && b.hasNest:
-			b.ignore(b.at, s.Name, "it must be inside options")
+			return errors.New(s.Name + " must be inside options")
 		default:
 			b.c.Settings = append(b.c.Settings, s)
 		}
 	}
 	b.c.Settings = append(b.c.Settings, b.nested...)
-	return b.c
+	return nil
 }
 
 // readSetting reads one option. An unknown one causes a warning, except that "from" is an error: it
@@ -225,8 +225,7 @@ func (b *configureBody) readSetting(s *jsonscan.Scanner, at httpx.Place, name st
 	case name == "from":
 		return errors.New("from is not supported by this broker")
 	case kind == broker.OptionNone:
-		b.ignore(at, name, "there is no such option")
-		return nil
+		return b.ignore(at, name)
 	}
 	set := broker.Setting{Name: name, Null: v.Kind == jsonscan.Null}
 	if !set.Null {

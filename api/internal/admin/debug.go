@@ -3,8 +3,8 @@ package admin
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"cmp"
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -26,7 +26,7 @@ var errDebugBusy = &broker.Refusal{Code: broker.CodeConflict, Text: "another deb
 
 // The route has no Audit, because it must work without the state lock and the disk.
 var _ = Routes.Add("GET /internal/debug", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(sendDebugArchive),
-	httpx.Params("seconds:integer"), httpx.DuringBoot)
+	httpx.Params("seconds:integer"), httpx.DuringBoot, httpx.Strict)
 
 func sendDebugArchive(r *httpx.Request) {
 	seconds := r.Query.Int("seconds", 0)

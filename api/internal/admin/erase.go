@@ -81,7 +81,7 @@ type erasingMember struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/erasures/:erasure", httpx.AdminOnly, httpx.ByPath,
-	httpx.Answer("erasure", showErasure))
+	httpx.Answer("erasure", showErasure), httpx.Strict)
 
 func showErasure(ctx context.Context, r *httpx.Request) (*erasureStatus, error) {
 	id, err := strconv.ParseInt(r.Param("erasure"), 10, 64)

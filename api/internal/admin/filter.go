@@ -35,7 +35,9 @@ func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*
 	case !r.MayUse(*body.Queue):
 		return nil, httpx.ErrResponded
 	}
-	r.WarnOfFilter(string(body.Where), *body.Queue)
+	if err := httpx.CheckFilter(string(body.Where), *body.Queue); err != nil {
+		return nil, err
+	}
 	group := groupParam(r)
 	r.AuditDetails = map[string]any{"where": httpx.ShortDetail(string(body.Where))}
 	err := r.Broker.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))

@@ -96,7 +96,7 @@ func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStat
 	return out, nil
 }
 
-var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlow))
+var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlow), httpx.Strict)
 
 func getFlow(ctx context.Context, r *httpx.Request) (*flowStatus, error) {
 	status, err := r.Broker.Flow(ctx, flowTarget(r))
@@ -109,7 +109,7 @@ type flowGroups struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/queues/:queue/flows", httpx.ReadOnly, httpx.ByPath,
-	httpx.Answer("flow", listFlowGroups), httpx.Params("limit:integer after"))
+	httpx.Answer("flow", listFlowGroups), httpx.Params("limit:integer after"), httpx.Strict)
 
 func listFlowGroups(ctx context.Context, r *httpx.Request) (*flowGroups, error) {
 	limit, after := r.Query.Limit(100, 1000), r.Query.Text("after", "")
@@ -167,7 +167,7 @@ type flowKeys struct {
 }
 
 var _ = Routes.Add("GET "+flowPath+"/keys", httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", listFlowKeys),
-	httpx.Params("limit:integer after"))
+	httpx.Params("limit:integer after"), httpx.Strict)
 
 func listFlowKeys(ctx context.Context, r *httpx.Request) (*flowKeys, error) {
 	limit := r.Query.Limit(100, 1000)

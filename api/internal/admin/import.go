@@ -11,6 +11,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/broker"
 	"queend/internal/base/origin"
+	"queend/internal/base/where"
 )
 
 type imported struct {
@@ -35,7 +36,8 @@ type importBody struct {
 }
 
 var _ = Routes.Add("POST /internal/import", httpx.AdminOnly, httpx.ByHandler, httpx.AnswerBody("import", importState),
-	httpx.ManyItems, httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters flowKeys"})
+	httpx.ManyItems, httpx.Audit{Action: "queue.import", Details: "queue groups cursors deadLetters flowKeys"},
+	httpx.Strict)
 
 // importState restores the groups, dead letters, flow keys and annotations of a queue.
 func importState(ctx context.Context, r *httpx.Request, body *importBody) (*imported, error) {
@@ -50,7 +52,10 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 	out, err := r.Broker.Import(ctx, in)
 	if err == nil { // the filters are then of a bounded size
 		for i := range in.Groups {
-			r.WarnOfFilter(in.Groups[i].Where, in.Queue)
+			// A copy must keep the filter that its source has, so this is no reason to refuse it.
+			for _, mistake := range where.Warnings(in.Groups[i].Where, in.Queue) {
+				r.Top().Warn("where", mistake)
+			}
 		}
 	}
 	return &imported{true, out.Groups, out.Cursors, out.Letters, out.Known, out.Missed, len(in.FlowKeys)}, err

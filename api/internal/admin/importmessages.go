@@ -82,7 +82,7 @@ type importedMessage struct {
 }
 
 var _ = Routes.Add("POST /internal/import/messages", httpx.AdminOnly, httpx.ByHandler,
-	httpx.AnswerBody("import", importMessages))
+	httpx.AnswerBody("import", importMessages), httpx.Strict)
 
 func importMessages(ctx context.Context, r *httpx.Request, body *messagesBody) (*importedMessages, error) {
 	for i := range body.Items {
@@ -131,7 +131,7 @@ type completionsBody struct {
 }
 
 var _ = Routes.Add("POST /internal/export/done", httpx.ReadOnly, httpx.ByHandler,
-	httpx.AnswerBody("export", listCompletions))
+	httpx.AnswerBody("export", listCompletions), httpx.Strict)
 
 func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBody) (*completions, error) {
 	if !r.MayUse(body.Queue) {

@@ -22,7 +22,7 @@ type restoreRecorded struct {
 
 var _ = Routes.Add("POST /internal/import/restore", httpx.AdminOnly, httpx.ByHandler,
 	httpx.AnswerBody("import", recordRestore),
-	httpx.Audit{Action: "queue.restore", Details: "queue entry finished messages deadLetters timers"})
+	httpx.Audit{Action: "queue.restore", Details: "queue entry finished messages deadLetters timers"}, httpx.Strict)
 
 // recordRestore changes nothing but the audit trail. A restore of a queue is many imports, which only the command
 // knows to belong together (OS38).

@@ -215,6 +215,9 @@ func refuseChange(r *httpx.Request, err error) {
 	} else {
 		status, code, text = r.Classify(err, "membership")
 	}
+	if status == fasthttp.StatusBadRequest {
+		code = string(cluster.CodeBadRequest)
+	}
 	r.Code = code
 	switch code {
 	case string(cluster.CodeBadRequest), string(cluster.CodeNotAMember), string(cluster.CodeNotALearner):

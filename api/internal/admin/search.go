@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 
 	"queend/api/internal/httpx"
@@ -29,10 +30,9 @@ func searchMessages(ctx context.Context, r *httpx.Request, filter broker.Message
 	if filter.Offset > 0 {
 		q.Reject("offset", "a search is continued with after")
 	}
-	if err := r.TakesOnly(); err != nil {
+	if err := cmp.Or(r.TakesOnly(), httpx.CheckFilter(search.Where, q.Text("queue", ""))); err != nil {
 		return nil, err
 	}
-	r.WarnOfFilter(search.Where, q.Text("queue", ""))
 	page, err := r.Broker.SearchMessages(ctx, search)
 	if err != nil {
 		r.Refuse(err, "search")

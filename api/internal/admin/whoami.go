@@ -15,7 +15,7 @@ type identity struct {
 }
 
 var _ = Routes.Add("GET /api/v1/whoami", httpx.AnyToken, httpx.NoQueues, httpx.Answer("whoami", whoAmI),
-	httpx.DuringBoot)
+	httpx.DuringBoot, httpx.Strict)
 
 func whoAmI(_ context.Context, r *httpx.Request) (*identity, error) {
 	c, who := &r.Caller, identity{Roles: []string{"admin"}}

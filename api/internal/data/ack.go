@@ -43,10 +43,10 @@ func serveAck(r *httpx.Request) {
 	applyAcks(r, call, items)
 }
 
-// ErrGroupOfItem rejects an item that names a group but would be applied to queue mode.
-const ErrGroupOfItem = "consumerGroup belongs beside acknowledgments, not in an item"
-
-var errAcknowledgments = errors.New("acknowledgments must be an array")
+var (
+	errAcknowledgments = errors.New("acknowledgments must be an array")
+	errGroupOfItem     = errors.New("consumerGroup belongs beside acknowledgments, not in an item")
+)
 
 var _ = Routes.Add("POST /api/v1/ack/batch", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveAckBatch),
 	httpx.FastPath|httpx.Awaits|httpx.ManyItems)
@@ -72,15 +72,13 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 	return httpx.CountElements(s)
 }
 
-// decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group. If
-// the batch names none, items that name one are marked as refused.
+// decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group.
 func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
 		return call, nil, err
 	}
 	found := false
-	var naming []int // items that name a group
 	var named groupsOfItems
 	at := top.In("acknowledgments")
 	err = s.Object(func(key []byte) error {
@@ -112,15 +110,11 @@ func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.
 				var own ackCall
 				err := decodeAck(&s, at, it, before, &own)
 				named.add(own.group)
-				if call.group == "" && own.group != "" && own.group != broker.QueueMode {
-					naming = append(naming, i)
-				}
 				before = it
 				return err
 			})
 		}
-		top.Ignore(string(key), s.Kind())
-		return nil
+		return top.Ignore(string(key), s.Kind())
 	})
 	if err == nil {
 		err = s.End()
@@ -128,13 +122,8 @@ func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.
 	if err == nil && !found {
 		err = errAcknowledgments
 	}
-	if named.differFrom(cmp.Or(call.group, broker.QueueMode)) {
-		at.Ignore("consumerGroup", jsonscan.String)
-	}
-	if call.group == "" {
-		for _, i := range naming {
-			items[i].Refused = ErrGroupOfItem
-		}
+	if err == nil && named.differFrom(cmp.Or(call.group, broker.QueueMode)) {
+		err = errGroupOfItem
 	}
 	return call, items, err
 }
@@ -177,10 +166,10 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 	}
 	err := s.Object(func(key []byte) error {
 		v, err := s.Value()
-		if err == nil && v.Kind != jsonscan.Null {
-			setAck(it, at, key, v, before, call)
+		if err != nil || v.Kind == jsonscan.Null || setAck(it, key, v, before, call) {
+			return err
 		}
-		return err
+		return at.Ignore(string(key), v.Kind)
 	})
 	switch {
 	case it.Refused != "":
@@ -192,7 +181,8 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 	return err
 }
 
-func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, before *broker.AckItem, call *ackCall) {
+// setAck stores a member, and reports whether it knows it.
+func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.AckItem, call *ackCall) bool {
 	switch string(key) {
 	case "transactionId":
 		it.TxnID = ackText(it, key, v)
@@ -214,13 +204,14 @@ func setAck(it *broker.AckItem, at httpx.Place, key []byte, v jsonscan.Value, be
 		n, ok := httpx.ParseInteger(string(v.Raw))
 		if !ok || n < 0 || n > maxDelayMS {
 			it.Refused = "delayMs must be a whole number from 0 to 86400000"
-			return
+			break
 		}
 		it.DelayMS = n
 	case "type": // of an operation of a transaction
 	default:
-		at.Ignore(string(key), v.Kind)
+		return false
 	}
+	return true
 }
 
 // ackText reads an id, which some clients send as a number. The result aliases the body.

@@ -91,10 +91,10 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *br
 			if string(key) == "data" && rules.dataAlias {
 				break
 			}
-			if string(key) != "type" || !rules.inline {
-				at.Ignore(string(key), s.Kind())
+			if string(key) == "type" && rules.inline {
+				return nil
 			}
-			return nil
+			return at.Ignore(string(key), s.Kind())
 		}
 		v, err := s.Value()
 		if err != nil {
@@ -108,7 +108,9 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *br
 	if !hasQueue {
 		return it, errQueueRequired
 	}
-	at.NoteTerms(it.Queue, it.Terms)
+	if err := at.CheckTerms(it.Queue, it.Terms); err != nil {
+		return it, errField("priority", err.Error())
+	}
 	if it.Delay != nil && !it.Delay.Absolute && it.Delay.Micros <= 0 {
 		it.Delay = nil
 	}

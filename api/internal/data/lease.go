@@ -63,9 +63,13 @@ var _ = Routes.Add("POST /api/v1/lease/:leaseId/extend", httpx.ReadWrite, httpx.
 func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 	id := r.Param("leaseId")
 	body := extendBody{Seconds: 60}
-	if text := r.JSONBody(); !bytes.Contains(text, []byte("seconds")) && !bytes.Contains(text, []byte("partitionIds")) {
-		r.IgnoreBody(nil) // any such body will do, since SDKs send {}, [] or nothing
-	} else if err := r.Decode(&body); err != nil {
+	var err error
+	if text := r.JSONBody(); bytes.Contains(text, []byte("seconds")) || bytes.Contains(text, []byte("partitionIds")) {
+		err = r.Decode(&body)
+	} else {
+		err = r.IgnoreBody() // it need not be an object, since SDKs send {}, [] or nothing
+	}
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := r.StatementContext() // the time for decoding does not count

@@ -60,8 +60,12 @@ const popMargin = 5 * time.Second
 
 func pop(r *httpx.Request, req broker.PopRequest) {
 	readPop(r, &req)
-	if err := r.Query.Err(); err != nil {
-		writePopError(r, fasthttp.StatusBadRequest, string(broker.CodeBadRequest), err.Error())
+	err := r.Query.Err()
+	if err == nil && r.SentWhere {
+		err = httpx.CheckFilter(req.Where, req.Queue)
+	}
+	if err != nil {
+		popFailed(r, err)
 		return
 	}
 	if pollAbandoned(r, &req) {
@@ -193,7 +197,6 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	req.Tenant = r.Tenant
 	if q.Has("where") {
 		req.Where = whereOf(q)
-		r.WarnOfFilter(req.Where, req.Queue)
 		if len(q.Args.PeekMulti("where")) > 1 { // ignoring one would deliver what the client has filtered out
 			q.Reject("where", "sent more than once; join the conditions with and")
 		}

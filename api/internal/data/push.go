@@ -183,8 +183,7 @@ func decodePush(items []broker.PushItem, before *broker.PushItem, body []byte, t
 	found, common := false, true
 	err = s.Object(func(key []byte) error {
 		if string(key) != "items" {
-			top.Ignore(string(key), s.Kind())
-			return nil
+			return top.Ignore(string(key), s.Kind())
 		}
 		if s.Kind() != jsonscan.Array {
 			return errItemsRequired

@@ -78,7 +78,7 @@ func badTransaction(r *httpx.Request, err error) {
 		return
 	}
 	status := fasthttp.StatusBadRequest
-	if errors.As(err, new(rollbackError)) {
+	if errors.As(err, new(rollbackError)) && r.Mistake() == nil {
 		status = fasthttp.StatusOK
 	}
 	r.Code = httpx.BodyErrorCode(err, "bad_request")
@@ -146,8 +146,7 @@ func (t *transactionBody) read(body []byte, top httpx.Place, b *broker.Broker) e
 			t.found = t.found || s.Kind() == jsonscan.Array
 			return readRider(&s, name, top, b, &t.riders)
 		}
-		top.Ignore(string(key), s.Kind())
-		return nil
+		return top.Ignore(string(key), s.Kind())
 	})
 	if err != nil {
 		return err
@@ -209,11 +208,11 @@ func (t *transactionBody) addOperation(v jsonscan.Value, at httpx.Place) error {
 func (t *transactionBody) addItems(v jsonscan.Value, at httpx.Place) error {
 	s := v.Scanner()
 	return s.Object(func(key []byte) error {
-		if string(key) != "items" {
-			if string(key) != "type" {
-				at.Ignore(string(key), s.Kind())
-			}
+		if string(key) == "type" {
 			return nil
+		}
+		if string(key) != "items" {
+			return at.Ignore(string(key), s.Kind())
 		}
 		if s.Kind() != jsonscan.Array {
 			return errField("items", "must be an array")

@@ -101,10 +101,11 @@ type ephemeralGroup struct {
 }
 
 var _ = Routes.Add("GET /api/v1/ephemeral/queues/:queue/depth", httpx.ReadOnly, httpx.ByPath,
-	httpx.Answer("depth", depth), httpx.Params("group"))
+	httpx.Answer("depth", depth), httpx.Params("group"),
+	httpx.BadQuery(invalid))
 
 func depth(ctx context.Context, r *httpx.Request) (*ephemeralDepth, error) {
-	queue, group := r.Param("queue"), groupParam(&r.Query)
+	queue, group := r.Param("queue"), optionalParam(&r.Query, "group")
 	if err := r.Query.Err(); err != nil {
 		return nil, invalid(err)
 	}

@@ -14,7 +14,9 @@ import (
 
 var _ = Routes.Add("GET /api/v1/ephemeral/pop", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(pop),
 	traffic|httpx.Claims, httpx.TraitsFunc(popTraits),
-	httpx.Params("queue partition group batch:integer wait:boolean timeout:integer autoAck:boolean commitOnDelivery:boolean"))
+	httpx.Params("queue partition group batch:integer wait:boolean timeout:integer autoAck:boolean "+
+		"commitOnDelivery:boolean"),
+	httpx.BadQuery(invalid))
 
 // The bounds of the parameter timeout, in milliseconds (E13).
 const (
@@ -24,7 +26,7 @@ const (
 
 func readPop(q *httpx.Query) broker.EphemeralPop {
 	req := broker.EphemeralPop{
-		Queue: q.Text("queue", ""), Partition: optionalParam(q, "partition"), Group: groupParam(q),
+		Queue: q.Text("queue", ""), Partition: optionalParam(q, "partition"), Group: optionalParam(q, "group"),
 		Batch: int(min(max(q.Int("batch", 1), 1), 1<<30)),
 	}
 	auto, commit := q.Bool("autoAck", false), q.Bool("commitOnDelivery", false)
@@ -55,7 +57,6 @@ type popper struct {
 
 func pop(r *httpx.Request) {
 	p := &popper{request: readPop(&r.Query)}
-	refuseDurableParams(&r.Query)
 	if err := r.Query.Err(); err != nil {
 		r.Refuse(invalid(err), "pop")
 		return

@@ -39,8 +39,7 @@ func ReadBatch(body []byte, top Place, operations func(s *jsonscan.Scanner, at P
 	case s.Kind() == jsonscan.Object:
 		err = s.Object(func(key []byte) error {
 			if string(key) != "operations" {
-				top.Ignore(string(key), s.Kind())
-				return nil
+				return top.Ignore(string(key), s.Kind())
 			}
 			if s.Kind() != jsonscan.Array {
 				return nil

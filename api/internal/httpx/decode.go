@@ -39,10 +39,6 @@ type Field struct {
 // Decoder is a type that decodes itself. Its errors name the member.
 type Decoder interface{ Decode(f Field) error }
 
-// Refuser is a struct that refuses some unknown members, because ignoring them would do harm. Refusal returns nil
-// for the others.
-type Refuser interface{ Refusal(key string) error }
-
 // Decode decodes the body into a pointer to a struct, as the flags of the route say.
 func (r *Request) Decode(into any) error { return r.decode(into, r.Route.Flags) }
 
@@ -64,8 +60,8 @@ func (r *Request) decode(into any, flags Flag) error {
 	return nil
 }
 
-// Decode decodes a JSON object into a pointer to a struct. It notes unknown members, and refuses them if strict
-// is set.
+// Decode decodes a JSON object into a pointer to a struct. It refuses unknown members that are mistakes, and
+// all of them if strict is set.
 func (p Place) Decode(object []byte, into any, strict bool) error {
 	s, err := ScanObject(object, ErrObject)
 	if err != nil {
@@ -81,14 +77,10 @@ func (p Place) Decode(object []byte, into any, strict bool) error {
 		case err != nil:
 			return err
 		case i < 0:
-			p.Ignore(string(key), v.Kind) // even if it is refused, for a warning with the right spelling
-			if strict {
-				return fmt.Errorf("%.64s is not known to this route", key)
+			if err := p.Ignore(string(key), v.Kind); err != nil || !strict {
+				return err
 			}
-			if refuser, ok := into.(Refuser); ok && v.Kind != jsonscan.Null {
-				return refuser.Refusal(string(key))
-			}
-			return nil
+			return fmt.Errorf("%.64s is not known to this route", key)
 		case v.Kind == jsonscan.Null && !members[i].has("null"):
 			return nil
 		case members[i].has("filter") && (v.Kind == jsonscan.Null || ScalarText(v) == ""):

@@ -97,7 +97,10 @@ func (r *Request) serve(handler func(*Request)) {
 	if !r.readTenant() || !r.withinScope() || !r.reserveForRoute() {
 		return
 	}
-	r.noteUnread()
+	if err := r.checkUnread(); err != nil {
+		r.refuseInShape(err)
+		return
+	}
 	if r.Broker != nil && (r.Turn == nil || r.Route.Audit != Audit{}) { // a Dialect makes entries without that mark
 		r.changeAt = r.Clock().Now() - 1
 	}
@@ -106,6 +109,17 @@ func (r *Request) serve(handler func(*Request)) {
 	} else {
 		handler(r)
 	}
+}
+
+// refuseInShape is Refuse for a request that has not reached its handler, in the route's own shape of errors.
+func (r *Request) refuseInShape(err error) {
+	if r.Route.Traits != nil {
+		if refuse := r.Route.Traits(r).Refuse; refuse != nil {
+			refuse(r, err)
+			return
+		}
+	}
+	r.Refuse(err, r.Route.Operation)
 }
 
 func (r *Request) needsToken(level Level) bool {

@@ -34,12 +34,6 @@ var ErrResponded = errors.New("the response has been written")
 // after StatementTimeout. operation names what has failed in the message of an internal error.
 func Answer[T any](operation string, answer func(context.Context, *Request) (T, error)) Handler {
 	return Handler{Response: *new(T), Serve: func(r *Request) {
-		if r.Route.Is(Strict) && r.Route.Body == nil { // with a body, Decode makes this check
-			if err := r.TakesOnly(); err != nil {
-				r.Refuse(err, operation)
-				return
-			}
-		}
 		respond(r, operation, answer)
 	}}
 }

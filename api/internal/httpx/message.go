@@ -87,16 +87,21 @@ func ReadTerm(key string, v jsonscan.Value, into *broker.Terms) {
 	}
 }
 
-// NoteTerms warns if a queue ignores the priority in the terms of a message. Consecutive messages for one
-// queue take the state lock only once.
-func (p Place) NoteTerms(queue string, terms broker.Terms) {
+// ErrNoPriorities refuses a message that would not be delivered as urgently as its sender has asked (FL35).
+var ErrNoPriorities = errors.New("must be 0 unless the queue has the option priorities")
+
+// CheckTerms returns ErrNoPriorities if a queue would ignore the priority in the terms of a message. Consecutive
+// messages for one queue take the state lock only once.
+func (p Place) CheckTerms(queue string, terms broker.Terms) error {
 	r := p.request
 	if terms.Priority == 0 || r == nil || r.Broker == nil || r.prioritiesOf == queue || !r.Scope().Allows(queue) {
-		return
+		return nil
 	}
-	if r.prioritiesOf = queue; !r.Broker.HasPriorities(r.Tenant, queue) {
-		p.Warn("priority", "priority has no effect unless the queue has the option priorities")
+	if !r.Broker.HasPriorities(r.Tenant, queue) {
+		return ErrNoPriorities
 	}
+	r.prioritiesOf = queue
+	return nil
 }
 
 // AppendHeaders appends headers and originalId if a message has them (A1, S6).

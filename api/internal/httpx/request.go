@@ -49,7 +49,7 @@ type Request struct {
 
 	changeAt     int64     // the time for an audit entry, which precedes the change
 	notices      *[]notice // for warnings; nil if there is none
-	prioritiesOf string    // the queue that NoteTerms has asked about last
+	prioritiesOf string    // the queue that CheckTerms has accepted last
 
 	pathValues [][]byte // segments of the path, decoded
 	segments   [8][]byte

@@ -34,14 +34,15 @@ type Route struct {
 	Handler
 
 	// Set by the options of Table.Add.
-	Flags  Flag
-	Params Params
-	Audit  Audit
-	Family Family
-	Traits TraitsFunc // nil means the zero Traits
-	binary BinaryForm
+	Flags    Flag
+	Params   Params
+	Audit    Audit
+	Family   Family
+	Traits   TraitsFunc // nil means the zero Traits
+	binary   BinaryForm
+	badQuery BadQuery
 
-	Vocabulary *spelling.Vocabulary // the names that it reads; nil means no warnings about others
+	Vocabulary *spelling.Vocabulary // the names that it reads; nil means that all others are ignored
 
 	// Set by Server.Start.
 	Operation string              // label in metrics
@@ -88,7 +89,7 @@ const (
 	// Bulky marks a route that collects many rows before it responds. The request waits for that memory too.
 	Bulky
 	// Strict refuses parameters and members that the route does not know; strict.go has the reason.
-	// Like the two flags below, it takes effect in Answer and in Request.Decode.
+	// For the members of a body, it takes effect in Request.Decode, like the two flags below.
 	Strict
 	// OptionalBody lets an empty body stand for an empty object.
 	OptionalBody
@@ -113,13 +114,17 @@ func (p Params) has(name string) bool {
 // of its own, or long polls.
 type TraitsFunc func(r *Request) Traits
 
-// Option is a Flag, Params, an Audit, a Family, a TraitsFunc or a BinaryForm.
+// BadQuery returns the error for a mistake in the query, on a route that has a code of its own for that.
+type BadQuery func(mistake error) error
+
+// Option is a Flag, Params, an Audit, a Family, a TraitsFunc, a BadQuery or a BinaryForm.
 type Option interface{ applyTo(*Route) }
 
 func (f Flag) applyTo(c *Route)       { c.Flags |= f }
 func (p Params) applyTo(c *Route)     { c.Params = p }
 func (a Audit) applyTo(c *Route)      { c.Audit = a }
 func (f Family) applyTo(c *Route)     { c.Family = f }
+func (b BadQuery) applyTo(c *Route)   { c.badQuery = b }
 func (t TraitsFunc) applyTo(c *Route) { c.Traits = t }
 
 // Table is a list of routes.

@@ -2,9 +2,9 @@ package httpx
 
 import "fmt"
 
-// Most routes ignore parameters and members that they do not know, so that newer SDKs
-// keep working. Routes that delete or skip messages cannot: an ignored filter or dryRun
-// would make them destroy more than the client asked for. They are Strict, or call TakesOnly.
+// Queen's routes ignore parameters and members that resemble none of theirs, so that newer SDKs keep working. Those
+// that delete or skip messages cannot: an ignored filter would make them destroy more than the client asked for. They
+// are Strict, or call TakesOnly. So are the routes that only queend has, which no SDK calls.
 
 // onlyParameters rejects a parameter that the route does not declare, or that is sent twice.
 func (r *Request) onlyParameters() {
@@ -33,6 +33,6 @@ func (q *Query) RequireValues(names ...string) {
 
 const emptyFilter = "empty; leave it out to choose all"
 
-// TakesOnly returns an error unless the request has no body and only valid parameters of its route. Answer
-// calls it for a Strict route. A handler that calls it itself can read its parameters first, and check once.
+// TakesOnly returns an error unless the request has no body and only valid parameters of its route. A Strict route
+// does that before its handler. A handler that calls it itself can read its parameters first, and check once.
 func (r *Request) TakesOnly() error { return r.decode(&struct{}{}, Strict|OptionalBody|NullBody) }

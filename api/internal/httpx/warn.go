@@ -1,6 +1,8 @@
 package httpx
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -9,24 +11,28 @@ import (
 
 	"queend/api/internal/spelling"
 	"queend/api/jsonscan"
+	"queend/broker"
 	"queend/internal/base/where"
 )
 
-// Most routes ignore members and parameters that they do not know, and must keep doing so. A client
-// that has misspelled one is told in a header instead. Decoders report each member that they skip to
-// a Place, and Finish explains those that resemble a name of the route. A request that has no such
-// member therefore pays nothing.
+// Queen's routes ignore members and parameters that they do not know, so that newer SDKs keep working. But a name
+// that is plainly an attempt at a known one is a mistake, and ignoring it would do something else than the client
+// meant. Decoders therefore report each member that they skip to a Place, which returns an error for a mistake. A
+// request that has no such member pays nothing.
 
 // warningHeader has one line for each warning.
 const warningHeader = "X-Queen-Warning"
 
 const (
-	maxNotices     = 64   // different notices of one request that are examined
+	maxNotices     = 64   // different notices of one request
 	maxWarnings    = 8    // of one response
 	maxLoggedNames = 1000 // of one process
 )
 
-// Place is the kind of object in a body that a decoder is reading. The zero Place notes nothing.
+var errTooManyNames = fmt.Errorf("a request may have at most %d different names that its route does not know",
+	maxNotices)
+
+// Place is the kind of object in a body that a decoder is reading. The zero Place ignores every name.
 type Place struct {
 	request *Request
 	name    string
@@ -41,90 +47,139 @@ func (p Place) In(member string) Place { return Place{p.request, member} }
 // notice is a name that has had no effect, or a warning about the value of a known name.
 type notice struct {
 	spelling.Ignored
-	text string // of a warning about a value
+	spelling.Warning // zero for a name that resembles no known one
 }
 
-// Ignore notes that a member has no effect. kind is that of its value, because null counts as absent.
-func (p Place) Ignore(name string, kind jsonscan.Kind) {
-	if p.request != nil && kind != jsonscan.Null && len(name) <= spelling.MaxNameBytes {
-		p.note(name, "")
+// Ignore is called for a member that has no effect, and returns an error if the request must be refused for it.
+// kind is that of its value, because null counts as absent.
+func (p Place) Ignore(name string, kind jsonscan.Kind) error {
+	r := p.request
+	if r == nil || r.Route.Vocabulary == nil || kind == jsonscan.Null || len(name) > spelling.MaxNameBytes {
+		return nil
 	}
+	sent := spelling.Ignored{Name: name, Place: p.name}
+	if r.notices != nil && slices.Contains(*r.notices, notice{Ignored: sent}) {
+		return nil
+	}
+	sent.Name = strings.Clone(name)
+	w, isMistake := r.Route.Vocabulary.Explain(sent, false)
+	switch hasRoom := r.note(notice{sent, w}); {
+	case isMistake:
+		return errors.New(w.Text)
+	case !hasRoom: // comparing every one of a million names would take too long
+		return errTooManyNames
+	}
+	return nil
 }
 
-// Warn adds a warning about the value of a member, unless the request is refused. text is printable ASCII.
+// Mistake returns the error that Ignore has returned for a mistake, if any. It is for the routes that report other
+// invalid members with the status 200.
+func (r *Request) Mistake() error {
+	if r.notices == nil {
+		return nil
+	}
+	for _, n := range *r.notices {
+		if n.Name != "" && n.Text != "" {
+			return errors.New(n.Text)
+		}
+	}
+	return nil
+}
+
+// Warn adds a warning about a value that may well be meant, unless the request is refused. text is printable ASCII.
 func (p Place) Warn(name, text string) {
 	if p.request != nil {
-		p.note(name, text)
+		p.request.note(notice{Warning: spelling.Warning{Meant: name, Text: text}})
 	}
 }
 
-// WarnOfFilter adds the warnings about a filter on a queue, or on all queues if that is "".
-func (r *Request) WarnOfFilter(filter, queue string) {
-	for _, text := range where.Warnings(filter, queue) {
-		r.Top().Warn("where", text)
-	}
-}
-
-func (p Place) note(name, text string) {
-	r := p.request
+// note reports whether there was room for a notice.
+func (r *Request) note(n notice) bool {
 	if r.notices == nil {
 		r.notices = new([]notice)
 	}
-	known := slices.Contains(*r.notices, notice{spelling.Ignored{Name: name, Place: p.name}, text})
-	if !known && len(*r.notices) < maxNotices {
-		*r.notices = append(*r.notices, notice{spelling.Ignored{Name: strings.Clone(name), Place: p.name}, text})
+	hasRoom := len(*r.notices) < maxNotices
+	if hasRoom && !slices.Contains(*r.notices, n) {
+		*r.notices = append(*r.notices, n)
 	}
+	return hasRoom
 }
 
-// IgnoreBody notes the members of a body that no decoder of this package reads, except those for which
-// read returns true. read may be nil. The body need not be JSON.
-func (r *Request) IgnoreBody(read func(name string) bool) {
+// CheckFilter returns an error if a filter on a queue, or on all queues if that is "", has an evident mistake (W15).
+func CheckFilter(filter, queue string) error {
+	if mistakes := where.Warnings(filter, queue); len(mistakes) > 0 {
+		return &broker.Refusal{Code: broker.CodeBadWhere, Text: mistakes[0]}
+	}
+	return nil
+}
+
+// IgnoreBody is Place.Ignore for each member of a body that nothing reads. The body need not be JSON.
+func (r *Request) IgnoreBody() (mistake error) {
 	s, err := jsonscan.New(r.JSONBody())
 	if err != nil || s.Kind() != jsonscan.Object {
-		return
-	}
-	_ = s.Object(func(key []byte) error { //nolint:errcheck // the members before an error have been noted
-		if read == nil || !read(string(key)) {
-			r.Top().Ignore(string(key), s.Kind())
-		}
 		return nil
+	}
+	_ = s.Object(func(key []byte) error { //nolint:errcheck // the members before an error of syntax are examined
+		if err := r.Top().Ignore(string(key), s.Kind()); err != nil {
+			mistake = r.InvalidBody(err)
+		}
+		return mistake
 	})
+	return mistake
 }
 
-// noteUnread notes the parameters that the route does not have, and the body of a route without one.
-func (r *Request) noteUnread() {
+// checkUnread examines what no handler reads: the parameters that the route does not have, and the body of a route
+// without one.
+func (r *Request) checkUnread() error {
 	v := r.Route.Vocabulary
 	if v == nil {
-		return
+		return nil
 	}
 	for name := range r.Query.Args.All() {
-		if !v.HasParameter(name) {
-			Place{r, spelling.Query}.Ignore(string(name), jsonscan.String)
+		if v.HasParameter(name) {
+			continue
+		}
+		switch err := (Place{r, spelling.Query}).Ignore(string(name), jsonscan.String); {
+		case err == nil:
+		case r.Route.badQuery != nil:
+			return r.Route.badQuery(err)
+		default:
+			return Invalid(err.Error())
 		}
 	}
-	if !v.HasBody() && len(r.Body()) > 0 {
-		r.IgnoreBody(nil)
+	switch {
+	case r.Route.Is(Strict) && v.HasBody():
+		r.onlyParameters()
+		return r.Query.Err()
+	case r.Route.Is(Strict):
+		return r.TakesOnly()
+	case !v.HasBody() && len(r.Body()) > 0:
+		return r.IgnoreBody()
 	}
+	return nil
 }
 
-// warn adds the warnings to the response, and counts and logs them.
+// warn adds the warnings to the response, and counts and logs them. That includes the mistake for which a request was
+// refused, because some SDKs report a refused pop as an empty one.
 func (r *Request) warn() {
 	if r.notices == nil || r.Route.Vocabulary == nil {
 		return
 	}
 	refused, warnings := r.Ctx.Response.StatusCode() == fasthttp.StatusBadRequest, 0
-	for _, sent := range *r.notices {
-		w, ok, line := spelling.Warning{Meant: sent.Name, Text: sent.text}, !refused, "a request has a doubtful value"
-		if sent.text == "" {
-			w, ok = r.Route.Vocabulary.Explain(sent.Ignored, refused)
-			line = "a request has a misspelled or misplaced name"
+	for _, n := range *r.notices {
+		w, ok, line := n.Warning, n.Text != "", "a request has a misspelled or misplaced name"
+		switch {
+		case n.Name == "":
+			ok, line = ok && !refused, "a request has a doubtful value"
+		case !ok && refused: // it may stand for a required member that is missing
+			w, ok = r.Route.Vocabulary.Explain(n.Ignored, true)
 		}
 		if !ok {
 			continue
 		}
 		r.Ctx.Response.Header.Add(warningHeader, w.Text)
 		r.Server.Metrics.CountWarning(r.Route.Operation, w.Meant)
-		if r.Server.warned.add(sent.Name + sent.text) {
+		if r.Server.warned.add(w.Text) {
 			r.Server.Log.Warn(line, "request", r.ID(), "method", r.Route.Method, "route", r.Route.Pattern, "warning", w.Text)
 		}
 		warnings++
@@ -134,13 +189,13 @@ func (r *Request) warn() {
 	}
 }
 
-// nameSet has the names that have been logged.
+// nameSet has the warnings that have been logged.
 type nameSet struct {
 	mu    sync.Mutex
 	names map[string]bool
 }
 
-// add reports whether a name is new and there was room for it.
+// add reports whether a warning is new and there was room for it.
 func (s *nameSet) add(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -71,7 +71,7 @@ type outcomesRequest struct {
 }
 
 var _ = Routes.Add("POST /internal/export/jobs", httpx.ReadOnly, httpx.ByHandler,
-	httpx.AnswerBody("export", exportOutcomes))
+	httpx.AnswerBody("export", exportOutcomes), httpx.Strict)
 
 func exportOutcomes(ctx context.Context, r *httpx.Request, body *outcomesRequest) (*outcomePage, error) {
 	if !r.MayUse(body.Queue) {
@@ -103,7 +103,7 @@ type outcomesImported struct {
 }
 
 var _ = Routes.Add("POST /internal/import/jobs", httpx.AdminOnly, httpx.ByHandler,
-	httpx.AnswerBody("import", importOutcomes))
+	httpx.AnswerBody("import", importOutcomes), httpx.Strict)
 
 func importOutcomes(ctx context.Context, r *httpx.Request, body *outcomesImport) (*outcomesImported, error) {
 	if !r.MayUse(body.Queue) {

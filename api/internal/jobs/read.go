@@ -62,7 +62,7 @@ func warnOfGroup(r *httpx.Request, jobs []broker.Job) {
 }
 
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
-	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits))
+	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
 
 func getJob(_ context.Context, r *httpx.Request) (*job, error) {
 	scope, ref, err := jobSelector{}.target(r)

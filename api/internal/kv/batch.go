@@ -52,8 +52,7 @@ func (d dialect) readOperations(s *jsonscan.Scanner, at httpx.Place, limit int, 
 			rejected.Detail = fmt.Sprintf("operation %d: %s", i, rejected.Detail)
 			return rejected
 		}
-		m.ignoreUnread(at)
-		return nil
+		return m.ignoreUnread(at)
 	})
 }
 

@@ -167,8 +167,7 @@ func decodeForPath(body []byte, top httpx.Place, op *broker.KVOp) error {
 	if rejected := readOperation(m, op, 0); rejected != nil {
 		return rejected
 	}
-	m.ignoreUnread(top)
-	return nil
+	return kvDialect.badBody(m.ignoreUnread(top))
 }
 
 // decodeListing reads the body of POST /api/v1/resources/kv/list.
@@ -191,6 +190,5 @@ func decodeListing(body []byte, top httpx.Place) (broker.KVListing, error) {
 	case m.set("prefix") && q.Prefix == "" && string(m.get("prefix").Raw) != `""`:
 		return q, kvDialect.invalid("bad_request", "prefix must be a string")
 	}
-	m.ignoreUnread(top)
-	return q, nil
+	return q, kvDialect.badBody(m.ignoreUnread(top))
 }

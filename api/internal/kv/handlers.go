@@ -12,10 +12,9 @@ var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Pl
 	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release"})
 
 func serveBatch(r *httpx.Request) {
-	warnOfConditions(r)
 	maxOps, maxKeys := r.Broker.KVLimits(false)
 	ops, err := decodeBatch(r.JSONBody(), r.Top(), maxOps, maxKeys)
-	if err != nil {
+	if err = cmp.Or(err, checkNoConditions(r)); err != nil {
 		r.Reject(err)
 		return
 	}
@@ -29,6 +28,9 @@ func serveBatch(r *httpx.Request) {
 		})
 	}
 }
+
+// noQuery is for the routes that call checkNoQuery.
+var noQuery = httpx.BadQuery(func(mistake error) error { return kvDialect.invalid("no_query_string", mistake.Error()) })
 
 // checkNoQuery refuses a query string, so that a condition in it is not silently ignored.
 func checkNoQuery(r *httpx.Request) error {
@@ -88,7 +90,7 @@ func respondLost(r *httpx.Request, out *broker.KVOutcome) {
 }
 
 var _ = Routes.Add("POST /api/v1/resources/kv/list", httpx.ReadOnly, httpx.ByHandler, httpx.Plain(listKeys),
-	httpx.Bulky, httpx.FamilyKV)
+	httpx.Bulky, httpx.FamilyKV, noQuery)
 
 func listKeys(r *httpx.Request) {
 	q, err := decodeListing(r.JSONBody(), r.Top())

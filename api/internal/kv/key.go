@@ -13,11 +13,11 @@ import (
 )
 
 var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, keyHandler(broker.KVGet),
-	httpx.FastPath|httpx.Awaits, httpx.FamilyKV)
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery)
 var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVPut),
-	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put"})
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery, httpx.Audit{Actions: "kv.put"})
 var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVDelete),
-	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.delete lock.release"})
+	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery, httpx.Audit{Actions: "kv.delete lock.release"})
 
 func keyHandler(kind broker.KVKind) httpx.Handler {
 	return httpx.Plain(func(r *httpx.Request) { serveKey(r, kind) })
@@ -94,9 +94,11 @@ func conditionFailed(r *httpx.Request, version int64) *broker.Rejection {
 	return rejected
 }
 
-// warnOfConditions is for a request that has no single key to which conditions could apply.
-func warnOfConditions(r *httpx.Request) {
-	if etag.Of(&r.Ctx.Request.Header) != nil {
-		r.Top().Warn("expect", `If-Match and If-None-Match are ignored here; give an operation the member "expect"`)
+// checkNoConditions is for a request that has no single key to which conditions could apply.
+func checkNoConditions(r *httpx.Request) error {
+	if etag.Of(&r.Ctx.Request.Header) == nil {
+		return nil
 	}
+	const detail = `If-Match and If-None-Match have no effect here; give an operation the member "expect"`
+	return kvDialect.invalid("bad_request", detail)
 }

@@ -42,19 +42,31 @@ func readMembers(s *jsonscan.Scanner, at httpx.Place, m *members) error {
 				return err
 			}
 		}
-		at.Ignore(string(key), s.Kind())
-		return nil
+		return at.Ignore(string(key), s.Kind())
 	})
 }
 
-// ignoreUnread notes the members that belong to another kind of operation, such as expect on a get.
-// false is what leaving a member out means, so it needs no warning.
-func (m *members) ignoreUnread(at httpx.Place) {
+// ignoreUnread refuses the members that belong to another kind of operation, such as expect on a get.
+// An empty value is no mistake, because clients that have one struct for all kinds may send it.
+func (m *members) ignoreUnread(at httpx.Place) error {
 	for unread := m.present &^ m.read; unread != 0; unread &= unread - 1 {
-		if i := bits.TrailingZeros32(unread); string(m.values[i].Raw) != "false" {
-			at.Ignore(memberNames[i], m.values[i].Kind)
+		i := bits.TrailingZeros32(unread)
+		if isEmpty(memberNames[i], m.values[i]) {
+			continue
+		}
+		if err := at.Ignore(memberNames[i], m.values[i].Kind); err != nil {
+			return err
 		}
 	}
+	return nil
+}
+
+// isEmpty reports whether a value says as much as leaving its member out. A condition of 0 says more.
+func isEmpty(name string, v jsonscan.Value) bool {
+	if string(v.Raw) == "0" {
+		return name != "expect" && name != "min" && name != "max"
+	}
+	return string(v.Raw) == "false" || string(v.Raw) == `""` || string(v.Raw) == "[]"
 }
 
 // get returns a member, or the zero value if it is absent.

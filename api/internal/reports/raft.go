@@ -252,7 +252,7 @@ func raftLiveness(_ context.Context, r *httpx.Request) (*raftLivenessPage, error
 }
 
 var _ = Routes.Add("GET /api/v1/raft/digest", httpx.AdminOnly, httpx.BrokerWide, httpx.Answer("digest", raftDigest),
-	httpx.Local|httpx.Bulky)
+	httpx.Local|httpx.Bulky, httpx.Strict)
 
 func raftDigest(ctx context.Context, r *httpx.Request) (*raftDigestPage, error) {
 	if m := r.Server.Member.Load(); m != nil {

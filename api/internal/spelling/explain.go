@@ -33,15 +33,14 @@ var features = map[string]Warning{
 // refused says that the request was rejected as invalid, which may be because of that name.
 func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 	here := v.find(sent.Place)
-	subject, verb := fmt.Sprintf("member %+q", sent.Name), "is ignored"
+	subject := fmt.Sprintf("member %+q", sent.Name)
 	if sent.Place == Query {
 		subject = fmt.Sprintf("parameter %+q", sent.Name)
 	}
-	if refused {
-		verb = "is not recognized"
-	}
+	const verb = "has no effect"
 	if here.has(sent.Name) { // if the request was refused, the kind of the operation may be the mistake
-		return Warning{sent.Name, subject + " is ignored in this operation" + v.insideHint(here, sent.Name)}, !refused
+		return Warning{sent.Name, subject + " has no effect in this operation" + v.insideHint(here, sent.Name)},
+			!refused
 	}
 	name := newWord(sent.Name)
 	m := v.closest(here, name, refused)
@@ -60,9 +59,9 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 	case m.name == sent.Name:
 		return Warning{m.name, fmt.Sprintf("%s %s here; it belongs %s", subject, verb, m.place.phrase)}, true
 	case m.place == here:
-		return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q?", subject, verb, m.name)}, true
+		return Warning{m.name, fmt.Sprintf("unknown %s; did you mean %q?", subject, m.name)}, true
 	}
-	return Warning{m.name, fmt.Sprintf("unknown %s %s; did you mean %q %s?", subject, verb, m.name, m.place.phrase)}, true
+	return Warning{m.name, fmt.Sprintf("unknown %s; did you mean %q %s?", subject, m.name, m.place.phrase)}, true
 }
 
 // explainEphemeral completes the warning for a name that resembles nothing in a route of ephemeral queues.
@@ -74,7 +73,10 @@ func (v *Vocabulary) explainEphemeral(text string, name word, refused bool) (w W
 		return Warning{m.name, fmt.Sprintf("%s; set the queue's option %q with %s", text, m.name, configureEphemeral)}, true
 	}
 	m := v.durable.closest(v.durable.find(Query), name, refused) // from the query, closest examines every place
-	return Warning{m.name, fmt.Sprintf("%s; only the route for durable queues has %q", text, m.name)}, m.likeness != unlike
+	if m.likeness == unlike {
+		return w, false
+	}
+	return Warning{m.name, fmt.Sprintf("%s; only the route for durable queues has %q", text, m.name)}, true
 }
 
 // find returns the place with a name. That of a body which the route does not read has no words.

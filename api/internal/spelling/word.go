@@ -36,6 +36,9 @@ func newWord(name string) word {
 			break
 		}
 	}
+	if w.folded == "leaseid" { // its core would be taken for the length of a lease
+		return w
+	}
 	for _, qualifier := range qualifiers {
 		for _, core := range []string{strings.TrimPrefix(w.stem, qualifier), strings.TrimSuffix(w.stem, qualifier)} {
 			if core != w.stem && len(core) > 2 {

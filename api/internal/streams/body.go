@@ -46,7 +46,7 @@ func readMembers(s *jsonscan.Scanner, at httpx.Place, members map[string]*jsonsc
 		if into := members[string(key)]; into != nil {
 			*into, err = s.Value()
 		} else {
-			at.Ignore(string(key), s.Kind())
+			err = at.Ignore(string(key), s.Kind())
 		}
 		return err
 	})

@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -13,7 +14,7 @@ var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, h
 
 func runCycle(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	c, err := decodeCycle(r.JSONBody(), r.Top())
-	if err != nil {
+	if err = cmp.Or(err, r.Mistake()); err != nil {
 		return nil, httpx.Invalid(err.Error())
 	}
 	if !mayCycle(r, c) {

@@ -111,7 +111,9 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 	case d.op != "schedule" && d.op != "reschedule":
 		return fmt.Errorf("op must be schedule, reschedule or cancel, got %.100q", d.op)
 	}
-	d.at.NoteTerms(d.Queue, d.Terms)
+	if err := d.at.CheckTerms(d.Queue, d.Terms); err != nil {
+		return fmt.Errorf("priority %w", err)
+	}
 	return d.finishSchedule()
 }
 
@@ -135,8 +137,6 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return d.readCron(v)
 	case "timeZone":
 		return readNonEmpty(key, v, &d.TimeZone)
-	case "timezone", "time_zone", "tz": // ignoring these would silently schedule in UTC
-		return fmt.Errorf("%s must be spelled timeZone", key)
 	case "payloadZstd":
 		return httpx.ReadBool(key, v, &d.Zstd)
 	case "encrypted":
@@ -159,7 +159,7 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 			return fmt.Errorf("headers %w", err)
 		}
 	default:
-		d.at.Ignore(key, v.Kind)
+		return d.at.Ignore(key, v.Kind)
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var _ = Routes.Add("GET /api/v1/resources/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", search),
-	httpx.Bulky, httpx.FamilyTimers, httpx.Params("prefix contains sort after limit:integer"))
+	httpx.Bulky, httpx.FamilyTimers, httpx.Params("prefix contains sort after limit:integer"), httpx.Strict)
 
 // search follows rule T32.
 func search(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {

@@ -81,7 +81,7 @@ func listOrCount(ctx context.Context, r *httpx.Request) (httpx.Appended, error) 
 
 func list(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if len(r.Query.Args.Peek("prefix")) > 0 {
-		r.Top().Warn("prefix", `parameter "prefix" is ignored without mode=count; GET /api/v1/resources/timers/{queue} lists by prefix`)
+		return nil, httpx.Invalid("prefix needs mode=count; GET /api/v1/resources/timers/{queue} lists by prefix")
 	}
 	limit, ok := httpx.ParseInteger(string(r.Query.Args.Peek("limit")))
 	if !ok {
@@ -151,7 +151,7 @@ type TimerQueue struct {
 }
 
 var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtered, httpx.Answer("timers", listQueues),
-	httpx.FamilyTimers)
+	httpx.FamilyTimers, httpx.Strict)
 
 func listQueues(ctx context.Context, r *httpx.Request) (*timerQueues, error) {
 	queues, err := r.Broker.TimerQueues(ctx, r.Tenant)

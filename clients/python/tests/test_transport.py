@@ -104,10 +104,12 @@ def test_tls_with_a_private_authority(tmp_path):
 
 def test_warnings_go_to_the_callback_or_the_log(queend_broker, caplog):
     warnings = []
-    queend.Client(on_warning=warnings.append).queue("q").declare(options={"retryLimt": 1})
-    assert 'did you mean "retryLimit"' in warnings[0]
-    queend.Client().queue("q").declare(options={"retryLimt": 1})
-    assert "retryLimt" in caplog.text
+    queend.Client(on_warning=warnings.append).queue("q").declare(options={"colour": 1})
+    assert "colour is ignored" in warnings[0]
+    queend.Client().queue("q").declare(options={"colour": 1})
+    assert "colour" in caplog.text
+    with pytest.raises(queend.Refused, match='did you mean "retryLimit"'):
+        queend.Client().queue("q").declare(options={"retryLimt": 1})
 
 
 def test_a_client_without_urls_follows_the_environment(queend_broker, monkeypatch):

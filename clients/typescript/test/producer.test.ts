@@ -121,12 +121,12 @@ test('a lock survives lost responses, and has one holder', async (t) => {
   assert.equal(await lock.renew(), false);
 });
 
-test('a warning of the broker is passed on once', async (t) => {
+test('a misspelled option is refused, and its warning is passed on once', async (t) => {
   const warnings: string[] = [];
   const { queend } = await start(t, { onWarning: (text) => warnings.push(text) });
   const misspelled: object = { delaySeconds: 5 };
-  await queend.queue('q').push(1, misspelled);
-  await queend.queue('q').push(1, misspelled);
+  await assert.rejects(queend.queue('q').push(1, misspelled), /did you mean "delayMs"/);
+  await assert.rejects(queend.queue('q').push(1, misspelled), /did you mean "delayMs"/);
   assert.match(warnings.join('|'), /^[^|]*did you mean "delayMs"[^|]*$/);
 });
 

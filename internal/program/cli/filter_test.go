@@ -47,21 +47,16 @@ func TestABadFilterIsAUsageErrorOfEveryCommand(t *testing.T) {
 	s.refused(exit.Usage, "group filter f q []", "it has no condition")
 }
 
-func TestEveryCommandWarnsOfAFilterOnceAndWithoutWaitingForAPop(t *testing.T) {
+func TestEveryCommandRefusesAMistakenFilter(t *testing.T) {
 	t.Parallel()
 	s := withBacklog(t)
-	noPops := s.through(func(path string) bool { return !strings.Contains(path, "/pop/") })
-	f := func(url, line string) {
-		t.Helper()
-		_, _, said := start(t, []string{"QUEEND_URL=" + url}, strings.Fields(line+" headers.v=2")...)
-		assert.Check(t, strings.Count(said, "headers.v = 2") == 1, "%s: %s", line, said)
+	for _, line := range []string{
+		"search q -where", "tail q -once -where", "pop q -group f -where", "pop q -group f -wait 1m -where",
+		"group filter f q", "forward q -group f -to " + s.url + " -where",
+	} {
+		code, _, said := start(t, []string{"QUEEND_URL=" + s.url}, strings.Fields(line+" headers.v=2")...)
+		assert.Check(t, code != exit.OK && strings.Count(said, "headers.v = 2") == 1, "%s: %s", line, said)
 	}
-	f(s.url, "search q -where")
-	f(s.url, "tail q -once -where")
-	f(s.url, "pop q -group f -where")
-	f(s.url, "group filter f q")
-	f(noPops.url, "pop q -group f -wait 1m -where")
-	f(noPops.url, "forward q -group f -to "+s.url+" -where")
 }
 
 func TestAGroupGetsAFilterFromPopAndAnotherFromGroupFilter(t *testing.T) {

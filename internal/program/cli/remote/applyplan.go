@@ -14,7 +14,6 @@ import (
 
 	"queend/client"
 	"queend/internal/base/crontab"
-	"queend/internal/base/where"
 	"queend/internal/core/state"
 )
 
@@ -248,9 +247,6 @@ func sameFilter(a, b string) bool {
 func (p *planner) checkFilter(queue, filter string) error {
 	if filter == "" {
 		return nil
-	}
-	for _, warning := range where.Warnings(filter, queue) {
-		p.PrintWarning(warning)
 	}
 	_, err := Request(p.Remote, p.Search, client.Search{Queue: queue, Where: filter, ScanLimit: 1})
 	if lacksResource(err) {

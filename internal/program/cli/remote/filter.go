@@ -44,13 +44,6 @@ func (r *Remote) filterFlag(p *string, usage string) {
 	})
 }
 
-// warnOfFilter prints at once the warnings that the broker sends only at the end of a long poll.
-func (r *Remote) warnOfFilter(filter, queue string) {
-	for _, warning := range where.Warnings(filter, queue) {
-		r.PrintWarning(warning)
-	}
-}
-
 func groupFilterCommand(c *console.Console) *cli.Command {
 	r := New(c, "group filter", "GROUP QUEUE FILTER", "replace the filter of a group",
 		`Replaces the filter that a group got with its first pop. The new one applies to all

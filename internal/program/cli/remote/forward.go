@@ -81,7 +81,6 @@ func (f *forwarder) run() int {
 	defer f.stop(nil)
 
 	f.Note("posting the messages of %q to %s", f.options.Queue, f.endpoint.url.Host)
-	f.warnOfFilter(f.options.Where, f.options.Queue)
 	f.noteStart(f.options.Queue, f.options.Group, f.options.Mode)
 	f.options.OnError = func(err error) {
 		if !errors.Is(err, errDisplaced) {

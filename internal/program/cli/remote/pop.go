@@ -49,7 +49,6 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 			return r.UsageError(err)
 		}
 		p.Queue, p.Wait = r.Arg(0), min(p.Wait, time.Minute)
-		r.warnOfFilter(p.Where, p.Queue)
 		unknown := r.missing(p.Queue, "") != "" // before the pop, which may create the queue
 		ctx, cancel := r.Context(p.Wait)
 		defer cancel()

@@ -73,8 +73,8 @@ func (t *tailer) run() int {
 		return t.UsageError(fmt.Errorf("-where: %w", err))
 	}
 	t.queue = t.Arg(0)
-	for _, warning := range where.Warnings(t.where, t.queue) {
-		t.Note("-where: %s", warning)
+	if mistakes := where.Warnings(t.where, t.queue); len(mistakes) > 0 {
+		return t.UsageError(fmt.Errorf("-where: %s", mistakes[0]))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
