@@ -116,10 +116,10 @@ func statsOf(q *state.Queue, now int64) QueueStats {
 		return s
 	}
 	s.Idle = max(now-minutes[n-1].At-state.Minute, 0)
-	last := minutes[n-1]
-	if n > 1 && now-last.At < state.Minute && now-minutes[n-2].At < maxIdle {
-		last = minutes[n-2]
+	s.Last = new(traffic.TrafficPoint)
+	previous := now - now%state.Minute - state.Minute
+	if recent := traffic.Since(minutes, previous); len(recent) > 0 {
+		*s.Last = recent[0] // the last complete minute, or else the running one
 	}
-	s.Last = &last
 	return s
 }
