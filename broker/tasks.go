@@ -91,10 +91,15 @@ func (b *Broker) maintainHistory() {
 }
 
 func (b *Broker) checkMemory() {
-	b.engine.CheckMemory(func() (held, bound int64) {
+	outside := ephemeralOf(b).Stats().Bytes + b.telemetry.TraceIndexBytes() // these have locks of their own
+	b.engine.CheckMemory(func() (use engine.MemoryUse) {
 		c, s := &b.engine.Config, b.store.Stats()
-		held, bound = b.consumer.CacheBytes()
-		held += s.TailBytes + int64(s.FreshBytes+s.IDCacheBytes)
-		return held, bound + c.DedupCacheBytes + 2*c.TailBytes // the tail may double while it is flushed
+		use.Cached, use.CacheBound = b.consumer.CacheBytes()
+		use.Cached += s.TailBytes + int64(s.FreshBytes+s.IDCacheBytes)
+		use.CacheBound += c.DedupCacheBytes + 2*c.TailBytes // the tail may double while it is flushed
+		use.Counted, use.Owed = b.delivery.BacklogBytes()
+		use.Counted += outside
+		return use
 	})
+	b.telemetry.ShedTraceIndex()
 }

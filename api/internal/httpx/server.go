@@ -102,7 +102,7 @@ func (s *Server) Stopping() <-chan struct{} { return s.stopping }
 // Start prepares the server for the given routes and starts its background goroutines.
 // BeginShutdown and EndShutdown stop them.
 func (s *Server) Start(routes []Route) error {
-	maxConns, err := transport.ConnectionLimit()
+	maxConns, err := transport.ConnectionLimit(s.MemoryBytes)
 	if err != nil {
 		return err
 	}

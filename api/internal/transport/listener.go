@@ -31,15 +31,23 @@ const (
 // maxReserved is the most file descriptors that are reserved for files.
 const maxReserved = 1000
 
-// ConnectionLimit returns how many connections the process may have open: its limit of file
-// descriptors, less those reserved for files.
-func ConnectionLimit() (int, error) {
+// connectionBytes is the share of the memory limit for each connection. Its buffers and its first 64 KiB of a body or a
+// response count against no budget.
+const connectionBytes = 128 << 10
+
+// ConnectionLimit returns how many connections the process may have open: its limit of file descriptors, less those
+// reserved for files, and no more than fit into its memory limit, which may be 0.
+func ConnectionLimit(memoryBytes int64) (int, error) {
 	files, err := platform.OpenFileLimit()
 	if err != nil {
 		return 0, fmt.Errorf("reading the limit of open files: %w", err)
 	}
 	allowed := int(min(files, 1<<20))
-	return allowed - min(maxReserved, allowed/2), nil
+	allowed -= min(maxReserved, allowed/2)
+	if memoryBytes > 0 {
+		allowed = int(min(int64(allowed), memoryBytes/connectionBytes))
+	}
+	return allowed, nil
 }
 
 // Listener accepts connections up to a limit, and responds 503 itself to those above it. It treats

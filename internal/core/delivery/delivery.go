@@ -33,6 +33,7 @@ type Dispatcher struct {
 	scopedLabels map[*state.Label]bool // the labels with a scope, which cannot be found by namespace and task
 
 	flows map[*state.Flow]bool
+	wide  map[*state.Group]bool // see BacklogBytes
 
 	readinessTimer uint8 // examines a partition; Key.A is its number, and Key.B the group
 	deadlineTimer  uint8 // ends a wait; Key.A is the waiter's arrival number
@@ -46,7 +47,7 @@ func New(e *engine.Engine) *Dispatcher {
 	d := &Dispatcher{
 		Engine: e, scopedLabels: map[*state.Label]bool{}, flows: map[*state.Flow]bool{},
 		leases: map[queend.ID]lease{}, waiters: map[uint64]*Waiter{}, Fetches: fetchWaiters{},
-		unions: map[*state.Partition]jobUnion{},
+		unions: map[*state.Partition]jobUnion{}, wide: map[*state.Group]bool{},
 	}
 	d.readinessTimer = e.RegisterTimer(d.onReadinessTimer)
 	d.deadlineTimer, d.wakeTimer = e.RegisterTimer(d.onWaiterTimer), e.RegisterTimer(d.onWaiterTimer)
@@ -76,6 +77,8 @@ type Group struct {
 
 	HasAcked  bool // the holder of a lease has completed one of its messages outside a cycle (ST46)
 	HasCycled bool // a stream cycle has acked one
+
+	isWide bool // it is in Dispatcher.wide
 
 	scheduled *scheduled // takes the place of Ready under a flow policy, or with priorities or jobs; else nil
 	leased    int        // its cursors and jobs with a lease, live or expired

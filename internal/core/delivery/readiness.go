@@ -44,6 +44,9 @@ func (d *Dispatcher) updateReadinessAt(p *state.Partition, g *state.Group, now i
 	case status == Idle:
 		Of(g).Alarms.mute(p.ID)
 	}
+	if status == Ready {
+		d.noteReady(g)
+	}
 }
 
 // examineView is UpdateReadiness for a view, which it unpacks only if something may keep a pointer to it.

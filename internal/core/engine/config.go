@@ -97,6 +97,8 @@ type Config struct {
 	StatDisk func(dir string) (used, total uint64, err error)
 	// MemoryBytes is the memory limit of the process. With MeasureHeap, the broker refuses to outgrow it (A20).
 	MemoryBytes int64
+	// CurrentMemoryBytes returns that limit if it can change while the broker runs. The caches keep their sizes.
+	CurrentMemoryBytes func() int64
 	// MeasureHeap returns the bytes that were in use after the last garbage collection, and the number of collections
 	// so far. With collect it runs one first.
 	MeasureHeap func(collect bool) (live int64, collections uint64)

@@ -46,6 +46,7 @@ type memoryGate struct {
 	level    atomic.Int32           // a MemoryLevel
 	used     atomic.Int64
 	budget   atomic.Int64 // 0 without a limit
+	limit    atomic.Int64
 	growth   growth
 	meter    memoryMeter
 
@@ -84,7 +85,7 @@ func (m MemoryStatus) next() MemoryLevel {
 func (e *Engine) Memory() MemoryStatus {
 	g := &e.memory
 	return MemoryStatus{
-		Used: g.used.Load(), Budget: g.budget.Load(), Limit: e.Config.MemoryBytes, Level: MemoryLevel(g.level.Load()),
+		Used: g.used.Load(), Budget: g.budget.Load(), Limit: g.limit.Load(), Level: MemoryLevel(g.level.Load()),
 	}
 }
 
@@ -144,7 +145,8 @@ func (l MemoryLevel) describe() string {
 		return fmt.Sprintf("is nearly full, so %s are refused until it is below %d%%",
 			growth, memoryMarks[l]-memoryMargin)
 	case MemoryExhausted:
-		return "is exhausted, so pushes and " + growth + " are refused, and the transactions of workers may be slowed"
+		return "is exhausted, so pushes, new keys and " + growth +
+			" are refused, and the transactions of workers may be slowed"
 	}
 	return "has room again"
 }
@@ -184,6 +186,16 @@ func (e *Engine) CheckGrowth(queue string, entities int) error {
 		return e.GrowthRefusal(queue, entities)
 	}
 	return nil
+}
+
+// CheckRoomFor refuses at MemoryExhausted what a record adds outside the queues, such as keys. Until then workers may
+// need that to finish their jobs. rec is nil for what is not logged.
+func (e *Engine) CheckRoomFor(what string, rec *state.Record) error {
+	drains := rec != nil && rec.Drains
+	if drains || e.MemoryLevel() < MemoryExhausted {
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("there is no room for %s: %s", what, e.MemoryAdvice()))
 }
 
 // fewGroups is how many groups a queue may reach at MemoryFull. Positions, seeks and misspelt names make groups too,

@@ -16,6 +16,12 @@ const (
 	trackedProbe = 256  // how many partitions an estimate examines
 )
 
+// Any other group needs far less for each partition of its backlog, but there may be hundreds of groups.
+const (
+	ReadyBytes  = 12 // a place in its ready queue
+	CursorBytes = 24 // later a cursor, once that is packed
+)
+
 func isScheduled(q *state.Queue, group string) bool {
 	return q.Options.Scheduled() || q.Flows[group] != nil
 }
@@ -56,9 +62,46 @@ func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Parti
 			return untracked && gains(p)
 		})
 	case q.Options.Limited(): // it tracks the unfinished ones already
-		return e.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
+		err := e.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
+		if err != nil {
+			return err
+		}
 	}
-	return nil
+	return e.checkReady(q, group, gains)
+}
+
+// checkReady checks that a group without a scheduler can be given the backlog of some partitions.
+func (e *Engine) checkReady(q *state.Queue, group string, gains func(*state.Partition) bool) error {
+	bytes := ReadyBytes
+	if g := q.Groups[group]; g == nil || !g.Popped {
+		bytes += CursorBytes
+	}
+	if e.tightestMemory().Budget == 0 || q.ByName.Len() <= fewTracked {
+		return nil
+	}
+	key, partitions := trackerKey{q.ID, "\x00ready " + group}, e.estimate(q, gains)
+	if entries := partitions * bytes / trackedBytes; entries <= e.roomBesides(key) || partitions <= fewTracked {
+		e.promise(key, entries)
+		return nil
+	}
+	return Refuse(CodeMemoryFull, fmt.Sprintf("queue %q: the broker's memory has no room to give group %q a "+
+		"backlog in about %d more partitions; %s", q.Name, group, partitions, MemoryRemedy))
+}
+
+// GroupEntities returns how many entities the groups of a queue add if one of its partitions, which may be nil, gets a
+// message. It is 0 for a few groups, which the size of an entity allows for.
+func GroupEntities(q *state.Queue, p *state.Partition) int {
+	if q == nil || len(q.Groups) <= fewGroups {
+		return 0
+	}
+	groups, bytes := len(q.Groups)-fewGroups, 64 // a cursor of a partition in use
+	if p != nil {
+		groups = max(groups-p.Cursors.Len(), 0)
+	}
+	if q.Options.Scheduled() {
+		bytes = trackedBytes
+	}
+	return groups * bytes / usualEntityBytes
 }
 
 // CheckGroupGone checks the deletion of a group. Without any, a limit counts all retained messages.
@@ -154,10 +197,13 @@ func (e *Engine) promisedBesides(own trackerKey) (entries int) {
 	return entries
 }
 
-// trackingRoom returns how many entries fit, besides those that are promised to others.
-func (e *Engine) trackingRoom(own trackerKey) int {
-	return max(e.tightestMemory().room()*usualEntityBytes/trackedBytes-e.promisedBesides(own), fewTracked)
+// roomBesides returns how many entries fit, besides those that are promised to others.
+func (e *Engine) roomBesides(own trackerKey) int {
+	return e.tightestMemory().room()*usualEntityBytes/trackedBytes - e.promisedBesides(own)
 }
+
+// trackingRoom is roomBesides with the few entries that are always allowed.
+func (e *Engine) trackingRoom(own trackerKey) int { return max(e.roomBesides(own), fewTracked) }
 
 // estimate counts the partitions with messages that meet a condition, from a sample.
 func (e *Engine) estimate(q *state.Queue, meets func(*state.Partition) bool) (partitions int) {

@@ -8,8 +8,8 @@ import (
 
 // The size of the state is the live heap less what the caches hold. That also counts the buffers of requests and
 // background jobs, which must not close the gate. The estimate therefore rises by at most largeEntityBytes for each
-// new entity: a queue, group, cursor, timer, note, dead letter, or a new or unpacked partition. Any further rise of the
-// heap counts only after it has lasted for memoryWindow.
+// new entity: a queue, group, label, cursor, timer, note, dead letter, or a new or unpacked partition. Any further
+// rise of the heap counts only after it has lasted for memoryWindow, unless it is part of MemoryUse.Counted.
 const (
 	memoryWindow     = 30 * state.Second
 	usualEntityBytes = 512     // predicts the growth between two collections
@@ -25,7 +25,7 @@ const (
 
 // growth counts the entities that have been added. The state lock guards it.
 type growth struct {
-	timers, notes, deadLetters, partitions, unpacked gauge
+	timers, notes, deadLetters, labels, partitions, unpacked gauge
 
 	rises     int64 // the sum of the rises of those
 	uncounted int   // bytes of records
@@ -48,6 +48,7 @@ func (g *growth) count(s *state.State) int64 {
 	unpacked := g.unpacked.rise(s.Partitions.Len() - s.Partitions.Packed())
 	g.rises += max(created, unpacked) // a new partition is in both
 	g.rises += g.timers.rise(s.Timers.Len()) + g.notes.rise(s.Notes.Len()) + g.deadLetters.rise(len(s.DeadLetters))
+	g.rises += g.labels.rise(len(s.Labels))
 	return g.rises + s.CursorsAdded + int64(s.LastQueue) + int64(s.LastGroup)
 }
 
@@ -69,7 +70,7 @@ func (e *Engine) noteGrowth(record []byte) {
 // memorySample is the result of one garbage collection.
 type memorySample struct {
 	at    int64 // Config.Now
-	bytes int64 // the live heap without the caches
+	bytes int64 // the live heap without the caches and MemoryUse.Counted
 	added int64 // see growth.count
 }
 
@@ -78,7 +79,9 @@ type memoryMeter struct {
 	mu          sync.Mutex     // taken before the state lock
 	samples     []memorySample // those of the last memoryWindow and the one before them, the oldest first
 	collections uint64         // at the last sample
-	cached      int64          // what the caches held at the last check
+	held        int64          // what the caches and the counted part held at the last check
+	known       int64          // the counted and the owed part at the last check
+	measured    int64          // the rest of the state, by the last sample
 	collectTime int64          // of the last forced collection
 }
 
@@ -98,7 +101,7 @@ func (m *memoryMeter) add(s memorySample) (bytes int64) {
 // needsCollection reports whether the level may be wrong if the meter waits for the runtime's next collection.
 func (m *memoryMeter) needsCollection(status MemoryStatus, now memorySample) bool {
 	if len(m.samples) == 0 { // a start may have doubled the heap since its last collection
-		status.Used = 2 * (now.bytes + m.cached)
+		status.Used = 2 * (now.bytes + m.held)
 		return status.next() > MemoryOK
 	}
 	last := m.samples[len(m.samples)-1]
@@ -108,32 +111,48 @@ func (m *memoryMeter) needsCollection(status MemoryStatus, now memorySample) boo
 	if predicted.next() > max(status.Level, MemoryHigh) {
 		return true
 	}
-	measured.Used = last.bytes
+	measured.Used = last.bytes + m.known
 	inDoubt := status.Level >= MemoryFull || measured.next() > status.Level
 	return inDoubt && now.at-last.at >= max(recheckAfter, recheckFactor*m.collectTime)
 }
 
-// CheckMemory measures the state and sets the level. It calls caches under the state lock, for the bytes that the
-// caches and the tails hold and may hold.
-func (e *Engine) CheckMemory(caches func() (held, bound int64)) {
+// MemoryUse is what the broker knows of its memory without a garbage collection, in bytes.
+type MemoryUse struct {
+	Cached, CacheBound int64 // what the caches and the tails hold, and may hold
+	// Counted is the part of the state that can grow by much more than its entities, such as the values of keys. An
+	// estimate will do, because the measured rest makes up for its error.
+	Counted int64
+	// Owed is what consumers will add as they work off their backlog, which cannot be refused then.
+	Owed int64
+}
+
+// CheckMemory measures the state and sets the level. It calls known under the state lock.
+func (e *Engine) CheckMemory(known func() MemoryUse) {
 	limit := e.Config.MemoryBytes
 	if limit <= 0 || e.Config.MeasureHeap == nil {
 		return
 	}
+	if e.Config.CurrentMemoryBytes != nil {
+		limit = e.Config.CurrentMemoryBytes()
+	}
+	e.memory.limit.Store(limit)
 	m := &e.memory.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	measure := func(collect bool) (s memorySample, collections uint64) {
 		live, collections := e.Config.MeasureHeap(collect)
-		var held, bound int64
+		var use MemoryUse
 		e.LockedFor(JobMemoryCheck, func() {
-			held, bound = caches()
+			use = known()
+			use.Counted += e.State.Rows.Bytes
 			s.added = e.memory.growth.count(e.State)
 		})
 		s.at = e.Config.Now()
-		s.bytes = max(live-min(held, m.cached), 0) // the collection was at some time between the two checks
-		m.cached = held
-		e.memory.budget.Store(max(limit-bound, limit/2)) // an operator may have set bounds that are never reached
+		held := use.Cached + use.Counted
+		s.bytes = max(live-min(held, m.held), 0) // the collection was at some time between the two checks
+		m.held, m.known = held, use.Counted+use.Owed
+		// An operator may have set bounds that are never reached.
+		e.memory.budget.Store(max(limit-use.CacheBound, limit/2))
 		return s, collections
 	}
 	s, collections := measure(false)
@@ -147,8 +166,9 @@ func (e *Engine) CheckMemory(caches func() (held, bound int64)) {
 	case len(m.samples) == 0:
 		s.added = 0 // it is from some time during the start, so any entity may be newer
 	default:
+		e.setMemoryUsed(m.measured + m.known)
 		return
 	}
-	m.collections = collections
-	e.setMemoryUsed(m.add(s))
+	m.collections, m.measured = collections, m.add(s)
+	e.setMemoryUsed(m.measured + m.known)
 }

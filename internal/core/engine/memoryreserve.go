@@ -44,6 +44,16 @@ func (e *Engine) AllowanceFor(rec *state.Record) int {
 	return min(e.Memory().roomBelow(memorySpent), tightest.roomBelow(memorySpent))
 }
 
+// CheckReserve refuses to add a little to a job that is under way, such as its progress or a cancel, only once the
+// reserve is spent. The caller holds the lock.
+func (e *Engine) CheckReserve(queue string) error {
+	peerSpent := e.Replica != nil && e.Replica.PeerMemory().Level >= memorySpent
+	if peerSpent || e.ReportedMemory().Level >= memorySpent {
+		return e.MemoryRefusal(queue)
+	}
+	return nil
+}
+
 // ChargeReserve counts the partitions and timers that a worker has added. The caller holds the lock.
 func (e *Engine) ChargeReserve(entities int) {
 	if e.MemoryLevel() == MemoryExhausted {

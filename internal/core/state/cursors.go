@@ -71,7 +71,8 @@ func (l *CursorList) remove(g queend.GroupID) {
 	}
 }
 
-func (l *CursorList) len() int {
+// Len counts the cursors, including those of deleted groups.
+func (l *CursorList) Len() int {
 	switch {
 	case l.first == nil:
 		return 0

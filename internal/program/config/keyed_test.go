@@ -26,7 +26,7 @@ func TestTheBoundOfASettingIsAccepted(t *testing.T) {
 func TestTheKeyValueStoreFitsTheMemoryLimitUnlessItsSizeIsSet(t *testing.T) {
 	for variable, want := range map[string]int64{"QUEEN_KV_MAX_MB=": 32 * mebi, "QUEEN_KV_MAX_MB=200": 200 * mebi} {
 		c := mustLoad(t, variable)
-		assert.NilError(t, c.fitMemory(256*mebi, 256*mebi))
+		assert.NilError(t, c.fitMemory(256*mebi))
 		assert.Equal(t, c.Broker.KVMaxBytes, want)
 	}
 }

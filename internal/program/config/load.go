@@ -49,7 +49,7 @@ type Config struct {
 	member        memberSettings
 	backupDays    string
 	backupStopS   int64
-	MemoryBytes   int64    // see memoryLimit
+	MemoryBytes   int64    // see MemoryLimit
 	Notices       []string // warnings about settings that were ignored or replaced
 	Values        []Value  // the value of each setting, in the order of Settings
 }
@@ -114,11 +114,11 @@ func Load(environ []string, data string) (*Config, error) {
 	if err := c.checkMisspellings(env); err != nil {
 		return nil, err
 	}
-	limit, err := cgroupLimit()
+	limit, err := MemoryLimit()
 	if err != nil {
 		c.Notices = append(c.Notices, fmt.Sprintf("the cgroup's memory limit cannot be read: %v", err))
 	}
-	return c, c.fitMemory(memoryLimit(limit), limit)
+	return c, c.fitMemory(limit)
 }
 
 // notYetError says that a file or directory is empty, which it may not stay.

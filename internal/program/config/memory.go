@@ -19,27 +19,31 @@ import (
 // and the garbage collector. The tail counts twice, because it may double while it is flushed.
 var memoryShares = map[string]int64{
 	"QUEEN_DEDUP_CACHE_MB": 8, "QUEEN_TAIL_MB": 16, "QUEEN_ADMIT_MAX_MB": 16, "QUEEN_KV_MAX_MB": 8,
-	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8, "QUEEN_POP_MAX_BYTES": 8,
+	"QUEEN_EPHEMERAL_MAX_BYTES": 8, "QUEEN_OPEN_JOBS_MB": 8, "QUEEN_POP_MAX_BYTES": 8, "QUEEN_MAX_BODY_BYTES": 8,
 }
-
-// memoryQuotas follow only the limit of a cgroup, because released versions have stored that much on any machine.
-var memoryQuotas = []string{"QUEEN_KV_MAX_MB", "QUEEN_EPHEMERAL_MAX_BYTES"}
 
 // machineStep is the unit to which the memory of a machine is rounded down. Machines of one type differ by some pages,
 // and the members of a cluster should derive the same defaults.
 const machineStep = 128 * mebi
 
-// memoryLimit returns the least of the machine's memory, the limit of the cgroup and GOMEMLIMIT, in bytes, or 0 if none
-// is known.
-func memoryLimit(ofCgroup int64) int64 {
+// MemoryLimit returns the least of the machine's memory, the limits of the cgroup and GOMEMLIMIT, in bytes, or 0 if
+// none is known. An error concerns the cgroup, and the limit is then that of the others.
+func MemoryLimit() (int64, error) {
 	ofMachine, _ := memlimit.FromSystem() //nolint:errcheck // it is 0 on a system that does not tell
 	if ofMachine >= 4*machineStep {
 		ofMachine -= ofMachine % machineStep
 	}
-	limits := []int64{ofCgroup, int64(ofMachine)}
+	hard, hardErr := cgroupMax()
+	high, highErr := cgroupHigh(os.DirFS("/"))
+	limits := []int64{hard, high, int64(ofMachine)}
 	if os.Getenv("GOMEMLIMIT") != "" {
 		limits = append(limits, debug.SetMemoryLimit(-1)) // this only reads it
 	}
+	return leastLimit(limits...), errors.Join(hardErr, highErr)
+}
+
+// leastLimit returns the least of some limits, of which 0 and math.MaxInt64 mean none, or 0.
+func leastLimit(limits ...int64) int64 {
 	limits = slices.DeleteFunc(limits, func(limit int64) bool { return limit <= 0 || limit == math.MaxInt64 })
 	if len(limits) == 0 {
 		return 0
@@ -47,27 +51,13 @@ func memoryLimit(ofCgroup int64) int64 {
 	return slices.Min(limits)
 }
 
-// cgroupLimit returns the limit of the process's cgroup, v1 or v2, in bytes, and
-// 0 when there is none.
-func cgroupLimit() (int64, error) {
-	limit, err := memlimit.FromCgroup()
-	if errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, os.ErrNotExist) ||
-		errors.Is(err, memlimit.ErrCgroupsNotSupported) {
-		return 0, nil
-	}
-	return int64(min(limit, math.MaxInt64)), err
-}
-
 // fitMemory lowers the defaults that are too large for a memory limit in bytes. It
 // never changes a value that the operator has set.
-func (c *Config) fitMemory(ofProcess, ofCgroup int64) error {
-	c.MemoryBytes = ofProcess
+func (c *Config) fitMemory(limit int64) error {
+	c.MemoryBytes = limit
 	for i := range c.Values {
 		v := &c.Values[i]
-		share, limit := memoryShares[v.Name], ofProcess
-		if slices.Contains(memoryQuotas, v.Name) {
-			limit = ofCgroup
-		}
+		share := memoryShares[v.Name]
 		if limit == 0 || share == 0 || v.Source != FromDefault || v.Name == "QUEEN_DEDUP_CACHE_MB" && !c.dedupOn {
 			continue
 		}

@@ -19,7 +19,7 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 		{256, []string{"QUEEN_DEDUP_CACHE=off"}, 1, 16 * mebi, 16 * mebi},
 	} {
 		got := mustLoad(t, c.environ...)
-		if err := got.fitMemory(c.limit*mebi, 0); err != nil {
+		if err := got.fitMemory(c.limit * mebi); err != nil {
 			t.Fatal(err)
 		}
 		if b := got.Broker; b.DedupCacheBytes != c.dedup || b.TailBytes != c.tail || b.AdmitBytes != c.admit {
@@ -28,16 +28,16 @@ func TestDefaultsFitTheMemoryLimit(t *testing.T) {
 	}
 }
 
-func TestASmallMachineKeepsTheQuotas(t *testing.T) {
+func TestTheQuotasAndTheLargestBodyFitASmallMachine(t *testing.T) {
 	c, err := Parse(nil)
 	if err == nil {
-		err = c.fitMemory(512*mebi, 0)
+		err = c.fitMemory(256 * mebi)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b := c.Broker; b.KVMaxBytes != 1024*mebi || b.Ephemeral.MaxBytes != 256*mebi {
-		t.Errorf("%d bytes for keys, and %d for ephemeral queues", b.KVMaxBytes, b.Ephemeral.MaxBytes)
+	if b := c.Broker; b.KVMaxBytes != 32*mebi || b.Ephemeral.MaxBytes != 32*mebi || c.MaxBodyBytes != 32*mebi {
+		t.Errorf("keys %d, ephemeral queues %d, a body %d", b.KVMaxBytes, b.Ephemeral.MaxBytes, c.MaxBodyBytes)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestTheResponseOfAPopFitsTheMemoryLimitUnlessItsSizeIsSet(t *testing.T) {
 		{1024, 128, "QUEEN_MAX_BODY_BYTES=268435456"},
 	} {
 		got := mustLoad(t, c.variable)
-		if err := got.fitMemory(c.limit*mebi, 0); err != nil {
+		if err := got.fitMemory(c.limit * mebi); err != nil {
 			t.Fatal(err)
 		}
 		if got.Broker.PopMaxBytes != c.want*mebi {

@@ -54,6 +54,6 @@ func TestAllSharedSettingsFitIntoAReport(t *testing.T) {
 func TestMembersCompareTheLimitThatTheirMemoryPutsOnTheKeyValueStore(t *testing.T) {
 	c, err := Parse(nil)
 	assert.NilError(t, err)
-	assert.NilError(t, c.fitMemory(256*mebi, 256*mebi))
+	assert.NilError(t, c.fitMemory(256*mebi))
 	assert.DeepEqual(t, slices.Collect(maps.Keys(c.shared())), []string{"QUEEN_KV_MAX_MB"})
 }

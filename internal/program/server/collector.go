@@ -1,7 +1,6 @@
 package server
 
 import (
-	"log/slog"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -9,8 +8,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
-
-	"queend/internal/program/config"
 )
 
 // By default the garbage collector lets the heap grow to twice the live data. For an
@@ -156,23 +153,4 @@ func measureHeap(collect bool) (live int64, collections uint64) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/cycles/total:gc-cycles"}}
 	metrics.Read(samples)
 	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
-}
-
-// limitCollector sets a soft memory limit, so that the garbage collector works harder
-// before the kernel would kill the process. A tenth of the memory limit is left for
-// memory that the runtime does not count. GOMEMLIMIT overrides it.
-func limitCollector(c *config.Config, logger *slog.Logger) {
-	if c.MemoryBytes == 0 {
-		return
-	}
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(c.MemoryBytes - c.MemoryBytes/10)
-	}
-	fields := []any{"MiB", c.MemoryBytes >> 20}
-	for _, v := range c.Values {
-		if v.Source == config.FromMemoryLimit {
-			fields = append(fields, v.Name, v.Text)
-		}
-	}
-	logger.Info("memory limit", fields...)
 }

@@ -2,12 +2,11 @@ package server
 
 import (
 	"log/slog"
+	"os"
 	"runtime"
 	"runtime/debug"
 	"testing"
 	"time"
-
-	"queend/internal/program/config"
 )
 
 // goalMB returns the heap size at which the runtime would collect, given these
@@ -109,17 +108,26 @@ func TestALittleMemoryIsNotWorthACollection(t *testing.T) {
 	}
 }
 
-func TestTheCollectorStaysBelowTheMemoryLimit(t *testing.T) {
+func TestTheCollectorFollowsTheMemoryLimit(t *testing.T) {
 	const unchanged = 1 << 50
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(unchanged))
+	l := memoryLimit{logger: slog.New(slog.DiscardHandler)}
 	for _, c := range []struct {
-		variable    string
-		limit, want int64
-	}{{"", 0, unchanged}, {"5GiB", 10 << 30, unchanged}, {"", 10 << 30, 9 << 30}} {
+		variable               string
+		read, limit, collector int64
+		err                    error
+	}{
+		{"", 0, 0, unchanged, nil},
+		{"5GiB", 5 << 30, 5 << 30, unchanged, nil},
+		{"", 10 << 30, 10 << 30, 9 << 30, nil},
+		{"", 64 << 30, 10 << 30, 9 << 30, os.ErrPermission},
+		{"", 20 << 30, 20 << 30, 18 << 30, nil},
+	} {
 		t.Setenv("GOMEMLIMIT", c.variable)
-		limitCollector(&config.Config{MemoryBytes: c.limit}, slog.New(slog.DiscardHandler))
-		if got := debug.SetMemoryLimit(-1); got != c.want {
-			t.Errorf("%+v: %d", c, got)
+		l.read = func() (int64, error) { return c.read, c.err }
+		l.refresh()
+		if got := debug.SetMemoryLimit(-1); got != c.collector || l.bytes.Load() != c.limit {
+			t.Errorf("%+v: the limit is %d, and that of the collector %d", c, l.bytes.Load(), got)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 // tuneRuntime sets up the Go runtime, and returns the number of CPUs that the process may use.
 func tuneRuntime(c *config.Config, logger *slog.Logger) (processors int) {
 	abortOnCrash(logger)
-	limitCollector(c, logger)
+	c.Broker.CurrentMemoryBytes = followMemoryLimit(c, logger)
 	c.Broker.MemoryBytes, c.Broker.MeasureHeap = c.MemoryBytes, measureHeap
 	c.Broker.Ephemeral.OnShrink = paceCollector()
 	// The runtime's default follows the CPU limit of the cgroup, v1 or v2.

@@ -50,6 +50,9 @@ func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.Flo
 			return err
 		}
 		f := q.Flows[group]
+		if err := svc.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
+			return err
+		}
 		unchanged := f != nil && *f.Policy == policy
 		if !unchanged {
 			rec := svc.Begin()

@@ -128,6 +128,9 @@ func (svc *Service) admit(q *queue, key string, b *batch) error {
 	if cost > 0 && !svc.fits(cost, forPushes) {
 		return svc.errNoMemory()
 	}
+	if err := svc.engine.CheckRoomFor("ephemeral messages", nil); err != nil && cost > 0 {
+		return err
+	}
 	if isNew {
 		return svc.admitQueue(key)
 	}

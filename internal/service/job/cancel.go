@@ -105,7 +105,7 @@ func (r *reader) checkCancel(all []verdict, timers []timer.Job) error {
 				all[i].Group)
 		}
 	}
-	return r.svc.CheckGrowth(r.scope.Queue, 1)
+	return r.svc.CheckReserve(r.scope.Queue)
 }
 
 // checkOnce refuses to change one firing of a recurring timer.

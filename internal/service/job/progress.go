@@ -71,7 +71,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 		Kind: state.NoteProgress, Queue: r.queue.ID, At: state.Address{Partition: p.ID, Offset: off}, Group: g.Name,
 	}}
 	if _, exists := r.State.Note(note.NoteKey); !exists {
-		if err := r.svc.CheckGrowth(r.scope.Queue, 1); err != nil {
+		if err := r.svc.CheckReserve(r.scope.Queue); err != nil {
 			return false, err
 		}
 	}

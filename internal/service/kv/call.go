@@ -141,7 +141,7 @@ func (c *Call) Plan(rec *state.Record) (ready bool, err error) {
 	if err := c.plan(w); err != nil {
 		return true, err
 	}
-	return true, w.Check()
+	return true, cmp.Or(w.Check(), w.checkMemory())
 }
 
 // Load does nothing, because all rows are in memory.

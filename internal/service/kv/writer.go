@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"fmt"
 
 	"queend"
@@ -158,9 +159,18 @@ func (w *Writer) Check() error {
 	return w.svc.RequireFormat(state.FormatKeyed)
 }
 
+// checkMemory refuses growth while the memory is exhausted (A20). The cycles of streams need only Check, because they
+// drain their sources.
+func (w *Writer) checkMemory() error {
+	if w.growth <= 0 {
+		return nil
+	}
+	return w.svc.CheckRoomFor("more keys or larger values", w.rec)
+}
+
 // Commit checks the record and commits it. The caller responds after Await.
 func (w *Writer) Commit() (queend.LSN, error) {
-	if err := w.Check(); err != nil {
+	if err := cmp.Or(w.Check(), w.checkMemory()); err != nil {
 		return 0, err
 	}
 	if w.SawExpired {

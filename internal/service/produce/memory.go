@@ -25,7 +25,7 @@ func (p *PushPlan) CheckMemory() error {
 	var refused *target
 	unconsumed := map[*state.Queue]int{}
 	for _, tg := range p.targets.all {
-		entities += len(tg.delayed)
+		entities += len(tg.delayed) + tg.groupEntities()
 		if tg.createsPartition() && !inDefaultPool(tg.queue.live, tg.name) {
 			entities++
 			if engine.AwaitsScheduler(tg.queue.live) {
@@ -66,7 +66,16 @@ func (p *PushPlan) CheckMemoryReserve() error {
 
 func (tg *target) createsPartition() bool { return tg.live == nil && len(tg.items) > 0 }
 
-func (tg *target) addsEntities() bool { return tg.createsPartition() || len(tg.delayed) > 0 }
+func (tg *target) addsEntities() bool {
+	return tg.createsPartition() || len(tg.delayed) > 0 || tg.groupEntities() > 0
+}
+
+func (tg *target) groupEntities() int {
+	if len(tg.items) == 0 {
+		return 0
+	}
+	return engine.GroupEntities(tg.queue.live, tg.live)
+}
 
 // inDefaultPool reports whether a partition takes the messages of a queue that name none. Those partitions are
 // bounded in number, and an idle queue loses them (R94), so the gate lets them return. q may be nil.
@@ -83,39 +92,68 @@ func inDefaultPool(q *state.Queue, partition string) bool {
 // checkMemoryAhead is CheckMemory for a push that is spooled or stored in parts, and so has no plan as a whole.
 func (svc *Service) checkMemoryAhead(tenant queend.ID, items []PushItem) error {
 	allowance := svc.GrowthAllowance()
-	if len(items) <= allowance {
+	if len(items)*(1+svc.mostGroupEntities(tenant, items)) <= allowance {
 		return svc.checkUnconsumedAhead(tenant, items)
 	}
 	if svc.MemoryLevel() == engine.MemoryExhausted {
 		return svc.MemoryRefusal(items[0].Queue)
 	}
-	timers, partitions := 0, map[partKey]bool{}
+	entities, seen := 0, map[partKey]bool{}
 	var refused *PushItem
 	most := svc.MostGrowth()
 	for part := range slices.Chunk(items, PartItems) {
 		svc.Locked(func() {
 			for i := range part {
 				it := &part[i]
-				name, exists := svc.expectedPartition(tenant, it)
-				if it.delayed() {
-					timers++
-				} else if !exists {
-					partitions[partKey{queue: it.Queue, partition: name}] = true
-				}
-				if refused == nil && timers+len(partitions) > allowance {
+				entities += svc.expectedEntities(tenant, it, seen)
+				if refused == nil && entities > allowance {
 					refused = it
 				}
 			}
 		})
-		statusKnown := len(items) <= most || timers+len(partitions) > most
+		statusKnown := len(items) <= most || entities > most
 		if refused != nil && statusKnown {
 			break
 		}
 	}
 	if refused != nil {
-		return svc.GrowthRefusal(refused.Queue, timers+len(partitions))
+		return svc.GrowthRefusal(refused.Queue, entities)
 	}
 	return svc.checkUnconsumedAhead(tenant, items)
+}
+
+// mostGroupEntities returns the most that the groups add for any one of some items.
+func (svc *Service) mostGroupEntities(tenant queend.ID, items []PushItem) (most int) {
+	for part := range slices.Chunk(items, PartItems) {
+		svc.Locked(func() {
+			for i := range part {
+				if i == 0 || part[i].Queue != part[i-1].Queue {
+					most = max(most, engine.GroupEntities(svc.State.Queue(tenant, part[i].Queue), nil))
+				}
+			}
+		})
+	}
+	return most
+}
+
+// expectedEntities returns what an item adds, unless its partition is among those seen. The caller holds the lock.
+func (svc *Service) expectedEntities(tenant queend.ID, it *PushItem, seen map[partKey]bool) (entities int) {
+	if it.delayed() {
+		return 1
+	}
+	name, exists := svc.expectedPartition(tenant, it)
+	if q := svc.State.Queue(tenant, it.Queue); engine.GroupEntities(q, nil) > 0 {
+		entities = engine.GroupEntities(q, svc.State.Partition(q, name))
+	}
+	if !exists {
+		entities++
+	}
+	key := partKey{queue: it.Queue, partition: name}
+	if entities == 0 || seen[key] {
+		return 0
+	}
+	seen[key] = true
+	return entities
 }
 
 // checkUnconsumedAhead applies Engine.CheckUnconsumed to such a push.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"queend"
 	"queend/internal/core/engine"
@@ -20,7 +21,42 @@ import (
 type traceNames struct {
 	mu       sync.Mutex // held during reads; never taken under the state lock
 	catalogs map[queend.ID]*traceCatalog
+	bytes    atomic.Int64 // of all catalogs
 }
+
+// A catalog counts against the memory limit. Beyond smallIndexBytes, a full memory drops it and refuses its queries.
+const (
+	traceRefBytes   = 160 // with its share of the names
+	smallIndexBytes = 4 << 20
+)
+
+// recount updates bytes. The caller holds mu.
+func (n *traceNames) recount() {
+	var refs int64
+	for _, c := range n.catalogs {
+		refs += c.refs
+	}
+	n.bytes.Store(refs * traceRefBytes)
+}
+
+// TraceIndexBytes returns the memory of the index of trace names.
+func (svc *Service) TraceIndexBytes() int64 { return svc.traceNames.bytes.Load() }
+
+func (svc *Service) traceIndexTooLarge() bool {
+	return svc.TraceIndexBytes() > smallIndexBytes && svc.MemoryLevel() >= engine.MemoryFull
+}
+
+// ShedTraceIndex drops the index if the memory is full. A query that is building it gives up by itself.
+func (svc *Service) ShedTraceIndex() {
+	if n := &svc.traceNames; svc.traceIndexTooLarge() && n.mu.TryLock() {
+		defer n.mu.Unlock()
+		n.catalogs = nil
+		n.recount()
+	}
+}
+
+var errTraceIndex = engine.Refuse(engine.CodeMemoryFull, "the broker's memory has no room for the index of trace "+
+	"names; keep fewer traces with QUEEN_TRACE_RETENTION_S, or give the broker more memory")
 
 // traceCatalog is the index of one tenant.
 type traceCatalog struct {
@@ -29,6 +65,7 @@ type traceCatalog struct {
 	start     queend.Offset // the index covers [start, next)
 	next      queend.Offset
 	names     map[string][]traceRef
+	refs      int64 // in names
 }
 
 type traceRef struct {
@@ -56,7 +93,13 @@ const (
 // traceNames.mu but not the state lock.
 func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
 	n := &svc.traceNames
+	defer n.recount()
 	for {
+		n.recount()
+		if svc.traceIndexTooLarge() {
+			n.catalogs = nil
+			return nil, errTraceIndex
+		}
 		var v *store.View
 		var p *state.Partition
 		var c *traceCatalog
@@ -94,6 +137,9 @@ func (svc *Service) catalog(tenant queend.ID) (*traceCatalog, error) {
 		if err := c.add(svc, msgs); err != nil {
 			return nil, err
 		}
+		if len(msgs) == catalogStep {
+			engine.Notify(svc.MemorySignal)
+		}
 	}
 }
 
@@ -112,6 +158,7 @@ func (c *traceCatalog) add(svc *Service, msgs []segment.Message) error {
 		slices.Sort(tr.Names)
 		for _, name := range slices.Compact(tr.Names) {
 			c.names[name] = append(c.names[name], ref)
+			c.refs++
 		}
 	}
 	return nil
@@ -125,6 +172,7 @@ func (c *traceCatalog) forget(below queend.Offset) {
 	c.start = below
 	for name, refs := range c.names {
 		i, _ := slices.BinarySearchFunc(refs, below, func(r traceRef, off queend.Offset) int { return cmp.Compare(r.off, off) })
+		c.refs -= int64(i)
 		if i == len(refs) {
 			delete(c.names, name)
 		} else if i > 0 {
