@@ -102,6 +102,8 @@ func (r *rig) inventory() []string {
 	lines = append(lines, keyedInventory(s)...)
 	lines = append(lines, steadyInventory(s)...)
 	lines = append(lines, notesInventory(s)...)
+	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
 		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
@@ -296,6 +298,7 @@ func writeFormat(t *testing.T, to string) {
 		r.populateFormat2(stage)
 		r.populateFormat5(stage)
 		r.populateFormat6(stage)
+		r.populateFormat7(stage)
 		r.populateFormat4(stage)
 		if stage != "log" {
 			r.populatePages()
@@ -408,7 +411,7 @@ func opensWhole(t *testing.T, path string) {
 	two, four, five := count("reservation "), count("metadata "), count("errors of ") // the calls of populateFormat2, 4 and 5
 	six := count(`queue "exact-`)
 	two, five = two-six, five-six // populateFormat6 leaves a reservation and an error too
-	pushed, failed := 19+4*two+2*four+14*five+21*six, 4+2*two+2*five+6*six
+	pushed, failed := 19+4*two+2*four+14*five+21*six+count(`queue "continued-`), 4+2*two+2*five+6*six
 	if got := r.traffic(); got.PushMessages != pushed || got.AckFailed != failed {
 		t.Errorf("traffic: %+v", got)
 	}

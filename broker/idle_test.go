@@ -73,7 +73,7 @@ func (r *rig) storePosition(p Position) {
 	assert.Assert(r, err == nil && out.Success, "%+v, %v", out, err)
 }
 
-func TestR94_AnIdlePartitionGoesAndBeginsAgain(t *testing.T) {
+func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 	r := newIdleRig(t)
 	r.wantFormat("6")
 	r.finishIn("q", "p")
@@ -84,8 +84,9 @@ func TestR94_AnIdlePartitionGoesAndBeginsAgain(t *testing.T) {
 	r.reopen()
 	r.push("a")
 	for _, group := range []string{"g", "late"} {
-		assert.Equal(t, r.popAs(group, 9).want("a").Messages[0].Offset, queend.Offset(0))
+		assert.Equal(t, r.popAs(group, 9).want("a").Messages[0].Offset, queend.Offset(1))
 	}
+	r.wantFormat("7")
 }
 
 // wantGroupStates checks the states of the groups of q, in the order of their names, and that their diagnoses agree.
@@ -125,10 +126,10 @@ func TestR94_TheRecordOfDeliveriesIsWrittenOnceAndGoesWithItsGroup(t *testing.T)
 			r.finishIn("q", "a", "b")
 			r.leftAfter(5*Minute, "")
 		}
-		assert.Equal(t, r.b.engine.State.LastVersion, before+1)
+		assert.Equal(t, r.b.engine.State.LastVersion, before+1+2) // each round raises the first offset too
 		_, _, err := r.b.RemoveGroup(t.Context(), DefaultTenant, "g", nil, deleteMetadata)
 		r.must(err)
-		assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+		assert.Equal(t, r.b.engine.State.Rows.Len(), 1) // that of the first offset
 		r.popAs("g", 1)
 		r.wantGroupStates(GroupDead)
 	}

@@ -37,7 +37,8 @@ func TestR101_PopsHoldBackWhatNoKeyDecrypts(t *testing.T) {
 				r.push("a", "b")
 				pop := func() *popped {
 					return &popped{r, r.popReq(func(q *PopRequest) {
-						q.AutoAck, q.Pinned, q.Partition, q.Group, q.Where = true, req.Pinned, req.Partition, req.Group, req.Where
+						q.Pinned, q.Partition, q.Group, q.Where = req.Pinned, req.Partition, req.Group, req.Where
+						q.AutoAck = true
 					})}
 				}
 				r.restartWithKeys(keys...)
@@ -71,9 +72,11 @@ func TestR101_AWaitingPopEndsWithTheReason(t *testing.T) {
 			r.options(func(o *Options) { o.Parallel = parallel })
 			r.pushTo("q", "", "a")
 			r.restartWithKeys()
-			poll := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Pinned: pinned, Wait: true, TimeoutMS: 1000})
-			_, done, _ := poll.next()
-			assert.Assert(t, !done)
+			poll := r.newPoll(PopRequest{
+				Tenant: DefaultTenant, Queue: "q", Pinned: pinned, Wait: true, TimeoutMS: 1000,
+			})
+			_, done, err := poll.next()
+			assert.Assert(t, !done, err)
 			r.pass(2 * Second)
 			r.wantCode(errorOnly(poll.wait()), CodeUndecryptable)
 		}
@@ -131,7 +134,8 @@ func TestR101_ValuesThatNoKeyDecryptsAreNotShown(t *testing.T) {
 		{Kind: KVPutIfAbsent, Key: "k", Value: "2"},
 	} {
 		op.Namespace = "n"
-		r.wantCode(errorOnly(r.b.KV(r.Context(), DefaultTenant, []KVOp{putKey("other", "1", 0), op})), CodeUndecryptable)
+		_, err := r.b.KV(r.Context(), DefaultTenant, []KVOp{putKey("other", "1", 0), op})
+		r.wantCode(err, CodeUndecryptable)
 		assert.Assert(t, !r.getKey("other").OK)
 	}
 	r.kv(putKey("k", "3", 0))

@@ -209,8 +209,8 @@ func (g *gen) push() op {
 // instant returns a time related to the timestamps of the stored messages.
 func (g *gen) instant() int64 {
 	at := g.h.m.clock()
-	if p := g.part(); p != nil && p.end() > 0 && g.oneIn(2) {
-		at = p.msgs[g.IntN(p.end())].time
+	if p := g.part(); p != nil && p.end() > p.first && g.oneIn(2) {
+		at = p.msgs[p.first+g.IntN(p.end()-p.first)].time
 	}
 	return at - at%millisecond + pick(g.Rand, int64(0), 0, -3600, -1, 5, 60)*second
 }

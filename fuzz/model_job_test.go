@@ -172,7 +172,7 @@ func (t *mTimer) jobName() jobName {
 func (m *model) jobNames(q *mQueue) []jobName {
 	all, homes := map[jobName]bool{}, map[jobName]string{}
 	for _, p := range slices.Concat(q.order, q.dropped) {
-		for _, msg := range p.msgs {
+		for _, msg := range p.msgs[p.first:] {
 			all[jobName{p.name, msg.txn}] = true
 			inPool := jobName{state.JobHome(p.name), msg.txn}
 			if other, seen := homes[inPool]; seen && other != p.name {
@@ -233,7 +233,7 @@ func (m *model) messageAnswers(g *mGroup, n jobName) (all []answer) {
 	var lives []*life
 	for _, p := range slices.Concat(g.q.dropped, g.q.order) {
 		for off, msg := range p.msgs {
-			if p.name == n.part && msg.txn == n.id {
+			if p.name == n.part && msg.txn == n.id && off >= p.first {
 				lives = append(lives, groupPartition{g, p}.life(off))
 			}
 		}
@@ -324,7 +324,7 @@ func (h *harness) followSweep() error {
 			if !h.hasPartition(p) { // the same round has removed it
 				continue
 			}
-			for _, msg := range p.msgs {
+			for _, msg := range p.msgs[p.first:] {
 				if err := p.followSweep(msg, notes, now); err != nil {
 					return fmt.Errorf("%s/%s:%d: %w", q.name, p.name, msg.off, err)
 				}

@@ -74,6 +74,7 @@ type mPart struct {
 	uuid    queend.ID // zero until the broker has reported it
 	created int64
 	msgs    []*mMsg
+	first   int // the messages before it are placeholders for those of removed partitions (R94)
 	start   int // first retained
 	cursors map[*mGroup]*mCursor
 	lastUse int64
@@ -215,6 +216,12 @@ func (m *model) part(q *mQueue, name string, now int64) *mPart {
 	}
 	m.parts++
 	p := &mPart{n: m.parts, q: q, name: name, created: now, lastUse: now, cursors: map[*mGroup]*mCursor{}, metadata: map[*mGroup]string{}}
+	for _, gone := range q.dropped {
+		p.first = max(p.first, gone.end())
+	}
+	for p.start = p.first; p.end() < p.first; {
+		p.msgs = append(p.msgs, &mMsg{off: p.end(), lives: map[string]*life{}})
+	}
 	q.parts[name] = p
 	q.order = append(q.order, p)
 	return p

@@ -52,7 +52,7 @@ func (h *harness) bringsBack(o configureOp) bool {
 	}
 	was, will := h.m.ackWindow(q), h.m.ackWindow(&trial)
 	for _, p := range q.order {
-		for _, msg := range p.msgs {
+		for _, msg := range p.msgs[p.first:] {
 			if will > was && msg.time < h.m.clock()-was+second {
 				return true
 			}

@@ -84,7 +84,7 @@ func (o eraseOp) run(h *harness) error {
 	}
 	x := &mErasure{id: got.ID, queue: o.Queue, at: m.timestamp()}
 	for _, p := range slices.Concat(dropped, parts) {
-		for _, msg := range p.msgs {
+		for _, msg := range p.msgs[p.first:] {
 			x.payloads = append(x.payloads, msg.payload)
 			for _, l := range msg.lives {
 				x.add(l)

@@ -11,7 +11,7 @@ import (
 func TestScriptedANewLeaderRemovesAnIdlePartitionAfterItsDedupWindowR94(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, _ []*simMember) {
 		item := broker.PushItem{Queue: "idle", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}
-		push := func(want broker.PushStatus) {
+		push := func(want broker.PushStatus, at int) {
 			var got []broker.PushResult
 			s.do(func() {
 				s.request("push", func(ctx context.Context, b *simBroker) (err error) {
@@ -19,20 +19,20 @@ func TestScriptedANewLeaderRemovesAnIdlePartitionAfterItsDedupWindowR94(t *testi
 					return err
 				})
 			})
-			s.require(len(got) == 1 && got[0].Status == want && got[0].Offset == 0, "R94: the push has %+v", got)
+			s.require(len(got) == 1 && got[0].Status == want && int(got[0].Offset) == at, "R94: the push has %+v", got)
 		}
 		s.do(func() {
 			s.configure(item.Queue, broker.Setting{Name: "partitionIdleSeconds", Int: 1},
 				broker.Setting{Name: "maxWaitTimeSeconds", Int: 1}, broker.Setting{Name: "dedupWindowSeconds", Int: 60})
 		})
-		for _, restart := range []bool{false, true} {
-			push(broker.PushQueued)
+		for round, restart := range []bool{false, true} {
+			push(broker.PushQueued, round)
 			s.replaceLeader(leader, restart)
 			leader = s.awaitAgreement()
 			s.runFor(10 * time.Second)
-			push(broker.PushDuplicate)
+			push(broker.PushDuplicate, round)
 			s.runFor(2 * time.Minute)
 		}
-		push(broker.PushQueued)
+		push(broker.PushQueued, 2)
 	})
 }

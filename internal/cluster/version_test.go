@@ -23,6 +23,7 @@ func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
 	assert.Equal(t, member.MaxFormat(2), state.FormatKeyed)
 	assert.Equal(t, member.MaxFormat(3), state.FormatSteady)
 	assert.Equal(t, member.MaxFormat(4), state.FormatJobs)
+	assert.Equal(t, member.MaxFormat(5), state.FormatOffsets)
 	assert.Equal(t, member.MaxFormat(MaxVersion), datadir.FormatVersion)
 }
 

@@ -23,7 +23,7 @@ import (
 const idleQueue = "idle"
 
 // idleScript has every call of TestPowerCutWhileAnIdlePartitionIsRemoved, with the messages and offsets that a pop gets
-// after it. The offset of c shows that the partition was removed, and that its cursor has not come back.
+// after it. The offset of c shows that p was removed, because only then does another partition begin after it.
 var idleScript = []struct{ op, txn, leaves string }{
 	{"configure", "", ""},
 	{"push", "a", "a0"},
@@ -32,7 +32,7 @@ var idleScript = []struct{ op, txn, leaves string }{
 	{"consume", "", ""},
 	{op: "checkpoint"},
 	{op: "wait"},
-	{"push", "c", "c0"},
+	{"push elsewhere", "c", "c2"},
 	{op: "checkpoint"},
 }
 
@@ -70,6 +70,8 @@ func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
 		_, err = r.b.Configure(ctx, request)
 	case "push":
 		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems([]item{{idleQueue, "p", step.txn}}))
+	case "push elsewhere":
+		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems([]item{{idleQueue, "other", step.txn}}))
 	case "consume":
 		_, err = r.consumeIdle(ctx)
 	}
@@ -100,6 +102,9 @@ func (c *checker) checkIdle(format string) {
 		}
 		got, err = c.r.consumeIdle(context.Background())
 		c.must("pop", err)
+	}
+	if got == "c2" && format < "queend 7\n" {
+		c.fail("a partition begins at offset 2, and FORMAT has %q", format)
 	}
 	possible := possibleStates(c.certain, "idle", func(step int64) string { return idleScript[step].leaves })
 	if !slices.Contains(possible, got) {

@@ -145,12 +145,10 @@ func upgradeInTurn(t *testing.T, c *cluster) {
 	c.lead(first)
 	c.restart(second, current)
 	c.crash(third, current)
-	if c.old != release4 { // whose cluster version is the latest
-		c.transfer(first)
-		run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
-		c.transfer(second)
-		run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
-	}
+	c.transfer(first)
+	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
+	c.transfer(second)
+	run(t, second, 1, "upgrade its program first", "cluster", "upgrade")
 	c.lead(second)
 	c.lead(first)
 	c.crash(first, current)
@@ -230,10 +228,10 @@ func TestCL25_NewFeaturesWaitForTheUpgradeWhichLocksTheOldProgramOut(t *testing.
 	}
 	assert.Equal(t, c.view(first).ClusterVersion, 2)
 
-	c.step(func() { run(t, second, 0, "the cluster version is 4", "cluster", "upgrade") })
+	c.step(func() { run(t, second, 0, "the cluster version is 5", "cluster", "upgrade") })
 	lockedOut := func() {
 		stop(t, third)
-		checkRefusal(t, third, c.old.program(t), "the cluster has version 4")
+		checkRefusal(t, third, c.old.program(t), "the cluster has version 5")
 		c.start(third, current)
 	}
 	c.step(lockedOut)

@@ -14,7 +14,7 @@ import (
 // node skips that number. The replica inside a member's directory has the formats of a single node.
 const (
 	FormatName    = "queend"
-	FormatVersion = 6
+	FormatVersion = 7
 	MemberFormat  = 3
 	NewestFormat  = max(FormatVersion, MemberFormat)
 )

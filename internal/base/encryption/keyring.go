@@ -156,7 +156,8 @@ func (k *Keyring) KeyError() error {
 // NoteUndecryptable counts data that no key decrypts, and logs where the first case was.
 func (k *Keyring) NoteUndecryptable(where string) {
 	if k.Undecryptable.Add(1) == 1 {
-		k.logger.Error("wrong or missing encryption key: what it cannot decrypt is held back", "found", where, "error", k.KeyError())
+		k.logger.Error("wrong or missing encryption key: data that cannot be decrypted is held back",
+			"found", where, "error", k.KeyError())
 	}
 }
 

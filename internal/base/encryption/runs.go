@@ -30,7 +30,8 @@ func runOf(stored []byte) (r run, ok bool) {
 	return r, true
 }
 
-// CanDecrypt reports whether a key decrypts an envelope that a broker has written. It is cheap enough for the state lock.
+// CanDecrypt reports whether a key decrypts an envelope that a broker has written. It is cheap enough for the state
+// lock.
 func (k *Keyring) CanDecrypt(stored []byte) bool {
 	r, ok := runOf(stored)
 	if !ok || k.known.has(r) {

@@ -22,7 +22,7 @@ import (
 )
 
 // MaxVersion is the highest cluster version whose files this program can read (CL25).
-const MaxVersion = 4
+const MaxVersion = 5
 
 // MaxFormat returns the latest data format that the members of a cluster may write at a version.
 func MaxFormat(version int) int {
@@ -33,8 +33,10 @@ func MaxFormat(version int) int {
 		return 4
 	case version < 4:
 		return 5
+	case version < 5:
+		return 6
 	}
-	return 6
+	return 7
 }
 
 // Dir is the directory of a member. Its methods take no lock.

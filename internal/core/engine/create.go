@@ -71,6 +71,14 @@ func (e *Engine) NewPartition(rec *state.Record, q queend.QueueID, name string) 
 	return &state.PartitionNew{ID: id, Queue: q, UUID: e.MintID(now), Name: name, Created: now}
 }
 
+// FirstOffset returns the offset at which a new partition of a queue begins (R94). q is nil if it is new too.
+func (e *Engine) FirstOffset(q *state.Queue) queend.Offset {
+	if q == nil || e.RequireFormat(state.FormatOffsets) != nil {
+		return 0
+	}
+	return e.State.FirstOffset(q)
+}
+
 // NewGroup returns the event that registers a group on a queue.
 func (e *Engine) NewGroup(rec *state.Record, q queend.QueueID, name string, sub state.Subscription, conflation bool) *state.GroupSet {
 	return &state.GroupSet{

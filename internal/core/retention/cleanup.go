@@ -1,6 +1,9 @@
 package retention
 
 import (
+	"maps"
+	"slices"
+
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
@@ -73,7 +76,7 @@ func (svc *Service) groupNeeds(g *state.Group, p *state.Partition, now int64) bo
 	if pastTheEnd || g.Start > now || p.Metadata(g.ID) != "" {
 		return true
 	}
-	// A reader by offset would skip messages if the offsets began again, so it never gets a short time unasked.
+	// A reader by offset would lose its position, so it never gets a short time unasked.
 	byDefault := p.Queue.Options.PartitionIdleSeconds == 0
 	return byDefault && mayReadByOffset(g, p, cur) && now <= lastActivity(p)+svc.longIdleTime()
 }
@@ -106,14 +109,20 @@ func (svc *Service) removes(p *state.Partition, now int64) bool {
 // removeOrWatch removes those of some partitions that are no longer needed (R94), and sets the timers of the others.
 func (svc *Service) removeOrWatch(parts []*state.Partition) {
 	rec := svc.Begin()
-	noted := map[*state.Group]bool{}
+	noted, ends := map[*state.Group]bool{}, map[*state.Queue]queend.Offset{}
 	for _, p := range parts {
 		p.RetentionDue, p.RetentionAt = false, 0
 		if svc.removes(p, rec.Timestamp) {
 			svc.noteConsumers(rec, p, noted)
 			rec.Add(&state.PartitionGone{ID: p.ID})
+			ends[p.Queue] = max(ends[p.Queue], p.End)
 		} else {
 			svc.Watch(p)
+		}
+	}
+	for _, q := range slices.SortedFunc(maps.Keys(ends), state.CompareQueues) {
+		if !q.IsInternal() && svc.RequireFormat(state.FormatKeyed) == nil {
+			svc.State.RaiseFirstOffset(rec, q, ends[q])
 		}
 	}
 	svc.Commit(rec)

@@ -62,6 +62,7 @@ func (v *PartitionNew) apply(s *State, _ int64) {
 	}
 	p := &Partition{
 		Queue: q, Name: v.Name, ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created, Listed: !v.Internal,
+		Start: v.First, End: v.First, Flushed: v.First,
 	}
 	s.insertPartition(p)
 	s.tracker.changed.partitions.add(p.ID) // first, so that a checkpoint in progress does not save it
@@ -227,9 +228,10 @@ func (v *Pushed) apply(s *State, timestamp int64) {
 // and this one. The implied cursor of such a group is the current end of the partition, and
 // finding that offset later would take a disk read.
 func (s *State) seedCursors(p *Partition, timestamp int64) {
+	isFirst := p.Unwritten()
 	for g := range p.Queue.AllGroups {
 		seed := g.SeedFor(p)
-		if !p.Listed || p.End == 0 || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
+		if !p.Listed || isFirst || p.LastPush >= seed || timestamp < seed || p.Cursors.Find(g.ID) != nil {
 			continue
 		}
 		p.Cursors.put(&Cursor{Group: g.ID, Committed: p.End - 1})

@@ -151,6 +151,7 @@ func format6Events() []Event {
 		&Counted{Totals{DeadLetters: 1}, true},
 		&NoteSet{Note{NoteKey{NoteProgress, 1, Address{2, 136}, "", "g"}, 137, "t", queend.ID{138}, "40"}},
 		&NoteGone{NoteKey{NoteTimerCancel, 1, Address{}, "k", "g"}},
+		&PartitionNew{ID: 2, Queue: 1, UUID: queend.ID{5}, Name: "p", Created: 6, First: 139},
 	}
 }
 

@@ -95,7 +95,7 @@ func (p *Partition) Finished() bool {
 func (g *Group) HasFinished(p *Partition) bool {
 	cur := p.Cursors.Find(g.ID)
 	if cur == nil {
-		return p.End == 0 || g.startsAfter(p)
+		return p.Unwritten() || g.startsAfter(p)
 	}
 	// Otherwise only the disk can tell how many messages the group has passed.
 	countable := cur.LastDelivery > 0 || g.SeedFor(p) <= p.Created || g.startsAfter(p) || p.Empty()

@@ -15,6 +15,9 @@ const FormatSteady = 5
 // maxRunSeconds, resultRetentionSeconds, notes, and packed partitions in checkpoints.
 const FormatJobs = 6
 
+// FormatOffsets is the data format that adds partitions whose first offset is not 0.
+const FormatOffsets = 7
+
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because
 // an older version would deliver that payload as the body.
 var PackedRow = Key{Tenant: DefaultTenant, Space: "\x00format", Name: "packed"}

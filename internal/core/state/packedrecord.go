@@ -120,7 +120,7 @@ func (p *Partition) appendRecord(b []byte, base int64) []byte {
 	}
 	b = appendVarints(b, p.Created-base, p.LastPush-p.Created, p.LastUse-p.Created, max(p.Oldest, p.Created)-p.Created,
 		int64(p.Start), int64(p.End-p.Start), deadLetters,
-		int64(len(p.Runs())), int64(len(p.Cold())), int64(p.Cursors.len()))
+		int64(len(p.Runs())), int64(len(p.Cold())), int64(p.Cursors.Len()))
 	b = appendTimedID(b, p.UUID, p.Created)
 	b = p.appendRuns(b, p.Runs())
 	b = p.appendRuns(b, p.Cold())

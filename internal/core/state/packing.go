@@ -99,7 +99,7 @@ func (p *Partition) packable() bool {
 			return false
 		}
 	}
-	return len(p.Runs())+len(p.Cold())+p.Cursors.len() <= maxPackedItems
+	return len(p.Runs())+len(p.Cold())+p.Cursors.Len() <= maxPackedItems
 }
 
 func (p *Partition) fragmented() bool { return len(p.Runs()) >= FragmentedRuns }

@@ -81,6 +81,12 @@ func (p *Partition) Detach() *Partition {
 // Empty reports whether nothing is retained.
 func (p *Partition) Empty() bool { return p.Start >= p.End }
 
+// Unwritten reports whether the partition has never had a message. Its End may still be above 0 (State.FirstOffset).
+func (p *Partition) Unwritten() bool { return p.LastPush == 0 && p.Empty() }
+
+// HasNoRuns reports whether nothing of the partition is in files, which is mostly because it is new.
+func (p *Partition) HasNoRuns() bool { return len(p.Runs()) == 0 && p.cold == nil }
+
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }
 

@@ -387,9 +387,12 @@ func TestAnImportKeepsAnIDThatWasUsedBeforeAndAfterTheSpreading(t *testing.T) {
 
 func TestUndoingADeletionSaysWhatWasStoredAsPlaintext(t *testing.T) {
 	t.Parallel()
-	s := halfDone(t, "encryptionEnabled=true")
+	s := newKeyed(t, t.TempDir(), 1)
+	s.do("queue configure q -create encryptionEnabled=true")
+	s.do("push q 1 2")
 	export := s.do("export")
 	s.do("queue delete q -yes")
+	s.do("queue configure q -create encryptionEnabled=false")
 	s.do("push q 5 6")
 	_, said := s.run(exit.OK, export, "import", "-deleted")
 	s.contains(said, `queue "q" has stored 2 messages without encryption`)

@@ -273,8 +273,9 @@ func (p *importPlan) partition(name string) *state.Partition {
 		return planned
 	}
 	ev := p.svc.NewPartition(p.rec, p.queue.ID, name)
+	ev.First = p.svc.FirstOffset(p.queue)
 	p.rec.Add(ev)
-	p.partitions[name] = plannedPartition(p.queue, name, ev.ID)
+	p.partitions[name] = p.svc.plannedPartition(p.queue, name, ev.ID)
 	return p.partitions[name]
 }
 
@@ -382,7 +383,7 @@ func (p *importPlan) wasReplayed(in *ImportLetter) bool {
 		places = slices.AppendSeq(places, p.svc.State.PoolPartitions(p.queue, pool))
 	}
 	return slices.ContainsFunc(places, func(at *state.Partition) bool {
-		if at.End == 0 {
+		if at.Unwritten() {
 			return false
 		}
 		replay, ready := p.lookup.Find(at, in.ID.Append([]byte("dlq:")), state.BeforeAll, 0, at.End-1)

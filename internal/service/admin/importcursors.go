@@ -44,8 +44,8 @@ func (c *cursorPlan) of(g *state.Group, p *state.Partition) (change *cursorChang
 	if known := c.byKey[key]; known != nil {
 		return known, false
 	}
-	change = &cursorChange{partition: p, group: g, before: delivery.Position{Committed: queend.NoOffset}}
-	if p.End > 0 || p.Cursors.Find(g.ID) != nil {
+	change = &cursorChange{partition: p, group: g, before: delivery.Position{Committed: p.Start - 1, Next: p.Start}}
+	if !p.Unwritten() || p.Cursors.Find(g.ID) != nil {
 		var exact bool
 		change.before, exact = delivery.PositionOf(c.lookup, g, p)
 		c.unready = c.unready || !exact
@@ -150,6 +150,7 @@ func mustCatchUp(g *state.Group, p *state.Partition, why string) error {
 }
 
 // plannedPartition stands for a partition that a record creates.
-func plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
-	return &state.Partition{Queue: q, Name: name, ID: id, Listed: true}
+func (svc *Service) plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
+	first := svc.FirstOffset(q)
+	return &state.Partition{Queue: q, Name: name, ID: id, Listed: true, Start: first, End: first, Flushed: first}
 }

@@ -268,7 +268,7 @@ func (x *messagePlan) notePushed(i int, res *produce.PushResult, partition queen
 		x.rec.Add(&state.NoteSet{Note: state.Note{NoteKey: key, Time: x.rec.Timestamp, TxnID: string(res.TxnID)}})
 	}
 	if q != nil && len(m.Done) > 0 {
-		x.markDone(m, cmp.Or(x.partitionOf(m), plannedPartition(q, m.Partition, partition)), res.Offset)
+		x.markDone(m, cmp.Or(x.partitionOf(m), x.svc.plannedPartition(q, m.Partition, partition)), res.Offset)
 	}
 }
 

@@ -39,6 +39,7 @@ func (svc *Service) DeleteQueue(ctx context.Context, tenant queend.ID, name stri
 			existed = true
 			engine.NoteChangeTime(ctx, rec)
 			svc.producer.NoteDeletion(rec, q)
+			svc.State.ForgetFirstOffset(rec, q)
 			for _, group := range slices.Sorted(maps.Keys(q.Groups)) { // a simulation needs a fixed order
 				svc.State.ForgetConsumed(rec, q.Groups[group])
 			}

@@ -81,6 +81,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 			x.refused = x.svc.MemoryRefusal(pos.Queue)
 		}
 		ev := x.svc.NewPartition(x.rec, queue, partition.name)
+		ev.First = x.svc.FirstOffset(x.svc.State.Queues[queue])
 		x.rec.Add(ev)
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
@@ -146,6 +147,9 @@ func (x *positionPlan) set(at cursorKey, pos *Position) {
 		}
 	}
 	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, pos.Offset)})
+	if len(pos.Metadata) > len(metadata) {
+		x.refused = cmp.Or(x.refused, x.svc.CheckRoomFor("the metadata of positions", x.rec))
+	}
 	if metadata != pos.Metadata {
 		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: pos.Metadata})
 		x.metadata[at] = pos.Metadata

@@ -228,8 +228,8 @@ func (r *replay) place(dl *state.DeadLetter) {
 	}
 }
 
-// prepare decrypts the payload and reserves write budget, outside the lock. A client's own envelope is pushed unchanged,
-// and a payload that the broker can no longer decrypt stays a dead letter (R103, S20).
+// prepare decrypts the payload and reserves write budget, outside the lock. A client's own envelope is pushed
+// unchanged, and a payload that the broker can no longer decrypt stays a dead letter (R103, S20).
 func (r *replay) prepare(ctx context.Context, stored []byte) error {
 	payload := []byte(r.to.Payload)
 	if len(payload) == 0 {

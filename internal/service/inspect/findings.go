@@ -113,8 +113,8 @@ func (e *evidence) damage([]Finding) *Finding {
 		f := e.about(t, CauseUndecryptable, SeverityProblem)
 		f.Summary = damageSummary(&t.example, "no key of the broker decrypts it") +
 			t.others("cannot be read either", "cannot be read either")
-		f.Remedy = "Restart the broker with the key in QUEEN_ENCRYPTION_KEY, which takes a list. Nothing is lost meanwhile. " +
-			"If the key is lost for good, seek the group past those messages."
+		f.Remedy = "Restart the broker with the key in QUEEN_ENCRYPTION_KEY, which takes a list. " +
+			"Nothing is lost meanwhile. If the key is lost for good, seek the group past those messages."
 		return f
 	}
 	f := e.about(t, CauseDamaged, SeverityProblem)

@@ -47,6 +47,9 @@ type plannedQueue struct {
 	opts     *state.Options
 	choosers map[string]*spread.Chooser // by pool
 	pools    map[string]*plannedPool
+
+	first      queend.Offset // see PushPlan.firstOffset
+	knowsFirst bool
 }
 
 // encryptFor makes a new queue an encrypted one if an item needs that (see MarkConfidential).
@@ -286,12 +289,20 @@ func (p *PushPlan) addTarget(key targetKey) *target {
 		tg.id, tg.first = tg.live.ID, tg.live.End
 		tg.since = p.windowStart(tg)
 	} else {
-		tg.id = p.svc.State.ReservePartition(p.rec)
+		tg.id, tg.first = p.svc.State.ReservePartition(p.rec), p.firstOffset(key.queue)
 	}
 	if key.queue.searchesPools() {
 		p.joinPool(tg)
 	}
 	return tg
+}
+
+// firstOffset returns the offset at which the new partitions of a queue begin.
+func (p *PushPlan) firstOffset(q *plannedQueue) queend.Offset {
+	if !q.knowsFirst {
+		q.first, q.knowsFirst = p.svc.FirstOffset(q.live), true
+	}
+	return q.first
 }
 
 // queue finds the queue of an item, or plans its creation.
@@ -390,6 +401,7 @@ func (p *PushPlan) create(tg *target) {
 	if tg.live == nil {
 		p.rec.Add(&state.PartitionNew{
 			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
+			First: p.firstOffset(tg.queue),
 		})
 	}
 }

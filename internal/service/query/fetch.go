@@ -145,6 +145,8 @@ func (x *pendingFetch) entry(e *FetchEntry, out *Fetched) *store.View {
 	}
 	p := x.svc.State.Partition(q, out.Partition)
 	if p == nil {
+		out.HighWatermark = x.svc.FirstOffset(q)
+		out.LogStart = out.HighWatermark
 		return nil
 	}
 	out.HighWatermark, out.LogStart, out.partition = p.End, p.Start, p.UUID

@@ -18,7 +18,8 @@ export class APIError extends Error {
 
   /** Whether the broker is down or starting, or a proxy cannot reach it. */
   get unreachable() {
-    return [0, 502, 503, 504].includes(this.status) && !['maintenance', 'storage_unavailable', 'undecryptable'].includes(String(this.body.code)) && !this.timedOut;
+    const isAnswer = ['maintenance', 'storage_unavailable', 'undecryptable'].includes(String(this.body.code));
+    return [0, 502, 503, 504].includes(this.status) && !isAnswer && !this.timedOut;
   }
 
   /** Whether the broker is up, but gave up on the request. Repeating it at once would add to its load. */

@@ -177,7 +177,9 @@ function saveOptions(queue, changes, overflow, onSaved) {
       const options = Object.fromEntries(changes.map(({ option, to }) => [option.name, to]));
       const requireKey = options.encryptionEnabled === true || undefined;
       /** @param {true} [dryRun] */
-      const configure = (dryRun) => call('post', '/api/v1/configure', {}, { queue, mode: 'merge', options, requireKey, dryRun });
+      const configure = (dryRun) => call('post', '/api/v1/configure', {}, {
+        queue, mode: 'merge', options, requireKey, dryRun,
+      });
       const preview = await send(configure(true));
       /** @type {Record<string, Value | undefined>} */
       const result = preview.options; // the broker clamps some values
