@@ -39,15 +39,6 @@ func (s samples) value(series string) (float64, error) {
 	return value, nil
 }
 
-// scrape returns the value of one series.
-func scrape(ctx context.Context, b *load.Fixture, series string) (float64, error) {
-	all, err := scrapeAll(ctx, b)
-	if err != nil {
-		return 0, err
-	}
-	return all.value(series)
-}
-
 // jobTimesSince returns the seconds that each background job has worked or locked since an earlier scrape.
 func (s samples) jobTimesSince(earlier samples, activity string) load.Metrics {
 	times := load.Metrics{}
