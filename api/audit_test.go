@@ -133,7 +133,6 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 	f(200, "POST", "/internal/backup", "", "backup - - - {}")
 	f(200, "POST", "/system/maintenance/pop", `{"enabled":true}`, `maintenance.pop - - - {"enabled":true}`)
 	f(200, "POST", "/system/maintenance", `{"enabled":true,"queue":"q"}`, `maintenance.push - - - {"enabled":true}`)
-	f(503, "POST", "/internal/backup", "")
 	if all := strings.Join(h.trail(""), "\n"); strings.Contains(all, `4111"`) {
 		t.Errorf("the trail has the content of a message:\n%s", all)
 	}

@@ -38,17 +38,12 @@ func (p *pusherHTTP) Server() *process.Process { return p.process }
 func (p *pusherHTTP) Close() {}
 
 func (p *pusherHTTP) Producer(ctx context.Context, batch int) (load.Producer, error) {
-	return p.producerTo(ctx, p.queue, batch)
-}
-
-// producerTo connects a producer that pushes to a queue.
-func (p *pusherHTTP) producerTo(ctx context.Context, queue string, batch int) (*HTTPProducer, error) {
 	c, err := p.process.Target.Dial(ctx)
 	if err != nil {
 		return nil, err
 	}
 	h := &HTTPProducer{conn: c, ids: p.ids, form: p.form}
-	h.prepare(queue, p.payload, batch)
+	h.prepare(p.queue, p.payload, batch)
 	return h, nil
 }
 
