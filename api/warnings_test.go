@@ -118,7 +118,7 @@ func TestAKnownNameInTheWrongPlaceIsRefused(t *testing.T) {
 	h.refuses(`GET /pop/queue/none {"consumerGroup":"g"}`,
 		`member "consumerGroup" has no effect here; it belongs in the query`)
 	h.refuses(`GET /pop/queue/none?partition=p`,
-		`parameter "partition" has no effect here; it belongs in the path: /api/v1/pop/queue/{queue}/partition/{partition}`)
+		`"partition" has no effect here; it belongs in the path: /api/v1/pop/queue/{queue}/partition/{partition}`)
 	h.refuses(`POST /kv [{"op":"get","ns":"n","key":"k","expect":0}]`,
 		`member "expect" has no effect in this operation`)
 	h.refuses(`POST /configure {"queue":"q","leaseTime":5,"options":{}}`, "leaseTime must be inside options")

@@ -73,7 +73,8 @@ func TestPathTricksStayInsideTheDataDirectory(t *testing.T) {
 		if name == "" {
 			continue
 		}
-		n.must(201, "POST", "/api/v1/traces", `{"transactionId":"t","partitionId":`+quote(name)+`,"traceName":`+quote(name)+`,"data":{}}`)
+		n.must(201, "POST", "/api/v1/traces",
+			`{"transactionId":"t","partitionId":`+quote(name)+`,"traceNames":[`+quote(name)+`],"data":{}}`)
 	}
 	n.must(200, "POST", "/api/v1/system/maintenance", `{"enabled":true}`)
 	for _, name := range tricky {

@@ -7,7 +7,7 @@ const KEY = '5a'.repeat(32);
 /** One message with the payload 1 for the partition p of the queue b. */
 const BINARY_PUSH = 'QPB1\0\x01\0\0\0\x01\0b\x01\0p\x01\0\0\0\x01\0\0\x001';
 
-test.use({ settings: { QUEEN_ENCRYPTION_KEY: KEY, JWT_SECRET: SECRET, QUEEN_TAIL_MB: '48' } });
+test.use({ settings: { QUEEN_ENCRYPTION_KEY: KEY, JWT_SECRET: SECRET, JWT_ENABLED: 'false', QUEEN_TAIL_MB: '48' } });
 
 test('push maintenance spools a push until it is turned off', async ({ ui, broker }) => {
   await broker.configure('orders');
