@@ -27,12 +27,13 @@ export const test = base.extend({
   async ui({ page, broker, prefix, settings }, use) {
     const proxy = prefix ? await startProxy(broker, prefix) : undefined;
     const ui = new Console(page, proxy?.url ?? broker.url);
-    if (settings.JWT_ENABLED) ui.expectFailures(401); // that is how the console learns that it needs a token
+    const hasTokens = settings.JWT_ENABLED === 'true';
+    if (hasTokens) ui.expectFailures(401); // that is how the console learns that it needs a token
     const problems = await watch(ui);
     await use(ui);
     page.removeAllListeners();
     // The next test gets the same tab, and its broker may get the same port.
-    if (settings.JWT_ENABLED && page.url().startsWith(ui.url)) await page.evaluate(() => sessionStorage.clear());
+    if (hasTokens && page.url().startsWith(ui.url)) await page.evaluate(() => sessionStorage.clear());
     proxy?.close();
     expect(problems, 'errors and foreign requests of the page').toEqual([]);
   },
