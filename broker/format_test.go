@@ -104,6 +104,8 @@ func (r *rig) inventory() []string {
 	lines = append(lines, notesInventory(s)...)
 	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
 	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
+	// A start moves the spool files of a sample into the state, so only the count above and a drain check the spool.
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, `"\x00spool`) })
 	own := strings.NewReplacer(fmt.Sprintf("%q", state.TracesQueue), "traces", fmt.Sprintf("%q", state.HistoryQueue), "history",
 		fmt.Sprintf("%q", state.TimersQueue), "timers")
 	for i := range lines {
