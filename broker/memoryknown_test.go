@@ -113,3 +113,19 @@ func TestA20_AFullMemoryDropsTheIndexOfTraceNames(t *testing.T) {
 	m.fill(75, "full")
 	assert.Equal(t, m.b.telemetry.TraceIndexBytes(), int64(0))
 }
+
+func TestA20_AnExhaustedMemoryTakesASeekThatAddsNoBacklog(t *testing.T) {
+	m := newMemoryRig(t)
+	m.must(m.pushing(itemsInPartitions(series("o", 5000)...)...)())
+	m.must(m.registering("behind", "all"))
+	m.pass(Hour)
+	middle := m.now
+	m.pass(Second)
+	m.must(m.pushing(itemsInPartitions(series("later", 5000)...)...)())
+	m.pass(Second)
+	m.must(m.registering("ahead", "new"))
+	m.fill(92, "exhausted")
+	m.seek("behind", SeekTarget{At: middle})
+	_, err := m.b.SeekQueue(t.Context(), DefaultTenant, "ahead", "q", SeekTarget{At: middle})
+	m.wantCode(err, CodeMemoryFull)
+}

@@ -54,20 +54,22 @@ func (e *Engine) CheckSeek(q *state.Queue, group string, since int64) error {
 }
 
 func (e *Engine) checkGain(q *state.Queue, group string, gains func(*state.Partition) bool) error {
-	switch g := q.Groups[group]; {
+	g := q.Groups[group]
+	isNew := g == nil || !g.Popped
+	joinsBacklog := func(p *state.Partition) bool {
+		hasNoBacklog := isNew || g.HasFinished(p)
+		return hasNoBacklog && gains(p)
+	}
+	switch {
 	case isScheduled(q, group):
-		isNew := g == nil || !g.Popped
-		return e.checkTracked(q, group, 1, func(p *state.Partition) bool {
-			untracked := isNew || g.HasFinished(p)
-			return untracked && gains(p)
-		})
+		return e.checkTracked(q, group, 1, joinsBacklog)
 	case q.Options.Limited(): // it tracks the unfinished ones already
 		err := e.checkTracked(q, group, 1, func(p *state.Partition) bool { return gains(p) && p.Finished() })
 		if err != nil {
 			return err
 		}
 	}
-	return e.checkReady(q, group, gains)
+	return e.checkReady(q, group, joinsBacklog)
 }
 
 // checkReady checks that a group without a scheduler can be given the backlog of some partitions.
