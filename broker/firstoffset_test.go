@@ -26,6 +26,9 @@ func TestR94_OffsetsGoOnAfterAPartitionWasRemoved(t *testing.T) {
 	r.removeAfter("a", "b", "c")
 	r.reopen()
 	assert.Equal(t, r.fetchAt(3).HighWatermark, queend.Offset(3))
+	found, err := r.b.FetchOffsets(t.Context(), DefaultTenant, []OffsetEntry{{Queue: "q", Partition: "p"}})
+	r.must(err)
+	assert.Equal(t, found[0], FoundOffset{Queue: "q", Partition: "p", HighWatermark: 3, LogStart: 3})
 	r.push("d", "e", "f", "g")
 	for range 2 {
 		assert.Equal(t, idsOf(r.fetchAt(3)), "3:d 4:e 5:f 6:g ")

@@ -59,6 +59,8 @@ func (svc *Service) findOffset(lookup *store.IDLookup, tenant queend.ID, e *Offs
 	}
 	p := svc.State.Partition(q, out.Partition)
 	if p == nil {
+		out.HighWatermark = svc.FirstOffset(q)
+		out.LogStart = out.HighWatermark
 		return out, true
 	}
 	out.HighWatermark, out.LogStart = p.End, p.Start
