@@ -52,6 +52,23 @@ func TestTailFollowsARecreatedQueue(t *testing.T) {
 	}
 }
 
+func TestTailDoesNotCountSkippedOffsetsAsLostMessages(t *testing.T) {
+	t.Parallel()
+	s := newForgetfulBroker(t)
+	s.do("push q -partition long 1 2 3")
+	s.do("push q -partition p 41")
+	out := &hookedWriter{after: func(text string) {
+		if strings.HasSuffix(text, " 41\n") {
+			s.removePartitions()
+			s.do("push q -partition p 42")
+		}
+	}}
+	var said bytes.Buffer
+	run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -partition p -url "+s.url+" q"))
+	s.contains(out.text.String(), " 42\n")
+	s.contains(said.String(), "offsets 1 to 2 were removed before they were read, or never used")
+}
+
 func TestTailStartsAtTheLastMessages(t *testing.T) {
 	s := newTestBroker(t)
 	s.stdoutOf(exit.OK, "push", "q", "1", "2", "3")

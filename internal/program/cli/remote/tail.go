@@ -212,7 +212,7 @@ func (t *tailer) read(ctx context.Context, names []string, maxBytes int64, wait 
 	return found, err
 }
 
-// rewind finds the partitions that were deleted and recreated, and moves their
+// rewind finds the partitions whose queue was deleted and recreated, and moves their
 // positions back. Offsets do not reveal this, because they start again at 0. But only
 // in a new partition can a message before the position be newer than the last one
 // seen. rewind runs after each read, so that results from a stale position are never
@@ -311,9 +311,10 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 	case unknownQueue:
 		t.noteGone()
 		return 0, false
-	default: // retention has passed the position, or the partition is new and shorter
-		if skipped := f.LogStartOffset - at.next; skipped > 0 {
-			t.Note("partition %q: retention removed %d messages before they were read", f.Partition, skipped)
+	default: // retention has passed the position, or the partition is new and begins elsewhere (R94)
+		if f.LogStartOffset > at.next {
+			t.Note("partition %q: offsets %d to %d were removed before they were read, or never used",
+				f.Partition, at.next, f.LogStartOffset-1)
 		}
 		if f.LogStartOffset != at.next {
 			n = 1
