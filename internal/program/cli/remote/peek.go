@@ -18,7 +18,7 @@ func messageColumns(name, meaning string) console.Columns {
 	return console.Columns{
 		{"CREATED", "when the message was pushed"},
 		{"PARTITION", "the partition that holds it"},
-		{"OFFSET", "its position there, counted from 0"},
+		{"OFFSET", "its position there"},
 		{name, meaning},
 		{"TRANSACTION ID", "the id by which acks and duplicates are recognized"},
 		{"PRIORITY", "shown if a message has one above 0"},
