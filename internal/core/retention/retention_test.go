@@ -27,7 +27,7 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 	assert.NilError(t, err)
 	dir, err := datadir.Open(e.Config.Dir)
 	assert.NilError(t, err)
-	st := store.New(e, dir, nil)
+	st := store.New(e, dir)
 	svc = New(e, st, loss.New(e))
 	assert.NilError(t, st.Recover(func() error { return nil }))
 	e.StartWheel()
