@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,6 +83,14 @@ func holds(t *testing.T, dir, text string) bool {
 	return found
 }
 
+// storedIn returns the messages of a queue, which show a payload as it is stored if no key decrypts it.
+func (e *env) storedIn(q string) []node {
+	e.Helper()
+	return e.get("/api/v1/messages?queue=" + url.QueryEscape(q)).obj(http.StatusOK).list("messages")
+}
+
+func (r reply) heldBack() { r.obj(http.StatusServiceUnavailable).is("code", "undecryptable") }
+
 func TestR100_PayloadsAreStoredEncrypted(t *testing.T) {
 	b, e := own(t, "QUEEN_ENCRYPTION_KEY="+testKey)
 	covers(t, "R101", "A9")
@@ -107,11 +116,12 @@ func TestR100_PayloadsAreStoredEncrypted(t *testing.T) {
 		t.Error("the plain text is in the data directory")
 	}
 
-	// Without the key the stored form is served.
+	// Without the key, a listing shows the stored form, and a pop gets nothing.
 	singleNodeOnly(t, needsTheKey)
 	e = b.Restart(t, "LOG_LEVEL=info")
+	e.get(popPath(q, all(e.name("g")))).heldBack()
 	ivs := map[string]bool{}
-	for _, m := range e.pop(q, all(e.name("g"))).want("a", "b").msgs {
+	for _, m := range e.storedIn(q) {
 		if got := opened(t, m.at("data")); got != plain {
 			t.Errorf("envelope holds %s", got)
 		}
@@ -122,9 +132,9 @@ func TestR100_PayloadsAreStoredEncrypted(t *testing.T) {
 	}
 	b.Kill()
 
-	// With another key too, without an error.
+	// Nor does it with another key.
 	e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("ab", 32))
-	e.pop(q, all(e.name("g"))).msgs[0].at("data").onlyKeys("encrypted iv authTag")
+	e.get(popPath(q, all(e.name("g")))).heldBack()
 	b.Kill()
 	e = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+testKey)
 	if got := e.pop(q, all(e.name("g"))).msgs[1].at("data").text(); got != plain {
@@ -242,17 +252,14 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 		t.Errorf("stored %s", got)
 	}
 	// The destination's flag decided how the replays were stored.
-	if got := opened(t, e.pop(q, all(e.name("g")), "batch=10").msgs[3].at("data")); got != plain {
+	if got := opened(t, e.storedIn(q)[0].at("data")); got != plain {
 		t.Errorf("stored %s", got)
 	}
 	if got := e.pop(open, all(e.name("g"))).msgs[0].at("data").text(); got != plain {
 		t.Errorf("stored %s", got)
 	}
-	// What cannot be decrypted is replayed as stored.
-	e.post("/api/v1/dlq/"+row.str("id")+"/replay", `{"queue":`+quote(open)+`}`).obj(http.StatusOK)
-	if got := opened(t, e.pop(open, all(e.name("g"))).msgs[1].at("data")); got != plain {
-		t.Errorf("stored %s", got)
-	}
+	e.post("/api/v1/dlq/"+row.str("id")+"/replay", `{"queue":`+quote(open)+`}`).heldBack()
+	e.dlq(q)[0].is("transactionId", "c")
 }
 
 func TestR100_TheSpoolIsEncryptedToo(t *testing.T) {

@@ -190,7 +190,7 @@ func TestW13_ConditionsReadThePlaintext(t *testing.T) {
 	if !clustered { // see needsTheKey
 		b.Stop()
 		e.env = b.Restart(t, "QUEEN_ENCRYPTION_KEY="+strings.Repeat("ab", 32))
-		e.selects(`data.v = 'm2'`, "m1 m2 m3")
+		e.get(popPath(e.q, all(e.name("g")), where(`data.v = 'm2'`))).heldBack()
 	}
 }
 

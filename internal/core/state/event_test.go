@@ -20,7 +20,8 @@ import (
 
 // exampleEvents has one event of every kind, with every part set.
 func exampleEvents() []Event {
-	return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events(), format6Events())
+	return slices.Concat(format1Events(), format2Events(), format4Events(), format5Events(), format6Events(),
+		format7Events())
 }
 
 func format1Events() []Event {
@@ -151,8 +152,11 @@ func format6Events() []Event {
 		&Counted{Totals{DeadLetters: 1}, true},
 		&NoteSet{Note{NoteKey{NoteProgress, 1, Address{2, 136}, "", "g"}, 137, "t", queend.ID{138}, "40"}},
 		&NoteGone{NoteKey{NoteTimerCancel, 1, Address{}, "k", "g"}},
-		&PartitionNew{ID: 2, Queue: 1, UUID: queend.ID{5}, Name: "p", Created: 6, First: 139},
 	}
+}
+
+func format7Events() []Event {
+	return []Event{&PartitionNew{ID: 2, Queue: 1, UUID: queend.ID{5}, Name: "p", Created: 6, First: 139}}
 }
 
 var coldRun = index.Run{File: objectBit | 98, First: 104, Last: 106, PayloadFrom: 105, Pos: 107, Size: 108, Bytes: 109, LastTime: 110}
@@ -213,6 +217,7 @@ func TestCutRecordIsAnError(t *testing.T) {
 func TestRecordNeedsTheFormatOfItsNewestEvent(t *testing.T) {
 	byFormat := map[int][]Event{
 		1: format1Events(), 2: format2Events(), 4: format4Events(), 5: format5Events(), 6: format6Events(),
+		7: format7Events(),
 	}
 	for format, events := range byFormat {
 		for _, ev := range events {
