@@ -181,9 +181,15 @@ func TestR101_TheFlagIsNotRetroactive(t *testing.T) {
 	singleNodeOnly(t, needsTheKey)
 	b.Kill()
 	e = b.Restart(t, "LOG_LEVEL=info")
-	got := read()
-	if got[0] != `"one"` || !strings.Contains(got[1], "authTag") || got[2] != `"three"` {
+	var got []string // the newest first
+	for _, m := range e.storedIn(q) {
+		got = append(got, m.at("data").text())
+	}
+	if got[2] != `"one"` || !strings.Contains(got[1], "authTag") || got[0] != `"three"` {
 		t.Errorf("stored %v", got)
+	}
+	if got := strings.Join(read(), " "); got != `"one"` {
+		t.Errorf("without the key a pop gets %s", got)
 	}
 }
 
