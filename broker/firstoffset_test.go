@@ -40,6 +40,29 @@ func TestR94_OffsetsGoOnAfterAPartitionWasRemoved(t *testing.T) {
 	assert.Equal(t, r.popAs("g", 10).want("d e f g").Messages[0].Offset, queend.Offset(3))
 }
 
+func TestR94_OffsetsBelowTheFirstDoNotCountAsConsumed(t *testing.T) {
+	r := newIdleRig(t)
+	r.removeAfter("a", "b", "c")
+	r.settings("q", "completedRetentionSeconds=0")
+	r.push("d", "e")
+	wantConsumed := func(want int64) {
+		t.Helper()
+		detail, err := r.b.QueueDetail(r.Context(), DefaultTenant, "q")
+		r.must(err)
+		assert.Equal(t, detail.Partitions[0].Consumed, want)
+	}
+	wantConsumed(0)
+	r.popAs("g", 1).ack("d=completed")
+	wantConsumed(1)
+	r.flushed()
+	r.idleFor(Hour)
+	assert.Equal(t, r.b.engine.State.Partitions.Packed(), 1)
+	wantConsumed(1)
+	r.checkpointed(true)
+	r.reopen()
+	wantConsumed(1)
+}
+
 func TestR94_AShorterPartitionDoesNotLowerTheFirstOffset(t *testing.T) {
 	r := newIdleRig(t)
 	r.push("a", "b", "c")

@@ -69,6 +69,9 @@ func (r *rig) inventory() []string {
 		at := fmt.Sprintf("%q/%q", p.Queue.Name, p.Name)
 		add("partition %s id %v internal %v created %d last push %d last use %d from %d to %d",
 			at, p.UUID, !p.Listed, p.Created, p.LastPush, p.LastUse, p.Start, p.End)
+		if p.First > 0 {
+			add("first offset of %s: %d", at, p.First)
+		}
 		for _, m := range readAll(r.T, r.b, p) {
 			add("message %s/%d id %v txn %q trace %v producer %v %q headers %q encrypted %v pushed %d payload %q",
 				at, m.Offset, m.ID, m.TxnID, m.TraceID, m.HasProducer, m.Producer, m.Headers, m.Encrypted, m.Time, m.Payload)

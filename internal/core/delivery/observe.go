@@ -149,6 +149,7 @@ func (d *Dispatcher) GroupRemoving(g *state.Group) {
 	unlinkLabels(g)
 	d.unschedule(g)
 	d.StopSweep(g)
+	delete(d.wide, g)
 	for _, p := range d.maybeLeased(g) {
 		d.leaseDropped(p, g, p.Cursors.Find(g.ID))
 	}

@@ -62,7 +62,6 @@ func (v *PartitionNew) apply(s *State, _ int64) {
 	}
 	p := &Partition{
 		Queue: q, Name: v.Name, ID: v.ID, UUID: v.UUID, Created: v.Created, LastUse: v.Created, Listed: !v.Internal,
-		Start: v.First, End: v.First, Flushed: v.First,
 	}
 	s.insertPartition(p)
 	s.tracker.changed.partitions.add(p.ID) // first, so that a checkpoint in progress does not save it

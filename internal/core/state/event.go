@@ -68,7 +68,7 @@ const (
 	kindJobsSet
 	kindNoteSet
 	kindNoteGone
-	kindLaterPartitionNew
+	kindFirstOffsetSet
 )
 
 // eventKinds gives each kind of event the name that queend dump prints, the data format that
@@ -125,8 +125,7 @@ var eventKinds = [...]struct {
 	kindJobsSet:        {"jobsSet", FormatJobs, func() Event { return new(JobsSet) }},
 	kindNoteSet:        {"noteSet", FormatJobs, func() Event { return new(NoteSet) }},
 	kindNoteGone:       {"noteGone", FormatJobs, func() Event { return new(NoteGone) }},
-
-	kindLaterPartitionNew: {"laterPartitionNew", FormatOffsets, func() Event { return &PartitionNew{First: 1} }},
+	kindFirstOffsetSet: {"firstOffsetSet", FormatOffsets, func() Event { return new(FirstOffsetSet) }},
 }
 
 // newEvent returns an empty event of a kind, or nil if the kind is unknown.
@@ -208,16 +207,10 @@ type PartitionNew struct {
 	Name     string             `dump:"name"`
 	Created  int64              `dump:"created"`
 	Internal bool               `dump:"internal"`
-	First    queend.Offset      `dump:"first,omitzero"` // see State.FirstOffset
 }
 
 func (v *PartitionNew) encode(e *codec.Encoder) {
-	if v.First > 0 {
-		e.Byte(kindLaterPartitionNew)
-		e.Uint(uint64(v.First))
-	} else {
-		e.Byte(kindPartitionNew)
-	}
+	e.Byte(kindPartitionNew)
 	e.Uint(uint64(v.ID))
 	e.Uint(uint64(v.Queue))
 	e.ID(v.UUID)
@@ -226,11 +219,7 @@ func (v *PartitionNew) encode(e *codec.Encoder) {
 	e.Bool(v.Internal)
 }
 
-// decode expects First to be positive if the event is of the kind that has it.
 func (v *PartitionNew) decode(d *codec.Decoder) {
-	if v.First > 0 {
-		v.First = queend.Offset(min(d.Uint(), maxFirstOffset))
-	}
 	v.ID = decodePartitionID(d)
 	v.Queue = queend.QueueID(d.Uint())
 	v.UUID = d.ID()

@@ -156,7 +156,7 @@ func format6Events() []Event {
 }
 
 func format7Events() []Event {
-	return []Event{&PartitionNew{ID: 2, Queue: 1, UUID: queend.ID{5}, Name: "p", Created: 6, First: 139}}
+	return []Event{&FirstOffsetSet{Partition: 2, First: 139}}
 }
 
 var coldRun = index.Run{File: objectBit | 98, First: 104, Last: 106, PayloadFrom: 105, Pos: 107, Size: 108, Bytes: 109, LastTime: 110}

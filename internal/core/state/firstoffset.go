@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"queend"
+	"queend/internal/base/codec"
 )
 
 // A reader may keep its offset outside the broker, so the offsets of a partition must not begin again after it has
@@ -11,9 +12,6 @@ import (
 // hidden row for each queue has the highest end of its removed partitions, and all new ones begin there. The row has
 // the number of the queue as its name.
 const firstOffsetSpace = "\x00first-offset"
-
-// maxFirstOffset keeps the offsets of a partition from overflowing.
-const maxFirstOffset = 1 << 62
 
 func (q *Queue) firstOffsetRow() Key {
 	return Key{Tenant: DefaultTenant, Space: firstOffsetSpace, Name: strconv.FormatUint(uint64(q.ID), 10)}
@@ -40,5 +38,41 @@ func (s *State) RaiseFirstOffset(rec *Record, q *Queue, to queend.Offset) {
 func (s *State) ForgetFirstOffset(rec *Record, q *Queue) {
 	if s.FirstOffset(q) > 0 {
 		rec.Add(&RowGone{Key: q.firstOffsetRow()})
+	}
+}
+
+// FirstOffsetSet makes a new partition begin above 0. In a snapshot it only restores Partition.First.
+type FirstOffsetSet struct {
+	Partition queend.PartitionID `dump:"partition"`
+	First     queend.Offset      `dump:"first"`
+}
+
+func (v *FirstOffsetSet) encode(e *codec.Encoder) {
+	e.Byte(kindFirstOffsetSet)
+	e.Uint(uint64(v.Partition))
+	e.Offset(v.First)
+}
+
+func (v *FirstOffsetSet) decode(d *codec.Decoder) {
+	v.Partition, v.First = queend.PartitionID(d.Uint()), d.Offset()
+}
+
+func (v *FirstOffsetSet) apply(s *State, _ int64) {
+	p := s.Partitions.Get(v.Partition)
+	if p == nil || v.First <= 0 {
+		return
+	}
+	s.touchPartition(p)
+	if p.End == 0 {
+		p.Start, p.End, p.Flushed = v.First, v.First, v.First
+	}
+	p.First = min(v.First, p.Start)
+}
+
+// AddPartition adds the events that create a partition whose offsets begin at first.
+func (r *Record) AddPartition(ev *PartitionNew, first queend.Offset) {
+	r.Add(ev)
+	if first > 0 {
+		r.Add(&FirstOffsetSet{ev.ID, first})
 	}
 }

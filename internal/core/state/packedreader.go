@@ -51,6 +51,10 @@ func (t *PartitionTable) decode(page *partitionPage, id queend.PartitionID, m *p
 	p.LastUse = p.Created + r.number()
 	p.Oldest = p.Created + r.number()
 	p.Start = r.offset()
+	if p.Start < 0 {
+		p.First = -p.Start
+		p.Start = p.First + r.offset()
+	}
 	p.End = p.Start + r.offset()
 	p.Flushed = p.End
 	deadLetters := r.number()

@@ -12,7 +12,7 @@ import (
 // recordBlock holds the records of a page's packed partitions. Checkpoints copy it, so it is part of the data format:
 //
 //	block:  | the position of each record, u32 | records |
-//	record: | queue | name length | name | created | last push | last use | oldest | start | end |
+//	record: | queue | name length | name | created | last push | last use | oldest | first | start | end |
 //	        | dead letters, blocked | number of runs | of cold runs | of cursors | id | runs | cold runs | cursors |
 //	run:    | file | first | last | payload from | position | size | bytes | last time |
 //	cursor: | group, form | committed | last delivery | settled from | settled to | id, if settledCursor |
@@ -20,6 +20,7 @@ import (
 //	id:     | millisecond | 10 bytes |
 //
 // Numbers in a record are signed varints. Times and offsets are differences from a field that is usually close.
+// first is left out if it is 0, and is otherwise negated, which tells it from start.
 type recordBlock struct {
 	data string
 	mask uint64 // the partitions that have a record; that of an unpacked one is outdated
@@ -118,8 +119,11 @@ func (p *Partition) appendRecord(b []byte, base int64) []byte {
 	if p.RetentionBlocked {
 		deadLetters |= 1
 	}
-	b = appendVarints(b, p.Created-base, p.LastPush-p.Created, p.LastUse-p.Created, max(p.Oldest, p.Created)-p.Created,
-		int64(p.Start), int64(p.End-p.Start), deadLetters,
+	b = appendVarints(b, p.Created-base, p.LastPush-p.Created, p.LastUse-p.Created, max(p.Oldest, p.Created)-p.Created)
+	if p.First > 0 {
+		b = appendVarints(b, -int64(p.First))
+	}
+	b = appendVarints(b, int64(p.Start-p.First), int64(p.End-p.Start), deadLetters,
 		int64(len(p.Runs())), int64(len(p.Cold())), int64(p.Cursors.Len()))
 	b = appendTimedID(b, p.UUID, p.Created)
 	b = p.appendRuns(b, p.Runs())

@@ -57,6 +57,8 @@ func extremePartition(t *testing.T, r *rand.Rand) *Partition {
 	p := new(Partition)
 	fillExtremely(t, r, p, "Queue", "Cursors", "Tail", "many", "cold", "one", "transient")
 	p.Listed, p.Flushed, p.Oldest = true, p.End, max(p.Oldest, p.Created)
+	p.Start = max(p.Start, 0)
+	p.First = min(max(p.First, 0), p.Start)
 	p.setRuns(extremeRuns(t, r))
 	cold := extremeRuns(t, r)
 	p.setCold(cold, bytesOf(cold))

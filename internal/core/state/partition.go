@@ -31,6 +31,7 @@ type Partition struct {
 	Created     int64
 	LastPush    int64         // timestamp of the newest message ever, or 0
 	LastUse     int64         // timestamp of the last cursor change (R94)
+	First       queend.Offset // offset of the first message ever; see State.FirstOffset
 	Start       queend.Offset // first retained message
 	End         queend.Offset // offset of the next message
 	Flushed     queend.Offset // first offset that is only in the log and the tail
@@ -81,11 +82,8 @@ func (p *Partition) Detach() *Partition {
 // Empty reports whether nothing is retained.
 func (p *Partition) Empty() bool { return p.Start >= p.End }
 
-// Unwritten reports whether the partition has never had a message. Its End may still be above 0 (State.FirstOffset).
-func (p *Partition) Unwritten() bool { return p.LastPush == 0 && p.Empty() }
-
-// HasNoRuns reports whether nothing of the partition is in files, which is mostly because it is new.
-func (p *Partition) HasNoRuns() bool { return len(p.Runs()) == 0 && p.cold == nil }
+// Unwritten reports whether the partition has never had a message.
+func (p *Partition) Unwritten() bool { return p.End == p.First }
 
 // Retained is the number of messages that can still be read.
 func (p *Partition) Retained() int64 { return int64(max(p.End-p.Start, 0)) }

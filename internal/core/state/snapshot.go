@@ -83,6 +83,9 @@ func (s *State) snapshotPartition(e *codec.Encoder, p *Partition) {
 			}
 		}
 	})
+	if p.First > 0 {
+		e.Entry((&FirstOffsetSet{p.ID, p.First}).encode)
+	}
 	if cold := p.Cold(); len(cold) > 0 {
 		e.Entry((&ColdRunsSet{p.ID, cold}).encode)
 	}

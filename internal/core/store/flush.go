@@ -54,7 +54,7 @@ func (s *Store) TailGrew(p *state.Partition) {
 			s.tailSince = s.Now()
 		}
 		s.tails = append(s.tails, p.ID)
-		if p.HasNoRuns() {
+		if p.Flushed == p.First {
 			s.newTails++
 		}
 	}

@@ -169,7 +169,7 @@ func (l *IDLookup) FindNew(p *state.Partition, txn []byte, hash uint64, since in
 		return l.search(p, &w, lo, hi, q)
 	}
 	m, ready = l.search(p, &w, lo, hi, nil)
-	if p.Queue.ByName.Len() > widePartitions && p.HasNoRuns() {
+	if p.Queue.ByName.Len() > widePartitions && p.Flushed == p.First {
 		w.searches += 2 // the first flush would make every push read a run, until the index is built
 	}
 	l.store.indexDemand.note(p.Queue, w.searches-1) // an id that rises with time needs at most one

@@ -273,8 +273,7 @@ func (p *importPlan) partition(name string) *state.Partition {
 		return planned
 	}
 	ev := p.svc.NewPartition(p.rec, p.queue.ID, name)
-	ev.First = p.svc.FirstOffset(p.queue)
-	p.rec.Add(ev)
+	p.rec.AddPartition(ev, p.svc.FirstOffset(p.queue))
 	p.partitions[name] = p.svc.plannedPartition(p.queue, name, ev.ID)
 	return p.partitions[name]
 }

@@ -152,5 +152,7 @@ func mustCatchUp(g *state.Group, p *state.Partition, why string) error {
 // plannedPartition stands for a partition that a record creates.
 func (svc *Service) plannedPartition(q *state.Queue, name string, id queend.PartitionID) *state.Partition {
 	first := svc.FirstOffset(q)
-	return &state.Partition{Queue: q, Name: name, ID: id, Listed: true, Start: first, End: first, Flushed: first}
+	return &state.Partition{
+		Queue: q, Name: name, ID: id, Listed: true, First: first, Start: first, End: first, Flushed: first,
+	}
 }

@@ -81,8 +81,7 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 			x.refused = x.svc.MemoryRefusal(pos.Queue)
 		}
 		ev := x.svc.NewPartition(x.rec, queue, partition.name)
-		ev.First = x.svc.FirstOffset(x.svc.State.Queues[queue])
-		x.rec.Add(ev)
+		x.rec.AddPartition(ev, x.svc.FirstOffset(x.svc.State.Queues[queue]))
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
 	x.noteMove(at, group, pos.Offset)

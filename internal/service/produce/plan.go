@@ -399,10 +399,9 @@ func (p *PushPlan) create(tg *target) {
 		tg.queue.added = true
 	}
 	if tg.live == nil {
-		p.rec.Add(&state.PartitionNew{
+		p.rec.AddPartition(&state.PartitionNew{
 			ID: tg.id, Queue: tg.queue.id, UUID: p.svc.MintID(p.rec.Timestamp), Name: tg.name, Created: p.rec.Timestamp,
-			First: p.firstOffset(tg.queue),
-		})
+		}, p.firstOffset(tg.queue))
 	}
 }
 

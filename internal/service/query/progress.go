@@ -39,7 +39,7 @@ type progress struct {
 // consumed counts the messages at or below the cursor, which a position may have put past the end (X13), and the
 // finished jobs above it.
 func (s *progress) consumed(p *state.Partition) int64 {
-	return int64(min(s.Untouched(), p.End)) - s.Cursor.Jobs().Count(0, p.End)
+	return int64(max(min(s.Untouched(), p.End)-p.First, 0)) - s.Cursor.Jobs().Count(p.First, p.End)
 }
 
 // isDone reports whether the group will not get a message again.
