@@ -244,6 +244,21 @@ func TestOtherNamesAreIgnored(t *testing.T) {
 	}
 }
 
+func TestAnAckMayRepeatTheWholeMessage(t *testing.T) {
+	h := served(t)
+	h.accepts(`POST /configure {"queue":"q","priorities":true}`)
+	h.accepts(`POST /push {"items":[{"queue":"q","payload":1,"headers":{"a":"b"},"priority":1,"ttlSeconds":99}]}`)
+	message, err := json.Marshal(at(t, h.pop("q", "consumerGroup=g&subscriptionMode=all"), "messages", 0))
+	assert.NilError(t, err)
+	for _, request := range []string{
+		`POST /ack {%s`, `POST /ack/batch {"consumerGroup":"g","acknowledgments":[{%s]}`,
+		`POST /transaction {"operations":[{"type":"ack",%s]}`,
+		`POST /streams/v1/cycle {"query_id":"q","partition_id":"p","ack":{%s}`,
+	} {
+		h.accepts(fmt.Sprintf(request, message[1:]))
+	}
+}
+
 func TestMistakesAreRefusedCountedAndLoggedOnEveryPath(t *testing.T) {
 	onEveryPath(t, func(t *testing.T, h *testServer, c *rawConn) {
 		f := func(want string) {

@@ -208,6 +208,8 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 		}
 		it.DelayMS = n
 	case "type": // of an operation of a transaction
+	case "id", "queue", "partition", "data", "headers", "traceId", "priority", "expiresAt":
+		// Clients may ack with the whole message. In a transaction, these would pass for the members of a push.
 	default:
 		return false
 	}

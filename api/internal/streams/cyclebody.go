@@ -173,7 +173,11 @@ func decodeAck(v jsonscan.Value, at httpx.Place, ack *broker.CycleAck) error {
 	}
 	var txn, lease, status, count, text jsonscan.Value
 	s := v.Scanner()
-	err := readMembers(&s, at, map[string]*jsonscan.Value{"transactionId": &txn, "leaseId": &lease, "status": &status, "count": &count, "error": &text})
+	var repeated jsonscan.Value // an ack that is made from a message says these again, which is no mistake
+	err := readMembers(&s, at, map[string]*jsonscan.Value{
+		"transactionId": &txn, "leaseId": &lease, "status": &status, "count": &count, "error": &text,
+		"partitionId": &repeated, "consumerGroup": &repeated,
+	})
 	if err != nil {
 		return fmt.Errorf("ack: %w", err)
 	}
