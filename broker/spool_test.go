@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/core/store"
 	"queend/internal/service/consume"
 	"queend/internal/service/produce"
 )
@@ -107,27 +105,24 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 	r.popAs("all", 10).want("a b")
 }
 
-func TestARepairReportsTheDamagedPushesOfTheSpoolAndLetsTheOthersDrain(t *testing.T) {
+func TestDamagedPushesOfTheSpoolAreSetAsideAndHoldUpNoOther(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
-	r.spoolTo("q", "p", "damaged")
+	r.spoolTo("q", "p", "before")
 	r.flushed()
-	segments, err := filepath.Glob(filepath.Join(r.cfg.Dir, "segments", "*.seg"))
-	r.must(err)
-	r.spoolTo("q", "p", "sound")
+	r.spoolTo("q", "p", "damaged", "its-neighbour")
+	file := r.damageText("damaged")
+	r.spoolTo("q", "p", "after")
 	r.maintenance(false)
-	r.close()
-	flip(t, segments[0], 30)
-	r.open()
-	assert.Assert(t, store.IsDamage(r.b.DrainSpool()))
-	assert.Assert(t, !r.buffered(2).Healthy)
-	r.close()
-	done, err := RepairDir(r.cfg.Dir, true)
-	r.must(err)
-	assert.Equal(t, len(done.Losses), 1)
-	r.open()
 	r.must(r.b.DrainSpool())
-	r.pop(10).want("sound")
+	r.reopen()
+	r.pop(10).want("before after")
+	assert.Equal(t, r.buffered(0).FailedFiles, int64(2))
+	records, err := r.b.ListSetAside(r.Context(), "", 10)
+	r.must(err)
+	for _, record := range records {
+		assert.Assert(t, record.Damaged && strings.Contains(string(record.Raw), file), "%s", record.Raw)
+	}
 }
 
 func TestTheContinuousBackupHasTheSpool(t *testing.T) {

@@ -59,23 +59,52 @@ type drain struct {
 // readPending returns the drain of the oldest pending messages, or nil if there are none.
 func (svc *Service) readPending() (*drain, error) {
 	d := &drain{svc: svc, isSetAside: map[queend.Offset]bool{}}
+	err := d.read(func(view *store.View) ([]segment.Message, error) { return view.Read(drainBytes) })
+	if store.IsDamage(err) && svc.Replica == nil { // in a cluster, another member has a sound copy
+		err = d.read(d.readPastDamage)
+	}
+	if err != nil || len(d.messages) == 0 {
+		return nil, err
+	}
+	return d, nil
+}
+
+// read sets the messages to what a function takes from a view of the oldest pending ones.
+func (d *drain) read(take func(*store.View) ([]segment.Message, error)) (err error) {
 	var view *store.View
-	svc.LockedFor(engine.JobSpool, func() {
-		d.pending, d.failed = svc.State.SpoolPartitions()
+	d.svc.LockedFor(engine.JobSpool, func() {
+		d.pending, d.failed = d.svc.State.SpoolPartitions()
 		if d.pending != nil {
-			view = svc.store.View(d.pending, d.pending.Start, drainItems)
+			view = d.svc.store.View(d.pending, d.pending.Start, drainItems)
 		}
 	})
 	if view == nil {
-		return nil, nil
+		return nil
 	}
 	defer view.Release()
-	messages, err := view.Read(drainBytes)
-	if err != nil || len(messages) == 0 {
-		return nil, err
+	d.messages, err = take(view)
+	return err
+}
+
+// readPastDamage reads one message at a time. A damaged one gets the text of its error as its payload. That is no
+// spool record, so it is set aside, where it tells the operator of the loss.
+func (d *drain) readPastDamage(view *store.View) (messages []segment.Message, _ error) {
+	end := view.Next() + queend.Offset(view.Left())
+	for at, size := view.Next(), 0; at < end; at++ {
+		read, err := view.ReadAt(at, 1)
+		if store.IsDamage(err) {
+			read = []segment.Message{queueMessage(d.svc.NewID(engine.JobSpool), []byte(err.Error()))}
+			read[0].Offset = at
+		} else if err != nil {
+			return nil, err
+		}
+		size += len(read[0].Payload)
+		if size > drainBytes && len(messages) > 0 {
+			break
+		}
+		messages = append(messages, read[0])
 	}
-	d.messages = messages
-	return d, nil
+	return messages, nil
 }
 
 // run pushes the messages in batches, unless maintenance or a shutdown interrupts it.
