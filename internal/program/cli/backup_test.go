@@ -160,3 +160,15 @@ func TestNoKeyIsCalledUnusedBesideSpoolFiles(t *testing.T) {
 	code, _, said := start(t, env, "key", "check", dir)
 	assert.Assert(t, code == exit.Failure && strings.Contains(said, "start the broker once"), said)
 }
+
+// Version 0.4.0 left what a single node had set aside in its directory when it made it a member.
+func TestTheKeysOfAMemberAreCheckedBesideTheFilesOfItsSingleNode(t *testing.T) {
+	dir, _ := dataDir(t)
+	code, _, said := start(t, nil, "cluster", "init", "-advertise", "127.0.0.1:7401", "-data", dir)
+	assert.Equal(t, code, exit.OK, said)
+	failed := filepath.Join(dir, "spool", "failed")
+	assert.NilError(t, os.MkdirAll(failed, 0o700))
+	assert.NilError(t, os.WriteFile(filepath.Join(failed, "00000000000000000001-8.bin"), []byte("damaged"), 0o600))
+	code, _, said = start(t, []string{"QUEEN_ENCRYPTION_KEY=" + strings.Repeat("07", 32)}, "key", "check", dir)
+	assert.Equal(t, code, exit.OK, said)
+}

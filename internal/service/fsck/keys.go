@@ -35,7 +35,11 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 		return report, err
 	}
 	defer unlock()
-	if err := spool.CheckMigrated(spool.OldDirs(c.Dir, c.SpoolDir)...); err != nil {
+	isMember, err := IsMember(c.Dir)
+	if err == nil && !isMember { // a member never reads spool files, and no start removes them
+		err = spool.CheckMigrated(spool.OldDirs(c.Dir, c.SpoolDir)...)
+	}
+	if err != nil {
 		return report, err
 	}
 	var damage keycheck.Tally
