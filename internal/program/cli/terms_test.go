@@ -78,6 +78,17 @@ func TestAnImportedMessageThatHasExpiredKeepsItsOffsetAndIsNotDelivered(t *testi
 	s.contains(s.do("dlq list q -json"), `"transactionId":"old"`, `"errorMessage":"expired"`)
 }
 
+func TestAnImportSchedulesATimerWhoseQueueIsGoneWithoutItsPriority(t *testing.T) {
+	t.Parallel()
+	s := newTestBroker(t)
+	s.do("queue configure ranked -create priorities=true")
+	due := time.Now().Add(time.Hour).Format(time.RFC3339)
+	timer := `{"kind":"timer","key":"k","transactionId":"t","payload":1,"priority":5,"deliverAt":"` + due + `",`
+	s.importLines(timer+`"queue":"gone"}`, timer+`"queue":"ranked"}`)
+	assert.Assert(t, !strings.Contains(s.do("timer show gone k"), "priority"))
+	s.contains(s.do("timer show ranked k"), "priority")
+}
+
 func TestTheClientDiscoversQueuesByPriority(t *testing.T) {
 	t.Parallel()
 	s := newTestBroker(t)

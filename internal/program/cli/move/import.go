@@ -78,7 +78,8 @@ func newImporter() *importer {
 		overridden: map[flowKeyName]bool{}, pendingTimers: map[string]map[string]bool{},
 		seed:         maphash.MakeSeed(),
 		statusCounts: map[string]int{}, resumed: map[string]bool{},
-		termsImport: termsImport{withoutPriorities: map[string]bool{}}, unknownOptions: map[string]bool{},
+		termsImport:    termsImport{withoutPriorities: map[string]bool{}, keepsPriority: map[string]bool{}},
+		unknownOptions: map[string]bool{},
 	}
 }
 
