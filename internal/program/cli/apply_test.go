@@ -140,6 +140,7 @@ func TestALateMistakeInASetupChangesNothing(t *testing.T) {
 	f(exit.Failure, "z: {groups: {plain: {where: data exists}}}", "exists without a filter")
 	f(exit.Failure, "z: {groups: {plain: {conflation: true}}}", "cannot be changed")
 	f(exit.Failure, "z: {preset: jobs, groups: {g: {conflation: true}}}", "needs an order")
+	f(exit.Failure, "z: {timers: {t: {cron: '@daily', priority: 3, payload: 1}}}", "the queue option priorities")
 	f(exit.Failure, "z.fifo: {options: {delivery: parallel}}", ".fifo")
 	f(exit.Failure, "z: "+tooLong, "invalid filter")
 	f(exit.Failure, "unknown: "+tooLong, "invalid filter")

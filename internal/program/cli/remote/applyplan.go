@@ -306,9 +306,8 @@ func (p *planner) timer(q *plannedQueue, key string, want timerSetup) error {
 	want.TransactionID = cmp.Or(want.TransactionID, have.TransactionID)
 	want.dropDefaults(key)
 	name := timerName(q.name, key)
-	if want.Priority > 0 && q.options["priorities"] != true { // the broker would not store it
-		p.Note("%s: priority has no effect without the queue option priorities", name)
-		want.Priority = have.Priority
+	if want.Priority > 0 && q.options["priorities"] != true { // the broker would refuse it after other steps
+		return errors.New("a priority needs the queue option priorities")
 	}
 	if pending.Cron != "" && crontab.Plain(want.Cron) == crontab.Plain(pending.Cron) {
 		have.Cron = want.Cron
