@@ -32,6 +32,7 @@ func (r *bucketRig) populateBucket() (moments []moment) {
 			r.must(r.b.shipper.BaseIfDue())
 		}
 	})
+	r.populateSpool()
 	r.must(r.b.shipper.Finish(r.Context()))
 	return append(moments, r.moment())
 }

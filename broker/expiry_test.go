@@ -34,15 +34,12 @@ func inMemoryAndOnDisk(t *testing.T, test func(r *rig, settle func())) {
 
 func TestFL42_TheFirstLifetimeRaisesTheFormat(t *testing.T) {
 	t.Parallel()
-	for _, spooled := range []bool{false, true} {
-		r := newRig(t)
-		r.maintenance(spooled)
-		for _, terms := range []Terms{{Priority: 5}, shortLived} { // the queue ignores the first
-			r.pushWith(terms, "p", "")
-			format, err := datadir.ReadFormat(r.cfg.Dir)
-			r.must(err)
-			assert.Equal(t, format == state.FormatSteady, terms == shortLived, "format %d, spooled %v", format, spooled)
-		}
+	r := newRig(t)
+	for _, terms := range []Terms{{Priority: 5}, shortLived} { // the queue ignores the first
+		r.pushWith(terms, "p", "")
+		format, err := datadir.ReadFormat(r.cfg.Dir)
+		r.must(err)
+		assert.Equal(t, format == state.FormatSteady, terms == shortLived, "format %d", format)
 	}
 }
 

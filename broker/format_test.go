@@ -235,6 +235,11 @@ func (r *rig) populate(more func(stage string)) {
 	_, err = r.b.SetSubscription(r.Context(), DefaultTenant, "live", formatClock)
 	r.must(err)
 	more("log")
+	r.b.telemetry.SaveHistory(true)
+}
+
+// populateSpool turns maintenance on, so it comes last.
+func (r *rig) populateSpool() {
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s1", "s2")
 	r.b.telemetry.SaveHistory(true)
@@ -309,6 +314,7 @@ func writeFormat(t *testing.T, to string) {
 			r.populatePages()
 		}
 	})
+	r.populateSpool()
 	want := r.inventory()
 	settled(t, r.b)
 	killed := copyDir(t, r.cfg.Dir)

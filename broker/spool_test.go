@@ -12,6 +12,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/core/state"
 	"queend/internal/service/consume"
 	"queend/internal/service/produce"
 )
@@ -123,6 +124,20 @@ func TestDamagedPushesOfTheSpoolAreSetAsideAndHoldUpNoOther(t *testing.T) {
 	for _, record := range records {
 		assert.Assert(t, record.Damaged && strings.Contains(string(record.Raw), file), "%s", record.Raw)
 	}
+}
+
+// Version 0.4.0 would open a single node of an earlier format, and never drain its spool queue.
+func TestTheSpoolOfASingleNodeNeedsFormat7(t *testing.T) {
+	r := newRig(t)
+	r.maintenance(true)
+	r.wantFormat("1")
+	r.spoolTo("q", "p", "a")
+	r.wantFormat("7")
+
+	s := newOldSpool(t, state.SpoolPosition{})
+	s.putFile(1, spoolFile("a"))
+	s.open()
+	s.wantFormat("7")
 }
 
 func TestTheContinuousBackupHasTheSpool(t *testing.T) {

@@ -28,8 +28,8 @@ func termsOf(txn string) (t broker.Terms) {
 	return t
 }
 
-// TestPowerCutWhileMessagesHaveTerms has a script of its own, in which a spooled message is the first that needs
-// data format 5.
+// TestPowerCutWhileMessagesHaveTerms has a script of its own, in which a spooled message is the first that has
+// terms.
 func TestPowerCutWhileMessagesHaveTerms(t *testing.T) {
 	m := newMount(t, fusedisk.ChangesOnly)
 	for i, mode := range modes {

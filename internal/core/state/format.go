@@ -15,7 +15,8 @@ const FormatSteady = 5
 // maxRunSeconds, resultRetentionSeconds, notes, and packed partitions in checkpoints.
 const FormatJobs = 6
 
-// FormatOffsets is the data format that adds partitions whose first offset is not 0.
+// FormatOffsets is the data format that adds partitions whose first offset is not 0, and the spool queue of a
+// single node.
 const FormatOffsets = 7
 
 // PackedRow exists once an SQS message has attributes in its payload. Its only purpose is to need FormatJobs, because

@@ -13,7 +13,7 @@ import (
 // spoolPush writes items durably to the spool during push maintenance (R120). Those without an id
 // get one now, and items that could not be stored later fail now.
 func (svc *Service) spoolPush(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	terms, err := svc.spoolTerms(ctx, tenant, items)
+	terms, err := svc.spoolTerms(tenant, items)
 	if err != nil {
 		return nil, err
 	}

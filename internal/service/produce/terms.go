@@ -1,7 +1,6 @@
 package produce
 
 import (
-	"context"
 	"errors"
 	"fmt"
 
@@ -88,24 +87,13 @@ func (p *PushPlan) acceptTerms(item *plannedItem) {
 	}
 }
 
-// spoolTerms returns the terms with which each item is spooled. If there are any, it first raises the data format,
-// so that no older version opens that spool.
-func (svc *Service) spoolTerms(ctx context.Context, tenant queend.ID, items []PushItem) (terms []Terms, err error) {
+// spoolTerms returns the terms with which each item is spooled.
+func (svc *Service) spoolTerms(tenant queend.ID, items []PushItem) (terms []Terms, err error) {
 	terms = make([]Terms, len(items))
-	used := false
 	svc.Locked(func() {
 		for i := 0; i < len(items) && err == nil; i++ {
 			terms[i], err = svc.termsOfItem(tenant, &items[i])
-			used = used || terms[i] != Terms{}
-		}
-		if err == nil && used && svc.Format.Load() < state.FormatSteady {
-			rec := svc.Begin()
-			rec.Add(&state.TermEndsSet{})
-			svc.Commit(rec)
 		}
 	})
-	if err != nil || !used {
-		return terms, err
-	}
-	return terms, svc.AwaitAll(ctx)
+	return terms, err
 }
