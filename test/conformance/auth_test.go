@@ -144,6 +144,13 @@ func TestS2_TokenErrors(t *testing.T) {
 	list("Bearer "+token(`{"iss":"me","aud":"you"}`)).refuses(http.StatusForbidden, "Insufficient permissions")
 }
 
+func TestS2_WhoAmIShowsTheRightsOfAToken(t *testing.T) {
+	_, e := own(t, "JWT_SECRET="+jwtSecret)
+	who := e.as(`{"sub":"ann","role":"read-only"}`).get("/api/v1/whoami").obj(http.StatusOK)
+	who.is("tokensEnabled", true, "subject", "ann")
+	e.get("/api/v1/whoami").want(http.StatusUnauthorized)
+}
+
 func TestS2_PublicPaths(t *testing.T) {
 	b, e := own(t, "JWT_SECRET="+jwtSecret)
 	for _, path := range []string{"/health", "/metrics"} {
