@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -67,15 +65,4 @@ func TestMaintenanceSwitchesEphemeralQueues(t *testing.T) {
 	s.refused(exit.Failure, "ephemeral push q 1", "ephemeral_disabled")
 	s.contains(s.do("maintenance -ephemeral enabled"), "ephemeral queues   enabled")
 	s.do("ephemeral push q 1")
-}
-
-func TestMaintenanceChangesNothingOnABrokerWithoutTheEphemeralSwitch(t *testing.T) {
-	t.Parallel()
-	older := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		assert.Check(t, strings.HasSuffix(r.URL.Path, "/ephemeral"), "%s %s was sent", r.Method, r.URL)
-		http.NotFound(w, r)
-	}))
-	defer older.Close()
-	code, _, _ := start(t, nil, "maintenance", "-url", older.URL, "-kv", "disabled", "-ephemeral", "disabled")
-	assert.Equal(t, code, exit.Failure)
 }

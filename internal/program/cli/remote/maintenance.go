@@ -74,37 +74,27 @@ func switchFlag(cmd *command.Command, p **bool, name, what string) {
 	})
 }
 
-// features has nil for the switches that an older broker lacks.
+// features has the switches of the features, which two routes report.
 type features struct {
-	*client.Switches
-	Ephemeral *bool `json:"ephemeralEnabled,omitempty"`
+	client.Switches
+	Ephemeral bool `json:"ephemeralEnabled"`
 }
 
-// switchFeatures sets each switch that is not nil, and returns the resulting state. The newest switch comes first, so
-// that a broker which lacks it changes nothing.
+// switchFeatures sets each switch that is not nil, and returns the resulting state.
 func (r *Remote) switchFeatures(change client.SwitchChange, ephemeral *bool) (f features, err error) {
-	enabled, err := Read(r, func(ctx context.Context) (bool, error) {
+	f.Ephemeral, err = Read(r, func(ctx context.Context) (bool, error) {
 		if ephemeral == nil {
 			return r.EphemeralEnabled(ctx)
 		}
 		return *ephemeral, r.SetEphemeralEnabled(ctx, *ephemeral)
 	})
 	if err == nil {
-		f.Ephemeral = &enabled
-	} else if ephemeral != nil || !errors.Is(err, client.ErrNotFound) {
-		return f, err
+		f.Switches, err = Request(r, r.SetSwitches, change)
 	}
-	if s, err := Request(r, r.SetSwitches, change); err == nil {
-		f.Switches = &s
-	} else if change != (client.SwitchChange{}) || !errors.Is(err, client.ErrNotFound) {
-		return f, err
-	}
-	return f, nil
+	return f, err
 }
 
-func (f features) allEnabled() bool {
-	return f.KV && f.TimersSchedule && f.TimersFire && (f.Ephemeral == nil || *f.Ephemeral)
-}
+func (f features) allEnabled() bool { return f.KV && f.TimersSchedule && f.TimersFire && f.Ephemeral }
 
 func (r *Remote) printMaintenance(m client.Maintenance, switches features, changed, released bool) {
 	if r.JSON {
@@ -125,14 +115,12 @@ func (r *Remote) printMaintenance(m client.Maintenance, switches features, chang
 	if m.Held || released {
 		t.Row("hold after a restore", state[m.Held])
 	}
-	if switches.Switches != nil && (changed || !switches.allEnabled()) {
+	if changed || !switches.allEnabled() {
 		state = map[bool]console.Styled{true: console.Green.Cell("enabled"), false: console.Yellow.Cell("disabled")}
 		t.Row("key-value store", state[switches.KV])
 		t.Row("timer scheduling", state[switches.TimersSchedule])
 		t.Row("timer firing", state[switches.TimersFire])
-		if switches.Ephemeral != nil {
-			t.Row("ephemeral queues", state[*switches.Ephemeral])
-		}
+		t.Row("ephemeral queues", state[switches.Ephemeral])
 	}
 	t.Flush()
 	if m.Held {
