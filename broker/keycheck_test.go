@@ -90,8 +90,9 @@ func TestAKeyCheckCoversWhatDoesNotPreventAStart(t *testing.T) {
 		},
 		"record that was set aside": func(r *rig) {
 			r.maintenance(true)
-			r.spoolTo("q", "p", "a")
-			r.logOfStart(2)
+			r.spoolTo("q", "p", strings.Repeat("x", 1000))
+			r.cfg.EntryMaxBytes = 1000
+			r.reopen()
 			r.maintenance(false)
 			r.must(r.b.DrainSpool())
 		},

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"gotest.tools/v3/assert"
@@ -106,6 +107,33 @@ func TestR101_AFetchEndsBeforeWhatNoKeyDecrypts(t *testing.T) {
 	assert.Equal(t, len(r.fetch(0, FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
 	second := FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
 	r.wantCode(errorOnly(r.b.Fetch(r.Context(), second)), CodeUndecryptable)
+}
+
+func TestR101_ASpooledPushWaitsForItsKey(t *testing.T) {
+	r := encryptedRig(t)
+	r.maintenance(true)
+	r.spoolTo("q", "p", "a")
+	r.restartWithKeys(2)
+	r.maintenance(false)
+	r.must(r.b.DrainSpool())
+	r.wantHeldBack(PopRequest{})
+	r.restartWithKeys(1)
+	assert.Equal(t, string(r.pop(1).want("a").Messages[0].Payload), `"a"`)
+}
+
+func TestR101_ASearchDoesNotGuessAtWhatNoKeyDecrypts(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.restartWithKeys(2)
+	query := SearchQuery{Contains: "a"}
+	query.Tenant, query.Limit = DefaultTenant, 10
+	r.wantCode(errorOnly(r.b.SearchMessages(r.Context(), query)), CodeUndecryptable)
+}
+
+func TestR102_AStartWarnsOfQueuesThatLackTheirKey(t *testing.T) {
+	r := encryptedRig(t)
+	assert.Assert(t, !strings.Contains(r.logOfStart(1), "plaintext"))
+	assert.Assert(t, strings.Contains(r.logOfStart(), "stored as plaintext"))
 }
 
 func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {

@@ -48,6 +48,10 @@ func (svc *Service) Check() error {
 	s.sampleRows()
 	if svc.usesEncryption() { // any other broker starts without these reads
 		svc.checkFiles()
+		if svc.Keys.AllowsPlaintext() {
+			svc.Config.Log.Warn("some queues have encryptionEnabled, but there is no QUEEN_ENCRYPTION_KEY, " +
+				"so their new payloads are stored as plaintext")
+		}
 	}
 	if missing := s.report.Missing; missing.Count > 0 && svc.Config.EncryptionRequired {
 		return fmt.Errorf("QUEEN_ENCRYPTION_REQUIRED is set, but %w (found in %s)", svc.Keys.KeyError(), missing.First)

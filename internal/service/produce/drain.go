@@ -144,7 +144,7 @@ func itemOf(rec *spool.Record) PushItem {
 	}
 }
 
-// decode returns the usable records, and sets aside damaged or undecryptable ones.
+// decode returns the usable records, and sets aside damaged ones.
 func (d *drain) decode() (all []*spooledItem) {
 	for i := range d.messages {
 		m := &d.messages[i]
@@ -154,11 +154,8 @@ func (d *drain) decode() (all []*spooledItem) {
 			continue
 		}
 		it := &spooledItem{rec, itemOf(rec), m.Offset, int64(len(m.Payload) + MessageOverhead)}
-		if d.decrypt(it) {
-			all = append(all, it)
-		} else {
-			d.setAside(m.Offset, "encrypted with a key that is not the one configured")
-		}
+		d.decrypt(it)
+		all = append(all, it)
 	}
 	return all
 }
@@ -173,18 +170,17 @@ func (d *drain) nextBatch(all []*spooledItem) (n int, size int64) {
 	return n, size
 }
 
-// decrypt decrypts a payload, so that the queue's current option decides how it is stored. If no
-// key is configured, it stays encrypted and can be read once the key is back.
-func (d *drain) decrypt(rec *spooledItem) bool {
+// decrypt decrypts a payload, so that the queue's current option decides how it is stored. If no key fits, it stays
+// encrypted, and pops hold it back until the key returns (R101).
+func (d *drain) decrypt(rec *spooledItem) {
 	if !rec.Message.Encrypted {
-		return true
+		return
 	}
 	payload, decrypted := d.svc.Keys.Decrypt(rec.Message.Payload)
 	if !decrypted {
 		d.svc.Keys.NoteUndecryptable("a spooled push")
 	}
 	rec.item.Payload, rec.item.encrypted = payload, !decrypted
-	return decrypted || d.svc.Config.EncryptionKey == nil
 }
 
 // joins reports whether two records can be pushed by one call.

@@ -192,6 +192,7 @@ func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches [
 		all[i] = i
 	}
 	svc, n := s.merge.svc, len(refs)
+	var noKey error
 	err = scan.ReadEach(ctx, svc.scanner, all, func(_ *store.IDLookup, messages *store.MessageLoader, i int) (got indexed[segment.Message], found, ready bool) {
 		if !refs[i].partition.Listed {
 			return got, false, true
@@ -202,29 +203,34 @@ func (s *search) matchContent(ctx context.Context, refs []messageRef) (matches [
 	}, func(got indexed[segment.Message]) bool {
 		m := &got.value
 		s.bytes += len(m.Payload) + len(m.Headers)
-		if s.matches(refs[got.index].partition, m) {
+		var isMatch bool
+		isMatch, noKey = s.matches(refs[got.index].partition, m)
+		if isMatch {
 			matches = append(matches, got.index)
 		}
 		if s.bytes >= maxSearchBytes {
 			n = got.index + 1
 		}
-		return s.bytes < maxSearchBytes
+		return s.bytes < maxSearchBytes && noKey == nil
 	})
-	return matches, n, err
+	return matches, n, cmp.Or(err, noKey)
 }
 
-func (s *search) matches(p *state.Partition, m *segment.Message) bool {
-	if m.Time < s.merge.from || m.Time >= s.merge.to || s.Header != "" && !hasHeader(m.Headers, s.Header) {
-		return false
+// matches fails if it needs a payload that no key decrypts.
+func (s *search) matches(p *state.Partition, m *segment.Message) (bool, error) {
+	svc, readsPayload := s.merge.svc, s.filter != nil || s.Contains != ""
+	switch {
+	case m.Time < s.merge.from, m.Time >= s.merge.to, s.Header != "" && !hasHeader(m.Headers, s.Header):
+		return false, nil
+	case readsPayload && svc.Undecryptable(true, m):
+		return false, svc.MessageKeyRefusal(p.Queue.Name, p.Name, m.Offset)
+	case s.filter != nil && !svc.Matches(s.filter, p.Queue.Name, p.Name, m):
+		return false, nil
+	case s.Contains == "":
+		return true, nil
 	}
-	if s.filter != nil && !s.merge.svc.Matches(s.filter, p.Queue.Name, p.Name, m) {
-		return false
-	}
-	if s.Contains == "" {
-		return true
-	}
-	s.merge.svc.Keys.DecryptMessage(m)
-	return payloadContains(m.Payload, s.Contains)
+	svc.Keys.DecryptMessage(m)
+	return payloadContains(m.Payload, s.Contains), nil
 }
 
 // sortPage puts the newest message first.
