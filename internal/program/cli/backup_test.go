@@ -33,7 +33,7 @@ func TestARestoredBackupServesWhatWasThere(t *testing.T) {
 		t.Fatalf("exit %d, %s%s", code, out, stderr)
 	}
 	b := openBroker(t, to)
-	defer b.Close(context.Background())
+	defer func() { assert.Check(t, b.Close(context.Background())) }()
 	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	if err != nil || len(res.Messages) != 1 || string(res.Messages[0].TxnID) != "t1" {
 		t.Fatalf("%+v, %v", res, err)
@@ -88,7 +88,7 @@ func TestADamagedDirectoryIsNotBackedUp(t *testing.T) {
 func TestADirectoryInUseIsNotBackedUp(t *testing.T) {
 	dir := t.TempDir()
 	b := openBroker(t, dir)
-	defer b.Close(context.Background())
+	defer func() { assert.Check(t, b.Close(context.Background())) }()
 	if code, _, stderr := start(t, nil, "backup", dir, filepath.Join(t.TempDir(), "b")); code != exit.Locked {
 		t.Fatalf("exit %d, %s", code, stderr)
 	}
@@ -120,7 +120,7 @@ func TestARunningBrokerIsBackedUp(t *testing.T) {
 	to := filepath.Join(t.TempDir(), "restored")
 	s.stdoutOf(exit.OK, "restore", file, to)
 	b := openBroker(t, to)
-	defer b.Close(context.Background())
+	defer func() { assert.Check(t, b.Close(context.Background())) }()
 	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	if err != nil || len(res.Messages) != 2 {
 		t.Fatalf("%+v, %v", res, err)
