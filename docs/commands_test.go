@@ -127,10 +127,9 @@ func TestTheTablesOfCommandsNameTheirRealFlags(t *testing.T) {
 // TestSessions runs the commands in console blocks, and this test checks those in the text.
 func TestTheCommandLinesOfEveryPageExist(t *testing.T) {
 	help := readHelp(t)
-	noCommandLines := []string{"queend COMMAND -help", "queend push -text notes hello -partiton x"}
 	for _, path := range pages(t) {
 		for _, span := range codeSpans(read(t, path)) {
-			if strings.HasPrefix(span, "queend ") && !slices.Contains(noCommandLines, span) {
+			if strings.HasPrefix(span, "queend ") && span != "queend COMMAND -help" {
 				checkCommands(t, help, path, commandsOf(help, span), flagsIn(span))
 			}
 		}

@@ -167,7 +167,7 @@ func TestFlagsAfterArgumentsAreNotTakenForData(t *testing.T) {
 	}
 	s.contains(s.stderrOf(exit.Failure, "restore", "file", "-check"), "no such file")
 	s.stdoutOf(exit.Usage, "backup", s.url, "-json")
-	s.stdoutOf(exit.OK, "push", "-text", "q", "-5", "-hello", "--", "-json")
+	s.stdoutOf(exit.OK, "push", "-text", "q", "-5", "--", "-hello", "-json")
 	s.stdoutOf(exit.OK, "push", "-text", "--", "q", "-id", "--")
 	if got := s.payloads("q"); got != `"-5" "-hello" "-json" "-id" "--"` {
 		t.Error(got)

@@ -57,9 +57,6 @@ func NewParent(c *console.Console, name, summary, description string, subcommand
 func (cmd *Command) Action(least, most int, run func() int) *cli.Command {
 	cmd.Spec.Action = func(_ context.Context, parsed *cli.Command) error {
 		if cmd.Args = parsed.Args().Slice(); len(cmd.Args) < least || len(cmd.Args) > most {
-			if err := mistypedFlag(parsed, cmd.Args); err != nil && len(cmd.Args) > most {
-				cmd.Note("%v", err)
-			}
 			cmd.Code = PrintUsage(cmd.Console, parsed)
 		} else {
 			cmd.Code = run()

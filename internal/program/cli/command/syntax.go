@@ -16,12 +16,12 @@ import (
 //
 //   - read -yes= as true, so an unset shell variable could confirm a purge;
 //   - trim arguments, and read the payload " -json" as a flag;
-//   - reject the payload -hello, and ignore all flags after the payload -5;
+//   - ignore all flags after the payload -5;
 //   - read the number 0600 as octal;
 //   - read the arguments beside -help as help topics;
 //   - run the subcommand in "dlq -group g purge" without the flag before it.
 //
-// After the first argument, a word is a flag only if the command has that flag.
+// After the first argument, a word with a dash is an argument only if no flag could be written like it, such as -5.
 func Normalize(cmd *cli.Command, words []string) ([]string, error) {
 	var flags, args []string
 	for i := 0; i < len(words); i++ {
@@ -36,8 +36,10 @@ func Normalize(cmd *cli.Command, words []string) ([]string, error) {
 			args, i = words[i:], len(words)
 		case dashed && (name == "help" || name == "h"):
 			return append(flags, "--help"), nil
-		case !dashed || !known && len(args) > 0:
+		case !dashed, len(args) > 0 && !flagName.MatchString(name):
 			args = append(args, word)
+		case !known && len(args) > 0:
+			return nil, fmt.Errorf("%w (as an argument, it needs -- before it)", unknownFlag(cmd, name, nil))
 		case !known:
 			return nil, unknownFlag(cmd, name, words[i+1:])
 		case !takesValue && hasValue && value == "":
@@ -56,6 +58,8 @@ func Normalize(cmd *cli.Command, words []string) ([]string, error) {
 	}
 	return slices.Concat(flags, []string{"--"}, args), nil
 }
+
+var flagName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
 
 // flagWord joins a flag and its value.
 func flagWord(cmd *cli.Command, name, value string) string {
@@ -118,18 +122,6 @@ func unknownFlag(cmd *cli.Command, name string, rest []string) error {
 	}
 	hint := strings.TrimRight("; "+DidYouMean("-"+name, names), "; ")
 	return fmt.Errorf("flag provided but not defined: -%s%s", name, hint)
-}
-
-// mistypedFlag returns an error for the first argument that looks like a flag, or nil. It explains
-// why a command has too many arguments.
-func mistypedFlag(cmd *cli.Command, args []string) error {
-	for _, word := range args {
-		name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
-		if known, _ := LookupFlag(cmd, name); !known && name != "" && word[0] == '-' {
-			return unknownFlag(cmd, name, nil)
-		}
-	}
-	return nil
 }
 
 // FindCommand follows the leading words of args down the command tree. It returns
