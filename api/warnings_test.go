@@ -170,6 +170,69 @@ func TestAFeatureThatARouteLacksIsRefused(t *testing.T) {
 	}
 }
 
+func TestAnAckThatReportsAFailureDoesNotComplete(t *testing.T) {
+	h := served(t)
+	const ids, noStatus = `"transactionId":"t","partitionId":"p"`, "an ack with an error needs a status"
+	for _, request := range []string{
+		`POST /ack {` + ids + `,%s}`, `POST /ack/batch {"acknowledgments":[{` + ids + `},{%s,` + ids + `}]}`,
+		`POST /transaction {"operations":[{"type":"ack",` + ids + `,%s}]}`,
+		`POST /ephemeral/ack {"queue":"e","acks":[{"id":"1",%s}]}`,
+	} {
+		for member, want := range map[string]string{
+			`"success":false`:                  meant("member", "success", "status"),
+			`"failed":true`:                    meant("member", "failed", "status"),
+			`"retry":true`:                     meant("member", "retry", "status"),
+			`"requeue":true`:                   meant("member", "requeue", "status"),
+			`"ack":false`:                      meant("member", "ack", "status"),
+			`"error":"boom"`:                   noStatus,
+			`"status":null,"error":{"code":5}`: noStatus,
+		} {
+			h.refuses(fmt.Sprintf(request, member), want)
+		}
+		for _, members := range []string{`"error":""`, `"error":null`, `"error":"boom","status":"failed"`} {
+			h.accepts(fmt.Sprintf(request, members))
+		}
+	}
+	h.accepts(`POST /ephemeral/ack {"queue":"e","acks":[{"id":"1","partition":"p","payload":1,"attempts":1}]}`)
+	h.accepts(`POST /ack {"success":true,` + ids + `}`)
+	h.refuses(`POST /ack/batch {"success":false,"acknowledgments":[{`+ids+`}]}`, `did you mean "status" in each`)
+}
+
+func TestAnEphemeralAckWithAnUnknownStatusIsRefused(t *testing.T) {
+	h := served(t)
+	for _, status := range []string{"Completed", "complete", "done", "ok", ""} {
+		h.refuses(`POST /ephemeral/ack {"queue":"e","acks":[{"id":"1","status":"`+status+`"}]}`,
+			"use completed or failed")
+	}
+}
+
+func TestTheHabitsOfOtherBrokersAreRefused(t *testing.T) {
+	h := served(t)
+	for _, sent := range []string{"ifNotExists", "ifAbsent", "putIfAbsent"} {
+		h.refuses(`PUT /kv/n/j {"value":1,"forever":true,"`+sent+`":true}`, meant("member", sent, "expect"))
+		h.refuses(`PUT /kv/n/j?`+sent+`=true {"value":1,"forever":true}`, `did you mean "expect"`)
+	}
+	for _, sent := range []string{"options", "opts", "encrypt", "encrypted", "groupId", "attempts"} {
+		for _, request := range []string{
+			`POST /push {"items":[{"queue":"q","payload":1,%q:1}]}`,
+			`POST /push {"items":[{"queue":"q","payload":1}],%q:1}`,
+			`POST /transaction {"operations":[{"type":"push","items":[{"queue":"q","payload":1,%q:1}]}]}`,
+			`POST /ephemeral/push {"queue":"q","messages":[{"payload":1,%q:1}]}`,
+		} {
+			h.refuses(fmt.Sprintf(request, sent), fmt.Sprintf("member %q", sent))
+		}
+	}
+	h.accepts(`POST /push {"items":[{"queue":"q","payload":1}]}`)
+	const pop = "GET /pop/queue/q?consumerGroup=g&"
+	h.refuses(pop+"start=oldest", meant("parameter", "start", "subscriptionMode"))
+	h.refuses(pop+"subscriptionMode=nwe", `subscriptionMode "nwe" is not known`)
+	h.refuses(pop+"peek=true", "a pop takes its messages")
+	h.refuses(`POST /fetch {"entries":[{"queue":"q","from":5}]}`, `each entry is read from its "offset"`)
+	h.refuses(`POST /configure {"queue":"q","options":{"encrypt":true}}`,
+		meant("member", "encrypt", "encryptionEnabled"))
+	h.refuses(`POST /configure {"queue":"q","encrypt":true}`, `did you mean "encryptionEnabled"`)
+}
+
 func TestARefusalSaysWhatToWriteInstead(t *testing.T) {
 	h := served(t)
 	f := func(got response, want string) {

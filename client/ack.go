@@ -29,7 +29,7 @@ type Ack struct {
 	LeaseID       string    `json:"leaseId,omitempty"`
 	Group         string    `json:"consumerGroup,omitempty"`
 	Status        AckStatus `json:"status,omitempty"`  // empty means AckCompleted
-	Error         string    `json:"error,omitempty"`   // kept in a dead letter
+	Error         string    `json:"error,omitempty"`   // kept in a dead letter; needs a Status
 	DelayMs       int64     `json:"delayMs,omitempty"` // delays the redelivery after AckFailed or AckRetry
 
 	// Result is up to 256 KiB of JSON that [Client.Job] returns. It needs AckCompleted and a LeaseID. If the

@@ -234,7 +234,7 @@ func usual(group string) (s subscription, conflation bool) {
 	case "all", "time":
 		return subscription{Mode: "all"}, false
 	case "conf":
-		return subscription{Mode: "everything"}, true
+		return subscription{Mode: "earliest"}, true
 	case "confnew":
 		return subscription{}, true
 	}

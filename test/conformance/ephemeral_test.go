@@ -239,7 +239,7 @@ func TestE9_EachAckHasAnOutcome(t *testing.T) {
 	id := r.take("", "1")[0].str("id")
 	r.settle(id, "completed", "unknown", `"group":"other"`)
 	r.ring().settle(id, "completed", "unknown")
-	r.settle(id, "whatever", "redelivered")
+	r.settle(id, "dlq", "redelivered")
 	r.take("", "1")
 	results := r.send("ack", fmt.Sprintf(`"acks":[{"id":"x"},{"id":%q},{"id":%[1]q},{"id":"e:beef:Default:1"}]`, id)).obj(200)
 	for i, want := range []string{"unknown", "acked", "unknown", "stale"} {

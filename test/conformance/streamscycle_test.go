@@ -226,6 +226,11 @@ func TestST41_OtherStatusesAreRefused(t *testing.T) {
 	r.refuse("Unknown ack.status: retry", cycleAck("a", r.take().lease, `"status":"retry"`))
 }
 
+func TestST41_AnErrorNeedsAStatus(t *testing.T) {
+	r := newRunner(shared(t), "a")
+	r.refuse(`an ack with an error needs a status, such as "failed"`, cycleAck("a", r.take().lease, `"error":"boom"`))
+}
+
 func TestST42_ACycleWithoutAnAckNeedsNoLease(t *testing.T) {
 	r := newRunner(shared(t), "a")
 	b := r.take()

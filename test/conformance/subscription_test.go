@@ -18,11 +18,11 @@ func TestR40_NewSkipsTheBacklog(t *testing.T) {
 	}
 }
 
-func TestR40_AnyOtherModeIsAll(t *testing.T) {
+func TestR40_SpellingsOfAll(t *testing.T) {
 	e := shared(t, "F28", "S4")
 	q := e.queue()
 	e.push(q, "p", "a", "b")
-	for _, mode := range []string{"all", "ALL", "%20All", "from_beginning", "earliest", "newest", "x"} {
+	for _, mode := range []string{"all", "ALL", "%20All", "from_beginning", "From-Beginning", "earliest", "oldest"} {
 		e.pop(q, group(e.name("g")), "subscriptionMode="+mode).want("a", "b")
 	}
 }

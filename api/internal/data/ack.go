@@ -164,14 +164,27 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 		_, err := s.Value()
 		return err
 	}
+	var hasStatus, hasError bool
 	err := s.Object(func(key []byte) error {
 		v, err := s.Value()
-		if err != nil || v.Kind == jsonscan.Null || setAck(it, key, v, before, call) {
+		if err != nil || v.Kind == jsonscan.Null {
 			return err
 		}
-		return at.Ignore(string(key), v.Kind)
+		switch string(key) {
+		case "status":
+			it.Signal, hasStatus = signalOf(v), true
+		case "error":
+			it.Error, hasError = httpx.ScalarText(v), httpx.ReportsError(v.Raw)
+		default:
+			if !setAck(it, key, v, before, call) {
+				return at.Ignore(string(key), v.Kind)
+			}
+		}
+		return nil
 	})
 	switch {
+	case err == nil && hasError && !hasStatus:
+		return httpx.ErrErrorWithoutStatus
 	case it.Refused != "":
 	case it.TxnID == nil:
 		it.Refused = "transactionId is required"
@@ -181,7 +194,7 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 	return err
 }
 
-// setAck stores a member, and reports whether it knows it.
+// setAck stores a member other than status and error, and reports whether it knows it.
 func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.AckItem, call *ackCall) bool {
 	switch string(key) {
 	case "transactionId":
@@ -194,10 +207,6 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 		call.counts = wantsCounts(v)
 	case "leaseId":
 		it.Lease = sameText(ackText(it, key, v), before.Lease)
-	case "status":
-		it.Signal = signalOf(v)
-	case "error":
-		it.Error = httpx.ScalarText(v)
 	case "result":
 		it.Result = v.Raw
 	case "delayMs":
@@ -207,8 +216,10 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 			break
 		}
 		it.DelayMS = n
+	case "success": // the response of a pop has it, and only another value reports a failure
+		return string(v.Raw) == "true"
 	case "type": // of an operation of a transaction
-	case "id", "queue", "partition", "data", "headers", "traceId", "priority", "expiresAt":
+	case "id", "queue", "partition", "data", "headers", "traceId", "priority", "expiresAt", "retryCount":
 		// Clients may ack with the whole message. In a transaction, these would pass for the members of a push.
 	default:
 		return false

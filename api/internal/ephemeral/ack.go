@@ -2,6 +2,7 @@ package ephemeral
 
 import (
 	"encoding/json"
+	"fmt"
 
 	"github.com/valyala/fasthttp"
 
@@ -18,11 +19,25 @@ type ephemeralAckBody struct {
 type ephemeralAck struct {
 	ID     httpx.Text      `json:"id" body:"required"`
 	Status *httpx.Text     `json:"status,omitempty"`
-	Error  json.RawMessage `json:"error,omitempty"` // ignored (E9)
+	Error  json.RawMessage `json:"error,omitempty"` // not stored (E9)
 }
 
 func (a ephemeralAck) Check() (broker.EphemeralAck, error) {
-	return broker.EphemeralAck{ID: string(a.ID), Failed: a.Status != nil && *a.Status != "completed"}, nil
+	ack := broker.EphemeralAck{ID: string(a.ID)}
+	if a.Status == nil {
+		if httpx.ReportsError(a.Error) {
+			return ack, httpx.ErrErrorWithoutStatus
+		}
+		return ack, nil
+	}
+	switch *a.Status {
+	case "completed":
+	case "failed", "retry", "dlq":
+		ack.Failed = true
+	default:
+		return ack, fmt.Errorf("status %.64q is not known: use completed or failed", string(*a.Status))
+	}
+	return ack, nil
 }
 
 var _ = Routes.Add("POST /api/v1/ephemeral/ack", httpx.ReadWrite, httpx.ByHandler,

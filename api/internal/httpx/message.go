@@ -135,3 +135,15 @@ func AppendPriority(dst []byte, priority uint8) []byte {
 	}
 	return AppendInt(dst, "priority", int64(priority))
 }
+
+// ErrErrorWithoutStatus refuses an ack that reports an error, but would complete its message by default.
+var ErrErrorWithoutStatus = errors.New(`an ack with an error needs a status, such as "failed"`)
+
+// ReportsError reports whether the member error of an ack, as JSON, says that something went wrong.
+func ReportsError(raw []byte) bool {
+	switch string(raw) {
+	case "", "null", "false", `""`:
+		return false
+	}
+	return true
+}

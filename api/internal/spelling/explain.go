@@ -51,7 +51,12 @@ func (v *Vocabulary) Explain(sent Ignored, refused bool) (w Warning, ok bool) {
 		return Warning{sent.Name, fmt.Sprintf("%s %s here; it belongs in the path: %s", subject, verb, route)}, true
 	}
 	if m.likeness == unlike && v.durable != nil {
-		return v.explainEphemeral(subject+" "+verb, name, refused)
+		if w, ok := v.explainEphemeral(subject+" "+verb, name, refused); ok {
+			return w, true
+		}
+	}
+	if h, known := v.habits[name.folded]; known && m.likeness == unlike {
+		return Warning{h.Meant, fmt.Sprintf("%s %s; %s", subject, verb, h.Text)}, true
 	}
 	switch {
 	case m.likeness == unlike:

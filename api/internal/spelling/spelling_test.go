@@ -76,3 +76,16 @@ func TestEveryOptionalNameIsRecognizedWithAQualifier(t *testing.T) {
 		}
 	}
 }
+
+func TestEveryHabitIsRecognizedOnItsRoutes(t *testing.T) {
+	all := load(t)
+	for _, h := range habits {
+		for _, route := range h.routes {
+			for name := range strings.FieldsSeq(h.names) {
+				if _, ok := all[route].Explain(Ignored{name, Query}, false); !ok {
+					t.Errorf("%s: %s", route, name)
+				}
+			}
+		}
+	}
+}

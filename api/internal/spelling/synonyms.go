@@ -9,6 +9,13 @@ const (
 	leaseNames   = "lease leaseTime leaseDuration leaseTimeout visibilityTimeout"
 	countNames   = "limit count max size maxMessages maxResults"
 	payloadNames = "payload data body message value content"
+
+	// Flags by which other brokers report a failure. Ignored, they would complete the message.
+	verdictNames = "success successful succeeded ok completed done failed fail failure retry requeue redeliver " +
+		"ack acked nack reject rejected dlq deadLetter"
+	conditionNames = "ifNotExists ifAbsent putIfAbsent onlyIfAbsent setIfAbsent ifMissing ifNoneMatch createOnly nx " +
+		"ifExists ifPresent xx overwrite"
+	startNames = "start startAt startPosition position fromBeginning fromStart offsetReset deliverPolicy"
 )
 
 // synonyms has, by the stem of a known name, the stems of what other brokers and other routes call
@@ -40,8 +47,8 @@ var synonyms = byStem(map[string]string{
 	"cron":              "schedule cronExpression crontab repeat every interval recurrence",
 	"timeZone":          "zone tz utcOffset scheduleExpressionTimezone",
 	"timerKey":          "key name",
-	"status":            "state result outcome",
-	"error":             "errorMessage reason",
+	"status":            "state result outcome " + verdictNames,
+	"error":             "errorMessage reason err exception",
 	"batch":             "batchSize maxNumberOfMessages prefetch " + countNames,
 	"limit":             "pageSize perPage permits " + countNames,
 	"offset":            "skip",
@@ -55,18 +62,19 @@ var synonyms = byStem(map[string]string{
 	"leaseSeconds":      leaseNames,
 	"leaseTime":         leaseNames,
 	"seconds":           "ms milliseconds minutes secs duration extend extendBy ttl timeout " + leaseNames,
-	"subscriptionMode":  "mode subscription autoOffsetReset",
+	"subscriptionMode":  "mode subscription autoOffsetReset " + startNames,
 	"subscriptionFrom":  "from since startFrom",
 	"conflation":        "conflate",
 	"where":             "filter filters filterPolicy selector condition conditions",
 	"worker":            "workerId workerName",
-	"retryLimit":        "retries maxRetries maxAttempts",
+	"retryLimit":        "retries maxRetries attempts maxAttempts",
 	"deadLetterQueue":   "dlq",
-	"encryptionEnabled": "encryption encrypted",
+	"encryptionEnabled": "encryption encrypted encrypt",
+	"options":           "opts",
 	"namespace":         "ns",
 	"ns":                "namespace",
 	"ttlSeconds":        "expire expires expiry expiresIn expiresAt expiration lifetime timeToLive",
-	"expect":            "version expected expectVersion expectedVersion ifVersion ifMatch etag cas",
+	"expect":            "version expected expectVersion expectedVersion ifVersion ifMatch etag cas " + conditionNames,
 	"delta":             "by amount increment",
 	"owner":             "ownerId holder",
 	"traceNames":        "name names",

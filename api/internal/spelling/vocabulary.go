@@ -22,8 +22,9 @@ const (
 // Vocabulary has the names that one route reads.
 type Vocabulary struct {
 	parameters []string
-	places     []*place          // the query, and then those of the body, the outermost first
-	longer     map[string]string // routes that continue this one's path, by their last parameter
+	places     []*place           // the query, and then those of the body, the outermost first
+	longer     map[string]string  // routes that continue this one's path, by their last parameter
+	habits     map[string]Warning // by folded name
 
 	// Only for the routes in durableRoutes.
 	durable *Vocabulary
@@ -84,12 +85,13 @@ func Load(openAPI []byte) (map[string]*Vocabulary, error) {
 	all := map[string]*Vocabulary{}
 	for path, methods := range d.Paths {
 		for method, o := range methods {
-			v := &Vocabulary{longer: d.longerRoutes(method, path)}
+			route := strings.ToUpper(method) + " " + path
+			v := &Vocabulary{longer: d.longerRoutes(method, path), habits: habitsOf(route)}
 			v.addQuery(&o)
 			if err := v.addBody(&d, o.RequestBody.Content["application/json"].Schema); err != nil {
 				return nil, fmt.Errorf("%s %s: %w", method, path, err)
 			}
-			all[strings.ToUpper(method)+" "+path] = v
+			all[route] = v
 		}
 	}
 	for route, v := range all {

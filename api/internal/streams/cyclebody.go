@@ -181,6 +181,9 @@ func decodeAck(v jsonscan.Value, at httpx.Place, ack *broker.CycleAck) error {
 	if err != nil {
 		return fmt.Errorf("ack: %w", err)
 	}
+	if !given(status) && httpx.ReportsError(text.Raw) {
+		return httpx.ErrErrorWithoutStatus
+	}
 	id, err := requiredName(txn, "ack.transactionId")
 	if err != nil {
 		return err

@@ -261,7 +261,7 @@ func setSQSAccount(c *Config, text string) error {
 	return nil
 }
 
-// setMode rejects unknown words, because the broker treats every unknown word as "all"
+// setMode rejects unknown words, because the broker treats an unknown default as "all"
 // and would deliver the whole backlog to new groups.
 func setMode(c *Config, text string) error {
 	switch strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(text)) {

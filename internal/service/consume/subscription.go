@@ -10,18 +10,17 @@ import (
 	"queend/internal/core/state"
 )
 
-// newModes are the spellings of the mode "new". Any other mode means "all", because SDKs
-// send words such as from_beginning for it.
-var newModes = []string{"new", "new-only", "new_only", "newonly"}
-
-// misleadingModes ask for new messages in other brokers. Read as "all", they would do the
-// opposite of what the client wants.
-var misleadingModes = []string{"latest", "last", "next", "now", "end", "tail", "from_now", "from_end"}
+// The spellings of the two modes, with "_" for "-". Queen's SDKs send new-only and from_beginning.
+var (
+	newModes = []string{"new", "new_only", "newonly"}
+	allModes = []string{"all", "from_beginning", "frombeginning", "beginning", "earliest", "oldest"}
+)
 
 // subscribe parses subscriptionMode and subscriptionFrom (S4). timestamp is that of the
 // registration's record, so later pushes have higher ones. The error is a *Refusal.
 func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscription, error) {
-	from, mode := strings.TrimSpace(r.From), strings.ToLower(strings.TrimSpace(r.Mode))
+	from, sent := strings.TrimSpace(r.From), strings.TrimSpace(r.Mode)
+	mode := strings.ReplaceAll(strings.ToLower(cmp.Or(sent, svc.Config.DefaultMode)), "-", "_")
 	switch {
 	case r.Group == state.QueueMode:
 		return state.Subscription{Mode: "all", Seed: state.BeforeAll}, nil
@@ -34,10 +33,11 @@ func (svc *Service) subscribe(r *PopRequest, timestamp int64) (state.Subscriptio
 				"subscriptionFrom %.64q is neither now nor an ISO-8601 time with a zone, such as 2026-01-31T09:30:00Z", from))
 		}
 		return state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(at)}, nil
-	case slices.Contains(misleadingModes, strings.ReplaceAll(mode, "-", "_")):
-		return state.Subscription{}, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("subscriptionMode %q is not known: use new or all", mode))
-	case slices.Contains(newModes, cmp.Or(mode, strings.ToLower(svc.Config.DefaultMode))):
+	case slices.Contains(newModes, mode):
 		return state.Subscription{Mode: "new", Seed: timestamp + 1}, nil
+	case sent != "" && !slices.Contains(allModes, mode):
+		return state.Subscription{}, engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(
+			"subscriptionMode %.64q is not known: use new or all", strings.ToLower(sent)))
 	}
 	return state.Subscription{Mode: "all", Seed: state.BeforeAll}, nil
 }
