@@ -17,6 +17,9 @@ var tokenKeys = []string{"JWT_SECRET", "JWT_PUBLIC_KEY", "JWT_JWKS_URL"}
 // tokensOffHint ends the errors about token settings that seem incomplete.
 const tokensOffHint = "set JWT_ENABLED=false to serve without tokens"
 
+// tokensOnHint names the ways to turn tokens on.
+const tokensOnHint = "set JWT_SECRET, JWT_PUBLIC_KEY or JWT_JWKS_URL"
+
 // resolveAccess derives who may use the broker where the operator has not said it: a key turns tokens on, and
 // only tokens open the broker to the network.
 func (c *Config) resolveAccess(env Environment) error {
@@ -45,8 +48,7 @@ func checkNoTokenSettings(env Environment) error {
 		case slices.Contains(tokenKeys, strings.TrimSuffix(name, FileSuffix)):
 			return fmt.Errorf("%s is empty: give it a value, or %s", name, tokensOffHint)
 		case strings.HasPrefix(name, "JWT_") && slices.Contains(known, name) && env.Get(name) != "":
-			return fmt.Errorf("%s is set, but there is no key for tokens: set one of %s, or %s",
-				name, strings.Join(tokenKeys, ", "), tokensOffHint)
+			return fmt.Errorf("%s is set, but there is no key for tokens: %s, or %s", name, tokensOnHint, tokensOffHint)
 		}
 	}
 	return nil
@@ -57,6 +59,9 @@ func (c *Config) CheckServing() error {
 	if c.inContainer && c.value("QUEEN_BIND_ADDR").Source == FromDefault {
 		return errors.New("a container needs tokens or an address: set JWT_SECRET to require tokens, " +
 			"or QUEEN_BIND_ADDR=0.0.0.0 to let everybody who reaches the port do everything")
+	}
+	if c.missingBucket != nil {
+		return c.missingBucket
 	}
 	return c.checkProtections()
 }

@@ -82,3 +82,43 @@ func TestAProtectionIsTurnedOffOnlyOnPurpose(t *testing.T) {
 		assert.NilError(t, start(""))
 	}
 }
+
+func TestAPlaceholderIsNoSecret(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, text := range []string{
+		"${JWT_SECRET}", "$JWT_SECRET", `"$secret"`, "${SECRET:-x}", "$(cat secret)", "%SECRET%", "$env:SECRET",
+		"{{ .Values.secret }}", "${{ secrets.KEY }}", "prod-${SECRET}", "$NEW,$OLD", "$SECRET # from the vault\r",
+	} {
+		assert.NilError(t, os.WriteFile("secret", []byte(text), 0o600))
+		for _, name := range []string{"JWT_SECRET", "QUEEN_RAFT_TOKEN"} {
+			for _, variable := range []string{name + "=" + text, name + "_FILE=secret"} {
+				_, err := Parse([]string{variable})
+				assert.ErrorContains(t, err, name+" holds a variable that was not expanded", text)
+			}
+		}
+		mustLoad(t, "JWT_SECRET="+text, "JWT_ENABLED=false")
+		assert.Assert(t, mustLoad(t, "QUEEN_ENCRYPTION_KEY="+text).KeyWarning != "")
+	}
+	for _, secret := range []string{"pa$SWORD", "$aB3xY9", "$2b$12$abc", "x%AB%y", "a${b", "$"} {
+		assert.Equal(t, mustLoad(t, "JWT_SECRET="+secret).JWT.tokens.Secret, secret)
+	}
+	_, err := namedKeys(func(name string) string { return "$" + name })
+	assert.ErrorContains(t, err, "AWS_ACCESS_KEY_ID holds a variable")
+}
+
+func TestTheSettingsOfABackupNeedABucket(t *testing.T) {
+	for _, variable := range []string{"QUEEN_OBJECT_ENDPOINT=http://127.0.0.1:1", "QUEEN_BACKUP_DAYS=730d"} {
+		with := func(others ...string) *Config {
+			return mustLoad(t, append(others, "QUEEN_DATA_DIR="+t.TempDir(), variable)...)
+		}
+		name, _, _ := strings.Cut(variable, "=")
+		err := with().CheckServing()
+		assert.ErrorContains(t, err, name)
+		assert.ErrorContains(t, err, "QUEEN_OBJECT_URL=off")
+		empty, off := with("QUEEN_OBJECT_URL="), with("QUEEN_OBJECT_URL=off")
+		assert.NilError(t, empty.CheckServing())
+		assert.DeepEqual(t, empty.Notices, []string{err.Error()})
+		assert.NilError(t, off.CheckServing())
+		assert.Equal(t, len(off.Notices), 0)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +67,7 @@ func (c *Config) resolveBucket(env Environment) (err error) {
 		return errors.New("QUEEN_OBJECT_RESTORE: there is nothing to restore from without QUEEN_OBJECT_URL")
 	}
 	if objects.URL == "" {
+		c.noteMissingBucket(env)
 		return nil
 	}
 	days, ok := wholeNumber(c.backupDays)
@@ -84,6 +86,22 @@ func (c *Config) resolveBucket(env Environment) (err error) {
 	objects.BackupDays, objects.StopTime = days, time.Duration(c.backupStopS)*time.Second
 	objects.Store, err = where.open(env)
 	return err
+}
+
+// noteMissingBucket reports a setting of the backup that has no bucket. It stops only a broker, because the commands
+// also use these settings for a bucket that is their argument. An empty QUEEN_OBJECT_URL confirms the default.
+func (c *Config) noteMissingBucket(env Environment) {
+	i := slices.IndexFunc(bucketSettings, func(s Setting) bool { return c.value(s.Name).isSet() })
+	if i < 0 || c.Broker.Objects.Off {
+		return
+	}
+	err := fmt.Errorf("%s is set, but there is no backup without QUEEN_OBJECT_URL: name the bucket there, "+
+		"or set QUEEN_OBJECT_URL=%s to run without one", bucketSettings[i].Name, noBucket)
+	if c.lacks(env, "QUEEN_OBJECT_URL") {
+		c.missingBucket = err
+	} else {
+		c.Notices = append(c.Notices, err.Error())
+	}
 }
 
 // OpenBucket returns the store at an s3:// or file:// URL, with the endpoint and the credentials of env. It makes no

@@ -71,6 +71,7 @@ func namedKeys(get func(name string) string) (keys s3.Keys, err error) {
 		} else if !keyText.MatchString(value) {
 			err = cmp.Or(err, fmt.Errorf("%s has a blank or a character that no key has", name))
 		}
+		err = cmp.Or(err, checkExpanded(name, value))
 		return value
 	}
 	keys = s3.Keys{

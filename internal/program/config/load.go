@@ -48,6 +48,7 @@ type Config struct {
 	JWT           JWT
 	member        memberSettings
 	backupDays    string
+	missingBucket error // see noteMissingBucket
 	backupStopS   int64
 	MemoryBytes   int64    // see MemoryLimit
 	Notices       []string // warnings about settings that were ignored or replaced
@@ -69,6 +70,9 @@ func Parse(environ []string) (*Config, error) {
 		c.Values = append(c.Values, v)
 	}
 	if err := c.resolveAccess(env); err != nil {
+		return nil, err
+	}
+	if err := c.checkSecrets(); err != nil {
 		return nil, err
 	}
 	c.member.tokenFile = env.Get("QUEEN_RAFT_TOKEN"+FileSuffix) != ""

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -14,6 +15,20 @@ import (
 var otherVariables = strings.Fields(`QUEEND_URL QUEEND_TOKEN QUEEND_TOKEN_FILE QUEEN_SERVER QUEEN_TOKEN
 	AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_SHARED_CREDENTIALS_FILE AWS_PROFILE
 	AWS_REGION AWS_DEFAULT_REGION`)
+
+// renamed maps the former name of a setting to the present one.
+var renamed = map[string]string{"POP_DEFAULT_TIMEOUT_MS": "DEFAULT_TIMEOUT"}
+
+// subjects maps the first word of a name to the vital setting without which nothing else on that subject has a purpose.
+// Other names with our prefix are not refused, because Queen has many that have no meaning here.
+var subjects = map[string]string{
+	"JWT": "JWT_ENABLED", "AUTH": "JWT_ENABLED",
+	"DATA":   "QUEEN_DATA_DIR",
+	"OBJECT": "QUEEN_OBJECT_URL", "BACKUP": "QUEEN_OBJECT_URL", "BUCKET": "QUEEN_OBJECT_URL",
+	"ENCRYPTION": "QUEEN_ENCRYPTION_KEY", "ENCRYPT": "QUEEN_ENCRYPTION_KEY",
+	"TLS": "QUEEN_TLS_CERT", "SSL": "QUEEN_TLS_CERT",
+	"TENANCY": "QUEEN_TENANCY_HEADER",
+}
 
 var (
 	// ownPrefix matches the names that are meant for the broker, or for Queen's, whatever follows.
@@ -53,7 +68,7 @@ func (e Environment) unknownVariables() (unknown []unknownVariable) {
 		name := leadingName.FindStringSubmatch(key)[1]
 		meant := name
 		if !slices.Contains(known, name) {
-			meant = nearest(name, known)
+			meant = cmp.Or(renamed[name], nearest(name, known))
 		}
 		if meant != "" || ownPrefix.MatchString(name) {
 			unknown = append(unknown, unknownVariable{name, meant})
@@ -79,26 +94,47 @@ func (e Environment) Misspellings(meant string) (notices []string) {
 	return notices
 }
 
-// checkMisspellings fails if a variable seems to be an attempt at a vital setting that has its default. The variable
-// may belong to another program, so an empty value under the right name confirms that default.
+// checkMisspellings fails if a variable resembles a vital setting that has its default, or is on its subject.
 func (c *Config) checkMisspellings(env Environment) error {
-	tokensTurnedOff := !c.JWT.Enabled && c.value("JWT_ENABLED").isSet()
 	for _, u := range env.unknownVariables() {
-		setting := strings.TrimSuffix(u.meant, FileSuffix)
-		_, confirmed := env[setting]
-		if !vital.MatchString(setting) || confirmed || c.value(setting).isSet() {
-			continue
+		if setting := strings.TrimSuffix(u.meant, FileSuffix); vital.MatchString(setting) && c.lacks(env, setting) {
+			return fmt.Errorf("%v (correct it, or %s)", u, c.defaultHint(setting))
 		}
-		isForTokens := strings.HasPrefix(setting, "JWT_")
-		switch {
-		case isForTokens && tokensTurnedOff, setting == "JWT_ENABLED" && c.JWT.Enabled:
-		case isForTokens && !c.JWT.Enabled:
-			return fmt.Errorf("%v (correct it, or %s)", u, tokensOffHint)
+		switch setting := u.subject(); {
+		case setting == "" || !c.lacks(env, setting):
+		case setting == "JWT_ENABLED":
+			return fmt.Errorf("%v (%s, or %s)", u, tokensOnHint, tokensOffHint)
 		default:
-			return fmt.Errorf("%v (correct it, or set %s to an empty value to keep its default)", u, setting)
+			return fmt.Errorf("%v (set %s, or %s)", u, setting, c.defaultHint(setting))
 		}
 	}
 	return nil
+}
+
+// subject returns the setting in subjects that the variable belongs to, or "".
+func (u unknownVariable) subject() string {
+	if !ownPrefix.MatchString(u.name) {
+		return ""
+	}
+	return subjects[splitName(u.name).words[0]]
+}
+
+// lacks reports whether a setting has a default that matters and that the operator has not confirmed. An unknown
+// variable may belong to another program, so an empty value under the right name is such a confirmation.
+func (c *Config) lacks(env Environment, setting string) bool {
+	if _, confirmed := env[setting]; confirmed || setting == "JWT_ENABLED" && c.JWT.Enabled {
+		return false
+	}
+	tokensTurnedOff := !c.JWT.Enabled && c.value("JWT_ENABLED").isSet()
+	return !c.value(setting).isSet() && (!tokensTurnedOff || !strings.HasPrefix(setting, "JWT_"))
+}
+
+// defaultHint says how to confirm the default of a setting.
+func (c *Config) defaultHint(setting string) string {
+	if strings.HasPrefix(setting, "JWT_") && !c.JWT.Enabled {
+		return tokensOffHint
+	}
+	return "set " + setting + " to an empty value to keep its default"
 }
 
 func knownVariables() (names []string) {

@@ -23,6 +23,7 @@ func TestAVariableNearASettingIsNamedWithoutItsValue(t *testing.T) {
 		"QUEEN_TLS_CERT":       "QUEEN_TLS_CERT_FILE QUEEN_TLS_CRT QUEEN_TLS_CERTIFICATE",
 		"RETENTION_INTERVAL":   "RETENTION_INTERVAL_SECONDS",
 		"PORT":                 "QUEEN_PORT QUEEND_PORT PROT port",
+		"DEFAULT_TIMEOUT":      "POP_DEFAULT_TIMEOUT_MS",
 		"AWS_ACCESS_KEY_ID":    "AWS_ACCESS_KEY",
 	} {
 		for name := range strings.FieldsSeq(names) {
@@ -75,6 +76,23 @@ func TestAMisspelledVitalSettingStopsTheStartUnlessItsDefaultIsConfirmed(t *test
 	f("QUEEN_OBJECT_URI", "QUEEN_OBJECT_URL=")
 	f("QUEEN_DATADIR", "QUEEN_DATA_DIR=data")
 	f("METRICS_RETENTION_DAY", "METRICS_RETENTION_DAYS=")
+
+	f("JWT_KEY", "JWT_SECRET=s")
+	f("JWT_KEY", "JWT_ENABLED=false")
+	f("QUEEN_AUTH_SECRET", "JWT_ENABLED=false")
+	f("QUEEN_BACKUP_URL", "QUEEN_OBJECT_URL=off")
+	f("QUEEN_BUCKET_URL", "QUEEN_OBJECT_URL=file://"+t.TempDir())
+	f("QUEEN_BACKUP_INTERVAL", "QUEEN_OBJECT_URL=")
+	f("QUEEN_DATA", "QUEEN_DATA_DIR=data")
+	f("queen_data_path", "QUEEN_DATA_DIR=")
+	f("QUEEN_ENCRYPT_KEY", "QUEEN_ENCRYPTION_KEY=")
+	f("QUEEN_SSL_CERTIFICATE", "QUEEN_TLS_CERT=")
+}
+
+func TestTheVariablesOfQueenAndKubernetesDoNotStopTheStart(t *testing.T) {
+	mustLoad(t, strings.Fields(`QUEEN_CACHE_REFRESH_INTERVAL_MS=1 QUEEN_DATABASE_URL=x QUEEN_UDP_PEERS=x QUEEN_=x
+		DATA_PATH=x BACKUP_URL=x QUEEN_DATA_SERVICE_HOST=x QUEEN_BACKUP_PORT=tcp://10.0.0.1:80
+		JWT_SERVICE_PORT=80 JWT_PORT_80_TCP_ADDR=x`)...)
 }
 
 func TestAHarmlessMisspellingGetsOnlyANotice(t *testing.T) {
