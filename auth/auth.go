@@ -65,6 +65,7 @@ type Caller struct {
 // missing key, and not the token's.
 type Error struct {
 	Text string
+	Hint string // what the broker expects, only for a token with a valid signature
 	Ours bool
 }
 
@@ -85,7 +86,6 @@ var (
 	errNotYet    = &Error{Text: "Token not yet valid"}
 	errFuture    = &Error{Text: "Token issued in the future"}
 	errIssuer    = &Error{Text: "Invalid token issuer"}
-	errAudience  = &Error{Text: "Invalid token audience"}
 	errKeyID     = &Error{Text: "Unknown key ID"}
 
 	errNoSecret = &Error{Text: "HS secret not configured", Ours: true}

@@ -64,9 +64,16 @@ func (v *Verifier) checkIssuerAndAudience(claims jwt.MapClaims) error {
 		}
 	}
 	if !v.isForThisBroker(claims) {
-		return errAudience
+		return &Error{Text: "Invalid token audience", Hint: v.expectedAudience()}
 	}
 	return nil
+}
+
+func (v *Verifier) expectedAudience() string {
+	if v.c.Audience == "" {
+		return "aud must be " + defaultAudience + " or absent, because the broker has no JWT_AUDIENCE"
+	}
+	return "aud, or else client_id, must be in the broker's JWT_AUDIENCE, which is " + v.c.Audience
 }
 
 // defaultAudience is the name of a broker whose Config gives it none.

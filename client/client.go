@@ -307,8 +307,8 @@ func (c *Client) Stream(ctx context.Context, path string, body any, take func(io
 func parseError(status int, body []byte) *Error {
 	e := &Error{Status: status}
 	var said struct {
-		Error, Code, Reason, Detail string
-		RequiredRoles               []string
+		Error, Code, Reason, Detail, Hint string
+		RequiredRoles                     []string
 	}
 	if err := json.Unmarshal(body, &said); err == nil {
 		e.Text, e.Code = said.Error, said.Code
@@ -317,6 +317,9 @@ func parseError(status int, body []byte) *Error {
 		e.Text, e.Code, e.Reason = said.Detail, said.Error, said.Reason
 	}
 	e.Text = cmp.Or(e.Text, http.StatusText(status))
+	if said.Hint != "" {
+		e.Text += ": " + said.Hint
+	}
 	if len(said.RequiredRoles) > 0 {
 		e.Text += ": the token needs the role " + strings.Join(said.RequiredRoles, " or ")
 	}

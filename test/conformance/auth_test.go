@@ -151,6 +151,17 @@ func TestS2_WhoAmIShowsTheRightsOfAToken(t *testing.T) {
 	e.get("/api/v1/whoami").want(http.StatusUnauthorized)
 }
 
+func TestS2_AWrongAudienceIsAnsweredWithTheExpectedOne(t *testing.T) {
+	for audience, hint := range map[string]string{
+		"":     "aud must be queend or absent, because the broker has no JWT_AUDIENCE",
+		"ours": "aud, or else client_id, must be in the broker's JWT_AUDIENCE, which is ours",
+	} {
+		_, e := own(t, "JWT_SECRET="+jwtSecret, "JWT_AUDIENCE="+audience)
+		refusal := e.as(`{"role":"admin","aud":"other"}`).get("/api/v1/whoami")
+		refusal.refuses(http.StatusUnauthorized, "Invalid token audience").is("hint", hint)
+	}
+}
+
 func TestS2_PublicPaths(t *testing.T) {
 	b, e := own(t, "JWT_SECRET="+jwtSecret)
 	for _, path := range []string{"/health", "/metrics"} {

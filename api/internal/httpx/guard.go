@@ -208,13 +208,20 @@ func (r *Request) unauthorized(err error) {
 		return
 	}
 	status := fasthttp.StatusUnauthorized
-	if refused, ok := errors.AsType[*auth.Error](err); ok && refused.Ours {
+	refused, ok := errors.AsType[*auth.Error](err)
+	if ok && refused.Ours {
 		status = fasthttp.StatusInternalServerError
 		r.Server.Log.Error("tokens cannot be checked", "request", r.ID(), "error", err)
 	} else {
 		r.SetHeader("WWW-Authenticate", "Bearer")
 	}
-	r.fail(status, "", err.Error())
+	r.WriteJSON(status, func(dst []byte) []byte {
+		dst = AppendString(append(dst, `{"error":`...), err.Error())
+		if ok && refused.Hint != "" { // a separate member, as in forbidden
+			dst = AppendString(AppendKey(dst, "hint"), refused.Hint)
+		}
+		return append(dst, '}')
+	})
 }
 
 // skips reports whether a path, exactly as it was sent and as the router sees it, needs no token.
