@@ -86,9 +86,9 @@ func MigrateSpoolFiles(cfg Config) error {
 	return b.store.Shutdown()
 }
 
-// checkSettings checks that the broker has the keys and the bucket that its data needs.
+// checkSettings checks that the broker has the protections, the keys and the bucket that its data needs.
 func (b *Broker) checkSettings() error {
-	return cmp.Or(b.keys.Check(), b.shipper.CheckStart())
+	return cmp.Or(b.checkProtections(), b.keys.Check(), b.shipper.CheckStart())
 }
 
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
@@ -108,6 +108,7 @@ func (b *Broker) restore() {
 // startPlanning does the steps of a start that may write records. A follower does them when it leads.
 func (b *Broker) startPlanning() {
 	b.engine.NoteClockStep(engine.JobReplica)
+	b.recordProtections()
 	b.streams.Start()
 	ephemeralOf(b).Load()
 	b.telemetry.InitTraces()

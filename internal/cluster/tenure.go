@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"math"
 
 	"queend"
 	"queend/broker"
@@ -25,6 +26,7 @@ type keeper struct {
 type tenure struct {
 	replica *broker.Replica
 	stream  *stream
+	logEnd  queend.LSN // the last record that the log had when the broker was loaded
 
 	term    uint64     // in which it plans; 0 while it follows
 	moved   queend.LSN // the last record of its takeover
@@ -57,7 +59,7 @@ func (k *keeper) load(dir string, log *raftlog.Log, members membership, cluster 
 		stream.retire()
 		return nil, errors.Join(err, replica.Retire())
 	}
-	t := &tenure{replica: replica, stream: stream}
+	t := &tenure{replica: replica, stream: stream, logEnd: log.LSNAt(math.MaxUint64)}
 	t.adopt(members)
 	return t, nil
 }
@@ -117,7 +119,12 @@ func (k *keeper) startApply(t *tenure, through queend.LSN) {
 				return errPause
 			}
 			t.stream.count(len(rec))
-			return t.replica.Apply(lsn, rec)
+			if err := t.replica.Apply(lsn, rec); err != nil || lsn != t.logEnd {
+				return err
+			}
+			// The load has seen only a checkpoint. Later records are not checked, or a protection could not be turned
+			// on by restarting one member after the other.
+			return t.replica.CheckProtections()
 		})
 		if err == errPause {
 			err = nil

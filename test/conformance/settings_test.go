@@ -54,7 +54,7 @@ func TestS13_BindAddressWithAPortIsFatal(t *testing.T) {
 }
 
 func TestS13_AStartThatHasLostItsKeyForTokensIsRefused(t *testing.T) {
-	singleNodeOnly(t, "each member keeps the record for itself")
+	singleNodeOnly(t, "it starts one process")
 	b, _ := own(t, "JWT_SECRET="+jwtSecret)
 	b.Stop()
 	b.Env = nil

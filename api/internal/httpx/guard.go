@@ -218,7 +218,7 @@ func (r *Request) unauthorized(err error) {
 	r.WriteJSON(status, func(dst []byte) []byte {
 		dst = AppendString(append(dst, `{"error":`...), err.Error())
 		if ok && refused.Hint != "" { // a separate member, as in forbidden
-			dst = AppendString(AppendKey(dst, "hint"), refused.Hint)
+			dst = AppendText(dst, "hint", refused.Hint)
 		}
 		return append(dst, '}')
 	})

@@ -58,6 +58,7 @@ type Config struct {
 	EncryptionKey      []byte   // 32 bytes; nil: none
 	OldEncryptionKeys  [][]byte // 32 bytes each; they only decrypt
 	EncryptionRequired bool
+	Protections        []Protection // nil for a broker that does not serve
 	IV                 io.Reader    // randomness of encryption; nil: crypto/rand
 	DiskHighPct        int64        // pushes stop at this disk usage; 0: 85, if under 5 GiB are free
 	DiskLowPct         int64        // they resume below this; 0: 80, or at 6 GiB free if both are 0
@@ -224,4 +225,13 @@ func (c *Config) fill() {
 	if c.OnFail == nil {
 		c.OnFail = func(error) {}
 	}
+}
+
+// Protection is a switch whose loss no client would notice: the broker would serve everybody, mix the tenants or store
+// plaintext. The data therefore records whether it is on.
+type Protection struct {
+	Name string
+	On   bool
+	// IfLost is set if the switch is off only by default. It is the refusal of a start on data that had it on.
+	IfLost string
 }

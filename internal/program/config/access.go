@@ -60,8 +60,5 @@ func (c *Config) CheckServing() error {
 		return errors.New("a container needs tokens or an address: set JWT_SECRET to require tokens, " +
 			"or QUEEN_BIND_ADDR=0.0.0.0 to let everybody who reaches the port do everything")
 	}
-	if c.missingBucket != nil {
-		return c.missingBucket
-	}
-	return c.checkProtections()
+	return c.missingBucket
 }

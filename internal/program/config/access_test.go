@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/broker"
 )
 
 func TestOnlyTokensOrAnAddressOpenTheBrokerToTheNetwork(t *testing.T) {
@@ -59,27 +61,20 @@ func TestAContainerNeedsTokensOrAnAddress(t *testing.T) {
 	assert.NilError(t, check("QUEEN_BIND_ADDR=0.0.0.0"))
 }
 
-func TestAProtectionIsTurnedOffOnlyOnPurpose(t *testing.T) {
-	for name, on := range map[string]string{
-		"JWT_ENABLED":               "JWT_SECRET=s",
-		"QUEEN_TENANCY_HEADER":      "QUEEN_TENANCY_HEADER=1 QUEEN_KV_TRUSTED_PROXY=1",
-		"QUEEN_ENCRYPTION_REQUIRED": "QUEEN_ENCRYPTION_REQUIRED=yes QUEEN_ENCRYPTION_KEY=" + strings.Repeat("ab", 32),
+func TestAProtectionIsLostOnlyIfItHasItsDefault(t *testing.T) {
+	for i, on := range []string{
+		"JWT_SECRET=s",
+		"QUEEN_TENANCY_HEADER=1 QUEEN_KV_TRUSTED_PROXY=1",
+		"QUEEN_ENCRYPTION_REQUIRED=yes QUEEN_ENCRYPTION_KEY=" + strings.Repeat("ab", 32),
 	} {
-		dir := t.TempDir()
-		start := func(environ string) error {
-			c := mustLoad(t, append(strings.Fields(environ), "QUEEN_DATA_DIR="+dir)...)
-			if err := c.CheckServing(); err != nil {
-				return err
-			}
-			return c.RecordProtections()
+		with := func(environ string) broker.Protection {
+			return mustLoad(t, strings.Fields(environ)...).Protections()[i]
 		}
-		assert.NilError(t, start(""))
-		assert.NilError(t, start(on))
-		assert.NilError(t, start(on))
-		assert.ErrorContains(t, start(""), name+"=false")
-		assert.ErrorContains(t, start(name+"="), name+"=false")
-		assert.NilError(t, start(name+"=false"))
-		assert.NilError(t, start(""))
+		name := with("").Name
+		assert.Equal(t, with(on), broker.Protection{Name: name, On: true})
+		assert.Equal(t, with(name+"=false"), broker.Protection{Name: name})
+		assert.Assert(t, strings.Contains(with("").IfLost, name+"=false"))
+		assert.Equal(t, with(name+"="), with(""))
 	}
 }
 

@@ -2,34 +2,25 @@ package config
 
 import (
 	"fmt"
-	"slices"
 
-	"queend/internal/base/datadir"
+	"queend/broker"
 )
 
-// A broker that has lost one of these switches would serve as before, and no client would notice that it now serves
-// everybody, mixes the tenants or stores plaintext. The data directory therefore records which of them were on.
-var protections = []string{"JWT_ENABLED", "QUEEN_TENANCY_HEADER", "QUEEN_ENCRYPTION_REQUIRED"}
-
-// checkProtections fails if a switch that was on at the last start is off only by default.
-func (c *Config) checkProtections() error {
-	recorded, err := datadir.ReadProtections(c.Broker.Dir)
-	if err != nil {
-		return err
-	}
-	for _, name := range protections {
-		if slices.Contains(recorded, name) && c.value(name).Source == FromDefault {
-			return fmt.Errorf("%s was on when %s was last used, and is not set now: "+
-				"restore the settings, or set %[1]s=false to turn it off", name, c.Broker.Dir)
+// Protections returns the switches that a broker that serves must not lose. The commands that open a data directory
+// do without them.
+func (c *Config) Protections() []broker.Protection {
+	const restore = "restore the settings"
+	of := func(name string, on bool, was, remedy string) broker.Protection {
+		p := broker.Protection{Name: name, On: on}
+		if c.value(name).Source == FromDefault {
+			p.IfLost = fmt.Sprintf("this data was last served with %s; %s, or set %s=false to go on without that",
+				was, remedy, name)
 		}
+		return p
 	}
-	return nil
-}
-
-// RecordProtections stores which switches are on, for the next start. The caller has locked the data directory.
-func (c *Config) RecordProtections() error {
-	return datadir.WriteProtections(c.Broker.Dir, slices.DeleteFunc(slices.Clone(protections), func(name string) bool {
-		on, _ := parseToggle(c.value(name).Text) //nolint:errcheck // Parse has accepted it
-		return !on
-	}))
+	return []broker.Protection{
+		of("JWT_ENABLED", c.JWT.Enabled, "a key for tokens", tokensOnHint),
+		of("QUEEN_TENANCY_HEADER", c.Tenancy, "QUEEN_TENANCY_HEADER=true", restore),
+		of("QUEEN_ENCRYPTION_REQUIRED", c.Broker.EncryptionRequired, "QUEEN_ENCRYPTION_REQUIRED=true", restore),
+	}
 }

@@ -55,7 +55,7 @@ func CodeOf(err error) int {
 		return Locked
 	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, broker.ErrWrongBucket),
 		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup), errors.Is(err, restore.ErrAmbiguous),
-		errors.Is(err, restore.ErrHasBackup):
+		errors.Is(err, restore.ErrHasBackup), errors.Is(err, broker.ErrLostSetting):
 		return Usage
 	}
 	return Failure

@@ -57,6 +57,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 	}
 	processors := tuneRuntime(c, p.logger)
 	c.Broker.Log, c.Broker.OnFail = p.logger, onFail(p.logger, p.failed)
+	c.Broker.Protections = c.Protections()
 	setClocks(&c.Broker)
 	if p.server, err = p.newServer(processors); err != nil {
 		return startFailed(p.logger, err)
@@ -133,9 +134,6 @@ func (p *process) serve() int {
 			return
 		}
 		b, err := open(p.config.Broker, p.membership)
-		if err == nil {
-			err = p.config.RecordProtections()
-		}
 		boot <- openResult{b, err}
 	}()
 	var b backend
