@@ -90,6 +90,11 @@ func (s *schemas) operation(r *httpx.Route, o *operation, text routeText) map[st
 	return out
 }
 
+type unauthorized struct {
+	Error string `json:"error"`
+	Hint  string `json:"hint,omitempty"`
+}
+
 type forbidden struct {
 	Error string   `json:"error"`
 	Code  string   `json:"code,omitempty" enum:"cross_site foreign_host forbidden forbidden_queue timer_horizon_exceeded"`
@@ -107,6 +112,7 @@ func (s *schemas) responses(o *operation) map[string]any {
 	out := map[string]any{
 		strconv.Itoa(status): s.response("As asked.", o.media, o.ok),
 		"default":            s.response("Refused: see the table of errors.", "", o.failed),
+		"401":                s.response("The token is missing or invalid.", "", unauthorized{}),
 		"403":                s.response("The token lacks the role or the queue, or a web page may not ask.", "", forbidden{}),
 	}
 	for status, resp := range o.also {

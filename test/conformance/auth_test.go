@@ -152,14 +152,15 @@ func TestS2_WhoAmIShowsTheRightsOfAToken(t *testing.T) {
 }
 
 func TestS2_AWrongAudienceIsAnsweredWithTheExpectedOne(t *testing.T) {
-	for audience, hint := range map[string]string{
-		"":     "aud must be queend or absent, because the broker has no JWT_AUDIENCE",
-		"ours": "aud, or else client_id, must be in the broker's JWT_AUDIENCE, which is ours",
-	} {
-		_, e := own(t, "JWT_SECRET="+jwtSecret, "JWT_AUDIENCE="+audience)
-		refusal := e.as(`{"role":"admin","aud":"other"}`).get("/api/v1/whoami")
-		refusal.refuses(http.StatusUnauthorized, "Invalid token audience").is("hint", hint)
+	f := func(name, hint string, settings ...string) {
+		t.Run(name, func(t *testing.T) {
+			_, e := own(t, append(settings, "JWT_SECRET="+jwtSecret)...)
+			refusal := e.as(`{"role":"admin","aud":"other"}`).get("/api/v1/whoami")
+			refusal.refuses(http.StatusUnauthorized, "Invalid token audience").is("hint", hint)
+		})
 	}
+	f("default", "aud must be queend or absent, because the broker has no JWT_AUDIENCE")
+	f("set", "aud, or else client_id, must be in the broker's JWT_AUDIENCE, which is ours", "JWT_AUDIENCE=ours")
 }
 
 func TestS2_PublicPaths(t *testing.T) {

@@ -25,7 +25,8 @@ func checkExpanded(name, secret string) error {
 // encryption key, which may be malformed (see setKey).
 func (c *Config) checkSecrets() error {
 	for _, v := range c.Values {
-		if !v.Secret || v.Name == "QUEEN_ENCRYPTION_KEY" || slices.Contains(tokenKeys, v.Name) && !c.JWT.Enabled {
+		unused := slices.Contains(tokenKeys, v.Name) && !c.JWT.Enabled
+		if !v.Secret || unused || v.Name == "QUEEN_ENCRYPTION_KEY" {
 			continue
 		}
 		if err := checkExpanded(v.Name, v.Text); err != nil {

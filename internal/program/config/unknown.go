@@ -122,11 +122,10 @@ func (u unknownVariable) subject() string {
 // lacks reports whether a setting has a default that matters and that the operator has not confirmed. An unknown
 // variable may belong to another program, so an empty value under the right name is such a confirmation.
 func (c *Config) lacks(env Environment, setting string) bool {
-	if _, confirmed := env[setting]; confirmed || setting == "JWT_ENABLED" && c.JWT.Enabled {
-		return false
-	}
-	tokensTurnedOff := !c.JWT.Enabled && c.value("JWT_ENABLED").isSet()
-	return !c.value(setting).isSet() && (!tokensTurnedOff || !strings.HasPrefix(setting, "JWT_"))
+	_, confirmed := env[setting]
+	followsFromKey := setting == "JWT_ENABLED" && c.JWT.Enabled
+	turnedOff := strings.HasPrefix(setting, "JWT_") && !c.JWT.Enabled && c.value("JWT_ENABLED").isSet()
+	return !confirmed && !followsFromKey && !turnedOff && !c.value(setting).isSet()
 }
 
 // defaultHint says how to confirm the default of a setting.
