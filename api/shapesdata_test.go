@@ -16,6 +16,7 @@ type pushedItem struct {
 	TTL         *int64      `json:"ttlSeconds,omitempty"`
 	DelayMS     *float64    `json:"delayMs,omitempty"`
 	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
+	Preset      *string     `json:"preset,omitempty" enum:"jobs"`
 }
 
 // txnItem is a message in a transaction. Without a payload it is {}.
@@ -31,6 +32,7 @@ type txnItem struct {
 	TTL         *int64      `json:"ttlSeconds,omitempty"`
 	DelayMS     *float64    `json:"delayMs,omitempty"`
 	DeliverAt   *momentSent `json:"deliverAt,omitempty"`
+	Preset      *string     `json:"preset,omitempty" enum:"jobs"`
 }
 
 type pushBody struct {
@@ -109,6 +111,7 @@ type ackItem struct {
 	Status      *string  `json:"status,omitempty"`
 	Error       *string  `json:"error,omitempty"`
 	DelayMS     *int64   `json:"delayMs,omitempty"`
+	RetryLimit  *int64   `json:"retryLimit,omitempty"`
 	Result      anything `json:"result,omitempty"`
 }
 
@@ -176,15 +179,18 @@ type txnOperation struct {
 	Status      *string   `json:"status,omitempty"`
 	Error       *string   `json:"error,omitempty"`
 	DelayMS     *int64    `json:"delayMs,omitempty"`
+	RetryLimit  *int64    `json:"retryLimit,omitempty"`
+	Preset      *string   `json:"preset,omitempty" enum:"jobs"`
 	Result      anything  `json:"result,omitempty"`
 }
 
 type txnBody struct {
-	Operations []txnOperation            `json:"operations,omitempty"`
-	Required   *[]string                 `json:"requiredLeases,omitempty"`
-	KV         *[]kvOperation            `json:"kv,omitempty"`
-	Timers     *[]timerOperation         `json:"timers,omitempty"`
-	Positions  *[]data.PositionOperation `json:"positions,omitempty"`
+	Operations  []txnOperation            `json:"operations,omitempty"`
+	Required    *[]string                 `json:"requiredLeases,omitempty"`
+	KV          *[]kvOperation            `json:"kv,omitempty"`
+	Timers      *[]timerOperation         `json:"timers,omitempty"`
+	Positions   *[]data.PositionOperation `json:"positions,omitempty"`
+	OnDuplicate *string                   `json:"onDuplicate,omitempty" enum:"rollback drop"`
 }
 
 type txnResult struct {

@@ -23,6 +23,7 @@ type timerOperation struct {
 	TTL       *int64      `json:"ttlSeconds,omitempty"`
 	Cron      *string     `json:"cron,omitempty"`
 	TimeZone  *string     `json:"timeZone,omitempty"`
+	Preset    *string     `json:"preset,omitempty" enum:"jobs"`
 }
 
 type timerResults struct {

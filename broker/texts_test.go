@@ -14,7 +14,7 @@ const (
 	errRejected      = "dlq rejected"
 	errLeaseRequired = "lease required"
 	errDelayStatus   = "delayMs applies to failed and retry"
-	errDelayRange    = "delayMs must be between 0 and 86400000"
+	errDelayRange    = "delayMs must be between 0 and 7776000000 (90 days)"
 	retriesExhausted = "Retries exhausted"
 	deliveryLimit    = "delivery limit reached"
 	txnUnknown       = "QTXN ack references unknown transactionId; transaction rolled back"

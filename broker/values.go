@@ -8,6 +8,7 @@ import (
 // The group of consumers that name none, and the partition of messages that name none.
 const (
 	QueueMode        = state.QueueMode
+	PresetJobs       = state.PresetJobs
 	DefaultPartition = state.DefaultPartition
 )
 

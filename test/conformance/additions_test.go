@@ -119,7 +119,7 @@ func TestA2_DelayIsRefusedWithOtherStatuses(t *testing.T) {
 func TestA2_DelayOutOfRangeIsRefused(t *testing.T) {
 	e := shared(t)
 	_, b := taken(e, "a")
-	for _, delay := range []string{"-1", "86400001"} {
+	for _, delay := range []string{"-1", "7776000001"} {
 		r := e.post("/api/v1/ack", ackItem("a", b.pid(), b.lease, "retry", `"delayMs":`+delay))
 		if r.status == http.StatusOK {
 			r.json().list()[0].is("success", false)
@@ -128,7 +128,7 @@ func TestA2_DelayOutOfRangeIsRefused(t *testing.T) {
 		}
 	}
 	e.leased(b.lease, true)
-	accepted(e.ackItems("", ackItem("a", b.pid(), b.lease, "retry", `"delayMs":86400000`))...)
+	accepted(e.ackItems("", ackItem("a", b.pid(), b.lease, "retry", `"delayMs":7776000000`))...)
 }
 
 func TestA2_QueueOptionSpacesRetries(t *testing.T) {

@@ -10,8 +10,8 @@ import (
 	"queend/broker"
 )
 
-// maxDelayMS is the longest delay before a retry (A2): one day.
-const maxDelayMS = 86400000
+// maxRetryLimit bounds the retryLimit of an ack item (R26).
+const maxRetryLimit = 10_000
 
 // ackCall has the members that apply to all acks of a request.
 type ackCall struct {
@@ -211,11 +211,18 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 		it.Result = v.Raw
 	case "delayMs":
 		n, ok := httpx.ParseInteger(string(v.Raw))
-		if !ok || n < 0 || n > maxDelayMS {
-			it.Refused = "delayMs must be a whole number from 0 to 86400000"
+		if !ok || n < 0 {
+			it.Refused = "delayMs must be a whole number that is not negative"
 			break
 		}
 		it.DelayMS = n
+	case "retryLimit":
+		n, ok := httpx.ParseInteger(string(v.Raw))
+		if !ok || n < 0 || n > maxRetryLimit {
+			it.Refused = "retryLimit must be a whole number from 0 to 10000"
+			break
+		}
+		it.MaxFailures = n + 1
 	case "success": // the response of a pop has it, and only another value reports a failure
 		return string(v.Raw) == "true"
 	case "type": // of an operation of a transaction

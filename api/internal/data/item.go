@@ -86,7 +86,8 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *br
 	var hasQueue bool
 	err := s.Object(func(key []byte) error {
 		switch string(key) {
-		case "queue", "partition", "transactionId", "payload", "headers", "traceId", "delayMs", "deliverAt", "priority", "ttlSeconds":
+		case "queue", "partition", "transactionId", "payload", "headers", "traceId", "delayMs", "deliverAt", "priority",
+			"ttlSeconds", "preset":
 		default:
 			if string(key) == "data" && rules.dataAlias {
 				break
@@ -142,6 +143,11 @@ func setItemField(it *broker.PushItem, hasQueue *bool, before *broker.PushItem, 
 		return setDelay(it, key, v)
 	case "priority", "ttlSeconds":
 		httpx.ReadTerm(key, v, &it.Terms)
+		return nil
+	case "preset":
+		if it.Jobs = httpx.IsJobsPreset(v); !it.Jobs && v.Kind != jsonscan.Null {
+			return errField(key, httpx.NotAPreset)
+		}
 		return nil
 	}
 	text, err := NameField(v, key)

@@ -21,10 +21,14 @@ const popParams httpx.Params = "batch:integer partitions:integer wait:boolean ti
 	"conflation:boolean autopilot:boolean worker perPartition:integer where"
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath, httpx.Plain(popQueue),
-	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
+	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset concurrency:integer")
 
 func popQueue(r *httpx.Request) {
-	pop(r, broker.PopRequest{Queue: r.Param("queue")})
+	preset := r.Query.Text("preset", "")
+	if preset != "" && preset != broker.PresetJobs {
+		r.Query.Reject("preset", "it "+httpx.NotAPreset)
+	}
+	pop(r, broker.PopRequest{Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
@@ -133,6 +137,10 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 	if !MayDeliver(r, req, res) {
 		AbandonPoll(r)
 		return
+	}
+	if req.Concurrent && res.Serial {
+		r.Top().Warn("concurrency", fmt.Sprintf("the concurrency has no effect on the jobs without a partition: "+
+			"queue %+q is ordered, so they run one at a time. Declare it as a job queue, or give them partitions", req.Queue))
 	}
 	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
 }

@@ -20,6 +20,7 @@ type transactionBody struct {
 	riders   broker.Riders
 	found    bool // it has the array "operations", or that of a rider
 	counts   bool // the response counts the operations instead of listing them
+	mayDrop  bool // duplicates are left out (R111)
 }
 
 var errOperations = errors.New("operations must be an array")
@@ -42,6 +43,9 @@ func transact(r *httpx.Request) {
 func applyTransaction(r *httpx.Request, body *transactionBody) {
 	if !mayTransact(r, body.ops) || !mayRide(r, &body.riders) {
 		return
+	}
+	for i := range body.ops {
+		body.ops[i].MayDrop = body.mayDrop
 	}
 	a := &transactionAnswer{clock: r.Clock(), operations: len(body.ops), riders: body.riders, counts: body.counts}
 	var err error
@@ -142,6 +146,8 @@ func (t *transactionBody) read(body []byte, top httpx.Place, b *broker.Broker) e
 		case "requiredLeases":
 			t.required, err = requiredIDs(&s, name)
 			return err
+		case "onDuplicate":
+			return t.readOnDuplicate(&s)
 		case "kv", "timers", "positions":
 			t.found = t.found || s.Kind() == jsonscan.Array
 			return readRider(&s, name, top, b, &t.riders)
@@ -152,6 +158,18 @@ func (t *transactionBody) read(body []byte, top httpx.Place, b *broker.Broker) e
 		return err
 	}
 	return s.End()
+}
+
+func (t *transactionBody) readOnDuplicate(s *jsonscan.Scanner) error {
+	v, err := s.Value()
+	if err != nil || v.Kind == jsonscan.Null {
+		return err
+	}
+	word := httpx.ScalarText(v)
+	if t.mayDrop = word == "drop"; !t.mayDrop && word != "rollback" {
+		return errors.New(`onDuplicate must be "rollback" or "drop"`)
+	}
+	return nil
 }
 
 func (t *transactionBody) readOperations(s *jsonscan.Scanner, at httpx.Place) error {

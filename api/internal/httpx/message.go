@@ -147,3 +147,12 @@ func ReportsError(raw []byte) bool {
 	}
 	return true
 }
+
+// NotAPreset is what is wrong with a preset for which IsJobsPreset is false.
+const NotAPreset = `must be "jobs"`
+
+// IsJobsPreset reports whether the member preset of a message asks for a job queue (P10).
+func IsJobsPreset(v jsonscan.Value) bool {
+	text, err := v.Text()
+	return err == nil && string(text) == broker.PresetJobs
+}

@@ -143,6 +143,10 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return httpx.ReadBool(key, v, &d.Encrypted)
 	case "priority", "ttlSeconds":
 		httpx.ReadTerm(key, v, &d.Terms)
+	case "preset":
+		if d.Jobs = httpx.IsJobsPreset(v); !d.Jobs {
+			return errors.New("preset " + httpx.NotAPreset)
+		}
 	case "delayMs":
 		d.delay = v
 	case "dueInstant":

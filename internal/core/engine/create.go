@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/base/sqsheader"
 	"queend/internal/core/state"
 )
 
@@ -31,6 +32,33 @@ func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *sta
 	ev.Namespace, ev.Task = splitName(name)
 	ev.Options.EncryptionEnabled = e.State.Encrypts(tenant, name)
 	return ev
+}
+
+// MayBeParallel reports whether a queue can have the option delivery, which in a cluster needs an upgrade.
+func (e *Engine) MayBeParallel(queue string) bool {
+	return e.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, sqsheader.FIFOSuffix)
+}
+
+// EnsureJobQueue creates a queue with the preset for jobs, unless it exists (P10). It commits a record of its own, so
+// the caller holds the lock and has not begun one.
+func (e *Engine) EnsureJobQueue(tenant queend.ID, name string) error {
+	if e.State.Queue(tenant, name) != nil {
+		return nil
+	}
+	if err := cmp.Or(CheckNames(name, "", ""), e.CheckGrowth(name, 1)); err != nil {
+		return err
+	}
+	rec := e.Begin()
+	ev := e.AddQueue(rec, tenant, name)
+	for _, s := range state.JobSettings(e.MayBeParallel(name)) {
+		if err := ev.Set(&s); err != nil {
+			return err
+		}
+	}
+	rec.Add(ev)
+	e.AddLabelGroups(rec, ev)
+	e.Commit(rec)
+	return nil
 }
 
 // splitName derives the namespace and task of an unconfigured queue from a name of the form

@@ -12,9 +12,6 @@ import (
 	"queend/internal/core/state"
 )
 
-// maxOptionSeconds keeps a timestamp plus an option from overflowing.
-const maxOptionSeconds = 1 << 40
-
 // Configure is a request to set the options of a queue.
 type Configure struct {
 	Tenant   queend.ID
@@ -122,8 +119,8 @@ func (svc *Service) planConfigure(c *Configure) (*plannedConfigure, *state.Queue
 		return nil, nil, err
 	}
 	for _, s := range slices.Concat(preset, c.Settings) {
-		if err := applySetting(ev.set, &s); err != nil {
-			return nil, nil, err
+		if err := ev.set.Set(&s); err != nil {
+			return nil, nil, engine.Refuse(engine.CodeBadRequest, err.Error())
 		}
 	}
 	asksForEncryption := c.sends("encryptionEnabled") && ev.set.Options.EncryptionEnabled
@@ -153,43 +150,10 @@ func (svc *Service) presetOf(c *Configure) ([]state.Setting, error) {
 	case "":
 		return nil, nil
 	case state.PresetJobs:
-		return state.JobSettings(svc.mayBeParallel(c.Queue)), nil
+		return state.JobSettings(svc.MayBeParallel(c.Queue)), nil
 	}
 	return nil, engine.Refuse(engine.CodeBadRequest,
 		fmt.Sprintf("preset must be %q, got %.64q", state.PresetJobs, c.Preset))
-}
-
-// applySetting sets one option, or refuses its value (S20).
-func applySetting(v *state.QueueSet, s *state.Setting) error {
-	switch s.Name {
-	case "namespace":
-		v.Namespace = s.Text
-		return nil
-	case "task":
-		v.Task = s.Text
-		return nil
-	}
-	defaults := state.DefaultOptions()
-	switch o, known := state.OptionNamed(s.Name); {
-	case !known:
-	case o.Toggle != nil && s.Null:
-		*o.Toggle(&v.Options) = *o.Toggle(&defaults)
-	case o.Words != nil && !slices.Contains(o.Words, s.Text):
-		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be %q or %q", s.Name, o.Words[0], o.Words[1]))
-	case o.Words != nil:
-		*o.Toggle(&v.Options) = s.Text == o.Words[1]
-	case o.Toggle != nil:
-		*o.Toggle(&v.Options) = s.Bool
-	case s.Null:
-		*o.Number(&v.Options) = *o.Number(&defaults)
-	case s.Int < 0 && !o.Clamped:
-		return engine.Refuse(engine.CodeBadRequest, s.Name+" must not be negative")
-	case o.Max > 0 && s.Int > o.Max && !o.Clamped:
-		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be between 0 and %d", s.Name, o.Max))
-	default:
-		*o.Number(&v.Options) = min(max(s.Int, 0), cmp.Or(o.Max, maxOptionSeconds))
-	}
-	return nil
 }
 
 // configureResult lists all options, the changes and the warnings (A10).

@@ -15,11 +15,6 @@ import (
 	"queend/internal/core/store"
 )
 
-// mayBeParallel reports whether a queue can have the option delivery, which in a cluster needs an upgrade.
-func (svc *Service) mayBeParallel(queue string) bool {
-	return svc.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, sqsheader.FIFOSuffix)
-}
-
 // checkDelivery refuses a switch of the option delivery that a group of the queue cannot follow (P9, P11). The queue
 // may be nil.
 func checkDelivery(q *state.Queue, set *state.QueueSet) error {

@@ -104,7 +104,7 @@ func (svc *Service) EditQueue(ctx context.Context, tenant queend.ID, name string
 func (svc *Service) commitEdit(tenant queend.ID, name string, e *QueueEdit) (queend.LSN, *state.Queue, error) {
 	c := &Configure{Tenant: tenant, Queue: name, Merge: true, Settings: e.Settings, RequireKey: true}
 	if e.Unordered {
-		c.Settings = append(slices.Clip(c.Settings), state.Unordered(svc.mayBeParallel(name)))
+		c.Settings = append(slices.Clip(c.Settings), state.Unordered(svc.MayBeParallel(name)))
 	}
 	ev, before, err := svc.planConfigure(c)
 	if err != nil {

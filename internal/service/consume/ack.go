@@ -14,8 +14,8 @@ import (
 	"queend/internal/service/produce"
 )
 
-// maxDelayMS bounds the retry delay of an ack item to a day (A2).
-const maxDelayMS = 86400000
+// maxDelayMS bounds the retry delay of an ack item to 90 days (A2).
+const maxDelayMS = 90 * 86_400_000
 
 // Ack settles items of one group ("" is QueueMode), and returns their results in request order
 // once they are durable. Items that share a partition and lease settle atomically, and

@@ -311,7 +311,10 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		s.errorForm = a.svc.errorForm
 	}
 	for _, e := range entries {
-		s.items = append(s.items, settleItem{signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused})
+		s.items = append(s.items, settleItem{
+			signal: e.item.Signal, text: e.item.Error, delayMS: e.item.DelayMS, refused: e.refused,
+			maxFailures: e.item.MaxFailures,
+		})
 		if e.at != nil {
 			s.items[len(s.items)-1].at = *e.at
 		} else if e.refused == "" {

@@ -318,6 +318,9 @@ func (p *popPlan) leasePartition(rec *state.Record, c *candidate, lease queend.I
 		p.result.Messages = append(p.result.Messages, Delivered{&c.msgs[i], from})
 	}
 	delete(delivery.Of(c.group).Damaged, c.partition.ID)
+	if c.partition.Name == state.DefaultPartition && c.msgs[len(c.msgs)-1].Offset+1 < c.partition.End {
+		p.result.Serial = !c.partition.Queue.Options.Parallel
+	}
 	before := c.pos.Cursor.Within(c.partition.Start)
 	return claimed{partition: c.partition, group: c.group, before: before, messages: len(c.msgs)}
 }

@@ -88,6 +88,8 @@ type PopRequest struct {
 	Where        string // a filter, as text or as a JSON list (G1); "": not sent
 	Conflation   bool
 	Autopilot    bool
+	Jobs         bool // a queue that does not exist is created with the preset for jobs
+	Concurrent   bool // the worker expects to run several messages at once
 	Caller       delivery.Caller
 	Receive      *Receive // nil for an ordinary pop
 	// Watch is called before the pop first parks: gone is closed when the client hangs up, and
@@ -156,6 +158,9 @@ type PopResult struct {
 	// MaxRunSeconds is when the first messages of the lease time out, or 0 (A21).
 	MaxRunSeconds int64
 
+	// Serial means that messages wait behind the lease in the default partition of an ordered queue.
+	Serial bool
+
 	giveBack   []claimed
 	attemptEnd int64 // the end of the lease if the pop can be repeated (SQ36), or else 0
 }
@@ -182,6 +187,9 @@ type AckItem struct {
 	DelayMS   int64  // retry delay (A2); -1: not sent
 	Refused   string // if set, the item is ignored and gets this error
 	Result    []byte // JSON that is kept with a completed job (J4)
+
+	// MaxFailures is the number of failures that end the message. If it is 0, the queue's retryLimit decides (R26).
+	MaxFailures int64
 }
 
 // AckResult is the result of one ack item (S4).

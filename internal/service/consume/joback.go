@@ -230,7 +230,7 @@ func (x *jobAck) find(it *AckItem, maySettle func(state.JobState) bool) (at quee
 }
 
 func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
-	v := verdict{at: at, signal: it.Signal, text: it.Error, delay: it.DelayMS}
+	v := verdict{at: at, signal: it.Signal, text: it.Error, delay: it.DelayMS, maxFailures: it.MaxFailures}
 	index, named := x.named.find(at)
 	if named {
 		x.verdicts[index].join(&v)
@@ -243,7 +243,7 @@ func (x *jobAck) addVerdict(at queend.Offset, it *AckItem) (index int) {
 
 // exhausts reports whether a verdict fails a job that has no retry left.
 func (x *jobAck) exhausts(v *verdict) bool {
-	return v.signal == Failed && int64(x.target.job(v.at).Failures) >= x.target.Partition.Queue.Options.RetryLimit
+	return v.exhausts(int64(x.target.job(v.at).Failures), &x.target.Partition.Queue.Options)
 }
 
 // settle completes a job, hands it back or gives it up (R26).

@@ -13,6 +13,11 @@ import (
 // register finds or creates the queue and group of a pop (R40, R43). An invalid subscription is
 // rejected only if it would decide where a new group starts.
 func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group, error) {
+	if r.Jobs {
+		if err := svc.EnsureJobQueue(r.Tenant, r.Queue); err != nil {
+			return nil, err
+		}
+	}
 	q := svc.State.Queue(r.Tenant, r.Queue)
 	if r.Receive != nil {
 		if err := svc.checkReceive(q, r.Queue); err != nil {

@@ -20,7 +20,7 @@ const (
 	errLeaseRequired = "lease required"
 	errDelayStatus   = "delayMs applies to failed and retry"
 	errTooManyGaps   = "too many messages of the partition are completed out of order: complete earlier ones first"
-	errDelayRange    = "delayMs must be between 0 and 86400000"
+	errDelayRange    = "delayMs must be between 0 and 7776000000 (90 days)"
 )
 
 // retriesExhausted is a dead letter's error if the request gave none.
@@ -33,6 +33,8 @@ type settleItem struct {
 	text    string // the error as sent
 	delayMS int64  // -1: not sent
 	refused string // why the item is ignored, or ""
+
+	maxFailures int64 // see AckItem
 }
 
 // settling computes the effect of ack items on one cursor. It reads only its own fields, and never
@@ -72,6 +74,13 @@ type verdict struct {
 	signal Signal
 	text   string // the error text, preferably of an item with that signal
 	delay  int64  // longest delayMs of its failed and retry items, -1: none
+
+	maxFailures int64 // see AckItem
+}
+
+// exhausts reports whether the verdict fails a message that has no retry left after some earlier failures.
+func (v *verdict) exhausts(failures int64, o *state.Options) bool {
+	return v.signal == Failed && failures+1 >= cmp.Or(v.maxFailures, o.RetryLimit+1)
 }
 
 // advance says how far the cursor moves, and what stopped it (R23, R26).
@@ -122,7 +131,7 @@ func (s *settling) verdicts() []verdict {
 		if it.refused != "" || s.cursor.IsDone(it.at) {
 			continue
 		}
-		v := verdict{at: it.at, signal: it.signal, text: it.text, delay: -1}
+		v := verdict{at: it.at, signal: it.signal, text: it.text, delay: -1, maxFailures: it.maxFailures}
 		if it.signal == Failed || it.signal == Retry {
 			v.delay = it.delayMS
 		}
@@ -151,7 +160,7 @@ func (v *verdict) join(other *verdict) {
 	} else {
 		v.text = cmp.Or(v.text, other.text)
 	}
-	v.delay = max(v.delay, other.delay)
+	v.delay, v.maxFailures = max(v.delay, other.delay), max(v.maxFailures, other.maxFailures)
 }
 
 // advance moves the cursor up to the first message that must be redelivered. It passes messages
@@ -216,7 +225,7 @@ func (s *settling) advanceSingly(verdicts []verdict) (adv advance) {
 // isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
 // failure count from before the call.
 func (s *settling) isTerminal(v *verdict) bool {
-	return v.signal == DLQ || v.signal == Failed && s.retries(v.at) >= s.opts.RetryLimit
+	return v.signal == DLQ || v.signal == Failed && v.exhausts(s.retries(v.at), s.opts)
 }
 
 // files reports whether a terminal signal creates a dead letter.

@@ -117,6 +117,14 @@ func (x *transaction) plan() (done bool, err error) {
 	if x.pushes > 0 && x.svc.State.Maintenance {
 		return false, engine.Refuse(engine.CodeMaintenance, "push maintenance is on: transactions with a push are refused")
 	}
+	for it := range x.pushedItems {
+		if !it.Jobs {
+			continue
+		}
+		if err := x.svc.EnsureJobQueue(x.tenant, it.Queue); err != nil {
+			return false, err
+		}
+	}
 	x.begin()
 	x.out = TxnOutcome{ID: x.svc.MintID(x.rec.Timestamp), Results: make([]TxnResult, len(x.ops))}
 	reason, text := x.checkShape()
@@ -294,7 +302,7 @@ func (x *transaction) fence(target *ackTarget, lease string) (refusal string, ow
 }
 
 // planPushes plans every push. An id that is already in the dedup window rolls everything back,
-// but one that is repeated within the transaction does not (R111).
+// unless its operation may be dropped. One that is repeated within the transaction does not (R111).
 func (x *transaction) planPushes(p *produce.PushPlan) (reason, text string) {
 	for i := range x.ops {
 		it := x.ops[i].Push
@@ -311,12 +319,12 @@ func (x *transaction) planPushes(p *produce.PushPlan) (reason, text string) {
 			return reasonTooLarge, out.Error
 		case out.Status == produce.PushFailed:
 			return reasonBadRequest, out.Error
-		case out.Status == produce.PushDuplicate && !out.Repeat:
+		case out.Status == produce.PushDuplicate && !out.Repeat && !x.ops[i].MayDrop:
 			return reasonDuplicate, "QDUP transactionId " + string(out.TxnID) + " is already in its partition's window; transaction rolled back"
 		}
 		x.out.Results[i] = TxnResult{
-			Push: true, Success: true, TxnID: out.TxnID, MessageID: out.ID, Queue: it.Queue, Duplicate: out.Repeat,
-			Partition: out.Partition,
+			Push: true, Success: true, TxnID: out.TxnID, MessageID: out.ID, Queue: it.Queue,
+			Duplicate: out.Status == produce.PushDuplicate, Partition: out.Partition,
 		}
 	}
 	return "", ""
@@ -327,6 +335,8 @@ type TxnOp struct {
 	Push  *produce.PushItem
 	Ack   *AckItem
 	Group string // the group of the ack; "" is QueueMode
+
+	MayDrop bool // the push is left out if it is a duplicate
 }
 
 // TxnResult is the result of one operation.

@@ -142,6 +142,11 @@ func (it *PushItem) partKey(i int, spread *state.Options) partKey {
 }
 
 func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *string, items []PushItem) (*PushReceipts, error) {
+	var err error
+	svc.Locked(func() { err = svc.ensureJobQueues(tenant, items) }) // their options decide the parts
+	if err != nil {
+		return nil, err
+	}
 	if err := svc.checkItemsAhead(tenant, items); err != nil {
 		return nil, err
 	}

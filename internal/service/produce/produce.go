@@ -66,6 +66,7 @@ type PushItem struct {
 	Payload      []byte    // JSON, verbatim
 	Delay        *Delay    // nil: none
 	Terms        Terms
+	Jobs         bool      // a queue that does not exist is created with the preset for jobs
 	id           queend.ID // the message id; zero: a new one is minted
 	clientsID    bool      // see SetClientsID
 	encrypted    bool      // Payload is already encrypted

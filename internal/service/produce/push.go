@@ -177,6 +177,9 @@ func (s *sparePlan) clear() {
 // attempt commits the items, or says what must happen instead. The caller holds the lock.
 func (c *pushCall) attempt() pushStep {
 	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
+	if c.refused = svc.ensureJobQueues(c.tenant, c.items); c.refused != nil {
+		return stepDone
+	}
 	if ordinary && svc.State.Maintenance {
 		return stepSpool
 	}
@@ -212,4 +215,19 @@ func (c *pushCall) attempt() pushStep {
 	}
 	c.lsn = p.commit(c.drained)
 	return stepDone
+}
+
+// ensureJobQueues creates the job queues that items ask for. The caller holds the lock.
+func (svc *Service) ensureJobQueues(tenant queend.ID, items []PushItem) error {
+	for i := range items {
+		it := &items[i]
+		isKnown := i > 0 && items[i-1].Jobs && items[i-1].Queue == it.Queue
+		if !it.Jobs || isKnown {
+			continue
+		}
+		if err := svc.EnsureJobQueue(tenant, it.Queue); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -49,12 +49,25 @@ func (svc *Service) NewCall(tenant queend.ID, producer *string, ops []Op, inTran
 	} else if err != nil {
 		return nil, err
 	}
+	if err := svc.ensureJobQueues(tenant, ops); err != nil {
+		return nil, err
+	}
 	c := &Call{svc: svc, tenant: tenant, producer: producer, inTransaction: inTransaction, ops: ops, results: make([]Result, len(ops))}
 	c.Bytes = c.estimate()
 	if slices.ContainsFunc(ops, func(op Op) bool { return op.Zstd }) {
 		return c, nil // Load decompresses, once the write budget covers that memory
 	}
 	return c, c.prepare()
+}
+
+// ensureJobQueues creates the job queues that schedules ask for, because a timer that fires would make an ordinary one.
+func (svc *Service) ensureJobQueues(tenant queend.ID, ops []Op) (err error) {
+	for i := 0; i < len(ops) && err == nil; i++ {
+		if op := &ops[i]; op.Jobs && !op.Cancel {
+			svc.Locked(func() { err = svc.EnsureJobQueue(tenant, op.Queue) })
+		}
+	}
+	return err
 }
 
 // Apply carries out operations atomically, and returns their results once they are durable.

@@ -32,6 +32,7 @@ type Op struct {
 	Cron      string        // makes the timer recur, from the first slot after Delay on
 	TimeZone  string        // of Cron; "" is UTC
 	Terms     produce.Terms // of the message; its lifetime begins when the timer fires
+	Jobs      bool          // a queue that does not exist is created at once, with the preset for jobs
 }
 
 func (op *Op) delay() produce.Delay { return produce.Delay{Micros: op.Delay, Absolute: op.Instant} }
