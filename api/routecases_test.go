@@ -433,6 +433,14 @@ var routeCases = map[string]routeCase{
 	"GET /api/v1/system/settings": {
 		level: "ADM", scope: refusesAll, doc: operation{id: "settings"},
 	},
+	"POST /api/v1/test/clock": {
+		level: "ADM", scope: refusesAll, body: `{"advanceMs":1}`, unaudited: "its data is temporary",
+		doc: operation{id: "advanceClock"},
+	},
+	"POST /api/v1/test/drain": {
+		level: "ADM", scope: refusesAll, body: `{"queues":[{"queue":"mine.q"}]}`, unaudited: "it only waits",
+		doc: operation{id: "drain"},
+	},
 	"GET /internal/debug": {
 		level: "ADM", scope: refusesAll, doc: operation{id: "debug", ok: "", media: "application/gzip"},
 	},

@@ -45,6 +45,9 @@ type Config struct {
 	NoConsole        bool          // do not serve the web console
 	SQS              SQS           // the API of Amazon SQS
 
+	// AdvanceClock moves Now forward. Only a temporary broker has it, and with it the routes for tests.
+	AdvanceClock func(micros int64)
+
 	readTimeout time.Duration // shortened by tests; 0 means 30 s
 
 	Processors  int   // CPUs available, which sets the number of event loops; 0 means all
@@ -123,8 +126,8 @@ func newServer(c Config, table httpx.Table) (*Server, error) {
 		Log: cmp.Or(c.Log, slog.Default()), Now: c.Now, Version: c.Version, Fsync: c.Fsync,
 		Auth: (*httpx.AuthPolicy)(c.Auth), Origins: c.Origins.list, Tenancy: c.Tenancy, SlowRequest: c.SlowRequest, MaxClockSkew: c.MaxClockSkew,
 		Dialect: (*sqs.API)(&c.SQS), PushTimeout: boundedTimeout(c.PushTimeout), StatementTimeout: boundedTimeout(c.StatementTimeout),
-		MemoryBytes: c.MemoryBytes,
-		Bodies:      transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
+		MemoryBytes: c.MemoryBytes, AdvanceClock: c.AdvanceClock,
+		Bodies: transport.NewBodies(cmp.Or(c.MaxBodyBytes, 64<<20), c.MemoryBytes, cmp.Or(c.BodyHold, 15*time.Second), cmp.Or(c.readTimeout, 30*time.Second)),
 	}
 	core.Settings = make([]httpx.Setting, len(c.Settings))
 	for i, s := range c.Settings {

@@ -6,6 +6,7 @@ import (
 	"queend"
 	"queend/internal/core/delivery"
 	"queend/internal/core/loss"
+	"queend/internal/core/traffic"
 	"queend/internal/service/inspect"
 )
 
@@ -67,6 +68,20 @@ func (b *Broker) Expiries() []Passed { return b.inspect.Expiries() }
 
 // FilteredOut is like Expiries, for the messages that did not match the filter of a group.
 func (b *Broker) FilteredOut() []Passed { return b.inspect.FilteredOut() }
+
+// QueueWork counts the outcomes, waits and run times of a queue.
+type QueueWork = traffic.QueueWork
+
+// Work returns those counts for the queues of all tenants.
+func (b *Broker) Work() []QueueWork { return b.traffic.AllWork() }
+
+// Reader names a group on a queue.
+type Reader = inspect.Reader
+
+// Busy returns the queues in which a reader has work to do now.
+func (b *Broker) Busy(ctx context.Context, tenant queend.ID, readers []Reader) ([]string, error) {
+	return b.inspect.Busy(ctx, tenant, readers)
+}
 
 // Diagnose explains why the messages of a queue do or do not reach a group.
 func (b *Broker) Diagnose(ctx context.Context, tenant queend.ID, queue, group string) (*Diagnosis, error) {

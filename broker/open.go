@@ -153,5 +153,15 @@ func (b *Broker) Tick() (next int64) {
 	return next
 }
 
+// CatchUp ends the leases and delays and fires the timers that are due. It is for a clock that has jumped forward,
+// which the sleeping background jobs would not notice.
+func (b *Broker) CatchUp() error {
+	b.Tick()
+	engine.Notify(b.engine.TimerSignal)
+	engine.Notify(ephemeralOf(b).Signal)
+	b.consumer.TimeOut()
+	return b.timers.Fire()
+}
+
 // NewID returns a new UUIDv7.
 func (b *Broker) NewID() (id queend.ID) { return b.engine.NewID(engine.Request) }

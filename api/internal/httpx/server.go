@@ -39,7 +39,8 @@ const (
 // setting changes afterwards, so handlers read them without a lock.
 type Server struct {
 	Log              *slog.Logger
-	Now              func() int64 // microseconds since 1970
+	Now              func() int64       // microseconds since 1970
+	AdvanceClock     func(micros int64) // nil unless the broker is temporary
 	Bodies           *transport.Bodies
 	MemoryBytes      int64       // the memory limit of the process, or 0
 	Auth             *AuthPolicy // nil disables authentication

@@ -37,7 +37,8 @@ func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	losses := slices.DeleteFunc(b.Losses(), func(l broker.Loss) bool { return c.hides(l.Tenant, l.Queue) })
 	hidden := func(p broker.Passed) bool { return c.hides(p.Tenant, p.Queue) }
 	expired, filtered := slices.DeleteFunc(b.Expiries(), hidden), slices.DeleteFunc(b.FilteredOut(), hidden)
-	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses),
+	work := slices.DeleteFunc(b.Work(), func(w broker.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })
+	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses), workMetrics(work),
 		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered))
 	for _, metric := range all {
 		to <- metric

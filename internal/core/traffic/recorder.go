@@ -31,6 +31,7 @@ type Queue struct {
 	lastPushRecord int64          // timestamp of the last record counted as a push request
 
 	Pushed, Consumed Tally
+	work             *Work // nil before its first delivery
 
 	Changes    uint64 // counts the calls of NoteChange
 	NextSample int64  // the backlog is not sampled again before this time

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/urfave/cli/v3"
@@ -25,11 +26,18 @@ func serveCommand(c *console.Console) *cli.Command {
 func serveFlags(cmd *command.Command) (serve func() int) {
 	var data, profile string
 	cmd.StringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
+	var temporary bool
+	cmd.BoolFlag(&temporary, "temporary", "for tests: lose all data at the end, and let requests advance the clock")
 	cmd.StringFlag(&profile, "profile", "write a profile; `MODE` is cpu, mem, mutex, block or trace")
 	return func() int {
 		if err := platform.CheckBroker(); err != nil {
 			fmt.Fprintf(cmd.Stderr, "queend: %v\n", err)
 			return exit.Failure
+		}
+		if temporary && data+profile != "" {
+			return cmd.UsageError(errors.New("-temporary excludes -data and -profile"))
+		} else if temporary {
+			return server.RunTemporary(cmd.Environ, cmd.Stderr)
 		}
 		cfg, code := server.Load(cmd.Environ, data, cmd.Stderr)
 		if cfg == nil {

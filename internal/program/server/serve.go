@@ -50,6 +50,11 @@ type process struct {
 // It listens before it opens the data directory, so that health checks get a response
 // during a long recovery.
 func Run(c *config.Config, stderr io.Writer) int {
+	setClocks(&c.Broker)
+	return run(c, stderr, nil)
+}
+
+func run(c *config.Config, stderr io.Writer, advanceClock func(micros int64)) int {
 	p := &process{config: c, logger: newLogger(c, stderr), failed: make(chan error, 1)}
 	var err error
 	if p.membership, err = c.Member(); err != nil {
@@ -58,8 +63,7 @@ func Run(c *config.Config, stderr io.Writer) int {
 	processors := tuneRuntime(c, p.logger)
 	c.Broker.Log, c.Broker.OnFail = p.logger, onFail(p.logger, p.failed)
 	c.Broker.Protections = c.Protections()
-	setClocks(&c.Broker)
-	if p.server, err = p.newServer(processors); err != nil {
+	if p.server, err = p.newServer(processors, advanceClock); err != nil {
 		return startFailed(p.logger, err)
 	}
 	if p.listener, err = p.listen(); err != nil {
@@ -80,7 +84,7 @@ func tuneRuntime(c *config.Config, logger *slog.Logger) (processors int) {
 	return processors
 }
 
-func (p *process) newServer(processors int) (*api.Server, error) {
+func (p *process) newServer(processors int, advanceClock func(micros int64)) (*api.Server, error) {
 	c := p.config
 	tokens, err := c.JWT.Auth(p.logger)
 	if err != nil {
@@ -93,7 +97,8 @@ func (p *process) newServer(processors int) (*api.Server, error) {
 	return api.New(api.Config{
 		Log: p.logger, Now: c.Broker.Now, Version: build.Version, Settings: c.Shown(), Fsync: c.Fsync,
 		Auth: tokens, Tenancy: c.Tenancy, Origins: c.Origins, NoConsole: !c.Console, SQS: c.SQS,
-		Processors: processors, MemoryBytes: c.MemoryBytes, MaxBodyBytes: int(c.MaxBodyBytes), MaxClockSkew: skew,
+		AdvanceClock: advanceClock,
+		Processors:   processors, MemoryBytes: c.MemoryBytes, MaxBodyBytes: int(c.MaxBodyBytes), MaxClockSkew: skew,
 		SlowRequest:      time.Duration(c.SlowRequestMS) * time.Millisecond,
 		BodyHold:         time.Duration(c.Broker.AdmitHoldMS) * time.Millisecond,
 		PushTimeout:      time.Duration(c.Broker.DefaultTimeoutMS) * time.Millisecond,

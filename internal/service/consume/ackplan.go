@@ -101,6 +101,7 @@ type ackBuffers struct {
 	entries  []ackEntry
 	items    []settleItem
 	verdicts []verdict
+	endings  []endings
 	targets  spares[ackTarget]
 	byCursor map[delivery.GroupPartition]*ackTarget
 	calls    map[callKey]int
@@ -114,13 +115,14 @@ var ackBufferPool = sync.Pool{New: func() any {
 const maxPooledItems = 1000
 
 func (b *ackBuffers) release() {
-	if max(cap(b.entries), cap(b.items), cap(b.verdicts), len(b.byCursor), len(b.calls)) > maxPooledItems {
+	if max(cap(b.entries), cap(b.items), cap(b.verdicts), cap(b.endings), len(b.byCursor), len(b.calls)) > maxPooledItems {
 		return
 	}
 	// Pooled buffers must not keep a request alive.
 	clear(b.entries[:cap(b.entries)])
 	clear(b.items[:cap(b.items)])
 	clear(b.verdicts[:cap(b.verdicts)])
+	clear(b.endings[:cap(b.endings)])
 	clear(b.byCursor)
 	clear(b.calls)
 	ackBufferPool.Put(b)
@@ -131,6 +133,7 @@ func (a *ackPlan) begin() {
 	a.rec = a.svc.Begin()
 	a.ready, a.questions, a.lateCancels = true, nil, 0
 	a.targets, a.order = a.buffers.byCursor, nil
+	a.buffers.endings = a.buffers.endings[:0]
 	clear(a.targets)
 }
 
@@ -173,6 +176,7 @@ func (a *ackPlan) commitWhole() queend.LSN {
 	for _, target := range a.order {
 		a.account(target)
 	}
+	a.countEnds()
 	if a.rec.Drains {
 		return a.commitDraining()
 	}
@@ -232,6 +236,7 @@ func (a *ackPlan) commit() queend.LSN {
 		a.emit(target)
 		a.account(target)
 	}
+	a.countEnds()
 	return a.svc.CommitWithTime(a.rec)
 }
 
@@ -363,6 +368,7 @@ func (a *ackPlan) ackTogether(target *ackTarget, ownsLease bool, entries []ackEn
 		}
 	}
 	target.countAll(s.items, out.results)
+	a.noteBatchEnds(target, &s, &out)
 	return out.results
 }
 

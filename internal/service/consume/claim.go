@@ -297,6 +297,7 @@ func (p *popPlan) deliver(rec *state.Record, c *candidate, lease queend.ID, left
 	} else {
 		p.result.giveBack = append(p.result.giveBack, p.leasePartition(rec, c, lease))
 	}
+	p.countStarts(c.partition.Queue, rec.Timestamp, p.result.Messages[len(p.result.Messages)-len(c.msgs):])
 	delete(delivery.Of(c.group).Hints, c.partition.ID)
 	p.result.Claimed++
 	if p.waiter != nil && p.waiter.WokenFor == c.partition && p.waiter.WokenGroup == c.group {
@@ -468,8 +469,10 @@ func (p *popPlan) deadLetterHead(rec *state.Record, c *candidate) {
 	switch {
 	case p.passIfCancelled(rec, c, c.from):
 	case !state.FilesDeadLetters(&c.partition.Queue.Options) || c.msgs[0].Gone: // it may not have been read
+		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		outcome.For(p.svc.Engine, rec, c.group).AddRange(outcome.Dropped, c.partition.ID, c.from, c.from+1)
 	default:
+		traffic.CountOutcome(c.partition.Queue, traffic.Failed, 1)
 		failure := deadletter.Failure{
 			At: c.from, Text: deliveryLimit, LastError: cur.LastError(c.from),
 			Retries: cur.Inflight.Retry, Attempts: cur.Inflight.HeadAttempts, Worker: cur.Inflight.Worker,

@@ -6,6 +6,7 @@ import (
 	"queend/internal/core/delivery"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 	"queend/internal/service/deadletter"
 	"queend/segment"
 )
@@ -49,6 +50,7 @@ func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Mes
 		}
 	}
 	delivery.Of(c.group).Expired += uint64(len(expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(expired))
 	if len(expired) == 0 || !c.partition.Queue.Options.FileExpired {
 		p.keepExpired(rec, c, expired)
 		return

@@ -260,6 +260,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 	case v.signal == Completed:
 	case v.signal != DLQ && !exhausted:
 		target.jobs.set(v.at, x.handedBack(job, v))
+		x.noteJobEnd(target, &job, outcomeOf(v.signal, &result))
 		return result
 	case v.signal != DLQ && !state.FilesDeadLetters(o):
 		result.Dropped = true
@@ -272,6 +273,7 @@ func (x *jobAck) settle(v *verdict) AckResult {
 		target.exhausted++
 	}
 	target.jobs.set(v.at, state.JobState{Done: true})
+	x.noteJobEnd(target, &job, outcomeOf(v.signal, &result))
 	return result
 }
 

@@ -10,6 +10,7 @@ import (
 	"queend/internal/core/delivery"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 	"queend/internal/service/deadletter"
 	"queend/segment"
 )
@@ -86,6 +87,8 @@ func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
 		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
 	}
 	delivery.Of(c.group).Expired += uint64(len(x.expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(x.givenUp))
 	for i := range x.cancelled {
 		p.finishJob(c, &x.cancelled[i])
 		p.passIfCancelled(rec, c, x.cancelled[i].Offset)

@@ -8,6 +8,7 @@ import (
 	"queend"
 	"queend/internal/core/engine"
 	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 )
 
 // Receipt names one delivery of a message by a receive.
@@ -139,6 +140,7 @@ func (x *receiptPlan) applyToJob(target *ackTarget, change *ReceiptChange) Recei
 		return ReceiptStale
 	case change.Complete:
 		x.finishIfCancelled(target, change.Offset, Completed)
+		x.noteJobEnd(target, &job, traffic.Completed)
 		job = state.JobState{Done: true}
 		x.countCompleted(target, 1)
 	default:
@@ -183,6 +185,7 @@ func (x *receiptPlan) completeAll() {
 	}
 	target := x.completing
 	cur := target.cursor.Clone()
+	x.noteEnd(ending{target.Partition.Queue, traffic.Completed, cur.Inflight.Claimed}, len(x.offsets))
 	cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)
 	cur.PassMarks()
 	switch {

@@ -8,6 +8,7 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 	"queend/internal/service/deadletter"
 	"queend/segment"
 )
@@ -111,6 +112,7 @@ func (p *popPlan) redrive(c *candidate) {
 		p.lsn = svc.Commit(rec)
 		p.examine(m)
 	}
+	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(msgs))
 	p.cursorMoved, p.filed = true, true
 	p.drop(c, 0)
 }

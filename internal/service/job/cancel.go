@@ -9,6 +9,7 @@ import (
 	"queend/internal/core/engine"
 	"queend/internal/core/outcome"
 	"queend/internal/core/state"
+	"queend/internal/core/traffic"
 	"queend/internal/service/produce"
 	"queend/internal/service/timer"
 )
@@ -85,6 +86,9 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	rec := r.svc.Begin()
 	r.cancelMessages(rec, all)
 	r.cancelTimers(rec, all, timers)
+	if !rec.Empty() {
+		traffic.CountOutcome(r.queue, traffic.Cancelled, 1)
+	}
 	r.svc.CommitWithTime(rec)
 	return r.scope.Group == "" && len(timers) == timer.MaxPerJob, nil
 }
