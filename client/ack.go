@@ -32,6 +32,9 @@ type Ack struct {
 	Error         string    `json:"error,omitempty"`   // kept in a dead letter; needs a Status
 	DelayMs       int64     `json:"delayMs,omitempty"` // delays the redelivery after AckFailed or AckRetry
 
+	// RetryLimit replaces the queue's retryLimit for this failure. It needs AckFailed.
+	RetryLimit *int `json:"retryLimit,omitempty"`
+
 	// Result is up to 256 KiB of JSON that [Client.Job] returns. It needs AckCompleted and a LeaseID. If the
 	// broker refuses a result, it carries out no ack of that request.
 	Result JSONText `json:"result,omitempty"`
@@ -114,6 +117,9 @@ func firstRejection(results []Acked) error {
 // the number of partitions that it still holds. If there are none, the error matches
 // [ErrLeaseLost].
 func (c *Client) Extend(ctx context.Context, leaseID string, d time.Duration) (int, error) {
+	if d < 0 {
+		return 0, fmt.Errorf("%w: the extension is negative", ErrBadRequest)
+	}
 	var out struct{ Renewed int }
 	body := map[string]int{"seconds": wholeSeconds(d)}
 	err := c.exchange(ctx, true, http.MethodPost, api("lease", leaseID, "extend"), body, &out)

@@ -2,8 +2,9 @@
 // queend. It knows the routes and the shapes of their responses, and nothing about a
 // broker's files.
 //
-// An application gets a client from [Open], stores messages with [Client.Push] and
-// processes them with [Client.Consume]. [Client.Job] follows one of them by its id.
+// An application gets a client from [Open]. It defines background jobs as a [Task], and runs
+// them with [Client.Work]. [Client.Push] and [Client.Consume] do the same for plain messages,
+// with Queen's defaults. [Client.Job] follows either by its id.
 package client
 
 import (
@@ -30,10 +31,12 @@ type Client struct {
 	http   *http.Client
 	after  func(time.Duration) <-chan time.Time
 
-	attempts  int          // the limit for one call
-	verbatim  bool         // see Config
-	audit     bool         // see Config
-	onWarning func(string) // may be nil
+	attempts  int  // the limit for one call
+	verbatim  bool // see Config
+	audit     bool // see Config
+	onWarning func(string)
+
+	polls, lookUps places // bound the connections of waits for jobs
 }
 
 // New returns a client for the broker at base, such as http://127.0.0.1:6632. token
@@ -66,7 +69,7 @@ type Config struct {
 
 	// OnWarning receives each warning of each response, such as that a member of the request
 	// is misspelled and was ignored. It runs in the goroutine that made the request, so it
-	// must be safe for concurrent use. The default drops the warnings.
+	// must be safe for concurrent use. The default logs each text once with package slog.
 	OnWarning func(warning string)
 
 	// Audit is for the tools of operators. The broker then records the client's changes to keys,
@@ -104,10 +107,13 @@ func Open(config Config) (*Client, error) {
 	if config.Verbatim {
 		config.Attempts = cmp.Or(config.Attempts, maxTries)
 	}
+	if config.OnWarning == nil {
+		config.OnWarning = logEachOnce()
+	}
 	return &Client{
 		urls: urls, token: config.Token, http: cmp.Or(config.HTTPClient, &http.Client{}),
 		after: time.After, attempts: cmp.Or(config.Attempts, 8), verbatim: config.Verbatim, onWarning: config.OnWarning,
-		audit: config.Audit,
+		audit: config.Audit, polls: make(places, maxPolls), lookUps: make(places, maxLookUps),
 	}, nil
 }
 
@@ -126,6 +132,10 @@ type Error struct {
 	Code   string
 	Text   string
 	Reason string // a finer code, which the key-value, lock and timer routes give
+
+	// Foreign means that the response is not the broker's own, but for example a proxy's. It then
+	// says nothing about the request, so its 404 does not match [ErrNotFound].
+	Foreign bool
 }
 
 func (e *Error) Error() string {
@@ -152,6 +162,20 @@ func (c *Client) Call(ctx context.Context, method, path string, query url.Values
 type response struct {
 	header http.Header
 	body   []byte
+	status int
+}
+
+// checkOrigin returns a foreign [Error] for a success that cannot come from the API, such as a proxy's login page.
+func (r response) checkOrigin(path string) error {
+	if r.status == http.StatusNoContent || !strings.HasPrefix(path, "/api/") {
+		return nil
+	}
+	if text := bytes.TrimSpace(r.body); len(text) > 1 {
+		if ends := string([]byte{text[0], text[len(text)-1]}); ends == "{}" || ends == "[]" {
+			return nil
+		}
+	}
+	return &Error{Status: r.status, Text: errNotTheBroker.Error(), Foreign: true}
 }
 
 // decode unmarshals the body into out. An empty body leaves out unchanged.
@@ -241,7 +265,7 @@ func (c *Client) once(req *http.Request, sendOnce bool) (reply response, wait ti
 		if err != nil {
 			return response{}, 0, err
 		}
-		return response{resp.Header, text}, 0, nil
+		return response{resp.Header, text, resp.StatusCode}, 0, nil
 	}
 	failure := parseError(resp.StatusCode, text) // the status counts even when its body was cut off
 	// These responses promise that nothing was done. outcome_unknown has Retry-After too, but does not.
@@ -316,6 +340,7 @@ func parseError(status int, body []byte) *Error {
 	if said.Detail != "" && said.Code == "" { // the shape of the key-value, lock and timer routes
 		e.Text, e.Code, e.Reason = said.Detail, said.Error, said.Reason
 	}
+	e.Foreign = e.Text == ""
 	e.Text = cmp.Or(e.Text, http.StatusText(status))
 	if said.Hint != "" {
 		e.Text += ": " + said.Hint

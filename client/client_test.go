@@ -129,6 +129,8 @@ func TestCL17_OnlyACodeThatSaysNothingWasDoneMakesAnyRequestSafeToRepeat(t *test
 				if calls++; calls == 1 {
 					w.Header().Set("Retry-After", "1")
 					http.Error(w, `{"error":"e","code":"`+code+`"}`, http.StatusServiceUnavailable)
+				} else {
+					w.WriteHeader(http.StatusNoContent)
 				}
 			})
 			c.verbatim, c.after = verbatim, func(time.Duration) <-chan time.Time { return time.After(0) }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -35,8 +36,8 @@ type ConsumeOptions struct {
 	// The default logs them with package slog.
 	OnError func(error)
 
-	// Concurrency is how many partitions are handled at once, each in a goroutine of its own. Without
-	// it, the handler runs in the goroutine that called Consume.
+	// Concurrency is how many partitions are handled at once. Without
+	// it, a whole batch is handled before any of it is acked.
 	Concurrency int
 
 	// Queues are consumed in addition to Queue, and take turns at the free places. They imply a
@@ -56,6 +57,9 @@ const (
 	// maxRenewalInterval bounds the time until a handler learns of a cancel. A shorter batch costs no renewal.
 	maxRenewalInterval = 3 * time.Second
 
+	// signalDelay is how much later than the child of a handler the worker may learn of a shutdown.
+	signalDelay = 100 * time.Millisecond
+
 	// popGrace is the age up to which a shutdown lets a pop finish. The response to a young pop is
 	// probably on its way, and its messages would stay leased if nobody read it.
 	popGrace = 250 * time.Millisecond
@@ -74,17 +78,27 @@ const (
 //
 // When ctx ends, Consume waits for the running handlers, acks what is done, hands the rest back and
 // returns nil. It returns an error if the broker rejects a pop for a lasting reason, such as an invalid
-// token. A panic of the handler also acks what is done, and then continues up the stack. With
-// Concurrency it therefore ends the program.
+// token, or with [ErrHandlersHang]. A panic of the handler is reported with its stack, acks what is done,
+// and then continues in the caller. With Concurrency it ends the program.
 func (c *Client) Consume(ctx context.Context, o ConsumeOptions, handle Handler) error {
+	if handle == nil {
+		return errors.New("a consumer needs a handler")
+	}
+	s := &session{client: c, options: o, handlerOf: func(*Message) TaskHandler { return TaskHandler{handle: handle} }}
+	return s.consume(ctx)
+}
+
+// consume checks the options, fills in their defaults, and runs the session.
+func (s *session) consume(ctx context.Context) error {
+	o := &s.options
 	queues := slices.Clone(o.Queues)
 	if o.Queue != "" {
 		queues = append(queues, o.Queue)
 	}
 	slices.Sort(queues)
 	queues = slices.Compact(queues)
-	if len(queues) == 0 || queues[0] == "" || handle == nil {
-		return errors.New("a consumer needs a queue and a handler")
+	if len(queues) == 0 || queues[0] == "" {
+		return errors.New("a consumer needs a queue")
 	}
 	if o.Batch < 0 || o.Partitions < 0 || o.Lease < 0 || o.Concurrency < 0 {
 		return errors.New("the batch size, the number of partitions, the lease and the concurrency must not be negative")
@@ -95,18 +109,29 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, handle Handler) 
 		}
 	}
 	o.Lease = time.Duration(wholeSeconds(cmp.Or(o.Lease, 30*time.Second))) * time.Second
-	s := &session{client: c, options: o, handle: handle}
+	running, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	s.stop = stop
 	if o.Concurrency == 0 && len(o.Queues) == 0 {
-		return s.consumeInline(ctx)
+		s.consumeInline(running)
+	} else {
+		s.consumeConcurrently(running, queues)
 	}
-	return s.consumeConcurrently(ctx, queues)
+	if cause := context.Cause(running); !errors.Is(cause, context.Cause(ctx)) {
+		return cause
+	}
+	return nil
 }
 
-// session is one call of Consume. It turns each pop into a batch, and the batch into runs.
+// session is one call of Consume or Work. It turns each pop into a batch, and the batch into runs.
 type session struct {
-	client  *Client
-	options ConsumeOptions
-	handle  Handler
+	client    *Client
+	options   ConsumeOptions
+	handlerOf func(*Message) TaskHandler
+	preset    string // of its pops
+
+	stop func(error)  // begins a shutdown, after which the session returns that error
+	hung atomic.Int64 // the handlers that have given up their places, and still run
 
 	report func(error)                        // passes an error to OnError
 	ack    func(context.Context, []Ack) error // makes one call for the acks of a run
@@ -114,8 +139,8 @@ type session struct {
 	polling sync.RWMutex // each open pop holds it for reading
 }
 
-// consumeInline handles each batch as one run, in the calling goroutine.
-func (s *session) consumeInline(ctx context.Context) error {
+// consumeInline handles each batch as one run.
+func (s *session) consumeInline(ctx context.Context) {
 	s.report = s.options.OnError
 	s.ack = func(ctx context.Context, acks []Ack) error {
 		_, err := s.client.AckBatch(ctx, acks)
@@ -124,16 +149,12 @@ func (s *session) consumeInline(ctx context.Context) error {
 	batch := cmp.Or(s.options.Batch, 20)
 	pop := Pop{Queue: s.options.Queue, Batch: batch, Partitions: s.options.Partitions, Wait: pollTime}
 	for ctx.Err() == nil {
-		claimed, err := s.pop(ctx, pop)
-		if err != nil {
-			return err
-		}
+		claimed := s.pop(ctx, pop)
 		if len(claimed.Messages) > 0 {
-			s.newRuns(ctx, claimed.MaxRunSeconds, claimed.Messages)[0].do(ctx)
+			s.newRuns(ctx, &claimed, claimed.Messages)[0].do(ctx)
 			pop.Batch = claimed.runLength(batch)
 		}
 	}
-	return nil
 }
 
 // runLength returns how many messages a run on the queue of a pop should have. A time limit counts from the pop, so
@@ -145,12 +166,15 @@ func (c *Claimed) runLength(wanted int) int {
 	return wanted
 }
 
-// pop adds the session's options to p, and repeats it until the broker responds or ctx ends. An error
-// is a lasting rejection.
-func (s *session) pop(ctx context.Context, p Pop) (Claimed, error) {
+// pop adds the session's options to p, and repeats it until the broker responds or ctx ends. A lasting
+// rejection stops the session.
+func (s *session) pop(ctx context.Context, p Pop) Claimed {
 	o := &s.options
 	p.Partition, p.Group, p.Mode, p.Worker, p.LeaseSeconds = o.Partition, o.Group, o.Mode, o.Worker, wholeSeconds(o.Lease)
-	p.Where = o.Where
+	p.Where, p.Preset = o.Where, s.preset
+	if o.Concurrency > 1 {
+		p.Concurrency = o.Concurrency
+	}
 	for failures := 1; ctx.Err() == nil; failures++ {
 		claimed, err := s.popOnce(ctx, p)
 		switch {
@@ -158,17 +182,17 @@ func (s *session) pop(ctx context.Context, p Pop) (Claimed, error) {
 			for i := range claimed.Messages {
 				claimed.Messages[i].Queue = p.Queue
 			}
-			return claimed, nil
+			return claimed
 		case ctx.Err() != nil:
 		case transient(err):
 			// If the pop took a lease, its messages return when that lease expires.
 			s.report(fmt.Errorf("pop: %w", err))
 			s.client.sleep(ctx, backoff(failures))
 		default:
-			return Claimed{}, err
+			s.stop(fmt.Errorf("queue %q: %w", p.Queue, err))
 		}
 	}
-	return Claimed{}, nil
+	return Claimed{}
 }
 
 func (s *session) popOnce(consuming context.Context, p Pop) (Claimed, error) {
@@ -177,7 +201,9 @@ func (s *session) popOnce(consuming context.Context, p Pop) (Claimed, error) {
 	start := time.Now()
 	ctx, cancel := s.outlive(consuming, requestTimeout, func() time.Duration { return popGrace - time.Since(start) })
 	defer cancel()
-	return s.client.Claim(ctx, p)
+	claimed, err := s.client.Claim(ctx, p)
+	claimed.sent = start
+	return claimed, err
 }
 
 // awaitPops waits until no pop is open. During a shutdown an ack must do so first: the message that it frees could

@@ -230,7 +230,9 @@ func TestConsumeSurvivesRestarts(t *testing.T) {
 }
 
 func TestConsumeReturnsALastingRejection(t *testing.T) {
-	c := answering(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	c := answering(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error":"Authentication required"}`, http.StatusUnauthorized)
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	err := c.Consume(ctx, ConsumeOptions{Queue: "q"}, func(context.Context, Message) error { return nil })
@@ -271,7 +273,7 @@ func TestRetryAfterOutlastsTheConsumer(t *testing.T) {
 	w.complete("a1")
 	call := w.next("a2")
 	w.cancel()
-	call.result <- RetryAfter(1000*time.Hour, nil) // more than the broker accepts
+	call.result <- RetryAfter(maxRetryDelay, nil)
 	r.ok(receive(r, w.done))
 	page, err := r.direct.GroupPartitions(t.Context(), PartitionQuery{Subscription: Subscription{Queue: "q"}})
 	r.ok(err)

@@ -27,7 +27,7 @@ type run struct {
 }
 
 // newRuns makes a run of each part of a pop, and starts to renew its lease. The caller must do each run.
-func (s *session) newRuns(ctx context.Context, maxRunSeconds int, parts ...[]Message) []*run {
+func (s *session) newRuns(ctx context.Context, claimed *Claimed, parts ...[]Message) []*run {
 	b, partitions := &batch{session: s}, map[string]*heldPartition{}
 	runs := make([]*run, len(parts))
 	for i, messages := range parts {
@@ -42,20 +42,20 @@ func (s *session) newRuns(ctx context.Context, maxRunSeconds int, parts ...[]Mes
 		}
 	}
 	b.open.Store(int64(len(runs)))
-	maxRun := time.Duration(maxRunSeconds) * time.Second
-	b.lease = s.client.keepLease(ctx, parts[0][0].LeaseID, s.options.Lease, maxRun, partitions)
+	b.lease = s.client.keepLease(ctx, claimed, s.options.Lease, partitions)
 	return runs
 }
 
 // do handles the messages, and settles them also if the handler panics.
 func (r *run) do(ctx context.Context) {
-	var acks []Ack
+	var acks, failures []Ack
 	rest, panicked := r.messages, false
 	failed := map[string]bool{} // by partition id
 	defer func() {
 		if panicked { // its partition is released instead, which counts towards a delivery limit
 			failed[rest[0].PartitionID] = true
 		}
+		acks = append(acks, r.excuseAtShutdown(ctx, failures)...)
 		r.settle(ctx, append(acks, r.handBack(rest, failed)...), !panicked && !r.lost())
 	}()
 	if len(r.messages) > 1 && !r.lease.limit.IsZero() {
@@ -69,34 +69,55 @@ func (r *run) do(ctx context.Context) {
 		if r.working.Err() != nil || r.lease.remaining() <= 0 {
 			return
 		}
-		hand := r.take(m, acks, r.messages[i+1:])
+		hand, handler := r.take(m, acks, r.messages[i+1:]), r.handlerOf(&m)
 		err := ErrJobCancelled
 		if r.lease.watch(hand) {
-			panicked = true // unless the handler returns
-			err = r.handle(context.WithValue(hand.working, inHandKey{}, hand), m)
-			panicked = false
+			err = hand.call(handler)
 		}
-		completion, unusable := hand.completion()
-		switch err = cmp.Or(err, unusable); {
+		if crash, ok := err.(*panicError); ok && !handler.recovers {
+			panicked = true
+			r.report(fmt.Errorf("message %q: %w", m.TransactionID, crash))
+			panic(crash.value)
+		}
+		switch {
 		case hand.completed.Load(): // which has also completed the earlier messages of the partition
 			acks = slices.DeleteFunc(acks, func(ack Ack) bool { return ack.PartitionID == m.PartitionID })
 		case err == nil:
-			acks = append(acks, completion)
+			acks = append(acks, hand.completion())
 		case hand.cancelled.Load(): // this ack ends the job, and is no failure (J6)
 			acks, failed[m.PartitionID] = append(acks, m.Ack(r.options.Group, AckRetry)), true
 			continue
 		default:
-			nack, delayed := nackFor(m, r.options.Group, err)
+			nack, delayed := nackFor(m, r.options.Group, handler.retries, err)
 			if r.working.Err() != nil && !delayed { // a delay must also hold back the next worker
 				return
 			}
-			acks, failed[m.PartitionID] = append(acks, nack), true
+			failed[m.PartitionID] = true
+			if delayed || nack.Status == AckDeadLetter {
+				acks = append(acks, nack)
+			} else {
+				failures = append(failures, nack)
+			}
+		}
+		if result := hand.result.Load(); result != nil {
+			err = cmp.Or(err, result.leftOut)
 		}
 		if err != nil {
 			r.report(fmt.Errorf("message %q: %w", m.TransactionID, err))
 		}
 	}
 	rest = nil
+}
+
+// excuseAtShutdown waits a moment, and turns failures into retries if a shutdown has begun by then. A signal to all
+// processes of a service can end the child of a handler before it reaches the worker.
+func (r *run) excuseAtShutdown(consuming context.Context, failures []Ack) []Ack {
+	if len(failures) > 0 && !r.client.sleep(consuming, signalDelay) {
+		for i := range failures {
+			failures[i].Status, failures[i].RetryLimit = AckRetry, nil
+		}
+	}
+	return failures
 }
 
 func (r *run) lost() bool { return r.leased.Err() != nil || r.lease.remaining() <= 0 }
@@ -142,7 +163,11 @@ func (r *run) settle(consuming context.Context, acks []Ack, finished bool) {
 
 // settlingContext lasts as long as the lease, and a little beyond a shutdown.
 func (r *run) settlingContext(consuming context.Context) (context.Context, context.CancelFunc) {
-	return r.outlive(consuming, max(r.lease.remaining(), settleGrace), func() time.Duration { return settleGrace })
+	timeout := settleGrace
+	if r.lease.remaining() > 0 {
+		timeout = max(timeout, r.lease.length)
+	}
+	return r.outlive(consuming, timeout, func() time.Duration { return settleGrace })
 }
 
 // ackPatiently repeats acks until the broker responds or ctx ends. Even a nack may be repeated. If it has taken effect,
@@ -151,6 +176,9 @@ func (r *run) ackPatiently(ctx context.Context, acks []Ack) error {
 	err := r.ack(ctx, acks)
 	for failures := 1; err != nil && transient(err) && r.client.sleep(ctx, backoff(failures)); failures++ {
 		err = r.ack(ctx, acks)
+		if mayRefuseResult(err, acks) { // a proxy's size limit stays
+			break
+		}
 	}
 	return err
 }

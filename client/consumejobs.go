@@ -6,8 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
+	"time"
 	"unicode/utf8"
 )
 
@@ -17,9 +17,9 @@ var (
 	// all the same, the job is completed.
 	ErrJobCancelled = errors.New("job cancelled")
 
-	// ErrJobTimedOut means that the lease has reached the queue's maxRunSeconds, so the broker
-	// fails the job. It also matches [ErrLeaseLost].
-	ErrJobTimedOut = fmt.Errorf("%w: timed out after the queue's maxRunSeconds", ErrLeaseLost)
+	// ErrJobTimedOut means that the job has reached the queue's maxRunSeconds or the Timeout of its
+	// [Task], and fails. It also matches [ErrLeaseLost].
+	ErrJobTimedOut = fmt.Errorf("%w: the job has timed out", ErrLeaseLost)
 )
 
 // maxResultBytes is the broker's limit for the result of a job (J4).
@@ -54,9 +54,9 @@ func SetProgress(ctx context.Context, v any) error {
 // context, or derives from it. The result is stored with the ack, once the handler returns nil or calls
 // [Complete]. A later call replaces it.
 //
-// If v is too large or cannot be encoded, SetResult returns an error that wraps [ErrDeadLetter], so that the work is
-// not repeated. The job fails with it even if the handler returns nil. It also becomes a dead letter if the broker
-// refuses the result, unless its disk is full. Consume then waits for room for as long as it can keep the lease.
+// A result that is too large, cannot be encoded or is refused by the broker is left out and reported to OnError.
+// That is no error of SetResult, so the job is completed and its work is not repeated. If the broker's disk is full,
+// the worker first waits for room for as long as it can keep the lease.
 func SetResult(ctx context.Context, v any) error {
 	hand, ok := ctx.Value(inHandKey{}).(*inHand)
 	if !ok {
@@ -67,59 +67,57 @@ func SetResult(ctx context.Context, v any) error {
 	}
 	text, err := encodeResult(v)
 	if err != nil {
-		err = fmt.Errorf("%w: %w", err, ErrDeadLetter)
+		err = resultLeftOut(err)
 	}
 	hand.result.Store(&jobResult{text, err})
-	return err
+	return nil
 }
 
 // jobResult is the outcome of a call of SetResult.
 type jobResult struct {
-	text JSONText
-	err  error
+	text    JSONText
+	leftOut error
 }
+
+func resultLeftOut(reason error) error { return fmt.Errorf("its result is left out: %w", reason) }
 
 func encodeResult(v any) (JSONText, error) {
 	text, err := encode(v)
 	text = bytes.TrimSpace(text)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("the result is not JSON: %w", err)
+		return "", fmt.Errorf("it is not JSON: %w", err)
 	case !utf8.Valid(text):
-		return "", errors.New("the result is not JSON: it is not valid UTF-8")
+		return "", errors.New("it is not valid UTF-8")
 	case len(text) > maxResultBytes:
-		return "", fmt.Errorf("the result is %w: it has %d bytes, and may have at most %d",
+		return "", fmt.Errorf("it is %w: it has %d bytes, and may have at most %d",
 			ErrTooLarge, len(text), maxResultBytes)
 	}
 	return JSONText(text), nil
 }
 
-// completion returns the ack that completes the message with its result, or why that result is unusable.
-func (hand *inHand) completion() (ack Ack, err error) {
-	ack = hand.message.Ack(hand.run.options.Group, AckCompleted)
+// completion returns the ack that completes the message with its result.
+func (hand *inHand) completion() Ack {
+	ack := hand.message.Ack(hand.run.options.Group, AckCompleted)
 	if result := hand.result.Load(); result != nil {
-		ack.Result, err = result.text, result.err
+		ack.Result = result.text
 	}
-	return ack, err
+	return ack
 }
 
 func hasResult(ack Ack) bool { return ack.Result != "" }
 
 // mayRefuseResult reports whether a result among acks can be the reason why sending them has returned err.
 func mayRefuseResult(err error, acks []Ack) bool {
-	response, isResponse := errors.AsType[*Error](err)
-	if !isResponse || !slices.ContainsFunc(acks, hasResult) {
-		return false
-	}
-	statuses := []int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusInsufficientStorage}
-	return slices.Contains(statuses, response.Status)
+	refused := errors.Is(err, ErrBadRequest) || errors.Is(err, ErrTooLarge) || errors.Is(err, ErrStorageFull)
+	return refused && slices.ContainsFunc(acks, hasResult)
 }
 
-// ackOnceThereIsRoom sends acks, and repeats those whose results a full disk refuses. A shutdown or the end of the
-// lease stops that.
+// ackOnceThereIsRoom sends acks, and repeats those whose results a full disk refuses. At a shutdown or the end of the
+// lease, it leaves those results out.
 func (r *run) ackOnceThereIsRoom(consuming context.Context, acks []Ack) error {
-	for waits := 1; ; waits++ {
-		round := ackRound{run: r, failed: map[string]bool{}, noRoom: map[string]bool{}}
+	for waits, mayWait := 1, true; ; waits++ {
+		round := ackRound{run: r, mayWait: mayWait, noRoom: map[string]bool{}}
 		ctx, cancel := r.settlingContext(consuming)
 		err := round.send(ctx, acks)
 		cancel()
@@ -128,28 +126,31 @@ func (r *run) ackOnceThereIsRoom(consuming context.Context, acks []Ack) error {
 			return err
 		}
 		r.reportSettling(errors.Join(err, ErrStorageFull))
-		if r.lost() || !r.lease.holdsAny(acks) || !r.client.sleep(consuming, backoff(waits)) {
-			return ErrStorageFull
+		pause := backoff(waits)
+		if !r.lease.limit.IsZero() {
+			pause = min(pause, time.Until(r.lease.limit))
 		}
+		mayWait = r.client.sleep(consuming, pause) && !r.lost() && r.lease.holdsAny(acks)
 	}
 }
 
-// ackRound is one attempt to send the acks of a run. The later acks of a partition must not pass one that is refused,
-// because they would complete its message.
+// ackRound is one attempt to send the acks of a run. The later acks of a partition must not pass one that is
+// postponed, because they would complete its message.
 type ackRound struct {
 	*run
-	failed, noRoom map[string]bool // by partition id
-	postponed      []Ack           // those of the partitions in noRoom
+	mayWait   bool            // for room on the disk
+	noRoom    map[string]bool // by partition id
+	postponed []Ack           // those of the partitions in noRoom
 }
 
 // send sends acks in their order. The broker refuses a whole request for one result, or for their total size, so it
-// then sends each half alone, and fails or postpones the message whose result is refused.
+// then sends each half alone, and postpones or leaves out the result that is refused.
 func (r *ackRound) send(ctx context.Context, all []Ack) error {
 	var acks []Ack
 	for _, ack := range all {
 		if r.noRoom[ack.PartitionID] {
 			r.postponed = append(r.postponed, ack)
-		} else if !r.failed[ack.PartitionID] {
+		} else {
 			acks = append(acks, ack)
 		}
 	}
@@ -160,14 +161,11 @@ func (r *ackRound) send(ctx context.Context, all []Ack) error {
 	case half > 0:
 		err = r.send(ctx, acks[:half])
 		return cmp.Or(err, r.send(ctx, acks[half:]))
-	case errors.Is(err, ErrStorageFull):
+	case r.mayWait && errors.Is(err, ErrStorageFull):
 		r.noRoom[acks[0].PartitionID], r.postponed = true, append(r.postponed, acks[0])
 		return nil
 	}
-	nack := acks[0]
-	err = fmt.Errorf("the broker has refused the result: %w", err)
-	nack.Status, nack.Result, nack.Error = AckDeadLetter, "", err.Error()
-	r.failed[nack.PartitionID] = true
-	r.report(fmt.Errorf("message %q: %w", nack.TransactionID, err))
-	return r.ackPatiently(ctx, []Ack{nack})
+	r.report(fmt.Errorf("message %q: %w", acks[0].TransactionID, resultLeftOut(err)))
+	acks[0].Result = ""
+	return r.ackPatiently(ctx, acks)
 }

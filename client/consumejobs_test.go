@@ -10,6 +10,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
 )
 
 // succeed makes a handler return nil with a result.
@@ -34,7 +37,7 @@ func TestAHandlerReportsProgressAndAResult(t *testing.T) {
 	call := w.next("a")
 	r.ok(SetProgress(call.ctx, 40))
 	r.is(SetProgress(call.ctx, strings.Repeat("x", 5000)), ErrBadRequest)
-	r.is(SetResult(call.ctx, strings.Repeat("x", maxResultBytes)), ErrTooLarge)
+	r.ok(SetResult(call.ctx, strings.Repeat("x", maxResultBytes)))
 	largest := strings.Repeat("<", maxResultBytes-2)
 	w.succeed(call, largest)
 	r.equal(string(r.ends(jobRef("a"), JobCompleted, `"`+largest+`"`).Progress), "40")
@@ -148,7 +151,7 @@ func TestATimeoutEndsTheHandlerAndIsCharged(t *testing.T) {
 	}
 }
 
-func TestAnUnusableResultFailsOnlyItsJobAndDoesNotRepeatIt(t *testing.T) {
+func TestAnUnusableResultIsLeftOutAndReported(t *testing.T) {
 	results := map[string]any{
 		"a": 1, "b": strings.Repeat("x", maxResultBytes), "c": json.RawMessage("{"), "d": json.RawMessage("\"\xff\""),
 		"e": strings.Repeat("x", 70_000), // which only the broker knows to be too large
@@ -161,11 +164,11 @@ func TestAnUnusableResultFailsOnlyItsJobAndDoesNotRepeatIt(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			done := make(chan error)
-			options := ConsumeOptions{Queue: "q", Concurrency: concurrency, OnError: func(error) {}}
+			reports := ""
+			options := ConsumeOptions{Queue: "q", Concurrency: concurrency, OnError: func(err error) { reports += err.Error() }}
 			go func() {
 				done <- r.direct.Consume(ctx, options, func(ctx context.Context, m Message) error {
-					SetResult(ctx, results[m.TransactionID]) //nolint:errcheck // the job must fail nevertheless
-					return nil
+					return SetResult(ctx, results[m.TransactionID])
 				})
 			}()
 			for _, id := range strings.Fields("a f g h") {
@@ -173,32 +176,29 @@ func TestAnUnusableResultFailsOnlyItsJobAndDoesNotRepeatIt(t *testing.T) {
 				r.ok(err)
 				r.equal(r.ends(jobRef(id), JobCompleted, string(want)).Attempts, int64(1))
 			}
-			for id, want := range map[string]string{
-				"b": "the result is too large", "c": "the result is not JSON", "d": "the result is not JSON",
-				"e": "the broker has refused the result",
-			} {
-				job := r.ends(jobRef(id), JobFailed, "")
-				r.equal([]any{job.Error[:min(len(job.Error), len(want))], job.Attempts}, []any{want, int64(1)})
+			for _, id := range strings.Fields("b c d e") {
+				r.ends(jobRef(id), JobCompleted, "")
 			}
 			stop()
 			r.ok(<-done)
+			for id, want := range map[string]string{"b": "it is too large", "c": "it is not JSON", "d": "it is not valid", "e": ""} {
+				assert.Assert(t, cmp.Contains(reports, fmt.Sprintf("message %q: its result is left out: %s", id, want)))
+			}
 		})
 	}
 }
 
-func TestARefusedResultIsNotCompletedByALaterAck(t *testing.T) {
+func TestARefusedResultCostsNoOtherOfItsPartition(t *testing.T) {
 	r := newRig(t, "QUEEN_MAX_BODY_BYTES=65536")
-	r.configure("q", map[string]any{"retryLimit": 0})
 	r.push("a1 a2 a3")
 	w := r.consume(r.direct, ConsumeOptions{})
 	w.succeed(w.next("a1"), 1)
 	w.succeed(w.next("a2"), strings.Repeat("x", 70_000))
 	w.succeed(w.next("a3"), 3)
 	r.is(receive(r, w.errs), ErrTooLarge)
-	w.succeed(w.next("a3"), 4)
 	r.ends(orderedRef("a1"), JobCompleted, "1")
-	r.ends(orderedRef("a2"), JobFailed, "")
-	r.ends(orderedRef("a3"), JobCompleted, "4")
+	r.ends(orderedRef("a2"), JobCompleted, "")
+	r.ends(orderedRef("a3"), JobCompleted, "3")
 }
 
 func TestCompleteStoresItsResultAndThoseBeforeIt(t *testing.T) {
@@ -232,12 +232,13 @@ func TestAResultWaitsForRoomOnTheDiskAndHoldsUpNoOther(t *testing.T) {
 
 func TestAResultStopsWaitingForRoomAtTheTimeLimit(t *testing.T) {
 	r := newRig(t)
-	r.pushJobs(map[string]any{"maxRunSeconds": 2, "retryLimit": 0}, "a", "b")
+	r.pushJobs(map[string]any{"maxRunSeconds": 4, "retryLimit": 0}, "a", "b")
 	r.setDiskFull(true)
 	w := r.consume(r.proxied, ConsumeOptions{})
 	w.succeed(w.next("a"), "large")
 	w.succeed(w.next("b"), 2)
 	r.ends(jobRef("b"), JobCompleted, "2")
+	r.ends(jobRef("a"), JobCompleted, "")
 }
 
 func TestAResultStopsWaitingForRoomWhenItsLeaseIsReleased(t *testing.T) {

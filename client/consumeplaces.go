@@ -3,7 +3,6 @@ package client
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -17,9 +16,7 @@ const (
 
 // consumeConcurrently has one goroutine that pops for each queue, one that sends acks, and one for each
 // run, which is here one partition. The calling goroutine only passes errors to OnError.
-func (s *session) consumeConcurrently(ctx context.Context, queues []string) error {
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
+func (s *session) consumeConcurrently(ctx context.Context, queues []string) {
 	reports := make(chan error)
 	s.report = func(err error) { reports <- err }
 	sender := s.client.startAckSender(ctx)
@@ -27,26 +24,18 @@ func (s *session) consumeConcurrently(ctx context.Context, queues []string) erro
 	s.ack = sender.ack
 
 	free := make(places, max(s.options.Concurrency, 1))
-	rejections := make(chan error, len(queues))
 	var running sync.WaitGroup
 	for _, queue := range queues {
 		p := poller{session: s, queue: queue, shared: len(queues) > 1, places: free, running: &running}
-		running.Go(func() {
-			if err := p.poll(ctx); err != nil {
-				rejections <- fmt.Errorf("queue %q: %w", queue, err)
-				stop()
-			}
-		})
+		running.Go(func() { p.poll(ctx) })
 	}
 	go func() {
 		running.Wait()
 		close(reports)
-		close(rejections)
 	}()
 	for err := range reports {
 		s.options.OnError(err)
 	}
-	return <-rejections
 }
 
 // poller pops from one queue, and starts the runs.
@@ -58,12 +47,12 @@ type poller struct {
 	running *sync.WaitGroup
 }
 
-// poll pops for all free places at once, until ctx ends or the broker rejects a pop.
+// poll pops for all free places at once, until ctx ends.
 //
 // A queue that shares the places must not keep any during a long poll. It therefore pops without
 // waiting while it has messages. Once it has none, it waits for a single partition, and takes a place
 // when that has arrived.
-func (p *poller) poll(ctx context.Context) error {
+func (p *poller) poll(ctx context.Context) {
 	wanted := min(cmp.Or(p.options.Batch, 1), maxPopBatch)
 	perPartition := wanted
 	most := min(cmp.Or(p.options.Partitions, maxPopPartitions), maxPopPartitions)
@@ -77,17 +66,13 @@ func (p *poller) poll(ctx context.Context) error {
 			pop.Wait = 0
 		}
 		pop.Batch = min(pop.Partitions*perPartition, maxPopBatch)
-		claimed, err := p.pop(ctx, pop)
+		claimed := p.pop(ctx, pop)
 		p.start(ctx, claimed, taken)
-		if err != nil {
-			return err
-		}
 		idle = len(claimed.Messages) == 0
 		if !idle {
 			perPartition = claimed.runLength(wanted)
 		}
 	}
-	return nil
 }
 
 // start starts a run for each partition of a pop, and gives back the places that it does not need.
@@ -100,7 +85,7 @@ func (p *poller) start(ctx context.Context, claimed Claimed, taken int) {
 	if len(parts) == 0 {
 		return
 	}
-	runs := p.newRuns(ctx, claimed.MaxRunSeconds, slices.Collect(maps.Values(parts))...)
+	runs := p.newRuns(ctx, &claimed, slices.Collect(maps.Values(parts))...)
 	for i, run := range runs {
 		switch {
 		case i < taken:

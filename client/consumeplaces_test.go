@@ -247,12 +247,11 @@ func TestAPartitionWhoseAckFailsIsNotRenewedWithTheOthers(t *testing.T) {
 	r := newRig(t)
 	r.push("a1 b1")
 	s := &session{client: r.direct, options: ConsumeOptions{Lease: time.Second}, report: func(error) {}}
-	s.handle = func(context.Context, Message) error { return nil }
+	s.handlerOf = func(*Message) TaskHandler { return TaskHandler{handle: completeAll} }
 	s.ack = func(context.Context, []Ack) error { return &Error{Status: http.StatusBadRequest} }
-	claimed, err := s.pop(t.Context(), Pop{Queue: "q", Partitions: 2})
-	r.ok(err)
+	claimed := s.pop(t.Context(), Pop{Queue: "q", Partitions: 2})
 	messages := claimed.Messages
-	runs := s.newRuns(t.Context(), 0, messages[:1], messages[1:])
+	runs := s.newRuns(t.Context(), &claimed, messages[:1], messages[1:])
 	runs[0].do(t.Context())
 	defer runs[1].do(t.Context())
 	again, err := r.direct.Pop(t.Context(), Pop{Queue: "q", Partition: messages[0].Partition, Wait: 30 * time.Second})

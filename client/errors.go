@@ -39,6 +39,8 @@ var (
 // have carried it out. The error also wraps the failure of the last attempt.
 var ErrOutcomeUnknown = errors.New("the broker may have carried out the request")
 
+var errNotTheBroker = errors.New("the response is not that of a broker")
+
 const (
 	codeRejectedAck        = "rejected_ack"
 	codePrecondition       = "kv_precondition"
@@ -59,6 +61,9 @@ var errorOfStatus = map[int]error{
 
 // Is reports whether target is an Err variable of this package that describes e.
 func (e *Error) Is(target error) bool {
+	if e.Foreign && (target == ErrNotFound || target == ErrBadRequest) { // which only the broker can know
+		return false
+	}
 	if e.Status == http.StatusConflict { // the response to progress
 		return target == ErrLeaseLost && strings.HasPrefix(e.Text, textLeaseLost)
 	}

@@ -1,11 +1,10 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"reflect"
 	"sync/atomic"
 	"time"
 )
@@ -17,54 +16,12 @@ import (
 // itself, except through [Complete].
 type Handler func(ctx context.Context, m Message) error
 
-// ErrDeadLetter, returned or wrapped by a Handler, makes the message a dead letter
-// without further retries.
-var ErrDeadLetter = errors.New("permanent failure")
+// ErrHandlersHang ends a worker when as many of its handlers as its Concurrency go on after their time limit or the
+// loss of their lease. Go cannot end a goroutine, so the program should exit and be restarted.
+var ErrHandlersHang = errors.New("too many handlers ignore the end of their context")
 
-const maxRetryDelay = 24 * time.Hour // the broker rejects an ack with a longer delay
-
-// RetryAfter returns an error with which a Handler has its message delivered again after delay,
-// without charging the retry budget. The rest of the partition waits too, so the order is kept.
-// The Handler may wrap the error. cause says why, and may be nil. A delay above the broker's
-// limit of 24 hours is shortened to that.
-func RetryAfter(delay time.Duration, cause error) error {
-	delay = min(max(delay, 0), maxRetryDelay)
-	if cause == nil {
-		return delayError{fmt.Errorf("retry after %v", delay), AckRetry, delay}
-	}
-	return delayError{fmt.Errorf("retry after %v: %w", delay, cause), AckRetry, delay}
-}
-
-// FailAfter is [RetryAfter] that charges the retry budget, so the message becomes a dead letter once
-// that is spent. With a delay of 0, the queue's own retry delay applies.
-func FailAfter(delay time.Duration, cause error) error {
-	return delayError{cmp.Or(cause, errors.New("failed")), AckFailed, min(max(delay, 0), maxRetryDelay)}
-}
-
-// delayError is an error with which a handler chooses the status and the delay of its ack.
-type delayError struct {
-	error
-	status AckStatus
-	delay  time.Duration
-}
-
-func (e delayError) Unwrap() error { return e.error }
-
-// nackFor returns the ack for a message whose handler has returned err, and whether the handler has
-// chosen a delay.
-func nackFor(m Message, group string, err error) (nack Ack, delayed bool) {
-	nack = m.Ack(group, AckFailed)
-	nack.Error = err.Error()
-	if errors.Is(err, ErrDeadLetter) {
-		nack.Status = AckDeadLetter
-		return nack, false
-	}
-	chosen, delayed := errors.AsType[delayError](err)
-	if delayed {
-		nack.Status, nack.DelayMs = chosen.status, (chosen.delay + time.Millisecond - 1).Milliseconds()
-	}
-	return nack, delayed
-}
+// hangGrace is how long such a handler keeps its place.
+const hangGrace = 2 * time.Second
 
 // inHand is the message of a running handler. The handler's context carries it to Complete, SetProgress and SetResult.
 type inHand struct {
@@ -73,6 +30,7 @@ type inHand struct {
 	earlier   []Ack     // those of its run so far, which are not sent yet
 	later     []Message // the rest of its run
 	result    atomic.Pointer[jobResult]
+	unsettled atomic.Pointer[error] // of the last step, unless that has committed or was refused
 	completed atomic.Bool
 	cancelled atomic.Bool
 
@@ -89,11 +47,76 @@ func (r *run) take(m Message, earlier []Ack, later []Message) *inHand {
 	return hand
 }
 
+// call runs a handler in a goroutine of its own, so that it can leave one behind that hangs.
+func (hand *inHand) call(h TaskHandler) error {
+	done := make(chan error, 1)
+	go hand.invoke(h.handle, done)
+	var timeout <-chan time.Time
+	if h.timeout > 0 {
+		timeout = time.After(h.timeout)
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-hand.run.leased.Done():
+		return hand.awaitOrLeave(done)
+	case <-timeout:
+	}
+	hand.stop(ErrJobTimedOut)
+	err := hand.awaitOrLeave(done)
+	if err != nil { // a failure even if the handler asks for a free retry, or if its hanging stops the worker
+		return FailAfter(0, fmt.Errorf("timed out after %v: %w", h.timeout, err))
+	}
+	return nil
+}
+
+// invoke sends the outcome of a handler to done, however that ends.
+func (hand *inHand) invoke(handle Handler, done chan<- error) {
+	err := errGoexit
+	defer func() {
+		if value := recover(); value != nil {
+			err = newPanicError(value)
+		}
+		done <- err
+	}()
+	err = handle(context.WithValue(hand.working, inHandKey{}, hand), hand.message)
+	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() { // whose methods would panic
+		err = fmt.Errorf("the handler has returned a nil %T as its error", err)
+	}
+	if step := hand.unsettled.Load(); err == nil && step != nil {
+		err = *step
+	}
+}
+
+var errGoexit = errors.New("the handler has ended its goroutine")
+
+// awaitOrLeave waits for a handler that was told to stop, but only for hangGrace.
+func (hand *inHand) awaitOrLeave(done <-chan error) error {
+	select {
+	case err := <-done:
+		return err
+	case <-time.After(hangGrace):
+	}
+	s := hand.run.session
+	if hung := s.hung.Add(1); hung >= int64(s.options.Concurrency) {
+		s.stop(fmt.Errorf("%w: %d still running, the last for message %q", ErrHandlersHang, hung, hand.message.TransactionID))
+	}
+	go func() {
+		<-done
+		s.hung.Add(-1)
+	}()
+	return errors.New("the handler is still running")
+}
+
 // cancel tells the handler that its job is cancelled.
 func (hand *inHand) cancel() {
 	hand.cancelled.Store(true)
-	hand.endWork(ErrJobCancelled)
-	hand.endLease(ErrJobCancelled)
+	hand.stop(ErrJobCancelled)
+}
+
+func (hand *inHand) stop(cause error) {
+	hand.endWork(cause)
+	hand.endLease(cause)
 }
 
 type inHandKey struct{}
@@ -121,43 +144,4 @@ func (c withValues) Value(key any) any {
 		return v
 	}
 	return c.Context.Value(key)
-}
-
-// Complete commits t and completes the message of a [Handler] in one atomic step, so the pushes, key
-// writes and timers of t take effect once however often the message is delivered. ctx is the
-// handler's context, or derives from it. The message's ack comes first in the result, and stores what
-// the handler has passed to [SetResult].
-//
-// After a success the message stays completed, whatever the handler returns. After an error, which is
-// one of [Client.Commit], the handler's result decides as usual. Returning that error is always safe:
-// if the step has committed although its response was lost, the broker rejects the failure.
-func Complete(ctx context.Context, t Transaction) (Committed, error) {
-	hand, ok := ctx.Value(inHandKey{}).(*inHand)
-	if !ok {
-		return Committed{}, errors.New("only a handler of Consume can complete its message, with its own context")
-	}
-	completion, err := hand.completion()
-	if err != nil {
-		return Committed{}, err
-	}
-	if !hand.completed.CompareAndSwap(false, true) {
-		return Committed{}, errors.New("the handler has already completed its message")
-	}
-	r, m := hand.run, hand.message
-	if !slices.ContainsFunc(hand.later, func(next Message) bool { return next.PartitionID == m.PartitionID }) {
-		r.lease.setEnding(true, m)
-	}
-	// The ack also completes the earlier messages of the partition, whose results could not be stored afterwards.
-	earlier := slices.DeleteFunc(slices.Clone(hand.earlier), func(ack Ack) bool {
-		return ack.PartitionID != m.PartitionID || !hasResult(ack)
-	})
-	t.Acks = slices.Concat(earlier, []Ack{completion}, t.Acks)
-	done, err := r.client.Commit(ctx, t)
-	if err != nil {
-		r.lease.setEnding(false, m)
-		hand.completed.Store(false)
-		return done, err
-	}
-	done.Messages = done.Messages[len(earlier):]
-	return done, nil
 }

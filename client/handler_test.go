@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 )
@@ -11,6 +12,11 @@ import (
 // repeated shows.
 func output() Transaction {
 	return Transaction{Items: []Item{{Queue: "results", Payload: []byte("1")}}}
+}
+
+// duplicate is a step that is rolled back, because it pushes "a1" again and has a timer.
+func duplicate() Transaction {
+	return Transaction{Items: []Item{item("a1")}, Timers: []TimerOp{item("b1").Timer("key")}}
 }
 
 func (r *rig) outputs() int {
@@ -73,7 +79,7 @@ func TestAStepThatRollsBackLeavesTheMessageToItsHandler(t *testing.T) {
 	r.push("a1")
 	w := r.consume(r.direct, ConsumeOptions{Concurrency: 1})
 	call := w.next("a1")
-	_, err := Complete(call.ctx, Transaction{Items: []Item{item("a1")}})
+	_, err := Complete(call.ctx, duplicate())
 	r.is(err, ErrDuplicate)
 	call.result <- err
 	w.finish(w.next("a1"))
@@ -95,6 +101,52 @@ func TestAStepWhoseResponseIsLostHappensOnce(t *testing.T) {
 			r.equal([]int{r.outputs(), len(r.deadLetters())}, []int{1, 0})
 		})
 	}
+}
+
+func TestAStepThatHasNotArrivedIsNotLostWithItsError(t *testing.T) {
+	r := newRig(t)
+	r.push("a1")
+	w := r.consume(r.direct, ConsumeOptions{})
+	call := w.next("a1")
+	ended, cancel := context.WithCancel(call.ctx)
+	cancel()
+	_, err := Complete(ended, output())
+	r.is(err, context.Canceled)
+	call.result <- nil
+	w.finish(w.next("a1"))
+}
+
+func TestAStepLeavesOutAResultThatIsRefused(t *testing.T) {
+	r := newRig(t, "QUEEN_MAX_BODY_BYTES=65536")
+	r.pushJobs(nil, "a")
+	w := r.consume(r.direct, ConsumeOptions{})
+	call := w.next("a")
+	r.ok(SetResult(call.ctx, strings.Repeat("x", 70_000)))
+	_, err := Complete(call.ctx, output())
+	r.ok(err)
+	call.result <- nil
+	r.is(receive(r, w.errs), ErrTooLarge)
+	r.ends(jobRef("a"), JobCompleted, "")
+	r.equal(r.outputs(), 1)
+}
+
+func TestAFailureJustBeforeAShutdownIsNotCharged(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(map[string]any{"retryLimit": 0}, "a")
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	o := ConsumeOptions{Queue: "q", OnError: func(error) { stop() }}
+	r.ok(r.direct.Consume(ctx, o, func(context.Context, Message) error { return errors.New("signal: terminated") }))
+	r.pop("", "a")
+}
+
+func TestAHandlerThatHangsBeyondTheTimeLimitEndsItsOnlyWorker(t *testing.T) {
+	r := newRig(t)
+	r.pushJobs(map[string]any{"maxRunSeconds": 1, "retryLimit": 0}, "a")
+	w := r.consume(r.direct, ConsumeOptions{})
+	w.next("a")
+	r.is(receive(r, w.done), ErrHandlersHang)
+	r.ends(jobRef("a"), JobFailed, "")
 }
 
 func TestCompleteNeedsTheContextOfAHandler(t *testing.T) {
@@ -123,7 +175,7 @@ func TestALostLeaseIsNoticedAfterAFailedStep(t *testing.T) {
 	r := newRig(t)
 	r.push("a1")
 	call := r.consume(r.direct, ConsumeOptions{Concurrency: 1, Lease: 3 * time.Second}).next("a1")
-	_, err := Complete(call.ctx, Transaction{Items: []Item{item("a1")}})
+	_, err := Complete(call.ctx, duplicate())
 	r.is(err, ErrDuplicate)
 	_, err = r.direct.Seek(t.Context(), Seek{Queue: "q", ToEnd: true})
 	r.ok(err)

@@ -3,8 +3,8 @@ package client
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"slices"
 	"strconv"
@@ -187,57 +187,6 @@ func (c *Client) firstJobs(ctx context.Context, refs []JobRef, wait time.Duratio
 	return jobs, nil
 }
 
-// WaitForJob is [Client.WaitForJobs] for one job. If the broker does not know it, the error matches [ErrNotFound].
-func (c *Client) WaitForJob(ctx context.Context, ref JobRef) (Job, error) {
-	jobs, err := c.WaitForJobs(ctx, []JobRef{ref})
-	if err != nil {
-		return Job{}, err
-	}
-	if jobs[0].State == "" {
-		text := fmt.Sprintf("queue %q has no job %q in partition %q", ref.Queue, ref.ID, jobs[0].Partition)
-		return Job{}, &Error{Status: http.StatusNotFound, Code: "not_found", Text: text}
-	}
-	return jobs[0], nil
-}
-
-// WaitForJobs is [Client.Jobs] that waits until each job is final or unknown. A job that has failed is no error, so
-// check its State. The wait has no limit but ctx, whose error it then returns. It also outlasts a broker that is
-// unreachable, and maintenance that keeps a job in the spool.
-func (c *Client) WaitForJobs(ctx context.Context, refs []JobRef) ([]Job, error) {
-	jobs := make([]Job, 0, len(refs))
-	for fruitless := 0; len(jobs) < len(refs); {
-		began := time.Now()
-		attempt, cancel := context.WithTimeout(ctx, pollTime+requestTimeout)
-		found, err := c.firstJobs(attempt, refs[len(jobs):], pollTime)
-		cancel()
-		mayPass := transient(err) && !errors.Is(err, ErrBadRequest)
-		if err != nil && !mayPass && !mayBeSpooled(err) {
-			return nil, err
-		}
-		if i := slices.IndexFunc(found, func(j Job) bool { return j.State != "" && !j.State.Final() }); i >= 0 {
-			found = found[:i]
-		}
-		jobs = append(jobs, found...)
-		if len(found) > 0 {
-			fruitless = 0
-			continue
-		}
-		fruitless++ // a broker that is stopping responds at once, so polls must not follow each other closely
-		if !c.sleep(ctx, backoff(fruitless)-time.Since(began)) {
-			if err != nil && !errors.Is(err, ctx.Err()) {
-				return nil, fmt.Errorf("%w; last attempt: %w", ctx.Err(), err)
-			}
-			return nil, ctx.Err()
-		}
-	}
-	return jobs, nil
-}
-
-func mayBeSpooled(err error) bool {
-	failure, isResponse := errors.AsType[*Error](err)
-	return isResponse && failure.Code == "maintenance"
-}
-
 // JobQuery selects a page of the jobs of a queue. It needs State, Counts or both.
 type JobQuery struct {
 	Queue  string
@@ -268,6 +217,28 @@ func (c *Client) ListJobs(ctx context.Context, q JobQuery) (JobPage, error) {
 	return get[JobPage](ctx, c, api("jobs", q.Queue), query)
 }
 
+// AllJobs iterates over the jobs of all pages of [Client.ListJobs]. An error ends it.
+func (c *Client) AllJobs(ctx context.Context, q JobQuery) iter.Seq2[Job, error] {
+	return func(yield func(Job, error) bool) {
+		for next := q; ; {
+			page, err := c.ListJobs(ctx, next)
+			if err != nil {
+				yield(Job{}, err)
+				return
+			}
+			for _, job := range page.Jobs {
+				if !yield(job, nil) {
+					return
+				}
+			}
+			if page.NextAfter == "" {
+				return
+			}
+			next.After = page.NextAfter
+		}
+	}
+}
+
 // CancelJob cancels a job for ref.Group, or else for all groups, and returns it as it is afterwards. A running job only
 // gets CancelRequested, and may still complete. One that is final stays as it is, which is no error.
 func (c *Client) CancelJob(ctx context.Context, ref JobRef) (Job, error) {
@@ -278,6 +249,19 @@ func (c *Client) CancelJob(ctx context.Context, ref JobRef) (Job, error) {
 // it returns an [Error] with the status 409. It is not repeated after an unknown outcome.
 func (c *Client) RetryJob(ctx context.Context, ref JobRef) (Job, error) {
 	return callJob[Job](ctx, c, ref, false, "retry", nil)
+}
+
+// DeleteJob deletes the dead letter of a job. For a job that has none it returns an [Error] with the status 409.
+func (c *Client) DeleteJob(ctx context.Context, ref JobRef) error {
+	job, err := c.Job(ctx, ref)
+	if err != nil {
+		return err
+	}
+	if job.DeadLetterID == "" {
+		text := fmt.Sprintf("job %q is %s, and has no dead letter to delete", ref.ID, job.State)
+		return &Error{Status: http.StatusConflict, Code: "conflict", Text: text}
+	}
+	return c.DeleteDeadLetter(ctx, job.DeadLetterID)
 }
 
 // SetJobProgress replaces the progress of a job that a lease holds with up to 4 KiB of JSON, and reports whether the

@@ -46,6 +46,8 @@ type KVOp struct {
 	After    string `json:"after,omitempty"`
 	Limit    int    `json:"limit,omitempty"`
 	KeysOnly bool   `json:"keysOnly,omitempty"`
+
+	guards *keptPermit // set in the guard of a permit that WithLock renews
 }
 
 // KVRow is a key with its value.
@@ -87,6 +89,8 @@ func (c *Client) KV(ctx context.Context, ops ...KVOp) ([]KVResult, error) {
 	writes := slices.ContainsFunc(ops, func(op KVOp) bool {
 		return op.Op != KVGet && op.Op != KVGetMany && op.Op != KVGetPrefix && op.Op != KVCheck
 	})
+	ops, sent := pinGuards(ops)
+	defer sent()
 	return operate[KVResult](ctx, c, !writes, "kv", ops)
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -37,22 +36,31 @@ type heldPartition struct {
 	current   *inHand         // the message whose handler has started last
 }
 
-// keepLease starts to renew a lease on partitions. Renewal outlives ctx, because a handler may still
-// be finishing during a shutdown. The runs end after maxRun, unless that is 0.
+// keepLease starts to renew a lease on partitions. Renewal outlives consuming, because a handler may still
+// be finishing during a shutdown. The runs end after the queue's maxRunSeconds.
 func (c *Client) keepLease(
-	ctx context.Context, id string, length, maxRun time.Duration, partitions map[string]*heldPartition,
+	consuming context.Context, claimed *Claimed, length time.Duration, partitions map[string]*heldPartition,
 ) *heldLease {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancel(context.WithoutCancel(consuming))
+	id, maxRun := claimed.Messages[0].LeaseID, time.Duration(claimed.MaxRunSeconds)*time.Second
 	l := &heldLease{id: id, partitions: partitions, length: length, cancel: cancel, ended: make(chan struct{})}
-	l.expiry.Store(new(time.Now().Add(length)))
+	l.expiry.Store(new(claimed.sent.Add(length)))
 	if maxRun > 0 {
 		// The broker counts from the claim, which was a little earlier than its response.
 		l.limit = time.Now().Add(maxRun - min(maxRun/4, time.Second))
 	}
+	deadline := time.Now().Add(maxRun)
+	// A long poll does not tell when the lease began, and its response may have been held up. Only a renewal then
+	// shows whether a handler may start.
+	if l.remaining() < length/4 {
+		if err := c.renewOnce(consuming, l, length); err != nil && consuming.Err() == nil {
+			l.expire(err)
+		}
+	}
 	go func() {
 		defer close(l.ended)
 		if maxRun > 0 {
-			defer time.AfterFunc(maxRun, l.timeOut).Stop()
+			defer time.AfterFunc(time.Until(deadline), l.timeOut).Stop()
 		}
 		c.renew(ctx, l)
 	}()
@@ -62,23 +70,14 @@ func (c *Client) keepLease(
 // renew extends l after each third of its length or sooner, until ctx ends or l has expired.
 func (c *Client) renew(ctx context.Context, l *heldLease) {
 	interval := min(l.length/3, maxRenewalInterval)
-	for wait, failures := interval, 0; c.sleep(ctx, min(wait, l.remaining())); {
-		sent := time.Now()
-		var out renewal
-		body := map[string]any{"seconds": wholeSeconds(l.length), "partitionIds": l.partitionIDs()}
-		attempt, cancel := context.WithTimeout(ctx, l.remaining())
-		err := c.exchange(attempt, true, http.MethodPost, api("lease", l.id, "extend"), body, &out)
-		cancel()
-		switch {
+	for wait, failures := interval, 0; c.sleep(ctx, min(wait, l.remaining()/2)); {
+		switch err := c.renewOnce(ctx, l, l.remaining()); {
 		case ctx.Err() != nil:
 			return
 		case err == nil:
-			l.noteLosses(out)
-			l.noteCancels(out)
-			l.expiry.Store(new(sent.Add(l.length)))
 			wait, failures = interval, 0
 		case l.remaining() <= 0:
-			l.expire(fmt.Errorf("%w: it could not be renewed in time: %w", ErrLeaseLost, err))
+			l.expire(err)
 			return
 		default:
 			failures++
@@ -87,9 +86,28 @@ func (c *Client) renew(ctx context.Context, l *heldLease) {
 	}
 }
 
+func (c *Client) renewOnce(ctx context.Context, l *heldLease, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	sent := time.Now()
+	body := map[string]any{"seconds": wholeSeconds(l.length), "partitionIds": l.partitionIDs()}
+	out, err := post[renewal](ctx, c, true, api("lease", l.id, "extend"), body)
+	if err != nil {
+		return err
+	}
+	if out.Renewed == nil {
+		return errNotTheBroker
+	}
+	l.noteLosses(out)
+	l.noteCancels(out)
+	l.expiry.Store(new(sent.Add(l.length)))
+	return nil
+}
+
 // renewal is the response to an extension.
 type renewal struct {
-	Lost []string `json:"lostPartitionIds"`
+	Renewed *int
+	Lost    []string `json:"lostPartitionIds"`
 
 	Cancelled []struct{ TransactionID, PartitionID string }
 }
@@ -171,8 +189,9 @@ func (l *heldLease) timeOut() {
 	}
 }
 
-// expire ends all runs.
-func (l *heldLease) expire(cause error) {
+// expire ends all runs, after a renewal has failed with err.
+func (l *heldLease) expire(err error) {
+	cause := fmt.Errorf("%w: it could not be renewed in time: %w", ErrLeaseLost, err)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.loss = cmp.Or(l.loss, cause)

@@ -35,11 +35,14 @@ type Permit struct {
 	// Already is set by AcquireLock if the owner held the permit before, so that its expiry has not
 	// moved. A request that the client had to repeat can cause that too.
 	Already bool `json:"already,omitempty"`
+
+	kept *keptPermit // set by WithLock
 }
 
 // Guard returns the operation that lets a [Transaction] commit only while p is held.
 func (p Permit) Guard() KVOp {
-	return KVOp{Op: KVCheck, Namespace: LockNamespace, Key: p.Name + "#" + strconv.Itoa(p.Slot), Expect: &p.Token, Required: true}
+	key := p.Name + "#" + strconv.Itoa(p.Slot)
+	return KVOp{Op: KVCheck, Namespace: LockNamespace, Key: key, Expect: &p.Token, Required: true, guards: p.kept}
 }
 
 // LockHolder is a live permit with its times.

@@ -102,7 +102,7 @@ func TestAHugeLeaseDoesNotOverflow(t *testing.T) {
 	w.finish(w.next("a1"))
 }
 
-func TestAMissingQueueOrAnEmptyPushIsRefusedBeforeItIsSent(t *testing.T) {
+func TestAnImpossibleRequestIsRefusedBeforeItIsSent(t *testing.T) {
 	r := newRig(t)
 	ctx, c, items := t.Context(), r.proxied, []Item{item("a1"), {Payload: []byte("1")}}
 	refused := func(_ any, err error) string {
@@ -115,6 +115,12 @@ func TestAMissingQueueOrAnEmptyPushIsRefusedBeforeItIsSent(t *testing.T) {
 	r.equal(refused(c.Transact(ctx, nil, items)), "item 1: bad request: the queue name is empty")
 	r.equal(refused(c.Pop(ctx, Pop{})), "bad request: the queue name is empty")
 	r.equal(refused(c.Configure(ctx, QueueConfig{})), "bad request: the queue name is empty")
+	refused(c.Pop(ctx, Pop{Queue: "q", LeaseSeconds: -1}))
+	refused(c.Extend(ctx, "lease", -1))
+	refused(c.Push(ctx, []Item{{Queue: "q", Headers: map[string]string{"key": "\xff"}}}))
+	notJSON := Task[float64]{Queue: "q"}.Item(math.NaN())
+	refused(c.Enqueue(ctx, notJSON))
+	refused(c.ApplyTimers(ctx, notJSON.Timer("key")))
 	r.equal(r.requests("/"), 0)
 }
 

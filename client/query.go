@@ -25,9 +25,9 @@ func timeText(t time.Time) string {
 	return t.UTC().Format(time.RFC3339Nano)
 }
 
-// numberText formats a positive number, and any other as "".
+// numberText formats a number, and 0 as "".
 func numberText(n int) string {
-	if n <= 0 {
+	if n == 0 {
 		return ""
 	}
 	return strconv.Itoa(n)

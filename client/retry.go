@@ -101,6 +101,9 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		}
 		reply, wait, err := c.once(req, !repeatable && method == http.MethodGet)
 		if err == nil {
+			err = reply.checkOrigin(path)
+		}
+		if err == nil {
 			return reply, nil
 		}
 		mismatch := tlsMismatch(err)
@@ -112,7 +115,7 @@ func (c *Client) retry(ctx context.Context, repeatable bool, method, path string
 		}
 		if len(unusable) == len(c.urls.all) {
 			err = fmt.Errorf("%w: %s: %w", errUnusableURL, mismatch, err)
-		} else if mismatch != "" || transient(err) {
+		} else if mismatch != "" || worthRepeating(err) {
 			if !errors.Is(ctx.Err(), context.Canceled) && !errors.Is(err, ErrOverloaded) {
 				c.urls.leave(address)
 			}
@@ -140,7 +143,10 @@ var lastingRefusals = []string{"maintenance", "kv_disabled", "timers_disabled", 
 func transient(err error) bool {
 	var failure *Error
 	if !errors.As(err, &failure) {
-		return !errors.Is(err, errUnusableURL)
+		return !errors.Is(err, errUnusableURL) && !errors.Is(err, ErrBadRequest)
+	}
+	if failure.Foreign {
+		return true
 	}
 	switch failure.Status {
 	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError,
@@ -150,6 +156,16 @@ func transient(err error) bool {
 		return !slices.Contains(lastingRefusals, failure.Code)
 	}
 	return false
+}
+
+// worthRepeating is transient without redirects and a proxy's size limit. A worker outlasts these, but the attempts
+// of one call would all get the same response.
+func worthRepeating(err error) bool {
+	failure, isResponse := errors.AsType[*Error](err)
+	if isResponse && failure.Status/100 == 3 {
+		return false
+	}
+	return transient(err) && !errors.Is(err, ErrTooLarge)
 }
 
 // neverSent reports whether the request failed before it had a usable connection.

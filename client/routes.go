@@ -2,18 +2,14 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
-	"unicode/utf8"
 )
 
 // api builds a path below /api/v1.
@@ -260,87 +256,6 @@ func (c *Client) Import(ctx context.Context, in Import) (Imported, error) {
 	return out, err
 }
 
-// Item is a message to push.
-type Item struct {
-	Queue         string            `json:"queue"`
-	Partition     string            `json:"partition,omitempty"`
-	TransactionID string            `json:"transactionId,omitempty"`
-	Payload       json.RawMessage   `json:"payload"`
-	Headers       map[string]string `json:"headers,omitempty"`
-
-	// Either of these makes the message wait as a timer, and join its partition when it is due.
-	DelayMs   int64     `json:"delayMs,omitempty"`
-	DeliverAt time.Time `json:"deliverAt,omitzero"`
-
-	Priority   int `json:"priority,omitempty"`   // 0 to 9, the most urgent; it needs the queue option priorities
-	TTLSeconds int `json:"ttlSeconds,omitempty"` // for how long it may be delivered once it is in its partition
-}
-
-// Pushed is the result of pushing one Item.
-type Pushed struct {
-	Index         int    `json:"index"`
-	MessageID     string `json:"message_id"`
-	TransactionID string `json:"transaction_id"`
-	QueueName     string `json:"queueName"`
-	Status        string `json:"status"`
-	Offset        *int64 `json:"offset,omitempty"`
-	Error         string `json:"error,omitempty"`
-
-	// A delayed item has these, the Status "scheduled" and no Offset.
-	TimerKey  string `json:"timerKey,omitempty"`
-	DeliverAt string `json:"deliverAt,omitempty"`
-
-	// Partition is set if the broker has chosen it, which it does on a spread queue.
-	Partition string `json:"partition,omitempty"`
-}
-
-// checkQueue refuses the empty name in a call that creates its queue. The broker accepts
-// that name, so a forgotten field would send messages where no consumer looks for them.
-func (c *Client) checkQueue(name string) error {
-	if name == "" && !c.verbatim {
-		return fmt.Errorf("%w: the queue name is empty", ErrBadRequest)
-	}
-	return nil
-}
-
-// checkItems applies checkQueue, and refuses names and ids that are not UTF-8. JSON encoding
-// would replace their invalid bytes, so different ids could become duplicates of each other.
-func (c *Client) checkItems(items []Item) error {
-	for i, item := range items {
-		if err := c.checkQueue(item.Queue); err != nil {
-			return fmt.Errorf("item %d: %w", i, err)
-		}
-		if !utf8.ValidString(item.Queue) || !utf8.ValidString(item.Partition) || !utf8.ValidString(item.TransactionID) {
-			return fmt.Errorf("item %d: the queue, the partition and the transaction id must be UTF-8", i)
-		}
-	}
-	return nil
-}
-
-// Push stores messages and returns one result for each. An item can have the status
-// "failed" although the error is nil.
-//
-// Unless the client is verbatim, it gives every item without a TransactionID a random one
-// before the first attempt, so the broker recognizes a retry within the queue's deduplication
-// window. The status "duplicate" then means that an earlier attempt stored the message.
-func (c *Client) Push(ctx context.Context, items []Item) ([]Pushed, error) {
-	if !c.verbatim {
-		if len(items) == 0 {
-			return nil, fmt.Errorf("%w: a push needs at least one item", ErrBadRequest)
-		}
-		if err := c.checkItems(items); err != nil {
-			return nil, err
-		}
-		items = slices.Clone(items) // the caller may push the same slice again as new messages
-		for i := range items {
-			if items[i].TransactionID == "" {
-				items[i].TransactionID = rand.Text()
-			}
-		}
-	}
-	return post[[]Pushed](ctx, c, true, api("push"), map[string]any{"items": items})
-}
-
 // Message is a message as Pop and Messages return it.
 type Message struct {
 	ID            string          `json:"id"`
@@ -361,6 +276,15 @@ type Message struct {
 	OriginalID    string          `json:"originalId,omitempty"` // its ID before any replay or import
 }
 
+// Name returns the name of the [Task] that m is a job of, or "" if it has none.
+func (m Message) Name() string {
+	var headers map[string]string
+	if len(m.Headers) == 0 || json.Unmarshal(m.Headers, &headers) != nil {
+		return ""
+	}
+	return headers[nameHeader]
+}
+
 // Messages lists the newest messages of a queue, newest first. partition and
 // status may be empty.
 func (c *Client) Messages(ctx context.Context, queue, partition, status string, limit int) ([]Message, error) {
@@ -369,85 +293,6 @@ func (c *Client) Messages(ctx context.Context, queue, partition, status string, 
 	q.Set("limit", strconv.Itoa(limit))
 	out, err := get[struct{ Messages []Message }](ctx, c, api("messages"), q)
 	return out.Messages, err
-}
-
-// Pop holds the parameters of a pop. For zero values the broker uses its defaults.
-type Pop struct {
-	Queue, Partition, Group, Mode string
-	Batch, Partitions             int
-	Wait                          time.Duration
-	LeaseSeconds                  int
-	AutoAck                       bool
-	Worker                        string // names the caller in the lists of leases and workers
-	PerPartition                  int    // the most messages from one partition
-
-	// With either label instead of Queue, the pop claims from all queues that match.
-	Namespace, Task string
-	ByPriority      bool // prefer the queues with a higher option priority
-
-	// Where is a filter such as "data.total > 100". The first pop of a named group stores it, and the group then
-	// receives only the messages that match. The queue must exist.
-	Where string
-}
-
-// popPath returns the path that a pop requests.
-func (c *Client) popPath(p *Pop) (string, error) {
-	switch discovers := p.Namespace != "" || p.Task != ""; {
-	case discovers && (p.Queue != "" || p.Partition != ""):
-		return "", fmt.Errorf("%w: a pop by namespace or task takes no queue and no partition", ErrBadRequest)
-	case discovers:
-		return api("pop"), nil
-	case p.ByPriority:
-		return "", fmt.Errorf("%w: ByPriority needs a namespace or a task", ErrBadRequest)
-	case p.Partition != "":
-		return api("pop", "queue", p.Queue, "partition", p.Partition), c.checkQueue(p.Queue)
-	}
-	return api("pop", "queue", p.Queue), c.checkQueue(p.Queue)
-}
-
-// Pop claims messages.
-func (c *Client) Pop(ctx context.Context, p Pop) ([]Message, error) {
-	claimed, err := c.Claim(ctx, p)
-	return claimed.Messages, err
-}
-
-// Claimed is the response to a pop.
-type Claimed struct {
-	Messages []Message
-	Paused   bool // there are none because pop maintenance is on
-	Filtered bool // the broker has applied Where
-
-	MaxRunSeconds int // after this time from the pop, the broker fails what the lease still holds; 0 means never
-}
-
-// Claim is Pop that also reports whether pops are paused.
-func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
-	path, err := c.popPath(&p)
-	if err != nil {
-		return Claimed{}, err
-	}
-	q := queryOf(map[string]string{
-		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "leaseSeconds": numberText(p.LeaseSeconds),
-		"consumerGroup": p.Group, "subscriptionMode": p.Mode, "worker": p.Worker,
-		"perPartition": numberText(p.PerPartition), "namespace": p.Namespace, "task": p.Task, "where": strings.TrimSpace(p.Where),
-	})
-	if p.Wait > 0 {
-		q.Set("wait", "true")
-		q.Set("timeout", strconv.FormatInt(p.Wait.Milliseconds(), 10))
-	}
-	if p.AutoAck {
-		q.Set("autoAck", "true")
-	}
-	if p.ByPriority {
-		q.Set("byPriority", "true")
-	}
-	answer, err := c.call(ctx, http.MethodGet, path, q, nil)
-	if err != nil {
-		return Claimed{}, err
-	}
-	out := Claimed{Paused: answer.header.Get("X-Queen-Empty") == "paused"}
-	err = answer.decode(http.MethodGet, path, &out)
-	return out, err
 }
 
 // Position is an offset in a partition from which to read.

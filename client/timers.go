@@ -1,7 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/url"
 	"slices"
@@ -26,8 +28,22 @@ type TimerOp struct {
 	TimeZone      string            `json:"timeZone,omitempty"`  // of Cron; the default is UTC
 
 	// These are as on an [Item].
-	Priority   int `json:"priority,omitempty"`
-	TTLSeconds int `json:"ttlSeconds,omitempty"`
+	Priority   int    `json:"priority,omitempty"`
+	TTLSeconds int    `json:"ttlSeconds,omitempty"`
+	Name       string `json:"-"`
+	Preset     string `json:"preset,omitempty"`
+	err        error
+}
+
+// Timer returns the operation that schedules item, with all its options, as the timer key. An item without a
+// TransactionID gets a random one.
+func (item Item) Timer(key string) TimerOp {
+	return TimerOp{
+		Queue: item.Queue, Key: key, Delay: time.Duration(item.DelayMs) * time.Millisecond, At: item.DeliverAt,
+		TransactionID: cmp.Or(item.TransactionID, rand.Text()), Payload: item.Payload, Partition: item.Partition,
+		Headers: item.Headers, Priority: item.Priority, TTLSeconds: item.TTLSeconds,
+		Name: item.Name, Preset: item.Preset, err: item.err,
+	}
 }
 
 // timerRequest is a TimerOp as the broker reads it.
@@ -38,10 +54,12 @@ type timerRequest struct {
 	TimerOp
 }
 
-func timerRequests(ops []TimerOp) ([]timerRequest, error) {
+func (c *Client) timerRequests(ops []TimerOp) ([]timerRequest, error) {
 	requests := make([]timerRequest, len(ops))
 	for i, op := range ops {
-		if err := checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID); err != nil {
+		var err error
+		op.Headers, err = c.headersOf(op.Name, op.Headers)
+		if err = cmp.Or(op.err, err, checkUTF8(op.Queue, op.Key, op.Partition, op.TransactionID)); err != nil {
 			return nil, err
 		}
 		if !op.At.IsZero() {
@@ -71,7 +89,7 @@ type TimerResult struct {
 // queue's deduplication window drops its second message. A call that cancels is not repeated,
 // because it would report the timer as absent.
 func (c *Client) ApplyTimers(ctx context.Context, ops ...TimerOp) ([]TimerResult, error) {
-	requests, err := timerRequests(ops)
+	requests, err := c.timerRequests(ops)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ type Transacted struct {
 	Type          string // "ack" or "push"
 	TransactionID string
 	MessageID     string
-	Duplicate     bool // an earlier item of the same transaction has this id
+	Duplicate     bool // it was dropped, because an earlier item or, in [Complete], a stored message has this id
 	DeadLetter    bool `json:"dlq"`
 
 	// Partition is set for an item whose partition the broker has chosen, which it does on a spread queue.
@@ -69,16 +69,26 @@ type Committed struct {
 // Commit is [Client.Transact] with riders, and is never repeated either. If a Required
 // operation in t.KV is not applied, the error is a [PreconditionError].
 func (c *Client) Commit(ctx context.Context, t Transaction) (Committed, error) {
-	timers, err := timerRequests(t.Timers)
-	if err = cmp.Or(c.checkItems(t.Items), checkKV(t.KV), checkPositions(t.Positions), err); err != nil {
+	return c.commit(ctx, t, "")
+}
+
+// commit sends t. With onDuplicate "drop", the broker leaves duplicate pushes out instead of rolling back.
+func (c *Client) commit(ctx context.Context, t Transaction, onDuplicate string) (Committed, error) {
+	items, itemsErr := c.prepareItems(t.Items)
+	timers, err := c.timerRequests(t.Timers)
+	if err = cmp.Or(itemsErr, checkKV(t.KV), checkPositions(t.Positions), err); err != nil {
 		return Committed{}, err
 	}
+	kv, sent := pinGuards(t.KV)
+	defer sent()
+	t.Items = items
 	body := struct {
-		Operations []any           `json:"operations"`
-		KV         []KVOp          `json:"kv,omitempty"`
-		Timers     []timerRequest  `json:"timers,omitempty"`
-		Positions  []GroupPosition `json:"positions,omitempty"`
-	}{t.operations(), t.KV, timers, t.Positions}
+		Operations  []any           `json:"operations"`
+		KV          []KVOp          `json:"kv,omitempty"`
+		Timers      []timerRequest  `json:"timers,omitempty"`
+		Positions   []GroupPosition `json:"positions,omitempty"`
+		OnDuplicate string          `json:"onDuplicate,omitempty"`
+	}{t.operations(), kv, timers, t.Positions, onDuplicate}
 	var out struct {
 		Success bool
 		Failure string `json:"reason"`
@@ -92,6 +102,8 @@ func (c *Client) Commit(ctx context.Context, t Transaction) (Committed, error) {
 	case out.Failure == codePrecondition:
 		out.Index -= len(t.Acks) + len(t.Items) // the broker counts those first
 		return Committed{}, &out.PreconditionError
+	case !out.Success && out.Failure == "":
+		return Committed{}, fmt.Errorf("%w: %w", ErrOutcomeUnknown, errNotTheBroker)
 	case !out.Success:
 		return Committed{}, &Error{Status: http.StatusOK, Code: out.Failure, Text: out.Text}
 	}

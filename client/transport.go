@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ const (
 	maxIdleConnections = 1024 // to one address; net/http keeps 2, and reconnects for the rest
 	maxRedirects       = 10   // as in net/http
 	maxDiscarded       = 64 << 10
+	maxLoggedWarnings  = 1000
 )
 
 // stockTransport is nil if the program had replaced http.DefaultTransport before this package started.
@@ -47,10 +49,8 @@ func (c *Client) do(req *http.Request, sendOnce bool) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.onWarning != nil {
-		for _, warning := range resp.Header.Values("X-Queen-Warning") {
-			c.onWarning(warning)
-		}
+	for _, warning := range resp.Header.Values("X-Queen-Warning") {
+		c.onWarning(warning)
 	}
 	if resp.StatusCode/100 != 3 {
 		return resp, nil
@@ -63,7 +63,25 @@ func (c *Client) do(req *http.Request, sendOnce bool) (*http.Response, error) {
 	discard(resp.Body)
 	text := fmt.Sprintf("the %s request was redirected to %s and not sent there; use the broker's new URL",
 		req.Method, target.Redacted())
-	return nil, &Error{Status: resp.StatusCode, Text: text}
+	return nil, &Error{Status: resp.StatusCode, Text: text, Foreign: true}
+}
+
+// logEachOnce returns the default of Config.OnWarning. It starts afresh after many different texts.
+func logEachOnce() func(warning string) {
+	var mu sync.Mutex
+	logged := map[string]bool{}
+	return func(warning string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if logged[warning] {
+			return
+		}
+		if len(logged) == maxLoggedWarnings {
+			clear(logged)
+		}
+		logged[warning] = true
+		slog.Warn("queend", "warning", warning)
+	}
 }
 
 // checkRedirect stops at a redirect that changes the method. After 301, 302 or 303, net/http sends

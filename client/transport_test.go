@@ -130,9 +130,10 @@ func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
 	const goroutines = 200
 	for _, caller := range []*http.Client{nil, {}} {
 		var arrivals sync.WaitGroup // holds the responses back, so that each round needs all connections
-		c, opened := counting(t, caller, func(http.ResponseWriter, *http.Request) {
+		c, opened := counting(t, caller, func(w http.ResponseWriter, _ *http.Request) {
 			arrivals.Done()
 			arrivals.Wait()
+			fmt.Fprint(w, `[{"status":"queued"}]`) //nolint:errcheck // the call then fails
 		})
 		for range 3 {
 			var calls sync.WaitGroup
@@ -191,7 +192,7 @@ func TestWarningsReachTheApplication(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["X-Queen-Warning"] = sent
 		if r.Method == http.MethodDelete {
-			w.WriteHeader(http.StatusBadRequest)
+			http.Error(w, `{"error":"bad"}`, http.StatusBadRequest)
 		}
 	}))
 	defer s.Close()
@@ -201,4 +202,18 @@ func TestWarningsReachTheApplication(t *testing.T) {
 	assert.NilError(t, c.WithTenant("t").Post(t.Context(), "/x", 1, nil))
 	assert.ErrorIs(t, c.DeleteDeadLetter(t.Context(), "x"), ErrBadRequest)
 	assert.DeepEqual(t, got, slices.Concat(sent, sent))
+}
+
+func TestTheResponseOfAProxyIsNeitherARefusalNorASuccess(t *testing.T) {
+	for _, status := range []int{200, 400, 401, 403, 404} {
+		for _, body := range []string{"", "<html>", `{"message":"no route"}`, `{"success":tr`} {
+			c := answering(t, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, body, status) })
+			c.verbatim, c.attempts = false, 1
+			_, err := c.Commit(t.Context(), output())
+			assert.ErrorIs(t, err, ErrOutcomeUnknown, "%d %s", status, body)
+			assert.Assert(t, !errors.Is(err, ErrNotFound) && !errors.Is(err, ErrBadRequest), err)
+			_, err = c.Push(t.Context(), output().Items)
+			assert.Assert(t, err != nil && transient(err), "%d %s: %v", status, body, err)
+		}
+	}
 }
