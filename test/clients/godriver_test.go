@@ -7,48 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"math"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"queend/client"
 )
-
-// command is what a test tells a driver to do.
-type command struct {
-	Do           string         `json:"do"`
-	Queue        string         `json:"queue"`
-	Group        string         `json:"group,omitempty"`
-	Jobs         bool           `json:"jobs"`
-	Options      map[string]any `json:"options"`
-	Payloads     []int          `json:"payloads,omitempty"`
-	Partition    string         `json:"partition,omitempty"`
-	ID           string         `json:"id,omitempty"`
-	Concurrency  int            `json:"concurrency,omitempty"`
-	LeaseSeconds int            `json:"leaseSeconds,omitempty"`
-}
-
-type answer struct {
-	Error  string   `json:"error,omitempty"`
-	IDs    []string `json:"ids,omitempty"`
-	State  string   `json:"state,omitempty"`
-	Result any      `json:"result,omitempty"`
-}
-
-// question is what a handler asks its test.
-type question struct {
-	ID   string `json:"id"`
-	Data int    `json:"data"`
-	Note string `json:"note"`
-}
-
-type action struct {
-	Do    string `json:"do"`
-	Value any    `json:"value"`
-	MS    int    `json:"ms,omitempty"`
-	To    string `json:"to,omitempty"`
-}
 
 // goDriver is the driver of the Go client. It is the test program itself, started with goDriverFlag.
 type goDriver struct {
@@ -56,16 +24,21 @@ type goDriver struct {
 	client  *client.Client
 	stop    context.CancelFunc
 	stopped chan error
+
+	mu      sync.Mutex
+	reports []string
 }
 
 const goDriverFlag = "-drive"
 
 func driveGo(test string) {
-	c, err := client.Open(client.Config{URLs: strings.Split(os.Getenv("QUEEND_URL"), ","), Attempts: 20})
+	d := &goDriver{test: test, stopped: make(chan error, 1)}
+	urls := strings.Split(os.Getenv("QUEEND_URL"), ",")
+	c, err := client.Open(client.Config{URLs: urls, Attempts: 20, OnWarning: d.report})
 	if err != nil {
 		log.Fatal(err)
 	}
-	d := &goDriver{test: test, client: c, stopped: make(chan error, 1)}
+	d.client = c
 	for last := (answer{}); ; {
 		last, err = d.do(context.Background(), ask[command](test+"/next", last))
 		if err != nil {
@@ -89,8 +62,14 @@ func ask[T any](url string, request any) (response T) {
 	return response
 }
 
+func (d *goDriver) report(text string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.reports = append(d.reports, text)
+}
+
 func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
-	ref := client.JobRef{Queue: c.Queue, Group: c.Group, ID: c.ID}
+	ref, dead := client.JobRef{Queue: c.Queue, Group: c.Group, ID: c.ID}, client.Filter{Queue: c.Queue}
 	switch c.Do {
 	case "declare":
 		config := client.QueueConfig{Queue: c.Queue, Options: c.Options, Merge: true}
@@ -99,33 +78,73 @@ func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
 		}
 		_, err = d.client.Configure(ctx, config)
 	case "push":
-		return d.push(ctx, c)
+		var pushed []client.Pushed
+		pushed, err = d.client.Push(ctx, c.items())
+		for _, one := range pushed {
+			a.IDs = append(a.IDs, one.TransactionID)
+		}
+	case "timer":
+		_, err = d.client.ApplyTimers(ctx, c.timer())
+	case "transaction":
+		_, err = d.client.Commit(ctx, client.Transaction{Items: c.items(), KV: count, Timers: []client.TimerOp{c.timer()}})
 	case "result":
 		return d.result(ctx, ref)
+	case "results":
+		err = d.results(ctx, ref, c.IDs)
 	case "cancel":
 		_, err = d.client.CancelJob(ctx, ref)
+	case "retry":
+		_, err = d.client.RetryJob(ctx, ref)
+	case "delete":
+		err = d.client.DeleteJob(ctx, ref)
+	case "list":
+		return d.list(ctx, client.JobQuery{Queue: c.Queue, Group: c.Group, State: client.JobState(c.State)})
+	case "deadLetters":
+		var page client.DeadLetters
+		page, err = d.client.DeadLetters(ctx, dead, 1000, 0)
+		for _, letter := range page.Messages {
+			a.IDs = append(a.IDs, letter.TransactionID)
+		}
+	case "retryDeadLetters":
+		_, err = d.client.ReplayMany(ctx, client.BulkReplay{Filter: dead, OnlyGroup: true})
+	case "deleteDeadLetters":
+		_, err = d.client.Purge(ctx, dead)
+	case "lock":
+		err = d.client.WithLock(ctx, client.Lock{Name: c.ID, TTL: time.Duration(c.TTLSeconds) * time.Second}, d.locked)
 	case "work":
-		o := client.ConsumeOptions{Queue: c.Queue, Group: c.Group, Mode: "all", Concurrency: c.Concurrency}
-		o.Lease = time.Duration(c.LeaseSeconds) * time.Second
 		ctx, d.stop = context.WithCancel(ctx)
-		go func() { d.stopped <- d.client.Consume(ctx, o, d.handle) }()
+		go func() { d.stopped <- d.work(ctx, c) }()
 	case "stop":
 		d.stop()
 		err = <-d.stopped
+	case "ended":
+		err = <-d.stopped
+	case "reports":
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		a.Texts = slices.Clone(d.reports)
+	default:
+		err = fmt.Errorf("unknown command %q", c.Do)
 	}
 	return a, err
 }
 
-func (d *goDriver) push(ctx context.Context, c command) (a answer, err error) {
-	var items []client.Item
+func (c command) items() (items []client.Item) {
 	for _, payload := range c.Payloads {
-		items = append(items, client.Item{Queue: c.Queue, Partition: c.Partition, Payload: fmt.Append(nil, payload)})
+		item := client.Item{Queue: c.Queue, Payload: fmt.Append(nil, payload)}
+		if c.Jobs {
+			item = client.Task[int]{Queue: c.Queue, Name: c.Name}.Item(payload)
+		}
+		item.Partition, item.Headers, item.Priority, item.TTLSeconds = c.Partition, c.Headers, c.Priority, c.TTLSeconds
+		items = append(items, item)
 	}
-	pushed, err := d.client.Push(ctx, items)
-	for _, one := range pushed {
-		a.IDs = append(a.IDs, one.TransactionID)
-	}
-	return a, err
+	return items
+}
+
+func (c command) timer() client.TimerOp {
+	item := c.items()[0]
+	item.DelayMs = int64(c.MS)
+	return item.Timer(c.ID)
 }
 
 func (d *goDriver) result(ctx context.Context, ref client.JobRef) (a answer, err error) {
@@ -137,9 +156,54 @@ func (d *goDriver) result(ctx context.Context, ref client.JobRef) (a answer, err
 	return a, err
 }
 
-func (d *goDriver) handle(ctx context.Context, m client.Message) error {
+func (d *goDriver) results(ctx context.Context, ref client.JobRef, ids []string) error {
+	failures := make([]error, len(ids))
+	var waits sync.WaitGroup
+	for i, id := range ids {
+		waits.Go(func() {
+			_, failures[i] = d.client.WaitForJob(ctx, client.JobRef{Queue: ref.Queue, Group: ref.Group, ID: id})
+		})
+	}
+	waits.Wait()
+	return errors.Join(failures...)
+}
+
+func (d *goDriver) list(ctx context.Context, q client.JobQuery) (a answer, _ error) {
+	for job, err := range d.client.AllJobs(ctx, q) {
+		if err != nil {
+			return a, err
+		}
+		a.IDs = append(a.IDs, job.ID)
+	}
+	return a, nil
+}
+
+func (d *goDriver) work(ctx context.Context, c command) error {
+	o := client.ConsumeOptions{Group: c.Group, Concurrency: c.Concurrency}
+	o.Lease, o.OnError = time.Duration(c.LeaseSeconds)*time.Second, func(err error) { d.report(err.Error()) }
+	if !c.Jobs {
+		o.Queue, o.Mode = c.Queue, "all"
+		return d.client.Consume(ctx, o, func(ctx context.Context, m client.Message) error {
+			return d.handle(ctx, m, json.RawMessage(m.Data))
+		})
+	}
+	if c.Names == nil {
+		c.Names = []named{{}}
+	}
+	var handlers []client.TaskHandler
+	for _, n := range c.Names {
+		timeout := time.Duration(n.TimeoutMS) * time.Millisecond
+		task := client.Task[any]{Queue: c.Queue, Name: n.Name, Retries: n.Retries, Timeout: timeout}
+		handlers = append(handlers, task.Handle(d.handle))
+	}
+	return d.client.Work(ctx, o, handlers...)
+}
+
+var count = []client.KVOp{{Op: client.KVIncr, Namespace: "steps", Key: "count", Delta: "1", Forever: true}}
+
+func (d *goDriver) handle(ctx context.Context, m client.Message, payload any) error {
 	ctx = client.LeaseContext(ctx)
-	q := question{ID: m.TransactionID}
+	q := question{ID: m.TransactionID, Name: m.Name(), Text: fmt.Sprintf("%s", payload)}
 	if err := json.Unmarshal(m.Data, &q.Data); err != nil {
 		return err
 	}
@@ -147,6 +211,8 @@ func (d *goDriver) handle(ctx context.Context, m client.Message) error {
 		switch a := ask[action](d.test+"/job", q); a.Do {
 		case "fail":
 			return errors.New("declined")
+		case "failWithCause":
+			return fmt.Errorf("declined: %w", errors.New("no funds"))
 		case "later":
 			return client.RetryAfter(time.Duration(a.MS)*time.Millisecond, errors.New("busy"))
 		case "dead":
@@ -156,9 +222,11 @@ func (d *goDriver) handle(ctx context.Context, m client.Message) error {
 		case "await":
 			<-ctx.Done()
 			q.Note = noteOf(context.Cause(ctx))
-		case "step":
-			_, err := client.Complete(ctx, stepOf(&m, a.To))
+		case "step", "follow", "cancelTimer":
+			_, err := client.Complete(ctx, a.step(&m))
 			q.Note = noteOf(err)
+		case "returnNaN":
+			return client.SetResult(ctx, math.NaN())
 		default:
 			if a.Value == nil {
 				return nil
@@ -168,12 +236,32 @@ func (d *goDriver) handle(ctx context.Context, m client.Message) error {
 	}
 }
 
-func stepOf(m *client.Message, to string) client.Transaction {
-	id := m.TransactionID
-	return client.Transaction{
-		Items:  []client.Item{{Queue: to, Payload: m.Data}},
-		KV:     []client.KVOp{{Op: client.KVIncr, Namespace: "steps", Key: "count", Delta: "1", Forever: true}},
-		Timers: []client.TimerOp{{Queue: to, Key: id, TransactionID: id, Payload: m.Data, Delay: time.Hour}},
+func (a action) step(m *client.Message) client.Transaction {
+	id, items := m.TransactionID, []client.Item{{Queue: a.To, TransactionID: a.ID, Payload: m.Data}}
+	switch a.Do {
+	case "follow":
+		return client.Transaction{Items: items}
+	case "cancelTimer":
+		return client.Transaction{Timers: []client.TimerOp{{Cancel: true, Queue: a.To, Key: a.ID}}}
+	}
+	timer := client.TimerOp{Queue: a.To, Key: id, TransactionID: id, Payload: m.Data, Delay: time.Hour}
+	return client.Transaction{Items: items, KV: count, Timers: []client.TimerOp{timer}}
+}
+
+// locked is the block under a lock. It takes the guard only once, so that must outlast the renewals.
+func (d *goDriver) locked(ctx context.Context, p client.Permit) error {
+	q, guard := question{ID: p.Name}, []client.KVOp{p.Guard()}
+	for {
+		switch a := ask[action](d.test+"/job", q); a.Do {
+		case "await":
+			<-ctx.Done()
+			q.Note = noteOf(context.Cause(ctx))
+		case "guarded":
+			_, err := d.client.Commit(ctx, client.Transaction{KV: guard, Items: []client.Item{{Queue: a.To, Payload: []byte("0")}}})
+			q.Note = noteOf(err)
+		default:
+			return nil
+		}
 	}
 }
 
@@ -185,7 +273,7 @@ func noteOf(err error) string {
 		return "cancelled"
 	case errors.Is(err, client.ErrJobTimedOut):
 		return "timeout"
-	case errors.Is(err, client.ErrLeaseLost):
+	case errors.Is(err, client.ErrLeaseLost), errors.Is(err, client.ErrPermitLost):
 		return "lost"
 	}
 	return err.Error()

@@ -7,8 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"strings"
@@ -42,8 +40,7 @@ type rig struct {
 	proxies    []string
 	questions  chan job
 
-	mu    sync.Mutex
-	drops map[string]int // how many more responses are dropped, by a part of their path
+	proxy
 }
 
 func inEveryClient(t *testing.T, test func(*rig)) {
@@ -67,7 +64,7 @@ func inEveryClient(t *testing.T, test func(*rig)) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(&rig{T: t, driverLine: driver(t), questions: make(chan job, 1000), drops: map[string]int{}})
+			test(&rig{T: t, driverLine: driver(t), questions: make(chan job, 1000)})
 		})
 	}
 }
@@ -78,49 +75,6 @@ func (r *rig) startBroker() *harness.Broker {
 	assert.NilError(r, b.Start())
 	r.connect(b)
 	return b
-}
-
-// connect puts a proxy before each broker.
-func (r *rig) connect(brokers ...*harness.Broker) {
-	config := client.Config{Attempts: 20, HTTPClient: &http.Client{Transport: &http.Transport{}}}
-	for _, b := range brokers {
-		target, err := url.Parse(b.URL)
-		assert.NilError(r, err)
-		proxy := httputil.NewSingleHostReverseProxy(target)
-		proxy.Transport, proxy.ModifyResponse = &http.Transport{}, r.dropIfWanted
-		proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
-		server := httptest.NewServer(proxy)
-		r.Cleanup(server.Close)
-		r.proxies, config.URLs = append(r.proxies, server.URL), append(config.URLs, b.URL)
-	}
-	var err error
-	r.direct, err = client.Open(config)
-	assert.NilError(r, err)
-}
-
-// drop cuts the connection in place of the next response to a path that contains part. The test fails if none comes.
-func (r *rig) drop(part string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.drops[part]++
-	r.Cleanup(func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		assert.Check(r, r.drops[part] == 0, "no response to %s was dropped", part)
-	})
-}
-
-func (r *rig) dropIfWanted(response *http.Response) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for part, left := range r.drops {
-		hasEffect := response.StatusCode == http.StatusOK || response.StatusCode == http.StatusCreated
-		if left > 0 && hasEffect && strings.Contains(response.Request.URL.Path, part) {
-			r.drops[part]--
-			return errors.New("dropped")
-		}
-	}
-	return nil
 }
 
 // driver is a process with a client.
@@ -217,7 +171,8 @@ func (d *driver) do(c command) answer {
 func (d *driver) declareJobs(retryLimit, maxRunSeconds int) {
 	d.Helper()
 	d.do(command{Do: "declare", Jobs: true, Options: map[string]any{
-		"redeliveryDelayMs": 0, "redeliveryDelayMaxMs": 0, "retryLimit": retryLimit, "maxRunSeconds": maxRunSeconds,
+		"redeliveryDelayMs": 0, "redeliveryDelayMaxMs": 0, "redeliveryJitterPercent": 0,
+		"retryLimit": retryLimit, "maxRunSeconds": maxRunSeconds,
 	}})
 }
 
@@ -243,7 +198,7 @@ func (r *rig) running(payloads ...int) []job {
 	byData := map[int]job{}
 	for range payloads {
 		j := receive(r, r.questions)
-		byData[j.Data] = j
+		byData[int(j.Data)] = j
 	}
 	var jobs []job
 	for _, data := range payloads {
@@ -262,7 +217,7 @@ func (r *rig) next(data int) job {
 func (r *rig) then(j job, a action) job {
 	r.Helper()
 	j.action <- a
-	return r.next(j.Data)
+	return r.next(int(j.Data))
 }
 
 func (j job) finish(result any) { j.action <- action{Do: "return", Value: result} }
@@ -273,6 +228,20 @@ func (r *rig) status(id, partition string) client.Job {
 	job, err := r.direct.Job(r.Context(), client.JobRef{Queue: queue, Group: group, ID: id, Partition: partition})
 	assert.NilError(r, err)
 	return job
+}
+
+// await waits for a condition.
+func (r *rig) await(what string, condition func() bool) {
+	r.Helper()
+	harness.Await(r.T, patience, 10*time.Millisecond, what, condition)
+}
+
+// reported waits until the client has reported an error or a warning that contains text.
+func (d *driver) reported(text string) {
+	d.Helper()
+	d.await("a report with "+text, func() bool {
+		return strings.Contains(strings.Join(d.do(command{Do: "reports"}).Texts, "\n"), text)
+	})
 }
 
 // steal pops as another worker, and returns the payloads.

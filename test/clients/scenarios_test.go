@@ -106,7 +106,7 @@ func TestAPartitionKeepsItsOrderThroughRetriesAndDeadLetters(t *testing.T) {
 		r.next(2).action <- action{Do: "dead"}
 		r.next(3).finish(nil)
 		d.do(command{Do: "stop"})
-		assert.Equal(r, r.status(ids[0], "customer").Error, "declined")
+		assert.Assert(r, cmp.Contains(r.status(ids[0], "customer").Error, "declined"))
 		assert.Equal(r, r.status(ids[1], "customer").State, client.JobFailed)
 		assert.Equal(r, r.status(ids[2], "customer").State, client.JobCompleted)
 	})

@@ -1,0 +1,173 @@
+package clients
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"gotest.tools/v3/assert"
+	"gotest.tools/v3/assert/cmp"
+
+	"queend/client"
+)
+
+func TestNoHandlerStartsUnderALeaseThatMayHaveEnded(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(3, 0)
+		id := d.push("", 1)[0]
+		stolen := make(chan struct{})
+		r.holdResponse("/pop/", func() {
+			select {
+			case <-stolen:
+			case <-r.Context().Done():
+			}
+		})
+		d.work(1, 2)
+		r.await("the pop", func() bool { return r.status(id, "").State == client.JobRunning })
+		assert.DeepEqual(r, r.steal(queue, group, patience), []string{"1"})
+		close(stolen)
+		d.push("", 2)
+		r.next(2)
+	})
+}
+
+func TestAJobThatArrivesLateInALongPollRunsAtOnce(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(3, 0)
+		d.work(1, 2)
+		r.await("the poll", func() bool { return r.isOpen("/pop/") })
+		time.Sleep(2 * time.Second) // the length of the lease
+		id := d.push("", 1)[0]
+		r.next(1).finish("fine")
+		d.ends(id, "completed", "fine")
+		assert.Equal(r, r.status(id, "").Attempts, int64(1))
+	})
+}
+
+func TestAHungHandlerGivesUpItsPlaceAndTooManyEndTheWorker(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		names := []named{{Name: "quick", TimeoutMS: 200}, {Name: "slow"}}
+		d.do(command{Do: "work", Jobs: true, Concurrency: 2, LeaseSeconds: 3, Names: names})
+		hung := d.pushNamed("quick", 1)
+		r.next(1)
+		d.ends(hung, "failed", nil)
+		d.do(command{Do: "push", Jobs: true, Name: "slow", Payloads: []int{2, 3}})
+		jobs := r.running(2, 3) // in both places
+		jobs[0].finish(nil)
+		d.ends(jobs[0].ID, "completed", nil)
+
+		_, err := r.direct.Seek(r.Context(), client.Seek{Queue: queue, Group: group, ToEnd: true}) // ends the lease
+		assert.NilError(r, err)
+		d.begin(command{Do: "ended"})
+		assert.Assert(r, cmp.Contains(receive(r, d.answers).Error, "handler"))
+	})
+}
+
+func TestAFailureDuringAShutdownIsNotCharged(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		d.push("", 1)
+		d.work(2, 30)
+		j := r.next(1)
+		r.await("the poll", func() bool { return r.isOpen("/pop/") })
+		d.begin(command{Do: "stop"})
+		r.await("the end of the poll", func() bool { return !r.isOpen("/pop/") })
+		j.action <- action{Do: "fail"}
+		d.end()
+		assert.DeepEqual(r, r.steal(queue, group, 0), []string{"1"})
+	})
+}
+
+// page responds as a proxy does by itself.
+func page(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/html")
+		w.Header().Set("Location", "/login")
+		w.WriteHeader(status)
+		_, _ = fmt.Fprint(w, "<html>proxy</html>") //nolint:errcheck // the driver may have hung up
+	}
+}
+
+func cutBody(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Length", "100")
+	_, _ = fmt.Fprint(w, `{"success":true`) //nolint:errcheck // the driver may have hung up
+}
+
+func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(0, 0)
+		r.intercept(func(req *http.Request) bool { return req.URL.Path == "/login" }, page(http.StatusOK))
+		d.work(2, 30)
+		for i, respond := range []http.HandlerFunc{
+			http.NotFound, cutBody, page(200), page(302), page(401), page(403), page(405), page(408), page(413),
+		} {
+			var faults []func() bool
+			for _, part := range []string{"/pop/", "/ack", "/jobs/"} {
+				faults = append(faults, r.inject(part, func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
+					respond(w, req)
+					return true
+				}))
+			}
+			id := d.push("", i)[0]
+			r.next(i).finish(nil)
+			d.ends(id, "completed", nil)
+			for _, met := range faults {
+				r.await("a request that meets the fault", met)
+			}
+		}
+		d.do(command{Do: "stop"})
+	})
+}
+
+func TestAResultThatCannotBeStoredIsLeftOut(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		r.intercept(func(req *http.Request) bool { return req.ContentLength > 10_000 }, page(413))
+		d := r.startDriver()
+		d.declareJobs(3, 0)
+		d.work(1, 30)
+		for i, end := range []action{
+			{Do: "returnNaN"},
+			{Do: "return", Value: strings.Repeat("x", 300_000)}, // for the broker
+			{Do: "return", Value: strings.Repeat("x", 20_000)},  // for the proxy
+		} {
+			id := d.push("", i)[0]
+			r.next(i).action <- end
+			d.ends(id, "completed", nil)
+		}
+		d.reported("result")
+	})
+}
+
+func TestAwaitedResultsShareConnections(t *testing.T) {
+	inEveryClient(t, func(r *rig) {
+		r.startBroker()
+		d := r.startDriver()
+		d.declareJobs(3, 0)
+		ids := r.pushMany(300)
+		d.work(1, 30)
+		first := r.next(0)
+		d.begin(command{Do: "results", IDs: ids})
+		r.await("a wait", func() bool { return r.isOpen("/jobs/") })
+		time.Sleep(500 * time.Millisecond) // for the other waits to begin
+		r.ackAll(client.AckCompleted)
+		first.finish(nil)
+		d.end()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		assert.Assert(r, r.mostOpen <= 100, "%d requests were open at once", r.mostOpen)
+	})
+}
