@@ -5,7 +5,7 @@ import "queend"
 type fetchMarks struct {
 	End   int64  `json:"highWatermark"`
 	Start int64  `json:"logStartOffset"`
-	Error string `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION OFFSET_OUT_OF_RANGE"`
+	Error string `json:"error,omitempty" enum:"UNKNOWN_TOPIC_OR_PARTITION OFFSET_OUT_OF_RANGE OFFSET_DIVERGED"`
 }
 
 type fetchRecord struct {

@@ -156,7 +156,7 @@ func TestA2_ADelayedPartitionIsNotOfferedBeforeItsTime(t *testing.T) {
 	r.pass(2 * Millisecond)
 	p := r.pop(10).want("a b")
 	r.said(p.ack("a=completed~1 b=dlq~1"), errDelayStatus)
-	r.said(p.ack("a=retry~86400001"), errDelayRange)
+	r.said(p.ack("a=retry~7776000001"), errDelayRange)
 	r.said(p.ack("a=retry~60000"), "ok")
 	r.said(r.leaseless("", "a=completed"), "ok")
 	r.pop(10).want("b")

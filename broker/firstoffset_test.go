@@ -77,7 +77,7 @@ func TestR94_AShorterPartitionDoesNotLowerTheFirstOffset(t *testing.T) {
 	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
 }
 
-// populateFormat7 stores a partition that does not begin at offset 0.
+// populateFormat7 stores a partition that does not begin at offset 0, and a protection.
 func (r *rig) populateFormat7(stage string) {
 	queue := "continued-" + stage
 	r.settings(queue, "partitionIdleSeconds=777")
@@ -87,4 +87,6 @@ func (r *rig) populateFormat7(stage string) {
 		r.b.engine.Commit(rec)
 	})
 	r.pushTo(queue, "p", "a")
+	r.b.engine.Config.Protections = []Protection{{Name: "JWT_ENABLED", On: true}}
+	r.b.recordProtections()
 }

@@ -77,12 +77,6 @@ func TestAStartFindsASingleMessageOfAKeyOrSaysThatItTookASample(t *testing.T) {
 
 func TestAKeyCheckCoversWhatDoesNotPreventAStart(t *testing.T) {
 	for name, store := range map[string]func(r *rig){
-		"replayed dead letter": func(r *rig) {
-			r.push("a")
-			r.pop(1).ack("a=dlq")
-			r.expire()
-			r.must(errorOfRead(r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)))
-		},
 		"last error": func(r *rig) {
 			r.options(func(o *Options) { o.EncryptionEnabled = false })
 			r.push("a")
@@ -104,6 +98,16 @@ func TestAKeyCheckCoversWhatDoesNotPreventAStart(t *testing.T) {
 			assert.Equal(t, r.checkKeys(2, 1).ByKey[1].Count, int64(1))
 		})
 	}
+}
+
+func TestAKeyIsNeededForAReplayedDeadLetter(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	r.pop(1).ack("a=dlq")
+	r.expire()
+	r.must(errorOfRead(r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)))
+	assert.Assert(t, is.Contains(r.logOfStart(2), "wrong or missing encryption key"))
+	assert.Equal(t, r.checkKeys(2, 1).ByKey[1].Count, int64(1))
 }
 
 func TestOS27_AStartWithoutEncryptionReadsNoObject(t *testing.T) {

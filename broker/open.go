@@ -40,7 +40,7 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	b.restore()
 	if replica == nil {
 		if !b.store.Dir().IsNew() {
-			b.engine.State.SkipLostVersions(b.engine.WallNow())
+			b.engine.State.SkipLostVersions(max(b.engine.WallNow(), b.engine.Now()))
 		}
 		b.shipper.NoteDeparture()
 		b.startPlanning()

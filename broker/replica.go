@@ -149,7 +149,7 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 		e.Lead()
 		last, r.step = e.State.LastTimestamp, max(wall-e.WallNow(), 0)
 		if e.Log.Last() != 0 {
-			e.State.SkipLostVersions(e.WallNow() + r.step)
+			e.State.SkipLostVersions(max(e.WallNow()+r.step, e.Now()))
 		}
 	})
 	r.shipper.NoteDeparture()

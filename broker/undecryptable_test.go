@@ -149,6 +149,44 @@ func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {
 	r.must(replay())
 	r.restartWithKeys()
 	r.wantHeldBack(PopRequest{})
+	r.options(func(o *Options) { o.EncryptionEnabled = false })
+	r.wantHeldBack(PopRequest{})
+}
+
+func TestR101_AnIdThatLooksLikeAReplayIsHeldBackToo(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("dlq:mine")
+	r.options(func(o *Options) { o.EncryptionEnabled = false })
+	r.restartWithKeys()
+	r.wantHeldBack(PopRequest{})
+}
+
+func TestR101_ACallThatHasWrittenEndsItsPageBeforeWhatNoKeyDecrypts(t *testing.T) {
+	r := encryptedRig(t)
+	r.kv(putKey("k2", "2", 0))
+	r.restartWithKeys(2)
+	r.kv(putKey("k1", "1", 0))
+	page := r.kv(KVOp{Kind: KVDelete, Namespace: "n", Key: "k1"}, KVOp{Kind: KVGetPrefix, Namespace: "n", Key: "k", Limit: 1})[1].Page
+	assert.Assert(t, page.Truncated && len(page.Rows) == 0 && page.NextAfter() == "")
+}
+
+func TestR101_TheMetadataOfAPositionIsEncrypted(t *testing.T) {
+	r := encryptedRig(t)
+	r.push("a")
+	riders := Riders{Positions: []Position{{Queue: "q", Partition: "p", Group: "g", Metadata: "Lovelace"}}}
+	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+	r.must(err)
+	p := r.part("p")
+	assert.Assert(t, !strings.Contains(p.Metadata(p.Queue.Groups["g"].ID), "Lovelace"))
+	r.must(r.b.EachPosition(r.Context(), DefaultTenant, "g", func(all []StoredPosition) error {
+		assert.Equal(t, all[0].Metadata, "Lovelace")
+		return nil
+	}))
+	read := []StoredPosition{{Queue: "q", Partition: "p"}}
+	r.must(r.b.ReadPositions(r.Context(), DefaultTenant, "g", read))
+	assert.Equal(t, read[0].Metadata, "Lovelace")
+	r.restartWithKeys(2)
+	r.wantCode(r.b.ReadPositions(r.Context(), DefaultTenant, "g", read), CodeUndecryptable)
 }
 
 func TestR101_ValuesThatNoKeyDecryptsAreNotShown(t *testing.T) {
@@ -176,6 +214,8 @@ func TestR101_AResultThatNoKeyDecryptsIsNotShown(t *testing.T) {
 	r.pop(1).completeWith("a", "1")
 	r.restartWithKeys()
 	query := JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{refOf("p/a")}}
+	r.wantCode(errorOnly(r.b.Jobs(r.Context(), query)), CodeUndecryptable)
+	r.options(func(o *Options) { o.EncryptionEnabled = false })
 	r.wantCode(errorOnly(r.b.Jobs(r.Context(), query)), CodeUndecryptable)
 }
 

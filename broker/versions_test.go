@@ -47,3 +47,22 @@ func TestK3_VersionsRiseAndStayExactWhateverTheClockSays(t *testing.T) {
 		assert.Assert(t, version > before+1<<30 && version < 1<<53, "%d after a step of %d", version, step)
 	}
 }
+
+func TestK3_TwoRestoresOfOneMomentDifferAfterAFastClockWasCorrected(t *testing.T) {
+	c := newClockRig(t, 40*Day)
+	c.restartWith(40 * Day)
+	c.nextVersion()
+	c.set(0)
+	c.close()
+	moment, highest := c.cfg.Dir, int64(0)
+	for range 2 {
+		c.cfg.Dir = copyDir(t, moment)
+		c.boots++
+		c.later(Minute)
+		c.start()
+		version := c.nextVersion()
+		assert.Assert(t, version > highest)
+		highest = version
+		c.close()
+	}
+}

@@ -221,3 +221,20 @@ func TestS11_PartitionsChangedErrors(t *testing.T) {
 		e.post("/api/v1/partitions/changed", body).obj(http.StatusBadRequest).hasKeys("error")
 	}
 }
+
+func TestS11_AReaderIsToldThatItsOffsetWasGivenOutAgain(t *testing.T) {
+	e := shared(t)
+	q := e.queue()
+	e.push(q, "p", "a", "b", "c")
+	seen := `,"previousTs":` + quote(e.fetch("", entry(q, "p", 0))[0].list("records")[1].str("ts"))
+	e.push(q, "p", "d")
+	e.fetch("", entry(q, "p", 2, seen))[0].lacks("error").list("records")[0].is("transactionId", "c")
+	e.del("/api/v1/resources/queues/" + seg(q)).want(http.StatusOK)
+	e.push(q, "p", "w", "x", "y", "z")
+	for _, offset := range []int{2, 4} {
+		n := e.fetch(`,"maxWaitMs":30000`, entry(q, "p", offset, seen))[0].is("error", "OFFSET_DIVERGED")
+		if len(n.list("records")) > 0 {
+			t.Errorf("offset %d has records", offset)
+		}
+	}
+}

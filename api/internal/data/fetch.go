@@ -53,9 +53,10 @@ type fetchBody struct {
 
 type fetchEntry struct {
 	address
-	Offset      int64  `json:"offset,omitempty"`
-	MaxBytes    *int64 `json:"maxBytes,omitempty"`
-	OriginalIDs bool   `json:"originalIds,omitempty"`
+	Offset      int64      `json:"offset,omitempty"`
+	MaxBytes    *int64     `json:"maxBytes,omitempty"`
+	OriginalIDs bool       `json:"originalIds,omitempty"`
+	Previous    httpx.Time `json:"previousTs,omitempty" schema:"string"`
 }
 
 type checkedEntry struct {
@@ -69,7 +70,7 @@ func (e fetchEntry) Check() (checkedEntry, error) {
 	}
 	return checkedEntry{broker.FetchEntry{
 		Queue: e.Queue, Partition: string(e.Partition), Offset: queend.Offset(e.Offset),
-		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes),
+		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes), Previous: int64(e.Previous),
 	}, e.OriginalIDs}, nil
 }
 

@@ -103,5 +103,5 @@ func appendNextPage(dst []byte, p *broker.KVPage) []byte {
 	if !p.Truncated {
 		return httpx.AppendNull(dst, "nextAfter")
 	}
-	return httpx.AppendText(dst, "nextAfter", p.Rows[len(p.Rows)-1].Name)
+	return httpx.AppendText(dst, "nextAfter", p.NextAfter())
 }

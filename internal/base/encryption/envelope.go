@@ -56,3 +56,15 @@ func (e *envelope) parse(stored []byte) bool {
 	_, err := d.Token()
 	return err == nil && len(missing) == 0
 }
+
+// Mark records that the broker has made an envelope, for a value that is stored without a flag. The mark is a blank
+// before it, with which no JSON value of a request begins.
+func Mark(stored []byte) []byte {
+	if stored[0] == ' ' {
+		return stored
+	}
+	return append([]byte{' '}, stored...)
+}
+
+// IsMarked reports whether a value is a result of Mark.
+func IsMarked(stored []byte) bool { return bytes.HasPrefix(stored, []byte(" {")) && IsEnvelope(stored) }

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"queend"
+	"queend/internal/base/origin"
 	"queend/segment"
 )
 
@@ -163,10 +165,19 @@ func (k *Keyring) NoteUndecryptable(where string) {
 
 // EncryptedByBroker reports whether the broker itself encrypted a message. The shape
 // of a payload does not tell, because clients may push envelopes of their own.
-// Stored data may have the flag on such an envelope too, if it is a replayed dead
-// letter.
+// Format 1 may have the flag on such an envelope too, if it is a replayed dead
+// letter. Those replays have no original id.
 func EncryptedByBroker(m *segment.Message) bool {
-	return m.Encrypted && !m.Gone && !bytes.HasPrefix(m.TxnID, []byte("dlq:"))
+	if !m.Encrypted || m.Gone {
+		return false
+	}
+	letter, hasPrefix := bytes.CutPrefix(m.TxnID, []byte("dlq:"))
+	if !hasPrefix {
+		return true
+	}
+	_, notAnID := queend.ParseID(string(letter))
+	_, original := origin.Split(m.Headers)
+	return notAnID != nil || !original.IsZero()
 }
 
 // textWithheld is stored for an error text that must be encrypted and cannot be.

@@ -11,7 +11,7 @@ import (
 )
 
 // Undecryptable reports whether the broker has encrypted a message with a key that it lacks. Nobody may
-// consume such a message, because its worker would complete it without doing the work (R101). A replayed dead letter
+// consume such a message, because its worker would complete it without doing the work (R101). A replay in format 1
 // can have the flag on a client's own envelope, so it counts only in a queue that encrypts.
 func (e *Engine) Undecryptable(queueEncrypts bool, m *segment.Message) bool {
 	if !m.Encrypted || m.Gone {

@@ -106,11 +106,12 @@ const (
 // in a state shows that it is a restored one, or that a power cut has taken its last records, so every broker that
 // begins to plan on existing data calls it.
 //
-// A broker gives out less than one version in a microsecond, so none has overtaken the wall time. The skip needs no
-// event, because the next row that is set carries it into LastVersion.
-func (s *State) SkipLostVersions(wall int64) {
-	s.versionFloor = wall
-	if wall <= s.LastVersion || wall > latestFloor {
+// A broker gives out less than one version in a microsecond, so none has overtaken the time. now is the later of wall
+// time and steady time, which stays ahead after a fast clock was corrected. The skip needs no event, because the next
+// row that is set carries it into LastVersion.
+func (s *State) SkipLostVersions(now int64) {
+	s.versionFloor = now
+	if now <= s.LastVersion || now > latestFloor {
 		s.versionFloor = s.LastVersion + versionGap
 	}
 }

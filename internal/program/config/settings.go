@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"queend/api"
+	"queend/internal/service/consume"
 	"queend/log"
 )
 
@@ -264,12 +265,7 @@ func setSQSAccount(c *Config, text string) error {
 // setMode rejects unknown words, because the broker treats an unknown default as "all"
 // and would deliver the whole backlog to new groups.
 func setMode(c *Config, text string) error {
-	switch strings.NewReplacer("-", "", "_", "").Replace(strings.ToLower(text)) {
-	case "new", "newonly":
-		c.Broker.DefaultMode = "new"
-	case "all", "frombeginning", "beginning", "earliest", "oldest":
-		c.Broker.DefaultMode = "all"
-	default:
+	if c.Broker.DefaultMode = consume.ParseMode(text); c.Broker.DefaultMode == "" {
 		return fmt.Errorf("%q is not new or all", text)
 	}
 	return nil

@@ -85,7 +85,11 @@ func (x *positionPlan) add(pos *Position) *engine.Rollback {
 		at.partition, x.partitions[partition] = ev.ID, ev.ID
 	}
 	x.noteMove(at, group, pos.Offset)
-	x.set(at, pos)
+	stored, refusal := x.storedMetadata(pos)
+	if refusal != "" {
+		return &engine.Rollback{Reason: reasonBadRequest, Text: refusal}
+	}
+	x.set(at, pos.Offset, stored)
 	return nil
 }
 
@@ -129,8 +133,16 @@ func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
 	return x.ends[p]
 }
 
+// storedMetadata returns the metadata of a position as its queue stores it, or why it cannot be stored.
+func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
+	encrypts := pos.Metadata != "" && x.svc.State.Encrypts(x.tenant, pos.Queue) &&
+		x.svc.RequireFormat(state.FormatOffsets) == nil // an older member of a cluster would not decrypt it
+	value, _, refusal := x.svc.producer.ProtectValue(encrypts, []byte(pos.Metadata), nil)
+	return string(value), refusal
+}
+
 // set replaces a cursor as a seek does, which ends its lease and its retries (X14).
-func (x *positionPlan) set(at cursorKey, pos *Position) {
+func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
 	if g := x.svc.State.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
 		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, g.Activation()))
 		x.activated[g.ID] = true
@@ -145,13 +157,13 @@ func (x *positionPlan) set(at cursorKey, pos *Position) {
 			metadata = p.Metadata(at.group)
 		}
 	}
-	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, pos.Offset)})
-	if len(pos.Metadata) > len(metadata) {
+	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, offset)})
+	if len(text) > len(metadata) {
 		x.refused = cmp.Or(x.refused, x.svc.CheckRoomFor("the metadata of positions", x.rec))
 	}
-	if metadata != pos.Metadata {
-		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: pos.Metadata})
-		x.metadata[at] = pos.Metadata
+	if metadata != text {
+		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: text})
+		x.metadata[at] = text
 	}
 }
 

@@ -114,7 +114,7 @@ func (a *ackPlan) encryptResults(items []*AckItem) {
 // storedResult returns the result of an item as it is stored in a queue, or why it cannot be.
 func (a *ackPlan) storedResult(q *state.Queue, it *AckItem) (stored []byte, refusal string) {
 	encrypts := q.Options.EncryptionEnabled
-	stored, encrypted, refusal := a.svc.producer.Protect(encrypts, it.Result, a.envelopes[&it.Result[0]])
+	stored, encrypted, refusal := a.svc.producer.ProtectValue(encrypts, it.Result, a.envelopes[&it.Result[0]])
 	if encrypted {
 		if a.envelopes == nil {
 			a.envelopes = map[*byte][]byte{}

@@ -85,7 +85,7 @@ func (x *Record) check(queue string) error {
 func (r *reader) importOne(x Record, encrypts bool) (isNew bool, err error) {
 	x.Worker, x.Error = delivery.Shorten(x.Worker, maxWorkerBytes), delivery.Shorten(x.Error, maxStoredError)
 	var refusal string
-	x.Value, _, refusal = r.svc.producer.Protect(encrypts && len(x.Value) > 0, x.Value, nil)
+	x.Value, _, refusal = r.svc.producer.ProtectValue(encrypts && len(x.Value) > 0, x.Value, nil)
 	if refusal != "" {
 		return false, conflict("%s", refusal)
 	}

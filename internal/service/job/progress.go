@@ -75,7 +75,7 @@ func (r *reader) setProgress(report *Report, lease queend.ID) (cancelled bool, e
 			return false, err
 		}
 	}
-	stored, _, refusal := r.svc.producer.Protect(r.queue.Options.EncryptionEnabled, report.Progress, nil)
+	stored, _, refusal := r.svc.producer.ProtectValue(r.queue.Options.EncryptionEnabled, report.Progress, nil)
 	if refusal != "" {
 		return false, conflict("%s", refusal)
 	}

@@ -276,15 +276,15 @@ func (p *valuePage) add(r *reader, v *verdict) error {
 	return nil
 }
 
-// checkKey refuses to show a result or progress that no key decrypts (R101). Nothing records who has encrypted it, so
-// in a queue that does not encrypt it counts as the worker's own envelope. The caller does not hold the lock.
+// checkKey refuses to show a result or progress that no key decrypts (R101). Format 6 has no mark, so in a
+// queue that does not encrypt an envelope without one counts as the worker's own. The caller does not hold the lock.
 func (r *reader) checkKey(stored []byte) error {
 	if !encryption.IsEnvelope(stored) || r.svc.Keys.CanDecrypt(stored) {
 		return nil
 	}
 	var encrypts bool
 	r.svc.Locked(func() { encrypts = r.queue != nil && r.queue.Options.EncryptionEnabled })
-	if !encrypts {
+	if !encrypts && !encryption.IsMarked(stored) {
 		return nil
 	}
 	return r.svc.KeyRefusal("the result or progress of a job")

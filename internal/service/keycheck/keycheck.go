@@ -82,7 +82,7 @@ func (s *Scan) walk() {
 		if isHistory(p) {
 			continue
 		}
-		s.workerErrors(p)
+		s.cursors(p)
 		s.tail(p, max(p.Start, p.Flushed), p.End)
 		for _, x := range stretchesOf(p, p.Start, p.End) {
 			if stretches[x.run.File] == nil {

@@ -28,6 +28,9 @@ func (s *Scan) value(stored []byte, otherwise *Tally, describe func() string) {
 
 // text is value for a text, which is encrypted if it looks so.
 func (s *Scan) text(stored string, otherwise *Tally, describe func() string) {
+	if encryption.IsMarked([]byte(stored)) {
+		otherwise = &s.report.Missing
+	}
 	if encryption.IsEnvelope([]byte(stored)) {
 		s.value([]byte(stored), otherwise, describe)
 	}
@@ -54,7 +57,7 @@ func (s *Scan) progressNotes() {
 	}
 }
 
-// outcome examines a message of a shelf. It does not record who has encrypted its values.
+// outcome examines a message of a shelf.
 func (s *Scan) outcome(owner *state.Queue, m *segment.Message) {
 	entry, err := outcome.Decode(m)
 	if err != nil || owner == nil {
@@ -65,8 +68,10 @@ func (s *Scan) outcome(owner *state.Queue, m *segment.Message) {
 	s.text(entry.Error, &s.report.Doubtful, describe)
 }
 
-func (s *Scan) workerErrors(p *state.Partition) {
+// cursors examines the metadata of positions and the errors that workers have reported.
+func (s *Scan) cursors(p *state.Partition) {
 	for cur := range p.Cursors.All() {
+		s.text(p.Metadata(cur.Group), nil, func() string { return "a position at " + describeAt(p, cur.Committed+1) })
 		for span := range cur.Jobs().Overlapping(p.Start, p.End) {
 			if s.spent() {
 				return

@@ -178,7 +178,8 @@ func (c *Call) plan(w *Writer) error {
 func (c *Call) run() (lsn queend.LSN, err error) {
 	var after snapshot
 	scans := slices.ContainsFunc(c.steps, func(s step) bool { return s.Kind == GetPrefix })
-	if scans && slices.ContainsFunc(c.steps, func(s step) bool { return !s.Kind.Reads() }) {
+	writes := slices.ContainsFunc(c.steps, func(s step) bool { return !s.Kind.Reads() })
+	if scans && writes {
 		if err := c.tryScans(); err != nil {
 			return 0, err
 		}
@@ -198,22 +199,28 @@ func (c *Call) run() (lsn queend.LSN, err error) {
 	if err != nil || c.out.Lost >= 0 || !scans {
 		return lsn, err
 	}
-	if err := c.scan(&after); err != nil {
+	if err := c.scan(&after, writes); err != nil {
 		return 0, err
 	}
 	return after.lsnOfAnswer(), nil
 }
 
-// scan runs the steps of GetPrefix.
-func (c *Call) scan(rows *snapshot) error {
+// scan runs the steps of GetPrefix. After a write it is too late for a refusal, so a page ends before a row that no key
+// decrypts.
+func (c *Call) scan(rows *snapshot, hasWritten bool) error {
 	for _, s := range c.steps {
 		if s.Kind != GetPrefix {
 			continue
 		}
 		q := Listing{Namespace: s.Namespace, Prefix: s.Key, After: s.After, Limit: s.Limit, KeysOnly: s.KeysOnly}
 		page := rows.page(c.tenant, q, &c.budget)
-		if err := c.svc.checkKeys(page.Rows...); err != nil {
-			return err
+		for i, row := range page.Rows {
+			if err := c.svc.checkKeys(row); err != nil && !hasWritten {
+				return err
+			} else if err != nil {
+				page.Rows, page.Truncated = page.Rows[:i], true
+				break
+			}
 		}
 		c.out.Results[s.index].Page = page
 	}
@@ -226,7 +233,7 @@ func (c *Call) tryScans() error {
 	var before snapshot
 	c.svc.Locked(func() { before = c.svc.snapshot(c.svc.Now()) })
 	c.out, c.budget = Outcome{Results: make([]Result, len(c.steps))}, readBudget
-	return c.scan(&before)
+	return c.scan(&before, false)
 }
 
 // Finish returns the outcome of a call that has committed or lost, with its values decrypted. It runs

@@ -22,6 +22,15 @@ type Listing struct {
 type Page struct {
 	Rows      []state.Row
 	Truncated bool // more rows match
+	after     string
+}
+
+// NextAfter returns the key after which the next page begins.
+func (p *Page) NextAfter() string {
+	if len(p.Rows) == 0 {
+		return p.after
+	}
+	return p.Rows[len(p.Rows)-1].Name
 }
 
 // snapshot is the store at one moment. A page is read from it without the lock, because it may have
@@ -42,6 +51,7 @@ func (svc *Service) snapshot(now int64) snapshot {
 // page subtracts the bytes of its values from budget. It takes one row even without a budget, because a
 // client could not continue after an empty page (K20 to K22).
 func (s *snapshot) page(tenant queend.ID, q Listing, budget *int) (p Page) {
+	p.after = q.After
 	for row := range s.rows.WithPrefix(state.Key{Tenant: tenant, Space: q.Namespace, Name: q.Prefix}, q.After) {
 		if q.Keep != nil && !q.Keep(row.Name) {
 			continue

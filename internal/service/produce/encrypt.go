@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"queend"
+	"queend/internal/base/encryption"
 	"queend/internal/core/engine"
 )
 
@@ -82,4 +83,13 @@ func (svc *Service) Protect(encrypts bool, payload, envelope []byte) (stored []b
 		return nil, false, reasonEncryptionFailed
 	}
 	return stored, true, ""
+}
+
+// ProtectValue is Protect for a value that has no flag beside it, such as the result of a job.
+func (svc *Service) ProtectValue(encrypts bool, value, envelope []byte) (stored []byte, encrypted bool, reason string) {
+	stored, encrypted, reason = svc.Protect(encrypts, value, envelope)
+	if encrypted {
+		stored = encryption.Mark(stored)
+	}
+	return stored, encrypted, reason
 }

@@ -21,6 +21,7 @@ type FetchError string
 const (
 	FetchUnknown    FetchError = "UNKNOWN_TOPIC_OR_PARTITION" // the queue does not exist
 	FetchOutOfRange FetchError = "OFFSET_OUT_OF_RANGE"        // below the first retained message or above the end
+	FetchDiverged   FetchError = "OFFSET_DIVERGED"            // see FetchEntry.Previous
 	FetchBadCursor  FetchError = "BAD_CURSOR"
 )
 
@@ -40,6 +41,10 @@ type FetchEntry struct {
 	Partition string // "": DefaultPartition
 	Offset    queend.Offset
 	MaxBytes  int64 // payload limit, 1 byte to 8 MiB; the first message may exceed it
+
+	// Previous is the wall time of the last message that the reader has seen, or 0. If a later message lies before
+	// Offset, the offsets have been given out again.
+	Previous int64
 }
 
 // FetchRequest reads by offset: it leaves no lease and moves no cursor.
@@ -89,6 +94,9 @@ func (svc *Service) Fetch(ctx context.Context, r FetchRequest) ([]Fetched, error
 		var waits bool
 		svc.Locked(func() { waits = x.prepare() })
 		if err := x.read(ctx); err != nil {
+			return nil, err
+		}
+		if err := x.findDiverged(ctx); err != nil {
 			return nil, err
 		}
 		if x.bytes >= max(r.MinBytes, 1) || x.full || x.failed || !waits {
@@ -200,6 +208,28 @@ func (x *pendingFetch) read(ctx context.Context) error {
 		x.full = x.full || x.bytes >= most || want == room && unread
 	}
 	return nil
+}
+
+// findDiverged fails the entries whose readers have missed messages. It follows the read, so that no record of a
+// history that has begun meanwhile gets through.
+func (x *pendingFetch) findDiverged(ctx context.Context) error {
+	var asked []OffsetEntry
+	var of []int
+	for i, e := range x.req.Entries {
+		if e.Previous != 0 && x.out[i].Error != FetchUnknown {
+			asked, of = append(asked, OffsetEntry{e.Queue, e.Partition, e.Previous + 1}), append(of, i)
+		}
+	}
+	if len(asked) == 0 {
+		return nil
+	}
+	found, err := x.svc.FetchOffsets(ctx, x.req.Tenant, asked)
+	for k, first := range found {
+		if i := of[k]; first.Found && first.Offset < x.req.Entries[i].Offset {
+			x.out[i].Records, x.out[i].Error, x.failed = x.out[i].Records[:0], FetchDiverged, true
+		}
+	}
+	return err
 }
 
 // decryptable returns the messages of an entry before the first that no key decrypts (R101).

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"queend"
+	"queend/internal/base/encryption"
 	"queend/internal/core/scan"
 	"queend/internal/core/state"
 	"queend/internal/core/store"
@@ -40,7 +41,22 @@ func (svc *Service) ReadPositions(ctx context.Context, tenant queend.ID, group s
 			}
 		}
 	})
-	return svc.AwaitAll(ctx)
+	return cmp.Or(svc.AwaitAll(ctx), svc.decryptMetadata(entries))
+}
+
+func (svc *Service) decryptMetadata(positions []StoredPosition) error {
+	for i := range positions {
+		stored := []byte(positions[i].Metadata)
+		if !encryption.IsMarked(stored) {
+			continue
+		}
+		plain, decrypted := svc.Keys.Decrypt(stored)
+		if !decrypted {
+			return svc.KeyRefusal("the metadata of a position")
+		}
+		positions[i].Metadata = string(plain)
+	}
+	return nil
 }
 
 // EachPosition passes all positions of a group to visit in parts, which it must not keep. Queues come
@@ -55,7 +71,12 @@ func (svc *Service) EachPosition(ctx context.Context, tenant queend.ID, group st
 				rows = append(rows, row)
 			}
 			return true
-		}, func() error { return scan.EmitRows(ctx, svc.scanner, rows, &rows, visit) })
+		}, func() error {
+			if err := svc.decryptMetadata(rows); err != nil {
+				return err
+			}
+			return scan.EmitRows(ctx, svc.scanner, rows, &rows, visit)
+		})
 		if err != nil {
 			return err
 		}
