@@ -84,7 +84,7 @@ func (c *Client) Consume(ctx context.Context, o ConsumeOptions, handle Handler) 
 	if handle == nil {
 		return errors.New("a consumer needs a handler")
 	}
-	s := &session{client: c, options: o, handlerOf: func(*Message) TaskHandler { return TaskHandler{handle: handle} }}
+	s := &session{client: c, options: o, handlerOf: func(Message) TaskHandler { return TaskHandler{handle: handle} }}
 	return s.consume(ctx)
 }
 
@@ -127,7 +127,7 @@ func (s *session) consume(ctx context.Context) error {
 type session struct {
 	client    *Client
 	options   ConsumeOptions
-	handlerOf func(*Message) TaskHandler
+	handlerOf func(Message) TaskHandler
 	preset    string // of its pops
 
 	stop func(error)  // begins a shutdown, after which the session returns that error

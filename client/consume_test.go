@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"queend/test/harness"
 )
 
 // consumer runs Consume with a handler that the test controls step by step.
@@ -141,6 +144,33 @@ func TestALeaseThatCannotBeRenewedIsLost(t *testing.T) {
 	r.broker.Kill()
 	receive(r, call.ctx.Done())
 	r.is(context.Cause(call.ctx), ErrLeaseLost)
+}
+
+// silentOnce is a transport on which the first renewal gets no response.
+type silentOnce struct {
+	http.Transport
+	renewals atomic.Int64
+}
+
+func (s *silentOnce) RoundTrip(req *http.Request) (*http.Response, error) {
+	if strings.HasSuffix(req.URL.Path, "/extend") && s.renewals.Add(1) == 1 {
+		<-req.Context().Done()
+	}
+	return s.Transport.RoundTrip(req)
+}
+
+func TestARenewalWithoutAResponseIsRepeatedInTime(t *testing.T) {
+	r := newRig(t)
+	r.push("a1")
+	silent := &silentOnce{}
+	c, err := Open(Config{URLs: []string{r.broker.URL}, HTTPClient: &http.Client{Transport: silent}})
+	r.ok(err)
+	w := r.consume(c, ConsumeOptions{Lease: 9 * time.Second})
+	call := w.next("a1")
+	repeated := func() bool { return silent.renewals.Load() > 1 }
+	harness.Await(t, time.Minute, 10*time.Millisecond, "a second renewal", repeated)
+	r.ok(call.ctx.Err())
+	w.finish(call)
 }
 
 func TestShutdownAcksWhatIsDoneAndReleasesTheRest(t *testing.T) {

@@ -69,7 +69,7 @@ func (r *run) do(ctx context.Context) {
 		if r.working.Err() != nil || r.lease.remaining() <= 0 {
 			return
 		}
-		hand, handler := r.take(m, acks, r.messages[i+1:]), r.handlerOf(&m)
+		hand, handler := r.take(m, acks, r.messages[i+1:]), r.handlerOf(m)
 		err := ErrJobCancelled
 		if r.lease.watch(hand) {
 			err = hand.call(handler)

@@ -165,7 +165,8 @@ func TestAnUnusableResultIsLeftOutAndReported(t *testing.T) {
 			defer stop()
 			done := make(chan error)
 			reports := ""
-			options := ConsumeOptions{Queue: "q", Concurrency: concurrency, OnError: func(err error) { reports += err.Error() }}
+			options := ConsumeOptions{Queue: "q", Concurrency: concurrency}
+			options.OnError = func(err error) { reports += err.Error() }
 			go func() {
 				done <- r.direct.Consume(ctx, options, func(ctx context.Context, m Message) error {
 					return SetResult(ctx, results[m.TransactionID])
@@ -181,7 +182,8 @@ func TestAnUnusableResultIsLeftOutAndReported(t *testing.T) {
 			}
 			stop()
 			r.ok(<-done)
-			for id, want := range map[string]string{"b": "it is too large", "c": "it is not JSON", "d": "it is not valid", "e": ""} {
+			reasons := map[string]string{"b": "it is too large", "c": "it is not JSON", "d": "it is not valid", "e": ""}
+			for id, want := range reasons {
 				assert.Assert(t, cmp.Contains(reports, fmt.Sprintf("message %q: its result is left out: %s", id, want)))
 			}
 		})

@@ -247,7 +247,7 @@ func TestAPartitionWhoseAckFailsIsNotRenewedWithTheOthers(t *testing.T) {
 	r := newRig(t)
 	r.push("a1 b1")
 	s := &session{client: r.direct, options: ConsumeOptions{Lease: time.Second}, report: func(error) {}}
-	s.handlerOf = func(*Message) TaskHandler { return TaskHandler{handle: completeAll} }
+	s.handlerOf = func(Message) TaskHandler { return TaskHandler{handle: completeAll} }
 	s.ack = func(context.Context, []Ack) error { return &Error{Status: http.StatusBadRequest} }
 	claimed := s.pop(t.Context(), Pop{Queue: "q", Partitions: 2})
 	messages := claimed.Messages

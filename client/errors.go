@@ -61,7 +61,8 @@ var errorOfStatus = map[int]error{
 
 // Is reports whether target is an Err variable of this package that describes e.
 func (e *Error) Is(target error) bool {
-	if e.Foreign && (target == ErrNotFound || target == ErrBadRequest) { // which only the broker can know
+	onlyTheBrokerKnows := target == ErrNotFound || target == ErrBadRequest
+	if e.Foreign && onlyTheBrokerKnows {
 		return false
 	}
 	if e.Status == http.StatusConflict { // the response to progress

@@ -99,10 +99,11 @@ func (hand *inHand) awaitOrLeave(done <-chan error) error {
 	}
 	s := hand.run.session
 	if hung := s.hung.Add(1); hung >= int64(s.options.Concurrency) {
-		s.stop(fmt.Errorf("%w: %d still running, the last for message %q", ErrHandlersHang, hung, hand.message.TransactionID))
+		id := hand.message.TransactionID
+		s.stop(fmt.Errorf("%w: %d still running, the last for message %q", ErrHandlersHang, hung, id))
 	}
 	go func() {
-		<-done
+		<-done //nolint:errcheck // its job was settled without it
 		s.hung.Add(-1)
 	}()
 	return errors.New("the handler is still running")

@@ -71,7 +71,8 @@ func (c *Client) keepLease(
 func (c *Client) renew(ctx context.Context, l *heldLease) {
 	interval := min(l.length/3, maxRenewalInterval)
 	for wait, failures := interval, 0; c.sleep(ctx, min(wait, l.remaining()/2)); {
-		switch err := c.renewOnce(ctx, l, l.remaining()); {
+		// A connection that has gone silent must leave time for another attempt.
+		switch err := c.renewOnce(ctx, l, min(l.remaining(), max(l.length/3, maxRenewalInterval))); {
 		case ctx.Err() != nil:
 			return
 		case err == nil:

@@ -18,7 +18,7 @@ type Pop struct {
 	AutoAck                       bool
 	Worker                        string // names the caller in the lists of leases and workers
 	PerPartition                  int    // the most messages from one partition
-	Concurrency                   int    // how many jobs the caller runs at once; the broker warns if the queue prevents that
+	Concurrency                   int    // of the caller; the broker warns if the queue prevents it
 	Preset                        string // as in [QueueConfig], but only if this pop creates its queue
 
 	// With either label instead of Queue, the pop claims from all queues that match.
@@ -35,7 +35,7 @@ func (c *Client) popPath(p *Pop) (string, error) {
 	switch discovers := p.Namespace != "" || p.Task != ""; {
 	case min(p.Batch, p.Partitions, p.LeaseSeconds, p.PerPartition, p.Concurrency) < 0 || p.Wait < 0:
 		return "", fmt.Errorf("%w: the numbers of a pop must not be negative", ErrBadRequest)
-	case discovers && (p.Queue != "" || p.Partition != ""):
+	case discovers && p.Queue+p.Partition != "":
 		return "", fmt.Errorf("%w: a pop by namespace or task takes no queue and no partition", ErrBadRequest)
 	case discovers:
 		return api("pop"), nil
@@ -71,10 +71,10 @@ func (c *Client) Claim(ctx context.Context, p Pop) (Claimed, error) {
 		return Claimed{}, err
 	}
 	q := queryOf(map[string]string{
-		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "leaseSeconds": numberText(p.LeaseSeconds),
-		"consumerGroup": p.Group, "subscriptionMode": p.Mode, "worker": p.Worker,
-		"perPartition": numberText(p.PerPartition), "namespace": p.Namespace, "task": p.Task, "where": strings.TrimSpace(p.Where),
-		"concurrency": numberText(p.Concurrency), "preset": p.Preset,
+		"batch": numberText(p.Batch), "partitions": numberText(p.Partitions), "worker": p.Worker,
+		"leaseSeconds": numberText(p.LeaseSeconds), "consumerGroup": p.Group, "subscriptionMode": p.Mode,
+		"perPartition": numberText(p.PerPartition), "namespace": p.Namespace, "task": p.Task,
+		"where": strings.TrimSpace(p.Where), "concurrency": numberText(p.Concurrency), "preset": p.Preset,
 	})
 	if p.Wait > 0 {
 		q.Set("wait", "true")

@@ -20,7 +20,10 @@ type Task[T any] struct {
 	Timeout time.Duration // after this, the handler's context ends with ErrJobTimedOut; 0 means never
 }
 
-const presetJobs = "jobs"
+const (
+	presetJobs = "jobs"
+	maxRetries = 10_000 // the broker refuses an ack with a higher limit
+)
 
 // Item returns a job for [Client.Enqueue], a push, a [Transaction] or [Item.Timer]. Set its other fields as needed.
 // If payload cannot be encoded, the call that gets the item fails.
@@ -89,13 +92,13 @@ func (c *Client) Work(ctx context.Context, o ConsumeOptions, handlers ...TaskHan
 		if _, twice := byID[h.taskID]; twice {
 			return fmt.Errorf("task %q of queue %q has two handlers", h.name, h.queue)
 		}
-		if h.timeout < 0 || *cmp.Or(h.retries, new(0)) < 0 {
-			return fmt.Errorf("the retries and the timeout of task %q must not be negative", h.name)
+		if retries := *cmp.Or(h.retries, new(0)); retries < 0 || retries > maxRetries || h.timeout < 0 {
+			return fmt.Errorf("task %q needs 0 to %d retries, and no negative timeout", h.name, maxRetries)
 		}
 		byID[h.taskID], o.Queues = h, append(o.Queues, h.queue)
 	}
 	o.Mode = cmp.Or(o.Mode, "all")
-	s := &session{client: c, options: o, preset: presetJobs, handlerOf: func(m *Message) TaskHandler {
+	s := &session{client: c, options: o, preset: presetJobs, handlerOf: func(m Message) TaskHandler {
 		if h, known := byID[taskID{m.Queue, m.Name()}]; known {
 			return h
 		}

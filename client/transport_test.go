@@ -133,7 +133,7 @@ func TestConcurrentCallsKeepTheirConnections(t *testing.T) {
 		c, opened := counting(t, caller, func(w http.ResponseWriter, _ *http.Request) {
 			arrivals.Done()
 			arrivals.Wait()
-			fmt.Fprint(w, `[{"status":"queued"}]`) //nolint:errcheck // the call then fails
+			fmt.Fprint(w, `[{"status":"queued"}]`)
 		})
 		for range 3 {
 			var calls sync.WaitGroup

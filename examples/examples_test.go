@@ -122,16 +122,17 @@ func TestTheWorkerInTheManual(t *testing.T) {
 	source, err := os.ReadFile("worker/main.go")
 	check(t, err)
 	requireInManual(t, string(source))
+	source, err = os.ReadFile("worker/main_test.go")
+	check(t, err)
+	requireInManual(t, string(source[strings.Index(string(source), "func TestADelayed"):]))
 
 	c, cmd := prepare(t, build(t, "./worker"))
-	_, err = c.Push(t.Context(), []client.Item{{Queue: "orders", Partition: "ada", Payload: []byte("12")}})
-	check(t, err)
 	out, err := cmd.StdoutPipe()
 	check(t, err)
 	check(t, cmd.Start())
 	line, err := bufio.NewReader(out).ReadString('\n')
 	check(t, err)
-	if line != "ada: 12\n" {
+	if line != "welcome, ann\n" {
 		t.Errorf("printed %q", line)
 	}
 	check(t, cmd.Process.Signal(syscall.SIGTERM))

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"log"
@@ -19,6 +18,8 @@ import (
 
 const queue, group = "downloads", "exporter"
 
+var exports = client.Task[string]{Queue: queue, Name: "export"}
+
 func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("usage: export 127.0.0.1:8080 http://localhost:6632")
@@ -29,13 +30,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if _, err := c.Configure(ctx, client.QueueConfig{Queue: queue, Preset: "jobs", Merge: true}); err != nil {
-		log.Fatal(err)
-	}
 	server := http.Server{Addr: os.Args[1], Handler: routes(c), ReadHeaderTimeout: 10 * time.Second}
 	go func() { log.Fatal(server.ListenAndServe()) }()
-	options := client.ConsumeOptions{Queue: queue, Group: group, Mode: "all", Concurrency: 8}
-	if err := c.Consume(ctx, options, export); err != nil {
+	if err := c.Work(ctx, client.ConsumeOptions{Group: group, Concurrency: 8}, exports.Handle(export)); err != nil {
 		log.Fatal(err)
 	}
 }
@@ -58,7 +55,7 @@ func respond(w http.ResponseWriter, job client.Job, err error) {
 }
 
 // writeRows stands for the real work.
-func writeRows(ctx context.Context) error {
+func writeRows(ctx context.Context, report string) error {
 	select {
 	case <-time.After(200 * time.Millisecond):
 		return nil
@@ -70,12 +67,8 @@ func writeRows(ctx context.Context) error {
 func routes(c *client.Client) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /exports", func(w http.ResponseWriter, r *http.Request) {
-		item := client.Item{Queue: queue, TransactionID: rand.Text(), Payload: []byte(`{"report":"sales"}`)}
-		pushed, err := c.Push(r.Context(), []client.Item{item})
-		if err == nil && pushed[0].Status == "failed" {
-			err = errors.New(pushed[0].Error)
-		}
-		respond(w, client.Job{ID: item.TransactionID, State: client.JobWaiting}, err)
+		ref, err := c.Enqueue(r.Context(), exports.Item("sales"))
+		respond(w, client.Job{ID: ref.ID, State: client.JobWaiting}, err)
 	})
 	mux.HandleFunc("GET /exports/{id}", func(w http.ResponseWriter, r *http.Request) {
 		job, err := c.Job(r.Context(), client.JobRef{Queue: queue, Group: group, ID: r.PathValue("id")})
@@ -88,9 +81,9 @@ func routes(c *client.Client) http.Handler {
 	return mux
 }
 
-func export(ctx context.Context, m client.Message) error {
+func export(ctx context.Context, m client.Message, report string) error {
 	for percent := 10; percent <= 100; percent += 10 {
-		if err := writeRows(ctx); err != nil { // a cancel ends ctx
+		if err := writeRows(ctx, report); err != nil { // a cancel ends ctx
 			return err
 		}
 		if err := client.SetProgress(ctx, map[string]int{"percent": percent}); err != nil {

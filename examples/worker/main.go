@@ -1,4 +1,4 @@
-// Worker prints the messages of the queue "orders" until it is stopped.
+// Worker pushes one job, and then runs jobs until it is stopped.
 package main
 
 import (
@@ -7,9 +7,24 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"queend/client"
 	"syscall"
+	"time"
+
+	"queend/client"
 )
+
+type Mail struct{ To string }
+
+var welcome = client.Task[Mail]{Queue: "emails", Name: "welcome", Retries: new(3), Timeout: time.Minute}
+
+func sendWelcome(ctx context.Context, m client.Message, mail Mail) error {
+	_, err := fmt.Println("welcome,", mail.To)
+	return err // nil completes the job, and an error fails it
+}
+
+func work(ctx context.Context, c *client.Client) error {
+	return c.Work(ctx, client.ConsumeOptions{Concurrency: 32}, welcome.Handle(sendWelcome))
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -18,12 +33,10 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	options := client.ConsumeOptions{Queue: "orders", Group: "printer", Mode: "all"}
-	err = c.Consume(ctx, options, func(ctx context.Context, m client.Message) error {
-		_, err := fmt.Printf("%s: %s\n", m.Partition, m.Data)
-		return err // nil completes the message, and an error fails it
-	})
-	if err != nil {
+	if _, err := c.Enqueue(ctx, welcome.Item(Mail{To: "ann"})); err != nil {
+		log.Fatal(err)
+	}
+	if err := work(ctx, c); err != nil {
 		log.Fatal(err)
 	}
 }

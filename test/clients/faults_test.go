@@ -95,13 +95,13 @@ func page(status int) http.HandlerFunc {
 		w.Header().Set("Content-Type", "text/html")
 		w.Header().Set("Location", "/login")
 		w.WriteHeader(status)
-		_, _ = fmt.Fprint(w, "<html>proxy</html>") //nolint:errcheck // the driver may have hung up
+		fmt.Fprint(w, "<html>proxy</html>")
 	}
 }
 
 func cutBody(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Length", "100")
-	_, _ = fmt.Fprint(w, `{"success":true`) //nolint:errcheck // the driver may have hung up
+	fmt.Fprint(w, `{"success":true`)
 }
 
 func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
@@ -114,12 +114,13 @@ func TestAWorkerAndAWaitOutlastTheResponsesOfAProxy(t *testing.T) {
 		for i, respond := range []http.HandlerFunc{
 			http.NotFound, cutBody, page(200), page(302), page(401), page(403), page(405), page(408), page(413),
 		} {
+			replace := func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
+				respond(w, req)
+				return true
+			}
 			var faults []func() bool
 			for _, part := range []string{"/pop/", "/ack", "/jobs/"} {
-				faults = append(faults, r.inject(part, func(w http.ResponseWriter, req *http.Request, _ http.Handler) bool {
-					respond(w, req)
-					return true
-				}))
+				faults = append(faults, r.inject(part, replace))
 			}
 			id := d.push("", i)[0]
 			r.next(i).finish(nil)

@@ -86,7 +86,8 @@ func (d *goDriver) do(ctx context.Context, c command) (a answer, err error) {
 	case "timer":
 		_, err = d.client.ApplyTimers(ctx, c.timer())
 	case "transaction":
-		_, err = d.client.Commit(ctx, client.Transaction{Items: c.items(), KV: count, Timers: []client.TimerOp{c.timer()}})
+		t := client.Transaction{Items: c.items(), KV: count, Timers: []client.TimerOp{c.timer()}}
+		_, err = d.client.Commit(ctx, t)
 	case "result":
 		return d.result(ctx, ref)
 	case "results":
@@ -257,7 +258,8 @@ func (d *goDriver) locked(ctx context.Context, p client.Permit) error {
 			<-ctx.Done()
 			q.Note = noteOf(context.Cause(ctx))
 		case "guarded":
-			_, err := d.client.Commit(ctx, client.Transaction{KV: guard, Items: []client.Item{{Queue: a.To, Payload: []byte("0")}}})
+			items := []client.Item{{Queue: a.To, Payload: []byte("0")}}
+			_, err := d.client.Commit(ctx, client.Transaction{KV: guard, Items: items})
 			q.Note = noteOf(err)
 		default:
 			return nil

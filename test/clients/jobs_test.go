@@ -68,7 +68,7 @@ func TestAJobQueueNeedsNoDeclaration(t *testing.T) {
 				j.finish(nil)
 			}
 			d.do(command{Do: "stop"})
-			_, err := r.direct.Call(r.Context(), "DELETE", client.Path("api", "v1", "resources", "queues", queue), nil, nil)
+			_, err := r.direct.Call(r.Context(), "DELETE", "/api/v1/resources/queues"+client.Path(queue), nil, nil)
 			assert.NilError(r, err)
 		}
 	})
@@ -155,9 +155,11 @@ func TestNeitherALargeNumberNorALongDelayIsAltered(t *testing.T) {
 		assert.Equal(r, time.Until(next).Round(time.Hour), delay)
 
 		const account = "1234567890123456789"
-		_, err = r.direct.Enqueue(r.Context(), client.Item{Queue: queue, TransactionID: "large", Payload: []byte(account)})
+		large, err := r.direct.Enqueue(r.Context(), client.Item{Queue: queue, Payload: []byte(account)})
 		assert.NilError(r, err)
-		r.await("the job", func() bool { return len(r.questions) > 0 || r.status("large", "").State == client.JobFailed })
+		r.await("the job", func() bool {
+			return len(r.questions) > 0 || r.status(large.ID, "").State == client.JobFailed
+		})
 		if len(r.questions) > 0 {
 			assert.Equal(r, (<-r.questions).Text, account)
 		}

@@ -48,7 +48,8 @@ func TestTheWorkUnderALockLearnsOfItsLoss(t *testing.T) {
 		for _, ttl := range []int{3, 3600} { // a renewal finds the loss, or only the release
 			d.begin(command{Do: "lock", ID: "l", TTLSeconds: ttl})
 			block := r.next(0)
-			_, err := r.direct.KV(r.Context(), client.KVOp{Op: client.KVDelete, Namespace: client.LockNamespace, Key: "l#0"})
+			free := client.KVOp{Op: client.KVDelete, Namespace: client.LockNamespace, Key: "l#0"}
+			_, err := r.direct.KV(r.Context(), free)
 			assert.NilError(r, err)
 			if ttl == 3 {
 				block = r.then(block, action{Do: "await"})

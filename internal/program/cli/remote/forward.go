@@ -69,7 +69,7 @@ func (f *forwarder) run() int {
 		return f.UsageError(err)
 	}
 	// This also reports a wrong address of the broker at once, which Consume would try for ever.
-	if err := f.readOptions(); err != nil {
+	if err := f.readOptions(context.Background()); err != nil {
 		return f.Failed(err)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -162,7 +162,7 @@ func (f *forwarder) deliver(handling context.Context, m client.Message) error {
 	case r.retryAfter > 0:
 		return client.FailAfter(r.retryAfter, r.err)
 	}
-	return f.fail(m, v, r.err)
+	return f.fail(leased, m, v, r.err)
 }
 
 // untilExpiry returns a context that ends when m expires, so that it is not posted late. It lasts at least a second,
@@ -176,11 +176,11 @@ func untilExpiry(ctx context.Context, m client.Message) (context.Context, contex
 }
 
 // fail returns the ack for a failure that may be the fault of m, so that the queue's retry delay applies.
-func (f *forwarder) fail(m client.Message, v verdict, cause error) error {
+func (f *forwarder) fail(leased context.Context, m client.Message, v verdict, cause error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.optionsRead) > optionsMaxAge {
-		if err := f.readOptions(); err != nil {
+		if err := f.readOptions(leased); err != nil {
 			cause = fmt.Errorf("%w; the queue's options could not be read again: %w", cause, err)
 		}
 	}
@@ -199,10 +199,12 @@ func (f *forwarder) fail(m client.Message, v verdict, cause error) error {
 }
 
 // readOptions reads the retry delay of the queue. One that does not exist yet has none, but
-// a pop with a filter would not create it.
-func (f *forwarder) readOptions() error {
+// a pop with a filter would not create it. The read ends with wanted, because handlers that outlast their leases
+// would end the command.
+func (f *forwarder) readOptions(wanted context.Context) error {
 	ctx, cancel := f.Context(0)
 	defer cancel()
+	defer context.AfterFunc(wanted, cancel)()
 	detail, err := f.QueueSummary(ctx, f.options.Queue)
 	f.optionsRead = time.Now()
 	var options struct{ RedeliveryDelayMs int64 }
