@@ -1,7 +1,11 @@
-// Requests to a broker or a cluster, with their retries.
+// Requests to a broker or a cluster, with their retries. Every request of the package goes through `send`.
 
+import { ANY, checkOptions, FUNCTION, milliseconds, type Rules } from './check.js';
 import { notify, OutcomeUnknown, Refused, Unavailable } from './errors.js';
-import { type Exchange, type Failure, Member, type Response, SILENCE_MS } from './member.js';
+import * as exactJson from './json.js';
+import { Lane } from './lane.js';
+import { type Exchange, type Failure, Member, SILENCE_MS } from './member.js';
+import { type Expected, isFault, read } from './response.js';
 import { backOff, pause, within } from './time.js';
 
 export interface ClientOptions {
@@ -13,17 +17,30 @@ export interface ClientOptions {
   ca?: string | Buffer;
   /** How long a call keeps trying. The default is 30,000. */
   timeoutMs?: number;
-  /** Replaces the global JSON. `parse` must return ordinary numbers for small integers. */
+  /** Replaces the package's JSON and its checks. `parse` must return ordinary numbers for small integers. */
   json?: { parse(text: string): unknown; stringify(value: unknown): string | undefined };
   /** Gets the warnings of the broker, each text once. The default is process.emitWarning. */
   onWarning?: (text: string) => void;
 }
 
-export interface Request extends Exchange {
+const OPTIONS: Rules<ClientOptions> = {
+  url: ['a string or an array of strings', (url) => [url].flat().every((one) => typeof one === 'string')],
+  token: ['a string or a function', (token) => ['string', 'function'].includes(typeof token)],
+  ca: ANY,
+  timeoutMs: milliseconds(),
+  json: ['an object with parse and stringify', (json) => ['parse', 'stringify'].every((name) => name in Object(json))],
+  onWarning: FUNCTION,
+};
+
+export interface Request extends Exchange, Expected {
+  /** Each lane has its own connections, so that no number of calls or waits holds up an ack or a renewal. */
+  lane?: 'call' | 'wait' | 'lease' | 'pop';
   /** A second copy would have a second effect, so the request is repeated only if it certainly had none. */
   once?: boolean;
   /** By performance.now. The default follows from timeoutMs. */
   deadline?: number;
+  /** Is called before each attempt. */
+  onSend?: () => void;
   onRetry?: (cause: Error) => void;
   /** A code of a temporary refusal that the caller wants to handle, if the request certainly had no effect. */
   handles?: string;
@@ -33,24 +50,23 @@ export interface Request extends Exchange {
 export const POLL_MS = 20_000;
 
 const MAX_WARNINGS = 1000; // that are remembered
-
-/** The codes of a 503 that has changed nothing. */
-const HARMLESS = new Set(['retry', 'no_leader', 'kv_no_leader', 'maintenance', 'memory_full', 'undecryptable']);
+const LEAST_PATIENCE_MS = 1000; // even after its deadline, a request gets one attempt
 
 /** The statuses that an earlier attempt of the same request need not have got. */
 const CHANGEABLE = [401, 403, 507];
 
-const isFault = (status: number) => status >= 500 && status !== 507;
-
 export class Connection {
-  readonly json: NonNullable<ClientOptions['json']>;
+  readonly #json: NonNullable<ClientOptions['json']>;
   readonly #members: Member[];
   readonly #token: ClientOptions['token'];
   readonly #timeoutMs: number;
   readonly #onWarning: (text: string) => void;
   readonly #warned = new Set<string>();
+  // A worker has one pop at a time, and results.ts bounds the long polls among the waits.
+  readonly #lanes = { call: new Lane(32), lease: new Lane(32), wait: new Lane(40), pop: new Lane(Infinity) };
 
   constructor(options: ClientOptions) {
+    checkOptions(options, OPTIONS);
     const url = options.url ?? (process.env.QUEEND_URL || 'http://127.0.0.1:6632');
     const urls = typeof url === 'string' ? url.split(',') : url;
     if (urls.length === 0) throw new TypeError('a client needs at least one URL');
@@ -58,11 +74,12 @@ export class Connection {
     this.#token = options.token ?? process.env.QUEEND_TOKEN;
     this.#timeoutMs = options.timeoutMs ?? 30_000;
     this.#onWarning = options.onWarning ?? ((text) => process.emitWarning(text, 'QueendWarning'));
-    this.json = options.json ?? JSON;
+    this.#json = options.json ?? exactJson;
   }
 
+  /** Returns the JSON of an object with the values of the application. */
   encode(value: unknown): string {
-    const text = this.json.stringify(value);
+    const text = this.#json.stringify(value);
     if (text === undefined) throw new TypeError(`a value of the type ${typeof value} is not JSON`);
     return text;
   }
@@ -76,14 +93,15 @@ export class Connection {
   /** Returns the decoded response, or undefined for 204. */
   async send<T>(request: Request): Promise<T> {
     const { deadline = performance.now() + this.#timeoutMs, signal } = request;
+    const isWrite = request.body !== undefined || request.method !== undefined;
     let mayHaveEffect = false;
     let previous: Error | undefined;
     for (let failures = 0; ; failures++) {
       const member = this.#members[0]!;
-      const attempt = await this.#attempt(member, request, deadline);
+      const attempt = await this.#attemptInLane(member, request, deadline);
       if ('value' in attempt) return attempt.value as T;
       signal?.throwIfAborted();
-      mayHaveEffect ||= attempt.mayHaveEffect && request.body !== undefined;
+      mayHaveEffect ||= attempt.mayHaveEffect && isWrite;
       const { cause, retryAfterMs = 0 } = attempt;
       if (cause instanceof Refused) {
         const isHandled = cause.code === request.handles && !mayHaveEffect;
@@ -97,7 +115,8 @@ export class Connection {
       if (left <= 0 || isUnsafe) throw new (mayHaveEffect ? OutcomeUnknown : Unavailable)(cause.message, { cause });
       previous = cause;
       request.onRetry?.(cause);
-      await pause(Math.min(Math.max(backOff(failures), retryAfterMs), left), signal);
+      // A proxy's Retry-After may be hours, for which no worker should sleep.
+      await pause(Math.min(Math.max(backOff(failures), retryAfterMs), left, SILENCE_MS), signal);
     }
   }
 
@@ -107,43 +126,32 @@ export class Connection {
     return typeof this.#token === 'function' && !wasRenewed;
   }
 
+  async #attemptInLane(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
+    const lane = this.#lanes[request.lane ?? 'call'];
+    try {
+      await lane.enter(Math.max(deadline - performance.now(), LEAST_PATIENCE_MS), request.signal);
+    } catch (cause) {
+      return { cause: cause as Error, mayHaveEffect: false };
+    }
+    return this.#attempt(member, request, deadline).finally(() => lane.leave());
+  }
+
   async #attempt(member: Member, request: Request, deadline: number): Promise<{ value: unknown } | Failure> {
     // A member that hangs must leave time for the others.
     const share = (deadline - performance.now()) / (request.once ? 1 : 3);
-    const silenceMs = Math.min(Math.max(share, 1000), SILENCE_MS);
+    const silenceMs = Math.min(Math.max(share, LEAST_PATIENCE_MS), SILENCE_MS);
     let token = this.#token;
     try {
       if (typeof token === 'function') token = await within(silenceMs, token());
     } catch (cause) {
       return { cause: new Error('the function for the token has failed', { cause }), mayHaveEffect: false };
     }
+    request.signal?.throwIfAborted();
+    request.onSend?.();
     const response = await member.exchange(request, token?.trim(), silenceMs);
     if ('cause' in response) return response;
-    const { status, headers, text } = response;
-    if (headers['x-queen-warning']) this.warn(String(headers['x-queen-warning']));
-    if (status < 300) return this.#decode(text);
-    const cause = refusalOf(response);
-    const retryAfterMs = Number(headers['retry-after']) * 1000 || 0;
-    return { cause, mayHaveEffect: isFault(status) && !HARMLESS.has(cause.code), retryAfterMs };
-  }
-
-  #decode(text: string): { value: unknown } | Failure {
-    try {
-      return { value: text ? this.json.parse(text) : undefined };
-    } catch (cause) {
-      return { cause: new Error('the response is not JSON', { cause }), mayHaveEffect: true };
-    }
-  }
-}
-
-/** Reads both shapes of the broker's errors, and the text of a proxy. */
-function refusalOf({ status, text }: Response): Refused {
-  const prefix = `the broker responded with ${status}`;
-  try {
-    const { error, code, reason, detail } = JSON.parse(text) as Record<string, string | undefined>;
-    return new Refused(`${prefix}: ${detail ?? error}`, status, code ?? reason);
-  } catch {
-    return new Refused(`${prefix}: ${text.slice(0, 500)}`, status);
+    for (const warning of response.warnings) this.warn(warning);
+    return read(response, request, (text) => this.#json.parse(text));
   }
 }
 

@@ -1,3 +1,5 @@
+import { orElse } from './report.js';
+
 const NOT_CALLED = 'the handler returned a function instead of calling it';
 
 /**
@@ -23,9 +25,10 @@ async function resolve(value: unknown, begun: Map<object, unknown>): Promise<unk
   const isList = Array.isArray(value) || value instanceof Set;
   const isRecord = value instanceof Map || Object.getPrototypeOf(value) === Object.prototype;
   if (!isList && !isRecord) return value;
+  const members = orElse(undefined, () => entriesOf(value));
+  if (!members) return value; // encoding it fails too, which does not fail the job
   const copy = (isList ? [] : {}) as Record<string, unknown>;
   begun.set(value, copy);
-  const members = entriesOf(value);
   const outcomes = await Promise.allSettled(members.map(([, member]) => resolve(member, begun)));
   outcomes.forEach((outcome, i) => {
     if (outcome.status === 'rejected') throw outcome.reason;

@@ -1,4 +1,5 @@
-import { format } from 'node:util';
+import { check, milliseconds } from './check.js';
+import { describe, messageOf, orElse } from './report.js';
 import type { Ack, JobStatus } from './wire.js';
 
 /** The base of the errors that this package throws. */
@@ -32,11 +33,11 @@ export class PartlyPushed extends QueendError {
   /** With `ids`, which are those of all jobs, the call is safe to repeat. */
   constructor(readonly errors: Map<number, unknown>, readonly ids: string[]) {
     const [cause] = errors.values();
-    super(`${errors.size} of ${ids.length} pushes have failed: ${outcomeOf(cause).error}`, { cause });
+    super(`${errors.size} of ${ids.length} pushes have failed: ${messageOf(cause)}`, { cause });
   }
 }
 
-/** An atomic step has changed nothing. `keyReason` says why a required operation on a key was not applied. */
+/** A step or a transaction has changed nothing. `keyReason` says why a required operation on a key was not applied. */
 export class RolledBack extends QueendError {
   override readonly name = 'RolledBack';
 
@@ -50,7 +51,39 @@ export class NotCompleted extends QueendError {
   override readonly name = 'NotCompleted';
 
   constructor(readonly job: JobStatus) {
-    super(`job ${JSON.stringify(job.id)} is ${job.state}${job.error ? `: ${job.error}` : ''}`);
+    super(`job ${JSON.stringify(job.id)} is ${job.state}${job.error ? `: ${job.error.split('\n', 1)[0]}` : ''}`);
+  }
+}
+
+/** A worker's onError gets this for a job that is completed without its result. */
+export class ResultLeftOut extends QueendError {
+  override readonly name = 'ResultLeftOut';
+
+  constructor(cause: unknown) {
+    super(`the result cannot be stored, and is left out: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** A job has failed because its worker has no handler for its name. */
+export class UnknownJob extends QueendError {
+  override readonly name = 'UnknownJob';
+}
+
+/** withLock has not run its work. */
+export class LockHeld extends QueendError {
+  override readonly name = 'LockHeld';
+
+  constructor(lock: string) {
+    super(`the lock ${JSON.stringify(lock)} is held`);
+  }
+}
+
+/** Another holder may have had the lock while the work ran. */
+export class LockLost extends QueendError {
+  override readonly name = 'LockLost';
+
+  constructor(lock: string, options?: ErrorOptions) {
+    super(`the lock ${JSON.stringify(lock)} is lost`, options);
   }
 }
 
@@ -65,26 +98,27 @@ export class Stopped extends QueendError {
 
 const STOP_MESSAGES = {
   cancelled: 'the job is cancelled',
-  timeout: "the job has exceeded its queue's maxRunSeconds",
+  timeout: 'the job has timed out',
   lost: 'the lease is lost',
   shutdown: 'the worker is shutting down',
 };
 
 /** How a handler ends its job. */
-export type Outcome = Pick<Ack, 'status' | 'error' | 'delayMs' | 'result'>;
+export type Outcome = Pick<Ack, 'status' | 'error' | 'delayMs' | 'retryLimit' | 'result'>;
 
 // A program may load both the ESM and the CommonJS build, and instanceof would then miss the classes of the other.
 const OUTCOME = Symbol.for('queend.outcome');
 
-const MAX_DELAY_MS = 86_400_000; // the broker's limit
+const DELAY = milliseconds(90 * 86_400_000); // the broker's limit
 
-/** Thrown by a handler, this delivers the job again after a delay, without charging the retry budget. */
+/** Thrown by a handler, this delivers the job again after up to 90 days, without charging the retry budget. */
 export class RetryLater extends Error {
   readonly delayMs: number;
 
   constructor(delayMs: number, message = 'retry later') {
     super(message);
-    this.delayMs = Math.min(Math.max(Math.ceil(delayMs) || 0, 0), MAX_DELAY_MS);
+    check('the delay of RetryLater', delayMs, DELAY);
+    this.delayMs = Math.ceil(delayMs);
     Object.defineProperty(this, OUTCOME, { value: { status: 'retry', delayMs: this.delayMs } });
   }
 }
@@ -99,12 +133,12 @@ export class DeadLetter extends Error {
 
 /** Returns the outcome of a handler that has thrown a value. */
 export function outcomeOf(thrown: unknown): Outcome {
-  const text = thrown instanceof Error ? thrown.message : format('%s', thrown);
-  const wish = (thrown as { [OUTCOME]?: Outcome } | undefined)?.[OUTCOME];
-  return { status: 'failed', ...wish, error: String(text).slice(0, 4096).toWellFormed() };
+  const wish = orElse(undefined, () => (thrown as { [OUTCOME]?: Outcome })[OUTCOME]);
+  const error = wish?.status === 'retry' ? messageOf(thrown) : describe(thrown, { showsType: !wish });
+  return { status: 'failed', ...wish, error };
 }
 
 /** Calls a callback of the application, whose own failure must not disturb a request or a job. */
 export function notify<Arguments extends unknown[]>(callback: (...all: Arguments) => unknown, ...all: Arguments): void {
-  new Promise((resolve) => resolve(callback(...all))).catch((error: unknown) => console.error(error));
+  new Promise((resolve) => resolve(callback(...all))).catch((error: unknown) => console.error(describe(error)));
 }

@@ -1,20 +1,24 @@
-import { type Connection, POLL_MS, query } from './connection.js';
-import { NotCompleted } from './errors.js';
-import { backOff, pause } from './time.js';
-import type { JobState, JobStatus } from './wire.js';
+import { checkCount, checkOptions, SIGNAL } from './check.js';
+import { type Connection, query } from './connection.js';
+import { NotCompleted, Refused } from './errors.js';
+import { exact } from './json.js';
+import { DeadLetters } from './letters.js';
+import { type JobName, jobPath, type Results } from './results.js';
+import type { JobStatus, PushResult } from './wire.js';
 
-const UNFINISHED: JobState[] = ['scheduled', 'waiting', 'running', 'retrying'];
-
-/** @internal Where a job is, and whose view of it counts. */
+/** @internal Where a job is, whose view of it counts, and the parts of the client that reach it. */
 export interface Place {
   connection: Connection;
+  results: Results;
+  push: (text: string) => Promise<PushResult>;
   queue: string;
   group?: string;
+  /** For a request that creates the queue. */
+  preset?: 'jobs';
 }
 
-/** @internal */
-export function jobPath(queue: string, id: string): string {
-  return `/jobs/${encodeURIComponent(queue)}/${encodeURIComponent(id)}`;
+export interface CallOptions {
+  signal?: AbortSignal;
 }
 
 /** Follows one job. For an id that the broker does not know, its calls throw Refused with the status 404. */
@@ -26,32 +30,53 @@ export class JobHandle<Result = unknown> {
     this.#place = place;
   }
 
-  async status({ signal }: { signal?: AbortSignal } = {}): Promise<JobStatus<Result>> {
-    return this.#place.connection.send({ path: this.#path({}), signal });
+  async status(options: CallOptions = {}): Promise<JobStatus<Result>> {
+    const signal = signalOf(options, arguments.length);
+    const { group, partition } = this.#name;
+    const path = `${jobPath(this.#name)}?${query({ group, partition })}`;
+    return this.#place.connection.send({ path, has: 'state', signal });
   }
 
   /** Waits until the job has ended, also across a restart of the broker. Throws NotCompleted unless it is completed. */
-  async result({ signal }: { signal?: AbortSignal } = {}): Promise<Result> {
-    const path = this.#path({ wait: true, timeout: POLL_MS });
-    for (let polls = 0; ; polls++) {
-      const began = performance.now();
-      const job = await this.#place.connection.send<JobStatus<Result>>({ path, signal, deadline: Infinity });
-      if (job.state === 'completed') return job.result as Result;
-      if (!UNFINISHED.includes(job.state)) throw new NotCompleted(job);
-      // A broker that is stopping responds at once.
-      await pause(Math.max(began + backOff(polls) - performance.now(), 0), signal);
-    }
+  async result(options: CallOptions = {}): Promise<Result> {
+    const job = await this.#place.results.wait(this.#name, signalOf(options, arguments.length));
+    if (job.state !== 'completed') throw new NotCompleted(job);
+    return exact(job.result) as Result;
   }
 
   /** Ends the job, or asks its handler to stop if it runs. Without a group, this applies to all groups. */
-  async cancel({ signal }: { signal?: AbortSignal } = {}): Promise<JobStatus<Result>> {
-    const { connection, queue, group } = this.#place;
-    const body = JSON.stringify({ group, partition: this.partition });
-    return connection.send({ path: `${jobPath(queue, this.id)}/cancel`, body, signal });
+  async cancel(options: CallOptions = {}): Promise<JobStatus<Result>> {
+    return this.#change('cancel', signalOf(options, arguments.length));
   }
 
-  #path(more: Record<string, number | boolean>): string {
-    const { queue, group } = this.#place;
-    return `${jobPath(queue, this.id)}?${query({ group, partition: this.partition, ...more })}`;
+  /** Gives a failed job new retries, or makes a scheduled or retrying one due now. Any other is Refused with 409. */
+  async retry(options: CallOptions = {}): Promise<JobStatus<Result>> {
+    return this.#change('retry', signalOf(options, arguments.length));
   }
+
+  /** Deletes the dead letter of a failed job. A job without one is Refused with 409. */
+  async delete(): Promise<void> {
+    checkCount(arguments.length, 0);
+    const { state, deadLetterId } = await this.status();
+    if (deadLetterId) return new DeadLetters(this.#place).delete(deadLetterId);
+    throw new Refused(`job ${JSON.stringify(this.id)} is ${state}, and has no dead letter to delete`, 409, 'conflict');
+  }
+
+  get #name(): JobName {
+    const { queue, group } = this.#place;
+    return { queue, group, id: this.id, partition: this.partition };
+  }
+
+  #change(action: 'cancel' | 'retry', signal?: AbortSignal): Promise<JobStatus<Result>> {
+    const { group, partition } = this.#name;
+    const body = JSON.stringify({ group, partition });
+    const path = `${jobPath(this.#name)}/${action}`;
+    return this.#place.connection.send({ path, body, has: 'id', signal, once: action === 'retry' });
+  }
+}
+
+function signalOf(options: CallOptions, count: number): AbortSignal | undefined {
+  checkCount(count, 1);
+  checkOptions(options, { signal: SIGNAL });
+  return options.signal;
 }

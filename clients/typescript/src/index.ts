@@ -1,19 +1,25 @@
-// The client of the queend message broker. To read it, begin with client.ts, queue.ts and worker.ts.
+// The client of the queend message broker. To read it, begin with client.ts, producer.ts, queue.ts and worker.ts.
 
 export { Queend } from './client.js';
 export {
-  DeadLetter, NotCompleted, OutcomeUnknown, PartlyPushed, QueendError, Refused, RetryLater, RolledBack, Stopped,
-  Unavailable,
+  DeadLetter, LockHeld, LockLost, NotCompleted, OutcomeUnknown, PartlyPushed, QueendError, Refused, ResultLeftOut,
+  RetryLater, RolledBack, Stopped, Unavailable, UnknownJob,
 } from './errors.js';
+export { InexactNumber } from './json.js';
 export { startBroker, type TestBroker } from './testing.js';
 
+export type { GroupOptions } from './client.js';
 export type { ClientOptions } from './connection.js';
-export type { JobHandle } from './handle.js';
+export type { CallOptions, JobHandle } from './handle.js';
 export type { Job, Step } from './job.js';
 export type { Keys } from './keys.js';
+export type { DeadJob, DeadLetterFilter, DeadLetters } from './letters.js';
 export type { Lock, LockOptions } from './lock.js';
-export type { PushOptions, Queue, TimerOptions } from './queue.js';
+export type { Handler, HandlerOptions, NamedHandler, NamedJob } from './named.js';
+export type { Producer, PushOptions, TimerOptions } from './producer.js';
+export type { Queue } from './queue.js';
+export type { Transaction } from './transaction.js';
 export type {
   Delivered, Expiry, JobState, JobStatus, KeyOperation, Message, QueueOptions, TimerOperation,
 } from './wire.js';
-export type { Handler, Worker, WorkerOptions } from './worker.js';
+export type { Worker, WorkerOptions } from './worker.js';

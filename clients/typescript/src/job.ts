@@ -1,12 +1,19 @@
-import { type Outcome, OutcomeUnknown, Refused, RolledBack, Stopped } from './errors.js';
-import { JobHandle, jobPath, type Place } from './handle.js';
+import { Call } from './call.js';
+import { ANY, checkCount, checkOptions } from './check.js';
+import { type Outcome, OutcomeUnknown, Refused, ResultLeftOut, RolledBack, Stopped, Unavailable } from './errors.js';
+import { JobHandle, type Place } from './handle.js';
+import { NAME_HEADER } from './headers.js';
 import type { Lease } from './lease.js';
-import type { Ack, Committed, Delivered, KeyOperation, Message, TimerOperation } from './wire.js';
+import { jobPath } from './results.js';
+import { Draft, type Transaction } from './transaction.js';
+import type { Ack, Delivered } from './wire.js';
 
 /** One delivery of a message to a handler. */
 export interface Job<Data = unknown, Result = unknown> {
   /** The id that its push has given it. A replayed dead letter has a new one. */
   readonly id: string;
+  /** That of a named job. */
+  readonly name: string | undefined;
   readonly data: Data;
   /** Counts from 1. */
   readonly attempt: number;
@@ -15,22 +22,30 @@ export interface Job<Data = unknown, Result = unknown> {
   /** Aborts with a Stopped error when the handler should stop. */
   readonly signal: AbortSignal;
 
-  /** Stores up to 4 KiB of JSON, or throws Stopped. Each call is a durable write, so report about once a second. */
+  /**
+   * Stores up to 4 KiB of JSON, or throws Stopped. It need not be awaited: of the values that arrive while one is being
+   * stored, only the last is sent. Each is a durable write, so report about once a second.
+   */
   readonly progress: (value: unknown) => Promise<void>;
 
   /**
    * Completes the job and commits the step with it, once however often the job is delivered. After a success the job
-   * stays completed, whatever the handler does. After an error the job fails, unless another step succeeds.
+   * stays completed, whatever the handler does. A handler that catches a refusal may return or take another step.
    */
-  readonly complete: (step: Step<Result>) => Promise<void>;
+  readonly complete: (step?: Step<Result>) => Promise<void>;
 }
 
 /** What takes effect together with the ack of a job, or not at all. */
-export interface Step<Result = unknown> {
+export interface Step<Result = unknown> extends Transaction {
   result?: Result;
-  push?: Message[];
-  kv?: KeyOperation[];
-  timers?: TimerOperation[];
+}
+
+/** @internal What a job needs of its worker. */
+export interface Owner {
+  place: Place;
+  report: (error: unknown, job?: Delivery) => void;
+  /** The job has timed out or lost its lease, so its handler is not awaited much longer. */
+  onOverdue: (job: Delivery) => void;
 }
 
 /** @internal A Job with what its worker and its lease need to know. */
@@ -39,21 +54,28 @@ export class Delivery implements Job {
   isEnding = false;
   /** By a step. */
   isCompleted = false;
-  /** The last step. It resolves when that has ended, with its error if it has failed. */
-  step?: Promise<{ error: unknown } | undefined>;
+  /** The last step, with its error once it has failed. */
+  step?: { call: Call<void>; failure?: { error: unknown } };
+  /** Resolves when the calls of its handler have ended. They go one at a time, so that they keep their order. */
+  calls?: Promise<unknown>;
   lease!: Lease;
   isLost = false;
   stopped?: Stopped;
 
-  readonly #place: Place;
+  readonly #owner: Owner;
   #controller?: AbortController; // a signal is costly, so it is made only if the handler reads it
+  #unsent?: { body: string; stored: Promise<void> }; // the progress that waits for its turn
 
-  constructor(place: Place, readonly message: Delivered) {
-    this.#place = place;
+  constructor(owner: Owner, readonly message: Delivered) {
+    this.#owner = owner;
   }
 
   get id(): string {
     return this.message.transactionId;
+  }
+
+  get name(): string | undefined {
+    return this.message.headers?.[NAME_HEADER];
   }
 
   get data(): unknown {
@@ -73,6 +95,7 @@ export class Delivery implements Job {
   stop(reason: Stopped): void {
     this.stopped ??= reason;
     this.#controller?.abort(this.stopped);
+    if (reason.reason === 'timeout' || reason.reason === 'lost') this.#owner.onOverdue(this);
   }
 
   ack(outcome: Outcome): Ack {
@@ -81,40 +104,67 @@ export class Delivery implements Job {
   }
 
   // These two are properties, so that a handler can destructure its job.
-  readonly progress = (value: unknown) => this.#progress(value);
-  readonly complete = (step: Step): Promise<void> => {
-    if (this.isEnding) return Promise.reject(new TypeError('the job has already ended, or is being completed'));
-    const taking = this.#complete(step);
-    this.step = taking.then(() => undefined, (error: unknown) => ({ error }));
-    return taking;
+  readonly progress = (...values: unknown[]): Promise<void> => this.#call(this.#progress(values));
+  readonly complete = (step: Step = {}, ...surplus: unknown[]): Promise<void> => {
+    if (this.isEnding) return this.#call(Promise.reject(new TypeError('the job has ended, or is being completed')));
+    const taking = this.#complete(step, surplus.length);
+    const taken: Delivery['step'] = { call: this.#call(taking) };
+    this.step = taken;
+    this.calls = Promise.all([this.calls, taking.catch((error: unknown) => (taken.failure = { error }))]);
+    return taken.call;
   };
 
-  async #progress(progress: unknown): Promise<void> {
-    const { connection, queue } = this.#place;
+  #call(source: Promise<void>): Call<void> {
+    return new Call(source, (error) => {
+      if (error !== this.stopped) this.#owner.report(error, this);
+    });
+  }
+
+  async #progress(values: unknown[]): Promise<void> {
+    checkCount(values.length, 1);
     const { leaseId, partition } = this.message;
-    const path = `${jobPath(queue, this.id)}/progress`;
-    const body = connection.encode({ leaseId, partition, progress });
+    const body = this.#owner.place.connection.encode({ leaseId, partition, progress: values[0] });
     this.signal.throwIfAborted();
+    if (this.isEnding) return; // as from a callback that comes late
+    if (!this.#unsent) {
+      const stored = Promise.resolve(this.calls).then(() => this.#storeProgress());
+      this.#unsent = { body, stored };
+      this.calls = stored.catch(() => {}); // its callers get the error
+    }
+    this.#unsent.body = body;
+    await this.#unsent.stored;
+    this.signal.throwIfAborted();
+  }
+
+  async #storeProgress(): Promise<void> {
+    const { connection, queue } = this.#owner.place;
+    const { body } = this.#unsent!;
+    this.#unsent = undefined;
+    const path = `${jobPath({ queue, id: this.id })}/progress`;
+    const request = { path, body, has: 'cancelled', signal: this.signal };
     try {
-      const { cancelled } = await connection.send<{ cancelled?: boolean }>({ path, body, signal: this.signal });
+      const { cancelled } = await connection.send<{ cancelled: boolean }>(request);
       if (cancelled) this.stop(new Stopped('cancelled'));
     } catch (cause) {
       if (!(cause instanceof Refused && cause.status === 409)) throw cause;
       this.stop(new Stopped('lost', { cause }));
     }
-    this.signal.throwIfAborted();
   }
 
-  async #complete({ result, push = [], kv, timers }: Step): Promise<void> {
-    const { connection, group } = this.#place;
-    const operations = [
-      { type: 'ack', consumerGroup: group, ...this.ack({ status: 'completed', result }) },
-      ...push.map((message) => ({ type: 'push', items: [message] })),
-    ];
-    const body = connection.encode({ operations, kv, timers });
+  async #complete(step: Step, surplus: number): Promise<void> {
+    checkCount(1 + surplus, 1);
+    checkOptions(step, { result: ANY, push: ANY, kv: ANY, timers: ANY });
+    const { result, ...transaction } = step;
+    const draft = new Draft(this.#owner.place.connection, transaction);
+    const [plain, full] = [this.#encodeAck(undefined), this.#encodeAck(result)];
     this.isEnding = true;
     try {
-      await this.#commit(body);
+      await this.calls;
+      await this.#commit(draft, full).catch(async (cause: unknown) => {
+        if (full === plain || !refusesContent(cause)) throw cause;
+        await this.#commit(draft, plain);
+        this.#owner.report(new ResultLeftOut(cause), this);
+      });
       this.isCompleted = true;
     } catch (error) {
       this.isEnding = false;
@@ -123,24 +173,50 @@ export class Delivery implements Job {
     }
   }
 
+  #encodeAck(result: unknown): string {
+    const { connection, group } = this.#owner.place;
+    try {
+      return connection.encode({ type: 'ack', consumerGroup: group, ...this.ack({ status: 'completed', result }) });
+    } catch (cause) {
+      if (result === undefined) throw cause;
+      this.#owner.report(new ResultLeftOut(cause), this);
+      return this.#encodeAck(undefined);
+    }
+  }
+
   /** A step that is repeated has no second effect, because the first has ended the lease that its ack needs. */
-  async #commit(body: string): Promise<void> {
+  async #commit(draft: Draft, ack: string): Promise<void> {
     const { expiry } = this.lease;
     let isRepeated = false;
-    const onRetry = () => (isRepeated = true);
-    const done = await this.#place.connection.send<Committed>({ path: '/transaction', body, onRetry });
-    if (done.success) return;
-    const cause = new RolledBack(`the step was rolled back: ${done.error}`, done.reason ?? '', done.kvReason);
-    if (!isRepeated || done.reason !== 'rejected_ack') throw cause;
-    // Until the lease expires, nobody else can have completed the job.
-    const isTaken = await this.#readsCompleted() && performance.now() < expiry;
-    if (!isTaken) throw new OutcomeUnknown('the step may have been taken by an earlier attempt', { cause });
+    try {
+      await draft.commit({ onRetry: () => (isRepeated = true) }, ack);
+    } catch (cause) {
+      const mayBeOwn = isRepeated && cause instanceof RolledBack && cause.reason === 'rejected_ack';
+      if (!mayBeOwn) throw cause;
+      // Until the lease expires, nobody else can have completed the job.
+      const isTaken = await this.#readsCompleted() && performance.now() < expiry;
+      if (!isTaken) throw new OutcomeUnknown('the step may have been taken by an earlier attempt', { cause });
+    }
   }
 
   async #readsCompleted(): Promise<boolean> {
-    const { connection, queue, group = '__QUEUE_MODE__' } = this.#place;
-    const handle = new JobHandle({ connection, queue, group }, this.id, this.message.partition);
+    const { place } = this.#owner;
+    const handle = new JobHandle({ ...place, group: place.group ?? '__QUEUE_MODE__' }, this.id, this.message.partition);
     const status = await handle.status().catch(() => undefined);
     return status?.state === 'completed' && (status.attempts ?? this.attempt) === this.attempt;
   }
+
+  /** Waits for the calls of a handler that has ended. Returns the failure of a step that it has not dealt with. */
+  async settle(): Promise<{ error: unknown } | undefined> {
+    const seen = this.step?.call.isCaught ? this.step.failure : undefined;
+    for (let awaited; awaited !== this.calls;) await (awaited = this.calls);
+    const failure = this.step?.failure;
+    const isRefusal = !(failure?.error instanceof OutcomeUnknown || failure?.error instanceof Unavailable);
+    return failure === seen && isRefusal ? undefined : failure;
+  }
+}
+
+/** @internal A smaller request, or one without a result, may pass. */
+export function refusesContent(error: unknown): error is Refused {
+  return error instanceof Refused && [400, 413, 507].includes(error.status);
 }

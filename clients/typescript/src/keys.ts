@@ -1,5 +1,30 @@
+import {
+  ANY, BOOLEAN, check, checkCount, checkOptions, COUNT, NAME, NUMBER, oneOf, POSITIVE, type Rule, TEXT,
+} from './check.js';
 import type { Connection } from './connection.js';
+import { exact } from './json.js';
 import type { Expiry, KeyOperation, KeyResult } from './wire.js';
+
+const EXPIRY = { ttlSeconds: POSITIVE, forever: BOOLEAN };
+const PUT = { ...EXPIRY, expect: COUNT };
+const INCREMENT = { ...EXPIRY, min: NUMBER, max: NUMBER };
+const VERSION = { expect: COUNT };
+const KEY = { op: ANY, ns: NAME, key: TEXT, required: BOOLEAN };
+
+const OPERATIONS: Record<KeyOperation['op'], Record<string, Rule>> = {
+  put: { ...KEY, ...PUT, value: ANY },
+  putIfAbsent: { ...KEY, ...EXPIRY, value: ANY },
+  incr: { ...KEY, ...INCREMENT, delta: NUMBER },
+  delete: { ...KEY, ...VERSION },
+  check: { ...KEY, ...VERSION },
+};
+const OP = oneOf(...Object.keys(OPERATIONS));
+
+/** @internal */
+export function checkKeyOperation(operation: KeyOperation): void {
+  check('the op of a key operation', operation?.op, OP);
+  checkOptions(operation, OPERATIONS[operation.op]);
+}
 
 /** The keys of one namespace, with values of one type. A write whose response is lost may throw OutcomeUnknown. */
 export class Keys<Value = unknown> {
@@ -11,31 +36,43 @@ export class Keys<Value = unknown> {
   }
 
   async get(key: string): Promise<{ value: Value; version: number } | undefined> {
-    const { found, value, version } = await this.#apply({ op: 'get', ns: this.namespace, key }, false);
-    return found ? { value: value as Value, version: version! } : undefined;
+    checkCount(arguments.length, 1);
+    const { found, value, version } = await this.#apply({ op: 'get', ns: this.namespace, key });
+    return found ? { value: exact(value) as Value, version: version! } : undefined;
   }
 
   /** Writes a key. With `expect`, it returns false unless the key has that version, where 0 means none. */
   async put(key: string, value: Value, options: Expiry & { expect?: number }): Promise<boolean> {
-    const { applied } = await this.#apply({ ...options, op: 'put', ns: this.namespace, key, value }, true);
+    checkCount(arguments.length, 3);
+    checkOptions(options, PUT);
+    const { applied } = await this.#apply({ ...options, op: 'put', ns: this.namespace, key, value });
     return applied === true;
   }
 
   /** Returns whether it has removed the key. */
-  async delete(key: string, { expect }: { expect?: number } = {}): Promise<boolean> {
-    const { applied } = await this.#apply({ op: 'delete', ns: this.namespace, key, expect }, true);
+  async delete(key: string, options: { expect?: number } = {}): Promise<boolean> {
+    checkCount(arguments.length, 2);
+    checkOptions(options, VERSION);
+    const { applied } = await this.#apply({ ...options, op: 'delete', ns: this.namespace, key });
     return applied === true;
   }
 
   /** Adds to a number, and returns the sum. If that would leave the bounds, it returns undefined instead. */
   async increment(key: string, delta: number, options: Expiry & { min?: number; max?: number }) {
-    const { applied, value } = await this.#apply({ ...options, op: 'incr', ns: this.namespace, key, delta }, true);
-    return applied ? (value as number) : undefined;
+    checkCount(arguments.length, 3);
+    check('delta', delta, NUMBER);
+    checkOptions(options, INCREMENT);
+    const { applied, value } = await this.#apply({ ...options, op: 'incr', ns: this.namespace, key, delta });
+    if (!applied) return undefined;
+    if (typeof value === 'number') return value;
+    throw new RangeError(`the key is incremented, but its sum ${String(value)} does not fit into a number`);
   }
 
-  async #apply(operation: KeyOperation | { op: 'get'; ns: string; key: string }, once: boolean): Promise<KeyResult> {
+  async #apply(operation: KeyOperation | { op: 'get'; ns: string; key: string }): Promise<KeyResult> {
+    check('the key', operation.key, TEXT);
     const body = this.#connection.encode({ operations: [operation] });
-    const { results } = await this.#connection.send<{ results: [KeyResult] }>({ path: '/kv', body, once });
+    const request = { path: '/kv', body, has: 'results', once: operation.op !== 'get' };
+    const { results } = await this.#connection.send<{ results: [KeyResult] }>(request);
     return results[0];
   }
 }

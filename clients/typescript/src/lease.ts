@@ -1,38 +1,62 @@
-import type { Connection } from './connection.js';
 import { Stopped } from './errors.js';
-import type { Delivery } from './job.js';
+import type { Delivery, Owner } from './job.js';
+import { MAX_TIMER_MS } from './time.js';
 import type { Renewal } from './wire.js';
 
 const MAX_INTERVAL_MS = 3000; // a cancel arrives with a renewal
 
 export interface LeaseTerms {
-  connection: Connection;
+  owner: Owner;
   /** Ends the renewals. */
   signal: AbortSignal;
+  /** When the pop was sent. */
+  sent: number;
   seconds: number;
-  maxRunSeconds?: number;
-  onLoss: (reason: Stopped, job: Delivery) => void;
+  maxRunMs: number;
 }
 
-/** The lease that the jobs of one pop share. It is renewed until all are acked, and tells them when to stop. */
+/**
+ * The lease that the jobs of one pop share. It is renewed until all are acked, and tells them when to stop.
+ *
+ * All times are by performance.now. The broker has begun or renewed a lease somewhere between a request and its
+ * response, and a response may be read long after it was sent, so only the time of the request proves anything.
+ */
 export class Lease {
-  /** By performance.now. */
-  expiry: number;
+  /** From when a loss may be due to maxRunSeconds. */
+  readonly limit: number;
 
   readonly #held: Set<Delivery>;
-  readonly #limit: number; // from when a loss may be due to maxRunSeconds
   readonly #renewal: NodeJS.Timeout;
   readonly #timeout?: NodeJS.Timeout;
+  #confirmed: number; // when the last request that has succeeded was sent
+  #renewing?: Promise<void>;
 
   constructor(private readonly id: string, jobs: Delivery[], private readonly terms: LeaseTerms) {
-    const maxRunMs = (terms.maxRunSeconds ?? Infinity) * 1000;
+    const { maxRunMs, seconds } = terms;
     this.#held = new Set(jobs);
     for (const job of jobs) job.lease = this;
-    this.expiry = performance.now() + terms.seconds * 1000;
+    this.#confirmed = terms.sent;
     // The broker counts from the claim, which was a little earlier than its response.
-    this.#limit = performance.now() + maxRunMs - Math.min(maxRunMs / 4, 1000);
-    this.#renewal = setTimeout(() => void this.#renew(), Math.min((terms.seconds * 1000) / 3, MAX_INTERVAL_MS));
-    if (maxRunMs < 2 ** 31) this.#timeout = setTimeout(() => this.#lose([...this.#held]), maxRunMs).unref();
+    this.limit = performance.now() + maxRunMs - Math.min(maxRunMs / 4, 1000);
+    this.#renewal = setTimeout(() => void this.#renew(), Math.min((seconds * 1000) / 3, MAX_INTERVAL_MS));
+    if (maxRunMs <= MAX_TIMER_MS) this.#timeout = setTimeout(() => this.#lose([...this.#held]), maxRunMs).unref();
+  }
+
+  /** The earliest time at which it may end. */
+  get expiry(): number {
+    return this.#confirmed + this.terms.seconds * 1000;
+  }
+
+  /** Most of it is certainly left. That is not so after a long poll, or after a handler that has blocked. */
+  isFresh(now: number): boolean {
+    return now - this.#confirmed < Math.min(this.terms.seconds * 1000, this.terms.maxRunMs) / 3;
+  }
+
+  /** Resolves when each of its jobs is known to be held or lost. */
+  async confirm(deadline?: number): Promise<void> {
+    if (this.#held.size === 0 || this.isFresh(performance.now())) return;
+    do await this.#renew(deadline);
+    while (this.#held.size > 0 && performance.now() >= this.expiry);
   }
 
   /** Stops renewing a job. */
@@ -43,15 +67,21 @@ export class Lease {
     clearTimeout(this.#timeout);
   }
 
-  async #renew(): Promise<void> {
-    const { connection, signal, seconds } = this.terms;
-    const sent = performance.now();
+  #renew(deadline = this.expiry): Promise<void> {
+    return this.#renewing ??= this.#extend(deadline).finally(() => (this.#renewing = undefined));
+  }
+
+  async #extend(deadline: number): Promise<void> {
+    const { owner, signal, seconds } = this.terms;
     const jobs = [...this.#held];
     const body = JSON.stringify({ seconds, partitionIds: jobs.map(({ message }) => message.partitionId) });
+    let sent = 0;
+    const onSend = () => (sent = performance.now());
     try {
       const path = `/lease/${this.id}/extend`;
-      this.#follow(jobs, await connection.send({ path, body, signal, deadline: this.expiry }));
-      this.expiry = sent + seconds * 1000;
+      const request = { path, body, has: 'renewed', lane: 'lease', signal, deadline, onSend } as const;
+      this.#follow(jobs, await owner.place.connection.send(request));
+      this.#confirmed = sent;
     } catch (cause) {
       if (signal.aborted || performance.now() >= this.expiry) this.#lose(jobs, cause);
     }
@@ -71,9 +101,9 @@ export class Lease {
       this.drop(job);
       job.isLost = true;
       if (job.isEnding) continue;
-      const reason = new Stopped(performance.now() >= this.#limit ? 'timeout' : 'lost', cause ? { cause } : {});
+      const reason = new Stopped(performance.now() >= this.limit ? 'timeout' : 'lost', cause ? { cause } : {});
       job.stop(reason);
-      this.terms.onLoss(reason, job);
+      this.terms.owner.report(reason, job);
     }
   }
 }

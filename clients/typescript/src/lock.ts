@@ -1,5 +1,8 @@
 import { randomUUID } from 'node:crypto';
-import type { Connection } from './connection.js';
+import { check, checkCount, checkOptions, NAME, POSITIVE, type Rules } from './check.js';
+import type { Connection, Request } from './connection.js';
+import { LockLost } from './errors.js';
+import { MAX_TIMER_MS, pause } from './time.js';
 import type { KeyOperation, LockOperation, LockResult } from './wire.js';
 
 export interface LockOptions {
@@ -8,24 +11,52 @@ export interface LockOptions {
   limit?: number;
 }
 
+const OPTIONS: Rules<LockOptions> = { ttlSeconds: POSITIVE, limit: POSITIVE };
+
+/** The member of a guard that has its lock. A copy of the guard keeps it, and JSON leaves it out. */
+const LOCK = Symbol('lock');
+
+type Permit = LockResult & { guard: KeyOperation };
+type Terms = { name: string; ttlSeconds: number; owner: string };
+
 /** A permit of a lock, which expires unless it is renewed. */
 export class Lock {
   readonly #connection: Connection;
-  readonly #terms: Omit<LockOperation, 'op'>;
-  #permit: Permit;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #terms: Terms;
+  readonly #loss = new AbortController();
+  readonly #released = new AbortController();
+  #permit!: Permit;
+  #expiry = 0; // the earliest, by performance.now
 
-  private constructor(connection: Connection, terms: Omit<LockOperation, 'op'>, permit: Permit) {
+  // A renewal replaces the token that a release, a guard and the next renewal need. So a renewal or a release waits for
+  // all that began before it, and a transaction with the guard waits for the renewals that did.
+  #all: Promise<unknown> = Promise.resolve();
+  #renewals: Promise<unknown> = Promise.resolve();
+
+  private constructor(connection: Connection, terms: Terms) {
     this.#connection = connection;
     this.#terms = terms;
-    this.#permit = permit;
   }
 
   /** @internal Its own owner makes the request safe to repeat. */
-  static async acquire(connection: Connection, name: string, { ttlSeconds, limit }: LockOptions) {
-    const terms = { name, ttlSeconds, owner: randomUUID() };
-    const permit = await apply(connection, { op: 'acquire', limit, ...terms });
-    return permit.acquired ? new Lock(connection, terms, permit) : undefined;
+  static async acquire(connection: Connection, name: string, options: LockOptions): Promise<Lock | undefined> {
+    check('the name of a lock', name, NAME);
+    checkOptions(options, OPTIONS);
+    check('ttlSeconds', options.ttlSeconds, POSITIVE);
+    const lock = new Lock(connection, { name, ttlSeconds: options.ttlSeconds, owner: randomUUID() });
+    return await lock.#obtain({ op: 'acquire', limit: options.limit }) ? lock : undefined;
+  }
+
+  /** @internal Returns the lock whose guard an operation is. */
+  static of(operation: KeyOperation): Lock | undefined {
+    return (operation as { [LOCK]?: Lock })[LOCK];
+  }
+
+  /** @internal Sends a transaction while none of the locks is renewed. */
+  static betweenRenewals<T>(locks: Lock[], send: () => Promise<T>): Promise<T> {
+    const result = Promise.all(locks.map((lock) => lock.#renewals)).then(send);
+    for (const lock of locks) lock.#all = ended(lock.#all, result);
+    return result;
   }
 
   /** Rises with every holder and renewal, so that another system can refuse an earlier one. */
@@ -33,47 +64,119 @@ export class Lock {
     return this.#permit.token!;
   }
 
-  /** In the `kv` of a step, this lets the step commit only while the permit is held. */
+  /** In the `kv` of a step or transaction, this lets it commit only while the permit is held. It outlasts renewals. */
   get guard(): KeyOperation {
-    return this.#permit.guard;
+    return Object.assign({ [LOCK]: this }, this.#permit.guard);
   }
 
-  /** Begins a new lifetime with a new token and guard, or returns false if the permit is lost. */
-  renew(): Promise<boolean> {
+  /** Aborts with LockLost when a renewal finds the permit lost, and in withLock also when it may have expired. */
+  get signal(): AbortSignal {
+    return this.#loss.signal;
+  }
+
+  /** Begins a new lifetime with a new token, or returns false if the permit is lost. */
+  async renew(): Promise<boolean> {
+    checkCount(arguments.length, 0);
     return this.#inTurn(() => this.#renew());
   }
 
-  /** A renewal whose response was lost may have replaced the token. Another one then tells the current token. */
-  release(): Promise<void> {
+  async release(): Promise<void> {
+    checkCount(arguments.length, 0);
+    await this.#release();
+  }
+
+  /** @internal Renews the permit while work runs, and releases it afterwards. */
+  async hold<T>(work: (lock: Lock) => T | PromiseLike<T>): Promise<T> {
+    void this.#renewUntilReleased();
+    void this.#watchExpiry();
+    const [outcome] = await Promise.allSettled([(async () => work(this))()]);
+    if (!this.#released.signal.aborted) {
+      const isInTime = performance.now() < this.#expiry;
+      // If the release fails, the permit expires by itself.
+      const wasHeld = await this.#release(this.#expiry).catch(() => undefined);
+      if (!(wasHeld ?? isInTime)) this.#lose();
+    }
+    if (outcome.status === 'fulfilled') {
+      this.signal.throwIfAborted();
+      return outcome.value;
+    }
+    const isOwnError = !this.signal.aborted || outcome.reason === this.signal.reason;
+    throw isOwnError ? outcome.reason : new LockLost(this.#terms.name, { cause: outcome.reason });
+  }
+
+  async #renewUntilReleased(): Promise<void> {
+    const intervalMs = (this.#terms.ttlSeconds * 1000) / 3;
+    while (await this.#sleep(intervalMs)) {
+      // A failure leaves the next renewal a chance, and otherwise the expiry tells the work.
+      await this.#inTurn(() => this.#renew(this.#expiry)).catch(() => {});
+    }
+  }
+
+  async #watchExpiry(): Promise<void> {
+    while (await this.#sleep(this.#expiry - performance.now())) {
+      if (performance.now() >= this.#expiry) this.#lose();
+    }
+  }
+
+  /** Returns whether the permit is still held afterwards. */
+  async #sleep(ms: number): Promise<boolean> {
+    await pause(Math.min(Math.max(ms, 0), MAX_TIMER_MS), this.#released.signal).catch(() => {});
+    return !this.#released.signal.aborted && !this.signal.aborted;
+  }
+
+  #lose(): void {
+    this.#loss.abort(new LockLost(this.#terms.name));
+  }
+
+  /** Returns whether the permit was held, or undefined if an attempt without a response may have released it. */
+  #release(deadline?: number): Promise<boolean | undefined> {
+    this.#released.abort();
     return this.#inTurn(async () => {
-      const { name } = this.#terms;
+      let isRepeated = false;
+      const request = { deadline, onRetry: () => (isRepeated = true) };
+      // A renewal whose response was lost may have replaced the token. Another one then tells the current token.
       do {
         const { slot, token } = this.#permit;
-        const { released } = await apply(this.#connection, { op: 'release', name, slot, token });
-        if (released) return;
-      } while (await this.#renew());
+        const { released } = await this.#apply({ op: 'release', name: this.#terms.name, slot, token }, request);
+        if (released) return true;
+      } while (await this.#renew(deadline));
+      return isRepeated ? undefined : false;
     });
   }
 
-  async #renew(): Promise<boolean> {
+  async #renew(deadline?: number): Promise<boolean> {
     const { slot, token } = this.#permit;
-    const renewal = await apply(this.#connection, { op: 'renew', slot, token, ...this.#terms });
-    if (renewal.renewed) this.#permit = renewal;
-    return renewal.renewed === true;
+    const isRenewed = await this.#obtain({ op: 'renew', slot, token }, deadline);
+    if (!isRenewed && !this.#released.signal.aborted) this.#lose();
+    return isRenewed;
   }
 
-  /** Runs an operation after the earlier ones, because a renewal replaces the token that it needs. */
+  /** Acquires or renews the permit. */
+  async #obtain(operation: Omit<LockOperation, 'name'>, deadline?: number): Promise<boolean> {
+    let sent = 0;
+    const onSend = () => (sent = performance.now());
+    const permit = await this.#apply({ ...operation, ...this.#terms }, { deadline, onSend });
+    if (!permit.acquired && !permit.renewed) return false;
+    this.#permit = permit;
+    this.#expiry = sent + this.#terms.ttlSeconds * 1000;
+    return true;
+  }
+
+  async #apply(operation: LockOperation, more: Partial<Request>): Promise<Permit> {
+    const body = JSON.stringify({ operations: [operation] });
+    const lane = operation.op === 'acquire' ? 'call' : 'lease';
+    const request: Request = { ...more, path: '/locks', body, has: 'results', lane };
+    const { results } = await this.#connection.send<{ results: [Permit] }>(request);
+    return results[0];
+  }
+
   #inTurn<T>(operation: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(operation);
-    this.#last = Promise.allSettled([result]);
+    const result = this.#all.then(operation);
+    this.#all = this.#renewals = ended(result);
     return result;
   }
 }
 
-type Permit = LockResult & { guard: KeyOperation };
-
-async function apply(connection: Connection, operation: LockOperation): Promise<Permit> {
-  const body = JSON.stringify({ operations: [operation] });
-  const { results } = await connection.send<{ results: [Permit] }>({ path: '/locks', body });
-  return results[0];
+async function ended(...promises: Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(promises);
 }

@@ -2,12 +2,14 @@
 
 import * as http from 'node:http';
 import * as https from 'node:https';
+import { onAbort } from './time.js';
 
 export interface Exchange {
   /** The part after /api/v1. */
   path: string;
   /** JSON text, which makes the request a POST. */
   body?: string;
+  method?: 'DELETE';
   signal?: AbortSignal;
 }
 
@@ -21,6 +23,7 @@ export interface Failure {
 export interface Response {
   status: number;
   headers: http.IncomingHttpHeaders;
+  warnings: string[];
   text: string;
 }
 
@@ -42,28 +45,45 @@ export class Member {
     this.#api = `${pathname.replace(/\/+$/, '')}/api/v1`;
   }
 
-  exchange({ path, body, signal }: Exchange, token: string | undefined, timeout: number): Promise<Response | Failure> {
-    const headers = token ? { authorization: `Bearer ${token}` } : {};
-    const method = body === undefined ? 'GET' : 'POST';
-    const options = { ...this.#options, path: this.#api + path, method, headers, signal, timeout };
-    return new Promise((resolve) => {
+  async exchange(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> {
+    const { path, body, method = body === undefined ? 'GET' : 'POST', signal } = exchange;
+    // The audit trail is for what operators do, and would soon be full of an application's cancels.
+    const headers = { 'x-queen-audit': 'false', ...token && { authorization: `Bearer ${token}` } };
+    const request = this.#protocol.request({ ...this.#options, path: this.#api + path, method, headers });
+    const forget = onAbort(signal, () => request.destroy(new Error('the request is aborted')));
+    const outcome = await new Promise<Response | Failure>((resolve) => {
       let isSent = false;
       const fail = (cause: Error) => resolve({ cause, mayHaveEffect: isSent });
-      const request = this.#protocol.request(options, (response) => {
-        const chunks: Buffer[] = [];
-        response.on('data', (chunk: Buffer) => chunks.push(chunk));
-        response.on('error', fail);
-        response.on('end', () => {
-          resolve({ status: response.statusCode!, headers: response.headers, text: Buffer.concat(chunks).toString() });
-        });
-      });
+      const onTimeout = () => endIfSilent(request);
       request.on('socket', (socket) => {
         isSent = !socket.connecting;
         if (!isSent) socket.once(this.#protocol === https ? 'secureConnect' : 'connect', () => (isSent = true));
+        // A reused socket has the timeout of the last response's Keep-Alive header, which is for idle connections.
+        socket.setTimeout(silenceMs).on('timeout', onTimeout);
+        request.once('close', () => socket.off('timeout', onTimeout));
       });
-      request.on('timeout', () => request.destroy(new Error('the broker does not respond')));
+      request.on('response', (response) => receive(response.on('error', fail), resolve));
       request.on('error', fail);
       request.end(body);
     });
+    forget();
+    return outcome;
   }
+}
+
+function receive(response: http.IncomingMessage, done: (response: Response) => void): void {
+  const { statusCode, headers } = response;
+  const warnings = headers['x-queen-warning'] ? response.headersDistinct['x-queen-warning']! : [];
+  const chunks: Buffer[] = [];
+  response.on('data', (chunk: Buffer) => chunks.push(chunk));
+  response.on('end', () => done({ status: statusCode!, headers, warnings, text: Buffer.concat(chunks).toString() }));
+}
+
+/** After a handler has blocked the event loop, the timers fire before a response that has long arrived is read. */
+function endIfSilent(request: http.ClientRequest): void {
+  const socket = request.socket!;
+  const { bytesRead } = socket;
+  setImmediate(() => {
+    if (socket.bytesRead === bytesRead) request.destroy(new Error('the broker does not respond'));
+  });
 }

@@ -61,7 +61,7 @@ export class Pusher {
     const body = `{"items":[${items.map(({ text }) => text).join()}]}`;
     const handles = items.length > 1 ? 'queue_full' : undefined; // fewer items may fit
     try {
-      const results = await this.connection.send<PushResult[]>({ path: '/push', body, handles });
+      const results = await this.connection.send<PushResult[]>({ path: '/push', body, has: items.length - 1, handles });
       items.forEach((item, i) => {
         const result = results[i]!;
         if (result.status === 'failed') item.reject(new Refused(`the push has failed: ${result.error}`, 201, 'failed'));

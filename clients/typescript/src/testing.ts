@@ -1,39 +1,77 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { check, checkCount, checkOptions, COUNT, HEADERS, milliseconds } from './check.js';
+import { Connection, POLL_MS } from './connection.js';
+import type { Worker } from './worker.js';
 
 export interface TestBroker {
   url: string;
+  /** Moves the broker's clock forward, and resolves when the timers that are then due have fired. */
+  advance(this: void, ms: number): Promise<void>;
+  /**
+   * Resolves when no job of the workers' queues runs or could start, which leaves out those that wait for a time. It
+   * throws after timeoutMs, by default 10,000. The workers keep running.
+   */
+  drain(this: void, ...workers: Worker[] | [...Worker[], { timeoutMs?: number }]): Promise<void>;
   /** Ends the broker and removes its data. */
-  stop(): Promise<void>;
+  stop(this: void): Promise<void>;
 }
 
 /**
- * Starts a broker with a temporary directory on a free loopback port. Its program is QUEEND_BINARY, or `queend` on the
- * PATH. It inherits no settings, so it cannot reach real data; `settings` are its environment.
+ * Starts a throw-away broker on a free loopback port. Its program is QUEEND_BINARY, or `queend` on the PATH. It
+ * inherits no settings, so it cannot reach real data; `settings` are its environment.
  */
 export async function startBroker(settings: Record<string, string> = {}): Promise<TestBroker> {
-  const directory = await mkdtemp(join(tmpdir(), 'queend-'));
-  const own = { PORT: '0', QUEEN_BIND_ADDR: '127.0.0.1', QUEEN_DATA_DIR: directory, QUEEN_LOG_JSON: 'true' };
-  const env = { PATH: process.env.PATH, QUEEN_FSYNC: 'never', ...settings, ...own };
-  const broker = spawn(process.env.QUEEND_BINARY || 'queend', { env, stdio: ['ignore', 'ignore', 'pipe'] });
+  checkCount(arguments.length, 1);
+  check('the settings', settings, HEADERS);
+  const { PATH, TMPDIR, QUEEND_BINARY } = process.env;
+  const program = QUEEND_BINARY || 'queend';
+  const env = { PATH, TMPDIR, QUEEN_FSYNC: 'never', ...settings, PORT: '0', QUEEN_LOG_JSON: 'true' };
+  const broker = spawn(program, ['serve', '-temporary'], { env, stdio: ['ignore', 'ignore', 'pipe'] });
   const closed = once(broker, 'close').then(() => undefined, (error: unknown) => error);
-  const kill = () => broker.kill('SIGKILL');
-  process.on('exit', kill);
+  const end = () => broker.kill('SIGTERM');
+  process.on('exit', end);
   const stop = async () => {
-    process.off('exit', kill);
-    kill();
+    process.off('exit', end);
+    end();
     await closed;
-    await rm(directory, { recursive: true, force: true });
   };
   const { url, log } = await readUntilReady(broker.stderr);
-  if (url) return { url, stop };
-  await stop();
-  throw new Error(`queend has not started; QUEEND_BINARY can name its program\n${log}`, { cause: await closed });
+  if (!url) {
+    await stop();
+    throw new Error(`queend has not started; QUEEND_BINARY can name its program\n${log}`, { cause: await closed });
+  }
+  const connection = new Connection({ url });
+  return { url, stop, advance: (ms) => advance(connection, ms), drain: (...all) => drain(connection, all) };
+}
+
+async function advance(connection: Connection, advanceMs: number): Promise<void> {
+  check('the time', advanceMs, COUNT);
+  await connection.send({ path: '/test/clock', body: JSON.stringify({ advanceMs }), has: 'now', once: true });
+}
+
+interface Drained {
+  empty: boolean;
+  busy: string[];
+}
+
+async function drain(connection: Connection, all: (Worker | { timeoutMs?: number })[]): Promise<void> {
+  const workers = all.filter((one) => 'done' in one);
+  const options = all.find((one) => !('done' in one)) ?? {};
+  checkOptions(options, { timeoutMs: milliseconds() });
+  if (workers.length === 0) throw new TypeError('drain needs a worker');
+  const { timeoutMs = 10_000 } = options as { timeoutMs?: number };
+  const queues = workers.map(({ place: { queue, group } }) => ({ queue, group }));
+  const failures = workers.map(({ done }) => done.then(() => new Promise<never>(() => {})));
+  for (let left = Math.ceil(timeoutMs); ; left -= POLL_MS) {
+    const body = JSON.stringify({ queues, timeoutMs: Math.min(left, POLL_MS) });
+    const draining = connection.send<Drained>({ path: '/test/drain', body, has: 'empty', once: true });
+    const { empty, busy } = await Promise.race([draining, ...failures]);
+    if (empty) return;
+    if (left <= POLL_MS) throw new Error(`after ${timeoutMs} ms, jobs still run or wait in ${busy.join(', ')}`);
+  }
 }
 
 async function readUntilReady(output: Readable): Promise<{ url?: string; log: string }> {

@@ -1,19 +1,50 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+/** The longest delay of a timer. A longer one would fire at once. */
+export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** Returns milliseconds that double up to 2,000. They are random, so that clients do not return together. */
 export function backOff(failures: number): number {
   return Math.min(100 * 2 ** failures, 2000) * (1 - Math.random() / 2);
 }
 
+const listeners = new WeakMap<AbortSignal, Set<() => void>>();
+
+/**
+ * Calls back when a signal aborts, until the returned function is called. All callers share one listener, because
+ * Node.js warns about more than ten.
+ */
+export function onAbort(signal: AbortSignal | undefined, callback: () => void): () => void {
+  if (!signal) return () => {};
+  const callbacks = listeners.get(signal) ?? new Set();
+  if (!listeners.has(signal)) signal.addEventListener('abort', () => callbacks.forEach((call) => call()));
+  listeners.set(signal, callbacks.add(callback));
+  return () => callbacks.delete(callback);
+}
+
+/** Waits for a promise, or rejects with the reason of the signal. */
+export async function until<T>(promise: Promise<T>, signal?: AbortSignal): Promise<T> {
+  let forget = () => {};
+  try {
+    return await new Promise((resolve, reject) => {
+      promise.then(resolve, reject);
+      signal?.throwIfAborted();
+      forget = onAbort(signal, () => reject(signal!.reason as Error));
+    });
+  } finally {
+    forget();
+  }
+}
+
 /** Sleeps, or rejects with the reason of the signal. */
 export async function pause(ms: number, signal?: AbortSignal): Promise<void> {
-  await sleep(ms, undefined, { signal }).catch(() => signal?.throwIfAborted());
+  let timer: NodeJS.Timeout | undefined;
+  await until(new Promise((resolve) => (timer = setTimeout(resolve, ms))), signal).finally(() => clearTimeout(timer));
 }
 
 /** Waits for a value, or rejects after a time. */
-export function within<T>(ms: number, value: T | Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error(`no result after ${Math.round(ms)} ms`)), ms);
-    Promise.resolve(value).then(resolve, reject).finally(() => clearTimeout(timer));
+export async function within<T>(ms: number, value: T | Promise<T>): Promise<T> {
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error(`no result after ${Math.round(ms)} ms`)), Math.min(ms, MAX_TIMER_MS));
   });
+  return Promise.race([value, late]).finally(() => clearTimeout(timer));
 }

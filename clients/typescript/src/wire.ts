@@ -10,6 +10,7 @@ export interface Message {
   delayMs?: number;
   priority?: number;
   ttlSeconds?: number;
+  preset?: 'jobs';
 }
 
 export interface PushResult {
@@ -43,6 +44,7 @@ export interface Ack {
   status: 'completed' | 'failed' | 'retry' | 'dlq';
   error?: string;
   delayMs?: number;
+  retryLimit?: number;
   result?: unknown;
 }
 
@@ -64,13 +66,17 @@ export interface Committed {
   error?: string;
 }
 
+export const JOB_STATES = [
+  'scheduled', 'waiting', 'running', 'retrying', 'completed', 'failed', 'expired', 'cancelled', 'skipped', 'done',
+] as const;
+
 /** The states from `completed` on are final. */
-export type JobState = 'scheduled' | 'waiting' | 'running' | 'retrying'
-  | 'completed' | 'failed' | 'expired' | 'cancelled' | 'skipped' | 'done';
+export type JobState = (typeof JOB_STATES)[number];
 
 /** What the broker knows of a job. Times are in ISO 8601. */
 export interface JobStatus<Result = unknown> {
   id: string;
+  partition: string;
   state: JobState;
   attempts?: number;
   error?: string;
@@ -82,6 +88,21 @@ export interface JobStatus<Result = unknown> {
   startedAt?: string;
   nextAttemptAt?: string;
   endedAt?: string;
+  deadLetterId?: string;
+}
+
+export interface DeadLetterRow<Data = unknown> {
+  /** That of the dead letter. */
+  id: string;
+  /** The id of its job. */
+  transactionId: string;
+  partition: string;
+  consumerGroup: string;
+  data: Data;
+  headers?: Record<string, string>;
+  errorMessage: string;
+  attempts: number;
+  failedAt: string;
 }
 
 /** Every write of a key says how long the key lives. */
@@ -135,6 +156,7 @@ export interface TimerOperation {
   headers?: Record<string, string>;
   priority?: number;
   ttlSeconds?: number;
+  preset?: 'jobs';
 }
 
 /** The options of a queue, which docs/reference/options.md describes. */
@@ -170,4 +192,8 @@ export interface QueueOptions {
   maxBytes?: number;
   overflow?: 'reject' | 'dropOldest';
   encryptionEnabled?: boolean;
+  minPopWaitTime?: number;
+  priority?: number;
+  namespace?: string;
+  task?: string;
 }

@@ -1,18 +1,20 @@
-import { once, setMaxListeners } from 'node:events';
+import { once } from 'node:events';
 import { hostname } from 'node:os';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { AckSender, type Finished } from './acks.js';
+import {
+  BOOLEAN, checkCount, checkOptions, FUNCTION, milliseconds, POSITIVE, type Rules, SIGNAL, TEXT,
+} from './check.js';
 import { POLL_MS, query } from './connection.js';
-import { finish } from './deferred.js';
-import { notify, type Outcome, outcomeOf, OutcomeUnknown, Stopped } from './errors.js';
+import { notify, QueendError, Stopped } from './errors.js';
 import type { Place } from './handle.js';
-import { Delivery, type Job } from './job.js';
+import { inTraceContext } from './headers.js';
+import { Delivery, type Job, type Owner } from './job.js';
 import { Lease } from './lease.js';
-import { inTraceContext } from './trace.js';
+import type { Route } from './named.js';
+import { type Ending, outcomeOfFailure, run, settle } from './run.js';
+import { MAX_TIMER_MS, onAbort, pause } from './time.js';
 import type { Popped } from './wire.js';
-
-/** Returning completes the job with that result. Throwing fails it, which charges the queue's retry budget. */
-export type Handler<Data, Result> = (job: Job<Data, Result>) => Result | void | PromiseLike<Result | void>;
 
 export interface WorkerOptions {
   /** How many jobs run at once. The default is 16. */
@@ -29,32 +31,65 @@ export interface WorkerOptions {
   onError?: (error: unknown, job?: Job) => void;
 }
 
+const OPTIONS: Rules<WorkerOptions> = {
+  concurrency: POSITIVE, leaseSeconds: POSITIVE, name: TEXT, results: BOOLEAN, signal: SIGNAL, onError: FUNCTION,
+};
+
 const MAX_POP = 64; // the broker's limit of partitions in one pop
+const EMPTY_POP_MS = 100; // the least time between pops that bring nothing
+const BLOCKED_MS = 100; // after handlers have blocked this long, the acks and renewals go before the next one
+const OVERDUE_MS = 2000; // a handler that is timed out, or has lost its lease, keeps its place this long
+const FAILURE_MS = 100; // a failure waits this long, because a signal may reach a child process before this one
 const POP_GRACE_MS = 250; // a shutdown waits this long for a response that may be on its way
 const LAST_CHANCE_MS = 1000; // and after its grace this long for handlers and acks
 const FULL_DISK_MS = 1000; // between the attempts to store a result
 
-/** Passes the jobs of a queue to a handler, at least once each, and those of a partition one at a time and in order. */
+/** A job whose handler has a place. */
+interface Running {
+  route: Route;
+  timeout?: NodeJS.Timeout;
+  overdue?: NodeJS.Timeout;
+  /** It was given up without an ack, because its lease is lost. */
+  isLeft?: boolean;
+}
+
+/**
+ * Passes the jobs of a queue to their handlers, at least once each, and those of a partition in order.
+ *
+ * It has `concurrency` places, and pops only for those that are free. A job has a place from its pop until its ack is
+ * sent, or until its handler is given up. JavaScript cannot end such a handler, so the worker counts them.
+ */
 export class Worker {
-  /** Resolves when the worker has stopped. It rejects if the broker has refused a pop, which also stops the worker. */
+  /**
+   * Resolves when the worker has stopped. It rejects if the worker has stopped by itself: because the broker has
+   * refused a pop, or because `concurrency` handlers that were given up are still running.
+   */
   readonly done: Promise<void>;
 
-  readonly #place: Place;
-  readonly #handle: Handler<unknown, unknown>;
-  readonly #settings: Required<Omit<WorkerOptions, 'signal'>>;
+  /** @internal */
+  readonly place: Place;
+
+  readonly #route: (name?: string) => Route;
+  readonly #settings: Required<Omit<WorkerOptions, 'signal' | 'onError'>>;
+  readonly #owner: Owner;
   readonly #acks: AckSender;
   readonly #hangUp = new AbortController();
   readonly #abandon = new AbortController();
-  readonly #running = new Set<Delivery>();
+  readonly #running = new Map<Delivery, Running>();
   readonly #finished: Finished[] = [];
   #isStopping = false;
-  #taken = 0; // the places of the jobs that run, or whose acks have not been sent
-  #placeFreed = () => {};
+  #fault?: Error;
+  #taken = 0; // places
+  #failures = 0; // that wait for FAILURE_MS, without a place
+  #givenUp = 0; // handlers that are still running
+  #popSize = MAX_POP; // it shrinks while jobs have to be handed back
+  #wake = () => {};
   #popping?: Promise<unknown>;
   #acking?: Promise<void>;
 
   /** @internal */
-  constructor(place: Place, handle: Handler<unknown, unknown>, options: WorkerOptions) {
+  constructor(place: Place, route: (name?: string) => Route, options: WorkerOptions) {
+    checkOptions(options, OPTIONS);
     const {
       concurrency = 16,
       leaseSeconds = 30,
@@ -62,27 +97,29 @@ export class Worker {
       results = true,
       onError = (error, job) => console.error('%s:', job?.id ?? place.queue, error),
     } = options;
-    if (![concurrency, leaseSeconds].every((n) => Number.isInteger(n) && n > 0)) {
-      throw new TypeError('concurrency and leaseSeconds must be whole numbers above 0');
-    }
-    this.#place = place;
-    this.#handle = handle;
-    this.#settings = { concurrency, leaseSeconds, name, results, onError };
+    this.place = place;
+    this.#route = route;
+    this.#settings = { concurrency, leaseSeconds, name, results };
+    this.#owner = { place, report: (error, job) => notify(onError, error, job), onOverdue: this.#giveUpSoon };
     const abandoned = this.#abandon.signal;
-    setMaxListeners(0, abandoned); // each open renewal listens
-    this.#acks = new AckSender(place, abandoned, this.#report);
-    this.done = Promise.race([this.#run(options.signal), once(abandoned, 'abort').then(() => {})]);
+    this.#acks = new AckSender(this.#owner, abandoned);
+    // The worker's requests do not belong to the trace of the request that happens to start it.
+    const running = inTraceContext(undefined, () => this.#run(options.signal));
+    this.done = Promise.race([running, once(abandoned, 'abort').then(() => {})]);
   }
 
   /**
    * Starts no more jobs, and resolves when the running ones are acked, so a handler must not await it. After graceMs,
    * their signals abort. A second later the worker leaves the remaining jobs to the end of their leases.
    */
-  async stop({ graceMs = Infinity }: { graceMs?: number } = {}): Promise<void> {
+  async stop(options: { graceMs?: number } = {}): Promise<void> {
+    checkCount(arguments.length, 1);
+    checkOptions(options, { graceMs: milliseconds() });
+    const { graceMs = Infinity } = options;
     this.#beginStop();
-    if (graceMs + LAST_CHANCE_MS >= 2 ** 31) return this.done; // a longer timer would fire at once
+    if (graceMs + LAST_CHANCE_MS > MAX_TIMER_MS) return this.done;
     const timers = [
-      setTimeout(() => this.#running.forEach((job) => job.stop(new Stopped('shutdown'))), graceMs),
+      setTimeout(() => this.#running.forEach((_, job) => job.stop(new Stopped('shutdown'))), graceMs),
       setTimeout(() => this.#abandon.abort(), graceMs + LAST_CHANCE_MS),
     ];
     await this.done.finally(() => timers.forEach(clearTimeout));
@@ -93,91 +130,174 @@ export class Worker {
     setTimeout(() => this.#hangUp.abort(), POP_GRACE_MS).unref();
   };
 
-  readonly #report = (error: unknown, job?: Job) => notify(this.#settings.onError, error, job);
-
   async #run(signal?: AbortSignal): Promise<void> {
     if (signal?.aborted) return;
-    signal?.addEventListener('abort', this.#beginStop);
+    const forget = onAbort(signal, this.#beginStop);
     try {
       while (!this.#isStopping) {
         const free = this.#settings.concurrency - this.#taken;
-        if (free > 0) await (this.#popping = this.#pop(Math.min(free, MAX_POP)));
-        else await this.#nextFreePlace();
+        await (free > 0 ? this.#fill(Math.min(free, this.#popSize)) : this.#nextChange());
       }
     } finally {
       this.#isStopping = true;
-      signal?.removeEventListener('abort', this.#beginStop);
-      while (this.#taken > 0 || this.#acking) await (this.#acking ?? this.#nextFreePlace());
+      forget();
+      while (this.#taken + this.#failures > 0 || this.#acking) await (this.#acking ?? this.#nextChange());
     }
+    if (this.#fault) throw this.#fault;
   }
 
-  #nextFreePlace(): Promise<void> {
-    return new Promise((resolve) => (this.#placeFreed = resolve));
-  }
-
-  /** Starts one job from each of up to count partitions. The broker holds a partition back until its job is acked. */
-  async #pop(count: number): Promise<void> {
-    const { connection, queue, group } = this.#place;
-    const { leaseSeconds, name } = this.#settings;
-    const path = `/pop/queue/${encodeURIComponent(queue)}?${query({
-      batch: count, partitions: count, perPartition: 1, wait: true, timeout: POLL_MS, leaseSeconds, worker: name,
-      consumerGroup: group, subscriptionMode: group && 'all',
-    })}`;
-    const { signal } = this.#hangUp;
-    let popped;
-    try {
-      popped = await connection.send<Popped | undefined>({ path, signal, deadline: Infinity, onRetry: this.#report });
-    } catch (error) {
-      if (!signal.aborted) throw error;
-    }
-    if (!popped?.messages[0]) return;
-    const jobs = popped.messages.map((message) => new Delivery(this.#place, message));
-    new Lease(popped.messages[0].leaseId, jobs, {
-      connection,
-      signal: this.#abandon.signal,
-      seconds: leaseSeconds,
-      maxRunSeconds: popped.maxRunSeconds,
-      onLoss: this.#report,
-    });
-    this.#taken += jobs.length;
-    for (const job of jobs) void this.#work(job);
-  }
-
-  async #work(job: Delivery): Promise<void> {
-    let outcome: Outcome = { status: 'retry' }; // for a job that arrives during the shutdown
-    this.#running.add(job);
-    try {
-      if (!this.#isStopping) {
-        const returned = await inTraceContext(job.message.headers, () => this.#handle(job));
-        const result = returned === undefined ? undefined : await finish(returned);
-        outcome = { status: 'completed', result: this.#settings.results ? result : undefined };
-      }
-    } catch (thrown) {
-      outcome = this.#failure(job, thrown);
-    }
-    // Completing the job would lose its step, whose error the handler may not even have seen.
-    const failed = job.step && await job.step;
-    if (failed && outcome.status === 'completed') outcome = this.#failure(job, failed.error);
-    if (failed?.error instanceof OutcomeUnknown && outcome.status === 'failed') outcome.status = 'retry';
-    this.#running.delete(job);
-    job.isEnding = true;
-    if (!job.isCompleted) return this.#ackSoon({ job, outcome });
-    job.lease.drop(job);
-    this.#free(1);
-  }
-
-  #failure(job: Delivery, thrown: unknown): Outcome {
-    const outcome = outcomeOf(thrown);
-    const isInterrupted = job.stopped !== undefined && job.stopped.reason !== 'timeout';
-    if (outcome.status === 'failed' && isInterrupted) outcome.status = 'retry';
-    const isTold = job.stopped !== undefined && [thrown, (thrown as Error | null)?.cause].includes(job.stopped);
-    if (outcome.delayMs === undefined && !isTold) this.#report(thrown, job);
-    return outcome;
+  #nextChange(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
   }
 
   #free(places: number): void {
     this.#taken -= places;
-    this.#placeFreed();
+    this.#wake();
+  }
+
+  /** Starts one job from each of up to count partitions. The broker holds a partition back until its job is acked. */
+  async #fill(count: number): Promise<void> {
+    const popping = this.#pop(count);
+    this.#popping = popping;
+    const { popped, sent } = await popping;
+    if (!popped?.messages[0]) return pause(Math.max(sent + EMPTY_POP_MS - performance.now(), 0));
+    const jobs = popped.messages.map((message) => new Delivery(this.#owner, message));
+    const seconds = this.#settings.leaseSeconds;
+    const maxRunMs = (popped.maxRunSeconds ?? Infinity) * 1000;
+    const terms = { owner: this.#owner, signal: this.#abandon.signal, sent, seconds, maxRunMs };
+    const lease = new Lease(popped.messages[0].leaseId, jobs, terms);
+    this.#taken += jobs.length;
+    // No handler runs yet, so this renewal may keep trying for as long as the lease can last.
+    await lease.confirm(performance.now() + seconds * 1000);
+    await this.#startAll(jobs, lease, maxRunMs);
+  }
+
+  async #pop(count: number): Promise<{ popped?: Popped; sent: number }> {
+    const { connection, queue, group, preset } = this.place;
+    const { concurrency, leaseSeconds, name } = this.#settings;
+    const path = `/pop/queue/${encodeURIComponent(queue)}?${query({
+      batch: count, partitions: count, perPartition: 1, wait: true, timeout: POLL_MS, leaseSeconds, worker: name,
+      consumerGroup: group, subscriptionMode: group && 'all', preset,
+      concurrency: concurrency > 1 ? concurrency : undefined,
+    })}`;
+    const { signal } = this.#hangUp;
+    let sent = 0;
+    try {
+      const popped = await connection.send<Popped | undefined>({
+        path, has: 'messages', mayBeEmpty: true, lane: 'pop', signal, deadline: Infinity,
+        onSend: () => (sent = performance.now()),
+        onRetry: this.#owner.report,
+      });
+      return { popped, sent };
+    } catch (error) {
+      if (signal.aborted) return { sent };
+      throw error;
+    }
+  }
+
+  /** Starts the jobs of a pop one by one, because any handler may block the event loop. */
+  async #startAll(jobs: Delivery[], lease: Lease, maxRunMs: number): Promise<void> {
+    const began = performance.now();
+    let unblocked = began;
+    let started = 0;
+    for (const job of jobs) {
+      // maxRunSeconds counts from the pop, so a job that has waited long would time out through no fault of its own.
+      const isLate = unblocked - began > maxRunMs / 10;
+      if (isLate || this.#isStopping || job.stopped) {
+        this.#handBack(job);
+        continue;
+      }
+      started++;
+      void this.#work(job);
+      await new Promise((resolve) => process.nextTick(resolve)); // until the handler waits for more than a promise
+      const now = performance.now();
+      if (now - unblocked < BLOCKED_MS && lease.isFresh(now)) continue;
+      await this.#catchUp(lease);
+      unblocked = performance.now();
+    }
+    this.#popSize = started < jobs.length ? Math.max(started, 1) : Math.min(this.#popSize + 1, MAX_POP);
+  }
+
+  /** Does what a blocking handler has held up. */
+  async #catchUp(next: Lease): Promise<void> {
+    await nextTurn();
+    await nextTurn(); // only a whole turn is sure to deliver a signal
+    const leases = new Set([...this.#running.keys()].map((job) => job.lease));
+    await Promise.all([this.#acking, ...[...leases].map((lease) => lease.confirm())]);
+    await next.confirm();
+  }
+
+  #handBack(job: Delivery): void {
+    job.isEnding = true;
+    if (job.isLost) this.#free(1);
+    else this.#ackSoon({ job, outcome: { status: 'retry', delayMs: 0 } });
+  }
+
+  async #work(job: Delivery): Promise<void> {
+    const route = this.#route(job.name);
+    const running: Running = { route };
+    if (route.timeoutMs) running.timeout = setTimeout(() => this.#timeOut(job), route.timeoutMs);
+    this.#running.set(job, running);
+    const ending = await run(job, route);
+    clearTimeout(running.timeout);
+    clearTimeout(running.overdue);
+    if (!this.#running.delete(job)) {
+      this.#givenUp--;
+      if (!running.isLeft) return;
+      this.#taken++; // the broker may yet accept its ack
+    }
+    void job.lease.confirm(); // other handlers may block before the next timer fires
+    this.#end(job, job.calls ? await settle(job, ending) : ending, route);
+  }
+
+  #timeOut(job: Delivery): void {
+    const reason = new Stopped('timeout');
+    job.stop(reason);
+    this.#owner.report(reason, job);
+  }
+
+  readonly #giveUpSoon = (job: Delivery) => {
+    const running = this.#running.get(job);
+    if (running) running.overdue ??= setTimeout(() => void this.#giveUp(job, running), OVERDUE_MS);
+  };
+
+  async #giveUp(job: Delivery, running: Running): Promise<void> {
+    clearTimeout(running.timeout);
+    this.#running.delete(job);
+    if (++this.#givenUp >= this.#settings.concurrency && !this.#isStopping) {
+      this.#fault = new QueendError(
+        `the worker of ${this.place.queue} has stopped, because ${this.#givenUp} handlers are still running after a `
+        + 'timeout or a lost lease; a handler must end when its job.signal aborts',
+      );
+      this.#beginStop();
+    }
+    running.isLeft = job.isLost;
+    if (running.isLeft) return this.#free(1);
+    this.#end(job, await settle(job, { error: job.stopped }), running.route);
+  }
+
+  #end(job: Delivery, ending: Ending, route: Route): void {
+    job.isEnding = true;
+    const outcome = 'error' in ending
+      ? outcomeOfFailure(job, ending.error, route, this.#owner)
+      : { status: 'completed' as const, result: this.#settings.results ? ending.result : undefined };
+    if (job.isCompleted) {
+      job.lease.drop(job);
+      return this.#free(1);
+    }
+    const mayBeShutdown = outcome.status === 'failed' && !job.stopped;
+    if (mayBeShutdown) void this.#failUnlessStopping({ job, outcome });
+    else this.#ackSoon({ job, outcome });
+  }
+
+  async #failUnlessStopping({ job, outcome }: Finished): Promise<void> {
+    this.#failures++;
+    this.#free(1);
+    await pause(FAILURE_MS);
+    await nextTurn(); // timers fire before signals are delivered
+    this.#failures--;
+    this.#taken++;
+    this.#ackSoon({ job, outcome: this.#isStopping ? { status: 'retry', error: outcome.error } : outcome });
   }
 
   #ackSoon(finished: Finished): void {
@@ -207,7 +327,9 @@ export class Worker {
     const { job } = finished;
     if (job.isLost) return;
     this.#taken++;
-    if (this.#isStopping) this.#ackSoon({ job, outcome: { status: 'retry' } });
-    else setTimeout(() => this.#ackSoon(finished), FULL_DISK_MS);
+    const canWait = !this.#isStopping && performance.now() + FULL_DISK_MS < job.lease.limit;
+    if (canWait) return void setTimeout(() => this.#ackSoon(finished), FULL_DISK_MS);
+    this.#acks.leaveOutResult(finished, "the broker's disk is full");
+    this.#ackSoon(finished);
   }
 }

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, before, test, type TestContext } from 'node:test';
@@ -60,6 +60,17 @@ test("the examples of the client's page run, and have the right types for ESM an
     queue.push(1, { id: 'a' }).then(({ id }) => console.log(id));`);
   checkTypes('page.ts', 'old.cts');
   assert.equal(await withBroker(t, 'node', 'out/old.cjs'), 'a\n');
+});
+
+test('npm pack builds the code in a checkout that has none', () => {
+  const checkout = join(project, 'checkout');
+  for (const name of ['src', 'package.json', 'tsconfig.json', 'tsconfig.build.json', '.gitignore']) {
+    cpSync(name, join(checkout, name), { recursive: true });
+  }
+  symlinkSync(resolve('node_modules'), join(checkout, 'node_modules'));
+  const [{ files }] = JSON.parse(run('npm', ['pack', '--json', '--silent', checkout])) as [{ files: { path: string }[] }];
+  const paths = files.map(({ path }) => path);
+  for (const name of ['esm/index.js', 'esm/index.d.ts', 'cjs/index.js', 'cjs/package.json']) assert.ok(paths.includes(`dist/${name}`), name);
 });
 
 test('the example application does all its work', async (t) => {

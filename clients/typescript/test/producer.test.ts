@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Queend, startBroker } from 'queend';
-import { start } from './rig.js';
+import { refuse, start } from './rig.js';
 
 test('concurrent pushes share requests and keep their order', async (t) => {
   const { queend, paths, working } = await start(t);
@@ -23,7 +23,7 @@ test('concurrent pushes share requests and keep their order', async (t) => {
 test('pushMany names the jobs that have failed, and the ids with which it can be repeated', async (t) => {
   const { queend } = await start(t);
   const queue = queend.queue('q');
-  const failure = await queue.pushMany([{ data: 1 }, { data: 2, delayMs: 1e13 }, { data: 3, ttlSeconds: -1 }, { data: 4 }]).catch((error) => error);
+  const failure = await queue.pushMany([{ data: 1 }, { data: 2, delayMs: 1e13 }, { data: 3, priority: 1 }, { data: 4 }]).catch((error) => error);
   assert.equal(failure.name, 'PartlyPushed');
   assert.deepEqual([...failure.errors.keys()], [1, 2]);
   assert.equal(failure.errors.get(2).status, 400);
@@ -32,7 +32,7 @@ test('pushMany names the jobs that have failed, and the ids with which it can be
 
 test('pushMany stores nothing if a payload is not JSON', async (t) => {
   const { queend, paths } = await start(t);
-  await assert.rejects(queend.queue('q').pushMany([{ data: 1 }, { data: 2n }, { data: 3 }]), TypeError);
+  await assert.rejects(queend.queue('q').pushMany([{ data: 1 }, { data: NaN }, { data: 3 }]), TypeError);
   assert.deepEqual(paths, []);
 });
 
@@ -60,14 +60,14 @@ test('a lock is released although the response to its renewal was lost', async (
 test('a push that is refused fails no other of its request', async (t) => {
   const { queend } = await start(t);
   const queue = queend.queue('q');
-  const pushes = [queue.push(1), queue.push(2, { ttlSeconds: -1 }), queue.push(3n), queue.push(4, { delayMs: 1e13 }), queue.push(5)];
+  const pushes = [queue.push(1), queue.push(2, { priority: 1 }), queue.push(NaN), queue.push(4, { delayMs: 1e13 }), queue.push(5)];
   const outcomes = (await Promise.allSettled(pushes)).map((one) => (one.status === 'fulfilled' ? 'ok' : one.reason.name));
   assert.deepEqual(outcomes, ['ok', 'Refused', 'TypeError', 'Refused', 'ok']);
 });
 
 test('a push obeys Retry-After, and gives up after timeoutMs', async (t) => {
   const rig = await start(t, { timeoutMs: 1500 });
-  rig.intercept = (path, body, response) => response.writeHead(429, { 'retry-after': 1 }).end('{"code":"queue_full"}');
+  rig.intercept = (path, body, response) => refuse(response, 429, 'queue_full', { 'retry-after': 1 });
   await assert.rejects(rig.queend.queue('q').push(1), { name: 'Unavailable', message: /429/ });
   assert.ok(rig.paths.length <= 3, `${rig.paths.length} attempts`);
 });
@@ -121,13 +121,12 @@ test('a lock survives lost responses, and has one holder', async (t) => {
   assert.equal(await lock.renew(), false);
 });
 
-test('a misspelled option is refused, and its warning is passed on once', async (t) => {
+test('a warning of the broker is passed on once', async (t) => {
   const warnings: string[] = [];
   const { queend } = await start(t, { onWarning: (text) => warnings.push(text) });
-  const misspelled: object = { delaySeconds: 5 };
-  await assert.rejects(queend.queue('q').push(1, misspelled), /did you mean "delayMs"/);
-  await assert.rejects(queend.queue('q').push(1, misspelled), /did you mean "delayMs"/);
-  assert.match(warnings.join('|'), /^[^|]*did you mean "delayMs"[^|]*$/);
+  await queend.queue('q').declare({ redeliveryDelayMaxMs: 5 });
+  await queend.queue('q').declare({ redeliveryDelayMaxMs: 5 });
+  assert.deepEqual(warnings, ['redeliveryDelayMaxMs has no effect without redeliveryDelayMs']);
 });
 
 test('a token is asked for again after a 401', async (t) => {
@@ -179,7 +178,7 @@ test('a member that hangs leaves time for the next', async (t) => {
 test('a refusal after a lost response is no proof that nothing was stored', async (t) => {
   const rig = await start(t);
   rig.dropNext = true;
-  rig.intercept = (path, body, response) => rig.paths.length > 1 && response.writeHead(507).end();
+  rig.intercept = (path, body, response) => rig.paths.length > 1 && refuse(response, 507, 'storage_full');
   await assert.rejects(rig.queend.queue('q').push(1), { name: 'OutcomeUnknown' });
 });
 

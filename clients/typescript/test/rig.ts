@@ -1,11 +1,29 @@
+import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientOptions, Queend, startBroker } from 'queend';
 
 /** Answers a request itself and returns true, or lets it pass. */
 type Intercept = (path: string, body: string, response: ServerResponse) => unknown;
+
+/** Responds with an error in the broker's shape. */
+export function refuse(response: ServerResponse, status: number, code: string, headers = {}) {
+  return response.writeHead(status, headers).end(JSON.stringify({ error: code, code }));
+}
+
+/** Waits until a condition holds. */
+export async function eventually(holds: () => unknown) {
+  for (const deadline = Date.now() + 20_000; !(await holds()); await sleep(10)) assert.ok(Date.now() < deadline, String(holds));
+}
+
+export async function collect<T>(items: AsyncIterable<T>) {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
 
 /** Starts a broker behind a proxy that records the paths of its requests. */
 export async function start(t: TestContext, options: ClientOptions = {}, settings = {}) {
@@ -33,7 +51,7 @@ export async function start(t: TestContext, options: ClientOptions = {}, setting
     await broker.stop();
   });
   const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  const errors: unknown[] = [];
-  const working = { signal: stop.signal, onError: (error: unknown) => errors.push(error) };
-  return Object.assign(rig, { queend: new Queend({ url, ...options }), url, errors, working });
+  const errors: Error[] = [];
+  const working = { signal: stop.signal, onError: (error: unknown) => errors.push(error as Error) };
+  return Object.assign(rig, { queend: new Queend({ url, onWarning() {}, ...options }), url, broker, proxy, errors, working });
 }

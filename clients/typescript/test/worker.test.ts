@@ -1,12 +1,11 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import { test } from 'node:test';
+import { createInterface } from 'node:readline';
+import { test, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { context, propagation, trace } from '@opentelemetry/api';
-import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks';
-import { W3CTraceContextPropagator } from '@opentelemetry/core';
-import { start } from './rig.js';
+import { eventually, refuse, start } from './rig.js';
 
 test('the promises in a result are replaced by their values', async (t) => {
   const { queend, working } = await start(t);
@@ -17,24 +16,32 @@ test('the promises in a result are replaced by their values', async (t) => {
   assert.equal((await handle.status()).worker, 'w1');
 });
 
-test('a result that cannot be stored makes a dead letter, and fails no other job', async (t) => {
-  const { queend, working } = await start(t);
+test('a result that cannot be stored is left out, also of a step, and its job is completed', async (t) => {
+  const { queend, working, errors } = await start(t);
   const queue = queend.queue<number>('q');
   await queue.declare({ jobs: true });
-  const results = ['small', 'x'.repeat(300_000), 1n, 'small'];
-  const handles = await queue.pushMany(results.map((_, data) => ({ data })));
-  queue.work(({ data }) => results[data], working);
-  await Promise.allSettled(handles.map((handle) => handle.result()));
-  const jobs = await Promise.all(handles.map((handle) => handle.status()));
-  assert.deepEqual(jobs.map(({ state, attempts }) => state + attempts), ['completed1', 'failed1', 'failed1', 'completed1']);
-  assert.match(jobs[1].error!, /the result cannot be stored.*262144/);
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  const results = ['small', 'x'.repeat(300_000), NaN, cycle, { get row() { throw new Error('closed'); } }];
+  const handles = await queue.pushMany([...Array(10).keys()].map((data) => ({ data })));
+  let runs = 0;
+  const worker = queue.work(({ data, complete }) => {
+    runs++;
+    return data < 5 ? results[data] : complete({ result: results[data - 5] });
+  }, working);
+  const stored = ['small', undefined, undefined, undefined, undefined];
+  assert.deepEqual(await Promise.all(handles.map((handle) => handle.result())), [...stored, ...stored]);
+  await worker.stop();
+  assert.equal(runs, 10);
+  assert.deepEqual(errors.map(({ name }) => name), Array(8).fill('ResultLeftOut'));
+  assert.match(errors.join(), /262144/);
 });
 
 test('a result waits for room on the disk, beyond its lease, and holds up no other', async (t) => {
   const rig = await start(t);
   const queue = rig.queend.queue<string, string>('q');
   await queue.declare({ jobs: true });
-  rig.intercept = (path, body, response) => path.includes('/ack') && body.includes('large') && response.writeHead(507).end();
+  rig.intercept = (path, body, response) => path.includes('/ack') && body.includes('large') && refuse(response, 507, 'storage_full');
   const [large, small] = await queue.pushMany([{ data: 'large' }, { data: 'small' }]);
   queue.work(({ data }) => data, { ...rig.working, leaseSeconds: 3 });
   assert.equal(await small.result(), 'small');
@@ -124,7 +131,7 @@ test('a repeated step has an unknown outcome if its job cannot be looked up', as
   let steps = 0;
   rig.intercept = (path, _, response) => {
     rig.dropNext = path.includes('/transaction') && ++steps === 1;
-    return path.includes('/jobs/') && response.writeHead(403).end();
+    return path.includes('/jobs/') && refuse(response, 403, 'forbidden');
   };
   const failure = await new Promise<Error>((resolve) => queue.work((job) => job.complete({}).catch(resolve), { ...rig.working, concurrency: 1 }));
   assert.equal(failure.name, 'OutcomeUnknown');
@@ -154,7 +161,7 @@ test('a worker obeys the errors of the CommonJS build, and outlasts a failing on
   const queue = queend.queue('q');
   const onError = async () => assert.fail();
   const worker = queue.work(() => Promise.reject(new DeadLetter('hopeless')), { ...working, onError });
-  await assert.rejects((await queue.push(1)).result(), ({ job }) => job.attempts === 1 && job.error === 'hopeless');
+  await assert.rejects((await queue.push(1)).result(), ({ job }) => job.attempts === 1 && job.error.startsWith('hopeless\n'));
   await worker.stop();
 });
 
@@ -171,17 +178,6 @@ test("the user's parser keeps large integers", async (t) => {
   assert.equal(await (await queue.push(2n ** 63n + 1n)).result(), 2n ** 63n + 3n);
 });
 
-test('a handler runs in the trace of its push', async (t) => {
-  context.setGlobalContextManager(new AsyncLocalStorageContextManager());
-  propagation.setGlobalPropagator(new W3CTraceContextPropagator());
-  const { queend, working } = await start(t);
-  const queue = queend.queue('q');
-  queue.work(() => trace.getSpanContext(context.active())?.traceId, working);
-  const span = { traceId: 'a'.repeat(32), spanId: 'b'.repeat(16), traceFlags: 1 };
-  const handle = await context.with(trace.setSpanContext(context.active(), span), () => queue.push(1));
-  assert.equal(await handle.result(), span.traceId);
-});
-
 test('the grace bounds a shutdown although a handler hangs and the broker is silent', async (t) => {
   const rig = await start(t);
   const queue = rig.queend.queue<string>('q');
@@ -196,4 +192,100 @@ test('the grace bounds a shutdown although a handler hangs and the broker is sil
   await once(events, 'started');
   rig.intercept = () => true;
   assert.equal(await Promise.race([worker.stop({ graceMs: 10 }), sleep(20_000, 'late', { ref: false })]), undefined);
+});
+
+test('a shutdown completes a job whose result waits for room on the disk', async (t) => {
+  const rig = await start(t);
+  const queue = rig.queend.jobs('q');
+  rig.intercept = (path, body, response) => body.includes('"result"') && refuse(response, 507, 'storage_full');
+  const handle = await queue.push(1);
+  const worker = queue.work(() => 'large', rig.working);
+  await eventually(() => rig.errors.length > 0);
+  await worker.stop();
+  assert.equal((await handle.status()).state, 'completed');
+});
+
+test('a failure just before a shutdown is not charged', async (t) => {
+  const { queend, working } = await start(t);
+  const queue = queend.jobs('q');
+  await queue.declare({ retryLimit: 0 });
+  const handle = await queue.push(1);
+  const worker = queue.work(() => {
+    setTimeout(() => worker.stop(), 10);
+    throw new Error('the child was killed');
+  }, working);
+  await worker.done;
+  assert.equal((await handle.status()).state, 'retrying');
+});
+
+test('a refusal that the handler has caught completes the job, and one that it has only passed on does not', async (t) => {
+  const { queend, working } = await start(t);
+  const queue = queend.jobs<string>('q');
+  await queue.declare({ retryLimit: 0 });
+  queue.work(async ({ data, complete }) => {
+    const step = complete({ kv: [{ op: 'check', ns: 'n', key: 'k', expect: 7, required: true }] });
+    if (data === 'caught') await step.finally(() => {}).catch(() => {});
+    if (data === 'too late') void step.catch(() => {});
+    if (data === 'passed on') await sleep(300, void step.then(() => {}).finally(() => {}));
+    return 'returned';
+  }, working);
+  assert.equal(await (await queue.push('caught')).result(), 'returned');
+  for (const data of ['too late', 'passed on']) await assert.rejects((await queue.push(data)).result(), /rolled back/);
+});
+
+test('progress that is not awaited keeps its order before the ack, and its errors go to onError', async (t) => {
+  const { queend, working, errors, paths } = await start(t);
+  const queue = queend.jobs('q');
+  const handle = await queue.push(1);
+  let late!: (value: unknown) => Promise<void>;
+  const worker = queue.work(async ({ progress }) => {
+    late = progress;
+    void progress(NaN);
+    for (let percent = 1; percent <= 100; percent++) await void progress(percent);
+  }, working);
+  await handle.result();
+  await late(0);
+  await worker.stop();
+  assert.equal((await handle.status()).progress, 100);
+  assert.ok(paths.filter((path) => path.endsWith('/progress')).length <= 2);
+  assert.deepEqual(errors.map(({ name }) => name), ['TypeError']);
+});
+
+/** Runs a worker in a process of its own, whose handler blocks. It prints the id of each job that it starts. */
+function startBlockingWorker(t: TestContext, url: string, ms: number, options: object) {
+  const program = `import { Queend } from 'queend';
+    new Queend({ url: '${url}' }).jobs('q').work(async (job) => {
+      console.log(job.id);
+      await null;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms});
+    }, { ...${JSON.stringify(options)}, onError() {} });`;
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] });
+  t.after(() => child.kill());
+  const started: string[] = [];
+  createInterface(child.stdout).on('line', (id) => started.push(id));
+  return started;
+}
+
+for (const [limit, maxRunSeconds, leaseSeconds] of [['lease', 0, 3], ['maxRunSeconds', 3, 30]] as const) {
+  test(`jobs that block run once each, although together they outlast their ${limit}`, async (t) => {
+    const { queend, broker } = await start(t);
+    const queue = queend.jobs('q');
+    await queue.declare({ maxRunSeconds, retryLimit: 0 });
+    const handles = await queue.pushMany([...Array(10).keys()].map((data) => ({ data })));
+    const started = startBlockingWorker(t, broker.url, 500, { leaseSeconds });
+    await Promise.all(handles.map((handle) => handle.result()));
+    assert.deepEqual(started.sort(), handles.map(({ id }) => id).sort());
+  });
+}
+
+test('a handler that hangs gives up its place, and too many of them end the worker', async (t) => {
+  const { queend, working } = await start(t);
+  const queue = queend.jobs<string>('q');
+  const hangs = queue.named('hangs');
+  const handler = hangs.handler(() => new Promise(() => {}), { timeoutMs: 50, retries: 0 });
+  const worker = queue.work([handler, ({ data }) => data], { ...working, concurrency: 2 });
+  await assert.rejects((await hangs.push(1)).result(), /Stopped: the job has timed out/);
+  assert.equal(await (await queue.push('later')).result(), 'later');
+  await hangs.push(2);
+  await assert.rejects(worker.done, /2 handlers are still running/);
 });

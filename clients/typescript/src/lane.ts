@@ -1,0 +1,29 @@
+import { until, within } from './time.js';
+
+/** Bounds the open requests of one kind, and so their connections. The others wait in order. */
+export class Lane {
+  readonly #waiting = new Set<() => void>();
+
+  constructor(private free: number) {}
+
+  /** Resolves when the caller has a place, which it must leave again. It rejects after ms. */
+  async enter(ms: number, signal?: AbortSignal): Promise<void> {
+    if (this.free > 0) return void this.free--;
+    let admit!: () => void;
+    const admitted = new Promise<void>((resolve) => this.#waiting.add(admit = resolve));
+    try {
+      await within(ms, until(admitted, signal));
+    } catch (cause) {
+      const wasAdmitted = !this.#waiting.delete(admit);
+      if (wasAdmitted) this.leave();
+      throw new Error('all connections to the broker are busy', { cause });
+    }
+  }
+
+  leave(): void {
+    const [next] = this.#waiting;
+    if (!next) return void this.free++;
+    this.#waiting.delete(next);
+    next();
+  }
+}

@@ -1,0 +1,147 @@
+import { randomUUID } from 'node:crypto';
+import {
+  ANY, between, check, checkCount, checkOptions, HEADERS, milliseconds, NAME, POSITIVE, type Rule, type Rules, TEXT,
+} from './check.js';
+import { PartlyPushed } from './errors.js';
+import { JobHandle, type Place } from './handle.js';
+import { headersFor } from './headers.js';
+import type { Message, TimerOperation } from './wire.js';
+
+export interface PushOptions {
+  /** A second push with this id is dropped within the queue's dedupWindowSeconds. The default is a random one. */
+  id?: string;
+  /** The jobs of a partition run one at a time and in order. */
+  partition?: string;
+  delayMs?: number;
+  /** From 0 to 9, the highest first. The queue needs the option `priorities`. */
+  priority?: number;
+  /** The job is not started once it is this old. */
+  ttlSeconds?: number;
+  headers?: Record<string, string>;
+}
+
+/** A timer fires once after a delay, or at each time of a crontab expression. */
+export type TimerOptions = Omit<PushOptions, 'delayMs'> & ({ delayMs: number } | { cron: string; timeZone?: string });
+
+/** @internal The options that the broker takes under the same names. */
+export const TERMS = {
+  partition: TEXT,
+  delayMs: milliseconds(Number.MAX_SAFE_INTEGER),
+  priority: between(0, 9),
+  ttlSeconds: POSITIVE,
+  headers: HEADERS,
+};
+
+const PUSH: Rules<PushOptions> = { id: NAME, ...TERMS };
+const ONE_OF_MANY = { data: ANY, ...PUSH };
+const TIMER: Rules<TimerOptions> = { ...PUSH, cron: NAME, timeZone: NAME };
+const PAYLOAD: Rule = ['JSON', (data) => typeof data !== 'function' && typeof data !== 'symbol'];
+const ITERABLE: Rule = ['iterable', (jobs) => Symbol.iterator in Object(jobs)];
+
+/** Makes the jobs of a queue, with payloads of the type Data and results of the type Result. */
+export class Producer<Data, Result> {
+  readonly #place: Place;
+  readonly #jobName?: string;
+
+  /** @internal */
+  constructor(place: Place, jobName?: string) {
+    this.#place = place;
+    this.#jobName = jobName;
+  }
+
+  /** Resolves when the job is durable. Concurrent pushes share requests, and keep the order of their calls. */
+  async push(data: Data, options: PushOptions = {}): Promise<JobHandle<Result>> {
+    checkCount(arguments.length, 2);
+    const message = this.message(data, options);
+    return this.#store(message, this.#place.connection.encode(message));
+  }
+
+  /** Pushes several jobs in order. It waits for all of them, and throws PartlyPushed if any has failed. */
+  async pushMany(jobs: Iterable<{ data: Data } & PushOptions>): Promise<JobHandle<Result>[]> {
+    checkCount(arguments.length, 1);
+    check('the jobs', jobs, ITERABLE);
+    const messages = Array.from(jobs, (job) => {
+      checkOptions(job, ONE_OF_MANY);
+      if (!('data' in job)) throw new TypeError('each job of pushMany needs its payload in the member data');
+      const { data, ...options } = job;
+      return this.message(data, options);
+    });
+    const texts = messages.map((message) => this.#place.connection.encode(message));
+    const pushes = messages.map((message, i) => this.#store(message, texts[i]!));
+    const errors = new Map<number, unknown>();
+    for (const [i, outcome] of (await Promise.allSettled(pushes)).entries()) {
+      if (outcome.status === 'rejected') errors.set(i, outcome.reason);
+    }
+    if (errors.size > 0) throw new PartlyPushed(errors, messages.map(({ transactionId }) => transactionId));
+    return Promise.all(pushes);
+  }
+
+  /** Returns the handle of a job that was pushed earlier. */
+  job(id: string, options: { partition?: string } = {}): JobHandle<Result> {
+    checkCount(arguments.length, 2);
+    check('the id of a job', id, NAME);
+    checkOptions(options, { partition: TEXT });
+    return new JobHandle(this.#place, id, options.partition);
+  }
+
+  /** Sets the timer with a key, or replaces it. An application can do that at every start. */
+  async schedule(key: string, data: Data, options: TimerOptions): Promise<void> {
+    checkCount(arguments.length, 3);
+    await this.#changeTimer(this.timer(key, data, options));
+  }
+
+  /** Removes the timer with a key, unless it has fired. */
+  async unschedule(key: string): Promise<void> {
+    checkCount(arguments.length, 1);
+    await this.#changeTimer(this.timerCancellation(key));
+  }
+
+  /** Returns a push for a step or a transaction. */
+  message(data: Data, options: PushOptions = {}): Message {
+    checkCount(arguments.length, 2);
+    checkOptions(options, PUSH);
+    check('the payload', data, PAYLOAD);
+    const { id = randomUUID(), headers, ...terms } = options;
+    const { queue, preset } = this.#place;
+    const own = headersFor(headers, this.#jobName, true);
+    return { ...terms, queue, preset, transactionId: id, payload: data ?? null, headers: own };
+  }
+
+  /** Returns a timer for a step or a transaction. */
+  timer(key: string, data: Data, options: TimerOptions): TimerOperation {
+    checkCount(arguments.length, 3);
+    check('the key of a timer', key, NAME);
+    checkOptions(options, TIMER);
+    const { id, headers, ...terms }: PushOptions & { cron?: string } = options;
+    const recurs = terms.cron !== undefined; // each firing then adds its time to the id, and begins a trace of its own
+    if (!recurs && terms.delayMs === undefined) throw new TypeError('a timer needs delayMs or cron');
+    const { connection, queue, preset } = this.#place;
+    return {
+      ...terms,
+      op: 'schedule',
+      queue,
+      preset,
+      timerKey: key,
+      txn: id ?? (recurs ? key : randomUUID()),
+      payload: Buffer.from(connection.encode(data ?? null)).toString('base64'),
+      headers: headersFor(headers, this.#jobName, !recurs),
+    };
+  }
+
+  /** Returns the removal of a timer, for the `timers` of a step or a transaction. */
+  timerCancellation(key: string): TimerOperation {
+    checkCount(arguments.length, 1);
+    check('the key of a timer', key, NAME);
+    return { op: 'cancel', queue: this.#place.queue, timerKey: key };
+  }
+
+  async #store({ transactionId, partition }: Message, text: string): Promise<JobHandle<Result>> {
+    const stored = await this.#place.push(text);
+    return new JobHandle(this.#place, transactionId, partition ?? stored.partition);
+  }
+
+  async #changeTimer(operation: TimerOperation): Promise<void> {
+    const body = JSON.stringify({ operations: [operation] });
+    await this.#place.connection.send({ path: '/timers', body, has: 'results' });
+  }
+}

@@ -1,0 +1,42 @@
+// One run of a handler, and the outcome that it gives its job.
+
+import { finish } from './deferred.js';
+import { type Outcome, outcomeOf, OutcomeUnknown } from './errors.js';
+import { inTraceContext } from './headers.js';
+import type { Delivery, Owner } from './job.js';
+import { exact } from './json.js';
+import type { Route } from './named.js';
+import { orElse } from './report.js';
+
+export type Ending = { result: unknown } | { error: unknown };
+
+/** Calls the handler of a job at once, and finishes what it returns. It never rejects. */
+export function run(job: Delivery, { handle }: Route): Promise<Ending> {
+  return inTraceContext(job.message.headers, async () => {
+    try {
+      exact(job.data);
+      const returned = await handle(job);
+      return { result: returned === undefined ? undefined : await finish(returned) };
+    } catch (error) {
+      return { error };
+    }
+  });
+}
+
+/** Waits for the calls that a handler has left open. Completing its job would lose a step that it has not seen fail. */
+export async function settle(job: Delivery, ending: Ending): Promise<Ending> {
+  const failure = await job.settle();
+  return failure && 'result' in ending ? failure : ending;
+}
+
+/** Returns the outcome of a job whose handler or step has thrown, and reports the error unless it is expected. */
+export function outcomeOfFailure(job: Delivery, thrown: unknown, { retries }: Route, owner: Owner): Outcome {
+  const { stopped } = job;
+  const isTold = stopped !== undefined && [thrown, orElse(thrown, () => (thrown as Error).cause)].includes(stopped);
+  const outcome = outcomeOf(isTold && stopped.reason === 'timeout' ? stopped : thrown);
+  if (outcome.delayMs === undefined && !isTold) owner.report(thrown, job);
+  if (outcome.status !== 'failed') return outcome;
+  const isInterrupted = stopped !== undefined && stopped.reason !== 'timeout';
+  const isInDoubt = job.step?.failure?.error instanceof OutcomeUnknown;
+  return isInterrupted || isInDoubt ? { ...outcome, status: 'retry' } : { ...outcome, retryLimit: retries };
+}

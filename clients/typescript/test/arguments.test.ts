@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Queend, RetryLater } from 'queend';
+import { start } from './rig.js';
+
+/* eslint-disable @typescript-eslint/no-explicit-any -- these are the calls of JavaScript */
+
+test('unknown options, impossible values and surplus arguments throw before anything is sent', async (t) => {
+  const { queend: typed, paths } = await start(t);
+  const queend: any = typed;
+  const [queue, keys] = [queend.jobs('q'), queend.keys('n')];
+  const [job, named, handle] = [queue.job('id'), queue.named('a'), () => {}];
+  const calls: [() => unknown, RegExp][] = [
+    [() => new Queend({ timeout: 5 } as any), /unknown option "timeout"/],
+    [() => new Queend('http://localhost' as any), /options must be an object/],
+    [() => queend.jobs('q', 'group'), /options must be an object/],
+    [() => queend.queue(7), /name of a queue/],
+    [() => queue.push('welcome', { id: 'user-7', email: 'a@example.com' }), /unknown option "email"/],
+    [() => queue.push('welcome', {}, {}), /3 arguments/],
+    [() => queue.push(1, { delayMs: NaN }), /delayMs .* but is NaN/],
+    [() => queue.push(1, { delayMs: -1 }), /delayMs/],
+    [() => queue.push(1, { priority: 1.5 }), /priority must be a whole number from 0 to 9/],
+    [() => queue.push(1, { id: 7 }), /id must be/],
+    [() => queue.push(1, { partition: '\ud800' }), /partition must be/],
+    [() => queue.push(1, { headers: { n: 1 } }), /headers must be/],
+    [() => queue.push(handle), /payload must be JSON/],
+    [() => queue.pushMany([1, 2]), /must be an object/],
+    [() => queue.pushMany([{ id: 'a' }]), /needs its payload/],
+    [() => queue.pushMany({ data: 1 }), /must be iterable/],
+    [() => queue.schedule('key', 1, {}), /needs delayMs or cron/],
+    [() => queue.schedule('key', 1, { cron: '* * * * *', tz: 'UTC' }), /unknown option "tz"/],
+    [() => queue.declare({ retries: 3 }), /unknown option "retries"/],
+    [() => queue.declare({ retryLimit: NaN }), /retryLimit/],
+    [() => queue.list('active').next(), /state must be one of/],
+    [() => queue.work('name', handle), /work takes a function/],
+    [() => queue.work([]), /needs a handler/],
+    [() => queue.work([named.handler(handle), named.handler(handle)]), /two handlers for jobs named "a"/],
+    [() => queend.jobs('other').work([named.handler(handle)]), /named jobs of other/],
+    [() => queue.work(handle, { concurency: 2 }), /unknown option "concurency"/],
+    [() => queue.work(handle, { signal: AbortSignal.abort() }).stop({ graceMs: -1 }), /graceMs/],
+    [() => named.handler(handle, { timeoutMs: 0 }), /timeoutMs/],
+    [() => job.result({ timeoutMs: 5 }), /unknown option "timeoutMs"/],
+    [() => job.result(AbortSignal.abort()), /options must be an object/],
+    [() => queue.deadLetters.deleteAll({ error: 'x' }), /unknown option "error"/],
+    [() => queue.deadLetters.deleteAll({ partition: undefined }), /partition must be/],
+    [() => keys.put('k', 1, { ttl: 5 }), /unknown option "ttl"/],
+    [() => keys.increment('k', NaN, { forever: true }), /delta/],
+    [() => keys.delete('k', { expect: NaN }), /expect/],
+    [() => queend.lock('l', {}), /ttlSeconds/],
+    [() => queend.transaction({ pushes: [] }), /unknown option "pushes"/],
+    [() => queend.transaction({ push: [Promise.resolve()] }), /must be an object/],
+    [() => queend.transaction({ kv: [{ op: 'delete', ns: 'n', key: 'k', require: true }] }), /unknown option "require"/],
+    [() => new RetryLater(91 * 86_400_000), /from 0 to 7776000000/],
+    [() => new RetryLater(NaN), /delay of RetryLater/],
+  ];
+  for (const [call, message] of calls) await assert.rejects(async () => call(), { name: 'TypeError', message }, String(call));
+  assert.deepEqual(paths, []);
+});
