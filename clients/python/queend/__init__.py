@@ -1,6 +1,8 @@
 """The client of the message broker queend. Start with Client for threads, or AsyncClient for asyncio."""
 
-from ._messages import Message, Timer
+from ._dead_letters import FailedJob
+from ._handlers import Handler
+from ._messages import Message, PushOptions, Timer
 from ._queue import JobStatus
 from ._store import Entry
 from ._wire import KvOperation
@@ -25,8 +27,11 @@ from .errors import (
     StorageFull,
     Unauthorized,
     Unavailable,
+    UnknownJob,
+    WorkerStuck,
 )
 from .job import AsyncJob, Job
+from .task import AsyncTask, Task
 from .worker import AsyncWorker, Worker
 
 __all__ = [
@@ -36,6 +41,7 @@ __all__ = [
     "AsyncKeys",
     "AsyncLock",
     "AsyncQueue",
+    "AsyncTask",
     "AsyncWorker",
     "Client",
     "Conflict",
@@ -43,6 +49,8 @@ __all__ = [
     "Duplicate",
     "Entry",
     "Error",
+    "FailedJob",
+    "Handler",
     "Job",
     "JobHandle",
     "JobStatus",
@@ -57,14 +65,18 @@ __all__ = [
     "OutcomeUnknown",
     "Overloaded",
     "PartlyPushed",
+    "PushOptions",
     "Queue",
     "Refused",
     "ResultTimeout",
     "RetryLater",
     "Stopped",
     "StorageFull",
+    "Task",
     "Timer",
     "Unauthorized",
     "Unavailable",
+    "UnknownJob",
     "Worker",
+    "WorkerStuck",
 ]

@@ -1,60 +1,91 @@
-"""Sends the acks of a worker. This runs on the private loop."""
+"""Builds and sends the acks of a worker."""
 
-import asyncio
 import itertools
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from typing import NamedTuple
 
-from . import _wire
+from . import _json, _runtime, _wire
+from ._describe import describe
 from ._lease import Delivery
 from ._queue import QueueRef
-from ._transport import last_failure, log
-from .errors import Error, Refused, StorageFull
+from ._transport import Request, last_failure, log
+from .errors import DeadLetter, Error, Refused, RetryLater, StorageFull
 
 MAX_BYTES = 1 << 20  # of the results in one request
-MAX_ERROR_CHARACTERS = 4096
+MAX_RESULT_BYTES = 256 << 10
 
 
-@dataclass(frozen=True)
-class Ack:
+class Ack(NamedTuple):
     delivery: Delivery
     item: _wire.AckItem
     result: str | None = None  # as JSON
 
-    def encode(self) -> str:
-        item = _wire.encode(self.item)
-        return item if self.result is None else _wire.with_member(item, "result", self.result)
 
-
-def nack(delivery: Delivery, status: str, error: BaseException | str) -> Ack:
-    item = delivery.ack(status)
-    try:
-        text = str(error)
-    except Exception:  # an error class of the application is broken, and its job must still end
-        text = ""
-    if text and not isinstance(error, Exception | str):  # the text of a SystemExit may be a bare number
-        text = f"{type(error).__name__}: {text}"
-    item["error"] = (text or type(error).__name__)[:MAX_ERROR_CHARACTERS].encode(errors="replace").decode()
+def hand_back(delivery: Delivery, why: str | None = None) -> Ack:
+    """Returns the job without a charge."""
+    item = delivery.ack("retry")
+    if why:
+        item["error"] = why
     return Ack(delivery, item)
 
 
-def unstorable(delivery: Delivery, problem: object) -> Ack:
-    """Makes a dead letter, because a retry would repeat the work only to end in the same way."""
-    log.error("the result of job %r cannot be stored: %s", delivery.id, problem)
-    return nack(delivery, "dlq", f"the result cannot be stored: {problem}")
+def failed(delivery: Delivery, why: str) -> Ack:
+    item = delivery.ack("failed")
+    item["error"] = why
+    if delivery.retries is not None:
+        item["retryLimit"] = delivery.retries
+    return Ack(delivery, item)
 
 
-async def send(queue: QueueRef, acks: list[Ack], on_full_disk: Callable[[Ack], None]) -> None:
+def after_error(delivery: Delivery, error: BaseException) -> Ack:
+    """Returns the ack of a job whose handler or step has raised an error."""
+    if isinstance(error, RetryLater):
+        ack = hand_back(delivery, describe(error))
+        ack.item["delayMs"] = error.delay_ms
+        return ack
+    if isinstance(error, DeadLetter):
+        why = describe(error)
+        log.warning("job %r becomes a dead letter: %s", delivery.id, why.partition("\n")[0])
+        return Ack(delivery, {**delivery.ack("dlq"), "error": why})
+    if delivery.stop_reason == "timeout":
+        return failed(delivery, "timed out")
+    if delivery.stop_reason:
+        return hand_back(delivery, delivery.stop_reason)
+    if delivery.ending:
+        log.error("the handler of job %r has raised an error after its step", delivery.id, exc_info=error)
+    else:
+        log.error("job %r failed", delivery.id, exc_info=error)
+    return failed(delivery, describe(error))
+
+
+def encode_result(value: object) -> str | Exception | None:
+    """Returns JSON, or the reason why value cannot be stored."""
+    try:
+        result = None if value is None else _json.encode(value)
+    except Exception as error:
+        return error
+    if result and len(result) > MAX_RESULT_BYTES:
+        return OverflowError(f"it has more than {MAX_RESULT_BYTES} bytes")
+    return result
+
+
+def leave_out_result(delivery: Delivery, problem: object) -> Ack:
+    """Completes the job anyway, because its work is done, and a failure would invite a repetition."""
+    log.error("job %r is completed without its result, which cannot be stored: %s", delivery.id, problem)
+    return Ack(delivery, delivery.ack("completed"))
+
+
+def send(queue: QueueRef, acks: list[Ack], on_full_disk: Callable[[Ack], None]) -> None:
     """Sends acks together, and halves a refused request until it has found the results that are the cause."""
     if len(acks) == 1 or sum(len(ack.result or "") for ack in acks) <= MAX_BYTES:
         try:
-            await _persist(queue, acks)
+            _persist(queue, acks)
             return
         except Error as error:
             last = last_failure(error)
-            about_results = isinstance(last, Refused) and last.status in (400, 413, 507)
-            if not about_results or all(ack.result is None for ack in acks):
+            about_items = isinstance(last, Refused) and last.status in (400, 413, 507)
+            if not about_items or (len(acks) == 1 and acks[0].result is None):
                 log.warning("%d acks failed, so their jobs may run again: %s", len(acks), error)
                 _release(acks)
                 return
@@ -62,13 +93,14 @@ async def send(queue: QueueRef, acks: list[Ack], on_full_disk: Callable[[Ack], N
                 if isinstance(last, StorageFull):
                     on_full_disk(acks[0])
                 else:
-                    await send(queue, [unstorable(acks[0].delivery, last)], on_full_disk)
+                    send(queue, [leave_out_result(acks[0].delivery, last)], on_full_disk)
                 return
     middle = len(acks) // 2
-    await asyncio.gather(send(queue, acks[:middle], on_full_disk), send(queue, acks[middle:], on_full_disk))
+    send(queue, acks[:middle], on_full_disk)
+    send(queue, acks[middle:], on_full_disk)
 
 
-async def _persist(queue: QueueRef, acks: list[Ack]) -> None:
+def _persist(queue: QueueRef, acks: list[Ack]) -> None:
     """Keeps trying while renewals keep a lease alive, also after a 401, as the token may just be changing.
 
     It has a limit, because the worker's other acks wait behind these.
@@ -76,34 +108,37 @@ async def _persist(queue: QueueRef, acks: list[Ack]) -> None:
     limit = _expiry(acks) + queue.transport.timeout
     for failures in itertools.count():
         try:
-            await _request(queue, acks)
+            _request(queue, acks)
             return
         except Error as error:
             final = isinstance(last_failure(error), Refused) and error.status != 401
             if final or time.monotonic() >= min(_expiry(acks), limit):
                 raise
-            await asyncio.sleep(queue.transport.pause(failures, error))
+            _runtime.sleep(queue.transport.pause(failures, error))
 
 
 def _expiry(acks: list[Ack]) -> float:
     return max(ack.delivery.lease.expiry for ack in acks)
 
 
-async def _request(queue: QueueRef, acks: list[Ack]) -> None:
-    items = ",".join(ack.encode() for ack in acks)
-    body = f'{{"consumerGroup":{_wire.encode(queue.group)},"acknowledgments":[{items}]}}'
+def _request(queue: QueueRef, acks: list[Ack]) -> None:
+    items = ",".join(
+        _json.with_member(_json.encode(ack.item), "result", ack.result) if ack.result else _json.encode(ack.item)
+        for ack in acks
+    )
+    body = f'{{"consumerGroup":{_json.encode(queue.group)},"acknowledgments":[{items}]}}'
     # An ack that is repeated has no second effect, because the first has ended its lease.
-    answers: list[_wire.AckAnswer] = await queue.transport.request(
-        "/ack/batch",
-        body,
+    answers: list[_wire.AckAnswer] = queue.transport.request(
+        Request("/ack/batch", len(acks), body),
         repeatable=True,
         deadline=_expiry(acks),
         patience=min(acks[0].delivery.lease.patience, queue.transport.timeout),
+        urgent=True,
     )
     _release(acks)
     for ack, answer in zip(acks, answers, strict=True):
-        if not answer["success"] and ack.delivery.stop_reason not in ("lost", "timeout"):
-            log.warning("the ack of %r was rejected: %s", ack.delivery.id, answer["error"])
+        if not answer.get("success") and ack.delivery.stop_reason not in ("lost", "timeout"):
+            log.warning("the ack of %r was rejected: %s", ack.delivery.id, answer.get("error"))
 
 
 def _release(acks: list[Ack]) -> None:

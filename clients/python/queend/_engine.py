@@ -1,182 +1,310 @@
-"""The core of a worker: it pops for free places, and collects the acks. This runs on the private loop."""
+"""The core of a worker: one thread pops for free places, one sends the acks, and one watches the time."""
 
-import asyncio
+import concurrent.futures
+import contextlib
+import functools
+import math
+import threading
+import time
 from collections.abc import Callable
-from typing import Any
+from concurrent.futures import Future
+from dataclasses import dataclass
 
-from . import _acker, _handlers, _runtime, _wire
+from . import _acker, _runtime, _step, _wire
 from ._acker import Ack
 from ._lease import Delivery, Lease
 from ._queue import POLL_SECONDS, QueueRef
-from ._step import ROOM_SECONDS
-from ._transport import log, route
-from .errors import OutcomeUnknown, Unavailable
+from ._transport import Request, log, route
+from .errors import OutcomeUnknown, Unavailable, WorkerStuck
 
 MAX_POP = 64  # the broker's limit of partitions in one pop
+MAX_RENEWALS = 32  # that are under way at once
+TICK_SECONDS = 0.05
 POP_SLACK_SECONDS = 10  # a pop that takes this much longer than its wait has a dead connection
 HANG_UP_SECONDS = 0.25  # a shutdown waits this long for a response that may be on its way
-UNWIND_SECONDS = 1  # after the grace period, handlers have this long to end
-HAND_BACK_SECONDS = 5  # and their acks this long after that
+BLAME_SECONDS = 0.15  # a failure waits this long for a shutdown, whose signal may have reached a child first
+UNWIND_SECONDS = 1  # a handler that was told to stop has this long to end
+HAND_BACK_SECONDS = 5  # after that, a shutdown with a grace period waits this long for the acks
+
+
+@dataclass(frozen=True)
+class Settings:
+    queue: QueueRef
+    concurrency: int
+    lease_seconds: int
+    name: str
 
 
 class Engine:
     """Each job takes a place from its pop until its ack is about to be sent.
 
-    start passes jobs to their handlers, each of which leads to one call of finish.
+    start passes jobs to their handlers, each of which leads to one call of finish. deadlines has the end of the grace
+    period of each call of stop. The worker appends to it, which is safe even in a signal handler.
     """
 
-    def __init__(
-        self, queue: QueueRef, concurrency: int, lease_seconds: int, name: str, start: Callable[[list[Delivery]], None]
-    ) -> None:
-        self._queue = queue
-        self._concurrency = concurrency
-        self._lease_seconds = lease_seconds
-        self._name = name
+    def __init__(self, settings: Settings, start: Callable[[list[Delivery]], None], deadlines: list[float]) -> None:
+        self._settings = settings
         self._start = start
-        self._loop = _runtime.loop()
+        self._deadlines = deadlines
+        self._pop_request = functools.cache(functools.partial(_pop_request, settings))
+        self._renewals = _runtime.Pool(MAX_RENEWALS)
+        self._failure: BaseException | None = None  # the first reason why the worker cannot go on
+        self._lock = threading.RLock()  # for all that follows
+        self._place_freed = threading.Condition(self._lock)
+        self._ack_ready = threading.Condition(self._lock)
+        self._leases: list[Lease] = []
         self._placed: set[Delivery] = set()
         self._running: set[Delivery] = set()  # those whose handlers have not ended
+        self._stuck: set[Delivery] = set()  # those whose handlers go on, although they have given up their places
+        self._queued: set[Delivery] = set()  # those that were handed back while they waited behind a blocking handler
         self._acks: list[Ack] = []
-        self._sending: list[Ack] = []
-        self._place_freed = asyncio.Event()
-        self._ack_ready = asyncio.Event()
-        self._stopping = asyncio.Event()
-        self._hung_up = asyncio.Event()  # the last pop has ended
-        self._abandoned = asyncio.Event()  # the shutdown has run out of time
+        self._later: list[tuple[float, Ack]] = []  # acks that wait until a time
+        self._hung_up = False  # the last pop has ended
 
-    async def run(self) -> None:
-        polling = self._loop.spawn(self._poll())
-        acking = self._loop.spawn(self._send_acks())
+    def busy_handlers(self) -> int:
+        with self._lock:
+            return len(self._running) + len(self._stuck)
+
+    def _stopping(self) -> bool:
+        return bool(self._deadlines)
+
+    def run(self) -> None:
+        polling = self._spawn(self._poll)
+        acking = self._spawn(self._send_acks)
+        hang_up_at = math.inf
         try:
-            await self._until(self._stopping, polling, acking)
-            self._stopping.set()
-            self._place_freed.set()
-            await asyncio.wait([polling], timeout=HANG_UP_SECONDS)
-            polling.cancel()
-            await asyncio.wait([polling])
-            self._hung_up.set()
-            self._ack_ready.set()
-            await self._until(self._abandoned, acking)
+            while not acking.done():
+                now = time.monotonic()
+                self._watch_leases(now)
+                self._watch_handlers(now)
+                self._release_acks(now)
+                if self._stopping():
+                    hang_up_at = min(hang_up_at, now + HANG_UP_SECONDS)
+                    if now >= hang_up_at:
+                        polling.cancel()
+                    if not self._wind_down(now - min(self._deadlines), polling.done()):
+                        break
+                with contextlib.suppress(concurrent.futures.TimeoutError):
+                    acking.exception(TICK_SECONDS)
+                _runtime.check()
         finally:
             polling.cancel()
             acking.cancel()
-            for delivery in [*self._placed, *(ack.delivery for ack in self._sending)]:
-                delivery.lease.release(delivery)
-        for task in (polling, acking):
-            if task.done() and not task.cancelled():
-                task.result()
+            with self._lock:
+                self._place_freed.notify()
+                self._ack_ready.notify()
+        if self._failure:
+            raise self._failure
 
-    async def _until(self, event: asyncio.Event, *tasks: asyncio.Task[Any]) -> None:
-        waiting = self._loop.spawn(event.wait())
-        await asyncio.wait([waiting, *tasks], return_when=asyncio.FIRST_COMPLETED)
-        waiting.cancel()
-
-    def stop(self, grace: float | None) -> None:
-        self._stopping.set()
-        if grace is not None:
-            self._loop.call_later(grace, self._interrupt)
-            self._loop.call_later(grace + UNWIND_SECONDS, self._hand_back)
-            self._loop.call_later(grace + UNWIND_SECONDS + HAND_BACK_SECONDS, self._abandoned.set)
-
-    def _interrupt(self) -> None:
-        for delivery in self._placed:
-            delivery.stop("shutdown")
-
-    def _hand_back(self) -> None:
-        for delivery in list(self._running):
-            self.finish(Ack(delivery, delivery.ack("retry")))
-
-    async def _poll(self) -> None:
-        failures = 0
-        while not self._stopping.is_set():
-            free = self._concurrency - len(self._placed)
-            if free <= 0:
-                self._place_freed.clear()
-                await self._place_freed.wait()
-                continue
+    def _spawn(self, function: Callable[[], None]) -> Future[None]:
+        def run() -> None:
             try:
-                await self._pop(min(free, MAX_POP))
+                function()
+            except concurrent.futures.CancelledError:
+                pass
+            except Exception as error:
+                self._fail(error)
+
+        return _runtime.spawn(run)
+
+    def _fail(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self._deadlines.append(math.inf)
+
+    def _wind_down(self, overtime: float, hung_up: bool) -> bool:
+        """Takes the steps of a shutdown that are due, and reports whether it is still worth waiting."""
+        with self._lock:
+            self._hung_up = hung_up
+            self._place_freed.notify()
+            self._ack_ready.notify()
+            if overtime >= 0:
+                for delivery in self._placed:
+                    delivery.stop("shutdown")
+            if overtime >= UNWIND_SECONDS:
+                for delivery in list(self._running):
+                    self.finish(_acker.hand_back(delivery))
+        return overtime < UNWIND_SECONDS + HAND_BACK_SECONDS
+
+    def _watch_leases(self, now: float) -> None:
+        with self._lock:
+            self._leases = [lease for lease in self._leases if lease.held]
+            leases = list(self._leases)
+        for lease in leases:
+            if now >= min(lease.expiry, lease.limit):
+                lease.lose_all("it was not renewed in time")
+            elif now >= lease.renew_at:
+                lease.renew_at = math.inf
+                self._renewals.submit(functools.partial(lease.renew, min(lease.expiry, lease.limit)))
+
+    def _watch_handlers(self, now: float) -> None:
+        with self._lock:
+            for delivery in list(self._running):
+                if not delivery.started:
+                    if now >= delivery.lease.start_by:
+                        self._give_up(delivery, self._queued, _acker.hand_back(delivery))
+                elif now >= delivery.deadline + UNWIND_SECONDS:
+                    log.error("the handler of job %r has not stopped, and gives up its place", delivery.id)
+                    lost = delivery.stop_reason == "lost"
+                    ack = _acker.hand_back(delivery, "lost") if lost else _acker.failed(delivery, "timed out")
+                    self._give_up(delivery, self._stuck, ack)
+                elif now >= delivery.deadline:
+                    delivery.stop("timeout")
+
+    def _give_up(self, delivery: Delivery, group: set[Delivery], ack: Ack) -> None:
+        """Decides a job without its handler, which stays in group until it ends."""
+        with delivery.lease.lock:
+            if delivery.closed or delivery.started != (group is self._stuck):  # it has just ended or started
+                return
+            delivery.closed = True
+        delivery.stop("timeout")
+        group.add(delivery)
+        if len(self._stuck) >= self._settings.concurrency and not self._failure:
+            queue = self._settings.queue.name
+            stuck = len(self._stuck)
+            self._fail(WorkerStuck(f"{stuck} handlers of {queue!r} are still running after a timeout or a lost lease"))
+        self._close(ack)
+
+    def _poll(self) -> None:
+        failures = 0
+        while free := self._free_places():
+            sent = time.monotonic()
+            try:
+                self._pop(min(free, MAX_POP), sent)
                 failures = 0
             except (Unavailable, OutcomeUnknown) as error:
+                if time.monotonic() - sent > 1:  # as when a proxy ends idle requests, so the broker may be well
+                    failures = 0
                 log.warning("pop: %s", error)
-                await asyncio.sleep(self._queue.transport.pause(failures, error))
+                _runtime.sleep(self._settings.queue.transport.pause(failures, error))
                 failures += 1
 
-    async def _pop(self, count: int) -> None:
-        """Takes one job from each of up to count partitions. The broker holds a partition back until its ack."""
-        query: dict[str, object] = {"batch": count, "partitions": count, "perPartition": 1, "worker": self._name}
-        query |= {"wait": "true", "timeout": POLL_SECONDS * 1000, "leaseSeconds": self._lease_seconds}
-        if self._queue.group:
-            query |= {"consumerGroup": self._queue.group, "subscriptionMode": "all"}
-        path = route("pop", "queue", self._queue.name, **query)
-        answer: _wire.PopAnswer | None = await self._queue.transport.attempt(
-            path, None, POLL_SECONDS + POP_SLACK_SECONDS
-        )
-        if not answer or not answer["messages"]:
+    def _free_places(self) -> int:
+        """Waits for a free place. Returns 0 when the worker stops."""
+        with self._lock:
+            while not self._stopping():
+                if (free := self._settings.concurrency - len(self._placed) - len(self._queued)) > 0:
+                    return free
+                self._place_freed.wait()
+        return 0
+
+    def _pop(self, count: int, sent: float) -> None:
+        settings = self._settings
+        request = self._pop_request(count)
+        answer: _wire.PopAnswer = settings.queue.transport.attempt(request, POLL_SECONDS + POP_SLACK_SECONDS)
+        if not answer["messages"]:
+            _runtime.sleep(sent + 2 * TICK_SECONDS - time.monotonic())  # a pop that has not waited must not spin
             return
-        deliveries = list(Lease(self._queue, answer, self._lease_seconds, self._stopping).held.values())
-        self._placed.update(deliveries)
-        self._running.update(deliveries)
-        if self._stopping.is_set():
+        lease = Lease(settings.queue, answer, settings.lease_seconds, sent, self._stopping)
+        if not lease.confirm():
+            return  # the jobs return when the lease ends
+        deliveries = list(lease.held.values())
+        with self._lock:
+            self._leases.append(lease)
+            self._placed.update(deliveries)
+            self._running.update(deliveries)
+        if self._stopping():
             for delivery in deliveries:
-                self.finish(Ack(delivery, delivery.ack("retry")))
+                self.finish(_acker.hand_back(delivery))
         else:
             self._start(deliveries)
 
     def finish(self, ack: Ack) -> None:
+        """Any thread may call it."""
         delivery = ack.delivery
-        if delivery not in self._running:
-            return  # the shutdown has handed it back
-        self._running.remove(delivery)
-        if delivery.step is None:
-            self._enqueue(ack)
-        else:
-            delivery.step.add_done_callback(lambda step: self._after_step(ack, step.exception()))
+        with self._lock:
+            if delivery.close():
+                self._close(ack)
+            else:  # the job was decided without its handler
+                self._stuck.discard(delivery)
+                self._queued.discard(delivery)
+                self._place_freed.notify()
 
-    def _after_step(self, ack: Ack, error: BaseException | None) -> None:
+    def _close(self, ack: Ack) -> None:
+        self._running.remove(ack.delivery)
+        if call := ack.delivery.last_call:
+            call.add_done_callback(lambda _: self._after_calls(ack))
+        else:
+            self._decide(ack)
+
+    def _after_calls(self, ack: Ack) -> None:
+        with self._lock:
+            if final := _step.final_ack(ack):
+                self._decide(final)
+            else:
+                self._placed.remove(ack.delivery)
+                self._place_freed.notify()
+                self._ack_ready.notify()
+
+    def _decide(self, ack: Ack) -> None:
         delivery = ack.delivery
-        if error is None:
+        if ack.item["status"] == "failed" and not delivery.stop_reason:
             self._placed.remove(delivery)
-            self._place_freed.set()
-            self._ack_ready.set()
-        elif isinstance(error, OutcomeUnknown):
-            # Completing the job could lose its step. If that has committed, the broker rejects this retry.
-            self._enqueue(_acker.nack(delivery, "retry", error))
-        elif ack.item["status"] == "completed":  # the handler may not even have seen the error
-            self._enqueue(_handlers.failure(delivery, error))
+            self._place_freed.notify()
+            self._later.append((time.monotonic() + BLAME_SECONDS, ack))
         else:
             self._enqueue(ack)
+
+    def _release_acks(self, now: float) -> None:
+        with self._lock:
+            later = self._later
+            self._later = []
+            for due, ack in later:
+                if self._stopping() and ack.item["status"] == "failed":
+                    self._enqueue(_acker.hand_back(ack.delivery, ack.item["error"]))
+                elif now >= due:
+                    self._enqueue(ack)
+                else:
+                    self._later.append((due, ack))
 
     def _enqueue(self, ack: Ack) -> None:
         ack.delivery.ending = True
         self._acks.append(ack)
-        self._ack_ready.set()
+        self._ack_ready.notify()
 
-    async def _send_acks(self) -> None:
-        """One request is open at a time, and the jobs that finish meanwhile go together in the next.
+    def _send_acks(self) -> None:
+        """One request is open at a time, and the jobs that finish meanwhile go together in the next."""
+        while acks := self._take_acks():
+            _acker.send(self._settings.queue, acks, self._wait_for_room)
 
-        Their places are freed before it is sent, so that the broker can write the acks and the next pop with one sync.
+    def _take_acks(self) -> list[Ack]:
+        """Waits for acks, and returns none when the worker has finished.
+
+        It frees their places before they are sent, so that the broker can write them and the next pop with one sync.
         """
-        while self._placed or not self._hung_up.is_set():
-            await self._ack_ready.wait()
-            if self._stopping.is_set():  # a job that these acks free must not go to a pop that is just hanging up
-                await self._hung_up.wait()
-            self._ack_ready.clear()
-            self._sending = self._acks
+        with self._lock:
+            # A job that these acks free must not go to a pop that is just hanging up.
+            while not self._acks or self._stopping() != self._hung_up:
+                if self._hung_up and not self._placed and not self._later:
+                    return []
+                self._ack_ready.wait()
+            acks = self._acks
             self._acks = []
-            if self._sending:
-                self._placed.difference_update(ack.delivery for ack in self._sending)
-                self._place_freed.set()
-                await _acker.send(self._queue, self._sending, self._wait_for_room)
-                self._sending = []
+            self._placed.difference_update(ack.delivery for ack in acks)
+            self._place_freed.notify()
+            return acks
 
     def _wait_for_room(self, ack: Ack) -> None:
         """Keeps the place and the lease of a job whose result has met a full disk, and sends its ack again later."""
         delivery = ack.delivery
-        delivery.ending = False
-        self._placed.add(delivery)
-        if delivery.stop_reason or self._stopping.is_set():
-            ack = _acker.nack(delivery, "retry", "the disk is too full for the result")
-        else:
-            log.warning("the result of job %r waits for room on the broker's disk", delivery.id)
-        self._loop.call_later(ROOM_SECONDS, self._enqueue, ack)
+        with self._lock:
+            self._placed.add(delivery)
+            if delivery.stop_reason or self._stopping():
+                self._enqueue(_acker.leave_out_result(delivery, "the broker's disk is full"))
+            else:
+                log.warning("the result of job %r waits for room on the broker's disk", delivery.id)
+                delivery.ending = False
+                self._later.append((time.monotonic() + _step.ROOM_SECONDS, ack))
+
+
+def _pop_request(settings: Settings, count: int) -> Request:
+    """Asks for one job from each of up to count partitions. The broker holds a partition back until its ack."""
+    queue = settings.queue
+    query: dict[str, object] = {"batch": count, "partitions": count, "perPartition": 1, "worker": settings.name}
+    query |= {"wait": "true", "timeout": POLL_SECONDS * 1000, "leaseSeconds": settings.lease_seconds}
+    if settings.concurrency > 1:
+        query["concurrency"] = settings.concurrency
+    if queue.for_jobs:
+        query["preset"] = "jobs"
+    if queue.group:
+        query |= {"consumerGroup": queue.group, "subscriptionMode": "all"}
+    return Request(route("pop", "queue", queue.name, **query), "messages")

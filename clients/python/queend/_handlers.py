@@ -1,196 +1,95 @@
-"""Calls handlers, in threads or in tasks, and turns the way in which they end into acks."""
+"""Chooses the handler of a job by its name, calls it, and turns the way in which it ends into an ack."""
 
-import asyncio
-import contextlib
-import contextvars
 import inspect
-import threading
-from collections.abc import Awaitable, Callable
-from concurrent.futures import Future
-from queue import SimpleQueue
+import os
+from collections.abc import Callable, Mapping
+from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
-from . import _acker, _deferred, _tracing, _wire
+from . import _acker, _checks, _deferred, _tracing
 from ._acker import Ack
 from ._lease import Delivery
-from ._transport import log
-from .errors import DeadLetter, RetryLater
+from .errors import UnknownJob
+from .job import AsyncJob, Job, running
 
-MAX_RESULT_BYTES = 256 << 10
-LOOP_THREAD = "queend-handlers"
-
-Call = Callable[[Delivery], object]
-Finish = Callable[[Ack], None]
+MAX_RETRIES = 10_000  # the broker's limit
 
 
+@dataclass(frozen=True)
 class Handler:
-    """The application's handler. call passes it the job of a delivery."""
+    """The handler of a name, with its own limits. retries replaces the queue's, and timeout is in seconds."""
 
-    def __init__(self, call: Call, stores_results: bool) -> None:
-        self._call = call
+    function: Callable[[Any], object]
+    _: KW_ONLY
+    retries: int | None = None
+    timeout: float | None = None
+
+    def __post_init__(self) -> None:
+        if not callable(self.function):
+            raise TypeError(f"a handler must be a function, not {type(self.function).__name__}")
+        _checks.whole("retries", self.retries, 0, MAX_RETRIES)
+        _checks.seconds("timeout", self.timeout, positive=True)
+
+
+@dataclass(frozen=True)
+class Route:
+    handler: Handler
+    threaded: bool  # it runs in a thread and gets a Job, and otherwise on a loop with an AsyncJob
+
+
+def is_async(function: Callable[..., object]) -> bool:
+    return inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(type(function).__call__)
+
+
+def _refuse(job: Job[Any, Any]) -> None:
+    raise UnknownJob(f"this worker has no handler for {repr(job.name) if job.name else 'a job without a name'}")
+
+
+UNKNOWN = Route(Handler(_refuse), threaded=True)
+
+
+class Dispatcher:
+    """routes are by name, where None is for jobs without one. All other jobs take the route otherwise."""
+
+    def __init__(self, routes: Mapping[str | None, Route], otherwise: Route, stores_results: bool) -> None:
+        self._routes = routes
+        self._otherwise = otherwise
         self._stores_results = stores_results
+        self._pid = os.getpid()
+
+    def route(self, delivery: Delivery) -> Route:
+        return self._routes.get(delivery.name, self._otherwise)
 
     async def run(self, delivery: Delivery, wait: _deferred.Wait) -> Ack:
         """Runs one job, and never raises. It awaits nothing but wait, so a thread can run it without a loop."""
-        if delivery.lease.draining.is_set():  # the job has waited, as behind a handler that blocks the loop
-            return Ack(delivery, delivery.ack("retry"))
+        route = self.route(delivery)
+        if not delivery.begin(route.handler.timeout):
+            return _acker.hand_back(delivery)
+        delivery.retries = route.handler.retries
         try:
-            with _tracing.processing(delivery.lease.queue.name, delivery.id, delivery.message.get("headers", {})):
-                value = self._call(delivery)
-                if inspect.isawaitable(value):
+            job: object = Job(delivery) if route.threaded else AsyncJob(delivery)
+            running.set(job)
+            with _tracing.processing(delivery.lease.queue.name, delivery.id, delivery.headers):
+                value = route.handler.function(job)
+                if value is not None and inspect.isawaitable(value):
                     value = await wait(value)
-                result = _encode(value)
+                result = _acker.encode_result(value)
                 if isinstance(result, TypeError | ValueError):  # only what is not JSON can have work in it
-                    result = _encode(await _deferred.resolve(value, wait))
+                    result = _acker.encode_result(await _deferred.resolve(value, wait))
         except BaseException as error:  # even SystemExit would end only this call, and leave the job leased
-            return failure(delivery, error)
+            self._end_child(error)
+            return _acker.after_error(delivery, error)
+        finally:
+            running.set(None)
+        self._end_child(None)
         if not self._stores_results or delivery.ending:
             result = None
         if isinstance(result, Exception):
-            return _acker.unstorable(delivery, result)
-        if result and len(result) > MAX_RESULT_BYTES:
-            return _acker.unstorable(delivery, f"it has more than {MAX_RESULT_BYTES} bytes")
+            return _acker.leave_out_result(delivery, result)
         return Ack(delivery, delivery.ack("completed"), result)
 
-
-def _encode(value: object) -> str | Exception | None:
-    try:
-        return None if value is None else _wire.encode(value)
-    except Exception as error:
-        return error
-
-
-def failure(delivery: Delivery, error: BaseException) -> Ack:
-    """Returns the ack of a job whose handler or step has raised an error."""
-    if isinstance(error, RetryLater):
-        ack = _acker.nack(delivery, "retry", error)
-        ack.item["delayMs"] = error.delay_ms
-        return ack
-    if delivery.stop_reason == "timeout":
-        return _acker.nack(delivery, "failed", "timed out")
-    if delivery.stop_reason and not isinstance(error, DeadLetter):
-        return _acker.nack(delivery, "retry", delivery.stop_reason)
-    if delivery.ending:
-        log.error("the handler of job %r has raised an error after its step", delivery.id, exc_info=error)
-    elif isinstance(error, DeadLetter):
-        log.warning("job %r becomes a dead letter: %r", delivery.id, error)
-    else:
-        log.error("job %r failed", delivery.id, exc_info=error)
-    return _acker.nack(delivery, "dlq" if isinstance(error, DeadLetter) else "failed", error)
-
-
-async def _interruptibly(delivery: Delivery, work: Awaitable[object]) -> object:
-    """Awaits work, and cancels it when the job should stop."""
-    loop = asyncio.get_running_loop()
-    task = asyncio.current_task()
-
-    def cancel() -> None:
-        if task and delivery.interrupt is interrupt:
-            delivery.interrupt = None
-            task.cancel()
-
-    def interrupt() -> None:
-        with contextlib.suppress(RuntimeError):  # the application has closed its loop
-            loop.call_soon_threadsafe(cancel)
-
-    delivery.interrupt = interrupt
-    if delivery.stop_reason:
-        interrupt()
-    try:
-        return await work
-    finally:
-        delivery.interrupt = None
-
-
-class Tasks:
-    """Runs each job in a task of loop."""
-
-    def __init__(self, handler: Handler, finish: Finish, loop: asyncio.AbstractEventLoop) -> None:
-        self._handler = handler
-        self._finish = finish
-        self._loop = loop
-        self._context = contextvars.copy_context()
-        self._tasks: dict[asyncio.Task[None], Delivery] = {}
-
-    def start(self, deliveries: list[Delivery]) -> None:
-        self._loop.call_soon_threadsafe(self._create, deliveries, context=self._context)
-
-    def _create(self, deliveries: list[Delivery]) -> None:
-        for delivery in deliveries:
-            task = self._loop.create_task(self._run(delivery))
-            self._tasks[task] = delivery
-            task.add_done_callback(self._forget)
-
-    def _forget(self, task: asyncio.Task[None]) -> None:
-        delivery = self._tasks.pop(task)
-        if task.cancelled():  # before it began, as when the application cancels all tasks
-            self._finish(Ack(delivery, delivery.ack("retry")))
-
-    async def _run(self, delivery: Delivery) -> None:
-        self._finish(await self._handler.run(delivery, lambda work: _interruptibly(delivery, work)))
-
-
-class Threads:
-    """Runs each job in one of up to count threads, and on loop whatever its handler returns to be awaited.
-
-    They are daemons, so that a handler that outlasts the grace period of a shutdown does not keep the process alive.
-    """
-
-    def __init__(self, handler: Handler, finish: Finish, loop: asyncio.AbstractEventLoop, count: int) -> None:
-        self._handler = handler
-        self._finish = finish
-        self._loop = loop
-        self._count = count
-        self._started = 0
-        self._inbox: SimpleQueue[Delivery | None] = SimpleQueue()
-
-    def start(self, deliveries: list[Delivery]) -> None:
-        for delivery in deliveries:
-            self._inbox.put(delivery)
-            if self._started < self._count:
-                self._started += 1
-                threading.Thread(target=self._serve, name="queend-handler", daemon=True).start()
-
-    def close(self) -> None:
-        for _ in range(self._count):
-            self._inbox.put(None)
-
-    def _serve(self) -> None:
-        while delivery := self._inbox.get():
-            self._run(delivery)
-
-    def _run(self, delivery: Delivery) -> None:
-        async def wait(work: Awaitable[object]) -> object:
-            outcome: Future[object] = Future()
-            asyncio.run_coroutine_threadsafe(_relay(_interruptibly(delivery, work), outcome), self._loop)
-            return outcome.result()
-
-        try:
-            self._handler.run(delivery, wait).send(None)  # wait blocks instead of suspending, so this runs to the end
-        except StopIteration as end:
-            self._finish(end.value)
-
-
-async def _relay(work: Awaitable[object], outcome: Future[object]) -> None:
-    try:
-        outcome.set_result(await work)
-    except BaseException as error:
-        outcome.set_exception(error)
-
-
-class HandlerLoop:
-    """An event loop in a thread, for the async handlers of a Client. All jobs share it, as clients and locks need."""
-
-    def __init__(self) -> None:
-        self.loop = asyncio.new_event_loop()
-        self._closed: asyncio.Future[Any] = self.loop.create_future()
-        threading.Thread(target=self._serve, name=LOOP_THREAD, daemon=True).start()
-
-    def _serve(self) -> None:
-        with contextlib.closing(self.loop):
-            while not self._closed.done():
-                with contextlib.suppress(SystemExit, KeyboardInterrupt):  # of a handler, whose job fails with it
-                    self.loop.run_until_complete(self._closed)
-
-    def close(self) -> None:
-        self.loop.call_soon_threadsafe(self._closed.set_result, None)
+    def _end_child(self, error: BaseException | None) -> None:
+        """Ends a child that a handler has forked, and that has left the handler. The job belongs to its parent."""
+        if os.getpid() != self._pid:
+            code = error.code if isinstance(error, SystemExit) else error
+            os._exit(code if isinstance(code, int) else int(code is not None))

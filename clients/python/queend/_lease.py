@@ -1,6 +1,5 @@
-"""The jobs that a worker holds, and the renewal of their leases. This runs on the private loop."""
+"""The jobs that a worker holds, and the renewal of their leases."""
 
-import asyncio
 import math
 import threading
 import time
@@ -8,9 +7,10 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Literal
 
-from . import _runtime, _wire
+from . import _json, _wire
+from ._messages import NAME_HEADER
 from ._queue import QueueRef
-from ._transport import log, route
+from ._transport import Request, log, route
 from .errors import Error, Stopped
 
 StopReason = Literal["cancelled", "timeout", "lost", "shutdown"]
@@ -19,98 +19,147 @@ RENEW_SECONDS = 3  # at most, because a renewal is how a worker learns of a canc
 
 
 class Delivery:
-    """One job, from its pop until the response to its ack. Its handler reads it from another thread."""
+    """One job, from its pop until the response to its ack. Its handler and the worker's threads share it."""
+
+    stop_reason: StopReason | None = None
+    interrupt: Callable[[], object] | None = None  # cancels the task that the handler is waiting for
+    started = False  # its handler was called
+    closed = False  # its handler has ended or was given up, so the job takes no more calls
+    ending = False  # a step or an ack was sent, so the lease may rightly be without the job
+    deadline = math.inf  # when its handler is out of time, or has lost the lease
+    retries: int | None = None  # those of its name, which replace the queue's
+    last_call: Future[None] | None = None  # the last progress or step, behind which the next call or the ack waits
+    progress: str | None = None  # the newest, as JSON
+    step: Future[None] | None = None  # the last atomic step
+    refusal_caught: Callable[[], bool] | None = None  # is set when the handler gets the error of that step
+    _stopping: threading.Event | None = None
 
     def __init__(self, lease: "Lease", message: _wire.PoppedMessage) -> None:
         self.lease = lease
         self.message = message
         self.id = message["transactionId"]
-        self.stop_reason: StopReason | None = None
-        self.stopping = threading.Event()
-        self.interrupt: Callable[[], object] | None = None  # cancels the task that the handler is waiting for
-        self.step: Future[None] | None = None  # the last atomic step
-        self.ending = False  # a step or an ack was sent, so the lease may rightly be without the job
+        self.headers = message.get("headers") or {}
+        self.name = self.headers.get(NAME_HEADER)
+
+    @property
+    def stopping(self) -> threading.Event:
+        """The event is made on demand, as it would be the most expensive part of a job."""
+        with self.lease.lock:
+            if self._stopping is None:
+                self._stopping = threading.Event()
+                if self.stop_reason:
+                    self._stopping.set()
+            return self._stopping
 
     def ack(self, status: str) -> _wire.AckItem:
         partition = self.message["partitionId"]
         return {"transactionId": self.id, "partitionId": partition, "leaseId": self.lease.id, "status": status}
 
+    def begin(self, timeout: float | None) -> bool:
+        """Reports whether the handler may start: the worker goes on, and the lease certainly holds the job."""
+        now = time.monotonic()
+        lease = self.lease
+        with lease.lock:
+            if self.closed or self.stop_reason or lease.draining() or now >= min(lease.expiry, lease.start_by):
+                return False
+            self.started = True
+            self.deadline = min(lease.limit, now + (timeout or math.inf))
+            return True
+
+    def close(self) -> bool:
+        """Reports whether this was the first call, whose caller decides the outcome."""
+        with self.lease.lock:
+            first = not self.closed
+            self.closed = True
+            return first
+
     def stop(self, reason: StopReason) -> None:
         """Tells the handler to stop. The first reason stands."""
-        if self.stop_reason is None:
+        with self.lease.lock:
+            if self.stop_reason:
+                return
             self.stop_reason = reason
-            self.stopping.set()
-            if interrupt := self.interrupt:
-                interrupt()
+        self.stopping.set()
+        if interrupt := self.interrupt:
+            interrupt()
 
     def lose(self, problem: str) -> Stopped:
         """Records that the lease no longer holds the job, and returns the error for its handler."""
         self.lease.release(self)
+        self.deadline = min(self.deadline, time.monotonic())
         if self.lease.out_of_time():
             self.stop("timeout")
-        else:
+        elif self.stop_reason != "lost":
             log.warning("the lease of job %r is lost: %s", self.id, problem)
             self.stop("lost")
         return Stopped(f"job {self.id!r} has lost its lease: {problem}")
 
 
 class Lease:
-    """The lease that the jobs of one pop share. It is renewed until the last of them is released."""
+    """The lease that the jobs of one pop share. It is renewed until the last of them is released.
 
-    def __init__(self, queue: QueueRef, answer: _wire.PopAnswer, seconds: int, draining: asyncio.Event) -> None:
+    Its times count from when a request was sent, because the broker may have granted it at once.
+    """
+
+    def __init__(
+        self, queue: QueueRef, answer: _wire.PopAnswer, seconds: int, sent: float, draining: Callable[[], bool]
+    ) -> None:
+        now = time.monotonic()
+        run_seconds = answer.get("maxRunSeconds") or math.inf
         self.queue = queue
-        self.draining = draining  # is set when the worker begins to stop
+        self.draining = draining  # reports whether the worker has begun to stop
+        self.lock = threading.Lock()  # for the changes of its deliveries
         self.id = answer["messages"][0]["leaseId"]
         self.held = {message["partitionId"]: Delivery(self, message) for message in answer["messages"]}
-        self.expiry = time.monotonic() + seconds
+        self.expiry = sent + seconds  # until then it certainly holds its jobs
         self.patience = max(seconds / 3, 1)  # for one attempt, so that another still fits into the lease
+        self.limit = now + run_seconds
+        self.start_by = now + run_seconds / 4  # a job that starts later would be charged for the time of others
         self._seconds = seconds
-        self._limit = time.monotonic() + (answer.get("maxRunSeconds") or math.inf)
-        self._keeper = _runtime.loop().spawn(self._keep())
+        self._interval = min(seconds / 3, RENEW_SECONDS)
+        self.renew_at = min(now + self._interval, self.expiry - seconds / 2)  # is infinite during a renewal
 
     def holds(self, delivery: Delivery) -> bool:
         return delivery.message["partitionId"] in self.held
 
     def release(self, delivery: Delivery) -> None:
-        if self.held.pop(delivery.message["partitionId"], None) and not self.held:
-            self._keeper.cancel()
+        self.held.pop(delivery.message["partitionId"], None)
 
     def out_of_time(self) -> bool:
         """Reports whether maxRunSeconds have passed. The broker began to count a little earlier."""
-        return time.monotonic() > self._limit - 0.5
+        return time.monotonic() > self.limit - 0.5
 
-    async def _keep(self) -> None:
-        interval = min(self._seconds / 3, RENEW_SECONDS)
-        sent = time.monotonic()
-        while sent + interval < self._limit:
-            await asyncio.sleep(sent + interval - time.monotonic())
-            sent = time.monotonic()
-            try:
-                await self._renew()
-                self.expiry = sent + self._seconds
-            except Error as error:
-                if time.monotonic() >= self.expiry:
-                    self._lose_all(str(error))
-        await asyncio.sleep(self._limit - time.monotonic())
-        self._lose_all("timed out")
-
-    def _lose_all(self, problem: str) -> None:
+    def lose_all(self, problem: str) -> None:
         for delivery in list(self.held.values()):
             delivery.lose(problem)
 
-    async def _renew(self) -> None:
-        asked = list(self.held)
-        body: _wire.ExtendBody = {"seconds": self._seconds, "partitionIds": asked}
-        answer: _wire.ExtendAnswer = await self.queue.transport.request(
-            route("lease", self.id, "extend"),
-            _wire.encode(body),
-            repeatable=True,
-            deadline=min(self.expiry, self._limit),
-            patience=self.patience,
-        )
+    def confirm(self) -> bool:
+        """Renews a lease whose pop took so long that it may be nearly over, and reports whether that has worked."""
+        return time.monotonic() < self.renew_at or self.renew(time.monotonic() + self._seconds)
+
+    def renew(self, deadline: float) -> bool:
+        sent = time.monotonic()
+        body: _wire.ExtendBody = {"seconds": self._seconds, "partitionIds": list(self.held)}
+        request = Request(route("lease", self.id, "extend"), "renewed", _json.encode(body))
+        try:
+            if body["partitionIds"]:
+                self._apply(
+                    self.queue.transport.request(
+                        request, repeatable=True, deadline=deadline, patience=self.patience, urgent=True
+                    )
+                )
+                self.expiry = sent + self._seconds
+        except Error as error:
+            log.warning("a lease could not be renewed: %s", error)
+            return False
+        finally:
+            self.renew_at = sent + self._interval
+        return True
+
+    def _apply(self, answer: _wire.ExtendAnswer) -> None:
         for cancelled in answer.get("cancelled", []):
             if delivery := self.held.get(cancelled["partitionId"]):
                 delivery.stop("cancelled")
         for key in answer.get("lostPartitionIds", []):
-            if key in self.held and not self.held[key].ending:
-                self.held[key].lose("it has expired or was ended")
+            if (delivery := self.held.get(key)) and not delivery.ending:
+                delivery.lose("it has expired or was ended")

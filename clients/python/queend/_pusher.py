@@ -1,6 +1,7 @@
 """Lets concurrent pushes share requests."""
 
 import itertools
+import threading
 import time
 from collections import deque
 from collections.abc import Iterable
@@ -9,7 +10,7 @@ from dataclasses import dataclass, field
 
 from . import _runtime, _wire
 from ._messages import Message
-from ._transport import Transport, last_failure
+from ._transport import Request, Transport, last_failure
 from .errors import OutcomeUnknown, Overloaded, PartlyPushed, Refused, StorageFull, Unauthorized, Unavailable
 
 MAX_ITEMS = 1000
@@ -62,48 +63,54 @@ class Pusher:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        # An entry exists while its sender runs. The loop is in the key, so a forked child sends nothing of its parent.
-        self._waiting: dict[tuple[_runtime.Loop, str], deque[_Item]] = {}
+        self._lock = threading.Lock()
+        self._waiting: dict[str, deque[_Item]] = {}  # by queue; an entry exists while a thread sends for it
 
-    def push(self, messages: list[Message]) -> Future[list[str | None]]:
-        """Pushes messages of one queue, and returns their partitions. Any thread may call it."""
+    def push(self, messages: list[Message], *, blocking: bool) -> Future[list[str | None]]:
+        """Pushes messages of one queue, and returns their partitions.
+
+        A blocking caller that finds nobody sending does so itself, so a lone producer needs no other thread.
+        """
         partitions = [message.partition for message in messages]
         call = _Call(Future(), time.monotonic() + self._transport.timeout, messages, partitions, len(messages))
-        if messages:
-            loop = _runtime.loop()
-            loop.post(self._add, loop, messages, call)
-        else:
+        if not messages:
             call.future.set_result([])
+            return call.future
+        queue = messages[0].queue
+        items = deque((message, call, index) for index, message in enumerate(messages))
+        with self._lock:
+            if queue in self._waiting:
+                self._waiting[queue].extend(items)
+                return call.future
+            waiting = self._waiting[queue] = deque() if blocking else items
+        try:
+            while blocking and items:
+                self._send(_take_batch(items), [items, waiting], uncertain=False)
+        finally:
+            if self._has_more(queue):
+                _runtime.spawn(lambda: self._send_all(queue))
         return call.future
 
-    def _add(self, loop: _runtime.Loop, messages: list[Message], call: _Call) -> None:
-        key = (loop, messages[0].queue)
-        if key not in self._waiting:
-            self._waiting[key] = deque()
-            loop.spawn(self._send_all(key))
-        self._waiting[key].extend((message, call, index) for index, message in enumerate(messages))
+    def _has_more(self, queue: str) -> bool:
+        """Reports whether items are waiting. If not, the next push has to find a sender."""
+        with self._lock:
+            if not self._waiting[queue]:
+                del self._waiting[queue]
+            return queue in self._waiting
 
-    async def _send_all(self, key: tuple[_runtime.Loop, str]) -> None:
-        waiting = self._waiting[key]
-        while waiting:
-            batch = [waiting.popleft()]
-            size = len(batch[0][0].encoded)
-            while waiting and len(batch) < MAX_ITEMS:
-                size += len(waiting[0][0].encoded)
-                if size > MAX_BYTES:
-                    break
-                batch.append(waiting.popleft())
-            await self._send(batch, [waiting], uncertain=False)
-        del self._waiting[key]
+    def _send_all(self, queue: str) -> None:
+        waiting = self._waiting[queue]
+        while self._has_more(queue):
+            self._send(_take_batch(waiting), [waiting], uncertain=False)
 
-    async def _send(self, batch: list[_Item], behind: list[Iterable[_Item]], uncertain: bool) -> None:
+    def _send(self, batch: list[_Item], behind: list[Iterable[_Item]], uncertain: bool) -> None:
         """Halves a batch that is refused as a whole, until it has found the items that are the cause.
 
         behind has the items that wait for the batch. uncertain says that the items may be stored already.
         """
         while batch := [item for item in batch if _admit(item, uncertain)]:
             try:
-                errors = await self._request(batch, uncertain)
+                errors = self._request(batch, uncertain)
             except Exception as error:
                 uncertain |= isinstance(error, OutcomeUnknown)
                 last = last_failure(error)
@@ -111,21 +118,23 @@ class Pusher:
                 too_many = isinstance(last, Overloaded) and last.code == "queue_full"
                 if len(batch) > 1 and (about_items or too_many):
                     first, second = batch[: len(batch) // 2], batch[len(batch) // 2 :]
-                    await self._send(first, [second, *behind], uncertain)
-                    await self._send(second, behind, uncertain)
+                    self._send(first, [second, *behind], uncertain)
+                    self._send(second, behind, uncertain)
                     return
                 if not about_items:
-                    batch = _give_up(batch, behind, error)
+                    with self._lock:
+                        others = list(itertools.chain(*behind))
+                    batch = _give_up(batch, others, error)
                     continue
                 errors = [error]
             for (_, call, index), failure in zip(batch, errors, strict=True):
                 call.settle(index, failure)
             return
 
-    async def _request(self, batch: list[_Item], uncertain: bool) -> list[Exception | None]:
-        results: list[_wire.PushResult] = await self._transport.request(
-            "/push",
-            '{"items":[' + ",".join(message.encoded for message, _, _ in batch) + "]}",
+    def _request(self, batch: list[_Item], uncertain: bool) -> list[Exception | None]:
+        body = '{"items":[' + ",".join(message.encoded for message, _, _ in batch) + "]}"
+        results: list[_wire.PushResult] = self._transport.request(
+            Request("/push", len(batch), body),
             repeatable=True,
             deadline=min(call.deadline for _, call, _ in batch),
             final_code="queue_full" if len(batch) > 1 else None,
@@ -141,6 +150,17 @@ class Pusher:
         return errors
 
 
+def _take_batch(waiting: deque[_Item]) -> list[_Item]:
+    batch = [waiting.popleft()]
+    size = len(batch[0][0].encoded)
+    while waiting and len(batch) < MAX_ITEMS:
+        size += len(waiting[0][0].encoded)
+        if size > MAX_BYTES:
+            break
+        batch.append(waiting.popleft())
+    return batch
+
+
 def _admit(item: _Item, uncertain: bool) -> bool:
     """Reports whether an item is still to be sent, and fails it if it would overtake one that has failed."""
     message, call, index = item
@@ -153,7 +173,7 @@ def _admit(item: _Item, uncertain: bool) -> bool:
     return False
 
 
-def _give_up(batch: list[_Item], behind: list[Iterable[_Item]], error: Exception) -> list[_Item]:
+def _give_up(batch: list[_Item], behind: list[_Item], error: Exception) -> list[_Item]:
     """Fails the calls that have ended a request by running out of time, or else all. Returns the other items.
 
     It halts the partitions of those calls, and the named ones also for the calls that wait behind them.
@@ -163,7 +183,7 @@ def _give_up(batch: list[_Item], behind: list[Iterable[_Item]], error: Exception
     if not any(over) or not isinstance(last_failure(error), Unavailable | OutcomeUnknown):
         over = [True] * len(batch)
     holes = set()
-    for (message, call, index), failed in itertools.zip_longest(itertools.chain(batch, *behind), over):
+    for (message, call, index), failed in itertools.zip_longest(batch + behind, over):
         if failed or message.partition in holes:
             call.halted[message.partition] = error
         if failed:

@@ -1,22 +1,21 @@
-"""The requests that declare a queue, set its timers and follow its jobs. They run on the private loop."""
+"""The requests that declare a queue, set its timers, and look up and change its jobs."""
 
-import asyncio
 import contextlib
-import math
-import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
-from . import _wire
+from . import _checks, _json, _wire
 from ._messages import Timer
-from ._transport import MIN_ATTEMPT_SECONDS, Transport, route
-from .errors import NotCompleted, NotFound, OutcomeUnknown, ResultTimeout, Unavailable
+from ._transport import Request, Transport, route
+from .errors import Conflict, NotFound
 
 R = TypeVar("R")
 
 POLL_SECONDS = 20
+PAGE_SIZE = 200
 UNFINISHED = ("scheduled", "waiting", "running", "retrying")
+STATES = (*UNFINISHED, "completed", "failed", "expired", "cancelled", "skipped", "done")
 
 
 @dataclass(frozen=True)
@@ -24,13 +23,14 @@ class JobStatus(Generic[R]):
     """What the broker knows about a job. A member is None if it is not known."""
 
     id: str
-    state: str  # one of UNFINISHED, or completed, failed, expired, cancelled, skipped or done
+    state: str  # one of STATES
     attempts: int | None
     error: str | None
     worker: str | None
     cancel_requested: bool
     progress: Any
     result: R | None
+    partition: str | None
 
 
 @dataclass(frozen=True)
@@ -40,35 +40,46 @@ class QueueRef:
     transport: Transport
     name: str
     group: str | None
+    for_jobs: bool  # a request that creates the queue gives it the preset for jobs
 
     def __post_init__(self) -> None:
-        if not self.name:
-            raise ValueError("a queue needs a name")
+        _checks.text("the name of a queue", self.name, required=True)
+        _checks.text("group", self.group)
 
-    async def declare(self, jobs: bool, options: Mapping[str, Any] | None) -> None:
+    def declare(self, jobs: bool, options: Mapping[str, Any] | None) -> None:
+        if not isinstance(jobs, bool):
+            raise TypeError(f"jobs must be True or False, not {jobs!r}")
         body: _wire.ConfigureRequest = {"queue": self.name, "mode": "merge", "options": dict(options or {})}
         body["requireKey"] = True
-        if jobs and not await self._is_parallel():  # the preset would reset the options that an operator has tuned
+        # The preset would reset the options that an operator has tuned.
+        if (jobs or self.for_jobs) and not self._is_parallel():
             body["preset"] = "jobs"
-        answer = await self.transport.request("/configure", _wire.encode(body), repeatable=True)
-        if reports := self.transport.warn(answer.get("warnings") or []):
-            await asyncio.wait(reports, timeout=self.transport.timeout)  # a script may end right after this call
+        answer = self.transport.request(Request("/configure", "options", _json.encode(body)), repeatable=True)
+        self.transport.warn_and_wait(answer.get("warnings") or [])
 
-    async def _is_parallel(self) -> bool:
+    def _is_parallel(self) -> bool:
         with contextlib.suppress(NotFound):
-            answer = await self.transport.request(route("resources", "queues", self.name, limit=1), repeatable=True)
-            return bool(answer["options"].get("delivery") == "parallel")
+            request = Request(route("resources", "queues", self.name, limit=1), "options")
+            return bool(self.transport.request(request, repeatable=True)["options"].get("delivery") == "parallel")
         return False
 
-    async def schedule(self, timer: Timer) -> None:
-        await self._timers(timer.encoded)
+    def apply_timer(self, timer: Timer) -> None:
+        self.transport.request(Request("/timers", "results", f'{{"operations":[{timer.encoded}]}}'), repeatable=True)
 
-    async def unschedule(self, key: str) -> None:
-        operation: _wire.TimerOperation = {"op": "cancel", "queue": self.name, "timerKey": key}
-        await self._timers(_wire.encode(operation))
+    def pages(self, state: str) -> Iterator[list[JobStatus[Any]]]:
+        """Returns the jobs in a state. Each step of the iterator makes one request."""
+        if state not in STATES:
+            raise ValueError(f"state must be one of {', '.join(STATES)}, not {state!r}")
+        return self._pages(state)
 
-    async def _timers(self, operation: str) -> None:
-        await self.transport.request("/timers", f'{{"operations":[{operation}]}}', repeatable=True)
+    def _pages(self, state: str) -> Iterator[list[JobStatus[Any]]]:
+        after = None
+        while True:
+            path = route("jobs", self.name, state=state, group=self.group, after=after, limit=PAGE_SIZE)
+            page = self.transport.request(Request(path, "jobs"), repeatable=True)
+            yield [status_of(job, Any) for job in page["jobs"]]
+            if not (after := page.get("next")):
+                return
 
 
 @dataclass(frozen=True)
@@ -76,49 +87,48 @@ class JobRef:
     queue: QueueRef
     id: str
     partition: str | None
+    result_type: Any = Any
 
-    async def status(self) -> JobStatus[Any]:
-        return _status(await self.queue.transport.request(self._route(), repeatable=True))
+    def __post_init__(self) -> None:
+        _checks.text("id", self.id, required=True)
+        _checks.text("partition", self.partition, empty=True)
 
-    async def cancel(self) -> JobStatus[Any]:
-        return _status(await self.queue.transport.request(self._route("cancel"), "{}", repeatable=True))
+    def status(self) -> JobStatus[Any]:
+        return status_of(self._look_up(), self.result_type)
 
-    async def result(self, timeout: float | None) -> Any:
-        _wire.check_seconds(timeout)
-        status = await self._end(time.monotonic() + (math.inf if timeout is None else timeout))
-        if status.state != "completed":
-            detail = f": {status.error}" if status.error else ""
-            raise NotCompleted(f"job {self.id!r} has ended as {status.state}{detail}", status.state)
-        return status.result
+    def cancel(self) -> JobStatus[Any]:
+        return self._change("cancel", repeatable=True)
 
-    async def _end(self, deadline: float) -> JobStatus[Any]:
-        """Waits for a final state, also while the broker is unreachable."""
-        transport = self.queue.transport
-        failures = 0
-        while True:
-            left = max(deadline - time.monotonic(), 0.001)
-            share = max(left / 4, MIN_ATTEMPT_SECONDS)  # so that a silent address leaves time for another
-            seconds = min(left, share, POLL_SECONDS)
-            path = self._route(wait="true", timeout=math.ceil(seconds * 1000))
-            failure = None
-            try:
-                status = _status(await transport.attempt(path, None, seconds + min(share, transport.timeout, 5)))
-                if status.state not in UNFINISHED:
-                    return status
-                failures = 0
-            except (Unavailable, OutcomeUnknown) as error:
-                failure = error
-                await asyncio.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
-                failures += 1
-            if time.monotonic() >= deadline:
-                raise ResultTimeout(f"job {self.id!r} has not ended in time") from failure
+    def retry(self) -> JobStatus[Any]:
+        """It is not repeated, because the job may have run and failed again meanwhile."""
+        return self._change("retry", repeatable=False)
 
-    def _route(self, *action: str, **query: object) -> str:
+    def delete(self) -> None:
+        """A message stays in its partition, so this ends a job that could still run, and removes a dead letter."""
+        job = self._look_up()
+        if job["state"] == "running":
+            raise Conflict(f"job {self.id!r} is running; cancel it first", code="conflict")
+        if job["state"] in UNFINISHED:
+            self.cancel()
+        elif letter := job.get("deadLetterId"):
+            with contextlib.suppress(NotFound):
+                self.queue.transport.request(Request(route("dlq", letter), "success", method="DELETE"), repeatable=True)
+
+    def _look_up(self) -> _wire.Job:
+        job: _wire.Job = self.queue.transport.request(Request(self.route(), "state"), repeatable=True)
+        return job
+
+    def _change(self, action: str, repeatable: bool) -> JobStatus[Any]:
+        job = self.queue.transport.request(Request(self.route(action), "state", "{}"), repeatable=repeatable)
+        return status_of(job, self.result_type)
+
+    def route(self, *action: str, **query: object) -> str:
         queue = self.queue
-        return route("jobs", queue.name, self.id, *action, partition=self.partition, group=queue.group, **query)
+        return route("jobs", queue.name, self.id, *action, partition=self.partition or None, group=queue.group, **query)
 
 
-def _status(job: _wire.Job) -> JobStatus[Any]:
+def status_of(job: _wire.Job, result_type: Any) -> JobStatus[Any]:
+    result = job.get("result")
     return JobStatus(
         id=job["id"],
         state=job["state"],
@@ -127,5 +137,6 @@ def _status(job: _wire.Job) -> JobStatus[Any]:
         worker=job.get("worker"),
         cancel_requested=job.get("cancelRequested", False),
         progress=job.get("progress"),
-        result=job.get("result"),
+        result=None if result is None else _json.convert(result, result_type, f"the result of job {job['id']!r}"),
+        partition=job.get("partition"),
     )

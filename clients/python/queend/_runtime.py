@@ -1,95 +1,151 @@
-"""The private event loop that makes all requests of a process.
+"""The threads that work in the background.
 
-It has a thread of its own and runs no code of the application, so a handler that blocks cannot delay a renewal.
-Client and AsyncClient differ only in how they wait for it.
+The protocol is written once, as blocking code. Client runs it in the caller's thread, and AsyncClient awaits it from a
+pool. No event loop is involved, so it also works where threads are greenlets. All threads are daemons, and the modules
+threading and queue are looked up late, because gevent may patch them after this import.
 """
 
 import asyncio
+import contextlib
+import contextvars
 import os
+import queue
 import threading
-from collections import deque
-from collections.abc import Callable, Coroutine
-from concurrent.futures import Future
-from typing import Any, TypeVar
+import time
+from collections.abc import Callable
+from concurrent.futures import CancelledError, Future, InvalidStateError
+from typing import Generic, TypeVar
 
 T = TypeVar("T")
 
+MAX_CALLS = 64  # the calls of an application that are under way at once; others wait their turn
+IDLE_SECONDS = 10  # a thread of a pool ends after this long without work
 
-class Loop(asyncio.SelectorEventLoop):
+
+class PerProcess(Generic[T]):
+    """A value that each process makes for itself, as a forked child has its parent's locks without their threads."""
+
+    def __init__(self, make: Callable[[], T]) -> None:
+        self._make = make
+        self._values: dict[int, T] = {}
+
+    def get(self) -> T:
+        pid = os.getpid()
+        if pid not in self._values:
+            self._values.setdefault(pid, self._make())
+        return self._values[pid]
+
+
+class Call:
+    """A function that runs in the background. Cancelling its future ends its pauses and its request."""
+
     def __init__(self) -> None:
+        self.cancelled = threading.Event()
+        self.hang_up: Callable[[], None] | None = None  # ends the request that is under way
+        self.waited = 0.0  # the seconds that it has waited for a thread
         self._pid = os.getpid()
-        self._posted: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()
-        self._woken = False
-        self._spawned: set[asyncio.Task[Any]] = set()
-        super().__init__()
 
-    def is_closed(self) -> bool:
-        """A forked child must leave its parent's connections alone, and aiohttp does so if their loop is closed."""
-        return self._pid != os.getpid() or super().is_closed()
+    def cancel(self) -> None:
+        self.cancelled.set()
+        if hang_up := self.hang_up:
+            hang_up()
 
-    def post(self, function: Callable[..., object], *arguments: object) -> None:
-        """Calls function on the loop. Unlike call_soon_threadsafe, it makes one system call for a whole burst."""
-        self._posted.append((function, arguments))
-        if not self._woken:
-            self._woken = True
-            self.call_soon_threadsafe(self._run_posted)
+    def check(self) -> None:
+        """Raises CancelledError after a cancel, and in a forked child, which inherits greenlets."""
+        if self.cancelled.is_set() or self._pid != os.getpid():
+            raise CancelledError
 
-    def _run_posted(self) -> None:
-        self._woken = False
-        for _ in range(len(self._posted)):
-            function, arguments = self._posted.popleft()
-            self.call_soon(function, *arguments)
 
-    def spawn(self, coroutine: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """Starts a task, and keeps it from the garbage collector until it ends."""
-        task = self.create_task(coroutine)
-        self._spawned.add(task)
-        task.add_done_callback(self._spawned.discard)
-        return task
+current: contextvars.ContextVar[Call | None] = contextvars.ContextVar("queend_call", default=None)
 
-    def run_in_executor(self, executor: object, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
-        """Uses a daemon thread. A pool is joined at the exit, and refuses work once the main thread has ended."""
+
+def check() -> None:
+    """Raises CancelledError if this is a Call that should end."""
+    if call := current.get():
+        call.check()
+
+
+def sleep(seconds: float) -> None:
+    if call := current.get():
+        call.cancelled.wait(seconds)
+        call.check()
+    else:
+        time.sleep(max(seconds, 0))
+
+
+def settle(future: Future[T], function: Callable[[], T]) -> None:
+    """Gives future the outcome of function, unless it is cancelled."""
+    with contextlib.suppress(InvalidStateError):
+        try:
+            value = function()
+        except BaseException as error:
+            future.set_exception(error)
+        else:
+            future.set_result(value)
+
+
+class Pool:
+    """Up to limit threads. Those of ThreadPoolExecutor would keep the process alive, and refuse work at its end."""
+
+    def __init__(self, limit: float) -> None:
+        self._limit = limit
+        self._inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
+        self._lock = threading.Lock()
+        self._threads = 0
+        self._unfinished = 0
+
+    def submit(self, function: Callable[[], T]) -> Future[T]:
+        """Runs function as a Call. Its future stays pending meanwhile, so that it can be cancelled."""
         future: Future[T] = Future()
+        call = Call()
+        submitted = time.monotonic()
 
-        def call() -> None:
-            if future.set_running_or_notify_cancel():
-                try:
-                    future.set_result(func(*args))
-                except BaseException as error:
-                    future.set_exception(error)
+        def run() -> T:
+            call.check()
+            call.waited = time.monotonic() - submitted
+            current.set(call)
+            return function()
 
-        threading.Thread(target=call, name="queend-call", daemon=True).start()
-        return asyncio.wrap_future(future, loop=self)
+        future.add_done_callback(lambda done: call.cancel() if done.cancelled() else None)
+        with self._lock:
+            self._unfinished += 1
+            grows = self._threads < min(self._unfinished, self._limit)
+            self._threads += grows
+        self._inbox.put(lambda: contextvars.Context().run(settle, future, run))
+        if grows:
+            threading.Thread(target=self._serve, name="queend", daemon=True).start()
+        return future
+
+    def _serve(self) -> None:
+        while True:
+            try:
+                self._inbox.get(timeout=IDLE_SECONDS)()
+            except queue.Empty:
+                with self._lock:
+                    if self._threads > self._unfinished:
+                        self._threads -= 1
+                        return
+            else:
+                with self._lock:
+                    self._unfinished -= 1
 
 
-_loops: list[Loop] = []  # the last is that of this process, and the others were inherited through a fork
-_starting: dict[int, threading.Lock] = {}  # by process id, because a child may inherit a lock that is held
+_background = PerProcess(lambda: Pool(float("inf")))
+_calls = PerProcess(lambda: Pool(MAX_CALLS))
 
 
-def loop() -> Loop:
-    """Returns the loop of this process, and starts it at the first call."""
-    if not _loops or _loops[-1].is_closed():
-        with _starting.setdefault(os.getpid(), threading.Lock()):
-            if not _loops or _loops[-1].is_closed():
-                started = Loop()
-                threading.Thread(target=started.run_forever, name="queend", daemon=True).start()
-                _loops.append(started)
-    return _loops[-1]
+def spawn(function: Callable[[], T]) -> Future[T]:
+    """Runs function at once, in another thread."""
+    return _background.get().submit(function)
 
 
-def submit(coroutine: Coroutine[Any, Any, T]) -> Future[T]:
-    return asyncio.run_coroutine_threadsafe(coroutine, loop())
-
-
-def block(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Runs coroutine on the private loop, for a thread."""
-    future = submit(coroutine)
+def block(future: Future[T]) -> T:
     try:
         return future.result()
     finally:
         future.cancel()  # after a KeyboardInterrupt
 
 
-async def wait(coroutine: Coroutine[Any, Any, T]) -> T:
-    """Runs coroutine on the private loop, for a task of another loop."""
-    return await asyncio.wrap_future(submit(coroutine))
+async def wait(function: Callable[[], T]) -> T:
+    """Runs a blocking function for a task, and cancels it with the task."""
+    return await asyncio.wrap_future(_calls.get().submit(function))

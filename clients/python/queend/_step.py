@@ -1,97 +1,161 @@
-"""The requests of a handler: its progress and its atomic step. They run on the private loop."""
+"""The requests of a handler: its progress and its atomic step.
+
+Those of one job run one after another, in a pool, and go on even if the handler does not wait for them.
+"""
 
 import asyncio
 import contextlib
 import dataclasses
 import itertools
 import time
-from collections.abc import Iterable
+from collections.abc import Callable
 from concurrent.futures import Future
 
-from . import _runtime, _wire
+from . import _acker, _json, _runtime, _wire
+from ._acker import Ack
 from ._lease import Delivery
-from ._messages import Message, Timer
 from ._queue import JobRef
-from ._transport import route
-from .errors import Conflict, Duplicate, Error, OutcomeUnknown, Refused, Stopped, StorageFull, Unavailable
+from ._transaction import Transaction
+from ._transport import Request, route
+from .errors import Conflict, Error, OutcomeUnknown, Refused, Stopped, StorageFull, Unauthorized, Unavailable
 
 OWN_GROUP = "__QUEUE_MODE__"  # a queue with several groups needs even its own to be named
 ROOM_SECONDS = 1  # between two attempts while the disk is full
-LOCKS = "queen-locks"  # the namespace of guards, whose keys look like NAME#SLOT
-KEY_PROBLEMS = {
-    "exists": "already exists",
-    "absent": "does not exist",
-    "version": "has another version",
-    "limit": "would pass its min or max",
-    "type": "is not a number",
-}
+
+_pool = _runtime.PerProcess(lambda: _runtime.Pool(_runtime.MAX_CALLS))
 
 
-async def report(delivery: Delivery, progress: str) -> None:
-    queue = delivery.lease.queue
-    request: _wire.ProgressRequest = {"leaseId": delivery.lease.id, "partition": delivery.message["partition"]}
-    request["group"] = queue.group or OWN_GROUP
-    body = _wire.with_member(_wire.encode(request), "progress", progress)
-    path = route("jobs", queue.name, delivery.id, "progress")
+def report(delivery: Delivery, progress: str) -> Future[None]:
+    """Starts to store progress. A newer one replaces it while it waits, and it is dropped after the job's end."""
+    with delivery.lease.lock:
+        if delivery.closed:
+            return _ended(delivery)
+        delivery.progress = progress
+        return _in_turn(delivery, lambda: _report(delivery))
+
+
+def start(delivery: Delivery, result: object, transaction: Transaction) -> Future[None]:
+    """Starts the step. The worker waits for it before it acks."""
+    encoded = _acker.encode_result(result)
+    with delivery.lease.lock:
+        if delivery.closed and delivery.stop_reason:
+            return _ended(delivery)
+        if delivery.ending or delivery.closed:
+            raise RuntimeError(f"job {delivery.id!r} is already completed, or may be")
+        delivery.ending = True
+        delivery.refusal_caught = None
+        delivery.step = _in_turn(delivery, lambda: _take(delivery, encoded, transaction))
+        return delivery.step
+
+
+def final_ack(ack: Ack) -> Ack | None:
+    """Returns the ack of a job whose handler and calls have ended, or None if its step has completed it."""
+    delivery = ack.delivery
+    if delivery.step is None:
+        return ack
+    error = delivery.step.exception()
+    if error is None:
+        return None
+    if isinstance(error, OutcomeUnknown):
+        # Completing the job could lose its step. If that has committed, the broker rejects this retry.
+        return _acker.hand_back(delivery, str(error))
+    rolled_back = isinstance(error, Refused) and not isinstance(error, StorageFull | Unauthorized)
+    handled = rolled_back and delivery.refusal_caught and delivery.refusal_caught()
+    return _acker.after_error(delivery, error) if ack.item["status"] == "completed" and not handled else ack
+
+
+async def outcome(call: Future[None]) -> None:
+    """Waits for a call on the handler's loop. The call goes on if the handler is cancelled."""
+    waiting = asyncio.wrap_future(call)
+    waiting.add_done_callback(lambda done: done.exception())  # or else asyncio logs the error of a cancelled wait
+    await asyncio.wait([waiting])
+    call.result()
+
+
+async def step_outcome(delivery: Delivery, step: Future[None]) -> None:
+    """A task that ends with the step's error has not caught it, and the handler may never look at that task."""
     try:
-        stored: _wire.ProgressStored = await queue.transport.request(path, body, repeatable=True)
-    except Conflict as error:
-        if delivery.ending:
-            raise
-        raise delivery.lose(str(error)) from error
-    if stored["cancelled"]:
+        await outcome(step)
+    except Refused:
+        if task := asyncio.current_task():
+            delivery.refusal_caught = lambda: not (task.done() and (task.cancelled() or task.exception()))
+        raise
+
+
+def _in_turn(delivery: Delivery, function: Callable[[], None]) -> Future[None]:
+    future: Future[None] = Future()
+    previous = delivery.last_call
+    delivery.last_call = future
+
+    def submit(_: object = None) -> None:
+        _pool.get().submit(lambda: _runtime.settle(future, function))
+
+    if previous:
+        previous.add_done_callback(submit)
+    else:
+        submit()
+    return future
+
+
+def _ended(delivery: Delivery) -> Future[None]:
+    future: Future[None] = Future()
+    if delivery.stop_reason:
+        future.set_exception(Stopped(f"job {delivery.id!r} should stop: {delivery.stop_reason}"))
+    else:
+        future.set_result(None)
+    return future
+
+
+def _report(delivery: Delivery) -> None:
+    lease = delivery.lease
+    if not lease.holds(delivery):
+        return _ended(delivery).result()
+    with lease.lock:
+        progress = delivery.progress
+        delivery.progress = None
+    if progress is not None and _store(delivery, progress)["cancelled"]:
         delivery.stop("cancelled")
+    if delivery.stop_reason == "cancelled":
         raise Stopped(f"job {delivery.id!r} is cancelled")
 
 
-def encode(
-    delivery: Delivery,
-    result: object,
-    push: Iterable[Message],
-    kv: Iterable[_wire.KvOperation],
-    timers: Iterable[Timer],
-) -> str:
-    """Returns the transaction of a step. It runs in the handler's thread."""
-    ack = {"type": "ack", "consumerGroup": delivery.lease.queue.group, **delivery.ack("completed")}
-    if result is not None:
-        ack["result"] = result
-    operations = [_wire.encode(ack)]
-    if items := ",".join(message.encoded for message in push):
-        operations.append(f'{{"type":"push","items":[{items}]}}')
-    body = f'{{"operations":[{",".join(operations)}]}}'
-    if kv := list(kv):
-        body = _wire.with_member(body, "kv", _wire.encode(kv))
-    if scheduled := ",".join(timer.encoded for timer in timers):
-        body = _wire.with_member(body, "timers", f"[{scheduled}]")
-    return body
-
-
-def start(delivery: Delivery, body: str) -> Future[None]:
-    """Starts the step, from the handler's thread. The worker waits for it before it acks."""
-    if delivery.ending:
-        raise RuntimeError(f"job {delivery.id!r} is already completed, or may be")
-    delivery.ending = True
-    delivery.step = _runtime.submit(_take(delivery, body))
-    return delivery.step
-
-
-async def outcome(step: Future[None]) -> None:
-    """Waits for a step on the handler's loop. The step goes on if the handler is cancelled."""
-    with contextlib.suppress(Exception):  # result raises it below
-        await asyncio.shield(asyncio.wrap_future(step))
-    step.result()
-
-
-async def _take(delivery: Delivery, body: str) -> None:
+def _store(delivery: Delivery, progress: str) -> _wire.ProgressStored:
+    lease = delivery.lease
+    members: _wire.ProgressRequest = {"leaseId": lease.id, "partition": delivery.message["partition"]}
+    members["group"] = lease.queue.group or OWN_GROUP
+    body = _json.with_member(_json.encode(members), "progress", progress)
+    request = Request(route("jobs", lease.queue.name, delivery.id, "progress"), "cancelled", body)
     try:
-        await _commit(delivery, body)
+        stored: _wire.ProgressStored = lease.queue.transport.request(request, repeatable=True, urgent=True)
+    except Conflict as error:
+        raise delivery.lose(str(error)) from error
+    return stored
+
+
+def _take(delivery: Delivery, result: str | Exception | None, transaction: Transaction) -> None:
+    members = {"type": "ack", "consumerGroup": delivery.lease.queue.group, **delivery.ack("completed")}
+    ack = _json.encode(members)
+    try:
+        if isinstance(result, str):
+            try:
+                _commit(delivery, _json.with_member(ack, "result", result), transaction)
+                result = None
+            except Refused as error:
+                if error.status not in (400, 413):
+                    raise
+                result = error  # the result is the cause if the step commits without it
+                _commit(delivery, ack, transaction)
+        else:
+            _commit(delivery, ack, transaction)
     except (Refused, Unavailable, Stopped):
         delivery.ending = False  # nothing has changed, so the handler may try another step
         raise
     delivery.lease.release(delivery)
+    if result:
+        _acker.leave_out_result(delivery, result)
 
 
-async def _commit(delivery: Delivery, body: str) -> None:
+def _commit(delivery: Delivery, ack: str, transaction: Transaction) -> None:
     """Repeats the transaction after a lost response. It cannot commit twice, as it ends the lease that it needs."""
     lease = delivery.lease
     transport = lease.queue.transport
@@ -99,58 +163,47 @@ async def _commit(delivery: Delivery, body: str) -> None:
     uncertain = False
     for failures in itertools.count():
         try:
-            answer: _wire.TxnAnswer = await transport.attempt("/transaction", body, lease.patience)
+            with transaction.request(ack) as request:
+                answer: _wire.TxnAnswer = transport.attempt(request, lease.patience)
             break
         except Error as error:
             uncertain |= isinstance(error, OutcomeUnknown)
             if isinstance(error, StorageFull) and not uncertain:
-                await _wait_for_room(delivery, error)
+                _wait_for_room(delivery, error)
                 deadline = lease.expiry
             elif not isinstance(error, Refused) and time.monotonic() < deadline:
-                await asyncio.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
+                _runtime.sleep(min(transport.pause(failures, error), deadline - time.monotonic()))
             elif uncertain:
                 raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {error}") from error
             else:
                 raise
-    if answer["success"] or (uncertain and await _has_committed(delivery, deadline)):
+    if answer["success"] or (uncertain and _has_committed(delivery, deadline)):
         return
-    reason = answer.get("reason", "")
-    text = answer.get("error", reason)
-    if uncertain and reason == "rejected_ack":
-        raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {text}")
-    if reason == "rejected_ack":
-        raise delivery.lose(text)
-    if reason == "kv_precondition":
-        raise Conflict(f"the step was not taken, because {_unmet(body, answer)}", code=answer.get("kvReason", reason))
-    raise (Duplicate if reason == "duplicate" else Refused)(text, code=reason)
+    refusal = transaction.refusal(answer, acks=1)
+    if refusal.code != "rejected_ack":
+        raise refusal
+    if uncertain:
+        raise OutcomeUnknown(f"the step of job {delivery.id!r} may have been taken: {refusal}")
+    raise delivery.lose(str(refusal))
 
 
-def _unmet(body: str, answer: _wire.TxnAnswer) -> str:
-    """Describes the key operation that has failed. Its index counts the ack and the pushed items first."""
-    sent = _wire.decode(body.encode())
-    failed = sent["kv"][answer["failedIndex"] - sum(len(each.get("items", [each])) for each in sent["operations"])]
-    if failed["ns"] == LOCKS:
-        return f"lock {failed['key'].rpartition('#')[0]!r} has expired, or was released or renewed since guard()"
-    return f"key {failed['key']!r} of {failed['ns']!r} {KEY_PROBLEMS.get(answer['kvReason'], answer['kvReason'])}"
-
-
-async def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
+def _wait_for_room(delivery: Delivery, error: StorageFull) -> None:
     delivery.ending = False  # so that a renewal reports a lost lease
     try:
-        await asyncio.sleep(ROOM_SECONDS)
+        _runtime.sleep(ROOM_SECONDS)
     finally:
         delivery.ending = True
-    if delivery.lease.draining.is_set():
+    if delivery.lease.draining():
         delivery.stop("shutdown")
     if delivery.stop_reason:
         raise error
 
 
-async def _has_committed(delivery: Delivery, expiry: float) -> bool:
+def _has_committed(delivery: Delivery, expiry: float) -> bool:
     """Until the lease expires, nobody else can have completed the job."""
     queue = dataclasses.replace(delivery.lease.queue, group=delivery.lease.queue.group or OWN_GROUP)
     with contextlib.suppress(Error):
-        status = await JobRef(queue, delivery.id, delivery.message["partition"]).status()
+        status = JobRef(queue, delivery.id, delivery.message["partition"]).status()
         ours = status.attempts in (None, delivery.message["deliveryAttempt"])
         return status.state == "completed" and ours and time.monotonic() < expiry
     return False

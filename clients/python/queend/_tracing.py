@@ -1,37 +1,48 @@
-"""Passes trace context from a push to its handler, if OpenTelemetry is installed."""
+"""Passes trace context from a push to its handler, if OpenTelemetry is installed.
+
+It uses only the two headers of W3C Trace Context. The application's propagators would add its baggage, and headers are
+stored unencrypted.
+"""
 
 import contextlib
 from collections.abc import Iterator, Mapping
 
 try:
-    from opentelemetry import context, propagate, trace
+    from opentelemetry import context, trace
+    from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 except ImportError:
     INSTALLED = False
 else:
     INSTALLED = True
+    _W3C = TraceContextTextMapPropagator()
+
+_UNTRACED = contextlib.nullcontext()
 
 
-def with_context(headers: Mapping[str, str] | None) -> dict[str, str]:
+def with_context(headers: dict[str, str]) -> dict[str, str]:
     """Returns headers together with the current trace context, unless they have their own."""
-    headers = dict(headers or {})
-    carrier: dict[str, str] = {}
-    if INSTALLED and "traceparent" not in headers:
-        propagate.inject(carrier)
-    return carrier | headers
+    pair: dict[str, str] = {}
+    if INSTALLED and not any(name.lower() == "traceparent" for name in headers):
+        _W3C.inject(pair)
+    if not pair:
+        return headers
+    return pair | {name: value for name, value in headers.items() if name.lower() != "tracestate"}
 
 
 def processing(queue: str, job_id: str, headers: Mapping[str, str]) -> contextlib.AbstractContextManager[None]:
-    """Returns the span of a handler. A job without headers has no trace to continue, and does not pay for one."""
-    return _span(queue, job_id, headers) if INSTALLED and headers else contextlib.nullcontext()
+    """Returns the context of a handler. A job without a trace runs in the root context, and pays for no span."""
+    if INSTALLED and ("traceparent" in headers or context.get_current()):
+        return _context(queue, job_id, headers)
+    return _UNTRACED
 
 
 @contextlib.contextmanager
-def _span(queue: str, job_id: str, headers: Mapping[str, str]) -> Iterator[None]:
+def _context(queue: str, job_id: str, headers: Mapping[str, str]) -> Iterator[None]:
     attributes = {"messaging.system": "queend", "messaging.destination.name": queue, "messaging.message.id": job_id}
-    tracer = trace.get_tracer("queend")
-    token = context.attach(propagate.extract(headers))
-    try:
-        with tracer.start_as_current_span(f"process {queue}", kind=trace.SpanKind.CONSUMER, attributes=attributes):
-            yield
-    finally:
-        context.detach(token)
+    parent = _W3C.extract(headers, context.Context())
+    with contextlib.ExitStack() as stack:
+        stack.callback(context.detach, context.attach(parent))
+        if parent:
+            start = trace.get_tracer("queend").start_as_current_span
+            stack.enter_context(start(f"process {queue}", kind=trace.SpanKind.CONSUMER, attributes=attributes))
+        yield

@@ -1,34 +1,6 @@
 """The JSON of the API. Each type has the name of its schema in api/openapi.json, and the members that are used."""
 
-import json
-from datetime import timedelta
 from typing import Any, Literal, TypedDict
-
-# NaN is not JSON, and would make the broker refuse a request that other calls share.
-encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
-
-
-def decode(body: bytes) -> Any:
-    text = body.decode(errors="replace")
-    try:
-        return json.loads(text)
-    except ValueError:
-        return json.loads(text, parse_int=_integer)
-
-
-def _integer(digits: str) -> int | float:
-    """int refuses thousands of digits, and one such payload must not fail the whole pop."""
-    return int(digits) if len(digits) <= 4000 else float(digits)
-
-
-def check_seconds(*times: object) -> None:
-    if any(isinstance(time, timedelta) for time in times):
-        raise TypeError("a time must be a number of seconds, so pass total_seconds() of the timedelta")
-
-
-def with_member(encoded_object: str, name: str, encoded_value: str) -> str:
-    """Adds a member to an object that is not empty. Values are encoded early, so that later changes miss them."""
-    return f'{encoded_object[:-1]},"{name}":{encoded_value}}}'
 
 
 class PushedItem(TypedDict, total=False):
@@ -40,6 +12,7 @@ class PushedItem(TypedDict, total=False):
     priority: int
     ttlSeconds: int
     headers: dict[str, str]
+    preset: str
 
 
 class PushResult(TypedDict, total=False):
@@ -57,7 +30,11 @@ class TimerOperation(TypedDict, total=False):
     delayMs: float
     cron: str
     timeZone: str
+    partition: str
+    priority: int
+    ttlSeconds: int
     headers: dict[str, str]
+    preset: str
 
 
 class ConfigureRequest(TypedDict, total=False):
@@ -70,6 +47,7 @@ class ConfigureRequest(TypedDict, total=False):
 
 class Job(TypedDict, total=False):
     id: str
+    partition: str
     state: str
     attempts: int
     error: str
@@ -77,6 +55,19 @@ class Job(TypedDict, total=False):
     cancelRequested: bool
     progress: Any
     result: Any
+    incomplete: bool
+    deadLetterId: str
+
+
+class DeadLetterRow(TypedDict, total=False):
+    id: str
+    transactionId: str
+    partition: str
+    consumerGroup: str
+    data: Any
+    headers: dict[str, str]
+    errorMessage: str
+    failedAt: str
 
 
 class PoppedMessage(TypedDict, total=False):
@@ -102,6 +93,7 @@ class AckItem(TypedDict, total=False):
     status: str
     error: str
     delayMs: int
+    retryLimit: int
     result: Any
 
 

@@ -1,22 +1,36 @@
-"""The client for asyncio. Each method awaits the private loop, so a client may be used from any event loop."""
+"""The client for asyncio. Each method awaits a thread, so a client may be used from any event loop."""
 
 import asyncio
+import contextlib
 import os
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any, Generic, TypeVar
+import threading
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
-from ._messages import Builder, Message
-from ._pusher import Pusher
+from . import _dead_letters
+from ._dead_letters import FailedJob, Selection
+from ._handlers import Handler
+from ._messages import Builder, Message, PushOptions, Timer
+from ._permit import Permit
 from ._queue import JobRef, JobStatus, QueueRef
-from ._runtime import wait
-from ._store import Entry, Namespace, Permit
+from ._runtime import spawn, wait
+from ._session import Session
+from ._store import Entry, Namespace
+from ._transaction import Transaction
 from ._transport import Transport
 from ._wire import KvOperation
 from .job import AsyncJob
+from .task import AsyncTask
 from .worker import AsyncWorker
 
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+A = ParamSpec("A")
 P = TypeVar("P")
 R = TypeVar("R")
+T = TypeVar("T")
 
 
 class AsyncClient:
@@ -32,19 +46,28 @@ class AsyncClient:
         on_warning: Callable[[str], object] | None = None,
     ) -> None:
         self._transport = Transport(urls, token, ca_file, timeout, on_warning)
-        self._pusher = Pusher(self._transport)
+        self._session = Session(self._transport)
+
+    def jobs(self, name: str, group: str | None = None) -> "AsyncQueue[Any, Any]":
+        return AsyncQueue(QueueRef(self._transport, name, group or None, for_jobs=True), self._session)
 
     def queue(self, name: str, group: str | None = None) -> "AsyncQueue[Any, Any]":
-        return AsyncQueue(QueueRef(self._transport, name, group or None), self._pusher)
+        return AsyncQueue(QueueRef(self._transport, name, group or None, for_jobs=False), self._session)
+
+    async def transaction(
+        self, *, push: Iterable[Message] = (), kv: Iterable[KvOperation] = (), timers: Iterable[Timer] = ()
+    ) -> None:
+        transaction = Transaction(push, kv, timers)
+        await wait(lambda: transaction.commit(self._transport))
 
     def keys(self, namespace: str) -> "AsyncKeys":
         return AsyncKeys(Namespace(self._transport, namespace))
 
     async def lock(self, name: str, *, ttl: float) -> "AsyncLock":
-        return AsyncLock(await wait(Permit(self._transport, name, ttl).acquire()))
+        return AsyncLock(await wait(Permit(self._transport, name, ttl).acquire))
 
     async def close(self) -> None:
-        await wait(self._transport.close())
+        self._transport.close()
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -56,72 +79,125 @@ class AsyncClient:
 class AsyncQueue(Builder[P], Generic[P, R]):
     """Works like queend.Queue, which describes the methods."""
 
-    def __init__(self, queue: QueueRef, pusher: Pusher) -> None:
+    def __init__(self, queue: QueueRef, session: Session) -> None:
         self.name = queue.name
+        self._for_jobs = queue.for_jobs
         self._queue = queue
-        self._pusher = pusher
+        self._session = session
 
     async def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
-        await wait(self._queue.declare(jobs, options))
+        await wait(lambda: self._queue.declare(jobs, options))
 
-    async def push(
-        self,
-        data: P,
-        *,
-        id: str | None = None,
-        partition: str | None = None,
-        delay: float | None = None,
-        priority: int | None = None,
-        ttl: float | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> "AsyncJobHandle[R]":
-        item = self.message(data, id=id, partition=partition, delay=delay, priority=priority, ttl=ttl, headers=headers)
-        return (await self.push_many([item]))[0]
+    async def push(self, data: P, **options: "Unpack[PushOptions]") -> "AsyncJobHandle[R]":
+        return (await self._push([self.message(data, **options)], Any))[0]
 
     async def push_many(self, items: Iterable[P | Message]) -> "list[AsyncJobHandle[R]]":
-        messages = self._messages(items)
-        partitions = await asyncio.wrap_future(self._pusher.push(messages))
-        return [self.job(item.id, partition=partition) for item, partition in zip(messages, partitions, strict=True)]
+        return await self._push(self._messages(items), Any)
+
+    async def _push(self, messages: list[Message], result_type: Any) -> "list[AsyncJobHandle[R]]":
+        partitions = await asyncio.wrap_future(self._session.pusher.get().push(messages, blocking=False))
+        return [
+            AsyncJobHandle(JobRef(self._queue, message.id, partition, result_type), self._session)
+            for message, partition in zip(messages, partitions, strict=True)
+        ]
 
     def job(self, id: str, *, partition: str | None = None) -> "AsyncJobHandle[R]":
-        return AsyncJobHandle(JobRef(self._queue, id, partition))
+        return AsyncJobHandle(JobRef(self._queue, id, partition), self._session)
+
+    def list_jobs(self, state: str) -> AsyncIterator[JobStatus[R]]:
+        return _flatten(self._queue.pages(state))
+
+    def dead_letters(
+        self, *, partition: str | None = None, error_contains: str | None = None
+    ) -> AsyncIterator[FailedJob]:
+        return _flatten(Selection(self._queue, partition, error_contains).pages())
+
+    async def retry_dead_letter(self, id: str) -> None:
+        await wait(lambda: _dead_letters.retry(self._queue, id))
+
+    async def delete_dead_letter(self, id: str) -> None:
+        await wait(lambda: _dead_letters.delete(self._queue, id))
+
+    async def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
+        return await wait(Selection(self._queue, partition, error_contains).retry)
+
+    async def delete_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
+        return await wait(Selection(self._queue, partition, error_contains).delete)
 
     async def schedule(
-        self, key: str, data: P, *, cron: str | None = None, delay: float | None = None, time_zone: str | None = None
+        self,
+        key: str,
+        data: P | Message,
+        *,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        **options: "Unpack[PushOptions]",
     ) -> None:
-        await wait(self._queue.schedule(self.timer(key, data, cron=cron, delay=delay, time_zone=time_zone)))
+        timer = self.timer(key, data, cron=cron, time_zone=time_zone, **options)
+        await wait(lambda: self._queue.apply_timer(timer))
 
     async def unschedule(self, key: str) -> None:
-        await wait(self._queue.unschedule(key))
+        timer = self.timer_cancellation(key)
+        await wait(lambda: self._queue.apply_timer(timer))
+
+    @overload
+    def task(self, function: Callable[A, T]) -> AsyncTask[A, T]: ...
+
+    @overload
+    def task(
+        self, *, name: str | None = None, retries: int | None = None, timeout: float | None = None
+    ) -> Callable[[Callable[A, T]], AsyncTask[A, T]]: ...
+
+    def task(
+        self,
+        function: Any = None,
+        *,
+        name: str | None = None,
+        retries: int | None = None,
+        timeout: float | None = None,
+    ) -> Any:
+        def decorate(function: Callable[A, T]) -> AsyncTask[A, T]:
+            return AsyncTask(self, function, name, retries, timeout)
+
+        return decorate if function is None else decorate(function)
 
     def worker(
         self,
-        handler: Callable[[AsyncJob[P, R]], Awaitable[R | None]],
+        handler: (
+            Callable[[AsyncJob[P, R]], Awaitable[R | None]] | Mapping[Any, Callable[[Any], object] | Handler] | None
+        ) = None,
         *,
         concurrency: int = 16,
         lease_seconds: int = 30,
         name: str | None = None,
     ) -> AsyncWorker:
-        return AsyncWorker(self._queue, handler, concurrency, lease_seconds, name)
+        return AsyncWorker(self._queue, handler, self._session.tasks_of(self._queue), concurrency, lease_seconds, name)
 
 
 class AsyncJobHandle(Generic[R]):
     """Works like queend.JobHandle, which describes the methods."""
 
-    def __init__(self, job: JobRef) -> None:
+    def __init__(self, job: JobRef, session: Session) -> None:
         self.id = job.id
         self.partition = job.partition
         self._job = job
+        self._session = session
 
     async def status(self) -> JobStatus[R]:
-        return await wait(self._job.status())
+        return await wait(self._job.status)
 
     async def result(self, timeout: float | None = None) -> R:
-        result: R = await wait(self._job.result(timeout))
+        result: R = await asyncio.wrap_future(self._session.results.get().wait(self._job, timeout))
         return result
 
     async def cancel(self) -> JobStatus[R]:
-        return await wait(self._job.cancel())
+        return await wait(self._job.cancel)
+
+    async def retry(self) -> JobStatus[R]:
+        return await wait(self._job.retry)
+
+    async def delete(self) -> None:
+        await wait(self._job.delete)
 
 
 class AsyncKeys:
@@ -131,39 +207,73 @@ class AsyncKeys:
         self._namespace = namespace
 
     async def get(self, key: str) -> Entry | None:
-        return await wait(self._namespace.get(key))
+        return await wait(lambda: self._namespace.get(key))
 
     async def put(self, key: str, value: object, *, ttl: float | None = None, expect: int | None = None) -> int:
-        return await wait(self._namespace.put(key, value, ttl, expect))
+        return await wait(lambda: self._namespace.put(key, value, ttl, expect))
 
     async def delete(self, key: str, *, expect: int | None = None) -> bool:
-        return await wait(self._namespace.delete(key, expect))
+        return await wait(lambda: self._namespace.delete(key, expect))
 
-    async def increment(self, key: str, delta: float = 1, *, ttl: float | None = None) -> Any:
-        return await wait(self._namespace.increment(key, delta, ttl))
+    async def increment(self, key: str, delta: float | Decimal = 1, *, ttl: float | None = None) -> Any:
+        return await wait(lambda: self._namespace.increment(key, delta, ttl))
 
 
 class AsyncLock:
-    """Works like queend.Lock, which describes the methods."""
+    """Works like queend.Lock, which describes the methods. The loss of the lock also cancels its block."""
 
     def __init__(self, permit: Permit) -> None:
         self._permit = permit
+        self._task: asyncio.Task[Any] | None = None  # the one that is in the block
+        self._interrupted = False
 
     @property
     def token(self) -> int:
         return self._permit.token
 
+    @property
+    def lost(self) -> threading.Event:
+        return self._permit.lost
+
     def guard(self) -> KvOperation:
-        return self._permit.guard
+        return self._permit.guard()
 
     async def renew(self) -> None:
-        await wait(self._permit.renew())
+        await wait(self._permit.renew)
 
     async def release(self) -> None:
-        await wait(self._permit.release())
+        await wait(self._permit.release)
 
     async def __aenter__(self) -> "AsyncLock":
+        loop = asyncio.get_running_loop()
+
+        def on_loss() -> None:
+            with contextlib.suppress(RuntimeError):  # the application has closed its loop
+                loop.call_soon_threadsafe(self._interrupt)
+
+        try:
+            await wait(lambda: self._permit.enter(on_loss))
+        except asyncio.CancelledError:  # no block follows, so nothing else would end the renewals
+            spawn(self._permit.release)
+            raise
+        self._task = asyncio.current_task()
         return self
 
-    async def __aexit__(self, *_: object) -> None:
-        await self.release()
+    def _interrupt(self) -> None:
+        if self._task:
+            self._interrupted = self._task.cancel()
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        task = self._task
+        self._task = None
+        failed = kind is not None
+        if self._interrupted:
+            also_from_outside = getattr(task, "uncancel", int)() > 0  # Python 3.10 does not count cancellations
+            failed &= also_from_outside or kind is not asyncio.CancelledError
+        await asyncio.shield(asyncio.wrap_future(spawn(lambda: self._permit.exit(failed))))
+
+
+async def _flatten(pages: Iterator[list[T]]) -> AsyncIterator[T]:
+    while (page := await wait(lambda: next(pages, None))) is not None:
+        for item in page:
+            yield item

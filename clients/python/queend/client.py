@@ -1,21 +1,35 @@
-"""The client for threads. Each method waits for the private loop, and any number of threads may call it."""
+"""The client for threads and greenlets. Each method blocks, and any number of threads may call it."""
 
+import itertools
 import os
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from typing import Any, Generic, TypeVar, overload
+import threading
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
-from ._messages import Builder, Message
-from ._pusher import Pusher
+from . import _dead_letters
+from ._dead_letters import FailedJob, Selection
+from ._handlers import Handler
+from ._messages import Builder, Message, PushOptions, Timer
+from ._permit import Permit
 from ._queue import JobRef, JobStatus, QueueRef
 from ._runtime import block
-from ._store import Entry, Namespace, Permit
+from ._session import Session
+from ._store import Entry, Namespace
+from ._transaction import Transaction
 from ._transport import Transport
 from ._wire import KvOperation
 from .job import AsyncJob, Job
-from .worker import Worker
+from .task import Task
+from .worker import Handlers, Worker
 
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+A = ParamSpec("A")
 P = TypeVar("P")
 R = TypeVar("R")
+T = TypeVar("T")
 
 
 class Client:
@@ -37,22 +51,32 @@ class Client:
         on_warning: Callable[[str], object] | None = None,
     ) -> None:
         self._transport = Transport(urls, token, ca_file, timeout, on_warning)
-        self._pusher = Pusher(self._transport)
+        self._session = Session(self._transport)
+
+    def jobs(self, name: str, group: str | None = None) -> "Queue[Any, Any]":
+        """Returns a queue whose first use creates it for jobs, which run in parallel and are retried with back-off."""
+        return Queue(QueueRef(self._transport, name, group or None, for_jobs=True), self._session)
 
     def queue(self, name: str, group: str | None = None) -> "Queue[Any, Any]":
         """Returns a queue as group sees it, by default its own. Annotate it as Queue[Payload, Result]."""
-        return Queue(QueueRef(self._transport, name, group or None), self._pusher)
+        return Queue(QueueRef(self._transport, name, group or None, for_jobs=False), self._session)
+
+    def transaction(
+        self, *, push: Iterable[Message] = (), kv: Iterable[KvOperation] = (), timers: Iterable[Timer] = ()
+    ) -> None:
+        """Pushes messages, changes keys and sets timers, all or none. It is not repeated after a lost response."""
+        Transaction(push, kv, timers).commit(self._transport)
 
     def keys(self, namespace: str) -> "Keys":
         return Keys(Namespace(self._transport, namespace))
 
     def lock(self, name: str, *, ttl: float) -> "Lock":
         """Acquires a lock for ttl seconds, or raises LockHeld at once."""
-        return Lock(block(Permit(self._transport, name, ttl).acquire()))
+        return Lock(Permit(self._transport, name, ttl).acquire())
 
     def close(self) -> None:
         """Closes the connections. Stop the workers first."""
-        block(self._transport.close())
+        self._transport.close()
 
     def __enter__(self) -> "Client":
         return self
@@ -64,54 +88,104 @@ class Client:
 class Queue(Builder[P], Generic[P, R]):
     """A queue whose jobs have the payload P and the result R."""
 
-    def __init__(self, queue: QueueRef, pusher: Pusher) -> None:
+    def __init__(self, queue: QueueRef, session: Session) -> None:
         self.name = queue.name
+        self._for_jobs = queue.for_jobs
         self._queue = queue
-        self._pusher = pusher
+        self._session = session
 
     def declare(self, *, jobs: bool = False, options: Mapping[str, Any] | None = None) -> None:
         """Creates the queue or changes the options that are given. jobs adds the preset, unless it is parallel."""
-        block(self._queue.declare(jobs, options))
+        self._queue.declare(jobs, options)
 
-    def push(
-        self,
-        data: P,
-        *,
-        id: str | None = None,
-        partition: str | None = None,
-        delay: float | None = None,
-        priority: int | None = None,
-        ttl: float | None = None,
-        headers: Mapping[str, str] | None = None,
-    ) -> "JobHandle[R]":
-        """Stores a message durably. The method message describes the parameters."""
-        item = self.message(data, id=id, partition=partition, delay=delay, priority=priority, ttl=ttl, headers=headers)
-        return self.push_many([item])[0]
+    def push(self, data: P, **options: "Unpack[PushOptions]") -> "JobHandle[R]":
+        """Stores a message durably. PushOptions describes the options."""
+        return self._push([self.message(data, **options)], Any)[0]
 
     def push_many(self, items: Iterable[P | Message]) -> "list[JobHandle[R]]":
         """Stores payloads or messages in order. Raises PartlyPushed if only some of them fail."""
-        messages = self._messages(items)
-        partitions = self._pusher.push(messages).result()
-        return [self.job(item.id, partition=partition) for item, partition in zip(messages, partitions, strict=True)]
+        return self._push(self._messages(items), Any)
+
+    def _push(self, messages: list[Message], result_type: Any) -> "list[JobHandle[R]]":
+        partitions = block(self._session.pusher.get().push(messages, blocking=True))
+        return [
+            JobHandle(JobRef(self._queue, message.id, partition, result_type), self._session)
+            for message, partition in zip(messages, partitions, strict=True)
+        ]
 
     def job(self, id: str, *, partition: str | None = None) -> "JobHandle[R]":
         """Returns the handle of a job. It needs the partition, if the job was pushed to one."""
-        return JobHandle(JobRef(self._queue, id, partition))
+        return JobHandle(JobRef(self._queue, id, partition), self._session)
+
+    def list_jobs(self, state: str) -> Iterator[JobStatus[R]]:
+        """Iterates over the jobs in a state, without their results."""
+        return itertools.chain.from_iterable(self._queue.pages(state))
+
+    def dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> Iterator[FailedJob]:
+        """Iterates over the dead letters that match, the newest first. The loop may retry or delete them."""
+        return itertools.chain.from_iterable(Selection(self._queue, partition, error_contains).pages())
+
+    def retry_dead_letter(self, id: str) -> None:
+        """Delivers a dead letter again, to its own group and with new retries."""
+        _dead_letters.retry(self._queue, id)
+
+    def delete_dead_letter(self, id: str) -> None:
+        _dead_letters.delete(self._queue, id)
+
+    def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
+        """Retries all that match, and returns their number."""
+        return Selection(self._queue, partition, error_contains).retry()
+
+    def delete_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
+        """Deletes all that match, and returns their number."""
+        return Selection(self._queue, partition, error_contains).delete()
 
     def schedule(
-        self, key: str, data: P, *, cron: str | None = None, delay: float | None = None, time_zone: str | None = None
+        self,
+        key: str,
+        data: P | Message,
+        *,
+        cron: str | None = None,
+        time_zone: str | None = None,
+        **options: "Unpack[PushOptions]",
     ) -> None:
         """Sets a timer. The method timer describes the parameters."""
-        block(self._queue.schedule(self.timer(key, data, cron=cron, delay=delay, time_zone=time_zone)))
+        self._queue.apply_timer(self.timer(key, data, cron=cron, time_zone=time_zone, **options))
 
     def unschedule(self, key: str) -> None:
         """Cancels a timer, if it exists."""
-        block(self._queue.unschedule(key))
+        self._queue.apply_timer(self.timer_cancellation(key))
+
+    @overload
+    def task(self, function: Callable[A, T]) -> Task[A, T]: ...
+
+    @overload
+    def task(
+        self, *, name: str | None = None, retries: int | None = None, timeout: float | None = None
+    ) -> Callable[[Callable[A, T]], Task[A, T]]: ...
+
+    def task(
+        self,
+        function: Any = None,
+        *,
+        name: str | None = None,
+        retries: int | None = None,
+        timeout: float | None = None,
+    ) -> Any:
+        """A decorator that makes a function the handler of the jobs with its name, in this queue's workers.
+
+        retries replaces the queue's limit, and a job fails when it has run for timeout seconds.
+        """
+
+        def decorate(function: Callable[A, T]) -> Task[A, T]:
+            return Task(self, function, name, retries, timeout)
+
+        return decorate if function is None else decorate(function)
 
     @overload
     def worker(
         self,
-        handler: Callable[[Job[P, R]], R | None],
+        handler: Callable[[Job[P, R]], R | None] | Mapping[Any, Callable[[Any], object] | Handler] | None = None,
         *,
         concurrency: int = 16,
         lease_seconds: int = 30,
@@ -130,7 +204,7 @@ class Queue(Builder[P], Generic[P, R]):
 
     def worker(
         self,
-        handler: Callable[[Any], object],
+        handler: Handlers | None = None,
         *,
         concurrency: int = 16,
         lease_seconds: int = 30,
@@ -138,31 +212,41 @@ class Queue(Builder[P], Generic[P, R]):
     ) -> Worker:
         """Returns a worker that runs handler in threads, or if it is async, on one event loop that the worker starts.
 
+        handler is one function, or a dict of them by the names of their jobs. The queue's tasks are added to it.
         Returning completes the job with that result, and raising fails it. lease_seconds is how long the jobs of a
         dead worker wait. name defaults to the host and the process id. A new group starts at the oldest message.
         """
-        return Worker(self._queue, handler, concurrency, lease_seconds, name)
+        return Worker(self._queue, handler, self._session.tasks_of(self._queue), concurrency, lease_seconds, name)
 
 
 class JobHandle(Generic[R]):
     """Follows one job. Its methods raise NotFound if the broker does not know that."""
 
-    def __init__(self, job: JobRef) -> None:
+    def __init__(self, job: JobRef, session: Session) -> None:
         self.id = job.id
         self.partition = job.partition
         self._job = job
+        self._session = session
 
     def status(self) -> JobStatus[R]:
-        return block(self._job.status())
+        return self._job.status()
 
     def result(self, timeout: float | None = None) -> R:
         """Waits for the result, also across a restart of the broker. Raises NotCompleted or ResultTimeout."""
-        result: R = block(self._job.result(timeout))
+        result: R = block(self._session.results.get().wait(self._job, timeout))
         return result
 
     def cancel(self) -> JobStatus[R]:
         """Ends a waiting job, or tells the handler of a running one to stop. Without a group, it does so for all."""
-        return block(self._job.cancel())
+        return self._job.cancel()
+
+    def retry(self) -> JobStatus[R]:
+        """Makes a scheduled or retrying job due now, or gives a failed one new retries. Otherwise raises Conflict."""
+        return self._job.retry()
+
+    def delete(self) -> None:
+        """Removes the dead letter of a failed job, or cancels one that waits. Raises Conflict while it is running."""
+        self._job.delete()
 
 
 class Keys:
@@ -175,23 +259,26 @@ class Keys:
         self._namespace = namespace
 
     def get(self, key: str) -> Entry | None:
-        return block(self._namespace.get(key))
+        return self._namespace.get(key)
 
     def put(self, key: str, value: object, *, ttl: float | None = None, expect: int | None = None) -> int:
         """Returns the new version."""
-        return block(self._namespace.put(key, value, ttl, expect))
+        return self._namespace.put(key, value, ttl, expect)
 
     def delete(self, key: str, *, expect: int | None = None) -> bool:
         """Returns whether the key existed."""
-        return block(self._namespace.delete(key, expect))
+        return self._namespace.delete(key, expect)
 
-    def increment(self, key: str, delta: float = 1, *, ttl: float | None = None) -> Any:
+    def increment(self, key: str, delta: float | Decimal = 1, *, ttl: float | None = None) -> Any:
         """Returns the sum. A counter keeps the lifetime that it was created with."""
-        return block(self._namespace.increment(key, delta, ttl))
+        return self._namespace.increment(key, delta, ttl)
 
 
 class Lock:
-    """A lock that is held until its lifetime ends or it is released, as the end of a with block does."""
+    """A lock that is held until its lifetime ends or it is released.
+
+    In a with block it renews itself. The end of the block releases it, and raises LockLost if it has not lasted.
+    """
 
     def __init__(self, permit: Permit) -> None:
         self._permit = permit
@@ -201,19 +288,25 @@ class Lock:
         """The fencing token, which is higher than that of every earlier holder. A renewal raises it."""
         return self._permit.token
 
+    @property
+    def lost(self) -> threading.Event:
+        """Is set when the lock is lost, so that the work should stop."""
+        return self._permit.lost
+
     def guard(self) -> KvOperation:
-        """Returns an operation for kv that lets an atomic step commit only until the lock is lost or renewed."""
-        return self._permit.guard
+        """Returns an operation for kv that lets a step or a transaction commit only while the lock is held."""
+        return self._permit.guard()
 
     def renew(self) -> None:
         """Begins a new lifetime, or raises LockLost."""
-        block(self._permit.renew())
+        self._permit.renew()
 
     def release(self) -> None:
-        block(self._permit.release())
+        self._permit.release()
 
     def __enter__(self) -> "Lock":
+        self._permit.enter(lambda: None)
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.release()
+    def __exit__(self, kind: object, *_: object) -> None:
+        self._permit.exit(failed=kind is not None)

@@ -3,9 +3,9 @@
 import math
 from collections.abc import Sequence
 
-from ._wire import check_seconds
+from . import _checks
 
-MAX_DELAY_SECONDS = 86_400  # the broker's limit of a retry delay
+MAX_DELAY_SECONDS = 90 * 86_400  # the broker's limit of a retry delay
 
 
 class Error(Exception):
@@ -53,7 +53,7 @@ class Conflict(Refused):
 
 
 class Duplicate(Refused):
-    """An atomic step has pushed an id that its queue already has."""
+    """A transaction, or a step with keys or timers, has pushed an id that its queue already has."""
 
 
 class LockHeld(Refused):
@@ -90,13 +90,24 @@ class Stopped(Error):
     """The handler should stop, for the reason in its job's stop_reason."""
 
 
+class UnknownJob(Error):
+    """The worker has no handler for the name of a job. The job fails with this error, and is retried."""
+
+
+class WorkerStuck(Error):
+    """The worker has stopped, because too many handlers went on after a timeout or a lost lease."""
+
+
 class RetryLater(Exception):
     """Raised by a handler, this delivers the job again after a delay, without charging the retry budget."""
 
     def __init__(self, seconds: float, reason: str = "retry later") -> None:
-        check_seconds(seconds)
-        super().__init__(reason)
-        self.delay_ms = math.ceil(min(max(seconds, 0), MAX_DELAY_SECONDS) * 1000)
+        _checks.seconds("the delay", seconds, required=True, most=MAX_DELAY_SECONDS)
+        super().__init__(seconds, reason)  # with these, pickle rebuilds it when it comes from a process pool
+        self.delay_ms = math.ceil(seconds * 1000)
+
+    def __str__(self) -> str:
+        return str(self.args[1])
 
 
 class DeadLetter(Exception):

@@ -1,17 +1,23 @@
 """The job that a handler gets."""
 
+import contextvars
 import threading
 from collections.abc import Coroutine, Iterable
 from typing import Any, Generic, TypeVar
 
-from . import _runtime, _step, _wire
-from ._handlers import LOOP_THREAD
+from . import _json, _step, _wire
 from ._lease import Delivery, StopReason
 from ._messages import Message, Timer
-from .errors import Stopped
+from ._transaction import Transaction
+from .errors import Refused, Stopped
 
 P = TypeVar("P")
 R = TypeVar("R")
+J = TypeVar("J", bound="_Job[Any]")
+
+LOOP_THREAD = "queend-handlers"
+
+running: contextvars.ContextVar[object] = contextvars.ContextVar("queend_job", default=None)
 
 
 class _Job(Generic[P]):
@@ -20,10 +26,20 @@ class _Job(Generic[P]):
         self._delivery = delivery
         self.data: P = message["data"]
         self.id = delivery.id  # the transaction id, as in the handle of its push
+        self.name = delivery.name  # None for a job without one
         self.message_id = message["id"]  # the broker's own id of the message
         self.partition = message["partition"]
-        self.headers = message.get("headers", {})
+        self.headers = delivery.headers
         self.attempt = message["deliveryAttempt"]  # counts from 1
+        self._thread = threading.get_ident()
+
+    @classmethod
+    def current(cls: type[J]) -> J:
+        """Returns the job of the running handler or task: Job in a plain function, and AsyncJob in an async one."""
+        job = running.get()
+        if not isinstance(job, cls):
+            raise RuntimeError(f"no {cls.__name__} is running here")
+        return job
 
     @property
     def stop_reason(self) -> StopReason | None:
@@ -47,7 +63,7 @@ class Job(_Job[P], Generic[P, R]):
     def progress(self, value: object) -> None:
         """Stores up to 4 KiB of JSON durably. Raises Stopped if the job is cancelled or has lost its lease."""
         _refuse_handler_loop()
-        _runtime.block(_step.report(self._delivery, _wire.encode(value)))
+        _step.report(self._delivery, _json.encode(value)).result()
 
     def complete(
         self,
@@ -60,17 +76,24 @@ class Job(_Job[P], Generic[P, R]):
         """Completes the job, pushes messages, changes keys and sets timers, all or none and at most once.
 
         After a success the job stays completed, whatever the handler does. After OutcomeUnknown it runs again unless
-        the step was taken. After any other error nothing has changed, and the job fails unless another step succeeds.
+        the step was taken. After any other error nothing has changed. A handler that catches a rollback, such as
+        Conflict or Duplicate, and then returns completes the job. Otherwise it fails, unless another step succeeds.
         """
         _refuse_handler_loop()
-        _step.start(self._delivery, _step.encode(self._delivery, result, push, kv, timers)).result()
+        try:
+            _step.start(self._delivery, result, Transaction(push, kv, timers)).result()
+        except Refused:
+            if threading.get_ident() == self._thread:  # the handler may never see the error of another thread
+                self._delivery.refusal_caught = lambda: True
+            raise
 
 
 class AsyncJob(_Job[P], Generic[P, R]):
     """The job of an async handler. Job describes the methods."""
 
-    async def progress(self, value: object) -> None:
-        await _runtime.wait(_step.report(self._delivery, _wire.encode(value)))
+    def progress(self, value: object) -> Coroutine[Any, Any, None]:
+        """Starts at once, so that the calls for a job keep their order even if the handler does not await them."""
+        return _step.outcome(_step.report(self._delivery, _json.encode(value)))
 
     def complete(
         self,
@@ -81,7 +104,7 @@ class AsyncJob(_Job[P], Generic[P, R]):
         timers: Iterable[Timer] = (),
     ) -> Coroutine[Any, Any, None]:
         """Starts the step at once, so that it counts even if the handler does not await it."""
-        return _step.outcome(_step.start(self._delivery, _step.encode(self._delivery, result, push, kv, timers)))
+        return _step.step_outcome(self._delivery, _step.start(self._delivery, result, Transaction(push, kv, timers)))
 
 
 def _refuse_handler_loop() -> None:

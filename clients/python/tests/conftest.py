@@ -1,5 +1,6 @@
 import http.client
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -10,6 +11,8 @@ import queend
 from queend.pytest_plugin import queend_broker
 
 __all__ = ["queend_broker"]
+
+KEPT_HEADERS = ("x-queen-warning", "www-authenticate")
 
 
 @pytest.fixture(autouse=True)
@@ -47,6 +50,25 @@ def work(client):
             run.result(20)
 
 
+def refusal(status):
+    """Returns a response of the proxy that looks like the broker's."""
+    return (status, b'{"error":"refused","code":"refused"}', {})
+
+
+def until(test, seconds=20):
+    deadline = time.monotonic() + seconds
+    while not (value := test()):
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+    return value
+
+
+def failure_of(handle):
+    with pytest.raises(queend.NotCompleted) as failure:
+        handle.result(20)
+    return failure.value
+
+
 class Proxy(ThreadingHTTPServer):
     """Passes each request to serve(path, body, forward), which returns (status, body, headers) or None to drop it."""
 
@@ -70,7 +92,8 @@ class ProxyHandler(BaseHTTPRequestHandler):
             connection = http.client.HTTPConnection(self.server.target)
             connection.request(self.command, self.path, body)
             with connection.getresponse() as response:
-                answer = (response.status, response.read(), {})
+                kept = {name: value for name, value in response.getheaders() if name.lower() in KEPT_HEADERS}
+                answer = (response.status, response.read(), kept)
             connection.close()
             return answer
 
@@ -82,7 +105,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
             self.end_headers()
             self.wfile.write(content)
 
-    do_GET = do_POST = respond
+    do_GET = do_POST = do_DELETE = respond
 
     def log_message(self, *_):
         pass

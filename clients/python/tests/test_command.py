@@ -1,3 +1,5 @@
+import contextlib
+import os
 import signal
 import subprocess
 import sys
@@ -6,7 +8,7 @@ import time
 import pytest
 
 APP = """
-import asyncio, multiprocessing, threading as threading_module, time, queend
+import asyncio, multiprocessing, os, re, subprocess, threading as threading_module, time, queend
 
 def handle(job):
     print("started", flush=True)
@@ -44,6 +46,30 @@ async def spawn(job):
     global task
     task = asyncio.create_task(keep_buffer())
 
+tasks = queend.Client().jobs("tasks")
+empty = queend.Client().jobs("empty")
+
+@tasks.task
+def pid():
+    return os.getpid()
+
+def misbehave(job):
+    if job.attempt == 1 and job.data == "exit":
+        os._exit(3)
+    if job.attempt == 1 and job.data == "spin":
+        re.match("(a+)+b", "a" * 99)  # keeps the interpreter lock
+    if job.attempt == 1 and job.data == "hang":
+        time.sleep(99)
+    return job.attempt
+
+def convert(job):
+    child = subprocess.Popen(["sleep", "30"])
+    print("started", flush=True)
+    assert child.wait() == 0
+
+converting = queend.Client().queue("jobs").worker(convert)
+limited = {None: queend.Handler(misbehave, timeout=1)}
+fragile = queend.Client().queue("jobs").worker(limited, concurrency=1, lease_seconds=2)
 spawning = queend.AsyncClient().queue("jobs").worker(spawn)
 forking = queend.Client().queue("jobs").worker(fork)
 async_forking = queend.AsyncClient().queue("jobs").worker(fork_async)
@@ -59,16 +85,16 @@ def start(tmp_path, queend_broker):
     (tmp_path / "app.py").write_text(APP)
     started = []
 
-    def start(target):
-        command = [sys.executable, "-m", "queend", "worker", target]
-        started.append(
-            subprocess.Popen(command, cwd=tmp_path, text=True, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        )
+    def start(*arguments):
+        command = [sys.executable, "-m", "queend", "worker", *arguments]
+        pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        started.append(subprocess.Popen(command, cwd=tmp_path, text=True, start_new_session=True, **pipes))
         return started[-1]
 
     yield start
     for process in started:
-        process.kill()
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
         process.wait()
 
 
@@ -102,10 +128,19 @@ def test_a_handler_that_blocks_the_loop_is_the_last_to_start_after_a_signal(jobs
 
 
 @pytest.mark.parametrize(
-    ("target", "text"), [("app", "must look like"), ("app:handle", "not a worker"), ("missing:worker", "No module")]
+    ("arguments", "text"),
+    [
+        ("app", "must look like"),
+        ("app:handle", "not a worker"),
+        ("app:empty", "has no task"),
+        ("missing:worker", "No module"),
+        ("missing:worker --processes 2", "No module"),
+        ("app:worker --processes 0", "at least 1"),
+        ("app:worker --grace nan", "at least 0"),
+    ],
 )
-def test_a_wrong_target_is_explained(start, target, text):
-    process = start(target)
+def test_a_wrong_command_is_explained(start, arguments, text):
+    process = start(*arguments.split())
     assert text in process.communicate(timeout=20)[1]
     assert process.returncode == 2
 
@@ -133,3 +168,44 @@ def test_later(): assert os.environ["QUEEND_URL"] != {queend_broker.url!r}
     command = [sys.executable, "-m", "pytest", "-p", "queend.pytest_plugin"]
     done = subprocess.run(command, cwd=tmp_path, text=True, capture_output=True, timeout=60)
     assert "2 passed" in done.stdout
+
+
+@pytest.mark.parametrize("processes", [[], ["--processes", "2"]])
+def test_several_queues_are_served_and_the_grace_period_ends_a_long_job(client, jobs, start, processes):
+    process = start("app:async_worker", "app:tasks", "--grace", "0.2", *processes)
+    assert (client.jobs("tasks").push(None, name="pid").result(30) != process.pid) == bool(processes)
+    job = jobs.push(60)
+    assert process.stdout.readline() == "started\n"
+    process.terminate()
+    assert process.communicate(timeout=20) == ("", "")
+    assert (process.returncode, job.status().state) == (0, "retrying")
+
+
+@pytest.mark.parametrize(("name", "state"), [("worker", "completed"), ("converting", "retrying")])
+def test_a_signal_to_the_whole_group_counts_once_and_charges_nothing(jobs, start, name, state):
+    jobs.declare(options={"retryLimit": 0})
+    job = jobs.push(2)
+    process = start(f"app:{name}", "--processes", "1")
+    assert process.stdout.readline() == "started\n"
+    os.killpg(process.pid, signal.SIGTERM)
+    assert (process.wait(20), job.status().state) == (0, state)
+
+
+@pytest.mark.parametrize("how", ["exit", "spin", "hang"])
+def test_a_process_that_dies_or_hangs_is_replaced(jobs, start, how):
+    start("app:fragile", "--processes", "1")
+    assert jobs.push(how).result(40) == 2
+
+
+def test_a_stuck_worker_exits_with_an_error(jobs, start):
+    jobs.push("hang")
+    process = start("app:fragile")
+    assert "still running after a timeout" in process.communicate(timeout=20)[1]
+    assert process.returncode == 1
+
+
+def test_the_processes_end_with_their_supervisor(client, start):
+    process = start("app:tasks", "--processes", "1")
+    client.jobs("tasks").push(None, name="pid").result(30)
+    process.kill()
+    process.communicate(timeout=20)  # returns when no process has the pipes

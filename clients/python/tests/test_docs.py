@@ -1,11 +1,15 @@
 """Runs the examples of the client's page. A comment after print is the output that is expected."""
 
+import json
 import re
 import subprocess
 import sys
+import urllib.request
 from pathlib import Path
 
 import pytest
+
+import queend
 
 ROOT = Path(__file__).resolve().parents[3]
 PAGE = ROOT / "docs/start/python-client.md"
@@ -35,10 +39,14 @@ def test_the_examples_run(installed, queend_broker, tmp_path):
         assert (done.returncode, done.stderr) == (0, ""), done.stdout
         return done.stdout.splitlines()
 
-    with subprocess.Popen([sys.executable, "-m", "queend", "worker", "app:worker"], cwd=tmp_path) as worker:
+    with subprocess.Popen([sys.executable, "-m", "queend", "worker", "app:emails"], cwd=tmp_path) as worker:
         try:
             for program in programs:
                 assert run("-c", program) == re.findall(r"print\(.*\)  # (.*)", program)
+            (item,) = re.findall(r"```json\n(.*?)```", PAGE.read_text(), re.DOTALL)
+            with urllib.request.urlopen(f"{queend_broker.url}/api/v1/push", f'{{"items":[{item}]}}'.encode()) as pushed:
+                id = json.load(pushed)[0]["transaction_id"]
+            assert queend.Client().jobs("emails").job(id).result(30) == "welcomed ann in 2030"
         finally:
             worker.terminate()
     assert worker.returncode == 0

@@ -8,12 +8,13 @@ import threading
 import time
 
 import pytest
+from conftest import refusal
 
 import queend
 from queend import _pusher
 
-FULL = (429, b'{"code":"queue_full"}', {})
-NO_LEADER = (503, b'{"code":"no_leader"}', {})
+FULL = (429, b'{"error":"refused","code":"queue_full"}', {})
+NO_LEADER = (503, b'{"error":"refused","code":"no_leader"}', {})
 
 
 def script(proxy, route, *answers):
@@ -41,7 +42,7 @@ def ended():
 
 @pytest.mark.parametrize("status", [401, 403, 507])
 def test_a_refusal_after_a_lost_response_leaves_the_outcome_unknown(proxy, jobs, status):
-    script(proxy, "/push", None, (status, b"{}", {}))
+    script(proxy, "/push", None, refusal(status))
     with pytest.raises(queend.OutcomeUnknown) as failure:
         queend.Client(proxy.url).queue("jobs").push(1)
     assert failure.value.status == status
@@ -49,7 +50,7 @@ def test_a_refusal_after_a_lost_response_leaves_the_outcome_unknown(proxy, jobs,
 
 
 def test_the_halves_of_a_push_remember_its_lost_response(proxy):
-    script(proxy, "/push", None, (413, b"{}", {}), (507, b"{}", {}))
+    script(proxy, "/push", None, refusal(413), refusal(507))
     with pytest.raises(queend.OutcomeUnknown) as failure:
         queend.Client(proxy.url).queue("q").push_many([1, 2])
     assert len(failure.value.ids) == 2
@@ -62,7 +63,7 @@ def test_a_full_queue_after_a_lost_response_is_waited_for(proxy):
 
 def test_a_failed_item_holds_back_the_rest_of_its_partition(proxy, monkeypatch):
     monkeypatch.setattr(_pusher, "MAX_ITEMS", 1)
-    script(proxy, "/push", (507, b"{}", {}))
+    script(proxy, "/push", refusal(507))
     queue = queend.Client(proxy.url).queue("q")
     with pytest.raises(queend.PartlyPushed) as failure:
         queue.push_many([queue.message(1, partition=name) for name in "aba"])
@@ -74,11 +75,11 @@ def test_a_failed_item_holds_back_the_rest_of_its_partition(proxy, monkeypatch):
 @pytest.mark.parametrize("halved", [False, True])
 def test_a_failed_push_fails_those_that_wait_behind_it_in_its_partition(proxy, monkeypatch, halved):
     monkeypatch.setattr(_pusher, "MAX_ITEMS", 2 if halved else 1)
-    answers = [(507, b"{}", {})]
+    answers = [refusal(507)]
 
     def serve(path, body, forward):
         if len(payloads(body)) > 1:
-            return (413, b"{}", {})
+            return refusal(413)
         time.sleep(0.2)  # so that the others are waiting
         return answers.pop() if answers else forward()
 
@@ -202,7 +203,7 @@ def test_a_slow_on_warning_holds_up_no_response(proxy, ended):
 
 def test_a_lock_is_released_after_a_renewal_without_a_response(proxy, client):
     with queend.Client(proxy.url).lock("l", ttl=600) as lock:
-        script(proxy, "/locks", None, (401, b"{}", {}))
+        script(proxy, "/locks", None, refusal(401))
         with pytest.raises(queend.OutcomeUnknown):
             lock.renew()
     with client.lock("l", ttl=600) as successor:
@@ -210,7 +211,7 @@ def test_a_lock_is_released_after_a_renewal_without_a_response(proxy, client):
         successor.renew()
 
 
-@pytest.mark.parametrize("answers", [[(401, b"{}", {})], [(502, b"", {}), (507, b"{}", {})]])
+@pytest.mark.parametrize("answers", [[refusal(401)], [(502, b"", {}), refusal(507)]])
 def test_an_ack_survives_a_passing_refusal(proxy, jobs, work, answers):
     script(proxy, "/ack", *answers)
     work(queend.Client(proxy.url).queue("jobs").worker(lambda job: job.attempt))

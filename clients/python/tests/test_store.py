@@ -1,4 +1,5 @@
 import asyncio
+import time
 
 import pytest
 
@@ -49,5 +50,47 @@ def test_keys_and_locks_with_asyncio(queend_broker):
             await keys.put("n", 1)
             assert await keys.increment("n") == (await keys.get("n")).value == 2
             assert await keys.delete("n")
+
+    asyncio.run(main())
+
+
+def test_a_block_keeps_its_lock_and_its_first_guard_works(client, jobs):
+    with client.lock("l", ttl=1) as lock:
+        guard = lock.guard()
+        end = time.monotonic() + 2
+        while time.monotonic() < end:
+            client.transaction(push=[jobs.message(1)], kv=[guard])
+        assert lock.token > guard["expect"]
+        with pytest.raises(queend.LockHeld):
+            client.lock("l", ttl=1)
+    assert not lock.lost.is_set()
+
+
+@pytest.mark.parametrize("how", ["taken", "unreachable", "at the end"])
+def test_a_block_whose_lock_is_lost_ends_with_an_error(proxy, client, how):
+    holder = queend.Client(proxy.url, timeout=0.5)
+    with pytest.raises(queend.LockLost), holder.lock("l", ttl=600 if how == "at the end" else 1) as lock:
+        if how == "unreachable":
+            proxy.serve = lambda *_: None
+        else:
+            client.keys("queen-locks").delete("l#0")
+        assert how == "at the end" or lock.lost.wait(5)
+
+
+def test_a_release_whose_response_is_lost_is_no_loss(proxy):
+    with queend.Client(proxy.url).lock("l", ttl=600) as lock:
+        losses = [None]
+        proxy.serve = lambda path, body, forward: (forward() and losses.pop()) if losses else forward()
+    assert not lock.lost.is_set()
+
+
+def test_the_loss_of_a_lock_cancels_an_async_block(queend_broker):
+    async def main():
+        client = queend.AsyncClient()
+        with pytest.raises(queend.LockLost):
+            async with await client.lock("l", ttl=1):
+                await client.keys("queen-locks").delete("l#0")
+                await asyncio.sleep(20)
+                pytest.fail("the block has gone on")
 
     asyncio.run(main())

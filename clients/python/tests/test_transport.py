@@ -54,7 +54,12 @@ def test_retry_after_is_obeyed(proxy):
         (502, "Bad Gateway", queend.OutcomeUnknown),
         (507, {"error": "text", "code": "storage_full"}, queend.StorageFull),
         (403, {"error": "kv_quota_exceeded", "reason": "kv_store_full"}, queend.Refused),
-        (302, "", queend.Refused),
+        (302, "", queend.OutcomeUnknown),
+        (404, {"error": "Not Found"}, queend.OutcomeUnknown),
+        (401, {"error": "invalid_token"}, queend.OutcomeUnknown),
+        (413, "Request Entity Too Large", queend.OutcomeUnknown),
+        (200, {"status": "ok"}, queend.OutcomeUnknown),
+        (204, "", queend.OutcomeUnknown),
     ],
 )
 def test_errors_have_types(proxy, status, body, error):

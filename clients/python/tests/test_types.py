@@ -34,7 +34,7 @@ def test_a_wire_type_matches_its_schema(wire_type):
         check(hint, members[name])
 
 
-@pytest.mark.parametrize("name", ["Client", "Queue", "JobHandle", "Keys", "Lock", "Job", "Worker"])
+@pytest.mark.parametrize("name", ["Client", "Queue", "JobHandle", "Keys", "Lock", "Job", "Worker", "Task"])
 def test_threads_and_asyncio_have_the_same_methods(name):
     def methods(kind):
         return {

@@ -3,19 +3,16 @@ import contextlib
 import json
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 
+import aiohttp
 import pytest
-from opentelemetry import trace
+from conftest import failure_of, refusal, until
+from opentelemetry import baggage, context, trace
 from opentelemetry.sdk.trace import TracerProvider
 
 import queend
-
-
-def failure_of(handle):
-    with pytest.raises(queend.NotCompleted) as failure:
-        handle.result(20)
-    return failure.value
 
 
 def test_the_end_of_a_handler_decides_the_outcome(jobs, work, caplog):
@@ -42,7 +39,8 @@ def test_returned_work_runs_and_gives_the_result(jobs, work):
     assert jobs.push(0).result(20) == {"all": [1, [2, 3]]}
 
 
-def test_a_result_that_cannot_be_stored_makes_one_dead_letter(jobs, work):
+@pytest.mark.parametrize("step", [False, True])
+def test_a_result_that_cannot_be_stored_is_left_out(client, jobs, work, caplog, step):
     deep = []
     for _ in range(600):  # only the broker refuses this
         deep = [deep]
@@ -51,14 +49,15 @@ def test_a_result_that_cannot_be_stored_makes_one_dead_letter(jobs, work):
 
     def handle(job):
         together.wait(20)
-        return results[job.data]
+        return job.complete(result=results[job.data], kv=[COUNT]) if step else results[job.data]
 
     *bad, good = jobs.push_many(range(len(results)))
     work(jobs.worker(handle))
     assert good.result(20) == "fine"
     for handle in bad:
-        assert "cannot be stored" in str(failure_of(handle))
-        assert handle.status().attempts == 1
+        assert handle.result(20) is None
+        until(lambda id=handle.id: f"{id}' is completed without its result" in caplog.text)
+    assert not step or client.keys("steps").get("count").value == len(results)
 
 
 @pytest.mark.parametrize("step", [False, True])
@@ -79,11 +78,11 @@ def test_a_result_waits_for_a_full_disk_under_its_lease(proxy, jobs, work, step)
 
 
 @pytest.mark.parametrize("step", [False, True])
-def test_a_shutdown_hands_back_a_job_that_waits_for_a_full_disk(proxy, jobs, work, step):
+def test_a_shutdown_ends_the_wait_for_a_full_disk(proxy, jobs, work, step):
     def serve(path, body, forward):
         if "/pop/" in path and job.status().state != "waiting":
             return None  # the proxy would keep this pop open after the worker has hung up
-        return (worker.stop() or (507, b"{}", {})) if b"large" in body else forward()
+        return (worker.stop() or refusal(507)) if b"large" in body else forward()
 
     proxy.serve = serve
     jobs.declare(options={"retryLimit": 0})
@@ -91,7 +90,7 @@ def test_a_shutdown_hands_back_a_job_that_waits_for_a_full_disk(proxy, jobs, wor
     queue = queend.Client(proxy.url).queue("jobs")
     worker = queue.worker(lambda job: job.complete(result="large") if step else "large")
     work(worker).result(10)
-    assert job.status().state == "retrying"
+    assert job.status().state == ("retrying" if step else "completed")
 
 
 @pytest.mark.parametrize("kind", ["thread", "async"])
@@ -324,3 +323,116 @@ def test_a_handler_continues_the_trace_of_its_push(jobs, work, kind):
     work(jobs.worker(trace_id if kind == "thread" else async_trace_id, concurrency=1))
     assert traced.result(20) == expected != "0x0"
     assert jobs.push(2).result(20) == "0x0"
+
+
+def test_a_job_without_a_trace_joins_no_other_and_baggage_stays_behind(queend_broker, jobs):
+    def handle(job):
+        return [trace.get_current_span().get_span_context().trace_id, sorted(job.headers)]
+
+    async def main():
+        queue = queend.AsyncClient().queue("jobs")
+        with TracerProvider().get_tracer("test").start_as_current_span("start-up"):
+            context.attach(baggage.set_baggage("user", "ann"))
+            traced = await queue.push(1, headers={"tracestate": "of=another"})
+            await queend_broker.drain_async(queue.worker(handle))
+        return await traced.result(0)
+
+    untraced = jobs.push(1, headers={"a": "b"})
+    assert asyncio.run(main())[1] == ["traceparent"]
+    assert untraced.result(0) == [0, ["a"]]
+
+
+@pytest.mark.parametrize("kind", ["thread", "async"])
+def test_a_rollback_that_the_handler_has_caught_completes_the_job(jobs, work, kind):
+    def handle(job):
+        with contextlib.suppress(queend.Conflict):
+            job.complete(kv=[UNMET])
+        return job.attempt
+
+    async def handle_async(job):
+        with contextlib.suppress(queend.Conflict):
+            await job.complete(kv=[UNMET])
+        return job.attempt
+
+    work(jobs.worker(handle if kind == "thread" else handle_async))
+    assert jobs.push(1).result(20) == 1
+
+
+@pytest.mark.filterwarnings("ignore:.*never awaited")
+def test_calls_that_are_not_awaited_keep_their_order(proxy, jobs, work):
+    routes = []
+
+    def serve(path, body, forward):
+        if path.endswith("/progress"):
+            time.sleep(0.1)
+        answer = forward()
+        routes.append(path.rpartition("/")[2])
+        return answer
+
+    async def handle(job):
+        for percent in range(101):
+            job.progress(percent)
+        job.complete()
+
+    proxy.serve = serve
+    work(queend.Client(proxy.url).queue("jobs").worker(handle))
+    handle = jobs.push(1)
+    handle.result(20)
+    assert handle.status().progress == 100
+    assert routes.count("progress") < 10
+
+
+def test_handlers_that_hang_give_up_their_places_until_the_worker_stops(jobs):
+    release = threading.Event()
+    handlers = {"hang": queend.Handler(lambda job: release.wait(), retries=0, timeout=0.1), None: lambda job: job.data}
+    with ThreadPoolExecutor() as pool:
+        try:
+            run = pool.submit(jobs.worker(handlers, concurrency=2).run)
+            assert "timed out" in str(failure_of(jobs.push(1, name="hang")))
+            assert [handle.result(20) for handle in jobs.push_many(range(5))] == list(range(5))
+            last = jobs.push(1, name="hang")
+            assert isinstance(run.exception(20), queend.WorkerStuck)
+            assert last.status().state == "failed"
+        finally:
+            release.set()
+
+
+def test_a_job_behind_a_handler_that_blocks_the_loop_is_not_charged_for_its_time(jobs, work):
+    runs = []
+
+    async def block(job):
+        runs.append(job.data)
+        time.sleep(0.9)
+
+    jobs.declare(options={"retryLimit": 0, "maxRunSeconds": 2})
+    handles = jobs.push_many(range(4))
+    work(jobs.worker(block))
+    assert [handle.result(20) for handle in handles] == [None] * 4
+    assert sorted(runs) == list(range(4))
+
+
+def test_a_failure_just_before_a_shutdown_is_not_charged(jobs, work):
+    def handle(job):
+        threading.Timer(0.02, worker.stop).start()
+        raise RuntimeError("the child was killed")
+
+    jobs.declare(options={"retryLimit": 0})
+    job = jobs.push(1)
+    worker = jobs.worker(handle)
+    work(worker).result(20)
+    assert job.status().state == "retrying"
+
+
+def test_async_handlers_can_share_a_session_of_an_http_library(queend_broker, jobs, work):
+    sessions = []
+
+    async def handle(job):
+        if not sessions:
+            sessions.append(aiohttp.ClientSession())
+        if job.data == "close":
+            return await sessions[0].close()
+        async with sessions[0].get(f"{queend_broker.url}/health") as response:
+            return response.status
+
+    work(jobs.worker(handle))
+    assert [jobs.push(data).result(20) for data in (1, 2, "close")] == [200, 200, None]

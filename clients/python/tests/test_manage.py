@@ -1,0 +1,77 @@
+"""Listing, retrying and deleting jobs and dead letters, and transactions."""
+
+import asyncio
+
+import pytest
+
+import queend
+from queend import _dead_letters, _queue
+
+
+def bury(job):
+    raise queend.DeadLetter(f"number {job.data}")
+
+
+@pytest.fixture
+def dead(queend_broker, jobs, monkeypatch):
+    monkeypatch.setattr(_queue, "PAGE_SIZE", 3)
+    monkeypatch.setattr(_dead_letters, "PAGE_SIZE", 3)
+    monkeypatch.setattr(_dead_letters, "MAX_REPLAYS", 4)
+    handles = jobs.push_many([jobs.message(n, name="n") for n in range(11)])
+    queend_broker.drain(jobs.worker(bury))
+    return handles
+
+
+def test_jobs_and_dead_letters_are_listed_in_pages(jobs, dead):
+    async def main():
+        queue = queend.AsyncClient().queue("jobs")
+        return [job.id async for job in queue.list_jobs("failed")], [each.job_id async for each in queue.dead_letters()]
+
+    assert list(map(sorted, asyncio.run(main()))) == [sorted(handle.id for handle in dead)] * 2
+    (letter,) = jobs.dead_letters(error_contains="number 7")
+    assert (letter.data, letter.name, letter.job_id) == (7, "n", dead[7].id)
+
+
+@pytest.mark.parametrize("again", [False, True])
+def test_a_loop_that_removes_dead_letters_meets_each_once(queend_broker, jobs, dead, again):
+    met = []
+    for letter in jobs.dead_letters():
+        met.append(letter.data)
+        if again:
+            jobs.retry_dead_letter(letter.id)
+            queend_broker.drain(jobs.worker(bury))
+        else:
+            jobs.delete_dead_letter(letter.id)
+    assert sorted(met) == list(range(11))
+    assert len(list(jobs.dead_letters())) == 11 * again
+
+
+def test_all_dead_letters_that_match_are_retried_or_deleted(jobs, dead):
+    assert jobs.delete_dead_letters(error_contains="number 1") == 2
+    assert jobs.retry_dead_letters() == 9
+    assert len(list(jobs.list_jobs("waiting"))) == 9
+    for call in (jobs.retry_dead_letter, jobs.delete_dead_letter):
+        with pytest.raises(queend.NotFound):
+            call("00000000-0000-0000-0000-000000000000")
+
+
+def test_a_job_is_retried_or_deleted(jobs, dead):
+    assert dead[0].retry().state == "waiting"
+    with pytest.raises(queend.Conflict):
+        dead[0].retry()
+    dead[0].delete()
+    assert dead[0].status().state == "cancelled"
+    dead[1].delete()
+    assert sorted(letter.data for letter in jobs.dead_letters()) == list(range(2, 11))
+
+
+def test_a_transaction_commits_all_or_nothing(client, jobs):
+    once = {"op": "putIfAbsent", "ns": "ns", "key": "k", "value": 1, "forever": True, "required": True}
+    client.transaction(push=[jobs.message(1, id="a")], kv=[once], timers=[jobs.timer("t", 1, delay=60, id="b")])
+    with pytest.raises(queend.Conflict, match="key 'k' of 'ns' already exists"):
+        client.transaction(push=[jobs.message(1, id="c")], kv=[once])
+    with pytest.raises(queend.Duplicate):
+        client.transaction(push=[jobs.message(1, id="c"), jobs.message(1, id="a")])
+    assert [[job.id for job in jobs.list_jobs(state)] for state in ("waiting", "scheduled")] == [["a"], ["b"]]
+    client.transaction(timers=[jobs.timer_cancellation("t")])
+    assert not list(jobs.list_jobs("scheduled"))
