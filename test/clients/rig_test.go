@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	if len(os.Args) == 3 && os.Args[1] == goDriverFlag {
 		driveGo(os.Args[2])
 	}
-	os.Exit(harness.Run(6, m.Run))
+	os.Exit(harness.Run(12, m.Run))
 }
 
 // The name of the queue needs escaping in a path.
