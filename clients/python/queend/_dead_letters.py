@@ -1,4 +1,4 @@
-"""The requests that list, retry and delete the dead letters of a queue."""
+"""The requests that list, retry and delete the dead letters of a queue that match a filter."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from . import _checks, _json, _wire
 from ._messages import NAME_HEADER
 from ._queue import PAGE_SIZE, QueueRef
 from ._transport import Request, route
-from .errors import Refused
+from .errors import Error
 
 MAX_REPLAYS = 1000  # in one request
 
@@ -69,35 +69,24 @@ class Selection:
 
     def retry(self) -> int:
         """Replays at most as many as match at first, so it ends even if they fail again meanwhile."""
-        retried = 0
-        left = MAX_REPLAYS
-        first = True
-        while left > 0:
-            body = _json.encode({**self._filters(), "onlyGroup": True, "limit": min(left, MAX_REPLAYS)})
-            answer = self.queue.transport.request(Request("/dlq/replay", "replayed", body), repeatable=False)
+        answer = self._replay(MAX_REPLAYS)
+        retried: int = answer["replayed"]
+        wanted = retried + answer["remaining"]
+        while answer["replayed"] and answer["remaining"] and retried < wanted:
+            answer = self._replay(min(wanted - retried, MAX_REPLAYS))
             retried += answer["replayed"]
-            if answer["failed"]:
-                raise Refused(f"{answer['failed']} dead letters could not be retried, and {retried} were")
-            left = min(answer["remaining"], answer["remaining"] if first else left - answer["replayed"])
-            first = False
-            if not answer["replayed"]:
-                break
+        if answer["failed"]:
+            raise Error(f"{retried} dead letters were retried, but {answer['failed']} others could not be")
         return retried
+
+    def _replay(self, limit: int) -> Any:
+        body = _json.encode({**self._filters(), "onlyGroup": True, "limit": limit})
+        return self.queue.transport.request(Request("/dlq/replay", "replayed", body), repeatable=False)
 
     def delete(self) -> int:
         request = Request(route("dlq", **self._filters()), "deleted", method="DELETE")
         deleted: int = self.queue.transport.request(request, repeatable=False)["deleted"]
         return deleted
-
-
-def retry(queue: QueueRef, id: str) -> None:
-    _checks.text("id", id, required=True)
-    queue.transport.request(Request(route("dlq", id, "replay"), "replayedAs", '{"onlyGroup":true}'), repeatable=False)
-
-
-def delete(queue: QueueRef, id: str) -> None:
-    _checks.text("id", id, required=True)
-    queue.transport.request(Request(route("dlq", id), "success", method="DELETE"), repeatable=False)
 
 
 def _failed_job(row: _wire.DeadLetterRow) -> FailedJob:

@@ -59,7 +59,8 @@ class Engine:
         self._queued: set[Delivery] = set()  # those that were handed back while they waited behind a blocking handler
         self._acks: list[Ack] = []
         self._later: list[tuple[float, Ack]] = []  # acks that wait until a time
-        self._hung_up = False  # the last pop has ended
+        self._polling = True
+        self._hung_up = False  # the worker stops, and waits for no more jobs from its last pop
 
     def busy_handlers(self) -> int:
         with self._lock:
@@ -69,7 +70,7 @@ class Engine:
         return bool(self._deadlines)
 
     def run(self) -> None:
-        polling = self._spawn(self._poll)
+        polling = self._spawn(self._poll_until_stopped)
         acking = self._spawn(self._send_acks)
         hang_up_at = math.inf
         try:
@@ -82,7 +83,8 @@ class Engine:
                     hang_up_at = min(hang_up_at, now + HANG_UP_SECONDS)
                     if now >= hang_up_at:
                         polling.cancel()
-                    if not self._wind_down(now - min(self._deadlines), polling.done()):
+                    hung_up = not self._polling or now >= hang_up_at + HANG_UP_SECONDS  # it may be connecting
+                    if not self._wind_down(now - min(self._deadlines), hung_up):
                         break
                 with contextlib.suppress(concurrent.futures.TimeoutError):
                     acking.exception(TICK_SECONDS)
@@ -164,6 +166,12 @@ class Engine:
             self._fail(WorkerStuck(f"{stuck} handlers of {queue!r} are still running after a timeout or a lost lease"))
         self._close(ack)
 
+    def _poll_until_stopped(self) -> None:
+        try:
+            self._poll()
+        finally:
+            self._polling = False
+
     def _poll(self) -> None:
         failures = 0
         while free := self._free_places():
@@ -202,11 +210,15 @@ class Engine:
             self._leases.append(lease)
             self._placed.update(deliveries)
             self._running.update(deliveries)
-        if self._stopping():
-            for delivery in deliveries:
+        try:
+            if not self._stopping():
+                self._start(deliveries)
+                return
+        except RuntimeError as error:  # no thread can be started, or the application has closed its loop
+            self._fail(error)
+        for delivery in deliveries:
+            if not delivery.started:
                 self.finish(_acker.hand_back(delivery))
-        else:
-            self._start(deliveries)
 
     def finish(self, ack: Ack) -> None:
         """Any thread may call it."""

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
-from . import _acker, _checks, _deferred, _tracing
+from . import _acker, _checks, _deferred, _runtime, _tracing
 from ._acker import Ack
 from ._lease import Delivery
 from .errors import UnknownJob
@@ -91,5 +91,6 @@ class Dispatcher:
     def _end_child(self, error: BaseException | None) -> None:
         """Ends a child that a handler has forked, and that has left the handler. The job belongs to its parent."""
         if os.getpid() != self._pid:
+            _runtime.halt_if_inherited(self._pid)
             code = error.code if isinstance(error, SystemExit) else error
             os._exit(code if isinstance(code, int) else int(code is not None))

@@ -62,6 +62,7 @@ class Connections:
         self, address: Address, method: str, path: str, body: bytes | None, headers: Mapping[str, str], seconds: float
     ) -> Response:
         """Raises Unavailable if nothing was sent, and OutcomeUnknown if there is no whole response in time."""
+        _runtime.check()
         deadline = time.monotonic() + seconds
         connection = self._reuse(address) or self._connect(address, min(seconds / 2, CONNECT_SECONDS))
         link = connection.sock
@@ -74,15 +75,17 @@ class Connections:
             with contextlib.suppress(BrokenPipeError, ConnectionResetError):
                 connection.request(method, address.prefix + path, body, headers)
             response = _read(connection, link, deadline)
-            call.hang_up = None
-            call.check()
         except BaseException as error:
             connection.close()
             call.check()
             if isinstance(error, OSError | http.client.HTTPException):
                 raise OutcomeUnknown(f"no response from {address}: {str(error) or type(error).__name__}") from error
             raise
-        if connection.sock:
+        finally:
+            call.hang_up = None
+        if call.cancelled.is_set():  # the response still counts, because it may hold a lease
+            connection.close()
+        elif connection.sock:
             self._idle[address].append((connection, time.monotonic()))
         return response
 

@@ -102,6 +102,6 @@ def convert(value: object, kind: Any, name: str) -> Any:
     import msgspec
 
     try:
-        return msgspec.convert(value, kind, str_keys=False)
-    except (msgspec.ValidationError, TypeError) as error:
+        return msgspec.json.Decoder(kind, float_hook=_fraction).decode(encode(value))
+    except (msgspec.DecodeError, TypeError) as error:
         raise TypeError(f"{name} does not fit its annotation: {error}") from None

@@ -94,9 +94,12 @@ class Permit:
         if self._pid != os.getpid():  # a forked child leaves the block, whereas its parent is still in it
             return
         try:
-            self.release()
+            if self.lost.is_set():
+                _runtime.spawn(self.release)  # the broker may be unreachable, and the news must not wait for it
+            else:
+                self.release()
         except Error:
-            if not failed and not self.lost.is_set():
+            if not failed:
                 raise
         if self.lost.is_set() and not failed:
             raise self._loss()

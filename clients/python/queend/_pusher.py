@@ -63,7 +63,8 @@ class Pusher:
 
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()
+        self._callers: set[int] = set()  # the threads of the application that are sending
         self._waiting: dict[str, deque[_Item]] = {}  # by queue; an entry exists while a thread sends for it
 
     def push(self, messages: list[Message], *, blocking: bool) -> Future[list[str | None]]:
@@ -78,18 +79,28 @@ class Pusher:
             return call.future
         queue = messages[0].queue
         items = deque((message, call, index) for index, message in enumerate(messages))
+        caller = threading.get_ident()
+        if blocking and caller in self._callers:  # a signal handler has interrupted a push, and cannot wait for it
+            self._send_own(items, ())
+            return call.future
         with self._lock:
             if queue in self._waiting:
                 self._waiting[queue].extend(items)
                 return call.future
             waiting = self._waiting[queue] = deque() if blocking else items
         try:
-            while blocking and items:
-                self._send(_take_batch(items), [items, waiting], uncertain=False)
+            if blocking:
+                self._callers.add(caller)
+                self._send_own(items, waiting)
         finally:
+            self._callers.discard(caller)
             if self._has_more(queue):
                 _runtime.spawn(lambda: self._send_all(queue))
         return call.future
+
+    def _send_own(self, items: deque[_Item], waiting: Iterable[_Item]) -> None:
+        while items:
+            self._send(_take_batch(items), [items, waiting], uncertain=False)
 
     def _has_more(self, queue: str) -> bool:
         """Reports whether items are waiting. If not, the next push has to find a sender."""

@@ -66,6 +66,15 @@ class QueueRef:
     def apply_timer(self, timer: Timer) -> None:
         self.transport.request(Request("/timers", "results", f'{{"operations":[{timer.encoded}]}}'), repeatable=True)
 
+    def retry_dead_letter(self, id: str) -> None:
+        _checks.text("id", id, required=True)
+        request = Request(route("dlq", id, "replay"), "replayedAs", '{"onlyGroup":true}')
+        self.transport.request(request, repeatable=False)
+
+    def delete_dead_letter(self, id: str) -> None:
+        _checks.text("id", id, required=True)
+        self.transport.request(Request(route("dlq", id), "success", method="DELETE"), repeatable=False)
+
     def pages(self, state: str) -> Iterator[list[JobStatus[Any]]]:
         """Returns the jobs in a state. Each step of the iterator makes one request."""
         if state not in STATES:
@@ -104,15 +113,10 @@ class JobRef:
         return self._change("retry", repeatable=False)
 
     def delete(self) -> None:
-        """A message stays in its partition, so this ends a job that could still run, and removes a dead letter."""
         job = self._look_up()
-        if job["state"] == "running":
-            raise Conflict(f"job {self.id!r} is running; cancel it first", code="conflict")
-        if job["state"] in UNFINISHED:
-            self.cancel()
-        elif letter := job.get("deadLetterId"):
-            with contextlib.suppress(NotFound):
-                self.queue.transport.request(Request(route("dlq", letter), "success", method="DELETE"), repeatable=True)
+        if "deadLetterId" not in job:
+            raise Conflict(f"job {self.id!r} is {job['state']}, and has no dead letter to delete", code="conflict")
+        self.queue.delete_dead_letter(job["deadLetterId"])
 
     def _look_up(self) -> _wire.Job:
         job: _wire.Job = self.queue.transport.request(Request(self.route(), "state"), repeatable=True)

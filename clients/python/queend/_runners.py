@@ -50,7 +50,6 @@ class Tasks:
         self._finish = finish
         self._loop = loop
         self._context = contextvars.copy_context()
-        self._context.run(_runtime.current.set, None)  # the handlers are no part of a Call that runs the worker
         self._tasks: dict[asyncio.Task[None], Delivery] = {}
 
     def start(self, deliveries: list[Delivery]) -> None:
@@ -98,7 +97,8 @@ class Threads:
             self._inbox.put(None)
 
     def _serve(self) -> None:
-        while (delivery := self._inbox.get()) and self._pid == os.getpid():  # a forked child inherits greenlets
+        while delivery := self._inbox.get():
+            _runtime.halt_if_inherited(self._pid)
             self._run(delivery)
 
     def _run(self, delivery: Delivery) -> None:

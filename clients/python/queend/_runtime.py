@@ -51,12 +51,26 @@ class Call:
             hang_up()
 
     def check(self) -> None:
-        """Raises CancelledError after a cancel, and in a forked child, which inherits greenlets."""
-        if self.cancelled.is_set() or self._pid != os.getpid():
+        """Raises CancelledError after a cancel."""
+        halt_if_inherited(self._pid)
+        if self.cancelled.is_set():
             raise CancelledError
 
 
 current: contextvars.ContextVar[Call | None] = contextvars.ContextVar("queend_call", default=None)
+_forked_into: contextvars.ContextVar[int] = contextvars.ContextVar("queend_fork", default=0)  # in the forking thread
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=lambda: _forked_into.set(os.getpid()))
+
+
+def halt_if_inherited(pid: int) -> None:
+    """Never returns in a child of the process pid, except to the thread that has forked it.
+
+    A fork ends all other threads, but greenlets go on, and would do their parent's work a second time.
+    """
+    if pid != os.getpid() != _forked_into.get():
+        threading.Event().wait()
 
 
 def check() -> None:

@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterat
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
-from . import _dead_letters
 from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
@@ -113,10 +112,10 @@ class AsyncQueue(Builder[P], Generic[P, R]):
         return _flatten(Selection(self._queue, partition, error_contains).pages())
 
     async def retry_dead_letter(self, id: str) -> None:
-        await wait(lambda: _dead_letters.retry(self._queue, id))
+        await wait(lambda: self._queue.retry_dead_letter(id))
 
     async def delete_dead_letter(self, id: str) -> None:
-        await wait(lambda: _dead_letters.delete(self._queue, id))
+        await wait(lambda: self._queue.delete_dead_letter(id))
 
     async def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
         return await wait(Selection(self._queue, partition, error_contains).retry)

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Se
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Generic, ParamSpec, TypeVar, overload
 
-from . import _dead_letters
 from ._dead_letters import FailedJob, Selection
 from ._handlers import Handler
 from ._messages import Builder, Message, PushOptions, Timer
@@ -127,10 +126,10 @@ class Queue(Builder[P], Generic[P, R]):
 
     def retry_dead_letter(self, id: str) -> None:
         """Delivers a dead letter again, to its own group and with new retries."""
-        _dead_letters.retry(self._queue, id)
+        self._queue.retry_dead_letter(id)
 
     def delete_dead_letter(self, id: str) -> None:
-        _dead_letters.delete(self._queue, id)
+        self._queue.delete_dead_letter(id)
 
     def retry_dead_letters(self, *, partition: str | None = None, error_contains: str | None = None) -> int:
         """Retries all that match, and returns their number."""
@@ -245,7 +244,7 @@ class JobHandle(Generic[R]):
         return self._job.retry()
 
     def delete(self) -> None:
-        """Removes the dead letter of a failed job, or cancels one that waits. Raises Conflict while it is running."""
+        """Removes the dead letter of a failed job. Raises Conflict if it has none."""
         self._job.delete()
 
 

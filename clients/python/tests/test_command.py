@@ -197,6 +197,16 @@ def test_a_process_that_dies_or_hangs_is_replaced(jobs, start, how):
     assert jobs.push(how).result(40) == 2
 
 
+@pytest.mark.parametrize("processes", [[], ["--processes", "1"]])
+def test_an_application_may_patch_with_gevent(jobs, start, tmp_path, processes):
+    patch = "import warnings; warnings.simplefilter('ignore'); from gevent import monkey; monkey.patch_all()"
+    (tmp_path / "green.py").write_text(patch + APP)
+    process = start("green:worker", *processes)
+    assert [handle.result(30) for handle in jobs.push_many([0.2] * 20)] == ["finished"] * 20
+    process.terminate()
+    assert (process.communicate(timeout=20)[1], process.returncode) == ("", 0)
+
+
 def test_a_stuck_worker_exits_with_an_error(jobs, start):
     jobs.push("hang")
     process = start("app:fragile")

@@ -57,10 +57,9 @@ def test_all_dead_letters_that_match_are_retried_or_deleted(jobs, dead):
 
 def test_a_job_is_retried_or_deleted(jobs, dead):
     assert dead[0].retry().state == "waiting"
-    with pytest.raises(queend.Conflict):
-        dead[0].retry()
-    dead[0].delete()
-    assert dead[0].status().state == "cancelled"
+    for call in (dead[0].retry, dead[0].delete):
+        with pytest.raises(queend.Conflict):
+            call()
     dead[1].delete()
     assert sorted(letter.data for letter in jobs.dead_letters()) == list(range(2, 11))
 

@@ -117,3 +117,33 @@ time.sleep(30)
         assert handle.status().state == "waiting"
     finally:
         os.kill(child, signal.SIGKILL)
+
+
+def test_a_signal_handler_may_push_during_a_push(proxy):
+    proxy.serve = lambda path, body, forward: time.sleep(0.3) or forward()
+    program = f"""
+import signal, queend
+queue = queend.Client({proxy.url!r}).jobs("q")
+signal.signal(signal.SIGALRM, lambda *_: print(queue.push(2, id="inner").id))
+signal.setitimer(signal.ITIMER_REAL, 0.1)
+print(queue.push(1, id="outer").id)
+"""
+    assert run(program) == ["inner", "outer"]
+
+
+def test_a_child_that_is_forked_under_gevent_takes_no_jobs(queend_broker):
+    program = """
+from gevent import monkey; monkey.patch_all()
+import gevent, os, time, queend
+queue = queend.Client().jobs("q")
+worker = queue.worker(lambda job: os.getpid())
+working = gevent.spawn(worker.run)
+queue.push(0).result(20)
+if (child := os.fork()) == 0:
+    pids = {queue.push(n).result(20) for n in range(20)}
+    os._exit(pids != {os.getppid()})
+print(os.waitpid(child, 0)[1])
+worker.stop()
+working.get()
+"""
+    assert run(program) == ["0"]

@@ -16,6 +16,7 @@ import pytest
 from conftest import failure_of
 
 import queend
+from queend import _json
 
 
 @dataclass
@@ -47,6 +48,17 @@ def test_arguments_and_results_arrive_as_their_annotations_say(client, work):
     assert client.jobs("shop").job(handle.id).result() == [ORDER_JSON]
     from_elsewhere = client.jobs("shop").push({"order": ORDER_JSON | {"eur": 12.5}, "tip": 1}, name="bill")
     assert from_elsewhere.result(20) == [ORDER_JSON | {"eur": "12.5"}]
+
+
+def test_keys_and_precise_numbers_follow_their_annotations(jobs, work):
+    @jobs.task
+    def look(prices: dict[int, Decimal], ratio: float) -> dict[UUID, str]:
+        return {ORDER.id: repr((str(prices[1]), ratio))}
+
+    work(jobs.worker())
+    assert look.delay({1: Decimal("2.50")}, 1).result(20) == {ORDER.id: "('2.50', 1.0)"}
+    precise = _json.decode('{"prices":{"1":0.1234567890123456789012},"ratio":0.5000000000000000000001}')
+    assert jobs.push(precise, name="look").result(20) == {str(ORDER.id): "('0.1234567890123456789012', 0.5)"}
 
 
 def test_a_call_that_does_not_fit_is_refused_at_once_or_fails_its_job(jobs, work):
