@@ -1,6 +1,8 @@
 """Runs the work that a handler returns instead of doing it, so that no job is completed before it has run."""
 
 import asyncio
+import dataclasses
+import functools
 import inspect
 import threading
 from collections import deque
@@ -44,6 +46,8 @@ class _Resolver:
             return await self.visit(await self._wait(value))
         if isinstance(value, AsyncGenerator | Future | threading.Thread):
             return await self.visit(await self._wait(_finish(value)))
+        if dataclasses.is_dataclass(value) and not isinstance(value, type):
+            value = {field.name: getattr(value, field.name, None) for field in dataclasses.fields(value)}
         if isinstance(value, dict):  # a record may have callbacks
             return {key: member if callable(member) else await self.visit(member) for key, member in value.items()}
         lazy = isinstance(value, Iterator) and type(value).__module__ in ("builtins", "itertools")  # no file or cursor
@@ -54,9 +58,14 @@ class _Resolver:
             except BaseException as error:
                 self.errors.append(error)
             return [await self.visit(member) for member in members]
-        if callable(value):
+        if callable(value) and _is_function(value):
             raise TypeError(f"the handler returned a {type(value).__name__} instead of calling it")
         return value
+
+
+def _is_function(value: object) -> bool:
+    """An object that merely can be called, such as a trained model, is the result of work that was done."""
+    return inspect.isroutine(value) or isinstance(value, functools.partial) or hasattr(value, "__wrapped__")
 
 
 async def _finish(work: AsyncGenerator[object, None] | Future[object] | threading.Thread) -> object:

@@ -4,7 +4,7 @@ import base64
 import math
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypedDict, TypeVar
 
 from . import _checks, _json, _tracing, _wire
@@ -37,7 +37,7 @@ class Message:
     id: str
     partition: str | None
     encoded: str
-    options: PushOptions  # as they were given
+    options: PushOptions = field(compare=False)  # as they were given
 
 
 @dataclass(frozen=True)

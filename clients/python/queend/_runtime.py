@@ -127,7 +127,13 @@ class Pool:
             self._threads += grows
         self._inbox.put(lambda: contextvars.Context().run(settle, future, run))
         if grows:
-            threading.Thread(target=self._serve, name="queend", daemon=True).start()
+            try:
+                threading.Thread(target=self._serve, name="queend", daemon=True).start()
+            except RuntimeError:  # the process has too many threads
+                future.cancel()
+                with self._lock:
+                    self._threads -= 1
+                raise
         return future
 
     def _serve(self) -> None:

@@ -4,6 +4,7 @@ import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import make_dataclass
 from queue import SimpleQueue
 
 import aiohttp
@@ -37,6 +38,17 @@ def test_the_end_of_a_handler_decides_the_outcome(jobs, work, caplog):
 def test_returned_work_runs_and_gives_the_result(jobs, work):
     work(jobs.worker(lambda job: {"all": [asyncio.sleep(0, result=1), (n for n in (2, 3))]}))
     assert jobs.push(0).result(20) == {"all": [1, [2, 3]]}
+
+
+def test_work_in_a_dataclass_runs_and_only_a_function_counts_as_work_left_undone(jobs, work):
+    class Model:
+        def __call__(self): ...
+
+    values = [lambda: make_dataclass("Box", ["value"])(asyncio.sleep(0, result=1)), Model, lambda: print]
+    work(jobs.worker(lambda job: values[job.data]()))
+    box, model, function = jobs.push_many(range(3))
+    assert (box.result(20), model.result(20)) == ({"value": 1}, None)
+    assert "instead of calling it" in str(failure_of(function))
 
 
 @pytest.mark.parametrize("step", [False, True])
