@@ -6,8 +6,8 @@ import { NotCompleted, Queend } from 'queend';
 
 const queend = new Queend();
 const orders = queend.queue<{ order: number; event: string }>('orders', { group: 'shop' });
-const mail = queend.queue<{ subject: string }>('mail', { group: 'shop' });
-const reports = queend.queue<{ name: string; pages: number }, string>('reports', { group: 'shop' });
+const mail = queend.jobs<{ subject: string }>('mail', { group: 'shop' });
+const reports = queend.jobs<{ name: string; pages: number }, string>('reports', { group: 'shop' });
 
 const workers = [
   // The events of an order run in sequence. Each is acked together with its mail, so a crash doubles no mail job.

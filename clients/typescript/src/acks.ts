@@ -4,6 +4,8 @@ import { type Outcome, OutcomeUnknown, QueendError, type Refused, ResultLeftOut 
 import { type Delivery, type Owner, refusesContent } from './job.js';
 import type { AckResult } from './wire.js';
 
+const LEAST_PATIENCE_MS = 2000; // a lease may last longer than the worker knows
+
 export interface Finished {
   job: Delivery;
   outcome: Outcome;
@@ -19,7 +21,8 @@ export class AckSender {
     const { place: { connection, group }, report } = this.owner;
     const acks = all.map((finished) => finished.text ?? this.encode(finished)).join();
     const body = `{"consumerGroup":${JSON.stringify(group ?? null)},"acknowledgments":[${acks}]}`;
-    const deadline = all.reduce((latest, { job }) => Math.max(latest, job.lease.expiry), 0);
+    const least = performance.now() + LEAST_PATIENCE_MS;
+    const deadline = all.reduce((latest, { job }) => Math.max(latest, job.lease.expiry), least);
     let isRepeated = false;
     try {
       // An ack that is repeated has no second effect, because the first has ended its lease.

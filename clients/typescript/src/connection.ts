@@ -1,10 +1,10 @@
-// Requests to a broker or a cluster, with their retries. Every request of the package goes through `send`.
+// Requests to a broker or a cluster, with their retries.
 
 import { ANY, checkOptions, FUNCTION, milliseconds, type Rules } from './check.js';
 import { notify, OutcomeUnknown, Refused, Unavailable } from './errors.js';
 import * as exactJson from './json.js';
 import { Lane } from './lane.js';
-import { type Exchange, type Failure, Member, SILENCE_MS } from './member.js';
+import { type Exchange, type Failure, Member, type PlainRequest, SILENCE_MS } from './member.js';
 import { type Expected, isFault, read } from './response.js';
 import { backOff, pause, within } from './time.js';
 
@@ -118,6 +118,12 @@ export class Connection {
       // A proxy's Retry-After may be hours, for which no worker should sleep.
       await pause(Math.min(Math.max(backOff(failures), retryAfterMs), left, SILENCE_MS), signal);
     }
+  }
+
+  /** Returns a request for the member that has responded last, which the caller sends by itself. */
+  async prepare(exchange: Exchange): Promise<PlainRequest> {
+    const token = typeof this.#token === 'function' ? await this.#token() : this.#token;
+    return this.#members[0]!.prepare(exchange, token?.trim());
   }
 
   #mayPass({ status }: Refused, previous?: Error): boolean {

@@ -21,8 +21,8 @@ export class InexactNumber {
   }
 }
 
-// A number keeps up to 15 digits exactly, unless its exponent is extreme.
-const MAY_ROUND = /(?:^|[:,[])\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
+// A number keeps up to 15 digits exactly, unless its exponent is extreme. A response is never a bare number.
+const MAY_ROUND = /[:,[][ \t\r\n]*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
 const TOKENS = /\\.|"|-?\d(?:[\d.]{15,}(?:[eE][+-]?\d+)?|[\d.]*[eE][+-]?\d{3,})/g;
 
 /** What JSON.stringify makes of NaN, of an integer that may be rounded, and of a Map or the like. */

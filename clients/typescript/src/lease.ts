@@ -1,9 +1,12 @@
 import { Stopped } from './errors.js';
 import type { Delivery, Owner } from './job.js';
+import type { Exchange } from './member.js';
+import { sendFromThread } from './thread.js';
 import { MAX_TIMER_MS } from './time.js';
 import type { Renewal } from './wire.js';
 
 const MAX_INTERVAL_MS = 3000; // a cancel arrives with a renewal
+const RESCUE_INTERVAL_MS = 100;
 
 export interface LeaseTerms {
   owner: Owner;
@@ -22,6 +25,9 @@ export interface LeaseTerms {
  * response, and a response may be read long after it was sent, so only the time of the request proves anything.
  */
 export class Lease {
+  static readonly #all = new Set<Lease>(); // of all workers, which share the event loop
+  static #lastRescue = 0;
+
   /** From when a loss may be due to maxRunSeconds. */
   readonly limit: number;
 
@@ -29,17 +35,36 @@ export class Lease {
   readonly #renewal: NodeJS.Timeout;
   readonly #timeout?: NodeJS.Timeout;
   #confirmed: number; // when the last request that has succeeded was sent
+  #rescued = performance.now(); // when a thread was last asked to renew it, or else when it arrived
   #renewing?: Promise<void>;
 
   constructor(private readonly id: string, jobs: Delivery[], private readonly terms: LeaseTerms) {
     const { maxRunMs, seconds } = terms;
     this.#held = new Set(jobs);
     for (const job of jobs) job.lease = this;
+    Lease.#all.add(this);
     this.#confirmed = terms.sent;
     // The broker counts from the claim, which was a little earlier than its response.
     this.limit = performance.now() + maxRunMs - Math.min(maxRunMs / 4, 1000);
     this.#renewal = setTimeout(() => void this.#renew(), Math.min((seconds * 1000) / 3, MAX_INTERVAL_MS));
     if (maxRunMs <= MAX_TIMER_MS) this.#timeout = setTimeout(() => this.#lose([...this.#held]), maxRunMs).unref();
+  }
+
+  /**
+   * Renews the leases that the event loop has not got round to. It is called whenever a handler has ended, because
+   * handlers that wait for I/O and then block resume one after another, with no turn for a timer or a socket between.
+   */
+  static rescue(report: Owner['report']): void {
+    const now = performance.now();
+    if (now - Lease.#lastRescue < RESCUE_INTERVAL_MS) return;
+    Lease.#lastRescue = now;
+    const due = [...Lease.#all].filter((lease) => {
+      return now - Math.max(lease.#confirmed, lease.#rescued) > (lease.terms.seconds * 1000) / 2;
+    });
+    if (due.length === 0) return;
+    for (const lease of due) lease.#rescued = now;
+    const requests = due.map((lease) => lease.terms.owner.place.connection.prepare(lease.#extension()));
+    Promise.all(requests).then((all) => sendFromThread(all, report)).catch(report);
   }
 
   /** The earliest time at which it may end. */
@@ -63,6 +88,7 @@ export class Lease {
   drop(job: Delivery): void {
     this.#held.delete(job);
     if (this.#held.size > 0) return;
+    Lease.#all.delete(this);
     clearTimeout(this.#renewal);
     clearTimeout(this.#timeout);
   }
@@ -71,15 +97,18 @@ export class Lease {
     return this.#renewing ??= this.#extend(deadline).finally(() => (this.#renewing = undefined));
   }
 
+  #extension(): Exchange {
+    const partitionIds = [...this.#held].map(({ message }) => message.partitionId);
+    return { path: `/lease/${this.id}/extend`, body: JSON.stringify({ seconds: this.terms.seconds, partitionIds }) };
+  }
+
   async #extend(deadline: number): Promise<void> {
-    const { owner, signal, seconds } = this.terms;
+    const { owner, signal } = this.terms;
     const jobs = [...this.#held];
-    const body = JSON.stringify({ seconds, partitionIds: jobs.map(({ message }) => message.partitionId) });
     let sent = 0;
     const onSend = () => (sent = performance.now());
     try {
-      const path = `/lease/${this.id}/extend`;
-      const request = { path, body, has: 'renewed', lane: 'lease', signal, deadline, onSend } as const;
+      const request = { ...this.#extension(), has: 'renewed', lane: 'lease', signal, deadline, onSend } as const;
       this.#follow(jobs, await owner.place.connection.send(request));
       this.#confirmed = sent;
     } catch (cause) {

@@ -27,29 +27,43 @@ export interface Response {
   text: string;
 }
 
+/** A request as data that a thread can be given. */
+export interface PlainRequest {
+  protocol: 'node:http' | 'node:https';
+  options: https.RequestOptions;
+  body?: string;
+}
+
 /** The longest silence of a connection that does not count as dead. */
 export const SILENCE_MS = 30_000;
 
 /** One address, with its open connections. Idle ones do not keep the process alive. */
 export class Member {
   readonly #protocol: typeof http | typeof https;
-  readonly #options: http.RequestOptions;
+  readonly #agent: http.Agent;
+  readonly #options: https.RequestOptions;
   readonly #api: string;
 
   constructor(url: string, ca?: string | Buffer) {
     if (!/^https?:\/\//.test(url) || !URL.canParse(url)) throw new TypeError('the URL must look like http://host:6632');
     const { protocol, hostname, port, pathname } = new URL(url);
     this.#protocol = protocol === 'https:' ? https : http;
-    const agent = new this.#protocol.Agent({ keepAlive: true, timeout: SILENCE_MS, ca });
-    this.#options = { hostname: hostname.replace(/^\[|\]$/g, ''), port, agent };
+    this.#agent = new this.#protocol.Agent({ keepAlive: true, timeout: SILENCE_MS });
+    this.#options = { hostname: hostname.replace(/^\[|\]$/g, ''), port, ca };
     this.#api = `${pathname.replace(/\/+$/, '')}/api/v1`;
   }
 
-  async exchange(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> {
-    const { path, body, method = body === undefined ? 'GET' : 'POST', signal } = exchange;
+  prepare({ path, body, method }: Exchange, token: string | undefined): PlainRequest {
     // The audit trail is for what operators do, and would soon be full of an application's cancels.
     const headers = { 'x-queen-audit': 'false', ...token && { authorization: `Bearer ${token}` } };
-    const request = this.#protocol.request({ ...this.#options, path: this.#api + path, method, headers });
+    const verb = method ?? (body === undefined ? 'GET' : 'POST');
+    const options = { ...this.#options, path: this.#api + path, method: verb, headers };
+    return { protocol: this.#protocol === https ? 'node:https' : 'node:http', options, body };
+  }
+
+  async exchange(exchange: Exchange, token: string | undefined, silenceMs: number): Promise<Response | Failure> {
+    const { body, signal } = exchange;
+    const request = this.#protocol.request({ ...this.prepare(exchange, token).options, agent: this.#agent });
     const forget = onAbort(signal, () => request.destroy(new Error('the request is aborted')));
     const outcome = await new Promise<Response | Failure>((resolve) => {
       let isSent = false;

@@ -209,7 +209,9 @@ export class Worker {
       }
       started++;
       void this.#work(job);
-      await new Promise((resolve) => process.nextTick(resolve)); // until the handler waits for more than a promise
+      // A handler may also block after it has awaited a value. A quick one has ended after two microtasks.
+      await Promise.resolve().then();
+      if (this.#running.has(job)) await new Promise((resolve) => process.nextTick(resolve));
       const now = performance.now();
       if (now - unblocked < BLOCKED_MS && lease.isFresh(now)) continue;
       await this.#catchUp(lease);
@@ -246,7 +248,7 @@ export class Worker {
       if (!running.isLeft) return;
       this.#taken++; // the broker may yet accept its ack
     }
-    void job.lease.confirm(); // other handlers may block before the next timer fires
+    Lease.rescue(this.#owner.report);
     this.#end(job, job.calls ? await settle(job, ending) : ending, route);
   }
 

@@ -252,12 +252,12 @@ test('progress that is not awaited keeps its order before the ack, and its error
 });
 
 /** Runs a worker in a process of its own, whose handler blocks. It prints the id of each job that it starts. */
-function startBlockingWorker(t: TestContext, url: string, ms: number, options: object) {
+function startBlockingWorker(t: TestContext, url: string, first: string, options: object) {
   const program = `import { Queend } from 'queend';
     new Queend({ url: '${url}' }).jobs('q').work(async (job) => {
       console.log(job.id);
-      await null;
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms});
+      await ${first};
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
     }, { ...${JSON.stringify(options)}, onError() {} });`;
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] });
   t.after(() => child.kill());
@@ -266,13 +266,17 @@ function startBlockingWorker(t: TestContext, url: string, ms: number, options: o
   return started;
 }
 
-for (const [limit, maxRunSeconds, leaseSeconds] of [['lease', 0, 3], ['maxRunSeconds', 3, 30]] as const) {
-  test(`jobs that block run once each, although together they outlast their ${limit}`, async (t) => {
+for (const [awaited, first, limit, maxRunSeconds, leaseSeconds] of [
+  ['a value', 'null', 'lease', 0, 3],
+  ['a timer', 'new Promise((resolve) => setTimeout(resolve, 10))', 'lease', 0, 4],
+  ['a value', 'null', 'maxRunSeconds', 3, 30],
+] as const) {
+  test(`jobs that await ${awaited} and block run once each, although together they outlast their ${limit}`, async (t) => {
     const { queend, broker } = await start(t);
     const queue = queend.jobs('q');
     await queue.declare({ maxRunSeconds, retryLimit: 0 });
-    const handles = await queue.pushMany([...Array(10).keys()].map((data) => ({ data })));
-    const started = startBlockingWorker(t, broker.url, 500, { leaseSeconds });
+    const handles = await queue.pushMany([...Array(12).keys()].map((data) => ({ data })));
+    const started = startBlockingWorker(t, broker.url, first, { leaseSeconds });
     await Promise.all(handles.map((handle) => handle.result()));
     assert.deepEqual(started.sort(), handles.map(({ id }) => id).sort());
   });
