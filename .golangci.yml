@@ -38,16 +38,16 @@ linters:
               desc: these packages know the broker only as a program
         system-calls-are-in-platform:
           list-mode: lax
-          files: ["!$test", "!${base-path}/internal/base/platform/*.go", "!${base-path}/bench/**"]
+          files: ["!$test", "!${base-path}/internal/platform/*.go", "!${base-path}/bench/**"]
           deny:
             - pkg: golang.org/x/sys
-              desc: calls that differ between operating systems belong in internal/base/platform
+              desc: calls that differ between operating systems belong in internal/platform
         # The layers, from the bottom up. Each rule lists what its files may import from this module.
         # A trailing $ matches exactly one package. A file must satisfy every rule that names it.
         standalone: &layer
           list-mode: lax
           files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/backup/*.go",
-            "${base-path}/client/*.go", "${base-path}/api/jsonscan/*.go", "${base-path}/internal/base/platform/*.go"]
+            "${base-path}/client/*.go", "${base-path}/api/jsonscan/*.go", "${base-path}/internal/platform/*.go"]
           deny:
             - pkg: queend
               desc: the import runs against the layers; see Packages in ARCHITECTURE.md
@@ -58,7 +58,7 @@ linters:
         system-users:
           <<: *layer
           files: ["!$test", "${base-path}/log/*.go", "${base-path}/api/eventloop/*.go"]
-          allow: [queend$, queend/internal/base/platform]
+          allow: [queend$, queend/internal/platform]
         auth:
           <<: *layer
           files: ["!$test", "${base-path}/auth/*.go"]
@@ -80,20 +80,20 @@ linters:
         cluster:
           <<: *layer
           files: ["!$test", "${base-path}/internal/cluster/**"]
-          allow: [queend$, queend/log, queend/broker, queend/internal/base, queend/internal/core,
+          allow: [queend$, queend/log, queend/internal/broker, queend/internal/base, queend/internal/core,
             queend/internal/cluster]
         # The HTTP server reaches the state only through broker.
         api:
           <<: *layer
           files: ["!$test", "${base-path}/api/**"]
-          allow: [queend$, queend/log, queend/segment, queend/auth, queend/backup, queend/broker,
-            queend/internal/base/platform, queend/internal/base/crontab, queend/internal/base/sqsheader,
-            queend/internal/base/origin, queend/internal/base/typo, queend/internal/base/where,
-            queend/internal/base/membudget, queend/internal/base/headerlimit, queend/internal/cluster$, queend/api]
+          allow: [queend$, queend/log, queend/segment, queend/internal/auth, queend/internal/backup/archive, queend/internal/broker,
+            queend/internal/platform, queend/internal/timer/crontab, queend/internal/queue/sqsheader,
+            queend/internal/queue/origin, queend/internal/typo, queend/internal/queue/where,
+            queend/internal/membudget, queend/internal/queue/headerlimit, queend/internal/cluster$, queend/api]
         program:
           <<: *layer
           files: ["!$test", "${base-path}/internal/program/**"]
-          allow: [queend$, queend/log, queend/auth, queend/backup, queend/client, queend/broker, queend/api$,
+          allow: [queend$, queend/log, queend/internal/auth, queend/internal/backup/archive, queend/client, queend/internal/broker, queend/api$,
             queend/internal]
         cmd:
           <<: *layer
@@ -102,18 +102,18 @@ linters:
         # The two packages that everything else rests on import less than their layer may.
         state:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/core/state/*.go"]
-          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/base/codec,
-            queend/internal/base/where]
+          files: ["!$test", "${base-path}/internal/state/*.go"]
+          allow: [queend$, queend/segment, queend/index, queend/dedup, queend/internal/disk/codec,
+            queend/internal/queue/where]
         engine:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/core/engine/*.go"]
-          allow: [queend$, queend/log, queend/sched, queend/internal/base/datadir, queend/internal/base/encryption,
-            queend/internal/base/journal, queend/internal/base/objstore$, queend/internal/base/where, queend/segment,
-            queend/internal/base/membudget, queend/internal/base/sqsheader, queend/internal/core/state]
+          files: ["!$test", "${base-path}/internal/engine/*.go"]
+          allow: [queend$, queend/log, queend/sched, queend/internal/disk/datadir, queend/internal/disk/encryption,
+            queend/internal/disk/journal, queend/internal/disk/objstore$, queend/internal/queue/where, queend/segment,
+            queend/internal/membudget, queend/internal/queue/sqsheader, queend/internal/state]
         state-machine-does-no-io:
           list-mode: lax
-          files: ["!$test", "${base-path}/internal/core/state/*.go", "${base-path}/index/*.go"]
+          files: ["!$test", "${base-path}/internal/state/*.go", "${base-path}/index/*.go"]
           deny:
             - {pkg: os, desc: applying an event must not touch files}
             - {pkg: syscall, desc: applying an event must not touch files}

@@ -55,12 +55,12 @@ GOTEST = $(GO) test -vet=off -count=1 -timeout 20m -run '$(RUN)'
 
 # The packages with unit tests: all except the suites, which the targets below name.
 # They start in this order, so the slowest come first.
-PACKAGES = $$($(GO) list ./internal/cluster ./broker ./api ./internal/program/cli ./examples ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(clients|cluster|conformance|hostile|linear|s3|upgrade))$$')
+PACKAGES = $$($(GO) list ./internal/cluster ./internal/broker ./api ./internal/cli ./examples ./test/operator ./log ./... | grep -Ev '^queend/(docs|fuzz|packaging|test/(clients|cluster|conformance|hostile|linear|s3|upgrade))$$')
 
 # The race detector makes tests several times slower. It leaves out segment and the commands, which do
 # one thing at a time, and test/operator, whose changes internal/cluster makes too. A single test opts
 # out with harness.SkipUnderRace. The targets name internal/cluster themselves.
-RACE_PACKAGES = $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/program/cli|test/operator|internal/cluster.*)')
+RACE_PACKAGES = $$(printf '%s\n' $(PACKAGES) | grep -Evx 'queend/(segment|internal/cli|test/operator|internal/cluster.*)')
 RACE_TEST     = $(RACE_BROKER) $(GOTEST) -race
 
 # The slow packages mostly wait, for timeouts or for the disk, so make test runs one more than there are cores.
@@ -179,9 +179,9 @@ lint: lint-style lint-console lint-clients ## run lint-style, lint-console, lint
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
 
 golden: ## rewrite the golden files, api/openapi.json and the tables of settings and options; review the diff
-	$(GO) test ./internal/core/state -run 'NeverChange' -update
-	$(GO) test ./internal/service/fsck ./broker -run 'NeverChange' -update
-	$(GO) test ./internal/program/cli -run Golden -update
+	$(GO) test ./internal/state -run 'NeverChange' -update
+	$(GO) test ./internal/backup/fsck ./internal/broker -run 'NeverChange' -update
+	$(GO) test ./internal/cli -run Golden -update
 	$(GO) test ./api -run OpenAPIDocumentMatches -update
 	$(GO) test ./docs -run 'Test(Configuration|Options)Lists' -update
 
@@ -254,7 +254,7 @@ cross-vet: ## like cross, but only check the types and run vet, without compilin
 	$(GO) build -C test/linters -o "$(CURDIR)/bin/test/vet" ./vet
 	GOOS=darwin  GOARCH=arm64 $(VET) ./...
 	GOOS=freebsd GOARCH=amd64 $(VET) ./...
-	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./backup ./client ./internal/program/cli/... ./internal/base/platform
+	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./internal/backup/archive ./client ./internal/cli/... ./internal/transfer ./internal/platform
 
 ##@ More tests
 
@@ -355,7 +355,7 @@ suite-packed: ## the black-box suite and the model test, with every eligible par
 
 # The second run of conformance, which is meant for the event loop, here tests connections that stay open.
 suite-portable: ## the packages closest to the system with the code for macOS and FreeBSD; at full size also conformance
-	$(GOTEST) -tags portable ./internal/base/platform ./internal/base/datadir ./api/internal/transport
+	$(GOTEST) -tags portable ./internal/platform ./internal/disk/datadir ./api/internal/transport
 	$(if $(SHORT),,$(QUICK_BUILD) -tags portable -o bin/test/queend-portable ./cmd/queend)
 	$(if $(SHORT),,QUEEND_BINARY="$(CURDIR)/bin/test/queend-portable" $(GOTEST) ./test/conformance)
 

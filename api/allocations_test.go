@@ -18,7 +18,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

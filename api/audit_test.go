@@ -12,8 +12,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 
 	"queend/api/internal/httpx"
-	"queend/auth"
-	"queend/broker"
+	"queend/internal/auth"
+	"queend/internal/broker"
 )
 
 // withTokens makes a server accept the tokens of signedToken.

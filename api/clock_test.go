@@ -12,7 +12,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 )
 
 const rowKeys = "id transactionId partitionId queue partition consumerGroup errorMessage retryCount data producerSub createdAt failedAt " +
@@ -101,7 +101,7 @@ func TestNoDeadLetterAtAnAddress(t *testing.T) {
 	h.push("q", "live")
 	pid := at(t, h.pop("q", ""), "partitionId").(string)
 	for _, address := range []string{pid + "/live", pid + "/ghost", "nowhere/x", "/"} {
-		for method, message := range map[string]string{"DELETE": admin.LiveMessagesStay, "POST": admin.OnlyDeadLetters} {
+		for method, message := range map[string]string{"DELETE": adminapi.LiveMessagesStay, "POST": adminapi.OnlyDeadLetters} {
 			path := "/api/v1/messages/" + address
 			if method == "POST" {
 				path += "/retry"

@@ -14,7 +14,7 @@ import (
 	"gotest.tools/v3/assert/cmp"
 	"gotest.tools/v3/poll"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/harness"
 )
 

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/datadir"
+	"queend/internal/broker"
 	"queend/internal/cluster"
-	"queend/internal/core/engine"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/log"
 	"queend/test/harness"
 )

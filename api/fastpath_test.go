@@ -14,8 +14,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api/internal/transport"
-	"queend/auth"
-	"queend/internal/base/platform"
+	"queend/internal/auth"
+	"queend/internal/platform"
 )
 
 // rawConn is a connection that stays open.

@@ -17,8 +17,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/valyala/fasthttp"
 
-	"queend/auth"
-	"queend/broker"
+	"queend/internal/auth"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -3,7 +3,7 @@ package api
 import (
 	"testing"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 )
 
 func TestGroupsAreListed(t *testing.T) {
@@ -62,8 +62,8 @@ func TestAGroupSeeks(t *testing.T) {
 		is(t, out, "seekToEnd", true, "updated", true)
 		h.ask(400, "POST", queue, body)
 	}
-	is(t, h.ask(400, "POST", part, `{"toEnd":false}`), "error", admin.NoSeekTarget)
-	is(t, h.ask(400, "POST", queue, `{"toEnd":false}`), "error", admin.NoSeekTarget)
+	is(t, h.ask(400, "POST", part, `{"toEnd":false}`), "error", adminapi.NoSeekTarget)
+	is(t, h.ask(400, "POST", queue, `{"toEnd":false}`), "error", adminapi.NoSeekTarget)
 	h.ask(400, "POST", part, `{"toEnd":"yes"}`)
 	out = h.ask(404, "POST", "/api/v1/consumer-groups/g/queues/none/seek", `{"toEnd":true}`)
 	keys(t, out, "success error consumerGroup queueName partitionsUpdated")

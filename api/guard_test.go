@@ -12,7 +12,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"queend/auth"
+	"queend/internal/auth"
 )
 
 // mayReach are the levels of each role.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // lagRig has the groups billing and mail on the queue q, of which one partition at a time has a lag.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestRemovedMessagesAreCountedForTheirTenantOnly(t *testing.T) {

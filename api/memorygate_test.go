@@ -7,7 +7,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/binaryform"
 )

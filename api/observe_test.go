@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestEveryResponseHasItsRequestID(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/faultystore"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

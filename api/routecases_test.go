@@ -1,10 +1,10 @@
 package api
 
 import (
-	"queend/api/internal/admin"
-	"queend/api/internal/ephemeral"
+	"queend/api/internal/adminapi"
+	"queend/api/internal/ephemeralapi"
 	"queend/api/internal/reports"
-	"queend/api/internal/streams"
+	"queend/api/internal/streamapi"
 )
 
 // routeCase says who may call a route and what the route must do for them. It repeats the route's declaration on
@@ -137,11 +137,11 @@ var routeCases = map[string]routeCase{
 	},
 	"DELETE /api/v1/messages/:pid/:txn": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "deleteMessage", also: map[int]any{404: admin.NoDeadLetter{}}},
+		doc: operation{id: "deleteMessage", also: map[int]any{404: adminapi.NoDeadLetter{}}},
 	},
 	"POST /api/v1/messages/:pid/:txn/retry": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: admin.NoDeadLetter{}},
+		doc: operation{id: "retryMessage", ok: replayAnswer{}, also: map[int]any{404: adminapi.NoDeadLetter{}},
 			failed: replayRefusal{}},
 	},
 	"GET /api/v1/dlq": {
@@ -152,7 +152,7 @@ var routeCases = map[string]routeCase{
 	},
 	"DELETE /api/v1/dlq/:id": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "deleteDeadLetter", also: map[int]any{404: admin.NoDeadLetterToDelete{}}},
+		doc: operation{id: "deleteDeadLetter", also: map[int]any{404: adminapi.NoDeadLetterToDelete{}}},
 	},
 	"POST /api/v1/dlq/replay": {
 		level: "RW", scope: refusesOther, body: `{"queue":":queue"}`,
@@ -160,11 +160,11 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/dlq/:id/replay": {
 		level: "RW", scope: refusesOther, body: `{"queue":"mine.q"}`,
-		doc: operation{id: "replayLetter", ok: replayAnswer{}, also: map[int]any{404: admin.GoneDeadLetter{}},
+		doc: operation{id: "replayLetter", ok: replayAnswer{}, also: map[int]any{404: adminapi.GoneDeadLetter{}},
 			failed: replayRefusal{}},
 	},
 	"GET /api/v1/consumer-groups": {
-		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroups", ok: []admin.GroupRow{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "consumerGroups", ok: []adminapi.GroupRow{}},
 	},
 	"GET /api/v1/consumer-groups/lagging": {
 		level: "RO", scope: hidesOther, query: "minLagSeconds=0", doc: operation{id: "lagging", ok: []lagRow{}},
@@ -196,15 +196,15 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /api/v1/consumer-groups/:group/subscription": {
 		level: "RW", scope: sparesOther, body: `{"subscriptionTimestamp":"2020-01-01"}`,
-		doc: operation{id: "setSubscription", also: map[int]any{404: admin.NoFilterToReplace{}}},
+		doc: operation{id: "setSubscription", also: map[int]any{404: adminapi.NoFilterToReplace{}}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/seek": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "seekQueue", also: map[int]any{404: admin.NoQueueToSeek{}}, body: admin.SeekRequest{}},
+		doc: operation{id: "seekQueue", also: map[int]any{404: adminapi.NoQueueToSeek{}}, body: adminapi.SeekRequest{}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek": {
 		level: "RW", scope: refusesOther,
-		doc: operation{id: "seekPartition", also: map[int]any{404: admin.NoPartitionToSeek{}}},
+		doc: operation{id: "seekPartition", also: map[int]any{404: adminapi.NoPartitionToSeek{}}},
 	},
 	"POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip": {
 		level: "RW", scope: refusesOther, doc: operation{id: "skipMessage"},
@@ -329,7 +329,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /streams/v1/queries": {
 		level: "RW", scope: refusesOther, body: `{"name":":queue","source_queue":"mine.q","config_hash":"h"}`,
-		unaudited: "traffic", doc: operation{id: "registerQuery", also: map[int]any{409: streams.QueryConflict{}}},
+		unaudited: "traffic", doc: operation{id: "registerQuery", also: map[int]any{409: streamapi.QueryConflict{}}},
 	},
 	"POST /streams/v1/state/get": {
 		level: "RO", scope: refusesOther, body: `{"query_id":":query","partition_id":":pid"}`, unaudited: "only reads",
@@ -361,7 +361,7 @@ var routeCases = map[string]routeCase{
 		level: "RW", scope: refusesOther, doc: operation{id: "deleteEphemeral"},
 	},
 	"GET /api/v1/ephemeral/queues": {
-		level: "RO", scope: hidesOther, doc: operation{id: "listEphemeral", ok: ephemeral.EphemeralQueues{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "listEphemeral", ok: ephemeralapi.EphemeralQueues{}},
 	},
 	"GET /api/v1/ephemeral/queues/:queue/depth": {
 		level: "RO", scope: refusesOther, doc: operation{id: "ephemeralDepth"},
@@ -446,7 +446,7 @@ var routeCases = map[string]routeCase{
 	},
 	"POST /internal/backup": {
 		level: "ADM", scope: refusesAll,
-		doc: operation{id: "backup", body: admin.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
+		doc: operation{id: "backup", body: adminapi.BackupRequest{}, loose: true, ok: "", media: "application/x-tar"},
 	},
 	"POST /internal/import": {
 		level: "ADM", scope: refusesOther, body: `{"queue":":queue"}`, doc: operation{id: "importState"},

@@ -3,15 +3,15 @@ package api
 import (
 	"slices"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/data"
-	"queend/api/internal/ephemeral"
+	"queend/api/internal/ephemeralapi"
 	"queend/api/internal/httpx"
-	"queend/api/internal/jobs"
-	"queend/api/internal/kv"
+	"queend/api/internal/jobapi"
+	"queend/api/internal/kvapi"
 	"queend/api/internal/reports"
-	"queend/api/internal/streams"
-	"queend/api/internal/timers"
+	"queend/api/internal/streamapi"
+	"queend/api/internal/timerapi"
 )
 
 // ownRoutes has the routes whose handlers are in this package.
@@ -20,6 +20,6 @@ var ownRoutes httpx.Table
 // routes returns every route of the API. Each is declared beside its handler, and
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
-	return slices.Concat(data.Routes, admin.Routes, reports.Routes, kv.Routes, timers.Routes, jobs.Routes,
-		streams.Routes, ephemeral.Routes, ownRoutes)
+	return slices.Concat(data.Routes, adminapi.Routes, reports.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
+		streamapi.Routes, ephemeralapi.Routes, ownRoutes)
 }

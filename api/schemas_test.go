@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/api/internal/reports"
 )
@@ -36,8 +36,8 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 		return map[string]any{"type": "string"} // a date alone is one too
 	case reflect.TypeFor[httpx.Rounded]():
 		return map[string]any{"type": "number"}
-	case reflect.TypeFor[admin.Options](), reflect.TypeFor[someOptions]():
-		return s.options(t == reflect.TypeFor[admin.Options]())
+	case reflect.TypeFor[adminapi.Options](), reflect.TypeFor[someOptions]():
+		return s.options(t == reflect.TypeFor[adminapi.Options]())
 	case reflect.TypeFor[anything](), reflect.TypeFor[any]():
 		return map[string]any{"nullable": true}
 	}

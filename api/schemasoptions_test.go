@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // defaultOptions returns the options that a broker shows for a queue configured without any.

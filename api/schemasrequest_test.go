@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 )
@@ -14,7 +14,7 @@ import (
 // isDecoded reports whether httpx decodes the struct of a request. The structs of these tests only describe
 // bodies that are decoded by hand, and encoding/json decodes that of a backup.
 func isDecoded(t reflect.Type) bool {
-	return strings.HasPrefix(t.PkgPath(), "queend/api/internal/") && t != reflect.TypeFor[admin.BackupRequest]()
+	return strings.HasPrefix(t.PkgPath(), "queend/api/internal/") && t != reflect.TypeFor[adminapi.BackupRequest]()
 }
 
 // schemaTypes has the type that each value of the tag schema stands for.

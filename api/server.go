@@ -21,9 +21,9 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/sqs"
 	"queend/api/internal/transport"
-	"queend/auth"
-	"queend/broker"
-	"queend/internal/base/platform"
+	"queend/internal/auth"
+	"queend/internal/broker"
+	"queend/internal/platform"
 )
 
 // Config configures a Server. The zero value is usable.

@@ -20,7 +20,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
 	"queend/api/internal/transport"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // testTimeout is how long a test waits for something that should happen at once.

@@ -2,7 +2,7 @@ package api
 
 import (
 	"queend"
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/api/internal/reports"
 )
@@ -20,17 +20,17 @@ type configureRequest struct {
 }
 
 type configureAnswer struct {
-	Configured bool          `json:"configured"`
-	DryRun     bool          `json:"dryRun,omitempty"`
-	QueueID    *queend.ID    `json:"queueId"`
-	Partition  *string       `json:"partitionId"`
-	Queue      string        `json:"queue"`
-	Namespace  string        `json:"namespace"`
-	Task       string        `json:"task"`
-	Storage    string        `json:"storage"`
-	Options    admin.Options `json:"options"`
-	Changed    []string      `json:"changed"`
-	Warnings   []string      `json:"warnings"`
+	Configured bool             `json:"configured"`
+	DryRun     bool             `json:"dryRun,omitempty"`
+	QueueID    *queend.ID       `json:"queueId"`
+	Partition  *string          `json:"partitionId"`
+	Queue      string           `json:"queue"`
+	Namespace  string           `json:"namespace"`
+	Task       string           `json:"task"`
+	Storage    string           `json:"storage"`
+	Options    adminapi.Options `json:"options"`
+	Changed    []string         `json:"changed"`
+	Warnings   []string         `json:"warnings"`
 }
 
 type depthCounts struct {
@@ -43,9 +43,9 @@ type depthCounts struct {
 // The types of responses that are streamed part by part.
 
 type queueDetailPage struct {
-	admin.QueueDetailHead
+	adminapi.QueueDetailHead
 	Partitions []queuePartition `json:"partitions"`
-	admin.QueueDetailTotals
+	adminapi.QueueDetailTotals
 }
 
 type statusQueuePage struct {
@@ -138,12 +138,12 @@ type groupPartition struct {
 
 // queuePartition is a partition in the detail of its queue.
 type queuePartition struct {
-	ID      string         `json:"id"`
-	Name    string         `json:"name"`
-	Created httpx.Instant  `json:"createdAt"`
-	Stats   admin.Counts   `json:"stats"`
-	Oldest  *httpx.Instant `json:"oldestMessage"`
-	Newest  *httpx.Instant `json:"newestMessage"`
+	ID      string          `json:"id"`
+	Name    string          `json:"name"`
+	Created httpx.Instant   `json:"createdAt"`
+	Stats   adminapi.Counts `json:"stats"`
+	Oldest  *httpx.Instant  `json:"oldestMessage"`
+	Newest  *httpx.Instant  `json:"newestMessage"`
 }
 
 // statusPartition is a partition in the status of its queue.
@@ -152,7 +152,7 @@ type statusPartition struct {
 	Name     string             `json:"name"`
 	Created  httpx.Instant      `json:"createdAt"`
 	Messages reports.FiveCounts `json:"messages"`
-	Stats    admin.Counts       `json:"stats"`
+	Stats    adminapi.Counts    `json:"stats"`
 	Cursor   struct {
 		Consumed int64 `json:"totalConsumed"`
 		Batches  int64 `json:"batchesConsumed"` // not kept: always 0

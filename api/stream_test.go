@@ -13,10 +13,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // pushWide pushes one message to each of n partitions, named p0 and so on.
@@ -30,7 +30,7 @@ func (h *testServer) pushWide(queue string, n int) any {
 }
 
 func TestLongListingsAreCompleteAndCanBePaged(t *testing.T) {
-	const n = admin.DepthRowsKept + 2500
+	const n = adminapi.DepthRowsKept + 2500
 	h := served(t)
 	is(t, at(t, h.pushWide("q", n), n-1), "transaction_id", fmt.Sprint("t", n-1))
 	h.pop("q", "consumerGroup=g&subscriptionMode=all&batch=1")

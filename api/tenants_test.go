@@ -8,7 +8,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const otherTenant = "11111111-1111-1111-1111-111111111111"

@@ -17,7 +17,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
-	"queend/auth"
+	"queend/internal/auth"
 )
 
 // until waits for what must happen soon.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // servedWithClock is served with a clock that moves only when later is called.

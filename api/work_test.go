@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestTheMetricsOfAQueueShowOutcomesWaitsAndRunTimes(t *testing.T) {

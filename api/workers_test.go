@@ -7,7 +7,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"queend/auth"
+	"queend/internal/auth"
 )
 
 func TestALeaseShowsItsWorkerAddressAndSubjectOnBothPaths(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/core/state"
+	"queend/internal/state"
 )
 
 // openAPI is the part of api/openapi.json that the manual is compared with. The tests of package api keep

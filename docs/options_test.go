@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/core/state"
+	"queend/internal/state"
 )
 
 // codeInHelp matches the names of options, parameters and variables, and quoted values.

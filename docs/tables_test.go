@@ -15,7 +15,7 @@ import (
 
 	"gotest.tools/v3/golden"
 
-	"queend/internal/program/config"
+	"queend/internal/config"
 )
 
 // generated checks the part of a page that stands between "<!-- NAME, written by go test ./docs -update -->"

@@ -14,9 +14,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/service/offload"
-	"queend/internal/service/restore"
+	"queend/internal/backup/offload"
+	"queend/internal/backup/restore"
+	"queend/internal/broker"
 )
 
 // offloader returns the service that the broker keeps to itself.

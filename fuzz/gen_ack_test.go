@@ -1,6 +1,6 @@
 package fuzz
 
-import "queend/broker"
+import "queend/internal/broker"
 
 // ack generates an ack call for a whole batch, a part of it or a random mix, or repeats one that
 // settled a batch.

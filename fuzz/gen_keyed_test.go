@@ -3,7 +3,7 @@ package fuzz
 import (
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 var (

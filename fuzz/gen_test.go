@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // A sequence uses few names, so that its commands affect each other.

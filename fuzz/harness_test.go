@@ -11,7 +11,7 @@ import (
 	"runtime/debug"
 	"sync/atomic"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/faultystore"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // jobAck is an item with the delivery that it names.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func (r *jobRun) wait() {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // jobModel is docs/rules/parallel-rules.md for one queue. It knows no cursor, only jobs and their states.

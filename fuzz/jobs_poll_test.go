@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // jobPoll is a long poll that ends without a claim when it is woken, so that it races with no command.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // jobDelivery is what a worker keeps of a job. Its ids may be zero.

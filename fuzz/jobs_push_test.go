@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func (r *jobRun) newJob() *job {

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // The commands and checks of the sequences that follow single jobs (J1 to J9).

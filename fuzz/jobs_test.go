@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const jobQueue = "jobs"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // This file is docs/rules/job-rules.md for both models. They tell it what happens to a message, and it says which

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/core/state"
-	jobs "queend/internal/service/job"
+	"queend/internal/broker"
+	jobs "queend/internal/job"
+	"queend/internal/state"
 )
 
 func scopeOf(queue, group string) broker.JobScope {

@@ -2,7 +2,7 @@ package fuzz
 
 import (
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The error texts of rejected items (docs/rules/rules.md, S4).

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // subscription is the starting position that a pop requests for its group.

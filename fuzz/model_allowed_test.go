@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // A response is checked against the flow policies in two steps. checkLimits rejects one that has too much, and

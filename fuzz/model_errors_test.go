@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // mErrors are the errors that a cursor remembers, the newest first (A5).

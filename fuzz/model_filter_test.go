@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // filters are those that groups may have (G1 to G11), each with its meaning. The first is none.

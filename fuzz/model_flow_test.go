@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // mFlow is the flow policy of a group on a queue (FL11-FL32). The model does not predict whose turn it is.

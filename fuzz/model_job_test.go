@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // The ordered model's part of the rules of single jobs (J1 to J9, A21). See life_test.go for the rest.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // mKey names a row by its namespace, or a timer by its queue.

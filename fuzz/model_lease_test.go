@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/origin"
+	"queend/internal/broker"
+	"queend/internal/queue/origin"
 )
 
 // holders lists the group-partitions that hold this lease while it is live.

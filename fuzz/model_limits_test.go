@@ -3,7 +3,7 @@ package fuzz
 import (
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // backlogStart returns the first offset that the slowest active group has not consumed (A15).

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // mMarks are the offsets above a cursor that are done, because their queue has had individual acks (A19), or their

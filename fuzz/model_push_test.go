@@ -2,7 +2,7 @@ package fuzz
 
 import (
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // pushItem is one message of a push or a transaction.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // poolMember matches the name of a partition in a pool.

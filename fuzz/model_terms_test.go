@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The terms of a message are its priority and its lifetime (FL35-FL46).

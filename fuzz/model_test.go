@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // model computes the responses that docs/rules/rules.md requires (S12, S19 and S20). It keeps every

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // mTimer is a pending timer (docs/rules/timer-rules.md).

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // txnPart is one operation of a transaction, resolved: a push or an ack.

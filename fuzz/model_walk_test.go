@@ -3,7 +3,7 @@ package fuzz
 import (
 	"maps"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // walk advances the cursor through one ack call, offset by offset (R22-R31).

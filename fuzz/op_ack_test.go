@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // ackItem names a message by its position. Off -1 stands for an unknown ID. Delay is delayMs; 0

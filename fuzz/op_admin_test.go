@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // configureOp sets options.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The commands in this file set the system clock (A18, T25). The rest of the model knows only steady

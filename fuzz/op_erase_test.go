@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/residue"
 )
 

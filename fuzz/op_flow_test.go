@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // flowRef names the flow policy of a group on a queue.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func wantRefusal(what string, err error, code broker.ErrorCode) error {

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // followJobs makes a command about a single job, or adds results to the acks of an ordinary one.

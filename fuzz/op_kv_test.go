@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // kvSpace is the namespace of all rows but permits.

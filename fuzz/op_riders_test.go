@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // riders are what a transaction does besides its pushes and acks.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const streamSource = "jobs"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // addTerms gives an item a priority, a lifetime, both or neither. Now and then one is out of range.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // op is one command. It refers to leases, messages and dead letters by position, so it stays

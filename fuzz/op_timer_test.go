@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // timerItem schedules or cancels the timer Key of the message's queue.

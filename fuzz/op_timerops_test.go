@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // timerOperation makes a command of an operator. The keys of delayed messages begin with 0.

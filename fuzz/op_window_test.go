@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The commands in this file are the requests of two stream runners that count messages in one window,

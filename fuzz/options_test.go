@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // setOption puts one setting into the options.

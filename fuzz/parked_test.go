@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // patience is the timeout for a waiting pop that must respond. It is long, so that a busy machine

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Each test is a minimized sequence that once violated a rule. The original seeds are in

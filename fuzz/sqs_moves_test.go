@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // sqsTask is the model of a task that returns dead letters to their queue (SQ49 to SQ52).

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

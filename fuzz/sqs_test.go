@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // TestSQSFollowsItsRules runs random requests of SQS clients. After each one the counts of all queues must be those

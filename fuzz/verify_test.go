@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // verify compares all state that can be read without side effects.

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"os"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // blockBuffer writes entries with direct I/O, to one file at a time and to each from its start.

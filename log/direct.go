@@ -5,7 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // directWriter is the segmentWriter that overwrites preallocated files (see spares.go) with direct

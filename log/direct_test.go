@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // Entries overwrite old bytes and end before, at and after block and page boundaries.

@@ -28,7 +28,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // SyncMode says when a record counts as durable.

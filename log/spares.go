@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // spares is the direct writer's pool of preallocated files. A spare has the size of a segment and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tidwall/wal"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 func TestAutoIsDirectOnlyWhenEveryCommitIsSynced(t *testing.T) {

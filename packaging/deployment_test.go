@@ -19,8 +19,8 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
 
-	"queend/auth"
 	"queend/client"
+	"queend/internal/auth"
 	"queend/test/harness"
 )
 

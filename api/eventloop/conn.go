@@ -5,7 +5,7 @@ import (
 	"syscall"
 	"time"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // Conn is one connection of a loop. Except for Wake, its methods may be called only from the

@@ -10,7 +10,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // slowHandler takes a whole leastLimit for each request. Those of a producer are digits.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // whenItWaits sends "later" until the loop is about to linger, and then calls f. It retries because

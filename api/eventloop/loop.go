@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // Handler implements the protocol. Its methods are called one at a time, on the goroutine that runs

@@ -3,7 +3,7 @@ package eventloop
 import (
 	"errors"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // Stream is a layer between a socket and the Handler, such as TLS. The loop calls it in place of the

@@ -4,8 +4,8 @@ package main
 import (
 	"os"
 
-	"queend/internal/program/build"
-	"queend/internal/program/cli"
+	"queend/internal/cli"
+	"queend/internal/cli/build"
 )
 
 // version is set for releases with -ldflags "-X main.version=...".

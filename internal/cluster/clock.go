@@ -3,8 +3,8 @@ package cluster
 import (
 	"slices"
 
-	"queend/broker"
-	"queend/internal/core/engine"
+	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // The wall time of a cluster is that of the majority, so one wild clock changes nothing (CL15). Clocks

@@ -6,11 +6,11 @@ import (
 	"net"
 	"time"
 
-	"queend/broker"
-	"queend/internal/base/member"
-	"queend/internal/base/platform"
-	"queend/internal/base/raftlog"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/member"
+	"queend/internal/platform"
 )
 
 // Config holds the settings of a member.

@@ -9,10 +9,10 @@ import (
 	"strings"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/core/engine"
-	"queend/internal/core/store"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/store"
 )
 
 // The first replica of a cluster and every snapshot begin as the directory of a single node.

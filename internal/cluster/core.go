@@ -9,10 +9,10 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
-	"queend/internal/core/engine"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // host is what a core needs from its surroundings. The core calls it with its lock held, so no

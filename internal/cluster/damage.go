@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"queend/broker"
-	"queend/internal/base/datadir"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
 )
 
 // A member with a damaged segment file goes on voting, because its log is whole. It hands over the

@@ -8,10 +8,10 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/engine"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // disk is the core's state of the Raft log.

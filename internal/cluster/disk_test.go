@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/member"
 	"queend/log"
 )
 

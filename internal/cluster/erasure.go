@@ -1,6 +1,6 @@
 package cluster
 
-import "queend/broker"
+import "queend/internal/broker"
 
 // The broker scrubs its own replica after an erasure (OS42). A member has further copies of the data, which only the
 // core knows: the replicas that snapshots have replaced, a snapshot that is arriving, and the files that were set

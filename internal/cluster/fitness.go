@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/core/engine"
+	"queend/internal/engine"
 )
 
 // A member that runs but cannot do its work must cost clients no more than one that is switched off. So

@@ -16,8 +16,8 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/golden"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // format3Sample is the directory of the only voter of a cluster. It never changes, and -update

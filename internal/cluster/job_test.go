@@ -8,8 +8,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/service/job"
+	"queend/internal/broker"
+	"queend/internal/job"
 )
 
 func refusalCode(err error) broker.ErrorCode {

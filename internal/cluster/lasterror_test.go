@@ -6,8 +6,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // failNext pops a message and fails it with an error text.

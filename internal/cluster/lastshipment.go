@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 )
 

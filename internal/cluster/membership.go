@@ -9,8 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"queend/internal/base/datadir"
-	"queend/internal/base/raftlog"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
 )
 
 // membership is who belongs to the cluster, and the settings that must be the same on all members.

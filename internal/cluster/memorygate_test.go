@@ -9,7 +9,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {

@@ -13,10 +13,10 @@ import (
 	"golang.org/x/time/rate"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/transfer"
-	"queend/internal/core/engine"
+	"queend/internal/engine"
 	"queend/log"
 )
 

@@ -14,9 +14,9 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
-	"queend/internal/core/state"
+	"queend/internal/state"
 	"queend/test/harness"
 )
 

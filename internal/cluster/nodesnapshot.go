@@ -12,11 +12,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/transfer"
-	"queend/internal/core/engine"
-	"queend/internal/core/store"
+	"queend/internal/engine"
+	"queend/internal/store"
 )
 
 // On its connection a snapshot is a transfer whose header is Raft's message, and whose trailer is the

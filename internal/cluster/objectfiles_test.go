@@ -11,9 +11,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 

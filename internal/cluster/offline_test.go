@@ -18,10 +18,10 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/member"
+	"queend/internal/state"
 	"queend/test/harness"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/core/engine"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 func assertRefused(t *testing.T, err error, code ChangeCode) {

@@ -5,9 +5,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/checkpoint"
-	"queend/internal/base/datadir"
-	"queend/internal/core/state"
+	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
+	"queend/internal/state"
 )
 
 const simPages = "checkpoints with pages"

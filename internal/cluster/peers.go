@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // peers is what this member knows of the others, and what follows from that alone.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/base/raftlog"
+	"queend/internal/cluster/raftlog"
 )
 
 // propose gives Raft the records and the ReadIndex round that the leading broker waits for. The

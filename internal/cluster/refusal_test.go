@@ -10,7 +10,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/log"
 )

@@ -3,7 +3,7 @@ package cluster
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/base/member"
+	"queend/internal/disk/member"
 )
 
 // A member whose snapshot does not fit beside its outdated files deletes those first (CL32). It keeps its

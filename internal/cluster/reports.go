@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass

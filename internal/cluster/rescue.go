@@ -13,12 +13,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/checkpoint"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/engine"
+	"queend/internal/broker"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
+	"queend/internal/engine"
 	"queend/log"
 )
 

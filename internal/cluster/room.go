@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"queend/internal/core/engine"
+	"queend/internal/engine"
 )
 
 // room decides which members get entries while disks are full or hung (CL28).

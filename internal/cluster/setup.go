@@ -11,11 +11,11 @@ import (
 	"path/filepath"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
 )
 
 // Identity says who a member is.

@@ -12,8 +12,8 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"queend/internal/base/member"
-	"queend/internal/core/engine"
+	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // shared is the state that all parts of a core work on. Each of them embeds it.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The archive is a queue whose messages are offloaded, replayed, purged and expired.

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/objstore"
-	"queend/internal/base/timeline"
-	"queend/internal/core/engine"
-	"queend/internal/core/state"
+	"queend/internal/backup/timeline"
+	"queend/internal/broker"
+	"queend/internal/disk/objstore"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 

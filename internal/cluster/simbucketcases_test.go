@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/timeline"
-	"queend/internal/core/engine"
+	"queend/internal/backup/timeline"
+	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/test/faultystore"
 )
 

@@ -13,7 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // script runs a scripted case on a cluster that has one order, and no faults or clients of its own.

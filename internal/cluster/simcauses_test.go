@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/base/raftlog"
+	"queend/internal/cluster/raftlog"
 )
 
 // Many rules say that one thing comes before another. The harm of the wrong order shows only after a crash

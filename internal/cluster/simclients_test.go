@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simOutcome is what a client knows of its request.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // setClocks makes the wall clocks of some members wrong by an offset.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simLeases holds every lease that a worker was granted.

@@ -13,8 +13,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/objstore"
+	"queend/internal/broker"
+	"queend/internal/disk/objstore"
 	"queend/test/faultystore"
 )
 

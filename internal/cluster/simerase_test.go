@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
-	"queend/internal/base/member"
-	"queend/internal/core/store"
+	"queend/internal/broker"
+	"queend/internal/disk/member"
+	"queend/internal/store"
 	"queend/test/residue"
 )
 

@@ -4,13 +4,13 @@ import (
 	"os"
 
 	"queend"
-	"queend/internal/base/checkpoint"
-	"queend/internal/base/datadir"
-	"queend/internal/base/journal"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/state"
-	"queend/internal/service/fsck"
+	"queend/internal/backup/fsck"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/journal"
+	"queend/internal/disk/member"
+	"queend/internal/state"
 	"queend/log"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simSorted is a queue whose group simFiltered has one of simFilters. The payload of a message is its kind: both

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/limits"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simFollowed is a parallel queue whose jobs are looked up by their ids (docs/rules/job-rules.md). It has a few

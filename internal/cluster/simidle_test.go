@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestScriptedANewLeaderRemovesAnIdlePartitionAfterItsDedupWindowR94(t *testing.T) {

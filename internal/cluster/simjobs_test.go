@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simParallel is a queue whose messages are jobs (docs/rules/parallel-rules.md).

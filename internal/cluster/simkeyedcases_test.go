@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestScriptedPermitOutlastsAStepOfTheClockCL15(t *testing.T) {

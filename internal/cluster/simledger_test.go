@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/segment"
 )
 

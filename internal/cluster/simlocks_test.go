@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simPermit is a permit of the only lock, as its holder knows it.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/raftlog"
+	"queend/internal/broker"
+	"queend/internal/cluster/raftlog"
 	"queend/log"
 )
 

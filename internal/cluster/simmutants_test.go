@@ -10,14 +10,14 @@ type simMutant struct {
 type simEdit struct{ file, old, new string }
 
 const (
-	simReplicaFile = "../../broker/replica.go"
-	simEngineFile  = "../core/engine/replica.go"
-	simJournalFile = "../base/journal/journal.go"
-	simMarkFile    = "../base/raftlog/endmark.go"
-	simShipDir     = "../service/ship/"
-	simOffloadDir  = "../service/offload/"
-	simRestoreDir  = "../service/restore/"
-	simScrubFile   = "../core/store/scrub.go"
+	simReplicaFile = "../broker/replica.go"
+	simEngineFile  = "../engine/replica.go"
+	simJournalFile = "../disk/journal/journal.go"
+	simMarkFile    = "raftlog/endmark.go"
+	simShipDir     = "../backup/ship/"
+	simOffloadDir  = "../backup/offload/"
+	simRestoreDir  = "../backup/restore/"
+	simScrubFile   = "../store/scrub.go"
 	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
 	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
 )
@@ -61,23 +61,23 @@ var simMutants = []simMutant{
 	}},
 	{"CL6 ignore a refused proposal", []simEdit{{"propose.go", "\t\tt.stream.retire()\n", ""}}},
 	{"CL7 a follower expires messages", []simEdit{
-		{"../core/retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
-		{"../core/retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
-		{"../core/retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
+		{"../queue/retention/plan.go", "if !svc.Plans() {\n\t\tstart", "if false {\n\t\tstart"},
+		{"../queue/retention/plan.go", "if svc.Plans() {\n\t\tsvc.CommitWithTime", "if true {\n\t\tsvc.CommitWithTime"},
+		{"../queue/retention/plan.go", "if svc.Plans() {\n\t\t\tnow", "if true {\n\t\t\tnow"},
 	}},
 	{"CL9 write a local record before the one that it follows", []simEdit{
 		{simJournalFile, "j.replicated.Wait(context.Background(), tag)", "j.replicated.Wait(context.Background(), tag&0)"},
 		{simJournalFile, "tagOf(j.held[0]) <= durable", "durable >= 0"},
 	}},
-	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../core/store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
+	{"CL10 name a checkpoint before the logs are durable", []simEdit{{"../store/checkpoint.go", "return last, s.SyncLocal()", "return last, nil"}}},
 	{"CL10 drop the log of the older checkpoint chain", []simEdit{
-		{"../core/store/checkpoint.go", "c.covered = older.LSN", "c.covered = c.chains[1].Newest().LSN"},
+		{"../store/checkpoint.go", "c.covered = older.LSN", "c.covered = c.chains[1].Newest().LSN"},
 	}},
 	{"CL10 delete a segment file before the journal is durable", []simEdit{
-		{"../core/store/merge.go", "s.SyncLocal(), ", ""},
-		{"../core/engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
+		{"../store/merge.go", "s.SyncLocal(), ", ""},
+		{"../engine/local.go", "return e.Replica.Journal.Durable()", "return e.Replica.Journal.Last()"},
 	}},
-	{"CL10 give out a backup before it is committed", []simEdit{{"../core/store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
+	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
 	{"CL13 tell Raft of a snapshot before it is a replica", []simEdit{
 		{"snapshot.go", "\tif err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
@@ -100,7 +100,7 @@ var simMutants = []simMutant{
 	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
-		{"../service/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn Renewal",
+		{"../queue/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn Renewal",
 			"Commit(rec)\n\t})\n\treturn Renewal"},
 	}},
 	{"CL21 promote a learner that has no state", []simEdit{{"changes.go", "if !m.Voter && ch.learnerCaughtUp(m.ID) &&", "if !m.Voter &&"}}},
@@ -110,7 +110,7 @@ var simMutants = []simMutant{
 	{"CL23 trust the end mark after a power cut", []simEdit{{simMarkFile, `m.Boot != "" && m.Boot == l.machine.Boot`, "true"}}},
 	{"CL23 trust the end mark of a copy", []simEdit{{simMarkFile, "< stampDelay", "< 1<<62"}}},
 	{"CL23 vouch before catching up", []simEdit{{"guards.go", "!g.cautious && !log.Whole()", "!log.Whole()"}}},
-	{"CL25 write a checkpoint before its format", []simEdit{{"../core/store/checkpoint.go",
+	{"CL25 write a checkpoint before its format", []simEdit{{"../store/checkpoint.go",
 		"s.raiseReplicaFormat(s.checkpoints.writer); err", "error(nil); err"}}},
 	{"CL27 lead with another key", []simEdit{{"shared.go", `return sh.members.KeyFingerprint == "" ||`, "return true ||"}}},
 	{"CL28 a hung disk is no trouble", []simEdit{{"fitness.go", "case f.hung():", "case false:"}}},
@@ -120,8 +120,8 @@ var simMutants = []simMutant{
 	{"CL30 repeat the entries at each read", []simEdit{{"guards.go", "g.since(p.sentAt) < probePause", "false"}}},
 	{"CL32 stay full after the release", []simEdit{{"fitness.go", " && !f.disk.released", ""}}},
 	{"FL25 a new leader keeps the buckets that it had as a follower", []simEdit{{simReplicaFile, "r.delivery.EmptyBuckets()", ""}}},
-	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
-	{"OS7 write a log object with Put", []simEdit{{"../base/timeline/log.go", "t.Store.Create(", "t.Store.Put("}}},
+	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
+	{"OS7 write a log object with Put", []simEdit{{"../backup/timeline/log.go", "t.Store.Create(", "t.Store.Put("}}},
 	{"OS8 ship records before they are committed", []simEdit{
 		{simShipDir + "log.go", "svc.Log.Wait(ctx, to.last)", "ctx.Err()"},
 		{simShipDir + "log.go", "svc.AwaitSynced(to.last)", "nil"},
@@ -137,24 +137,24 @@ var simMutants = []simMutant{
 	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipDir + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
 	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go",
 		"svc.Config.Objects.BackupDays*state.Day + restoreTime", "0*state.Day"}}},
-	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
+	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
 	{"OS20 commit the runs before the upload", []simEdit{
 		{simOffloadDir + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
 		{simOffloadDir + "upload.go", "\t}\n\treturn nil\n}\n\n// commitRuns", "}\nreturn svc.upload(&o, data, 0)\n}\n// commitRuns"},
 	}},
 	{"OS20 never retire an upload without runs", []simEdit{{simOffloadDir + "cleanup.go", "o.Runs == 0 &&", "o.Runs == 0 && o.Bytes != 0 &&"}}},
 	{"OS21 drop local payloads beyond the cold runs", []simEdit{
-		{"../core/store/mergewriter.go", "start: p.LocalStart()}", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1))}"},
+		{"../store/mergewriter.go", "start: p.LocalStart()}", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1))}"},
 	}},
 	{"OS21 flush no payload beyond the cold runs", []simEdit{
-		{"../core/store/flush.go", "start: p.LocalStart(),", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1)),"},
+		{"../store/flush.go", "start: p.LocalStart(),", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1)),"},
 	}},
 	{"OS22 offload although a voter cannot read", []simEdit{{"bucket.go", "reads && len(a.othersThat(false)) == 0", "reads"}}},
 	{"OS22 hand over before the others have checked", []simEdit{{"bucket.go", "a.since(a.bestAt) >= bucketGrace && ", ""}}},
 	{"OS22 fail while the reports are on their way", []simEdit{{simOffloadDir + "offload.go", "now-svc.lackingAt < reportsWait", "false"}}},
-	{"OS25 a cut body is damage", []simEdit{{"../core/store/chunkfetch.go", "f.note(err)\n\t\treturn nil, ErrUnavailable", "return nil, errObjectMissing"}}},
-	{"OS26 a pop that cannot read is empty", []simEdit{{"../service/consume/pop.go", "p.failed = p.damageError(); p.failed", "p.failed"}}},
-	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../core/store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
+	{"OS25 a cut body is damage", []simEdit{{"../store/chunkfetch.go", "f.note(err)\n\t\treturn nil, ErrUnavailable", "return nil, errObjectMissing"}}},
+	{"OS26 a pop that cannot read is empty", []simEdit{{"../queue/consume/pop.go", "p.failed = p.damageError(); p.failed", "p.failed"}}},
+	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
 	{"OS29 retire before the log is shipped", []simEdit{{simOffloadDir + "cleanup.go",
 		"_, unpublished := svc.shipper.Publish(engine.WithJob(svc.Background, engine.JobOffload), true)",
 		"var unpublished error; _ = engine.Request"}}},
@@ -180,38 +180,38 @@ var simMutants = []simMutant{
 		{simRestoreDir + "automatic.go", "findBackup(ctx, a.Bucket, all); err", "(queend.ID{}), error(nil); err"},
 	}},
 	{"OS36 resume with a hold", []simEdit{{simRestoreDir + "replay.go", "if !r.Resume {", "if true {"}}},
-	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../core/state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
+	{"SQ14 leave the annotations out of a checkpoint", []simEdit{{"../state/snapshot.go", "if q.Annotations != nil {", "if false {"}}},
 	{"P2 leave the leases of jobs unmoved after an election", []simEdit{
-		{"../service/consume/takeover.go", "job.Until += microseconds", ""},
+		{"../queue/consume/takeover.go", "job.Until += microseconds", ""},
 	}},
 	{"P2 leave the counts of jobs out of a checkpoint", []simEdit{
-		{"../core/state/snapshotjobs.go", "left--", "left--; event.Spans[len(event.Spans)-1].Deliveries = 0"},
+		{"../state/snapshotjobs.go", "left--", "left--; event.Spans[len(event.Spans)-1].Deliveries = 0"},
 	}},
 	{"P2 an expired lease settles a job", []simEdit{
-		{"../service/consume/joback.go", "return job.Holds(lease, now)", "return true"},
+		{"../queue/consume/joback.go", "return job.Holds(lease, now)", "return true"},
 	}},
 	{"P3 leave the open jobs out of the index after a start", []simEdit{
-		{"../core/delivery/jobobserve.go", "d.addSpan(p, g, x, span)\n\t\trestoreJobTrials", "_ = x; restoreJobTrials"},
+		{"../queue/delivery/jobobserve.go", "d.addSpan(p, g, x, span)\n\t\trestoreJobTrials", "_ = x; restoreJobTrials"},
 	}},
-	{"SQ27 store a message without its key", []simEdit{{"../service/produce/send.go", "rec.Add(row)", ""}}},
+	{"SQ27 store a message without its key", []simEdit{{"../queue/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{
-		{"../service/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", "cur.Committed = slices.Max(x.offsets)"},
+		{"../queue/consume/receipts.go", "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", "cur.Committed = slices.Max(x.offsets)"},
 	}},
 	{"SQ38 leave the marks out of the log", []simEdit{
-		{"../core/state/eventcursor.go", "marks = decodeMarks(d)", "decodeMarks(d)"},
+		{"../state/eventcursor.go", "marks = decodeMarks(d)", "decodeMarks(d)"},
 	}},
 	{"OS40 leave the timers", []simEdit{
-		{"../service/timer/cancelfor.go", "case c.matches(t.body.Partition):", "case false:"},
+		{"../timer/cancelfor.go", "case c.matches(t.body.Partition):", "case false:"},
 	}},
-	{"OS40 purge without the prefix", []simEdit{{"../service/erase/remove.go", "purge.Prefix = r.x.text", ""}}},
+	{"OS40 purge without the prefix", []simEdit{{"../queue/erase/remove.go", "purge.Prefix = r.x.text", ""}}},
 	{"OS41 leave the objects", []simEdit{{simOffloadDir + "erased.go", "err = svc.rewrite(&o)", ""}}},
 	{"OS42 rewrite no file", []simEdit{
 		{simScrubFile, "x.listFiles, x.rewriteFiles,", "x.listFiles,"},
 	}},
-	{"OS42 keep the headers", []simEdit{{"../core/store/redact.go", "m.Headers, changed = nil, true", ""}}},
+	{"OS42 keep the headers", []simEdit{{"../store/redact.go", "m.Headers, changed = nil, true", ""}}},
 	{"OS42 do not wait until the log is dropped", []simEdit{{simScrubFile, " x.dropLog,", ""}}},
 	{"OS42 count a member that is away as done", []simEdit{
-		{"../service/erase/status.go", "if m.Through < id {", "if m.Through < id && m.Reachable {"},
+		{"../queue/erase/status.go", "if m.Through < id {", "if m.Through < id && m.Reachable {"},
 	}},
 	{"OS42 keep the log for a member that is away", []simEdit{{"cleanup.go", " || log.HoldsSealed()", ""}}},
 	{"OS42 keep the files that were set aside", []simEdit{
@@ -220,14 +220,14 @@ var simMutants = []simMutant{
 	{"T6 remove a timer after its message has committed", simEndLater("!f.recurs")},
 	{"T21 move to the next slot after the message has committed", simEndLater("f.recurs")},
 	{"X3 write the rows after their transaction has committed", []simEdit{
-		{"../../broker/riders.go", "planned.Add(rows, rows.Bytes)", `rows = nil
+		{"../broker/riders.go", "planned.Add(rows, rows.Bytes)", `rows = nil
 			defer func() { if err == nil { _, err = b.KV(ctx, tenant, riders.KV) } }()`},
 	}},
 }
 
 // simEndLater ends each firing f that meets a condition in a record of its own.
 func simEndLater(condition string) []simEdit {
-	const file = "../service/timer/fire.go"
+	const file = "../timer/fire.go"
 	return []simEdit{
 		{file, "import (", `import ("context"`},
 		{file, "\t\tsvc.end(rec, f)\n", "if !(" + condition + ") { svc.end(rec, f) }\n"},

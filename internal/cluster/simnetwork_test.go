@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster/peer"
-	"queend/internal/core/engine"
-	"queend/internal/core/store"
+	"queend/internal/engine"
+	"queend/internal/store"
 )
 
 // simNetwork is the state of the links between the members.

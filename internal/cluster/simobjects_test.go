@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/timeline"
-	"queend/internal/core/state"
-	"queend/internal/core/store"
-	"queend/internal/service/offload"
+	"queend/internal/backup/offload"
+	"queend/internal/backup/timeline"
+	"queend/internal/broker"
+	"queend/internal/state"
+	"queend/internal/store"
 	"queend/test/faultystore"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/faultystore"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/core/engine"
+	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // simProcess is one run of a member, and the host of its core.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // simSettled is time enough for every member to check the bucket, and for a leader to act on the results.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The messages of simMailbox are completed one by one, as those of a FIFO queue of the SQS API are. They move to

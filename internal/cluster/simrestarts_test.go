@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/base/member"
+	"queend/internal/disk/member"
 )
 
 // endMarkIn returns the path of the end mark in a member's directory.

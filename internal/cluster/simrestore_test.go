@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/timeline"
-	"queend/internal/service/restore"
+	"queend/internal/backup/restore"
+	"queend/internal/backup/timeline"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/faultystore"
 )

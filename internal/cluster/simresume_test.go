@@ -14,8 +14,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/service/restore"
+	"queend/internal/backup/restore"
+	"queend/internal/broker"
 	"queend/test/faultystore"
 )
 

@@ -13,9 +13,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/core/engine"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 )
 
 // requireProblem checks that a member names the problem of another, and counts no spare.

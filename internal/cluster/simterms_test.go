@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 	"queend/segment"
 )
 

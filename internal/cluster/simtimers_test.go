@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/segment"
 )
 

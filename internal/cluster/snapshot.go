@@ -12,10 +12,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/store"
+	"queend/internal/broker"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/member"
+	"queend/internal/store"
 )
 
 // A snapshot is an online backup of the leader's broker. Its files travel on a connection of their

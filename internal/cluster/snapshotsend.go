@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"queend/internal/core/store"
+	"queend/internal/store"
 )
 
 // sender sends snapshots to the members that are too far behind for the log.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"queend/internal/base/member"
-	"queend/internal/core/engine"
+	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // The receiver of a snapshot checks its disk space before the transfer, before each file and before the

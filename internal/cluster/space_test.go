@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
 )
 
 // smallDisk is a disk that holds the directory of a member and a filler.

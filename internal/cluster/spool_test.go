@@ -16,10 +16,10 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/core/engine"
-	"queend/internal/core/spool"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/spool"
+	"queend/internal/state"
 	"queend/segment"
 )
 

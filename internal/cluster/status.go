@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Route says where requests must go at the moment. At most one of Broker and Leader is set. With

@@ -7,7 +7,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/base/raftlog"
+	"queend/internal/cluster/raftlog"
 )
 
 // storage is the core as raft.Storage. Raft calls it under the core's lock.

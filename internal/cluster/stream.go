@@ -10,9 +10,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/base/datadir"
-	"queend/internal/base/raftlog"
-	"queend/internal/core/engine"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/log"
 )
 

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"queend"
-	"queend/broker"
-	"queend/internal/base/member"
-	"queend/internal/base/raftlog"
+	"queend/internal/broker"
+	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/member"
 )
 
 // keeper loads, feeds, promotes and retires the broker, and passes its records on to Raft.

@@ -9,11 +9,11 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/base/datadir"
-	"queend/internal/base/member"
-	"queend/internal/core/state"
-	"queend/internal/service/produce"
+	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/member"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // A later data format must not be written before the operator has raised the version, so it needs a

@@ -6,7 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"queend/internal/core/engine"
+	"queend/internal/engine"
 )
 
 // publishRoute replaces the route if it has changed.

@@ -14,7 +14,7 @@ import (
 // instruments are the differences between the program under test and a release. Small log files fill
 // up within a short history.
 var instruments = append(harness.SettableClock(), harness.Edit{
-	File: "internal/program/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
+	File: "internal/server/backend.go", Old: "\tif m == nil {\n\t\tb, err := broker.Open(c)",
 	New: "c.LogSegmentBytes = 64 << 10\nif m == nil {\nb, err := broker.Open(c)",
 })
 
@@ -24,7 +24,7 @@ var plantedBugs = []struct {
 	edit harness.Edit
 }{
 	{"acknowledge before the sync", harness.Edit{
-		File: "internal/base/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
+		File: "internal/cluster/raftlog/raftlog.go", Old: "Sync: c.Sync,", New: "Sync: log.SyncInterval, SyncInterval: 200_000_000,",
 	}},
 	{"skip ReadIndex", harness.Edit{File: "internal/cluster/stream.go", Old: "round = s.rounds.begun + 1"}},
 	{"refuse pushes for one full disk", harness.Edit{
@@ -32,10 +32,10 @@ var plantedBugs = []struct {
 		New: "SetPeerDiskFull(func() bool { _, full := f.room.count(); return full > 0 }())",
 	}},
 	{"delete cumulatively", harness.Edit{
-		File: "internal/service/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", New: "cur.Committed = slices.Max(x.offsets)",
+		File: "internal/queue/consume/receipts.go", Old: "cur.Inflight.Marks = cur.Marks().WithDone(x.offsets...)", New: "cur.Committed = slices.Max(x.offsets)",
 	}},
 	{"complete the earlier jobs of a pop too", harness.Edit{
-		File: "internal/core/state/eventjobs.go", Old: "s.splitSpan(p, g, t, span.First)",
+		File: "internal/state/eventjobs.go", Old: "s.splitSpan(p, g, t, span.First)",
 		New: "if !span.Done { s.splitSpan(p, g, t, span.First) }",
 	}},
 	{"keep the state after losing the lead", harness.Edit{

@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
-	"queend/internal/base/objstore"
-	"queend/internal/core/engine"
-	"queend/internal/service/restore"
+	"queend/internal/backup/restore"
+	"queend/internal/broker"
+	"queend/internal/disk/objstore"
+	"queend/internal/engine"
 	"queend/test/faultystore"
 	"queend/test/fusedisk"
 )

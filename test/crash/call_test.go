@@ -15,7 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/segment"
 	"queend/test/fusedisk"
 )

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

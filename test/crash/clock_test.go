@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // setBack pushes a message before and after a step backwards of the system clock, and then corrects

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/state"
 	"queend/test/fusedisk"
 	"queend/test/residue"
 )

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/fusedisk"
 )

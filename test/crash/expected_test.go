@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // partitionKey names a partition, and reader a consumer group on it.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const filteredQueue = "filtered"

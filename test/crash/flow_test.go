@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // limited is the flow policy that the calls in this file change.

@@ -12,11 +12,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/broker"
-	"queend/internal/base/checkpoint"
-	"queend/internal/base/datadir"
-	"queend/internal/core/engine"
-	"queend/internal/core/state"
+	"queend/internal/broker"
+	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/fusedisk"
 )
 

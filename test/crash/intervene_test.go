@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // intervene carries out a pause (or a resume, without On), a skip of the message of one ack, or a

@@ -6,7 +6,7 @@ import (
 	"context"
 	"fmt"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The calls in this file need data format 4. Everything that one of them stores has the call's Name

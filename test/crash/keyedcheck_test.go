@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // keyedState is what an image holds of the calls of keyedCalls, by their names.

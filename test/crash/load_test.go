@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/fusedisk"
 )

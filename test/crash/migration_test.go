@@ -14,9 +14,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
-	"queend/internal/core/spool"
-	"queend/internal/service/produce"
+	"queend/internal/broker"
+	"queend/internal/queue/produce"
+	"queend/internal/queue/spool"
 	"queend/log"
 	"queend/segment"
 	"queend/test/fusedisk"

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/fusedisk"
 )

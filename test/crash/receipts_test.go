@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/fusedisk"
 )
 

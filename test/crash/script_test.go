@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/fusedisk"
 )

@@ -5,7 +5,7 @@ package crash
 import (
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 	"queend/test/fusedisk"
 )

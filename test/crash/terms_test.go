@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/fusedisk"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"queend/internal/base/objstore"
+	"queend/internal/disk/objstore"
 )
 
 // Op names a method of [objstore.Store].

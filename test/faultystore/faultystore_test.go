@@ -6,7 +6,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/objstore"
+	"queend/internal/disk/objstore"
 	"queend/test/storetest"
 )
 

@@ -34,7 +34,7 @@ func BuildNextVersion(dir string) (program string, err error) {
 	if err != nil {
 		return "", err
 	}
-	source := filepath.Join(root, "internal", "base", "member", "dir.go")
+	source := filepath.Join(root, "internal", "disk", "member", "dir.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		return "", err

@@ -64,7 +64,7 @@ const ClockFile = "clock-offset"
 // SettableClock returns edits that add the offset in ClockFile to the program's wall clock, since the
 // kernel cannot give a process a clock of its own.
 func SettableClock() []Edit {
-	const source = "internal/program/server/clock.go"
+	const source = "internal/server/clock.go"
 	return []Edit{
 		{File: source, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
 		{File: source, Old: "time.Now().UnixMicro() }", New: `time.Now().Add(clockOffset()).UnixMicro() }
@@ -89,7 +89,7 @@ const PackVariable = "QUEEND_PACK"
 // The number of objects then depends on timing, so pops read any number of chunks. With their limit (OS26), the size of
 // every batch would depend on it too.
 func EagerOffloading() []Edit {
-	const jobs, messages = "broker/tasks.go", "broker/messages.go"
+	const jobs, messages = "internal/broker/tasks.go", "internal/broker/messages.go"
 	first := func(file, statement string) Edit {
 		return Edit{File: file, Old: statement, New: "defer b.offloadAll()\n" + statement}
 	}
@@ -112,9 +112,9 @@ func EagerOffloading() []Edit {
 		}
 
 		// Maintain does`},
-		{File: "internal/service/consume/popcold.go", Old: "const maxPopFetches = ", New: "const maxPopFetches = 0 * "},
+		{File: "internal/queue/consume/popcold.go", Old: "const maxPopFetches = ", New: "const maxPopFetches = 0 * "},
 		first(messages, "return b.producer.Push("),
 		first(messages, "return b.producer.PushMany("),
-		first("broker/receipts.go", "return b.producer.Send("),
+		first("internal/broker/receipts.go", "return b.producer.Send("),
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // groupKey names a consumer group on a partition.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // stranded is how long a pop may wait while messages are ready. Delays and windows of exact queues

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // tolerable accepts timeouts and overload, which deliberately canceled calls may report.

@@ -12,7 +12,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/test/harness"
 )
 

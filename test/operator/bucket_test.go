@@ -10,7 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/client"
-	"queend/internal/program/exit"
+	"queend/internal/cli/exit"
 	"queend/test/harness"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/program/exit"
+	"queend/internal/cli/exit"
 	"queend/test/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/program/exit"
+	"queend/internal/cli/exit"
 	"queend/test/harness"
 )
 

@@ -10,8 +10,8 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend/client"
-	"queend/internal/base/datadir"
-	"queend/internal/program/exit"
+	"queend/internal/cli/exit"
+	"queend/internal/disk/datadir"
 	"queend/test/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/poll"
 
-	"queend/internal/program/exit"
+	"queend/internal/cli/exit"
 	"queend/test/harness"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/objstore"
-	"queend/internal/program/config"
+	"queend/internal/config"
+	"queend/internal/disk/objstore"
 	"queend/test/seaweed"
 	"queend/test/storetest"
 )

@@ -13,7 +13,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/base/objstore"
+	"queend/internal/disk/objstore"
 )
 
 // Run tests an implementation. Each call of open returns an empty store.

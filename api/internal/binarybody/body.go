@@ -26,7 +26,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The first bytes of the two forms.

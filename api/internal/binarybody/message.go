@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // frameHeaders is the only flag of a frame that a client may set.

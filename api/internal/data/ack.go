@@ -7,7 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // maxRetryLimit bounds the retryLimit of an ack item (R26).

@@ -6,7 +6,7 @@ import (
 
 	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The handlers here only decode. What follows is the code of the JSON forms (docs/rules/binary-rules.md).

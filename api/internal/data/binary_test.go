@@ -13,8 +13,8 @@ import (
 	"queend"
 	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
-	"queend/broker"
 	"queend/client"
+	"queend/internal/broker"
 	"queend/test/binaryform"
 )
 

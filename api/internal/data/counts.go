@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // A client can ask for counts instead of one result for each item (B4, B5, B8).

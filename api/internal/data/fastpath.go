@@ -12,8 +12,8 @@ import (
 	"queend/api/eventloop"
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
-	"queend/broker"
-	"queend/internal/base/membudget"
+	"queend/internal/broker"
+	"queend/internal/membudget"
 )
 
 // FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions, ephemeral traffic and

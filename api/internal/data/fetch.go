@@ -12,8 +12,8 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
-	"queend/internal/base/origin"
+	"queend/internal/broker"
+	"queend/internal/queue/origin"
 	"queend/segment"
 )
 

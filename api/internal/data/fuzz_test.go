@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // valid is what the standard library takes for JSON text in UTF-8.

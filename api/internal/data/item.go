@@ -8,7 +8,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // last returns the last item, or nil if there is none.

@@ -12,7 +12,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // popParams are the parameters of all three pop routes (docs/rules/rules.md, S4).

@@ -12,7 +12,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/segment"
 	"queend/test/harness"
 )

@@ -16,7 +16,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.

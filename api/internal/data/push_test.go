@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // readBothWays reports whether appendCommonItem accepts the item at the start of text. If so, the

@@ -7,10 +7,10 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/api/internal/kv"
-	"queend/api/internal/timers"
+	"queend/api/internal/kvapi"
+	"queend/api/internal/timerapi"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // readRider consumes the member kv, timers or positions of a transaction (X1).
@@ -21,9 +21,9 @@ func readRider(s *jsonscan.Scanner, name string, top httpx.Place, b *broker.Brok
 		err = fmt.Errorf("%s must be an array", name)
 	case name == "kv":
 		maxOps, maxKeys := b.KVLimits(true)
-		riders.KV, err = kv.ReadOperations(s, top.In("kv"), maxOps, maxKeys)
+		riders.KV, err = kvapi.ReadOperations(s, top.In("kv"), maxOps, maxKeys)
 	case name == "timers":
-		riders.Timers, err = timers.ReadOperations(s, top.In("timers"), b.MaxTimerOps())
+		riders.Timers, err = timerapi.ReadOperations(s, top.In("timers"), b.MaxTimerOps())
 	default:
 		riders.Positions, err = readPositions(s, top.In("positions"))
 	}
@@ -35,7 +35,7 @@ func countRiders(riders *broker.Riders) int {
 }
 
 func mayRide(r *httpx.Request, riders *broker.Riders) bool {
-	return kv.MayUse(r, riders.KV) && kv.Reserve(r, riders.KV) &&
+	return kvapi.MayUse(r, riders.KV) && kvapi.Reserve(r, riders.KV) &&
 		mayUseAll(r, riders.Timers, func(op *broker.TimerOp) string { return op.Queue }) &&
 		mayUseAll(r, riders.Positions, func(p *broker.Position) string { return p.Queue })
 }
@@ -79,7 +79,7 @@ func (a *transactionAnswer) changes(r *httpx.Request, err error) []httpx.Change 
 	if countRiders(&a.riders) == 0 || err == nil && !a.Success {
 		return nil
 	}
-	return append(kv.Changes(r, a.riders.KV, &a.ridden.KV, err), timers.Changes(r, a.riders.Timers, a.ridden.Timers, err)...)
+	return append(kvapi.Changes(r, a.riders.KV, &a.ridden.KV, err), timerapi.Changes(r, a.riders.Timers, a.ridden.Timers, err)...)
 }
 
 // unlisted returns how many results at the start are left out.
@@ -109,10 +109,10 @@ func (a *transactionAnswer) appendResult(dst []byte, listed int) []byte {
 	}
 	i := index - a.operations
 	if i < len(a.riders.KV) {
-		return append(kv.AppendResult(open("kv", i), a.clock, &a.riders.KV[i], &a.ridden.KV.Results[i]), '}')
+		return append(kvapi.AppendResult(open("kv", i), a.clock, &a.riders.KV[i], &a.ridden.KV.Results[i]), '}')
 	}
 	if i -= len(a.riders.KV); i < len(a.riders.Timers) {
-		return append(timers.AppendResult(open("timer", i), &a.ridden.Timers[i]), '}')
+		return append(timerapi.AppendResult(open("timer", i), &a.ridden.Timers[i]), '}')
 	}
 	return append(open("position", i-len(a.riders.Timers)), `,"success":true}`...)
 }
@@ -129,7 +129,7 @@ func (a *transactionAnswer) appendHead(dst []byte) []byte {
 		dst = httpx.AppendText(httpx.AppendText(dst, "reason", a.Reason), "error", a.Error)
 	}
 	if lost := a.ridden.KV.Lost; lost >= 0 {
-		dst = kv.AppendLost(httpx.AppendBool(dst, "ok", false), a.operations+lost, &a.ridden.KV.Results[lost])
+		dst = kvapi.AppendLost(httpx.AppendBool(dst, "ok", false), a.operations+lost, &a.ridden.KV.Results[lost])
 	}
 	if a.Success && a.counts {
 		dst = appendTxnCounts(dst, a.Results)

@@ -2,7 +2,7 @@ package data
 
 import (
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The functions here check the items of a body against the token's queues claim, before any of

@@ -7,7 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // maxCommitWait is how long the event loop waits for a commit. A sync can hang for minutes and

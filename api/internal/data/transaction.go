@@ -10,7 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // transactionBody is a decoded transaction.

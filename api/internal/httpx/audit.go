@@ -12,7 +12,7 @@ import (
 
 	"queend"
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Audit marks a route as an administrative change, which is recorded in the audit trail. The

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // JSONBody returns the body without the byte order mark that Windows tools put before UTF-8. RFC

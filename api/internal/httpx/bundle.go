@@ -2,7 +2,7 @@ package httpx
 
 import (
 	"queend/api/internal/forward"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // BundlePool returns the connections to the leader if this server follows one that takes bundles, or nil.

@@ -1,6 +1,6 @@
 package httpx
 
-import "queend/broker"
+import "queend/internal/broker"
 
 // The broker reports steady times, and clients read wall times. Handlers convert between the two with
 // the request's Clock.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"queend/api/jsonscan"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Text is a string that, unlike a name, may contain any character.

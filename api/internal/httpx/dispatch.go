@@ -9,7 +9,7 @@ import (
 
 	"queend/api/internal/forward"
 	"queend/api/internal/transport"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/transport"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // appendError appends the JSON body of an error response. An empty code is omitted.

@@ -13,8 +13,8 @@ import (
 	"queend"
 	"queend/api/internal/forward"
 	"queend/api/internal/transport"
-	"queend/auth"
-	"queend/broker"
+	"queend/internal/auth"
+	"queend/internal/broker"
 )
 
 // AuthPolicy has the fields of api.Auth, which converts to it.

@@ -8,7 +8,7 @@ import (
 
 	"queend"
 	"queend/api/internal/forward"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster"
 )
 

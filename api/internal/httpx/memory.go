@@ -4,8 +4,8 @@ import (
 	"context"
 	"runtime/debug"
 
-	"queend/broker"
-	"queend/internal/base/membudget"
+	"queend/internal/broker"
+	"queend/internal/membudget"
 )
 
 const (

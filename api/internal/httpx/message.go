@@ -6,10 +6,10 @@ import (
 	"strconv"
 
 	"queend/api/jsonscan"
-	"queend/broker"
-	"queend/internal/base/headerlimit"
-	"queend/internal/base/origin"
-	"queend/internal/base/sqsheader"
+	"queend/internal/broker"
+	"queend/internal/queue/headerlimit"
+	"queend/internal/queue/origin"
+	"queend/internal/queue/sqsheader"
 	"queend/segment"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/forward"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // unroutedOperation is the metrics label of requests that match no route.

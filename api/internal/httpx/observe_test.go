@@ -3,7 +3,7 @@ package httpx
 import (
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestSlowRequestLinesAreRateLimited(t *testing.T) {

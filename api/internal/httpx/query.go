@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"queend/broker"
+	"queend/internal/broker"
 
 	"github.com/valyala/fasthttp"
 )

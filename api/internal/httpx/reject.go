@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Family names the error responses of the key-value, lock and timer routes, which have their code in

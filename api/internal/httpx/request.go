@@ -11,9 +11,9 @@ import (
 	"queend/api/eventloop"
 	"queend/api/internal/forward"
 	"queend/api/internal/transport"
-	"queend/auth"
-	"queend/broker"
-	"queend/internal/base/membudget"
+	"queend/internal/auth"
+	"queend/internal/broker"
+	"queend/internal/membudget"
 )
 
 // Request is one HTTP request and its response. A handler must not block when Turn or LoopConn is set, because

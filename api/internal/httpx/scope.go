@@ -8,7 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Scoping says how a route keeps a token with a queues claim to its queues. Whatever it says, the

@@ -17,8 +17,8 @@ import (
 
 	"queend/api/internal/metrics"
 	"queend/api/internal/transport"
-	"queend/broker"
-	"queend/internal/base/membudget"
+	"queend/internal/broker"
+	"queend/internal/membudget"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"queend/api/internal/spelling"
 	"queend/api/jsonscan"
-	"queend/broker"
-	"queend/internal/base/where"
+	"queend/internal/broker"
+	"queend/internal/queue/where"
 )
 
 // Queen's routes ignore members and parameters that they do not know, so that newer SDKs keep working. But a name

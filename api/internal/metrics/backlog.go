@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // series is one sample of a family whose labels are a queue, or a queue and a group.

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestTheSeriesWithTheHighestValuesAreKept(t *testing.T) {

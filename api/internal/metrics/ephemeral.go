@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Ephemeral queues. No series names one, because every request may have a queue of its own (E21).

@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // The key-value store, locks, timers and streams.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // lossMetrics returns the series of removed messages. If there are more than seriesCap it keeps the

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"queend/broker"
-	"queend/internal/base/platform"
+	"queend/internal/broker"
+	"queend/internal/platform"
 )
 
 const (

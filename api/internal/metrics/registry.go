@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/common/expfmt"
 
-	"queend/broker"
-	"queend/internal/base/platform"
+	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/platform"
 )
 
 // seriesCap is the most queues or groups that one family shows, so that a scrape stays small however many

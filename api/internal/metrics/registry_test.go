@@ -8,7 +8,7 @@ import (
 
 	"queend"
 
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/log"
 )
 

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Viewer says whose queues a scrape may show. The zero value sees all.

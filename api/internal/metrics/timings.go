@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 var (

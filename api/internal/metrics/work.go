@@ -3,8 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/broker"
-	"queend/internal/core/traffic"
+	"queend/internal/broker"
+	"queend/internal/inspect/traffic"
 )
 
 var (

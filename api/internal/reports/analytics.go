@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // QueueLagRow is the lag of a queue in one bucket.

@@ -3,7 +3,7 @@ package reports
 import (
 	"testing"
 
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 func TestRetentionRemovalsAreSummedByRule(t *testing.T) {

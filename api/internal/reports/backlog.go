@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 type backlogPage struct {

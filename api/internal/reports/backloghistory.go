@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 type backlogHistoryPage struct {

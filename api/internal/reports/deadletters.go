@@ -8,7 +8,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // deadLetterSample is how many of the newest dead letters a summary examines.

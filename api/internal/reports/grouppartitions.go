@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // partitionStanding is a partition as one group sees it.

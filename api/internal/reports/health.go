@@ -6,7 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 	"queend/internal/cluster"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/broker"
-	"queend/internal/base/platform"
+	"queend/internal/broker"
+	"queend/internal/platform"
 )
 
 // metered is a count with its mean rate per second since the start.

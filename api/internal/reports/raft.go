@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/internal/cluster"
 )
@@ -168,7 +168,7 @@ type raftDigestPage struct {
 }
 
 func viewOf(r *httpx.Request) (cluster.Status, RaftView) {
-	s := admin.ClusterStatus(r)
+	s := adminapi.ClusterStatus(r)
 	v := RaftView{
 		Engine: "queend", Self: s.Self, Term: s.Term, Single: r.Server.Member.Load() == nil,
 		Ready: s.Ready, NotReady: s.NotReady, Spare: s.Spare, Version: s.Version,

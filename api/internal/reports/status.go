@@ -8,10 +8,10 @@ import (
 	"context"
 	"slices"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -61,7 +61,7 @@ type ByOperation[T any] struct {
 
 // statusMessages has the message counts and the requests of the window.
 type statusMessages struct {
-	admin.Counts
+	adminapi.Counts
 	Requests   ByOperation[int64]          `json:"requests"`
 	Efficiency ByOperation[*httpx.Rounded] `json:"batchEfficiency"` // messages per request
 }
@@ -160,7 +160,7 @@ func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) 
 	}
 	page.Leases.BatchSize, page.Leases.Acked = total.Processing, consumed(&t)
 	page.Messages = statusMessages{
-		admin.CountsOf(total), ByOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
+		adminapi.CountsOf(total), ByOperation[int64]{t.PushRequests, popRequests(&t), t.AckRequests},
 		ByOperation[*httpx.Rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
 	}
 	if !r.Server.Tenancy && !r.Scope().Limited() { // leases are counted for all tenants and queues together

@@ -4,9 +4,9 @@ import (
 	"context"
 	"strconv"
 
-	"queend/api/internal/admin"
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // FiveCounts is admin.Counts without "failed".
@@ -90,7 +90,7 @@ type StatusQueueHead struct {
 // StatusTotals has the counts both nested and flat, because older and newer clients differ.
 type StatusTotals struct {
 	Messages FiveCounts `json:"messages"`
-	admin.Counts
+	adminapi.Counts
 }
 
 var _ = Routes.Add("GET /api/v1/status/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueStatus),
@@ -119,17 +119,17 @@ func queueStatus(r *httpx.Request) {
 			return err
 		}
 		o.Text(`],"totals":`)
-		o.Value(StatusTotals{fiveCountsOf(d.Counts), admin.CountsOf(d.Counts)})
+		o.Value(StatusTotals{fiveCountsOf(d.Counts), adminapi.CountsOf(d.Counts)})
 		o.Text("}")
 		return nil
 	})
 }
 
 func appendStatusPartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
-	dst = admin.AppendCounts(admin.OpenPartition(dst, clock, p), "messages", &p.Counts, false)
-	dst = admin.AppendCounts(dst, "stats", &p.Counts, true)
+	dst = adminapi.AppendCounts(adminapi.OpenPartition(dst, clock, p), "messages", &p.Counts, false)
+	dst = adminapi.AppendCounts(dst, "stats", &p.Counts, true)
 	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)
 	dst = append(dst, `,"batchesConsumed":0}`...)
 	dst = httpx.AppendTimeOrNull(dst, "lastActivity", httpx.WallOrNil(clock, p.LastActivity), httpx.LayoutMillis)
-	return admin.ClosePartition(dst, clock, p)
+	return adminapi.ClosePartition(dst, clock, p)
 }

@@ -9,7 +9,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // BucketTime is the start of a bucket in microseconds since 1970. It marshals as whole seconds.

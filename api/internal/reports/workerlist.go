@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // workerIdentity says who a worker is. Each member is null if it is not known.

@@ -7,8 +7,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/broker"
-	"queend/internal/base/platform"
+	"queend/internal/broker"
+	"queend/internal/platform"
 )
 
 // Queen MQ's dashboard expects a cluster of replicas and workers. These routes present the single

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/base/typo"
+	"queend/internal/typo"
 )
 
 // word is a name in the forms in which it is compared.

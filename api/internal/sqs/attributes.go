@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/broker"
-	"queend/internal/base/sqsheader"
+	"queend/internal/broker"
+	"queend/internal/queue/sqsheader"
 )
 
 // queue is a queue as SQS sees it.

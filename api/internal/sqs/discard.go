@@ -2,7 +2,7 @@ package sqs
 
 import (
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 var _ = add("PurgeQueue", httpx.AdminOnly, purgeQueue)

@@ -10,7 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // faultKind is a type of error. SDKs take the exception from its name, and the error code from its code.

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // A receipt handle (SQ37) is this in base64url, big endian:

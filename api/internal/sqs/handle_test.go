@@ -7,7 +7,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 var receipt = broker.Receipt{Partition: queend.ID{1}, Lease: queend.ID{2}, Offset: 3}

@@ -15,7 +15,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/base/sqsheader"
+	"queend/internal/queue/sqsheader"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/base/sqsheader"
+	"queend/internal/queue/sqsheader"
 )
 
 // FuzzSentMessage checks that a receiver gets what was sent, and that queend's own API accepts what is stored.

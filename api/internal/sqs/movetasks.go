@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 var (

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
-	"queend/internal/base/sqsheader"
+	"queend/internal/broker"
+	"queend/internal/queue/sqsheader"
 )
 
 // packedPayload is the payload of a message with attributes that cannot be headers (SQ22). Every path of a message

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 // completedRetentionSeconds is an option of a new queue that no attribute sets (SQ14).

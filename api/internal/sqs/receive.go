@@ -14,7 +14,7 @@ import (
 	"queend"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const maxWaitSeconds = 20

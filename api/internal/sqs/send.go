@@ -13,7 +13,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const (

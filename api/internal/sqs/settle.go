@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/broker"
+	"queend/internal/broker"
 )
 
 const maxVisibilitySeconds = 43_200

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"queend/internal/base/membudget"
+	"queend/internal/membudget"
 )
 
 // Conn is an accepted connection while fasthttp serves it on a goroutine. It counts against the

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend/api/eventloop"
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 const (

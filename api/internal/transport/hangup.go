@@ -5,7 +5,7 @@ import (
 	"sync"
 	"syscall"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // HangupWatcher notifies parked handlers when their clients disconnect. A client that closes only

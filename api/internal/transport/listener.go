@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"queend/api/eventloop"
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 const (

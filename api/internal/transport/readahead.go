@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // readAhead reads the start of a request with one system call. fasthttp first reads a single byte,

@@ -4,7 +4,7 @@ import (
 	"net"
 	"syscall"
 
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // socketOf returns the connection below TLS and other layers.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"queend/api/eventloop"
-	"queend/internal/base/platform"
+	"queend/internal/platform"
 )
 
 // session is the TLS state of a connection, which stays the same while the socket moves between

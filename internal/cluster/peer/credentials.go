@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/base/textfile"
+	"queend/internal/textfile"
 )
 
 // ErrCredentials is wrapped by the error of a connection on which either side did not accept

@@ -11,8 +11,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"queend/internal/base/datadir"
-	"queend/internal/base/platform"
+	"queend/internal/disk/datadir"
+	"queend/internal/platform"
 )
 
 const (

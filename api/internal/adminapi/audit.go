@@ -1,0 +1,97 @@
+package adminapi
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// auditEntry is one administrative change.
+type auditEntry struct {
+	ID        string             `json:"id"`
+	At        httpx.ExactInstant `json:"time"`
+	Action    string             `json:"action"`
+	Subject   *string            `json:"subject"`
+	Address   string             `json:"address"`
+	Request   string             `json:"requestId"`
+	Queue     *string            `json:"queue"`
+	Group     *string            `json:"consumerGroup"`
+	Partition *string            `json:"partition"`
+	Details   json.RawMessage    `json:"details"`
+	Uncertain bool               `json:"uncertain,omitempty"`
+}
+
+type auditPage struct {
+	Entries []auditEntry `json:"entries"`
+	Next    *string      `json:"nextAfter"`
+}
+
+var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.Answer("audit", listAudit),
+	httpx.Params("action subject queue consumerGroup from:time to:time limit:integer after"))
+
+func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
+	q := &r.Query
+	filter := broker.AuditQuery{
+		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
+		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
+		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),
+		Limit: q.Limit(100, 1000),
+	}
+	if q.Text("after", "") != "" {
+		if filter.After = q.Int("after", 0); filter.After < 1 {
+			q.Reject("after", "not the id of an entry")
+		}
+	}
+	// An ignored filter would attribute changes to the wrong queue or person.
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
+	}
+	found, err := r.Broker.Audit(ctx, filter)
+	if err != nil {
+		return nil, err
+	}
+	page := auditPage{Entries: make([]auditEntry, len(found.Entries))}
+	for i, a := range found.Entries {
+		page.Entries[i] = auditEntry{
+			strconv.FormatInt(a.Number, 10), httpx.ExactInstant(r.Clock().Wall(a.At)), a.Action, a.Subject, a.Address,
+			a.Request, a.Queue, a.Group, a.Partition, a.Details, a.Uncertain,
+		}
+	}
+	if found.Next > 0 {
+		page.Next = new(strconv.FormatInt(found.Next, 10))
+	}
+	return &page, nil
+}
+
+// auditConfigure gives the audit entry of a configure the new value of every option that changed.
+// SDKs repeat their configure at every start, so one that changes nothing is not recorded.
+func auditConfigure(r *httpx.Request, out *broker.Configured) {
+	r.Unchanged = !out.Created && len(out.Changed) == 0
+	r.AuditDetails = map[string]any{}
+	if out.Created {
+		r.AuditDetails["created"] = true
+	}
+	for _, name := range out.Changed {
+		r.AuditDetails[name] = configuredValue(out, name)
+	}
+}
+
+// configuredValue returns nil for an option that is not shown because it is back at its default.
+func configuredValue(out *broker.Configured, name string) any {
+	i := slices.IndexFunc(out.Options, func(o broker.OptionValue) bool { return o.Name == name })
+	if i < 0 {
+		return nil
+	}
+	switch o := &out.Options[i]; o.Kind {
+	case broker.OptionBool:
+		return o.Bool
+	case broker.OptionInt:
+		return o.Int
+	default:
+		return httpx.ShortDetail(o.Text)
+	}
+}

@@ -1,0 +1,119 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// The routes in this file discard messages that were not consumed. They reject a null member,
+// because that is usually a value which the client failed to compute, and leaving it out would
+// discard more than was meant.
+
+type queuePurged struct {
+	Success    bool   `json:"success"`
+	Queue      string `json:"queue"`
+	DryRun     bool   `json:"dryRun"`
+	Messages   int64  `json:"messages"`
+	Partitions int    `json:"partitions"`
+	Before     string `json:"before,omitempty"` // of a dry run
+	QueueTimers
+}
+
+type purgeRequest struct {
+	Timers    bool        `json:"timers,omitempty" body:"null"`
+	Partition *string     `json:"partition,omitempty" body:"null filter"`
+	Prefix    *string     `json:"prefix,omitempty" body:"null filter"`
+	Before    *httpx.Time `json:"before,omitempty" body:"null filter"`
+	DryRun    bool        `json:"dryRun,omitempty" body:"null"`
+}
+
+var _ = Routes.Add("POST /api/v1/resources/queues/:queue/purge", httpx.AdminOnly, httpx.ByPath,
+	httpx.AnswerBody("purge", purgeQueue), httpx.Strict|httpx.OptionalBody,
+	httpx.Audit{Action: "queue.purge", Details: "partition prefix before messages partitions timersCancelled dryRun",
+		Effect: "messages timersCancelled"})
+
+func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*queuePurged, error) {
+	if body.Timers && body.Partition != nil {
+		return nil, httpx.Invalid(
+			"timers cannot be combined with partition, because it cancels the timers of all partitions")
+	}
+	if body.Timers && body.Prefix != nil {
+		return nil, httpx.Invalid(
+			"timers cannot be combined with prefix, because it cancels the timers of all partitions")
+	}
+	prefix, err := prefixOf(body.Partition, body.Prefix)
+	if err != nil {
+		return nil, err
+	}
+	req := broker.PurgeRequest{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Before: (*int64)(body.Before),
+		Prefix: prefix, DryRun: body.DryRun,
+	}
+	if body.Timers && !body.DryRun {
+		thaw := r.Broker.FreezeQueue(req.Tenant, req.Queue)
+		defer thaw()
+	}
+	selection := broker.TimerSelection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
+	settled, before, err := settleTimers(ctx, r, body.Timers, selection, "push to the queue")
+	if err != nil {
+		return nil, err
+	}
+	res, err := r.Broker.Purge(ctx, req)
+	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound && settled.Cancelled > 0 {
+		res.Before, err = before, nil // only a firing would have created the queue
+	}
+	out := queuePurged{true, req.Queue, req.DryRun, res.Messages, res.Partitions, "", settled}
+	if req.DryRun {
+		out.Before = time.UnixMicro(res.Before).UTC().Format(httpx.LayoutMicros)
+	}
+	return &out, err
+}
+
+type messageSkipped struct {
+	Success    bool    `json:"success"`
+	Group      string  `json:"consumerGroup"`
+	Queue      string  `json:"queue"`
+	Partition  string  `json:"partition"`
+	Offset     int64   `json:"offset"`
+	TxnID      *string `json:"transactionId"` // null if the message is damaged
+	DeadLetter *string `json:"deadLetterId"`
+	DryRun     bool    `json:"dryRun"`
+}
+
+type skipRequest struct {
+	DeadLetter bool   `json:"deadLetter,omitempty" body:"null"`
+	Offset     *int64 `json:"offset,omitempty" body:"null"`
+	DryRun     bool   `json:"dryRun,omitempty" body:"null"`
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/skip", httpx.ReadWrite,
+	httpx.ByPath, httpx.AnswerBody("skip", skipMessage), httpx.Strict|httpx.OptionalBody,
+	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
+
+func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*messageSkipped, error) {
+	req := broker.SkipRequest{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), broker.DefaultPartition),
+		Offset: (*queend.Offset)(body.Offset), DeadLetter: body.DeadLetter, DryRun: body.DryRun,
+	}
+	res, err := r.Broker.Skip(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	out := messageSkipped{
+		Success: true, Group: req.Group, Queue: req.Queue, Partition: req.Partition, Offset: int64(res.Offset),
+		DryRun: req.DryRun,
+	}
+	if res.TxnID != nil {
+		out.TxnID = new(string(res.TxnID))
+	}
+	if !res.DeadLetter.IsZero() {
+		out.DeadLetter = new(res.DeadLetter.String())
+	}
+	return &out, nil
+}

@@ -1,0 +1,49 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// filterText is a filter in a body: a string in either form, or the list form itself. The broker parses it.
+type filterText string
+
+func (t *filterText) Decode(f httpx.Field) error {
+	*t = filterText(httpx.ScalarText(f.Value))
+	return nil
+}
+
+// NoFilterToReplace is the response for a group that has no filter on the queue.
+type NoFilterToReplace struct {
+	Success bool   `json:"success"`
+	Error   string `json:"error"`
+	Code    string `json:"code"`
+}
+
+// setFilter serves the form of the subscription route that replaces a filter (G4).
+func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*subscriptionSet, error) {
+	switch {
+	case len(body.At.Raw) > 0:
+		return nil, httpx.Invalid("send subscriptionTimestamp, which applies to all queues, or queue and where, not both")
+	case body.Queue == nil:
+		return nil, httpx.Invalid("where needs a queue")
+	case !r.MayUse(*body.Queue):
+		return nil, httpx.ErrResponded
+	}
+	if err := httpx.CheckFilter(string(body.Where), *body.Queue); err != nil {
+		return nil, err
+	}
+	group := groupParam(r)
+	r.AuditDetails = map[string]any{"where": httpx.ShortDetail(string(body.Where))}
+	err := r.Broker.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))
+	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound {
+		r.Code = string(refusal.Code)
+		return nil, r.Fail(fasthttp.StatusNotFound, NoFilterToReplace{Error: refusal.Text, Code: r.Code})
+	}
+	return &subscriptionSet{Success: true, Group: group, Queue: body.Queue, Where: "set"}, err
+}

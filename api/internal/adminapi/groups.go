@@ -1,0 +1,165 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"strconv"
+
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// groupParam returns the group in the path. An empty name means queue mode.
+func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), broker.QueueMode) }
+
+// GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
+type GroupRow struct {
+	Name              string         `json:"name"`
+	Topics            []string       `json:"topics"`
+	Queue             string         `json:"queueName"`
+	Members           int            `json:"members"`
+	Cursors           int            `json:"partitionCursors"`
+	PartitionsWithLag int            `json:"partitionsWithLag"`
+	TotalLag          int64          `json:"totalLag"`
+	MaxTimeLag        int64          `json:"maxTimeLag"`
+	State             string         `json:"state"`
+	Storage           string         `json:"storage"`
+	Mode              string         `json:"subscriptionMode"`
+	Since             *httpx.Instant `json:"subscriptionTimestamp"`
+	Created           httpx.Instant  `json:"subscriptionCreatedAt"`
+	Conflation        bool           `json:"conflation"`
+	Consumers         int            `json:"consumers"` // parked pops; members counts cursors
+
+	// The filter as text, and in the list form. Only the latter can express every filter.
+	Where      string          `json:"where,omitempty"`
+	Conditions json.RawMessage `json:"whereConditions,omitempty"`
+}
+
+var _ = Routes.Add("GET /api/v1/consumer-groups", httpx.ReadOnly, httpx.Filtered, httpx.Plain(listGroups),
+	httpx.PageParams)
+
+func listGroups(r *httpx.Request) {
+	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
+	r.Stream("consumer groups", func(ctx context.Context, o *httpx.Output) error {
+		o.Text("[")
+		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error {
+			return httpx.EncodeEach(o, rows, func(g *broker.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
+		})
+		o.Text("]")
+		return err
+	})
+}
+
+func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
+	row := &GroupRow{
+		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
+		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / broker.Second,
+		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.InstantOf(clock, g.Created),
+		Conflation: g.Conflation, Consumers: g.Consumers, Where: g.Where, Conditions: json.RawMessage(g.Conditions),
+	}
+	if g.Since >= 0 {
+		row.Since = new(httpx.InstantOf(clock, g.Since))
+	}
+	return row
+}
+
+// maxLagging is how many rows of the ranking can be listed. There is one for each group
+// and partition, and they must be in memory to be sorted.
+const maxLagging = 1_000_000
+
+var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("lagging", listLagging), httpx.Bulky, httpx.Params("minLagSeconds:integer")+httpx.PageParams)
+
+func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
+	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
+	page := r.Query.OptionalPage()
+	r.Query.LimitRanking(page.Offset+1, maxLagging)
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	page.Limit = min(page.Limit, maxLagging-page.Offset)
+	rows, total, err := r.Broker.LaggingPage(ctx, r.Tenant, least*broker.Second, page)
+	if err != nil {
+		return nil, err
+	}
+	r.SetHeader("X-Total-Count", strconv.Itoa(total))
+	clock := r.Clock()
+	return func(_ context.Context, o *httpx.Output) error {
+		o.Text("[")
+		for l := range rows {
+			if err := o.Next(); err != nil {
+				return err
+			}
+			o.Buf = appendLagRow(o.Buf, clock, &l)
+		}
+		o.Text("]")
+		return nil
+	}, nil
+}
+
+func appendLagRow(dst []byte, clock broker.Clock, l *broker.LagRow) []byte {
+	seconds := *l.TimeLag / broker.Second
+	dst = httpx.AppendString(append(dst, `{"consumer_group":`...), l.Group)
+	dst = httpx.AppendText(dst, "queue_name", l.Queue)
+	dst = httpx.AppendText(dst, "partition_name", l.Partition)
+	dst = httpx.AppendID(dst, "partition_id", l.PartitionID)
+	dst = httpx.AppendIDOrNull(dst, "worker_id", l.Worker)
+	dst = httpx.AppendInt(dst, "offset_lag", l.Lag)
+	dst = httpx.AppendInt(dst, "time_lag_seconds", seconds)
+	dst = httpx.AppendFloat(httpx.AppendKey(dst, "lag_hours"), math.Round(float64(seconds)/36)/100)
+	dst = httpx.AppendTimeOrNull(dst, "oldest_unconsumed_at", httpx.WallOrNil(clock, l.OldestUnconsumed), httpx.LayoutMillis)
+	return append(httpx.AppendNull(dst, "last_consumed_at"), '}')
+}
+
+var _ = Routes.Add("GET /api/v1/consumer-groups/:group", httpx.ReadOnly, httpx.Filtered, httpx.Plain(getGroup),
+	httpx.PageParams)
+
+func getGroup(r *httpx.Request) {
+	b, tenant, group, page := r.Broker, r.Tenant, groupParam(r), r.Query.OptionalPage()
+	r.Stream("consumer group", func(ctx context.Context, o *httpx.Output) error {
+		var open *string // the queue whose partitions are being written
+		o.Text("{")
+		err := b.ScanGroup(ctx, tenant, group, page, func(q *broker.QueueLag) error {
+			if open == nil || *open != q.Queue {
+				if open != nil {
+					o.Text("]}")
+				}
+				if err := o.Next(); err != nil {
+					return err
+				}
+				open = new(q.Queue)
+				o.Buf = fmt.Appendf(httpx.AppendString(o.Buf, q.Queue), `:{"conflation":%t`, q.Conflation)
+				if q.Where != "" {
+					o.Buf = httpx.AppendText(o.Buf, "where", q.Where)
+				}
+				o.Text(`,"partitions":[`)
+			}
+			return httpx.AppendEach(o, q.Partitions, appendGroupPartition)
+		})
+		if open != nil {
+			o.Text("]}")
+		}
+		o.Text("}")
+		return err
+	})
+}
+
+func appendGroupPartition(dst []byte, l *broker.LagRow) []byte {
+	seconds := int64(0)
+	if l.TimeLag != nil {
+		seconds = *l.TimeLag / broker.Second
+	}
+	dst = httpx.AppendString(append(dst, `{"partition":`...), l.Partition)
+	dst = httpx.AppendIDOrNull(dst, "workerId", l.Worker)
+	dst = httpx.AppendNull(dst, "lastConsumedAt")
+	dst = httpx.AppendInt(dst, "totalConsumed", l.Consumed)
+	dst = httpx.AppendInt(dst, "offsetLag", l.Lag)
+	if l.ForOthers > 0 {
+		dst = httpx.AppendInt(dst, "reservedForOthers", l.ForOthers)
+	}
+	dst = httpx.AppendInt(dst, "timeLagSeconds", seconds)
+	return append(httpx.AppendBool(dst, "leaseActive", !l.Worker.IsZero()), '}')
+}

@@ -1,0 +1,89 @@
+package adminapi
+
+import (
+	"context"
+
+	"queend/api/internal/httpx"
+	"queend/internal/cluster"
+)
+
+type membershipPage struct {
+	Engine     string     `json:"engine"`
+	Membership membership `json:"membership"`
+}
+
+type membership struct {
+	Node       uint64          `json:"nodeId"`
+	Source     string          `json:"source" enum:"leader"`
+	ViewAge    int64           `json:"viewAgeMs"` // always 0: the view is the member's own
+	Leader     *uint64         `json:"leader"`    // null right after a transfer
+	Term       uint64          `json:"term"`
+	Voters     []uint64        `json:"voters"`
+	Learners   []uint64        `json:"learners"`
+	Joint      bool            `json:"joint"` // always false: members change one at a time
+	Changing   bool            `json:"changeInFlight"`
+	LastIndex  uint64          `json:"lastLogIndex"`
+	Commit     uint64          `json:"committedIndex"`
+	LiveWithin int64           `json:"liveWithinMs"`
+	PromoteLag int             `json:"promoteMaxLag"`
+	Version    int             `json:"clusterVersion"`
+	Members    []membershipRow `json:"members"`
+}
+
+type membershipRow struct {
+	Node    uint64  `json:"nodeId"`
+	Voter   bool    `json:"voter"`
+	Address string  `json:"raft"`
+	HTTP    *string `json:"http"` // always null: members know only each other's peer addresses
+	Match   uint64  `json:"matched"`
+	Lag     uint64  `json:"lag"`
+	Silence *int64  `json:"lastAckMs"`
+	Live    bool    `json:"live"`
+}
+
+// ClusterStatus returns the cluster as this member sees it. A single node describes itself as the
+// only voter, so that tools need no special case for it.
+func ClusterStatus(r *httpx.Request) cluster.Status {
+	if m := r.Server.Member.Load(); m != nil {
+		return m.Status()
+	}
+	const alone = 1
+	s := cluster.Status{
+		Self: alone, Leader: alone, Role: cluster.RoleLeader, State: "leader", Ready: r.Broker.Health().Writable,
+		Members: []cluster.MemberStatus{{ID: alone, Voter: true, Leader: true, Local: true, Reachable: true}},
+	}
+	if !s.Ready {
+		s.NotReady = "the log cannot be written"
+	}
+	return s
+}
+
+func membershipOf(s cluster.Status) membership {
+	view := membership{
+		Node: s.Self, Source: "leader", Term: s.Term, Voters: []uint64{}, Learners: []uint64{}, Changing: s.Changing,
+		LastIndex: s.LastIndex, Commit: s.Commit, LiveWithin: cluster.SilenceLimit.Milliseconds(), PromoteLag: cluster.PromoteLag, Version: s.Version,
+	}
+	if s.Leader != 0 {
+		view.Leader = &s.Leader
+	}
+	for _, m := range s.Members {
+		row := membershipRow{Node: m.ID, Voter: m.Voter, Address: m.Address, Match: m.LastIndex, Lag: m.Lag, Live: m.Reachable}
+		if m.Silence >= 0 {
+			row.Silence = new(m.Silence.Milliseconds())
+		}
+		view.Members = append(view.Members, row)
+		if m.Voter {
+			view.Voters = append(view.Voters, m.ID)
+		} else {
+			view.Learners = append(view.Learners, m.ID)
+		}
+	}
+	return view
+}
+
+var _ = Routes.Add("GET /api/v1/system/raft/membership", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("membership", getMembership), httpx.Steers, httpx.TraitsFunc(membershipTraits))
+
+func getMembership(_ context.Context, r *httpx.Request) (*membershipPage, error) {
+	return &membershipPage{"queend", membershipOf(ClusterStatus(r))}, nil
+}

@@ -1,0 +1,52 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+
+	"queend/api/internal/httpx"
+)
+
+type groupPaused struct {
+	Success bool           `json:"success"`
+	Group   string         `json:"consumerGroup"`
+	Queue   string         `json:"queue"`
+	Paused  bool           `json:"paused"`
+	Until   *httpx.Instant `json:"until"` // null unless the pause ends by itself
+}
+
+type pauseRequest struct {
+	Seconds pauseSeconds `json:"seconds,omitempty"`
+}
+
+type pauseSeconds int64
+
+func (s *pauseSeconds) Decode(f httpx.Field) error {
+	if err := httpx.ReadInt(f.Key, f.Value, (*int64)(s)); err != nil || *s <= 0 {
+		return errors.New("seconds must be a whole number above 0; leave it out to pause until a resume")
+	}
+	return nil
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/pause", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("pause", pauseGroup), httpx.Strict|httpx.OptionalBody,
+	httpx.Audit{Action: "group.pause", Details: "seconds until"})
+
+func pauseGroup(ctx context.Context, r *httpx.Request, body *pauseRequest) (*groupPaused, error) {
+	group, queue := groupParam(r), r.Param("queue")
+	until, err := r.Broker.Pause(ctx, r.Tenant, queue, group, int64(body.Seconds))
+	return &groupPaused{true, group, queue, true, (*httpx.Instant)(httpx.WallOrNil(r.Clock(), until))}, err
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/resume", httpx.ReadWrite, httpx.ByPath,
+	httpx.Answer("resume", resumeGroup), httpx.Strict, httpx.Audit{Action: "group.resume"})
+
+func resumeGroup(ctx context.Context, r *httpx.Request) (*groupPaused, error) {
+	group, queue := groupParam(r), r.Param("queue")
+	wasPaused, err := r.Broker.Resume(ctx, r.Tenant, queue, group)
+	if err != nil {
+		return nil, err
+	}
+	r.Unchanged = !wasPaused
+	return &groupPaused{Success: true, Group: group, Queue: queue}, nil
+}

@@ -1,0 +1,281 @@
+package adminapi
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// queueSegments counts a queue's segment files and its messages.
+type queueSegments struct {
+	Segments int   `json:"segments"`
+	Messages int64 `json:"messages"`
+}
+
+// queueRow is a queue in GET /api/v1/resources/queues (docs/rules/rules.md, S5).
+type queueRow struct {
+	ID            string        `json:"id"`
+	Name          string        `json:"name"`
+	Namespace     string        `json:"namespace"`
+	Task          string        `json:"task"`
+	Created       httpx.Instant `json:"createdAt"`
+	Partitions    int           `json:"partitions"`
+	RetainedBytes int64         `json:"retainedBytes"`
+	Segments      queueSegments `json:"segments"`
+	Messages      struct {
+		Total      int64 `json:"total"`
+		Pending    int64 `json:"pending"`
+		Processing int64 `json:"processing"`
+	} `json:"messages"`
+}
+
+type queuesPage struct {
+	Queues []queueRow `json:"queues"`
+}
+
+var _ = Routes.Add("GET /api/v1/resources/queues", httpx.ReadOnly, httpx.Filtered, httpx.Answer("queues", listQueues),
+	httpx.Params("queue namespace task")+httpx.PageParams)
+
+func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
+	filter := r.QueueQuery()
+	filter.Page = r.Query.OptionalPage()
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	found, err := r.Broker.ListQueues(ctx, filter)
+	if err != nil {
+		return nil, err
+	}
+	rows := make([]queueRow, len(found))
+	for i := range found {
+		q := &found[i]
+		rows[i] = queueRow{
+			ID: q.ID.String(), Name: q.Name, Namespace: q.Namespace, Task: q.Task, Created: httpx.InstantOf(r.Clock(), q.Created),
+			Partitions: q.Partitions, RetainedBytes: q.RetainedBytes, Segments: queueSegments{q.Segments, q.Counts.Total},
+		}
+		m := &rows[i].Messages
+		m.Total, m.Pending, m.Processing = q.Counts.Total, q.Counts.Pending, q.Counts.Processing
+	}
+	return &queuesPage{rows}, nil
+}
+
+// QueueDetailHead has the members before "partitions" in GET /api/v1/resources/queues/:queue.
+type QueueDetailHead struct {
+	ID        string        `json:"id"`
+	Name      string        `json:"name"`
+	Namespace string        `json:"namespace"`
+	Task      string        `json:"task"`
+	Created   httpx.Instant `json:"createdAt"`
+	Options   Options       `json:"options"`
+
+	Annotations map[string]string `json:"annotations,omitempty"`
+}
+
+// QueueDetailTotals has the members after "partitions".
+type QueueDetailTotals struct {
+	Totals         Counts `json:"totals"`
+	RetainedBytes  int64  `json:"retainedBytes"`
+	OffloadedBytes int64  `json:"offloadedBytes,omitempty"`
+	Segments       int    `json:"segments"`
+}
+
+var _ = Routes.Add("GET /api/v1/resources/queues/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Plain(queueDetail),
+	httpx.PageParams)
+
+func queueDetail(r *httpx.Request) {
+	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
+	r.Stream("queue", func(ctx context.Context, o *httpx.Output) error {
+		begun := false
+		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
+			if !begun {
+				begun = true
+				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options, d.Annotations})
+				o.Text(`,"partitions":[`)
+			}
+			return httpx.AppendEach(o, d.Partitions, httpx.WithClock(b.Clock(), appendQueuePartition))
+		})
+		if err != nil {
+			return err
+		}
+		o.Text("]")
+		o.Close(QueueDetailTotals{CountsOf(d.Counts), d.RetainedBytes, d.OffloadedBytes, d.Segments})
+		return nil
+	})
+}
+
+func appendQueuePartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+	return ClosePartition(AppendCounts(OpenPartition(dst, clock, p), "stats", &p.Counts, true), clock, p)
+}
+
+// Options are the options of a queue, in the order in which responses list them.
+type Options []broker.OptionValue
+
+// MarshalJSON writes them as an object.
+func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
+
+// overviewLag summarizes the lag of all groups on all partitions.
+type overviewLag struct {
+	Time   Distribution `json:"time"`
+	Offset Distribution `json:"offset"`
+}
+
+// overviewRates are averages over the last five minutes.
+type overviewRates struct {
+	Ingested  httpx.Rounded `json:"ingestedPerSecond"`
+	Processed httpx.Rounded `json:"processedPerSecond"`
+}
+
+type overviewPage struct {
+	Queues     int           `json:"queues"`
+	Partitions int           `json:"partitions"`
+	Namespaces int           `json:"namespaces"`
+	Tasks      int           `json:"tasks"`
+	Messages   Counts        `json:"messages"`
+	Lag        overviewLag   `json:"lag"`
+	Throughput overviewRates `json:"throughput"`
+	At         httpx.Instant `json:"timestamp"`
+	Age        int           `json:"statsAge"` // always 0: nothing is cached
+}
+
+var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Answer("overview", overview))
+
+func overview(ctx context.Context, r *httpx.Request) (*overviewPage, error) {
+	o, err := r.Broker.Overview(ctx, r.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	return &overviewPage{
+		o.Queues, o.Partitions, o.Namespaces, o.Tasks, CountsOf(o.Counts),
+		overviewLag{distributionOf(o.TimeLag), distributionOf(o.OffsetLag)}, overviewRates{httpx.Rounded(o.Ingested), httpx.Rounded(o.Processed)},
+		httpx.InstantOf(r.Clock(), o.At), 0,
+	}, nil
+}
+
+// Distribution summarizes a set of values.
+type Distribution struct {
+	Avg    httpx.Rounded `json:"avg"`
+	Median httpx.Rounded `json:"median"`
+	Min    httpx.Rounded `json:"min"`
+	Max    httpx.Rounded `json:"max"`
+}
+
+func distributionOf(s broker.Spread) Distribution {
+	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
+}
+
+var _ = Routes.Add("GET /api/v1/resources/namespaces", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("namespaces", listLabels), httpx.PageParams)
+var _ = Routes.Add("GET /api/v1/resources/tasks", httpx.ReadOnly, httpx.Filtered, httpx.Answer("tasks", listLabels),
+	httpx.PageParams)
+
+// listLabels lists the totals of each namespace or task.
+func listLabels(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
+	name, read := "namespace", r.Broker.Namespaces
+	if strings.HasSuffix(r.Route.Pattern, "/tasks") {
+		name, read = "task", r.Broker.Tasks
+	}
+	page := r.Query.OptionalPage()
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	rows, err := read(ctx, r.Tenant)
+	if err != nil {
+		return nil, err
+	}
+	rows = rows[min(page.Offset, len(rows)):min(page.Offset+page.Limit, len(rows))]
+	return func(dst []byte) []byte {
+		dst = append(httpx.AppendString(append(dst, '{'), name+"s"), ':')
+		dst = httpx.AppendList(dst, len(rows), func(dst []byte, i int) []byte {
+			dst = append(httpx.AppendString(append(dst, '{'), name), ':')
+			dst = httpx.AppendString(dst, rows[i].Name)
+			dst = httpx.AppendInt(dst, "queues", int64(rows[i].Queues))
+			dst = httpx.AppendInt(dst, "partitions", int64(rows[i].Partitions))
+			dst = strconv.AppendInt(append(dst, `,"messages":{"total":`...), rows[i].Counts.Total, 10)
+			return append(httpx.AppendInt(dst, "pending", rows[i].Counts.Pending), "}}"...)
+		})
+		return append(dst, '}')
+	}, nil
+}
+
+// busyPartition is one row of the ranking of partitions by pending messages.
+type busyPartition struct {
+	ID         string   `json:"id"`
+	Queue      string   `json:"queue"`
+	Partition  string   `json:"partition"`
+	Pending    int64    `json:"pending"`
+	Processing int64    `json:"processing"`
+	Lag        *float64 `json:"lagSeconds"`
+}
+
+type busyPartitionsPage struct {
+	Partitions []busyPartition `json:"partitions"`
+}
+
+// maxBusyPartitions is how far the ranking can be paged through.
+const maxBusyPartitions = 100_000
+
+var _ = Routes.Add("GET /api/v1/resources/partitions", httpx.ReadOnly, httpx.Filtered,
+	httpx.Answer("partitions", busyPartitions), httpx.Bulky, httpx.Params("queue")+httpx.PageParams)
+
+func busyPartitions(ctx context.Context, r *httpx.Request) (*busyPartitionsPage, error) {
+	queue := r.Query.Optional("queue")
+	limit, offset := r.Query.Page(610, 10000)
+	r.Query.LimitRanking(offset+limit, maxBusyPartitions)
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	found, err := r.Broker.Partitions(ctx, r.Tenant, queue, offset+limit)
+	if err != nil {
+		return nil, err
+	}
+	found = found[min(offset, len(found)):]
+	rows := make([]busyPartition, len(found))
+	for i, p := range found {
+		rows[i] = busyPartition{p.ID.String(), p.Queue, p.Partition, p.Pending, p.Processing, nil}
+		if p.Lag != nil {
+			rows[i].Lag = new(float64(*p.Lag/1000) / 1000) // seconds, truncated to milliseconds
+		}
+	}
+	return &busyPartitionsPage{rows}, nil
+}
+
+type queueDeleted struct {
+	Deleted bool   `json:"deleted"`
+	Queue   string `json:"queue"`
+	Existed bool   `json:"existed"`
+	Message string `json:"message,omitempty"`
+	QueueTimers
+}
+
+var _ = Routes.Add("DELETE /api/v1/resources/queues/:queue", httpx.AdminOnly, httpx.ByPath,
+	httpx.Answer("delete", deleteQueue), httpx.Params("timers:boolean"),
+	httpx.Audit{Action: "queue.delete", Details: "timersCancelled", Effect: "existed timersCancelled"})
+
+// deleteQueue follows docs/rules/rules.md, S5.
+func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
+	timers := r.Query.Flag("timers", false)
+	if err := r.TakesOnly(); err != nil {
+		return nil, err
+	}
+	out := queueDeleted{Queue: r.Param("queue")}
+	if timers {
+		thaw := r.Broker.FreezeQueue(r.Tenant, out.Queue)
+		defer thaw()
+	}
+	var err error
+	out.QueueTimers, _, err = settleTimers(ctx, r, timers, broker.TimerSelection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
+	if err == nil {
+		out.Existed, err = r.Broker.DeleteQueue(ctx, r.Tenant, out.Queue)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out.Deleted = out.Existed
+	if !out.Existed && out.Cancelled == 0 {
+		out.Message = "Queue not found, nothing was deleted"
+	}
+	return &out, nil
+}

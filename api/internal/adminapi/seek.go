@@ -1,0 +1,159 @@
+package adminapi
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+
+	"github.com/valyala/fasthttp"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// SeekRequest is the body of a seek on a queue. Its handler decodes a partitionSeekRequest nevertheless, so
+// that the broker can say why an offset is refused.
+type SeekRequest struct {
+	ToEnd       bool     `json:"toEnd,omitempty"`
+	ToBeginning bool     `json:"toBeginning,omitempty"`
+	At          seekTime `json:"timestamp,omitempty" schema:"string"`
+	OnlyBack    bool     `json:"onlyBack,omitempty"`
+	DryRun      bool     `json:"dryRun,omitempty"`
+}
+
+type partitionSeekRequest struct {
+	SeekRequest
+	Offset *int64 `json:"offset,omitempty"`
+}
+
+// seekTime keeps the text of a time, because the response repeats it.
+type seekTime struct {
+	time httpx.Time
+	text *string
+}
+
+func (t *seekTime) Decode(f httpx.Field) error {
+	t.text = new(httpx.ScalarText(f.Value))
+	return t.time.Decode(f)
+}
+
+const NoSeekTarget = "Must specify toEnd=true or a timestamp"
+
+// seek checks that the body has exactly one target, and moves the group on one partition or on all.
+func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *string) (broker.SeekResult, error) {
+	timed, others := b.At.text != nil, b.ToBeginning || b.Offset != nil
+	switch {
+	case b.ToEnd && timed:
+		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget + ", not both")
+	case others && (b.ToEnd || timed) || b.ToBeginning && b.Offset != nil:
+		return broker.SeekResult{}, httpx.Invalid("a seek takes only one of toEnd, toBeginning, timestamp and offset")
+	case !b.ToEnd && !timed && !others:
+		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget)
+	}
+	to := broker.SeekTarget{
+		ToEnd: b.ToEnd, ToBeginning: b.ToBeginning, At: int64(b.At.time), Offset: (*queend.Offset)(b.Offset),
+	}
+	return r.Broker.Seek(ctx, broker.SeekRequest{
+		Tenant: r.Tenant, Group: groupParam(r), Queue: r.Param("queue"), Partition: on, To: to, DryRun: b.DryRun,
+		OnlyBack: b.OnlyBack,
+	})
+}
+
+// namesTarget reports whether a body may have a member other than dryRun, even a null one.
+func namesTarget(body []byte) bool {
+	var members map[string]json.RawMessage
+	err := json.Unmarshal(body, &members)
+	delete(members, "dryRun")
+	return len(members) > 0 || err != nil && len(bytes.TrimSpace(body)) > 0
+}
+
+// SeekEffect is the part that both responses to a seek have.
+type SeekEffect struct {
+	Created  bool  `json:"groupCreated,omitempty"` // true often means that the name is mistyped
+	Repeated int64 `json:"repeated"`
+	Skipped  int64 `json:"skipped"`
+	DryRun   bool  `json:"dryRun"`
+}
+
+func (b *SeekRequest) effect(res broker.SeekResult) SeekEffect {
+	return SeekEffect{res.GroupCreated, res.Repeated, res.Skipped, b.DryRun}
+}
+
+// NoQueueToSeek is the 404 for a seek on a queue that is missing or has no partitions.
+type NoQueueToSeek struct {
+	Success    bool   `json:"success"`
+	Error      string `json:"error"`
+	Group      string `json:"consumerGroup"`
+	Queue      string `json:"queueName"`
+	Partitions int    `json:"partitionsUpdated"`
+}
+
+type queueSought struct {
+	Success    bool    `json:"success"`
+	Group      string  `json:"consumerGroup"`
+	Queue      string  `json:"queueName"`
+	ToEnd      bool    `json:"seekToEnd"`
+	Timestamp  *string `json:"targetTimestamp"`
+	Partitions int     `json:"partitionsUpdated"`
+	SeekEffect
+}
+
+var seekAudit = httpx.Audit{
+	Action:  "group.seek",
+	Details: "seekToEnd toBeginning timestamp offset onlyBack partitionsUpdated repeated skipped groupCreated dryRun",
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/seek", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("seek", seekQueue), httpx.Strict, seekAudit)
+
+func seekQueue(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*queueSought, error) {
+	group, queue := groupParam(r), r.Param("queue")
+	res, err := body.seek(ctx, r, nil)
+	switch {
+	case err != nil:
+		return nil, err
+	case res.Partitions == 0:
+		const text = "Queue not found or has no partitions"
+		return nil, r.Fail(fasthttp.StatusNotFound, NoQueueToSeek{false, text, group, queue, 0})
+	}
+	return &queueSought{true, group, queue, body.ToEnd, body.At.text, res.Partitions, body.effect(res)}, nil
+}
+
+// NoPartitionToSeek is the 404 for a seek on an unknown partition.
+type NoPartitionToSeek struct {
+	Success bool   `json:"success"`
+	Error   string `json:"error"`
+}
+
+type partitionSought struct {
+	Success   bool    `json:"success"`
+	Group     string  `json:"consumerGroup"`
+	Queue     string  `json:"queueName"`
+	Partition string  `json:"partitionName"`
+	ToEnd     bool    `json:"seekToEnd"`
+	Timestamp *string `json:"targetTimestamp"`
+	Updated   bool    `json:"updated"`
+	SeekEffect
+}
+
+var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions/:partition/seek", httpx.ReadWrite,
+	httpx.ByPath, httpx.AnswerBody("seek", seekPartition), httpx.Strict|httpx.OptionalBody, seekAudit)
+
+// seekPartition seeks to the end if the body has no target. A null target does not, because it is usually a date
+// that the client failed to format.
+func seekPartition(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*partitionSought, error) {
+	body.ToEnd = body.ToEnd || !namesTarget(r.JSONBody())
+	group, queue, partition := groupParam(r), r.Param("queue"), cmp.Or(r.Param("partition"), broker.DefaultPartition)
+	res, err := body.seek(ctx, r, &partition)
+	switch {
+	case err != nil:
+		return nil, err
+	case res.Partitions == 0:
+		return nil, r.Fail(fasthttp.StatusNotFound, NoPartitionToSeek{false, "Partition not found"})
+	}
+	return &partitionSought{
+		true, group, queue, partition, body.ToEnd, body.At.text, !body.DryRun, body.effect(res),
+	}, nil
+}

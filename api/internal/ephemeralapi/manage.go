@@ -1,0 +1,97 @@
+package ephemeralapi
+
+import (
+	"context"
+
+	"github.com/valyala/fasthttp"
+
+	"queend/api/internal/httpx"
+)
+
+type ephemeralConfigureBody struct {
+	Queue   string           `json:"queue" body:"required"`
+	Options ephemeralOptions `json:"options,omitempty" body:"null"`
+}
+
+type ephemeralConfigured struct {
+	Queue    string           `json:"queue"`
+	Options  ephemeralOptions `json:"options"` // as they were sent
+	Declared bool             `json:"declared"`
+}
+
+var _ = Routes.Add("POST /api/v1/ephemeral/configure", httpx.ReadWrite, httpx.ByHandler,
+	httpx.Answer("configure", configure).Reading(ephemeralConfigureBody{}), httpx.Awaits,
+	httpx.Audit{Action: "ephemeral.configure", Details: "queue"})
+
+func configure(ctx context.Context, r *httpx.Request) (*ephemeralConfigured, error) {
+	var body ephemeralConfigureBody
+	if err := decode(r, &body, &body.Queue); err != nil {
+		return nil, err
+	}
+	r.AuditDetails = map[string]any{"options": body.Options}
+	r.Ctx.SetStatusCode(fasthttp.StatusCreated)
+	err := r.Broker.ConfigureEphemeral(ctx, r.Tenant, body.Queue, body.Options.forBroker())
+	return &ephemeralConfigured{body.Queue, body.Options, true}, err
+}
+
+type ephemeralResetBody struct {
+	Queue string `json:"queue" body:"required"`
+}
+
+type ephemeralReset struct {
+	Queue   string `json:"queue"`
+	Dropped int64  `json:"dropped"`
+}
+
+var _ = Routes.Add("POST /api/v1/ephemeral/reset", httpx.ReadWrite, httpx.ByHandler,
+	httpx.Answer("reset", reset).Reading(ephemeralResetBody{}), httpx.Strict,
+	httpx.Audit{Action: "ephemeral.reset", Details: "queue dropped", Effect: "dropped"})
+
+func reset(_ context.Context, r *httpx.Request) (*ephemeralReset, error) {
+	var body ephemeralResetBody
+	if err := decode(r, &body, &body.Queue); err != nil {
+		return nil, err
+	}
+	dropped, err := r.Broker.ResetEphemeral(r.Tenant, body.Queue)
+	return &ephemeralReset{body.Queue, dropped}, err
+}
+
+type ephemeralDeleted struct {
+	Queue    string `json:"queue"`
+	Deleted  bool   `json:"deleted"`
+	Declared bool   `json:"declared"`
+}
+
+var _ = Routes.Add("DELETE /api/v1/ephemeral/queue/:queue", httpx.ReadWrite, httpx.ByPath,
+	httpx.Answer("delete", deleteQueue), httpx.Strict|httpx.Awaits,
+	httpx.Audit{Action: "ephemeral.delete", Details: "declared", Effect: "deleted"})
+
+func deleteQueue(ctx context.Context, r *httpx.Request) (*ephemeralDeleted, error) {
+	queue := r.Param("queue")
+	deleted, declared, err := r.Broker.DeleteEphemeral(ctx, r.Tenant, queue)
+	r.Unchanged = err == nil && !declared && !r.ByOperator() // an application that deletes its inbox (E21)
+	return &ephemeralDeleted{queue, deleted, declared}, err
+}
+
+type ephemeralSwitch struct {
+	Enabled bool `json:"ephemeralEnabled"`
+}
+
+var _ = Routes.Add("GET /api/v1/system/ephemeral", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.Answer("switch", getSwitch), httpx.Awaits)
+
+func getSwitch(ctx context.Context, r *httpx.Request) (*ephemeralSwitch, error) {
+	enabled, err := r.Broker.EphemeralEnabled(ctx)
+	return &ephemeralSwitch{enabled}, err
+}
+
+type ephemeralSwitchBody struct {
+	Enabled bool `json:"enabled" body:"required"`
+}
+
+var _ = Routes.Add("POST /api/v1/system/ephemeral", httpx.AdminOnly, httpx.BrokerWide,
+	httpx.AnswerBody("switch", setSwitch), httpx.Awaits, httpx.Audit{Action: "maintenance.ephemeral", Details: "enabled"})
+
+func setSwitch(ctx context.Context, r *httpx.Request, body *ephemeralSwitchBody) (*ephemeralSwitch, error) {
+	return &ephemeralSwitch{body.Enabled}, r.Broker.SetEphemeralEnabled(ctx, body.Enabled)
+}

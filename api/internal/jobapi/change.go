@@ -1,0 +1,97 @@
+package jobapi
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+type progressRequest struct {
+	jobSelector
+	LeaseID  string          `json:"leaseId" body:"required"`
+	Progress json.RawMessage `json:"progress" body:"required"`
+}
+
+type progressStored struct {
+	Success   bool `json:"success"`
+	Cancelled bool `json:"cancelled"` // the worker should stop
+}
+
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/progress", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("progress", setProgress), httpx.Awaits|httpx.Strict, selectorParams)
+
+// setProgress follows rule J4.
+func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (*progressStored, error) {
+	scope, ref, err := body.target(r)
+	if err != nil {
+		return nil, err
+	}
+	report := broker.JobReport{Scope: scope, Ref: ref, Lease: body.LeaseID, Progress: body.Progress}
+	cancelled, err := r.Broker.SetProgress(ctx, report)
+	return &progressStored{true, cancelled}, err
+}
+
+// cancelledJob is the job for the first group that it was cancelled for, or else for the first of all.
+type cancelledJob struct {
+	job
+	Groups []jobOfGroup `json:"groups"`
+}
+
+type jobOfGroup struct {
+	Group           string `json:"group"`
+	State           string `json:"state"`
+	CancelRequested bool   `json:"cancelRequested,omitempty"`
+}
+
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/cancel", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("cancel", cancelJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
+	httpx.Audit{Action: "job.cancel", Details: "state"})
+
+// cancelJob follows rule J6.
+func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cancelledJob, error) {
+	scope, ref, err := auditedTarget(r, body)
+	if err != nil {
+		return nil, err
+	}
+	r.Unchanged = r.DeclinesAudit()
+	all, err := r.Broker.CancelJob(ctx, scope, ref)
+	if err != nil {
+		return nil, err
+	}
+	warnOfGroup(r, all)
+	shown := slices.IndexFunc(all, func(j broker.Job) bool { return j.CancelRequested || j.State == "cancelled" })
+	out := &cancelledJob{job: jobOf(scope.Queue, &all[max(shown, 0)])}
+	for i := range all {
+		out.Groups = append(out.Groups, jobOfGroup{all[i].Group, string(all[i].State), all[i].CancelRequested})
+	}
+	return out, nil
+}
+
+var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx.ByPath,
+	httpx.AnswerBody("retry", retryJob), httpx.Strict|httpx.OptionalBody|httpx.NullBody, selectorParams,
+	httpx.Audit{Action: "job.retry"})
+
+// retryJob follows rule J7.
+func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*job, error) {
+	scope, ref, err := auditedTarget(r, body)
+	if err != nil {
+		return nil, err
+	}
+	found, err := r.Broker.RetryJob(ctx, scope, ref, r.Producer)
+	return new(jobOf(scope.Queue, &found)), err
+}
+
+// auditedTarget is jobSelector.target for a change, which the audit trail records.
+func auditedTarget(r *httpx.Request, body *jobSelector) (broker.JobScope, broker.JobRef, error) {
+	scope, ref, err := body.target(r)
+	r.AuditDetails = map[string]any{"id": httpx.ShortDetail(string(ref.ID))}
+	for name, value := range map[string]string{"consumerGroup": scope.Group, "partition": ref.Partition} {
+		if value != "" {
+			r.AuditDetails[name] = value
+		}
+	}
+	return scope, ref, err
+}

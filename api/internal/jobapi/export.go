@@ -1,0 +1,114 @@
+package jobapi
+
+import (
+	"context"
+	"encoding/json"
+
+	"queend"
+	"queend/api/internal/httpx"
+	"queend/internal/broker"
+)
+
+// outcome is the result or the unusual end of a job, as an export has it.
+type outcome struct {
+	Kind  string `json:"outcome" body:"required"`
+	Group string `json:"consumerGroup,omitempty"`
+	place
+	Time     httpx.Instant   `json:"time" body:"required"`
+	Attempts int64           `json:"attempts,omitempty"`
+	Failures int64           `json:"retryCount,omitempty"`
+	Worker   httpx.Text      `json:"worker,omitempty"`
+	Error    httpx.Text      `json:"error,omitempty"`
+	Value    json.RawMessage `json:"value,omitempty"`
+	First    place           `json:"first,omitzero" schema:"any"`
+	To       place           `json:"to,omitzero" schema:"any"`
+	TimerKey httpx.Text      `json:"timerKey,omitempty"`
+}
+
+type place struct {
+	Partition string     `json:"partition,omitempty"`
+	TxnID     httpx.Text `json:"transactionId"`
+	Offset    *int64     `json:"offset,omitempty"`
+}
+
+func (p *place) Decode(f httpx.Field) error { return f.Inner.Decode(f.Value.Raw, p, false) }
+
+func placeOf(p *broker.JobPlace) place {
+	out := place{Partition: p.Partition, TxnID: httpx.Text(p.ID)}
+	if p.ID != nil && p.Offset != queend.NoOffset {
+		out.Offset = new(int64(p.Offset))
+	}
+	return out
+}
+
+func (p place) ofBroker() broker.JobPlace {
+	out := broker.JobPlace{Ref: broker.JobRef{Partition: p.Partition}, Offset: queend.NoOffset}
+	if p != (place{}) {
+		out.ID = []byte(p.TxnID)
+	}
+	if p.Offset != nil {
+		out.Offset = queend.Offset(*p.Offset)
+	}
+	return out
+}
+
+func (o outcome) Check() (broker.JobRecord, error) {
+	return broker.JobRecord{
+		Kind: o.Kind, Group: o.Group, Place: o.ofBroker(), Time: int64(o.Time), Attempts: o.Attempts,
+		Failures: o.Failures, Worker: string(o.Worker), Error: string(o.Error), Value: o.Value,
+		First: o.First.ofBroker(), To: o.To.ofBroker(), Timer: string(o.TimerKey),
+	}, nil
+}
+
+type outcomePage struct {
+	Outcomes []outcome `json:"outcomes"`
+	Next     *string   `json:"next"` // null at the end
+}
+
+type outcomesRequest struct {
+	Queue string `json:"queue" body:"required"`
+	After string `json:"after,omitempty"`
+}
+
+var _ = Routes.Add("POST /internal/export/jobs", httpx.ReadOnly, httpx.ByHandler,
+	httpx.AnswerBody("export", exportOutcomes), httpx.Strict)
+
+func exportOutcomes(ctx context.Context, r *httpx.Request, body *outcomesRequest) (*outcomePage, error) {
+	if !r.MayUse(body.Queue) {
+		return nil, httpx.ErrResponded
+	}
+	records, next, err := r.Broker.ExportJobs(ctx, broker.JobScope{Tenant: r.Tenant, Queue: body.Queue}, body.After)
+	page := &outcomePage{Outcomes: make([]outcome, len(records))}
+	for i := range records {
+		x := &records[i]
+		page.Outcomes[i] = outcome{
+			Kind: x.Kind, Group: x.Group, place: placeOf(&x.Place), Time: httpx.Instant(x.Time), Attempts: x.Attempts,
+			Failures: x.Failures, Worker: httpx.Text(x.Worker), Error: httpx.Text(x.Error), Value: x.Value,
+			First: placeOf(&x.First), To: placeOf(&x.To), TimerKey: httpx.Text(x.Timer),
+		}
+	}
+	if next != "" {
+		page.Next = &next
+	}
+	return page, err
+}
+
+type outcomesImport struct {
+	Queue    string                                `json:"queue" body:"required"`
+	Outcomes httpx.List[outcome, broker.JobRecord] `json:"outcomes" max:"1000"`
+}
+
+type outcomesImported struct {
+	Stored int `json:"stored"`
+}
+
+var _ = Routes.Add("POST /internal/import/jobs", httpx.AdminOnly, httpx.ByHandler,
+	httpx.AnswerBody("import", importOutcomes), httpx.Strict)
+
+func importOutcomes(ctx context.Context, r *httpx.Request, body *outcomesImport) (*outcomesImported, error) {
+	if !r.MayUse(body.Queue) {
+		return nil, httpx.ErrResponded
+	}
+	stored, err := r.Broker.ImportJobs(ctx, broker.JobScope{Tenant: r.Tenant, Queue: body.Queue}, body.Outcomes)
+	return &outcomesImported{stored}, err
+}

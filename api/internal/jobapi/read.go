@@ -1,0 +1,185 @@
+package jobapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"queend/api/internal/httpx"
+	"queend/api/jsonscan"
+	"queend/internal/broker"
+)
+
+// The default and the longest wait of a long poll, which are those of a pop.
+const (
+	defaultWaitMS = 30_000
+	maxWaitMS     = 60_000
+)
+
+const lookUpParams = selectorParams + " wait:boolean timeout:integer payload:boolean"
+
+// waitOf returns for how many milliseconds a request waits for final states (J3).
+func waitOf(q *httpx.Query) int64 {
+	timeout := q.Int("timeout", defaultWaitMS)
+	if timeout < 0 {
+		q.Reject("timeout", "less than 0")
+	}
+	if !q.Flag("wait", false) {
+		return 0
+	}
+	return min(max(timeout, 0), maxWaitMS)
+}
+
+func lookUpTraits(r *httpx.Request) httpx.Traits {
+	wait := time.Duration(waitOf(&httpx.Query{Args: r.Query.Args})) * time.Millisecond
+	return httpx.Traits{Timeout: r.Server.StatementTimeout + wait, Wait: wait}
+}
+
+// lookUp makes its own context, because its wait does not count against StatementTimeout.
+func lookUp(r *httpx.Request, q broker.JobQuery) ([]broker.Job, error) {
+	q.WaitMS, q.Payloads = waitOf(&r.Query), r.Query.Flag("payload", false)
+	if err := r.Query.Err(); err != nil {
+		return nil, err
+	}
+	r.RequestedWait = q.WaitMS * broker.Millisecond
+	timeout := r.Server.StatementTimeout + time.Duration(q.WaitMS)*time.Millisecond
+	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
+	defer cancel()
+	q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
+	found, err := r.Broker.Jobs(ctx, q)
+	warnOfGroup(r, found)
+	return found, err
+}
+
+// warnOfGroup warns of a misspelled group, for which a job would wait for ever, and whose cancel would stop nothing.
+func warnOfGroup(r *httpx.Request, jobs []broker.Job) {
+	if slices.ContainsFunc(jobs, func(j broker.Job) bool { return j.UnknownGroup }) {
+		r.Top().Warn("group", "the queue has no consumer group of that name so far, but has others")
+	}
+}
+
+var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
+	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
+
+func getJob(_ context.Context, r *httpx.Request) (*job, error) {
+	scope, ref, err := jobSelector{}.target(r)
+	if err != nil {
+		return nil, err
+	}
+	found, err := lookUp(r, broker.JobQuery{Scope: scope, Jobs: []broker.JobRef{ref}, MustExist: true})
+	if err != nil {
+		return nil, err
+	}
+	return new(jobOf(scope.Queue, &found[0])), nil
+}
+
+type jobsRequest struct {
+	jobSelector
+	IDs jobIDs `json:"ids" body:"required" schema:"any"`
+}
+
+// jobIDs is an array whose elements are ids, or objects with an id and a partition.
+type jobIDs []broker.JobRef
+
+// maxIDs bounds the jobs of one request or page.
+const maxIDs = 1000
+
+var (
+	errIDs        = errors.New("ids must be an array of strings, or of objects with id and partition")
+	errTooManyIDs = fmt.Errorf("ids has more than %d elements", maxIDs)
+)
+
+func (ids *jobIDs) Decode(f httpx.Field) error {
+	if f.Value.Kind != jsonscan.Array {
+		return errIDs
+	}
+	return httpx.ReadArray(new(f.Value.Scanner()), maxIDs, errTooManyIDs, func(i int, v jsonscan.Value) (err error) {
+		var one struct {
+			ID        httpx.Text `json:"id" body:"required"`
+			Partition string     `json:"partition,omitempty"`
+		}
+		switch v.Kind {
+		case jsonscan.String:
+			err = one.ID.Decode(httpx.Field{Key: "id", Value: v})
+		case jsonscan.Object:
+			err = httpx.Place{}.Decode(v.Raw, &one, true)
+		default:
+			return errIDs
+		}
+		if err != nil {
+			return fmt.Errorf("ids[%d]: %w", i, err)
+		}
+		*ids = append(*ids, broker.JobRef{Partition: one.Partition, ID: []byte(one.ID)})
+		return nil
+	})
+}
+
+type jobList struct {
+	Jobs []job `json:"jobs"`
+}
+
+var _ = Routes.Add("POST /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.AnswerBody("jobs", getJobs),
+	httpx.Awaits|httpx.Strict, lookUpParams, httpx.TraitsFunc(lookUpTraits))
+
+func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, error) {
+	scope, common, err := body.target(r)
+	if err != nil {
+		return nil, err
+	}
+	for i := range body.IDs {
+		body.IDs[i].Partition = cmp.Or(body.IDs[i].Partition, common.Partition)
+	}
+	found, err := lookUp(r, broker.JobQuery{Scope: scope, Jobs: body.IDs})
+	return &jobList{jobsOf(scope.Queue, found)}, err
+}
+
+type jobPage struct {
+	Jobs []job   `json:"jobs"`
+	Next *string `json:"next"` // null at the end
+
+	Counts        map[string]int64 `json:"counts,omitempty"`
+	CountsPartial bool             `json:"countsPartial,omitempty"`
+}
+
+var _ = Routes.Add("GET /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("jobs", listJobs),
+	httpx.Strict, httpx.Params("state group after limit:integer counts:boolean"))
+
+// listJobs follows rule J9.
+func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
+	q := &r.Query
+	query := broker.JobListQuery{State: broker.JobState(q.Text("state", "")), After: q.Text("after", "")}
+	query.Limit = q.Limit(100, maxIDs)
+	wantsCounts := q.Flag("counts", false)
+	scope, _, err := jobSelector{}.target(r)
+	if err != nil {
+		return nil, err
+	}
+	page := &jobPage{Jobs: []job{}}
+	if query.State != "" || !wantsCounts {
+		query.Scope = scope
+		found, err := r.Broker.ListJobs(ctx, query)
+		if err != nil {
+			return nil, err
+		}
+		page.Jobs = jobsOf(scope.Queue, found.Jobs)
+		if found.Next != "" {
+			page.Next = &found.Next
+		}
+	}
+	if wantsCounts {
+		err = page.addCounts(ctx, r, scope)
+	}
+	return page, err
+}
+
+func (p *jobPage) addCounts(ctx context.Context, r *httpx.Request, scope broker.JobScope) error {
+	counts, err := r.Broker.CountJobs(ctx, scope)
+	p.Counts, p.CountsPartial = map[string]int64{}, counts.Partial
+	for state, n := range counts.Jobs {
+		p.Counts[string(state)] = n
+	}
+	return err
+}

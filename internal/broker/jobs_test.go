@@ -1,0 +1,142 @@
+package broker
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"queend/internal/engine"
+	"queend/internal/store"
+)
+
+// jobStatus returns what Health says of a job.
+func (r *rig) jobStatus(j engine.Job) JobStatus { return r.b.Health().Jobs[j-engine.JobFlush] }
+
+// hide makes every access below dir fail, even for root, until restore is called.
+func (r *rig) hide(dir string) (restore func()) {
+	r.Helper()
+	r.b.store.Files.Close()
+	r.must(os.Rename(dir, dir+".away"))
+	r.must(os.WriteFile(dir, nil, 0o600))
+	return func() {
+		r.must(os.Remove(dir))
+		r.must(os.Rename(dir+".away", dir))
+	}
+}
+
+func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
+	names := newRig(t).b.Health().Jobs
+	for _, c := range []struct {
+		job  engine.Job
+		fail func(r *rig) (restore func()) // makes the job due, and the disk fail
+	}{
+		{engine.JobFlush, func(r *rig) func() {
+			r.push("a")
+			r.later(r.b.engine.Config.SealAgeSeconds * Second)
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
+		}},
+		{engine.JobMerge, func(r *rig) func() {
+			for _, id := range series("m", store.MergeFan) {
+				r.push(id)
+				r.flushed()
+			}
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
+		}},
+		{engine.JobCheckpoint, func(r *rig) func() {
+			r.b.engine.Config.CheckpointBytes = 1
+			r.push("a")
+			restore := r.hide(filepath.Join(r.cfg.Dir, "checkpoints"))
+			return func() {
+				restore()
+				r.b.engine.Config.CheckpointBytes = 1 << 30 // only the failure makes it due now
+			}
+		}},
+		{engine.JobCleanup, func(r *rig) func() {
+			r.checkpointed(true)
+			oldest := r.b.store.Chains()[0].Files[0].Path
+			r.checkpointed(true)
+			r.must(os.Remove(oldest))
+			r.must(os.MkdirAll(filepath.Join(oldest, "busy"), 0o700))
+			if err := r.b.store.CheckpointNow(true, false); err == nil {
+				r.Fatal("the oldest checkpoint was deleted")
+			}
+			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
+		}},
+		{engine.JobRetention, func(r *rig) func() {
+			r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
+			r.push("a")
+			r.later(50 * Second)
+			r.push("b")
+			r.reopen()
+			r.later(11 * Second)
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
+		}},
+		{engine.JobDelete, func(r *rig) func() {
+			r.push("a")
+			r.flushed()
+			_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "q")
+			r.must(err)
+			r.must(r.b.store.MergeIfDue())
+			r.must(r.b.engine.AwaitSynced(r.b.engine.Log.Last()))
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
+		}},
+		{engine.JobSpool, func(r *rig) func() {
+			r.maintenance(true)
+			r.spoolTo("q", "p", "a")
+			r.maintenance(false)
+			r.reopen()
+			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
+		}},
+		{engine.JobHistory, func(r *rig) func() {
+			r.cfg.HistoryDays = 1
+			r.reopen()
+			r.push("a")
+			r.reopen()
+			restore := r.hide(filepath.Join(r.cfg.Dir, "segments"))
+			r.b.telemetry.InitHistory()
+			return restore
+		}},
+		{engine.JobDiskCheck, func(r *rig) func() {
+			before := r.b.engine.Config.StatDisk
+			r.b.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
+			return func() { r.b.engine.Config.StatDisk = before }
+		}},
+	} {
+		t.Run(names[c.job-engine.JobFlush].Name, func(t *testing.T) {
+			var logged bytes.Buffer
+			r := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
+			restore := c.fail(r)
+			err := errors.Join(r.b.Maintain(), r.b.DrainSpool())
+			failed := r.jobStatus(c.job)
+			if h := r.b.Health(); failed.Error == "" || failed.Failures == 0 || !h.Degraded() {
+				t.Errorf("after a round that returned %v: %+v", err, failed)
+			}
+			if !strings.Contains(logged.String(), `level=ERROR msg="storage: `+failed.Name+" failed") {
+				t.Errorf("the log says:\n%s", &logged)
+			}
+			restore()
+			r.later(engine.RetryAfter + Second)
+			r.must(errors.Join(r.b.Maintain(), r.b.DrainSpool()))
+			if h := r.b.Health(); h.Degraded() || r.jobStatus(c.job).Failures != failed.Failures {
+				t.Errorf("after the repair: %+v", h.Jobs)
+			}
+		})
+	}
+}
+
+func TestAnUnreadableCheckpointIsNotCalledDamage(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.close()
+	base := byName(t, filepath.Join(r.cfg.Dir, "checkpoints"))[0]
+	r.must(os.Remove(base))
+	r.must(os.Mkdir(base, 0o700)) // reading it fails with EISDIR
+	if _, err := Open(r.cfg); !errors.Is(err, syscall.EISDIR) || errors.Is(err, ErrDamaged) {
+		t.Errorf("Open: %v", err)
+	}
+}

@@ -1,0 +1,50 @@
+package broker
+
+import (
+	"fmt"
+	"testing"
+
+	"queend/internal/queue/delivery"
+)
+
+func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {
+	const leases = 200
+	r := newRig(t)
+	for i := range leases {
+		r.pushTo("q", fmt.Sprint("p", i), "a")
+		r.said(r.pop(1).ack("a=completed"), "ok")
+		r.pass(Second / leases)
+	}
+	wakes := 0
+	for end := r.now + 600*Second; r.now < end; wakes++ {
+		r.later(r.b.Tick() - r.now)
+	}
+	if wakes > leases/10 {
+		t.Errorf("%d wakes for %d leases of one second", wakes, leases)
+	}
+}
+
+func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
+	for _, between := range []int64{0, Second / 3, 10 * Second, Hour} {
+		r := newRig(t)
+		r.push("a")
+		r.said(r.pop(1).ack("a=completed"), "ok")
+		r.pass(between)
+		r.push("b")
+		r.pop(1).want("b")
+		r.pass(r.part("p").Cursors.Find(r.part("p").Queue.Groups[QueueMode].ID).Inflight.LeaseUntil - 1 - r.now)
+		r.pop(1).want("")
+		r.pass(1)
+		r.pop(1).want("b").attempt(2)
+	}
+}
+
+func TestAPartitionThatAnAckLeftIdleIsNotExaminedAgain(t *testing.T) {
+	r := newRig(t)
+	r.push("a")
+	r.said(r.pop(1).ack("a=completed"), "ok")
+	p := r.part("p")
+	if g := p.Queue.Groups[QueueMode]; delivery.Of(g).Alarms.Fire(p.ID, r.now+Hour) {
+		t.Error("the alarm of its lease asks for a look")
+	}
+}

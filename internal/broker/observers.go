@@ -1,0 +1,159 @@
+package broker
+
+import (
+	"queend"
+	"queend/internal/inspect/traffic"
+	"queend/internal/state"
+)
+
+// observers forwards state changes to the packages that keep derived data.
+type observers struct{ b *Broker }
+
+func (o observers) QueueChanging(q *state.Queue) {
+	o.b.delivery.QueueChanging(q)
+	o.b.capacity.QueueChanging(q)
+	o.b.spread.QueueChanging(q)
+	o.b.timers.BacklogChanging(q)
+}
+
+func (o observers) QueueChanged(q *state.Queue) {
+	traffic.NoteChange(q)
+	o.b.delivery.QueueChanged(q)
+	o.b.retention.OptionsChanged(q)
+	o.b.capacity.QueueChanged(q)
+	o.b.spread.QueueChanged(q)
+	o.b.consumer.Timeouts.QueueChanged(q)
+}
+
+// FirstAnnotated may shorten the idle time of partitions (engine.IsSQSFIFO).
+func (o observers) FirstAnnotated(q *state.Queue) { o.b.retention.OptionsChanged(q) }
+
+func (o observers) PartitionAdded(p *state.Partition) {
+	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
+	o.b.retention.Watch(p)
+}
+
+func (o observers) PartitionChanging(p *state.Partition) {
+	traffic.NoteChange(p.Queue)
+	o.b.retention.PartitionChanging(p)
+	o.b.capacity.PartitionChanging(p)
+	o.b.spread.PartitionChanging(p)
+	o.b.timers.BacklogChanging(p.Queue)
+}
+
+func (o observers) PartitionRemoving(p *state.Partition) {
+	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
+	o.b.delivery.PartitionRemoving(p)
+	o.b.streams.PartitionRemoving()
+	o.b.jobs.Watches.Changed(p, "", 0, p.End)
+}
+
+func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.PartitionPacking(p) }
+
+func (o observers) Appended(p *state.Partition, n int) {
+	o.b.traffic.NotePush(p, n)
+	o.b.store.TailGrew(p)
+	o.b.retention.Appended(p, n)
+	o.b.capacity.Appended(p)
+	o.b.delivery.Appended(p)
+}
+
+func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
+	o.b.traffic.NoteRemoved(p, from)
+	o.b.jobs.Watches.Changed(p, "", from, p.Start)
+	if p.Empty() {
+		o.b.retention.Watch(p)
+	}
+	o.b.delivery.UpdateAllGroups(p)
+}
+
+func (o observers) Offloaded(p *state.Partition) { o.b.retention.Watch(p) }
+
+func (o observers) Reserved(p *state.Partition) { o.b.delivery.UpdateAllGroups(p) }
+
+func (o observers) GroupChanged(g *state.Group, isNew bool) {
+	o.groupsChanged(g.Queue)
+	o.b.delivery.GroupChanged(g, isNew)
+}
+
+func (o observers) GroupRemoving(g *state.Group) {
+	o.groupsChanged(g.Queue)
+	o.b.delivery.GroupRemoving(g)
+	o.b.losses.GroupRemoving(g)
+}
+
+func (o observers) groupsChanged(q *state.Queue) {
+	traffic.NoteChange(q)
+	o.b.retention.GroupsChanged(q)
+	o.b.capacity.GroupsChanged(q)
+	o.b.spread.GroupsChanged(q)
+	o.b.jobs.Watches.GroupsChanged(q)
+	o.b.timers.BacklogChanging(q)
+}
+
+func (o observers) LabelAdded(l *state.Label) { o.b.delivery.LabelAdded(l) }
+
+func (o observers) LabelRemoved(l *state.Label) { o.b.delivery.LabelRemoved(l) }
+
+func (o observers) FlowChanged(f *state.Flow) {
+	traffic.NoteChange(f.Queue)
+	o.b.delivery.FlowChanged(f)
+}
+
+func (o observers) FlowKeyChanged(f *state.Flow, key string) {
+	traffic.NoteChange(f.Queue)
+	o.b.delivery.FlowKeyChanged(f, key)
+}
+
+func (o observers) FlowRemoved(f *state.Flow) {
+	traffic.NoteChange(f.Queue)
+	o.b.delivery.FlowRemoved(f)
+}
+
+func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
+	o.b.delivery.CursorChanged(p, g, old, cur)
+	o.b.losses.CursorChanged(p, g, old, cur)
+	o.b.jobs.Watches.CursorChanged(p, g, old, cur)
+}
+
+func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, right *state.JobSpan) {
+	o.b.delivery.SpanSplit(p, g, whole, left, right)
+}
+
+func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
+	o.b.delivery.SpansReplaced(p, g, replaced, span)
+	o.b.losses.SpansReplaced(p, g, replaced, span)
+}
+
+func (o observers) JobsChanged(p *state.Partition, g *state.Group, changes []state.JobSpan, finished int64) {
+	o.b.jobs.Watches.JobsChanged(p, g, changes)
+	o.b.delivery.JobsChanged(p, g, finished)
+}
+
+func (o observers) DeadLetterAdded(l *state.DeadLetter) {
+	traffic.NoteChange(l.Queue)
+	o.b.retention.DeadLettersChanged(l.Queue)
+	o.b.traffic.Record(l.Queue, l.FailedAt, &Traffic{DeadLetters: 1})
+}
+
+func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
+	traffic.NoteChange(l.Queue)
+	o.b.retention.DeadLettersChanged(l.Queue)
+}
+
+func (o observers) FlagsChanged() {
+	o.b.delivery.FlagsChanged()
+	o.b.timers.Wake()
+}
+
+func (o observers) TimerAdded(t *state.Timer) {
+	o.b.timers.Set(t)
+	o.b.jobs.Watches.TimerChanged(t.Key)
+}
+
+func (o observers) TimerRemoved(key state.Key) {
+	o.b.timers.Removed(key)
+	o.b.jobs.Watches.TimerChanged(key)
+}
+
+func (o observers) ClockStepped() { o.b.timers.ClockStepped() }

@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"math"
+	"slices"
+	"testing"
+
+	"queend/internal/state"
+)
+
+func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
+	r := newRig(t)
+	r.push("a", "b")
+	set := func(positions ...Position) {
+		t.Helper()
+		out, _, err := r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: positions})
+		if err != nil || !out.Success {
+			t.Fatal(out, err)
+		}
+	}
+	want := func(want ...StoredPosition) {
+		t.Helper()
+		r.reopen()
+		var got []StoredPosition
+		r.must(r.b.EachPosition(t.Context(), state.DefaultTenant, "g", func(part []StoredPosition) error {
+			got = append(got, part...)
+			return nil
+		}))
+		if !slices.Equal(got, want) {
+			t.Fatalf("positions %+v, want %+v", got, want)
+		}
+	}
+	far := StoredPosition{Queue: "q", Partition: "p", Found: true, Offset: math.MaxInt64}
+	noted := StoredPosition{Queue: "q", Partition: "new", Found: true, Offset: 1, Metadata: "m"}
+
+	set(Position{Queue: "q", Partition: "p", Group: "g", Offset: far.Offset})
+	want(far)
+	r.wantFormat("1")
+	set(Position{Queue: "q", Partition: "new", Group: "g", Offset: 1, Metadata: "m"})
+	want(far, noted)
+	r.wantFormat("4")
+	r.flushed()
+	r.checkpointed(true)
+	want(far, noted)
+	set(Position{Queue: "q", Partition: "new", Group: "g", Forget: true})
+	r.checkpointed(false)
+	want(far)
+	r.close()
+	if found := live(verified(t, r.cfg.Dir)); len(found) > 0 {
+		t.Errorf("verify finds %v", found)
+	}
+}

@@ -1,0 +1,71 @@
+package broker
+
+import (
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/state"
+)
+
+// meteredRounds runs each task, which must be charged to its own job, and neither to another nor to the requests.
+func (r *rig) meteredRounds(pause int64) {
+	r.later(pause)
+	for _, task := range r.b.tasks() {
+		if task.Tick != nil {
+			task.Run = steps(func() { task.Tick() })
+		}
+		before := r.b.Timings()
+		r.must(r.b.engine.RunOnce(task))
+		after := r.b.Timings()
+		assert.Equal(r, after.LockWaits, before.LockWaits, "%v took the lock as a request", task.Job)
+		listed := false
+		for i, job := range after.Jobs {
+			was := before.Jobs[i]
+			if job.Name != task.Job.String() {
+				assert.Equal(r, job, was, "during %v", task.Job)
+				continue
+			}
+			listed = true
+			assert.Assert(r, job.Locked-was.Locked <= job.Worked-was.Worked, "%+v after %+v", job, was)
+		}
+		assert.Assert(r, listed, task.Job.String())
+	}
+}
+
+func TestEachHoldOfTheLockCountsForTheJobThatTakesIt(t *testing.T) {
+	r := newOffloadRig(t)
+	r.cfg.EncryptionKey, r.cfg.HistoryDays = make([]byte, 32), 1
+	r.reopen()
+	r.populateTimers("timed")
+	r.populateJobs("jobs")
+	r.populateReceipts("received")
+	r.maintenance(true)
+	r.spoolTo("q", "p", "spooled")
+	r.maintenance(false)
+	for _, id := range series("m", 10) {
+		r.push(id)
+		r.flushed()
+	}
+	r.push("tail")
+	for _, pause := range []int64{Second, Minute, state.Hour, Minute, 2 * state.Day, state.Hour, state.Hour} {
+		r.meteredRounds(pause)
+	}
+	assert.Assert(t, len(r.coldKeys()) > 0)
+	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
+	for range 4 {
+		r.meteredRounds(30 * state.Day)
+	}
+	assert.Equal(t, len(r.coldKeys()), 0)
+}
+
+func TestRequestsCountForNoJob(t *testing.T) {
+	r := newRig(t)
+	before := r.b.Timings()
+	r.push("a", "b")
+	r.must(r.b.store.CheckpointNow(true, true)) // as a backup does
+	r.pop(2).ack("b=completed")
+	r.b.Gauges()
+	assert.DeepEqual(t, r.b.Timings().Jobs, before.Jobs)
+	assert.Assert(t, r.b.Timings().LockWaits[0] > before.LockWaits[0])
+}

@@ -1,0 +1,45 @@
+package broker
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"queend/internal/platform"
+)
+
+func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.DedupCacheBytes = 1 }) // without filters, every new id is a false positive
+	probe, err := os.Create(filepath.Join(t.TempDir(), "probe"))
+	r.must(err)
+	_, err = probe.WriteString("x")
+	r.must(err)
+	supported := platform.ReadCached(probe, make([]byte, 1), 0)
+	r.must(probe.Close())
+	if !supported {
+		t.Skip("this file system cannot be read without waiting")
+	}
+	for _, prefix := range []string{"a", "b", "c"} {
+		r.push(series(prefix, 50)...)
+		r.flushed()
+	}
+	r.must(r.b.store.IndexIfDue())
+	push := func(want error, ids ...string) {
+		t.Helper()
+		var items []PushItem
+		for _, id := range ids {
+			items = append(items, PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte("1")})
+		}
+		r.turn(func(turn *Turn) {
+			if _, err := turn.Push(t.Context(), DefaultTenant, nil, items); err != want {
+				t.Errorf("%d ids from %s on: %v, want %v", len(ids), ids[0], err, want)
+			}
+		})
+	}
+	push(nil, series("new", 10)...)
+	push(ErrMustWait, "another", series("a", 50)[7])
+	push(ErrMustWait, series("too many reads", 200)...)
+	if end := r.part("p").End; end != 160 {
+		t.Errorf("%d messages are stored, want 160", end)
+	}
+}

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"gotest.tools/v3/assert"
+
+	"queend/internal/broker"
+)
+
+// settleNext acks the next job of g.
+func (s *testBroker) settleNext(signal broker.Signal, result string) {
+	request := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Batch: 1}
+	res, err := s.broker.Pop(s.Context(), request)
+	assert.NilError(s, err)
+	m := res.Messages[0]
+	results, err := s.broker.Ack(s.Context(), broker.DefaultTenant, "g", []broker.AckItem{{
+		TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1,
+		Result: []byte(result),
+	}})
+	assert.Assert(s, err == nil && results[0].Success, "%v %v", err, results)
+}
+
+// jobsFor describes jobs as "id=state:result".
+func (s *testBroker) jobsFor(group, ids string) string {
+	query := broker.JobQuery{Scope: broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q", Group: group}}
+	for id := range strings.FieldsSeq(ids) {
+		query.Jobs = append(query.Jobs, broker.JobRef{ID: []byte(id)})
+	}
+	jobs, err := s.broker.Jobs(s.Context(), query)
+	assert.NilError(s, err)
+	var all []string
+	for _, job := range jobs {
+		all = append(all, strings.TrimSuffix(fmt.Sprintf("%s=%s:%s", job.ID, job.State, job.Result), ":"))
+	}
+	return strings.Join(all, " ")
+}
+
+func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
+	t.Parallel()
+	from := newTestBroker(t)
+	from.do("queue configure q -create -jobs")
+	from.drain("g")
+	push := func(more map[string]any, ids ...string) {
+		for _, id := range ids {
+			item := map[string]any{"queue": "q", "transactionId": id, "payload": json.RawMessage("1")}
+			for name, value := range more {
+				item[name] = value
+			}
+			from.post("/api/v1/push", map[string]any{"items": []any{item}})
+		}
+	}
+	push(nil, "purged")
+	from.settleNext(broker.Completed, `"kept"`)
+	from.do("queue purge q -yes")
+	push(nil, "plain", "result", "replayed")
+	from.settleNext(broker.Completed, "")
+	from.settleNext(broker.Completed, "12345678901234567890")
+	from.settleNext(broker.DLQ, "")
+	from.post("/api/v1/jobs/q/replayed/retry", map[string]any{})
+	from.settleNext(broker.Completed, "2")
+	push(nil, "stopped", "open")
+	push(map[string]any{"delayMs": 600_000}, "never", "notForG")
+	from.post("/api/v1/jobs/q/stopped/cancel", map[string]any{})
+	from.post("/api/v1/jobs/q/never/cancel", map[string]any{})
+	from.post("/api/v1/jobs/q/notForG/cancel", map[string]any{"group": "g"})
+
+	to, lines := newTestBroker(t), from.do("export")
+	for range 2 {
+		to.importLines(lines)
+		assert.Equal(t, to.jobsFor("g", "purged plain result replayed"),
+			`purged=completed:"kept" plain=done result=completed:12345678901234567890 replayed=completed:2`)
+		assert.Equal(t, to.jobsFor("g", "stopped open never notForG"),
+			"stopped=cancelled open=waiting never=cancelled notForG=cancelled")
+		assert.Equal(t, to.jobsFor("later", "stopped never notForG"),
+			"stopped=cancelled never=cancelled notForG=scheduled")
+	}
+	counts, err := to.broker.CountJobs(t.Context(), broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q"})
+	assert.NilError(t, err)
+	assert.Equal(t, counts.Jobs["completed"], int64(3))
+}

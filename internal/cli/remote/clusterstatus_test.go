@@ -1,0 +1,26 @@
+package remote
+
+import (
+	"strings"
+	"testing"
+
+	"queend/client"
+	"queend/internal/cli/console"
+)
+
+func TestTheStatusOfAJoiningMemberDoesNotSayThatTheMajorityIsLost(t *testing.T) {
+	var out strings.Builder
+	printCluster(&console.Console{Stdout: &out}, &client.Cluster{Spare: -1})
+	if text := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(text, "knows no other yet") || strings.Contains(text, "majority") {
+		t.Error(text)
+	}
+}
+
+func TestTheStatusNamesAMemberThatCannotReadTheBucket(t *testing.T) {
+	var out strings.Builder
+	members := []client.ClusterMember{{ID: 7, Reachable: true, BucketError: "access denied"}}
+	printCluster(&console.Console{Stdout: &out}, &client.Cluster{Voters: 1, Members: members})
+	if !strings.Contains(out.String(), "member 7 cannot read the bucket: access denied") {
+		t.Error(out.String())
+	}
+}

@@ -1,0 +1,129 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/cli/command"
+	"queend/internal/cli/console"
+	"queend/internal/cli/exit"
+)
+
+var groupPartitionColumns = console.Columns{
+	{"PARTITION", "the name of the partition"},
+	{"LAG", "messages that the group has not completed"},
+	{"READY", "the jobs among them that are new or due; shown if there are any"},
+	{"RUNNING", "the jobs among them that are leased; shown if there are any"},
+	{"DELAYED", "the jobs among them that wait for a delay; shown if there are any"},
+	{"AGE", "the age of the oldest of them"},
+	{"STATE", "one of the states below"},
+	{"PRIORITY", "the highest of those messages; shown if a partition has one above 0"},
+	{"LEFT", "the time until that state ends by itself"},
+	{"OFFSET", "the offset of the next message"},
+	{"TRANSACTION ID", "the id of the next message"},
+	{"RETRIES", "failures that are charged to the retry budget"},
+	{"WORKER", "who holds the lease"},
+	{"ERROR", "the first 60 characters of the last error"},
+}
+
+var partitionStates = console.Columns{
+	{"ready", "the next pop can claim it"},
+	{"leased", "a worker holds it"},
+	{"retry_delay", "it waits after a failure"},
+	{"delayed", "the option delayedProcessing holds it back"},
+	{"window", "the option windowBuffer holds it back"},
+	{"isolated", "it takes turns with others that may have crashed a worker"},
+	{"key_paused", "its key is paused"},
+	{"rate_limited", "the rate of its key or of the group has no token left"},
+	{"concurrency_limited", "its key or the group has as many leases or open jobs as it may"},
+	{"paused", "the group is paused"},
+	{"damaged", "its next message cannot be read from the disk"},
+	{"storage_unavailable", "its next message is offloaded, and the bucket fails"},
+	{"idle", "the group has completed all its messages"},
+}
+
+func groupShowCommand(c *console.Console) *cli.Command {
+	r := New(c, "group show", "GROUP [QUEUE]", "show a group's queues, or its partitions in one",
+		"Lists the queues of a group as queend groups does, or with QUEUE the state of each\npartition for that group. Exits with 6 if no partition matches."+
+			groupPartitionColumns.Help("Columns with QUEUE")+partitionStates.Help("States"))
+	q, n := client.PartitionQuery{Sort: "lag"}, 50
+	r.StringFlag(&q.State, "state", "list only partitions in this state")
+	r.StringFlag(&q.Prefix, "prefix", "list only partitions whose name starts with this text")
+	r.StringFlag(&q.Sort, "sort", "the order: lag, age or name")
+	r.IntFlag(&n, "n", "maximum number of partitions")
+	return r.Action(1, 2, func() int {
+		if len(r.Args) == 1 {
+			return r.showGroupQueues()
+		}
+		if err := cmp.Or(command.InRange("n", n, 1, math.MaxInt32), command.OneOf("sort", q.Sort, "lag", "age", "name"), command.OneOf("state", q.State, partitionStates.Names()...)); err != nil {
+			return r.UsageError(err)
+		}
+		q.Subscription = r.subscription()
+		g, err := r.findSubscription(q.Subscription)
+		if err != nil {
+			return r.Failed(err)
+		}
+		if g.Where != "" {
+			r.Note("the group has the filter %s", g.Where)
+		}
+		rows, err := collect(r, n, func(after string, limit int) ([]client.GroupPartition, string, error) {
+			q.After, q.Limit = after, limit
+			page, err := Request(r, r.GroupPartitions, q)
+			return page.Partitions, page.NextAfter, err
+		})
+		if err != nil {
+			return r.Failed(r.nameMissingGroup(q.Subscription, err))
+		}
+		if len(rows) == 0 {
+			r.explainEmpty("matching partitions", q.Queue, "")
+			return exit.Empty
+		}
+		printRows(r, groupPartitionColumns, rows, groupPartitionCells)
+		return exit.OK
+	})
+}
+
+func (r *Remote) showGroupQueues() int {
+	if slices.ContainsFunc([]string{"state", "prefix", "sort", "n"}, r.Spec.IsSet) {
+		return r.UsageError(errors.New("-state, -prefix, -sort and -n select partitions, so name a queue after the group"))
+	}
+	found, err := r.findGroup()
+	if err != nil {
+		return r.Failed(err)
+	}
+	r.printGroups(found)
+	return exit.OK
+}
+
+func groupPartitionCells(p *client.GroupPartition) []any {
+	colour := map[string]console.Style{
+		"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red, "storage_unavailable": console.Red,
+	}
+	state := console.Yellow.Cell(p.State)
+	if s, known := colour[p.State]; known {
+		state = s.Cell(p.State)
+	}
+	var age, offset, id any = "-", "-", "-"
+	if p.Lag > 0 {
+		age = console.FormatAge(float64(p.OldestAgeSeconds))
+	}
+	if p.Head != nil {
+		offset, id = p.Head.Offset, p.Head.TransactionID
+	}
+	failure := console.Red.Cell(console.Truncate(p.LastError, 60))
+	if p.LastError == "" {
+		failure = console.Plain.Cell("-")
+	}
+	return []any{
+		p.Partition, console.Highlight(console.Yellow, p.Lag),
+		console.Optional(p.Jobs.Ready), console.Optional(p.Jobs.Running), console.Optional(p.Jobs.Delayed),
+		age, state, console.Optional(p.Priority),
+		console.Detail(console.TimeUntil(p.Until)), console.Detail(offset), console.Detail(id),
+		console.Detail(p.RetryCount), console.Detail(cmp.Or(p.Worker, p.Address, "-")), console.Excerpt(failure),
+	}
+}

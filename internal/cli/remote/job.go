@@ -1,0 +1,191 @@
+package remote
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/urfave/cli/v3"
+
+	"queend/client"
+	"queend/internal/cli/command"
+	"queend/internal/cli/console"
+	"queend/internal/cli/exit"
+)
+
+func JobCommand(c *console.Console) *cli.Command {
+	return command.NewParent(c, "job", "follow, cancel and retry jobs",
+		"Works on jobs, which are messages that are named by their queue and transaction id.",
+		jobListCommand(c), jobShowCommand(c), jobWaitCommand(c), jobCancelCommand(c), jobRetryCommand(c))
+}
+
+const jobGroupUsage = "consumer group; needed if the queue has several"
+
+// jobAction is Action for a command whose arguments are a queue and up to most ids. It adds -group and -partition.
+func (r *Remote) jobAction(most int, groupUsage string, run func(refs []client.JobRef) int) *cli.Command {
+	var group, partition string
+	r.StringFlag(&group, "group", groupUsage)
+	r.StringFlag(&partition, "partition", "the partition or pool that it was pushed to (default: Default)")
+	return r.Action(2, most, func() int {
+		if err := r.NotEmpty("group", "partition"); err != nil {
+			return r.UsageError(err)
+		}
+		var refs []client.JobRef
+		for _, id := range r.Args[1:] {
+			if id == "" {
+				return r.UsageError(errors.New("the id of the job is empty"))
+			}
+			refs = append(refs, client.JobRef{Queue: r.Arg(0), ID: id, Partition: partition, Group: group})
+		}
+		return run(refs)
+	})
+}
+
+func jobName(ref client.JobRef) string { return fmt.Sprintf("job %q of queue %q", ref.ID, ref.Queue) }
+
+var jobColours = map[client.JobState]console.Style{
+	client.JobRunning: console.Cyan, client.JobRetrying: console.Yellow, client.JobCompleted: console.Green,
+	client.JobFailed: console.Red, client.JobExpired: console.Red,
+}
+
+func jobStateCell(job *client.Job) console.Styled {
+	if job.CancelRequested {
+		return console.Yellow.Cell(job.State + ", cancel requested")
+	}
+	return jobColours[job.State].Cell(job.State)
+}
+
+func jobShowCommand(c *console.Console) *cli.Command {
+	r := New(c, "job show", "QUEUE ID", "show the state, progress and result of a job",
+		"Shows what the broker knows of a job, with its payload. Exits with 6 if it is unknown.")
+	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
+		refs[0].WithPayload = true
+		job, err := Request(r, r.Job, refs[0])
+		switch {
+		case err != nil:
+			return r.jobLookUpFailed(err)
+		case r.JSON:
+			r.PrintJSON(&job)
+		default:
+			printJob(c, &job)
+		}
+		return exit.OK
+	})
+}
+
+// jobLookUpFailed is Failed with the exit code for a job or a queue that does not exist.
+func (r *Remote) jobLookUpFailed(err error) int {
+	if lacksResource(err) {
+		r.Note("%v", err)
+		return exit.Empty
+	}
+	return r.Failed(err)
+}
+
+func printJob(c *console.Console, job *client.Job) {
+	t := c.NewTable(nil)
+	row := func(name, value string) {
+		if value != "" {
+			t.Row(name, value)
+		}
+	}
+	t.Row("state", jobStateCell(job))
+	row("group", job.Group)
+	row("partition", job.Partition)
+	if job.Attempts > 0 {
+		t.Row("attempts", job.Attempts)
+	}
+	if job.RetryCount > 0 {
+		t.Row("retries charged", job.RetryCount)
+	}
+	row("worker", job.Worker)
+	row("created", job.CreatedAt)
+	row("started", job.StartedAt)
+	row("lease expires", job.LeaseExpiresAt)
+	row("next attempt", job.NextAttemptAt)
+	row("ended", job.EndedAt)
+	row("error", job.Error)
+	row("worker's error", job.LastError)
+	row("dead letter", job.DeadLetterID)
+	row("timer", job.TimerKey)
+	if job.Message.TransactionID != job.ID {
+		row("replayed as", job.Message.TransactionID)
+	}
+	row("progress", console.Compact(job.Progress))
+	row("result", console.Compact(job.Result))
+	row("payload", console.Compact(job.Payload))
+	t.Flush()
+}
+
+// jsonExcerpt is the cell of a JSON value that may be missing.
+func jsonExcerpt(value json.RawMessage) any {
+	return console.Excerpt(console.OrDash(console.PayloadText(value)))
+}
+
+func jobErrorExcerpt(job *client.Job) any {
+	return console.Excerpt(console.OrDash(console.Truncate(job.Error, 100)))
+}
+
+func jobCancelCommand(c *console.Console) *cli.Command {
+	r := New(c, "job cancel", "QUEUE ID", "cancel a job",
+		`Cancels a job, so that it does not start and is not retried. The worker of a running
+job is asked to stop, and may still complete it. Exits with 1 if the job has ended in
+another way.`+ConfirmHelp)
+	g := r.guard()
+	return r.jobAction(2, "cancel it for this consumer group alone (default: for all)", func(refs []client.JobRef) int {
+		ref := refs[0]
+		plan := "cancel " + jobName(ref)
+		if ref.Group != "" {
+			plan += fmt.Sprintf(" for group %q", ref.Group)
+		}
+		// Unlike the cancel, a look-up is refused if the queue has several groups and none is named.
+		job, err := Request(r, r.Job, ref)
+		switch {
+		case err == nil:
+			plan += fmt.Sprintf(", which is %s", job.State)
+		case ref.Group == "" && HasStatus(err, http.StatusBadRequest):
+			plan += " for all groups"
+		default:
+			return r.Failed(err)
+		}
+		preview := map[string]any{"queue": ref.Queue, "id": ref.ID, "dryRun": true}
+		return g.run(plan, preview, func() int { return r.cancelJob(ref) })
+	})
+}
+
+func (r *Remote) cancelJob(ref client.JobRef) int {
+	job, err := Request(r, r.CancelJob, ref)
+	if err != nil {
+		return r.Failed(err)
+	}
+	isRunning := job.CancelRequested
+	for _, g := range job.Groups {
+		isRunning = isRunning || g.CancelRequested
+		if len(job.Groups) > 1 && g.State != client.JobCancelled {
+			r.Note("for group %q it is %s", g.Group, g.State)
+		}
+	}
+	switch {
+	case isRunning:
+		return r.Result(&job, "asked the worker of %s to stop", jobName(ref))
+	case job.State == client.JobCancelled:
+		return r.Result(&job, "cancelled %s", jobName(ref))
+	case r.JSON:
+		r.PrintJSON(&job)
+	}
+	return r.Failed(fmt.Errorf("%s was not cancelled, because it is already %s", jobName(ref), job.State))
+}
+
+func jobRetryCommand(c *console.Console) *cli.Command {
+	r := New(c, "job retry", "QUEUE ID", "run a scheduled, retrying or failed job now",
+		`Makes a scheduled or retrying job due now, or replays a failed one to its group with
+a new retry budget. Exits with 1 if the job is in another state.`)
+	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
+		job, err := Request(r, r.RetryJob, refs[0])
+		if err != nil {
+			return r.Failed(err)
+		}
+		return r.Result(&job, "retried %s, which is now %s", jobName(refs[0]), job.State)
+	})
+}

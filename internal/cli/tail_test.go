@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"queend/internal/cli/console"
+	"queend/internal/cli/exit"
+)
+
+// hookedWriter calls after with all that was written so far.
+type hookedWriter struct {
+	text  strings.Builder
+	after func(text string)
+}
+
+func (w *hookedWriter) Write(p []byte) (int, error) {
+	n, err := w.text.Write(p)
+	w.after(w.text.String())
+	return n, err
+}
+
+func TestTailFollowsARecreatedQueue(t *testing.T) {
+	for _, flags := range []string{"", "-partition Default"} {
+		for _, fresh := range []int{2, 3, 5} { // fewer than, as many as and more than the old queue had
+			s := newTestBroker(t)
+			s.stdoutOf(exit.OK, "push", "-id", "old", "q", "1", "2", "3")
+			out := &hookedWriter{after: func(text string) {
+				if !strings.HasSuffix(text, "old-3 3\n") {
+					return
+				}
+				if _, err := s.client().Call(t.Context(), http.MethodDelete, "/api/v1/resources/queues/q", nil, nil); err != nil {
+					t.Fatal(err)
+				}
+				s.stdoutWithInput(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
+			}}
+			var said bytes.Buffer
+			code := run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -n 2 -url "+s.url+" "+flags+" q"))
+			want := "old-2 old-3"
+			for i := range fresh {
+				want += fmt.Sprint(" new-", i+1)
+			}
+			if got := strings.Join(regexp.MustCompile(`(old|new)-\d`).FindAllString(out.text.String(), -1), " "); code != exit.OK || got != want {
+				t.Errorf("%q: exit %d, %s, want %s\n%s", flags, code, got, want, &said)
+			}
+			s.contains(said.String(), "made anew")
+		}
+	}
+}
+
+func TestTailDoesNotCountSkippedOffsetsAsLostMessages(t *testing.T) {
+	t.Parallel()
+	s := newForgetfulBroker(t)
+	s.do("push q -partition long 1 2 3")
+	s.do("push q -partition p 41")
+	out := &hookedWriter{after: func(text string) {
+		if strings.HasSuffix(text, " 41\n") {
+			s.removePartitions()
+			s.do("push q -partition p 42")
+		}
+	}}
+	var said bytes.Buffer
+	run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -partition p -url "+s.url+" q"))
+	s.contains(out.text.String(), " 42\n")
+	s.contains(said.String(), "offsets 1 to 2 were removed before they were read, or never used")
+}
+
+func TestTailStartsAtTheLastMessages(t *testing.T) {
+	s := newTestBroker(t)
+	s.stdoutOf(exit.OK, "push", "q", "1", "2", "3")
+	s.stdoutOf(exit.OK, "push", "q", "4")
+	for n, want := range []int{0, 1, 2, 3, 4, 4} {
+		if got := s.lines(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", fmt.Sprint(n), "q")); len(got) != want {
+			t.Errorf("-n %d: %v", n, got)
+		}
+	}
+}

@@ -1,0 +1,26 @@
+package config
+
+import (
+	"fmt"
+
+	"queend/internal/broker"
+)
+
+// Protections returns the switches that a broker that serves must not lose. The commands that open a data directory
+// do without them.
+func (c *Config) Protections() []broker.Protection {
+	const restore = "restore the settings"
+	of := func(name string, on bool, was, remedy string) broker.Protection {
+		p := broker.Protection{Name: name, On: on}
+		if c.value(name).Source == FromDefault {
+			p.IfLost = fmt.Sprintf("this data was last served with %s; %s, or set %s=false to go on without that",
+				was, remedy, name)
+		}
+		return p
+	}
+	return []broker.Protection{
+		of("JWT_ENABLED", c.JWT.Enabled, "a key for tokens", tokensOnHint),
+		of("QUEEN_TENANCY_HEADER", c.Tenancy, "QUEEN_TENANCY_HEADER=true", restore),
+		of("QUEEN_ENCRYPTION_REQUIRED", c.Broker.EncryptionRequired, "QUEEN_ENCRYPTION_REQUIRED=true", restore),
+	}
+}

@@ -1,0 +1,112 @@
+// Package member manages the data directory of a cluster member:
+//
+//	LOCK  FORMAT     as on a single node; FORMAT is datadir.MemberFormat
+//	MEMBER           who this member is (see Identity)
+//	VOTE             Raft's term and vote
+//	replica/<n>/     the broker's files, and the Raft log in raft/
+//	incoming/        a replica that is being received or converted
+//
+// A snapshot replaces the whole replica by one rename, and the one with the highest number counts.
+// Identity and vote lie outside it, so they are never part of a snapshot (CL13).
+package member
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"queend/internal/disk/datadir"
+)
+
+// MaxVersion is the highest cluster version whose files this program can read (CL25).
+const MaxVersion = 5
+
+// MaxFormat returns the latest data format that the members of a cluster may write at a version.
+func MaxFormat(version int) int {
+	switch {
+	case version < 2:
+		return 2
+	case version < 3:
+		return 4
+	case version < 4:
+		return 5
+	case version < 5:
+		return 6
+	}
+	return 7
+}
+
+// Dir is the directory of a member. Its methods take no lock.
+type Dir struct{ Path string }
+
+// Vote returns the path of the file with the term and vote.
+func (d Dir) Vote() string { return filepath.Join(d.Path, "VOTE") }
+
+// Incoming returns the directory in which the next replica is prepared.
+func (d Dir) Incoming() string { return filepath.Join(d.Path, "incoming") }
+
+// RaftLog returns the directory of the Raft log within a replica.
+func RaftLog(replica string) string { return filepath.Join(replica, "raft") }
+
+func (d Dir) replicas() string { return filepath.Join(d.Path, "replica") }
+
+func (d Dir) replica(n uint64) string { return filepath.Join(d.replicas(), fmt.Sprintf("%020d", n)) }
+
+// numbers lists the replicas, the current one last.
+func (d Dir) numbers() ([]uint64, error) {
+	found, _, err := datadir.Numbered(d.replicas(), "")
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	return slices.Sorted(maps.Keys(found)), err
+}
+
+// Replica returns the directory of the current replica.
+func (d Dir) Replica() (string, error) {
+	numbers, err := d.numbers()
+	if err != nil {
+		return "", err
+	}
+	if len(numbers) == 0 {
+		return "", fmt.Errorf("%w: %s is empty or missing", datadir.ErrDamaged, d.replicas())
+	}
+	return d.replica(slices.Max(numbers)), nil
+}
+
+// Install durably makes the incoming replica the current one, and returns its directory. All of its
+// files must be synced.
+func (d Dir) Install() (string, error) {
+	numbers, err := d.numbers()
+	if err != nil {
+		return "", err
+	}
+	if err := datadir.MakeDir(d.replicas()); err != nil {
+		return "", err
+	}
+	path := d.replica(slices.Max(append(numbers, 0)) + 1)
+	if err := os.Rename(d.Incoming(), path); err != nil {
+		return "", err
+	}
+	return path, errors.Join(datadir.SyncDir(d.replicas()), datadir.SyncDir(d.Path))
+}
+
+// SingleNodeParts are the directories in which a single node keeps its data.
+var SingleNodeParts = []string{"wal", "checkpoints", "segments", "dedup", "cold", "cache"}
+
+// RemoveReplaced deletes what the replica in the directory current has replaced: older replicas, and
+// the files of the single node that the member was made from.
+func (d Dir) RemoveReplaced(current string) error {
+	numbers, err := d.numbers()
+	for _, n := range numbers {
+		if d.replica(n) < current {
+			err = errors.Join(err, os.RemoveAll(d.replica(n)))
+		}
+	}
+	for _, name := range SingleNodeParts {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(d.Path, name)))
+	}
+	return err
+}

@@ -1,0 +1,212 @@
+package engine
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"queend"
+	"queend/internal/disk/datadir"
+	"queend/internal/state"
+)
+
+// The engine keeps steady time, and logs the steps of the system clock. See state.Clock.
+
+// timekeeper is the state of the steady clock. The state lock guards it, but the atomic fields may be
+// read without it.
+type timekeeper struct {
+	now  int64        // the last value that Now returned
+	read int64        // the last value of Config.Now
+	lead atomic.Int64 // steady time minus Config.Now
+
+	down       state.Span   // the downtime before this broker began to plan; zero once a step has recorded it
+	longDown   state.Span   // an earlier and longer downtime since the last step, or zero
+	unfollowed atomic.Int64 // see ClockStatus.Unfollowed
+}
+
+// set defines the steady time that corresponds to the value read of Config.Now.
+func (c *timekeeper) set(read, steady int64) {
+	c.now, c.read = 0, read
+	c.lead.Store(steady - read)
+}
+
+// takeDowntime returns the downtime to record with a step, and clears down and longDown. Of the two
+// it chooses the one that overlaps more of the time which the system clock will repeat.
+func (c *timekeeper) takeDowntime(at, step int64) state.Span {
+	covered := func(s state.Span) int64 { return max(s.End-max(s.Start, at+step), 0) }
+	down := c.down
+	if c.longDown != (state.Span{}) && covered(c.longDown) >= covered(down) {
+		down = c.longDown
+	}
+	c.down, c.longDown = state.Span{}, state.Span{}
+	return down
+}
+
+// burstLead is how far the timestamps of a burst of records may run ahead of the clock. A larger
+// lead means that the clock was set back.
+const burstLead = 10 * state.Millisecond
+
+// Now returns the steady time, with which every age and deadline is measured. It never goes back, even
+// across a restart. If Config.Now goes back, or starts before the newest record, time continues from
+// where it was. A follower's clock stands at the last timestamp. The caller holds the lock.
+func (e *Engine) Now() int64 {
+	if e.Following() {
+		return e.State.LastTimestamp
+	}
+	c, read := &e.clock, e.Config.Now()
+	if read < c.read {
+		c.lead.Add(c.read - read)
+	}
+	c.read = read
+	now := read + c.lead.Load()
+	if behind := e.State.LastTimestamp - now; behind > burstLead {
+		c.lead.Add(behind)
+	}
+	c.now = max(c.now, now, e.State.LastTimestamp)
+	return c.now
+}
+
+// ClockLead returns the steady time minus Config.Now. It needs no lock, and means nothing on a follower.
+func (e *Engine) ClockLead() int64 { return e.clock.lead.Load() }
+
+// WallNow returns the time of the system clock, as far as the broker has followed it. The caller holds
+// the lock.
+func (e *Engine) WallNow() int64 { return e.Now() + e.State.Clock.Offset() }
+
+// KeepsTwoTimes reports whether steady time and wall time can ever differ.
+func (e *Engine) KeepsTwoTimes() bool {
+	return e.Config.Wall != nil || e.Replica != nil || len(e.State.Clock.Steps()) > 0
+}
+
+// StartClock sets the steady clock of a single node after recovery. If the machine has run since the
+// last broker did, its uptime says how much time has passed. Otherwise only the system clock can.
+//
+// An anchor that cannot be read or saved is no reason not to start, because a full disk causes that.
+func (e *Engine) StartClock(dir *datadir.Dir) {
+	read, boot := e.Config.Now(), e.Config.BootID
+	e.clock.set(read, read-e.State.Clock.Offset())
+	if boot == "" {
+		e.NoteDowntime()
+		return
+	}
+	saved, err := dir.Anchor()
+	if saved.BootID == boot {
+		e.clock.set(read, saved.BootedAt+read-e.Config.BootedAt)
+	}
+	e.NoteDowntime()
+	// An earlier downtime may cover the error of a fast clock whose correction is still to be logged.
+	down, steps := e.clock.down, e.State.Clock.Steps()
+	unlogged := saved.DownEnd > 0 && (len(steps) == 0 || steps[len(steps)-1].At <= saved.DownStart)
+	length := down.End - down.Start
+	if unlogged && (isSmall(length) || saved.BootID == boot && length < saved.DownEnd-saved.DownStart) {
+		down = state.Span{Start: saved.DownStart, End: saved.DownEnd}
+		e.clock.longDown = down
+	}
+	anchor := datadir.Anchor{BootID: boot, BootedAt: e.Config.BootedAt + e.ClockLead(), DownStart: down.Start, DownEnd: down.End}
+	if err = cmp.Or(err, dir.SetAnchor(anchor)); err != nil {
+		e.Config.Log.Warn("clock: a step of the system clock during a restart may count as downtime", "error", err)
+	}
+}
+
+// NoteDowntime records that no broker has run since the last record. The caller holds the lock,
+// unless the broker is still starting.
+func (e *Engine) NoteDowntime() {
+	if last, now := e.State.LastTimestamp, e.Now(); last > 0 {
+		e.clock.down = state.Span{Start: last, End: now}
+	}
+}
+
+// StepTolerance is the smallest difference from the system clock that counts as a step.
+const StepTolerance = 500 * state.Millisecond
+
+// WallRange bounds the wall time minus Config.Now, since no clock can be read without a delay.
+type WallRange struct{ Least, Most int64 }
+
+func (e *Engine) readWall() (r WallRange, known bool) {
+	switch {
+	case e.Replica != nil:
+		if r := e.Replica.Wall.Load(); r != nil && e.Plans() {
+			return *r, true
+		}
+	case e.Config.Wall != nil:
+		before, wall, after := e.Config.Now(), e.Config.Wall(), e.Config.Now()
+		return WallRange{wall - after, wall - before}, true
+	}
+	return r, false
+}
+
+// FollowClock is NoteClockStep, and returns when a step is durable.
+func (e *Engine) FollowClock() error {
+	if lsn := e.NoteClockStep(JobClock); lsn != 0 {
+		return e.Log.Wait(context.Background(), lsn)
+	}
+	return nil
+}
+
+// NoteClockStep commits a step if the system clock has made one, and returns its record or 0.
+func (e *Engine) NoteClockStep(job Job) (lsn queend.LSN) {
+	var step int64
+	e.LockedFor(job, func() { step, lsn = e.followClock() })
+	rounded := func(micros int64) time.Duration {
+		return (time.Duration(micros) * time.Microsecond).Round(time.Millisecond)
+	}
+	switch {
+	case lsn != 0:
+		e.Config.Log.Warn("clock: the system clock was set; instants follow it, and spans keep their length",
+			"step", rounded(step), "offset", rounded(e.State.Clock.Offset()))
+	case step != 0:
+		e.Config.Log.Warn(`clock: the system clock was set, and the cluster can follow it only after "queend cluster upgrade"`,
+			"difference", rounded(step))
+	}
+	return lsn
+}
+
+// followClock returns a new difference from the system clock, and the record that has removed it, if
+// any. The caller holds the lock.
+func (e *Engine) followClock() (step int64, lsn queend.LSN) {
+	wall, known := e.readWall()
+	if !known {
+		return 0, 0
+	}
+	e.Now()
+	offset := e.State.Clock.Offset()
+	own := e.ClockLead() + offset
+	if step = min(max(own, wall.Least), wall.Most) - own; isSmall(step) {
+		e.clock.unfollowed.Store(0)
+		return 0, 0
+	}
+	if e.RequireFormat(state.FormatSteady) != nil {
+		if isSmall(step - e.clock.unfollowed.Load()) {
+			return 0, 0
+		}
+		e.clock.unfollowed.Store(step)
+		return step, 0
+	}
+	rec := e.Begin()
+	down := e.clock.takeDowntime(rec.Timestamp, step)
+	rec.Add(&state.ClockStepped{Step: state.Step{At: rec.Timestamp, From: offset, To: offset + step, Down: down}})
+	e.clock.unfollowed.Store(0)
+	return step, e.Commit(rec)
+}
+
+func isSmall(step int64) bool { return -StepTolerance < step && step < StepTolerance }
+
+// ClockStatus describes how the broker's clocks relate to the system clock. Its unit is the microsecond.
+type ClockStatus struct {
+	Offset     int64 // the system clock minus the steady clock
+	Unfollowed int64 // the part of Offset that a cluster below version 3 cannot log, and so ignores
+	LastStep   int64 // the size of the last step; negative if the clock was set back
+	LastStepAt int64 // the wall time of the last step; 0 if there has been none
+}
+
+// ClockStatus needs no lock.
+func (e *Engine) ClockStatus() ClockStatus {
+	s := ClockStatus{Unfollowed: e.clock.unfollowed.Load()}
+	if steps := e.State.Clock.Steps(); len(steps) > 0 {
+		last := steps[len(steps)-1]
+		s.Offset, s.LastStep, s.LastStepAt = last.To, last.To-last.From, last.At+last.To
+	}
+	s.Offset += s.Unfollowed
+	return s
+}

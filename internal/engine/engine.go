@@ -1,0 +1,180 @@
+// Package engine is what every request and background job shares: the state and its lock, the log,
+// the clock and the timers. It also decides whether a write may start, by the write budget and the
+// gates for the disk and the memory, and defines the errors that clients see. It knows nothing of
+// pushes, pops or segment files.
+package engine
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
+
+	"queend"
+	"queend/internal/disk/encryption"
+	"queend/internal/disk/objstore"
+	"queend/internal/state"
+	"queend/log"
+	"queend/sched"
+)
+
+// Engine owns the state, its lock and the log. Every change follows the same steps:
+//
+//	e.Locked(func() {
+//		rec := e.Begin()
+//		rec.Add(event) // decided by looking at e.State
+//		lsn = e.Commit(rec)
+//	})
+//	return e.Await(ctx, lsn)
+//
+// Nothing reads the disk or the network under the lock (see Plan). Between Commit and Await,
+// memory is ahead of the disk, and no response may be sent that depends on it.
+type Engine struct {
+	Config Config // with the defaults filled in; never changes
+	Keys   *encryption.Keyring
+	Log    Log // nil until the store has recovered the state
+
+	Bucket  *objstore.Counter // Config.Objects.Store with counts of its calls, or nil
+	Replica *Replica          // nil on a single node
+
+	mu            sync.Mutex // the state lock; guards this block
+	holder        Job
+	waits         lockWaits
+	State         *state.State
+	clock         timekeeper
+	Wheel         *sched.Wheel
+	timers        []func(now int64, k sched.Key) // the handler of each kind of timer, at index kind-1
+	nextTimer     int64                          // the timer loop wakes at this time or earlier
+	sweeps        sweeps
+	freezes       map[state.QueueKey]*freeze
+	PageThreshold int // defaultPageThreshold, except in tests
+
+	// Format is the data format that the records of this process need. It rises under the lock,
+	// before such a record is appended.
+	Format atomic.Int32
+
+	Meters    *Meters
+	Jobs      jobTable
+	shipped   atomic.Uint64 // see Shipped
+	disk      diskGate
+	memory    memoryGate
+	Admission admission
+	Budget    cpuBudget
+	share     lockShare
+	rates     rates
+
+	TimerSignal    chan struct{}   // wakes the timer loop
+	MemorySignal   chan struct{}   // asks for CheckMemory
+	Background     context.Context // ends with StopBackground
+	stopBackground context.CancelFunc
+	done           sync.WaitGroup
+	stopped        chan struct{} // closed when the log is about to close
+}
+
+// New returns an engine with an empty state and no log.
+func New(cfg Config) (*Engine, error) {
+	cfg.fill()
+	keys, err := encryption.NewKeyring(cfg.EncryptionKey, cfg.OldEncryptionKeys, cfg.EncryptionRequired, cfg.IV, cfg.Log)
+	if err != nil {
+		return nil, err
+	}
+	e := &Engine{
+		Config: cfg, Keys: keys, State: state.New(), sweeps: sweeps{byOwner: map[any]*sweep{}},
+		TimerSignal: make(chan struct{}, 1), MemorySignal: make(chan struct{}, 1), stopped: make(chan struct{}),
+		PageThreshold: defaultPageThreshold,
+	}
+	e.Background, e.stopBackground = context.WithCancel(context.Background())
+	e.memory.promised = map[trackerKey]promise{}
+	e.Meters = MetersOf(&cfg)
+	e.share.sleep = e.Sleep
+	e.Budget.cpus = max(min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2, 1)
+	e.Admission.budget, e.Admission.over = cfg.AdmitBytes, e.TailOver
+	if e.Jobs.bucket = cfg.Objects.Store != nil; e.Jobs.bucket {
+		e.Bucket = &objstore.Counter{Store: cfg.Objects.Store}
+	}
+	e.Admission.lag.allowed = cfg.TailBytes / 2
+	return e, nil
+}
+
+// Begin starts a record with the current time. Timestamps rise by at least a microsecond
+// from record to record, so the timestamp of a message identifies its record.
+func (e *Engine) Begin() *state.Record { return state.NewRecord(e.NextTimestamp()) }
+
+// NextTimestamp returns the timestamp for a record that begins now.
+func (e *Engine) NextTimestamp() int64 { return max(e.Now(), e.State.LastTimestamp+1) }
+
+// Commit appends a record to the log and applies it. It applies the encoded bytes, so that the
+// live state and a replayed one cannot differ. The caller holds the lock, and responds only after
+// Await. An empty record changes nothing, and returns the last LSN.
+func (e *Engine) Commit(rec *state.Record) queend.LSN {
+	if rec.Empty() {
+		return e.Log.Last()
+	}
+	rec.AddTotals(e.KeepsOutcomes())
+	return e.append(rec)
+}
+
+func (e *Engine) append(rec *state.Record) queend.LSN {
+	if e.Following() {
+		panic("broker: a follower has made a replicated record")
+	}
+	if format := int32(rec.Format); format > e.Format.Load() {
+		if e.RequireFormat(rec.Format) != nil { // older members would stop at this record
+			panic(fmt.Sprintf("broker: a record needs data format %d, which the cluster version does not allow", format))
+		}
+		e.Format.Store(format)
+	}
+	lsn, before := e.Log.Append(rec.Encoder.Buf), e.State.LastTimestamp
+	e.State.ApplyRecord(rec.Encoder.Buf)
+	e.notePeriod(before)
+	e.noteGrowth(rec.Encoder.Buf)
+	if e.State.IndexPending() {
+		e.wakeTimerLoop()
+	}
+	return lsn
+}
+
+// Plan is the loop of every request that may need the disk. It calls step under the state
+// lock until step is done, and in between calls load without the lock.
+//
+// A step that needs something which is not in memory must change nothing, note what it
+// needs, and return false. load reads that and keeps it, so each round gets further.
+func (e *Engine) Plan(step func() (done bool), load func() error) error {
+	return e.PlanFor(Request, step, load)
+}
+
+// PlanFor is Plan for a background job.
+func (e *Engine) PlanFor(job Job, step func() (done bool), load func() error) error {
+	for {
+		var done bool
+		e.LockedFor(job, func() { done = step() })
+		if done {
+			return nil
+		}
+		if err := load(); err != nil {
+			return err
+		}
+	}
+}
+
+// Await returns when every record through lsn is durable, or ErrDeadline when ctx ends. A cluster
+// member also confirms that it still leads, because its state could otherwise be stale (CL14).
+func (e *Engine) Await(ctx context.Context, lsn queend.LSN) (err error) {
+	if e.Replica != nil {
+		err = e.Replica.Log.Confirm(ctx, lsn)
+	} else {
+		err = e.Log.Wait(ctx, lsn)
+	}
+	if err != nil && ctx.Err() != nil {
+		return ErrDeadline
+	}
+	return err
+}
+
+// AwaitAll is Await for the last record. A request that only reads calls it before it responds,
+// because it may have seen changes that are not durable yet.
+func (e *Engine) AwaitAll(ctx context.Context) error { return e.Await(ctx, e.Log.Last()) }
+
+// MaxAtomicRecord bounds the record of a transaction or an import, a little below the log's limit.
+const MaxAtomicRecord = log.MaxRecord - 1<<20

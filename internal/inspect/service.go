@@ -1,0 +1,67 @@
+// Package inspect tells an operator why messages do or do not move: the state of each partition for
+// a group, the leases and workers, a diagnosis in words, and the backlog for metrics.
+//
+// It logs nothing. A request walks over the partitions in short holds of the state lock and
+// judges them from memory (see standing), keeps only the few that it will show, and reads the disk
+// for those. Like any listing, a result is therefore not a snapshot. Times are in microseconds.
+package inspect
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/traffic"
+	"queend/internal/queue/capacity"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/loss"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/store/scan"
+)
+
+// Service serves the requests of this package. It is safe for concurrent use.
+type Service struct {
+	*engine.Engine
+	store    *store.Store
+	scanner  *scan.Scanner
+	traffic  *traffic.Recorder
+	delivery *delivery.Dispatcher
+	capacity *capacity.Service
+	losses   *loss.Counter
+
+	measured      map[queend.QueueID]*measurement // guarded by the state lock
+	refreshWanted atomic.Bool
+	ration        ration
+	Signal        chan struct{} // receives when RefreshGauges has work
+}
+
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
+	cp *capacity.Service, losses *loss.Counter,
+) *Service {
+	return &Service{
+		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp, losses: losses,
+		measured: map[queend.QueueID]*measurement{}, Signal: make(chan struct{}, 1),
+	}
+}
+
+// groupNamed returns the registration of a group on a queue, or a refusal that names what is
+// missing.
+func (svc *Service) groupNamed(tenant queend.ID, queue, group string) (g *state.Group, err error) {
+	group = state.OrQueueMode(group)
+	svc.Locked(func() {
+		q := svc.State.Queue(tenant, queue)
+		if q == nil || q.IsInternal() {
+			err = errNoQueue(queue)
+		} else if g = q.Groups[group]; g == nil {
+			err = engine.Refuse(engine.CodeNotFound, fmt.Sprintf("consumer group %.411q has never popped from queue %q, or was deleted", group, queue))
+		}
+	})
+	return g, err
+}
+
+func errNoQueue(name string) error {
+	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q does not exist", name))
+}

@@ -1,0 +1,141 @@
+// Package job follows single messages by their transaction ids: it tells their state, waits for their end, lists,
+// cancels and retries them, and keeps their progress. docs/rules/job-rules.md has the rules J1 to J9.
+//
+// No state is stored for this. That of an unfinished job follows from its timer, or from the cursor of its group and
+// the notes. That of a finished one follows from its outcome (package outcome), or from the certainty that it has none.
+// Every request and listing asks the same function, reader.judge.
+//
+//	read.go, locate.go   a look-up: finding the message or the timer of an id
+//	judge.go             the state of one message for one group
+//	wait.go              long polls, and what wakes them
+//	list.go, sources.go  the pages of jobs in one state
+//	count.go             how many there are in each
+//	cancel.go, retry.go, progress.go
+//	export.go, import.go the outcomes in an export
+//	sweep.go             removing the notes and links that are no longer needed
+package job
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/store/scan"
+	"queend/internal/timer"
+)
+
+// Service serves the requests about jobs. It is safe for concurrent use.
+type Service struct {
+	*engine.Engine
+	store       *store.Store
+	scanner     *scan.Scanner
+	delivery    *delivery.Dispatcher
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+	timers      *timer.Service
+
+	Watches watches // the state lock guards it
+	sweeper sweeper
+}
+
+// New returns a Service.
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher,
+	producer *produce.Service, deadLetters *deadletter.Service, timers *timer.Service,
+) *Service {
+	return &Service{
+		Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters, timers: timers,
+		Watches: newWatches(),
+	}
+}
+
+// State is the stage of a job for one group (J1).
+type State string
+
+// The states. Those from Completed on are final.
+const (
+	Scheduled State = "scheduled"
+	Waiting   State = "waiting"
+	Running   State = "running"
+	Retrying  State = "retrying"
+	Completed State = "completed"
+	Failed    State = "failed"
+	Expired   State = "expired"
+	Cancelled State = "cancelled"
+	Skipped   State = "skipped"
+	Done      State = "done" // the group has passed it, and nothing says why (J2)
+)
+
+// States lists them in the order of a job's life.
+var States = []State{Scheduled, Waiting, Running, Retrying, Completed, Failed, Expired, Cancelled, Skipped, Done}
+
+// Final reports whether only an operator can make the job run again.
+func (s State) Final() bool { return slices.Index(States, s) >= slices.Index(States, Completed) }
+
+// Scope names a queue, and the group whose view counts.
+type Scope struct {
+	Tenant queend.ID
+	Queue  string
+	Group  string // "": the queue's only group
+}
+
+// Ref names a job within a Scope.
+type Ref struct {
+	Partition string // its pool or ordered partition; "": the default
+	ID        []byte // its transaction id
+}
+
+// Job is what the broker knows of one job. Times are wall times in microseconds, and zero fields are unknown.
+type Job struct {
+	Ref   // as it was first pushed
+	Group string
+	State State // "" if there is no such job
+
+	UnknownGroup bool // the queue has groups, but not this one
+
+	// Its message, or that of its last replay. Offset is queend.NoOffset if none is retained.
+	Current       Ref
+	PartitionUUID queend.ID
+	Offset        queend.Offset
+
+	Attempts, Failures int64
+	Error              string
+	LastError          string // of a worker, if Error is the broker's
+	Worker             string
+	CancelRequested    bool      // it is running, and will not be retried
+	DeadLetter         queend.ID // if that still exists
+	Timer              string    // the key of the timer that will push it
+
+	CreatedAt, StartedAt, NextAttemptAt, LeaseExpiresAt, EndedAt int64
+
+	Progress, Result, Payload []byte // JSON
+	Incomplete                bool   // those three are left out, because the response is full
+}
+
+// errMayBeSpooled answers for an unknown id while the spool has pushes, because that has no index of their ids.
+var errMayBeSpooled = engine.Refuse(engine.CodeMaintenance,
+	"the job may be among the pushes in the spool of maintenance mode; ask again when those are stored")
+
+// notFound is the refusal for an unknown id. The caller holds the lock.
+func (r *reader) notFound(ref *Ref) error {
+	if r.svc.producer.HasSpooled() {
+		return errMayBeSpooled
+	}
+	return engine.Refuse(engine.CodeNotFound, fmt.Sprintf("queue %.411q has no job %.200q in partition %.411q",
+		r.scope.Queue, ref.ID, cmp.Or(ref.Partition, state.DefaultPartition)))
+}
+
+func badRequest(format string, args ...any) error {
+	return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf(format, args...))
+}
+
+func conflict(format string, args ...any) error {
+	return engine.Refuse(engine.CodeConflict, fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,243 @@
+package job
+
+import (
+	"queend"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/timer"
+)
+
+// verdict is the state of a job with its reasons. Its times are steady, and its texts may be encrypted.
+type verdict struct {
+	Job
+	group       *state.Group
+	subject     subject       // of Job.Current
+	timer       *timer.Job    // if it has no message yet
+	ending      outcome.Entry // that has decided a final state, if any
+	letterGroup string        // of Job.DeadLetter
+	changes     int64         // when the state changes by itself, or 0
+}
+
+// maxLinks bounds the replays that follow passes. It needs one link from a first id, and more only from a later id.
+const maxLinks = 16
+
+// follow is judge for a message, or for its last replay (J2).
+func (r *reader) follow(g *state.Group, s subject) verdict {
+	v := r.judge(g, s)
+	first := v.Ref
+	for range maxLinks {
+		if v.ending.Kind != outcome.Replayed || !r.Ready {
+			break
+		}
+		v = r.judge(g, r.subjectOf(v.ending.To))
+	}
+	v.Ref = first
+	return v
+}
+
+// judge returns the state of one message for one group.
+func (r *reader) judge(g *state.Group, s subject) verdict {
+	if !r.Ready { // the subject may be incomplete
+		return verdict{}
+	}
+	first := r.First(g, s.Job)
+	v := verdict{group: g, subject: s, Job: Job{
+		Ref: Ref{first.Home, first.ID}, Current: Ref{s.Home, s.ID}, Group: g.Name,
+		Offset: queend.NoOffset, CreatedAt: s.pushed, UnknownGroup: isUnknown(g),
+	}}
+	p, off := r.State.Partitions.Peek(s.At.Partition), s.At.Offset
+	if retains(p, off) {
+		v.PartitionUUID, v.Offset, v.Current.Partition = p.UUID, off, p.Name
+		if r.payloads {
+			m, _ := r.message(p, off)
+			v.Payload = m.Payload
+		}
+	}
+	if p != nil {
+		pos, exact := delivery.PositionOf(r.Lookup, g, p)
+		job := pos.Standing(p, off)
+		removedWhileRunning := off < p.Start && job.Leased(r.Now) && !pos.Cursor.IsDone(off)
+		unfinished := removedWhileRunning || pos.IsPending(g, p, off)
+		if r.Needs(exact) && unfinished {
+			r.judgePending(&v, p, &job)
+			return v
+		}
+	}
+	r.judgePassed(&v, p)
+	return v
+}
+
+// judgePending decides the state of a message that its group has not passed.
+func (r *reader) judgePending(v *verdict, p *state.Partition, job *state.JobState) {
+	v.Attempts, v.Failures, v.StartedAt = int64(job.Deliveries), int64(job.Failures), job.Claimed
+	v.Error, v.Worker = job.Error.String(), job.Worker.String()
+	progress, _ := r.State.Note(v.progressKey())
+	running := job.Leased(r.Now)
+	if !running || progress.ID == job.Lease { // an attempt does not inherit progress
+		v.Progress = []byte(progress.Value)
+	}
+	cancel, cancelled := r.State.CancelOf(p, v.group, v.subject.At.Offset)
+	if running {
+		v.State, v.LeaseExpiresAt, v.CancelRequested, v.changes = Running, job.Until, cancelled, job.Until
+		return
+	}
+	expiry := state.Never
+	if p.ExpiresFrom(v.Offset) {
+		m, _ := r.message(p, v.Offset)
+		expiry = state.Expiry(&m)
+	}
+	switch {
+	case cancelled:
+		v.State, v.EndedAt = Cancelled, cancel.Time
+		if job.Unacked { // it may have run on until its lease ended
+			v.EndedAt = max(cancel.Time, job.Until)
+		}
+		return
+	case expiry <= r.Now:
+		v.State, v.EndedAt = Expired, expiry
+		return
+	case expiry != state.Never:
+		v.changes = expiry
+	}
+	v.State = stageOf(job, r.Now)
+	due := max(job.Until, v.CreatedAt+p.Queue.Options.DelayedProcessing*state.Second)
+	if due > r.Now {
+		v.NextAttemptAt = due
+	}
+}
+
+// stageOf is the state of a pending message that is neither cancelled nor expired.
+func stageOf(job *state.JobState, now int64) State {
+	switch {
+	case job.Leased(now):
+		return Running
+	case job.Deliveries > 0:
+		return Retrying
+	}
+	return Waiting
+}
+
+func (v *verdict) progressKey() state.NoteKey {
+	return state.NoteKey{Kind: state.NoteProgress, Queue: v.group.Queue.ID, At: v.subject.At, Group: v.group.Name}
+}
+
+// endStates has the state for each kind of outcome that decides one. A link decides only where follow gives up.
+var endStates = map[outcome.Kind]State{
+	outcome.Completed: Completed, outcome.Filed: Failed, outcome.Dropped: Failed, outcome.Expired: Expired,
+	outcome.Cancelled: Cancelled, outcome.Skipped: Skipped, outcome.Unknown: Done, outcome.Replayed: Done,
+}
+
+// judgePassed decides the state of a message that its group will not get again. p is nil if its partition is gone.
+func (r *reader) judgePassed(v *verdict, p *state.Partition) {
+	g, s := v.group, v.subject
+	end := r.Ending(g, s.Job, s.pushed)
+	letter := r.letterOf(g, p, s)
+	switch {
+	case letter == nil:
+	case end.Kind == outcome.Expired: // an import gives its dead letter a later time
+	case letter.FailedAt > end.Time || end.Kind == outcome.Unknown:
+		end = outcome.Entry{Kind: outcome.Filed, Time: letter.FailedAt}
+	case end.Kind != outcome.Filed: // the group has had the message again since
+		letter = nil
+	}
+	v.ending, v.State = end, endStates[end.Kind]
+	if v.State == "" {
+		v.State = r.derive(g, p, s, end.End != 0)
+	} else if v.State != Done {
+		v.EndedAt, v.Attempts, v.Failures = end.Time, end.Attempts, end.Failures
+		v.Worker, v.Error, v.Result = end.Worker, end.Error, end.Value
+	}
+	if letter != nil {
+		r.addLetter(v, letter)
+	}
+	if progress, found := r.State.Note(v.progressKey()); found {
+		v.Progress = []byte(progress.Value)
+	} else {
+		v.Progress = r.Find(g, outcome.Progress, s.Job, s.pushed).Value
+	}
+}
+
+// derive decides the state of a passed message without an outcome. reopened means that a seek has gone back over it.
+func (r *reader) derive(g *state.Group, p *state.Partition, s subject, reopened bool) State {
+	off := s.At.Offset
+	switch {
+	case !retains(p, off): // it may have been removed before it was consumed
+		return Done
+	case p.Reservations().Next(g.Name, off) != off:
+		return Skipped
+	case !r.Vouches(g, s.pushed):
+		return Done
+	case g.Created < s.pushed && s.pushed < g.SeedFor(p) && r.WasDoubted(g): // a seek may have anticipated the start
+		return Done
+	case s.pushed < g.SeedFor(p) && !reopened, !r.isFor(g, p, off):
+		return Skipped
+	case g.Conflation: // a later message may have stood for it
+		return Done
+	}
+	return Completed
+}
+
+// letterOf returns a group's newest dead letter of a message, or nil.
+func (r *reader) letterOf(g *state.Group, p *state.Partition, s subject) *state.DeadLetter {
+	homes := []*state.Partition{p}
+	if p == nil {
+		homes = r.homes(s.Home, s.ID)
+	}
+	var newest *state.DeadLetter
+	for _, home := range homes {
+		for _, letter := range r.lettersOf(g, home, s.ID) {
+			if outcome.JobAt(home, letter.Offset, s.ID).At == s.At {
+				newest = letter
+			}
+		}
+	}
+	return newest
+}
+
+func (r *reader) addLetter(v *verdict, letter *state.DeadLetter) {
+	d, _, found, ready := r.svc.deadLetters.Read(r.Messages, letter)
+	if !r.Needs(ready) || !found {
+		return
+	}
+	v.DeadLetter, v.letterGroup, v.Attempts, v.Failures = letter.ID, letter.Group, d.Attempts, d.RetryCount
+	v.Error, v.LastError, v.CreatedAt = d.Error, d.LastError, d.EnqueuedAt
+	isAllThatIsLeft := v.ending.StoredAt == 0 && len(d.Error) <= maxErrorBytes
+	if isAllThatIsLeft && r.svc.Keys.DecryptText(d.Error) == deadletter.Expired && r.mayHaveExpired(v, letter) {
+		v.State = Expired
+	}
+	if r.payloads {
+		v.Payload = d.Payload
+	}
+}
+
+// mayHaveExpired tells the dead letter of an expired job from one whose worker has sent the same error.
+func (r *reader) mayHaveExpired(v *verdict, letter *state.DeadLetter) bool {
+	if v.Offset == queend.NoOffset {
+		return letter.Queue.Options.FileExpired
+	}
+	m, found := r.message(r.State.Partitions.Peek(v.subject.At.Partition), v.Offset)
+	return found && state.Expiry(&m) <= letter.FailedAt
+}
+
+// judgeTimer returns the state of a job that is not a message yet.
+func (r *reader) judgeTimer(g *state.Group, t *timer.Job) verdict {
+	ref := Ref{state.JobHome(t.Message.Partition), t.JobID()}
+	v := verdict{group: g, timer: t, Job: Job{
+		Ref: ref, Current: ref, Group: g.Name, State: Scheduled, Offset: queend.NoOffset, Timer: t.Name,
+		Error: t.LastError, CreatedAt: t.Created, NextAttemptAt: t.FiresAt(r.State.Clock.Offset()),
+		UnknownGroup: isUnknown(g),
+	}}
+	if r.payloads {
+		v.Payload = timer.PayloadOf(&t.Message)
+	}
+	if cancel, found := r.State.Note(timerCancelKey(g, t)); found && timer.Cancels(&cancel, &t.Message) {
+		v.State, v.NextAttemptAt, v.EndedAt = Cancelled, 0, cancel.Time
+	}
+	return v
+}
+
+func timerCancelKey(g *state.Group, t *timer.Job) state.NoteKey {
+	return state.NoteKey{Kind: state.NoteTimerCancel, Queue: g.Queue.ID, Timer: t.Name, Group: g.Name}
+}

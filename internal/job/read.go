@@ -1,0 +1,316 @@
+package job
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"queend"
+	"queend/internal/disk/encryption"
+	"queend/internal/engine"
+	"queend/internal/job/outcome"
+	"queend/internal/membudget"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/where"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// reader answers questions about jobs in the rounds of a plan (see outcome.Reader).
+type reader struct {
+	outcome.Reader
+	svc   *Service
+	ctx   context.Context
+	scope Scope
+	queue *state.Queue // nil if it does not exist, although it may have timers
+
+	payloads bool // the caller wants them
+
+	// What load must do besides reading.
+	unindexed bool
+	unmatched map[filterQuestion]segment.Message
+	matches   map[filterQuestion]bool
+}
+
+// filterQuestion asks whether a message matches a filter, which must not be examined under the lock.
+type filterQuestion struct {
+	filter    *where.Filter
+	partition string
+	at        state.Address
+}
+
+// newReader returns a reader that the caller must release.
+func (svc *Service) newReader(ctx context.Context, scope Scope) *reader {
+	r := &reader{svc: svc, ctx: ctx, scope: scope}
+	r.State, r.Lookup = svc.State, svc.store.NewLookupUntil(ctx).For(engine.JobOf(ctx))
+	r.Messages = svc.store.NewLoader(r.Lookup.Patience)
+	return r
+}
+
+// release drops what the reader has read. It may be used again.
+func (r *reader) release() {
+	r.Lookup.Release()
+	r.Messages.Reset()
+	r.matches = nil
+}
+
+// plan repeats a step under the lock until it has needed nothing from the disk. Only then does its error count. A step
+// that changes the state must check Ready first.
+func (r *reader) plan(step func() error) error {
+	var refused error
+	err := r.svc.PlanFor(engine.JobOf(r.ctx), func() bool {
+		r.Now, r.Ready = r.svc.Now(), true
+		r.queue = r.State.Queue(r.scope.Tenant, r.scope.Queue)
+		if r.queue != nil && r.queue.IsInternal() {
+			refused = engine.NoSuchQueue(r.scope.Queue)
+			return true
+		}
+		refused = step()
+		return r.Ready
+	}, r.load)
+	return cmp.Or(err, r.Err, refused)
+}
+
+func (r *reader) load() error {
+	if r.ctx.Err() != nil {
+		return engine.ErrReadDeadline
+	}
+	if r.unindexed {
+		r.unindexed = false
+		if err := r.svc.timers.IndexJobs(r.ctx, r.queueKey()); err != nil {
+			return err
+		}
+	}
+	for question, m := range r.unmatched {
+		if r.matches == nil {
+			r.matches = map[filterQuestion]bool{}
+		}
+		r.matches[question] = r.svc.Matches(question.filter, r.scope.Queue, question.partition, &m)
+	}
+	r.unmatched = nil
+	return store.LoadBoth(r.Lookup, r.Messages)
+}
+
+func (r *reader) queueKey() state.QueueKey {
+	return state.QueueKey{Tenant: r.scope.Tenant, Name: r.scope.Queue}
+}
+
+// message returns a retained message with its payload as stored.
+func (r *reader) message(p *state.Partition, off queend.Offset) (m segment.Message, found bool) {
+	m, found, ready := r.Messages.Get(p, off)
+	return m, r.Needs(ready) && found
+}
+
+// isFor reports whether a message passes the filter of a group, or is reserved for it (G5).
+func (r *reader) isFor(g *state.Group, p *state.Partition, off queend.Offset) bool {
+	if g.Filter == nil || len(p.Reservations().Within(off, off+1)) > 0 {
+		return true
+	}
+	question := filterQuestion{g.Filter, p.Name, state.Address{Partition: p.ID, Offset: off}}
+	matches, known := r.matches[question]
+	if known {
+		return matches
+	}
+	if m, found := r.message(p, off); found {
+		if r.unmatched == nil {
+			r.unmatched = map[filterQuestion]segment.Message{}
+		}
+		r.unmatched[question], r.Ready = m, false
+	}
+	return true
+}
+
+// groups returns the groups that the scope stands for, by name. One that is not registered gets a stand-in.
+func (r *reader) groups() []*state.Group {
+	q := cmp.Or(r.queue, &state.Queue{})
+	if r.scope.Group == "" && len(q.Groups) > 0 {
+		active := slices.Collect(q.ActiveGroups)
+		if len(active) == 0 {
+			active = slices.Collect(q.AllGroups)
+		}
+		slices.SortFunc(active, func(a, b *state.Group) int { return strings.Compare(a.Name, b.Name) })
+		return active
+	}
+	name := state.OrQueueMode(r.scope.Group)
+	standIn := &state.Group{Queue: q, Name: name, Seed: state.BeforeAll, Start: state.BeforeAll}
+	return []*state.Group{cmp.Or(q.Groups[name], standIn)}
+}
+
+// isUnknown reports whether a group is a stand-in beside registered ones, so that its name may be a mistake.
+func isUnknown(g *state.Group) bool { return g.ID == 0 && len(g.Queue.Groups) > 0 }
+
+// listedGroups is how many groups a refusal names.
+const listedGroups = 10
+
+// group is groups for a request that concerns one.
+func (r *reader) group() (*state.Group, error) {
+	all := r.groups()
+	if len(all) == 1 {
+		return all[0], nil
+	}
+	var names []string
+	for _, g := range all[:min(len(all), listedGroups)] {
+		names = append(names, g.Name)
+	}
+	return nil, badRequest("queue %q has %d consumer groups, so group must name one, such as %q",
+		r.scope.Queue, len(all), names)
+}
+
+// lookUp returns the verdict on a job for the one group of the scope.
+func (r *reader) lookUp(ref *Ref) (verdict, error) {
+	g, err := r.group()
+	if err != nil {
+		return verdict{}, err
+	}
+	v := r.find(g, ref)
+	if r.Ready && v.State == "" && r.svc.producer.HasSpooled() {
+		return v, errMayBeSpooled
+	}
+	return v, nil
+}
+
+// maxErrorBytes bounds the error that a job takes from its dead letter.
+const maxErrorBytes = 4 << 10
+
+// present makes the job of a verdict fit for a client. The caller does not hold the lock.
+func (r *reader) present(v *verdict) Job {
+	job, keys := v.Job, r.svc.Keys
+	job.Error = delivery.Shorten(keys.DecryptText(job.Error), maxErrorBytes)
+	job.LastError = keys.DecryptText(job.LastError)
+	for _, value := range [...]*[]byte{&job.Progress, &job.Result, &job.Payload} {
+		plain, _ := keys.Decrypt(*value)
+		*value = bytes.Clone(plain) // or it would keep a whole block in memory
+	}
+	job.ID, job.Current.ID = bytes.Clone(job.ID), bytes.Clone(job.Current.ID)
+	times := [...]*int64{&job.CreatedAt, &job.StartedAt, &job.NextAttemptAt, &job.LeaseExpiresAt, &job.EndedAt}
+	for _, at := range times {
+		if *at != 0 {
+			*at = r.State.Clock.Wall(*at)
+		}
+	}
+	return job
+}
+
+// MaxIDs bounds the jobs of one Query, and of one page.
+const MaxIDs = 1000
+
+// maxValueBytes bounds the progress, results and payloads in one response. The first job has them in any case.
+const maxValueBytes = 8 << 20
+
+// Query asks for the state of some jobs.
+type Query struct {
+	Scope
+	Jobs      []Ref
+	WaitMS    int64 // how long to wait until all are final (J3)
+	Payloads  bool
+	MustExist bool // an unknown id is refused
+}
+
+// Get returns the jobs of a query in its order. One that is unknown has no State.
+func (svc *Service) Get(ctx context.Context, q Query) ([]Job, error) {
+	if len(q.Jobs) > MaxIDs {
+		return nil, badRequest("a request may ask for at most %d jobs, got %d", MaxIDs, len(q.Jobs))
+	}
+	r := svc.newReader(ctx, q.Scope)
+	defer r.release()
+	if q.WaitMS > 0 {
+		if err := r.await(q.Jobs, q.WaitMS); err != nil {
+			return nil, err
+		}
+	}
+	r.payloads = q.Payloads
+	page := valuePage{jobs: make([]Job, 0, len(q.Jobs))}
+	for i := range q.Jobs {
+		var v verdict
+		err := r.plan(func() (err error) {
+			v, err = r.lookUp(&q.Jobs[i])
+			if err == nil && q.MustExist && v.State == "" {
+				return r.notFound(&q.Jobs[i])
+			}
+			return err
+		})
+		if err == nil {
+			err = page.add(r, &v)
+		}
+		if err != nil {
+			return nil, cmp.Or(svc.confirm(ctx), err)
+		}
+		r.release()
+	}
+	return page.jobs, svc.confirm(ctx)
+}
+
+// confirm is AwaitAll for a request that has changed nothing.
+func (svc *Service) confirm(ctx context.Context) error {
+	err := svc.AwaitAll(ctx)
+	if errors.Is(err, engine.ErrRetired) {
+		return engine.ErrNotLeader
+	}
+	return err
+}
+
+// valuePage collects the jobs of a response, and charges their values to the request.
+type valuePage struct {
+	jobs  []Job
+	bytes int
+}
+
+func (p *valuePage) add(r *reader, v *verdict) error {
+	size := len(v.Progress) + len(v.Result) + len(v.Payload)
+	if len(p.jobs) > 0 && p.bytes+size > maxValueBytes {
+		v.Progress, v.Result, v.Payload, v.Incomplete, size = nil, nil, nil, true, 0
+	}
+	size += len(v.ID) + len(v.Current.ID) + min(len(v.Error), maxErrorBytes)
+	p.bytes += size
+	if err := membudget.From(r.ctx).Take(2 * int64(size)); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.checkKey(v.Result), r.checkKey(v.Progress)); err != nil {
+		return err
+	}
+	p.jobs = append(p.jobs, r.present(v))
+	return nil
+}
+
+// checkKey refuses to show a result or progress that no key decrypts (R101). Format 6 has no mark, so in a
+// queue that does not encrypt an envelope without one counts as the worker's own. The caller does not hold the lock.
+func (r *reader) checkKey(stored []byte) error {
+	if !encryption.IsEnvelope(stored) || r.svc.Keys.CanDecrypt(stored) {
+		return nil
+	}
+	var encrypts bool
+	r.svc.Locked(func() { encrypts = r.queue != nil && r.queue.Options.EncryptionEnabled })
+	if !encrypts && !encryption.IsMarked(stored) {
+		return nil
+	}
+	return r.svc.KeyRefusal("the result or progress of a job")
+}
+
+// OfMessage returns the job of a retained message for each group of a scope, without its values.
+func (svc *Service) OfMessage(ctx context.Context, scope Scope, partition queend.ID, off queend.Offset) ([]Job, error) {
+	r := svc.newReader(ctx, scope)
+	defer r.release()
+	var all []verdict
+	err := r.plan(func() error {
+		all = nil
+		p := svc.State.PartitionByUUID(partition)
+		if p == nil || p.Queue != r.queue || !retains(p, off) {
+			return nil
+		}
+		s := r.subjectAt(p, off)
+		for _, g := range r.groups() {
+			all = append(all, r.follow(g, s))
+		}
+		return nil
+	})
+	jobs := make([]Job, len(all))
+	for i := range all {
+		all[i].Progress, all[i].Result = nil, nil
+		jobs[i] = r.present(&all[i])
+	}
+	return jobs, err
+}

@@ -1,0 +1,85 @@
+package job
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"queend/internal/engine"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
+)
+
+// Retry makes a scheduled or retrying job due now, and replays one that is a dead letter to its own group (J7).
+// producer is the subject of the caller's token.
+func (svc *Service) Retry(ctx context.Context, scope Scope, ref Ref, producer *string) (Job, error) {
+	r := svc.newReader(ctx, scope)
+	defer r.release()
+	var v verdict
+	err := r.plan(func() (err error) {
+		v, err = r.lookUp(&ref)
+		switch {
+		case err != nil || !r.Ready:
+		case v.State == "":
+			return r.notFound(&ref)
+		case v.State == Retrying:
+			r.endDelay(&v)
+		}
+		return err
+	})
+	if err == nil {
+		err = r.revive(&v, producer)
+	}
+	if err != nil {
+		return Job{}, cmp.Or(svc.AwaitAll(ctx), err)
+	}
+	r.scope.Group = v.Group
+	jobs, err := r.afterChange(&ref)
+	if err != nil {
+		return Job{}, err
+	}
+	return jobs[0], nil
+}
+
+// endDelay commits the end of the retry delay of a job, or of its ordered partition.
+func (r *reader) endDelay(v *verdict) {
+	p, off, rec := r.State.Partitions.Get(v.subject.At.Partition), v.subject.At.Offset, r.svc.Begin()
+	cur := p.Cursors.Find(v.group.ID)
+	if job := cur.Job(off); cur.Jobs() != nil && job.Until > r.Now {
+		job.Until = r.Now
+		edit := state.EditJobs(p, v.group, cur)
+		edit.Set(off, job)
+		edit.AddTo(rec)
+	}
+	state.EndDelay(rec, p, cur)
+	r.svc.Commit(rec)
+}
+
+// revive does the part of Retry that other services plan. Each checks again that its timer or dead letter exists.
+func (r *reader) revive(v *verdict, producer *string) error {
+	switch {
+	case v.State == Retrying:
+		return nil
+	case v.State == Scheduled:
+		if err := checkOnce(v.timer); err != nil {
+			return err
+		}
+		_, err := r.svc.timers.FireNow(r.ctx, r.scope.Tenant, r.scope.Queue, v.Timer)
+		return ignoreGone(err)
+	case !v.DeadLetter.IsZero():
+		to := deadletter.ReplayTarget{OnlyGroup: v.letterGroup == v.Group && v.group.ID != 0}
+		_, err := r.svc.deadLetters.ReplayByID(r.ctx, r.scope.Tenant, v.DeadLetter, to, producer)
+		return ignoreGone(err)
+	case v.State == Failed:
+		return conflict("the job has failed, but has no dead letter to replay")
+	}
+	return conflict("the job is %s; only one that is scheduled, retrying or a dead letter can be retried", v.State)
+}
+
+// ignoreGone drops the refusal that follows if another request was first. The response shows what that has done.
+func ignoreGone(err error) error {
+	if refusal, is := errors.AsType[*engine.Refusal](err); is && refusal.Code == engine.CodeNotFound {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"queend/internal/engine"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/sqsheader"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/store/scan"
+)
+
+// checkDelivery refuses a switch of the option delivery that a group of the queue cannot follow (P9, P11). The queue
+// may be nil.
+func checkDelivery(q *state.Queue, set *state.QueueSet) error {
+	after := &set.Options
+	if after.Parallel && strings.HasSuffix(set.Name, sqsheader.FIFOSuffix) { // a group id may be the name of a pool
+		return engine.Refuse(engine.CodeBadRequest,
+			`delivery cannot be "parallel": a name that ends in .fifo promises clients of SQS an order`)
+	}
+	if q == nil || q.Options.Parallel == after.Parallel {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Groups)) {
+		g := q.Groups[name]
+		if after.Parallel && g.Conflation && g.Popped {
+			return engine.Refuse(engine.CodeConflict, fmt.Sprintf(
+				`delivery cannot be "parallel" while group %q uses conflation, which needs an order`, name))
+		}
+		if !after.Parallel && hasFinishedOutOfOrder(g) {
+			return engine.Refuse(engine.CodeConflict, fmt.Sprintf(`delivery cannot be "ordered" yet: group %q has `+
+				"unfinished jobs before finished ones; stop the producers, and let it catch up", name))
+		}
+	}
+	return nil
+}
+
+func hasFinishedOutOfOrder(g *state.Group) bool {
+	return slices.ContainsFunc(delivery.WithOpenJobs(g), func(p *state.Partition) bool {
+		pos, _ := delivery.PositionOf(nil, g, p)
+		return pos.Lag(g, p) < p.CountFor(g.Name, pos.Next, p.End)
+	})
+}
+
+// switchedSince returns a queue if it has become parallel since it had some options. The caller holds the lock.
+func (svc *Service) switchedSince(before *state.QueueSet) *state.Queue {
+	if q := svc.State.Queues[before.ID]; q != nil && q.Options.Parallel && !before.Options.Parallel {
+		return q
+	}
+	return nil
+}
+
+// convertCursors turns the leases and retries of a queue that has become parallel into those of jobs (P11). After a
+// crash, pops convert what is left.
+func (svc *Service) convertCursors(ctx context.Context, q *state.Queue) error {
+	convert := func(_ *store.IDLookup, p *state.Partition) bool {
+		if !p.HoldsJobs() {
+			return true
+		}
+		rec := svc.Begin()
+		for cur := range p.Cursors.All() {
+			if g := svc.State.Groups[cur.Group]; g != nil && cur.Unconverted(p) {
+				state.ConvertToJobs(rec, p, g, cur)
+			}
+		}
+		svc.Commit(rec)
+		return true
+	}
+	if err := svc.scanner.Partitions(context.WithoutCancel(ctx), q, scan.Page{}, convert, nil); err != nil {
+		return err
+	}
+	return svc.AwaitAll(ctx)
+}

@@ -1,0 +1,123 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// Completions says which messages of a partition each group will not get, as of one moment.
+type Completions struct {
+	Start     queend.Offset      // the first retained message
+	Groups    []GroupCompletions // by name
+	Reserved  []state.Reservation
+	Cancelled []state.NoteKey  // the messages that are cancelled for a group, or for all
+	Pauses    map[string]int64 // the seconds left for each paused group of the queue; 0: until it is resumed
+
+	// More, unless it is 0, is the offset from which the completed and cancelled jobs need another call.
+	More queend.Offset
+}
+
+// GroupCompletions says that a group has completed all messages before Next, and those in Done.
+type GroupCompletions struct {
+	Name string
+	Next queend.Offset
+	Done []state.DoneRange
+	// Joined is the first message after its registration in the mode "new". It is 0 for any other group, and for one
+	// that conflates.
+	Joined queend.Offset
+}
+
+// maxExportedSpans bounds the spans of open jobs that one call visits, for all groups together.
+const maxExportedSpans = 10_000
+
+// Completions leaves out the jobs before from. It returns nothing for a partition that does not exist.
+func (svc *Service) Completions(
+	ctx context.Context, tenant queend.ID, queue, partition string, from queend.Offset,
+) (Completions, error) {
+	var out Completions
+	err := svc.store.NewLookupUntil(ctx).Plan(func(lookup *store.IDLookup) (ready bool) {
+		out, ready = Completions{Pauses: svc.pauses(svc.State.Queue(tenant, queue))}, true
+		p := svc.State.PartitionNamed(tenant, queue, cmp.Or(partition, state.DefaultPartition))
+		if p == nil || p.Queue.IsInternal() {
+			return true
+		}
+		out.Start, out.Reserved = p.Start, slices.Clone(p.Reservations())
+		out.addCancels(svc.State, p, from)
+		for _, name := range slices.Sorted(maps.Keys(p.Queue.Groups)) {
+			g := p.Queue.Groups[name]
+			pos, exact := delivery.PositionOf(lookup, g, p)
+			one := GroupCompletions{Name: name, Next: pos.Next, Done: pos.Cursor.Marks().DoneFrom(pos.Next)}
+			if jobs := pos.Cursor.Jobs(); jobs != nil {
+				one.Done = out.doneJobs(jobs, max(from, pos.Next), 1+maxExportedSpans/len(p.Queue.Groups))
+			}
+			if g.Mode == "new" && !g.Conflation {
+				last, known := store.ImpliedOffset(g, p, lookup)
+				one.Joined, exact = min(last+1, pos.Next), exact && known
+			}
+			out.Groups, ready = append(out.Groups, one), ready && exact
+		}
+		return ready
+	})
+	if err != nil {
+		return Completions{}, err
+	}
+	return out, svc.AwaitAll(ctx)
+}
+
+// addCancels fills Cancelled from an offset on. If they are too many, it sets More.
+func (c *Completions) addCancels(s *state.State, p *state.Partition, from queend.Offset) {
+	at := state.Address{Partition: p.ID, Offset: max(from, p.Start)}
+	for note := range s.NotesFrom(state.NoteKey{Kind: state.NoteCancel, Queue: p.Queue.ID, At: at}) {
+		if note.At.Partition != p.ID {
+			return
+		}
+		if len(c.Cancelled) >= maxExportedSpans && note.At != at {
+			c.More = note.At.Offset
+			return
+		}
+		c.Cancelled, at = append(c.Cancelled, note.NoteKey), note.At
+	}
+}
+
+// doneJobs returns the finished jobs from an offset on. If it stops after the most spans, it lowers More.
+func (c *Completions) doneJobs(jobs *state.Jobs, from queend.Offset, most int) (done []state.DoneRange) {
+	for span := range jobs.Overlapping(from, jobs.Next) {
+		if from < span.First {
+			done = append(done, state.DoneRange{First: from, Last: span.First - 1})
+		}
+		from = span.Last + 1
+		most--
+		if most == 0 {
+			c.More = min(from, cmp.Or(c.More, math.MaxInt64))
+			return done
+		}
+	}
+	if from < jobs.Next {
+		done = append(done, state.DoneRange{First: from, Last: jobs.Next - 1})
+	}
+	return done
+}
+
+// pauses returns Completions.Pauses for a queue, which may be nil. The caller holds the lock.
+func (svc *Service) pauses(q *state.Queue) map[string]int64 {
+	if q == nil {
+		return nil
+	}
+	left, now := map[string]int64{}, svc.Now()
+	for name, g := range q.Groups {
+		if g.PausedUntil == state.Never {
+			left[name] = 0
+		} else if g.Paused(now) {
+			left[name] = (g.PausedUntil - now + state.Second - 1) / state.Second
+		}
+	}
+	return left
+}

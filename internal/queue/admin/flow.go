@@ -1,0 +1,189 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+)
+
+// FlowTarget names the flow policy of a group on a queue.
+type FlowTarget struct {
+	Tenant       queend.ID
+	Queue, Group string
+}
+
+// FlowStatus is a flow policy with its use at one moment.
+type FlowStatus struct {
+	Policy     *state.FlowPolicy // nil if there is none; it must not be changed
+	Leased     int               // the jobs and ordered partitions with a live lease
+	Tokens     int               // in the group's bucket, if the policy has a rate
+	Registered bool              // the group exists on the queue
+	Spread     bool              // the queue has spreadPartitions, and is not parallel
+	Unchanged  bool              // SetFlow has found this policy in place
+}
+
+// The ranges of a policy (FL12).
+const (
+	maxSeparatorBytes = 8
+	maxFlowLimit      = 1_000_000
+	maxRateSeconds    = 3600
+	maxWeight         = 1000
+)
+
+// SetFlow replaces the flow policy of a group, which need not exist. Zero values get their defaults.
+func (svc *Service) SetFlow(ctx context.Context, at FlowTarget, policy state.FlowPolicy) (FlowStatus, error) {
+	err := cmp.Or(engine.CheckNames(at.Queue, "", at.Group), CompleteFlow(&policy),
+		svc.RequireFormat(state.FormatSteady))
+	if err != nil {
+		return FlowStatus{}, err
+	}
+	var status FlowStatus
+	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		if err := svc.CheckNewFlow(q, group); err != nil {
+			return err
+		}
+		f := q.Flows[group]
+		if err := svc.CheckRoomFor("a flow policy", nil); err != nil && f == nil {
+			return err
+		}
+		unchanged := f != nil && *f.Policy == policy
+		if !unchanged {
+			rec := svc.Begin()
+			rec.Add(&state.FlowSet{FlowRef: state.FlowRef{Queue: q.ID, Group: group}, Policy: policy})
+			svc.Commit(rec)
+		}
+		status = svc.flowStatus(q, group)
+		status.Unchanged = unchanged
+		return nil
+	})
+	return status, err
+}
+
+// CompleteFlow checks the ranges of a policy, and fills in its defaults.
+func CompleteFlow(policy *state.FlowPolicy) error {
+	if len(policy.KeySeparator) > maxSeparatorBytes {
+		return engine.Refuse(engine.CodeBadRequest, "keySeparator must have 1 to 8 bytes")
+	}
+	return cmp.Or(checkRange("concurrency", policy.Concurrency, maxFlowLimit), completeRate("rate", &policy.Rate),
+		CompleteLimits("perKey.", &policy.PerKey))
+}
+
+// checkRange refuses a number that is neither 0, which stands for its default, nor within a range from 1.
+func checkRange(name string, n, most int64) error {
+	if n < 0 || n > most {
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("%s must be between 1 and %d", name, most))
+	}
+	return nil
+}
+
+// completeRate checks a rate, and fills in its defaults.
+func completeRate(name string, r *state.FlowRate) error {
+	err := cmp.Or(checkRange(name+".messages", r.Messages, maxFlowLimit),
+		checkRange(name+".perSeconds", r.PerSeconds, maxRateSeconds), checkRange(name+".burst", r.Burst, maxFlowLimit))
+	switch {
+	case err != nil || *r == state.FlowRate{}:
+		return err
+	case r.Messages == 0:
+		return engine.Refuse(engine.CodeBadRequest, name+".messages is required")
+	}
+	r.PerSeconds = max(r.PerSeconds, 1)
+	r.Burst = cmp.Or(r.Burst, max(r.Messages/r.PerSeconds, 1))
+	return nil
+}
+
+// CompleteLimits is completeRate for the limits of a key.
+func CompleteLimits(prefix string, l *state.KeyLimits) error {
+	return cmp.Or(checkRange(prefix+"concurrency", l.Concurrency, maxFlowLimit), completeRate(prefix+"rate", &l.Rate),
+		checkRange(prefix+"weight", l.Weight, maxWeight))
+}
+
+// Flow returns the flow policy of a group.
+func (svc *Service) Flow(ctx context.Context, at FlowTarget) (status FlowStatus, err error) {
+	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		status = svc.flowStatus(q, group)
+		return nil
+	})
+	return status, err
+}
+
+// FlowGroups returns the first groups after a name that have a policy on a queue, whether or not they exist.
+func (svc *Service) FlowGroups(ctx context.Context, tenant queend.ID, queue, after string, limit int) (groups []string, more bool, err error) {
+	err = svc.withQueue(ctx, FlowTarget{Tenant: tenant, Queue: queue}, func(q *state.Queue, _ string) error {
+		groups = svc.firstNames(nil, maps.Keys(q.Flows), after+"\x00", limit+1)
+		return nil
+	})
+	return groups[:min(len(groups), limit)], len(groups) > limit, err
+}
+
+func (svc *Service) flowStatus(q *state.Queue, group string) FlowStatus {
+	status := FlowStatus{Registered: q.Groups[group] != nil}
+	status.Spread = q.Options.SpreadPartitions > 0 && !q.Options.Parallel
+	if f := q.Flows[group]; f != nil {
+		svc.CatchUp()
+		status.Policy, status.Leased = f.Policy, delivery.SchedulerOf(f).Leased()
+		if rate := f.Policy.Rate.OrNil(); rate != nil {
+			status.Tokens = delivery.OfFlow(f).Buckets.GroupTokens(rate, svc.Now())
+		}
+	}
+	return status
+}
+
+// DeleteFlow removes the flow policy of a group with its overrides and pauses, and reports whether it had one.
+func (svc *Service) DeleteFlow(ctx context.Context, at FlowTarget) (existed bool, err error) {
+	err = svc.withQueue(ctx, at, func(q *state.Queue, group string) error {
+		if existed = q.Flows[group] != nil; existed {
+			rec := svc.Begin()
+			rec.Add(&state.FlowGone{FlowRef: q.Flows[group].Ref()})
+			svc.Commit(rec)
+		}
+		return nil
+	})
+	return existed, err
+}
+
+// planDeleteFlows removes the policies of a group, on one queue or on all in the scope of ctx, and reports
+// whether it had any.
+func (svc *Service) planDeleteFlows(ctx context.Context, rec *state.Record, tenant queend.ID, group string, queue *string) bool {
+	flows := svc.flowsWhere(func(f *state.Flow) bool {
+		q := f.Queue
+		return f.Group == group && q.Tenant == tenant && (queue == nil || q.Name == *queue) && engine.ScopeOf(ctx).Allows(q.Name)
+	})
+	for _, f := range flows {
+		rec.Add(&state.FlowGone{FlowRef: f.Ref()})
+	}
+	return len(flows) > 0
+}
+
+// flowsWhere returns the policies that pass a test, in a fixed order. The caller holds the lock.
+func (svc *Service) flowsWhere(keep func(*state.Flow) bool) (flows []*state.Flow) {
+	for f := range svc.delivery.Flows() {
+		if keep(f) {
+			flows = append(flows, f)
+		}
+	}
+	slices.SortFunc(flows, func(a, b *state.Flow) int {
+		return cmp.Or(state.CompareQueues(a.Queue, b.Queue), cmp.Compare(a.Group, b.Group))
+	})
+	return flows
+}
+
+// withQueue calls do under the lock, and returns when all that it has seen or committed is durable.
+func (svc *Service) withQueue(ctx context.Context, at FlowTarget, do func(q *state.Queue, group string) error) (err error) {
+	svc.Locked(func() {
+		var q *state.Queue
+		if q, err = svc.findQueue(at.Tenant, at.Queue); err == nil {
+			err = do(q, state.OrQueueMode(at.Group))
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return svc.AwaitAll(ctx)
+}

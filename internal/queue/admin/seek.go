@@ -1,0 +1,263 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/store/scan"
+)
+
+// SeekTarget is the end, the first retained message, an offset, or else the first message at or
+// after At, a wall time in microseconds (R44).
+type SeekTarget struct {
+	ToEnd       bool
+	At          int64
+	ToBeginning bool
+	Offset      *queend.Offset // the next offset to deliver; needs a partition and a registered group
+}
+
+// SeekRequest moves a group on a queue, or on one partition of it.
+type SeekRequest struct {
+	Tenant    queend.ID
+	Group     string // "" is QueueMode
+	Queue     string
+	Partition *string // nil: all; without an offset, a pool stands for all its partitions
+	To        SeekTarget
+	OnlyBack  bool // a partition in which the group has not passed the target stays as it is
+	DryRun    bool // only count
+}
+
+// SeekResult is the result of Seek.
+type SeekResult struct {
+	Partitions   int  // 0 when there is no such queue or partition
+	GroupCreated bool // the group was not registered on the queue before
+	// Repeated counts the messages that the group gets again, and Skipped those that it had not
+	// consumed and now passes over. Both are 0 for a group that was not registered.
+	Repeated, Skipped int64
+}
+
+// Seek moves a group's cursors, ends its leases, resets its retry budgets and attempts, and wakes
+// its waiting pops. It registers a group that has never popped.
+//
+// It writes one record per scan.BulkStep partitions, so that a large queue does not block other
+// requests. A crash can leave such a queue partly moved, which a repeated seek completes.
+func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
+	s := seeker{svc: svc, req: r}
+	s.req.Group = state.OrQueueMode(r.Group)
+	for lookup := svc.store.NewLookupUntil(ctx); !s.done; {
+		err := lookup.Plan(s.step)
+		if (store.IsDamage(err) || store.IsBucketFailure(err)) && !s.unreadable {
+			s.unreadable = true
+		} else if err = cmp.Or(err, s.refused); err != nil {
+			return SeekResult{}, err
+		}
+	}
+	for i := range s.jobs {
+		s.finishJobs(&s.jobs[i])
+	}
+	return s.result, svc.Await(ctx, s.lsn)
+}
+
+// seeker is a seek in progress.
+type seeker struct {
+	svc     *Service
+	req     SeekRequest
+	queue   *state.Queue       // nil before the first step
+	next    queend.PartitionID // the number at which the next step begins
+	done    bool
+	refused error
+	// unreadable is set once a read has met damage or a failing bucket. An operator seeks to get past
+	// those, so the seek continues without the reads that only serve to count messages.
+	unreadable bool
+	jobs       []jobSeek
+	result     SeekResult
+	lsn        queend.LSN
+}
+
+// step moves the next partitions, unless the lookup must load first.
+func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
+	svc := s.svc
+	s.lsn = svc.Log.Last()
+	q := svc.State.Queue(s.req.Tenant, s.req.Queue)
+	if q == nil || q.IsInternal() || s.queue != nil && s.queue != q { // unknown, hidden or deleted meanwhile
+		s.done = true
+		return true
+	}
+	var parts []*state.Partition
+	walk, done := q.WalkFrom(s.next), true
+	namesPool := s.req.Partition != nil && s.req.To.Offset == nil && q.Options.NamesPool(*s.req.Partition)
+	if s.req.Partition == nil || namesPool {
+		parts = svc.nextInPool(&walk, scan.BulkStep, s.req.Partition)
+		done = walk.Done()
+	} else if p := svc.State.Partition(q, *s.req.Partition); p != nil {
+		parts = append(parts, p)
+	}
+	if len(parts) > 0 {
+		s.refused = s.checkOffset(parts[0])
+		if s.refused == nil && s.result.Partitions == 0 {
+			s.refused = s.checkMemory(q)
+		}
+		if s.refused != nil {
+			return true
+		}
+		rec, sum := svc.Begin(), s.result
+		sum.Partitions += len(parts)
+		sum.GroupCreated = sum.GroupCreated || q.Groups[s.req.Group] == nil
+		if !s.plan(rec, lookup, parts, &sum) {
+			return false
+		}
+		s.result = sum
+		if !s.req.DryRun {
+			s.lsn = svc.Commit(rec)
+		}
+	}
+	s.queue, s.next, s.done = q, walk.From, done
+	return true
+}
+
+// checkMemory refuses a seek for whose group or backlog there is no memory (A20).
+func (s *seeker) checkMemory(q *state.Queue) (err error) {
+	svc, to := s.svc, s.req.To
+	if q.Groups[s.req.Group] == nil {
+		err = svc.CheckNewGroup(q)
+	}
+	if _, registration := svc.seekGroup(svc.Begin(), q, s.req.Group, to); registration != nil {
+		err = cmp.Or(err, svc.CheckGroupSet(registration))
+	}
+	if err != nil || s.req.Partition != nil || to.ToEnd {
+		return err
+	}
+	if to.ToBeginning {
+		return svc.CheckSeek(q, s.req.Group, state.BeforeAll)
+	}
+	return svc.CheckSeek(q, s.req.Group, svc.State.Clock.Steady(to.At))
+}
+
+// checkOffset refuses an offset that means nothing for the request.
+func (s *seeker) checkOffset(p *state.Partition) error {
+	switch off := s.req.To.Offset; {
+	case off == nil:
+		return nil
+	case s.req.Partition == nil:
+		return engine.Refuse(engine.CodeBadRequest, "an offset belongs to one partition: seek that partition, not the queue")
+	case *off < p.Start || *off > p.End:
+		return engine.Refuse(engine.CodeBadRequest, fmt.Sprintf("offset %d is outside partition %q, which takes %d to %d", *off, p.Name, p.Start, p.End))
+	}
+	_, err := s.svc.findGroup(s.req.Tenant, s.req.Queue, s.req.Group) // an offset gives a new group no start time
+	return err
+}
+
+// target returns the offset of the next message that the group is to get.
+func (s *seeker) target(lookup *store.IDLookup, p *state.Partition) (off queend.Offset, ready bool) {
+	switch to := &s.req.To; {
+	case to.ToEnd:
+		return p.End, true
+	case to.ToBeginning:
+		return p.Start, true
+	case to.Offset != nil:
+		return *to.Offset, true
+	}
+	return s.svc.store.FirstCreatedAt(lookup, p, s.req.To.At)
+}
+
+// count adds the messages between a group's position and the target to sum.
+func (s *seeker) count(lookup *store.IDLookup, p *state.Partition, target queend.Offset, sum *SeekResult) (ready bool) {
+	if sum.GroupCreated {
+		return true
+	}
+	if s.unreadable {
+		lookup = nil
+	}
+	g := p.Queue.Groups[s.req.Group]
+	pos, ready := delivery.PositionOf(lookup, g, p)
+	if s.noteJobs(g, p, pos, target) {
+		return true
+	}
+	sum.Skipped += pos.Count(g, p, pos.Next, target)
+	sum.Repeated += p.CountFor(g.Name, target, p.End) - pos.Count(g, p, max(target, pos.Next), p.End)
+	return ready || s.unreadable
+}
+
+// plan adds the registration, if needed, and the cursors that change.
+func (s *seeker) plan(rec *state.Record, lookup *store.IDLookup, parts []*state.Partition, sum *SeekResult) (ready bool) {
+	q := parts[0].Queue
+	id, registration := s.svc.seekGroup(rec, q, s.req.Group, s.req.To)
+	if registration != nil {
+		rec.Add(registration)
+	}
+	g := q.Groups[s.req.Group]
+	if g == nil {
+		g = registration.Preview(q)
+	}
+	ready = true
+	noted := len(s.jobs)
+	var ev state.CursorSet // declared outside the loop, so that it is allocated once
+	for _, p := range parts {
+		off, known := s.target(lookup, p)
+		if s.req.OnlyBack && !sum.GroupCreated {
+			pos, exact := delivery.PositionOf(lookup, g, p)
+			ready = ready && known && exact
+			if pos.Next <= off {
+				s.noteJobs(g, p, pos, off)
+				continue
+			}
+		}
+		ready = s.count(lookup, p, off, sum) && known && ready
+		old := p.Cursors.Find(id)
+		next := old.SetTo(id, off)
+		if ready && (old == nil || *old != next) {
+			ev = state.CursorSet{Partition: p.ID, Cursor: next}
+			rec.Add(&ev)
+			s.noteMove(rec, lookup, g, p, off)
+		}
+	}
+	if max(g.Seed, g.Start) > rec.Timestamp+1 && !s.req.DryRun { // the group now gets messages from before its start
+		outcome.For(s.svc.Engine, rec, g).Doubt()
+	}
+	if !ready { // the step will be planned again
+		s.jobs = s.jobs[:noted]
+	}
+	return ready
+}
+
+// noteMove adds the outcomes of the messages between a group's position and the target (J1). If that position is an
+// estimate, it adds those that lie before the group's start, which were skipped too.
+func (s *seeker) noteMove(
+	rec *state.Record, lookup *store.IDLookup, g *state.Group, p *state.Partition, target queend.Offset,
+) {
+	if s.req.DryRun {
+		return
+	}
+	if s.unreadable {
+		lookup = nil
+	}
+	pos, _ := delivery.PositionOf(lookup, g, p)
+	outcome.For(s.svc.Engine, rec, g).AddMove(p, pos, target)
+}
+
+// seekGroup returns the group's number and, if the group is new or inactive, the event that
+// activates it, because a seek counts as use (R45).
+func (svc *Service) seekGroup(rec *state.Record, q *state.Queue, name string, to SeekTarget) (queend.GroupID, *state.GroupSet) {
+	if g := q.Groups[name]; g != nil {
+		if g.Popped {
+			return g.ID, nil
+		}
+		return g.ID, g.Activation()
+	}
+	sub := state.Subscription{Mode: "timestamp", Seed: svc.State.Clock.Steady(to.At)}
+	if to.ToEnd {
+		sub = state.Subscription{Mode: "new", Seed: rec.Timestamp + 1}
+	}
+	if name == state.QueueMode || to.ToBeginning {
+		sub = state.Subscription{Mode: "all", Seed: state.BeforeAll}
+	}
+	ev := svc.NewGroup(rec, q.ID, name, sub, false)
+	return ev.ID, ev
+}

@@ -1,0 +1,30 @@
+// Package admin serves the requests that manage queues and groups: configure, flow policies, seek,
+// pause, skip, purge, import, deletion and the maintenance switches. Each writes one record, unless a very large
+// queue would hold the state lock too long.
+package admin
+
+import (
+	"queend/internal/engine"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/produce"
+	"queend/internal/store"
+	"queend/internal/store/scan"
+)
+
+// Service serves administrative requests. It has no state of its own.
+type Service struct {
+	*engine.Engine
+	store       *store.Store
+	scanner     *scan.Scanner
+	delivery    *delivery.Dispatcher
+	producer    *produce.Service
+	deadLetters *deadletter.Service
+}
+
+func New(
+	e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher, producer *produce.Service,
+	deadLetters *deadletter.Service,
+) *Service {
+	return &Service{Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}
+}

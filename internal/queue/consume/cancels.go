@@ -1,0 +1,121 @@
+package consume
+
+import (
+	"cmp"
+	"slices"
+
+	"queend"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// A message is cancelled by a note (J6). Package job takes it out of the line at once where it can. Otherwise a claim
+// passes it like an expired one, and until then only the holder of a live lease can still complete it.
+
+// isUnwanted reports whether a claim must pass a message of a candidate, because it has expired or is cancelled.
+func (p *popPlan) isUnwanted(c *candidate, m *segment.Message, now int64) bool {
+	return state.Expiry(m) <= now || p.svc.State.IsCancelled(c.partition, c.group, m.Offset)
+}
+
+// passIfCancelled adds the outcome of a message that a claim passes, if it is cancelled, and reports whether it is.
+func (p *popPlan) passIfCancelled(rec *state.Record, c *candidate, off queend.Offset) bool {
+	note, found := p.svc.State.CancelOf(c.partition, c.group, off)
+	if found {
+		job := c.pos.Standing(c.partition, off)
+		outcome.For(p.svc.Engine, rec, c.group).Add(outcome.CancelledBy(&note, c.partition, &job))
+	}
+	return found
+}
+
+// handBackIfCancelled turns the failure of a cancelled message of an ordered cursor into a retry without a delay, so
+// that the next claim passes it. Giving it up here would complete the messages before it (R26).
+func (a *ackPlan) handBackIfCancelled(target *ackTarget, it *settleItem) {
+	fails := it.refused == "" && it.signal != Completed
+	if fails && a.svc.State.IsCancelled(target.Partition, target.Group, it.at) {
+		it.signal, it.delayMS = Retry, -1
+	}
+}
+
+// finishIfCancelled ends a cancelled job, unless a signal completes it in time, and reports whether it has.
+func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal Signal) bool {
+	note, found := a.svc.State.CancelOf(target.Partition, target.Group, at)
+	if !found {
+		return false
+	}
+	job := target.job(at)
+	if signal == Completed && job.Leased(a.rec.Timestamp) {
+		return false
+	}
+	target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
+	target.jobs.set(at, state.JobState{Done: true})
+	return true
+}
+
+// keepLateCancels plans the outcomes of the cancelled messages that an ordered cursor passes without a live lease on
+// them.
+func (a *ackPlan) keepLateCancels(target *ackTarget) {
+	before := cmp.Or(target.before, &state.Cursor{Committed: queend.NoOffset})
+	old := before.Marks()
+	passed := state.DoneRange{First: before.Committed + 1, Last: target.cursor.Committed}
+	for _, done := range slices.Concat([]state.DoneRange{passed}, target.cursor.Marks().DoneFrom(0)) {
+		// Ranges that were done before are left out, because they may have any number of notes.
+		for from := old.Next(done.First); from <= done.Last; {
+			end := done.Last + 1
+			if later := old.DoneFrom(from); len(later) > 0 {
+				end = min(end, later[0].First)
+			}
+			if !a.keepCancelsIn(target, from, end) {
+				outcome.For(a.svc.Engine, a.rec, target.Group).Doubt()
+				return
+			}
+			from = old.Next(end)
+		}
+	}
+}
+
+// maxLateCancels bounds the outcomes of keepLateCancels in one record, because one ack can pass any number of messages.
+const maxLateCancels = 4096
+
+// keepCancelsIn reports whether there was room for all outcomes.
+func (a *ackPlan) keepCancelsIn(target *ackTarget, from, end queend.Offset) bool {
+	for note := range a.svc.State.Cancels(target.Partition, target.Group, from, end) {
+		job := target.standing(note.At.Offset)
+		if job.Leased(a.rec.Timestamp) {
+			continue
+		}
+		if a.lateCancels == maxLateCancels {
+			return false
+		}
+		a.lateCancels++
+		target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
+	}
+	return true
+}
+
+// CancelledJob is a message under a lease whose worker should stop.
+type CancelledJob struct {
+	Partition queend.ID // as its pop has named it
+	TxnID     string
+}
+
+// appendCancelled appends the cancelled messages that a lease holds in one partition.
+func (svc *Service) appendCancelled(all []CancelledJob, at delivery.GroupPartition, lease queend.ID) []CancelledJob {
+	p := at.Partition
+	if !svc.State.HasCancels(p) {
+		return all
+	}
+	cur := p.Cursors.Find(at.Group.ID)
+	for from, end := range delivery.LeasedRanges(at, lease, svc.Now()) {
+		for note := range svc.State.Cancels(p, at.Group, from, end) {
+			switch off := note.At.Offset; {
+			case cur.Jobs() != nil:
+				all = append(all, CancelledJob{p.JobHandle(off, []byte(note.TxnID)), note.TxnID})
+			case !cur.IsDone(off):
+				all = append(all, CancelledJob{p.UUID, note.TxnID})
+			}
+		}
+	}
+	return all
+}

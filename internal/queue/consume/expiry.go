@@ -1,0 +1,113 @@
+package consume
+
+import (
+	"slices"
+
+	"queend/internal/inspect/traffic"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// A message with a lifetime expires for a group when a claim finds it too old (FL43 to FL46).
+
+const (
+	// maxExpired is how many messages a claim reads beyond its batch once the first has expired.
+	maxExpired = 256
+	// expiredBytes is the size of expired messages that counts as one entry towards MaxExamined.
+	expiredBytes = 4 << 10
+)
+
+// splitUnwanted takes the expired and cancelled messages from the front of msgs. The batch after them ends before the
+// next such message.
+func (p *popPlan) splitUnwanted(c *candidate, now int64) (unwanted []segment.Message) {
+	first := 0
+	for first < len(c.msgs) && p.isUnwanted(c, &c.msgs[first], now) {
+		first++
+	}
+	unwanted, c.msgs = c.msgs[:first], c.msgs[first:min(first+c.max, len(c.msgs))]
+	if end := slices.IndexFunc(c.msgs, func(m segment.Message) bool { return p.isUnwanted(c, &m, now) }); end >= 0 {
+		c.msgs = c.msgs[:end]
+	}
+	return unwanted
+}
+
+// examine counts a message that is passed instead of delivered towards MaxExamined.
+func (p *popPlan) examine(m *segment.Message) {
+	p.examined += 1 + (len(m.Payload)+len(m.Headers)+len(m.TxnID))/expiredBytes
+}
+
+// expire counts the expired messages among unwanted ones. If the queue asks for it, they become dead letters, with the
+// counts of their earlier deliveries.
+func (p *popPlan) expire(rec *state.Record, c *candidate, unwanted []segment.Message) {
+	var expired []segment.Message
+	for i := range unwanted {
+		p.examine(&unwanted[i])
+		if !p.passIfCancelled(rec, c, unwanted[i].Offset) {
+			expired = append(expired, unwanted[i])
+		}
+	}
+	delivery.Of(c.group).Expired += uint64(len(expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(expired))
+	if len(expired) == 0 || !c.partition.Queue.Options.FileExpired {
+		p.keepExpired(rec, c, expired)
+		return
+	}
+	cur := c.pos.Cursor.Within(expired[0].Offset)
+	for i, m := range expired {
+		failure := deadletter.Failure{At: m.Offset, Text: deadletter.Expired, LastError: cur.LastError(m.Offset)}
+		if f := cur.InflightOrZero(); f.Attempts > 0 && m.Offset <= f.AttemptEnd {
+			failure.Attempts = f.Attempts
+			if i == 0 {
+				failure.Retries = f.Retry
+			}
+		}
+		p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: m, Failure: failure})
+	}
+	p.filed = true
+}
+
+// keepExpired adds the outcomes of expired messages that become no dead letters.
+func (p *popPlan) keepExpired(rec *state.Record, c *candidate, expired []segment.Message) {
+	entries := make([]outcome.Entry, len(expired))
+	for i := range expired {
+		m := &expired[i]
+		job := c.pos.Standing(c.partition, m.Offset)
+		entries[i] = outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, &job)
+		p.filed = true
+	}
+	outcome.For(p.svc.Engine, rec, c.group).Add(entries...)
+}
+
+// awaitRoom slows a pop that files very many expired messages down to the speed of the log and the flush. It is
+// never refused, because the messages behind them must be delivered even from a full disk.
+func (p *popPlan) awaitRoom() error {
+	if !p.filed {
+		return nil
+	}
+	p.filed = false
+	if release, err := p.svc.Admit(p.ctx, 0); err == nil {
+		release()
+	}
+	return p.svc.Await(p.ctx, p.lsn)
+}
+
+// endDelayAtExpiry shortens the retry delay of a cursor that an ack has planned, so that a message holds up its
+// partition no longer than it lives (FL44). It returns false if the message must be loaded first.
+func (a *ackPlan) endDelayAtExpiry(target *ackTarget, cur *state.Cursor) (ready bool) {
+	p := target.Partition
+	if cur == target.cursor || cur.InflightOrZero().NotBefore == 0 || !p.ExpiresFrom(cur.Committed+1) {
+		return true
+	}
+	next := p.Reservations().Next(target.Group.Name, max(cur.Committed+1, p.Start))
+	if target.Group.Conflation {
+		next = max(next, cur.Inflight.AttemptEnd)
+	}
+	m, found, ready := a.messages.Get(p, next)
+	if found && ready {
+		cur.Inflight.NotBefore = min(cur.Inflight.NotBefore, state.Expiry(&m))
+	}
+	return ready
+}

@@ -1,0 +1,206 @@
+package consume
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"queend"
+	"queend/internal/disk/codec"
+	"queend/internal/inspect/traffic"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// maxJobPartitions bounds the partitions from which one pop takes jobs.
+const maxJobPartitions = 1024
+
+// followDelivery gives a candidate the parts for the kind of delivery that its cursor has now.
+func (p *popPlan) followDelivery(c *candidate) {
+	switch {
+	case !c.partition.Cursors.Find(c.group.ID).Parallel(c.partition):
+		p.endJobs(c)
+	case c.jobs == nil:
+		c.read.end(c.group)
+		c.jobs = new(jobClaim)
+	default:
+		c.jobs.jobsToPass = jobsToPass{}
+	}
+}
+
+// endJobs ends the reads of a candidate's jobs.
+func (p *popPlan) endJobs(c *candidate) {
+	if c.jobs == nil {
+		return
+	}
+	for source := range jobSources {
+		p.svc.leaveRead(&c.jobs.reads[source])
+	}
+	c.jobs = nil
+}
+
+// jobsArePartitions reports whether each job counts towards the pop's partitions. A worker that sends both limits has
+// that many places, and gives each partitionId one (P5).
+func (p *popPlan) jobsArePartitions() bool { return p.req.PerPartition > 0 && p.req.Partitions != 0 }
+
+// partitionsOf returns what n messages of a candidate count towards the pop's partitions.
+func (p *popPlan) partitionsOf(c *candidate, n int) int {
+	switch {
+	case c.jobs == nil:
+		return 1
+	case p.jobsArePartitions():
+		return n
+	}
+	return 0
+}
+
+// job returns the state of one of the candidate's jobs before the claim.
+func (c *candidate) job(off queend.Offset) *state.JobState {
+	if off < c.pos.Untouched() {
+		return &c.pos.Cursor.Jobs().At(off).JobState
+	}
+	return &neverDelivered
+}
+
+var neverDelivered state.JobState
+
+// passJobs is pass for jobs. If the candidate delivers some too, leaseJobs adds one event for all.
+func (p *popPlan) passJobs(rec *state.Record, c *candidate, v *popVerdict) {
+	x, o := c.jobs, &c.partition.Queue.Options
+	x.edit = c.pos.EditJobs(c.group, c.partition)
+	if !v.passesJobs {
+		return
+	}
+	for _, r := range x.ranges {
+		x.edit.Finish(r.First, r.Last+1)
+	}
+	p.examined += len(x.ranges)
+	for _, span := range x.damaged {
+		x.edit.Put(span)
+		markDamaged(c.group, c.partition, x.failure())
+	}
+	if x.unmatched > 0 {
+		delivery.Of(c.group).Filtered += uint64(x.unmatched)
+		p.passingSince = cmp.Or(p.passingSince, p.svc.Now())
+	}
+	delivery.Of(c.group).Expired += uint64(len(x.expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Expired, len(x.expired))
+	traffic.CountOutcome(c.partition.Queue, traffic.Failed, len(x.givenUp))
+	for i := range x.cancelled {
+		p.finishJob(c, &x.cancelled[i])
+		p.passIfCancelled(rec, c, x.cancelled[i].Offset)
+	}
+	for i := range x.expired {
+		m := &x.expired[i]
+		p.giveUpJob(rec, c, m, o.FileExpired, deadletter.Expired, c.job(m.Offset).Deliveries)
+	}
+	for i := range x.givenUp {
+		m := &x.givenUp[i]
+		p.giveUpJob(rec, c, m, state.FilesDeadLetters(o), deliveryLimit, c.job(m.Offset).Losses)
+	}
+	p.cursorMoved = true
+	if v.action != actionDeliver {
+		x.edit.AddTo(rec)
+	}
+}
+
+func (p *popPlan) finishJob(c *candidate, m *segment.Message) {
+	c.jobs.edit.Finish(m.Offset, m.Offset+1)
+	p.examine(m)
+}
+
+func (p *popPlan) giveUpJob(
+	rec *state.Record, c *candidate, m *segment.Message, file bool, why string, attempts int32,
+) {
+	p.finishJob(c, m)
+	p.filed = true
+	job := c.job(m.Offset)
+	if !file || m.Gone {
+		entry := outcome.Ended(outcome.Expired, c.partition, m.Offset, m.TxnID, job)
+		if why != deadletter.Expired {
+			entry.Kind, entry.Error = outcome.Dropped, why
+		}
+		outcome.For(p.svc.Engine, rec, c.group).Add(entry)
+		return
+	}
+	failure := deadletter.Failure{
+		At: m.Offset, Text: why, LastError: job.Error.String(),
+		Retries: int64(job.Failures), Attempts: int64(attempts), Worker: job.Worker.String(),
+	}
+	p.svc.deadLetters.File(rec, c.group.Name, c.partition, &deadletter.Entry{Message: *m, Failure: failure})
+}
+
+// leaseJobs plans the claim of a candidate's jobs, and adds them to the result.
+func (p *popPlan) leaseJobs(rec *state.Record, c *candidate, lease queend.ID) claimed {
+	part, edit := c.partition, c.jobs.edit
+	delivery.NoteTurn(part, c.group, c.job(c.msgs[0].Offset).Deliveries > 0)
+	delivery.Of(c.group).JobBatch = p.mostFrom(part, c.group, p.limits.batch)
+	sortByOffset(c.msgs)
+	undo := claimed{partition: part, group: c.group, messages: len(c.msgs), jobs: make([]claimedJob, len(c.msgs))}
+	from := slices.Repeat([]DeliveredFrom{deliveredFrom(part)}, len(c.msgs))
+	size := countedSize(part, c.msgs) // one size keeps the batch in one span, and will do for a later limit
+	for i := range c.msgs {
+		m := &c.msgs[i]
+		was := c.job(m.Offset)
+		is := p.leased(*was, part.Queue, lease, rec.Timestamp)
+		from[i].Attempt, from[i].firstAt = int(is.Deliveries), is.FirstAt
+		from[i].JobHandle = part.JobHandle(m.Offset, m.TxnID)
+		p.result.Messages = append(p.result.Messages, Delivered{m, &from[i]})
+		undo.jobs[i] = claimedJob{m.Offset, was}
+		if p.req.AutoAck {
+			edit.Finish(m.Offset, m.Offset+1)
+			continue
+		}
+		if part.Queue.Options.MaxBytes > 0 {
+			size = countedSize(part, c.msgs[i:i+1])
+		}
+		is.Size = cmp.Or(was.Size, uint32(size))
+		p.noteLeaseEnd(is.Until, rec.Timestamp)
+		is.Until = p.limitRun(part.Queue, rec.Timestamp, is.Until)
+		edit.Set(m.Offset, is)
+		delivery.PlanJobTrial(c.group, was, &is)
+		if was.Deliveries == 0 {
+			p.opened++
+		}
+	}
+	edit.NoteDelivery(rec.Timestamp)
+	edit.AddTo(rec)
+	return undo
+}
+
+// countedSize returns what the smallest of some jobs counts towards maxBytes. On disk that is at most what the first
+// has counted while it waited, so that a claim cannot overfill a queue (P7).
+func countedSize(p *state.Partition, msgs []segment.Message) int {
+	size := math.MaxInt
+	if first := msgs[0].Offset; !p.InTail(first) {
+		runs := p.Stored()
+		run := runs.Get(runs.At(first))
+		size = max(int(run.Bytes)/int(run.Last+1-run.First), 1)
+	}
+	for i := range msgs {
+		size = min(size, codec.MessageBytes(&msgs[i]))
+	}
+	return size
+}
+
+// leased returns the state of a job after its claim. The delivery counts as lost until an ack takes that back (A3).
+func (p *popPlan) leased(job state.JobState, q *state.Queue, lease queend.ID, now int64) state.JobState {
+	job.Lease, job.Worker = lease, state.Share(p.req.Caller.Worker)
+	job.Claimed, job.Until, job.FirstAt = now, now+p.leaseLength(q), cmp.Or(job.FirstAt, now)
+	job.Unacked, job.Received = true, p.req.Receive != nil
+	job.Cumulative, job.Individual = false, false
+	job.Deliveries, job.Losses = state.OneMore(job.Deliveries), state.OneMore(job.Losses)
+	if !p.countsLosses(q) {
+		job.Losses = 0
+	}
+	return job
+}
+
+// claimedJob is a job with the state that GiveBack restores.
+type claimedJob struct {
+	offset queend.Offset
+	before *state.JobState
+}

@@ -1,0 +1,305 @@
+package consume
+
+import (
+	"iter"
+	"slices"
+
+	"queend"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// jobSource is one of the two lines from which a claim takes jobs (P4).
+type jobSource uint8
+
+const (
+	retries jobSource = iota
+	newJobs
+	jobSources
+)
+
+// jobClaim is the part of a candidate that it needs if it delivers jobs.
+type jobClaim struct {
+	reads   [jobSources]sourceRead
+	charged int64 // the memory of what those have read
+	edit    *state.JobEdit
+
+	jobsToPass
+}
+
+// jobsToPass are the jobs that a claim takes out of the line without delivering them.
+type jobsToPass struct {
+	ranges    []state.DoneRange // removed or unmatched
+	unmatched int64
+	cancelled []segment.Message
+	expired   []segment.Message
+	givenUp   []segment.Message // at the delivery limit (A3)
+	damaged   []state.JobSpan   // with their delay
+	cutShort  bool              // the selection has ended early, so deliverable ones may lie behind them
+	unread    bool              // it has ended for a read that the pop no longer makes
+}
+
+func (x *jobsToPass) count() int {
+	return len(x.ranges) + len(x.cancelled) + len(x.expired) + len(x.givenUp) + len(x.damaged)
+}
+
+// prepareJobs is prepare for a located candidate that delivers jobs. Retries and new jobs get half of the batch each,
+// and take turns at the front, where no limit of the response can cut them off.
+func (p *popPlan) prepareJobs(c *candidate, maxBytes int64) popVerdict {
+	s := jobSelection{p: p, c: c, now: p.svc.Now(), bytes: maxBytes}
+	s.hasCancels = p.svc.State.HasCancels(c.partition)
+	first, second := retries, newJobs
+	if delivery.NewFirst(c.partition, c.group) {
+		first, second = second, first
+	}
+	c.msgs = make([]segment.Message, 0, min(int64(c.max), c.pos.MostDeliverable(c.group, c.partition)))
+	share := c.max - s.count(second, c.max/2)
+	s.take(first, share)
+	s.take(second, c.max-len(c.msgs))
+	if s.taken[first] == share && len(c.msgs) < c.max { // jobs that were counted are delayed, expired or unmatched
+		s.take(first, c.max-s.taken[second])
+	}
+
+	passes := c.jobs.count() > 0
+	switch nothing := len(c.msgs) == 0 && !passes; {
+	case s.startReads(nothing):
+		c.msgs = nil
+		return popVerdict{action: actionLoad}
+	case nothing && s.undecryptable != nil:
+		return p.holdBack(c, *s.undecryptable)
+	case nothing:
+		return p.withoutJobs(c)
+	case c.jobs.unread && s.isLopsided():
+		c.msgs = nil
+		return popVerdict{action: actionRequeue}
+	case len(c.msgs) == 0:
+		return popVerdict{passesJobs: true}
+	}
+	p.keepSpent(c)
+	return popVerdict{passesJobs: passes, action: actionDeliver}
+}
+
+// withoutJobs is the verdict on a candidate that looked ready, but has yielded nothing.
+func (p *popPlan) withoutJobs(c *candidate) popVerdict {
+	if err := c.jobs.failure(); err != nil {
+		p.putAside(c, err)
+		if c.postponed {
+			return popVerdict{action: actionRequeue}
+		}
+		return popVerdict{action: p.locate(c)} // which reports the failure of the bucket
+	}
+	now := p.svc.Now()
+	if p.svc.delivery.Examine(c.partition, c.group, now) != delivery.Ready {
+		return popVerdict{action: actionDrop}
+	}
+	if delivery.Unadvanced(c.partition, c.group, now) {
+		p.examined = MaxExamined
+	}
+	return popVerdict{action: actionRequeue}
+}
+
+// keepSpent leaves only the jobs that must be redriven, if there are any. A later claim delivers the others.
+func (p *popPlan) keepSpent(c *candidate) {
+	spent := func(m segment.Message) bool { return p.isSpent(c, &m) }
+	if p.req.Receive != nil && slices.ContainsFunc(c.msgs, spent) {
+		c.msgs = slices.DeleteFunc(c.msgs, func(m segment.Message) bool { return !spent(m) })
+	}
+}
+
+// jobSelection puts the next jobs of a candidate into its msgs, as far as they are in memory.
+type jobSelection struct {
+	p     *popPlan
+	c     *candidate
+	now   int64
+	bytes int64           // of payloads that the claim may still take
+	lacks [jobSources]int // how many jobs it wants of each source, if it has met one that must be read
+	taken [jobSources]int
+	met   [jobSources]int64 // the jobs that the next take must skip
+
+	hasCancels    bool
+	undecryptable *queend.Offset // a job before which it has stopped
+
+	source jobSource
+	left   int  // the jobs that it still wants of that source
+	begun  bool // it has taken or passed a new job
+}
+
+// spans yields the jobs of a source. It is one function for both, so that the loops over it allocate nothing.
+func (c *candidate) spans(source jobSource, now int64) iter.Seq[state.JobSpan] {
+	return func(yield func(state.JobSpan) bool) {
+		if source == retries {
+			delivery.Retries(c.partition, c.group, now, yield)
+		} else {
+			c.pos.NewJobs(c.group, c.partition, yield)
+		}
+	}
+}
+
+// allowed returns how many of n jobs from a source fit below the bound of open jobs (P8).
+func (s *jobSelection) allowed(source jobSource, n int) int {
+	if source == retries {
+		return n
+	}
+	return max(min(n, s.p.svc.delivery.JobRoom(s.c.group)-s.p.opened), 0)
+}
+
+// count counts the jobs of a source, up to a number.
+func (s *jobSelection) count(source jobSource, most int) (n int) {
+	most = s.allowed(source, most)
+	for span := range s.c.spans(source, s.now) {
+		n += int(span.Len())
+		if n >= most {
+			return most
+		}
+	}
+	return n
+}
+
+// take takes jobs from a source until it has n of them. It goes on where it has last stopped.
+func (s *jobSelection) take(source jobSource, n int) {
+	n = s.allowed(source, n)
+	s.source, s.left = source, n-s.taken[source]
+	skip := s.met[source]
+	for span := range s.c.spans(source, s.now) {
+		if s.left == 0 || s.hasPassedEnough() {
+			return
+		}
+		skipped := min(skip, span.Len())
+		span.First, skip = span.First+queend.Offset(skipped), skip-skipped
+		from, end := max(span.First, s.c.partition.Start), span.Last+1
+		s.pass(span.First, min(from, end))
+		for from < end && s.left > 0 {
+			known := s.p.knownJobs(s.c, source, from)
+			if known.end == from {
+				if after := s.setAside(&span, from); after > from {
+					from = after
+					continue
+				}
+				s.lacks[source], s.c.jobs.cutShort = n, true
+				s.c.jobs.unread = s.c.jobs.unread || s.missesRead(source)
+				return
+			}
+			if !s.takeRange(known, from, min(known.end, end), &span.JobState) {
+				return
+			}
+			from = known.end
+		}
+	}
+}
+
+// takeRange takes the jobs in [from, end), which are all in one state, and reports whether it has reached the end.
+// Those that are missing from msgs do not match the group's filter.
+func (s *jobSelection) takeRange(msgs knownJobs, from, end queend.Offset, job *state.JobState) bool {
+	for m := range msgs.all {
+		if m.Offset >= end {
+			break
+		}
+		s.c.jobs.unmatched += s.pass(from, m.Offset)
+		if !s.takeOne(&m, job) {
+			return false
+		}
+		from = m.Offset + 1
+	}
+	s.c.jobs.unmatched += s.pass(from, end)
+	return true
+}
+
+// pass passes the jobs in [from, end), and returns their number.
+func (s *jobSelection) pass(from, end queend.Offset) int64 {
+	if from >= end {
+		return 0
+	}
+	s.c.jobs.ranges = append(s.c.jobs.ranges, state.DoneRange{First: from, Last: end - 1})
+	s.met[s.source] += int64(end - from)
+	return int64(end - from)
+}
+
+func (s *jobSelection) hasPassedEnough() bool {
+	enough := s.c.jobs.count() >= s.c.max+maxExpired
+	s.c.jobs.cutShort = s.c.jobs.cutShort || enough
+	return enough
+}
+
+// takeOne takes or passes a job, unless the claim must end before it.
+func (s *jobSelection) takeOne(m *segment.Message, job *state.JobState) bool {
+	c := s.c
+	tooLarge := int64(len(m.Payload)) > s.bytes && len(c.msgs)+c.jobs.count() > 0
+	if s.left == 0 || tooLarge || s.hasPassedEnough() || s.isDelayed(m) {
+		return false
+	}
+	switch {
+	case s.hasCancels && s.p.svc.State.IsCancelled(c.partition, c.group, m.Offset):
+		c.jobs.cancelled = append(c.jobs.cancelled, *m)
+	case job.Losses > 0 && delivery.JobAtLimit(c.partition, c.group, m.Offset, job):
+		c.jobs.givenUp, c.jobs.cutShort = append(c.jobs.givenUp, *m), true
+	case state.Expiry(m) <= s.now:
+		c.jobs.expired = append(c.jobs.expired, *m)
+	case s.p.svc.Undecryptable(c.partition.Queue.Options.EncryptionEnabled, m):
+		s.undecryptable = new(m.Offset)
+		return false
+	default:
+		c.msgs = append(c.msgs, *m)
+		s.left--
+		s.taken[s.source]++
+	}
+	s.bytes -= int64(len(m.Payload))
+	s.met[s.source]++
+	return true
+}
+
+// isDelayed reports whether the options of the queue hold a new job back (R50, R51). The time of the first is kept as
+// a hint, so that the partition does not look ready again.
+func (s *jobSelection) isDelayed(m *segment.Message) bool {
+	c, o := s.c, &s.c.partition.Queue.Options
+	if s.source == retries || max(o.DelayedProcessing, o.WindowBuffer) == 0 {
+		return false
+	}
+	if s.begun {
+		return m.Time+o.DelayedProcessing*state.Second > s.now
+	}
+	s.begun = s.p.svc.delivery.VisibleAt(c.partition, delivery.Position{Next: m.Offset}, m.Time, true) <= s.now
+	if !s.begun {
+		hint := delivery.Hint{Seed: c.group.SeedFor(c.partition), Committed: c.pos.Committed}
+		hint.First, hint.Time = m.Offset, m.Time
+		delivery.Of(c.group).SetHint(c.partition.ID, hint)
+	}
+	return !s.begun
+}
+
+// missesRead reports whether a source lacks jobs and has had no read, although the pop has begun to claim. The claim of
+// an earlier candidate can cause that, because its suspects exclude those that this one had counted on (A3).
+func (s *jobSelection) missesRead(source jobSource) bool {
+	return s.lacks[source] > 0 && !s.c.jobs.reads[source].finished && len(s.p.result.Messages) > 0
+}
+
+// isLopsided reports whether such a source has less than its half (P4).
+func (s *jobSelection) isLopsided() bool {
+	for source := range jobSources {
+		if s.missesRead(source) && s.taken[source] < len(s.c.msgs)/2 {
+			return true
+		}
+	}
+	return false
+}
+
+// startReads reports whether the claim must wait for a read. It reads once for each source, so that jobs in memory
+// cannot starve those on disk, and again only if it has nothing.
+func (s *jobSelection) startReads(nothing bool) (waits bool) {
+	if !nothing && len(s.p.result.Messages) > 0 { // the pop reads no more, and would take less urgent jobs instead
+		return false
+	}
+	for source := range jobSources {
+		r := &s.c.jobs.reads[source]
+		mayRead := !r.finished || nothing
+		if nothing && store.IsDamage(r.failure) { // another request has taken those jobs out of the line
+			r.failure = nil
+		}
+		if s.lacks[source] > 0 && mayRead && r.failure == nil && !r.pending() {
+			s.p.startJobRead(s.c, source, s.c.spans(source, s.now), s.lacks[source])
+		}
+		waits = waits || r.pending()
+	}
+	return waits
+}

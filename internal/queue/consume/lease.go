@@ -1,0 +1,207 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"iter"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+)
+
+// Renewal is the result of Extend. It is zero if the lease is unknown, expired or another tenant's.
+type Renewal struct {
+	Renewed   []queend.ID // an id for each partition and job
+	Earliest  int64       // the first end among them, in microseconds
+	Cancelled []CancelledJob
+}
+
+// Extend makes a lease last at least seconds (minimum 1) from now on each of its partitions and jobs (R16), or
+// on those among only unless that is nil.
+func (svc *Service) Extend(
+	ctx context.Context, tenant queend.ID, lease string, seconds int64, only []queend.ID,
+) (Renewal, error) {
+	var cancelled []CancelledJob
+	x, id := newExtension(seconds, only), parseLease(lease)
+	var lsn queend.LSN
+	svc.Locked(func() {
+		rec := svc.Begin()
+		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
+			if cur.Jobs() != nil {
+				x.extendJobs(rec, at, id)
+			} else if x.covers(at.Partition) {
+				x.extendPartition(rec, at.Partition, cur)
+			}
+			cancelled = svc.appendCancelled(cancelled, at, id)
+		}
+		lsn = svc.CommitWithTime(rec)
+	})
+	return Renewal{x.renewed, x.earliest, cancelled}, svc.awaitLease(ctx, lsn, x.earliest)
+}
+
+// parseLease returns the zero id, which no lease has, for a malformed text.
+func parseLease(text string) queend.ID {
+	if id, err := queend.ParseID(text); err == nil {
+		return id
+	}
+	return queend.ID{}
+}
+
+// extension is an Extend in progress.
+type extension struct {
+	length  int64
+	only    map[queend.ID]bool                                 // nil: all
+	handles map[queend.PartitionID]map[queend.Offset]queend.ID // those of them that name jobs
+
+	renewed  []queend.ID
+	earliest int64
+}
+
+func newExtension(seconds int64, only []queend.ID) *extension {
+	x := &extension{length: min(max(seconds, 1), maxLeaseSeconds) * state.Second}
+	if only != nil {
+		x.only, x.handles = map[queend.ID]bool{}, map[queend.PartitionID]map[queend.Offset]queend.ID{}
+	}
+	for _, id := range only {
+		x.only[id] = true
+		if job, is := state.SplitHandle(id); is {
+			if x.handles[job.Partition] == nil {
+				x.handles[job.Partition] = map[queend.Offset]queend.ID{}
+			}
+			x.handles[job.Partition][job.Offset] = id
+		}
+	}
+	return x
+}
+
+func (x *extension) covers(p *state.Partition) bool { return x.only == nil || x.only[p.UUID] }
+
+// extended returns the new end of a lease.
+func (x *extension) extended(until, limit, now int64) int64 {
+	until = max(until, now+x.length)
+	x.earliest = min(cmp.Or(x.earliest, state.Never), until, limit)
+	return outlast(until, limit)
+}
+
+func (x *extension) extendPartition(rec *state.Record, p *state.Partition, cur *state.Cursor) {
+	limit := batchLimit(p.Queue, cur)
+	if rec.Timestamp >= limit {
+		return
+	}
+	if until := x.extended(cur.Inflight.LeaseUntil, limit, rec.Timestamp); until != cur.Inflight.LeaseUntil {
+		next := cur.Clone()
+		next.Inflight.LeaseUntil = until
+		rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+	}
+	x.renewed = append(x.renewed, p.UUID)
+}
+
+// awaitLease is Await for a record that has extended leases, of which the first ends at earliest (CL16).
+func (svc *Service) awaitLease(ctx context.Context, lsn queend.LSN, earliest int64) error {
+	err := svc.Await(ctx, lsn)
+	if err == nil && svc.Outlasted(earliest) {
+		return engine.ErrLeaseOutlasted
+	}
+	return err
+}
+
+// Release ends a lease early, and returns the number of its partitions and jobs. As after a retry, the
+// unacked messages are redelivered without charging the retry budget (A6).
+func (svc *Service) Release(ctx context.Context, tenant queend.ID, lease string) (released int, err error) {
+	var lsn queend.LSN
+	svc.Locked(func() {
+		rec, id := svc.Begin(), parseLease(lease)
+		for at, cur := range svc.liveCursors(rec.Timestamp, tenant, id) {
+			if cur.Jobs() != nil {
+				released += svc.releaseJobs(rec, at, id)
+				continue
+			}
+			p, next := at.Partition, cur.Clone()
+			next.Inflight.Release()
+			if o := &p.Queue.Options; o.MaxDeliveries == 0 { // only a limit makes a release a loss (A3)
+				next.Inflight.Uncount(o)
+			}
+			next.Normalize()
+			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *next})
+			released++
+		}
+		lsn = svc.CommitWithTime(rec)
+	})
+	return released, svc.Await(ctx, lsn)
+}
+
+// LeasedQueues returns the queue of each partition on which a lease is live.
+func (svc *Service) LeasedQueues(tenant queend.ID, lease string) (names []string) {
+	svc.Locked(func() {
+		for at := range svc.liveCursors(svc.Now(), tenant, parseLease(lease)) {
+			names = append(names, at.Partition.Queue.Name)
+		}
+	})
+	return names
+}
+
+// liveCursors yields each cursor on which a lease is live, or holds a job.
+func (svc *Service) liveCursors(now int64, tenant, lease queend.ID) iter.Seq2[delivery.GroupPartition, *state.Cursor] {
+	return func(yield func(delivery.GroupPartition, *state.Cursor) bool) {
+		for _, at := range svc.delivery.LeasedBy(lease) {
+			cur := at.Partition.Cursors.Find(at.Group.ID)
+			live := cur.Leased(now) && cur.Inflight.Lease == lease
+			for range delivery.LeasedJobs(at, lease, now) {
+				live = true
+				break
+			}
+			if live && at.Partition.Queue.Tenant == tenant && !yield(at, cur) {
+				return
+			}
+		}
+	}
+}
+
+// GiveBack undoes a pop whose response could not be written (R11). No worker has the messages, so
+// they should neither wait for the lease to expire nor count as delivered. Cursors that no longer
+// hold the lease are skipped, and an autoAck pop cannot be undone (R7). GiveBack does not wait for
+// its record to be durable.
+func (svc *Service) GiveBack(_ context.Context, res *PopResult) {
+	if res.LeaseID.IsZero() {
+		return
+	}
+	svc.Locked(func() {
+		rec := svc.Begin()
+		for i := range res.giveBack {
+			c := &res.giveBack[i]
+			if svc.State.Partitions.Get(c.partition.ID) != c.partition || svc.State.Groups[c.group.ID] != c.group {
+				continue
+			}
+			if c.jobs != nil {
+				svc.giveBackJobs(rec, c, res.LeaseID)
+				continue
+			}
+			cur := c.partition.Cursors.Find(c.group.ID)
+			if cur.InflightOrZero().Lease != res.LeaseID {
+				continue
+			}
+			if res.attemptEnd != 0 && res.attemptEnd != cur.Inflight.LeaseUntil {
+				continue // a repetition has renewed the lease, and its worker has the messages
+			}
+			svc.delivery.Refund(c.partition, c.group, c.messages, cur.Inflight.Claimed)
+			rec.Add(&state.CursorSet{Partition: c.partition.ID, Cursor: *unclaimed(cur, c.before)})
+		}
+		svc.Commit(rec)
+	})
+}
+
+// unclaimed returns the cursor as it was before a claim, keeping the effects of later acks.
+func unclaimed(cur, before *state.Cursor) *state.Cursor {
+	next := cur.Clone()
+	next.LastDelivery, *next.Inflight = 0, *before.InflightOrZero()
+	if before != nil {
+		next.LastDelivery = before.LastDelivery
+	}
+	next.Inflight.Retry, next.Inflight.RetryFor = cur.Inflight.Retry, cur.Inflight.RetryFor
+	next.Inflight.Failures = cur.Inflight.Failures
+	next.Inflight.Errors, next.Inflight.Marks = cur.Inflight.Errors, cur.Marks().WithReceived(before.Marks().ReceivedFrom(0))
+	next.Normalize()
+	return next
+}

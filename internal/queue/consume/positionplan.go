@@ -1,0 +1,239 @@
+package consume
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+)
+
+// positionPlan adds the positions of a transaction to its record, after the acks and pushes. It needs
+// no disk, because a position does not depend on the cursor that it replaces.
+type positionPlan struct {
+	svc    *Service
+	tenant queend.ID
+	rec    *state.Record
+
+	// What the record creates, and the state therefore does not have yet. See readRecord.
+	recordRead bool
+	queues     map[string]queend.QueueID
+	partitions map[nameInQueue]queend.PartitionID
+	groups     map[nameInQueue]queend.GroupID
+	ends       map[queend.PartitionID]queend.Offset // see pushedEnd
+
+	activated map[queend.GroupID]bool
+	metadata  map[cursorKey]string // the metadata that the record has set so far
+	forgotten map[cursorKey]bool   // the cursors that it has removed
+	refused   error                // by the memory gate
+}
+
+// nameInQueue identifies a partition or a group.
+type nameInQueue struct {
+	queue queend.QueueID
+	name  string
+}
+
+func (svc *Service) newPositionPlan(tenant queend.ID, rec *state.Record) *positionPlan {
+	return &positionPlan{
+		svc: svc, tenant: tenant, rec: rec,
+		queues: map[string]queend.QueueID{}, partitions: map[nameInQueue]queend.PartitionID{}, groups: map[nameInQueue]queend.GroupID{},
+		activated: map[queend.GroupID]bool{}, metadata: map[cursorKey]string{}, forgotten: map[cursorKey]bool{},
+	}
+}
+
+// add plans one position (X12 to X15), or returns why it cannot.
+func (x *positionPlan) add(pos *Position) *engine.Rollback {
+	if invalid := pos.check(); invalid != nil {
+		return invalid
+	}
+	queue := x.queue(pos.Queue)
+	if queue == 0 {
+		return &engine.Rollback{Reason: reasonQueueNotFound, Text: fmt.Sprintf("queue %q does not exist", pos.Queue)}
+	}
+	partition, group := nameInQueue{queue, cmp.Or(pos.Partition, state.DefaultPartition)}, nameInQueue{queue, pos.Group}
+	if q := x.svc.State.Queues[queue]; namesJobs(q, partition.name) {
+		return &engine.Rollback{Reason: reasonBadRequest, Text: "a position " + needsOrder(q, partition.name)}
+	}
+	at := cursorKey{x.partition(partition), x.group(group)}
+	if pos.Forget {
+		x.noteMove(at, group, 0)
+		x.forget(at)
+		return nil
+	}
+	if at.group == 0 {
+		sub, err := x.svc.subscribe(&PopRequest{Group: pos.Group, Mode: pos.Mode}, x.rec.Timestamp)
+		if err != nil {
+			return &engine.Rollback{Reason: reasonBadRequest, Text: err.Error()}
+		}
+		if q := x.svc.State.Queues[queue]; q != nil && x.refused == nil {
+			x.refused = x.svc.CheckNewGroup(q)
+		}
+		ev := x.svc.NewGroup(x.rec, queue, pos.Group, sub, false)
+		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, ev))
+		at.group, x.groups[group] = ev.ID, ev.ID
+	}
+	if at.partition == 0 {
+		if x.refused == nil && x.svc.AllowanceFor(x.rec) == 0 {
+			x.refused = x.svc.MemoryRefusal(pos.Queue)
+		}
+		ev := x.svc.NewPartition(x.rec, queue, partition.name)
+		x.rec.AddPartition(ev, x.svc.FirstOffset(x.svc.State.Queues[queue]))
+		at.partition, x.partitions[partition] = ev.ID, ev.ID
+	}
+	x.noteMove(at, group, pos.Offset)
+	stored, refusal := x.storedMetadata(pos)
+	if refusal != "" {
+		return &engine.Rollback{Reason: reasonBadRequest, Text: refusal}
+	}
+	x.set(at, pos.Offset, stored)
+	return nil
+}
+
+// noteMove adds the outcomes of a position. A client may have consumed the messages that it passes, or not (J2).
+func (x *positionPlan) noteMove(at cursorKey, group nameInQueue, next queend.Offset) {
+	if at.partition == 0 || at.group == 0 {
+		return
+	}
+	q := cmp.Or(x.svc.State.Queues[group.queue], &state.Queue{ID: group.queue})
+	planned := &state.Group{ID: at.group, Name: group.name, Queue: q, Created: x.rec.Timestamp}
+	outcomes := outcome.For(x.svc.Engine, x.rec, cmp.Or(x.svc.State.Groups[at.group], planned))
+	outcomes.DoubtPosition()
+	p := cmp.Or(x.svc.State.Partitions.Get(at.partition), &state.Partition{})
+	if cur := p.Cursors.Find(at.group); cur != nil {
+		before := delivery.Position{Cursor: cur, Committed: cur.Committed}
+		outcomes.AddRange(outcome.Reopened, at.partition, next, min(before.DoneEnd(), p.End))
+	}
+	if g := x.svc.State.Groups[at.group]; g != nil && x.svc.State.HasCancels(p) {
+		before, _ := delivery.PositionOf(nil, g, p) // an estimate takes more messages to be pending
+		from := queend.Offset(0)
+		if before.Cursor.Leased(x.rec.Timestamp) { // its holder may complete them, even in this transaction
+			from = before.Cursor.Inflight.BatchEnd + 1
+		}
+		outcomes.AddCancelled(p, before, from, next)
+	}
+	if next > p.End && next > x.pushedEnd(at.partition) {
+		outcomes.DoubtForever()
+	}
+}
+
+// pushedEnd returns the offset after the messages that the record pushes to a partition, or 0.
+func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
+	if x.ends == nil {
+		x.ends = map[queend.PartitionID]queend.Offset{}
+		x.eachEvent(func(ev state.Event) {
+			if pushed, is := ev.(*state.Pushed); is {
+				x.ends[pushed.Partition] = pushed.First + queend.Offset(pushed.Count)
+			}
+		})
+	}
+	return x.ends[p]
+}
+
+// storedMetadata returns the metadata of a position as its queue stores it, or why it cannot be stored.
+func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
+	encrypts := pos.Metadata != "" && x.svc.State.Encrypts(x.tenant, pos.Queue) &&
+		x.svc.RequireFormat(state.FormatOffsets) == nil // an older member of a cluster would not decrypt it
+	value, _, refusal := x.svc.producer.ProtectValue(encrypts, []byte(pos.Metadata), nil)
+	return string(value), refusal
+}
+
+// set replaces a cursor as a seek does, which ends its lease and its retries (X14).
+func (x *positionPlan) set(at cursorKey, offset queend.Offset, text string) {
+	if g := x.svc.State.Groups[at.group]; g != nil && !g.Popped && !x.activated[g.ID] {
+		x.refused = cmp.Or(x.refused, x.svc.AddGroupSet(x.rec, g.Activation()))
+		x.activated[g.ID] = true
+	}
+	var old *state.Cursor
+	metadata, planned := x.metadata[at]
+	if p := x.svc.State.Partitions.Get(at.partition); p != nil {
+		if !x.forgotten[at] {
+			old = p.Cursors.Find(at.group)
+		}
+		if !planned {
+			metadata = p.Metadata(at.group)
+		}
+	}
+	x.rec.Add(&state.CursorSet{Partition: at.partition, Cursor: old.SetTo(at.group, offset)})
+	if len(text) > len(metadata) {
+		x.refused = cmp.Or(x.refused, x.svc.CheckRoomFor("the metadata of positions", x.rec))
+	}
+	if metadata != text {
+		x.rec.Add(&state.MetadataSet{Partition: at.partition, Group: at.group, Text: text})
+		x.metadata[at] = text
+	}
+}
+
+// forget does not check that there is a cursor, because an ack or a push in the record may create one.
+func (x *positionPlan) forget(at cursorKey) {
+	if at.partition != 0 && at.group != 0 {
+		x.rec.Add(&state.CursorGone{Partition: at.partition, Group: at.group})
+		x.metadata[at], x.forgotten[at] = "", true
+	}
+}
+
+// queue, partition and group return a number from the state or the record, or 0.
+
+func (x *positionPlan) queue(name string) queend.QueueID {
+	if q := x.svc.State.Queue(x.tenant, name); q != nil {
+		return q.ID
+	}
+	x.readRecord()
+	return x.queues[name]
+}
+
+func (x *positionPlan) partition(key nameInQueue) queend.PartitionID {
+	if q := x.svc.State.Queues[key.queue]; q != nil {
+		if p := x.svc.State.Partition(q, key.name); p != nil {
+			return p.ID
+		}
+	}
+	x.readRecord()
+	return x.partitions[key]
+}
+
+func (x *positionPlan) group(key nameInQueue) queend.GroupID {
+	if q := x.svc.State.Queues[key.queue]; q != nil && q.Groups[key.name] != nil {
+		return q.Groups[key.name].ID
+	}
+	x.readRecord()
+	return x.groups[key]
+}
+
+// readRecord finds the queues and partitions that the transaction's pushes create, and the groups that
+// labels register on those queues. It decodes the record at most once, and only if that creates any.
+func (x *positionPlan) readRecord() {
+	if x.recordRead {
+		return
+	}
+	x.recordRead = true
+	if x.rec.Queues+x.rec.Partitions == 0 {
+		return
+	}
+	x.eachEvent(func(ev state.Event) {
+		switch ev := ev.(type) {
+		case *state.QueueSet:
+			if ev.Tenant == x.tenant {
+				x.queues[ev.Name] = ev.ID
+			}
+		case *state.PartitionNew:
+			if !ev.Internal {
+				x.partitions[nameInQueue{ev.Queue, ev.Name}] = ev.ID
+			}
+		case *state.GroupSet:
+			x.groups[nameInQueue{ev.Queue, ev.Name}] = ev.ID
+		}
+	})
+}
+
+func (x *positionPlan) eachEvent(visit func(state.Event)) {
+	if x.rec.Empty() {
+		return
+	}
+	if _, err := state.DecodeRecord(x.rec.Encoder.Buf, visit); err != nil {
+		panic("broker: own record does not decode: " + err.Error())
+	}
+}

@@ -1,0 +1,230 @@
+package consume
+
+import (
+	"cmp"
+	"fmt"
+
+	"queend/internal/engine"
+	"queend/internal/queue/delivery"
+	"queend/internal/queue/where"
+	"queend/internal/state"
+)
+
+// register finds or creates the queue and group of a pop (R40, R43). An invalid subscription is
+// rejected only if it would decide where a new group starts.
+func (svc *Service) register(r *PopRequest, filter *where.Filter) (*state.Group, error) {
+	if r.Jobs {
+		if err := svc.EnsureJobQueue(r.Tenant, r.Queue); err != nil {
+			return nil, err
+		}
+	}
+	q := svc.State.Queue(r.Tenant, r.Queue)
+	if r.Receive != nil {
+		if err := svc.checkReceive(q, r.Queue); err != nil {
+			return nil, err
+		}
+	}
+	var g *state.Group
+	if q != nil {
+		g = q.Groups[r.Group]
+	}
+	if err := checkFilter(r, filter, q, g); err != nil {
+		return nil, err
+	}
+	if partition := cmp.Or(r.Partition, state.DefaultPartition); r.Conflation && namesJobs(q, partition) {
+		return nil, engine.Refuse(engine.CodeBadRequest, "conflation "+needsOrder(q, partition))
+	}
+	if g != nil && g.Popped {
+		svc.makeFilterExact(g, filter)
+		return g, nil
+	}
+	if filter != nil {
+		if err := svc.RequireFormat(state.FilterFormat(filter)); err != nil {
+			return nil, err
+		}
+	}
+	if err := svc.checkMemory(r, q); err != nil {
+		return nil, err
+	}
+	rec := svc.Begin()
+	if q == nil {
+		if _, err := svc.subscribe(r, rec.Timestamp); err != nil {
+			return nil, err // before the queue is created
+		}
+		ev := svc.AddQueue(rec, r.Tenant, r.Queue)
+		rec.Add(ev)
+		svc.AddLabelGroups(rec, ev)
+		svc.Commit(rec)
+		q = svc.State.Queue(r.Tenant, r.Queue)
+		rec = svc.Begin()
+	}
+	var registration *state.GroupSet
+	if g := q.Groups[r.Group]; g == nil {
+		sub, err := svc.subscribe(r, rec.Timestamp)
+		if err != nil {
+			return nil, err
+		}
+		registration = svc.NewGroup(rec, q.ID, r.Group, sub, r.Conflation)
+	} else {
+		registration = g.Activation()
+	}
+	if err := svc.AddGroupSet(rec, registration); err != nil {
+		return nil, err
+	}
+	if filter != nil {
+		rec.Add(&state.GroupFiltered{ID: registration.ID, Filter: filter})
+	}
+	svc.Commit(rec)
+	return q.Groups[r.Group], nil
+}
+
+// checkMemory refuses a pop whose new queue or group the memory gate does not allow (A20).
+func (svc *Service) checkMemory(r *PopRequest, q *state.Queue) error {
+	switch {
+	case q == nil:
+		return svc.CheckGrowth(r.Queue, 1)
+	case q.Groups[r.Group] == nil:
+		return svc.CheckNewGroup(q)
+	}
+	return nil
+}
+
+// checkDeadGrowth refuses a pop if the failures in one of its queues are filling the memory (A20).
+func (p *popPlan) checkDeadGrowth() error {
+	for _, g := range p.groups() {
+		err := p.svc.CheckDeadGrowth(g.Queue)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkLabelMemory is checkMemory for a new label. It is allowed if a pop of one of its queues would be.
+func (svc *Service) checkLabelMemory(r *PopRequest, key state.LabelKey) error {
+	refused := svc.CheckGrowth(cmp.Or(r.Namespace, "*")+"."+cmp.Or(r.Task, "*"), 1)
+	if refused == nil {
+		return nil
+	}
+	label := &state.Label{LabelKey: key}
+	for _, q := range svc.State.Queues {
+		if engine.LabelCovers(label, q) && svc.checkMemory(r, q) == nil {
+			return nil
+		}
+	}
+	return refused
+}
+
+// namesJobs reports whether a partition of a queue holds jobs. Neither needs to exist.
+func namesJobs(q *state.Queue, partition string) bool {
+	_, inPool := state.JobPool(partition)
+	return q != nil && q.Options.Parallel && inPool
+}
+
+// needsOrder ends the refusal of a feature that has no meaning for jobs (P9).
+func needsOrder(q *state.Queue, partition string) string {
+	return fmt.Sprintf(`needs an ordered partition, but %q of queue %q has delivery "parallel"`, partition, q.Name)
+}
+
+// makeFilterExact replaces a filter whose numbers were stored rounded by the one that a pop has sent (G2), which must
+// agree with it. A cluster that has not been upgraded goes on with the rounded one.
+func (svc *Service) makeFilterExact(g *state.Group, sent *where.Filter) {
+	if sent == nil || sent.Canonical() == g.Filter.Canonical() || svc.RequireFormat(state.FormatJobs) != nil {
+		return
+	}
+	rec := svc.Begin()
+	rec.Add(&state.GroupFiltered{ID: g.ID, Filter: sent})
+	svc.Commit(rec)
+}
+
+// parseFilter returns the filter that a pop has sent, or nil.
+func (svc *Service) parseFilter(r *PopRequest) (*where.Filter, error) {
+	filter, err := svc.ParseFilter(r.Where)
+	switch {
+	case filter == nil:
+		return nil, err
+	case r.Discovery:
+		return nil, engine.Refuse(engine.CodeBadRequest, "where needs the pop of one queue")
+	case r.Group == state.QueueMode:
+		return nil, engine.Refuse(engine.CodeBadRequest, "where requires a consumerGroup")
+	}
+	return filter, svc.RequireFormat(state.FormatSteady)
+}
+
+var unregistered state.Group
+
+// checkFilter refuses a pop that does not agree with the filter of its group, or with its having none (G2, G3, G11).
+func checkFilter(r *PopRequest, sent *where.Filter, q *state.Queue, g *state.Group) error {
+	if g == nil {
+		g = &unregistered
+	}
+	switch {
+	case sent == nil && g.Filter == nil:
+	case q == nil:
+		return engine.Refuse(engine.CodeNoQueueToFilter, fmt.Sprintf("there is no queue %q, and a pop with where does not create it", r.Queue))
+	case r.Conflation || g.Conflation && !g.Popped:
+		return engine.Refuse(engine.CodeBadRequest, "conflation cannot be combined with a filter (where)")
+	case sent == nil:
+	case g.Filter == nil && g.Popped:
+		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf("group %q already reads queue %q without a filter; use another group", g.Name, q.Name))
+	case g.Filter != nil && !sent.AgreesWith(g.Filter):
+		return engine.Refuse(engine.CodeWhereMismatch, fmt.Sprintf(
+			"group %q has another filter on queue %q, which must be replaced first: %s", g.Name, q.Name, g.Filter))
+	}
+	return nil
+}
+
+// registerLabel finds or creates the label of a discovery pop, and its group on every queue that
+// the label covers (R46).
+func (svc *Service) registerLabel(r *PopRequest) (*state.Label, error) {
+	key := engine.ScopedLabel(state.LabelKey{Tenant: r.Tenant, Namespace: r.Namespace, Task: r.Task, Group: r.Group}, r.Scope)
+	if label := svc.State.Labels[key]; label != nil {
+		if delivery.OfLabel(label).Stale {
+			return label, svc.reregisterLabel(label)
+		}
+		return label, nil
+	}
+	rec := svc.Begin()
+	sub, err := svc.subscribe(r, rec.Timestamp)
+	if err != nil {
+		return nil, err
+	}
+	if err := svc.checkLabelMemory(r, key); err != nil {
+		return nil, err
+	}
+	ev := &state.LabelSet{LabelKey: key, Mode: sub.Mode, Conflation: r.Conflation, Seed: sub.Seed}
+	rec.Add(ev)
+	planned := &state.Label{LabelKey: key, Mode: ev.Mode, Conflation: ev.Conflation, Seed: ev.Seed}
+	err = svc.registerOnQueues(rec, planned)
+	if err != nil {
+		return nil, err
+	}
+	svc.Commit(rec)
+	return svc.State.Labels[key], nil
+}
+
+// reregisterLabel restores a label's group on the queues where it was deleted.
+func (svc *Service) reregisterLabel(label *state.Label) error {
+	rec := svc.Begin()
+	if err := svc.registerOnQueues(rec, label); err != nil {
+		return err
+	}
+	delivery.OfLabel(label).Stale = false
+	svc.Commit(rec)
+	return nil
+}
+
+// registerOnQueues adds the events that register a label's group on every queue it covers.
+func (svc *Service) registerOnQueues(rec *state.Record, label *state.Label) (err error) {
+	for _, q := range svc.State.Queues {
+		if err != nil || !engine.LabelCovers(label, q) {
+			continue
+		}
+		if g := q.Groups[label.Group]; g == nil {
+			err = svc.AddGroupSet(rec, svc.NewLabelGroup(rec, q.ID, label))
+		} else if !g.Popped {
+			err = svc.AddGroupSet(rec, g.Activation())
+		}
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+package consume
+
+import (
+	"cmp"
+	"log/slog"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/sched"
+)
+
+// timedOut is the error of a message whose lease has reached its limit (A21).
+const timedOut = "timed out"
+
+const (
+	// timeoutStep is how many jobs one record fails. Each may become a dead letter.
+	timeoutStep = 64
+
+	// The pause after a walk over the leases grows with their number.
+	shortestWalkPause = 50 * state.Millisecond
+	walkPausePerLease = 2 // microseconds
+)
+
+// timeouts says when TimeOut must next walk over the leases. A timer for each would stay in the wheel long after its
+// ack. Without overdue leases, there is about one walk for each maxRunSeconds.
+type timeouts struct {
+	Signal chan struct{} // receives when TimeOut has work
+
+	engine *engine.Engine
+	kind   uint8
+	due    int64 // no limit is earlier; 0 until the first walk; the state lock guards it
+}
+
+func (t *timeouts) init(e *engine.Engine) {
+	t.Signal, t.engine = make(chan struct{}, 1), e
+	t.kind = e.RegisterTimer(func(int64, sched.Key) { engine.Notify(t.Signal) })
+}
+
+func (t *timeouts) checkAt(due int64) {
+	if due < t.due {
+		t.due = due
+		t.engine.Schedule(due, sched.Key{Kind: t.kind})
+	}
+}
+
+// QueueChanged lets a new limit reach the leases that are live. The caller holds the lock.
+func (t *timeouts) QueueChanged(q *state.Queue) {
+	if q.Options.MaxRunSeconds > 0 {
+		t.checkAt(t.engine.Now())
+	}
+}
+
+// heldBy is the part of a lease that is in one partition.
+type heldBy struct {
+	delivery.GroupPartition
+	lease queend.ID
+}
+
+// TimeOut fails the messages of the leases that have reached their limits, as their workers' acks would.
+func (svc *Service) TimeOut() {
+	var overdue []heldBy
+	svc.LockedFor(engine.JobTimeouts, func() { overdue = svc.findOverdue() })
+	slices.SortFunc(overdue, func(a, b heldBy) int { // a simulation needs a fixed order
+		return cmp.Or(cmp.Compare(a.Partition.ID, b.Partition.ID), slices.Compare(a.lease[:], b.lease[:]))
+	})
+	for _, held := range overdue {
+		for from := queend.Offset(0); from != queend.NoOffset && !svc.Stopping(); {
+			var err error
+			from, err = svc.failSome(held, from)
+			if err != nil { // the lease cannot be renewed, so it expires
+				svc.LogFailure(slog.LevelError, "timeouts: reading a message failed", err)
+				break
+			}
+		}
+	}
+}
+
+// findOverdue walks over the leases if one may have reached its limit. It releases the lock now and then.
+func (svc *Service) findOverdue() (overdue []heldBy) {
+	if !svc.Plans() || svc.Now() < svc.Timeouts.due {
+		return nil
+	}
+	svc.Timeouts.due = state.Never
+	if !svc.limitsSomeQueue() {
+		return nil
+	}
+	next, seen := state.Never, int64(0)
+	for lease, all := range svc.delivery.Leases() {
+		for _, at := range all {
+			held := heldBy{at, lease}
+			if limit := held.limit(svc.Now()); limit <= svc.Now() {
+				overdue = append(overdue, held)
+			} else {
+				next = min(next, limit)
+			}
+		}
+		seen++
+		if seen%moveStep == 0 {
+			svc.Unlocked(func() {})
+		}
+	}
+	svc.Timeouts.checkAt(max(next, svc.Now()+shortestWalkPause+seen*walkPausePerLease))
+	return overdue
+}
+
+func (svc *Service) limitsSomeQueue() bool {
+	for _, q := range svc.State.Queues {
+		if q.Options.MaxRunSeconds > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// limit returns state.Never if the lease has none, or is not live.
+func (h heldBy) limit(now int64) int64 {
+	q, cur := h.Partition.Queue, h.Partition.Cursors.Find(h.Group.ID)
+	if cur.Leased(now) && cur.Inflight.Lease == h.lease {
+		return batchLimit(q, cur)
+	}
+	if cur.Jobs() != nil {
+		for span := range delivery.LeasedJobs(h.GroupPartition, h.lease, now) {
+			return jobLimit(q, &span.JobState)
+		}
+	}
+	return state.Never
+}
+
+// failSome commits the failures of an overdue lease from an offset on. It returns where to go on, or NoOffset.
+func (svc *Service) failSome(held heldBy, from queend.Offset) (next queend.Offset, err error) {
+	a := svc.newAckPlan(held.Partition.Queue.Tenant, "")
+	defer a.release()
+	a.waitUntil(svc.Background)
+	err = svc.PlanFor(engine.JobTimeouts, func() (done bool) {
+		a.begin()
+		next = queend.NoOffset
+		exists := held.Partition.Listed && svc.State.Groups[held.Group.ID] == held.Group
+		if !exists || held.limit(a.rec.Timestamp) > a.rec.Timestamp {
+			return true
+		}
+		switch target, found := a.target(held.Partition, held.Group.Name); {
+		case !found:
+		case target.cursor.Jobs() != nil:
+			next = a.failJobs(target, held.lease, from)
+		default:
+			a.failBatch(target)
+		}
+		if a.ready {
+			svc.delivery.NoteLapsed(held.lease)
+			a.commit()
+		}
+		return a.ready
+	}, a.load)
+	return next, err
+}
+
+// failJobs plans the next step of failSome for jobs.
+func (a *ackPlan) failJobs(target *ackTarget, lease queend.ID, from queend.Offset) (next queend.Offset) {
+	x, left := &jobAck{ackPlan: a, target: target}, timeoutStep
+	for span := range delivery.LeasedJobs(target.GroupPartition, lease, a.rec.Timestamp) {
+		for at := max(span.First, from); at <= span.Last; at++ {
+			if left == 0 {
+				return at
+			}
+			left--
+			v := &verdict{at: at, signal: Failed, text: timedOut, delay: -1}
+			result := x.settle(v)
+			x.keepEnd(v, &AckItem{Error: timedOut}, &result)
+			target.count(Failed, &result)
+		}
+	}
+	return queend.NoOffset
+}
+
+// failBatch plans the failure of the message that the worker of an ordered batch is at. The others are delivered again
+// without a charge.
+func (a *ackPlan) failBatch(target *ackTarget) {
+	cur := target.cursor
+	at := cur.Marks().Next(max(cur.Committed+1, cur.Inflight.AttemptStart, target.delivered()))
+	if at <= cur.Inflight.BatchEnd {
+		item := &AckItem{Signal: Failed, Error: timedOut, DelayMS: -1}
+		a.ackTogether(target, true, []ackEntry{{item: item, ownsLease: true, at: &at}})
+	}
+}

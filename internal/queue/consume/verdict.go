@@ -1,0 +1,133 @@
+package consume
+
+import (
+	"queend"
+	"queend/internal/queue/delivery"
+	"queend/segment"
+)
+
+// popVerdict is what a claim does with a candidate: it passes some messages, and then takes one action.
+type popVerdict struct {
+	passTo     queend.Offset     // the removed, unmatched and unwanted messages end here; 0 if there are none
+	unwanted   []segment.Message // those of them that have expired (FL44) or are cancelled (J6)
+	passesJobs bool              // the same for the candidate's jobsToPass
+	action     action
+}
+
+type action uint8
+
+const (
+	actionDrop       action = iota // the partition has nothing more for the group now
+	actionLoad                     // a read or a lookup must come first
+	actionRequeue                  // the partition goes back to its ready queue, for a later claim
+	actionDeadLetter               // the first message has reached the delivery limit (A3)
+	actionRedrive                  // the first message was received too often (SQ42)
+	actionConvert                  // the queue has been switched to parallel delivery, but not this cursor (P11)
+	actionDeliver
+)
+
+// prepare returns the verdict that follows from a candidate's own state, and leaves its messages in msgs. It moves no
+// cursor, so a pop calls it again after each read. maxBytes bounds the payloads, but one message is always allowed.
+func (p *popPlan) prepare(c *candidate, maxBytes int64) popVerdict {
+	c.msgs = nil
+	p.followDelivery(c)
+	switch a := p.locate(c); {
+	case a != actionDeliver:
+		return popVerdict{action: a}
+	case c.jobs != nil:
+		return p.prepareJobs(c, maxBytes)
+	case c.pos.Cursor.Unconverted(c.partition):
+		return popVerdict{action: actionConvert}
+	}
+	return p.prepareOrdered(c, maxBytes)
+}
+
+func (p *popPlan) prepareOrdered(c *candidate, maxBytes int64) (v popVerdict) {
+	if end := c.partition.End; c.from >= end { // nothing is retained for the group (R9)
+		if c.pos.Committed < end-1 {
+			v.passTo = end
+		}
+		return v
+	}
+	if a := p.gather(c, maxBytes); a != actionDeliver {
+		return popVerdict{action: a}
+	}
+	c.msgs = p.visibleOnly(c)
+	if c.readsAhead || c.partition.ExpiresFrom(c.from) || p.svc.State.HasCancels(c.partition) {
+		v.unwanted = p.splitUnwanted(c, p.svc.Now())
+	}
+	next := c.from
+	if n := len(v.unwanted); n > 0 {
+		if !c.readsAhead && !c.group.Conflation {
+			c.readsAhead = true
+			return p.prepare(c, maxBytes)
+		}
+		next = v.unwanted[n-1].Offset + 1
+	}
+	if match := c.read.nextMatch(next); match > c.from {
+		v.passTo = match
+	}
+	if n := p.decryptable(c); n < len(c.msgs) {
+		if n == 0 && v.passTo == 0 {
+			return p.holdBack(c, c.msgs[0].Offset)
+		}
+		c.msgs = c.msgs[:n]
+	}
+	if len(c.msgs) > 0 {
+		v.action = actionDeliver
+	}
+	return v
+}
+
+// room is what a response can still take.
+type room struct {
+	popLimits
+	payloadBytes, otherBytes int64
+	precedence               delivery.Precedence
+}
+
+// notePrecedence notes what a verdict leaves of a candidate's reservation. One that lacks room or cannot be read holds
+// no other back (OS26).
+func (r *room) notePrecedence(c *candidate, v *popVerdict, now int64) {
+	switch {
+	case c.noRoom || c.postponed || c.damage != nil:
+	case v.action == actionDeliver:
+		r.precedence.Note(&c.taking, len(c.msgs), now)
+	default:
+		r.precedence.Note(&c.taking, 0, now)
+	}
+}
+
+// decide returns the final verdict, in which the limits of the pop may overrule that of prepare.
+func (p *popPlan) decide(c *candidate, left *room) popVerdict {
+	full := left.batch <= 0 || left.partitions <= 0 || left.payloadBytes <= 0 || left.otherBytes <= 0
+	c.noRoom = full || !p.limit(c, left.batch)
+	crowdedOut := c.noRoom && c.reserved > 0
+	if c.postponed || crowdedOut {
+		return popVerdict{action: actionRequeue}
+	}
+	if c.noRoom { // passing takes no token, no place and no room in the batch (FL23)
+		c.max = 1
+	} else if p.jobsArePartitions() && c.partition.HoldsJobs() {
+		c.max = min(c.max, left.partitions)
+	}
+	v := p.prepare(c, left.payloadBytes)
+	if leavesJobs := c.jobs != nil && c.jobs.unread && !c.noRoom; leavesJobs && c.partition.Queue.Options.Priorities {
+		left.batch = 0 // the candidates after it may be less urgent (P4)
+	}
+	switch passesMany := len(v.unwanted) > 0 || v.passesJobs; {
+	case passesMany && p.examined >= MaxExamined: // this hold of the lock has done enough
+		return popVerdict{action: actionRequeue}
+	case v.action != actionDeliver:
+	case c.noRoom:
+		v.action = actionRequeue
+	case p.isSpent(c, &c.msgs[0]): // a redrive delivers nothing, so it needs neither a turn nor memory
+		v.action = actionRedrive
+	case c.taking.Overrated(c.pos.Cursor.Marks().Next(max(c.pos.Next, v.passTo))), left.precedence.Outranks(&c.taking):
+		v.action = actionRequeue
+		p.cursorMoved = true
+	case !p.afford(c): // this comes last, because it takes the memory
+		v.action = actionRequeue
+	}
+	return v
+}

@@ -1,0 +1,75 @@
+package deadletter
+
+import (
+	"context"
+
+	"queend"
+	"queend/internal/state"
+	"queend/internal/store"
+)
+
+// DeleteDeadLetter removes one dead letter and reports whether it existed.
+func (svc *Service) DeleteDeadLetter(ctx context.Context, tenant, id queend.ID) (bool, error) {
+	var lsn queend.LSN
+	found := false
+	svc.Locked(func() {
+		rec := svc.Begin()
+		if dl := svc.State.DeadLetters[id]; dl != nil && dl.Queue.Tenant == tenant {
+			found = true
+			rec.Add(&state.DeadLetterGone{ID: id})
+		}
+		lsn = svc.Commit(rec)
+	})
+	return found, svc.Await(ctx, lsn)
+}
+
+// DeleteAddress removes one message's dead letters in all groups, and returns their number (S6).
+func (svc *Service) DeleteAddress(ctx context.Context, tenant, partitionUUID queend.ID, txn []byte) (int, error) {
+	var lsn queend.LSN
+	n := 0
+	err := svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+		var all []*state.DeadLetter
+		if p := svc.State.PartitionByUUID(partitionUUID); p != nil && p.Queue.Tenant == tenant {
+			if all, ready = svc.At(lookup, p, txn); !ready {
+				return false
+			}
+		}
+		rec := svc.Begin()
+		for _, dl := range all {
+			rec.Add(&state.DeadLetterGone{ID: dl.ID})
+		}
+		n, lsn = len(all), svc.Commit(rec)
+		return true
+	})
+	if err != nil {
+		return 0, err
+	}
+	return n, svc.Await(ctx, lsn)
+}
+
+// DeleteDeadLetters removes all matches of a query, ignoring Limit and Offset, and returns their
+// number (A4).
+func (svc *Service) DeleteDeadLetters(ctx context.Context, query DeadLetterQuery) (int, error) {
+	selection, err := svc.selectDeadLetters(ctx, &query)
+	if err != nil {
+		return 0, err
+	}
+	return svc.DeleteSelection(selection), svc.AwaitAll(ctx)
+}
+
+// DeleteSelection removes a selection, one batch per record, and returns the number removed.
+func (svc *Service) DeleteSelection(selection Selection) (n int) {
+	for some := range selection.Batches() {
+		svc.Locked(func() {
+			rec := svc.Begin()
+			for _, dl := range some {
+				if svc.State.DeadLetters[dl.ID] == dl {
+					n++
+					rec.Add(&state.DeadLetterGone{ID: dl.ID})
+				}
+			}
+			svc.Commit(rec)
+		})
+	}
+	return n
+}

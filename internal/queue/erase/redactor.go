@@ -1,0 +1,188 @@
+package erase
+
+import (
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/job/outcome"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// redactor is the store.Redactor of some erasures whose removals have ended.
+//
+// Some of the removed data no longer says whose it was: the runs of a deleted partition or queue, the bodies of deleted
+// dead letters and of ended timers, and the drained spool. Nothing needs those, so all of them go.
+type redactor struct {
+	svc     *Service
+	job     engine.Job
+	queues  map[state.QueueKey]*matcher
+	tenants map[queend.ID]bool
+
+	// The bodies that timers had at one time, in order. See findTimers.
+	bodies   []state.Address
+	bodiesAt int64
+}
+
+// matcher has the erasures of one queue by their texts, each with the latest removedAt. A restored directory scrubs for
+// all erasures that there have ever been, so they are not tried one by one.
+type matcher [byPool + 1]map[string]int64
+
+func (m *matcher) add(x *erasure) {
+	text := x.text
+	if x.kind == byPool {
+		text = state.PoolName(text)
+	}
+	if m[x.kind] == nil {
+		m[x.kind] = map[string]int64{}
+	}
+	m[x.kind][text] = max(m[x.kind][text], x.removedAt)
+}
+
+// erasedUntil returns the time up to which the data of a partition is erased, or 0. m may be nil.
+func (m *matcher) erasedUntil(partition string) int64 {
+	if m == nil {
+		return 0
+	}
+	until := m[byName][partition]
+	if pool, is := state.JobPool(partition); is {
+		until = max(until, m[byPool][pool])
+	}
+	for n := 0; n <= len(partition) && m[byPrefix] != nil; n++ {
+		until = max(until, m[byPrefix][partition[:n]])
+	}
+	return until
+}
+
+func (svc *Service) newRedactor(job engine.Job, erasures []erasure) *redactor {
+	r := &redactor{svc: svc, job: job, queues: map[state.QueueKey]*matcher{}, tenants: map[queend.ID]bool{}}
+	for i := range erasures {
+		x := &erasures[i]
+		if r.queues[x.QueueKey] == nil {
+			r.queues[x.QueueKey] = new(matcher)
+		}
+		r.queues[x.QueueKey].add(x)
+		r.tenants[x.Tenant] = true
+	}
+	return r
+}
+
+// findTimers notes which bodies are in use, because no index leads from a body to its timer. A body that is not in use
+// never will be.
+func (r *redactor) findTimers() {
+	var timers state.View[state.Timer]
+	r.svc.LockedFor(r.job, func() { timers, r.bodiesAt = r.svc.State.Timers.Frozen(), r.svc.State.LastTimestamp })
+	for t := range timers.From(state.Key{}) {
+		r.bodies = append(r.bodies, t.Body)
+	}
+	slices.SortFunc(r.bodies, state.Address.Compare)
+}
+
+func (r *redactor) Covers(id queend.QueueID, p *state.Partition) bool {
+	switch q := r.svc.State.Queues[id]; {
+	case q == nil || q.Name == state.TimersQueue || q.Name == state.SpoolQueue:
+		return true
+	case q.Name == state.TracesQueue:
+		return r.tenants[q.Tenant]
+	case q.ShelvesOwner() != 0:
+		return r.Covers(q.ShelvesOwner(), nil)
+	case p == nil || p == q.DeadLetterPartition:
+		return r.queues[q.QueueKey] != nil
+	default:
+		return r.queues[q.QueueKey].erasedUntil(p.Name) != 0
+	}
+}
+
+func (r *redactor) Editor(p *state.Partition) store.Edit {
+	q, id := p.Queue, p.ID
+	switch owner := r.svc.State.Queues[q.ShelvesOwner()]; {
+	case q.Name == state.TimersQueue:
+		return func(msgs []segment.Message) (bool, error) { return r.redactTimers(id, msgs), nil }
+	case q.Name == state.TracesQueue:
+		return func(msgs []segment.Message) (bool, error) { return r.redactTraces(q.Tenant, msgs) }
+	case p == q.DeadLetterPartition:
+		return r.redactDeadLetters
+	case owner != nil:
+		return func(msgs []segment.Message) (bool, error) { return r.redactOutcomes(r.queues[owner.QueueKey], msgs) }
+	}
+	return nil
+}
+
+// blank leaves only the ids and the time of a message, and reports whether it had more.
+func blank(m *segment.Message) (changed bool) {
+	changed = len(m.Payload)+len(m.Headers) > 0
+	m.Payload, m.Headers, m.Encrypted = nil, nil, false
+	return changed
+}
+
+func (r *redactor) redactTimers(p queend.PartitionID, msgs []segment.Message) (changed bool) {
+	for i := range msgs {
+		at := state.Address{Partition: p, Offset: msgs[i].Offset}
+		_, used := slices.BinarySearchFunc(r.bodies, at, state.Address.Compare)
+		if !used && msgs[i].Time <= r.bodiesAt {
+			changed = blank(&msgs[i]) || changed
+		}
+	}
+	return changed
+}
+
+func (r *redactor) redactDeadLetters(msgs []segment.Message) (changed bool, _ error) {
+	r.svc.LockedFor(r.job, func() {
+		for i := range msgs {
+			if l := r.svc.State.DeadLetters[msgs[i].ID]; l == nil || l.StoredAt != msgs[i].Offset {
+				changed = blank(&msgs[i]) || changed
+			}
+		}
+	})
+	return changed, nil
+}
+
+func (r *redactor) redactTraces(tenant queend.ID, msgs []segment.Message) (changed bool, err error) {
+	for i := range msgs {
+		m := &msgs[i]
+		if telemetry.IsErased(m) {
+			continue
+		}
+		var t telemetry.Trace
+		if err := telemetry.DecodeTrace(&t, m.Payload); err != nil {
+			return false, fmt.Errorf("trace %v: %w", m.ID, err)
+		}
+		erased := r.queues[state.QueueKey{Tenant: tenant, Name: t.Queue}]
+		if t.Partition != "" && m.Time <= erased.erasedUntil(t.Partition) {
+			changed = blank(m) || changed
+		}
+	}
+	return changed, nil
+}
+
+// redactOutcomes keeps how each job has ended. Without that entry, a failed job would read as completed.
+func (r *redactor) redactOutcomes(erased *matcher, msgs []segment.Message) (changed bool, err error) {
+	entries := make([]outcome.Entry, len(msgs))
+	for i := range msgs {
+		entries[i], err = outcome.Decode(&msgs[i])
+		if err != nil {
+			return false, fmt.Errorf("outcome at offset %d: %w", msgs[i].Offset, err)
+		}
+	}
+	names := make([]string, len(msgs))
+	r.svc.LockedFor(r.job, func() {
+		for i := range entries {
+			if p := r.svc.State.Partitions.Peek(entries[i].At.Partition); p != nil {
+				names[i] = p.Name
+			} else {
+				names[i] = entries[i].Home
+			}
+		}
+	})
+	for i := range entries {
+		x := &entries[i]
+		if len(x.Value)+len(x.Error) > 0 && msgs[i].Time <= erased.erasedUntil(names[i]) {
+			msgs[i].Payload, changed = x.Redacted(), true
+		}
+	}
+	return changed, nil
+}

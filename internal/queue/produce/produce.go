@@ -1,0 +1,125 @@
+// Package produce stores pushed messages.
+//
+// A [PushPlan] assigns offsets and ids and finds duplicates under the state lock, and writes the
+// messages as events. Transactions and replays use it too. A large push is stored in parts. During
+// push maintenance, pushes go to the spool, a hidden queue (spoolqueue.go), and are drained later
+// (drain.go). An item with a delay is
+// stored as a timer (delay.go, timerbody.go), which package timer fires. On a spread or parallel queue the plan
+// chooses the partition (spread.go), and finds duplicates in the whole pool (pool.go). Priorities and lifetimes are
+// checked in terms.go. A send (send.go) finds duplicates across partitions.
+package produce
+
+import (
+	"sync"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/traffic"
+	"queend/internal/queue/capacity"
+	"queend/internal/queue/spread"
+	"queend/internal/store"
+)
+
+// Service stores pushed messages. It is safe for concurrent use.
+type Service struct {
+	*engine.Engine
+	store   *store.Store
+	traffic *traffic.Recorder
+	spread  *spread.Service
+
+	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
+	Capacity *capacity.Service
+
+	// DelayedItems counts the pushed items that became timers. The state lock guards it.
+	DelayedItems uint64
+
+	spare       sparePlan                    // the state lock guards it
+	keyIndexes  map[queend.QueueID]*keyIndex // the state lock guards it
+	forgetAfter string                       // where ForgetDeletions continues; the state lock guards it
+
+	// spoolOrder is held from minting a push's ids until it is queued in the spool, so that ids
+	// rise in spool order. It is taken before the state lock.
+	spoolOrder  sync.Mutex
+	lastSpooled int64 // the timestamp in the last spooled id
+
+	DrainSignal chan struct{} // see WakeDrain
+	draining    sync.Mutex    // held while the spool queue is drained
+	failedSize  failedSize
+}
+
+func New(
+	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service,
+) *Service {
+	return &Service{
+		Engine: e, store: st, traffic: tr, spread: pools, Capacity: limits,
+		keyIndexes: map[queend.QueueID]*keyIndex{}, DrainSignal: make(chan struct{}, 1),
+	}
+}
+
+// PushItem is one message to store. Its byte slices are not kept after the push.
+type PushItem struct {
+	Queue        string
+	Partition    string    // "" is DefaultPartition
+	TxnID        []byte    // empty: the message id is used
+	TraceID      queend.ID // zero: none
+	Headers      []byte    // a validated JSON object; nil: none
+	Payload      []byte    // JSON, verbatim
+	Delay        *Delay    // nil: none
+	Terms        Terms
+	Jobs         bool      // a queue that does not exist is created with the preset for jobs
+	id           queend.ID // the message id; zero: a new one is minted
+	clientsID    bool      // see SetClientsID
+	encrypted    bool      // Payload is already encrypted
+	byClient     bool      // the client, not the broker, has encrypted Payload
+	confidential bool      // see MarkConfidential
+	placed       bool      // see KeepPartition
+	unchecked    bool      // it is no duplicate, whatever its TxnID
+}
+
+// MarkEncrypted makes a push store an already encrypted payload unchanged. byBroker is false if a
+// client encrypted it.
+func MarkEncrypted(it *PushItem, byBroker bool) { it.encrypted, it.byClient = true, !byBroker }
+
+// MarkConfidential says that an item was accepted for an encrypted queue. If the item creates that queue again,
+// the queue is encrypted even without a row from NoteDeletion, which earlier versions did not write (T27).
+func MarkConfidential(it *PushItem) { it.confidential = true }
+
+// KeepPartition makes a push store an item in the partition that it names, even in a pool.
+func KeepPartition(it *PushItem) { it.placed = true }
+
+// SetID makes a push store an item under a message id that was promised earlier.
+func SetID(it *PushItem, id queend.ID) { it.id = id }
+
+// SetClientsID is SetID for an id that the client has chosen, and so may send again.
+func SetClientsID(it *PushItem, id queend.ID) { it.id, it.clientsID = id, true }
+
+func (it PushItem) delayed() bool  { return it.Delay != nil }
+func (it PushItem) hasTerms() bool { return it.Terms != Terms{} }
+
+// PushStatus is the outcome of one pushed item.
+type PushStatus uint8
+
+// The values of PushStatus.
+const (
+	_             PushStatus = iota
+	PushQueued               // stored at Offset
+	PushDuplicate            // not stored; ID and Offset are the original's, ID zero if that was removed
+	PushBuffered             // spooled during push maintenance
+	PushFailed               // not stored; Error says why
+	PushScheduled            // stored as a timer, whose key is ID
+)
+
+// PushResult is the result of one item.
+type PushResult struct {
+	Status PushStatus
+	ID     queend.ID
+	TxnID  []byte
+	Queue  string
+	Offset queend.Offset // NoOffset when unknown
+	Error  string
+
+	DeliverAt int64  // with PushScheduled; in wall time
+	Partition string // with PushQueued and PushDuplicate, if the broker has chosen it (FL6)
+}
+
+func (r PushResult) failed() bool { return r.Status == PushFailed }

@@ -1,0 +1,96 @@
+package produce
+
+import (
+	"slices"
+
+	"queend"
+	"queend/internal/queue/capacity"
+	"queend/internal/state"
+)
+
+// CheckRoom refuses the plan if it would take a queue beyond its limits, or has an item with bad terms
+// or one that cannot become a timer. Duplicates need no room, so a client that repeats a stored push is not
+// refused. A delayed item needs room only when it fires.
+func (p *PushPlan) CheckRoom() error { return p.checkRoom(true) }
+
+// checkRoom is CheckRoom. Without mayDrop it also refuses a queue that drops its overflow.
+func (p *PushPlan) checkRoom(mayDrop bool) error {
+	if p.refused != nil || !p.svc.Capacity.Limits() {
+		return p.refused
+	}
+	sizes := map[*state.Queue]capacity.Size{}
+	for _, tg := range p.targets.all {
+		size := sizes[tg.queue.live]
+		for i := range tg.items {
+			size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
+		}
+		sizes[tg.queue.live] = size
+	}
+	for _, tg := range p.targets.all { // in order, so that the error is always the same
+		if err := p.svc.Capacity.Check(tg.queue.live, sizes[tg.queue.live], mayDrop); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// NeverFits reports whether the plan has an item that even an empty queue has no room for.
+func (p *PushPlan) NeverFits() bool {
+	for _, tg := range p.targets.all {
+		for i := range tg.items {
+			if limit := tg.queue.opts.MaxBytes; limit > 0 && int64(p.encodedBytes(&tg.items[i])) > limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkRoomAhead is CheckRoom for a push that is stored in parts. It must be refused before its
+// first part, when its duplicates are not known yet.
+func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []PushItem) (err error) {
+	limited := false
+	svc.Locked(func() { limited = svc.Capacity.Limits() && !svc.State.Maintenance })
+	if !limited {
+		return nil
+	}
+	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]capacity.Size{}
+	for i := range items {
+		it := &items[i]
+		if it.delayed() {
+			continue
+		}
+		size := sizes[it.Queue]
+		size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload}))})
+		sizes[it.Queue] = size
+	}
+	for name, size := range sizes {
+		svc.Locked(func() { err = svc.Capacity.Check(svc.State.Queue(tenant, name), size, true) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkItemsAhead checks the delays and terms of a push that is stored in parts, which must be refused before
+// its first part.
+func (svc *Service) checkItemsAhead(tenant queend.ID, items []PushItem) (err error) {
+	for part := range slices.Chunk(items, PartItems) {
+		if !slices.ContainsFunc(part, PushItem.delayed) && !slices.ContainsFunc(part, PushItem.hasTerms) {
+			continue
+		}
+		svc.Locked(func() {
+			now := svc.Now()
+			for i := 0; i < len(part) && err == nil; i++ {
+				if _, err = svc.termsOfItem(tenant, &part[i]); err == nil && part[i].delayed() {
+					err = svc.checkDelayed(&part[i], now)
+				}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+// Package spool encodes the pushes that arrive during maintenance, which package produce keeps in a hidden queue. It
+// also finds the files in which a single node kept them up to version 0.4.0.
+package spool
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"queend"
+	"queend/internal/disk/codec"
+	"queend/segment"
+)
+
+// A record holds one message, little endian:
+//
+//	0             4            8         12     12+length
+//	| mark "SPRC" | length u32 | crc u32 | body |
+//	body: | tenant 16 | queue | partition | message as in codec/message.go |
+//
+// crc is CRC-32C of the body. Payloads of encrypted queues are encrypted and flagged here too (R100).
+const (
+	mark     = "SPRC"
+	headSize = 12
+)
+
+var crcTable = crc32.MakeTable(crc32.Castagnoli)
+
+// Record is one spooled message.
+type Record struct {
+	Tenant    queend.ID
+	Queue     string
+	Partition string
+	Message   segment.Message
+}
+
+// Encode returns the bytes of a record.
+func (r *Record) Encode() []byte {
+	size := headSize + len(r.Queue) + len(r.Partition) + codec.MessageHead + len(r.Message.Payload)
+	e := codec.Encoder{Buf: make([]byte, headSize, size)}
+	e.ID(r.Tenant)
+	e.Text(r.Queue)
+	e.Text(r.Partition)
+	codec.AppendMessage(&e, &r.Message)
+	body := e.Buf[headSize:]
+	copy(e.Buf, mark)
+	binary.LittleEndian.PutUint32(e.Buf[4:], uint32(len(body)))
+	binary.LittleEndian.PutUint32(e.Buf[8:], crc32.Checksum(body, crcTable))
+	return e.Buf
+}
+
+// ErrDamaged means that bytes do not form a valid record.
+var ErrDamaged = errors.New("not a whole record")
+
+// Decode is the inverse of Encode. The slices of the record point into raw. Its errors wrap ErrDamaged.
+func Decode(raw []byte) (*Record, error) {
+	size, whole := measure(raw)
+	if !whole || size != len(raw) {
+		return nil, ErrDamaged
+	}
+	d := codec.Decoder{Buf: raw[headSize:]}
+	r := &Record{Tenant: d.ID(), Queue: d.Text(), Partition: d.Text()}
+	codec.ReadMessage(&d, &r.Message)
+	if d.Err == nil && len(d.Buf) > 0 {
+		d.Fail("bytes behind the message")
+	}
+	if d.Err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, d.Err)
+	}
+	return r, nil
+}
+
+// measure returns the size of the record that data begins with, if that is there and matches its checksum.
+func measure(data []byte) (size int, whole bool) {
+	if len(data) < headSize || string(data[:len(mark)]) != mark {
+		return 0, false
+	}
+	length := binary.LittleEndian.Uint32(data[4:])
+	if int64(length) > int64(len(data)-headSize) {
+		return 0, false
+	}
+	size = headSize + int(length)
+	return size, crc32.Checksum(data[headSize:size], crcTable) == binary.LittleEndian.Uint32(data[8:])
+}

@@ -1,0 +1,148 @@
+package state
+
+import (
+	"iter"
+	"sort"
+
+	"queend"
+	"queend/internal/disk/codec"
+)
+
+// Reservation marks consecutive messages of a partition that only one group receives. The cursors
+// of all other groups pass over them. It names the group, because it must outlive a registration.
+type Reservation struct {
+	First queend.Offset `dump:"first"`
+	Last  queend.Offset `dump:"last"`
+	Group string        `dump:"group"`
+}
+
+// Reservations are those of one partition, in the order of their offsets.
+type Reservations []Reservation
+
+// Reservations returns the reservations of the partition's retained messages. Nearly all
+// partitions have none, so the queue keeps them.
+func (p *Partition) Reservations() Reservations { return p.Queue.reservations[p.ID] }
+
+// from returns the reservations that end at or after an offset.
+func (r Reservations) from(off queend.Offset) Reservations {
+	return r[sort.Search(len(r), func(i int) bool { return r[i].Last >= off }):]
+}
+
+// Within returns the reservations that have a message in [from, end).
+func (r Reservations) Within(from, end queend.Offset) Reservations {
+	if from >= end {
+		return nil
+	}
+	r = r.from(from)
+	return r[:sort.Search(len(r), func(i int) bool { return r[i].First >= end })]
+}
+
+// CountFor counts the retained messages in [from, end) that are not reserved for another group.
+func (p *Partition) CountFor(group string, from, end queend.Offset) int64 {
+	from, end = max(from, p.Start), min(end, p.End)
+	n := max(end-from, 0)
+	for _, r := range p.Reservations().Within(from, end) {
+		if r.Group != group {
+			n -= min(r.Last+1, end) - max(r.First, from)
+		}
+	}
+	return int64(n)
+}
+
+// RangesFor yields the offsets in [from, end) that are neither removed nor reserved for another group, as ranges of
+// the same form.
+func (p *Partition) RangesFor(group string, from, end queend.Offset) iter.Seq2[queend.Offset, queend.Offset] {
+	return func(yield func(from, end queend.Offset) bool) {
+		reserved := p.Reservations()
+		for at := reserved.Next(group, max(from, p.Start)); at < end; {
+			until := reserved.Until(group, at, end)
+			if !yield(at, until) {
+				return
+			}
+			at = reserved.Next(group, until)
+		}
+	}
+}
+
+// Next returns the first offset at or after off that is not reserved for another group.
+func (r Reservations) Next(group string, off queend.Offset) queend.Offset {
+	for r = r.from(off); len(r) > 0 && r[0].First <= off && r[0].Group != group; r = r[1:] {
+		off = r[0].Last + 1
+	}
+	return off
+}
+
+// Previous returns the last offset at or before off that is not reserved for another group, or
+// NoOffset.
+func (r Reservations) Previous(group string, off queend.Offset) queend.Offset {
+	for i := len(r) - len(r.from(off)); i >= 0 && i < len(r); i-- {
+		if r[i].First > off || r[i].Last < off || r[i].Group == group {
+			break
+		}
+		off = r[i].First - 1
+	}
+	return off
+}
+
+// Until returns the first offset in [from, end) that is reserved for another group, or end.
+func (r Reservations) Until(group string, from, end queend.Offset) queend.Offset {
+	for r = r.from(from); len(r) > 0 && r[0].First < end; r = r[1:] {
+		if r[0].Group != group {
+			return max(r[0].First, from)
+		}
+	}
+	return end
+}
+
+// Reserved adds a reservation after all others of its partition. The same record has pushed its
+// messages.
+type Reserved struct {
+	Partition queend.PartitionID `dump:"partition"`
+	Reservation
+}
+
+func (v *Reserved) encode(e *codec.Encoder) {
+	e.Byte(kindReserved)
+	e.Uint(uint64(v.Partition))
+	e.Offset(v.First)
+	e.Offset(v.Last)
+	e.Text(v.Group)
+}
+
+func (v *Reserved) decode(d *codec.Decoder) {
+	v.Partition = queend.PartitionID(d.Uint())
+	v.First = d.Offset()
+	v.Last = d.Offset()
+	v.Group = d.Text()
+}
+
+func (v *Reserved) apply(s *State, _ int64) {
+	p := s.Partitions.Get(v.Partition)
+	if p == nil {
+		return
+	}
+	s.touchPartition(p)
+	all := p.Reservations()
+	if n := len(all); n > 0 && all[n-1].Last+1 == v.First && all[n-1].Group == v.Group {
+		all[n-1].Last = v.Last // a bulk replay needs only one
+	} else {
+		all = append(all, v.Reservation)
+	}
+	if p.Queue.reservations == nil {
+		p.Queue.reservations = map[queend.PartitionID]Reservations{}
+	}
+	p.Queue.reservations[p.ID] = all
+	s.Observer.Reserved(p)
+}
+
+// trimReservations forgets the reservations that end before the partition's first message.
+func (p *Partition) trimReservations() {
+	all := p.Reservations()
+	switch kept := all.from(p.Start); len(kept) {
+	case len(all):
+	case 0:
+		delete(p.Queue.reservations, p.ID)
+	default:
+		p.Queue.reservations[p.ID] = kept
+	}
+}

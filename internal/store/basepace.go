@@ -1,0 +1,43 @@
+package store
+
+import (
+	"io"
+
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// A base of the continuous backup verifies every new segment file. For a gigabyte of short runs that takes a CPU for
+// half a minute, in which the consumers of a busy broker would fall behind.
+
+// baseRestsFor is the time after which an attempt at a base is late, which bounds the delay of a large one.
+const baseRestsFor = state.Hour
+
+// resting returns a sink that rests before each read of a file. It is late if the base is urgent, or if the disk needs
+// the files that it pins.
+func (s *Store) resting(to BackupSink, urgent func() bool) BackupSink {
+	late := s.After(baseRestsFor)
+	hurry := func() bool { return urgent() || s.DiskIsTight() || late() }
+	return restingSink{to, s.NewPacer(engine.JobBackupBase, Share, hurry)}
+}
+
+type restingSink struct {
+	BackupSink
+	pacer *Pacer
+}
+
+// Add passes on r, which must be an io.ReaderAt, behind a read-ahead buffer. That is not safe for concurrent use.
+func (s restingSink) Add(name string, size int64, r io.Reader) error {
+	file := restingFile{&readAhead{file: r.(io.ReaderAt)}, s.pacer}
+	return s.BackupSink.Add(name, size, io.NewSectionReader(file, 0, size))
+}
+
+type restingFile struct {
+	file  io.ReaderAt
+	pacer *Pacer
+}
+
+func (f restingFile) ReadAt(b []byte, at int64) (int, error) {
+	f.pacer.Rest(0)
+	return f.file.ReadAt(b, at)
+}

@@ -1,0 +1,288 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+
+	"queend"
+	"queend/dedup"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+const (
+	// indexAfter is how many run searches between two calls of IndexIfDue justify building an
+	// index. Together they take about a millisecond.
+	indexAfter = 1000
+	// widePartitions is the number of partitions beyond which a queue is indexed before its first flush.
+	widePartitions = 4096
+
+	// indexBatch is how many ids of stored messages are added to the index at once.
+	indexBatch = 256 << 10
+)
+
+// indexDemand counts, for each queue, the run searches that the index would have saved.
+type indexDemand map[queend.QueueID]int
+
+func (d *indexDemand) note(q *state.Queue, searches int) {
+	if searches <= 0 {
+		return
+	}
+	if *d == nil {
+		*d = indexDemand{}
+	}
+	(*d)[q.ID] += searches
+}
+
+// due returns the queues to index. The threshold is for all of them together, because many quiet
+// queues cost as much as a busy one. A queue that has only seen a retry or two is left out.
+func (d indexDemand) due(threshold int) (queues []queend.QueueID) {
+	total := 0
+	for id, searches := range d {
+		total += searches
+		if searches >= threshold/100 {
+			queues = append(queues, id)
+		}
+	}
+	if total < threshold {
+		return nil
+	}
+	return queues
+}
+
+// IndexIfDue indexes the queues whose lookups have become expensive, and compacts the index.
+func (s *Store) IndexIfDue() error {
+	s.indexing.Lock()
+	defer s.indexing.Unlock()
+	if err := s.indexFiles.clear(); err != nil {
+		s.Report(engine.JobDedupIndex, err)
+		return err
+	}
+	var due []queend.QueueID
+	resting := func() bool { return s.failedIndex != nil || s.Pausing(engine.JobDedupIndex) }
+	s.closeIndex(&s.failedIndex)
+	s.LockedFor(engine.JobDedupIndex, func() {
+		s.reviseIndexedQueues()
+		if !resting() && !s.DiskIsFull() {
+			due = s.indexDemand.due(s.IndexAfter)
+		}
+		s.indexDemand = nil
+	})
+	err := cmp.Or(s.indexQueues(due), s.CompactIndex())
+	failed := err != nil
+	s.LockedFor(engine.JobDedupIndex, func() { failed = failed || resting() })
+	if !failed {
+		s.Report(engine.JobDedupIndex, nil)
+	}
+	return err
+}
+
+// reviseIndexedQueues stops indexing the queues that were deleted, have no window or a wider one
+// now, or have not needed the index for a whole window. Their entries expire as usual. It also
+// allows another attempt at a queue that could not be read, but only a few in a window, because
+// each adds entries.
+func (s *Store) reviseIndexedQueues() {
+	if s.index == nil {
+		return
+	}
+	for id, entry := range s.index.queues {
+		var window int64
+		if q := s.State.Queues[id]; q != nil {
+			window = dedupWindow(q)
+		}
+		switch idle := s.Now() - entry.used; {
+		case window <= 0, window > entry.window, idle > entry.window, !entry.complete && idle > entry.window/8:
+			delete(s.index.queues, id)
+		case window < entry.window:
+			narrower := *entry // a flush may be reading the old one
+			narrower.window = window
+			s.index.queues[id] = &narrower
+		}
+	}
+}
+
+func dedupWindow(q *state.Queue) int64 { return q.Options.DedupWindowSeconds * state.Second }
+
+// CompactIndex compacts the index until nothing is due. Two may run at once, so each takes at most
+// half of the room on the disk.
+func (s *Store) CompactIndex() error {
+	for {
+		var x *dedupIndex
+		var now int64
+		s.LockedFor(engine.JobDedupIndex, func() {
+			if x, now = s.index, s.Now(); x != nil {
+				x.horizon = max(x.horizon, now)
+			}
+		})
+		if x == nil {
+			return nil
+		}
+		pacer := s.NewPacer(engine.JobDedupIndex, Share, x.Behind)
+		step := func() error {
+			pacer.Rest(0)
+			return s.errStopping()
+		}
+		if worked, err := x.Compact(now, s.DiskRoom()/2, step); !worked || err != nil {
+			s.failIndex(engine.JobDedupIndex, x, err)
+			return err
+		}
+	}
+}
+
+func (s *Store) errStopping() error {
+	if s.Stopping() {
+		return engine.ErrStopped
+	}
+	return nil
+}
+
+// indexQueues makes flushes add the ids of some queues to the index, and then adds the ids that
+// were flushed before. A queue whose runs cannot be read does not keep the others out.
+func (s *Store) indexQueues(ids []queend.QueueID) (unread error) {
+	if len(ids) == 0 {
+		return nil
+	}
+	began := s.Config.Now()
+	b := indexBuilder{store: s, queues: map[*state.Queue]*indexedQueue{}}
+	s.flushing.Lock() // a flush that is under way would neither add its ids nor have its runs yet
+	s.LockedFor(engine.JobDedupIndex, func() { b.begin(ids) })
+	s.flushing.Unlock()
+	var read []*indexedQueue
+	for q, entry := range b.queues {
+		if err := b.addQueue(q, entry); err != nil {
+			unread = err
+		} else {
+			read = append(read, entry)
+		}
+	}
+	b.addBatch()
+	b.awaitBatch()
+	if b.err != nil {
+		s.failIndex(engine.JobDedupIndex, b.index, b.err)
+		return b.err
+	}
+	s.LockedFor(engine.JobDedupIndex, func() {
+		for _, entry := range read {
+			entry.complete, entry.used = true, s.Now()
+		}
+	})
+	if len(read) > 0 {
+		s.Config.Log.Info("dedup index built", "queues", len(read), "seconds", float64(s.Config.Now()-began)/1e6)
+	}
+	if unread != nil {
+		s.Report(engine.JobDedupIndex, unread)
+	}
+	return unread
+}
+
+// indexBuilder adds the ids of flushed messages to the index. It neither rests nor yields, because
+// every push that searches the runs meanwhile costs many times as much as usual.
+type indexBuilder struct {
+	store  *Store
+	index  *dedupIndex
+	queues map[*state.Queue]*indexedQueue
+	batch  dedup.Batch
+	err    error // an error that ends the whole build; a read error skips only its queue
+
+	// A goroutine adds the previous batch while the next is read, which takes about as long.
+	adding   sync.WaitGroup
+	previous dedup.Batch
+	addErr   error
+}
+
+var errNoRoomForIndex = errors.New("the disk is too full to build the dedup index")
+
+// addBatch starts adding the collected ids to the index.
+func (b *indexBuilder) addBatch() {
+	b.awaitBatch()
+	if b.err == nil && b.store.DiskIsFull() {
+		b.err = errNoRoomForIndex
+	}
+	if b.err == nil {
+		b.batch, b.previous = b.previous, b.batch
+		b.adding.Go(func() { b.addErr = b.index.Add(&b.previous) })
+	}
+}
+
+// awaitBatch waits for the work that addBatch has started.
+func (b *indexBuilder) awaitBatch() {
+	b.adding.Wait()
+	b.err = cmp.Or(b.err, b.addErr)
+}
+
+// begin registers the queues that are not indexed yet. The caller holds the lock.
+func (b *indexBuilder) begin(ids []queend.QueueID) {
+	s := b.store
+	if s.failedIndex != nil { // it has failed just now, and must be closed first
+		b.err = dedup.ErrClosed
+		return
+	}
+	if s.index == nil {
+		s.index = &dedupIndex{
+			Index:  dedup.NewIndex(s.indexFiles.create, s.ids.indexBytes(), s.Config.Rand.Uint64()),
+			queues: map[queend.QueueID]*indexedQueue{},
+		}
+		s.index.OnGrow = s.ids.leaveToIndex
+	}
+	b.index, s.index.horizon = s.index, max(s.index.horizon, s.Now())
+	for _, id := range ids {
+		if q := s.State.Queues[id]; q != nil && s.indexed(q) == nil {
+			b.queues[q] = &indexedQueue{index: s.index, window: dedupWindow(q), began: s.index.horizon, used: s.index.horizon}
+			s.index.queues[id] = b.queues[q]
+		}
+	}
+}
+
+// addQueue adds the runs of a queue that were in its window when it was registered. It returns read
+// errors.
+func (b *indexBuilder) addQueue(q *state.Queue, entry *indexedQueue) (err error) {
+	s := b.store
+	var runs []runRead
+	for walk, more := q.Walk(), true; more && err == nil && b.err == nil; runs = runs[:0] {
+		s.LockedFor(engine.JobDedupIndex, func() {
+			for p := range s.State.Partitions.Views(slices.Values(walk.Next(snapshotStep))) {
+				if len(runs) >= snapshotStep {
+					walk.From = p.ID
+					break
+				}
+				for _, r := range p.Runs()[p.Runs().SinceTime(entry.began-entry.window):] {
+					s.Files.Pin(r.File)
+					runs = append(runs, runRead{queue: q.ID, owner: p.ID, run: r})
+				}
+			}
+			more = !walk.Done()
+		})
+		for i := range runs {
+			if err == nil {
+				err = b.addRun(&runs[i], entry)
+			}
+			s.Files.Unpin(runs[i].run.File)
+		}
+	}
+	return err
+}
+
+func (b *indexBuilder) addRun(n *runRead, entry *indexedQueue) error {
+	if b.ended() {
+		return nil
+	}
+	return b.store.Files.use(n.run.File, func(r *segment.Reader) error {
+		return r.Hashes(n.entry(), func(off queend.Offset, pushed int64, hash uint64) bool {
+			entry.addHash(&b.batch, n.owner, off, pushed, hash)
+			if b.batch.Len() < indexBatch {
+				return true
+			}
+			b.addBatch()
+			return !b.ended()
+		})
+	})
+}
+
+// ended reports whether the build has failed. It fails once the broker stops.
+func (b *indexBuilder) ended() bool {
+	b.err = cmp.Or(b.err, b.store.errStopping())
+	return b.err != nil
+}

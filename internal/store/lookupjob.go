@@ -1,0 +1,59 @@
+package store
+
+import (
+	"queend"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// FindLast returns the highest offset in [lo, hi] whose message has a transaction id. The dedup index answers for the
+// window that ends at now, if it covers the queue.
+func (l *IDLookup) FindLast(p *state.Partition, txn []byte, now int64, lo, hi queend.Offset) (m Match, ready bool) {
+	if window := p.Queue.Options.DedupWindowSeconds * state.Second; window > 0 {
+		hash, since := segment.Hash(txn), now-window
+		m, ready = highest(lo, hi, func(lo queend.Offset) (Match, bool) {
+			return l.FindNew(p, txn, hash, since, lo, hi)
+		})
+		if !ready || m.Found || since <= p.Created {
+			return m, ready
+		}
+		if runs := p.Runs(); runs.SinceTime(since) < len(runs) {
+			hi = min(hi, runs[runs.SinceTime(since)].Last)
+		}
+	}
+	return highest(lo, hi, func(lo queend.Offset) (Match, bool) { return l.Find(p, txn, state.BeforeAll, lo, hi) })
+}
+
+// highest finds the last match with a search for the first. An id is seldom repeated, but it may be very often, so a
+// binary search begins with the second match.
+func highest(lo, hi queend.Offset, firstFrom func(queend.Offset) (Match, bool)) (last Match, ready bool) {
+	for from, found := lo, 0; from <= hi; {
+		m, ready := firstFrom(from)
+		switch {
+		case !ready:
+			return Match{}, false
+		case m.Found:
+			last, lo, found = m, m.Offset+1, found+1
+		default:
+			hi = from - 1
+		}
+		from = lo
+		if found > 1 && lo < hi {
+			from += (hi - lo) / 2
+		}
+	}
+	return last, true
+}
+
+// TxnAt returns the transaction id of a retained message, without reading its payload.
+func (l *IDLookup) TxnAt(p *state.Partition, off queend.Offset) (txn []byte, ready bool) {
+	if p.InTail(off) {
+		return p.Tail.Message(off).TxnID, true
+	}
+	runs := p.Stored()
+	ids, i, ready := l.chunk(p, runs.Get(runs.At(off)), off)
+	if !ready {
+		return nil, false
+	}
+	return ids.TxnID(i), true
+}

@@ -1,0 +1,122 @@
+package store
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"queend"
+	"queend/internal/disk/codec"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/log"
+	"queend/segment"
+)
+
+// storeRig is a store without the layers above it, on a clock that the test moves.
+type storeRig struct {
+	*testing.T
+	*Store
+	time atomic.Int64
+}
+
+func newStoreRig(t *testing.T, change ...func(*engine.Config)) *storeRig {
+	r := &storeRig{T: t}
+	r.time.Store(1_700_000_000 * state.Second)
+	cfg := engine.Config{Dir: t.TempDir(), Now: r.time.Load, Manual: true, Sync: log.SyncNever}
+	for _, f := range change {
+		f(&cfg)
+	}
+	r.open(cfg)
+	t.Cleanup(r.crash)
+	return r
+}
+
+func (r *storeRig) open(cfg engine.Config) {
+	r.Helper()
+	e, err := engine.New(cfg)
+	r.must(err)
+	dir, err := datadir.Open(cfg.Dir)
+	r.must(err)
+	r.Store = New(e, dir)
+	r.must(r.Recover(func() error { return nil }))
+	r.Restore()
+}
+
+// crash ends the store without a checkpoint.
+func (r *storeRig) crash() {
+	r.must(r.CloseLog())
+	r.Close()
+}
+
+func (r *storeRig) restart() {
+	r.Helper()
+	r.must(r.CheckpointNow(false, true))
+	r.crash()
+	r.open(r.Config)
+}
+
+func (r *storeRig) must(err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// push stores a message with size bytes of payload for each id, in the only partition of
+// a queue, which it creates if necessary.
+func (r *storeRig) push(queue string, size int, ids ...string) (p *state.Partition) {
+	r.Locked(func() {
+		if r.State.Queue(state.DefaultTenant, queue) == nil {
+			rec := r.Begin()
+			q := r.AddQueue(rec, state.DefaultTenant, queue)
+			rec.Add(q)
+			rec.Add(&state.PartitionNew{ID: r.State.ReservePartition(rec), Queue: q.ID, UUID: r.MintID(rec.Timestamp), Name: "p"})
+			r.Commit(rec)
+		}
+		p = r.State.Partition(r.State.Queue(state.DefaultTenant, queue), "p")
+		rec := r.Begin()
+		state.AppendPushed(&rec.Encoder, p.ID, p.End, len(ids))
+		for _, id := range ids {
+			codec.AppendMessage(&rec.Encoder, &segment.Message{ID: r.MintID(rec.Timestamp), TxnID: []byte(id), Payload: make([]byte, size)})
+		}
+		r.Commit(rec)
+		r.TailGrew(p)
+	})
+	return p
+}
+
+func (r *storeRig) mustFlush() {
+	r.Helper()
+	_, err := r.Flush()
+	r.must(err)
+}
+
+// offsetOf looks up an id that the partition must have.
+func (r *storeRig) offsetOf(p *state.Partition, id string) (off queend.Offset) {
+	r.Helper()
+	var m Match
+	r.must(r.PlanWithLookup(func(lookup *IDLookup) (ready bool) {
+		m, ready = lookup.Find(p, []byte(id), 0, 0, p.End-1)
+		return ready
+	}))
+	if !m.Found {
+		r.Fatalf("%s is not found", id)
+	}
+	return m.Offset
+}
+
+func (r *storeRig) setDiskFull(full bool) {
+	used := map[bool]uint64{false: 1, true: 99}[full]
+	r.Config.StatDisk = func(string) (uint64, uint64, error) { return used << 30, 100 << 30, nil }
+	r.CheckDisk()
+}
+
+func numberedIDs(prefix string, n int) []string {
+	ids := make([]string, n)
+	for i := range ids {
+		ids[i] = fmt.Sprint(prefix, i)
+	}
+	return ids
+}

@@ -1,0 +1,63 @@
+package store
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/segment"
+)
+
+// Merges, joins and offloading leave a damaged file alone, or it would stop them for good. A salvage is a merge of that
+// file by itself, which takes only the partitions that can be read. Those are then free of the file, and the file is
+// retired as soon as the damaged messages are removed.
+
+// salvageInterval is the time between two salvages of a file. A later one gets further if the disk has recovered, or if
+// the damaged part of a run has been removed.
+const salvageInterval = 10 * state.Minute
+
+// soundFiles returns the files that merges and joins may take, in ascending order. The caller holds the lock.
+func (s *Store) soundFiles() []queend.FileID {
+	return slices.DeleteFunc(s.installedFiles(), s.Files.isDamaged)
+}
+
+// chooseSalvage returns a salvage that is due and writes at most room bytes, or nil. The caller holds the lock, which
+// is released in between.
+func (s *Store) chooseSalvage(room int64) *merge {
+	for _, id := range s.installedFiles() {
+		due := s.Files.isDamaged(id) && s.Config.Now() >= s.salvageAt[id]
+		if due && !s.join.merge.reads(id) && s.State.Catalog.Files[id].LiveBytes() <= room {
+			s.salvageAt[id] = s.Config.Now() + salvageInterval
+			return &s.findRuns([]queend.FileID{id}, allPartitions).merge // the footer may be what is damaged
+		}
+	}
+	return nil
+}
+
+// salvage leaves the unreadable partitions out of a merge, and runs it.
+func (s *Store) salvage(m *merge) error {
+	trial, pacer := mergeWriter{sources: s.Files.sequential()}, s.NewPacer(engine.JobMerge, leisurely, nil)
+	m.partial = true
+	m.partitions = slices.DeleteFunc(m.partitions, func(id queend.PartitionID) bool {
+		if trial.Writer == nil {
+			trial.Writer = segment.NewWriter(io.Discard, 0, segment.Config{})
+		}
+		part := s.nextParts(m, []queend.PartitionID{id})[0]
+		pacer.Rest(int(part.bytes))
+		unreadable := isUnreadable(s.copyPart(trial, &part)) // any other error fails the merge itself
+		if unreadable {
+			trial.Writer = nil // it keeps its first error
+		}
+		return unreadable
+	})
+	if len(m.partitions) == 0 {
+		return nil
+	}
+	if err := s.finish(m); err != nil {
+		return fmt.Errorf("salvage of segment file %d: %w", m.files[0], err)
+	}
+	return nil
+}

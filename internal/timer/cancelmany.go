@@ -1,0 +1,107 @@
+package timer
+
+import (
+	"context"
+	"iter"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
+)
+
+// Selection chooses timers of a queue, which need not exist, to cancel.
+type Selection struct {
+	Tenant queend.ID
+	Queue  string
+	Prefix string // of the key; empty: all
+	Before *int64 // only timers created before this wall time, in microseconds; nil: all
+	DryRun bool   // only count
+}
+
+// Cancellation is the result of cancelling a Selection.
+type Cancellation struct {
+	Cancelled int // timers that were cancelled, or in a dry run would be
+	Remaining int // the other timers of the queue
+	// Before is set by a dry run. A Selection with this value keeps the timers created after the dry run.
+	Before int64
+}
+
+const (
+	cancelStep = 256 // timers in one record and one hold of the lock
+	// cancelAhead is how many steps are made before waiting for the log, which bounds the log's buffer.
+	cancelAhead = 64
+)
+
+// CancelMany cancels the selected timers that are pending when it begins (T30). It reads no bodies.
+//
+// After an error or a crash some of them may be left, which a repeated call cancels.
+func (svc *Service) CancelMany(ctx context.Context, s Selection) (res Cancellation, err error) {
+	queue, possible := keyOf(s.Tenant, s.Queue, "")
+	if !possible {
+		return res, nil
+	}
+	var timers state.View[state.Timer]
+	var end int64 // later timers are spared
+	svc.Locked(func() {
+		engine.NoteChangeTime(ctx, svc.Begin())
+		timers, end = svc.State.Timers.Frozen(), svc.State.LastTimestamp+1
+		if s.Before != nil {
+			end = min(end, svc.State.Clock.Cutoff(*s.Before))
+		}
+	})
+	var step []state.Key
+	selected := 0
+	for t := range withPrefix(timers, s) {
+		if t.Created >= end {
+			continue
+		}
+		selected++
+		if s.DryRun {
+			continue
+		}
+		step = append(step, t.Key)
+		if len(step) == cancelStep {
+			res.Cancelled, step = res.Cancelled+svc.cancelCreatedBefore(step, end), step[:0]
+		}
+		if selected%(cancelStep*cancelAhead) == 0 {
+			if err := svc.AwaitAll(ctx); err != nil {
+				return Cancellation{}, err
+			}
+		}
+	}
+	if s.DryRun {
+		res = Cancellation{selected, timers.Count(queue) - selected, svc.State.Clock.Wall(end)}
+		if s.Before != nil {
+			res.Before = min(res.Before, *s.Before)
+		}
+	} else {
+		res.Cancelled += svc.cancelCreatedBefore(step, end)
+		svc.Locked(func() { res.Remaining = svc.State.Timers.Count(queue) })
+	}
+	return res, svc.AwaitAll(ctx)
+}
+
+// withPrefix yields the timers of a selection's queue and prefix.
+func withPrefix(timers state.View[state.Timer], s Selection) iter.Seq[state.Timer] {
+	if prefix, possible := keyOf(s.Tenant, s.Queue, s.Prefix); possible {
+		return timers.WithPrefix(prefix, "")
+	}
+	return func(func(state.Timer) bool) {}
+}
+
+// cancelCreatedBefore cancels timers in one record, and returns how many. It leaves out those that have
+// ended since they were selected, even if a new timer has taken the key.
+func (svc *Service) cancelCreatedBefore(keys []state.Key, end int64) (n int) {
+	svc.Locked(func() {
+		rec := svc.Begin()
+		for _, key := range keys {
+			if t, found := svc.State.Timers.Get(key); found && t.Created < end {
+				rec.Add(&state.TimerGone{Key: key})
+				n++
+			}
+		}
+		svc.Commit(rec)
+		svc.counters.Cancelled += uint64(n)
+	})
+	return n
+}

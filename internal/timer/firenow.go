@@ -1,0 +1,110 @@
+package timer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/store"
+)
+
+// Fired is the result of firing a timer ahead of its time.
+type Fired struct {
+	TxnID     []byte
+	MessageID queend.ID
+	Duplicate bool  // the partition's window had TxnID, so no message was stored (T8)
+	Next      int64 // the next slot of a recurring timer, in wall time; 0 if the timer has ended
+}
+
+// errChanged means that a timer has changed since it was read.
+var errChanged = errors.New("the timer has changed")
+
+// FireNow pushes the message of a timer at once (T31). A recurring timer keeps its next slot. If the
+// message cannot be stored now, the call is refused and the timer stays as it is.
+func (svc *Service) FireNow(ctx context.Context, tenant queend.ID, queue, key string) (Fired, error) {
+	for ctx.Err() == nil {
+		t, err := svc.read(tenant, queue, key)
+		if err != nil {
+			return Fired{}, err
+		}
+		if t == nil {
+			text := fmt.Sprintf("timer %q of queue %q is not pending; it may have fired", key, queue)
+			return Fired{}, cmp.Or(svc.AwaitAll(ctx), error(engine.Refuse(engine.CodeNotFound, text)))
+		}
+		if fired, err := svc.fireEarly(ctx, t); !errors.Is(err, errChanged) {
+			return fired, err
+		}
+	}
+	return Fired{}, engine.ErrDeadline
+}
+
+func (svc *Service) fireEarly(ctx context.Context, t *stored) (Fired, error) {
+	release, err := svc.Admit(ctx, t.BodyBytes)
+	if err != nil {
+		return Fired{}, err
+	}
+	defer release()
+	var f firing
+	due := svc.State.Clock.DeliverAt(&t.Timer)
+	svc.useNewestKey(t)
+	svc.prepare(&f, t, due)
+	if t.err != nil {
+		return Fired{}, t.err
+	}
+	fired := Fired{MessageID: t.body.ID}
+	if t.body.Cron != "" {
+		// This is no slot's transaction id, so deduplication drops neither this message nor a slot's.
+		f.item.TxnID = fmt.Appendf(nil, "%s@now-%s", t.body.TxnID, t.body.ID)
+		f.recurs, f.idle, f.next, fired.Next = true, false, due, due
+	}
+	fired.TxnID = bytes.Clone(f.item.TxnID)
+	envelopes := svc.producer.EncryptAhead(engine.Request, t.Tenant, slices.Values([]*produce.PushItem{&f.item}))
+	var refused error
+	err = svc.store.PlanWithLookup(func(lookup *store.IDLookup) (ready bool) {
+		if refused = svc.checkEarlyFiring(t); refused != nil {
+			return true
+		}
+		duplicates := svc.counters.Duplicates
+		ready, refused = svc.planStep([]*firing{&f}, lookup, envelopes)
+		fired.Duplicate, refused = svc.counters.Duplicates > duplicates, asRefusal(refused)
+		return ready
+	})
+	if err = cmp.Or(err, refused); err != nil {
+		return Fired{}, err
+	}
+	return fired, svc.AwaitAll(ctx)
+}
+
+// checkEarlyFiring names what holds all timers back (T19). The caller holds the lock.
+func (svc *Service) checkEarlyFiring(t *stored) error {
+	switch {
+	case !svc.unchanged(t):
+		return errChanged
+	case svc.State.Switches.NoFiring:
+		return engine.Reject(engine.CodeTimersDisabled, "timers_fire_disabled", "an operator has switched the firing of timers off")
+	case svc.State.Held():
+		return engine.Refuse(engine.CodeMaintenance, `no timer fires after a restore until "queend maintenance -release"`)
+	case svc.State.Maintenance:
+		return engine.Refuse(engine.CodeMaintenance, "no timer fires during push maintenance")
+	case svc.MemoryLevel() == engine.MemoryExhausted:
+		return svc.MemoryRefusal(t.Space)
+	}
+	return svc.DiskRefusal()
+}
+
+// asRefusal converts the refusal of a step, if there is one, for a client.
+func asRefusal(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errQueueFull):
+		return engine.Refuse(engine.CodeQueueFull, "the queue is at maxMessages or maxBytes; the timer stays pending")
+	}
+	return engine.Refuse(engine.CodeConflict, "the timer stays pending, because its message cannot be stored: "+err.Error())
+}
