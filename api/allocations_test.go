@@ -19,6 +19,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -33,8 +35,8 @@ const (
 func quietLoop(t *testing.T, secure *tls.Config, change ...func(*Config)) *rawConn {
 	t.Helper()
 	h := listenOver(t, secure, change...)
-	b, err := broker.Open(broker.Config{
-		Dir: t.TempDir(), Now: func() int64 { return 1_700_000_000 * broker.Second },
+	b, err := broker.Open(engine.Config{
+		Dir: t.TempDir(), Now: func() int64 { return 1_700_000_000 * state.Second },
 		Manual: true, Sync: log.SyncNever, DiskHighPct: 100,
 	})
 	assert.NilError(t, err)

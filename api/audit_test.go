@@ -13,7 +13,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/auth"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // withTokens makes a server accept the tokens of signedToken.
@@ -140,7 +140,7 @@ func TestChangesAreRecordedAndOtherRequestsAreNot(t *testing.T) {
 
 func TestAChangeThatTimesOutIsRecordedAsUncertain(t *testing.T) {
 	table := slices.DeleteFunc(routes(), func(r httpx.Route) bool { return r.Audit.Action != "queue.delete" })
-	table[0].Serve = httpx.WithBroker(func(r *httpx.Request) { r.Refuse(broker.ErrDeadline, "delete") })
+	table[0].Serve = httpx.WithBroker(func(r *httpx.Request) { r.Refuse(engine.ErrDeadline, "delete") })
 	h := openTable(t, Config{}, table)
 	whole := served(t)
 	h.server.Attach(whole.server.core.Broker.Load())

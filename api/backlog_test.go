@@ -5,20 +5,20 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestTheBacklogHistoryHasEveryBucketAndCarriesTheBacklog(t *testing.T) {
 	var clock atomic.Int64
-	clock.Store(1_800_000_000 * broker.Second) // a whole minute
+	clock.Store(1_800_000_000 * state.Second) // a whole minute
 	h := servedAt(t, clock.Load, func(c *Config) { c.Now = clock.Load })
 	h.push("quiet", "a", "b", "c")
 	if err := h.server.core.Broker.Load().Maintain(); err != nil {
 		t.Fatal(err)
 	}
-	clock.Add(5 * broker.Minute)
+	clock.Add(5 * state.Minute)
 	h.push("busy", "a", "b", "c", "d", "e")
-	clock.Add(10 * broker.Second)
+	clock.Add(10 * state.Second)
 	h.ask(200, "GET", "/api/v1/backlog", "")
 
 	f := func(query, want string) {

@@ -13,16 +13,18 @@ import (
 	"gotest.tools/v3/assert/cmp"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/log"
 )
 
 // servedAfterStep returns a server whose machine has booted in 2001, and has then corrected its clock.
 func servedAfterStep(t *testing.T) *testServer {
-	const bootedAt = 1_000_000_000 * broker.Second
+	const bootedAt = 1_000_000_000 * state.Second
 	start, corrected := time.Now(), new(atomic.Bool)
 	now := func() int64 { return bootedAt + time.Since(start).Microseconds() }
 	h := serveWithout(t, func(c *Config) { c.Now = now })
-	b, err := broker.Open(broker.Config{
+	b, err := broker.Open(engine.Config{
 		Dir: t.TempDir(), Now: now, Sync: log.SyncNever, DiskHighPct: 100, HistoryDays: 1,
 		Wall: func() int64 {
 			if corrected.Load() {
@@ -33,7 +35,7 @@ func servedAfterStep(t *testing.T) *testServer {
 	})
 	assert.NilError(t, err)
 	corrected.Store(true)
-	assert.NilError(t, b.FireTimers())
+	assert.NilError(t, b.Timers.Fire())
 	h.server.Attach(b)
 	t.Cleanup(func() {
 		assert.Check(t, h.shutdown())

@@ -15,6 +15,7 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/test/harness"
 )
 
@@ -41,7 +42,7 @@ func TestDebugWorksDuringTheStartAndWithAFullDiskAndAStuckLock(t *testing.T) {
 
 	var stick atomic.Bool
 	stuck := make(chan struct{})
-	b, err := broker.Open(broker.Config{
+	b, err := broker.Open(engine.Config{
 		Dir: t.TempDir(), Manual: true,
 		StatDisk: func(string) (used, total uint64, err error) { return 1 << 30, 1 << 30, nil },
 		Now: func() int64 {

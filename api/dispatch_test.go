@@ -27,7 +27,7 @@ func (h *testServer) begin(request string) *rawConn {
 	return c
 }
 
-func (m *fakeMember) stored() uint64 { return m.replica.Stats().Totals.PushMessages }
+func (m *fakeMember) stored() uint64 { return m.replica.Telemetry.Stats().Totals.PushMessages }
 
 const longPoll = "/api/v1/pop/queue/q?wait=true&timeout=60000"
 

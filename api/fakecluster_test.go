@@ -97,7 +97,7 @@ func newMemberOver(t *testing.T, secure *tls.Config, change ...func(*Config)) *f
 	t.Helper()
 	m := &fakeMember{id: memberIDs.Add(1), peers: listen(t), log: &fakeLog{healed: make(chan struct{}), retired: make(chan struct{})}, changed: make(chan struct{})}
 	m.log.retire = sync.OnceFunc(func() { close(m.log.retired) })
-	c := broker.Config{
+	c := engine.Config{
 		Dir: t.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }, Sync: log.SyncNever, DiskHighPct: 100,
 		OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
 	}
@@ -174,7 +174,7 @@ func (m *fakeMember) awaitBlocked() {
 
 func (m *fakeMember) awaitParked(pops int) {
 	m.t.Helper()
-	eventually(m.t, "the pops are parked", func() bool { return m.replica.Stats().Parked == pops })
+	eventually(m.t, "the pops are parked", func() bool { return m.replica.Telemetry.Stats().Parked == pops })
 }
 
 func (m *fakeMember) Route() cluster.Route {

@@ -19,6 +19,10 @@ import (
 
 	"queend/internal/auth"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -54,7 +58,7 @@ func (h *fuzzServer) build() {
 	h.dir, err = os.MkdirTemp(h.parent, "")
 	h.must(err)
 	now := func() int64 { return 1_700_000_000_000_000 }
-	h.broker, err = broker.Open(broker.Config{
+	h.broker, err = broker.Open(engine.Config{
 		Dir: h.dir + "/data", Now: now, Manual: true, Sync: log.SyncNever, DiskHighPct: 100, Log: slog.New(slog.DiscardHandler),
 		OnFail: func(err error) { panic(err) },
 	})
@@ -70,17 +74,17 @@ func (h *fuzzServer) build() {
 // seed stores messages, of which one is leased and one dead, and a trace.
 func (h *fuzzServer) seed() {
 	ctx := context.Background()
-	items := []broker.PushItem{}
+	items := []produce.PushItem{}
 	for _, id := range []string{"a", "b", "c"} {
-		items = append(items, broker.PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte(`{"v":1}`)})
+		items = append(items, produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte(`{"v":1}`)})
 	}
-	_, err := h.broker.Push(ctx, broker.DefaultTenant, nil, items)
+	_, err := h.broker.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 	h.must(err)
-	res, err := h.broker.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 2, Partitions: 1, Mode: "all", Group: "g"})
+	res, err := h.broker.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 2, Partitions: 1, Mode: "all", Group: "g"})
 	h.must(err)
 	h.pid = res.Messages[0].PartitionUUID.String()
-	_, err = h.broker.Ack(ctx, broker.DefaultTenant, "g", []broker.AckItem{{
-		TxnID: []byte("a"), Partition: h.pid, Lease: res.LeaseID.String(), Signal: broker.DLQ, Error: "e", DelayMS: -1,
+	_, err = h.broker.Consumer.Ack(ctx, state.DefaultTenant, "g", []consume.AckItem{{
+		TxnID: []byte("a"), Partition: h.pid, Lease: res.LeaseID.String(), Signal: consume.DLQ, Error: "e", DelayMS: -1,
 	}})
 	h.must(err)
 }

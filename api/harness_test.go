@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/log"
 )
 
@@ -39,7 +40,7 @@ func servedAt(t *testing.T, now func() int64, change ...func(*Config)) *testServ
 func (h *testServer) withBroker(now func() int64) *testServer {
 	t := h.t
 	t.Helper()
-	b, err := broker.Open(broker.Config{
+	b, err := broker.Open(engine.Config{
 		Dir: t.TempDir(), Now: now, Sync: log.SyncNever, DiskHighPct: 100,
 		OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
 	})

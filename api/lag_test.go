@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // lagRig has the groups billing and mail on the queue q, of which one partition at a time has a lag.
@@ -107,13 +107,13 @@ func TestEveryRouteShowsTheSameLag(t *testing.T) {
 	f := func(name string, billing, mail int, steps func(h *lagRig)) {
 		t.Run(name, func(t *testing.T) {
 			h := &lagRig{}
-			h.clock.Store(1_800_000_000 * broker.Second)
+			h.clock.Store(1_800_000_000 * state.Second)
 			h.testServer = servedAt(t, h.clock.Load, func(c *Config) { c.Now = h.clock.Load })
 			h.push("q", "bad")
 			h.fail(h.popAs("billing", 1), 0, "billing", "declined")
 			h.pop("q", "consumerGroup=mail&subscriptionMode=all&autoAck=true")
 			steps(h)
-			h.clock.Add(broker.Second)
+			h.clock.Add(state.Second)
 			for what, want := range map[string]int{"billing": billing, "mail": mail, "": max(billing, mail)} {
 				shown := h.backlogs()
 				if what != "" {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestRemovedMessagesAreCountedForTheirTenantOnly(t *testing.T) {
@@ -14,7 +14,7 @@ func TestRemovedMessagesAreCountedForTheirTenantOnly(t *testing.T) {
 	h.do("POST", "/api/v1/push", `{"items":[{"queue":"lossy","payload":1},{"queue":"lossy","payload":2}]}`, as...)
 
 	const series = `queend_removed_unconsumed_messages_total{group="",queue="lossy",reason="dropOldest"} 1` + "\n"
-	for tenant, want := range map[string]bool{"": true, otherTenant: true, broker.DefaultTenant.String(): false} {
+	for tenant, want := range map[string]bool{"": true, otherTenant: true, state.DefaultTenant.String(): false} {
 		page := h.do("GET", "/metrics/prometheus", "", "Authorization", h.bearer(), "X-Queen-Tenant", tenant).body
 		if strings.Contains(page, series) != want {
 			t.Errorf("for the tenant %q:\n%s", tenant, page)

@@ -8,19 +8,22 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/binaryform"
 )
 
 // servedWithFullMemory serves a broker that has the queue q with the partition p, and no memory for more.
 func servedWithFullMemory(t *testing.T) *testServer {
-	config := broker.Config{
+	config := engine.Config{
 		Dir: t.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }, Sync: log.SyncNever, DiskHighPct: 100,
 	}
 	b, err := broker.Open(config)
 	assert.NilError(t, err)
-	items := []broker.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}
-	_, err = b.Push(t.Context(), broker.DefaultTenant, nil, items)
+	items := []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}
+	_, err = b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, items)
 	assert.NilError(t, err)
 	assert.NilError(t, b.Close(t.Context()))
 

@@ -106,7 +106,7 @@ func TestEveryOtherNameThatIsStoredCanBeReached(t *testing.T) {
 func TestOtherNamesWithControlCharactersAreNotStored(t *testing.T) {
 	h := served(t)
 	h.push("q", "a")
-	written := h.server.core.Broker.Load().Stats().LogLast
+	written := h.server.core.Broker.Load().Telemetry.Stats().LogLast
 	for _, request := range []string{
 		`/api/v1/push {"items":[{"queue":NAME,"payload":1}]}`,
 		`/api/v1/push {"items":[{"queue":"q","partition":NAME,"payload":1,"delayMs":9}]}`,
@@ -125,7 +125,7 @@ func TestOtherNamesWithControlCharactersAreNotStored(t *testing.T) {
 	} {
 		path, body, _ := strings.Cut(request, " ")
 		got := h.do("POST", path, strings.ReplaceAll(body, "NAME", `"a\tb"`))
-		if !strings.Contains(got.body, "control character") || h.server.core.Broker.Load().Stats().LogLast != written {
+		if !strings.Contains(got.body, "control character") || h.server.core.Broker.Load().Telemetry.Stats().LogLast != written {
 			t.Fatalf("%s: %d %s", request, got.status, got.body)
 		}
 	}

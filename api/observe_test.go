@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestEveryResponseHasItsRequestID(t *testing.T) {
@@ -47,7 +47,7 @@ func stepping(step int64) func() int64 {
 
 func TestASlowRequestIsLogged(t *testing.T) {
 	h := serveWithout(t, func(c *Config) {
-		c.SlowRequest, c.Now = time.Second, stepping(2*broker.Second)
+		c.SlowRequest, c.Now = time.Second, stepping(2*state.Second)
 	})
 	h.do("GET", "/status?token=hidden", "", "X-Request-Id", "r1")
 	line := h.log.String()
@@ -63,13 +63,13 @@ func TestASlowRequestIsLogged(t *testing.T) {
 
 func TestAFastOrWaitingRequestIsNotLogged(t *testing.T) {
 	fast := serveWithout(t, func(c *Config) {
-		c.SlowRequest, c.Now = time.Second, stepping(broker.Second/2)
+		c.SlowRequest, c.Now = time.Second, stepping(state.Second/2)
 	})
 	fast.do("GET", "/status", "")
-	off := serveWithout(t, func(c *Config) { c.Now = stepping(broker.Hour) })
+	off := serveWithout(t, func(c *Config) { c.Now = stepping(state.Hour) })
 	off.do("GET", "/status", "")
 	waits := served(t, func(c *Config) {
-		c.SlowRequest, c.Now = time.Second, stepping(30*broker.Second)
+		c.SlowRequest, c.Now = time.Second, stepping(30*state.Second)
 	})
 	waits.push("q", "a") // slow by that clock
 	before := waits.log.String()
@@ -119,7 +119,7 @@ func TestRefusalsAreCountedByOperationAndReason(t *testing.T) {
 }
 
 func TestTheLogHasNothingThatIsEncryptedOnDisk(t *testing.T) {
-	h := served(t, func(c *Config) { c.SlowRequest, c.Now = time.Second, stepping(2*broker.Second) })
+	h := served(t, func(c *Config) { c.SlowRequest, c.Now = time.Second, stepping(2*state.Second) })
 	h.ask(201, "POST", "/api/v1/traces", `{"transactionId":"t","partitionId":"p","traceNames":["secret"],"eventType":"secret","data":"secret"}`)
 	h.ask(200, "GET", "/api/v1/traces/by-name/secret", "")
 	h.ask(200, "GET", "/api/v1/messages?contains=secret", "")

@@ -13,7 +13,10 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/backup/ship"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/faultystore"
 )
@@ -33,7 +36,7 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	h := &offloadingServer{testServer: serveWithout(t, withSQS), bucket: faultystore.New()}
 	var now atomic.Int64
 	now.Store(time.Now().Add(-48 * time.Hour).UnixMicro())
-	cfg := broker.Config{Dir: t.TempDir(), Now: now.Load, Sync: log.SyncNever, DiskHighPct: 100, Manual: true}
+	cfg := engine.Config{Dir: t.TempDir(), Now: now.Load, Sync: log.SyncNever, DiskHighPct: 100, Manual: true}
 	cfg.Objects.Store, cfg.Objects.URL = h.bucket, "test://"
 	b, err := broker.Open(cfg)
 	assert.NilError(t, err)
@@ -41,7 +44,7 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	h.server.Attach(b)
 	t.Cleanup(func() {
 		assert.Check(t, h.shutdown())
-		if err := b.Close(context.Background()); !errors.Is(err, broker.ErrNotBackedUp) { // tests lose objects
+		if err := b.Close(context.Background()); !errors.Is(err, ship.ErrNotBackedUp) { // tests lose objects
 			assert.Check(t, err)
 		}
 	})
@@ -49,17 +52,17 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	configured := h.do("POST", "/api/v1/configure", `{"queue":"q","options":{"offloadAfterSeconds":60}}`)
 	assert.Assert(t, configured.status == 200 && !strings.Contains(configured.body, "no effect"), configured.body)
 	h.push("q", "before")
-	start := time.UnixMicro(now.Add(broker.Second)).UTC().Format(time.RFC3339Nano)
+	start := time.UnixMicro(now.Add(state.Second)).UTC().Format(time.RFC3339Nano)
 	h.push("q", "a", "b")
 	for range 2 { // the second round drops the ids
-		now.Add(24*60*broker.Minute - broker.Second)
+		now.Add(24*60*state.Minute - state.Second)
 		b.Tick()
 		assert.NilError(t, b.Maintain())
 	}
-	now.Add(10 * broker.Minute)
+	now.Add(10 * state.Minute)
 	b.Tick()
 	assert.NilError(t, b.Maintain())
-	assert.Equal(t, b.OffloadStatus().Runs, 1)
+	assert.Equal(t, b.Offloader.Status().Runs, 1)
 	h.push("q", "x")
 	h.do("GET", "/api/v1/pop/queue/q/partition/none?consumerGroup=g&subscriptionFrom="+start, "")
 	pid := at(t, h.ask(200, "GET", "/api/v1/resources/queues/q", ""), "partitions", 0, "id").(string)

@@ -11,6 +11,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/log"
 )
 
@@ -21,7 +22,7 @@ func BenchmarkCorrectRequests(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	opened, err := broker.Open(broker.Config{Dir: b.TempDir(), Now: s.core.Now, Sync: log.SyncNever, DiskHighPct: 100})
+	opened, err := broker.Open(engine.Config{Dir: b.TempDir(), Now: s.core.Now, Sync: log.SyncNever, DiskHighPct: 100})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -74,14 +74,15 @@ func (s *schemas) of(t reflect.Type) map[string]any {
 // publishedNames are the components that are not named after their Go types. Generated
 // clients use these names, so they must not change when a type is renamed.
 var publishedNames = map[string]string{
-	"NoDeadLetter":                             "NoLetter",
-	"NoDeadLetterToDelete":                     "NoLetterToDelete",
-	"DeadLetterDeleted":                        "LetterDeleted",
-	"DeadLettersPurged":                        "LettersPurged",
-	"DeadLettersReplayed":                      "LettersReplayed",
-	"GoneDeadLetter":                           "GoneLetter",
-	"SystemUsage":                              "SystemFigures",
-	"Distribution":                             "Spread",
+	"JobView":              "Job",
+	"NoDeadLetter":         "NoLetter",
+	"NoDeadLetterToDelete": "NoLetterToDelete",
+	"DeadLetterDeleted":    "LetterDeleted",
+	"DeadLettersPurged":    "LettersPurged",
+	"DeadLettersReplayed":  "LettersReplayed",
+	"GoneDeadLetter":       "GoneLetter",
+	"SystemUsage":          "SystemFigures",
+	"Distribution":         "Spread",
 	"ByOperationqueendapiinternalhttpxRounded": "ByOperationqueendapitwo",
 }
 

@@ -4,14 +4,14 @@ import (
 	"slices"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
 // defaultOptions returns the options that a broker shows for a queue configured without any.
-func defaultOptions(t *testing.T) []broker.OptionValue {
+func defaultOptions(t *testing.T) []state.OptionValue {
 	t.Helper()
-	configured, err := served(t).server.core.Broker.Load().Configure(t.Context(), broker.Configure{Queue: "q"})
+	configured, err := served(t).server.core.Broker.Load().Admin.Configure(t.Context(), admin.Configure{Queue: "q"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // teams is a server with tokens whose clock moves only when a test moves it.
@@ -25,7 +27,7 @@ type teams struct {
 
 func newTeams(t *testing.T) *teams {
 	clock := new(atomic.Int64)
-	clock.Store(1_800_000_010 * broker.Second)
+	clock.Store(1_800_000_010 * state.Second)
 	h := servedAt(t, clock.Load, withTokens(t), func(c *Config) { c.Now = clock.Load })
 	return &teams{h, h.server.core.Broker.Load(), clock}
 }
@@ -83,9 +85,9 @@ func (h *teams) addTeam(name string) *strings.Replacer {
 }
 
 // park begins a long poll. It has parked on return, because Next makes the attempt itself.
-func (h *teams) park(req broker.PopRequest) {
+func (h *teams) park(req consume.PopRequest) {
 	h.t.Helper()
-	req.Tenant, req.Wait, req.TimeoutMS = broker.DefaultTenant, true, 60000
+	req.Tenant, req.Wait, req.TimeoutMS = state.DefaultTenant, true, 60000
 	turn := h.broker.BeginTurn()
 	poll, err := turn.Pop(&req, func() {})
 	if err != nil {
@@ -132,8 +134,8 @@ func TestListingsHideTheQueuesOfOthers(t *testing.T) {
 	mine := h.addTeam("mine")
 	limited, unlimited := h.bearer("mine.*"), h.bearer()
 	h.addTeam("theirs")
-	h.park(broker.PopRequest{Queue: "theirs.q", Group: "idle"})
-	h.clock.Add(2 * broker.Second) // for retention to have something to report
+	h.park(consume.PopRequest{Queue: "theirs.q", Group: "idle"})
+	h.clock.Add(2 * state.Second) // for retention to have something to report
 	if err := h.broker.Maintain(); err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +164,7 @@ func TestNoRouteReachesTheQueuesOfOthers(t *testing.T) {
 	h := newTeams(t)
 	mine, theirs := h.addTeam("mine"), h.addTeam("theirs")
 	limited := h.bearer("mine.*")
-	before, written := h.view(h.bearer("theirs.*"), theirs), h.broker.Stats().LogLast
+	before, written := h.view(h.bearer("theirs.*"), theirs), h.broker.Telemetry.Stats().LogLast
 	for _, r := range routes() {
 		switch rule := routeCases[r.Name()].scope; rule {
 		case refusesOther, refusesAll, allowsAll:
@@ -171,7 +173,7 @@ func TestNoRouteReachesTheQueuesOfOthers(t *testing.T) {
 			}
 		}
 	}
-	if h.broker.Stats().LogLast != written {
+	if h.broker.Telemetry.Stats().LogLast != written {
 		t.Error("a refused request has written to the log")
 	}
 	// Deletions come last, so that the other routes still find something.

@@ -16,7 +16,7 @@ import (
 	"queend/api/internal/adminapi"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // pushWide pushes one message to each of n partitions, named p0 and so on.
@@ -135,7 +135,7 @@ func TestAnIOErrorThatSaysNotFoundIs500(t *testing.T) {
 	h := served(t)
 	for want, failure := range map[int]error{
 		http.StatusInternalServerError: &fs.PathError{Op: "read", Path: "segments/7", Err: errors.New("sector not found")},
-		http.StatusNotFound:            fmt.Errorf("listing: %w", &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}),
+		http.StatusNotFound:            fmt.Errorf("listing: %w", &engine.Refusal{Code: engine.CodeNotFound, Text: "no such queue"}),
 	} {
 		r := &httpx.Request{Ctx: &fasthttp.RequestCtx{}, Server: h.server.core}
 		r.Stream("listing", func(context.Context, *httpx.Output) error { return failure })

@@ -8,7 +8,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 const otherTenant = "11111111-1111-1111-1111-111111111111"
@@ -16,7 +17,7 @@ const otherTenant = "11111111-1111-1111-1111-111111111111"
 // newTenants returns a server with tenants, on which the default tenant has the team "theirs".
 func newTenants(t *testing.T) (*teams, *strings.Replacer) {
 	clock := new(atomic.Int64)
-	clock.Store(1_800_000_010 * broker.Second)
+	clock.Store(1_800_000_010 * state.Second)
 	server := servedAt(t, clock.Load, withTokens(t), func(c *Config) { c.Now, c.Tenancy = clock.Load, true })
 	h := &teams{server, server.server.core.Broker.Load(), clock}
 	return h, h.addTeam("theirs")
@@ -24,7 +25,7 @@ func newTenants(t *testing.T) (*teams, *strings.Replacer) {
 
 func TestNoRouteShowsATenantTheNamesOfAnother(t *testing.T) {
 	h, theirs := newTenants(t)
-	h.park(broker.PopRequest{Queue: "theirs.q", Group: "idle"})
+	h.park(consume.PopRequest{Queue: "theirs.q", Group: "idle"})
 	// The request has the ids of the other tenant, but none of its names.
 	names := strings.NewReplacer(":queue", "q", ":ns", "q")
 	for _, r := range routes() {
@@ -52,7 +53,7 @@ func TestListingsDoNotDependOnOtherTenants(t *testing.T) {
 	}
 	before := view()
 	h.addTeam("more")
-	h.park(broker.PopRequest{Queue: "more.q", Group: "idle"})
+	h.park(consume.PopRequest{Queue: "more.q", Group: "idle"})
 	for name, after := range view() {
 		if after != before[name] {
 			t.Errorf("%s has changed from\n%s\nto\n%s", name, before[name], after)
@@ -72,12 +73,12 @@ func TestTheMetricsOfATenantNameOnlyItsQueues(t *testing.T) {
 	}
 	f("", true, true)
 	f(otherTenant, true, false)
-	f(broker.DefaultTenant.String(), false, true)
+	f(state.DefaultTenant.String(), false, true)
 }
 
 func TestABackupIsRefusedToARequestForATenant(t *testing.T) {
 	h, _ := newTenants(t)
-	for _, tenant := range []string{otherTenant, broker.DefaultTenant.String()} {
+	for _, tenant := range []string{otherTenant, state.DefaultTenant.String()} {
 		archive := h.do("GET", "/internal/debug", "", "Authorization", h.bearer(), "X-Queen-Tenant", tenant)
 		expectError(t, archive, 403, "forbidden")
 		expectError(t, h.do("POST", "/internal/backup", "", "Authorization", h.bearer(), "X-Queen-Tenant", tenant), 403, "forbidden")
@@ -119,7 +120,7 @@ func TestTheTotalsOfTheProcessNeedATokenForAllQueuesAndNoTenant(t *testing.T) {
 
 func TestASecondTenantHeaderIsRefusedOnEveryPath(t *testing.T) {
 	onBothPaths(t, func(c *Config) { c.Tenancy = true }, func(t *testing.T, _ *testServer, c *rawConn) {
-		for _, first := range []string{"", broker.DefaultTenant.String()} {
+		for _, first := range []string{"", state.DefaultTenant.String()} {
 			c.send(request11("POST", "/api/v1/push", `{"items":[]}`, "X-Queen-Tenant: "+first,
 				"x-queen-tenant: "+otherTenant))
 			c.expect(400, "more than once")

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // servedWithClock is served with a clock that moves only when later is called.
@@ -36,7 +36,7 @@ func TestMessagesThatAPopWouldNotGetAreNotReady(t *testing.T) {
 		is(t, depth(queue, ""), "pending", 2, "ready", 0, "delayed", 2)
 	}
 
-	later(6 * broker.Second)
+	later(6 * state.Second)
 	h.push("delayed", "c")
 	is(t, depth("retried", "group=g"), "ready", 3, "partitionsReady", 1)
 	is(t, depth("delayed", ""), "ready", 2, "delayed", 1)
@@ -74,11 +74,11 @@ func TestAMessageThatEveryGroupHasPassedIsCompleted(t *testing.T) {
 
 func TestDashboardsGetTheirMetricsAndTheNewestBucketFirst(t *testing.T) {
 	h, later := servedWithClock(t)
-	later(broker.Second)
+	later(state.Second)
 	h.push("q", "a")
 	h.fail(h.pop("q", ""), 0, "", "no stock")
 	h.ask(200, "GET", "/api/v1/analytics/system-metrics", "") // takes a sample in this minute
-	later(broker.Minute)
+	later(state.Minute)
 	h.push("q", "b", "c")
 	h.pop("q", "")
 	const older, newer = "2026-01-31T09:30:00Z", "2026-01-31T09:31:00Z"

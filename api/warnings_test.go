@@ -42,8 +42,8 @@ func says(got response, text string) bool {
 func (h *testServer) refuses(request, want string, headers ...string) {
 	h.t.Helper()
 	b := h.server.core.Serving()
-	written := b.Stats().LogLast
-	if got := h.request(request, headers...); !says(got, want) || b.Stats().LogLast != written {
+	written := b.Telemetry.Stats().LogLast
+	if got := h.request(request, headers...); !says(got, want) || b.Telemetry.Stats().LogLast != written {
 		h.t.Errorf("%s: %d %.300s\nwant %s", request, got.status, got.body, want)
 	}
 }

@@ -5,22 +5,22 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestTheMetricsOfAQueueShowOutcomesWaitsAndRunTimes(t *testing.T) {
 	for _, delivery := range []string{"ordered", "parallel"} {
 		var now atomic.Int64
-		now.Store(1_700_000_000 * broker.Second)
+		now.Store(1_700_000_000 * state.Second)
 		h := servedAt(t, now.Load)
 		h.ask(200, "POST", "/api/v1/configure", `{"queue":"q","options":{"retryLimit":1,"delivery":"`+delivery+`"}}`)
 		h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q","payload":0,"ttlSeconds":1},
 			{"queue":"q","payload":1},{"queue":"q","payload":2},{"queue":"q","payload":3,"transactionId":"last"}]}`)
 		h.ask(200, "POST", "/api/v1/jobs/q/last/cancel", `{}`)
-		now.Add(20 * broker.Second)
+		now.Add(20 * state.Second)
 		for _, status := range []string{"completed", "retry", "failed", "failed"} {
 			m := at(t, h.pop("q", "batch=1"), "messages", 0)
-			now.Add(2 * broker.Second)
+			now.Add(2 * state.Second)
 			ack := fmt.Sprintf(`{"transactionId":%q,"partitionId":%q,"leaseId":%q,"status":%q}`,
 				at(t, m, "transactionId"), at(t, m, "partitionId"), at(t, m, "leaseId"), status)
 			h.ask(200, "POST", "/api/v1/ack", ack)

@@ -16,7 +16,7 @@ import (
 
 	"queend/internal/backup/offload"
 	"queend/internal/backup/restore"
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // offloader returns the service that the broker keeps to itself.
@@ -31,7 +31,7 @@ func (h *harness) followColdRuns() {
 		for _, q := range h.m.queues {
 			for _, p := range q.order {
 				p.coldLasts = nil
-				for _, run := range svc.State.Partition(svc.State.Queue(broker.DefaultTenant, q.name), p.name).Cold() {
+				for _, run := range svc.State.Partition(svc.State.Queue(state.DefaultTenant, q.name), p.name).Cold() {
 					p.coldLasts = append(p.coldLasts, int(run.Last))
 				}
 			}
@@ -73,7 +73,7 @@ func (h *harness) isBeyondTheModel() bool {
 // which a pop could return a shorter batch than the model's (OS26).
 func (h *harness) verifyOffloaded(after op) error {
 	_, restarted := after.(restartOp)
-	objects := h.b.OffloadStatus().Objects
+	objects := h.b.Offloader.Status().Objects
 	if objects == h.objects && !restarted || objects == 0 {
 		return nil
 	}
@@ -84,12 +84,12 @@ func (h *harness) verifyOffloaded(after op) error {
 func TestSequencesThatOffloadReadFromTheBucket(t *testing.T) {
 	for seed := range uint64(20) {
 		s, ops, err := generate(seed, 60, func(s *setup) { s.Bucket, s.Offloads = true, true })
-		var status broker.OffloadStatus
+		var status offload.Status
 		assert.NilError(t, cmp.Or(err, with(s, func(h *harness) (err error) {
 			for _, o := range ops {
 				err = cmp.Or(err, h.do(o))
 			}
-			status = h.b.OffloadStatus()
+			status = h.b.Offloader.Status()
 			return err
 		})))
 		if status.Runs > 0 && status.CacheMisses > 0 {
@@ -135,7 +135,7 @@ func (h *harness) verifyBackup() error {
 		h.advance(h.setBack + second) // until a shipment is due by Config.Now
 		err = cmp.Or(err, h.b.Maintain())
 	}
-	if status := h.b.BucketStatus(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
+	if status := h.b.Shipper.Status(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
 		return errors.Join(err, fmt.Errorf("the status of the backup is %+v", status))
 	}
 	lsn, digest, err := h.b.Digest(ctx)

@@ -1,6 +1,6 @@
 package fuzz
 
-import "queend/internal/broker"
+import "queend/internal/queue/consume"
 
 // ack generates an ack call for a whole batch, a part of it or a random mix, or repeats one that
 // settled a batch.
@@ -10,7 +10,7 @@ func (g *gen) ack() op {
 	}
 	l, found := g.groupPartition()
 	if !found {
-		return ackOp{Group: g.group(), Items: []ackItem{{Queue: g.queues[0], Off: g.IntN(4), Signal: broker.Completed}}}
+		return ackOp{Group: g.group(), Items: []ackItem{{Queue: g.queues[0], Off: g.IntN(4), Signal: consume.Completed}}}
 	}
 	o := ackOp{Group: l.g.name, Items: g.items(l)}
 	if g.oneIn(15) {
@@ -46,9 +46,9 @@ func (g *gen) items(l groupPartition) (items []ackItem) {
 	case g.oneIn(20):
 		lease = g.leaseRef("row")
 	}
-	one := func(off int, signal broker.Signal) {
+	one := func(off int, signal consume.Signal) {
 		it := ackItem{Queue: l.p.q.name, Part: l.p.name, Off: off, Lease: lease, Signal: signal, Error: pick(g.Rand, errTexts...)}
-		if g.oneIn(5) && (signal == broker.Failed || signal == broker.Retry || g.oneIn(5)) {
+		if g.oneIn(5) && (signal == consume.Failed || signal == consume.Retry || g.oneIn(5)) {
 			it.Delay = pick(g.Rand, int64(500), 4000)
 		}
 		if g.oneIn(30) {
@@ -59,10 +59,10 @@ func (g *gen) items(l groupPartition) (items []ackItem) {
 	switch g.IntN(6) {
 	case 0, 1:
 		for off := from; off <= to; off++ {
-			one(off, broker.Completed)
+			one(off, consume.Completed)
 		}
 	case 2:
-		one(to, broker.Completed)
+		one(to, consume.Completed)
 	case 3:
 		one(g.between(from, to), g.signal())
 	default:
@@ -86,8 +86,8 @@ func (g *gen) items(l groupPartition) (items []ackItem) {
 
 func (g *gen) between(from, to int) int { return from + g.IntN(max(to-from, 0)+1) }
 
-func (g *gen) signal() broker.Signal {
-	return pick(g.Rand, broker.Completed, broker.Completed, broker.Completed, broker.Retry, broker.Failed, broker.Failed, broker.DLQ)
+func (g *gen) signal() consume.Signal {
+	return pick(g.Rand, consume.Completed, consume.Completed, consume.Completed, consume.Retry, consume.Failed, consume.Failed, consume.DLQ)
 }
 
 // repeated acks a settled batch again (R34).
@@ -96,7 +96,7 @@ func (g *gen) repeated(l groupPartition) op {
 	o := ackOp{Group: l.g.name}
 	for off := r.settledFrom; off <= r.settledTo+1; off++ {
 		if off >= 0 && !g.oneIn(3) {
-			signal := broker.Completed
+			signal := consume.Completed
 			if g.oneIn(8) {
 				signal = g.signal()
 			}
@@ -117,7 +117,7 @@ func (g *gen) txn() op {
 			break
 		}
 		for _, it := range g.items(l) {
-			if !g.oneIn(4) && (it.Delay == 0 || it.Signal == broker.Failed || it.Signal == broker.Retry) {
+			if !g.oneIn(4) && (it.Delay == 0 || it.Signal == consume.Failed || it.Signal == consume.Retry) {
 				o.Parts = append(o.Parts, txnPartOp{Ack: ptr(it), Group: l.g.name})
 			}
 		}

@@ -3,7 +3,9 @@ package fuzz
 import (
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/queue/consume"
 )
 
 var (
@@ -49,10 +51,10 @@ func (g *gen) kvItems(n int) (items []kvItem) {
 	for _, key := range g.keys(n) {
 		g.n++
 		it := kvItem{
-			Kind: pick(g.Rand, broker.KVGet, broker.KVPut, broker.KVPut, broker.KVPutIfAbsent, broker.KVDelete, broker.KVIncr, broker.KVIncr, broker.KVCheck),
+			Kind: pick(g.Rand, kv.Get, kv.Put, kv.Put, kv.PutIfAbsent, kv.Delete, kv.Incr, kv.Incr, kv.Check),
 			Key:  key, Value: pick(g.Rand, "2", `"v`+itoa(g.n)+`"`), TTL: pick(g.Rand, int64(0), 1, 5, 60), Required: g.oneIn(3), Bounded: g.oneIn(2),
 		}
-		if it.Kind == broker.KVCheck || (it.Kind == broker.KVPut || it.Kind == broker.KVDelete) && g.oneIn(2) {
+		if it.Kind == kv.Check || (it.Kind == kv.Put || it.Kind == kv.Delete) && g.oneIn(2) {
 			it.Expect = pick(g.Rand, "none", "latest", "latest", "older")
 		}
 		items = append(items, it)
@@ -62,7 +64,7 @@ func (g *gen) kvItems(n int) (items []kvItem) {
 
 func (g *gen) lock() op {
 	return lockOp{
-		Kind: pick(g.Rand, broker.LockAcquire, broker.LockAcquire, broker.LockRenew, broker.LockRelease),
+		Kind: pick(g.Rand, lock.Acquire, lock.Acquire, lock.Renew, lock.Release),
 		Name: pick(g.Rand, lockNames...), Owner: pick(g.Rand, "", "ann", "bob"), Token: pick(g.Rand, "latest", "latest", "older"),
 		TTL: pick(g.Rand, int64(1), 5, 60), Limit: pick(g.Rand, int64(1), 1, 2), Slot: pick(g.Rand, int64(0), 0, 1),
 	}
@@ -107,10 +109,10 @@ func (g *gen) txnWithRiders() op {
 	}
 	o.Riders = riders{KV: g.kvItems(g.IntN(3)), Timers: g.timerItems(g.IntN(3))}
 	if g.oneIn(4) {
-		o.Riders.KV = append(o.Riders.KV, kvItem{Kind: broker.KVCheck, Key: pick(g.Rand, lockNames...), Expect: "latest", Required: true, Guard: true})
+		o.Riders.KV = append(o.Riders.KV, kvItem{Kind: kv.Check, Key: pick(g.Rand, lockNames...), Expect: "latest", Required: true, Guard: true})
 	}
 	for range g.IntN(3) {
-		o.Riders.Positions = append(o.Riders.Positions, broker.Position{
+		o.Riders.Positions = append(o.Riders.Positions, consume.Position{
 			Queue: pick(g.Rand, g.queues...), Partition: pick(g.Rand, g.parts...), Group: g.group(), Offset: offset(g.IntN(8)),
 			Forget: g.oneIn(4), Metadata: pick(g.Rand, "", "m1", "m2"), Mode: pick(g.Rand, "", "all"),
 		})

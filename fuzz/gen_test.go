@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // A sequence uses few names, so that its commands affect each other.
 var (
 	queueNames = []string{"orders.eu", "orders.us", "jobs"}
 	partNames  = []string{"", "p1", "p2"}
-	poolNames  = []string{broker.DefaultPartition, "a/~", "~0", "~1", "p1"} // replace partNames with Spread
+	poolNames  = []string{state.DefaultPartition, "a/~", "~0", "~1", "p1"} // replace partNames with Spread
 	txnNames   = []string{"a", "b", "c", "d", "e", "f"}
 	groupNames = []string{"", "", "new", "all", "time", "conf", "confnew"}
 	errTexts   = []string{"", "", "boom", "smtp 550"}
@@ -164,7 +164,7 @@ func (g *gen) ordinary() op {
 	return nil
 }
 
-func (g *gen) group() string { return orText(pick(g.Rand, g.groups...), broker.QueueMode) }
+func (g *gen) group() string { return orText(pick(g.Rand, g.groups...), state.QueueMode) }
 
 func (g *gen) item() pushItem {
 	g.n++
@@ -291,7 +291,7 @@ func (g *gen) unusual(c *popCall) {
 		c.Sub.At = g.instant()
 		c.Sub.From = time.UnixMicro(c.Sub.At).UTC().Format(time.RFC3339Nano)
 	}
-	if c.Group != broker.QueueMode && !c.AutoAck && g.oneIn(3) {
+	if c.Group != state.QueueMode && !c.AutoAck && g.oneIn(3) {
 		c.Conflation = !c.Conflation
 	}
 }
@@ -350,12 +350,12 @@ func (g *gen) leaseRef(kind string) leaseRef {
 	return leaseRef{kind, l.p.q.name, l.p.name, l.g.name}
 }
 
-func (g *gen) setting() broker.Setting {
-	number := func(name string, values ...int64) broker.Setting {
-		return broker.Setting{Name: name, Int: pick(g.Rand, values...), Null: g.oneIn(12)}
+func (g *gen) setting() state.Setting {
+	number := func(name string, values ...int64) state.Setting {
+		return state.Setting{Name: name, Int: pick(g.Rand, values...), Null: g.oneIn(12)}
 	}
-	toggle := func(name string) broker.Setting {
-		return broker.Setting{Name: name, Bool: g.oneIn(2), Null: g.oneIn(12)}
+	toggle := func(name string) state.Setting {
+		return state.Setting{Name: name, Bool: g.oneIn(2), Null: g.oneIn(12)}
 	}
 	switch g.IntN(25) {
 	case 0:
@@ -389,16 +389,16 @@ func (g *gen) setting() broker.Setting {
 	case 17, 18:
 		return number("maxDeliveries", 0, 1, 2, 3)
 	case 19:
-		return broker.Setting{Name: "retryScope", Text: pick(g.Rand, "partition", "message", "message")}
+		return state.Setting{Name: "retryScope", Text: pick(g.Rand, "partition", "message", "message")}
 	case 20:
 		return number("maxMessages", 0, 4, 12)
 	case 21, 22:
-		return broker.Setting{Name: "overflow", Text: pick(g.Rand, "reject", "dropOldest", "dropOldest")}
+		return state.Setting{Name: "overflow", Text: pick(g.Rand, "reject", "dropOldest", "dropOldest")}
 	case 23:
 		return number("deadLetterRetentionSeconds", 0, 20)
 	}
 	return pick(g.Rand, toggle("requireLease"), toggle("encryptionEnabled"),
-		broker.Setting{Name: "namespace", Text: pick(g.Rand, "", "orders")}, broker.Setting{Name: "task", Text: pick(g.Rand, "", "eu")})
+		state.Setting{Name: "namespace", Text: pick(g.Rand, "", "orders")}, state.Setting{Name: "task", Text: pick(g.Rand, "", "eu")})
 }
 
 func (g *gen) configure() op {
@@ -407,19 +407,19 @@ func (g *gen) configure() op {
 		o.Set = append(o.Set, g.setting())
 	}
 	if g.oneIn(3) {
-		o.Set = append(o.Set, broker.Setting{Name: "retentionEnabled", Bool: true})
+		o.Set = append(o.Set, state.Setting{Name: "retentionEnabled", Bool: true})
 	}
 	if g.h.Spread && !g.oneIn(8) {
-		o.Set = append(o.Set, broker.Setting{Name: "spreadPartitions", Int: pick(g.Rand, int64(0), 1, 2, 3, 5, 5, 70)})
+		o.Set = append(o.Set, state.Setting{Name: "spreadPartitions", Int: pick(g.Rand, int64(0), 1, 2, 3, 5, 5, 70)})
 	}
 	if g.h.Terms && !g.oneIn(8) {
 		o.Set = append(o.Set, g.termSettings()...)
 	}
 	if g.h.Offloads && g.oneIn(2) {
-		o.Set = append(o.Set, broker.Setting{Name: "offloadAfterSeconds", Int: pick(g.Rand, int64(0), 1, 60)})
+		o.Set = append(o.Set, state.Setting{Name: "offloadAfterSeconds", Int: pick(g.Rand, int64(0), 1, 60)})
 	}
 	if g.h.Seed%2 == 0 { // it draws no random number, so that the kept seeds keep their commands
-		o.Set = append(o.Set, broker.Setting{Name: "partitionIdleSeconds", Int: int64(len(o.Set)) * 5})
+		o.Set = append(o.Set, state.Setting{Name: "partitionIdleSeconds", Int: int64(len(o.Set)) * 5})
 	}
 	if g.h.Individual {
 		o.Set = append(o.Set, ackMode(pick(g.Rand, "individual", "individual", "individual", "individual", "cumulative")))
@@ -430,7 +430,7 @@ func (g *gen) configure() op {
 func (g *gen) seek() op {
 	o := seekOp{Queue: pick(g.Rand, g.queues...), Group: g.group(), ToEnd: g.oneIn(3)}
 	if g.oneIn(2) {
-		o.Part = ptr(orText(pick(g.Rand, g.parts...), broker.DefaultPartition))
+		o.Part = ptr(orText(pick(g.Rand, g.parts...), state.DefaultPartition))
 	}
 	if !o.ToEnd {
 		o.At = g.instant()
@@ -439,13 +439,13 @@ func (g *gen) seek() op {
 }
 
 func (g *gen) skip() op {
-	return skipOp{pick(g.Rand, g.queues...), g.group(), orText(pick(g.Rand, g.parts...), broker.DefaultPartition), !g.oneIn(3)}
+	return skipOp{pick(g.Rand, g.queues...), g.group(), orText(pick(g.Rand, g.parts...), state.DefaultPartition), !g.oneIn(3)}
 }
 
 func (g *gen) purge() op {
 	o := purgeOp{Queue: pick(g.Rand, g.queues...), DryRun: g.oneIn(4)}
 	if g.oneIn(2) {
-		o.Part = ptr(orText(pick(g.Rand, g.parts...), broker.DefaultPartition))
+		o.Part = ptr(orText(pick(g.Rand, g.parts...), state.DefaultPartition))
 	}
 	if g.oneIn(2) {
 		o.Before = ptr(g.instant())

@@ -12,8 +12,13 @@ import (
 	"sync/atomic"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/faultystore"
+	"queend/test/shortcut"
 )
 
 // setup is the configuration of one sequence.
@@ -69,7 +74,7 @@ type harness struct {
 
 // popped is a pop whose claim can be undone.
 type popped struct {
-	res    *broker.PopResult
+	res    *consume.PopResult
 	claims []claimed
 }
 
@@ -87,7 +92,7 @@ func (h *harness) dir() string { return filepath.Join(h.base, fmt.Sprint(h.used)
 
 func (h *harness) open() error {
 	h.opened++
-	c := broker.Config{
+	c := engine.Config{
 		Dir: h.dir(), Now: h.wall.Load, Manual: true, Sync: log.SyncNever,
 		Rand:        rand.New(rand.NewPCG(h.Seed, h.opened)),
 		WindowBatch: h.WindowBatch, QuietWindow: h.Quiet, TxnWindowSeconds: h.TxnWindow, PopMaxBytes: h.PopMaxBytes,
@@ -285,7 +290,7 @@ func (o maintainOp) run(h *harness) error {
 		if len(candidates) == 0 {
 			continue
 		}
-		d, err := h.b.QueueDetail(h.ctx, broker.DefaultTenant, q.name)
+		d, err := shortcut.QueueDetail(h.ctx, h.b.Query, state.DefaultTenant, q.name)
 		if err != nil {
 			return err
 		}
@@ -298,7 +303,7 @@ func (o maintainOp) run(h *harness) error {
 	return nil
 }
 
-func listed(d *broker.QueueDetail, name string) bool {
+func listed(d *query.QueueDetail, name string) bool {
 	for i := range d.Partitions {
 		if d.Partitions[i].Name == name {
 			return true
@@ -308,8 +313,8 @@ func listed(d *broker.QueueDetail, name string) bool {
 }
 
 // refusal returns the code of a rejection, or "" if err is not one.
-func refusal(err error) broker.ErrorCode {
-	var r *broker.Refusal
+func refusal(err error) engine.ErrorCode {
+	var r *engine.Refusal
 	if errors.As(err, &r) {
 		return r.Code
 	}

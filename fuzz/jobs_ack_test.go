@@ -6,13 +6,14 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // jobAck is an item with the delivery that it names.
 type jobAck struct {
 	jobDelivery
-	item broker.AckItem
+	item consume.AckItem
 }
 
 func (r *jobRun) live(d jobDelivery) bool { return r.holds(d.task, d.under) }
@@ -35,29 +36,29 @@ func (r *jobRun) someDeliveries(g *jobGroup) (some []jobDelivery) {
 	return some
 }
 
-func (r *jobRun) ackOf(d jobDelivery, signal broker.Signal) jobAck {
+func (r *jobRun) ackOf(d jobDelivery, signal consume.Signal) jobAck {
 	id := cmp.Or(pick(r.Rand, d.handle, d.handle, queend.ID{}), r.partitions[d.partition])
-	item := broker.AckItem{TxnID: []byte(d.id), Partition: id.String(), Signal: signal, DelayMS: -1}
+	item := consume.AckItem{TxnID: []byte(d.id), Partition: id.String(), Signal: signal, DelayMS: -1}
 	if !d.under.IsZero() {
 		item.Lease = d.under.String()
 	}
-	if signal == broker.Failed || signal == broker.Retry {
+	if signal == consume.Failed || signal == consume.Retry {
 		item.DelayMS = r.number(-1, -1, 0, 5000, 3600_000)
 	}
-	if r.follows && signal == broker.Completed && item.Lease != "" && r.oneIn(2) {
+	if r.follows && signal == consume.Completed && item.Lease != "" && r.oneIn(2) {
 		item.Result = fmt.Append(nil, len(r.trace))
 	}
-	if signal != broker.Completed && r.oneIn(2) {
+	if signal != consume.Completed && r.oneIn(2) {
 		item.Error = fmt.Sprint("error ", r.IntN(100))
 	}
 	r.log("ack %s: %v, signal %v, delay %d, %q, handle %t, lease %q",
-		d.group.name, d.job, signal, item.DelayMS, item.Error, id == d.handle, item.Lease)
+		d.group.name, d.modelJob, signal, item.DelayMS, item.Error, id == d.handle, item.Lease)
 	return jobAck{d, item}
 }
 
-func (r *jobRun) signal() broker.Signal {
-	return pick(r.Rand, broker.Completed, broker.Completed, broker.Completed,
-		broker.Failed, broker.Failed, broker.Failed, broker.Retry, broker.DLQ)
+func (r *jobRun) signal() consume.Signal {
+	return pick(r.Rand, consume.Completed, consume.Completed, consume.Completed,
+		consume.Failed, consume.Failed, consume.Failed, consume.Retry, consume.DLQ)
 }
 
 func (r *jobRun) ack() {
@@ -82,7 +83,7 @@ func (r *jobRun) ack() {
 func (r *jobRun) complete(all []jobDelivery) {
 	var acks []jobAck
 	for _, d := range all {
-		acks = append(acks, r.ackOf(d, broker.Completed))
+		acks = append(acks, r.ackOf(d, consume.Completed))
 	}
 	r.sendAcks(acks)
 }
@@ -97,18 +98,18 @@ func (r *jobRun) sendAcks(acks []jobAck) {
 	if len(acks) == 0 {
 		return
 	}
-	var items []broker.AckItem
+	var items []consume.AckItem
 	for i := range acks {
 		items = append(items, acks[i].item)
 	}
-	results, err := r.h.b.Ack(r.h.ctx, broker.DefaultTenant, acks[0].group.name, items)
+	results, err := r.h.b.Consumer.Ack(r.h.ctx, state.DefaultTenant, acks[0].group.name, items)
 	r.must(err)
 	var ended []*task
 	for i, got := range results {
 		a := &acks[i]
 		ended = append(ended, r.batchEndedBy(a)...)
 		finished := a.done || r.doomed(a.task)
-		switch repeats := finished && a.item.Signal == broker.Completed; {
+		switch repeats := finished && a.item.Signal == consume.Completed; {
 		case got.Error == "consumer not found":
 			r.require(a.deliveries == 0, "R33: the group has popped %v", a.task)
 		case r.accepts(a):
@@ -137,7 +138,7 @@ func (r *jobRun) batchOf(t *task) (batch []*task) {
 func (r *jobRun) inBatch(t *task) bool { return len(r.batchOf(t)) > 0 }
 
 func (r *jobRun) batchEndedBy(a *jobAck) []*task {
-	if a.item.Signal == broker.Completed || !r.accepts(a) {
+	if a.item.Signal == consume.Completed || !r.accepts(a) {
 		return nil
 	}
 	return r.batchOf(a.task)
@@ -148,7 +149,7 @@ func (r *jobRun) endBatches(jobs []*task, acks []jobAck) {
 	for _, t := range jobs {
 		names := func(a jobAck) bool { return a.task == t && r.maySettle(t, a.under, a.item.Signal) }
 		if r.running(t) && !slices.ContainsFunc(acks, names) {
-			r.handBack(t, &broker.AckItem{Signal: broker.Retry})
+			r.handBack(t, &consume.AckItem{Signal: consume.Retry})
 		}
 	}
 }
@@ -159,11 +160,11 @@ func (r *jobRun) applyAck(a *jobAck, filed bool) {
 	case filed:
 		a.lastError = orText(a.item.Error, a.lastError)
 		r.giveUp(a.task, failed)
-	case a.item.Signal == broker.Completed:
+	case a.item.Signal == consume.Completed:
 		a.done = true
 		a.life.complete(r.now, string(a.item.Result))
 	case a.cancelledAt() != 0: // which leaves it doomed
-		r.handBack(a.task, &broker.AckItem{Signal: broker.Retry})
+		r.handBack(a.task, &consume.AckItem{Signal: consume.Retry})
 		a.life.pass(r.now, noRecord, cancelled)
 	default:
 		r.handBack(a.task, &a.item)
@@ -174,16 +175,16 @@ func (r *jobRun) applyAck(a *jobAck, filed bool) {
 func (r *jobRun) transaction() {
 	g, next := pick(r.Rand, r.groups...), r.newJob()
 	r.log("transaction")
-	ops, valid := []broker.TxnOp{{Push: new(r.itemOf(next))}}, true
+	ops, valid := []consume.TxnOp{{Push: new(r.itemOf(next))}}, true
 	var acks []jobAck
 	var ended []*task
 	for _, d := range those(r.someDeliveries(g), func(d jobDelivery) bool { return !d.under.IsZero() }) {
 		a := new(r.ackOf(d, r.signal()))
-		acks, ops = append(acks, *a), append(ops, broker.TxnOp{Ack: &a.item, Group: g.name})
+		acks, ops = append(acks, *a), append(ops, consume.TxnOp{Ack: &a.item, Group: g.name})
 		ended = append(ended, r.batchEndedBy(a)...)
 		valid = valid && r.accepts(a)
 	}
-	got, err := r.h.b.Transaction(r.h.ctx, broker.DefaultTenant, nil, ops, nil)
+	got, err := r.h.b.Consumer.Transaction(r.h.ctx, state.DefaultTenant, nil, ops, nil, consume.Riders{})
 	r.must(err)
 	r.require(got.Success == valid, "P2: the transaction gets %+v", got)
 	if !valid {
@@ -216,8 +217,8 @@ func (r *jobRun) extend() {
 		only, held = []queend.ID{d.handle}, those(held, func(t *task) bool { return t == d.task })
 	}
 	seconds := r.number(1, 30, 600)
-	r.log("extend %v by %d s, only %v: %t", d.under, seconds, d.job, only != nil)
-	got, err := r.h.b.Renew(r.h.ctx, broker.DefaultTenant, d.under.String(), seconds, only)
+	r.log("extend %v by %d s, only %v: %t", d.under, seconds, d.modelJob, only != nil)
+	got, err := r.h.b.Consumer.Extend(r.h.ctx, state.DefaultTenant, d.under.String(), seconds, only)
 	r.must(err)
 	r.verifyRenewal(&got, d.under)
 	held = those(held, func(t *task) bool { return r.now < r.runLimit(t) })
@@ -234,7 +235,7 @@ func (r *jobRun) release() {
 		return
 	}
 	r.log("release %v", d.under)
-	released, err := r.h.b.Release(r.h.ctx, broker.DefaultTenant, d.under.String())
+	released, err := r.h.b.Consumer.Release(r.h.ctx, state.DefaultTenant, d.under.String())
 	r.must(err)
 	r.require(released == len(held), "P5: %d jobs are released, want %v", released, held)
 	for _, t := range held {
@@ -249,18 +250,18 @@ func (r *jobRun) release() {
 // settle completes jobs by their receipts, or changes their timeouts.
 func (r *jobRun) settle() {
 	some := those(r.someDeliveries(r.groups[0]), func(d jobDelivery) bool { return d.byReceive })
-	req := &broker.SettleRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, MaxSeconds: 30 * 86400}
+	req := &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: jobQueue, MaxSeconds: 30 * 86400}
 	req.Late = r.oneIn(2)
 	for _, d := range some {
-		receipt := broker.Receipt{Partition: r.partitions[d.partition], Offset: d.offset, Lease: d.under}
-		change := broker.ReceiptChange{Receipt: receipt, Complete: r.oneIn(2), Seconds: r.number(0, 3, 600)}
-		r.log("settle %v, late %t: %+v", d.job, req.Late, change)
+		receipt := consume.Receipt{Partition: r.partitions[d.partition], Offset: d.offset, Lease: d.under}
+		change := consume.ReceiptChange{Receipt: receipt, Complete: r.oneIn(2), Seconds: r.number(0, 3, 600)}
+		r.log("settle %v, late %t: %+v", d.modelJob, req.Late, change)
 		req.Changes = append(req.Changes, change)
 	}
-	results, err := r.h.b.Settle(r.h.ctx, req)
+	results, err := r.h.b.Consumer.Settle(r.h.ctx, req)
 	r.must(err)
 	for i, d := range some {
-		applied := results[i] == broker.ReceiptApplied
+		applied := results[i] == consume.ReceiptApplied
 		mayBeLate := req.Late && d.open() // the model of the SQS API knows when exactly
 		allowed := applied && mayBeLate
 		r.require(allowed || applied == r.live(d), "SQ37: the receipt of %v gets %d", d.task, results[i])

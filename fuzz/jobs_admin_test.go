@@ -4,7 +4,12 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 func (r *jobRun) wait() {
@@ -29,8 +34,8 @@ func (r *jobRun) maintain() {
 	starts := map[string]queend.Offset{}
 	for _, j := range r.jobs {
 		if j.offset == 0 {
-			entries := []broker.FetchEntry{{Queue: jobQueue, Partition: j.partition, MaxBytes: 1}}
-			got, err := r.h.b.Fetch(r.h.ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: entries})
+			entries := []query.FetchEntry{{Queue: jobQueue, Partition: j.partition, MaxBytes: 1}}
+			got, err := r.h.b.Query.Fetch(r.h.ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
 			r.must(err)
 			starts[j.partition] = got[0].LogStart
 		}
@@ -38,7 +43,7 @@ func (r *jobRun) maintain() {
 			continue
 		}
 		outlived := func(seconds int64) bool { return seconds > 0 && j.pushed+seconds*second < r.now }
-		owed := r.tasks(func(t *task) bool { return t.job == j && r.owed(t) })
+		owed := r.tasks(func(t *task) bool { return t.modelJob == j && r.owed(t) })
 		completed := outlived(r.keepCompleted) && len(owed) == 0
 		r.require(completed || outlived(r.retention), "P8: retention has removed %v", j)
 		r.remove(j, func(t *task) bool { return r.running(t) && !t.received })
@@ -46,9 +51,9 @@ func (r *jobRun) maintain() {
 }
 
 // remove ends a job for every group, except where it keeps its lease (P9).
-func (r *jobRun) remove(j *job, keepsLease func(*task) bool) {
+func (r *jobRun) remove(j *modelJob, keepsLease func(*task) bool) {
 	r.log("  removed %v", j)
-	for _, t := range r.tasks(func(t *task) bool { return t.job == j && !keepsLease(t) }) {
+	for _, t := range r.tasks(func(t *task) bool { return t.modelJob == j && !keepsLease(t) }) {
 		r.passOver(t)
 		t.done = true
 	}
@@ -66,14 +71,14 @@ func (r *jobRun) someMoment() int64 {
 func (r *jobRun) purge() {
 	before := r.someMoment()
 	r.log("purge before %d", before-startTime)
-	req := broker.PurgeRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, Before: &before}
-	got, err := r.h.b.Purge(r.h.ctx, req)
+	req := admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: jobQueue, Before: &before}
+	got, err := r.h.b.Admin.Purge(r.h.ctx, req)
 	r.must(err)
-	old := those(r.jobs, func(j *job) bool { return j.pushed < before })
-	purged := those(old, func(j *job) bool { return !j.removed })
+	old := those(r.jobs, func(j *modelJob) bool { return j.pushed < before })
+	purged := those(old, func(j *modelJob) bool { return !j.removed })
 	r.require(int(got.Messages) == len(purged), "A12: %d jobs are purged, want %d", got.Messages, len(purged))
 	for _, j := range old {
-		if slices.ContainsFunc(purged, func(other *job) bool { return other.partition == j.partition }) {
+		if slices.ContainsFunc(purged, func(other *modelJob) bool { return other.partition == j.partition }) {
 			r.remove(j, func(*task) bool { return false })
 		}
 	}
@@ -82,7 +87,7 @@ func (r *jobRun) purge() {
 func (r *jobRun) seek() {
 	g, to := pick(r.Rand, r.groups...), r.someMoment()
 	r.log("seek %s to %d", g.name, to-startTime)
-	_, err := r.h.b.SeekQueue(r.h.ctx, broker.DefaultTenant, g.name, jobQueue, broker.SeekTarget{At: to})
+	_, err := shortcut.SeekQueue(r.h.ctx, r.h.b.Admin, state.DefaultTenant, g.name, jobQueue, admin.SeekTarget{At: to})
 	r.must(err)
 	r.archive.note(g.name, r.now)
 	r.beginAt(g, to)
@@ -105,14 +110,14 @@ func (r *jobRun) renewGroup() {
 	g := pick(r.Rand, r.groups...)
 	r.log("delete %s", g.name)
 	r.hangUp() // which would register the group again
-	_, err := r.h.b.DeleteGroup(r.h.ctx, broker.DefaultTenant, g.name, new(jobQueue), true)
+	_, err := shortcut.DeleteGroup(r.h.ctx, r.h.b.Admin, state.DefaultTenant, g.name, new(jobQueue), true)
 	r.must(err)
 	g.paused, g.limit, g.keyLimit = false, 0, 0
 	r.beginAt(g, 0)
 	for _, t := range g.tasks {
 		t.life.reopen()
 	}
-	r.popWith(g, broker.PopRequest{Batch: 1, LeaseSeconds: 10})
+	r.popWith(g, consume.PopRequest{Batch: 1, LeaseSeconds: 10})
 }
 
 // skip finishes the oldest job of a partition, and no other.
@@ -122,12 +127,12 @@ func (r *jobRun) skip() {
 		return
 	}
 	some := pick(r.Rand, owed...)
-	req := broker.SkipRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, Group: some.group.name}
+	req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: jobQueue, Group: some.group.name}
 	req.Partition, req.DeadLetter = some.partition, r.oneIn(2)
-	got, err := r.h.b.Skip(r.h.ctx, req)
+	got, err := r.h.b.Admin.Skip(r.h.ctx, req)
 	r.must(err)
 	t := r.find(req.Group, req.Partition, got.Offset)
-	r.log("skip %s: %v", req.Group, t.job)
+	r.log("skip %s: %v", req.Group, t.modelJob)
 	r.require(t.pending() && t.offset <= some.offset, "A12: %v is skipped", t)
 	switch {
 	case t.cancelledAt() != 0:
@@ -149,9 +154,9 @@ func (r *jobRun) setPause(g *jobGroup, paused bool) {
 	r.log("pause %s: %t", g.name, paused)
 	var err error
 	if paused {
-		_, err = r.h.b.Pause(r.h.ctx, broker.DefaultTenant, jobQueue, g.name, 0)
+		_, err = r.h.b.Admin.Pause(r.h.ctx, state.DefaultTenant, jobQueue, g.name, 0)
 	} else {
-		_, err = r.h.b.Resume(r.h.ctx, broker.DefaultTenant, jobQueue, g.name)
+		_, err = r.h.b.Admin.Resume(r.h.ctx, state.DefaultTenant, jobQueue, g.name)
 	}
 	r.must(err)
 	g.paused = paused
@@ -170,14 +175,14 @@ func (r *jobRun) setLimits() {
 
 func (r *jobRun) limit(g *jobGroup, limit, keyLimit int) {
 	r.log("limit %s to %d, and each key to %d", g.name, limit, keyLimit)
-	policy := broker.FlowPolicy{KeySeparator: "/", Concurrency: int64(limit)}
+	policy := state.FlowPolicy{KeySeparator: "/", Concurrency: int64(limit)}
 	policy.PerKey.Concurrency = int64(keyLimit)
 	var err error
 	at := flowRef{jobQueue, g.name}.target()
 	if limit+keyLimit == 0 {
-		_, err = r.h.b.DeleteFlow(r.h.ctx, at)
+		_, err = r.h.b.Admin.DeleteFlow(r.h.ctx, at)
 	} else {
-		_, err = r.h.b.SetFlow(r.h.ctx, at, policy)
+		_, err = r.h.b.Admin.SetFlow(r.h.ctx, at, policy)
 	}
 	r.must(err)
 	g.limit, g.keyLimit = limit, keyLimit
@@ -190,9 +195,9 @@ func (r *jobRun) switchOver() {
 		r.makeParallel()
 		return
 	}
-	err := r.configure(broker.Setting{Name: "delivery", Text: "ordered"})
+	err := r.configure(state.Setting{Name: "delivery", Text: "ordered"})
 	r.log("ordered: %v", err)
-	if refusal(err) == broker.CodeConflict {
+	if refusal(err) == engine.CodeConflict {
 		r.require(r.overtaken((*task).pending, func(t *task) bool { return !r.owed(t) }), "P11: %v", err)
 		return
 	}
@@ -208,13 +213,13 @@ func (r *jobRun) switchOver() {
 func (r *jobRun) leaveABatch(g *jobGroup) {
 	hasRetries := slices.ContainsFunc(g.tasks, func(t *task) bool { return t.open() && !r.running(t) })
 	if !hasRetries && g.limit == 0 {
-		got := r.popWith(g, broker.PopRequest{Batch: 8, PerPartition: 5, Partitions: 3, LeaseSeconds: 10})
+		got := r.popWith(g, consume.PopRequest{Batch: 8, PerPartition: 5, Partitions: 3, LeaseSeconds: 10})
 		r.complete(those(got, func(jobDelivery) bool { return r.oneIn(3) }))
 	}
 }
 
 func (r *jobRun) makeParallel() {
 	r.log("parallel")
-	r.must(r.configure(broker.Setting{Name: "delivery", Text: "parallel"}))
+	r.must(r.configure(state.Setting{Name: "delivery", Text: "parallel"}))
 	r.ordered = false
 }

@@ -6,19 +6,19 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // jobModel is docs/rules/parallel-rules.md for one queue. It knows no cursor, only jobs and their states.
 type jobModel struct {
 	jobOptions
 	now     int64
-	ordered bool   // the queue is switched to ordered delivery
-	jobs    []*job // in the order of their pushes
+	ordered bool        // the queue is switched to ordered delivery
+	jobs    []*modelJob // in the order of their pushes
 	groups  []*jobGroup
 	letters []*jobLetter
 
-	scheduled []*job // they have no partition yet
+	scheduled []*modelJob // they have no partition yet
 	archive   *archive
 }
 
@@ -35,7 +35,7 @@ type jobOptions struct {
 	maxRun, keepResults        int64
 }
 
-type job struct {
+type modelJob struct {
 	id, pool, partition string
 	offset              queend.Offset
 	priority            int32
@@ -46,10 +46,10 @@ type job struct {
 	cancels             map[string]int64 // their times, by group; "" stands for all
 }
 
-func (j *job) String() string { return fmt.Sprintf("%s@%s:%d", j.id, j.partition, j.offset) }
+func (j *modelJob) String() string { return fmt.Sprintf("%s@%s:%d", j.id, j.partition, j.offset) }
 
 // pinnedName is the partition of the job for a pinned pop (P1).
-func (j *job) pinnedName() string {
+func (j *modelJob) pinnedName() string {
 	if strings.Contains(j.partition, "~p") {
 		return j.pool
 	}
@@ -57,7 +57,7 @@ func (j *job) pinnedName() string {
 }
 
 // key is the job's key under a flow policy whose separator is "/".
-func (j *job) key() string { return strings.Split(j.pinnedName(), "/")[0] }
+func (j *modelJob) key() string { return strings.Split(j.pinnedName(), "/")[0] }
 
 type jobGroup struct {
 	name             string
@@ -68,7 +68,7 @@ type jobGroup struct {
 
 // task is a job with its state for one group (P2).
 type task struct {
-	*job
+	*modelJob
 	taskState
 	group *jobGroup
 	life  *life
@@ -86,7 +86,7 @@ type taskState struct {
 	lastError                    string
 }
 
-func (t *task) String() string { return fmt.Sprintf("%v %+v", t.job, t.taskState) }
+func (t *task) String() string { return fmt.Sprintf("%v %+v", t.modelJob, t.taskState) }
 
 func those[T any](all []T, test func(T) bool) (passed []T) {
 	for _, x := range all {
@@ -97,11 +97,11 @@ func those[T any](all []T, test func(T) bool) (passed []T) {
 	return passed
 }
 
-func (m *jobModel) add(j *job) {
+func (m *jobModel) add(j *modelJob) {
 	m.jobs = append(m.jobs, j)
 	for _, g := range m.groups {
 		if j.only == nil || j.only == g {
-			t := &task{job: j, group: g}
+			t := &task{modelJob: j, group: g}
 			t.life = &life{facts: func() facts { return m.factsOf(t) }}
 			g.tasks = append(g.tasks, t)
 		}
@@ -176,20 +176,20 @@ func (t *task) survive() {
 }
 
 // maySettle is the table of P2. A zero lease is none.
-func (m *jobModel) maySettle(t *task, lease queend.ID, signal broker.Signal) bool {
+func (m *jobModel) maySettle(t *task, lease queend.ID, signal consume.Signal) bool {
 	switch {
 	case !lease.IsZero():
 		return m.holds(t, lease)
-	case signal == broker.Completed:
+	case signal == consume.Completed:
 		return !t.done
 	}
 	return t.open()
 }
 
 // givesUp reports whether a signal makes a dead letter of a job.
-func (m *jobModel) givesUp(t *task, signal broker.Signal) bool {
-	exhausted := signal == broker.Failed && t.failures >= m.retryLimit
-	isLast := exhausted || signal == broker.DLQ
+func (m *jobModel) givesUp(t *task, signal consume.Signal) bool {
+	exhausted := signal == consume.Failed && t.failures >= m.retryLimit
+	isLast := exhausted || signal == consume.DLQ
 	return isLast && t.cancelledAt() == 0
 }
 
@@ -197,10 +197,10 @@ func (m *jobModel) givesUp(t *task, signal broker.Signal) bool {
 const maxBackoffFactor = 4
 
 // handBack is a failure with retries left, or a retry (A2).
-func (m *jobModel) handBack(t *task, item *broker.AckItem) {
+func (m *jobModel) handBack(t *task, item *consume.AckItem) {
 	t.survive()
 	t.lease, t.received, t.until = queend.ID{}, false, m.now
-	if item.Signal == broker.Failed {
+	if item.Signal == consume.Failed {
 		t.until += m.backoff * second * min(int64(1)<<t.failures, maxBackoffFactor)
 		t.failures++
 	}

@@ -4,19 +4,20 @@ import (
 	"context"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
 )
 
 // jobPoll is a long poll that ends without a claim when it is woken, so that it races with no command.
 type jobPoll struct {
 	group  *jobGroup
-	req    broker.PopRequest
+	req    consume.PopRequest
 	hangUp context.CancelFunc
 	ended  chan error
 }
 
 // park repeats a pop that was empty as a long poll.
-func (r *jobRun) park(g *jobGroup, req broker.PopRequest) {
+func (r *jobRun) park(g *jobGroup, req consume.PopRequest) {
 	r.hangUp()
 	r.log("  and waits")
 	ctx, cancel := context.WithCancel(context.Background())
@@ -29,7 +30,7 @@ func (r *jobRun) park(g *jobGroup, req broker.PopRequest) {
 	}
 	r.poll = &jobPoll{g, req, cancel, ended}
 	go func() {
-		_, err := r.h.b.Pop(ctx, req)
+		_, err := r.h.b.Consumer.Pop(ctx, req)
 		ended <- err
 	}()
 	select {
@@ -43,7 +44,7 @@ func (r *jobRun) hangUp() {
 	if r.poll != nil {
 		r.poll.hangUp()
 		err := <-r.poll.ended
-		r.require(err == nil || refusal(err) == broker.CodeTimeout, "a long poll has failed: %v", err)
+		r.require(err == nil || refusal(err) == engine.CodeTimeout, "a long poll has failed: %v", err)
 		r.poll = nil
 	}
 }

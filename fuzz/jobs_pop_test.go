@@ -5,7 +5,8 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // jobDelivery is what a worker keeps of a job. Its ids may be zero.
@@ -17,7 +18,7 @@ type jobDelivery struct {
 
 func (r *jobRun) pop() {
 	g := pick(r.Rand, r.groups...)
-	req := broker.PopRequest{Batch: pick(r.Rand, 1, 1, 2, 3, 5, 10), LeaseSeconds: r.number(2, 10, 60, 7200)}
+	req := consume.PopRequest{Batch: pick(r.Rand, 1, 1, 2, 3, 5, 10), LeaseSeconds: r.number(2, 10, 60, 7200)}
 	switch n := r.IntN(12); {
 	case r.ordered: // one message at a time has a state of its own there too
 		req.PerPartition, req.Partitions = 1, req.Batch
@@ -30,8 +31,8 @@ func (r *jobRun) pop() {
 	case n < 6:
 		r.popAndHangUp(g, req)
 		return
-	case n < 9 && r.receives && g.name == broker.QueueMode:
-		req.Receive = &broker.Receive{}
+	case n < 9 && r.receives && g.name == state.QueueMode:
+		req.Receive = &consume.Receive{}
 	case n == 11 && !g.filtered:
 		req.Discovery, req.Namespace = true, jobQueue
 	}
@@ -39,33 +40,33 @@ func (r *jobRun) pop() {
 }
 
 // popAndHangUp undoes a claim, as the broker does when it cannot send the response.
-func (r *jobRun) popAndHangUp(g *jobGroup, req broker.PopRequest) {
+func (r *jobRun) popAndHangUp(g *jobGroup, req consume.PopRequest) {
 	res, got := r.sendPop(g, &req)
 	for _, t := range got {
 		t.givenBack = true
 	}
 	r.log("  given back")
-	r.h.b.GiveBack(r.h.ctx, res)
+	r.h.b.Consumer.GiveBack(r.h.ctx, res)
 }
 
 // sendPop checks that each job of the response was ready.
-func (r *jobRun) sendPop(g *jobGroup, req *broker.PopRequest) (res *broker.PopResult, got []*task) {
-	req.Tenant, req.Queue, req.Group, req.Mode = broker.DefaultTenant, jobQueue, g.name, "all"
+func (r *jobRun) sendPop(g *jobGroup, req *consume.PopRequest) (res *consume.PopResult, got []*task) {
+	req.Tenant, req.Queue, req.Group, req.Mode = state.DefaultTenant, jobQueue, g.name, "all"
 	if g.filtered {
 		req.Where = "data.matches = true"
 	}
-	if r.ordered && r.receives && g.name == broker.QueueMode { // an ordered partition counts receives on their own
-		req.Receive = &broker.Receive{}
+	if r.ordered && r.receives && g.name == state.QueueMode { // an ordered partition counts receives on their own
+		req.Receive = &consume.Receive{}
 	}
 	r.log("pop %s: batch %d, perPartition %d, partitions %d, pinned %q, %d s, autoAck %t, receive %t, discovery %t, %s",
 		g.name, req.Batch, req.PerPartition, req.Partitions, req.Partition, req.LeaseSeconds, req.AutoAck,
 		req.Receive != nil, req.Discovery, req.Where)
-	res, err := r.h.b.Pop(r.h.ctx, *req)
+	res, err := r.h.b.Consumer.Pop(r.h.ctx, *req)
 	r.must(err)
 	r.verifyLetters()
 	for _, m := range res.Messages {
 		t := r.find(g.name, m.Partition, m.Offset)
-		r.log("  %v, attempt %d, lease %v", t.job, m.Attempt, res.LeaseID)
+		r.log("  %v, attempt %d, lease %v", t.modelJob, m.Attempt, res.LeaseID)
 		r.require(string(m.TxnID) == t.id, "%v has the id %s", t, m.TxnID)
 		r.require(r.offered(t, req) && !slices.Contains(got, t), "P2: %v is not deliverable", t)
 		overtakes := r.behind(t, func(x *task) bool { return r.owed(x) && !slices.Contains(got, x) })
@@ -77,13 +78,13 @@ func (r *jobRun) sendPop(g *jobGroup, req *broker.PopRequest) (res *broker.PopRe
 	return res, got
 }
 
-func (r *jobRun) offered(t *task, req *broker.PopRequest) bool {
+func (r *jobRun) offered(t *task, req *consume.PopRequest) bool {
 	elsewhere := req.Pinned && t.pinnedName() != req.Partition
 	return r.ready(t) && !t.group.paused && !elsewhere
 }
 
 // deliverable returns the jobs that nothing but the isolation of suspects may keep from a pop (P3).
-func (r *jobRun) deliverable(g *jobGroup, req *broker.PopRequest) []*task {
+func (r *jobRun) deliverable(g *jobGroup, req *consume.PopRequest) []*task {
 	return those(g.tasks, func(t *task) bool {
 		hasPlace := req.AutoAck || r.places(t) > 0
 		mayBlock := func(x *task) bool { return r.owed(x) || x.open() }
@@ -92,7 +93,7 @@ func (r *jobRun) deliverable(g *jobGroup, req *broker.PopRequest) []*task {
 }
 
 // popWith sends a pop, and checks both what it takes and what it leaves.
-func (r *jobRun) popWith(g *jobGroup, req broker.PopRequest) (handed []jobDelivery) {
+func (r *jobRun) popWith(g *jobGroup, req consume.PopRequest) (handed []jobDelivery) {
 	mustFill := r.mustFill(g)
 	res, got := r.sendPop(g, &req)
 	var before []task
@@ -116,12 +117,12 @@ func (r *jobRun) popWith(g *jobGroup, req broker.PopRequest) (handed []jobDelive
 // mustFill reports whether a pop must take as many jobs as it can. It divides its batch among the pools before it has
 // read their jobs, so one that the group then does not get may leave a gap.
 func (m *jobModel) mustFill(g *jobGroup) bool {
-	forOthers := slices.ContainsFunc(m.jobs, func(j *job) bool { return j.only != nil && j.only != g })
+	forOthers := slices.ContainsFunc(m.jobs, func(j *modelJob) bool { return j.only != nil && j.only != g })
 	withheld := slices.ContainsFunc(g.tasks, func(t *task) bool { return m.doomed(t) || m.suspect(t) })
 	return m.delayed == 0 && !forOthers && !withheld
 }
 
-func (m *jobModel) deliver(t *task, req *broker.PopRequest, lease queend.ID) {
+func (m *jobModel) deliver(t *task, req *consume.PopRequest, lease queend.ID) {
 	t.done, t.lease, t.until, t.received = req.AutoAck, lease, m.now+req.LeaseSeconds*second, req.Receive != nil
 	t.claimed = m.now
 	t.until = outlast(t.until, m.runLimit(t))
@@ -148,7 +149,7 @@ func (r *jobRun) verifyEmptyPop(deliverable []*task) {
 }
 
 // verifyChoice checks P4 and P5, given the earlier states of a pop's jobs and the deliverable ones that it has left.
-func (r *jobRun) verifyChoice(req *broker.PopRequest, got []task, left []*task, mustFill bool) {
+func (r *jobRun) verifyChoice(req *consume.PopRequest, got []task, left []*task, mustFill bool) {
 	most, mostOfOne := req.Batch, cmp.Or(req.PerPartition, req.Batch)
 	if req.PerPartition > 0 && req.Partitions > 0 {
 		most, mostOfOne = min(req.Batch, req.Partitions), req.Batch
@@ -177,8 +178,8 @@ func (r *jobRun) readsLittle() bool { return r.h.PopMaxBytes > 0 || r.h.Offloads
 
 // hasOnePriority is false only for a partition that was filled while the queue was ordered.
 func (m *jobModel) hasOnePriority(partition string) bool {
-	all := those(m.jobs, func(j *job) bool { return j.partition == partition })
-	return !slices.ContainsFunc(all, func(j *job) bool { return j.priority != all[0].priority })
+	all := those(m.jobs, func(j *modelJob) bool { return j.partition == partition })
+	return !slices.ContainsFunc(all, func(j *modelJob) bool { return j.priority != all[0].priority })
 }
 
 // verifyOrder checks that the jobs which a pop took from one pool and priority had their turn before one that it left.

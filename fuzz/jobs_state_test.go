@@ -8,17 +8,20 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
 // The commands and checks of the sequences that follow single jobs (J1 to J9).
 
-func (j *job) ref() broker.JobRef {
+func (j *modelJob) ref() job.Ref {
 	if strings.HasPrefix(j.id, "dlq:") && poolMember.MatchString(j.partition) { // its id has not chosen that
-		return broker.JobRef{Partition: j.partition, ID: []byte(j.id)}
+		return job.Ref{Partition: j.partition, ID: []byte(j.id)}
 	}
-	return broker.JobRef{Partition: j.pool, ID: []byte(j.id)}
+	return job.Ref{Partition: j.pool, ID: []byte(j.id)}
 }
 
 // cancelledAt returns the time of the first cancel that holds for a job, or 0. A later one does not change it (J6).
@@ -37,12 +40,12 @@ func (m *jobModel) factsOf(t *task) facts {
 	f.isFiled = slices.ContainsFunc(m.letters, func(l *jobLetter) bool { return l.life == t.life })
 	switch {
 	case m.running(t):
-		f.lease, f.stages = t.lease, []broker.JobState{running}
+		f.lease, f.stages = t.lease, []job.State{running}
 	case !t.pending():
 	case t.deliveries > 0:
-		f.stages = []broker.JobState{retrying}
+		f.stages = []job.State{retrying}
 	default:
-		f.stages = []broker.JobState{waiting}
+		f.stages = []job.State{waiting}
 	}
 	return f
 }
@@ -60,7 +63,7 @@ func (m *jobModel) noteDoomed() {
 }
 
 // passOver ends a job for which the group has not asked, by a seek or a removal. A pop may have passed it before.
-func (m *jobModel) passOver(t *task, ends ...broker.JobState) {
+func (m *jobModel) passOver(t *task, ends ...job.State) {
 	f := m.factsOf(t)
 	switch {
 	case t.done:
@@ -81,11 +84,11 @@ func (m *jobModel) passOver(t *task, ends ...broker.JobState) {
 func (r *jobRun) verifyStates() {
 	r.noteDoomed()
 	for _, g := range r.groups {
-		var refs []broker.JobRef
+		var refs []job.Ref
 		for _, j := range slices.Concat(r.jobs, r.scheduled) {
 			refs = append(refs, j.ref())
 		}
-		var got []broker.Job
+		var got []job.Job
 		for some := range slices.Chunk(refs, 1000) {
 			page, err := r.h.lookUp(scopeOf(jobQueue, g.name), some...)
 			r.must(err)
@@ -101,14 +104,14 @@ func (r *jobRun) verifyStates() {
 	}
 }
 
-func (g *jobGroup) taskOf(j *job) *task {
-	if i := slices.IndexFunc(g.tasks, func(t *task) bool { return t.job == j }); i >= 0 {
+func (g *jobGroup) taskOf(j *modelJob) *task {
+	if i := slices.IndexFunc(g.tasks, func(t *task) bool { return t.modelJob == j }); i >= 0 {
 		return g.tasks[i]
 	}
 	return nil
 }
 
-func (r *jobRun) answers(g *jobGroup, j *job) []answer {
+func (r *jobRun) answers(g *jobGroup, j *modelJob) []answer {
 	switch t := g.taskOf(j); {
 	case t != nil:
 		return t.life.answers()
@@ -125,7 +128,7 @@ func (r *jobRun) answers(g *jobGroup, j *job) []answer {
 }
 
 // follow returns a job as the broker has it, and the task that this is about, if any.
-func (r *jobRun) follow(g *jobGroup, j *job) (broker.Job, *task) {
+func (r *jobRun) follow(g *jobGroup, j *modelJob) (job.Job, *task) {
 	got, err := r.h.lookUp(scopeOf(jobQueue, g.name), j.ref())
 	r.must(err)
 	a, err := choose(r.answers(g, j), &got[0])
@@ -137,15 +140,15 @@ func (r *jobRun) follow(g *jobGroup, j *job) (broker.Job, *task) {
 }
 
 // someJob prefers the jobs that are under way.
-func (r *jobRun) someJob() *job {
+func (r *jobRun) someJob() *modelJob {
 	all := slices.Concat(r.jobs, r.scheduled)
 	switch open := r.tasks((*task).open); {
 	case len(open) > 0 && r.oneIn(2):
-		return pick(r.Rand, open...).job
+		return pick(r.Rand, open...).modelJob
 	case len(r.scheduled) > 0 && r.oneIn(4):
 		return pick(r.Rand, r.scheduled...)
 	case len(r.letters) > 0 && r.oneIn(4):
-		return pick(r.Rand, r.letters...).job
+		return pick(r.Rand, r.letters...).modelJob
 	case len(all) == 0:
 		return nil
 	}
@@ -157,9 +160,9 @@ func (r *jobRun) schedule() {
 	j := r.newJob()
 	j.expires, j.priority = math.MaxInt64, 0
 	item := r.itemOf(j)
-	item.Delay = &broker.Delay{Micros: 80 * broker.Day}
-	got, err := r.h.b.Push(r.h.ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
-	r.require(err == nil && got[0].Status == broker.PushScheduled, "a delayed push gets %+v (error: %v)", got, err)
+	item.Delay = &produce.Delay{Micros: 80 * state.Day}
+	got, err := r.h.b.Producer.Push(r.h.ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
+	r.require(err == nil && got[0].Status == produce.PushScheduled, "a delayed push gets %+v (error: %v)", got, err)
 	r.scheduled = append(r.scheduled, j)
 }
 
@@ -173,7 +176,7 @@ func (r *jobRun) cancel() {
 		name = groups[0].name
 	}
 	r.log("cancel %v for %q", j, name)
-	want := map[string]broker.JobState{}
+	want := map[string]job.State{}
 	var changes []func()
 	for _, g := range groups {
 		before, t := r.follow(g, j)
@@ -186,9 +189,9 @@ func (r *jobRun) cancel() {
 		}
 		changes = append(changes, func() { r.noteCancel(j, t, &before, name) })
 	}
-	got, err := r.h.b.CancelJob(r.h.ctx, scopeOf(jobQueue, name), j.ref())
+	got, err := r.h.b.Jobs.Cancel(r.h.ctx, scopeOf(jobQueue, name), j.ref())
 	if len(want) == 0 {
-		r.must(wantRefusal("cancel", err, broker.CodeNotFound))
+		r.must(wantRefusal("cancel", err, engine.CodeNotFound))
 		return
 	}
 	r.must(err)
@@ -201,9 +204,9 @@ func (r *jobRun) cancel() {
 }
 
 // noteCancel applies a cancel to the job of one group. t is nil for a scheduled job, or one of another group.
-func (r *jobRun) noteCancel(j *job, t *task, before *broker.Job, group string) {
+func (r *jobRun) noteCancel(j *modelJob, t *task, before *job.Job, group string) {
 	if t != nil {
-		j = t.job
+		j = t.modelJob
 	}
 	switch {
 	case before.Timer != "" && group == "":
@@ -225,7 +228,7 @@ func (r *jobRun) followSweep() {
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
 		for group, since := range j.cancels {
-			tasks := r.tasks(func(t *task) bool { return t.job == j && cmp.Or(group, t.group.name) == t.group.name })
+			tasks := r.tasks(func(t *task) bool { return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name })
 			isYoung := !j.removed && r.now < since+retentionOf(r.keepResults)
 			mustStay := isYoung || slices.ContainsFunc(tasks, r.running)
 			mayStay := mustStay || slices.ContainsFunc(tasks, (*task).pending)
@@ -253,13 +256,13 @@ func (r *jobRun) retry() {
 	}
 	before, t := r.follow(g, j)
 	r.log("retry %v for %s, which is %s", j, g.name, before.State)
-	got, err := r.h.b.RetryJob(r.h.ctx, scopeOf(jobQueue, g.name), j.ref(), nil)
+	got, err := r.h.b.Jobs.Retry(r.h.ctx, scopeOf(jobQueue, g.name), j.ref(), nil)
 	switch {
 	case before.State == unknown:
-		r.must(wantRefusal("retry", err, broker.CodeNotFound))
+		r.must(wantRefusal("retry", err, engine.CodeNotFound))
 	case before.State == scheduled:
 		r.must(err)
-		r.scheduled = slices.DeleteFunc(r.scheduled, func(other *job) bool { return other == j })
+		r.scheduled = slices.DeleteFunc(r.scheduled, func(other *modelJob) bool { return other == j })
 		j.pushed = r.now
 		r.store(j, got.Current.Partition)
 	case before.State == retrying:
@@ -272,22 +275,22 @@ func (r *jobRun) retry() {
 		r.require(i >= 0 && r.letters[i].life == t.life, "%v has the dead letter %v", t, before.DeadLetter)
 		r.noteReplay(i, true, string(got.Current.ID), got.Current.Partition)
 	default:
-		r.must(wantRefusal("retry", err, broker.CodeConflict))
+		r.must(wantRefusal("retry", err, engine.CodeConflict))
 	}
 }
 
 func (r *jobRun) report() {
 	for _, d := range r.someDeliveries(pick(r.Rand, r.groups...)) {
 		text := fmt.Sprint(len(r.trace))
-		r.log("progress %s of %v under %v", text, d.job, d.under)
-		report := broker.JobReport{Scope: scopeOf(jobQueue, ""), Ref: d.ref(), Lease: d.under.String()}
+		r.log("progress %s of %v under %v", text, d.modelJob, d.under)
+		report := job.Report{Scope: scopeOf(jobQueue, ""), Ref: d.ref(), Lease: d.under.String()}
 		report.Progress = []byte(text)
-		isCancelled, err := r.h.b.SetProgress(r.h.ctx, report)
-		if d.removed && refusal(err) == broker.CodeConflict { // its id may be gone too
+		isCancelled, err := r.h.b.Jobs.SetProgress(r.h.ctx, report)
+		if d.removed && refusal(err) == engine.CodeConflict { // its id may be gone too
 			continue
 		}
 		if !r.live(d) {
-			r.must(wantRefusal("progress", err, broker.CodeConflict))
+			r.must(wantRefusal("progress", err, engine.CodeConflict))
 			continue
 		}
 		r.must(err)
@@ -307,8 +310,8 @@ func (m *jobModel) runLimit(t *task) int64 {
 func (r *jobRun) timeOut() {
 	for _, t := range r.tasks(func(t *task) bool { return r.running(t) && r.runLimit(t) <= r.now }) {
 		r.log("  timed out %v", t)
-		a := &jobAck{jobDelivery{task: t}, broker.AckItem{Signal: broker.Failed, Error: "timed out", DelayMS: -1}}
-		if files := r.givesUp(t, broker.Failed); !files || !t.removed { // R31
+		a := &jobAck{jobDelivery{task: t}, consume.AckItem{Signal: consume.Failed, Error: "timed out", DelayMS: -1}}
+		if files := r.givesUp(t, consume.Failed); !files || !t.removed { // R31
 			r.applyAck(a, files)
 		}
 	}
@@ -322,7 +325,7 @@ func txnIDsOf(tasks []*task) (ids []string) {
 }
 
 // verifyRenewal checks that the worker learns which jobs of its lease are cancelled (J6).
-func (r *jobRun) verifyRenewal(got *broker.Renewal, lease queend.ID) {
+func (r *jobRun) verifyRenewal(got *consume.Renewal, lease queend.ID) {
 	var told []string
 	for _, job := range got.Cancelled {
 		told = append(told, job.TxnID)

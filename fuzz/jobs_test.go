@@ -11,7 +11,13 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 const jobQueue = "jobs"
@@ -184,9 +190,9 @@ func (r *jobRun) require(holds bool, format string, args ...any) {
 
 func (r *jobRun) must(err error) { r.require(err == nil, "%v", err) }
 
-func (r *jobRun) configure(settings ...broker.Setting) error {
-	c := broker.Configure{Tenant: broker.DefaultTenant, Queue: jobQueue, Merge: true, Settings: settings}
-	_, err := r.h.b.Configure(r.h.ctx, c)
+func (r *jobRun) configure(settings ...state.Setting) error {
+	c := admin.Configure{Tenant: state.DefaultTenant, Queue: jobQueue, Merge: true, Settings: settings}
+	_, err := r.h.b.Admin.Configure(r.h.ctx, c)
 	return err
 }
 
@@ -204,7 +210,7 @@ func (r *jobRun) create() {
 		r.maxRun = r.number(0, 3, 30)
 	}
 	r.log("%+v", r.jobOptions)
-	r.must(r.configure([]broker.Setting{
+	r.must(r.configure([]state.Setting{
 		{Name: "retryLimit", Int: r.retryLimit},
 		{Name: "maxDeliveries", Int: r.maxDeliveries},
 		{Name: "redeliveryDelayMs", Int: 1000 * r.backoff},
@@ -223,18 +229,18 @@ func (r *jobRun) create() {
 		{Name: "encryptionEnabled", Bool: r.h.Encrypts},
 	}...))
 	if r.filesExpired {
-		r.must(r.configure(broker.Setting{Name: "onExpiry", Text: "deadLetter"}))
+		r.must(r.configure(state.Setting{Name: "onExpiry", Text: "deadLetter"}))
 	}
 	if r.switches {
-		r.must(r.configure(broker.Setting{Name: "ackMode", Text: "individual"}))
-		r.must(r.configure(broker.Setting{Name: "retryScope", Text: "message"}))
+		r.must(r.configure(state.Setting{Name: "ackMode", Text: "individual"}))
+		r.must(r.configure(state.Setting{Name: "retryScope", Text: "message"}))
 		r.ordered = true
 	} else {
 		r.makeParallel()
 	}
-	r.groups = []*jobGroup{{name: broker.QueueMode}, {name: "a", filtered: r.oneIn(2)}, {name: "b"}}[:1+r.IntN(3)]
+	r.groups = []*jobGroup{{name: state.QueueMode}, {name: "a", filtered: r.oneIn(2)}, {name: "b"}}[:1+r.IntN(3)]
 	for _, g := range r.groups {
-		r.popWith(g, broker.PopRequest{Batch: 1})
+		r.popWith(g, consume.PopRequest{Batch: 1})
 	}
 }
 
@@ -242,7 +248,7 @@ func (r *jobRun) create() {
 func (r *jobRun) drain() {
 	r.do(func() {
 		r.makeParallel()
-		r.advance(broker.Day)
+		r.advance(state.Day)
 	})
 	for _, g := range r.groups {
 		r.do(func() {
@@ -251,7 +257,7 @@ func (r *jobRun) drain() {
 		})
 		for more := true; more; {
 			r.do(func() {
-				got := r.popWith(g, broker.PopRequest{Batch: 50, LeaseSeconds: 60})
+				got := r.popWith(g, consume.PopRequest{Batch: 50, LeaseSeconds: 60})
 				r.complete(got)
 				more = len(got) > 0
 			})
@@ -268,8 +274,8 @@ func (r *jobRun) drain() {
 	}
 }
 
-func (r *jobRun) depth(g *jobGroup) *broker.Depth {
-	d, err := r.h.b.Depth(r.h.ctx, broker.DefaultTenant, jobQueue, &g.name)
+func (r *jobRun) depth(g *jobGroup) *query.Depth {
+	d, err := shortcut.Depth(r.h.ctx, r.h.b.Query, state.DefaultTenant, jobQueue, &g.name)
 	r.must(err)
 	return d
 }
@@ -291,12 +297,12 @@ func (r *jobRun) verifyCounts(g *jobGroup) {
 		expect("ready", d.Ready, len(those(owed, r.ready)), doomed)
 	}
 	if r.oneIn(8) { // it is slow
-		diagnosis, err := r.h.b.Diagnose(r.h.ctx, broker.DefaultTenant, jobQueue, g.name)
+		diagnosis, err := r.h.b.Inspect.Diagnose(r.h.ctx, state.DefaultTenant, jobQueue, g.name)
 		r.must(err)
 		expect("diagnosed", diagnosis.Lag, int(d.Pending), 0)
 	}
 	if g.limit+g.keyLimit > 0 {
-		status, err := r.h.b.Flow(r.h.ctx, flowRef{jobQueue, g.name}.target())
+		status, err := r.h.b.Admin.Flow(r.h.ctx, flowRef{jobQueue, g.name}.target())
 		r.must(err)
 		expect("limited", int64(status.Leased), len(those(g.tasks, r.running)), 0)
 	}
@@ -308,7 +314,7 @@ type jobLetter struct {
 	letterID queend.ID // zero until the broker has listed it
 }
 
-func (r *jobRun) giveUp(t *task, end broker.JobState) {
+func (r *jobRun) giveUp(t *task, end job.State) {
 	r.require(t.cancelledAt() == 0, "J6: %v is cancelled, and becomes a dead letter", t)
 	t.life.pass(r.now, byID, end)
 	r.letters = append(r.letters, &jobLetter{task: *t})
@@ -324,7 +330,7 @@ func (r *jobRun) find(group, partition string, off queend.Offset) *task {
 
 // verifyLetters compares the dead letters. It accepts those that a pop was allowed to file.
 func (r *jobRun) verifyLetters() {
-	page, err := r.h.b.DeadLetters(r.h.ctx, broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Limit: 1000})
+	page, err := r.h.b.DeadLetters.DeadLetters(r.h.ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1000})
 	r.must(err)
 	for i := range page.Letters {
 		got := &page.Letters[i]
@@ -335,9 +341,9 @@ func (r *jobRun) verifyLetters() {
 	r.require(page.Total == len(r.letters), "%d dead letters, want %d", page.Total, len(r.letters))
 }
 
-func (r *jobRun) verifyNewLetter(got *broker.DeadLetter) {
+func (r *jobRun) verifyNewLetter(got *deadletter.DeadLetter) {
 	t := r.find(got.Group, got.Partition, got.Offset)
-	r.log("  dead letter of %s: %v, %s", got.Group, t.job, got.Error)
+	r.log("  dead letter of %s: %v, %s", got.Group, t.modelJob, got.Error)
 	switch idle := t.pending() && !r.running(t); got.Error {
 	case "expired":
 		r.require(idle && r.filesExpired && t.expires <= r.now, "FL45: %v has expired", t)
@@ -347,7 +353,7 @@ func (r *jobRun) verifyNewLetter(got *broker.DeadLetter) {
 		r.giveUp(t, failed)
 	}
 	due := those(r.letters, func(l *jobLetter) bool {
-		return l.letterID.IsZero() && l.job == t.job && l.group == t.group
+		return l.letterID.IsZero() && l.modelJob == t.modelJob && l.group == t.group
 	})
 	r.require(len(due) == 1 && string(got.TxnID) == t.id, "%v must have no dead letter", t)
 	due[0].letterID = got.ID

@@ -6,27 +6,28 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/job"
+	"queend/internal/state"
 )
 
 // This file is docs/rules/job-rules.md for both models. They tell it what happens to a message, and it says which
 // answers a look-up may give.
 
 const (
-	scheduled broker.JobState = "scheduled"
-	waiting   broker.JobState = "waiting"
-	running   broker.JobState = "running"
-	retrying  broker.JobState = "retrying"
-	completed broker.JobState = "completed"
-	failed    broker.JobState = "failed"
-	expired   broker.JobState = "expired"
-	cancelled broker.JobState = "cancelled"
-	skipped   broker.JobState = "skipped"
-	done      broker.JobState = "done"
-	unknown   broker.JobState = ""
+	scheduled job.State = "scheduled"
+	waiting   job.State = "waiting"
+	running   job.State = "running"
+	retrying  job.State = "retrying"
+	completed job.State = "completed"
+	failed    job.State = "failed"
+	expired   job.State = "expired"
+	cancelled job.State = "cancelled"
+	skipped   job.State = "skipped"
+	done      job.State = "done"
+	unknown   job.State = ""
 )
 
-var jobStates = []broker.JobState{
+var jobStates = []job.State{
 	scheduled, waiting, running, retrying, completed, failed, expired, cancelled, skipped, done,
 }
 
@@ -40,7 +41,7 @@ type archive struct {
 
 func newArchive() *archive { return &archive{oldest: map[string]int64{}, doubted: map[string]int64{}} }
 
-func retentionOf(seconds int64) int64 { return cmp.Or(seconds*second, broker.Day) }
+func retentionOf(seconds int64) int64 { return cmp.Or(seconds*second, state.Day) }
 
 // trim follows a round of retention, whose records are ahead of the clock.
 func (a *archive) trim(now, seconds int64) {
@@ -75,7 +76,7 @@ const (
 type life struct {
 	facts func() facts
 
-	ends    []broker.JobState // how it was passed; several if the rules leave that open
+	ends    []job.State // how it was passed; several if the rules leave that open
 	endedAt int64
 	record  record
 	result  string
@@ -101,16 +102,16 @@ type facts struct {
 	pushed, expires    int64
 	oldUntil           int64 // what was pushed until then is older than resultRetentionSeconds
 	cancelledAt        int64
-	lease              queend.ID         // that holds it
-	stages             []broker.JobState // if it is pending
-	mayBePassed        bool              // although it is pending for the model
+	lease              queend.ID   // that holds it
+	stages             []job.State // if it is pending
+	mayBePassed        bool        // although it is pending for the model
 	removed, conflates bool
 	unmatched, isFiled bool
 	isEarly            bool // it was pushed before its group's start
 	hasExpired         bool
 }
 
-func (l *life) pass(at int64, r record, ends ...broker.JobState) {
+func (l *life) pass(at int64, r record, ends ...job.State) {
 	l.ends, l.endedAt, l.record, l.result = ends, at, r, ""
 	f := l.facts()
 	if r != noRecord && ends[0] != completed {
@@ -154,7 +155,7 @@ func (l *life) link(to *life, now int64) {
 
 // answer is a state that a look-up may give, with the message that it is about, if any.
 type answer struct {
-	state broker.JobState
+	state job.State
 	of    *life
 }
 
@@ -186,12 +187,12 @@ func (l *life) answers() (all []answer) {
 	return all
 }
 
-func (l *life) states(f *facts) []broker.JobState {
+func (l *life) states(f *facts) []job.State {
 	switch {
 	case !f.lease.IsZero() && f.removed: // its id may be gone too
-		return []broker.JobState{running, unknown}
+		return []job.State{running, unknown}
 	case !f.lease.IsZero():
-		return []broker.JobState{running}
+		return []job.State{running}
 	case len(f.stages) > 0:
 		return l.pendingStates(f)
 	}
@@ -200,7 +201,7 @@ func (l *life) states(f *facts) []broker.JobState {
 		all = append(all, skipped)
 	}
 	isKept := l.record != noRecord && l.endedAt > f.horizon
-	staysFiled := f.isFiled && l.record != noRecord && slices.Contains([]broker.JobState{failed, expired}, all[0])
+	staysFiled := f.isFiled && l.record != noRecord && slices.Contains([]job.State{failed, expired}, all[0])
 	if staysFiled && isKept {
 		return all
 	}
@@ -221,19 +222,19 @@ func (l *life) states(f *facts) []broker.JobState {
 }
 
 // filedAs returns the states of a dead letter whose message has been delivered again since.
-func (l *life) filedAs(f *facts) []broker.JobState {
+func (l *life) filedAs(f *facts) []job.State {
 	if !l.reopened || f.oldest[f.group] > f.horizon {
 		return nil
 	}
-	return []broker.JobState{failed, expired}
+	return []job.State{failed, expired}
 }
 
-func (l *life) pendingStates(f *facts) []broker.JobState {
+func (l *life) pendingStates(f *facts) []job.State {
 	all, since := slices.Clone(f.stages), f.pushed
 	if f.cancelledAt != 0 {
-		all, since = []broker.JobState{cancelled}, f.cancelledAt
+		all, since = []job.State{cancelled}, f.cancelledAt
 	} else if f.hasExpired {
-		all, since = []broker.JobState{expired}, f.expires
+		all, since = []job.State{expired}, f.expires
 	}
 	if !f.mayBePassed {
 		return all
@@ -252,7 +253,7 @@ func (l *life) pendingStates(f *facts) []broker.JobState {
 }
 
 // choose returns the answer that a look-up has given.
-func choose(all []answer, got *broker.Job) (answer, error) {
+func choose(all []answer, got *job.Job) (answer, error) {
 	err := fmt.Errorf("J1: it is %q at %s:%d, want one of %v", got.State, got.Current.Partition, got.Offset, all)
 	for _, a := range all {
 		if a.state != got.State {
@@ -277,7 +278,7 @@ func choose(all []answer, got *broker.Job) (answer, error) {
 }
 
 // verifyValues checks J4 and J5.
-func (l *life) verifyValues(f *facts, got *broker.Job) error {
+func (l *life) verifyValues(f *facts, got *job.Job) error {
 	results, progress := []string{l.result}, []string{l.progress}
 	if l.endedAt <= max(f.horizon, l.erasedAt) || got.State != completed {
 		results = append(results, "")

@@ -6,17 +6,17 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/job"
 	jobs "queend/internal/job"
 	"queend/internal/state"
 )
 
-func scopeOf(queue, group string) broker.JobScope {
-	return broker.JobScope{Tenant: broker.DefaultTenant, Queue: queue, Group: group}
+func scopeOf(queue, group string) job.Scope {
+	return job.Scope{Tenant: state.DefaultTenant, Queue: queue, Group: group}
 }
 
-func (h *harness) lookUp(scope broker.JobScope, refs ...broker.JobRef) ([]broker.Job, error) {
-	return h.b.Jobs(h.ctx, broker.JobQuery{Scope: scope, Jobs: refs})
+func (h *harness) lookUp(scope job.Scope, refs ...job.Ref) ([]job.Job, error) {
+	return h.b.Jobs.Get(h.ctx, job.Query{Scope: scope, Jobs: refs})
 }
 
 // place is where a retained message is.
@@ -26,12 +26,12 @@ type place struct {
 }
 
 // verifyListings checks that each of some jobs is listed once, in its state (J9).
-func (h *harness) verifyListings(scope broker.JobScope, known []broker.Job) error {
-	listed, timers := map[place][]broker.JobState{}, map[string]bool{}
+func (h *harness) verifyListings(scope job.Scope, known []job.Job) error {
+	listed, timers := map[place][]job.State{}, map[string]bool{}
 	for _, s := range jobStates {
-		query := broker.JobListQuery{Scope: scope, State: s, Limit: 7}
+		query := job.ListQuery{Scope: scope, State: s, Limit: 7}
 		for more := true; more; more = query.After != "" {
-			page, err := h.b.ListJobs(h.ctx, query)
+			page, err := h.b.Jobs.List(h.ctx, query)
 			if err != nil {
 				return fmt.Errorf("listing %s: %w", s, err)
 			}
@@ -44,15 +44,15 @@ func (h *harness) verifyListings(scope broker.JobScope, known []broker.Job) erro
 		}
 	}
 	for i := range known {
-		job := &known[i]
-		got := listed[place{job.Current.Partition, job.Offset}]
-		hasNoLetter := job.State == failed && job.DeadLetter.IsZero()
+		one := &known[i]
+		got := listed[place{one.Current.Partition, one.Offset}]
+		hasNoLetter := one.State == failed && one.DeadLetter.IsZero()
 		switch {
-		case job.Timer != "" && timers[job.Timer] != (job.State == scheduled):
-			return fmt.Errorf("J9: the timer of %s is %s, and listed: %t", job.ID, job.State, timers[job.Timer])
-		case job.Offset == queend.NoOffset, hasNoLetter && len(got) == 0:
-		case !slices.Equal(got, []broker.JobState{job.State}):
-			return fmt.Errorf("J9: %s:%d is %s, and listed as %q", job.Current.Partition, job.Offset, job.State, got)
+		case one.Timer != "" && timers[one.Timer] != (one.State == scheduled):
+			return fmt.Errorf("J9: the timer of %s is %s, and listed: %t", one.ID, one.State, timers[one.Timer])
+		case one.Offset == queend.NoOffset, hasNoLetter && len(got) == 0:
+		case !slices.Equal(got, []job.State{one.State}):
+			return fmt.Errorf("J9: %s:%d is %s, and listed as %q", one.Current.Partition, one.Offset, one.State, got)
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func (h *harness) notes() map[noteAt]bool {
 // verifyNothingIsLeft deletes some queues, after which no note and no outcome may be left.
 func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
 	for _, name := range queues {
-		if _, err := h.b.DeleteQueue(h.ctx, broker.DefaultTenant, name); err != nil {
+		if _, err := h.b.Admin.DeleteQueue(h.ctx, state.DefaultTenant, name); err != nil {
 			return err
 		}
 	}

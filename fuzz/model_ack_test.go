@@ -2,7 +2,7 @@ package fuzz
 
 import (
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // The error texts of rejected items (docs/rules/rules.md, S4).
@@ -21,7 +21,7 @@ type ackCall struct {
 	groupPartition
 	offsets  []int  // by item, if the broker has made them
 	own      []bool // by item: names the live lease
-	items    []broker.AckItem
+	items    []consume.AckItem
 	fallback string // first error text of the call (R30)
 }
 
@@ -38,14 +38,14 @@ type pendingDeadLetter struct {
 type settled struct {
 	cursor  *mCursor // nil: unchanged
 	filings []pendingDeadLetter
-	results []broker.AckResult
+	results []consume.AckResult
 
 	terminal map[int]bool   // see walk
 	values   map[int]string // the results of jobs, by offset
 }
 
 // ackLease settles items that named one lease, or none (R20, R33, R34, A7).
-func (m *model) ackLease(p *mPart, group, lease string, items []broker.AckItem, fallback string) []broker.AckResult {
+func (m *model) ackLease(p *mPart, group, lease string, items []consume.AckItem, fallback string) []consume.AckResult {
 	g := p.q.groups[group]
 	if g == nil || !g.hasCursor(p) {
 		return refuseAll(items, errNoConsumer)
@@ -72,8 +72,8 @@ func (m *model) ackLease(p *mPart, group, lease string, items []broker.AckItem, 
 	return refuseAll(items, errBadLease)
 }
 
-func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
-	results := make([]broker.AckResult, len(items))
+func refuseAll(items []consume.AckItem, text string) []consume.AckResult {
+	results := make([]consume.AckResult, len(items))
 	for i := range results {
 		results[i].Error = text
 	}
@@ -81,9 +81,9 @@ func refuseAll(items []broker.AckItem, text string) []broker.AckResult {
 }
 
 // apply applies the outcome of a call to the model.
-func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
+func (m *model) apply(c *ackCall, s settled, now int64) []consume.AckResult {
 	for i, result := range s.results {
-		if c.own[i] && c.items[i].Signal == broker.Completed && result.Success && !result.Noop {
+		if c.own[i] && c.items[i].Signal == consume.Completed && result.Success && !result.Noop {
 			c.g.hasAcked = true
 		}
 	}
@@ -98,11 +98,11 @@ func (m *model) apply(c *ackCall, s settled, now int64) []broker.AckResult {
 }
 
 // repeat handles acks under a lease whose batch was settled completely (R34).
-func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
+func (m *model) repeat(c *ackCall, r *mCursor, now int64) []consume.AckResult {
 	results := refuseAll(c.items, errBadLease)
 	released := false
 	for i, it := range c.items {
-		if it.Signal != broker.Completed || delayRefusal(&c.items[i]) != "" {
+		if it.Signal != consume.Completed || delayRefusal(&c.items[i]) != "" {
 			continue
 		}
 		lo := r.settledFrom + 1
@@ -113,7 +113,7 @@ func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
 		if !found {
 			continue
 		}
-		results[i] = broker.AckResult{Success: true}
+		results[i] = consume.AckResult{Success: true}
 		if c.g.conflation {
 			results[i].Conflated = int64(r.settledTo-r.settledFrom) - 1
 		}
@@ -126,8 +126,8 @@ func (m *model) repeat(c *ackCall, r *mCursor, now int64) []broker.AckResult {
 }
 
 // delayRefusal rejects delayMs where it does not apply (A2).
-func delayRefusal(it *broker.AckItem) string {
-	if it.DelayMS >= 0 && it.Signal != broker.Failed && it.Signal != broker.Retry {
+func delayRefusal(it *consume.AckItem) string {
+	if it.DelayMS >= 0 && it.Signal != consume.Failed && it.Signal != consume.Retry {
 		return errDelayStatus
 	}
 	return ""
@@ -151,7 +151,7 @@ func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, ref
 	lo, hi := r.committed+1, c.p.end()-1
 	if live {
 		hi = r.batchEnd
-	} else if it.Signal != broker.Completed {
+	} else if it.Signal != consume.Completed {
 		hi = -1
 		if r.attempts > 0 {
 			lo, hi = max(lo, r.spanStart), r.spanEnd
@@ -162,7 +162,7 @@ func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, ref
 		if off, found := c.p.lookup(txn, since, last, last); found && last > r.committed {
 			return off, ""
 		}
-		if last > r.committed && (live || it.Signal != broker.Completed) {
+		if last > r.committed && (live || it.Signal != consume.Completed) {
 			hi = -1
 		}
 	}
@@ -183,7 +183,7 @@ func (m *model) offsetOf(c *ackCall, i int, r *mCursor, now int64) (off int, ref
 
 // verdict is the combined signal of all items for one offset (R22).
 type verdict struct {
-	signal broker.Signal
+	signal consume.Signal
 	text   string
 	delay  int64
 }
@@ -191,7 +191,7 @@ type verdict struct {
 // settle applies R20-R32 to a call.
 func (m *model) settle(c *ackCall, now int64) settled {
 	r := c.g.cursor(c.p)
-	offs, results := make([]int, len(c.items)), make([]broker.AckResult, len(c.items))
+	offs, results := make([]int, len(c.items)), make([]consume.AckResult, len(c.items))
 	verdicts, values := map[int]*verdict{}, map[int]string{}
 	ownLease := false
 	for i := range c.items {
@@ -203,13 +203,13 @@ func (m *model) settle(c *ackCall, now int64) settled {
 			results[i].Error = errUnresolvable
 		case !r.isDone(offs[i]):
 			it := c.items[i]
-			if it.Signal != broker.Completed && c.cancelledAt(offs[i]) != 0 { // the next claim passes it (J6)
-				it.Signal, it.DelayMS = broker.Retry, -1
+			if it.Signal != consume.Completed && c.cancelledAt(offs[i]) != 0 { // the next claim passes it (J6)
+				it.Signal, it.DelayMS = consume.Retry, -1
 			}
 			note(verdicts, offs[i], &it)
 			values[offs[i]] = orText(string(it.Result), values[offs[i]])
 			results[i].Success = true
-		case c.items[i].Signal == broker.Completed:
+		case c.items[i].Signal == consume.Completed:
 			results[i].Success, results[i].Noop = true, true
 		default:
 			results[i].Error = errPassed
@@ -247,7 +247,7 @@ func (m *model) settle(c *ackCall, now int64) settled {
 
 // note adds an item to the verdict on its offset: dlq > failed > retry >
 // completed.
-func note(all map[int]*verdict, off int, it *broker.AckItem) {
+func note(all map[int]*verdict, off int, it *consume.AckItem) {
 	v := all[off]
 	if v == nil {
 		v = &verdict{delay: -1}
@@ -259,7 +259,7 @@ func note(all map[int]*verdict, off int, it *broker.AckItem) {
 	} else {
 		v.text = orText(v.text, it.Error)
 	}
-	if it.Signal == broker.Failed || it.Signal == broker.Retry {
+	if it.Signal == consume.Failed || it.Signal == consume.Retry {
 		v.delay = max(v.delay, it.DelayMS)
 	}
 }

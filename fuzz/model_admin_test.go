@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // subscription is the starting position that a pop requests for its group.
@@ -18,7 +18,7 @@ type subscription struct {
 // seed returns the time from which a new group receives messages.
 func (s subscription) seed(group string, now int64) int64 {
 	switch {
-	case group == broker.QueueMode:
+	case group == state.QueueMode:
 		return always
 	case s.From == "now":
 		return now + 1
@@ -100,7 +100,7 @@ func (m *model) covered(k mLabelKey) (all []*mGroup) {
 }
 
 // configure sets options that are already validated.
-func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueue {
+func (m *model) configure(queue string, merge bool, set []state.Setting) *mQueue {
 	m.timestamp()
 	q := m.queues[queue]
 	isNew := q == nil
@@ -112,7 +112,7 @@ func (m *model) configure(queue string, merge bool, set []broker.Setting) *mQueu
 	spaced, kept := q.opts.RedeliveryDelayMS > 0, retentionOf(q.opts.ResultRetentionSeconds)
 	if !merge || isNew {
 		staysEncrypted := merge && q.opts.EncryptionEnabled // T27
-		q.opts, q.ns, q.task = broker.DefaultOptions(), "", ""
+		q.opts, q.ns, q.task = state.DefaultOptions(), "", ""
 		q.opts.EncryptionEnabled = staysEncrypted
 	}
 	for _, s := range set {
@@ -255,7 +255,7 @@ func (m *model) seek(queue, group string, part *string, toEnd bool, at int64) in
 		if toEnd {
 			seed = now + 1
 		}
-		if group == broker.QueueMode {
+		if group == state.QueueMode {
 			seed = always
 		}
 		g = &mGroup{name: group, q: q, seed: seed, start: seed, seedMax: m.parts}
@@ -360,9 +360,9 @@ func (m *model) idleTime(q *mQueue) int64 {
 	case q.opts.PartitionIdleSeconds > 0:
 		return q.opts.PartitionIdleSeconds * second
 	case q.opts.SpreadPartitions > 0:
-		return 15 * broker.Minute
+		return 15 * state.Minute
 	}
-	return m.rules.CleanupDays * broker.Day
+	return m.rules.CleanupDays * state.Day
 }
 
 func (m *model) hasDeadLetters(p *mPart) bool {

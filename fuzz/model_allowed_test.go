@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // A response is checked against the flow policies in two steps. checkLimits rejects one that has too much, and
@@ -75,8 +75,8 @@ func (m *model) withOverestimates(c *popCall, gps []groupPartition, offers []off
 }
 
 // checkEmptyReason checks that an empty pop names the limits if they are the reason, and only if one applies (FL29).
-func (m *model) checkEmptyReason(c *popCall, gps []groupPartition, offers []offer, res *broker.PopResult) error {
-	switch limited := res.Empty == broker.EmptyLimited; {
+func (m *model) checkEmptyReason(c *popCall, gps []groupPartition, offers []offer, res *consume.PopResult) error {
+	switch limited := res.Empty == consume.EmptyLimited; {
 	case len(res.Messages) > 0 || c.Wait: // the state may have changed since a parked pop has looked
 	case limited && len(m.unheld(c, gps)) == len(gps):
 		return errors.New("the pop is limited, but no partition is held")

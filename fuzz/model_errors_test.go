@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // mErrors are the errors that a cursor remembers, the newest first (A5).
@@ -41,7 +41,7 @@ func (w *walk) noteErrors(r *mCursor) {
 	var all mErrors
 	for _, off := range slices.Sorted(maps.Keys(w.verdicts)) {
 		switch v, n := w.verdicts[off], len(all); {
-		case off <= w.cursor || v.signal == broker.Completed || v.text == "":
+		case off <= w.cursor || v.signal == consume.Completed || v.text == "":
 		case n > 0 && all[n-1].last == off-1 && all[n-1].text == v.text:
 			all[n-1].last = off
 		default:

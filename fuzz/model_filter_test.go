@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 // filters are those that groups may have (G1 to G11), each with its meaning. The first is none.
@@ -62,7 +63,7 @@ func (l *mDeadLetter) passedOver(queue, txn, payload string) bool {
 }
 
 // filterRefusal returns the code with which a pop is refused because of a filter, or "" (G2, G3, G11).
-func (m *model) filterRefusal(c *popCall) broker.ErrorCode {
+func (m *model) filterRefusal(c *popCall) engine.ErrorCode {
 	g := m.group(c.Queue, c.Group)
 	if g == nil {
 		g = &mGroup{}
@@ -71,11 +72,11 @@ func (m *model) filterRefusal(c *popCall) broker.ErrorCode {
 	case c.Where == 0 && g.filter == 0:
 		return ""
 	case m.queues[c.Queue] == nil:
-		return broker.CodeNoQueueToFilter
+		return engine.CodeNoQueueToFilter
 	case c.Conflation || g.conflation && !g.popped:
-		return broker.CodeBadRequest
+		return engine.CodeBadRequest
 	case c.Where != 0 && c.Where != g.filter && (g.popped || g.filter != 0):
-		return broker.CodeWhereMismatch
+		return engine.CodeWhereMismatch
 	}
 	return ""
 }
@@ -85,7 +86,7 @@ func (m *model) filterRefusal(c *popCall) broker.ErrorCode {
 func (g *gen) addFilter(c *popCall) {
 	known := g.h.m.group(c.Queue, c.Group)
 	switch _, conflates := usual(c.Group); {
-	case c.Discovery || conflates || c.Group == broker.QueueMode:
+	case c.Discovery || conflates || c.Group == state.QueueMode:
 	case known == nil || g.oneIn(10):
 		c.Where, c.Wait = g.between(1, len(filters)-1), false
 	case !c.Wait && g.oneIn(2):
@@ -100,10 +101,10 @@ type setFilterOp struct {
 }
 
 func (o setFilterOp) run(h *harness) error {
-	err := h.b.SetFilter(h.ctx, broker.DefaultTenant, o.Queue, o.Group, filters[o.Where].text)
+	err := h.b.Admin.SetFilter(h.ctx, state.DefaultTenant, o.Queue, o.Group, filters[o.Where].text)
 	g := h.m.group(o.Queue, o.Group)
 	if g == nil || g.filter == 0 {
-		return wantRefusal("set filter", err, broker.CodeNotFound)
+		return wantRefusal("set filter", err, engine.CodeNotFound)
 	}
 	if err != nil {
 		return fmt.Errorf("set filter: %w", err)

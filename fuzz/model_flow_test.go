@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // mFlow is the flow policy of a group on a queue (FL11-FL32). The model does not predict whose turn it is.
 type mFlow struct {
-	policy  broker.FlowPolicy
+	policy  state.FlowPolicy
 	keys    map[string]mFlowKey
 	group   mBucket
 	buckets map[string]mBucket // of the keys that have used theirs
@@ -19,7 +19,7 @@ type mFlow struct {
 }
 
 type mFlowKey struct {
-	override    broker.KeyLimits
+	override    state.KeyLimits
 	pausedUntil int64
 }
 
@@ -38,7 +38,7 @@ func (m *model) fullBucket() mBucket    { return mBucket{noLimit, noLimit, m.now
 func (m *model) unknownBucket() mBucket { return mBucket{0, noLimit, m.now} }
 
 // gain bounds the tokens that a rate adds in a time.
-func gain(rate broker.FlowRate, d int64) (low, high float64) {
+func gain(rate state.FlowRate, d int64) (low, high float64) {
 	if d == 0 {
 		return 0, 0
 	}
@@ -47,7 +47,7 @@ func gain(rate broker.FlowRate, d int64) (low, high float64) {
 }
 
 // filled returns the bucket as it is at a later time.
-func (b mBucket) filled(rate broker.FlowRate, now int64) mBucket {
+func (b mBucket) filled(rate state.FlowRate, now int64) mBucket {
 	if rate.Messages <= 0 {
 		return mBucket{noLimit, noLimit, now}
 	}
@@ -66,9 +66,9 @@ func (f *mFlow) keyOf(partition string) string {
 }
 
 // limitsOf returns the limits of a key. Only values above 0 limit it.
-func (f *mFlow) limitsOf(key string) broker.KeyLimits {
+func (f *mFlow) limitsOf(key string) state.KeyLimits {
 	own, all := f.keys[key].override, f.policy.PerKey
-	return broker.KeyLimits{Concurrency: cmp.Or(own.Concurrency, all.Concurrency), Rate: cmp.Or(own.Rate, all.Rate)}
+	return state.KeyLimits{Concurrency: cmp.Or(own.Concurrency, all.Concurrency), Rate: cmp.Or(own.Rate, all.Rate)}
 }
 
 func (f *mFlow) groupBucket(now int64) mBucket { return f.group.filled(f.policy.Rate, now) }
@@ -85,7 +85,7 @@ func (m *model) resetKeys(f *mFlow, b mBucket) {
 func (g *mGroup) flow() *mFlow { return g.q.flows[g.name] }
 
 // setFlow creates or replaces a policy (FL25).
-func (m *model) setFlow(q *mQueue, group string, policy broker.FlowPolicy) {
+func (m *model) setFlow(q *mQueue, group string, policy state.FlowPolicy) {
 	m.timestamp()
 	f := q.flows[group]
 	if f == nil {
@@ -134,7 +134,7 @@ func (m *model) emptyBuckets() {
 }
 
 // changeBuckets replaces the two buckets that pay for the messages of a group-partition.
-func (m *model) changeBuckets(l groupPartition, change func(mBucket, broker.FlowRate) mBucket) {
+func (m *model) changeBuckets(l groupPartition, change func(mBucket, state.FlowRate) mBucket) {
 	if f := l.g.flow(); f != nil {
 		key := f.keyOf(l.p.name)
 		f.group, f.buckets[key] = change(f.groupBucket(m.now), f.policy.Rate), change(f.keyBucket(key, m.now), f.limitsOf(key).Rate)
@@ -143,14 +143,14 @@ func (m *model) changeBuckets(l groupPartition, change func(mBucket, broker.Flow
 
 // takeTokens pays for delivered messages (FL23).
 func (m *model) takeTokens(l groupPartition, messages int) {
-	m.changeBuckets(l, func(b mBucket, _ broker.FlowRate) mBucket {
+	m.changeBuckets(l, func(b mBucket, _ state.FlowRate) mBucket {
 		return mBucket{max(b.low-float64(messages), 0), b.high - float64(messages), b.at}
 	})
 }
 
 // refundTokens returns the tokens of a claim that is undone, less those gained since (FL23).
 func (m *model) refundTokens(c claimed) {
-	m.changeBuckets(c.groupPartition, func(b mBucket, rate broker.FlowRate) mBucket {
+	m.changeBuckets(c.groupPartition, func(b mBucket, rate state.FlowRate) mBucket {
 		if rate.Messages <= 0 {
 			return b
 		}

@@ -6,7 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/job"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
 
@@ -35,15 +36,15 @@ func (l groupPartition) facts(msg *mMsg) facts {
 	})
 	switch {
 	case l.holds(off, now):
-		f.lease, f.stages = r.lease, []broker.JobState{running}
+		f.lease, f.stages = r.lease, []job.State{running}
 	case !l.isPending(off):
 	case r.redelivers(off) && off >= r.spanStart && !l.g.conflation:
-		f.stages = []broker.JobState{retrying}
+		f.stages = []job.State{retrying}
 	case msg.lives[l.g.name].delivered, l.g.conflation && r.retry+r.notBefore > 0:
 		// A cursor remembers only its last batch.
-		f.stages = []broker.JobState{waiting, retrying}
+		f.stages = []job.State{waiting, retrying}
 	default:
-		f.stages = []broker.JobState{waiting}
+		f.stages = []job.State{waiting}
 	}
 	return f
 }
@@ -162,10 +163,10 @@ func (g *mGroup) forgetJobs() {
 // jobName is what a look-up sends.
 type jobName struct{ part, id string }
 
-func (n jobName) ref() broker.JobRef { return broker.JobRef{Partition: n.part, ID: []byte(n.id)} }
+func (n jobName) ref() job.Ref { return job.Ref{Partition: n.part, ID: []byte(n.id)} }
 
 func (t *mTimer) jobName() jobName {
-	return jobName{orText(t.item.Part, broker.DefaultPartition), t.item.Txn}
+	return jobName{orText(t.item.Part, state.DefaultPartition), t.item.Txn}
 }
 
 // jobNames lists the ids of a queue. It leaves out those that several partitions of a pool have.
@@ -265,7 +266,7 @@ func (h *harness) verifyJobs(g *mGroup) error {
 		return nil
 	}
 	names := h.m.jobNames(g.q)
-	var refs []broker.JobRef
+	var refs []job.Ref
 	for _, n := range names {
 		refs = append(refs, n.ref())
 	}
@@ -336,7 +337,7 @@ func (h *harness) followSweep() error {
 
 func (h *harness) hasPartition(p *mPart) (has bool) {
 	svc := h.offloader()
-	svc.Locked(func() { has = svc.State.Partition(svc.State.Queue(broker.DefaultTenant, p.q.name), p.name) != nil })
+	svc.Locked(func() { has = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.q.name), p.name) != nil })
 	return has
 }
 
@@ -403,7 +404,7 @@ func (m *model) timeOut() {
 			off = r.batchEnd
 		}
 		c := &ackCall{groupPartition: l, own: []bool{true}, offsets: []int{r.doneThrough(off-1) + 1}}
-		c.items = []broker.AckItem{{Signal: broker.Failed, Error: "timed out", DelayMS: -1}}
+		c.items = []consume.AckItem{{Signal: consume.Failed, Error: "timed out", DelayMS: -1}}
 		m.apply(c, m.settle(c, now), now)
 	}
 }

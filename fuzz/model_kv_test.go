@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/state"
 )
 
 // mKey names a row by its namespace, or a timer by its queue.
@@ -40,7 +42,7 @@ func (rows mRows) live(k mKey, now int64) mRow {
 
 func expiry(now, seconds int64) int64 {
 	if seconds == 0 {
-		return broker.KVForever
+		return state.Never
 	}
 	return now + seconds*second
 }
@@ -76,7 +78,7 @@ type mKVResult struct {
 
 // mKVCall is a planned call.
 type mKVCall struct {
-	ops     []broker.KVOp
+	ops     []kv.Op
 	results []mKVResult
 	after   mRows
 	lost    int // the operation whose required precondition has failed, or -1
@@ -84,7 +86,7 @@ type mKVCall struct {
 
 // planKV decides operations on different keys, and changes nothing. If several required preconditions
 // fail, the one with the lowest key is reported (K17).
-func (m *model) planKV(ops []broker.KVOp, now int64) *mKVCall {
+func (m *model) planKV(ops []kv.Op, now int64) *mKVCall {
 	c := &mKVCall{ops: ops, results: make([]mKVResult, len(ops)), after: maps.Clone(m.rows), lost: -1}
 	at := map[mKey]int{}
 	for i := range ops {
@@ -100,24 +102,24 @@ func (m *model) planKV(ops []broker.KVOp, now int64) *mKVCall {
 	return c
 }
 
-func (rows mRows) apply(k mKey, op *broker.KVOp, now int64) mKVResult {
+func (rows mRows) apply(k mKey, op *kv.Op, now int64) mKVResult {
 	old := rows.live(k, now)
 	exists := old.version != 0
-	wantsNone := op.Kind == broker.KVPutIfAbsent || op.Expect != nil && *op.Expect == 0
+	wantsNone := op.Kind == kv.PutIfAbsent || op.Expect != nil && *op.Expect == 0
 	switch {
-	case op.Kind == broker.KVGet:
+	case op.Kind == kv.Get:
 		return mKVResult{ok: exists, row: old}
-	case op.Kind == broker.KVIncr:
+	case op.Kind == kv.Incr:
 		return rows.increment(k, op, now)
 	case wantsNone && exists:
 		return mKVResult{reason: "exists", row: old}
-	case !wantsNone && !exists && (op.Expect != nil || op.Kind == broker.KVDelete):
+	case !wantsNone && !exists && (op.Expect != nil || op.Kind == kv.Delete):
 		return mKVResult{reason: "absent"}
 	case op.Expect != nil && *op.Expect != old.version:
 		return mKVResult{reason: "version", row: old}
-	case op.Kind == broker.KVCheck:
+	case op.Kind == kv.Check:
 		return mKVResult{ok: true, row: mRow{version: old.version}}
-	case op.Kind == broker.KVDelete:
+	case op.Kind == kv.Delete:
 		delete(rows, k)
 		return mKVResult{ok: true, row: old}
 	}
@@ -129,7 +131,7 @@ func (rows mRows) apply(k mKey, op *broker.KVOp, now int64) mKVResult {
 const counterMax = 3
 
 // increment adds 1. Only a new counter takes the operation's lifetime.
-func (rows mRows) increment(k mKey, op *broker.KVOp, now int64) mKVResult {
+func (rows mRows) increment(k mKey, op *kv.Op, now int64) mKVResult {
 	old := rows.live(k, now)
 	if old.version == 0 {
 		old = mRow{value: "0", expires: expiry(now, op.TTLSeconds)}
@@ -146,7 +148,7 @@ func (rows mRows) increment(k mKey, op *broker.KVOp, now int64) mKVResult {
 }
 
 // settleKV compares the outcome of a call, and commits the call unless it has lost.
-func (m *model) settleKV(c *mKVCall, got broker.KVOutcome) error {
+func (m *model) settleKV(c *mKVCall, got kv.Outcome) error {
 	if got.Lost != c.lost {
 		return fmt.Errorf("operation %d has lost, want %d", got.Lost, c.lost)
 	}
@@ -164,7 +166,7 @@ func (m *model) settleKV(c *mKVCall, got broker.KVOutcome) error {
 			}
 			want.row.version = res.Row.Version
 		}
-		if op.Namespace == broker.LockNamespace {
+		if op.Namespace == lock.Namespace {
 			want.row.value = res.Row.Value // the model has only the owner
 		}
 		if res.OK != want.ok || res.Reason != want.reason || !want.row.matches(&res.Row) {
@@ -174,6 +176,6 @@ func (m *model) settleKV(c *mKVCall, got broker.KVOutcome) error {
 	return nil
 }
 
-func (r *mRow) matches(got *broker.KVRow) bool {
+func (r *mRow) matches(got *state.Row) bool {
 	return got.Value == r.value && got.Version == r.version && near(got.Expires, r.expires)
 }

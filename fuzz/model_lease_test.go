@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/deadletter"
 	"queend/internal/queue/origin"
 )
 
@@ -69,7 +69,7 @@ func (m *model) file(l groupPartition, f pendingDeadLetter) {
 }
 
 // matches compares a dead letter with what the broker shows.
-func (l *mDeadLetter) matches(d *broker.DeadLetter) error {
+func (l *mDeadLetter) matches(d *deadletter.DeadLetter) error {
 	switch {
 	case !l.id.IsZero() && l.id != d.ID:
 		return fmt.Errorf("id %s, want %s", d.ID, l.id)

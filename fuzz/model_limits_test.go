@@ -3,7 +3,7 @@ package fuzz
 import (
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // backlogStart returns the first offset that the slowest active group has not consumed (A15).
@@ -30,7 +30,7 @@ func (m *model) backlog(q *mQueue) (n int64) {
 func (m *model) rejects(items []pushItem, mayDrop bool) bool {
 	added, seen := map[*mQueue]int64{}, map[[3]string]bool{}
 	for _, it := range items {
-		q, key := m.queues[it.Queue], [3]string{it.Queue, orText(it.Part, broker.DefaultPartition), it.Txn}
+		q, key := m.queues[it.Queue], [3]string{it.Queue, orText(it.Part, state.DefaultPartition), it.Txn}
 		if q == nil || it.Delay > 0 || q.opts.MaxMessages == 0 || q.opts.DropOldest && mayDrop {
 			continue
 		}

@@ -56,7 +56,7 @@ func (h *harness) verifyLosses(q *mQueue) error {
 	for group := range q.lost {
 		got[group] = 0
 	}
-	for _, l := range h.b.Losses() {
+	for _, l := range h.b.Losses.All() {
 		if l.Queue == q.name {
 			got[l.Group] += l.Messages
 		}

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // mMarks are the offsets above a cursor that are done, because their queue has had individual acks (A19), or their
@@ -95,7 +96,7 @@ func (w *walk) runSingly() {
 	after := w.r.clone()
 	for _, off := range slices.Sorted(maps.Keys(w.verdicts)) {
 		switch v := w.verdicts[off]; {
-		case v.signal == broker.Completed:
+		case v.signal == consume.Completed:
 			after.mark(off)
 		case !w.ends(v, off):
 			if w.back == nil {
@@ -115,7 +116,7 @@ func (w *walk) runSingly() {
 	w.cursor, w.marks = after.committed, after.marks
 }
 
-func ackMode(mode string) broker.Setting { return broker.Setting{Name: "ackMode", Text: mode} }
+func ackMode(mode string) state.Setting { return state.Setting{Name: "ackMode", Text: mode} }
 
 // outOfOrder makes an ack that completes some messages of a leased batch, but not the first. It returns nil if no
 // batch has several.
@@ -130,7 +131,7 @@ func (g *gen) outOfOrder() op {
 	for range 1 + g.IntN(3) {
 		o.Items = append(o.Items, ackItem{
 			Queue: queue, Part: part, Off: g.between(r.committed+2, r.batchEnd), Lease: leaseRef{"row", queue, part, l.g.name},
-			Signal: broker.Completed,
+			Signal: consume.Completed,
 		})
 	}
 	return o
@@ -147,7 +148,7 @@ func TestA19_ABatchEndsBeforeTooManyDoneMessages(t *testing.T) {
 			}
 		}
 		release := releaseOp{leaseRef{"row", "q", "p1", "all"}}
-		agrees(t, onDisk, options(ackMode("individual")), pushes("p1", done+5), popping("all", all), acks("all", "p1", broker.Completed, offs...),
+		agrees(t, onDisk, options(ackMode("individual")), pushes("p1", done+5), popping("all", all), acks("all", "p1", consume.Completed, offs...),
 			release, popping("all"), release, maintainOp{}, restartOp{Crash: true}, popping("all"))
 	}
 }

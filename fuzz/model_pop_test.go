@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // popCall holds the resolved parameters of a pop.
@@ -253,11 +253,11 @@ func (c *popCall) limits(wide bool) (batch, partitions int) {
 // claim is the part of a response that comes from one group-partition.
 type claim struct {
 	offer
-	msgs []broker.Delivered
+	msgs []consume.Delivered
 }
 
 // split groups the messages of a response by group-partition.
-func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
+func split(offers []offer, msgs []consume.Delivered) ([]claim, error) {
 	var claims []claim
 	for i := range msgs {
 		d := &msgs[i]
@@ -273,7 +273,7 @@ func split(offers []offer, msgs []broker.Delivered) ([]claim, error) {
 		if slices.ContainsFunc(claims, func(c claim) bool { return c.p == offers[at].p }) {
 			return nil, fmt.Errorf("%s/%s is in two pieces", d.Queue, d.Partition)
 		}
-		claims = append(claims, claim{offers[at], []broker.Delivered{*d}})
+		claims = append(claims, claim{offers[at], []consume.Delivered{*d}})
 	}
 	return claims, nil
 }
@@ -445,7 +445,7 @@ func leaseLength(c *popCall, q *mQueue) int64 {
 }
 
 // matches compares a delivered message with the stored one.
-func (msg *mMsg) matches(d *broker.Delivered, attempt int64) error {
+func (msg *mMsg) matches(d *consume.Delivered, attempt int64) error {
 	switch {
 	case string(d.TxnID) != msg.txn:
 		return fmt.Errorf("transaction id %q, want %q", d.TxnID, msg.txn)

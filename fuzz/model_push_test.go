@@ -2,7 +2,8 @@ package fuzz
 
 import (
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // pushItem is one message of a push or a transaction.
@@ -32,7 +33,7 @@ func (it pushItem) headers() string {
 
 // mPushed is the expected result of a pushed item.
 type mPushed struct {
-	status broker.PushStatus
+	status produce.PushStatus
 	msg    *mMsg   // stored, or the original
 	gone   bool    // the original was removed, so its message ID is not reported
 	repeat bool    // repeats an id in the same request
@@ -46,29 +47,29 @@ func (m *model) push(items []pushItem, producer *string) []mPushed {
 	inCall := map[string]map[string]*mMsg{} // queue and partition, id
 	out := make([]mPushed, len(items))
 	for i, it := range items {
-		place := it.Queue + "\x00" + orText(it.Part, broker.DefaultPartition)
+		place := it.Queue + "\x00" + orText(it.Part, state.DefaultPartition)
 		if inCall[place] == nil {
 			inCall[place] = map[string]*mMsg{}
 		}
 		if it.Txn != "" {
 			if first := inCall[place][it.Txn]; first != nil {
-				out[i] = mPushed{status: broker.PushDuplicate, msg: first, repeat: true}
+				out[i] = mPushed{status: produce.PushDuplicate, msg: first, repeat: true}
 				continue
 			}
 			if dup, gone := m.inWindow(it, now); dup != nil {
-				out[i] = mPushed{status: broker.PushDuplicate, msg: dup, gone: gone}
+				out[i] = mPushed{status: produce.PushDuplicate, msg: dup, gone: gone}
 				continue
 			}
 		}
 		if it.Delay > 0 {
-			out[i] = mPushed{status: broker.PushScheduled, timer: &mTimer{item: m.accept(it), producer: producer, due: now + it.Delay*second}}
+			out[i] = mPushed{status: produce.PushScheduled, timer: &mTimer{item: m.accept(it), producer: producer, due: now + it.Delay*second}}
 			continue
 		}
 		msg := m.store(it, producer, now)
 		if it.Txn != "" {
 			inCall[place][it.Txn] = msg
 		}
-		out[i] = mPushed{status: broker.PushQueued, msg: msg}
+		out[i] = mPushed{status: produce.PushQueued, msg: msg}
 	}
 	m.orderNewPartitions(items, now)
 	return out
@@ -90,7 +91,7 @@ func (m *model) inWindow(it pushItem, now int64) (original *mMsg, gone bool) {
 // store appends a message.
 func (m *model) store(it pushItem, producer *string, now int64) *mMsg {
 	q := m.queue(it.Queue)
-	p := m.part(q, orText(it.Part, broker.DefaultPartition), now)
+	p := m.part(q, orText(it.Part, state.DefaultPartition), now)
 	m.passOver(p, now)
 	q.grown = true
 	msg := &mMsg{

@@ -9,7 +9,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // poolMember matches the name of a partition in a pool.
@@ -30,7 +31,7 @@ func (c *popCall) mostFrom(p *mPart, n int) int {
 func (m *model) poolOf(it pushItem) string {
 	switch q := m.queues[it.Queue]; {
 	case q == nil || q.opts.SpreadPartitions == 0:
-	case it.Part == "" || it.Part == broker.DefaultPartition:
+	case it.Part == "" || it.Part == state.DefaultPartition:
 		return "~"
 	case strings.HasSuffix(it.Part, "~"):
 		return it.Part
@@ -104,7 +105,7 @@ func (m *model) precedesSpreading(it pushItem, chosen string) bool {
 }
 
 // placeParts is place for the pushes of a transaction, which it replaces.
-func (m *model) placeParts(parts []txnPart, results []broker.TxnResult) error {
+func (m *model) placeParts(parts []txnPart, results []consume.TxnResult) error {
 	var items []pushItem
 	var chosen []string
 	for i := range parts {

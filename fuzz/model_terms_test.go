@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // The terms of a message are its priority and its lifetime (FL35-FL46).
@@ -33,8 +33,8 @@ func (m *model) refusesTerms(items []pushItem, timers []timerItem) bool {
 	return slices.ContainsFunc(items, bad) || slices.ContainsFunc(timers, func(t timerItem) bool { return !t.Cancel && bad(t.Message) })
 }
 
-func (it pushItem) terms() broker.Terms {
-	return broker.Terms{Priority: it.Priority, TTLSeconds: it.TTL}
+func (it pushItem) terms() produce.Terms {
+	return produce.Terms{Priority: it.Priority, TTLSeconds: it.TTL}
 }
 
 // priorityFrom returns the highest priority among the messages from an offset on (FL36).

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // model computes the responses that docs/rules/rules.md requires (S12, S19 and S20). It keeps every
@@ -48,7 +49,7 @@ type settings struct {
 type mQueue struct {
 	m        *model
 	name     string
-	opts     broker.Options
+	opts     state.Options
 	ns, task string
 	parts    map[string]*mPart
 	order    []*mPart
@@ -93,7 +94,7 @@ type mMsg struct {
 	trace     queend.ID
 	producer  *string
 	encrypted bool
-	terms     broker.Terms
+	terms     produce.Terms
 	only      string // the group that it is reserved for (A13), or ""
 
 	lives   map[string]*life // by group
@@ -165,8 +166,8 @@ type mDeadLetter struct {
 
 const (
 	always       = int64(-1) << 62
-	second       = broker.Second
-	millisecond  = broker.Millisecond
+	second       = state.Second
+	millisecond  = state.Millisecond
 	implicitTime = 60 // default lease time in seconds, for a queue that was never configured
 )
 
@@ -189,7 +190,7 @@ func (m *model) clock() int64 { return max(m.now, m.last) }
 
 func (m *model) newQueue(name string) *mQueue {
 	return &mQueue{
-		name: name, opts: broker.DefaultOptions(), parts: map[string]*mPart{}, groups: map[string]*mGroup{}, flows: map[string]*mFlow{},
+		name: name, opts: state.DefaultOptions(), parts: map[string]*mPart{}, groups: map[string]*mGroup{}, flows: map[string]*mFlow{},
 		m: m, archive: newArchive(), cancelledTimers: map[jobName]int64{},
 	}
 }
@@ -230,7 +231,7 @@ func (m *model) part(q *mQueue, name string, now int64) *mPart {
 // find returns a partition, nil when there is none.
 func (m *model) find(queue, part string) *mPart {
 	if q := m.queues[queue]; q != nil {
-		return q.parts[orText(part, broker.DefaultPartition)]
+		return q.parts[orText(part, state.DefaultPartition)]
 	}
 	return nil
 }

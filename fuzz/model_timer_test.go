@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // mTimer is a pending timer (docs/rules/timer-rules.md).
@@ -50,7 +50,7 @@ func (m *model) fire() {
 		if t.encrypted && m.queues[k.space] == nil {
 			m.wasEncrypted = append(m.wasEncrypted, k.space)
 		}
-		if p := m.push([]pushItem{it}, t.producer)[0]; p.status == broker.PushQueued {
+		if p := m.push([]pushItem{it}, t.producer)[0]; p.status == produce.PushQueued {
 			p.msg.encrypted = p.msg.encrypted || t.encrypted
 			p.msg.settleID(t.id)
 			q := m.queues[k.space]

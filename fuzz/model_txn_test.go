@@ -4,13 +4,14 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
 )
 
 // txnPart is one operation of a transaction, resolved: a push or an ack.
 type txnPart struct {
 	push  *pushItem
-	ack   *broker.AckItem
+	ack   *consume.AckItem
 	part  *mPart // of the ack, nil: unknown
 	group string
 }
@@ -37,7 +38,7 @@ func (m *model) transaction(parts []txnPart, required []string, producer *string
 		out.reason = "bad_request"
 		return out
 	}
-	results := make([]broker.AckResult, len(parts))
+	results := make([]consume.AckResult, len(parts))
 	calls := m.fenceAll(parts, required, results, now)
 	plans := make([]settled, len(calls))
 	for i, c := range calls {
@@ -64,7 +65,7 @@ func (m *model) transaction(parts []txnPart, required []string, producer *string
 		return out
 	}
 	if m.rejects(items, true) {
-		out.reason = string(broker.CodeQueueFull)
+		out.reason = string(engine.CodeQueueFull)
 		return out
 	}
 	if out.reason = riders.refusal(m, items, now); out.reason != "" {
@@ -89,7 +90,7 @@ func (m *model) anyDuplicate(items []pushItem, now int64) bool {
 }
 
 // fenceAll groups the acks by group-partition and records those that are rejected at once.
-func (m *model) fenceAll(parts []txnPart, required []string, results []broker.AckResult, now int64) (calls []*txnCall) {
+func (m *model) fenceAll(parts []txnPart, required []string, results []consume.AckResult, now int64) (calls []*txnCall) {
 	fallback := ""
 	for i := range parts {
 		if parts[i].ack != nil {

@@ -3,14 +3,15 @@ package fuzz
 import (
 	"maps"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // walk advances the cursor through one ack call, offset by offset (R22-R31).
 type walk struct {
 	p        *mPart
 	r        *mCursor
-	o        *broker.Options
+	o        *state.Options
 	verdicts map[int]*verdict
 	fallback string
 
@@ -38,13 +39,13 @@ func (w *walk) run() {
 	highest, top := -1, -1 // completed, mentioned
 	for off, v := range w.verdicts {
 		top = max(top, off)
-		if v.signal == broker.Completed {
+		if v.signal == consume.Completed {
 			highest = max(highest, off)
 		}
 	}
 	for off := w.r.committed + 1; off <= top; off++ {
 		v := w.verdicts[off]
-		if v == nil || v.signal == broker.Completed {
+		if v == nil || v.signal == consume.Completed {
 			continue
 		}
 		passed := w.r.doneThrough(max(w.cursor, min(highest, off-1))) // everything up to it is completed
@@ -79,7 +80,7 @@ func (w *walk) end(v *verdict, off int) {
 
 // ends reports whether the signal is terminal (R26, R29).
 func (w *walk) ends(v *verdict, off int) bool {
-	return v.signal == broker.DLQ || v.signal == broker.Failed && w.retries(off) >= w.o.RetryLimit
+	return v.signal == consume.DLQ || v.signal == consume.Failed && w.retries(off) >= w.o.RetryLimit
 }
 
 // retries is the failure count that applies to a message (A14).
@@ -104,7 +105,7 @@ func (w *walk) keepFailures(r *mCursor) {
 		counts[w.r.retryFor] = w.r.retry
 	}
 	for off, v := range w.verdicts {
-		if w.o.AckIndividually && v.signal == broker.Failed {
+		if w.o.AckIndividually && v.signal == consume.Failed {
 			counts[off] = w.retries(off) + 1
 		}
 	}
@@ -115,7 +116,7 @@ func (w *walk) keepFailures(r *mCursor) {
 }
 
 func (w *walk) files(v *verdict) bool {
-	return v.signal == broker.DLQ || w.o.DeadLetterQueue || w.o.DLQAfterMaxRetries
+	return v.signal == consume.DLQ || w.o.DeadLetterQueue || w.o.DLQAfterMaxRetries
 }
 
 // next is the cursor after the walk, nil when nothing changed.
@@ -172,17 +173,17 @@ func (w *walk) interrupt(r *mCursor, now int64) {
 	if len(w.terminal) > 0 {
 		r.retry = 0
 		r.forgetSpan()
-	} else if w.back.signal == broker.Failed {
+	} else if w.back.signal == consume.Failed {
 		r.retry++
 	}
 	if w.back == nil {
 		return
 	}
-	if w.o.RetryPerMessage && w.back.signal == broker.Failed {
+	if w.o.RetryPerMessage && w.back.signal == consume.Failed {
 		r.retry, r.retryFor = w.retries(w.backAt)+1, w.backAt
 	}
 	delay := int64(0)
-	if w.back.signal == broker.Failed && w.back.delay < 0 {
+	if w.back.signal == consume.Failed && w.back.delay < 0 {
 		delay = spacing(w.o, r.retry)
 	}
 	for off, v := range w.verdicts {
@@ -196,7 +197,7 @@ func (w *walk) interrupt(r *mCursor, now int64) {
 }
 
 // spacing returns the delay after the n-th consecutive failure, in milliseconds (A2).
-func spacing(o *broker.Options, n int64) int64 {
+func spacing(o *state.Options, n int64) int64 {
 	d := o.RedeliveryDelayMS
 	for ; n > 1 && d > 0 && d < o.RedeliveryDelayMaxMS; n-- {
 		d = min(2*d, o.RedeliveryDelayMaxMS)

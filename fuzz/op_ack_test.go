@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // ackItem names a message by its position. Off -1 stands for an unknown ID. Delay is delayMs; 0
@@ -16,7 +18,7 @@ type ackItem struct {
 	Queue, Part string
 	Off         int
 	Lease       leaseRef
-	Signal      broker.Signal
+	Signal      consume.Signal
 	Error       string
 	Delay       int64
 	Result      bool
@@ -30,8 +32,8 @@ type ackOp struct {
 
 // resolve builds the item to send to the broker. ok is false if the rules allow more than one
 // response.
-func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPart, ok bool) {
-	item = broker.AckItem{
+func (h *harness) resolve(it ackItem, group string) (item consume.AckItem, p *mPart, ok bool) {
+	item = consume.AckItem{
 		TxnID: []byte("ghost"), Partition: bogusID, Lease: h.lease(it.Lease), Signal: it.Signal, Error: it.Error, DelayMS: -1,
 	}
 	if it.Delay > 0 {
@@ -62,14 +64,14 @@ func (h *harness) resolve(it ackItem, group string) (item broker.AckItem, p *mPa
 }
 
 func (o ackOp) run(h *harness) error {
-	group := orText(o.Group, broker.QueueMode)
+	group := orText(o.Group, state.QueueMode)
 	type key struct {
 		p     *mPart
 		lease string
 	}
 	var order []key
 	calls := map[key][]int{}
-	items := make([]broker.AckItem, len(o.Items))
+	items := make([]consume.AckItem, len(o.Items))
 	fallback := ""
 	for i := range o.Items {
 		item, p, ok := h.resolve(o.Items[i], group)
@@ -84,16 +86,16 @@ func (o ackOp) run(h *harness) error {
 		}
 		calls[k] = append(calls[k], i)
 	}
-	got, err := h.b.Ack(h.ctx, broker.DefaultTenant, group, items)
-	if slices.ContainsFunc(items, func(it broker.AckItem) bool { return refusesResult(&it, false) }) {
-		return wantRefusal("ack", err, broker.CodeBadRequest)
+	got, err := h.b.Consumer.Ack(h.ctx, state.DefaultTenant, group, items)
+	if slices.ContainsFunc(items, func(it consume.AckItem) bool { return refusesResult(&it, false) }) {
+		return wantRefusal("ack", err, engine.CodeBadRequest)
 	}
 	if err != nil {
 		return fmt.Errorf("ack: %w", err)
 	}
-	want := make([]broker.AckResult, len(items))
+	want := make([]consume.AckResult, len(items))
 	for _, k := range order {
-		var some []broker.AckItem
+		var some []consume.AckItem
 		for _, i := range calls[k] {
 			some = append(some, items[i])
 		}
@@ -129,7 +131,7 @@ type txnOp struct {
 }
 
 func (o txnOp) run(h *harness) error {
-	parts, ops := make([]txnPart, len(o.Parts)), make([]broker.TxnOp, len(o.Parts))
+	parts, ops := make([]txnPart, len(o.Parts)), make([]consume.TxnOp, len(o.Parts))
 	var pushes []pushItem
 	for i, part := range o.Parts {
 		if part.Push != nil {
@@ -137,26 +139,26 @@ func (o txnOp) run(h *harness) error {
 			ops[i].Push = ptr(part.Push.request())
 			continue
 		}
-		group := orText(part.Group, broker.QueueMode)
+		group := orText(part.Group, state.QueueMode)
 		item, p, ok := h.resolve(*part.Ack, group)
 		if !ok {
 			return nil
 		}
 		parts[i] = txnPart{ack: &item, part: p, group: group}
-		ops[i] = broker.TxnOp{Ack: &item, Group: part.Group}
+		ops[i] = consume.TxnOp{Ack: &item, Group: part.Group}
 	}
 	var required []string
 	for _, ref := range o.Required {
 		required = append(required, h.lease(ref))
 	}
 	riders := h.m.newRiders(o.Riders)
-	got, ridden, err := h.b.TransactionWith(h.ctx, broker.DefaultTenant, o.Producer, ops, required, riders.request)
+	got, ridden, err := h.b.TransactionWith(h.ctx, state.DefaultTenant, o.Producer, ops, required, riders.request)
 	isBad := func(p txnPart) bool { return p.ack != nil && refusesResult(p.ack, len(required) > 0) }
 	if slices.ContainsFunc(parts, isBad) || h.m.refusesTerms(pushes, o.Riders.Timers) {
 		return wantNoCommit(got.Success, err)
 	}
-	if refusal(err) == broker.CodeQueueFull {
-		got.Reason = string(broker.CodeQueueFull)
+	if refusal(err) == engine.CodeQueueFull {
+		got.Reason = string(engine.CodeQueueFull)
 	} else if err != nil {
 		return fmt.Errorf("transaction: %w", err)
 	}
@@ -173,7 +175,7 @@ func (o txnOp) run(h *harness) error {
 	return cmp.Or(want.checkResults(h.m, ops, got.Results), riders.commit(h, o.Producer, &ridden))
 }
 
-func (w *mOutcome) checkError(got *broker.TxnOutcome) error {
+func (w *mOutcome) checkError(got *consume.TxnOutcome) error {
 	unknown := "QTXN ack references unknown transactionId; transaction rolled back"
 	bad := len(got.Results) > 0 || w.reason == "duplicate" && !strings.HasPrefix(got.Error, "QDUP") ||
 		w.reason == "rejected_ack" && w.unresolved != (got.Error == unknown)
@@ -183,7 +185,7 @@ func (w *mOutcome) checkError(got *broker.TxnOutcome) error {
 	return nil
 }
 
-func (w *mOutcome) checkResults(m *model, ops []broker.TxnOp, got []broker.TxnResult) error {
+func (w *mOutcome) checkResults(m *model, ops []consume.TxnOp, got []consume.TxnResult) error {
 	pushed := 0
 	for i := range ops {
 		r := &got[i]

@@ -4,22 +4,28 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // configureOp sets options.
 type configureOp struct {
 	Queue string
 	Merge bool
-	Set   []broker.Setting
+	Set   []state.Setting
 }
 
 func (o configureOp) run(h *harness) error {
 	if h.bringsBack(o) {
 		return nil
 	}
-	got, err := h.b.Configure(h.ctx, broker.Configure{
-		Tenant: broker.DefaultTenant, Queue: o.Queue, Merge: o.Merge, Settings: o.Set,
+	got, err := h.b.Admin.Configure(h.ctx, admin.Configure{
+		Tenant: state.DefaultTenant, Queue: o.Queue, Merge: o.Merge, Settings: o.Set,
 	})
 	if err != nil {
 		return fmt.Errorf("configure: %w", err)
@@ -45,7 +51,7 @@ func (h *harness) bringsBack(o configureOp) bool {
 	}
 	trial := *q
 	if !o.Merge {
-		trial.opts = broker.DefaultOptions()
+		trial.opts = state.DefaultOptions()
 	}
 	for _, s := range o.Set {
 		setOption(&trial.opts, s)
@@ -65,7 +71,7 @@ func (h *harness) bringsBack(o configureOp) bool {
 type deleteQueueOp struct{ Queue string }
 
 func (o deleteQueueOp) run(h *harness) error {
-	existed, err := h.b.DeleteQueue(h.ctx, broker.DefaultTenant, o.Queue)
+	existed, err := h.b.Admin.DeleteQueue(h.ctx, state.DefaultTenant, o.Queue)
 	if err != nil {
 		return fmt.Errorf("delete queue: %w", err)
 	}
@@ -101,7 +107,7 @@ func (o deleteGroupOp) run(h *harness) error {
 	if h.m.isUnsure(o.Group) {
 		return nil // the number of cursors is unknown
 	}
-	n, err := h.b.DeleteGroup(h.ctx, broker.DefaultTenant, o.Group, o.Queue, o.Metadata)
+	n, err := shortcut.DeleteGroup(h.ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, o.Metadata)
 	if err != nil {
 		return fmt.Errorf("delete group: %w", err)
 	}
@@ -121,7 +127,7 @@ func (o subscribeOp) run(h *harness) error {
 	if h.m.isUnsure(o.Group) {
 		return nil // unknown which partitions have a cursor
 	}
-	n, err := h.b.SetSubscription(h.ctx, broker.DefaultTenant, o.Group, o.At)
+	n, err := h.b.Admin.SetSubscription(h.ctx, state.DefaultTenant, o.Group, o.At)
 	if err != nil {
 		return fmt.Errorf("subscription: %w", err)
 	}
@@ -140,21 +146,21 @@ type seekOp struct {
 }
 
 func (o seekOp) run(h *harness) error {
-	ctx, to := h.ctx, broker.SeekTarget{ToEnd: o.ToEnd, At: o.At}
+	ctx, to := h.ctx, admin.SeekTarget{ToEnd: o.ToEnd, At: o.At}
 	var n int
 	var err error
 	if o.Part == nil {
-		n, err = h.b.SeekQueue(ctx, broker.DefaultTenant, o.Group, o.Queue, to)
+		n, err = shortcut.SeekQueue(ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, to)
 	} else {
 		var found bool
-		if found, err = h.b.SeekPartition(ctx, broker.DefaultTenant, o.Group, o.Queue, *o.Part, to); found {
+		if found, err = shortcut.SeekPartition(ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, *o.Part, to); found {
 			n = 1
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("seek: %w", err)
 	}
-	if want := h.m.seek(o.Queue, orText(o.Group, broker.QueueMode), o.Part, o.ToEnd, o.At); n != want {
+	if want := h.m.seek(o.Queue, orText(o.Group, state.QueueMode), o.Part, o.ToEnd, o.At); n != want {
 		return fmt.Errorf("seek: %d partitions, want %d", n, want)
 	}
 	return nil
@@ -173,17 +179,17 @@ type replayOp struct {
 
 func (o replayOp) run(h *harness) error {
 	if len(h.m.deadLetters) == 0 {
-		_, err := h.b.ReplayByID(h.ctx, broker.DefaultTenant, queend.ID{1}, broker.ReplayTarget{}, nil)
-		if refusal(err) != broker.CodeNotFound {
+		_, err := h.b.DeadLetters.ReplayByID(h.ctx, state.DefaultTenant, queend.ID{1}, deadletter.ReplayTarget{}, nil)
+		if refusal(err) != engine.CodeNotFound {
 			return fmt.Errorf("replay of nothing: %v", err)
 		}
 		return nil
 	}
 	l := h.m.deadLetters[o.N%len(h.m.deadLetters)]
-	var got broker.Replayed
+	var got deadletter.Replayed
 	var err error
 	queue, part, txn := l.q.name, l.part.name, "dlq:"+l.id.String()
-	to := broker.ReplayTarget{OnlyGroup: o.OnlyGroup, Payload: o.Payload}
+	to := deadletter.ReplayTarget{OnlyGroup: o.OnlyGroup, Payload: o.Payload}
 	if o.Address {
 		for _, other := range h.m.deadLetters { // an address selects its newest dead letter
 			if other.part == l.part && other.msg.txn == l.msg.txn {
@@ -191,7 +197,7 @@ func (o replayOp) run(h *harness) error {
 			}
 		}
 		txn = ""
-		got, err = h.b.ReplayByAddressTo(h.ctx, broker.DefaultTenant, l.part.uuid, []byte(l.msg.txn), to, o.Producer)
+		got, err = h.b.DeadLetters.ReplayByAddress(h.ctx, state.DefaultTenant, l.part.uuid, []byte(l.msg.txn), to, o.Producer)
 	} else {
 		if o.Queue != nil {
 			queue = *o.Queue
@@ -200,20 +206,20 @@ func (o replayOp) run(h *harness) error {
 			part = *o.Part
 		}
 		to.Queue, to.Partition = o.Queue, o.Part
-		got, err = h.b.ReplayByID(h.ctx, broker.DefaultTenant, l.id, to, o.Producer)
+		got, err = h.b.DeadLetters.ReplayByID(h.ctx, state.DefaultTenant, l.id, to, o.Producer)
 	}
 	switch {
 	case o.OnlyGroup && l.q.groups[l.group] == nil, !o.OnlyGroup && l.passedOver(queue, txn, o.Payload):
-		return wantRefusal("replay", err, broker.CodeBadRequest)
+		return wantRefusal("replay", err, engine.CodeBadRequest)
 	case h.m.rejects([]pushItem{{Queue: queue, Part: part, Txn: txn}}, false):
-		return wantRefusal("replay", err, broker.CodeQueueFull)
+		return wantRefusal("replay", err, engine.CodeQueueFull)
 	case err != nil:
 		return fmt.Errorf("replay: %w", err)
 	}
 	return o.replayed(h, l, &got, queue, part, txn)
 }
 
-func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, queue, part, txn string) error {
+func (o replayOp) replayed(h *harness, l *mDeadLetter, got *deadletter.Replayed, queue, part, txn string) error {
 	if got.LetterID != l.id || got.Group != l.group || string(got.OriginalTxn) != l.msg.txn {
 		return fmt.Errorf("replay answers letter %s of %q, %q, want %s of %q, %q", got.LetterID, got.Group, got.OriginalTxn, l.id, l.group, l.msg.txn)
 	}
@@ -227,7 +233,7 @@ func (o replayOp) replayed(h *harness, l *mDeadLetter, got *broker.Replayed, que
 	if msg.payload = orText(o.Payload, msg.payload); o.OnlyGroup {
 		msg.only = l.group
 	}
-	want := mPushed{status: broker.PushQueued, msg: msg}
+	want := mPushed{status: produce.PushQueued, msg: msg}
 	if got.Duplicate {
 		return fmt.Errorf("replay: duplicate %+v, want it queued", got.Push)
 	}
@@ -245,23 +251,23 @@ type deadLettersOp struct {
 
 func (o deadLettersOp) run(h *harness) error {
 	ctx := h.ctx
-	query := broker.DeadLetterQuery{
-		Tenant: broker.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, ErrorContains: o.Text, Limit: o.Limit,
+	query := deadletter.DeadLetterQuery{
+		Tenant: state.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, ErrorContains: o.Text, Limit: o.Limit,
 	}
 	chosen := h.m.chosen(o.Queue, o.Group, o.Part, o.Text)
 	if !o.Replay {
-		n, err := h.b.DeleteDeadLetters(ctx, query)
+		n, err := h.b.DeadLetters.DeleteDeadLetters(ctx, query)
 		if err != nil || n != len(chosen) {
 			return fmt.Errorf("delete dead letters: %d, %v, want %d", n, err, len(chosen))
 		}
 		h.m.dropDeadLetters(chosen)
 		return nil
 	}
-	got, err := h.b.ReplayDeadLetters(ctx, query, false, nil)
-	if err != nil && refusal(err) != broker.CodeQueueFull {
+	got, err := h.b.DeadLetters.ReplayMatches(ctx, deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
+	if err != nil && refusal(err) != engine.CodeQueueFull {
 		return fmt.Errorf("replay dead letters: %w", err)
 	}
-	want := broker.ReplaySummary{Matched: len(chosen), Remaining: len(chosen)}
+	want := deadletter.ReplaySummary{Matched: len(chosen), Remaining: len(chosen)}
 	limit := o.Limit
 	if limit <= 0 {
 		limit = 1000
@@ -296,8 +302,8 @@ func (o deadLettersOp) run(h *harness) error {
 
 // learnID reads the id that the broker gave a message.
 func (h *harness) learnID(p *mPart, msg *mMsg) error {
-	out, err := h.b.Fetch(h.ctx, broker.FetchRequest{
-		Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: p.q.name, Partition: p.name, Offset: offset(msg.off), MaxBytes: 1}},
+	out, err := h.b.Query.Fetch(h.ctx, query.FetchRequest{
+		Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: p.q.name, Partition: p.name, Offset: offset(msg.off), MaxBytes: 1}},
 	})
 	if err != nil || len(out[0].Records) == 0 {
 		return fmt.Errorf("fetch offset %d: %v", msg.off, err)
@@ -319,7 +325,7 @@ func (o deleteDeadLetterOp) run(h *harness) error {
 	l := h.m.deadLetters[o.N%len(h.m.deadLetters)]
 	gone := []*mDeadLetter{l}
 	if !o.Address {
-		found, err := h.b.DeleteDeadLetter(h.ctx, broker.DefaultTenant, l.id)
+		found, err := h.b.DeadLetters.DeleteDeadLetter(h.ctx, state.DefaultTenant, l.id)
 		if err != nil || !found {
 			return fmt.Errorf("delete dead letter: %v, %v", found, err)
 		}
@@ -332,7 +338,7 @@ func (o deleteDeadLetterOp) run(h *harness) error {
 			gone = append(gone, other)
 		}
 	}
-	n, err := h.b.DeleteAddress(h.ctx, broker.DefaultTenant, l.part.uuid, []byte(l.msg.txn))
+	n, err := h.b.DeadLetters.DeleteAddress(h.ctx, state.DefaultTenant, l.part.uuid, []byte(l.msg.txn))
 	if err != nil || n != len(gone) {
 		return fmt.Errorf("delete address: %d, %v, want %d", n, err, len(gone))
 	}

@@ -9,7 +9,11 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // The commands in this file set the system clock (A18, T25). The rest of the model knows only steady
@@ -76,14 +80,14 @@ type delayOp struct {
 
 func (o delayOp) run(h *harness) error {
 	c, id := &h.m.system, fmt.Sprint(h.m.command)
-	delay := broker.Delay{Micros: o.Seconds * second}
+	delay := produce.Delay{Micros: o.Seconds * second}
 	if o.Named {
-		delay = broker.Delay{Micros: h.wallNow() + o.Seconds*second, Absolute: true}
+		delay = produce.Delay{Micros: h.wallNow() + o.Seconds*second, Absolute: true}
 		c.named[id] = delay.Micros
 	} else {
 		c.delayed[id] = h.m.now + delay.Micros
 	}
-	_, err := h.b.Push(h.ctx, clockTenant, nil, []broker.PushItem{{Queue: "timed", TxnID: []byte(id), Payload: []byte("1"), Delay: &delay}})
+	_, err := h.b.Producer.Push(h.ctx, nil, clockTenant, nil, []produce.PushItem{{Queue: "timed", TxnID: []byte(id), Payload: []byte("1"), Delay: &delay}})
 	return err
 }
 
@@ -94,10 +98,10 @@ func (recurOp) run(h *harness) error {
 	if err := (clockCheckOp{}).run(h); err != nil {
 		return err
 	}
-	noDedup := []broker.Setting{{Name: "dedupWindowSeconds"}} // which would hide a second firing
-	_, err := h.b.Configure(h.ctx, broker.Configure{Tenant: clockTenant, Queue: "timed", Settings: noDedup})
-	timer := broker.TimerOp{Queue: "timed", Key: "k", TxnID: []byte("slot"), Payload: []byte("1"), Cron: "* * * * *"}
-	_, scheduleErr := h.b.ApplyTimers(h.ctx, clockTenant, nil, []broker.TimerOp{timer})
+	noDedup := []state.Setting{{Name: "dedupWindowSeconds"}} // which would hide a second firing
+	_, err := h.b.Admin.Configure(h.ctx, admin.Configure{Tenant: clockTenant, Queue: "timed", Settings: noDedup})
+	slots := timer.Op{Queue: "timed", Key: "k", TxnID: []byte("slot"), Payload: []byte("1"), Cron: "* * * * *"}
+	_, scheduleErr := h.b.Timers.Apply(h.ctx, clockTenant, nil, []timer.Op{slots})
 	if c := &h.m.system; c.recursSince == 0 {
 		c.recursSince, c.latest = h.m.now, h.wallNow()
 	}
@@ -109,10 +113,10 @@ type clockCheckOp struct{}
 
 func (clockCheckOp) run(h *harness) error {
 	c := &h.m.system
-	if err := h.b.FireTimers(); err != nil {
+	if err := h.b.Timers.Fire(); err != nil {
 		return err
 	}
-	got, err := h.b.Pop(h.ctx, broker.PopRequest{Tenant: clockTenant, Queue: "timed", Batch: 1000, AutoAck: true})
+	got, err := h.b.Consumer.Pop(h.ctx, consume.PopRequest{Tenant: clockTenant, Queue: "timed", Batch: 1000, AutoAck: true})
 	if err != nil {
 		return err
 	}
@@ -134,7 +138,7 @@ func (clockCheckOp) run(h *harness) error {
 	return nil
 }
 
-func (c *mClock) receive(h *harness, m *broker.Delivered) error {
+func (c *mClock) receive(h *harness, m *consume.Delivered) error {
 	id, created := string(m.TxnID), h.b.Clock().CreatedAt(m.PartitionUUID, m.Time)
 	if created < c.created {
 		return fmt.Errorf("createdAt falls from %d to %d", c.created, created)

@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/erase"
+	"queend/internal/state"
 	"queend/test/residue"
 )
 
@@ -28,7 +30,7 @@ const searchedPayloads = 3
 
 func (g *gen) erase() op {
 	o := eraseOp{Queue: pick(g.Rand, g.queues...), DryRun: g.oneIn(6)}
-	name := orText(pick(g.Rand, g.parts...), broker.DefaultPartition)
+	name := orText(pick(g.Rand, g.parts...), state.DefaultPartition)
 	if g.oneIn(2) {
 		o.Part = &name
 	} else {
@@ -56,11 +58,11 @@ func (o eraseOp) run(h *harness) error {
 		return err
 	}
 	m, q := h.m, h.m.queues[o.Queue]
-	got, err := h.b.Erase(h.ctx, broker.EraseRequest{
-		Tenant: broker.DefaultTenant, Queue: o.Queue, Partition: o.Part, Prefix: o.Prefix, DryRun: o.DryRun,
+	got, err := h.b.Eraser.Erase(h.ctx, erase.Request{
+		Tenant: state.DefaultTenant, Queue: o.Queue, Partition: o.Part, Prefix: o.Prefix, DryRun: o.DryRun,
 	})
 	if q == nil && !m.hasTimers(o.Queue) {
-		return wantRefusal("erase", err, broker.CodeNotFound)
+		return wantRefusal("erase", err, engine.CodeNotFound)
 	}
 	timers := those(m.timersOf(o.Queue, ""), func(k mKey) bool { return o.matches(m.timers[k].jobName().part) })
 	letters := those(m.deadLetters, func(l *mDeadLetter) bool { return l.q == q && o.matches(l.part.name) })
@@ -69,7 +71,7 @@ func (o eraseOp) run(h *harness) error {
 		isErased := func(p *mPart) bool { return o.matches(p.name) }
 		parts, dropped = those(q.order, isErased), those(q.dropped, isErased)
 	}
-	want := broker.EraseResult{
+	want := erase.Result{
 		ID: got.ID, Partitions: int64(len(parts)), DeadLetters: int64(len(letters)), Timers: int64(len(timers)),
 		Results: got.Results, // the model does not know when outcomes leave their shelves
 	}
@@ -140,8 +142,8 @@ func (h *harness) followErasures() error {
 	return nil
 }
 
-func (h *harness) erasureStatus(x *mErasure) (broker.ErasureStatus, error) {
-	return h.b.ErasureStatus(h.ctx, broker.DefaultTenant, x.queue, x.id)
+func (h *harness) erasureStatus(x *mErasure) (erase.Status, error) {
+	return h.b.Eraser.Status(h.ctx, state.DefaultTenant, x.queue, x.id)
 }
 
 // finishErasures checks progress: they end by themselves, without any traffic.
@@ -167,19 +169,19 @@ func (r *jobRun) erase() {
 	prefix := pick(r.Rand, "", "acme/", "acme/")
 	r.log("erase %q", prefix)
 	r.hangUp()
-	got, err := r.h.b.Erase(r.h.ctx, broker.EraseRequest{Tenant: broker.DefaultTenant, Queue: jobQueue, Prefix: prefix})
+	got, err := r.h.b.Eraser.Erase(r.h.ctx, erase.Request{Tenant: state.DefaultTenant, Queue: jobQueue, Prefix: prefix})
 	r.must(err)
-	isErased := func(j *job) bool { return strings.HasPrefix(cmp.Or(j.partition, j.pool), prefix) }
-	stored := those(r.jobs, func(j *job) bool { return isErased(j) && !j.removed })
+	isErased := func(j *modelJob) bool { return strings.HasPrefix(cmp.Or(j.partition, j.pool), prefix) }
+	stored := those(r.jobs, func(j *modelJob) bool { return isErased(j) && !j.removed })
 	r.require(int(got.Messages) == len(stored), "OS40: %d jobs are erased, want %d", got.Messages, len(stored))
 	x := &mErasure{id: got.ID, queue: jobQueue, at: r.now}
-	for _, t := range r.tasks(func(t *task) bool { return isErased(t.job) }) {
+	for _, t := range r.tasks(func(t *task) bool { return isErased(t.modelJob) }) {
 		x.add(t.life)
 	}
 	for _, j := range those(r.jobs, isErased) {
 		r.remove(j, func(*task) bool { return false })
 	}
-	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return isErased(l.job) })
+	r.letters = slices.DeleteFunc(r.letters, func(l *jobLetter) bool { return isErased(l.modelJob) })
 	r.scheduled = slices.DeleteFunc(r.scheduled, isErased)
 	r.h.erasures = append(r.h.erasures, x)
 }

@@ -5,33 +5,34 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
 // flowRef names the flow policy of a group on a queue.
 type flowRef struct{ Queue, Group string }
 
-func (r flowRef) target() broker.FlowTarget {
-	return broker.FlowTarget{Tenant: broker.DefaultTenant, Queue: r.Queue, Group: r.Group}
+func (r flowRef) target() admin.FlowTarget {
+	return admin.FlowTarget{Tenant: state.DefaultTenant, Queue: r.Queue, Group: r.Group}
 }
 
 // flowOp sets a policy, or deletes it if that is nil.
 type flowOp struct {
 	At     flowRef
-	Policy *broker.FlowPolicy
+	Policy *state.FlowPolicy
 }
 
 func (o flowOp) run(h *harness) (err error) {
 	existed := false
 	if o.Policy == nil {
-		existed, err = h.b.DeleteFlow(h.ctx, o.At.target())
+		existed, err = h.b.Admin.DeleteFlow(h.ctx, o.At.target())
 	} else {
-		_, err = h.b.SetFlow(h.ctx, o.At.target(), *o.Policy)
+		_, err = h.b.Admin.SetFlow(h.ctx, o.At.target(), *o.Policy)
 	}
 	switch q := h.m.queues[o.At.Queue]; {
 	case q == nil:
-		return wantRefusal("flow", err, broker.CodeNotFound)
+		return wantRefusal("flow", err, engine.CodeNotFound)
 	case o.Policy != nil:
 		h.m.setFlow(q, o.At.Group, *o.Policy)
 	case existed != (q.flows[o.At.Group] != nil):
@@ -46,7 +47,7 @@ func (o flowOp) run(h *harness) (err error) {
 type keyOp struct {
 	At       flowRef
 	Key      string
-	Override *broker.KeyLimits
+	Override *state.KeyLimits
 	Seconds  int64
 }
 
@@ -62,11 +63,11 @@ func (o keyOp) run(h *harness) error {
 	}
 	switch err := o.send(h); {
 	case q == nil:
-		return wantRefusal("key", err, broker.CodeNotFound)
+		return wantRefusal("key", err, engine.CodeNotFound)
 	case f == nil:
-		return wantRefusal("key", err, broker.CodeNoFlowPolicy)
+		return wantRefusal("key", err, engine.CodeNoFlowPolicy)
 	case foreign && f.keys[o.Key] == (mFlowKey{}):
-		return wantRefusal("key", err, broker.CodeBadRequest)
+		return wantRefusal("key", err, engine.CodeBadRequest)
 	case err != nil:
 		return fmt.Errorf("key: %w", err)
 	}
@@ -88,11 +89,11 @@ func (o keyOp) run(h *harness) error {
 func (o keyOp) send(h *harness) (err error) {
 	switch {
 	case o.Override != nil:
-		_, err = h.b.OverrideKey(h.ctx, o.At.target(), o.Key, *o.Override)
+		_, err = h.b.Admin.OverrideKey(h.ctx, o.At.target(), o.Key, *o.Override)
 	case o.Seconds < 0:
-		_, err = h.b.ResumeKey(h.ctx, o.At.target(), o.Key)
+		_, err = h.b.Admin.ResumeKey(h.ctx, o.At.target(), o.Key)
 	default:
-		_, err = h.b.PauseKey(h.ctx, o.At.target(), o.Key, o.Seconds)
+		_, err = h.b.Admin.PauseKey(h.ctx, o.At.target(), o.Key, o.Seconds)
 	}
 	return err
 }
@@ -109,8 +110,8 @@ func (m *model) storedKey(f *mFlow, key string) mFlowKey {
 // verifyFlows compares the policies of a queue, with their keys, leases and tokens.
 func (h *harness) verifyFlows(q *mQueue) error {
 	for _, group := range groupNames[1:] {
-		at := flowRef{q.name, orText(group, broker.QueueMode)}
-		got, err := h.b.Flow(h.ctx, at.target())
+		at := flowRef{q.name, orText(group, state.QueueMode)}
+		got, err := h.b.Admin.Flow(h.ctx, at.target())
 		if f := q.flows[at.Group]; err == nil && f != nil {
 			err = h.verifyFlow(at, f, got)
 		} else if got.Policy != nil {
@@ -123,7 +124,7 @@ func (h *harness) verifyFlows(q *mQueue) error {
 	return nil
 }
 
-func (h *harness) verifyFlow(at flowRef, f *mFlow, got broker.FlowStatus) error {
+func (h *harness) verifyFlow(at flowRef, f *mFlow, got admin.FlowStatus) error {
 	if got.Policy == nil || *got.Policy != f.policy {
 		return fmt.Errorf("%+v, want %+v", got.Policy, f.policy)
 	}
@@ -137,7 +138,7 @@ func (h *harness) verifyFlow(at flowRef, f *mFlow, got broker.FlowStatus) error 
 		}
 		return nil
 	}
-	keys, _, err := h.b.FlowKeys(h.ctx, at.target(), nil, 1000)
+	keys, _, err := h.b.Admin.FlowKeys(h.ctx, at.target(), nil, 1000)
 	if err == nil {
 		err = verifyUse(got.Leased, got.Tokens, f.groupBucket(h.m.now), anyKey)
 	}
@@ -166,7 +167,7 @@ func (h *harness) verifyFlow(at flowRef, f *mFlow, got broker.FlowStatus) error 
 // flowPartNames are the partitions of a sequence with flow policies, and flowKeyNames their keys under any separator.
 var (
 	flowPartNames = []string{"a/1", "a/2", "a/3", "b/1", "b", ""}
-	flowKeyNames  = []string{"a", "a", "a", "b", "b", "a/1", broker.DefaultPartition}
+	flowKeyNames  = []string{"a", "a", "a", "b", "b", "a/1", state.DefaultPartition}
 )
 
 // flows lists the policies that exist.
@@ -195,21 +196,21 @@ func (g *gen) flow() op {
 	case g.oneIn(2):
 		return keyOp{At: at, Key: key, Seconds: pick(g.Rand, int64(-1), -1, 0, 2, 10, 60)}
 	default:
-		override := broker.KeyLimits{Concurrency: pick(g.Rand, int64(0), 0, broker.Lifted, 1, 2), Weight: pick(g.Rand, int64(0), 0, 3)}
-		override.Rate = pick(g.Rand, broker.FlowRate{}, broker.FlowRate{Messages: broker.Lifted}, g.rate())
+		override := state.KeyLimits{Concurrency: pick(g.Rand, int64(0), 0, state.Lifted, 1, 2), Weight: pick(g.Rand, int64(0), 0, 3)}
+		override.Rate = pick(g.Rand, state.FlowRate{}, state.FlowRate{Messages: state.Lifted}, g.rate())
 		return keyOp{At: at, Key: key, Override: &override}
 	}
 }
 
 // policy makes a new policy, or changes one field of an existing one, so that the buckets stay known.
-func (g *gen) policy(at flowRef) *broker.FlowPolicy {
-	var p broker.FlowPolicy
+func (g *gen) policy(at flowRef) *state.FlowPolicy {
+	var p state.FlowPolicy
 	changes := []func(){
 		func() { p.KeySeparator = pick(g.Rand, "/", "/", "/", "", "/1") },
 		func() { p.Concurrency = pick(g.Rand, int64(0), 0, 1, 2, 3) },
-		func() { p.Rate = pick(g.Rand, broker.FlowRate{}, g.rate()) },
+		func() { p.Rate = pick(g.Rand, state.FlowRate{}, g.rate()) },
 		func() { p.PerKey.Concurrency = pick(g.Rand, int64(0), 1, 2) },
-		func() { p.PerKey.Rate = pick(g.Rand, broker.FlowRate{}, g.rate()) },
+		func() { p.PerKey.Rate = pick(g.Rand, state.FlowRate{}, g.rate()) },
 		func() { p.PerKey.Weight = pick(g.Rand, int64(0), 2) },
 	}
 	if q := g.h.m.queues[at.Queue]; q != nil && q.flows[at.Group] != nil {
@@ -221,6 +222,6 @@ func (g *gen) policy(at flowRef) *broker.FlowPolicy {
 	return &p
 }
 
-func (g *gen) rate() broker.FlowRate {
-	return broker.FlowRate{Messages: pick(g.Rand, int64(1), 2), PerSeconds: pick(g.Rand, int64(1), 5, 60), Burst: pick(g.Rand, int64(1), 2, 3, 6)}
+func (g *gen) rate() state.FlowRate {
+	return state.FlowRate{Messages: pick(g.Rand, int64(1), 2), PerSeconds: pick(g.Rand, int64(1), 5, 60), Burst: pick(g.Rand, int64(1), 2, 3, 6)}
 }

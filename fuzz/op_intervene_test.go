@@ -5,10 +5,13 @@ import (
 	"math"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 )
 
-func wantRefusal(what string, err error, code broker.ErrorCode) error {
+func wantRefusal(what string, err error, code engine.ErrorCode) error {
 	if refusal(err) != code {
 		return fmt.Errorf("%s: %v, want the refusal %s", what, err, code)
 	}
@@ -31,13 +34,13 @@ type pauseOp struct {
 
 func (o pauseOp) run(h *harness) (err error) {
 	if o.Seconds < 0 {
-		_, err = h.b.Resume(h.ctx, broker.DefaultTenant, o.Queue, o.Group)
+		_, err = h.b.Admin.Resume(h.ctx, state.DefaultTenant, o.Queue, o.Group)
 	} else {
-		_, err = h.b.Pause(h.ctx, broker.DefaultTenant, o.Queue, o.Group, o.Seconds)
+		_, err = h.b.Admin.Pause(h.ctx, state.DefaultTenant, o.Queue, o.Group, o.Seconds)
 	}
 	g := h.m.group(o.Queue, o.Group)
 	if g == nil {
-		return wantRefusal("pause", err, broker.CodeNotFound)
+		return wantRefusal("pause", err, engine.CodeNotFound)
 	}
 	if g.pausedUntil = h.m.timestamp() + o.Seconds*second; o.Seconds == 0 {
 		g.pausedUntil = math.MaxInt64
@@ -52,17 +55,17 @@ type skipOp struct {
 }
 
 func (o skipOp) run(h *harness) error {
-	got, err := h.b.Skip(h.ctx, broker.SkipRequest{
-		Tenant: broker.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, DeadLetter: o.DeadLetter,
+	got, err := h.b.Admin.Skip(h.ctx, admin.SkipRequest{
+		Tenant: state.DefaultTenant, Queue: o.Queue, Group: o.Group, Partition: o.Part, DeadLetter: o.DeadLetter,
 	})
 	l := groupPartition{h.m.group(o.Queue, o.Group), h.m.find(o.Queue, o.Part)}
 	if l.g == nil || l.p == nil {
-		return wantRefusal("skip", err, broker.CodeNotFound)
+		return wantRefusal("skip", err, engine.CodeNotFound)
 	}
 	r := l.g.cursor(l.p)
 	head := l.next(r)
 	if head >= l.p.end() {
-		return wantRefusal("skip", err, broker.CodeConflict)
+		return wantRefusal("skip", err, engine.CodeConflict)
 	}
 	if l.g.conflation && r.lastSpan() >= head {
 		head = r.lastSpan()
@@ -103,14 +106,14 @@ type purgeOp struct {
 }
 
 func (o purgeOp) run(h *harness) error {
-	got, err := h.b.Purge(h.ctx, broker.PurgeRequest{
-		Tenant: broker.DefaultTenant, Queue: o.Queue, Partition: o.Part, Before: o.Before, DryRun: o.DryRun,
+	got, err := h.b.Admin.Purge(h.ctx, admin.PurgeRequest{
+		Tenant: state.DefaultTenant, Queue: o.Queue, Partition: o.Part, Before: o.Before, DryRun: o.DryRun,
 	})
 	q := h.m.queues[o.Queue]
 	if q == nil || o.Part != nil && q.parts[*o.Part] == nil {
-		return wantRefusal("purge", err, broker.CodeNotFound)
+		return wantRefusal("purge", err, engine.CodeNotFound)
 	}
-	want := broker.PurgeResult{Before: got.Before} // the model does not know timestamps to the microsecond
+	want := admin.PurgeResult{Before: got.Before} // the model does not know timestamps to the microsecond
 	for _, p := range q.order {
 		start := p.end()
 		if o.Before != nil {
@@ -168,8 +171,8 @@ func (l groupPartition) count(from, end int) (n int64) {
 
 // storedNext returns the offset after the broker's cursor, or 0 if it has none.
 func (h *harness) storedNext(l groupPartition) (int, error) {
-	entries := []broker.StoredPosition{{Queue: l.p.q.name, Partition: l.p.name}}
-	err := h.b.ReadPositions(h.ctx, broker.DefaultTenant, l.g.name, entries)
+	entries := []query.StoredPosition{{Queue: l.p.q.name, Partition: l.p.name}}
+	err := h.b.Query.ReadPositions(h.ctx, state.DefaultTenant, l.g.name, entries)
 	return int(entries[0].Offset), err
 }
 

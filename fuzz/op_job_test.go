@@ -6,7 +6,10 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // followJobs makes a command about a single job, or adds results to the acks of an ordinary one.
@@ -23,7 +26,7 @@ func (g *gen) followJobs() op {
 	case n < 10:
 		return progressOp{at}
 	case n < 12:
-		return configureOp{Queue: at.Queue, Merge: true, Set: []broker.Setting{pick(g.Rand,
+		return configureOp{Queue: at.Queue, Merge: true, Set: []state.Setting{pick(g.Rand,
 			number("maxRunSeconds", pick(g.Rand, int64(0), 2, 10, 60)),
 			number("resultRetentionSeconds", pick(g.Rand, int64(0), 3, 20, 300)))}}
 	case n < 13:
@@ -47,7 +50,7 @@ func (g *gen) followJobs() op {
 
 func (g *gen) addResult(it *ackItem, fenced bool) {
 	hasLease := fenced || it.Lease.Kind != ""
-	isValid := hasLease && it.Signal == broker.Completed
+	isValid := hasLease && it.Signal == consume.Completed
 	it.Result = g.oneIn(200)
 	if isValid {
 		it.Result = g.oneIn(2)
@@ -55,9 +58,9 @@ func (g *gen) addResult(it *ackItem, fenced bool) {
 }
 
 // refusesResult reports whether an item makes its request get 400 (J4).
-func refusesResult(it *broker.AckItem, fenced bool) bool {
+func refusesResult(it *consume.AckItem, fenced bool) bool {
 	isUnfenced := it.Lease == "" && !fenced
-	takesNone := it.Signal != broker.Completed || isUnfenced
+	takesNone := it.Signal != consume.Completed || isUnfenced
 	return takesNone && len(it.Result) > 0
 }
 
@@ -83,7 +86,7 @@ func (h *harness) resolveJob(at jobAt) (q *mQueue, name jobName, ok bool) {
 
 // followed is a job as one group has it, with its message if that is known.
 type followed struct {
-	broker.Job
+	job.Job
 	groupPartition
 	msg *mMsg
 }
@@ -132,16 +135,16 @@ func (o cancelOp) run(h *harness) error {
 			before = append(before, f)
 		}
 	}
-	got, err := h.b.CancelJob(h.ctx, scopeOf(q.name, group), name.ref())
+	got, err := h.b.Jobs.Cancel(h.ctx, scopeOf(q.name, group), name.ref())
 	conflates := slices.ContainsFunc(before, func(f followed) bool {
 		endsWithTimer := f.Timer != "" && o.ForAll
 		return f.g.conflation && !f.State.Final() && !endsWithTimer
 	})
 	switch {
 	case len(before) == 0:
-		return wantRefusal("cancel", err, broker.CodeNotFound)
+		return wantRefusal("cancel", err, engine.CodeNotFound)
 	case conflates:
-		return wantRefusal("cancel", err, broker.CodeConflict)
+		return wantRefusal("cancel", err, engine.CodeConflict)
 	case err != nil:
 		return fmt.Errorf("cancel: %w", err)
 	}
@@ -198,11 +201,11 @@ func (o retryOp) run(h *harness) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.b.RetryJob(h.ctx, scopeOf(q.name, f.Group), name.ref(), nil)
-	var want broker.ErrorCode
+	_, err = h.b.Jobs.Retry(h.ctx, scopeOf(q.name, f.Group), name.ref(), nil)
+	var want engine.ErrorCode
 	switch {
 	case f.State == unknown:
-		want = broker.CodeNotFound
+		want = engine.CodeNotFound
 	case f.State == scheduled:
 		_, want = h.m.fireNow(mKey{q.name, f.Timer})
 	case f.State == retrying:
@@ -211,7 +214,7 @@ func (o retryOp) run(h *harness) error {
 			f.g.set(f.p, r, h.m.timestamp())
 		}
 	case f.DeadLetter.IsZero():
-		want = broker.CodeConflict
+		want = engine.CodeConflict
 	default:
 		return h.replayFailed(&f, err)
 	}
@@ -229,7 +232,7 @@ func (h *harness) replayFailed(f *followed, err error) error {
 	l := h.m.deadLetters[i]
 	it := pushItem{Queue: l.q.name, Part: l.part.name, Txn: "dlq:" + l.id.String()}
 	if h.m.rejects([]pushItem{it}, false) {
-		return wantRefusal("retry", err, broker.CodeQueueFull)
+		return wantRefusal("retry", err, engine.CodeQueueFull)
 	}
 	msg := h.m.replay(l, it.Queue, it.Part, it.Txn, nil)
 	if err != nil || msg == nil {
@@ -248,7 +251,7 @@ func (o progressOp) run(h *harness) error {
 		return nil
 	}
 	l, text := groupPartition{q.groups[o.At.Group], q.parts[name.part]}, itoa(h.m.command)
-	report := broker.JobReport{Scope: scopeOf(q.name, ""), Ref: name.ref(), Progress: []byte(text)}
+	report := job.Report{Scope: scopeOf(q.name, ""), Ref: name.ref(), Progress: []byte(text)}
 	report.Lease = h.lease(leaseRef{"row", q.name, name.part, l.g.name})
 	held := func(id string) int {
 		return slices.IndexFunc(l.p.msgs, func(m *mMsg) bool { return m.txn == id && l.holds(m.off, h.m.clock()) })
@@ -264,9 +267,9 @@ func (o progressOp) run(h *harness) error {
 	if off >= 0 && off < l.p.start { // its id may be gone too
 		return nil
 	}
-	isCancelled, err := h.b.SetProgress(h.ctx, report)
+	isCancelled, err := h.b.Jobs.SetProgress(h.ctx, report)
 	if off < 0 {
-		return wantRefusal("progress", err, broker.CodeConflict)
+		return wantRefusal("progress", err, engine.CodeConflict)
 	}
 	if err != nil || isCancelled != (l.cancelledAt(off) != 0) {
 		return fmt.Errorf("progress: cancelled is %t (error: %w)", isCancelled, err)

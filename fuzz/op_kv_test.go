@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/state"
 )
 
 // kvSpace is the namespace of all rows but permits.
@@ -12,18 +14,18 @@ const kvSpace = "app"
 
 // kvItem is an operation on one key. Expect is "" or a reference for model.version.
 type kvItem struct {
-	Kind               broker.KVKind
+	Kind               kv.Kind
 	Key, Value, Expect string
 	TTL                int64
 	Required, Bounded  bool
 	Guard              bool // Key names a lock, whose first slot is checked
 }
 
-func (m *model) kvRequests(items []kvItem) (ops []broker.KVOp) {
+func (m *model) kvRequests(items []kvItem) (ops []kv.Op) {
 	for _, it := range items {
-		op := broker.KVOp{Kind: it.Kind, Namespace: kvSpace, Key: it.Key, Value: it.Value, TTLSeconds: it.TTL, Required: it.Required, Delta: "1"}
+		op := kv.Op{Kind: it.Kind, Namespace: kvSpace, Key: it.Key, Value: it.Value, TTLSeconds: it.TTL, Required: it.Required, Delta: "1"}
 		if it.Guard {
-			op.Namespace, op.Key = broker.LockNamespace, broker.LockKey(it.Key, 0)
+			op.Namespace, op.Key = lock.Namespace, lock.Key(it.Key, 0)
 		}
 		if it.Expect != "" {
 			op.Expect = ptr(m.version(mKey{op.Namespace, op.Key}, it.Expect))
@@ -41,7 +43,7 @@ type kvOp struct{ Items []kvItem }
 
 func (o kvOp) run(h *harness) error {
 	ops := h.m.kvRequests(o.Items)
-	got, err := h.b.KV(h.ctx, broker.DefaultTenant, ops)
+	got, err := h.b.KV.Run(h.ctx, state.DefaultTenant, ops)
 	if err != nil {
 		return fmt.Errorf("kv: %w", err)
 	}
@@ -50,22 +52,22 @@ func (o kvOp) run(h *harness) error {
 
 // lockOp is one operation on a lock. Token is a reference for model.version.
 type lockOp struct {
-	Kind               broker.LockKind
+	Kind               lock.Kind
 	Name, Owner, Token string
 	TTL, Limit, Slot   int64
 }
 
-func (o lockOp) key(slot int64) mKey { return mKey{broker.LockNamespace, broker.LockKey(o.Name, slot)} }
+func (o lockOp) key(slot int64) mKey { return mKey{lock.Namespace, lock.Key(o.Name, slot)} }
 
 func (o lockOp) owns(permit mRow) bool { return o.Owner != "" && o.Owner == permit.owner }
 
 func (o lockOp) run(h *harness) error {
 	m := h.m
-	req := broker.LockOp{Kind: o.Kind, Name: o.Name, TTLSeconds: o.TTL, Limit: o.Limit, Slot: o.Slot, Token: m.version(o.key(o.Slot), o.Token)}
+	req := lock.Op{Kind: o.Kind, Name: o.Name, TTLSeconds: o.TTL, Limit: o.Limit, Slot: o.Slot, Token: m.version(o.key(o.Slot), o.Token)}
 	if o.Owner != "" {
 		req.Owner = &o.Owner
 	}
-	results, err := h.b.Locks(h.ctx, broker.DefaultTenant, []broker.LockOp{req})
+	results, err := h.b.Locks.Run(h.ctx, state.DefaultTenant, []lock.Op{req})
 	if err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
@@ -73,49 +75,49 @@ func (o lockOp) run(h *harness) error {
 	if got.OK != want.OK || got.Already != want.Already || got.Slot != want.Slot || want.Already && got.Token != want.Token {
 		return fmt.Errorf("%s: %+v, want %+v", o.Kind, got, want)
 	}
-	if want.OK && !want.Already && o.Kind != broker.LockRelease {
+	if want.OK && !want.Already && o.Kind != lock.Release {
 		return m.settleVersion(o.key(want.Slot), got.Token)
 	}
 	return nil
 }
 
 // decide applies the operation to the model. A slot has one permit, so it never has two holders.
-func (o lockOp) decide(m *model, token int64) broker.LockResult {
+func (o lockOp) decide(m *model, token int64) lock.Result {
 	now := m.timestamp()
-	if o.Kind == broker.LockAcquire {
+	if o.Kind == lock.Acquire {
 		return o.acquire(m, now)
 	}
 	switch held := m.rows.live(o.key(o.Slot), now); {
-	case o.Kind == broker.LockRenew && (held.version == token || o.owns(held)):
+	case o.Kind == lock.Renew && (held.version == token || o.owns(held)):
 		m.rows[o.key(o.Slot)] = &mRow{owner: held.owner, expires: expiry(now, o.TTL)}
-	case o.Kind == broker.LockRelease && held.version == token:
+	case o.Kind == lock.Release && held.version == token:
 		delete(m.rows, o.key(o.Slot))
 	default:
-		return broker.LockResult{Slot: o.Slot}
+		return lock.Result{Slot: o.Slot}
 	}
-	return broker.LockResult{OK: true, Slot: o.Slot}
+	return lock.Result{OK: true, Slot: o.Slot}
 }
 
-func (o lockOp) acquire(m *model, now int64) broker.LockResult {
+func (o lockOp) acquire(m *model, now int64) lock.Result {
 	for slot := range o.Limit {
 		if held := m.rows.live(o.key(slot), now); o.owns(held) {
-			return broker.LockResult{OK: true, Already: true, Slot: slot, Token: held.version}
+			return lock.Result{OK: true, Already: true, Slot: slot, Token: held.version}
 		}
 	}
 	for slot := range o.Limit {
 		if m.rows.live(o.key(slot), now).version == 0 {
 			m.rows[o.key(slot)] = &mRow{owner: o.Owner, expires: expiry(now, o.TTL)}
-			return broker.LockResult{OK: true, Slot: slot}
+			return lock.Result{OK: true, Slot: slot}
 		}
 	}
-	return broker.LockResult{}
+	return lock.Result{}
 }
 
 // verifyRows compares the live rows and permits.
 func (h *harness) verifyRows() error {
-	var got []broker.KVRow
-	for _, space := range []string{kvSpace, broker.LockNamespace} {
-		page, _, err := h.b.ListKV(h.ctx, broker.DefaultTenant, broker.KVListing{Namespace: space, Limit: 1000})
+	var got []state.Row
+	for _, space := range []string{kvSpace, lock.Namespace} {
+		page, _, err := h.b.KV.List(h.ctx, state.DefaultTenant, kv.Listing{Namespace: space, Limit: 1000})
 		if err != nil {
 			return err
 		}
@@ -126,7 +128,7 @@ func (h *harness) verifyRows() error {
 		return fmt.Errorf("rows %+v, want %v", got, live)
 	}
 	for i, k := range live {
-		if k.space == broker.LockNamespace {
+		if k.space == lock.Namespace {
 			got[i].Value = "" // the model has only the owner
 		}
 		if want := h.m.rows[k]; (mKey{got[i].Space, got[i].Name}) != k || !want.matches(&got[i]) {

@@ -6,13 +6,16 @@ import (
 	"slices"
 
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // riders are what a transaction does besides its pushes and acks.
 type riders struct {
 	KV        []kvItem
 	Timers    []timerItem
-	Positions []broker.Position
+	Positions []consume.Position
 }
 
 func (r *riders) empty() bool { return len(r.KV)+len(r.Timers)+len(r.Positions) == 0 }
@@ -51,7 +54,7 @@ func (r *mRiders) commit(h *harness, producer *string, got *broker.RiderResults)
 }
 
 // setPosition sets or forgets a cursor (X12 to X16).
-func (m *model) setPosition(pos broker.Position, partsBefore int) {
+func (m *model) setPosition(pos consume.Position, partsBefore int) {
 	q := m.queues[pos.Queue]
 	if pos.Forget {
 		if p, g := m.find(pos.Queue, pos.Partition), q.groups[pos.Group]; p != nil && g != nil {
@@ -64,7 +67,7 @@ func (m *model) setPosition(pos broker.Position, partsBefore int) {
 		return
 	}
 	now := m.clock()
-	p := m.part(q, orText(pos.Partition, broker.DefaultPartition), now)
+	p := m.part(q, orText(pos.Partition, state.DefaultPartition), now)
 	isNew := q.groups[pos.Group] == nil
 	g := m.register(pos.Queue, pos.Group, subscription{Mode: pos.Mode}, false)
 	if isNew {
@@ -82,11 +85,11 @@ func (m *model) setPosition(pos broker.Position, partsBefore int) {
 
 // verifyPositions compares the metadata of a group's cursors. verifyDepth covers their offsets.
 func (h *harness) verifyPositions(g *mGroup) error {
-	entries := make([]broker.StoredPosition, len(g.q.order))
+	entries := make([]query.StoredPosition, len(g.q.order))
 	for i, p := range g.q.order {
-		entries[i] = broker.StoredPosition{Queue: g.q.name, Partition: p.name}
+		entries[i] = query.StoredPosition{Queue: g.q.name, Partition: p.name}
 	}
-	if err := h.b.ReadPositions(h.ctx, broker.DefaultTenant, g.name, entries); err != nil {
+	if err := h.b.Query.ReadPositions(h.ctx, state.DefaultTenant, g.name, entries); err != nil {
 		return err
 	}
 	for i, p := range g.q.order {

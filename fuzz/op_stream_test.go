@@ -7,6 +7,10 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/internal/stream"
 )
 
 const streamSource = "jobs"
@@ -26,8 +30,8 @@ type mStream struct {
 type registerOp struct{ Hash string }
 
 func (o registerOp) run(h *harness) error {
-	req := broker.StreamRegistration{Name: "query", Source: streamSource, ConfigHash: o.Hash, Reset: true}
-	got, err := h.b.RegisterStream(h.ctx, broker.DefaultTenant, req)
+	req := stream.Registration{Name: "query", Source: streamSource, ConfigHash: o.Hash, Reset: true}
+	got, err := h.b.Streams.Register(h.ctx, state.DefaultTenant, req)
 	if err != nil {
 		return fmt.Errorf("register: %w", err)
 	}
@@ -47,7 +51,7 @@ func (o registerOp) run(h *harness) error {
 
 // movesTimes reports whether a pop gets the times of a runner (ST46).
 func (m *model) movesTimes(c *popCall, g *mGroup) bool {
-	isCandidate := m.stream != nil && g.q.name == streamSource && g.name != broker.QueueMode
+	isCandidate := m.stream != nil && g.q.name == streamSource && g.name != state.QueueMode
 	switch {
 	case c.AutoAck:
 		return false
@@ -86,7 +90,7 @@ func (h *harness) allowEndAtStep(c *popCall, claims []claim) {
 
 // withStoredTimes checks the times of a runner's batch, and returns the batch with those that were stored. Each
 // message may have moved as far as the whole batch needs, and must sort after the one before it (ST46).
-func (cl claim) withStoredTimes(clock broker.Clock) ([]broker.Delivered, error) {
+func (cl claim) withStoredTimes(clock broker.Clock) ([]consume.Delivered, error) {
 	msgs := slices.Clone(cl.msgs)
 	limit := int64(len(msgs)) * 2 * millisecond
 	var before int64
@@ -128,21 +132,21 @@ func (o cycleOp) run(h *harness) error {
 	if !ok {
 		return nil
 	}
-	got, err := h.b.StreamCycle(h.ctx, broker.DefaultTenant, nil, c)
+	got, err := h.b.Streams.Cycle(h.ctx, state.DefaultTenant, nil, c)
 	if m.refusesTerms(o.Pushes, nil) {
-		return wantNoCommit(got.Status == broker.CycleCommitted, err)
+		return wantNoCommit(got.Status == consume.CycleCommitted, err)
 	}
 	want, state := o.decide(m, l, c.Ack)
-	if got.Status == broker.CycleSkipped && o.deletesRow(m.stream.state[p.uuid]) && c.Ack == nil && h.opened > m.stream.since {
+	if got.Status == consume.CycleSkipped && o.deletesRow(m.stream.state[p.uuid]) && c.Ack == nil && h.opened > m.stream.since {
 		return nil // an earlier broker may have served a stale read; see op_window_test.go
 	}
-	if want == broker.CycleCommitted && m.rejects(o.Pushes, true) {
-		return wantRefusal("cycle", err, broker.CodeQueueFull)
+	if want == consume.CycleCommitted && m.rejects(o.Pushes, true) {
+		return wantRefusal("cycle", err, engine.CodeQueueFull)
 	}
 	if err != nil || got.Status != want {
 		return fmt.Errorf("cycle: %+v, want status %d (error: %w)", got, want, err)
 	}
-	if want != broker.CycleCommitted {
+	if want != consume.CycleCommitted {
 		return nil
 	}
 	if m.stream.state[p.uuid] = state; c.Ack != nil {
@@ -168,10 +172,10 @@ func (o cycleOp) deletesRow(state map[string]string) bool {
 }
 
 // request builds the cycle. ok is false if its ack would not name exactly one retained message.
-func (o cycleOp) request(h *harness, l groupPartition) (c *broker.StreamCycle, ok bool) {
-	c = &broker.StreamCycle{Address: broker.StreamAddress{Query: h.m.stream.id.String(), Partition: l.p.uuid.String()}, Group: l.g.name}
+func (o cycleOp) request(h *harness, l groupPartition) (c *stream.Cycle, ok bool) {
+	c = &stream.Cycle{Address: stream.Address{Query: h.m.stream.id.String(), Partition: l.p.uuid.String()}, Group: l.g.name}
 	for _, it := range o.State {
-		op := broker.StreamOp{Key: it.Key}
+		op := stream.Op{Key: it.Key}
 		if it.Value != "" {
 			op.Value = []byte(it.Value)
 		}
@@ -188,12 +192,12 @@ func (o cycleOp) request(h *harness, l groupPartition) (c *broker.StreamCycle, o
 		return nil, false
 	}
 	txn := l.p.msgs[r.batchEnd].txn
-	c.Ack = &broker.CycleAck{TxnID: []byte(txn), Lease: h.lease(o.Source)}
+	c.Ack = &consume.CycleAck{TxnID: []byte(txn), Lease: h.lease(o.Source)}
 	return c, !slices.ContainsFunc(l.p.msgs[:r.batchEnd], func(msg *mMsg) bool { return msg.txn == txn })
 }
 
 // decide returns the status of the cycle, and the state that it leaves if it commits (ST36, ST57).
-func (o cycleOp) decide(m *model, l groupPartition, ack *broker.CycleAck) (broker.CycleStatus, map[string]string) {
+func (o cycleOp) decide(m *model, l groupPartition, ack *consume.CycleAck) (consume.CycleStatus, map[string]string) {
 	state, deletesMissing := map[string]string{}, false
 	maps.Copy(state, m.stream.state[l.p.uuid])
 	for _, it := range o.State {
@@ -205,11 +209,11 @@ func (o cycleOp) decide(m *model, l groupPartition, ack *broker.CycleAck) (broke
 	r := l.g.cursor(l.p)
 	switch leased := r.live(m.clock()); {
 	case ack != nil && (!leased || ack.Lease != r.lease.String()):
-		return broker.CycleRefused, nil
+		return consume.CycleRefused, nil
 	case ack == nil && len(o.Pushes) > 0 && (leased || deletesMissing):
-		return broker.CycleSkipped, nil
+		return consume.CycleSkipped, nil
 	}
-	return broker.CycleCommitted, state
+	return consume.CycleCommitted, state
 }
 
 // verifyStream compares the state of the query on a partition.
@@ -217,13 +221,13 @@ func (h *harness) verifyStream(p *mPart) error {
 	if h.m.stream == nil {
 		return nil
 	}
-	at := broker.StreamAddress{Query: h.m.stream.id.String(), Partition: p.uuid.String()}
-	snapshot, err := h.b.StreamState(h.ctx, broker.DefaultTenant, broker.StreamRead{Address: at})
+	at := stream.Address{Query: h.m.stream.id.String(), Partition: p.uuid.String()}
+	snapshot, err := h.b.Streams.Read(h.ctx, state.DefaultTenant, stream.Read{Address: at})
 	if err != nil {
 		return err
 	}
 	got, want := map[string]string{}, h.m.stream.state[p.uuid]
-	err = snapshot.Each(h.ctx, func(row broker.StreamRow) error {
+	err = snapshot.Each(h.ctx, func(row stream.Row) error {
 		got[row.Key] = row.Value
 		return nil
 	})

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // addTerms gives an item a priority, a lifetime, both or neither. Now and then one is out of range.
@@ -19,8 +22,8 @@ func (g *gen) addTerms(it *pushItem) {
 	}
 }
 
-func (g *gen) termSettings() []broker.Setting {
-	return []broker.Setting{{Name: "priorities", Bool: !g.oneIn(5)}, {Name: "onExpiry", Text: pick(g.Rand, "drop", "deadLetter")}}
+func (g *gen) termSettings() []state.Setting {
+	return []state.Setting{{Name: "priorities", Bool: !g.oneIn(5)}, {Name: "onExpiry", Text: pick(g.Rand, "drop", "deadLetter")}}
 }
 
 // outlive makes the next step of a history that chance alone seldom brings about, or nil: a message fails and
@@ -30,17 +33,17 @@ func (g *gen) outlive() op {
 	for _, l := range g.groupPartitions(func(r *mCursor) bool { return r.attempts > 0 }) {
 		r, queue, part := l.g.cursor(l.p), l.p.q.name, l.p.name
 		first := l.next(r)
-		ack := func(signal broker.Signal, delay int64) op {
+		ack := func(signal consume.Signal, delay int64) op {
 			lease := leaseRef{"row", queue, part, l.g.name}
 			return ackOp{l.g.name, []ackItem{{queue, part, first, lease, signal, "boom", delay, false}}}
 		}
 		switch {
 		case first >= l.p.end():
 		case r.live(now) && first > 0 && l.p.msgs[first-1].expiry() <= now:
-			return ack(broker.DLQ, 0)
+			return ack(consume.DLQ, 0)
 		case l.p.msgs[first].expiry() > now+minute:
 		case r.live(now):
-			return ack(broker.Failed, pick(g.Rand, int64(0), 90_000))
+			return ack(consume.Failed, pick(g.Rand, int64(0), 90_000))
 		case l.p.msgs[first].expiry() > now:
 			return advanceOp{1000 * int64(l.p.msgs[first].terms.TTLSeconds)}
 		default:
@@ -72,13 +75,13 @@ func (o spoolOp) run(h *harness) error {
 	if len(h.parked) > 0 || slices.ContainsFunc(o.Push.Items, limited) {
 		return nil // the model has no state between its steps, and no rule for a drain into a full queue
 	}
-	if _, err := h.b.SetMaintenance(h.ctx, true); err != nil {
+	if _, err := h.b.Admin.SetMaintenance(h.ctx, true); err != nil {
 		return err
 	}
-	got, err := h.b.Push(h.ctx, broker.DefaultTenant, o.Push.Producer, o.Push.requests())
+	got, err := h.b.Producer.Push(h.ctx, nil, state.DefaultTenant, o.Push.Producer, o.Push.requests())
 	var spooled []pushItem
 	if h.m.refusesTerms(o.Push.Items, nil) {
-		err = wantRefusal("spool", err, broker.CodeBadRequest)
+		err = wantRefusal("spool", err, engine.CodeBadRequest)
 	} else {
 		for _, it := range o.Push.Items {
 			spooled = append(spooled, h.m.accept(it))
@@ -87,22 +90,22 @@ func (o spoolOp) run(h *harness) error {
 	if err := errors.Join(err, o.Change.run(h)); err != nil {
 		return err
 	}
-	_, err = h.b.SetMaintenance(h.ctx, false)
+	_, err = h.b.Admin.SetMaintenance(h.ctx, false)
 	for i, pushed := range h.m.push(spooled, o.Push.Producer) {
-		if got[i].Status != broker.PushBuffered {
+		if got[i].Status != produce.PushBuffered {
 			return fmt.Errorf("spool item %d: %+v", i, got[i])
 		}
-		if pushed.status == broker.PushQueued {
+		if pushed.status == produce.PushQueued {
 			pushed.msg.settleID(got[i].ID)
 		}
 	}
-	return errors.Join(err, h.b.DrainSpool())
+	return errors.Join(err, h.b.Producer.DrainSpool())
 }
 
 // verifyExpired compares the number of expired messages that a group has passed.
 func (h *harness) verifyExpired(g *mGroup) error {
 	var got uint64
-	for _, e := range h.b.Expiries() {
+	for _, e := range h.b.Inspect.Expiries() {
 		if e.Queue == g.q.name && e.Group == g.name {
 			got = e.Messages
 		}
@@ -115,7 +118,7 @@ func (h *harness) verifyExpired(g *mGroup) error {
 
 // wantNoCommit checks the outcome of a request with bad terms, which may fail for another reason first.
 func wantNoCommit(committed bool, err error) error {
-	if code := codeOfRefusal(err); code == broker.CodeInternal || code == "" && committed {
+	if code := codeOfRefusal(err); code == engine.CodeInternal || code == "" && committed {
 		return fmt.Errorf("a request with bad terms was not refused (error: %w)", err)
 	}
 	return nil

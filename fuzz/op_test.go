@@ -8,7 +8,11 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // op is one command. It refers to leases, messages and dead letters by position, so it stays
@@ -97,7 +101,7 @@ type pushOp struct {
 	Producer *string
 }
 
-func (o pushOp) requests() (items []broker.PushItem) {
+func (o pushOp) requests() (items []produce.PushItem) {
 	for _, it := range o.Items {
 		items = append(items, it.request())
 	}
@@ -105,9 +109,9 @@ func (o pushOp) requests() (items []broker.PushItem) {
 }
 
 func (o pushOp) run(h *harness) error {
-	got, err := h.b.Push(h.ctx, broker.DefaultTenant, o.Producer, o.requests())
+	got, err := h.b.Producer.Push(h.ctx, nil, state.DefaultTenant, o.Producer, o.requests())
 	if h.m.refusesTerms(o.Items, nil) {
-		return wantRefusal("push", err, broker.CodeBadRequest)
+		return wantRefusal("push", err, engine.CodeBadRequest)
 	}
 	var chosen []string
 	for i := range got {
@@ -118,7 +122,7 @@ func (o pushOp) run(h *harness) error {
 		return fmt.Errorf("push: %w", wrong)
 	}
 	if h.m.rejects(placed, true) {
-		return wantRefusal("push", err, broker.CodeQueueFull)
+		return wantRefusal("push", err, engine.CodeQueueFull)
 	}
 	if err != nil {
 		return fmt.Errorf("push: %w", err)
@@ -132,8 +136,8 @@ func (o pushOp) run(h *harness) error {
 	return nil
 }
 
-func (it pushItem) request() broker.PushItem {
-	r := broker.PushItem{Queue: it.Queue, Partition: it.Part, Payload: []byte(it.payload()), Terms: it.terms()}
+func (it pushItem) request() produce.PushItem {
+	r := produce.PushItem{Queue: it.Queue, Partition: it.Part, Payload: []byte(it.payload()), Terms: it.terms()}
 	if it.Txn != "" {
 		r.TxnID = []byte(it.Txn)
 	}
@@ -141,13 +145,13 @@ func (it pushItem) request() broker.PushItem {
 		r.Headers = []byte(it.headers())
 	}
 	if it.Delay > 0 {
-		r.Delay = &broker.Delay{Micros: it.Delay * second}
+		r.Delay = &produce.Delay{Micros: it.Delay * second}
 	}
 	return r
 }
 
 // matches compares the result of an item with the model's.
-func (w *mPushed) matches(m *model, got *broker.PushResult, queue string) error {
+func (w *mPushed) matches(m *model, got *produce.PushResult, queue string) error {
 	if w.timer != nil {
 		if m.settleDelayed(w.timer, got.ID); got.Status != w.status {
 			return fmt.Errorf("answer %+v, want a timer", *got)
@@ -158,7 +162,7 @@ func (w *mPushed) matches(m *model, got *broker.PushResult, queue string) error 
 		return fmt.Errorf("answer %+v, want status %d offset %d", *got, w.status, w.msg.off)
 	}
 	switch {
-	case w.status == broker.PushQueued:
+	case w.status == produce.PushQueued:
 		w.msg.settleID(got.ID)
 	case w.gone && !got.ID.IsZero():
 		return fmt.Errorf("duplicate of a removed message has id %s", got.ID)
@@ -177,21 +181,21 @@ type popOp struct{ popCall }
 func (o popOp) run(h *harness) error {
 	c := o.popCall
 	if c.Pinned {
-		c.Part = orText(c.Part, broker.DefaultPartition)
+		c.Part = orText(c.Part, state.DefaultPartition)
 	}
-	c.Group = orText(c.Group, broker.QueueMode)
+	c.Group = orText(c.Group, state.QueueMode)
 	if q := h.m.queues[c.Queue]; c.Wait && q != nil && q.opts.MinPopWaitTime > 0 && !c.Pinned {
 		c.Wait = false
 	}
 	if c.Wait {
 		return h.park(c)
 	}
-	res, err := h.b.Pop(h.ctx, c.request())
+	res, err := h.b.Consumer.Pop(h.ctx, c.request())
 	if code := h.m.filterRefusal(&c); code != "" {
 		return wantRefusal("pop", err, code)
 	}
-	if q := h.m.queues[c.Queue]; c.Sub.From == unreadableTime && c.Group != broker.QueueMode && (q == nil || q.groups[c.Group] == nil) {
-		if refusal, ok := errors.AsType[*broker.Refusal](err); !ok || refusal.Code != broker.CodeBadRequest {
+	if q := h.m.queues[c.Queue]; c.Sub.From == unreadableTime && c.Group != state.QueueMode && (q == nil || q.groups[c.Group] == nil) {
+		if refusal, ok := errors.AsType[*engine.Refusal](err); !ok || refusal.Code != engine.CodeBadRequest {
 			return fmt.Errorf("a group was registered with a time that is none (error: %v)", err)
 		}
 		return nil
@@ -218,7 +222,7 @@ const unreadableTime = "no time"
 
 // legal checks that the state of the model allows a response, given the offers of the
 // group-partitions and the messages that were taken.
-func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, claims []claim, err error) {
+func (h *harness) legal(c *popCall, res *consume.PopResult) (offers []offer, claims []claim, err error) {
 	gps := h.m.prepare(c)
 	offers = h.m.offers(gps)
 	for i, o := range offers {
@@ -246,7 +250,7 @@ func (h *harness) legal(c *popCall, res *broker.PopResult) (offers []offer, clai
 }
 
 // compare checks a response and applies the broker's choices to the model.
-func (h *harness) compare(c *popCall, res *broker.PopResult) error {
+func (h *harness) compare(c *popCall, res *consume.PopResult) error {
 	offers, claims, err := h.legal(c, res)
 	if err != nil {
 		return err
@@ -341,7 +345,7 @@ func (o giveBackOp) run(h *harness) error {
 	if h.last == nil {
 		return nil
 	}
-	h.b.GiveBack(h.ctx, h.last.res)
+	h.b.Consumer.GiveBack(h.ctx, h.last.res)
 	h.m.giveBack(h.last.claims, h.last.res.LeaseID)
 	h.last = nil
 	return nil
@@ -355,7 +359,7 @@ type extendOp struct {
 
 func (o extendOp) run(h *harness) error {
 	lease := h.lease(o.Lease)
-	n, until, err := h.b.Extend(h.ctx, broker.DefaultTenant, lease, o.Seconds)
+	n, until, err := shortcut.Extend(h.ctx, h.b.Consumer, state.DefaultTenant, lease, o.Seconds)
 	if err != nil {
 		return fmt.Errorf("extend: %w", err)
 	}
@@ -370,7 +374,7 @@ func (o extendOp) run(h *harness) error {
 type releaseOp struct{ Lease leaseRef }
 
 func (o releaseOp) run(h *harness) error {
-	n, err := h.b.Release(h.ctx, broker.DefaultTenant, h.lease(o.Lease))
+	n, err := h.b.Consumer.Release(h.ctx, state.DefaultTenant, h.lease(o.Lease))
 	if err != nil {
 		return fmt.Errorf("release: %w", err)
 	}

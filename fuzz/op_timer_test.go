@@ -5,7 +5,8 @@ import (
 	"fmt"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // timerItem schedules or cancels the timer Key of the message's queue.
@@ -16,10 +17,10 @@ type timerItem struct {
 	Cancel, Recurs bool
 }
 
-func timerRequests(items []timerItem) (ops []broker.TimerOp) {
+func timerRequests(items []timerItem) (ops []timer.Op) {
 	for _, it := range items {
 		push := it.Message.request()
-		op := broker.TimerOp{
+		op := timer.Op{
 			Cancel: it.Cancel, Queue: push.Queue, Key: it.Key, TxnID: push.TxnID,
 			Delay: it.Seconds * second, Partition: push.Partition, Payload: push.Payload, Headers: push.Headers, Terms: push.Terms,
 		}
@@ -38,7 +39,7 @@ type timersOp struct {
 }
 
 func (o timersOp) run(h *harness) error {
-	got, err := h.b.ApplyTimers(h.ctx, broker.DefaultTenant, o.Producer, timerRequests(o.Items))
+	got, err := h.b.Timers.Apply(h.ctx, state.DefaultTenant, o.Producer, timerRequests(o.Items))
 	if h.m.refusesTerms(nil, o.Items) {
 		return wantNoCommit(true, err)
 	}
@@ -49,18 +50,18 @@ func (o timersOp) run(h *harness) error {
 }
 
 // settleTimers applies operations, and compares their results (T1, T10, T11).
-func (m *model) settleTimers(items []timerItem, producer *string, got []broker.TimerResult) error {
+func (m *model) settleTimers(items []timerItem, producer *string, got []timer.Result) error {
 	now := m.timestamp()
 	for i, it := range items {
 		k := mKey{it.Message.Queue, it.Key}
-		old, status, txn := m.timers[k], broker.TimerScheduled, it.Message.Txn
+		old, status, txn := m.timers[k], timer.Scheduled, it.Message.Txn
 		switch {
 		case it.Cancel && old == nil:
-			status = broker.TimerAbsent
+			status = timer.Absent
 		case it.Cancel:
-			status, txn = broker.TimerCancelled, old.item.Txn
+			status, txn = timer.Cancelled, old.item.Txn
 		case old != nil:
-			status = broker.TimerRescheduled
+			status = timer.Rescheduled
 		}
 		if got[i].Status != status || string(got[i].TxnID) != txn {
 			return fmt.Errorf("timer %d: %+v, want %s of %q", i, got[i], status, txn)
@@ -93,7 +94,7 @@ type fireOp struct{}
 
 func (o fireOp) run(h *harness) error {
 	if h.m.noFiring || !h.firingIsUnsure(false) {
-		return h.fireWith(h.b.FireTimers)
+		return h.fireWith(h.b.Timers.Fire)
 	}
 	return nil
 }
@@ -130,17 +131,17 @@ type switchOp struct{ NoFiring bool }
 
 func (o switchOp) run(h *harness) error {
 	h.m.noFiring = o.NoFiring
-	_, err := h.b.SetSwitches(h.ctx, func(s *broker.Switches) { s.NoFiring = o.NoFiring })
+	_, err := h.b.KV.SetSwitches(h.ctx, func(s *state.Switches) { s.NoFiring = o.NoFiring })
 	return err
 }
 
 // verifyTimers compares the pending timers.
 func (h *harness) verifyTimers() error {
-	if n := h.b.TimerStats().Pending; n != len(h.m.timers) {
+	if n := h.b.Timers.Stats().Pending; n != len(h.m.timers) {
 		return fmt.Errorf("%d timers are pending, want %v", n, sortedKeys(h.m.timers))
 	}
 	for k, t := range h.m.timers {
-		got, err := h.b.PeekTimer(h.ctx, broker.DefaultTenant, k.space, k.name)
+		got, err := h.b.Timers.Peek(h.ctx, state.DefaultTenant, k.space, k.name)
 		if err != nil || got == nil {
 			return fmt.Errorf("timer %v is missing (error: %w)", k, err)
 		}

@@ -8,7 +8,10 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // timerOperation makes a command of an operator. The keys of delayed messages begin with 0.
@@ -36,7 +39,7 @@ type cancelTimersOp struct {
 
 func (o cancelTimersOp) run(h *harness) error {
 	selected, all := h.m.timersOf(o.Queue, o.Prefix), h.m.timersOf(o.Queue, "")
-	got, err := h.b.CancelTimers(h.ctx, broker.TimerSelection{Tenant: broker.DefaultTenant, Queue: o.Queue, Prefix: o.Prefix, DryRun: o.DryRun})
+	got, err := h.b.Timers.CancelMany(h.ctx, timer.Selection{Tenant: state.DefaultTenant, Queue: o.Queue, Prefix: o.Prefix, DryRun: o.DryRun})
 	if err != nil || got.Cancelled != len(selected) || got.Remaining != len(all)-len(selected) {
 		return fmt.Errorf("cancel: %+v, want %v of %v (error: %w)", got, selected, all, err)
 	}
@@ -64,9 +67,9 @@ func (o searchTimersOp) run(h *harness) error {
 	want := h.m.timersOf(o.Queue, o.Prefix)
 	slices.SortStableFunc(want, func(a, b mKey) int { return cmp.Compare(h.m.timers[a].deliverAt, h.m.timers[b].deliverAt) })
 	var got []mKey
-	q := broker.TimerQuery{Tenant: broker.DefaultTenant, Queue: o.Queue, Prefix: o.Prefix, ByDue: true, Limit: o.Limit}
+	q := timer.Query{Tenant: state.DefaultTenant, Queue: o.Queue, Prefix: o.Prefix, ByDue: true, Limit: o.Limit}
 	for more := true; more && len(got) <= len(want); {
-		page, err := h.b.SearchTimers(h.ctx, q)
+		page, err := h.b.Timers.Search(h.ctx, q)
 		if err != nil {
 			return fmt.Errorf("search: %w", err)
 		}
@@ -94,27 +97,27 @@ func (o fireNowOp) run(h *harness) error {
 	}
 	k := keys[o.Which%len(keys)]
 	want, refusal := h.m.fireNow(k)
-	got, err := h.b.FireTimerNow(h.ctx, broker.DefaultTenant, k.space, k.name)
+	got, err := h.b.Timers.FireNow(h.ctx, state.DefaultTenant, k.space, k.name)
 	if codeOfRefusal(err) != refusal || string(got.TxnID) != string(want.TxnID) || got.Duplicate != want.Duplicate || got.Next != want.Next {
 		return fmt.Errorf("firing %v: %+v, want %+v or %q (error: %w)", k, got, want, refusal, err)
 	}
 	return nil
 }
 
-func codeOfRefusal(err error) broker.ErrorCode {
-	if rejection, ok := errors.AsType[*broker.Rejection](err); ok {
+func codeOfRefusal(err error) engine.ErrorCode {
+	if rejection, ok := errors.AsType[*engine.Rejection](err); ok {
 		return rejection.Code
 	}
-	if refusal, ok := errors.AsType[*broker.Refusal](err); ok {
+	if refusal, ok := errors.AsType[*engine.Refusal](err); ok {
 		return refusal.Code
 	}
 	if err != nil {
-		return broker.CodeInternal
+		return engine.CodeInternal
 	}
 	return ""
 }
 
-func (m *model) fireNow(k mKey) (fired broker.TimerFired, refusal broker.ErrorCode) {
+func (m *model) fireNow(k mKey) (fired timer.Fired, refusal engine.ErrorCode) {
 	t := m.timers[k]
 	it := t.item
 	if t.recurs {
@@ -122,15 +125,15 @@ func (m *model) fireNow(k mKey) (fired broker.TimerFired, refusal broker.ErrorCo
 	}
 	switch {
 	case m.noFiring:
-		return fired, broker.CodeTimersDisabled
+		return fired, engine.CodeTimersDisabled
 	case m.rejects([]pushItem{it}, true):
-		return fired, broker.CodeQueueFull
+		return fired, engine.CodeQueueFull
 	}
 	if t.encrypted && m.queues[k.space] == nil {
 		m.wasEncrypted = append(m.wasEncrypted, k.space)
 	}
 	p := m.push([]pushItem{it}, t.producer)[0]
-	fired.TxnID, fired.Duplicate = []byte(it.Txn), p.status != broker.PushQueued
+	fired.TxnID, fired.Duplicate = []byte(it.Txn), p.status != produce.PushQueued
 	if !fired.Duplicate {
 		p.msg.encrypted = p.msg.encrypted || t.encrypted
 		p.msg.settleID(t.id)

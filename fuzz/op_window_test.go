@@ -7,7 +7,9 @@ import (
 	"strconv"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/stream"
 )
 
 // The commands in this file are the requests of two stream runners that count messages in one window,
@@ -21,7 +23,7 @@ const windowKey = "tumb:1\x1f0\x1fk"
 
 // mWindow is the window, and what the runners know of it.
 type mWindow struct {
-	at       broker.StreamAddress
+	at       stream.Address
 	count    int // the acknowledged messages that no result has counted
 	runners  [2]mRunner
 	repeated int64 // when a flush was last repeated; ST57 covers one lost response at a time
@@ -39,35 +41,35 @@ type windowBatchOp struct{ Size int }
 
 func (o windowBatchOp) run(h *harness) error {
 	w := &h.m.window
-	query, err := h.b.RegisterStream(h.ctx, windowTenant, broker.StreamRegistration{Name: "counts", Source: "events", ConfigHash: "h"})
+	query, err := h.b.Streams.Register(h.ctx, windowTenant, stream.Registration{Name: "counts", Source: "events", ConfigHash: "h"})
 	if err != nil {
 		return err
 	}
-	items := make([]broker.PushItem, o.Size)
+	items := make([]produce.PushItem, o.Size)
 	for i := range items {
-		items[i] = broker.PushItem{Queue: "events", Payload: []byte("1")}
+		items[i] = produce.PushItem{Queue: "events", Payload: []byte("1")}
 	}
-	if _, err := h.b.Push(h.ctx, windowTenant, nil, items); err != nil {
+	if _, err := h.b.Producer.Push(h.ctx, nil, windowTenant, nil, items); err != nil {
 		return err
 	}
-	got, err := h.b.Pop(h.ctx, broker.PopRequest{Tenant: windowTenant, Queue: "events", Batch: o.Size})
+	got, err := h.b.Consumer.Pop(h.ctx, consume.PopRequest{Tenant: windowTenant, Queue: "events", Batch: o.Size})
 	if err != nil || len(got.Messages) != o.Size {
 		return fmt.Errorf("the window's pop: %+v (error: %w)", got, err)
 	}
 	last := &got.Messages[o.Size-1]
 	if partition := last.PartitionUUID.String(); partition != w.at.Partition { // the idle one has been removed
-		*w = mWindow{at: broker.StreamAddress{Query: query.ID.String(), Partition: partition}}
+		*w = mWindow{at: stream.Address{Query: query.ID.String(), Partition: partition}}
 	}
 	if _, err := h.readWindow(nil); err != nil {
 		return err
 	}
 	w.count += o.Size
-	out, err := h.b.StreamCycle(h.ctx, windowTenant, nil, &broker.StreamCycle{
+	out, err := h.b.Streams.Cycle(h.ctx, windowTenant, nil, &stream.Cycle{
 		Address: w.at,
-		Ops:     []broker.StreamOp{{Key: windowKey, Value: fmt.Appendf(nil, `{"acc":%d,"windowEnd":1}`, w.count)}},
-		Ack:     &broker.CycleAck{TxnID: last.TxnID, Lease: got.LeaseID.String()},
+		Ops:     []stream.Op{{Key: windowKey, Value: fmt.Appendf(nil, `{"acc":%d,"windowEnd":1}`, w.count)}},
+		Ack:     &consume.CycleAck{TxnID: last.TxnID, Lease: got.LeaseID.String()},
 	})
-	if err != nil || out.Status != broker.CycleCommitted {
+	if err != nil || out.Status != consume.CycleCommitted {
 		return fmt.Errorf("the window's cycle: %+v (error: %w)", out, err)
 	}
 	return nil
@@ -75,12 +77,12 @@ func (o windowBatchOp) run(h *harness) error {
 
 // readWindow returns the count in the window's row, which must be the model's.
 func (h *harness) readWindow(ripeAt *float64) (int, error) {
-	snapshot, err := h.b.StreamState(h.ctx, windowTenant, broker.StreamRead{Address: h.m.window.at, RipeAt: ripeAt})
+	snapshot, err := h.b.Streams.Read(h.ctx, windowTenant, stream.Read{Address: h.m.window.at, RipeAt: ripeAt})
 	if err != nil {
 		return 0, err
 	}
 	var value struct{ Acc int }
-	err = snapshot.Each(h.ctx, func(row broker.StreamRow) error { return json.Unmarshal([]byte(row.Value), &value) })
+	err = snapshot.Each(h.ctx, func(row stream.Row) error { return json.Unmarshal([]byte(row.Value), &value) })
 	if err == nil && value.Acc != h.m.window.count {
 		err = fmt.Errorf("the window counts %d messages, want %d", value.Acc, h.m.window.count)
 	}
@@ -116,14 +118,14 @@ func (o windowFlushOp) run(h *harness) error {
 		r.count, w.repeated = 0, h.m.now
 	}
 	r.sent = true
-	out, err := h.b.StreamCycle(h.ctx, windowTenant, nil, &broker.StreamCycle{
-		Address: w.at, Ops: []broker.StreamOp{{Key: windowKey}},
-		Pushes: []broker.PushItem{{Queue: "totals", Payload: []byte(strconv.Itoa(count))}},
+	out, err := h.b.Streams.Cycle(h.ctx, windowTenant, nil, &stream.Cycle{
+		Address: w.at, Ops: []stream.Op{{Key: windowKey}},
+		Pushes: []produce.PushItem{{Queue: "totals", Payload: []byte(strconv.Itoa(count))}},
 	})
 	switch {
-	case err != nil || out.Status == broker.CycleSkipped:
+	case err != nil || out.Status == consume.CycleSkipped:
 		return err
-	case out.Status != broker.CycleCommitted || count != w.count:
+	case out.Status != consume.CycleCommitted || count != w.count:
 		return fmt.Errorf("a flush of %d messages has status %d, and the window has %d", count, out.Status, w.count)
 	}
 	w.count = 0

@@ -4,12 +4,12 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // setOption puts one setting into the options.
-func setOption(o *broker.Options, s broker.Setting) {
-	d := broker.DefaultOptions()
+func setOption(o *state.Options, s state.Setting) {
+	d := state.DefaultOptions()
 	number := func(at *int64, def int64) {
 		*at = s.Int
 		if s.Null {

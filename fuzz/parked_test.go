@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // patience is the timeout for a waiting pop that must respond. It is long, so that a busy machine
@@ -25,14 +27,14 @@ type parkedPop struct {
 	slept  bool // had to wait with nothing deliverable (R52)
 	unsure bool // slept is unknown
 	cancel context.CancelFunc
-	res    *broker.PopResult
+	res    *consume.PopResult
 	err    error
 }
 
 // request returns the pop as a broker request.
-func (c *popCall) request() broker.PopRequest {
-	return broker.PopRequest{
-		Tenant: broker.DefaultTenant, Discovery: c.Discovery, Namespace: c.NS, Task: c.Task, Queue: c.Queue,
+func (c *popCall) request() consume.PopRequest {
+	return consume.PopRequest{
+		Tenant: state.DefaultTenant, Discovery: c.Discovery, Namespace: c.NS, Task: c.Task, Queue: c.Queue,
 		Pinned: c.Pinned, Partition: c.Part, Group: c.Group, Batch: c.Batch, Partitions: c.Partitions, Wait: c.Wait,
 		TimeoutMS: c.TimeoutMS, AutoAck: c.AutoAck, LeaseSeconds: c.LeaseSeconds, Mode: c.Sub.Mode, From: c.Sub.From,
 		Conflation: c.Conflation, Autopilot: c.Autopilot, PerPartition: c.PerPartition, Where: filters[c.Where].text,
@@ -58,7 +60,7 @@ func (h *harness) park(c popCall) error {
 	}
 	h.parked = append(h.parked, p)
 	go func() {
-		p.res, p.err = h.b.Pop(ctx, req)
+		p.res, p.err = h.b.Consumer.Pop(ctx, req)
 		h.answers <- p
 	}()
 	select {
@@ -215,7 +217,7 @@ func (h *harness) quiesce() error {
 // unparked names a queue and group with pops that are not yet registered as waiters, or that a
 // discovery pop has yet to register again.
 func (h *harness) unparked() (string, error) {
-	if h.b.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
+	if h.b.Telemetry.Stats().Parked != len(h.parked) { // one may have got something of which the model was not sure
 		return "some group", nil
 	}
 	want := map[[2]string]int{}
@@ -230,7 +232,7 @@ func (h *harness) unparked() (string, error) {
 			}
 		}
 	}
-	rows, err := h.b.ConsumerGroups(h.ctx, broker.DefaultTenant)
+	rows, err := shortcut.ConsumerGroups(h.ctx, h.b.Query, state.DefaultTenant)
 	if err != nil {
 		return "", err
 	}

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // Each test is a minimized sequence that once violated a rule. The original seeds are in
@@ -33,9 +34,9 @@ func pushes(part string, n int) op {
 	return o
 }
 
-func options(set ...broker.Setting) op { return configureOp{Queue: "q", Merge: true, Set: set} }
+func options(set ...state.Setting) op { return configureOp{Queue: "q", Merge: true, Set: set} }
 
-func number(name string, n int64) broker.Setting { return broker.Setting{Name: name, Int: n} }
+func number(name string, n int64) state.Setting { return state.Setting{Name: name, Int: n} }
 
 // popping is a pop of group all, a conflating one when the group is conf.
 func popping(group string, change ...func(*popCall)) op {
@@ -52,7 +53,7 @@ func pinned(part string) func(*popCall) {
 }
 
 // acks settles one message of a partition of q under the cursor's lease.
-func acks(group, part string, signal broker.Signal, offs ...int) op {
+func acks(group, part string, signal consume.Signal, offs ...int) op {
 	o := ackOp{Group: group}
 	for _, off := range offs {
 		o.Items = append(o.Items, ackItem{Queue: "q", Part: part, Off: off, Lease: leaseRef{"row", "q", part, group}, Signal: signal})
@@ -98,7 +99,7 @@ func TestR12_ParkedPopsDoNotWakeEachOtherForEver(t *testing.T) {
 func TestSection20_AnOldIDUnderItsOwnLeaseResolvesAfterRetention(t *testing.T) {
 	agrees(t, onDisk,
 		pushes("p1", 3), options(number("maxWaitTimeSeconds", 20)), advanceOp{1000 * 1000}, popping("all"),
-		maintainOp{}, maintainOp{}, maintainOp{}, acks("all", "p1", broker.Completed, 0, 1, 2))
+		maintainOp{}, maintainOp{}, maintainOp{}, acks("all", "p1", consume.Completed, 0, 1, 2))
 }
 
 func TestSection20_AMergeKeepsIDsUnderALease(t *testing.T) {
@@ -106,7 +107,7 @@ func TestSection20_AMergeKeepsIDsUnderALease(t *testing.T) {
 	s.TailBytes, s.SegmentBytes = 1<<20, 1<<20
 	agrees(t, s,
 		pushes("p1", 2), advanceOp{301 * 1000}, maintainOp{}, options(number("maxWaitTimeSeconds", 100), number("dedupWindowSeconds", 5)),
-		popping("all"), maintainOp{}, maintainOp{}, acks("all", "p1", broker.Completed, 0))
+		popping("all"), maintainOp{}, maintainOp{}, acks("all", "p1", consume.Completed, 0))
 }
 
 // Every flush fills a file, and the joins meet runs that are leased, expired, or have only their ids.
@@ -131,7 +132,7 @@ func TestR21_AnIDUsedAgainMeansTheDeliveredMessage(t *testing.T) {
 	same := pushOp{Items: []pushItem{{Queue: "q", Part: "p1", Txn: "b"}}}
 	agrees(t, onDisk,
 		options(number("dedupWindowSeconds", 5), number("maxWaitTimeSeconds", 20)), same, maintainOp{}, advanceOp{25 * 1000},
-		maintainOp{}, same, popping("all", pinned("p1")), acks("all", "p1", broker.Completed, 1), popping("all"))
+		maintainOp{}, same, popping("all", pinned("p1")), acks("all", "p1", consume.Completed, 1), popping("all"))
 }
 
 func TestA3_DeliveryLimitOfAConflatingGroup(t *testing.T) {
@@ -142,8 +143,8 @@ func TestA3_DeliveryLimitOfAConflatingGroup(t *testing.T) {
 
 func TestR72_SkippedMessagesOfABatchDoNotResolve(t *testing.T) {
 	agrees(t, onDisk,
-		pushes("p1", 2), popping("conf"), acks("conf", "p1", broker.Completed, 0), acks("conf", "p1", broker.Failed, 0),
-		acks("conf", "p1", broker.Completed, 1))
+		pushes("p1", 2), popping("conf"), acks("conf", "p1", consume.Completed, 0), acks("conf", "p1", consume.Failed, 0),
+		acks("conf", "p1", consume.Completed, 1))
 }
 
 func TestR40_MessagesBeforeAFutureStartArePassedOver(t *testing.T) {
@@ -179,14 +180,14 @@ func TestR45_AConfigureDoesNotRegisterADeletedGroup(t *testing.T) {
 	discovery := popOp{popCall{Discovery: true, NS: "orders", Group: "new", Batch: 2}}
 	message := pushOp{Items: []pushItem{{Queue: "orders.eu", Part: "p1"}}}
 	agrees(t, onDisk, message, discovery, deleteGroupOp{Group: "new", Queue: ptr("orders.eu"), Metadata: true},
-		configureOp{Queue: "orders.eu", Merge: true, Set: []broker.Setting{number("retryLimit", 1)}}, discovery)
+		configureOp{Queue: "orders.eu", Merge: true, Set: []state.Setting{number("retryLimit", 1)}}, discovery)
 }
 
 func TestR45_AKeptRegistrationIsInUseOnceALabelThatCameToCoverItPops(t *testing.T) {
 	by := func(ns, task string) popOp {
 		return popOp{popCall{Discovery: true, NS: ns, Task: task, Group: "all", Batch: 2, Sub: subscription{Mode: "all"}}}
 	}
-	relabel := configureOp{Queue: "orders.us", Merge: true, Set: []broker.Setting{{Name: "task", Text: "eu"}}}
+	relabel := configureOp{Queue: "orders.us", Merge: true, Set: []state.Setting{{Name: "task", Text: "eu"}}}
 	message := pushOp{Items: []pushItem{{Queue: "orders.us", Part: "p1"}}}
 	agrees(t, onDisk, by("", "eu"), message, by("orders", ""), deleteGroupOp{Group: "all"}, relabel, by("", "eu"))
 	agrees(t, onDisk, by("", "eu"), message, by("orders", ""), deleteGroupOp{Group: "all"}, relabel, restartOp{}, by("", "eu"))
@@ -222,7 +223,7 @@ func outrankedOnceRead(t *testing.T, first pushItem, start subscription) {
 	t.Helper()
 	first.Queue, first.Part, first.Priority = "q", "p1", 9
 	pop := popping("all", func(c *popCall) { c.Partitions, c.Sub = 1, start })
-	agrees(t, onDisk, options(broker.Setting{Name: "priorities", Bool: true}), pushOp{Items: []pushItem{first}}, advanceOp{2000},
+	agrees(t, onDisk, options(state.Setting{Name: "priorities", Bool: true}), pushOp{Items: []pushItem{first}}, advanceOp{2000},
 		pushes("p1", 1), pushOp{Items: []pushItem{{Queue: "q", Part: "p2", Priority: 5}}}, maintainOp{}, pop, pop)
 }
 
@@ -245,16 +246,16 @@ func TestR52_AFillWaitEndsAlthoughItsGroupWasDeletedMeanwhile(t *testing.T) {
 
 func TestA19_AMarkDoesNotIsolateTheFirstMessage(t *testing.T) {
 	agrees(t, onDisk, options(number("maxDeliveries", 3), ackMode("individual")), pushes("p1", 4), popping("all"),
-		acks("all", "p1", broker.Completed, 1), giveBackOp{}, popping("all"))
+		acks("all", "p1", consume.Completed, 1), giveBackOp{}, popping("all"))
 }
 
 func TestX14_APositionAfterItsCursorWasForgottenKeepsNoDelivery(t *testing.T) {
-	s, at := onDisk, broker.Position{Queue: "q", Partition: "p1", Group: "all"}
+	s, at := onDisk, consume.Position{Queue: "q", Partition: "p1", Group: "all"}
 	s.Keyed = true
 	forget := at
 	forget.Forget = true
 	agrees(t, s, options(number("windowBuffer", 3)), pushes("p1", 1), advanceOp{3000}, popping("all"),
-		txnOp{Riders: riders{Positions: []broker.Position{forget, at}}})
+		txnOp{Riders: riders{Positions: []consume.Position{forget, at}}})
 }
 
 func TestFL37_APopMayLeaveAPartitionWhoseHeadsItPassesBesideAnotherPop(t *testing.T) {
@@ -269,7 +270,7 @@ func TestFL37_APopMayLeaveAPartitionWhoseHeadsItPassesBesideAnotherPop(t *testin
 		}
 		return pushOp{Items: items}
 	}
-	agrees(t, s, options(number("delayedProcessing", 10), broker.Setting{Name: "priorities", Bool: true}, broker.Setting{Name: "onExpiry", Text: "deadLetter"}),
+	agrees(t, s, options(number("delayedProcessing", 10), state.Setting{Name: "priorities", Bool: true}, state.Setting{Name: "onExpiry", Text: "deadLetter"}),
 		push("p0", pushItem{}, pushItem{}, pushItem{Priority: 1, TTL: 1}),
 		push("p1", pushItem{Priority: 5, TTL: 1}, pushItem{Priority: 5, TTL: 1}, pushItem{}), waiting(1, 2, 20_000),
 		push("p2", pushItem{TTL: 1}, pushItem{Priority: 9}, pushItem{}), waiting(10, 64, 1000), advanceOp{65_000})
@@ -285,6 +286,6 @@ func TestFL7_ADuplicateFromBeforeTheSpreadingOrdersNewPartitions(t *testing.T) {
 
 func TestR9_ARetryDelayEndsWithAMessageThatWasDroppedUnderTheLease(t *testing.T) {
 	drops := options(number("maxMessages", 2), number("redeliveryDelayMs", 500),
-		broker.Setting{Name: "overflow", Text: "dropOldest"})
-	agrees(t, onDisk, drops, pushes("p1", 2), popping("all"), pushes("p1", 1), acks("all", "p1", broker.Failed, 0))
+		state.Setting{Name: "overflow", Text: "dropOldest"})
+	agrees(t, onDisk, drops, pushes("p1", 2), popping("all"), pushes("p1", 1), acks("all", "p1", consume.Failed, 0))
 }

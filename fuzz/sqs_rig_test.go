@@ -18,12 +18,13 @@ import (
 
 	"queend/api"
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/log"
 )
 
 // sqsRig is a broker with the SQS API on the loopback interface, and a clock that the test moves.
 type sqsRig struct {
-	config broker.Config
+	config engine.Config
 	now    atomic.Int64
 	base   string // directory for data directories
 	opened uint64
@@ -38,7 +39,7 @@ type sqsRig struct {
 func newSQSRig(base string, s setup) (*sqsRig, error) {
 	r := &sqsRig{base: base, served: make(chan error, 1), client: http.Client{Transport: &http.Transport{}, Timeout: time.Minute}}
 	r.now.Store(startTime)
-	r.config = broker.Config{
+	r.config = engine.Config{
 		Dir: filepath.Join(base, "0"), Now: r.now.Load, Manual: true, Sync: log.SyncNever, Rand: rand.New(rand.NewPCG(s.Seed, 0)),
 		TailBytes: s.TailBytes, SegmentBytes: s.SegmentBytes, DedupCacheBytes: s.DedupCacheBytes,
 		CheckpointBytes: s.CheckpointBytes, SealAgeSeconds: s.SealAgeSeconds, CleanupDays: 1,
@@ -92,7 +93,7 @@ func (r *sqsRig) restart(crash bool) error {
 func (r *sqsRig) advance(d int64) error {
 	r.now.Add(d)
 	r.b.Tick()
-	return r.b.FireTimers()
+	return r.b.Timers.Fire()
 }
 
 type object = map[string]any

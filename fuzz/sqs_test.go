@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // TestSQSFollowsItsRules runs random requests of SQS clients. After each one the counts of all queues must be those
@@ -279,12 +281,12 @@ func (p *sqsPlay) followRedrives(q *sqsQueue, spent []*sqsMessage) error {
 	if len(spent) == 0 {
 		return nil
 	}
-	page, err := p.b.Messages(context.Background(), broker.MessagesQuery{Tenant: broker.DefaultTenant, Queue: &q.deadLetters.name, Limit: 1000})
+	page, err := p.b.Query.Messages(context.Background(), query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &q.deadLetters.name, Limit: 1000})
 	if err != nil {
 		return err
 	}
 	for _, m := range spent {
-		if slices.ContainsFunc(page.Messages, func(moved broker.Message) bool { return moved.ID.String() == m.id }) {
+		if slices.ContainsFunc(page.Messages, func(moved query.Message) bool { return moved.ID.String() == m.id }) {
 			p.note("redriven: %s", m.body)
 			q.redrive(m)
 		}
@@ -347,16 +349,16 @@ func (p *sqsPlay) settle(action string, handles []*sqsHandle, apply func(*sqsHan
 // pop takes messages through queend's own API, completes the first few and hands the others back. That ends their
 // handles, and on a standard queue it counts as a receive (SQ35).
 func (p *sqsPlay) pop() error {
-	ctx, tenant, q, most := context.Background(), broker.DefaultTenant, p.queue(), pick(p.Rand, 1, 3, 10)
-	res, err := p.b.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: q.name, Batch: most, Partitions: most})
+	ctx, tenant, q, most := context.Background(), state.DefaultTenant, p.queue(), pick(p.Rand, 1, 3, 10)
+	res, err := p.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: q.name, Batch: most, Partitions: most})
 	if err != nil {
 		return err
 	}
 	var ids []string
-	var acks []broker.AckItem
+	var acks []consume.AckItem
 	for _, m := range res.Messages {
 		ids = append(ids, m.ID.String())
-		acks = append(acks, broker.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: broker.Completed, DelayMS: -1})
+		acks = append(acks, consume.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Completed, DelayMS: -1})
 	}
 	acks = acks[:p.IntN(len(acks)+1)]
 	p.note("pop %d from %s: %d messages, %d completed", most, q.name, len(ids), len(acks))
@@ -370,10 +372,10 @@ func (p *sqsPlay) pop() error {
 		}
 	}
 	for i := 0; err == nil && i < len(acks); i++ { // one by one, because a batch may have a deduplication id twice
-		_, err = p.b.Ack(ctx, tenant, "", acks[i:i+1])
+		_, err = p.b.Consumer.Ack(ctx, tenant, "", acks[i:i+1])
 	}
 	if err == nil {
-		_, err = p.b.Release(ctx, tenant, res.LeaseID.String())
+		_, err = p.b.Consumer.Release(ctx, tenant, res.LeaseID.String())
 	}
 	return err
 }

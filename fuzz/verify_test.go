@@ -5,12 +5,16 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // verify compares all state that can be read without side effects.
 func (h *harness) verify() error {
-	rows, err := h.b.Queues(h.ctx, broker.DefaultTenant)
+	rows, err := shortcut.Queues(h.ctx, h.b.Query, state.DefaultTenant)
 	if err != nil {
 		return err
 	}
@@ -42,7 +46,7 @@ func (h *harness) verify() error {
 }
 
 func (h *harness) verifyQueue(q *mQueue) error {
-	d, err := h.b.QueueDetail(h.ctx, broker.DefaultTenant, q.name)
+	d, err := shortcut.QueueDetail(h.ctx, h.b.Query, state.DefaultTenant, q.name)
 	if err != nil {
 		return err
 	}
@@ -83,7 +87,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 }
 
 // counts measures a partition for all of its groups together (docs/rules/rules.md, S5).
-func (m *model) counts(p *mPart) (c broker.MessageCounts) {
+func (m *model) counts(p *mPart) (c query.MessageCounts) {
 	groups := m.poppedGroups(p.q)
 	pending, leased := map[int]bool{}, map[int]bool{}
 	behind := 0
@@ -120,12 +124,12 @@ func (m *model) counts(p *mPart) (c broker.MessageCounts) {
 	return c
 }
 
-func (h *harness) depth(g *mGroup) (map[string]broker.DepthRow, *broker.Depth, error) {
-	d, err := h.b.Depth(h.ctx, broker.DefaultTenant, g.q.name, &g.name)
+func (h *harness) depth(g *mGroup) (map[string]query.DepthRow, *query.Depth, error) {
+	d, err := shortcut.Depth(h.ctx, h.b.Query, state.DefaultTenant, g.q.name, &g.name)
 	if err != nil {
 		return nil, nil, err
 	}
-	rows := map[string]broker.DepthRow{}
+	rows := map[string]query.DepthRow{}
 	for _, r := range d.Partitions {
 		rows[r.Partition] = r
 	}
@@ -143,7 +147,7 @@ func (h *harness) verifyDepth(g *mGroup) error {
 	for _, p := range g.q.order {
 		l, r := groupPartition{g, p}, g.cursor(p)
 		next, live := l.next(r), r.live(h.m.clock())
-		want := broker.DepthRow{Partition: p.name, Pending: l.count(next, p.end())}
+		want := query.DepthRow{Partition: p.name, Pending: l.count(next, p.end())}
 		if live {
 			want.Processing = l.count(next, r.batchEnd+1)
 		}
@@ -158,7 +162,7 @@ func (h *harness) verifyDepth(g *mGroup) error {
 			return fmt.Errorf("depth %+v, want %+v", rows[p.name], want)
 		}
 	}
-	diagnosis, err := h.b.Diagnose(h.ctx, broker.DefaultTenant, g.q.name, g.name)
+	diagnosis, err := h.b.Inspect.Diagnose(h.ctx, state.DefaultTenant, g.q.name, g.name)
 	if err == nil && diagnosis.Lag != d.Pending {
 		err = fmt.Errorf("the diagnosis has a lag of %d, want %d", diagnosis.Lag, d.Pending)
 	}
@@ -167,10 +171,10 @@ func (h *harness) verifyDepth(g *mGroup) error {
 
 // verifyDeadLetters compares all dead letters, the newest first.
 func (h *harness) verifyDeadLetters() error {
-	var got []broker.DeadLetter
+	var got []deadletter.DeadLetter
 	for {
-		page, err := h.b.DeadLetters(h.ctx, broker.DeadLetterQuery{
-			Tenant: broker.DefaultTenant, Limit: 1000, Offset: len(got),
+		page, err := h.b.DeadLetters.DeadLetters(h.ctx, deadletter.DeadLetterQuery{
+			Tenant: state.DefaultTenant, Limit: 1000, Offset: len(got),
 		})
 		if err != nil {
 			return err
@@ -194,7 +198,7 @@ func (h *harness) verifyDeadLetters() error {
 
 // reorder sorts dead letters that one command created at the same time into the broker's order,
 // which the rules leave open.
-func (m *model) reorder(got []broker.DeadLetter) {
+func (m *model) reorder(got []deadletter.DeadLetter) {
 	for i := range m.deadLetters {
 		for j := i; j < len(m.deadLetters) && m.deadLetters[j].command == m.deadLetters[i].command; j++ {
 			l, d := m.deadLetters[j], &got[len(got)-1-i]
@@ -212,8 +216,8 @@ func (h *harness) verifyLog() error {
 	for _, name := range h.m.names() {
 		for _, p := range h.m.queues[name].order {
 			for off := p.start; off < p.end(); {
-				out, err := h.b.Fetch(h.ctx, broker.FetchRequest{
-					Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: name, Partition: p.name, Offset: offset(off), MaxBytes: 1 << 20}},
+				out, err := h.b.Query.Fetch(h.ctx, query.FetchRequest{
+					Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: name, Partition: p.name, Offset: offset(off), MaxBytes: 1 << 20}},
 				})
 				if err != nil {
 					return err
@@ -223,7 +227,7 @@ func (h *harness) verifyLog() error {
 						out[0].Error, len(out[0].Records), out[0].LogStart, out[0].HighWatermark, p.start, p.end())
 				}
 				for i := range out[0].Records {
-					d := broker.Delivered{Message: &out[0].Records[i], DeliveredFrom: &broker.DeliveredFrom{}}
+					d := consume.Delivered{Message: &out[0].Records[i], DeliveredFrom: &consume.DeliveredFrom{}}
 					d.Time += p.msgs[off].time - p.msgs[off].createdAt // a fetch has wall times
 					if err := p.msgs[off].matches(&d, 0); err != nil || int(d.Offset) != off {
 						return fmt.Errorf("fetch %s/%s offset %d (%d): %w", name, p.name, off, d.Offset, err)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 func TestR20_OnlyTheLiveLeaseAcks(t *testing.T) {
@@ -13,7 +15,7 @@ func TestR20_OnlyTheLiveLeaseAcks(t *testing.T) {
 	for _, lease := range []string{queend.ID{1}.String(), queend.ID{}.String(), "x", first.LeaseID.String() + "0"} {
 		r.said(r.ackItems("", ackCallOf(t, r.part("p").UUID, lease, "a=completed b=failed")), errBadLease)
 	}
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	r.said(first.ack("a=completed"), errBadLease)
 	second := r.pop(10).want("a b").attempt(2)
 	r.said(first.ack("a=completed"), errBadLease)
@@ -22,7 +24,7 @@ func TestR20_OnlyTheLiveLeaseAcks(t *testing.T) {
 
 func TestR21_AnIDIsTheLowestMatchAboveTheCursorInTheBatch(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	for _, id := range []string{"x", "x", "y", "x", "z"} {
 		r.push(id)
 	}
@@ -57,7 +59,7 @@ func TestGroupsOfOneCallSettleApart(t *testing.T) {
 	items := ackCallOf(t, r.part("p").UUID, lease, "a=completed")
 	items = append(items, ackCallOf(t, r.part("p2").UUID, "wrong", "b=failed")...)
 	items = append(items, ackCallOf(t, r.part("p2").UUID, lease, "b=dlq")...)
-	items = append(items, AckItem{Partition: "nonsense", DelayMS: -1, Signal: Completed}, AckItem{Partition: queend.ID{9}.String(), DelayMS: -1, Signal: Completed})
+	items = append(items, consume.AckItem{Partition: "nonsense", DelayMS: -1, Signal: consume.Completed}, consume.AckItem{Partition: queend.ID{9}.String(), DelayMS: -1, Signal: consume.Completed})
 	r.said(r.ackItems("", items), "ok "+errBadLease+" dlq malformed partitionId unknown partitionId")
 }
 
@@ -66,9 +68,9 @@ func TestAnItemThatWasRefusedBeforeCountsForNothing(t *testing.T) {
 	r.push("a", "b")
 	items := ackCallOf(t, r.part("p").UUID, r.pop(2).LeaseID.String(), "a=completed a=dlq b=completed")
 	items[1].Refused, items[1].Error = "no", "not for anybody's dead letter"
-	before := r.b.engine.State.Totals
+	before := r.b.Engine.State.Totals
 	r.said(r.ackItems("", items), "ok no ok")
-	if now := r.b.engine.State.Totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
+	if now := r.b.Engine.State.Totals; now.AckMessages-before.AckMessages != 2 || now.AckFailed != before.AckFailed {
 		t.Errorf("%+v after %+v", now, before)
 	}
 }
@@ -78,7 +80,7 @@ func TestForeignPartitionsAreAnsweredLikeMissingOnes(t *testing.T) {
 	r.push("a")
 	r.pop(1)
 	for _, part := range []queend.ID{r.part("p").UUID, {9}} {
-		out, err := r.b.Ack(t.Context(), queend.ID{5}, "", ackCallOf(t, part, "", "a=completed"))
+		out, err := r.b.Consumer.Ack(t.Context(), queend.ID{5}, "", ackCallOf(t, part, "", "a=completed"))
 		r.must(err)
 		r.said(out, "partition not owned by tenant")
 	}
@@ -89,7 +91,7 @@ func TestR33_AGroupThatNeverPoppedIsNoConsumer(t *testing.T) {
 	r.push("a")
 	r.said(r.leaseless("g", "a=completed"), errNoConsumer)
 	r.pushTo("q", "other", "b")
-	r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "other" })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "other" })
 	// It registered for every partition of the time, so it stands on p (R40).
 	r.said(r.leaseless("g", "a=completed"), "ok")
 	r.pushTo("q", "later", "c")
@@ -123,10 +125,10 @@ func TestR34_RepeatOfASettlingAckAnswersAlike(t *testing.T) {
 
 func TestR85_AnIDUnderTheOwnLeaseResolvesHoweverOld(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.LeaseTime = 100000 })
+	r.options(func(o *state.Options) { o.LeaseTime = 100000 })
 	r.push("a", "b", "c")
 	p := r.pop(10)
-	r.pass(2 * Hour)
+	r.pass(2 * state.Hour)
 	r.said(r.leaseless("", "a=completed"), "ghost")
 	r.said(p.ack("a=completed"), "ok")
 	r.said(p.ack("a=completed"), "ghost") // below the cursor the window counts
@@ -151,9 +153,9 @@ func TestA2_ADelayedPartitionIsNotOfferedBeforeItsTime(t *testing.T) {
 	r.said(r.pop(10).ack("a=failed~5000"), "ok")
 	r.reopen()
 	r.pop(10).want("")
-	r.pass(4999 * Millisecond)
+	r.pass(4999 * state.Millisecond)
 	r.pop(10).want("")
-	r.pass(2 * Millisecond)
+	r.pass(2 * state.Millisecond)
 	p := r.pop(10).want("a b")
 	r.said(p.ack("a=completed~1 b=dlq~1"), errDelayStatus)
 	r.said(p.ack("a=retry~7776000001"), errDelayRange)
@@ -165,15 +167,15 @@ func TestA2_ADelayedPartitionIsNotOfferedBeforeItsTime(t *testing.T) {
 func TestA3_TheHeadIsFiledBeforeTheClaim(t *testing.T) {
 	for _, flushed := range []bool{false, true} {
 		r := newRig(t)
-		r.options(func(o *Options) { o.MaxDeliveries = 2 })
+		r.options(func(o *state.Options) { o.MaxDeliveries = 2 })
 		r.push("a", "b", "c")
 		if flushed {
 			r.flushed()
 		}
 		r.pop(10).want("a b c")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(10).want("a")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		p := r.pop(10).want("b")
 		l := r.page().Letters[0]
 		if string(l.TxnID) != "a" || l.Error != deliveryLimit || l.Attempts != 2 || l.RetryCount != 0 || string(l.Payload) != `"a"` {
@@ -186,10 +188,10 @@ func TestA3_TheHeadIsFiledBeforeTheClaim(t *testing.T) {
 
 func TestA3_WithoutADeadLetterQueueTheHeadIsDropped(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
+	r.options(func(o *state.Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
 	r.push("a", "b")
 	r.pop(1).want("a")
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	r.pop(10).want("b")
 	if got := r.deadLetters(); got != "" {
 		t.Errorf("dead letters %q", got)
@@ -198,7 +200,7 @@ func TestA3_WithoutADeadLetterQueueTheHeadIsDropped(t *testing.T) {
 
 func TestA7_RequireLeaseRefusesLeaselessAcks(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.RequireLease = true })
+	r.options(func(o *state.Options) { o.RequireLease = true })
 	r.push("a")
 	p := r.pop(1)
 	r.said(r.leaseless("", "a=completed"), errLeaseRequired)
@@ -207,10 +209,10 @@ func TestA7_RequireLeaseRefusesLeaselessAcks(t *testing.T) {
 
 func TestR72_AckOfAConflatingGroup(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	r.push("x", "y")
 	r.push("x")
-	conflating := func(q *PopRequest) { q.Group, q.Conflation = "g", true }
+	conflating := func(q *consume.PopRequest) { q.Group, q.Conflation = "g", true }
 	p := &popped{r, r.popReq(conflating)}
 	p.want("x")
 	r.push("z")
@@ -233,13 +235,13 @@ func TestAnAckOfWhatWasJustGivenReadsNoIDs(t *testing.T) {
 	r.push("a", "b", "c")
 	r.flushed()
 	p := r.pop(10).want("a b c")
-	before := r.b.Stats().Storage
+	before := r.b.Telemetry.Stats().Storage
 	r.said(p.ack("b=completed"), "ok")
 	r.said(p.ack("c=completed"), "ok")
-	if after := r.b.Stats().Storage; after.IDCacheHits != before.IDCacheHits || after.IDCacheMiss != before.IDCacheMiss {
+	if after := r.b.Telemetry.Stats().Storage; after.IDCacheHits != before.IDCacheHits || after.IDCacheMiss != before.IDCacheMiss {
 		t.Fatalf("the ack looked for ids in files: %+v, before it %+v", after, before)
 	}
-	if n := r.b.consumer.Batches.Bytes(); n != 0 {
+	if n := r.b.Consumer.Batches.Bytes(); n != 0 {
 		t.Fatalf("%d bytes are kept of a batch that is settled", n)
 	}
 }

@@ -9,16 +9,18 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/store"
 )
 
 // folder is a sink that writes into a directory.
 type folder struct {
 	dir    string
-	moment Moment
+	moment store.Moment
 	begun  func()
 }
 
-func (f *folder) Begin(m Moment) error {
+func (f *folder) Begin(m store.Moment) error {
 	f.moment = m
 	if f.begun != nil {
 		f.begun()
@@ -46,10 +48,10 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		to := &folder{dir: t.TempDir()}
 		var lsn queend.LSN
 		to.begun = func() {
-			want, lsn = dump(t, b), b.engine.Log.Last()
+			want, lsn = dump(t, b), b.Engine.Log.Last()
 			w.acts(150)
 			for range 3 {
-				if err := b.store.CheckpointNow(true, true); err != nil {
+				if err := b.Store.CheckpointNow(true, true); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -67,11 +69,11 @@ func TestALiveBackupIsTheStateAtItsMoment(t *testing.T) {
 		sameDump(t, "restored", want, dump(t, restored))
 		kill(t, restored)
 	}
-	if _, err := os.Stat(filepath.Join(b.engine.Config.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(b.Engine.Config.Dir, "backup.tmp")); !errors.Is(err, os.ErrNotExist) {
 		t.Fatalf("the copied log is left: %v", err)
 	}
-	if b.store.Files.Pinned() != 0 {
-		t.Fatalf("pinned: %v", b.store.Files.Pinned())
+	if b.Store.Files.Pinned() != 0 {
+		t.Fatalf("pinned: %v", b.Store.Files.Pinned())
 	}
 	kill(t, b)
 }
@@ -80,7 +82,7 @@ func TestOnlyOneLiveBackupRunsAtATime(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	to := &folder{dir: t.TempDir()}
-	to.begun = func() { r.wantCode(r.b.Backup(t.Context(), to), CodeRetry) }
+	to.begun = func() { r.wantCode(r.b.Backup(t.Context(), to), engine.CodeRetry) }
 	r.must(r.b.Backup(t.Context(), to))
 }
 
@@ -90,9 +92,9 @@ func TestALiveBackupHasTheSpool(t *testing.T) {
 	r.spoolTo("q", "p", "a", "b")
 	to := &folder{dir: t.TempDir()}
 	r.must(r.b.Backup(t.Context(), to))
-	restored := newRig(t, func(c *Config) { c.Dir = to.dir })
+	restored := newRig(t, func(c *engine.Config) { c.Dir = to.dir })
 	restored.maintenance(false)
-	restored.must(restored.b.DrainSpool())
+	restored.must(restored.b.Producer.DrainSpool())
 	restored.pop(10).want("a b")
 }
 
@@ -101,7 +103,7 @@ type broken struct{}
 
 var errSink = errors.New("the sink is full")
 
-func (broken) Begin(Moment) error                 { return nil }
+func (broken) Begin(store.Moment) error           { return nil }
 func (broken) Add(string, int64, io.Reader) error { return errSink }
 
 func TestABrokenBackupHoldsNothing(t *testing.T) {
@@ -111,8 +113,8 @@ func TestABrokenBackupHoldsNothing(t *testing.T) {
 	if err := r.b.Backup(t.Context(), broken{}); !errors.Is(err, errSink) {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.store.Files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("pinned %v, %v", r.b.store.Files.Pinned(), err)
+	if _, err := os.Stat(filepath.Join(r.cfg.Dir, "backup.tmp")); r.b.Store.Files.Pinned() != 0 || !errors.Is(err, os.ErrNotExist) {
+		t.Fatalf("pinned %v, %v", r.b.Store.Files.Pinned(), err)
 	}
 	r.must(r.b.Backup(t.Context(), &folder{dir: t.TempDir()}))
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -16,7 +19,7 @@ import (
 // 64 partitions, without waiting for the disk. All items of a push go to one
 // partition, or each to another one of 6,400.
 func benchPush(b *testing.B, n int, spread bool) {
-	br, err := Open(Config{
+	br, err := Open(engine.Config{
 		Dir: b.TempDir(), Now: func() int64 { return time.Now().UnixMicro() }, Sync: log.SyncNever,
 	})
 	if err != nil {
@@ -29,7 +32,7 @@ func benchPush(b *testing.B, n int, spread bool) {
 	b.SetParallelism(8)
 	b.RunParallel(func(pb *testing.PB) {
 		rnd := rand.New(rand.NewPCG(callers.Add(1), 0))
-		items := make([]PushItem, n)
+		items := make([]produce.PushItem, n)
 		for pb.Next() {
 			name := fmt.Sprintf("p%d", rnd.IntN(64))
 			for i := range items {
@@ -40,9 +43,9 @@ func benchPush(b *testing.B, n int, spread bool) {
 				if spread {
 					name = fmt.Sprintf("p%d", rnd.IntN(6400))
 				}
-				items[i] = PushItem{Queue: "bench", Partition: name, TxnID: id.Append(nil), Payload: payload}
+				items[i] = produce.PushItem{Queue: "bench", Partition: name, TxnID: id.Append(nil), Payload: payload}
 			}
-			if _, err := br.Push(context.Background(), DefaultTenant, nil, items); err != nil {
+			if _, err := br.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items); err != nil {
 				b.Error(err)
 				return
 			}

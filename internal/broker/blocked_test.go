@@ -4,13 +4,17 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"queend/internal/inspect"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // wantBlocked checks that the gauge, the status and the diagnosis agree on whether p is blocked.
 func (r *rig) wantBlocked(want bool) {
 	r.Helper()
-	gauge := r.b.Gauges()[0].Groups[0].Blocked > 0
-	status := r.backlog(BacklogQuery{Queue: new("q")}).Queues[0].Status.String() == "blocked"
+	gauge := r.b.Inspect.Gauges()[0].Groups[0].Blocked > 0
+	status := r.backlog(inspect.BacklogQuery{Queue: new("q")}).Queues[0].Status.String() == "blocked"
 	if d := r.diagnose(""); gauge != want || status != want || d.Healthy == want {
 		r.Fatalf("blocked by the gauge %v and the status %v, want %v; findings %+v", gauge, status, want, d.Findings)
 	}
@@ -21,14 +25,14 @@ func TestAPartitionIsBlockedOnlyOnceItsCursorStops(t *testing.T) {
 		for _, rest := range []string{"retry", "failed", "release"} {
 			t.Run(fmt.Sprint(rest, " ", perMessage), func(t *testing.T) {
 				r := newRig(t)
-				r.options(func(o *Options) { o.RetryLimit, o.RetryPerMessage = 100, perMessage })
+				r.options(func(o *state.Options) { o.RetryLimit, o.RetryPerMessage = 100, perMessage })
 				r.push(series("m", 20)...)
 				handBack := func(p *popped, first int) {
 					if rest != "release" {
 						p.ack(fmt.Sprintf("m%d=%s", first, rest))
 						return
 					}
-					_, err := r.b.Release(t.Context(), DefaultTenant, p.LeaseID.String())
+					_, err := r.b.Consumer.Release(t.Context(), state.DefaultTenant, p.LeaseID.String())
 					r.must(err)
 				}
 				for round := 1; round <= 6; round++ {
@@ -68,14 +72,14 @@ func TestMessagesThatEachFailOnceDoNotBlockTheirPartition(t *testing.T) {
 func TestAnOldLeaseBlocksItsPartitionOnlyIfTheCursorIsStill(t *testing.T) {
 	r := newRig(t)
 	r.push(series("m", 21)...) // the last one waits behind the lease
-	held := r.popBy("w", 20, func(q *PopRequest) { q.LeaseSeconds = 3600 })
+	held := r.popBy("w", 20, func(q *consume.PopRequest) { q.LeaseSeconds = 3600 })
 	for _, id := range series("m", 5) {
-		r.pass(4 * Minute)
+		r.pass(4 * state.Minute)
 		r.wantBlocked(false)
 		held.ack(id + "=completed")
 		r.wantBlocked(false)
 	}
-	r.pass(6 * Minute)
+	r.pass(6 * state.Minute)
 	r.wantBlocked(true)
 }
 
@@ -85,7 +89,7 @@ func TestDiagnosisOfRetriesWithoutADelay(t *testing.T) {
 		for _, id := range ids {
 			for range 4 {
 				r.pop(1).want(id).ack(id + "=" + answer)
-				r.pass(Second)
+				r.pass(state.Second)
 			}
 		}
 	}
@@ -94,7 +98,7 @@ func TestDiagnosisOfRetriesWithoutADelay(t *testing.T) {
 	r.wantFindings("", "healthy:ok", "")
 	outage(r, "failed", "a", "b")
 	r.wantFindings("", "immediate_retries:notice healthy:ok", "2 messages used up their retries")
-	r.pass(Hour)
+	r.pass(state.Hour)
 	r.wantFindings("", "healthy:ok", "")
 	outage(r, "failed", "c")
 	r.wantFindings("", "immediate_retries:notice healthy:ok", "1 message used up its retries")
@@ -103,6 +107,6 @@ func TestDiagnosisOfRetriesWithoutADelay(t *testing.T) {
 	if f := r.diagnose("").Findings[0]; !strings.Contains(f.Remedy, "redeliveryDelayMs") {
 		t.Errorf("%+v", f)
 	}
-	r.options(func(o *Options) { o.RedeliveryDelayMS = 1000 })
+	r.options(func(o *state.Options) { o.RedeliveryDelayMS = 1000 })
 	r.wantFindings("", "message_failing:notice", "")
 }

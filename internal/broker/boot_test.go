@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/harness"
 )
@@ -25,7 +26,7 @@ func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 		b := openTest(t, testConfig(t.TempDir(), c))
 		w := &world{b: b, r: rand.New(rand.NewPCG(seed, 7))}
 		steps, inside := 0, false
-		b.store.OnStep = func(name string) {
+		b.Store.OnStep = func(name string) {
 			if inside {
 				return
 			}
@@ -43,7 +44,7 @@ func TestStateSurvivesAKillAtAnyStepOfTheStorage(t *testing.T) {
 			kill(t, again)
 		}
 		for range 30 {
-			c.advance(w.r.Int64N(10 * Second))
+			c.advance(w.r.Int64N(10 * state.Second))
 			w.acts(w.r.IntN(60))
 			w.storageWork(t)
 		}
@@ -61,14 +62,14 @@ func (w *world) storageWork(t *testing.T) {
 	var err error
 	switch w.r.IntN(6) {
 	case 0:
-		_, err = b.store.Flush()
+		_, err = b.Store.Flush()
 	case 1, 2:
-		err = b.store.CheckpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
+		err = b.Store.CheckpointNow(w.r.IntN(4) == 0, w.r.IntN(2) == 0)
 	case 3:
-		err = b.store.MergeIfDue()
+		err = b.Store.MergeIfDue()
 	case 4:
 		b.retention.Run()
-		b.store.DeleteRetiredFiles()
+		b.Store.DeleteRetiredFiles()
 	case 5:
 		err = b.Maintain()
 	}
@@ -116,7 +117,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.store.CheckpointNow(base, false)
+		return b.Store.CheckpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
@@ -124,7 +125,7 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 	}
 	for range 3 {
 		w.acts(10)
-		b.store.OnStep = func(name string) {
+		b.Store.OnStep = func(name string) {
 			w.acts(1)
 			if name == "checkpoint written" {
 				for _, path := range filesOf(t, b, "checkpoints") {
@@ -137,13 +138,13 @@ func TestADeltaAfterAFailedCheckpointHoldsWhatThatOneMissed(t *testing.T) {
 		if err := checkpoint(false); err == nil {
 			t.Fatal("the checkpoint was to fail")
 		}
-		b.store.OnStep = nil
+		b.Store.OnStep = nil
 	}
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.Chains()[0].Newest(); newest.IsBase() {
+	if newest := b.Store.Chains()[0].Newest(); newest.IsBase() {
 		t.Fatal("a delta was to be tested")
 	}
 	w.acts(10)
@@ -159,14 +160,14 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	b := openTest(t, cfg)
 	w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 	checkpoint := func(base bool) error {
-		return b.store.CheckpointNow(base, false)
+		return b.Store.CheckpointNow(base, false)
 	}
 	w.acts(2000) // so that the deltas stay small beside it
 	if err := checkpoint(true); err != nil {
 		t.Fatal(err)
 	}
 	w.acts(10)
-	b.store.OnStep = func(name string) {
+	b.Store.OnStep = func(name string) {
 		if name != "checkpoint written" {
 			return
 		}
@@ -181,18 +182,18 @@ func TestADeltaThatDidNotCountIsNotTakenForItsSuccessor(t *testing.T) {
 	if err := checkpoint(false); err == nil {
 		t.Fatal("the checkpoint was to fail")
 	}
-	b.store.OnStep = nil
+	b.Store.OnStep = nil
 	w.acts(10)
 	if err := checkpoint(false); err != nil {
 		t.Fatal(err)
 	}
-	want, newest := dump(t, b), b.store.Chains()[0].Newest()
+	want, newest := dump(t, b), b.Store.Chains()[0].Newest()
 	if newest.IsBase() || newest.Prev != newest.Serial-2 {
 		t.Fatalf("%+v stands on what failed", newest)
 	}
 	for range 8 { // the order of a map must not matter
 		again := reopened(t, b, c)
-		if got := again.store.Chains()[0].Newest().Serial; got != newest.Serial {
+		if got := again.Store.Chains()[0].Newest().Serial; got != newest.Serial {
 			t.Fatalf("it starts from checkpoint %d, not from %d", got, newest.Serial)
 		}
 		sameDump(t, "with a checkpoint too many", want, dump(t, again))
@@ -210,23 +211,23 @@ func TestACheckpointWaitsForAFlushThatIsNotItsOwn(t *testing.T) {
 		w := &world{b: b, r: rand.New(rand.NewPCG(3, 3))}
 		w.acts(100)
 		var announced queend.LSN
-		b.store.OnStep = func(name string) {
+		b.Store.OnStep = func(name string) {
 			if name != "images" {
 				return
 			}
 			var err error
-			if announced, err = b.store.Flush(); err != nil || announced == 0 {
+			if announced, err = b.Store.Flush(); err != nil || announced == 0 {
 				t.Fatalf("flush: record %d, %v", announced, err)
 			}
 		}
-		err := b.store.CheckpointNow(true, false)
+		err := b.Store.CheckpointNow(true, false)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if info := b.store.Chains()[0].Newest(); info.LSN >= announced || info.Durable < announced {
+		if info := b.Store.Chains()[0].Newest(); info.LSN >= announced || info.Durable < announced {
 			t.Errorf("mode %d: the checkpoint at %d counts record %d as durable, the flush is record %d", mode, info.LSN, info.Durable, announced)
 		}
-		if got := b.engine.Log.Stats().Synced; got < announced {
+		if got := b.Engine.Log.Stats().Synced; got < announced {
 			t.Errorf("mode %d: synced through %d, the flush is record %d", mode, got, announced)
 		}
 	}

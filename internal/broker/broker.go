@@ -35,36 +35,40 @@ import (
 // Broker is an open data directory. Its methods are safe for concurrent use. Each of its parts may
 // use only those listed above it.
 type Broker struct {
-	engine      *engine.Engine
-	store       *store.Store
-	traffic     *traffic.Recorder
+	Engine      *engine.Engine
+	Store       *store.Store
+	Traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
-	losses      *loss.Counter
+	Losses      *loss.Counter
 	retention   *retention.Service
 	capacity    *capacity.Service
 	spread      *spread.Service
-	producer    *produce.Service
-	deadLetters *deadletter.Service
-	consumer    *consume.Service
-	redrives    *redrive.Service
-	rows        *kv.Service
-	locks       *lock.Service
-	timers      *timer.Service
-	jobs        *job.Service
-	streams     *stream.Service
+	Producer    *produce.Service
+	DeadLetters *deadletter.Service
+	Consumer    *consume.Service
+	Redrives    *redrive.Service
+	KV          *kv.Service
+	Locks       *lock.Service
+	Timers      *timer.Service
+	Jobs        *job.Service
+	Streams     *stream.Service
 	ephemeral   any // see ephemeralOf
-	query       *query.Service
-	inspect     *inspect.Service
-	admin       *admin.Service
-	telemetry   *telemetry.Service
-	shipper     *ship.Service
+	Query       *query.Service
+	Inspect     *inspect.Service
+	Admin       *admin.Service
+	Telemetry   *telemetry.Service
+	Shipper     *ship.Service
 	keys        *keycheck.Service
-	offloader   *offload.Service
-	eraser      *erase.Service
+	Offloader   *offload.Service
+	Eraser      *erase.Service
 }
 
+// EphemeralOf returns the service. No field or method of Broker has its type, because each importer would then
+// compile its B-trees again (see internal/state/tree.go).
+func EphemeralOf(b *Broker) *ephemeral.Service { return b.ephemeral.(*ephemeral.Service) }
+
 // newBroker locks the data directory and connects the parts. It does not read the state.
-func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
+func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	e, err := engine.New(cfg)
 	if err != nil {
 		return nil, err
@@ -74,40 +78,40 @@ func newBroker(cfg Config, replica *engine.Replica) (*Broker, error) {
 		return nil, err
 	}
 	e.Replica = replica
-	b := &Broker{engine: e}
-	b.store = store.New(e, dir)
-	scanner := scan.New(e, b.store)
-	b.traffic = traffic.New(e)
+	b := &Broker{Engine: e}
+	b.Store = store.New(e, dir)
+	scanner := scan.New(e, b.Store)
+	b.Traffic = traffic.New(e)
 	b.delivery = delivery.New(e)
-	b.losses = loss.New(e)
-	b.retention = retention.New(e, b.store, b.losses)
-	b.capacity = capacity.New(e, b.store, b.delivery, b.losses)
+	b.Losses = loss.New(e)
+	b.retention = retention.New(e, b.Store, b.Losses)
+	b.capacity = capacity.New(e, b.Store, b.delivery, b.Losses)
 	b.spread = spread.New(e)
-	b.producer = produce.New(e, b.store, b.traffic, b.capacity, b.spread)
-	b.deadLetters = deadletter.New(e, b.store, scanner, b.producer)
-	b.capacity.FileExpired = b.deadLetters.FileExpiredJob
-	b.consumer = consume.New(e, b.store, b.traffic, b.delivery, b.producer, b.deadLetters)
-	b.redrives = redrive.New(e, b.store, scanner, b.producer, b.deadLetters)
-	b.rows = kv.New(e)
-	b.locks = lock.New(e, b.rows)
-	b.timers = timer.New(e, b.store, b.producer, b.deadLetters)
-	b.jobs = job.New(e, b.store, scanner, b.delivery, b.producer, b.deadLetters, b.timers)
-	b.streams = stream.New(e, b.rows, b.consumer)
-	b.ephemeral = ephemeral.New(e, b.rows)
-	b.query = query.New(e, b.store, scanner, b.traffic, b.delivery, b.deadLetters, b.jobs)
-	b.inspect = inspect.New(e, b.store, scanner, b.traffic, b.delivery, b.capacity, b.losses)
-	b.admin = admin.New(e, b.store, scanner, b.delivery, b.producer, b.deadLetters)
-	b.telemetry = telemetry.New(e, b.store, scanner, b.traffic, b.delivery, b.producer, b.admin)
-	b.shipper = ship.New(e, b.store)
+	b.Producer = produce.New(e, b.Store, b.Traffic, b.capacity, b.spread)
+	b.DeadLetters = deadletter.New(e, b.Store, scanner, b.Producer)
+	b.capacity.FileExpired = b.DeadLetters.FileExpiredJob
+	b.Consumer = consume.New(e, b.Store, b.Traffic, b.delivery, b.Producer, b.DeadLetters)
+	b.Redrives = redrive.New(e, b.Store, scanner, b.Producer, b.DeadLetters)
+	b.KV = kv.New(e)
+	b.Locks = lock.New(e, b.KV)
+	b.Timers = timer.New(e, b.Store, b.Producer, b.DeadLetters)
+	b.Jobs = job.New(e, b.Store, scanner, b.delivery, b.Producer, b.DeadLetters, b.Timers)
+	b.Streams = stream.New(e, b.KV, b.Consumer)
+	b.ephemeral = ephemeral.New(e, b.KV)
+	b.Query = query.New(e, b.Store, scanner, b.Traffic, b.delivery, b.DeadLetters, b.Jobs)
+	b.Inspect = inspect.New(e, b.Store, scanner, b.Traffic, b.delivery, b.capacity, b.Losses)
+	b.Admin = admin.New(e, b.Store, scanner, b.delivery, b.Producer, b.DeadLetters)
+	b.Telemetry = telemetry.New(e, b.Store, scanner, b.Traffic, b.delivery, b.Producer, b.Admin)
+	b.Shipper = ship.New(e, b.Store)
 	if cfg.Objects.RestoreIfEmpty {
-		b.shipper.FindRivals = new(restore.Rivals).Find
+		b.Shipper.FindRivals = new(restore.Rivals).Find
 	}
-	b.store.CheckBucketWith(b.shipper.CheckBucket)
-	b.keys = keycheck.New(e, b.store)
-	b.offloader = offload.New(e, b.store, b.shipper)
-	b.eraser = erase.New(e, erase.Parts{
-		Store: b.store, DeadLetters: b.deadLetters, Timers: b.timers, Admin: b.admin,
-		Shipper: b.shipper, Offloader: b.offloader,
+	b.Store.CheckBucketWith(b.Shipper.CheckBucket)
+	b.keys = keycheck.New(e, b.Store)
+	b.Offloader = offload.New(e, b.Store, b.Shipper)
+	b.Eraser = erase.New(e, erase.Parts{
+		Store: b.Store, DeadLetters: b.DeadLetters, Timers: b.Timers, Admin: b.Admin,
+		Shipper: b.Shipper, Offloader: b.Offloader,
 	})
 	return b, nil
 }

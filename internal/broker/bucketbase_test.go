@@ -11,6 +11,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -20,18 +22,18 @@ func TestABucketThatWasEmptiedGetsABaseWithinAnHour(t *testing.T) {
 	for _, key := range r.bucket.Keys() {
 		r.bucket.Remove(key)
 	}
-	r.work(Hour)
+	r.work(state.Hour)
 	r.restores(r.shipped("b"))
 }
 
 func TestTheBucketKeepsTheWindowAndNothingElse(t *testing.T) {
-	r := newBucketRig(t, func(c *Config) { c.Objects.BackupDays = 2 })
+	r := newBucketRig(t, func(c *engine.Config) { c.Objects.BackupDays = 2 })
 	r.settings("q", "maxWaitTimeSeconds=100000")
 	var moments []moment
 	var counts []int
 	for day := range 12 {
 		moments = append(moments, r.shipped(fmt.Sprint(day)))
-		r.work(Day)
+		r.work(state.Day)
 		counts = append(counts, len(r.bucket.Keys()))
 	}
 	assert.Assert(t, slices.Max(counts[9:]) <= slices.Max(counts[:9]), counts)
@@ -44,7 +46,7 @@ func TestTheBucketKeepsTheWindowAndNothingElse(t *testing.T) {
 
 	r.push("last")
 	for range 3 {
-		r.work(30 * Day)
+		r.work(30 * state.Day)
 	}
 	r.ship()
 	assert.Equal(t, len(r.keys("base/")), 1)
@@ -61,12 +63,12 @@ func TestABaseUploadsEachFileOnce(t *testing.T) {
 		}
 		return c.Op == faultystore.Create && strings.Contains(c.Key, "/base/") && !interrupted
 	})
-	assert.ErrorIs(t, r.tryWork(Day), faultystore.ErrInjected)
+	assert.ErrorIs(t, r.tryWork(state.Day), faultystore.ErrInjected)
 	interrupted = true
-	r.work(Minute)
+	r.work(state.Minute)
 	for _, id := range []string{"a", "b"} {
 		r.push(id)
-		r.work(Day)
+		r.work(state.Day)
 		r.reopen()
 	}
 	assert.Equal(t, len(r.keys("base/")), 4)
@@ -79,7 +81,7 @@ func TestABaseUploadsEachFileOnce(t *testing.T) {
 		r.bucket.Remove(key)
 	}
 	r.push("c")
-	r.work(Day)
+	r.work(state.Day)
 	r.restores(r.moment())
 }
 
@@ -92,16 +94,16 @@ func TestABaseLetsGoOfRetiredFilesOnAFullDisk(t *testing.T) {
 	r.fail(func(c faultystore.Call) bool {
 		if c.Op == faultystore.Put && !r.full.Swap(true) {
 			r.deleteQueue("q")
-			r.must(r.b.store.MergeIfDue())
-			r.b.engine.CheckDisk()
+			r.must(r.b.Store.MergeIfDue())
+			r.b.Engine.CheckDisk()
 		}
 		return false
 	})
-	r.later(Day)
-	r.must(r.b.shipper.ShipIfDue())
-	assert.ErrorContains(t, r.b.shipper.BaseIfDue(), "disk is nearly full")
-	assert.Equal(t, r.b.store.Files.Pinned(), 0)
-	r.work(Minute) // the disk is still full, but this base keeps nothing from being deleted
+	r.later(state.Day)
+	r.must(r.b.Shipper.ShipIfDue())
+	assert.ErrorContains(t, r.b.Shipper.BaseIfDue(), "disk is nearly full")
+	assert.Equal(t, r.b.Store.Files.Pinned(), 0)
+	r.work(state.Minute) // the disk is still full, but this base keeps nothing from being deleted
 	assert.Equal(t, len(r.keys("base/")), 2)
 }
 
@@ -114,14 +116,14 @@ func TestADamagedSegmentFileDoesNotEnterABase(t *testing.T) {
 	parts := r.keys("file/")
 	for i := range 3 {
 		r.push(fmt.Sprint(i))
-		assert.ErrorContains(t, r.tryWork(30*Day), "segments/00000000000000000001.seg")
+		assert.ErrorContains(t, r.tryWork(30*state.Day), "segments/00000000000000000001.seg")
 	}
 	assert.DeepEqual(t, r.keys("file/"), parts)
 	r.restores(m)
 }
 
 func TestADamagedCheckpointDoesNotEnterABase(t *testing.T) {
-	r := newBucketRig(t, func(c *Config) { c.CheckpointBytes = 64 << 10 }) // so that deltas are written
+	r := newBucketRig(t, func(c *engine.Config) { c.CheckpointBytes = 64 << 10 }) // so that deltas are written
 	for _, part := range series("p", 200) {
 		r.pushTo("q", part, "a")
 	}
@@ -131,22 +133,22 @@ func TestADamagedCheckpointDoesNotEnterABase(t *testing.T) {
 	for _, key := range r.keys("file/") { // the restore cannot fall back to the first base
 		r.bucket.Remove(key)
 	}
-	r.later(Day)
-	r.must(cmp.Or(r.b.shipper.ShipIfDue(), r.b.shipper.BaseIfDue()))
+	r.later(state.Day)
+	r.must(cmp.Or(r.b.Shipper.ShipIfDue(), r.b.Shipper.BaseIfDue()))
 	r.restores(r.moment())
 }
 
 func TestAStartWithAFastClockMakesNothingExpire(t *testing.T) {
 	var wrongBy int64
-	r := newBucketRig(t, func(c *Config) {
+	r := newBucketRig(t, func(c *engine.Config) {
 		now := c.Now
 		c.Now = func() int64 { return now() + wrongBy }
 		c.Wall = c.Now
 	})
 	m := r.shipped("a")
-	r.work(Day)
+	r.work(state.Day)
 	r.fail(everyCall) // as S3 does for a client with a wrong clock
-	for _, next := range []int64{365 * Day, 0} {
+	for _, next := range []int64{365 * state.Day, 0} {
 		r.close()
 		wrongBy = next
 		r.open()
@@ -154,6 +156,6 @@ func TestAStartWithAFastClockMakesNothingExpire(t *testing.T) {
 	}
 	r.fail(nil)
 	r.ship()
-	r.work(2 * Hour)
+	r.work(2 * state.Hour)
 	r.restores(m)
 }

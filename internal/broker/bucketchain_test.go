@@ -20,9 +20,12 @@ import (
 
 	"queend"
 	"queend/internal/backup/restore"
+	"queend/internal/backup/ship"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -78,7 +81,7 @@ func TestOS35_EveryMomentOfAChainWithoutBasesIsRestored(t *testing.T) {
 		func() *bucketRig { return r.resumed() },
 	} {
 		r = next()
-		r.later(Minute)
+		r.later(state.Minute)
 		r.push(fmt.Sprint("before its timeline ", i))
 		r.fail(everyCall) // or the stop would make a base
 		r.reopen()
@@ -99,7 +102,7 @@ func TestOS35_ARestoreOfAnEarlierMomentIsAForkUnlessItTakesOver(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")
 	early := r.moment()
-	r.later(Second)
+	r.later(state.Second)
 	r.shipped("in the same object")
 	r.restored(early).shipped("x")
 	r.wantFork()
@@ -126,13 +129,13 @@ func TestOS35_ABackupFileContinuesATimelineOnlyIfItHasAllItsRecords(t *testing.T
 	r.shipped("a")
 	r.push("not shipped")
 	child := r.startWith(r.backedUp(r.b.Backup).dir, nil)
-	child.later(Hour)
+	child.later(state.Hour)
 	for _, id := range series("without a bucket", 5) {
 		child.push(id)
 	}
 	child.close()
 	child = r.startOn(child.cfg.Dir)
-	child.now += Hour
+	child.now += state.Hour
 	m := child.shipped("b")
 	_, _, err := restoreFrom(t, r.bucket, queend.ID{}, time.Time{})
 	assert.ErrorContains(t, err, "first base is not complete")
@@ -147,7 +150,7 @@ func TestOS35_TimelinesWithoutAnOriginAreAmbiguous(t *testing.T) {
 	r := newBucketRig(t)
 	r.shipped("a")
 	child := r.resumed()
-	child.work(Second)
+	child.work(state.Second)
 	child.forgetOrigin()
 	r.wantFork()
 }
@@ -195,7 +198,7 @@ func TestOS35_UnreadableObjectsOfOtherTimelinesBlockNothing(t *testing.T) {
 			for _, id := range series("m", 2) {
 				r.shipped(id)
 				r = r.resumed()
-				r.work(Second)
+				r.work(state.Second)
 			}
 			m := r.shipped("last")
 			bucket := &unreadableBucket{Store: r.bucket, except: m.timeline.String(), answer: answer}
@@ -212,12 +215,12 @@ func TestOS39_AForkThatOnlyADeniedReadHasSuggestedIsForgotten(t *testing.T) {
 	old := newBucketRig(t)
 	old.shipped("a")
 	r := old.resumed()
-	r.work(Second)
+	r.work(state.Second)
 	denied := &unreadableBucket{
 		Store: r.bucket, except: "none", answer: func() ([]byte, error) { return nil, objstore.ErrDenied },
 	}
 	var rivals restore.Rivals
-	own := r.b.BucketStatus().Timeline
+	own := r.b.Shipper.Status().Timeline
 	found, err := rivals.Find(t.Context(), timeline.Timeline{Store: denied, ID: own})
 	assert.Assert(t, err == nil && len(found) == 1, err)
 	found, err = rivals.Find(t.Context(), timeline.Timeline{Store: r.bucket, ID: own})
@@ -227,8 +230,8 @@ func TestOS39_AForkThatOnlyADeniedReadHasSuggestedIsForgotten(t *testing.T) {
 func TestOS36_ANewBrokerThatIsLostBeforeItsFirstBaseIsRestored(t *testing.T) {
 	t.Parallel()
 	r := &bucketRig{bucket: faultystore.New()}
-	r.rig = newRig(t, func(c *Config) { c.Objects.Store, c.Objects.URL = r.bucket, "test://" })
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 60 }) // which raises the format
+	r.rig = newRig(t, func(c *engine.Config) { c.Objects.Store, c.Objects.URL = r.bucket, "test://" })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 60 }) // which raises the format
 	r.push("before the timeline")
 	r.flushed()
 	for _, id := range series("m", 3) {
@@ -273,7 +276,7 @@ func namesIn(t *testing.T, dir string) (names []string) {
 func TestOS36_AWriteDuringTheRestoreIsNotLost(t *testing.T) {
 	r := newBucketRig(t)
 	r.shipped("a")
-	r.now += Hour // so it is not watched
+	r.now += state.Hour // so it is not watched
 	a, m := r.automatic(t.TempDir()), moment{}
 	a.Progress = func(progress string) {
 		if m.lsn == 0 && strings.HasPrefix(progress, "verifying") {
@@ -292,8 +295,8 @@ func TestOS36_OnlyARecentBackupIsWatched(t *testing.T) {
 		r.must(r.automatic(t.TempDir()).Run(t.Context()))
 		return r.now - began
 	}
-	assert.Assert(t, waited() > 10*Second)
-	r.now += 2 * Minute
+	assert.Assert(t, waited() > 10*state.Second)
+	r.now += 2 * state.Minute
 	assert.Equal(t, waited(), int64(0))
 }
 
@@ -314,7 +317,7 @@ func TestOS36_AKillWhileTheFilesAreMovedIsHarmless(t *testing.T) {
 			r.must(os.Rename(filepath.Join(dir, name), filepath.Join(staging, name)))
 		}
 		if moved < len(names) {
-			assert.ErrorIs(t, datadir.CheckFormat(dir), ErrDamaged, "without the setting it must not start empty")
+			assert.ErrorIs(t, datadir.CheckFormat(dir), datadir.ErrDamaged, "without the setting it must not start empty")
 		}
 		r.must(r.automatic(dir).Run(t.Context()))
 		assert.DeepEqual(t, namesIn(t, dir), namesIn(t, whole))
@@ -337,7 +340,7 @@ func TestOS36_TheStartAfterAKillStillSaysWhatTheRestoreReaches(t *testing.T) {
 	m, dir := r.shipped("a"), t.TempDir()
 	_, res, err := restoreFrom(t, r.bucket, queend.ID{}, time.Time{})
 	r.must(err)
-	r.pass(Minute)
+	r.pass(state.Minute)
 	var killed sync.WaitGroup
 	killed.Go(func() {
 		a := r.automatic(dir)
@@ -369,14 +372,14 @@ func TestOS36_OnlyADirectoryWithoutDataIsRestored(t *testing.T) {
 	next := r.startOn(volume)
 	assert.DeepEqual(t, next.messages(), m.messages())
 	assert.Assert(t, next.shipped("b").timeline != m.timeline)
-	assert.ErrorIs(t, r.automatic(volume).Run(t.Context()), ErrLocked)
+	assert.ErrorIs(t, r.automatic(volume).Run(t.Context()), datadir.ErrLocked)
 
 	next.close()
 	r.fail(everyCall)
 	r.must(r.automatic(volume).Run(t.Context()))
 	r.must(os.Remove(filepath.Join(volume, "FORMAT")))
 	before := namesIn(t, volume)
-	assert.ErrorIs(t, r.automatic(volume).Run(t.Context()), ErrDamaged)
+	assert.ErrorIs(t, r.automatic(volume).Run(t.Context()), datadir.ErrDamaged)
 	assert.DeepEqual(t, namesIn(t, volume), before)
 }
 
@@ -385,9 +388,9 @@ func TestOS36_ABrokerWithOtherDataDoesNotForkTheBackup(t *testing.T) {
 	m := r.shipped("a")
 	other := r.startOn(t.TempDir())
 	other.push("b")
-	assert.ErrorContains(t, other.tryWork(Second), "a prefix of its own")
-	assert.Equal(t, other.b.BucketStatus().PassedOver, m.timeline)
-	assert.ErrorIs(t, other.stop(), ErrNotBackedUp)
+	assert.ErrorContains(t, other.tryWork(state.Second), "a prefix of its own")
+	assert.Equal(t, other.b.Shipper.Status().PassedOver, m.timeline)
+	assert.ErrorIs(t, other.stop(), ship.ErrNotBackedUp)
 	r.wantNewest(m)
 }
 
@@ -396,14 +399,14 @@ func TestOS36_AResumedBrokerDeletesTheObjectsThatItHasAdopted(t *testing.T) {
 	for range 3 {
 		r.resumed().close() // it is lost before its first record
 		r = r.resumed()
-		r.work(Second)
+		r.work(state.Second)
 	}
 	wantAdopted := func(folders int) {
 		t.Helper()
 		all, err := restore.Survey(t.Context(), r.bucket)
 		r.must(err)
 		assert.Check(t, len(slices.DeleteFunc(all, func(h restore.History) bool { return !h.Adopted })) == folders)
-		assert.Check(t, len(r.b.OffloadStatus().Adopted) == folders)
+		assert.Check(t, len(r.b.Offloader.Status().Adopted) == folders)
 	}
 	assert.Equal(t, len(r.coldKeys()), 2)
 	wantAdopted(1)
@@ -415,13 +418,13 @@ func TestOS36_AResumedBrokerDeletesTheObjectsThatItHasAdopted(t *testing.T) {
 
 func TestOS31_AFolderWithTheMarkOfAnotherHeirCountsAsAdopted(t *testing.T) {
 	middle := newCopiesRig(t, 1).resumed()
-	middle.work(Second)
+	middle.work(state.Second)
 	heirs := []*bucketRig{middle.resumed(), middle.resumed()}
 	for _, heir := range heirs {
-		heir.work(Second)
+		heir.work(state.Second)
 	}
-	adopted := heirs[1].b.OffloadStatus().Adopted
-	assert.Assert(t, slices.Contains(adopted, middle.b.BucketStatus().Timeline), "only its marks protect the objects")
+	adopted := heirs[1].b.Offloader.Status().Adopted
+	assert.Assert(t, slices.Contains(adopted, middle.b.Shipper.Status().Timeline), "only its marks protect the objects")
 }
 
 func TestOS36_TheLogSaysWhyAnAutomaticRestoreWaits(t *testing.T) {

@@ -15,10 +15,12 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
-const checkEvery = 15 * 60 * Second
+const checkEvery = 15 * 60 * state.Second
 
 // inEveryLoss runs a test for each way in which a lifecycle rule takes an object, and each occasion of a check.
 func inEveryLoss(t *testing.T, test func(t *testing.T, lose func(*bucketRig, string), check func(*bucketRig) error)) {
@@ -41,7 +43,7 @@ func inEveryLoss(t *testing.T, test func(t *testing.T, lose func(*bucketRig, str
 }
 
 func (r *bucketRig) isGreen() bool {
-	s, h := r.b.BucketStatus(), r.b.Health()
+	s, h := r.b.Shipper.Status(), r.b.Telemetry.Health()
 	return s.Reaches != 0 && s.Error == "" && !h.Degraded()
 }
 
@@ -57,8 +59,8 @@ func TestWhateverARestoreLacksIsUploadedAgainOS39(t *testing.T) {
 				lose(r, keys[max(len(keys)-2, 0)])
 				r.must(check(r))
 				r.ship()
-				assert.Assert(t, r.isGreen(), "%+v", r.b.BucketStatus())
-				assert.Equal(t, r.b.BucketStatus().GapAt != 0, folder == "log/")
+				assert.Assert(t, r.isGreen(), "%+v", r.b.Shipper.Status())
+				assert.Equal(t, r.b.Shipper.Status().GapAt != 0, folder == "log/")
 				r.restores(r.shipped("d"))
 				_, err := r.bucket.GetRange(t.Context(), r.keys("OWNER")[0], 0, 1)
 				r.must(err)
@@ -73,9 +75,9 @@ func TestABackupThatLacksAPartIsNotGreenUntilItIsMendedOS39(t *testing.T) {
 		lose(r, r.keys("file/")[0])
 		r.fail(func(c faultystore.Call) bool { return c.Op == faultystore.Put })
 		assert.ErrorContains(t, check(r), "injected")
-		assert.Equal(t, r.b.BucketStatus().Reaches, int64(0))
+		assert.Equal(t, r.b.Shipper.Status().Reaches, int64(0))
 		r.fail(nil)
-		r.work(5 * 60 * Second)
+		r.work(5 * 60 * state.Second)
 		assert.Assert(t, r.isGreen())
 	})
 }
@@ -86,14 +88,14 @@ func TestACheckThatFailsStopsNoBaseOS39(t *testing.T) {
 		return c.Op == faultystore.GetRange && strings.HasSuffix(c.Key, "OWNER")
 	})
 	r.push("a")
-	assert.ErrorContains(t, r.tryWork(86400*Second), "injected")
+	assert.ErrorContains(t, r.tryWork(86400*state.Second), "injected")
 	assert.Equal(t, len(r.keys("base/")), 2)
 }
 
 func TestAPartThatIsUploadedAgainMendsTheOlderBaseOS39(t *testing.T) {
 	r := newBucketRig(t)
 	r.pushLarge(1)
-	r.work(86400 * Second)
+	r.work(86400 * state.Second)
 	earlier := r.shipped("a")
 	keys := r.keys("file/")
 	isSegment := func(key string) bool { return bytes.HasPrefix(r.bucket.Object(key), []byte("queenseg")) }
@@ -111,12 +113,12 @@ func TestALostObjectIsReportedBeforeAnybodyReadsItOS39(t *testing.T) {
 		data := r.bucket.Object(key)
 		lose(r, key)
 		r.must(check(r))
-		s := r.b.BucketStatus()
+		s := r.b.Shipper.Status()
 		assert.Assert(t, s.Reaches == 0 && strings.Contains(s.Error, "offloaded messages"), "%+v", s)
 		assert.Check(t, is.Contains(s.Error, "QUEEN_OBJECT_RESTORE"))
-		assert.Equal(t, r.b.OffloadStatus().LostObjects, 1)
+		assert.Equal(t, r.b.Offloader.Status().LostObjects, 1)
 		r.must(r.bucket.Put(t.Context(), key, data))
-		r.work(60 * Second)
+		r.work(60 * state.Second)
 		assert.Assert(t, r.isGreen())
 	})
 }
@@ -153,7 +155,7 @@ func TestACheckReadsEachLogObjectAtMostOnceOS39(t *testing.T) {
 	assert.Equal(t, reads, 0)
 }
 
-func restoresItself(c *Config) { c.Objects.RestoreIfEmpty = true }
+func restoresItself(c *engine.Config) { c.Objects.RestoreIfEmpty = true }
 
 func TestABrokerWhoseRestoreWouldBeRefusedIsNotGreenUntilItTakesOverOS39(t *testing.T) {
 	for name, fork := range map[string]func(old, next *bucketRig){
@@ -168,22 +170,22 @@ func TestABrokerWhoseRestoreWouldBeRefusedIsNotGreenUntilItTakesOverOS39(t *test
 			old := newBucketRig(t, restoresItself)
 			old.shipped("a")
 			r := old.resumed()
-			r.work(Second)
+			r.work(state.Second)
 			assert.Assert(t, r.isGreen())
-			_, err := r.b.NewTimeline(t.Context())
+			_, err := r.b.Shipper.NewTimeline(t.Context())
 			assert.ErrorContains(t, err, "no fork")
 
 			fork(old, r)
 			r.work(checkEvery)
 			r.wantFork()
 			assert.Assert(t, !r.isGreen())
-			assert.Assert(t, is.Contains(r.b.BucketStatus().Error, "new-timeline"))
+			assert.Assert(t, is.Contains(r.b.Shipper.Status().Error, "new-timeline"))
 			r.restores(r.shipped("the uploads go on"))
 
-			_, err = r.b.NewTimeline(t.Context())
+			_, err = r.b.Shipper.NewTimeline(t.Context())
 			r.must(err)
-			r.work(Second)
-			assert.Assert(t, r.isGreen(), "%+v", r.b.BucketStatus())
+			r.work(state.Second)
+			assert.Assert(t, r.isGreen(), "%+v", r.b.Shipper.Status())
 			assert.DeepEqual(t, r.resumed().messages(), r.messages())
 		})
 	}
@@ -193,7 +195,7 @@ func TestABrokerThatHasBeenReplacedIsNotGreenOS39(t *testing.T) {
 	r := newBucketRig(t, restoresItself)
 	next := r.resumed().shipped("a")
 	r.work(checkEvery)
-	assert.Assert(t, is.Contains(r.b.BucketStatus().Error, next.timeline.String()))
+	assert.Assert(t, is.Contains(r.b.Shipper.Status().Error, next.timeline.String()))
 }
 
 func TestANewTimelineAfterAForkOfACopyIsTheOneToRestoreOS35(t *testing.T) {
@@ -203,11 +205,11 @@ func TestANewTimelineAfterAForkOfACopyIsTheOneToRestoreOS35(t *testing.T) {
 	r.open()
 	r.startOn(dir).shipped("of the copy")
 	r.push("a")
-	assert.ErrorContains(t, r.tryWork(Minute), "new-timeline")
-	_, err := r.b.NewTimeline(t.Context())
+	assert.ErrorContains(t, r.tryWork(state.Minute), "new-timeline")
+	_, err := r.b.Shipper.NewTimeline(t.Context())
 	r.must(err)
-	r.work(Second)
-	assert.Assert(t, r.isGreen(), "%+v", r.b.BucketStatus())
+	r.work(state.Second)
+	assert.Assert(t, r.isGreen(), "%+v", r.b.Shipper.Status())
 	r.wantNewest(r.moment())
 }
 
@@ -215,7 +217,7 @@ func TestACheckMakesOneRequestForATimelineThatHasEndedOS39(t *testing.T) {
 	old := newBucketRig(t, restoresItself)
 	ended := old.shipped("a").timeline.String()
 	r := old.resumed()
-	r.work(Second)
+	r.work(state.Second)
 	var calls atomic.Int64
 	r.bucket.SetHook(func(_ context.Context, c faultystore.Call) faultystore.Fault {
 		if strings.HasPrefix(c.Key, ended) {
@@ -231,27 +233,27 @@ func TestACheckMakesOneRequestForATimelineThatHasEndedOS39(t *testing.T) {
 func TestTheLagOutlastsARestartOS34(t *testing.T) {
 	r := newBucketRig(t)
 	r.shipped("a")
-	r.pass(1000 * Second) // the backup is complete, so this does not count
+	r.pass(1000 * state.Second) // the backup is complete, so this does not count
 	r.fail(everyCall)
 	r.push("b")
-	r.pass(100 * Second)
+	r.pass(100 * state.Second)
 	r.reopen()
 	assert.ErrorContains(t, r.tryWork(0), "injected")
-	assert.Equal(t, (r.b.BucketStatus().Lag+Second/2)/Second, int64(100))
+	assert.Equal(t, (r.b.Shipper.Status().Lag+state.Second/2)/state.Second, int64(100))
 }
 
 // A new member of a cluster has no hint either. One that claimed too much would later report a loss.
 func TestAMissingHintIsNotReplacedByAGuessOS39(t *testing.T) {
 	r := newBucketRig(t)
 	r.shipped("a")
-	shipped := r.b.engine.Shipped()
+	shipped := r.b.Engine.Shipped()
 	r.fail(everyCall)
 	r.push("b")
 	r.close()
 	r.must(os.Remove(filepath.Join(r.cfg.Dir, "SHIPPED")))
 	r.open()
 	assert.ErrorContains(t, r.tryWork(0), "injected")
-	hint, err := r.b.store.Dir().Shipped()
+	hint, err := r.b.Store.Dir().Shipped()
 	r.must(err)
 	assert.Assert(t, hint.LSN <= shipped, "%d records are said to be shipped, but only %d are", hint.LSN, shipped)
 }
@@ -260,17 +262,17 @@ func TestTheDowntimeAfterACleanStopIsNoLagOS34(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")
 	r.close()
-	r.now += 1000 * Second
+	r.now += 1000 * state.Second
 	r.fail(everyCall)
 	r.open()
 	assert.ErrorContains(t, r.tryWork(0), "injected")
-	assert.Assert(t, r.b.BucketStatus().Lag < Second)
+	assert.Assert(t, r.b.Shipper.Status().Lag < state.Second)
 }
 
 func TestAStopUploadsTheFirstBaseOS8(t *testing.T) {
 	t.Parallel()
 	r := &bucketRig{bucket: faultystore.New()}
-	r.rig = newRig(t, func(c *Config) { c.Objects.Store, c.Objects.URL = r.bucket, "test://" })
+	r.rig = newRig(t, func(c *engine.Config) { c.Objects.Store, c.Objects.URL = r.bucket, "test://" })
 	r.push("a")
 	r.flushed()
 	r.close()

@@ -9,6 +9,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/backup/timeline"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -31,7 +33,7 @@ func (r *bucketRig) thawed() *bucketRig {
 // beforeCleanup gives the broker an object of its own, purges everything, and runs until that object is deleted. It
 // returns a frozen broker from the day before, and checks that the moments of the window can be restored on each day.
 func (r *bucketRig) beforeCleanup() (before *bucketRig) {
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 60 })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 60 })
 	r.offloaded("p", "own")
 	keys := r.objectKeys()
 	moments := []moment{r.shipped("last")}
@@ -44,14 +46,14 @@ func (r *bucketRig) beforeCleanup() (before *bucketRig) {
 		r.must(err)
 		assert.Equal(r, restored.Digest, moments[day].digest)
 		r.wantLogOfOldestBase()
-		r.must(r.b.shipper.Finish(r.Context()))
+		r.must(r.b.Shipper.Finish(r.Context()))
 		moments = append(moments, r.moment())
 	}
 	return before
 }
 
 func (r *bucketRig) wantLogOfOldestBase() {
-	own := timeline.Timeline{Store: r.bucket, ID: r.b.BucketStatus().Timeline}
+	own := timeline.Timeline{Store: r.bucket, ID: r.b.Shipper.Status().Timeline}
 	numbers, err := own.Bases(r.Context())
 	r.must(err)
 	oldest, err := own.ReadBase(r.Context(), numbers[0])
@@ -73,8 +75,8 @@ func (r *bucketRig) dayWithFault(n int64, fault faultystore.Fault) (failed *faul
 		}
 		return hit
 	}, fault)
-	r.options(func(*Options) {})
-	err := r.tryWork(Day)
+	r.options(func(*state.Options) {})
+	err := r.tryWork(state.Day)
 	r.fail(nil)
 	switch {
 	case failed == nil:
@@ -99,7 +101,7 @@ func (r *bucketRig) failEachCall(fault faultystore.Fault, expired []string) {
 			assert.Assert(r, isExpired(key), "after %v failed, %s is deleted", failed, key)
 			assert.Assert(r, isBase(key) || !baseIsLeft, "after %v failed, %s is deleted before its base", failed, key)
 		}
-		try.work(Minute)
+		try.work(state.Minute)
 		gone = missingFrom(try.bucket, r.bucket.Keys())
 		assert.Assert(r, slices.Equal(gone, expired), "after %v failed, %v of %v are gone", failed, gone, expired)
 		try.close()
@@ -116,7 +118,7 @@ func (r *bucketRig) loseForkInstead() {
 	settled(r.T, loser.b)
 	loser.startOn(copyDir(r.T, loser.cfg.Dir)).shipped("of the winner")
 	for range 2 {
-		err := loser.tryWork(Day)
+		err := loser.tryWork(state.Day)
 		gone := missingFrom(loser.bucket, r.bucket.Keys())
 		assert.Assert(r, len(gone) == 0, "the loser has deleted %v, and reports %v", gone, err)
 	}
@@ -125,12 +127,12 @@ func (r *bucketRig) loseForkInstead() {
 func TestOS31_NoFailedCallMakesACleanupDeleteWhatACopyOrABaseNeeds(t *testing.T) {
 	for _, cleaner := range []string{"original", "heir"} {
 		t.Run(cleaner, func(t *testing.T) {
-			r := newOffloadRig(t, func(c *Config) { c.Objects.BackupDays = 1 })
+			r := newOffloadRig(t, func(c *engine.Config) { c.Objects.BackupDays = 1 })
 			r.offloaded("p", "shared")
 			shared := r.objectKeys()
 			other := r.startOn(r.backedUp(r.b.BackupLocal).dir)
-			other.work(Second)
-			r.work(Hour)
+			other.work(state.Second)
+			r.work(state.Hour)
 			if cleaner == "heir" {
 				r, other = other, r
 			}
@@ -154,13 +156,13 @@ func TestOS31_NoFailedCallMakesACleanupDeleteWhatACopyOrABaseNeeds(t *testing.T)
 
 func TestOS16_ASystemClockThatIsSetForwardMakesNoBaseExpire(t *testing.T) {
 	var ahead atomic.Int64
-	r := newBucketRig(t, func(c *Config) {
+	r := newBucketRig(t, func(c *engine.Config) {
 		now := c.Now
 		c.Wall = func() int64 { return now() + ahead.Load() }
 	})
 	r.days(2)
 	before := r.bucket.Keys()
-	ahead.Store(365 * Day)
+	ahead.Store(365 * state.Day)
 	r.days(2)
 	assert.DeepEqual(t, missingFrom(r.bucket, before), []string{})
 }

@@ -14,9 +14,10 @@ import (
 
 	"queend"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
 )
 
-func formatSettings(c *Config) {
+func formatSettings(c *engine.Config) {
 	c.EncryptionKey, c.TraceRetentionSeconds, c.HistoryDays = bytes.Repeat([]byte{7}, 32), 30*24*3600, 90
 }
 
@@ -27,13 +28,13 @@ func (r *bucketRig) populateBucket() (moments []moment) {
 			moments = append(moments, r.moment())
 			more(stage)
 		}
-		r.must(r.b.shipper.Finish(r.Context()))
+		r.must(r.b.Shipper.Finish(r.Context()))
 		if stage == "delta" { // the clock has been set back
-			r.must(r.b.shipper.BaseIfDue())
+			r.must(r.b.Shipper.BaseIfDue())
 		}
 	})
 	r.populateSpool()
-	r.must(r.b.shipper.Finish(r.Context()))
+	r.must(r.b.Shipper.Finish(r.Context()))
 	return append(moments, r.moment())
 }
 

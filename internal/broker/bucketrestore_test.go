@@ -15,6 +15,9 @@ import (
 
 	"queend"
 	"queend/internal/backup/restore"
+	"queend/internal/engine"
+	"queend/internal/state"
+	"queend/internal/timer"
 	"queend/test/faultystore"
 	"queend/test/harness"
 )
@@ -22,7 +25,7 @@ import (
 func TestRandomMomentsAreRestoredAcrossFaultsAndRestarts(t *testing.T) {
 	harness.SkipUnderRace(t)
 	skipIfShort(t)
-	r := newBucketRig(t, func(c *Config) { c.TailBytes, c.CheckpointBytes, c.SealAgeSeconds = 8<<10, 4<<10, 60 })
+	r := newBucketRig(t, func(c *engine.Config) { c.TailBytes, c.CheckpointBytes, c.SealAgeSeconds = 8<<10, 4<<10, 60 })
 	r.settings("q", "retentionEnabled=true", "completedRetentionSeconds=600", "dedupWindowSeconds=60")
 	random, faults := rand.New(rand.NewPCG(5, 5)), rand.New(rand.NewPCG(6, 6))
 	r.bucket.SetHook(func(_ context.Context, c faultystore.Call) faultystore.Fault {
@@ -38,20 +41,20 @@ func TestRandomMomentsAreRestoredAcrossFaultsAndRestarts(t *testing.T) {
 		case 0:
 			r.reopen()
 		case 1:
-			r.later(12 * Hour)
+			r.later(12 * state.Hour)
 		case 2, 3, 4, 5:
 			r.consumeAll()
 		case 6, 7:
 			moments = append(moments, r.moment())
 		}
-		if err := r.tryWork(random.Int64N(20 * Second)); !errors.Is(err, faultystore.ErrInjected) {
+		if err := r.tryWork(random.Int64N(20 * state.Second)); !errors.Is(err, faultystore.ErrInjected) {
 			r.must(err)
 		}
 	}
 	r.fail(nil)
-	r.work(Hour)
+	r.work(state.Hour)
 	assert.Assert(t, len(r.keys("base/")) > 2 && len(moments) > 9)
-	assert.Equal(t, r.b.BucketStatus().GapAt, int64(0))
+	assert.Equal(t, r.b.Shipper.Status().GapAt, int64(0))
 	for _, m := range moments {
 		r.restores(m).close()
 	}
@@ -61,10 +64,10 @@ func TestALongReplayFlushesAndLosesNothing(t *testing.T) {
 	r := newBucketRig(t)
 	first := r.keys("log/")
 	r.pushLarge(5)
-	r.must(r.b.shipper.ShipIfDue())
+	r.must(r.b.Shipper.ShipIfDue())
 	assert.DeepEqual(t, r.keys("log/"), first) // the interval has not passed
 	r.pushLarge(35)
-	r.must(r.b.shipper.ShipIfDue())
+	r.must(r.b.Shipper.ShipIfDue())
 	assert.Equal(t, len(r.keys("log/")), len(first)+3)
 	dir, _, err := restoreFrom(t, r.bucket, queend.ID{}, time.Time{})
 	r.must(err)
@@ -75,17 +78,17 @@ func TestALongReplayFlushesAndLosesNothing(t *testing.T) {
 func TestARestoredBrokerHoldsRetentionAndTimers(t *testing.T) {
 	r := newBucketRig(t)
 	r.settings("q", "maxWaitTimeSeconds=3600")
-	r.applyTimers(TimerOp{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: []byte("1"), Delay: Hour})
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: []byte("1"), Delay: state.Hour})
 	restored := r.restores(r.shipped("a"))
 	restored.reopen()
-	restored.work(Day)
-	health := restored.b.Health()
+	restored.work(state.Day)
+	health := restored.b.Telemetry.Health()
 	assert.Assert(t, health.Held && health.Degraded() && restored.peekTimer("k") != nil)
 	restored.popAs("reader", 9).want("a")
 
 	status, err := restored.b.ReleaseHold(t.Context())
 	assert.Assert(t, err == nil && !status.Held)
-	restored.work(Second)
+	restored.work(state.Second)
 	restored.pop(9).want("t")
 }
 
@@ -99,7 +102,7 @@ func TestARestoreNamesTheLastMomentBeforeADamagedObject(t *testing.T) {
 			after := r.shipped("c")
 			spoil(r.bucket, logs[len(logs)-1])
 			r.reachesOnly(after.time, cause, before)
-			r.work(Day)
+			r.work(state.Day)
 			r.restores(r.moment())
 		})
 	}
@@ -110,7 +113,7 @@ func TestARestoreMissesTheLogBeforeALaterBase(t *testing.T) {
 	before, kept := r.shipped("a"), len(r.keys("log/"))
 	lost := r.shipped("b")
 	r.push("c")
-	r.work(Day)
+	r.work(state.Day)
 	for _, key := range r.keys("log/")[kept:] {
 		r.bucket.Remove(key)
 	}
@@ -122,7 +125,7 @@ func TestARestorePassesOverADamagedBase(t *testing.T) {
 		t.Run(folder, func(t *testing.T) {
 			r := newBucketRig(t)
 			r.push("a")
-			r.work(Day)
+			r.work(state.Day)
 			m := r.shipped("b")
 			r.bucket.Damage(slices.Max(r.keys(folder)))
 			r.restores(m)
@@ -155,13 +158,13 @@ func TestARestoreRepeatsReadsThatFail(t *testing.T) {
 
 func TestARestoreFindsTheTimesAfterAWrongClockWasCorrected(t *testing.T) {
 	var wrongBy int64
-	r := newBucketRig(t, func(c *Config) {
+	r := newBucketRig(t, func(c *engine.Config) {
 		now := c.Now
 		c.Wall = func() int64 { return now() + wrongBy }
 	})
 	before := r.shipped("a")
-	for _, wrongBy = range []int64{365 * Day, 0} {
-		r.work(Second)
+	for _, wrongBy = range []int64{365 * state.Day, 0} {
+		r.work(state.Second)
 		r.push(fmt.Sprint(wrongBy))
 		r.ship()
 	}

@@ -14,8 +14,12 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/backup/fsck"
 	"queend/internal/backup/restore"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -27,10 +31,10 @@ type bucketRig struct {
 }
 
 // newBucketRig returns a broker whose first base is complete.
-func newBucketRig(t *testing.T, change ...func(*Config)) *bucketRig {
+func newBucketRig(t *testing.T, change ...func(*engine.Config)) *bucketRig {
 	t.Parallel()
 	r := &bucketRig{bucket: faultystore.New(), full: new(atomic.Bool)}
-	r.rig = newRig(t, append(change, func(c *Config) {
+	r.rig = newRig(t, append(change, func(c *engine.Config) {
 		c.Objects.Store, c.Objects.URL = r.bucket, "test://"
 		c.StatDisk = func(dir string) (used, total uint64, err error) {
 			if r.full.Load() {
@@ -57,8 +61,8 @@ func (r *bucketRig) tryWork(d int64) error {
 // ship lets an interval pass, and the longest pause after a failure.
 func (r *bucketRig) ship() {
 	r.Helper()
-	r.work(30 * Second)
-	assert.Equal(r, r.b.BucketStatus().Lag, int64(0))
+	r.work(30 * state.Second)
+	assert.Equal(r, r.b.Shipper.Status().Lag, int64(0))
 }
 
 // fail makes the calls fail for which a condition holds. nil ends that.
@@ -75,14 +79,14 @@ func everyCall(faultystore.Call) bool { return true }
 
 // keys returns those in a folder of the broker's timeline.
 func (r *bucketRig) keys(folder string) []string {
-	prefix := r.b.BucketStatus().Timeline.String() + "/" + folder
+	prefix := r.b.Shipper.Status().Timeline.String() + "/" + folder
 	return slices.DeleteFunc(r.bucket.Keys(), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 }
 
 // startOn opens another directory with the same bucket and time.
 func (r *bucketRig) startOn(dir string) *bucketRig {
 	other := &bucketRig{bucket: r.bucket, full: r.full}
-	other.rig = newRig(r.T, func(c *Config) {
+	other.rig = newRig(r.T, func(c *engine.Config) {
 		now := c.Now
 		*c = r.cfg
 		c.Dir, c.Now, c.Wall, c.Rand, c.Objects.Store = r.TempDir(), now, nil, rand.New(rand.NewPCG(r.cfg.Rand.Uint64(), 0)), nil
@@ -104,8 +108,8 @@ type moment struct {
 
 func (r *bucketRig) moment() moment {
 	r.Helper()
-	s := r.b.engine.State
-	m := moment{timeline: r.b.BucketStatus().Timeline, time: time.UnixMicro(s.Clock.Wall(s.LastTimestamp)), inventory: restorable(r.inventory())}
+	s := r.b.Engine.State
+	m := moment{timeline: r.b.Shipper.Status().Timeline, time: time.UnixMicro(s.Clock.Wall(s.LastTimestamp)), inventory: restorable(r.inventory())}
 	var err error
 	m.lsn, m.digest, err = r.b.Digest(r.Context())
 	r.must(err)
@@ -133,7 +137,7 @@ func restoreFrom(t *testing.T, bucket objstore.Store, timeline queend.ID, to tim
 	}
 	dir = t.TempDir()
 	if res, err = restore.Run(t.Context(), restore.Request{Bucket: bucket, History: history, To: to, Dir: dir, Now: time.Now}); err == nil {
-		assert.DeepEqual(t, verified(t, dir), []Damage(nil))
+		assert.DeepEqual(t, verified(t, dir), []fsck.Damage(nil))
 	}
 	return dir, res, err
 }
@@ -165,15 +169,15 @@ func (r *bucketRig) reachesOnly(to time.Time, cause string, last moment) {
 func (r *bucketRig) shipped(id string) moment {
 	r.Helper()
 	r.push(id)
-	r.later(30 * Second)
-	r.must(r.b.shipper.ShipIfDue())
+	r.later(30 * state.Second)
+	r.must(r.b.Shipper.ShipIfDue())
 	return r.moment()
 }
 
 // pushLarge pushes messages of one MiB.
 func (r *bucketRig) pushLarge(n int) {
 	for range n {
-		r.pushItems([]PushItem{{Queue: "q", Partition: "p", Payload: fmt.Appendf(nil, "%q", strings.Repeat("x", 1<<20))}})
+		r.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", Payload: fmt.Appendf(nil, "%q", strings.Repeat("x", 1<<20))}})
 	}
 	settled(r.T, r.b)
 }

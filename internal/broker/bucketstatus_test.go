@@ -13,12 +13,12 @@ func TestTheStatusTellsAnUnreadBaseFromAMissingOne(t *testing.T) {
 	r := newBucketRig(t)
 	want := func(checking, reaches bool) {
 		t.Helper()
-		s := r.b.BucketStatus()
+		s := r.b.Shipper.Status()
 		assert.Assert(t, s.Checking == checking && (s.Reaches != 0) == reaches, "%+v", s)
 	}
 	r.reopen()
 	want(true, false)
-	r.must(r.b.shipper.ShipIfDue())
+	r.must(r.b.Shipper.ShipIfDue())
 	want(true, false)
 	r.work(0)
 	want(false, true)

@@ -12,12 +12,14 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend"
+	"queend/internal/backup/ship"
+	"queend/internal/engine"
 	"queend/test/faultystore"
 )
 
 // logsTo makes a broker write its warnings and errors to a buffer, and gives its stop ample time.
-func logsTo(logged *bytes.Buffer) func(*Config) {
-	return func(c *Config) {
+func logsTo(logged *bytes.Buffer) func(*engine.Config) {
+	return func(c *engine.Config) {
 		c.Log = slog.New(slog.NewTextHandler(logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		c.Objects.StopTime = time.Minute
 	}
@@ -58,7 +60,7 @@ func TestAStopSaysWhatItCouldNotMendOS8(t *testing.T) {
 			}
 			r.fail(func(c faultystore.Call) bool { return c.Op == faultystore.Put })
 			err := r.stop()
-			assert.ErrorIs(t, err, ErrNotBackedUp)
+			assert.ErrorIs(t, err, ship.ErrNotBackedUp)
 			assert.ErrorContains(t, err, want)
 		})
 	}
@@ -69,7 +71,7 @@ func TestAStopFailsIfTheBucketLacksWritesOS8(t *testing.T) {
 	r.shipped("a")
 	r.fail(everyCall)
 	r.push("b")
-	assert.ErrorIs(t, r.stop(), ErrNotBackedUp)
+	assert.ErrorIs(t, r.stop(), ship.ErrNotBackedUp)
 	r.fail(nil)
 	r.open()
 	r.push("c")
@@ -82,12 +84,12 @@ func TestTheLoserOfAForkDoesNotStopWellOS8(t *testing.T) {
 	r.shipped("a")
 	r.startOn(copyDir(t, r.cfg.Dir)).shipped("b")
 	r.push("c")
-	assert.ErrorIs(t, r.stop(), ErrNotBackedUp)
+	assert.ErrorIs(t, r.stop(), ship.ErrNotBackedUp)
 }
 
 func TestAStopWhoseCheckTakesTooLongDoesNotWarnOS8(t *testing.T) {
 	var logged bytes.Buffer
-	r := newBucketRig(t, logsTo(&logged), func(c *Config) { c.Objects.StopTime = 2 * time.Second })
+	r := newBucketRig(t, logsTo(&logged), func(c *engine.Config) { c.Objects.StopTime = 2 * time.Second })
 	r.shipped("a")
 	keys, listed := r.keys("base/"), false
 	r.bucket.SetHook(func(ctx context.Context, c faultystore.Call) faultystore.Fault {
@@ -98,7 +100,7 @@ func TestAStopWhoseCheckTakesTooLongDoesNotWarnOS8(t *testing.T) {
 		}
 		return faultystore.None
 	})
-	assert.NilError(t, r.b.shipper.Finish(t.Context()))
+	assert.NilError(t, r.b.Shipper.Finish(t.Context()))
 	assert.Assert(t, listed)
 	assert.Equal(t, logged.String(), "")
 	assert.DeepEqual(t, r.keys("base/"), keys)
@@ -123,9 +125,9 @@ func TestWhatWasDeletedDuringTheDowntimeIsReportedOS39(t *testing.T) {
 			r.open()
 			r.work(0)
 			r.ship()
-			assert.Assert(t, r.isGreen(), "%+v", r.b.BucketStatus())
+			assert.Assert(t, r.isGreen(), "%+v", r.b.Shipper.Status())
 			assert.Equal(t, strings.Contains(logged.String(), "lifecycle rule"), len(keys) > 0, logged.String())
-			for _, job := range r.b.engine.Jobs.Statuses() {
+			for _, job := range r.b.Engine.Jobs.Statuses() {
 				assert.Equal(t, job.Failures > 0, job.Name == "backup_check" && len(keys) > 0, job.Name)
 			}
 			r.restores(r.shipped("b"))

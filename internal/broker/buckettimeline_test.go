@@ -13,6 +13,7 @@ import (
 	"queend"
 	"queend/internal/backup/restore"
 	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -37,17 +38,17 @@ func TestOfTwoCopiesOneStopsAndDestroysNothing(t *testing.T) {
 			before := r.bucket.Clone()
 
 			diverge(copied)
-			_ = copied.tryWork(30 * Day) //nolint:errcheck // either job may find the fork
-			assert.Assert(t, copied.b.BucketStatus().Forked && copied.b.BucketStatus().Reaches == 0)
+			_ = copied.tryWork(30 * state.Day) //nolint:errcheck // either job may find the fork
+			assert.Assert(t, copied.b.Shipper.Status().Forked && copied.b.Shipper.Status().Reaches == 0)
 			copied.checkpointed(true)
 			copied.checkpointed(true)
 			copied.reopen()
-			assert.ErrorContains(t, copied.tryWork(30*Day), "new-timeline")
+			assert.ErrorContains(t, copied.tryWork(30*state.Day), "new-timeline")
 			assert.DeepEqual(t, r.bucket.Keys(), before.Keys())
 
-			_, err := r.b.NewTimeline(t.Context())
-			r.wantCode(err, CodeConflict)
-			s, err := copied.b.NewTimeline(t.Context())
+			_, err := r.b.Shipper.NewTimeline(t.Context())
+			r.wantCode(err, engine.CodeConflict)
+			s, err := copied.b.Shipper.NewTimeline(t.Context())
 			assert.Assert(t, err == nil && !s.Forked && s.Error == "" && s.Timeline != m.timeline, "%+v, %v", s, err)
 			copied.work(0)
 			copied.restores(copied.shipped("y"))
@@ -67,10 +68,10 @@ func TestANewTimelineIsUploadedEvenIfItsCallerHasGone(t *testing.T) {
 	// A turn keeps the record from becoming durable, unless the committer has not yet gone back to sleep.
 	for range 10 {
 		copied := r.startOn(copyDir(t, old))
-		assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
-		copied.b.engine.Log.BeginTurn()
-		_, err := copied.b.NewTimeline(gone)
-		r.must(copied.b.engine.Log.EndTurn())
+		assert.ErrorContains(t, copied.tryWork(state.Second), "new-timeline")
+		copied.b.Engine.Log.BeginTurn()
+		_, err := copied.b.Shipper.NewTimeline(gone)
+		r.must(copied.b.Engine.Log.EndTurn())
 		if err != nil {
 			assert.ErrorIs(t, err, engine.ErrDeadline)
 			copied.work(0)
@@ -86,30 +87,30 @@ func TestANewTimelineForgetsTheFailedBaseOfTheOldOne(t *testing.T) {
 	copied := r.startOn(copyDir(t, r.cfg.Dir))
 	copied.ship()
 	r.fail(func(c faultystore.Call) bool { return strings.Contains(c.Key, "/base/") })
-	assert.ErrorIs(t, copied.tryWork(Hour), faultystore.ErrInjected)
+	assert.ErrorIs(t, copied.tryWork(state.Hour), faultystore.ErrInjected)
 	r.fail(nil)
 	r.shipped("a")
 	copied.push("x")
-	assert.ErrorContains(t, copied.tryWork(Minute), "new-timeline")
-	assert.Assert(t, copied.b.engine.Jobs.Failing(engine.JobBackupBase))
-	s, err := copied.b.NewTimeline(t.Context())
+	assert.ErrorContains(t, copied.tryWork(state.Minute), "new-timeline")
+	assert.Assert(t, copied.b.Engine.Jobs.Failing(engine.JobBackupBase))
+	s, err := copied.b.Shipper.NewTimeline(t.Context())
 	r.must(err)
 	assert.Equal(t, s.Error, "")
 }
 
 func TestAForkThatOnlyTheDeletionsFindDegradesTheBroker(t *testing.T) {
 	r := newBucketRig(t)
-	r.work(Day)
-	r.work(Day)
+	r.work(state.Day)
+	r.work(state.Day)
 	copied := r.startOn(copyDir(t, r.cfg.Dir))
 	copied.ship()
 	r.shipped("a")
-	copied.must(copied.b.shipper.Finish(t.Context()))
-	copied.later(Hour)
-	copied.must(copied.b.shipper.BaseIfDue())
-	assert.Assert(t, copied.b.BucketStatus().Forked)
-	assert.ErrorContains(t, copied.tryWork(Second), "new-timeline")
-	health := copied.b.Health()
+	copied.must(copied.b.Shipper.Finish(t.Context()))
+	copied.later(state.Hour)
+	copied.must(copied.b.Shipper.BaseIfDue())
+	assert.Assert(t, copied.b.Shipper.Status().Forked)
+	assert.ErrorContains(t, copied.tryWork(state.Second), "new-timeline")
+	health := copied.b.Telemetry.Health()
 	assert.Assert(t, health.Degraded())
 }
 
@@ -119,7 +120,7 @@ func TestAnOldCopyFindsTheForkBehindADamagedObject(t *testing.T) {
 	r.shipped("a")
 	r.shipped("b")
 	r.bucket.Damage(slices.Max(r.keys("log/")))
-	assert.ErrorContains(t, r.startOn(old).tryWork(Second), "new-timeline")
+	assert.ErrorContains(t, r.startOn(old).tryWork(state.Second), "new-timeline")
 }
 
 func TestATimelineCountsFromItsRecordAndNotFromItsFirstUpload(t *testing.T) {
@@ -127,11 +128,11 @@ func TestATimelineCountsFromItsRecordAndNotFromItsFirstUpload(t *testing.T) {
 	r.shipped("a")
 	copied := r.startOn(copyDir(t, r.cfg.Dir))
 	r.shipped("b")
-	assert.ErrorContains(t, copied.tryWork(Minute), "new-timeline")
-	_, err := copied.b.NewTimeline(t.Context())
+	assert.ErrorContains(t, copied.tryWork(state.Minute), "new-timeline")
+	_, err := copied.b.Shipper.NewTimeline(t.Context())
 	r.must(err)
-	between := time.UnixMicro(copied.now + Minute)
-	copied.work(Hour)
+	between := time.UnixMicro(copied.now + state.Minute)
+	copied.work(state.Hour)
 	_, _, err = restoreFrom(t, r.bucket, queend.ID{}, between)
 	assert.ErrorIs(t, err, restore.ErrAmbiguous)
 }
@@ -149,10 +150,10 @@ func TestARestoreOrARepairBeginsANewTimeline(t *testing.T) {
 	repaired(t, r.cfg.Dir)
 	timelines := map[queend.ID]bool{m.timeline: true}
 	for _, other := range []*bucketRig{r.restores(m), r.startOn(fromFile.dir), r.startOn(r.cfg.Dir)} {
-		other.work(Second)
+		other.work(state.Second)
 		other.restores(other.shipped("c"))
-		other.work(30 * Day)
-		timelines[other.b.BucketStatus().Timeline] = true
+		other.work(30 * state.Day)
+		timelines[other.b.Shipper.Status().Timeline] = true
 	}
 	assert.Equal(t, len(timelines), 4)
 	assert.Assert(t, !slices.ContainsFunc(old, func(key string) bool { return r.bucket.Object(key) == nil }))

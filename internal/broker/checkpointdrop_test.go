@@ -12,12 +12,12 @@ func TestACheckpointThatCannotBeCompletedReplacesNothing(t *testing.T) {
 	for name, spoil := range map[string]func(*rig) (mend func()){
 		"the flush fails": func(r *rig) func() { return r.hide(filepath.Join(r.cfg.Dir, "segments")) },
 		"it reads back wrong": func(r *rig) func() {
-			r.b.store.OnStep = func(step string) {
+			r.b.Store.OnStep = func(step string) {
 				if step == "images" {
 					r.must(os.Truncate(r.newest(), 1<<16))
 				}
 			}
-			return func() { r.b.store.OnStep = nil }
+			return func() { r.b.Store.OnStep = nil }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestACheckpointThatCannotBeCompletedReplacesNothing(t *testing.T) {
 			dir := filepath.Join(r.cfg.Dir, "checkpoints")
 			before, mend := byName(t, dir), spoil(r)
 			for range 2 {
-				assert.ErrorContains(t, r.b.store.CheckpointNow(true, false), "checkpoint")
+				assert.ErrorContains(t, r.b.Store.CheckpointNow(true, false), "checkpoint")
 				assert.DeepEqual(t, byName(t, dir), before)
 			}
 			mend()

@@ -21,6 +21,7 @@ import (
 	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/codec"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -72,12 +73,12 @@ func (h checkpointDir) load(t testing.TB, file []byte) error {
 	if err != nil {
 		return err
 	}
-	b, err := newBroker(Config{Dir: h.dir.Path, StatDisk: emptyDisk, Now: func() int64 { return 1_700_000_000 * Second }}, nil)
+	b, err := newBroker(engine.Config{Dir: h.dir.Path, StatDisk: emptyDisk, Now: func() int64 { return 1_700_000_000 * state.Second }}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer b.store.Close()
-	r := &store.Recovery{State: b.engine.State, Dir: h.dir, Logger: b.engine.Config.Log}
+	defer b.Store.Close()
+	r := &store.Recovery{State: b.Engine.State, Dir: h.dir, Logger: b.Engine.Config.Log}
 	if _, _, err := r.LoadChain(found); err != nil {
 		return err
 	}
@@ -217,25 +218,25 @@ func exampleEntries(t testing.TB) [][]byte {
 
 // exampleSnapshots are the entries of a checkpoint that has one of every record.
 func exampleSnapshots() []byte {
-	rec := state.NewRecord(Second)
+	rec := state.NewRecord(state.Second)
 	id := func(n byte) queend.ID { return queend.ID{0: 1, 6: 0x70, 15: n} }
 	run := index.Run{File: 1, First: 0, Last: 4, PayloadFrom: 1, Pos: 24, Size: 35, Bytes: 36, LastTime: 37}
 	for _, ev := range []state.Event{
-		&state.QueueSet{ID: 1, UUID: id(1), Tenant: DefaultTenant, Name: "q.t", Namespace: "q", Task: "t", Options: DefaultOptions()},
+		&state.QueueSet{ID: 1, UUID: id(1), Tenant: state.DefaultTenant, Name: "q.t", Namespace: "q", Task: "t", Options: state.DefaultOptions()},
 		&state.PartitionNew{ID: 1, Queue: 1, UUID: id(2), Name: "p", Created: 6},
 		&state.PartitionNew{ID: 2, Queue: 1, UUID: id(3), Created: 6, Internal: true},
 		&state.GroupSet{ID: 1, Queue: 1, Name: "g", Mode: "all", Seed: state.BeforeAll, Start: state.BeforeAll, SeedMax: 2, Popped: true},
 		&state.FileNew{ID: 1, Bytes: exampleSegment},
 		&state.FileRuns{ID: 1, Runs: []state.PartitionRun{{Partition: 1, Run: run}}},
 		&state.CursorSet{Partition: 1, Cursor: state.Cursor{Group: 1, Committed: 1, Inflight: &state.Inflight{Lease: id(4), LeaseUntil: 16, BatchEnd: 3, AttemptEnd: 3, Attempts: 1}}},
-		&state.LabelSet{LabelKey: state.LabelKey{Tenant: DefaultTenant, Namespace: "q", Group: "g"}, Mode: "all", Seed: state.BeforeAll},
+		&state.LabelSet{LabelKey: state.LabelKey{Tenant: state.DefaultTenant, Namespace: "q", Group: "g"}, Mode: "all", Seed: state.BeforeAll},
 		&state.DeadLettered{ID: id(5), Queue: 1, Group: "g", Partition: 1, Offset: 0, StoredAt: 0},
 		&state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: 5, Offset: 39}},
-		&state.RowSet{Row: state.Row{Key: state.Key{Space: "s", Name: "k"}, Version: 2, Expires: Minute, Value: "1"}},
+		&state.RowSet{Row: state.Row{Key: state.Key{Space: "s", Name: "k"}, Version: 2, Expires: state.Minute, Value: "1"}},
 		&state.VersionsUsed{Last: 3},
-		&state.TimerSet{Timer: state.Timer{Key: state.Key{Space: "q.t", Name: "k"}, Due: Minute, Body: state.Address{Partition: 1, Offset: 2}}},
+		&state.TimerSet{Timer: state.Timer{Key: state.Key{Space: "q.t", Name: "k"}, Due: state.Minute, Body: state.Address{Partition: 1, Offset: 2}}},
 		&state.MetadataSet{Partition: 1, Group: 1, Text: "m"},
-		&state.SwitchesSet{Switches: Switches{NoScheduling: true}},
+		&state.SwitchesSet{Switches: state.Switches{NoScheduling: true}},
 	} {
 		rec.Add(ev)
 	}

@@ -13,11 +13,8 @@ import (
 // All times are in microseconds since 1970.
 type Clock struct{ engine *engine.Engine }
 
-// ClockStatus describes the steps of the system clock.
-type ClockStatus = engine.ClockStatus
-
 // Clock returns the broker's clock.
-func (b *Broker) Clock() Clock { return Clock{b.engine} }
+func (b *Broker) Clock() Clock { return Clock{b.Engine} }
 
 var noSteps state.Clock
 
@@ -43,4 +40,4 @@ func (c Clock) CreatedAt(partition queend.ID, steady int64) int64 {
 func (c Clock) Steady(wall int64) int64 { return c.steps().Steady(wall) }
 
 // Status returns the difference between the two kinds of time, and the last step.
-func (c Clock) Status() ClockStatus { return c.engine.ClockStatus() }
+func (c Clock) Status() engine.ClockStatus { return c.engine.ClockStatus() }

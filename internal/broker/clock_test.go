@@ -13,6 +13,16 @@ import (
 
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
+
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // clockRig is a rig on a machine whose system clock can be wrong. The rig's now is the true time.
@@ -24,7 +34,7 @@ type clockRig struct {
 }
 
 // clockStart is 08:00 UTC on some day.
-const clockStart = 20_000*Day + 8*Hour
+const clockStart = 20_000*state.Day + 8*state.Hour
 
 func newClockRig(t *testing.T, wrongBy int64) *clockRig {
 	t.Parallel()
@@ -56,7 +66,7 @@ func (c *clockRig) set(wrongBy int64) {
 // run lets time pass, and the broker work.
 func (c *clockRig) run(d int64) {
 	c.Helper()
-	c.pass(d + Millisecond)
+	c.pass(d + state.Millisecond)
 	c.must(c.b.Maintain())
 }
 
@@ -64,7 +74,7 @@ func (c *clockRig) run(d int64) {
 func (c *clockRig) restartWith(wrongBy int64) {
 	c.close()
 	c.wrongBy.Store(wrongBy)
-	c.later(Second)
+	c.later(state.Second)
 	c.start()
 	c.run(0)
 }
@@ -72,7 +82,7 @@ func (c *clockRig) restartWith(wrongBy int64) {
 // eachStep runs a test for every way and direction in which the system clock can be set.
 func eachStep(t *testing.T, test func(c *clockRig, step func())) {
 	t.Parallel()
-	for _, by := range []int64{40 * Day, -40 * Day} {
+	for _, by := range []int64{40 * state.Day, -40 * state.Day} {
 		for name, step := range map[string]func(*clockRig){
 			"running":        func(c *clockRig) { c.set(by) },
 			"stopped":        func(c *clockRig) { c.restartWith(by) },
@@ -80,7 +90,7 @@ func eachStep(t *testing.T, test func(c *clockRig, step func())) {
 			"before reboot":  func(c *clockRig) { c.wrongBy.Store(by); c.boots++; c.restartWith(by) },
 			"and back":       func(c *clockRig) { c.restartWith(by); c.set(0) },
 		} {
-			t.Run(fmt.Sprint(by/Day, " days ", name), func(t *testing.T) {
+			t.Run(fmt.Sprint(by/state.Day, " days ", name), func(t *testing.T) {
 				c := newClockRig(t, 0)
 				test(c, func() { step(c) })
 			})
@@ -89,24 +99,24 @@ func eachStep(t *testing.T, test func(c *clockRig, step func())) {
 }
 
 func (c *clockRig) acquires(owner string) bool {
-	got, err := c.b.Locks(c.Context(), DefaultTenant, []LockOp{{Kind: LockAcquire, Name: "l", Owner: &owner, TTLSeconds: 600, Limit: 1}})
+	got, err := c.b.Locks.Run(c.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Acquire, Name: "l", Owner: &owner, TTLSeconds: 600, Limit: 1}})
 	c.must(err)
 	return got[0].OK
 }
 
-func (c *clockRig) pushDelayed(id string, delay Delay) PushResult {
-	return c.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Delay: &delay}})[0]
+func (c *clockRig) pushDelayed(id string, delay produce.Delay) produce.PushResult {
+	return c.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Delay: &delay}})[0]
 }
 
 // createdAt pushes a message to a partition, and returns its time as a client reads it.
 func (c *clockRig) createdAt(partition, id string) int64 {
-	c.later(Second)
+	c.later(state.Second)
 	c.pushTo("q", partition, id)
 	return c.storedTimes(partition)[c.part(partition).End-1]
 }
 
 func (c *clockRig) storedTimes(partition string) (times []int64) {
-	for _, m := range c.fetch(0, FetchEntry{Queue: "q", Partition: partition, MaxBytes: 1 << 20})[0].Records {
+	for _, m := range c.fetch(0, query.FetchEntry{Queue: "q", Partition: partition, MaxBytes: 1 << 20})[0].Records {
 		times = append(times, m.Time)
 	}
 	return times
@@ -114,7 +124,7 @@ func (c *clockRig) storedTimes(partition string) (times []int64) {
 
 func (c *clockRig) isNow(at int64) {
 	c.Helper()
-	assert.Assert(c, max(at-c.wall(), c.wall()-at) < 10*Millisecond, "%v from the system clock", time.Duration(at-c.wall())*time.Microsecond)
+	assert.Assert(c, max(at-c.wall(), c.wall()-at) < 10*state.Millisecond, "%v from the system clock", time.Duration(at-c.wall())*time.Microsecond)
 }
 
 // slots consumes the messages of a recurring timer, and returns the times of day of their slots.
@@ -127,7 +137,7 @@ func (c *clockRig) slots() string {
 }
 
 func (c *clockRig) register(cron string) {
-	c.options(func(o *Options) { o.DedupWindowSeconds = 0 }) // which would hide a second firing
+	c.options(func(o *state.Options) { o.DedupWindowSeconds = 0 }) // which would hide a second firing
 	op := timerOp("job", 0)
 	op.Cron = cron
 	c.applyTimers(op)
@@ -136,28 +146,28 @@ func (c *clockRig) register(cron string) {
 // runMinutes lets time pass in steps that miss no slot.
 func (c *clockRig) runMinutes(n int) {
 	for range n {
-		c.run(Minute)
+		c.run(state.Minute)
 	}
 }
 
 func TestA18_SpansLastTheirLengthWhateverTheClockDoes(t *testing.T) {
 	eachStep(t, func(c *clockRig, step func()) {
-		c.options(func(o *Options) { o.LeaseTime, o.MaxWaitTimeSeconds, o.DedupWindowSeconds = 600, 3600, 3600 })
+		c.options(func(o *state.Options) { o.LeaseTime, o.MaxWaitTimeSeconds, o.DedupWindowSeconds = 600, 3600, 3600 })
 		c.push("leased")
 		c.pop(1).want("leased")
-		c.pushDelayed("delayed", Delay{Micros: 600 * Second})
+		c.pushDelayed("delayed", produce.Delay{Micros: 600 * state.Second})
 		assert.Assert(c, c.acquires("first"))
-		c.kv(KVOp{Kind: KVPut, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 600})
-		lives := func() bool { return c.kv(KVOp{Kind: KVGet, Namespace: "n", Key: "k"})[0].OK }
+		c.kv(kv.Op{Kind: kv.Put, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 600})
+		lives := func() bool { return c.kv(kv.Op{Kind: kv.Get, Namespace: "n", Key: "k"})[0].OK }
 
 		step()
-		c.run(598 * Second)
+		c.run(598 * state.Second)
 		c.pop(9).want("")
-		assert.Assert(c, !c.acquires("second") && lives() && c.b.TimerStats().Pending == 1)
-		again := c.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("leased"), Payload: []byte("1")}})
-		assert.Equal(c, again[0].Status, PushDuplicate)
+		assert.Assert(c, !c.acquires("second") && lives() && c.b.Timers.Stats().Pending == 1)
+		again := c.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("leased"), Payload: []byte("1")}})
+		assert.Equal(c, again[0].Status, produce.PushDuplicate)
 
-		c.run(3 * Second)
+		c.run(3 * state.Second)
 		c.pop(1).want("leased").ack("leased=completed")
 		c.pop(1).want("delayed")
 		assert.Assert(c, c.acquires("second") && !lives())
@@ -173,28 +183,28 @@ func TestA18_InstantsFollowTheClock(t *testing.T) {
 		c.consumeAll()
 		c.consumeAll()
 
-		due := c.wall() + Hour + 1
-		assert.Equal(c, c.pushDelayed("named", Delay{Micros: due, Absolute: true}).DeliverAt, due)
-		c.isNow(c.pushDelayed("delayed", Delay{Micros: 2 * Hour}).DeliverAt - 2*Hour)
-		c.run(Hour - Second)
+		due := c.wall() + state.Hour + 1
+		assert.Equal(c, c.pushDelayed("named", produce.Delay{Micros: due, Absolute: true}).DeliverAt, due)
+		c.isNow(c.pushDelayed("delayed", produce.Delay{Micros: 2 * state.Hour}).DeliverAt - 2*state.Hour)
+		c.run(state.Hour - state.Second)
 		c.consumeAll().want("")
-		c.run(2 * Second)
+		c.run(2 * state.Second)
 		c.consumeAll().want("named")
 	})
 }
 
 func TestA18_APendingInstantMovesWithTheClockAndADelayDoesNot(t *testing.T) {
 	c := newClockRig(t, 0)
-	c.pushDelayed("whole", Delay{Micros: c.wall() + Hour, Absolute: true})
-	c.later(Millisecond) // so that the delay would end on a whole millisecond too
-	c.pushDelayed("delayed", Delay{Micros: Hour})
+	c.pushDelayed("whole", produce.Delay{Micros: c.wall() + state.Hour, Absolute: true})
+	c.later(state.Millisecond) // so that the delay would end on a whole millisecond too
+	c.pushDelayed("delayed", produce.Delay{Micros: state.Hour})
 	c.wantFormat("4")
-	c.pushDelayed("exact", Delay{Micros: c.wall() + Hour + 7, Absolute: true})
+	c.pushDelayed("exact", produce.Delay{Micros: c.wall() + state.Hour + 7, Absolute: true})
 	c.restartWith(0)
 	c.wantFormat("5")
 
-	c.set(-Hour)
-	c.run(Hour)
+	c.set(-state.Hour)
+	c.run(state.Hour)
 	c.consumeAll().want("delayed")
 	c.set(0)
 	c.consumeAll().want("whole exact")
@@ -203,15 +213,15 @@ func TestA18_APendingInstantMovesWithTheClockAndADelayDoesNot(t *testing.T) {
 func TestA18_CreatedAtNeverFallsWithinAPartition(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.createdAt("quiet", "a")
-	c.set(Hour)
+	c.set(state.Hour)
 	fast := c.createdAt("p", "b")
 	c.set(0)
 	assert.Equal(t, c.createdAt("p", "c"), fast)
 	c.isNow(c.createdAt("quiet", "d"))
-	c.set(-Hour)
+	c.set(-state.Hour)
 	assert.Equal(t, c.createdAt("p", "e"), fast)
 	c.set(0)
-	c.run(Hour)
+	c.run(state.Hour)
 	c.isNow(c.createdAt("p", "f"))
 
 	want := c.storedTimes("p")
@@ -223,7 +233,7 @@ func TestA18_CreatedAtNeverFallsWithinAPartition(t *testing.T) {
 }
 
 func TestA18_ASeekComparesWithCreatedAt(t *testing.T) {
-	c := newClockRig(t, Hour)
+	c := newClockRig(t, state.Hour)
 	fast := c.createdAt("other", "fast")
 	c.flushed()
 	c.set(0)
@@ -231,8 +241,8 @@ func TestA18_ASeekComparesWithCreatedAt(t *testing.T) {
 	b := c.createdAt("p", "b")
 	gets := func(at int64, partition, want string) {
 		t.Helper()
-		c.seek("", SeekTarget{At: at})
-		got := c.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Batch = true, partition, 9 })
+		c.seek("", admin.SeekTarget{At: at})
+		got := c.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.Batch = true, partition, 9 })
 		(&popped{c.rig, got}).want(want)
 	}
 	gets(b, "p", "b")
@@ -245,22 +255,22 @@ func TestA18_ASeekComparesWithCreatedAt(t *testing.T) {
 func TestA18_ASleepCountsForSpans(t *testing.T) {
 	c := newClockRig(t, 0)
 	assert.Assert(t, c.acquires("first"))
-	c.run(Hour) // both clocks go on
+	c.run(state.Hour) // both clocks go on
 	assert.Assert(t, c.acquires("second"))
-	assert.Equal(t, c.b.Clock().Status(), ClockStatus{})
+	assert.Equal(t, c.b.Clock().Status(), engine.ClockStatus{})
 }
 
 func TestA18_AStepIsLoggedAndASmallDifferenceIsNone(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.push("a")
-	c.set(400 * Millisecond)
+	c.set(400 * state.Millisecond)
 	c.wantFormat("1")
-	c.set(-Hour)
+	c.set(-state.Hour)
 	assert.Assert(t, cmp.Contains(c.logged.String(), `level=WARN msg="clock: the system clock was set`))
 	assert.Assert(t, cmp.Contains(c.logged.String(), "step=-1h0m0s"))
-	c.restartWith(-Hour)
+	c.restartWith(-state.Hour)
 	status := c.b.Clock().Status()
-	assert.Assert(t, status.Offset == -Hour && status.LastStep == -Hour, "%+v", status)
+	assert.Assert(t, status.Offset == -state.Hour && status.LastStep == -state.Hour, "%+v", status)
 	assert.Equal(t, strings.Count(c.logged.String(), "clock:"), 1)
 }
 
@@ -281,9 +291,9 @@ func TestT25_NoSlotFiresTwiceAfterTheClockIsSetBack(t *testing.T) {
 	c.register("* * * * *")
 	c.runMinutes(3)
 	assert.Equal(t, c.slots(), "08:01 08:02 08:03")
-	c.set(-2*Minute - Second)
+	c.set(-2*state.Minute - state.Second)
 	c.register("* * * * *") // as an application does at its start
-	c.restartWith(-2*Minute - Second)
+	c.restartWith(-2*state.Minute - state.Second)
 	c.runMinutes(4)
 	assert.Equal(t, c.slots(), "08:04 08:05")
 }
@@ -291,9 +301,9 @@ func TestT25_NoSlotFiresTwiceAfterTheClockIsSetBack(t *testing.T) {
 func TestT25_ATimerResumesAfterAFastClockIsCorrected(t *testing.T) {
 	t.Parallel()
 	for name, excursion := range map[string]func(*clockRig){
-		"step":    func(c *clockRig) { c.set(5 * Minute) },
-		"restart": func(c *clockRig) { c.restartWith(5 * Minute) },
-		"reboot":  func(c *clockRig) { c.boots++; c.restartWith(5 * Minute) },
+		"step":    func(c *clockRig) { c.set(5 * state.Minute) },
+		"restart": func(c *clockRig) { c.restartWith(5 * state.Minute) },
+		"reboot":  func(c *clockRig) { c.boots++; c.restartWith(5 * state.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newClockRig(t, 0)
@@ -310,25 +320,25 @@ func TestT25_ATimerResumesAfterAFastClockIsCorrected(t *testing.T) {
 }
 
 func TestT25_ATimerThatAFastClockHasCreatedFiresOnTime(t *testing.T) {
-	c := newClockRig(t, 2*Hour)
+	c := newClockRig(t, 2*state.Hour)
 	c.register("0 9 * * *")
-	postponed := timerOp("postponed", 3*Day)
+	postponed := timerOp("postponed", 3*state.Day)
 	postponed.Cron = "30 8 * * *"
 	c.applyTimers(postponed)
 	c.restartWith(0)
-	c.run(Hour)
+	c.run(state.Hour)
 	assert.Equal(t, c.slots(), "09:00")
 }
 
 func TestT25_AMissedSlotThatHasFiredIsNotRepeated(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.register("0 9 * * *")
-	c.set(2 * Hour)
+	c.set(2 * state.Hour)
 	assert.Equal(t, c.slots(), "09:00")
 	c.set(0)
-	c.run(Hour)
+	c.run(state.Hour)
 	assert.Equal(t, c.slots(), "")
-	c.run(Day)
+	c.run(state.Day)
 	assert.Equal(t, c.slots(), "09:00")
 }
 
@@ -336,9 +346,9 @@ func TestT25_AJumpIntoATimeThatHasPassedFiresNothing(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.register("* * * * *")
 	c.runMinutes(1)
-	c.set(-Hour)
+	c.set(-state.Hour)
 	c.set(0)
-	c.set(-Hour)
+	c.set(-state.Hour)
 	c.runMinutes(1)
 	assert.Equal(t, c.slots(), "08:01 07:02")
 }
@@ -350,8 +360,8 @@ func TestT25_ATimerResumesIfAFastBootIsCorrectedDuringARestart(t *testing.T) {
 			c := newClockRig(t, 0)
 			c.register("* * * * *")
 			c.boots++
-			c.restartWith(Hour)
-			c.restartWith(Hour)
+			c.restartWith(state.Hour)
+			c.restartWith(state.Hour)
 			c.boots += reboots
 			c.restartWith(0)
 			c.runMinutes(2)
@@ -363,31 +373,31 @@ func TestT25_ATimerResumesIfAFastBootIsCorrectedDuringARestart(t *testing.T) {
 func TestT25_ABriefStepBackFiresNoSlotFromBeforeTheTimer(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.register("50 7 * * *")
-	c.set(-Hour)
+	c.set(-state.Hour)
 	c.set(0)
 	assert.Equal(t, c.slots(), "")
-	c.run(Day)
+	c.run(state.Day)
 	assert.Equal(t, c.slots(), "07:50")
 }
 
 func TestA18_APurgeRemovesWhatItsDryRunHasCounted(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.push("a")
-	c.set(-Hour)
+	c.set(-state.Hour)
 	c.push("b")
-	counted, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", DryRun: true})
+	counted, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", DryRun: true})
 	c.must(err)
 	c.push("spared")
-	_, err = c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &counted.Before})
+	_, err = c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &counted.Before})
 	c.must(err)
 	c.consumeAll().want("spared")
 }
 
 func TestA18_NoTimeIsShownAfterTheYear9999(t *testing.T) {
 	c := newClockRig(t, 0)
-	c.kv(KVOp{Kind: KVPut, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 1 << 50})
-	c.set(Hour)
-	expires := c.kv(KVOp{Kind: KVGet, Namespace: "n", Key: "k"})[0].Row.Expires
+	c.kv(kv.Op{Kind: kv.Put, Namespace: "n", Key: "k", Value: "1", TTLSeconds: 1 << 50})
+	c.set(state.Hour)
+	expires := c.kv(kv.Op{Kind: kv.Get, Namespace: "n", Key: "k"})[0].Row.Expires
 	assert.Equal(t, time.UnixMicro(c.b.Clock().Wall(expires)).UTC().Year(), 9999)
 }
 
@@ -396,8 +406,8 @@ func TestT25_TheSlotsOfALongDowntimeHaveNotHadTheirTurn(t *testing.T) {
 	c.register("* * * * *")
 	c.restartWith(0)
 	c.close()
-	c.later(2 * Hour)
-	c.wrongBy.Store(-Hour)
+	c.later(2 * state.Hour)
+	c.wrongBy.Store(-state.Hour)
 	c.start()
 	c.runMinutes(2)
 	assert.Equal(t, c.slots(), "09:01 09:02")
@@ -406,11 +416,11 @@ func TestT25_TheSlotsOfALongDowntimeHaveNotHadTheirTurn(t *testing.T) {
 func TestA18_APurgeTakesTheEarlierOfTwoPastReadings(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.push("a")
-	c.set(-2 * Hour)
-	c.run(Minute)
+	c.set(-2 * state.Hour)
+	c.run(state.Minute)
 	before := c.wall()
 	c.set(0)
-	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	got, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 0, "%+v, %v", got, err)
 }
 
@@ -418,13 +428,13 @@ func TestT25_ALongDowntimeDoesNotHideTheOneIntoWhichTheClockIsSet(t *testing.T) 
 	c := newClockRig(t, 0)
 	c.register("* * * * *")
 	c.close()
-	c.later(3 * Hour)
+	c.later(3 * state.Hour)
 	c.start()
 	c.runMinutes(2)
 	c.slots()
 	c.close()
-	c.later(2 * Hour)
-	c.wrongBy.Store(-Hour)
+	c.later(2 * state.Hour)
+	c.wrongBy.Store(-state.Hour)
 	c.start()
 	c.runMinutes(2)
 	assert.Equal(t, c.slots(), "12:03 12:04")
@@ -434,52 +444,52 @@ func TestA18_ATimeThatTheClockHasShownOnceIsTheCutoffAfterFurtherSteps(t *testin
 	c := newClockRig(t, 0)
 	add := func(name string) {
 		c.push(name)
-		c.applyTimers(timerOp(name, 9*Day))
-		c.run(Minute)
+		c.applyTimers(timerOp(name, 9*state.Day))
+		c.run(state.Minute)
 	}
 	add("a")
-	c.set(Day)
-	c.run(Minute)
+	c.set(state.Day)
+	c.run(state.Minute)
 	c.set(0)
 	add("b")
 	before := c.wall()
-	c.run(Minute)
+	c.run(state.Minute)
 	add("c")
-	c.set(Second)
+	c.set(state.Second)
 
-	selection := TimerSelection{Tenant: DefaultTenant, Queue: "q", Before: &before, DryRun: true}
-	planned, err := c.b.CancelTimers(c.Context(), selection)
+	selection := timer.Selection{Tenant: state.DefaultTenant, Queue: "q", Before: &before, DryRun: true}
+	planned, err := c.b.Timers.CancelMany(c.Context(), selection)
 	c.must(err)
 	assert.Equal(t, planned.Before, before)
 	assert.Equal(t, planned.Cancelled, 2)
-	purged, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	purged, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && purged.Messages == 2, "%+v, %v", purged, err)
 }
 
 func TestA18_APurgeByATimeThatTheClockHasSkippedTwiceEndsAtTheFirstJump(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.push("a")
-	before := c.wall() + 30*Minute
-	c.set(Hour)
+	before := c.wall() + 30*state.Minute
+	c.set(state.Hour)
 	c.push("b")
 	c.set(0)
-	c.run(Minute)
-	c.set(Hour)
-	got, err := c.b.Purge(c.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: &before})
+	c.run(state.Minute)
+	c.set(state.Hour)
+	got, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 1, "%+v, %v", got, err)
 }
 
 func TestT25_ATimerResumesAlthoughAReadFailsWhenTheClockIsCorrected(t *testing.T) {
 	c := newClockRig(t, 0)
 	c.register("* * * * *")
-	c.set(Hour)
+	c.set(state.Hour)
 	c.flushed()
 	assert.Equal(t, c.slots(), "09:00")
 	restore := c.hide(filepath.Join(c.cfg.Dir, "segments"))
 	c.wrongBy.Store(0)
-	c.must(c.b.FireTimers())
+	c.must(c.b.Timers.Fire())
 	restore()
-	c.run(30 * Second)
+	c.run(30 * state.Second)
 	c.runMinutes(2)
 	assert.Equal(t, c.slots(), "08:01 08:02")
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/disk/datadir"
+	"queend/internal/state"
 )
 
 // storedWorld is a closed directory with two chains, log and segments, and
@@ -22,7 +24,7 @@ func storedWorld(t *testing.T, c *clock) (dir, want string) {
 	w := &world{b: b, r: rand.New(rand.NewPCG(5, 5))}
 	for _, base := range []bool{true, false, true, false, false} {
 		w.acts(150)
-		err := b.store.CheckpointNow(base, false)
+		err := b.Store.CheckpointNow(base, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +98,7 @@ func TestDamageOfBothChainsIsRefusedByName(t *testing.T) {
 	}
 	before := byName(t, filepath.Join(dir, "checkpoints"))
 	_, err := Open(testConfig(dir, c))
-	if !errors.Is(err, ErrDamaged) {
+	if !errors.Is(err, datadir.ErrDamaged) {
 		t.Fatal(err)
 	}
 	for _, path := range bases {
@@ -120,7 +122,7 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	w.acts(100)
 	old := filepath.Join(t.TempDir(), "old")
 	for i := range 5 {
-		if err := b.store.CheckpointNow(true, false); err != nil {
+		if err := b.Store.CheckpointNow(true, false); err != nil {
 			t.Fatal(err)
 		}
 		if i == 0 {
@@ -137,7 +139,7 @@ func TestAnOldCheckpointPutBackNeverMovesAnythingBack(t *testing.T) {
 	if err := os.Rename(old, filepath.Join(dir, "checkpoints")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(testConfig(dir, c)); !errors.Is(err, ErrDamaged) {
+	if _, err := Open(testConfig(dir, c)); !errors.Is(err, datadir.ErrDamaged) {
 		t.Fatalf("opened with a checkpoint from long ago: %v", err)
 	}
 }
@@ -162,7 +164,7 @@ func TestMissingOrShortFilesAreRefusedByName(t *testing.T) {
 			if err := do(path); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := Open(testConfig(copied, c)); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), path) {
+			if _, err := Open(testConfig(copied, c)); !errors.Is(err, datadir.ErrDamaged) || !strings.Contains(err.Error(), path) {
 				t.Fatalf("%s %s: %v", name, path, err)
 			}
 		}
@@ -171,7 +173,7 @@ func TestMissingOrShortFilesAreRefusedByName(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(copied, "wal")); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(testConfig(copied, c)); !errors.Is(err, ErrDamaged) {
+	if _, err := Open(testConfig(copied, c)); !errors.Is(err, datadir.ErrDamaged) {
 		t.Fatalf("without a log: %v", err)
 	}
 }
@@ -192,7 +194,7 @@ func TestAnOrphanedSegmentIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 		kill(t, b)
 	}
 	b := openTest(t, testConfig(dir, c))
-	l := newTestPartition(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, state.DefaultOptions())
 	l.push(1, "new")
 	if l.flush(); l.p().Runs()[0].File <= 999 {
 		t.Fatalf("the next file has the number %d", l.p().Runs()[0].File)
@@ -202,11 +204,11 @@ func TestAnOrphanedSegmentIsSetAsideAndItsNumberNotUsedAgain(t *testing.T) {
 func TestASecondProcessIsRefused(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	if _, err := Open(b.engine.Config); !errors.Is(err, ErrLocked) {
+	if _, err := Open(b.Engine.Config); !errors.Is(err, datadir.ErrLocked) {
 		t.Fatal(err)
 	}
 	kill(t, b)
-	openTest(t, b.engine.Config)
+	openTest(t, b.Engine.Config)
 }
 
 // F9: idle or consumed data stayed on disk for ever; idling wrote.
@@ -219,24 +221,24 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 		if err := b.Maintain(); err != nil {
 			t.Fatal(err)
 		}
-		c.advance(11 * Second)
+		c.advance(11 * state.Second)
 	}
-	last := b.engine.Log.Last()
-	for _, chain := range b.store.Chains() {
+	last := b.Engine.Log.Last()
+	for _, chain := range b.Store.Chains() {
 		if chain.LSN() != last {
 			t.Fatalf("a chain ends at %d, the log at %d", chain.LSN(), last)
 		}
 	}
-	written := b.Stats().Storage.Checkpoints
-	c.advance(Hour)
+	written := b.Telemetry.Stats().Storage.Checkpoints
+	c.advance(state.Hour)
 	if err := b.Maintain(); err != nil {
 		t.Fatal(err)
 	}
-	if b.Stats().Storage.Checkpoints != written {
+	if b.Telemetry.Stats().Storage.Checkpoints != written {
 		t.Fatal("an idle broker with an empty log made a checkpoint")
 	}
 	again := reopened(t, b, c)
-	if got := again.engine.Log.Stats(); got.Records != 0 {
+	if got := again.Engine.Log.Stats(); got.Records != 0 {
 		t.Fatalf("%+v", got)
 	}
 	sameDump(t, "idle", dump(t, b), dump(t, again))
@@ -245,7 +247,7 @@ func TestAnIdleBrokerEmptiesItsLog(t *testing.T) {
 func TestIDsInTheTailAreFoundAfterARestart(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newTestPartition(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, state.DefaultOptions())
 	l.push(10, "a", "b")
 	l.flush()
 	l.push(10, "c", "b")
@@ -266,7 +268,7 @@ func TestClosingLeavesNothingToReplay(t *testing.T) {
 	if err := b.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	if newest := b.store.Chains()[0].Newest(); newest.LSN != b.engine.Log.Last() {
-		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.LSN, b.engine.Log.Last())
+	if newest := b.Store.Chains()[0].Newest(); newest.LSN != b.Engine.Log.Last() {
+		t.Fatalf("the checkpoint ends at %d, the log at %d", newest.LSN, b.Engine.Log.Last())
 	}
 }

@@ -10,6 +10,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -29,7 +31,7 @@ func (r *rig) maintainDespiteDamage() {
 		r.must(err)
 	}
 	for range 2 {
-		r.later(10 * Minute)
+		r.later(10 * state.Minute)
 		r.must(r.b.Maintain())
 	}
 }
@@ -45,9 +47,9 @@ func TestMergesGoOnBesideADamagedFileAndLeaveOnlyTheDamageInIt(t *testing.T) {
 	}
 	r.maintainDespiteDamage()
 	assert.Equal(t, len(r.part("p").Runs()), 1)
-	assert.Equal(t, len(r.popReq(func(q *PopRequest) { q.Batch = 100 }).Messages), 1+store.MergeFan)
+	assert.Equal(t, len(r.popReq(func(q *consume.PopRequest) { q.Batch = 100 }).Messages), 1+store.MergeFan)
 
-	r.must(errorOfRead(r.b.DeleteQueue(r.Context(), DefaultTenant, "bad")))
+	r.must(errorOfRead(r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "bad")))
 	r.must(r.b.Maintain())
 	r.close()
 	_, err := os.Stat(path)
@@ -77,7 +79,7 @@ func TestMergesGoOnBesideAnUnreadableFileAndKeepItsMessages(t *testing.T) {
 	r.must(os.RemoveAll(path))
 	r.must(os.Rename(aside, path))
 	r.open()
-	assert.Equal(t, len(r.popReq(func(q *PopRequest) { q.Batch = 100 }).Messages), 1+store.MergeFan)
+	assert.Equal(t, len(r.popReq(func(q *consume.PopRequest) { q.Batch = 100 }).Messages), 1+store.MergeFan)
 }
 
 func TestOS18_TheNeighboursOfADamagedRunAreOffloaded(t *testing.T) {
@@ -85,11 +87,11 @@ func TestOS18_TheNeighboursOfADamagedRunAreOffloaded(t *testing.T) {
 	r.pushKiB("bad", 10)
 	r.pushKiB("p", 10)
 	r.flushed()
-	r.later(Day)
-	r.must(r.b.shipper.ShipIfDue())
-	r.must(r.b.shipper.BaseIfDue())
+	r.later(state.Day)
+	r.must(r.b.Shipper.ShipIfDue())
+	r.must(r.b.Shipper.BaseIfDue())
 	r.damageFirstRun(t)
-	r.later(2 * Day)
+	r.later(2 * state.Day)
 	r.maintainDespiteDamage()
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(10))
 }
@@ -98,11 +100,11 @@ func TestRetentionGoesOnBesideADamagedRun(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "bad", "a", "b")
 	r.push("old")
-	r.later(Hour)
+	r.later(state.Hour)
 	r.pushTo("q", "bad", "young")
 	r.damageFirstRun(t)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 600 })
-	r.later(Second)
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 600 })
+	r.later(state.Second)
 	r.b.retention.Run()
 	assert.Assert(t, r.part("p").Empty())
 	assert.Assert(t, !r.part("bad").Empty())
@@ -111,10 +113,10 @@ func TestRetentionGoesOnBesideADamagedRun(t *testing.T) {
 func TestAFullQueueDropsAlthoughTheAgeOfAMessageCannotBeRead(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "bad", "a", "b", "c")
-	r.later(Hour)
+	r.later(state.Hour)
 	r.push("d")
 	r.damageFirstRun(t)
-	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 2, true })
+	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 2, true })
 	r.push("e")
 	r.maintainDespiteDamage()
 	r.pop(10).want("d e")
@@ -130,9 +132,9 @@ func TestASpooledPushThatCannotBeDeduplicatedHoldsUpNoOther(t *testing.T) {
 	r.spoolTo("bad", "p", "a")
 	r.spoolTo("q", "p", "last")
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.pop(10).want("first last")
-	status, err := r.b.MaintenanceStatus(r.Context())
+	status, err := r.b.Admin.MaintenanceStatus(r.Context())
 	r.must(err)
 	assert.Assert(t, status.FailedFiles == 1)
 }
@@ -141,15 +143,15 @@ func TestOS12_ABaseKeepsTheSoundCopyOfAFileThatWasDamagedSince(t *testing.T) {
 	r := newBucketRig(t)
 	r.push("a")
 	r.flushed()
-	r.must(r.tryWork(2 * Day))
+	r.must(r.tryWork(2 * state.Day))
 	r.damageFirstRun(t)
 	bases := len(r.keys("base/"))
 	r.pushTo("q", "other", "b")
-	r.later(2 * Day)
-	r.must(r.b.shipper.ShipIfDue())
-	r.must(r.b.shipper.BaseIfDue())
+	r.later(2 * state.Day)
+	r.must(r.b.Shipper.ShipIfDue())
+	r.must(r.b.Shipper.BaseIfDue())
 	assert.Equal(t, len(r.keys("base/")), bases+1)
-	assert.Equal(t, len(r.b.store.Files.Damaged()), 1)
+	assert.Equal(t, len(r.b.Store.Files.Damaged()), 1)
 	flip(t, byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], 30) // so that the restore can be compared
 	r.restores(r.shipped("c"))
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -26,18 +27,18 @@ func brokenPartition(t *testing.T) *rig {
 
 func TestADamagedPartitionDoesNotKeepPopsFromTheOthers(t *testing.T) {
 	r := brokenPartition(t)
-	res, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Partitions: 10})
+	res, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Partitions: 10})
 	if err != nil || len(res.Messages) != 1 || res.Messages[0].Partition != "good" {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	if damaged := r.b.Health().Damaged; len(damaged) != 1 || !strings.Contains(damaged[0], "segments") {
+	if damaged := r.b.Telemetry.Health().Damaged; len(damaged) != 1 || !strings.Contains(damaged[0], "segments") {
 		t.Errorf("health names %q", damaged)
 	}
 }
 
 func TestADamagedMessageAtItsDeliveryLimitDoesNotKeepPopsFromTheOthers(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
+	r.options(func(o *state.Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
 	r.pushTo("q", "bad", "a", "b")
 	r.pop(1).want("a")
 	r.flushed()
@@ -45,23 +46,23 @@ func TestADamagedMessageAtItsDeliveryLimitDoesNotKeepPopsFromTheOthers(t *testin
 	r.close()
 	flip(t, path, 100)
 	r.open()
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	r.pushTo("q", "good", "c")
 	r.pop(9).want("c")
-	if damaged := r.b.Health().Damaged; len(damaged) != 1 {
+	if damaged := r.b.Telemetry.Health().Damaged; len(damaged) != 1 {
 		t.Errorf("health names %q", damaged)
 	}
 }
 
 func TestAPopWithNothingButDamageFails(t *testing.T) {
 	r := brokenPartition(t)
-	for _, req := range []PopRequest{
+	for _, req := range []consume.PopRequest{
 		{Queue: "q", Pinned: true, Partition: "bad"},
 		{Queue: "q", Partitions: 1},
 	} {
-		req.Tenant, req.AutoAck = DefaultTenant, true
+		req.Tenant, req.AutoAck = state.DefaultTenant, true
 		for range 3 { // the intact partition may come first
-			res, err := r.b.Pop(context.Background(), req)
+			res, err := r.b.Consumer.Pop(context.Background(), req)
 			if err != nil {
 				if !store.IsDamage(err) {
 					t.Errorf("%v", err)
@@ -78,7 +79,7 @@ func TestAPopWithNothingButDamageFails(t *testing.T) {
 func TestADamagedPartitionIsRetriedLater(t *testing.T) {
 	r := brokenPartition(t)
 	pop := func() error {
-		_, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Partitions: 10, AutoAck: true})
+		_, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Partitions: 10, AutoAck: true})
 		return err
 	}
 	if err := pop(); err != nil {

@@ -14,6 +14,10 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/backup/fsck"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/harness"
@@ -28,7 +32,7 @@ func everyKind(t *testing.T) (r *rig, want string) {
 	r.cfg.LogSegmentBytes, r.cfg.CheckpointBytes = 4<<10, 64<<10 // so little that deltas are worth it
 	r.open()
 	cut := func(base bool) {
-		r.must(r.b.store.CheckpointNow(base, false))
+		r.must(r.b.Store.CheckpointNow(base, false))
 	}
 	n := 0
 	push := func(count int) {
@@ -208,7 +212,7 @@ func (c *damageCase) unseen() bool {
 }
 
 // check runs every reader of the directory, and returns the outcome of a start.
-func (c *damageCase) check(cfg Config, want string) string {
+func (c *damageCase) check(cfg engine.Config, want string) string {
 	before := contents(c.t, c.dir)
 	delete(before, filepath.Join(c.dir, "LOCK"))
 	unchanged := func(by string) {
@@ -219,14 +223,14 @@ func (c *damageCase) check(cfg Config, want string) string {
 			c.t.Errorf("%s: %s changed something", c.name, by)
 		}
 	}
-	err := Verify(c.dir, func(d Damage) { c.reported = true })
+	err := fsck.Verify(c.dir, func(d fsck.Damage) { c.reported = true })
 	c.reported = c.reported || err != nil
 	unchanged("verify")
 	if !c.reported && !c.unseen() {
 		c.t.Errorf("%s: verify reports nothing", c.name)
 	}
-	_, err = RepairDir(c.dir, false)
-	if err != nil && !errors.Is(err, ErrNoRepair) && !errors.Is(err, ErrFormat) {
+	_, err = fsck.RepairDir(c.dir, false, nil)
+	if err != nil && !errors.Is(err, fsck.ErrNoRepair) && !errors.Is(err, datadir.ErrFormat) {
 		c.t.Errorf("%s: repair: %v", c.name, err)
 	}
 	unchanged("a dry repair")
@@ -235,7 +239,7 @@ func (c *damageCase) check(cfg Config, want string) string {
 	cfg.Dir, cfg.Log = c.dir, slog.New(slog.NewTextHandler(&said, nil))
 	b, err := Open(cfg)
 	if err != nil {
-		if !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrFormat) {
+		if !errors.Is(err, datadir.ErrDamaged) && !errors.Is(err, datadir.ErrFormat) {
 			c.t.Errorf("%s: %v", c.name, err)
 		}
 		if !c.names(err.Error()) {
@@ -250,14 +254,14 @@ func (c *damageCase) check(cfg Config, want string) string {
 
 // repair repairs the directory. It must then start, lose only what was reported, and keep the
 // damaged files.
-func (c *damageCase) repair(cfg Config, want string) string {
+func (c *damageCase) repair(cfg engine.Config, want string) string {
 	damaged := map[string][]byte{}
 	for _, path := range c.files {
 		if data, err := os.ReadFile(path); err == nil && len(data) > 0 {
 			damaged[path] = data
 		}
 	}
-	done, err := RepairDir(c.dir, true)
+	done, err := fsck.RepairDir(c.dir, true, nil)
 	if err != nil {
 		return "no repair"
 	}
@@ -273,7 +277,7 @@ func (c *damageCase) repair(cfg Config, want string) string {
 		return "wrong"
 	}
 	defer kill(c.t, b)
-	for p := range b.engine.State.Partitions.All() {
+	for p := range b.Engine.State.Partitions.All() {
 		if !c.readable(b, p) {
 			c.t.Errorf("%s: after %q partition %s cannot be read", c.name, done.Steps, p.Name)
 		}
@@ -302,14 +306,14 @@ func (c *damageCase) names(text string) bool {
 // served reads everything that the broker has.
 func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 	unreadable := 0
-	for p := range b.engine.State.Partitions.All() {
+	for p := range b.Engine.State.Partitions.All() {
 		if !c.readable(b, p) {
 			unreadable++
 		}
 	}
 	if unreadable > 0 {
-		if len(b.Health().Damaged) == 0 || !strings.HasPrefix(b.Health().Damaged[0], c.files[0]) {
-			c.t.Errorf("%s: health names %q", c.name, b.Health().Damaged)
+		if len(b.Telemetry.Health().Damaged) == 0 || !strings.HasPrefix(b.Telemetry.Health().Damaged[0], c.files[0]) {
+			c.t.Errorf("%s: health names %q", c.name, b.Telemetry.Health().Damaged)
 		}
 		return "served around"
 	}
@@ -323,7 +327,7 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 // that its id stands for.
 func (c *damageCase) readable(b *Broker, p *state.Partition) bool {
 	for from := p.Start; from < p.End; {
-		out, err := b.Fetch(context.Background(), FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{
+		out, err := b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{
 			Queue: p.Queue.Name, Partition: p.Name, Offset: from, MaxBytes: 1 << 20,
 		}}})
 		if err != nil {

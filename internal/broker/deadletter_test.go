@@ -7,6 +7,10 @@ import (
 
 	"queend"
 	"queend/internal/disk/encryption"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -24,14 +28,14 @@ func (r *rig) deadLetter(ids ...string) {
 func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 	r := newRig(t)
 	producer, trace := "sub", queend.ID{3}
-	item := PushItem{Queue: "q", Partition: "p", TxnID: []byte("a"), TraceID: trace, Headers: []byte(`{"h":"1"}`), Payload: []byte(`{"n": 1}`)}
-	pushed, err := r.b.Push(t.Context(), DefaultTenant, &producer, []PushItem{item})
+	item := produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte("a"), TraceID: trace, Headers: []byte(`{"h":"1"}`), Payload: []byte(`{"n": 1}`)}
+	pushed, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, &producer, []produce.PushItem{item})
 	r.must(err)
 	enqueued := r.part("p").LastPush
 	for range 3 {
 		r.said(r.popAs("g", 1).ack("a=failed"), "ok")
 	}
-	r.pass(Second)
+	r.pass(state.Second)
 	r.said(r.popAs("g", 1).ack("a=failed:boom"), "dlq")
 	for _, step := range []func(){func() {}, r.flushed, r.reopen} {
 		step()
@@ -43,7 +47,7 @@ func TestR30_ADeadLetterKeepsTheMessage(t *testing.T) {
 		if l.MessageID != pushed[0].ID || string(l.TxnID) != "a" || l.Group != "g" || l.Error != "boom" || l.RetryCount != 3 || l.Attempts != 4 ||
 			string(l.Payload) != `{"n": 1}` || string(l.Headers) != `{"h":"1"}` || !l.HasProducer || string(l.Producer) != producer || l.TraceID != trace ||
 			l.Queue != "q" || l.Partition != "p" || l.PartitionUUID != r.part("p").UUID || l.Offset != 0 || l.EnqueuedAt != enqueued ||
-			l.FailedAt < enqueued+Second || l.Encrypted || l.ID.IsZero() || l.ID == l.MessageID {
+			l.FailedAt < enqueued+state.Second || l.Encrypted || l.ID.IsZero() || l.ID == l.MessageID {
 			t.Fatalf("%+v", l)
 		}
 	}
@@ -66,15 +70,15 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	p := r.pop(3)
-	r.b.engine.Locked(func() {
-		b := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		b := r.b.Engine.Begin()
 		b.Add(&state.LogStart{Partition: r.part("p").ID, Start: 2})
-		r.b.engine.Commit(b)
+		r.b.Engine.Commit(b)
 	})
 	out := p.ack("a=completed b=dlq")
 	r.said(out, "ok rejected")
-	if out[0].LeaseReleased || r.cursor(QueueMode) != 0 {
-		t.Fatalf("%+v, cursor %v", out, r.cursor(QueueMode))
+	if out[0].LeaseReleased || r.cursor(state.QueueMode) != 0 {
+		t.Fatalf("%+v, cursor %v", out, r.cursor(state.QueueMode))
 	}
 	r.said(p.ack("c=completed"), "ok")
 	if got := r.deadLetters(); got != "" {
@@ -85,31 +89,31 @@ func TestR31_WhatRetentionRemovedIsNotFiled(t *testing.T) {
 func TestDeadLettersAreListedByTheirFilters(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
-	r.pass(Second)
+	r.pass(state.Second)
 	from := r.now
 	r.deadLetter("b", "c")
-	r.pass(Second)
+	r.pass(state.Second)
 	r.pushTo("q", "p2", "d")
-	r.said((&popped{r, r.popReq(func(q *PopRequest) { q.Group = "g" })}).ackAll("d=dlq"), "ghost dlq")
+	r.said((&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group = "g" })}).ackAll("d=dlq"), "ghost dlq")
 	for _, c := range []struct {
-		change func(*DeadLetterQuery)
+		change func(*deadletter.DeadLetterQuery)
 		want   string
 		total  int
 	}{
-		{func(q *DeadLetterQuery) {}, "d c b a", 4},
-		{func(q *DeadLetterQuery) { q.Queue = nil }, "d c b a", 4},
-		{func(q *DeadLetterQuery) { other := "other"; q.Queue = &other }, "", 0},
-		{func(q *DeadLetterQuery) { q.Tenant = queend.ID{8} }, "", 0},
-		{func(q *DeadLetterQuery) { q.Group = "g" }, "d", 1},
-		{func(q *DeadLetterQuery) { q.Partition = "p" }, "c b a", 3},
-		{func(q *DeadLetterQuery) { q.Partition = "nope" }, "", 0},
-		{func(q *DeadLetterQuery) { q.From = from }, "d c b", 3},
-		{func(q *DeadLetterQuery) { q.To = from }, "a", 1},
-		{func(q *DeadLetterQuery) { q.Limit = 2 }, "d c", 4},
-		{func(q *DeadLetterQuery) { q.Limit, q.Offset = 2, 3 }, "a", 4},
-		{func(q *DeadLetterQuery) { q.Offset = 9 }, "", 4},
-		{func(q *DeadLetterQuery) { q.Limit = 0 }, "", 4},
-		{func(q *DeadLetterQuery) { q.ErrorContains = "bad-" }, "c b a", 3},
+		{func(q *deadletter.DeadLetterQuery) {}, "d c b a", 4},
+		{func(q *deadletter.DeadLetterQuery) { q.Queue = nil }, "d c b a", 4},
+		{func(q *deadletter.DeadLetterQuery) { other := "other"; q.Queue = &other }, "", 0},
+		{func(q *deadletter.DeadLetterQuery) { q.Tenant = queend.ID{8} }, "", 0},
+		{func(q *deadletter.DeadLetterQuery) { q.Group = "g" }, "d", 1},
+		{func(q *deadletter.DeadLetterQuery) { q.Partition = "p" }, "c b a", 3},
+		{func(q *deadletter.DeadLetterQuery) { q.Partition = "nope" }, "", 0},
+		{func(q *deadletter.DeadLetterQuery) { q.From = from }, "d c b", 3},
+		{func(q *deadletter.DeadLetterQuery) { q.To = from }, "a", 1},
+		{func(q *deadletter.DeadLetterQuery) { q.Limit = 2 }, "d c", 4},
+		{func(q *deadletter.DeadLetterQuery) { q.Limit, q.Offset = 2, 3 }, "a", 4},
+		{func(q *deadletter.DeadLetterQuery) { q.Offset = 9 }, "", 4},
+		{func(q *deadletter.DeadLetterQuery) { q.Limit = 0 }, "", 4},
+		{func(q *deadletter.DeadLetterQuery) { q.ErrorContains = "bad-" }, "c b a", 3},
 	} {
 		page := r.page(c.change)
 		var ids []string
@@ -123,9 +127,9 @@ func TestDeadLettersAreListedByTheirFilters(t *testing.T) {
 }
 
 // ackAll settles the same items on every partition of the pop.
-func (p *popped) ackAll(call string) []AckResult {
+func (p *popped) ackAll(call string) []consume.AckResult {
 	p.r.Helper()
-	var items []AckItem
+	var items []consume.AckItem
 	seen := map[queend.ID]bool{}
 	for i := range p.Messages {
 		if id := p.Messages[i].PartitionUUID; !seen[id] {
@@ -137,7 +141,7 @@ func (p *popped) ackAll(call string) []AckResult {
 }
 
 func TestAPageOfDeadLettersStopsAtItsBytesAfterOne(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 10 })
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 10 })
 	for _, id := range []string{"aaa", "bbb", "ccccccccccccc"} {
 		r.deadLetter(id)
 	}
@@ -145,7 +149,7 @@ func TestAPageOfDeadLettersStopsAtItsBytesAfterOne(t *testing.T) {
 	if page := r.page(); len(page.Letters) != 1 || page.Total != 3 || string(page.Letters[0].TxnID) != "ccccccccccccc" {
 		t.Errorf("%d dead letters of %d", len(page.Letters), page.Total)
 	}
-	if page := r.page(func(q *DeadLetterQuery) { q.Offset = 1 }); len(page.Letters) != 2 {
+	if page := r.page(func(q *deadletter.DeadLetterQuery) { q.Offset = 1 }); len(page.Letters) != 2 {
 		t.Errorf("%d dead letters", len(page.Letters))
 	}
 }
@@ -158,10 +162,10 @@ func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
 			r.flushed()
 		}
 		l := r.page().Letters[0]
-		out, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)
+		out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
 		r.must(err)
-		if out.Duplicate || out.Push.Status != PushQueued || string(out.Push.TxnID) != "dlq:"+l.ID.String() || out.Push.Queue != "q" ||
-			out.Partition != "p" || out.Push.Offset != 1 || out.LetterID != l.ID || string(out.OriginalTxn) != "a" || out.Group != QueueMode {
+		if out.Duplicate || out.Push.Status != produce.PushQueued || string(out.Push.TxnID) != "dlq:"+l.ID.String() || out.Push.Queue != "q" ||
+			out.Partition != "p" || out.Push.Offset != 1 || out.LetterID != l.ID || string(out.OriginalTxn) != "a" || out.Group != state.QueueMode {
 			t.Fatalf("%+v", out)
 		}
 		r.reopen()
@@ -173,8 +177,8 @@ func TestReplayByIDMovesTheDeadLetterAsDlqID(t *testing.T) {
 		if string(p.Messages[0].Payload) != `"a"` {
 			t.Fatalf("payload %s", p.Messages[0].Payload)
 		}
-		_, err = r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)
-		r.wantCode(err, CodeNotFound)
+		_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
+		r.wantCode(err, engine.CodeNotFound)
 	}
 }
 
@@ -183,7 +187,7 @@ func TestReplayOfAKnownIDIsADuplicateAndKeepsTheDeadLetter(t *testing.T) {
 	r.deadLetter("a")
 	l := r.page().Letters[0]
 	r.push("dlq:" + l.ID.String())
-	out, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)
+	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	if !out.Duplicate || !out.Push.ID.IsZero() {
 		t.Fatalf("%+v", out)
@@ -197,15 +201,15 @@ func TestReplayElsewhereMakesTheDestination(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	queue, part := "new.queue", "there"
-	out, err := r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{Queue: &queue, Partition: &part}, nil)
+	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{Queue: &queue, Partition: &part}, nil)
 	r.must(err)
 	if out.Push.Queue != queue || out.Partition != part || out.Push.Offset != 0 {
 		t.Fatalf("%+v", out)
 	}
 	long := strings.Repeat("x", 500)
 	r.deadLetter("b")
-	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{Queue: &long}, nil)
-	r.wantCode(err, CodeNameTooLong)
+	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{Queue: &long}, nil)
+	r.wantCode(err, engine.CodeNameTooLong)
 	if r.page().Total != 1 {
 		t.Error("a refused replay removed the dead letter")
 	}
@@ -219,7 +223,7 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 	r.flushed()
 	r.reopen()
 	part := r.part("p").UUID
-	out, err := r.b.ReplayByAddress(t.Context(), DefaultTenant, part, []byte("a"), nil)
+	out, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, part, []byte("a"), deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	if out.Group != "g" || string(out.Push.TxnID) != out.Push.ID.String() || string(out.OriginalTxn) != "a" {
 		t.Fatalf("%+v", out)
@@ -230,9 +234,9 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 	for _, c := range []struct {
 		tenant, part queend.ID
 		txn          string
-	}{{DefaultTenant, part, "b"}, {DefaultTenant, queend.ID{4}, "a"}, {queend.ID{4}, part, "a"}} {
-		_, err := r.b.ReplayByAddress(t.Context(), c.tenant, c.part, []byte(c.txn), nil)
-		r.wantCode(err, CodeNotFound)
+	}{{state.DefaultTenant, part, "b"}, {state.DefaultTenant, queend.ID{4}, "a"}, {queend.ID{4}, part, "a"}} {
+		_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), c.tenant, c.part, []byte(c.txn), deadletter.ReplayTarget{}, nil)
+		r.wantCode(err, engine.CodeNotFound)
 	}
 }
 
@@ -240,18 +244,18 @@ func TestR120_MaintenanceRefusesReplays(t *testing.T) {
 	r := newRig(t)
 	r.deadLetter("a")
 	id := r.page().Letters[0].ID
-	r.b.engine.Locked(func() {
-		b := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		b := r.b.Engine.Begin()
 		b.Add(&state.FlagsSet{Maintenance: true})
-		r.b.engine.Commit(b)
+		r.b.Engine.Commit(b)
 	})
-	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
-	r.wantCode(err, CodeMaintenance)
-	_, err = r.b.ReplayByAddress(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"), nil)
-	r.wantCode(err, CodeMaintenance)
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
+	r.wantCode(err, engine.CodeMaintenance)
+	_, err = r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"), deadletter.ReplayTarget{}, nil)
+	r.wantCode(err, engine.CodeMaintenance)
 	queue := "q"
-	_, err = r.b.ReplayDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue}, false, nil)
-	r.wantCode(err, CodeMaintenance)
+	_, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue}, DryRun: false, Producer: nil})
+	r.wantCode(err, engine.CodeMaintenance)
 	if r.page().Total != 1 {
 		t.Error("the dead letter is gone")
 	}
@@ -262,23 +266,23 @@ func TestA4_BulkReplayIsOldestFirstAndSafeToRepeat(t *testing.T) {
 	r.deadLetter(series("m", 40)...)
 	r.flushed()
 	queue := "q"
-	query := DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue, Limit: 30}
-	sum, err := r.b.ReplayDeadLetters(t.Context(), query, true, nil)
+	query := deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, Limit: 30}
+	sum, err := r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: true, Producer: nil})
 	r.must(err)
-	if sum != (ReplaySummary{Matched: 40, Remaining: 40}) {
+	if sum != (deadletter.ReplaySummary{Matched: 40, Remaining: 40}) {
 		t.Fatalf("dry run %+v", sum)
 	}
 	letters := r.page().Letters
 	r.push("dlq:" + letters[39].ID.String()) // m0 is a duplicate
-	sum, err = r.b.ReplayDeadLetters(t.Context(), query, false, nil)
+	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
 	r.must(err)
-	if sum != (ReplaySummary{Matched: 40, Replayed: 29, Duplicates: 1, Remaining: 11}) {
+	if sum != (deadletter.ReplaySummary{Matched: 40, Replayed: 29, Duplicates: 1, Remaining: 11}) {
 		t.Fatalf("%+v", sum)
 	}
 	query.ErrorContains = "bad-m39"
-	sum, err = r.b.ReplayDeadLetters(t.Context(), query, false, nil)
+	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
 	r.must(err)
-	if sum != (ReplaySummary{Matched: 1, Replayed: 1}) {
+	if sum != (deadletter.ReplaySummary{Matched: 1, Replayed: 1}) {
 		t.Fatalf("%+v", sum)
 	}
 	p := r.pop(100)
@@ -292,42 +296,42 @@ func TestDeadLettersAreDeletedByIDAddressAndFilter(t *testing.T) {
 	r.deadLetter("a", "b", "c", "d")
 	r.popAs("g", 10).ack("a=dlq")
 	r.flushed()
-	id := r.page(func(q *DeadLetterQuery) { q.Offset = 1 }).Letters[0].ID // d
+	id := r.page(func(q *deadletter.DeadLetterQuery) { q.Offset = 1 }).Letters[0].ID // d
 	for _, want := range []bool{true, false} {
-		found, err := r.b.DeleteDeadLetter(t.Context(), DefaultTenant, id)
+		found, err := r.b.DeadLetters.DeleteDeadLetter(t.Context(), state.DefaultTenant, id)
 		r.must(err)
 		if found != want {
 			t.Fatalf("found %v", found)
 		}
 	}
 	for _, want := range []int{2, 0} {
-		n, err := r.b.DeleteAddress(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"))
+		n, err := r.b.DeadLetters.DeleteAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"))
 		r.must(err)
 		if n != want {
 			t.Fatalf("deleted %d, want %d", n, want)
 		}
 	}
 	queue := "q"
-	n, err := r.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue, ErrorContains: "bad-c"})
+	n, err := r.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, ErrorContains: "bad-c"})
 	r.must(err)
 	if got := r.deadLetters(); n != 1 || got != "b:bad-b" {
 		t.Fatalf("deleted %d, left %q", n, got)
 	}
 	r.reopen()
-	n, err = r.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: &queue})
+	n, err = r.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue})
 	r.must(err)
 	if n != 1 || r.page().Total != 0 {
 		t.Fatalf("deleted %d", n)
 	}
 }
 
-func withKey(key byte) func(*Config) {
-	return func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{key}, 32) }
+func withKey(key byte) func(*engine.Config) {
+	return func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{key}, 32) }
 }
 
 func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	r := newRig(t, withKey(1))
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 	r.deadLetter("a", "b")
 	raw := r.part("p").Tail.Message(0).Payload
 	if !encryption.IsEnvelope(raw) || bytes.Contains(raw, []byte(`"a"`)) {
@@ -339,9 +343,9 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	}
 	// The destination's flag counts.
 	plain := "plain"
-	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{Queue: &plain}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{Queue: &plain}, nil)
 	r.must(err)
-	if got := r.b.engine.State.Partition(r.b.engine.State.Queue(DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
+	if got := r.b.Engine.State.Partition(r.b.Engine.State.Queue(state.DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)
 	}
 	// Without the key it is shown as stored, and stays a dead letter.
@@ -352,8 +356,8 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	if !encryption.IsEnvelope(l.Payload) || l.Encrypted {
 		t.Fatalf("%+v", l)
 	}
-	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, l.ID, ReplayTarget{}, nil)
-	r.wantCode(err, CodeUndecryptable)
+	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{}, nil)
+	r.wantCode(err, engine.CodeUndecryptable)
 	if got := r.page().Letters[0]; got.ID != l.ID {
 		t.Fatalf("the newest dead letter is %+v", got)
 	}

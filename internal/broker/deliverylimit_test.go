@@ -1,11 +1,16 @@
 package broker
 
-import "testing"
+import (
+	"testing"
+
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+)
 
 // limitRig has the messages a and b, and a delivery limit of 2.
 func limitRig(t *testing.T) *rig {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxDeliveries, o.RetryLimit = 2, 100 })
+	r.options(func(o *state.Options) { o.MaxDeliveries, o.RetryLimit = 2, 100 })
 	r.push("a", "b")
 	return r
 }
@@ -23,11 +28,11 @@ func TestA3_AnAcknowledgedDeliveryDoesNotCount(t *testing.T) {
 		"failed":           func(p *popped) { p.ack("a=failed") },
 		"with a delay":     func(p *popped) { p.ack("a=retry~50") },
 		"without a lease":  func(p *popped) { p.r.leaseless("", "a=retry") },
-		"after the expiry": func(p *popped) { p.r.pass(2 * Minute); p.r.leaseless("", "a=failed") },
+		"after the expiry": func(p *popped) { p.r.pass(2 * state.Minute); p.r.leaseless("", "a=failed") },
 		"before a restart": func(p *popped) { p.ack("a=retry"); p.r.reopen() },
 		"in a transaction": func(p *popped) {
 			item := ackCallOf(p.r.T, p.Messages[0].PartitionUUID, p.LeaseID.String(), "a=retry")[0]
-			_, err := p.r.b.Transaction(p.r.Context(), DefaultTenant, nil, []TxnOp{{Ack: &item}}, nil)
+			_, err := p.r.b.Consumer.Transaction(p.r.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &item}}, nil, consume.Riders{})
 			p.r.must(err)
 		},
 	} {
@@ -35,7 +40,7 @@ func TestA3_AnAcknowledgedDeliveryDoesNotCount(t *testing.T) {
 			r := limitRig(t)
 			for attempt := 1; attempt <= 5; attempt++ {
 				answer(r.pop(1).want("a").attempt(attempt))
-				r.pass(Second)
+				r.pass(state.Second)
 			}
 			r.wantDeadLetters("")
 		})
@@ -46,14 +51,14 @@ func TestA3_AnAckOfALaterMessageAnswersTheWholeBatch(t *testing.T) {
 	r := limitRig(t)
 	r.pop(2).want("a b").ack("b=retry")
 	r.pop(2).want("a")
-	r.pass(Hour)
+	r.pass(state.Hour)
 	r.pop(2).want("a").attempt(3)
 }
 
 func TestA3_AConflatingGroupMayRetryWithoutLimit(t *testing.T) {
 	r := limitRig(t)
 	for range 5 {
-		p := &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Conflation = "latest", true })}
+		p := &popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation = "latest", true })}
 		p.want("b").ack("b=retry")
 	}
 	r.wantDeadLetters("")
@@ -61,12 +66,12 @@ func TestA3_AConflatingGroupMayRetryWithoutLimit(t *testing.T) {
 
 func TestA3_DeliveriesWithoutAnAckAddUpBetweenRetries(t *testing.T) {
 	r := limitRig(t)
-	_, err := r.b.Release(t.Context(), DefaultTenant, r.pop(1).LeaseID.String())
+	_, err := r.b.Consumer.Release(t.Context(), state.DefaultTenant, r.pop(1).LeaseID.String())
 	r.must(err)
 	r.pop(1).want("a").ack("a=retry")
 	r.leaseless("", "a=retry") // a repetition takes back nothing more
 	r.pop(1).want("a").attempt(3)
-	r.pass(Hour)
+	r.pass(state.Hour)
 	r.pop(1).want("b")
 	r.wantDeadLetters("a:delivery limit reached")
 }

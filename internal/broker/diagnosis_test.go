@@ -6,17 +6,23 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/inspect"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
-func (r *rig) diagnose(group string) *Diagnosis {
+func (r *rig) diagnose(group string) *inspect.Diagnosis {
 	r.Helper()
-	d, err := r.b.Diagnose(r.Context(), DefaultTenant, "q", group)
+	d, err := r.b.Inspect.Diagnose(r.Context(), state.DefaultTenant, "q", group)
 	r.must(err)
 	return d
 }
 
 // wantFindings checks the findings as cause:severity, and a part of the first one's summary.
-func (r *rig) wantFindings(group, want, summary string) Finding {
+func (r *rig) wantFindings(group, want, summary string) inspect.Finding {
 	r.Helper()
 	d := r.diagnose(group)
 	var got []string
@@ -39,11 +45,11 @@ func TestDiagnosisOfAGroupWithoutWorkers(t *testing.T) {
 	r.wantFindings("", "healthy:ok", "No message is waiting")
 	r.push("a", "b")
 	r.wantFindings("", "healthy:ok", "2 messages left")
-	r.pass(3 * Minute)
+	r.pass(3 * state.Minute)
 	r.wantFindings("", "no_worker:problem", "the last pop was 3 minutes ago")
 	r.reopen()
 	r.wantFindings("", "no_worker:notice", "2 messages in 1 partition are ready")
-	r.pass(20 * Second)
+	r.pass(20 * state.Second)
 	r.wantFindings("", "no_worker:problem", "no pop since the broker started 20 seconds ago")
 	held := r.popBy("w", 2)
 	r.wantFindings("", "healthy:ok", `the oldest lease went to worker "w"`)
@@ -86,7 +92,7 @@ func TestDiagnosisOfLeasesThatExpire(t *testing.T) {
 	r.push(series("m", 10)...)
 	for range 2 {
 		r.popBy("", 1)
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 	}
 	held := r.popBy("", 1)
 	r.wantFindings("", "leases_expiring:problem message_unacked:problem", "the worker at 192.0.2.7 keep expiring: 2 ran out")
@@ -101,10 +107,10 @@ func TestDiagnosisOfLeasesThatExpire(t *testing.T) {
 func TestDiagnosisOfALeaseThatIsHeldForLong(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
-	held := r.popBy("w", 1, func(q *PopRequest) { q.LeaseSeconds = 3600 })
-	r.pass(Minute)
+	held := r.popBy("w", 1, func(q *consume.PopRequest) { q.LeaseSeconds = 3600 })
+	r.pass(state.Minute)
 	r.wantFindings("", "lease_held:notice", `leased to worker "w"`)
-	r.pass(10 * Minute)
+	r.pass(10 * state.Minute)
 	if f := r.wantFindings("", "lease_held:problem", "no other worker can get its 2 messages"); f.Lease != held.LeaseID {
 		t.Errorf("%+v", f)
 	}
@@ -114,7 +120,7 @@ func TestDiagnosisOfWorkersThatCannotKeepUp(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "big", series("m", 1200)...)
 	r.pushTo("q", "small", "a")
-	r.pass(3 * Minute)
+	r.pass(3 * state.Minute)
 	r.popBy("w", 1)
 	r.wantFindings("", "hot_partition:problem", `"big" holds most of the backlog: 1,200 of 1,201 messages`)
 	r.pushTo("q", "second", series("m", 1200)...)
@@ -124,7 +130,7 @@ func TestDiagnosisOfWorkersThatCannotKeepUp(t *testing.T) {
 func TestDiagnosisOfAPartitionThatNoWorkerAsksFor(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	r.pass(3 * Minute)
+	r.pass(3 * state.Minute)
 	r.register()
 	r.wantFindings("", "partition_not_polled:problem", `none is asking for partition "p"`)
 }
@@ -134,15 +140,15 @@ func TestDiagnosisOfAGroupThatStartedLate(t *testing.T) {
 	r.push("a", "b")
 	r.pushTo("q", "other", "c")
 	r.flushed()
-	r.later(Minute)
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "g", "new" })
+	r.later(state.Minute)
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "g", "new" })
 	r.wantFindings("g", "started_late:problem", "after 3 stored messages in 2 partitions")
 	r.push("d")
 	r.popAs("g", 5).want("d").ack("d=completed")
 	r.wantFindings("g", "started_late:notice healthy:ok", "after 1 stored message in 1 partition")
-	_, err := r.b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", To: SeekTarget{At: 1}})
+	_, err := r.b.Admin.Seek(t.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", To: admin.SeekTarget{At: 1}})
 	r.must(err)
-	r.popReq(func(q *PopRequest) { q.Group, q.AutoAck = "g", true })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = "g", true })
 	r.wantFindings("g", "healthy:ok", "")
 }
 
@@ -150,14 +156,14 @@ func TestDiagnosisOfMessagesThatAreHeldBack(t *testing.T) {
 	r := newRig(t)
 	r.register()
 	r.push("a")
-	r.options(func(o *Options) { o.DelayedProcessing = 600 })
+	r.options(func(o *state.Options) { o.DelayedProcessing = 600 })
 	r.wantFindings("", "delayed:notice", "delayedProcessing delivers each message 600 seconds after its push")
-	r.options(func(o *Options) { o.DelayedProcessing, o.WindowBuffer = 0, 30 })
+	r.options(func(o *state.Options) { o.DelayedProcessing, o.WindowBuffer = 0, 30 })
 	r.wantFindings("", "window:notice", "for 30 seconds")
-	r.pass(Minute)
+	r.pass(state.Minute)
 	r.pop(1).ack("a=retry~5000")
 	r.wantFindings("", "retry_delay:notice", "1 message in 1 partition is held back")
-	r.pass(Minute)
+	r.pass(state.Minute)
 	r.pop(1).ack("a=retry~5000:refused")
 	f := r.wantFindings("", "retry_delay:notice", `The last error in partition "p" was "refused".`)
 	assert.Equal(t, f.Error, "refused")
@@ -167,27 +173,27 @@ func TestDiagnosisOfPausesAndMaintenance(t *testing.T) {
 	r := newRig(t)
 	r.register()
 	r.push("a")
-	until := r.now + Hour
+	until := r.now + state.Hour
 	r.pauseUntil(until)
-	r.pass(30 * Minute)
+	r.pass(30 * state.Minute)
 	r.wantFindings("", "paused:problem", "which is in 30 minutes. 1 message is waiting.")
-	if row := r.wantStandings(GroupPartitionsQuery{}, "p:1:paused")[0]; row.Until != until {
+	if row := r.wantStandings(inspect.GroupPartitionsQuery{}, "p:1:paused")[0]; row.Until != until {
 		t.Errorf("%+v", row)
 	}
-	r.pass(Hour)
-	r.b.engine.Locked(func() { r.b.engine.State.PopMaintenance, r.b.engine.State.Maintenance = true, true })
+	r.pass(state.Hour)
+	r.b.Engine.Locked(func() { r.b.Engine.State.PopMaintenance, r.b.Engine.State.Maintenance = true, true })
 	r.wantFindings("", "pop_maintenance:problem push_maintenance:problem", "")
-	r.wantStandings(GroupPartitionsQuery{}, "p:1:paused")
+	r.wantStandings(inspect.GroupPartitionsQuery{}, "p:1:paused")
 }
 
 func TestDiagnosisOfDamage(t *testing.T) {
 	r := brokenPartition(t)
 	r.register()
-	r.wantStandings(GroupPartitionsQuery{}, "bad:2:damaged good:1:ready")
+	r.wantStandings(inspect.GroupPartitionsQuery{}, "bad:2:damaged good:1:ready")
 	r.wantFindings("", "damaged:problem", `"bad" cannot be read from offset 0 on`)
 	r.wantGauges("lag 3, leased 0, blocked 0, dead 0")
 	r.pop(10).want("c")
-	r.wantStandings(GroupPartitionsQuery{State: "damaged"}, "bad:2:damaged")
+	r.wantStandings(inspect.GroupPartitionsQuery{State: "damaged"}, "bad:2:damaged")
 	r.wantGauges("lag 3, leased 1, blocked 1, dead 0")
 }
 
@@ -196,7 +202,7 @@ func TestDiagnosisIsTheSameBetweenTwoPops(t *testing.T) {
 		r := newRig(t)
 		r.push(series("m", messages)...)
 		r.pushTo("q", "second", "a")
-		r.pass(104 * Second)
+		r.pass(104 * state.Second)
 		held := r.popBy("w", 1)
 		r.wantFindings("", want, "")
 		held.ack("m0=completed")
@@ -208,16 +214,16 @@ func TestDiagnosisOfAHotPartitionWithoutAWorker(t *testing.T) {
 	r := newRig(t)
 	r.register()
 	r.push(series("m", 200)...)
-	r.pass(2 * Minute)
+	r.pass(2 * state.Minute)
 	r.wantFindings("", "no_worker:problem hot_partition:problem", "")
 }
 
 func TestDiagnosisOfAGroupThatWasRewound(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
-	r.later(Minute)
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "g", "new" })
-	_, err := r.b.Seek(t.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", To: SeekTarget{ToBeginning: true}})
+	r.later(state.Minute)
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "g", "new" })
+	_, err := r.b.Admin.Seek(t.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", To: admin.SeekTarget{ToBeginning: true}})
 	r.must(err)
 	r.popAs("g", 5).want("a b").ack("a=completed b=completed")
 	for range 2 {
@@ -232,21 +238,21 @@ func TestDiagnosisOfAGroupThatWasRewound(t *testing.T) {
 func TestDiagnosisOfAFullQueue(t *testing.T) {
 	r := newRig(t)
 	r.register()
-	r.options(func(o *Options) { o.MaxMessages = 5 })
+	r.options(func(o *state.Options) { o.MaxMessages = 5 })
 	r.must(r.offer(3, 1, 100))
-	r.wantCode(r.offer(6, 1, 100), CodeQueueFull) // too large, whatever the backlog
+	r.wantCode(r.offer(6, 1, 100), engine.CodeQueueFull) // too large, whatever the backlog
 	r.wantFindings("", "healthy:ok", "")
-	r.wantCode(r.offer(3, 1, 100), CodeQueueFull)
+	r.wantCode(r.offer(3, 1, 100), engine.CodeQueueFull)
 	r.wantFindings("", "queue_full:problem", "refused with 429. Its maxMessages is 5, and its backlog is 3.")
-	r.pass(2 * Minute)
+	r.pass(2 * state.Minute)
 	r.wantFindings("", "no_worker:problem", "")
 	r.must(r.offer(2, 1, 100))
 	r.wantFindings("", "no_worker:problem queue_full:problem", "")
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.Batch, q.AutoAck = "fast", "all", 5, true })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode, q.Batch, q.AutoAck = "fast", "all", 5, true })
 	r.wantFindings("fast", "queue_full:problem", "None of that waits for this group")
-	r.options(func(o *Options) { o.MaxMessages, o.MaxBytes, o.DropOldest = 0, 450, true })
+	r.options(func(o *state.Options) { o.MaxMessages, o.MaxBytes, o.DropOldest = 0, 450, true })
 	r.must(r.offer(1, 1, 100))
 	r.wantFindings("fast", "queue_full:notice", "removes the oldest messages")
-	r.options(func(o *Options) { o.MaxBytes = 10_000 })
+	r.options(func(o *state.Options) { o.MaxBytes = 10_000 })
 	r.wantFindings("fast", "healthy:ok", "")
 }

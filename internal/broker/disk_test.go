@@ -5,12 +5,14 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"queend/internal/engine"
 )
 
 // refused fails unless err is a refusal with the code.
-func refusedWith(t *testing.T, code ErrorCode, err error) {
+func refusedWith(t *testing.T, code engine.ErrorCode, err error) {
 	t.Helper()
-	var r *Refusal
+	var r *engine.Refusal
 	if !errors.As(err, &r) || r.Code != code {
 		t.Fatalf("%v, want %s", err, code)
 	}
@@ -26,13 +28,13 @@ func TestPushesAreRefusedWhileTheDiskIsNearlyFull(t *testing.T) {
 		full bool
 	}{{50, false}, {84, false}, {85, true}, {99, true}, {82, true}, {80, true}, {79, false}, {84, false}} {
 		used = step.used
-		b.engine.CheckDisk()
-		if full, _ := b.DiskFull(); full != step.full {
+		b.Engine.CheckDisk()
+		if full, _ := b.Engine.DiskFull(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
-		release, err := b.engine.Admit(context.Background(), 10)
+		release, err := b.Engine.Admit(context.Background(), 10)
 		if step.full {
-			refusedWith(t, CodeStorageFull, err)
+			refusedWith(t, engine.CodeStorageFull, err)
 			continue
 		}
 		if err != nil {
@@ -54,8 +56,8 @@ func TestAHighMarkBelowTheLowOneIsBoth(t *testing.T) {
 		full bool
 	}{{49, false}, {60, true}, {60, true}, {60, true}, {50, true}, {49, false}, {49, false}} {
 		used = step.used
-		b.engine.CheckDisk()
-		if full, _ := b.DiskFull(); full != step.full {
+		b.Engine.CheckDisk()
+		if full, _ := b.Engine.DiskFull(); full != step.full {
 			t.Fatalf("at %d percent full is %v", used, full)
 		}
 	}
@@ -73,14 +75,14 @@ func TestTheDefaultGateAlsoNeedsLittleFreeSpace(t *testing.T) {
 		var got []string
 		said := ""
 		for _, left = range free {
-			b.engine.CheckDisk()
-			release, err := b.engine.Admit(context.Background(), 1)
+			b.Engine.CheckDisk()
+			release, err := b.Engine.Admit(context.Background(), 1)
 			if err == nil {
 				release()
 				got = append(got, "open")
 				continue
 			}
-			refusedWith(t, CodeStorageFull, err)
+			refusedWith(t, engine.CodeStorageFull, err)
 			got, said = append(got, "closed"), err.Error()
 		}
 		if strings.Join(got, " ") != want || !strings.Contains(said, says) {
@@ -97,26 +99,26 @@ func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 	cfg := testConfig(t.TempDir(), newClock())
 	cfg.AdmitBytes, cfg.AdmitHoldMS = 100, 1
 	b := openTest(t, cfg)
-	release, err := b.engine.Admit(context.Background(), 80)
+	release, err := b.Engine.Admit(context.Background(), 80)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = b.engine.Admit(context.Background(), 80)
-	refusedWith(t, CodeOverloaded, err)
+	_, err = b.Engine.Admit(context.Background(), 80)
+	refusedWith(t, engine.CodeOverloaded, err)
 	release()
-	if release, err = b.engine.Admit(context.Background(), 80); err != nil {
+	if release, err = b.Engine.Admit(context.Background(), 80); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_, err = b.engine.Admit(ctx, 80)
-	refusedWith(t, CodeTimeout, err)
+	_, err = b.Engine.Admit(ctx, 80)
+	refusedWith(t, engine.CodeTimeout, err)
 	release()
 }
 
 func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
 	used := uint64(0)
-	r := newRig(t, func(c *Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
 	r.pushTo("q", "", "a")
 	held := r.pop(1)
 	used = 99
@@ -124,7 +126,7 @@ func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
 	r.must(errorOfRead(held.report("a", "1")))
 	items := ackCallOf(t, held.Messages[0].PartitionUUID, held.LeaseID.String(), "a=completed")
 	items[0].Result = []byte(strings.Repeat("1", 4<<10+1))
-	r.wantCode(errorOfRead(r.ackEitherWay(held.Group, items)), CodeStorageFull)
+	r.wantCode(errorOfRead(r.ackEitherWay(held.Group, items)), engine.CodeStorageFull)
 	held.completeWith("a", strings.Repeat("1", 4<<10))
 	r.states("a=completed")
 }

@@ -9,13 +9,17 @@ import (
 	"testing"
 
 	"gotest.tools/v3/golden"
+
+	"queend/internal/backup/fsck"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // dumped counts the items of a file by kind.
 func dumped(t *testing.T, path string) map[string]int {
 	t.Helper()
 	kinds := map[string]int{}
-	if err := Dump(path, func(i Item) error {
+	if err := fsck.Dump(path, func(i fsck.Item) error {
 		kinds[i.Kind]++
 		return nil
 	}); err != nil {
@@ -30,7 +34,7 @@ func everyFile(t *testing.T) (files []string) {
 	c := newClock()
 	dir, _ := storedWorld(t, c)
 	b := openTest(t, testConfig(dir, c))
-	if _, err := b.Push(t.Context(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}); err != nil {
+	if _, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Close(t.Context()); err != nil {
@@ -90,7 +94,7 @@ func TestADumpOfAnotherFileIsRefused(t *testing.T) {
 	if err := os.WriteFile(path, []byte("just a text, longer than the head of a record in a log of any kind"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := Dump(path, func(Item) error { return nil }); !errors.Is(err, ErrUnknownFile) {
+	if err := fsck.Dump(path, func(fsck.Item) error { return nil }); !errors.Is(err, fsck.ErrUnknownFile) {
 		t.Fatal(err)
 	}
 }
@@ -107,7 +111,7 @@ func TestDumpOfTheSampleDirectoryNeverChanges(t *testing.T) {
 		}
 		for _, path := range paths {
 			fmt.Fprintln(&got, strings.TrimPrefix(path, dir))
-			if err := Dump(path, func(i Item) error {
+			if err := fsck.Dump(path, func(i fsck.Item) error {
 				fmt.Fprintf(&got, "\t%d %s %q\n", i.Offset, i.Kind, fmt.Sprint(i.Fields))
 				return nil
 			}); err != nil {

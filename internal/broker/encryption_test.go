@@ -11,8 +11,16 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/backup/fsck"
 	"queend/internal/backup/keycheck"
 	"queend/internal/disk/encryption"
+	"queend/internal/engine"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // useKeys sets the keys of the next start: the one that encrypts, then old ones.
@@ -29,15 +37,15 @@ func (r *rig) useKeys(keys ...byte) {
 
 // encryptedRig has key 1, and its queue q encrypts.
 func encryptedRig(t *testing.T) *rig {
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 	return r
 }
 
 // expire lets retention remove every message of q.
 func (r *rig) expire() {
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
-	r.later(2 * Second)
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 1 })
+	r.later(2 * state.Second)
 	r.b.retention.Run()
 }
 
@@ -55,13 +63,13 @@ func (r *rig) wantKeysFit(fit bool, keys ...byte) {
 		if !fit {
 			r.Errorf("keys %v: the broker starts although encryption is required", keys)
 		}
-	case fit || !errors.Is(err, ErrEncryptionKey):
+	case fit || !errors.Is(err, encryption.ErrEncryptionKey):
 		r.Errorf("keys %v: %v", keys, err)
 	case !maps.Equal(before, contents(r.T, r.cfg.Dir)):
 		r.Errorf("keys %v: the refused start changed the directory", keys)
 	}
 	r.open()
-	if h := r.b.Health(); h.Degraded() == fit || (h.EncryptionError == "") != fit {
+	if h := r.b.Telemetry.Health(); h.Degraded() == fit || (h.EncryptionError == "") != fit {
 		r.Errorf("keys %v: health is %+v", keys, h)
 	}
 }
@@ -72,10 +80,10 @@ func TestAWrongOrMissingKeyIsNoticedAtTheStart(t *testing.T) {
 		"message": func(r *rig) { r.push("a") },
 		"between plaintext messages": func(r *rig) {
 			for i, id := range []string{"a", "b", "c"} {
-				r.options(func(o *Options) { o.EncryptionEnabled = i == 1 })
+				r.options(func(o *state.Options) { o.EncryptionEnabled = i == 1 })
 				r.push(id)
 			}
-			r.options(func(o *Options) { o.EncryptionEnabled = true })
+			r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 		},
 		"dead letter": func(r *rig) {
 			r.push("a")
@@ -108,11 +116,11 @@ func TestAWrongOrMissingKeyIsNoticedAtTheStart(t *testing.T) {
 
 func TestAWrongKeyIsNoticedInDirectoriesOfFormat1(t *testing.T) {
 	for _, name := range []string{"killed", "closed"} {
-		cfg := Config{
+		cfg := engine.Config{
 			Dir: unpack(t, filepath.Join(formats, "1", name+".tar.gz")), Now: func() int64 { return formatClock }, Manual: true,
 			EncryptionKey: bytes.Repeat([]byte{8}, 32), EncryptionRequired: true,
 		}
-		if _, err := Open(cfg); !errors.Is(err, ErrEncryptionKey) || !strings.Contains(err.Error(), `queue "secret"`) {
+		if _, err := Open(cfg); !errors.Is(err, encryption.ErrEncryptionKey) || !strings.Contains(err.Error(), `queue "secret"`) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -121,7 +129,7 @@ func TestAWrongKeyIsNoticedInDirectoriesOfFormat1(t *testing.T) {
 func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("old")
-	r.later(Hour)
+	r.later(state.Hour)
 	r.wantKeysFit(true, 2, 1)
 	for _, name := range series("p", 2*keycheck.SamplePartitions) {
 		r.pushTo("q", name, "x")
@@ -134,7 +142,7 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	}
 	r.wantKeysFit(false, 1)
 	r.wantKeysFit(false, 2)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 600 })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 600 })
 	r.b.retention.Run()
 	r.wantKeysFit(true, 2)
 }
@@ -142,31 +150,31 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 func TestAReadNoticesWhatTheStartDidNotLookAt(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("a", "b")
-	r.options(func(o *Options) { o.EncryptionEnabled = false })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = false })
 	r.wantKeysFit(false, 2)
 	r.useKeys()
 	r.reopen()
-	if h := r.b.Health(); h.Degraded() {
+	if h := r.b.Telemetry.Health(); h.Degraded() {
 		t.Errorf("before any read, health is %+v", h)
 	}
-	r.wantHeldBack(PopRequest{})
-	if h := r.b.Health(); h.Undecryptable == 0 || !h.Degraded() {
+	r.wantHeldBack(consume.PopRequest{})
+	if h := r.b.Telemetry.Health(); h.Undecryptable == 0 || !h.Degraded() {
 		t.Errorf("health is %+v", h)
 	}
 }
 
 func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
-	client := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{9}, 32) })
-	foreign, err := client.b.engine.Keys.Encrypt([]byte("1"))
+	client := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{9}, 32) })
+	foreign, err := client.b.Engine.Keys.Encrypt([]byte("1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r := encryptedRig(t)
-	r.options(func(o *Options) { o.EncryptionEnabled = false })
-	_, err = r.b.Push(r.Context(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: foreign}})
+	r.options(func(o *state.Options) { o.EncryptionEnabled = false })
+	_, err = r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: foreign}})
 	r.must(err)
 	r.pop(1).ack("a=dlq")
-	_, err = r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)
+	_, err = r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	if m := r.pop(1).Messages[0]; m.Encrypted || !bytes.Equal(m.Payload, foreign) {
 		t.Errorf("replayed as %s, with the encryption flag: %v", m.Payload, m.Encrypted)
@@ -184,7 +192,7 @@ func (r *rig) dumpAll() string {
 			if err != nil || e.IsDir() {
 				return err
 			}
-			return Dump(path, func(it Item) error {
+			return fsck.Dump(path, func(it fsck.Item) error {
 				_, err := fmt.Fprintln(&text, it)
 				return err
 			})
@@ -196,12 +204,12 @@ func (r *rig) dumpAll() string {
 func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 	for _, encrypted := range []bool{true, false} {
 		r := encryptedRig(t)
-		r.options(func(o *Options) { o.EncryptionEnabled, o.RetryLimit = encrypted, 1 })
+		r.options(func(o *state.Options) { o.EncryptionEnabled, o.RetryLimit = encrypted, 1 })
 		r.push("a")
 		r.pop(1).ack("a=failed:secret-first")
 		r.pop(1).ack("a=failed:secret-error")
 		part := r.part("p").UUID.String()
-		_, err := r.b.RecordTrace(r.Context(), DefaultTenant, TraceEntry{
+		_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, telemetry.TraceEntry{
 			PartitionID: part, TxnID: "a", Data: []byte(`"secret-data"`), EventType: "secret-type", Names: []string{"secret-name", ""},
 		})
 		r.must(err)
@@ -221,7 +229,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		if string(tr.Data) != `"secret-data"` || tr.EventType != "secret-type" || !slices.Equal(tr.Names, []string{"secret-name", ""}) {
 			t.Errorf("trace: %+v", tr)
 		}
-		if page, err := r.b.TracesByName(r.Context(), DefaultTenant, "secret-name", 10, 0); err != nil || page.Total != 1 {
+		if page, err := shortcut.TracesByName(r.Context(), r.b.Telemetry, state.DefaultTenant, "secret-name", 10, 0); err != nil || page.Total != 1 {
 			t.Errorf("traces by name: %+v, %v", page, err)
 		}
 		r.useKeys()
@@ -233,7 +241,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 }
 
 func TestATraceThatIsTooLargeIsRefused(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EntryMaxBytes = 1000 })
-	_, err := r.b.RecordTrace(r.Context(), DefaultTenant, TraceEntry{PartitionID: "p", TxnID: "a", Data: bytes.Repeat([]byte("1"), 1000)})
-	r.wantCode(err, CodeBadRequest)
+	r := newRig(t, func(c *engine.Config) { c.EntryMaxBytes = 1000 })
+	_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, telemetry.TraceEntry{PartitionID: "p", TxnID: "a", Data: bytes.Repeat([]byte("1"), 1000)})
+	r.wantCode(err, engine.CodeBadRequest)
 }

@@ -5,6 +5,12 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // readerFunc is an io.Reader.
@@ -14,40 +20,40 @@ func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 // The first encryption of a process reads its iv, and that read tries to take the state lock.
 func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
-	ctx, item := context.Background(), PushItem{Queue: "q", Payload: []byte(`"secret"`)}
+	ctx, item := context.Background(), produce.PushItem{Queue: "q", Payload: []byte(`"secret"`)}
 	for name, store := range map[string]func(b *Broker) error{
 		"push": func(b *Broker) error {
-			_, err := b.Push(ctx, DefaultTenant, nil, []PushItem{item})
+			_, err := b.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
 			return err
 		},
 		"push in parts": func(b *Broker) error {
-			_, err := b.PushMany(ctx, DefaultTenant, nil, []PushItem{item})
+			_, err := b.Producer.PushMany(ctx, state.DefaultTenant, nil, []produce.PushItem{item})
 			return err
 		},
 		"fast path": func(b *Broker) error {
 			turn := b.BeginTurn()
-			if _, err := turn.Push(ctx, DefaultTenant, nil, []PushItem{item}); err != nil {
+			if _, err := turn.Push(ctx, state.DefaultTenant, nil, []produce.PushItem{item}); err != nil {
 				return err
 			}
 			return turn.End()
 		},
 		"transaction": func(b *Broker) error {
-			_, err := b.Transaction(ctx, DefaultTenant, nil, []TxnOp{{Push: &item}}, nil)
+			_, err := b.Consumer.Transaction(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Push: &item}}, nil, consume.Riders{})
 			return err
 		},
 		"import": func(b *Broker) error {
-			_, err := b.Import(ctx, Import{Tenant: DefaultTenant, Queue: "q", Letters: []ImportLetter{{Payload: item.Payload}}})
+			_, err := b.Admin.Import(ctx, admin.Import{Tenant: state.DefaultTenant, Queue: "q", Letters: []admin.ImportLetter{{Payload: item.Payload}}})
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var r *rig
 			lockWasFree := false
-			r = newRig(t, func(c *Config) {
+			r = newRig(t, func(c *engine.Config) {
 				c.EncryptionKey = bytes.Repeat([]byte{1}, 32)
 				c.IV = readerFunc(func(iv []byte) (int, error) {
 					locked := make(chan struct{})
-					go r.b.engine.Locked(func() { close(locked) })
+					go r.b.Engine.Locked(func() { close(locked) })
 					select {
 					case <-locked:
 						lockWasFree = true
@@ -56,7 +62,7 @@ func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
 					return len(iv), nil
 				})
 			})
-			r.options(func(o *Options) { o.EncryptionEnabled = true })
+			r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 			if r.must(store(r.b)); !lockWasFree {
 				t.Error("the payload was encrypted under the lock, or not at all")
 			}

@@ -11,8 +11,17 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/backup/fsck"
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/erase"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 	"queend/test/faultystore"
 	"queend/test/residue"
+	"queend/test/shortcut"
 )
 
 // secretKinds are the places in which populateCustomer leaves a secret.
@@ -32,13 +41,13 @@ func secretJSON(customer, kind string) []byte { return []byte(`"` + secretOf(cus
 func (r *rig) populateCustomer(customer string) {
 	r.Helper()
 	ctx := r.Context()
-	push := func(kind string, change ...func(*PushItem)) {
-		item := PushItem{Queue: "q", Partition: customer + "/" + kind, TxnID: []byte("j")}
+	push := func(kind string, change ...func(*produce.PushItem)) {
+		item := produce.PushItem{Queue: "q", Partition: customer + "/" + kind, TxnID: []byte("j")}
 		item.Payload = secretJSON(customer, kind)
 		for _, f := range change {
 			f(&item)
 		}
-		r.pushItems([]PushItem{item})
+		r.pushItems([]produce.PushItem{item})
 	}
 	claim := func(kind string) *popped {
 		push(kind)
@@ -49,7 +58,7 @@ func (r *rig) populateCustomer(customer string) {
 		items[0].Result = result
 		assert.Assert(r, r.ackItems("", items)[0].Success)
 	}
-	push("pending", func(it *PushItem) { it.Headers = []byte(`{"h":"` + secretOf(customer, "header") + `"}`) })
+	push("pending", func(it *produce.PushItem) { it.Headers = []byte(`{"h":"` + secretOf(customer, "header") + `"}`) })
 	push("delayed", inAnHour)
 	done := claim("consumed")
 	settle(done, "j=completed", secretJSON(customer, "result"))
@@ -57,31 +66,31 @@ func (r *rig) populateCustomer(customer string) {
 	settle(claim("dead"), "j=dlq:"+secretOf(customer, "deadError"), nil)
 	deleted := claim("deletedLetter")
 	settle(deleted, "j=dlq", nil)
-	_, err := r.b.DeleteAddress(ctx, DefaultTenant, deleted.Messages[0].PartitionUUID, []byte("j"))
+	_, err := r.b.DeadLetters.DeleteAddress(ctx, state.DefaultTenant, deleted.Messages[0].PartitionUUID, []byte("j"))
 	r.must(err)
 	settle(claim("retried"), "j=failed:"+secretOf(customer, "retryError"), nil)
 	running := claim("running")
-	_, err = r.b.SetProgress(ctx, JobReport{
-		Scope: scopeOfQ(""), Ref: JobRef{Partition: customer + "/running", ID: []byte("j")},
+	_, err = r.b.Jobs.SetProgress(ctx, job.Report{
+		Scope: scopeOfQ(""), Ref: job.Ref{Partition: customer + "/running", ID: []byte("j")},
 		Lease: running.LeaseID.String(), Progress: secretJSON(customer, "progress"),
 	})
 	r.must(err)
 	for _, kind := range []string{"timer", "cancelledTimer"} {
-		r.applyTimers(TimerOp{
-			Queue: "q", Key: customer + kind, TxnID: []byte(kind), Delay: 3600 * Second, Partition: customer + "/t",
+		r.applyTimers(timer.Op{
+			Queue: "q", Key: customer + kind, TxnID: []byte(kind), Delay: 3600 * state.Second, Partition: customer + "/t",
 			Payload: secretJSON(customer, kind),
 		})
 	}
-	r.applyTimers(TimerOp{Queue: "q", Key: customer + "cancelledTimer", Cancel: true})
+	r.applyTimers(timer.Op{Queue: "q", Key: customer + "cancelledTimer", Cancel: true})
 	push("purged")
-	_, err = r.b.Purge(ctx, PurgeRequest{Tenant: DefaultTenant, Queue: "q", Prefix: customer + "/purged"})
+	_, err = r.b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Prefix: customer + "/purged"})
 	r.must(err)
-	_, err = r.b.SetMaintenance(ctx, true)
+	_, err = r.b.Admin.SetMaintenance(ctx, true)
 	r.must(err)
 	push("spooled")
-	_, err = r.b.SetMaintenance(ctx, false)
+	_, err = r.b.Admin.SetMaintenance(ctx, false)
 	r.must(err)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 }
 
 func (r *rig) filesWith(text string) []string {
@@ -91,27 +100,27 @@ func (r *rig) filesWith(text string) []string {
 	return files
 }
 
-func (r *rig) beginErasure(req EraseRequest) EraseResult {
+func (r *rig) beginErasure(req erase.Request) erase.Result {
 	r.Helper()
-	req.Tenant, req.Queue = DefaultTenant, "q"
-	res, err := r.b.Erase(r.Context(), req)
+	req.Tenant, req.Queue = state.DefaultTenant, "q"
+	res, err := r.b.Eraser.Erase(r.Context(), req)
 	r.must(err)
 	return res
 }
 
-func (r *rig) erasureStatus(id int64) ErasureStatus {
+func (r *rig) erasureStatus(id int64) erase.Status {
 	r.Helper()
-	status, err := r.b.ErasureStatus(r.Context(), DefaultTenant, "q", id)
+	status, err := r.b.Eraser.Status(r.Context(), state.DefaultTenant, "q", id)
 	r.must(err)
 	return status
 }
 
 // tryErasure does rounds of background work, with traffic in between, until an erasure is done or has long been stuck.
-func (r *rig) tryErasure(id int64) ErasureStatus {
+func (r *rig) tryErasure(id int64) erase.Status {
 	r.Helper()
 	for round := 0; round < 12 && !r.erasureStatus(id).Done; round++ {
 		r.pushTo("traffic", "p", fmt.Sprint(r.b.NewID()))
-		r.later(Second)
+		r.later(state.Second)
 		_ = r.b.Maintain() //nolint:errcheck // some tests make the bucket fail, and the status has the cause
 	}
 	return r.erasureStatus(id)
@@ -128,10 +137,10 @@ func (r *rig) wantNoFileWith(text string) {
 	assert.DeepEqual(r, r.filesWith(text), []string(nil))
 }
 
-func (r *rig) jobOf(partition string) Job {
+func (r *rig) jobOf(partition string) job.Job {
 	r.Helper()
-	query := JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{{Partition: partition, ID: []byte("j")}}, Payloads: true}
-	jobs, err := r.b.Jobs(r.Context(), query)
+	query := job.Query{Scope: scopeOfQ(""), Jobs: []job.Ref{{Partition: partition, ID: []byte("j")}}, Payloads: true}
+	jobs, err := r.b.Jobs.Get(r.Context(), query)
 	r.must(err)
 	return jobs[0]
 }
@@ -145,10 +154,10 @@ func (r *rig) customerData(customer string) string {
 		fmt.Fprintf(&text, "%s: %s %d %s %s %s %s\n",
 			kind, j.State, j.EndedAt, j.Error, j.Result, j.Progress, j.Payload)
 	}
-	for _, l := range r.page(func(q *DeadLetterQuery) { q.Partition = customer + "/dead" }).Letters {
+	for _, l := range r.page(func(q *deadletter.DeadLetterQuery) { q.Partition = customer + "/dead" }).Letters {
 		fmt.Fprintf(&text, "letter: %v %d %s %s\n", l.ID, l.FailedAt, l.Error, l.Payload)
 	}
-	traces, err := r.b.TracesByName(r.Context(), DefaultTenant, "name-"+customer, 10, 0)
+	traces, err := shortcut.TracesByName(r.Context(), r.b.Telemetry, state.DefaultTenant, "name-"+customer, 10, 0)
 	r.must(err)
 	fmt.Fprintf(&text, "%d traces\n", traces.Total)
 	for _, t := range traces.Traces {
@@ -160,7 +169,9 @@ func (r *rig) customerData(customer string) string {
 	return text.String()
 }
 
-func longLeases(r *rig) { r.options(func(o *Options) { o.LeaseTime, o.DeadLetterQueue = 3600, true }) }
+func longLeases(r *rig) {
+	r.options(func(o *state.Options) { o.LeaseTime, o.DeadLetterQueue = 3600, true })
+}
 
 func TestOS42_AnErasureTakesEachKindOfDataOutOfTheFilesAndSparesTheNeighbours(t *testing.T) {
 	for name, settle := range map[string]func(*rig){
@@ -170,12 +181,12 @@ func TestOS42_AnErasureTakesEachKindOfDataOutOfTheFilesAndSparesTheNeighbours(t 
 			r.flushed()
 			r.populateCustomer("other")
 			r.reopen()
-			r.later(2 * Second)
+			r.later(2 * state.Second)
 			r.must(r.b.Maintain())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(c *Config) { c.SealAgeSeconds = 1 })
+			r := newRig(t, func(c *engine.Config) { c.SealAgeSeconds = 1 })
 			longLeases(r)
 			r.populateCustomer("acme")
 			r.populateCustomer("acme2")
@@ -189,10 +200,10 @@ func TestOS42_AnErasureTakesEachKindOfDataOutOfTheFilesAndSparesTheNeighbours(t 
 				assert.Assert(t, strings.Contains(neighbour, secretOf("acme2", kind)), "no %s in\n%s", kind, neighbour)
 			}
 
-			want := EraseResult{Partitions: 8, Messages: 7, DeadLetters: 1, Timers: 2, Results: 2, Traces: 1}
-			assert.Equal(t, r.beginErasure(EraseRequest{Prefix: "acme/", DryRun: true}), want)
+			want := erase.Result{Partitions: 8, Messages: 7, DeadLetters: 1, Timers: 2, Results: 2, Traces: 1}
+			assert.Equal(t, r.beginErasure(erase.Request{Prefix: "acme/", DryRun: true}), want)
 			assert.Equal(t, r.customerData("acme"), erased)
-			res := r.beginErasure(EraseRequest{Prefix: "acme/"})
+			res := r.beginErasure(erase.Request{Prefix: "acme/"})
 			want.ID = res.ID
 			assert.Equal(t, res, want)
 			r.finishErasure(res.ID)
@@ -213,24 +224,24 @@ func TestOS42_AnErasureTakesEachKindOfDataOutOfTheFilesAndSparesTheNeighbours(t 
 
 func TestOS40_AnErasureOfOnePartitionOrPoolTakesNoLongerName(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.Parallel = true })
+	r.options(func(o *state.Options) { o.Parallel = true })
 	for _, it := range []struct {
 		partition, owner string
 		priority         int32
 	}{{"a", "one", 0}, {"ab", "longer", 0}, {"a/~", "pool", 0}, {"a/~", "pool", 3}, {"ab/~", "otherPool", 3}} {
-		item := PushItem{Queue: "q", Partition: it.partition, Payload: secretJSON(it.owner, "")}
+		item := produce.PushItem{Queue: "q", Partition: it.partition, Payload: secretJSON(it.owner, "")}
 		item.Terms.Priority = it.priority
-		r.pushItems([]PushItem{item})
+		r.pushItems([]produce.PushItem{item})
 	}
-	assert.Equal(t, r.beginErasure(EraseRequest{Partition: new("a")}).Messages, int64(1))
-	res := r.beginErasure(EraseRequest{Partition: new("a/~")})
+	assert.Equal(t, r.beginErasure(erase.Request{Partition: new("a")}).Messages, int64(1))
+	res := r.beginErasure(erase.Request{Partition: new("a/~")})
 	assert.Equal(t, res.Messages, int64(2))
 	r.finishErasure(res.ID)
 	r.wantNoFileWith("secret-of-one")
 	r.wantNoFileWith("secret-of-pool")
 	assert.Equal(t, len(r.popReq().Messages), 2)
 
-	r.finishErasure(r.beginErasure(EraseRequest{}).ID)
+	r.finishErasure(r.beginErasure(erase.Request{}).ID)
 	r.wantNoFileWith("secret-of-")
 }
 
@@ -239,14 +250,14 @@ func TestOS42_ThePayloadsOfADeletedPartitionOrQueueAreErasedToo(t *testing.T) {
 	r.populateCustomer("acme")
 	r.pushTo("big", "p", series("neighbour", 5000)...) // so that no merge finds the file worthwhile
 	r.flushed()
-	_, err := r.b.CancelTimers(r.Context(), TimerSelection{Tenant: DefaultTenant, Queue: "q"})
+	_, err := r.b.Timers.CancelMany(r.Context(), timer.Selection{Tenant: state.DefaultTenant, Queue: "q"})
 	r.must(err)
-	_, err = r.b.DeleteQueue(r.Context(), DefaultTenant, "q")
+	_, err = r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
 	r.must(err)
-	_, err = r.b.Erase(r.Context(), EraseRequest{Tenant: DefaultTenant, Queue: "q"})
-	r.wantCode(err, CodeNotFound)
+	_, err = r.b.Eraser.Erase(r.Context(), erase.Request{Tenant: state.DefaultTenant, Queue: "q"})
+	r.wantCode(err, engine.CodeNotFound)
 	longLeases(r)
-	r.finishErasure(r.beginErasure(EraseRequest{Prefix: "acme/"}).ID)
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme/"}).ID)
 	r.wantNoFileWith("secret-of-acme-")
 }
 
@@ -254,7 +265,7 @@ func TestOS40_WhatIsStoredAfterAnErasureStays(t *testing.T) {
 	r := newRig(t)
 	longLeases(r)
 	r.push("a")
-	res := r.beginErasure(EraseRequest{})
+	res := r.beginErasure(erase.Request{})
 	r.populateCustomer("acme")
 	before := r.customerData("acme")
 	r.finishErasure(res.ID)
@@ -264,22 +275,22 @@ func TestOS40_WhatIsStoredAfterAnErasureStays(t *testing.T) {
 func TestOS40_AnErasureIsRefusedWhileTheSpoolHasPushes(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	_, err := r.b.SetMaintenance(r.Context(), true)
+	_, err := r.b.Admin.SetMaintenance(r.Context(), true)
 	r.must(err)
 	r.spoolTo("q", "p", "b")
-	_, err = r.b.Erase(r.Context(), EraseRequest{Tenant: DefaultTenant, Queue: "q"})
-	r.wantCode(err, CodeConflict)
+	_, err = r.b.Eraser.Erase(r.Context(), erase.Request{Tenant: state.DefaultTenant, Queue: "q"})
+	r.wantCode(err, engine.CodeConflict)
 	r.pop(1).want("a")
 }
 
 func TestOS40_ARemovalThatItsRequestHasNotFinishedGoesOnAfterARestart(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	r.applyTimers(TimerOp{
-		Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * Second, Payload: secretJSON("acme", ""),
+	r.applyTimers(timer.Op{
+		Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * state.Second, Payload: secretJSON("acme", ""),
 		Partition: "p",
 	})
-	res, err := r.b.Erase(hurried{r.Context()}, EraseRequest{Tenant: DefaultTenant, Queue: "q", Prefix: "p"})
+	res, err := r.b.Eraser.Erase(hurried{r.Context()}, erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "p"})
 	r.must(err)
 	r.reopen()
 	assert.Assert(t, r.peekTimer("k") != nil)
@@ -292,11 +303,11 @@ func TestOS42_AnErasureWaitsForAReaderOfAnOldFile(t *testing.T) {
 	r := newRig(t)
 	r.populateCustomer("acme")
 	r.flushed()
-	pinned := r.b.engine.State.Catalog.IDs()[0]
-	r.b.store.Files.Pin(pinned)
-	id := r.beginErasure(EraseRequest{}).ID
+	pinned := r.b.Engine.State.Catalog.IDs()[0]
+	r.b.Store.Files.Pin(pinned)
+	id := r.beginErasure(erase.Request{}).ID
 	assert.Equal(t, r.tryErasure(id).Pending[0].Doing, "waiting until replaced files are no longer read")
-	r.b.store.Files.Unpin(pinned)
+	r.b.Store.Files.Unpin(pinned)
 	r.finishErasure(id)
 	r.wantNoFileWith("secret-of-")
 }
@@ -304,22 +315,22 @@ func TestOS42_AnErasureWaitsForAReaderOfAnOldFile(t *testing.T) {
 // offloadCustomers puts the messages of two customers into one object, and reads them into the cache.
 func (r *bucketRig) offloadCustomers() {
 	for _, customer := range []string{"acme", "bolt"} {
-		item := PushItem{Queue: "q", Partition: customer, TxnID: []byte(customer), Payload: secretJSON(customer, "")}
-		r.pushItems([]PushItem{item})
+		item := produce.PushItem{Queue: "q", Partition: customer, TxnID: []byte(customer), Payload: secretJSON(customer, "")}
+		r.pushItems([]produce.PushItem{item})
 	}
 	r.offload()
 	assert.Equal(r, len(r.popAs("reader", 10).Messages), 2)
-	assert.Assert(r, r.b.OffloadStatus().Runs == 2)
+	assert.Assert(r, r.b.Offloader.Status().Runs == 2)
 }
 
 func TestOS41_AnErasureRewritesObjectsEmptiesTheCacheAndIsFollowedByABase(t *testing.T) {
 	r := newOffloadRig(t)
 	r.offloadCustomers()
 	assert.Assert(t, strings.Contains(fmt.Sprint(r.filesWith("secret-of-acme")), "cache"))
-	r.finishErasure(r.beginErasure(EraseRequest{Prefix: "acme"}).ID)
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme"}).ID)
 	r.wantNoFileWith("secret-of-acme")
-	r.work(Second)
-	assert.Equal(t, r.b.BucketStatus().GapAt, int64(0))
+	r.work(state.Second)
+	assert.Equal(t, r.b.Shipper.Status().GapAt, int64(0))
 
 	dir, _, err := r.tryRestore(t.Context(), r.moment())
 	r.must(err)
@@ -335,9 +346,9 @@ func TestOS41_ANodeWithoutABucketRewritesTheObjectsOfABackupFile(t *testing.T) {
 	source := newOffloadRig(t)
 	source.offloadCustomers()
 	dir := source.backedUp(source.b.Backup).dir
-	r := newRig(t, func(c *Config) { c.Dir = dir })
+	r := newRig(t, func(c *engine.Config) { c.Dir = dir })
 	assert.Assert(t, strings.Contains(fmt.Sprint(r.filesWith("secret-of-acme")), "cold"))
-	r.finishErasure(r.beginErasure(EraseRequest{Prefix: "acme"}).ID)
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme"}).ID)
 	r.wantNoFileWith("secret-of-acme")
 	r.reopen()
 	r.popAs("late", 10).want("bolt")
@@ -348,14 +359,14 @@ func TestOS42_AnErasureWaitsForTheBucketAndLeavesNoGap(t *testing.T) {
 	r.shipped("first")
 	r.fail(everyCall)
 	r.populateCustomer("acme")
-	id := r.beginErasure(EraseRequest{Prefix: "acme/"}).ID
+	id := r.beginErasure(erase.Request{Prefix: "acme/"}).ID
 	status := r.tryErasure(id)
 	assert.Equal(t, status.Pending[0].Doing, "waiting until the continuous backup has shipped the old log")
 	r.fail(func(faultystore.Call) bool { return false })
-	r.later(60 * Second)
+	r.later(60 * state.Second)
 	r.finishErasure(id)
 	r.wantNoFileWith("secret-of-acme-")
-	assert.Equal(t, r.b.BucketStatus().GapAt, int64(0))
+	assert.Equal(t, r.b.Shipper.Status().GapAt, int64(0))
 }
 
 func TestOS42_ARestoreFromABaseBeforeTheErasureIsScrubbedAgain(t *testing.T) {
@@ -363,12 +374,12 @@ func TestOS42_ARestoreFromABaseBeforeTheErasureIsScrubbedAgain(t *testing.T) {
 	r.populateCustomer("acme")
 	r.shipped("first")
 	r.fail(func(c faultystore.Call) bool { return strings.Contains(c.Key, "/file/") })
-	id := r.beginErasure(EraseRequest{Prefix: "acme/"}).ID
+	id := r.beginErasure(erase.Request{Prefix: "acme/"}).ID
 	r.finishErasure(id)
 	r.fail(func(faultystore.Call) bool { return false })
-	dir, _, err := restoreFrom(t, r.bucket, r.b.BucketStatus().Timeline, time.Time{})
+	dir, _, err := restoreFrom(t, r.bucket, r.b.Shipper.Status().Timeline, time.Time{})
 	r.must(err)
-	restored := newRig(t, func(c *Config) { c.Dir = dir })
+	restored := newRig(t, func(c *engine.Config) { c.Dir = dir })
 	assert.Assert(t, len(restored.filesWith("secret-of-acme-")) > 0)
 	restored.finishErasure(id)
 	restored.wantNoFileWith("secret-of-acme-")

@@ -10,6 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/golden"
 
+	"queend/internal/queue/erase"
 	"queend/internal/state"
 )
 
@@ -23,8 +24,8 @@ func writeErasureSample(t *testing.T) {
 	for _, customer := range []string{"acme", "bolt", "cork"} {
 		r.populateCustomer(customer)
 	}
-	r.finishErasure(r.beginErasure(EraseRequest{Prefix: "acme/"}).ID)
-	_, err := r.b.Erase(hurried{r.Context()}, EraseRequest{Tenant: DefaultTenant, Queue: "q", Prefix: "bolt/"})
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme/"}).ID)
+	_, err := r.b.Eraser.Erase(hurried{r.Context()}, erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "bolt/"})
 	r.must(err)
 	settled(t, r.b)
 	pack(t, erasureSample, copyDir(t, r.cfg.Dir))
@@ -39,12 +40,12 @@ func TestTheErasuresInTheSampleOfFormat6AreStillReadAndFinished(t *testing.T) {
 	assert.Equal(t, len(live(verified(t, dir))), 0)
 	r := formatRig(t, dir)
 	var ids []int64
-	for row := range r.b.engine.State.Rows.WithPrefix(state.Key{Tenant: DefaultTenant, Space: state.ErasureSpace}, "") {
+	for row := range r.b.Engine.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace}, "") {
 		id, err := strconv.ParseInt(row.Name, 10, 64)
 		r.must(err)
 		ids = append(ids, id)
 	}
-	scrubbed, err := r.b.store.Scrubbed()
+	scrubbed, err := r.b.Store.Scrubbed()
 	r.must(err)
 	assert.Assert(t, len(ids) == 2 && scrubbed.Through == ids[0], "%v, %+v", ids, scrubbed)
 	erased, kept := r.customerData("acme"), r.customerData("cork")

@@ -14,6 +14,11 @@ import (
 	"queend"
 	"queend/internal/backup/fsck"
 	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/erase"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // wantStuck checks that an erasure does not end, and what it says about that.
@@ -48,7 +53,7 @@ func (r *rig) damageText(text string) string {
 func (r *rig) pushText(partition, text string) {
 	r.Helper()
 	payload := []byte(`"of-` + text + `"`)
-	r.pushItems([]PushItem{{Queue: "q", Partition: partition, TxnID: []byte(text), Payload: payload}})
+	r.pushItems([]produce.PushItem{{Queue: "q", Partition: partition, TxnID: []byte(text), Payload: payload}})
 }
 
 func (r *rig) repaired() {
@@ -61,7 +66,7 @@ func (r *rig) repaired() {
 
 func TestOS42_AnErasureThatMeetsDamageNamesTheFileAndEndsOnceThatIsGone(t *testing.T) {
 	purge := func(r *rig) {
-		_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("broken")})
+		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("broken")})
 		r.must(err)
 	}
 	for name, c := range map[string]struct {
@@ -78,10 +83,10 @@ func TestOS42_AnErasureThatMeetsDamageNamesTheFileAndEndsOnceThatIsGone(t *testi
 			r.pushText("broken", "fragile")
 			r.pushText("bolt", "sound")
 			file := r.damageText(c.damaged)
-			id := r.beginErasure(EraseRequest{Prefix: "acme"}).ID
+			id := r.beginErasure(erase.Request{Prefix: "acme"}).ID
 			r.wantStuck(id, file, "queend repair")
 			c.wayOut(r)
-			r.later(30 * Second)
+			r.later(30 * state.Second)
 			r.finishErasure(id)
 			r.wantNoFileWith("of-secret")
 			r.popFrom("", "bolt").want("sound")
@@ -94,7 +99,7 @@ func TestOS42_DamageInTheErasedPayloadsHoldsNothingUp(t *testing.T) {
 	r.pushText("acme", "fragile-secret")
 	r.pushText("bolt", "sound")
 	r.damageText("of-fragile")
-	r.finishErasure(r.beginErasure(EraseRequest{Prefix: "acme"}).ID)
+	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme"}).ID)
 	r.wantNoFileWith(`secret"`)
 	r.popFrom("", "bolt").want("sound")
 }
@@ -104,12 +109,12 @@ func TestOS41_AnErasureThatMeetsALostObjectNamesItAndEndsOnceItsMessagesArePurge
 	r.offloadCustomers()
 	key := r.coldKeys()[0]
 	r.bucket.Remove(key)
-	id := r.beginErasure(EraseRequest{Prefix: "acme"}).ID
+	id := r.beginErasure(erase.Request{Prefix: "acme"}).ID
 	r.wantStuck(id, key, `queue "q", partitions ["bolt"]`)
 
-	other, err := r.b.Erase(r.Context(), EraseRequest{Tenant: DefaultTenant, Queue: "traffic"})
+	other, err := r.b.Eraser.Erase(r.Context(), erase.Request{Tenant: state.DefaultTenant, Queue: "traffic"})
 	r.must(err)
-	status, err := r.b.ErasureStatus(engine.WithScope(r.Context(), "traffic"), DefaultTenant, "traffic", other.ID)
+	status, err := r.b.Eraser.Status(engine.WithScope(r.Context(), "traffic"), state.DefaultTenant, "traffic", other.ID)
 	r.must(err)
 	assert.Assert(t, strings.HasPrefix(status.Doing, "waiting for the erasure of another queue"), status.Doing)
 
@@ -117,10 +122,10 @@ func TestOS41_AnErasureThatMeetsALostObjectNamesItAndEndsOnceItsMessagesArePurge
 	named := regexp.MustCompile(`before (\S+)`).FindStringSubmatch(r.erasureStatus(id).Doing)
 	before, err := time.Parse(time.RFC3339, named[1])
 	r.must(err)
-	purge := PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("bolt"), Before: new(before.UnixMicro())}
-	_, err = r.b.Purge(r.Context(), purge)
+	purge := admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("bolt"), Before: new(before.UnixMicro())}
+	_, err = r.b.Admin.Purge(r.Context(), purge)
 	r.must(err)
-	r.later(30 * Second)
+	r.later(30 * state.Second)
 	r.finishErasure(id)
 	r.popAs("late", 10).want("later")
 	r.wantNoFileWith("secret-of-acme")
@@ -131,31 +136,31 @@ func withUnreadableTimer(t *testing.T) *rig {
 	r := newRig(t)
 	r.pushText("acme", "secret")
 	r.flushed()
-	r.applyTimers(TimerOp{Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * Second, Payload: []byte(`"fragile"`)})
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * state.Second, Payload: []byte(`"fragile"`)})
 	r.damageText("fragile")
 	return r
 }
 
 func TestOS40_AnUnreadableTimerRefusesAnErasureWhichThenTakesNoLaterMessage(t *testing.T) {
 	r := withUnreadableTimer(t)
-	_, err := r.b.Erase(r.Context(), EraseRequest{Tenant: DefaultTenant, Queue: "q", Prefix: "acme"})
-	r.wantCode(err, CodeConflict)
+	_, err := r.b.Eraser.Erase(r.Context(), erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "acme"})
+	r.wantCode(err, engine.CodeConflict)
 	assert.ErrorContains(t, err, `cancel timer "k" of queue "q"`)
 	r.pushText("acme", "later")
-	r.applyTimers(TimerOp{Queue: "q", Key: "k", Cancel: true})
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", Cancel: true})
 	_ = r.b.Maintain() //nolint:errcheck // it may meet the damage
 	assert.Equal(t, r.part("acme").Start, queend.Offset(0))
-	id := r.beginErasure(EraseRequest{Prefix: "acme"}).ID
-	r.later(Minute) // the partition of the body goes
+	id := r.beginErasure(erase.Request{Prefix: "acme"}).ID
+	r.later(state.Minute) // the partition of the body goes
 	r.finishErasure(id)
 	r.wantNoFileWith("of-secret")
 }
 
 func TestOS40_AnErasureOfAllPartitionsTakesAnUnreadableTimerToo(t *testing.T) {
 	r := withUnreadableTimer(t)
-	res := r.beginErasure(EraseRequest{})
+	res := r.beginErasure(erase.Request{})
 	assert.Equal(t, res.Timers, int64(1))
-	r.later(Minute)
+	r.later(state.Minute)
 	r.finishErasure(res.ID)
 	r.wantNoFileWith(`ragile"`)
 }
@@ -166,7 +171,7 @@ func TestOS42_DamageInTheTracesOfOthersDoesNotKeepAnErasureFromBeginning(t *test
 	r.pushText("bolt", "sound")
 	r.trace(r.part("bolt").UUID.String(), "sound", `"fragile"`)
 	file := r.damageText("fragile")
-	res := r.beginErasure(EraseRequest{Prefix: "acme"})
+	res := r.beginErasure(erase.Request{Prefix: "acme"})
 	assert.Assert(t, res.Partial)
 	r.wantStuck(res.ID, file, "queend repair")
 	r.repaired()
@@ -185,12 +190,12 @@ func TestOS40_AnErasureBeginsAndEndsAlthoughNoRequestCanReadAllTimers(t *testing
 	r.populateCustomer("acme")
 	r.populateCustomer("bolt")
 	neighbour := r.customerData("bolt")
-	req := EraseRequest{Tenant: DefaultTenant, Queue: "q", Prefix: "acme/", DryRun: true}
-	res, err := r.b.Erase(hurried{r.Context()}, req)
+	req := erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "acme/", DryRun: true}
+	res, err := r.b.Eraser.Erase(hurried{r.Context()}, req)
 	r.must(err)
-	assert.Equal(t, res, EraseResult{Partitions: 8, Messages: 7, DeadLetters: 1, Results: 1, Partial: true})
+	assert.Equal(t, res, erase.Result{Partitions: 8, Messages: 7, DeadLetters: 1, Results: 1, Partial: true})
 	req.DryRun = false
-	res, err = r.b.Erase(hurried{r.Context()}, req)
+	res, err = r.b.Eraser.Erase(hurried{r.Context()}, req)
 	assert.Assert(t, err == nil && res.Partial, "%+v, %v", res, err)
 	r.finishErasure(res.ID)
 	r.wantNoFileWith("secret-of-acme-")

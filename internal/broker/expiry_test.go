@@ -7,14 +7,17 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
-var shortLived = Terms{TTLSeconds: 10}
+var shortLived = produce.Terms{TTLSeconds: 10}
 
 func (r *rig) expired() (n uint64) {
-	for _, x := range r.b.Expiries() {
+	for _, x := range r.b.Inspect.Expiries() {
 		if x.Group == state.QueueMode {
 			n += x.Messages
 		}
@@ -35,7 +38,7 @@ func inMemoryAndOnDisk(t *testing.T, test func(r *rig, settle func())) {
 func TestFL42_TheFirstLifetimeRaisesTheFormat(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	for _, terms := range []Terms{{Priority: 5}, shortLived} { // the queue ignores the first
+	for _, terms := range []produce.Terms{{Priority: 5}, shortLived} { // the queue ignores the first
 		r.pushWith(terms, "p", "")
 		format, err := datadir.ReadFormat(r.cfg.Dir)
 		r.must(err)
@@ -47,9 +50,9 @@ func TestFL43_NoClaimDeliversAnExpiredMessage(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
 		r.pushWith(shortLived, "p", "a")
 		settle()
-		r.later(10*Second - Millisecond)
+		r.later(10*state.Second - state.Millisecond)
 		held := r.pop(1).want("a")
-		r.later(2 * Millisecond)
+		r.later(2 * state.Millisecond)
 		r.popAs("other", 1).want("")
 		assert.Assert(r.T, held.ack("a=completed")[0].Success)
 		assert.Equal(r.T, r.expired(), uint64(0))
@@ -64,11 +67,11 @@ func TestFL44_ABatchBeginsAfterAndEndsBeforeExpiredMessages(t *testing.T) {
 		r.pushWith(shortLived, "p", "x3")
 		r.push("d")
 		settle()
-		r.later(11 * Second)
+		r.later(11 * state.Second)
 		r.pop(2).want("a b").ack("b=completed")
 		r.pop(9).want("c").ack("c=completed")
 		undone := r.pop(9).want("d")
-		r.b.GiveBack(context.Background(), undone.PopResult)
+		r.b.Consumer.GiveBack(context.Background(), undone.PopResult)
 		r.pop(9).want("d").attempt(1)
 		assert.Equal(r.T, r.expired(), uint64(3))
 	})
@@ -76,14 +79,14 @@ func TestFL44_ABatchBeginsAfterAndEndsBeforeExpiredMessages(t *testing.T) {
 
 func TestFL44_ExpiryEndsTheRetryCountAndTheDelay(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
-		r.options(func(o *Options) { o.RetryLimit, o.RedeliveryDelayMS, o.FileExpired = 1, 3_600_000, true })
+		r.options(func(o *state.Options) { o.RetryLimit, o.RedeliveryDelayMS, o.FileExpired = 1, 3_600_000, true })
 		r.pushWith(shortLived, "p", "code")
 		r.push("next")
 		settle()
 		r.pop(2).want("code next").ack("code=failed:boom")
-		r.pass(9 * Second)
+		r.pass(9 * state.Second)
 		poll := r.parkPoll()
-		r.pass(Second + Millisecond)
+		r.pass(state.Second + state.Millisecond)
 		assert.Equal(r.T, poll.woken, 1)
 		poll.poll.Leave()
 		assert.Assert(r.T, !r.pop(2).want("next").attempt(2).ack("next=failed")[0].DLQ, "it has its own retry")
@@ -96,28 +99,28 @@ func TestFL44_OneHoldOfTheLockPassesABoundedNumber(t *testing.T) {
 	t.Parallel()
 	for _, pinned := range []bool{false, true} {
 		r := newRig(t)
-		r.options(func(o *Options) { o.FileExpired = true })
+		r.options(func(o *state.Options) { o.FileExpired = true })
 		const n = 3 * consume.MaxExamined
 		r.pushWith(shortLived, "p", series("x", n)...)
 		r.push("live")
-		r.later(11 * Second)
-		req := PopRequest{Tenant: DefaultTenant, Queue: "q", Pinned: pinned, Partition: "p", Batch: 1, Mode: "all"}
-		poll, err := r.b.consumer.BeginPoll(&req, func() {})
+		r.later(11 * state.Second)
+		req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Pinned: pinned, Partition: "p", Batch: 1, Mode: "all"}
+		poll, err := r.b.Consumer.BeginPoll(&req, func() {})
 		r.must(err)
 		poll.Once()
-		_, _, err = r.b.consumer.PollInBatch(new(consume.Batch), poll)
-		assert.Equal(t, err, ErrMustWait)
+		_, _, err = r.b.Consumer.PollInBatch(new(consume.Batch), poll)
+		assert.Equal(t, err, engine.ErrMustWait)
 		assert.Assert(t, r.expired() > 0 && r.expired() < 2*consume.MaxExamined, r.expired())
-		(&popped{r, r.popReq(func(q *PopRequest) { *q = req })}).want("live")
+		(&popped{r, r.popReq(func(q *consume.PopRequest) { *q = req })}).want("live")
 		assert.Equal(t, r.page().Total, n)
 	}
 }
 
 func TestFL44_ExpiredMessagesTakeNoTokens(t *testing.T) {
-	r := newFlowRig(t, FlowPolicy{Rate: FlowRate{Messages: 1, PerSeconds: 3600}})
+	r := newFlowRig(t, state.FlowPolicy{Rate: state.FlowRate{Messages: 1, PerSeconds: 3600}})
 	r.pushWith(shortLived, "p", series("x", 1000)...)
 	r.push("a", "b")
-	r.later(11 * Second)
+	r.later(11 * state.Second)
 	r.pop(9).want("a").ack("a=completed")
 	r.pop(9).limited()
 }
@@ -127,25 +130,25 @@ func TestFL44_AnExpiredNewestMessageEndsAConflatedBacklog(t *testing.T) {
 	r := newRig(t)
 	r.push("old")
 	r.pushWith(shortLived, "p", "newest")
-	r.later(11 * Second)
-	(&popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Conflation = "g", true })}).want("")
+	r.later(11 * state.Second)
+	(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation = "g", true })}).want("")
 	assert.Equal(t, int(r.cursor("g")), 1)
 }
 
 func TestFL45_TheDeadLetterBelongsToTheGroupThatMissedTheMessage(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
-		r.options(func(o *Options) { o.FileExpired, o.Priorities = true, true })
-		r.pushWith(Terms{Priority: 3, TTLSeconds: 10}, "p", "a")
+		r.options(func(o *state.Options) { o.FileExpired, o.Priorities = true, true })
+		r.pushWith(produce.Terms{Priority: 3, TTLSeconds: 10}, "p", "a")
 		r.popAs("quick", 1).want("a").ack("a=completed")
 		settle()
-		r.later(11 * Second)
+		r.later(11 * state.Second)
 		r.popAs("slow", 1).want("")
 		assert.Equal(r.T, r.deadLetters(), "a:expired")
 		letter := r.page().Letters[0]
 		assert.Equal(r.T, letter.Group, "slow")
-		_, err := r.b.ReplayByID(context.Background(), DefaultTenant, letter.ID, ReplayTarget{}, nil)
+		_, err := r.b.DeadLetters.ReplayByID(context.Background(), state.DefaultTenant, letter.ID, deadletter.ReplayTarget{}, nil)
 		r.must(err)
-		r.later(3600 * Second)
+		r.later(3600 * state.Second)
 		m := r.popAs("slow", 1).want("dlq:" + letter.ID.String()).Messages[0]
 		assert.Assert(r.T, m.Priority == 3 && m.TTLSeconds == 0, "%+v", m.Message)
 	})

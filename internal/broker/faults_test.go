@@ -13,7 +13,11 @@ import (
 
 	"queend"
 	"queend/index"
+	"queend/internal/backup/fsck"
 	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -26,7 +30,7 @@ func positions(t *testing.T) *rig {
 		ids = append(ids, fmt.Sprintf("%02d", i))
 	}
 	cut := func() {
-		r.must(r.b.store.CheckpointNow(true, false))
+		r.must(r.b.Store.CheckpointNow(true, false))
 	}
 	r.push(ids[:10]...)
 	r.flushed()
@@ -88,7 +92,7 @@ func (r *rig) same() (opened, whole bool) {
 	before := byName(r.T, filepath.Join(r.cfg.Dir, "segments"))
 	b, err := Open(r.cfg)
 	if err != nil {
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, datadir.ErrDamaged) {
 			r.Errorf("refused, but not as damaged: %v", err)
 		}
 		return false, false
@@ -96,7 +100,7 @@ func (r *rig) same() (opened, whole bool) {
 	r.b = b
 	got := ""
 	for range 10 {
-		res, err := b.Pop(r.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 7, Partitions: 1, Mode: "all", AutoAck: true})
+		res, err := b.Consumer.Pop(r.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 7, Partitions: 1, Mode: "all", AutoAck: true})
 		if err != nil || len(res.Messages) == 0 {
 			break
 		}
@@ -206,32 +210,32 @@ func moveField(t *testing.T, path string, at int, by uint64, resummed bool) {
 func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 	const old, idle = 20_000, 5000
 	r := newRig(t)
-	r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 60 })
+	r.options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 60 })
 	for i := range 200 {
 		r.pushTo("q", fmt.Sprint("old", i), series("m", old/200)...)
 	}
-	var items []PushItem
+	var items []produce.PushItem
 	for i := range idle {
-		items = append(items, PushItem{Queue: "kept", Partition: fmt.Sprint("idle", i), TxnID: []byte("t"), Payload: []byte("1")})
+		items = append(items, produce.PushItem{Queue: "kept", Partition: fmt.Sprint("idle", i), TxnID: []byte("t"), Payload: []byte("1")})
 	}
-	_, err := r.b.Push(r.Context(), DefaultTenant, nil, items)
+	_, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, items)
 	r.must(err)
 	r.flushed()
 	r.pushTo("q", "hot", "young")
 	kill(t, r.b)
-	r.later(59 * Second)
+	r.later(59 * state.Second)
 	r.open()
 	r.pushTo("q", "hot", "younger")
-	r.later(2 * Second)
+	r.later(2 * state.Second)
 	r.b.Tick()
 	if n := len(r.b.retention.Due); n > 201 {
 		t.Errorf("%d partitions are listed beside %d idle ones", n, idle)
 	}
 	for range 2 {
 		r.must(r.b.Maintain())
-		r.pass(Second)
+		r.pass(state.Second)
 	}
-	for p := range r.b.engine.State.Partitions.All() {
+	for p := range r.b.Engine.State.Partitions.All() {
 		want := int64(0)
 		switch {
 		case p.Name == "hot" || p.Queue.Name == "kept":
@@ -251,11 +255,11 @@ func TestF45AStartRemovesAllThatIsOldWithinTwoCycles(t *testing.T) {
 func TestF8RepairDoesWithoutAMisplacedCheckpoint(t *testing.T) {
 	r := positions(t)
 	moveField(t, r.newest(), 36, 3, true)
-	if _, err := Open(r.cfg); !errors.Is(err, ErrDamaged) {
+	if _, err := Open(r.cfg); !errors.Is(err, datadir.ErrDamaged) {
 		t.Fatalf("the start says %v", err)
 	}
 	damaged := 0
-	r.must(Verify(r.cfg.Dir, func(d Damage) {
+	r.must(fsck.Verify(r.cfg.Dir, func(d fsck.Damage) {
 		if !d.Moot {
 			damaged++
 		}
@@ -263,7 +267,7 @@ func TestF8RepairDoesWithoutAMisplacedCheckpoint(t *testing.T) {
 	if damaged == 0 {
 		t.Error("verify finds nothing")
 	}
-	repair, err := RepairDir(r.cfg.Dir, true)
+	repair, err := fsck.RepairDir(r.cfg.Dir, true, nil)
 	r.must(err)
 	if len(repair.Losses) > 0 {
 		t.Errorf("it costs %v", repair.Losses)

@@ -5,21 +5,23 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/inspect/query"
+	"queend/internal/state"
 )
 
-func (r *rig) fetch(wait int64, entries ...FetchEntry) []Fetched {
+func (r *rig) fetch(wait int64, entries ...query.FetchEntry) []query.Fetched {
 	r.Helper()
 	for i := range entries {
 		if entries[i].MaxBytes == 0 {
 			entries[i].MaxBytes = 1 << 20
 		}
 	}
-	out, err := r.b.Fetch(background, FetchRequest{Tenant: DefaultTenant, Entries: entries, MaxWaitMS: wait})
+	out, err := r.b.Query.Fetch(background, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries, MaxWaitMS: wait})
 	r.must(err)
 	return out
 }
 
-func idsOf(f *Fetched) string {
+func idsOf(f *query.Fetched) string {
 	out := ""
 	for i := range f.Records {
 		out += fmt.Sprintf("%d:%s ", f.Records[i].Offset, f.Records[i].TxnID)
@@ -33,15 +35,15 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 	r.flushed()
 	r.push("c")
 	out := r.fetch(0,
-		FetchEntry{Queue: "q", Partition: "p"}, FetchEntry{Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3},
-		FetchEntry{Queue: "q", Partition: "p", Offset: 3}, FetchEntry{Queue: "q", Partition: "p", Offset: 4},
-		FetchEntry{Queue: "q"}, FetchEntry{Queue: "none"},
+		query.FetchEntry{Queue: "q", Partition: "p"}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3},
+		query.FetchEntry{Queue: "q", Partition: "p", Offset: 3}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 4},
+		query.FetchEntry{Queue: "q"}, query.FetchEntry{Queue: "none"},
 	)
 	want := []struct {
 		ids string
 		end queend.Offset
-		err FetchError
-	}{{"0:a 1:b 2:c ", 3, ""}, {"1:b ", 3, ""}, {"", 3, ""}, {"", 3, FetchOutOfRange}, {"", 0, ""}, {"", 0, FetchUnknown}}
+		err query.FetchError
+	}{{"0:a 1:b 2:c ", 3, ""}, {"1:b ", 3, ""}, {"", 3, ""}, {"", 3, query.FetchOutOfRange}, {"", 0, ""}, {"", 0, query.FetchUnknown}}
 	for i, w := range want {
 		if got := &out[i]; idsOf(got) != w.ids || got.HighWatermark != w.end || got.Error != w.err {
 			t.Errorf("entry %d: %+v, want %+v", i, got, w)
@@ -53,9 +55,9 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 func TestAWaitingFetchIsAnsweredByAPushToItsPartition(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	done := make(chan []Fetched)
+	done := make(chan []query.Fetched)
 	go func() {
-		done <- r.fetch(30000, FetchEntry{Queue: "q", Partition: "new"}, FetchEntry{Queue: "q", Partition: "p", Offset: 1})
+		done <- r.fetch(30000, query.FetchEntry{Queue: "q", Partition: "new"}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1})
 	}()
 	r.fetching(1)
 	r.pushTo("q", "other", "x")
@@ -69,10 +71,10 @@ func TestAWaitingFetchIsAnsweredByAPushToItsPartition(t *testing.T) {
 func TestAWaitingFetchEndsInTime(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	done := make(chan []Fetched)
-	go func() { done <- r.fetch(1000, FetchEntry{Queue: "q", Partition: "p", Offset: 1}) }()
+	done := make(chan []query.Fetched)
+	go func() { done <- r.fetch(1000, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1}) }()
 	r.fetching(1)
-	r.pass(2 * Second)
+	r.pass(2 * state.Second)
 	if out := <-done; len(out[0].Records) != 0 || out[0].Error != "" {
 		t.Errorf("fetched %+v", out)
 	}
@@ -87,10 +89,10 @@ func TestOffsetsAreFoundByTime(t *testing.T) {
 		if i == 1 {
 			r.flushed()
 		}
-		r.later(Second)
+		r.later(state.Second)
 	}
-	find := func(part string, t int64) FoundOffset {
-		out, err := r.b.FetchOffsets(background, DefaultTenant, []OffsetEntry{{Queue: "q", Partition: part, Time: t}})
+	find := func(part string, t int64) query.FoundOffset {
+		out, err := r.b.Query.FetchOffsets(background, state.DefaultTenant, []query.OffsetEntry{{Queue: "q", Partition: part, Time: t}})
 		r.must(err)
 		return out[0]
 	}
@@ -113,11 +115,11 @@ func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
 	r := newRig(t)
 	for i := range 5 {
 		r.pushTo("q", fmt.Sprint("p", i), "a")
-		r.later(Second)
+		r.later(state.Second)
 	}
-	changed := func(since *int64, after string, limit int) (int64, Changed) {
-		safe, out, err := r.b.PartitionsChanged(background, DefaultTenant,
-			[]ChangedEntry{{Queue: "q", Since: since, After: after, Limit: limit}})
+	changed := func(since *int64, after string, limit int) (int64, query.Changed) {
+		safe, out, err := r.b.Query.PartitionsChanged(background, state.DefaultTenant,
+			[]query.ChangedEntry{{Queue: "q", Since: since, After: after, Limit: limit}})
 		r.must(err)
 		return safe, out[0]
 	}
@@ -142,7 +144,7 @@ func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
 	if _, one := changed(&safe, "", 0); len(one.Partitions) != 1 || one.Partitions[0].Name != "p3" || one.Partitions[0].Last != 1 {
 		t.Errorf("since the safe time: %+v", one)
 	}
-	if _, bad := changed(nil, "?", 0); bad.Error != FetchBadCursor {
+	if _, bad := changed(nil, "?", 0); bad.Error != query.FetchBadCursor {
 		t.Errorf("bad cursor: %+v", bad)
 	}
 }
@@ -150,7 +152,7 @@ func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
 // fetching waits until a number of fetches wait.
 func (r *rig) fetching(n int) {
 	for {
-		if r.b.Stats().Fetches == n {
+		if r.b.Telemetry.Stats().Fetches == n {
 			return
 		}
 	}

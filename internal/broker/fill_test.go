@@ -4,14 +4,17 @@ import (
 	"context"
 	"testing"
 	"time"
+
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // filling starts a long poll for ten messages on q, and returns once it is parked or done.
-func filling(r *rig, group string) (parked bool, done chan *PopResult) {
-	done = make(chan *PopResult, 1)
+func filling(r *rig, group string) (parked bool, done chan *consume.PopResult) {
+	done = make(chan *consume.PopResult, 1)
 	go func() {
-		res, err := r.b.Pop(context.Background(), PopRequest{
-			Tenant: DefaultTenant, Queue: "q", Group: group, Batch: 10, Wait: true, TimeoutMS: 60000, AutoAck: true,
+		res, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{
+			Tenant: state.DefaultTenant, Queue: "q", Group: group, Batch: 10, Wait: true, TimeoutMS: 60000, AutoAck: true,
 		})
 		if err != nil {
 			r.Error(err)
@@ -25,7 +28,7 @@ func filling(r *rig, group string) (parked bool, done chan *PopResult) {
 			return false, done
 		default:
 		}
-		if r.b.Stats().Parked > 0 {
+		if r.b.Telemetry.Stats().Parked > 0 {
 			return true, done
 		}
 	}
@@ -33,10 +36,10 @@ func filling(r *rig, group string) (parked bool, done chan *PopResult) {
 
 func TestR52_TheFillWaitCountsOnlyWhatTheGroupMayHave(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MinPopWaitTime = 1000 })
+	r.options(func(o *state.Options) { o.MinPopWaitTime = 1000 })
 	r.push("1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12")
 	// A new group owes none of the backlog: two messages are not ten.
-	if _, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g"}); err != nil {
+	if _, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}); err != nil {
 		t.Fatal(err)
 	}
 	r.push("a", "b")
@@ -44,7 +47,7 @@ func TestR52_TheFillWaitCountsOnlyWhatTheGroupMayHave(t *testing.T) {
 	if !parked {
 		t.Fatalf("served at once: %+v", <-done)
 	}
-	r.pass(1001 * Millisecond) // timestamps are a little ahead of the clock
+	r.pass(1001 * state.Millisecond) // timestamps are a little ahead of the clock
 	if res := <-done; len(res.Messages) != 2 {
 		t.Errorf("%d messages", len(res.Messages))
 	}
@@ -52,15 +55,15 @@ func TestR52_TheFillWaitCountsOnlyWhatTheGroupMayHave(t *testing.T) {
 
 func TestR52_TheFillWaitDoesNotCountDelayedMessages(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MinPopWaitTime, o.DelayedProcessing = 1000, 60 })
+	r.options(func(o *state.Options) { o.MinPopWaitTime, o.DelayedProcessing = 1000, 60 })
 	r.push("a", "b")
-	r.later(60 * Second)
+	r.later(60 * state.Second)
 	r.push("1", "2", "3", "4", "5", "6", "7", "8", "9", "10")
-	parked, done := filling(r, QueueMode)
+	parked, done := filling(r, state.QueueMode)
 	if !parked {
 		t.Fatalf("served at once: %+v", <-done)
 	}
-	r.pass(1001 * Millisecond) // timestamps are a little ahead of the clock
+	r.pass(1001 * state.Millisecond) // timestamps are a little ahead of the clock
 	if res := <-done; len(res.Messages) != 2 {
 		t.Errorf("%d messages", len(res.Messages))
 	}
@@ -68,12 +71,12 @@ func TestR52_TheFillWaitDoesNotCountDelayedMessages(t *testing.T) {
 
 func TestR52_APopDoesNotBeginToWaitForAFullBatchDuringAShutdown(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MinPopWaitTime = 1000 })
+	r.options(func(o *state.Options) { o.MinPopWaitTime = 1000 })
 	r.push("a")
 	r.b.StopWaiting()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // the broker's clock stands still
 	defer cancel()
-	res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, Wait: true, TimeoutMS: 60000})
+	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Wait: true, TimeoutMS: 60000})
 	if err != nil || len(res.Messages) != 1 {
 		t.Errorf("%+v, %v", res, err)
 	}
@@ -81,7 +84,7 @@ func TestR52_APopDoesNotBeginToWaitForAFullBatchDuringAShutdown(t *testing.T) {
 
 func TestR11_APopThatWaitedForAFullBatchClaimsNothingForAClientThatHasLeft(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MinPopWaitTime = 1000 })
+	r.options(func(o *state.Options) { o.MinPopWaitTime = 1000 })
 	r.push("a")
 	req := parked
 	req.AutoAck, req.StillThere = true, func() bool { return false }
@@ -89,7 +92,7 @@ func TestR11_APopThatWaitedForAFullBatchClaimsNothingForAClientThatHasLeft(t *te
 	if res, done, err := q.next(); done || err != nil {
 		t.Fatalf("the pop did not wait for a full batch: %+v, %v", res, err)
 	}
-	r.pass(1001 * Millisecond)
+	r.pass(1001 * state.Millisecond)
 	q.finish().want("")
 	r.pop(10).want("a")
 }

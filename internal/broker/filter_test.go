@@ -14,9 +14,13 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/stream"
 )
 
 // The model test compares filters with the other features. These tests have the sizes and settings that it lacks.
@@ -24,11 +28,11 @@ import (
 // matching pops as the group g, whose filter matches the messages that begin with an a.
 func (r *rig) matching(n int) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch, q.Group, q.Where = n, "g", "data prefix 'a'" })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Batch, q.Group, q.Where = n, "g", "data prefix 'a'" })}
 }
 
 func (r *rig) filteredOut() (n uint64) {
-	r.b.engine.Locked(func() { n = delivery.Of(r.part("p").Queue.Groups["g"]).Filtered })
+	r.b.Engine.Locked(func() { n = delivery.Of(r.part("p").Queue.Groups["g"]).Filtered })
 	return n
 }
 
@@ -41,8 +45,8 @@ func TestG2_TheFirstFilterRaisesTheFormat(t *testing.T) {
 		r.must(err)
 		return format
 	}
-	_, err := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
-	r.wantCode(err, CodeBadWhere)
+	_, err := r.b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
+	r.wantCode(err, engine.CodeBadWhere)
 	assert.Assert(t, format() < state.FormatSteady)
 	r.matching(1).want("a")
 	assert.Equal(t, format(), state.FormatSteady)
@@ -53,7 +57,7 @@ func TestG2_APopMakesARoundedFilterExact(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	pop := func(filter string, wantFormat int) error {
-		_, refused := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Where: filter})
+		_, refused := r.b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: filter})
 		format, err := datadir.ReadFormat(r.cfg.Dir)
 		r.must(err)
 		assert.Equal(t, format, wantFormat)
@@ -61,7 +65,7 @@ func TestG2_APopMakesARoundedFilterExact(t *testing.T) {
 	}
 	r.must(pop("data = 1.2345678901234568e18", state.FormatSteady))
 	r.must(pop("data = 1234567890123456789", state.FormatJobs))
-	r.wantCode(pop("data = 1234567890123456790", state.FormatJobs), CodeWhereMismatch)
+	r.wantCode(pop("data = 1234567890123456790", state.FormatJobs), engine.CodeWhereMismatch)
 }
 
 func TestG7_AnAckOfAMessageThatDoesNotMatchChangesNothing(t *testing.T) {
@@ -82,9 +86,9 @@ func TestG8_APopGoesOnThroughSeveralClaims(t *testing.T) {
 		r.push(series("x", 25_000)...)
 		r.push("a")
 		settle()
-		before := r.b.engine.Log.Last()
+		before := r.b.Engine.Log.Last()
 		r.matching(1).want("a")
-		assert.Equal(r.T, r.b.engine.Log.Last()-before, queend.LSN(4), "the registration, and one record for each 10,000")
+		assert.Equal(r.T, r.b.Engine.Log.Last()-before, queend.LSN(4), "the registration, and one record for each 10,000")
 		assert.Equal(r.T, r.filteredOut(), uint64(25_000))
 	})
 }
@@ -94,7 +98,7 @@ func TestG8_AClaimExaminesAtMost16MiB(t *testing.T) {
 	r := newRig(t)
 	r.push("a0")
 	for range 20 {
-		_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", Payload: bytes.Repeat([]byte("1"), 1<<20)}})
+		_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: bytes.Repeat([]byte("1"), 1<<20)}})
 		r.must(err)
 	}
 	r.push("a1")
@@ -113,8 +117,8 @@ func TestG8_APopThatFindsNoMatchEndsInTime(t *testing.T) {
 	r.cfg.Now = func() int64 { r.later(step); return now() }
 	r.cfg.Manual = true
 	r.reopen()
-	step = Second / 2
-	assert.Equal(t, r.matching(1).want("").Empty, EmptyTimeout)
+	step = state.Second / 2
+	assert.Equal(t, r.matching(1).want("").Empty, consume.EmptyTimeout)
 	assert.Assert(t, r.cursor("g") > 0)
 	step = 0
 	r.matching(1).want("a")
@@ -130,7 +134,7 @@ func TestG6_ABatchEndsBeforeTooManyGaps(t *testing.T) {
 	r.push(ids...)
 	for attempt := 1; attempt <= 2; attempt++ {
 		assert.Equal(t, len(r.matching(1000).attempt(attempt).Messages), 513)
-		r.pass(Hour)
+		r.pass(state.Hour)
 	}
 	r.said(r.matching(1000).ack("a512=completed"), "ok")
 	assert.Equal(t, string(r.matching(1000).Messages[0].TxnID), "a513")
@@ -142,7 +146,7 @@ func TestW13_AWrongKeyPassesNoMessage(t *testing.T) {
 	r.push("x0", "a1", "x2", "a3", "x4")
 	r.matching(1).want("a1").ack("a1=completed")
 	r.restartWithKeys(2)
-	r.wantHeldBack(PopRequest{Group: "g", Where: "data prefix 'a'"})
+	r.wantHeldBack(consume.PopRequest{Group: "g", Where: "data prefix 'a'"})
 	r.restartWithKeys(1)
 	r.matching(5).want("a3")
 }
@@ -152,23 +156,23 @@ func TestG8_AFilterReadsOffloadedMessages(t *testing.T) {
 	r.offloaded("p", "x0", "a1")
 	r.offloaded("p", "x2", "a3")
 	r.fail(everyCall)
-	_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
-	r.wantCode(err, CodeStorageUnavailable)
+	_, err := r.tryPop(func(q *consume.PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+	r.wantCode(err, engine.CodeStorageUnavailable)
 	r.fail(nil)
-	r.pass(Minute)
+	r.pass(state.Minute)
 	r.matching(5).want("a1 a3")
 }
 
 func TestG5_AReplayToTheGroupIsDeliveredAlthoughItsIDHasChanged(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
 		pop := func() *popped {
-			return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId prefix 'a'" })}
+			return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Where = "g", "transactionId prefix 'a'" })}
 		}
 		r.push("a")
 		r.said(pop().want("a").ack("a=dlq"), "dlq")
 		r.push("x0")
 		id := r.page().Letters[0].ID
-		_, err := r.b.ReplayByID(r.Context(), DefaultTenant, id, ReplayTarget{OnlyGroup: true}, nil)
+		_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{OnlyGroup: true}, nil)
 		r.must(err)
 		r.push("x1")
 		settle()
@@ -185,10 +189,10 @@ func TestW13_AWrongKeyPassesNoReplayedDeadLetter(t *testing.T) {
 	r.push("a")
 	r.matching(1).want("a").ack("a=dlq")
 	id := r.page().Letters[0].ID
-	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	r.restartWithKeys(2)
-	r.wantHeldBack(PopRequest{Group: "g", Where: "data prefix 'a'"})
+	r.wantHeldBack(consume.PopRequest{Group: "g", Where: "data prefix 'a'"})
 	r.restartWithKeys(1)
 	r.matching(1).want("dlq:" + id.String())
 }
@@ -198,12 +202,12 @@ func TestG4_AWaitingPopWithTheOldFilterIsRefusedAndPassesItsWakeUpOn(t *testing.
 	r := newRig(t)
 	r.push("x0")
 	r.matching(1).want("")
-	stale := r.parkPoll(func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
-	following := r.parkPoll(func(q *PopRequest) { q.Group = "g" })
-	r.must(r.b.SetFilter(t.Context(), DefaultTenant, "q", "g", "data prefix 'x'"))
+	stale := r.parkPoll(func(q *consume.PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+	following := r.parkPoll(func(q *consume.PopRequest) { q.Group = "g" })
+	r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", "data prefix 'x'"))
 	r.push("x1")
-	_, _, err := r.b.consumer.PollInBatch(new(consume.Batch), stale.poll)
-	r.wantCode(err, CodeWhereMismatch)
+	_, _, err := r.b.Consumer.PollInBatch(new(consume.Batch), stale.poll)
+	r.wantCode(err, engine.CodeWhereMismatch)
 	assert.Equal(t, following.woken, 1)
 	following.poll.Leave()
 }
@@ -214,36 +218,36 @@ func TestG8_APopEndsInTimeWhileAnotherKeepsExamining(t *testing.T) {
 	r.push("x")
 	r.matching(1).want("")
 	reads := &delivery.Of(r.part("p").Queue.Groups["g"]).Reads
-	r.b.engine.Locked(reads.Begin)
+	r.b.Engine.Locked(reads.Begin)
 	var other sync.WaitGroup
 	defer other.Wait()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	other.Go(func() {
 		for ctx.Err() == nil {
-			r.later(Second)
-			r.b.engine.Locked(func() { reads.End(); reads.Begin() })
+			r.later(state.Second)
+			r.b.Engine.Locked(func() { reads.End(); reads.Begin() })
 			time.Sleep(time.Millisecond)
 		}
 	})
-	res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g"})
+	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g"})
 	r.must(err)
-	assert.Equal(t, res.Empty, EmptyTimeout)
+	assert.Equal(t, res.Empty, consume.EmptyTimeout)
 }
 
 func TestG7_ARepeatedAckIsNotPlannedAgainForEachPartition(t *testing.T) {
 	t.Parallel()
 	var readings atomic.Int64 // of the clock, which each attempt reads
 	r := newRig(t)
-	var pushes []PushItem
+	var pushes []produce.PushItem
 	for _, part := range series("p", 64) {
-		pushes = append(pushes, PushItem{Queue: "q", Partition: part, TxnID: []byte("a"), Payload: []byte(`"a"`)})
+		pushes = append(pushes, produce.PushItem{Queue: "q", Partition: part, TxnID: []byte("a"), Payload: []byte(`"a"`)})
 	}
 	r.pushItems(pushes)
 	now := r.cfg.Now
 	r.cfg.Now, r.cfg.Manual = func() int64 { readings.Add(1); return now() }, true
 	r.reopen()
-	var items []AckItem
+	var items []consume.AckItem
 	for _, m := range r.matching(64).Messages {
 		items = append(items, ackCallOf(t, m.PartitionUUID, "", "a=completed")...)
 	}
@@ -256,16 +260,16 @@ func TestG7_ARepeatedAckIsNotPlannedAgainForEachPartition(t *testing.T) {
 func TestG7_ACycleAcksTheDeliveredMessageAlthoughAGapHasItsID(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	r.push("a0")
-	r.pushItems([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a1"), Payload: []byte(`"x"`)}})
+	r.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a1"), Payload: []byte(`"x"`)}})
 	r.push("a1")
 	lease := r.matching(2).want("a0 a1").LeaseID
 	r.reopen() // forgets the ids of the batch
-	at := r.registerStream(DefaultTenant, "n", "h")
+	at := r.registerStream(state.DefaultTenant, "n", "h")
 	at.Partition = r.part("p").UUID.String()
-	ack := &CycleAck{TxnID: []byte("a1"), Lease: lease.String(), KeepLease: true}
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Group: "g", Ack: ack}, CycleCommitted)
+	ack := &consume.CycleAck{TxnID: []byte("a1"), Lease: lease.String(), KeepLease: true}
+	r.streamCycle(state.DefaultTenant, &stream.Cycle{Address: at, Group: "g", Ack: ack}, consume.CycleCommitted)
 	assert.Equal(t, r.cursor("g"), queend.Offset(2))
 }
 
@@ -277,10 +281,10 @@ func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 	id := r.page().Letters[0].ID
 	const likeCiphertext = `{"encrypted":"AAAA","iv":"AAAAAAAAAAAAAAAAAAAAAA==","authTag":"AAAAAAAAAAAAAAAAAAAAAA=="}`
 	for _, payload := range []string{`"x"`, likeCiphertext} {
-		_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{Payload: payload}, nil)
-		r.wantCode(err, CodeBadRequest)
+		_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{Payload: payload}, nil)
+		r.wantCode(err, engine.CodeBadRequest)
 	}
-	_, err := r.b.ReplayByID(t.Context(), DefaultTenant, id, ReplayTarget{}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	r.matching(1).want("dlq:" + id.String())
 	r.popAs("other", 2).want("a dlq:" + id.String())
@@ -288,7 +292,7 @@ func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 
 func TestG6_PartitionsWithoutAMatchLeaveRoomForOthers(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
-		r.options(func(o *Options) { o.SpreadPartitions, o.DedupWindowSeconds = 100, 0 })
+		r.options(func(o *state.Options) { o.SpreadPartitions, o.DedupWindowSeconds = 100, 0 })
 		for i := range 10 {
 			r.pushTo("q", "", append(series(fmt.Sprint("x", i, "-"), 9), fmt.Sprint("a", i))...)
 		}
@@ -302,9 +306,9 @@ func TestG5_AReplayByAddressNeedsOnlyGroupIfTheFilterReadsItsUnknownID(t *testin
 	t.Parallel()
 	r := newRig(t)
 	r.push("a")
-	(&popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Where = "g", "transactionId !prefix '0'" })}).ack("a=dlq")
-	_, err := r.b.ReplayByAddressTo(t.Context(), DefaultTenant, r.part("p").UUID, []byte("a"), ReplayTarget{}, nil)
-	r.wantCode(err, CodeBadRequest)
+	(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Where = "g", "transactionId !prefix '0'" })}).ack("a=dlq")
+	_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"), deadletter.ReplayTarget{}, nil)
+	r.wantCode(err, engine.CodeBadRequest)
 }
 
 func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
@@ -312,10 +316,10 @@ func TestG5_RefusedReplaysDoNotHoldUpThoseBehindThem(t *testing.T) {
 	r := newRig(t)
 	r.push("a0", "a1", "a2", "a3")
 	r.matching(4).ack("a0=dlq a1=dlq a2=dlq a3=dlq")
-	r.must(r.b.SetFilter(t.Context(), DefaultTenant, "q", "g", "data >= 'a2'"))
-	got, err := r.b.ReplayDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q"), Limit: 1}, false, nil)
+	r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", "data >= 'a2'"))
+	got, err := r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q"), Limit: 1}, DryRun: false, Producer: nil})
 	r.must(err)
-	assert.Equal(t, got, ReplaySummary{Matched: 4, Replayed: 1, Failed: 2, Remaining: 3})
+	assert.Equal(t, got, deadletter.ReplaySummary{Matched: 4, Replayed: 1, Failed: 2, Remaining: 3})
 }
 
 func TestG5_AReplayIsCheckedAsItWillBeDeliveredAlthoughTheKeyOpensItsPayload(t *testing.T) {
@@ -323,21 +327,21 @@ func TestG5_AReplayIsCheckedAsItWillBeDeliveredAlthoughTheKeyOpensItsPayload(t *
 	r := encryptedRig(t)
 	r.push("a")
 	r.matching(1).want("a").ack("a=dlq")
-	ciphertext, err := r.b.engine.Keys.Encrypt([]byte(`"a"`))
+	ciphertext, err := r.b.Engine.Keys.Encrypt([]byte(`"a"`))
 	r.must(err)
-	_, err = r.b.ReplayByID(t.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{Payload: string(ciphertext)}, nil)
-	r.wantCode(err, CodeBadRequest)
+	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{Payload: string(ciphertext)}, nil)
+	r.wantCode(err, engine.CodeBadRequest)
 }
 
 func TestG5_OnlyAMessageThatStillMatchesIsFiledAtTheDeliveryLimit(t *testing.T) {
 	f := func(filter, delivered, filed string) {
 		t.Run(filter, func(t *testing.T) {
 			r := newRig(t)
-			r.options(func(o *Options) { o.MaxDeliveries, o.LeaseTime = 1, 1 })
+			r.options(func(o *state.Options) { o.MaxDeliveries, o.LeaseTime = 1, 1 })
 			r.push("a1", "a2")
 			r.matching(1).want("a1")
-			r.later(2 * Second)
-			r.must(r.b.SetFilter(t.Context(), DefaultTenant, "q", "g", filter))
+			r.later(2 * state.Second)
+			r.must(r.b.Admin.SetFilter(t.Context(), state.DefaultTenant, "q", "g", filter))
 			r.popAs("g", 1).want(delivered)
 			id, _, _ := strings.Cut(r.deadLetters(), ":")
 			assert.Equal(t, id, filed)

@@ -20,6 +20,11 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/test/harness"
 )
@@ -34,11 +39,11 @@ import (
 const formats = "testdata/formats"
 
 // formatClock is when populate begins.
-const formatClock = 1_700_000_000 * Second
+const formatClock = 1_700_000_000 * state.Second
 
 // formatRig opens a directory with the settings that the archives were written with.
 func formatRig(t *testing.T, dir string) *rig {
-	return newRig(t, func(c *Config) {
+	return newRig(t, func(c *engine.Config) {
 		c.Dir, c.EncryptionKey, c.TraceRetentionSeconds, c.HistoryDays = dir, bytes.Repeat([]byte{7}, 32), 30*24*3600, 90
 		c.CheckpointBytes = 64 << 10 // small enough that deltas are written
 	})
@@ -50,7 +55,7 @@ func (r *rig) inventory() []string {
 	r.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := r.b.engine.State
+	s := r.b.Engine.State
 	for _, q := range s.Queues {
 		add("queue %q of %v id %v namespace %q task %q created %d implicit %v dead letters %d",
 			q.Name, q.Tenant, q.UUID, q.Namespace, q.Task, q.Created, q.Implicit, q.DeadLetters.Len())
@@ -98,7 +103,7 @@ func (r *rig) inventory() []string {
 		add("dead letter %v of %q/%q offset %d group %q failed %d, stored at %d",
 			l.ID, l.Queue.Name, s.Partitions.Get(l.Partition).Name, l.Offset, l.Group, l.FailedAt, l.StoredAt)
 	}
-	add("switches: pushes %v pops %v, spooled %d", s.Maintenance, s.PopMaintenance, r.b.admin.SpoolStatus().Buffered)
+	add("switches: pushes %v pops %v, spooled %d", s.Maintenance, s.PopMaintenance, r.b.Admin.SpoolStatus().Buffered)
 	t := s.Totals
 	add("totals push %d %d pop %d %d ack %d %d failed %d transactions %d dead letters %d", t.PushRequests, t.PushMessages,
 		t.PopRequests, t.PopMessages, t.AckRequests, t.AckMessages, t.AckFailed, t.Transactions, t.DeadLetters)
@@ -118,7 +123,7 @@ func (r *rig) inventory() []string {
 	return lines
 }
 
-func optionLine(queue string, o *state.Option, in *Options) string {
+func optionLine(queue string, o *state.Option, in *state.Options) string {
 	if o.Number != nil {
 		return fmt.Sprintf("option %q %s=%d", queue, o.Name, *o.Number(in))
 	}
@@ -163,7 +168,7 @@ func compareInventories(want, got []string) (missing, surplus []string) {
 			missing = append(missing, line)
 		}
 	}
-	defaults := DefaultOptions()
+	defaults := state.DefaultOptions()
 	for _, line := range got {
 		if slices.Contains(want, line) {
 			continue
@@ -203,10 +208,12 @@ func (r *rig) populate(more func(stage string)) {
 	r.pushTo("shop.orders.us", "p", "s2")
 	r.pushTo("short", "p", "gone")
 	r.popP("audit", 2).ack("a=completed b=completed")
-	r.popReq(func(q *PopRequest) {
+	r.popReq(func(q *consume.PopRequest) {
 		q.Discovery, q.Queue, q.Namespace, q.Task, q.Group = true, "", "shop", "orders", "router"
 	})
-	r.popReq(func(q *PopRequest) { q.Group, q.Conflation, q.Pinned, q.Partition = "latest", true, true, "other" })
+	r.popReq(func(q *consume.PopRequest) {
+		q.Group, q.Conflation, q.Pinned, q.Partition = "latest", true, true, "other"
+	})
 	r.popP("", 3).ack("a=completed b=failed c=completed")
 	r.said(r.popP("", 3).ack("b=failed:still-none"), "dlq")
 	r.trace(r.part("p").UUID.String(), "a", `{"step":1}`, "order-7")
@@ -214,15 +221,15 @@ func (r *rig) populate(more func(stage string)) {
 	r.flushed()
 	r.checkpointed(true)
 
-	r.later(61 * Second)
-	r.b.telemetry.SaveHistory(false)
+	r.later(61 * state.Second)
+	r.b.Telemetry.SaveHistory(false)
 	r.b.retention.Run()
 	r.pushTo("brief", "p", "b3")
 	r.push("g", "h")
 	r.said(r.popP("audit", 4).ack("c=dlq:poison d=retry~60000"), "dlq ok")
 	r.pushTo("late", "p", "l1")
-	r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Mode = "late", "live", "new" })
-	_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "short")
+	r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group, q.Mode = "late", "live", "new" })
+	_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "short")
 	r.must(err)
 	more("delta")
 	r.checkpointed(false)
@@ -232,17 +239,17 @@ func (r *rig) populate(more func(stage string)) {
 	r.popP("", 2).ack("c=completed")
 	r.said(r.popP("side", 1).ack("a=dlq:side"), "dlq")
 	r.trace(r.part("p").UUID.String(), "b", `{"step":2}`, "order-7", "order-8")
-	_, err = r.b.SetSubscription(r.Context(), DefaultTenant, "live", formatClock)
+	_, err = r.b.Admin.SetSubscription(r.Context(), state.DefaultTenant, "live", formatClock)
 	r.must(err)
 	more("log")
-	r.b.telemetry.SaveHistory(true)
+	r.b.Telemetry.SaveHistory(true)
 }
 
 // populateSpool turns maintenance on, so it comes last.
 func (r *rig) populateSpool() {
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s1", "s2")
-	r.b.telemetry.SaveHistory(true)
+	r.b.Telemetry.SaveHistory(true)
 }
 
 // populateFormat2 stores what format 2 adds, in a queue of its own.
@@ -250,11 +257,11 @@ func (r *rig) populateFormat2(queue string) {
 	r.settings(queue, "retryScope=message", "maxMessages=9", "maxBytes=9000", "overflow=dropOldest", "deadLetterRetentionSeconds=999")
 	r.pushTo(queue, "p", "a", "b", "c")
 	pop := func(group string) *popped {
-		return &popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Batch, q.Caller.Worker = queue, group, 3, "worker-1" })}
+		return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group, q.Batch, q.Caller.Worker = queue, group, 3, "worker-1" })}
 	}
 	pop("g").ack("a=dlq:bad b=failed")
-	letter := r.page(func(q *DeadLetterQuery) { q.Queue = &queue }).Letters[0]
-	_, err := r.b.ReplayByID(r.Context(), DefaultTenant, letter.ID, ReplayTarget{OnlyGroup: true}, nil)
+	letter := r.page(func(q *deadletter.DeadLetterQuery) { q.Queue = &queue }).Letters[0]
+	_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, letter.ID, deadletter.ReplayTarget{OnlyGroup: true}, nil)
 	r.must(err)
 	pop("holding")
 	r.pause(queue, "g", 0)
@@ -265,14 +272,14 @@ func (r *rig) populateFormat2(queue string) {
 // popP claims messages of partition p of q.
 func (r *rig) popP(group string, n int) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Group, q.Batch = true, "p", group, n })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.Group, q.Batch = true, "p", group, n })}
 }
 
 // described pushes a message with every optional field set.
 func (r *rig) described(queue, part, id string) {
 	r.Helper()
 	producer := "someone"
-	_, err := r.b.Push(r.Context(), DefaultTenant, &producer, []PushItem{{
+	_, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, &producer, []produce.PushItem{{
 		Queue: queue, Partition: part, TxnID: []byte(id), TraceID: queend.ID{0: 9, 15: 1}, Headers: []byte(`{"source":"shop"}`), Payload: []byte(`{"id": "` + id + `"}`),
 	}})
 	r.must(err)
@@ -281,24 +288,24 @@ func (r *rig) described(queue, part, id string) {
 // settings configures a queue with options of the form name=value.
 func (r *rig) settings(queue string, options ...string) {
 	r.Helper()
-	c := Configure{Tenant: DefaultTenant, Queue: queue}
+	c := admin.Configure{Tenant: state.DefaultTenant, Queue: queue}
 	for _, o := range options {
 		name, value, _ := strings.Cut(o, "=")
-		s := Setting{Name: name}
-		if KindOf(name) != OptionInt {
+		s := state.Setting{Name: name}
+		if state.KindOf(name) != state.OptionInt {
 			s.Bool, s.Text = value == "true", value
 		} else if _, err := fmt.Sscan(value, &s.Int); err != nil {
 			r.Fatal(err)
 		}
 		c.Settings = append(c.Settings, s)
 	}
-	_, err := r.b.Configure(r.Context(), c)
+	_, err := r.b.Admin.Configure(r.Context(), c)
 	r.must(err)
 }
 
 func (r *rig) checkpointed(base bool) {
 	r.Helper()
-	r.must(r.b.store.CheckpointNow(base, false))
+	r.must(r.b.Store.CheckpointNow(base, false))
 }
 
 // writeFormat creates the archives of the current format.
@@ -432,10 +439,10 @@ func opensWhole(t *testing.T, path string) {
 	r.wantInventory("opened again", want)
 
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
-	spooled := r.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.Group = true, "spooled", "g" })
+	r.must(r.b.Producer.DrainSpool())
+	spooled := r.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.Group = true, "spooled", "g" })
 	(&popped{r, spooled}).want("s1 s2")
-	r.b.telemetry.SaveHistory(true)
+	r.b.Telemetry.SaveHistory(true)
 	later := r.inventory()
 	r.reopen()
 	r.wantInventory("after some work", later)
@@ -450,7 +457,7 @@ func TestALaterFormatIsRefusedSayingSoAndNothingIsChanged(t *testing.T) {
 	}
 	before := contents(t, dir)
 	_, err := Open(testConfig(dir, c))
-	if !errors.Is(err, ErrFormat) || errors.Is(err, ErrDamaged) {
+	if !errors.Is(err, datadir.ErrFormat) || errors.Is(err, datadir.ErrDamaged) {
 		t.Fatal(err)
 	}
 	want := fmt.Sprintf("newer version of queend: %s: format %d, this program knows up to %d", dir, datadir.NewestFormat+1, datadir.NewestFormat)

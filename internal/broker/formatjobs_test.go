@@ -9,6 +9,10 @@ import (
 
 	"queend"
 	"queend/internal/disk/datadir"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -17,10 +21,10 @@ import (
 func (r *rig) populateFormat6(stage string) {
 	queue := "exact-" + stage
 	r.settings(queue, "partitionIdleSeconds=777")
-	r.popReq(func(q *PopRequest) {
+	r.popReq(func(q *consume.PopRequest) {
 		q.Queue, q.Group, q.Where = queue, "g", "data.id = 1234567890123456789 and data.test !exists"
 	})
-	r.pushItems([]PushItem{
+	r.pushItems([]produce.PushItem{
 		{Queue: queue, TxnID: []byte("neighbour"), Payload: []byte(`{"id":1234567890123456790}`)},
 		{Queue: queue, TxnID: []byte("test"), Payload: []byte(`{"id":1234567890123456789,"test":1}`)},
 		{Queue: queue, TxnID: []byte("match"), Payload: []byte(`{"id":1234567890123456789}`)},
@@ -30,7 +34,7 @@ func (r *rig) populateFormat6(stage string) {
 	r.settings(queue, "delivery=parallel", "ackMode=individual", "retryScope=message", "leaseTime=100000000")
 	for _, partition := range []string{"Default", "ordered"} {
 		r.pushTo(queue, partition, "a", "b", "c", "d", "e")
-		got := r.popReq(func(q *PopRequest) { q.Queue, q.Pinned, q.Partition, q.Batch = queue, true, partition, 4 })
+		got := r.popReq(func(q *consume.PopRequest) { q.Queue, q.Pinned, q.Partition, q.Batch = queue, true, partition, 4 })
 		(&popped{r, got}).ack("a=failed:no b=completed c=failed")
 	}
 	r.populateOutcomes("followed-" + stage)
@@ -41,26 +45,26 @@ func (r *rig) populateOutcomes(queue string) {
 	r.settings(queue, "delivery=parallel", "leaseTime=80000", "maxRunSeconds=86000", "resultRetentionSeconds=999999",
 		"retryLimit=0", "deadLetterQueue=false", "dlqAfterMaxRetries=false", "encryptionEnabled=true")
 	r.pushTo(queue, "", "result", "dropped", "replayed", "running", "skipped", "cancelled")
-	ctx, scope := r.Context(), JobScope{Tenant: DefaultTenant, Queue: queue}
-	held := &popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Batch = queue, 4 })}
+	ctx, scope := r.Context(), job.Scope{Tenant: state.DefaultTenant, Queue: queue}
+	held := &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Batch = queue, 4 })}
 	held.completeWith("result", `{"rows":3}`)
 	held.ack("dropped=failed:broken replayed=dlq")
-	_, err := r.b.RetryJob(ctx, scope, refOf("replayed"), nil)
+	_, err := r.b.Jobs.Retry(ctx, scope, refOf("replayed"), nil)
 	r.must(err)
-	_, err = r.b.SetProgress(ctx, JobReport{
+	_, err = r.b.Jobs.SetProgress(ctx, job.Report{
 		Scope: scope, Ref: refOf("running"), Lease: held.LeaseID.String(), Progress: []byte("40"),
 	})
 	r.must(err)
-	skip := SkipRequest{Tenant: DefaultTenant, Queue: queue, Partition: "Default", Offset: new(queend.Offset(4))}
-	_, err = r.b.Skip(ctx, skip)
+	skip := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: queue, Partition: "Default", Offset: new(queend.Offset(4))}
+	_, err = r.b.Admin.Skip(ctx, skip)
 	r.must(err)
-	delay := &Delay{Micros: 80 * Day}
-	r.pushItems([]PushItem{{Queue: queue, TxnID: []byte("timer"), Payload: []byte("1"), Delay: delay}})
+	delay := &produce.Delay{Micros: 80 * state.Day}
+	r.pushItems([]produce.PushItem{{Queue: queue, TxnID: []byte("timer"), Payload: []byte("1"), Delay: delay}})
 	for _, id := range []string{"running", "cancelled", "timer"} {
-		_, err = r.b.CancelJob(ctx, scope, refOf(id))
+		_, err = r.b.Jobs.Cancel(ctx, scope, refOf(id))
 		r.must(err)
 		if id == "cancelled" {
-			scope.Group = QueueMode // so that the timer stays
+			scope.Group = state.QueueMode // so that the timer stays
 		}
 	}
 }
@@ -87,8 +91,8 @@ func (r *rig) wantOutcomes(queue string) {
 		"skipped": "skipped ", "cancelled": "cancelled ", "timer": "cancelled ",
 	}
 	for id, text := range want {
-		query := JobQuery{Scope: JobScope{Tenant: DefaultTenant, Queue: queue}, Jobs: []JobRef{refOf(id)}}
-		jobs, err := r.b.Jobs(r.Context(), query)
+		query := job.Query{Scope: job.Scope{Tenant: state.DefaultTenant, Queue: queue}, Jobs: []job.Ref{refOf(id)}}
+		jobs, err := r.b.Jobs.Get(r.Context(), query)
 		r.must(err)
 		job := jobs[0]
 		assert.Equal(r, fmt.Sprintf("%s %s%s%s", job.State, job.Result, job.Error, job.Progress), text, id)
@@ -114,7 +118,7 @@ func TestTheFiltersInTheSampleOfFormat6StillWork(t *testing.T) {
 	assert.Equal(t, format, 6)
 	r := formatRig(t, dir)
 	for _, queue := range []string{"exact-base", "exact-delta", "exact-log"} {
-		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group = queue, "g" })}).want("match")
+		(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group = queue, "g" })}).want("match")
 	}
 }
 
@@ -122,14 +126,14 @@ func TestTheJobsInTheSampleOfFormat6KeepTheirStates(t *testing.T) {
 	t.Parallel()
 	r := formatRig(t, unpack(t, filepath.Join(formats, "6", "killed.tar.gz")))
 	for _, queue := range []string{"parallel-base", "parallel-delta", "parallel-log"} {
-		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Pinned = queue, true })}).want("a c e")
+		(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Pinned = queue, true })}).want("a c e")
 	}
 }
 
 // populatePages packs the partitions that are flushed, so that the next checkpoint copies them.
 func (r *rig) populatePages() {
 	r.flushed()
-	e := r.b.engine
+	e := r.b.Engine
 	e.PageThreshold, e.State.PackEagerly = 1, true
 	e.Pack()
 	e.State.PackEagerly = false

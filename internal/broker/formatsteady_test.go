@@ -1,13 +1,20 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"testing"
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/backup/fsck"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // steadyInventory is the part of an inventory that format 5 adds. It is empty for earlier formats.
@@ -59,7 +66,7 @@ func steadyInventory(s *state.State) (lines []string) {
 
 // populateFormat5 stores what format 5 adds, under names that end with a stage.
 func (r *rig) populateFormat5(stage string) {
-	r.switchTo(Switches{})
+	r.switchTo(state.Switches{})
 	r.populateMovedTimer("moved-" + stage)
 	r.populateEncryptedName("deleted-" + stage)
 	r.populateWorkerErrors("errors-" + stage)
@@ -72,7 +79,7 @@ func (r *rig) populateFormat5(stage string) {
 // populateFilter makes a filtered group that has leased the first and the third of three messages.
 func (r *rig) populateFilter(queue string) {
 	r.pushTo(queue, "p", "a", "x", "b")
-	r.popReq(func(q *PopRequest) {
+	r.popReq(func(q *consume.PopRequest) {
 		q.Queue, q.Group, q.Where = queue, "g", `data in ('a', 'b', 1.5, null) and transactionId !prefix 'é''s'`
 	})
 }
@@ -81,55 +88,55 @@ func TestTheFiltersInTheSampleOfFormat5StillWork(t *testing.T) {
 	t.Parallel()
 	r := formatRig(t, unpack(t, filepath.Join(formats, "5", "killed.tar.gz")))
 	r.maintenance(false)
-	r.pass(Hour)
+	r.pass(state.Hour)
 	for _, queue := range []string{"filter-base", "filter-delta", "filter-log"} {
 		r.pushTo(queue, "p", "y")
-		(&popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group = queue, "g" })}).want("a b")
+		(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group = queue, "g" })}).want("a b")
 	}
 }
 
 // populateJobs makes a spread queue with a flow policy, and messages, a timer and a dead letter with terms.
 func (r *rig) populateJobs(queue string) {
 	r.settings(queue, "spreadPartitions=10", "priorities=true", "onExpiry=deadLetter")
-	job := func(pool, id string, priority int32) PushItem {
-		return PushItem{Queue: queue, Partition: pool, TxnID: []byte(id), Payload: []byte("1"), Terms: Terms{Priority: priority, TTLSeconds: 3600}}
+	job := func(pool, id string, priority int32) produce.PushItem {
+		return produce.PushItem{Queue: queue, Partition: pool, TxnID: []byte(id), Payload: []byte("1"), Terms: produce.Terms{Priority: priority, TTLSeconds: 3600}}
 	}
-	r.pushItems([]PushItem{job("a/~", "dead", 3)})
+	r.pushItems([]produce.PushItem{job("a/~", "dead", 3)})
 	r.popJob(queue).ack("dead=dlq:bad")
-	r.pushItems([]PushItem{job("a/~", "low", 1), job("b/~", "high", 7), job("paused/~", "held", 9)})
-	_, err := r.b.ApplyTimers(r.Context(), DefaultTenant, nil, []TimerOp{
-		{Queue: queue, Key: "k", TxnID: []byte("timed"), Payload: []byte("1"), Delay: Day, Terms: Terms{Priority: 5, TTLSeconds: 60}},
+	r.pushItems([]produce.PushItem{job("a/~", "low", 1), job("b/~", "high", 7), job("paused/~", "held", 9)})
+	_, err := r.b.Timers.Apply(r.Context(), state.DefaultTenant, nil, []timer.Op{
+		{Queue: queue, Key: "k", TxnID: []byte("timed"), Payload: []byte("1"), Delay: state.Day, Terms: produce.Terms{Priority: 5, TTLSeconds: 60}},
 	})
 	r.must(err)
-	at := FlowTarget{Tenant: DefaultTenant, Queue: queue, Group: "g"}
-	rate := FlowRate{Messages: 600, PerSeconds: 60, Burst: 20}
-	_, err = r.b.SetFlow(r.Context(), at, FlowPolicy{KeySeparator: "/", Concurrency: 8, Rate: rate, PerKey: KeyLimits{Concurrency: 2, Rate: rate, Weight: 2}})
+	at := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: queue, Group: "g"}
+	rate := state.FlowRate{Messages: 600, PerSeconds: 60, Burst: 20}
+	_, err = r.b.Admin.SetFlow(r.Context(), at, state.FlowPolicy{KeySeparator: "/", Concurrency: 8, Rate: rate, PerKey: state.KeyLimits{Concurrency: 2, Rate: rate, Weight: 2}})
 	r.must(err)
-	_, err = r.b.OverrideKey(r.Context(), at, "a", KeyLimits{Concurrency: Lifted, Rate: FlowRate{Messages: 50}, Weight: 3})
+	_, err = r.b.Admin.OverrideKey(r.Context(), at, "a", state.KeyLimits{Concurrency: state.Lifted, Rate: state.FlowRate{Messages: 50}, Weight: 3})
 	r.must(err)
-	_, err = r.b.PauseKey(r.Context(), at, "paused", 0)
+	_, err = r.b.Admin.PauseKey(r.Context(), at, "paused", 0)
 	r.must(err)
 }
 
 func (r *rig) popJob(queue string) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Batch = queue, "g", 1 })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group, q.Batch = queue, "g", 1 })}
 }
 
 // wantJobsWork checks that what populateJobs has stored means what it did then.
 func (r *rig) wantJobsWork(queue string) {
-	r.pass(2 * Minute) // the buckets fill
+	r.pass(2 * state.Minute) // the buckets fill
 	r.popJob(queue).want("high").ack("high=completed")
-	r.pass(2 * Hour)
+	r.pass(2 * state.Hour)
 	r.popJob(queue).want("")
 	var letters []string
-	for _, l := range r.page(func(q *DeadLetterQuery) { q.Queue = &queue }).Letters {
+	for _, l := range r.page(func(q *deadletter.DeadLetterQuery) { q.Queue = &queue }).Letters {
 		letters = append(letters, fmt.Sprintf("%s:%s:%d", l.TxnID, l.Error, l.Priority))
 	}
 	assert.DeepEqual(r, letters, []string{"low:expired:1", "dead:bad:3"})
-	timer, err := r.b.PeekTimer(r.Context(), DefaultTenant, queue, "k")
+	timer, err := r.b.Timers.Peek(r.Context(), state.DefaultTenant, queue, "k")
 	r.must(err)
-	assert.Equal(r, timer.Terms, Terms{Priority: 5, TTLSeconds: 60})
+	assert.Equal(r, timer.Terms, produce.Terms{Priority: 5, TTLSeconds: 60})
 }
 
 // The stages base and delta are in segment files, and the last is only in the log.
@@ -148,7 +155,7 @@ func TestABackupKeepsFlowPoliciesPrioritiesAndLifetimes(t *testing.T) {
 	r.flushed()
 	r.populateJobs("logged")
 	want, live, stopped := r.inventory(), &folder{dir: t.TempDir()}, &folder{dir: t.TempDir()}
-	assert.NilError(t, BackupDir(copyDir(t, r.cfg.Dir), stopped, func(d Damage) { t.Errorf("%+v", d) }))
+	assert.NilError(t, fsck.BackupDir(context.Background(), copyDir(t, r.cfg.Dir), fsck.Offloaded{}, stopped, func(d fsck.Damage) { t.Errorf("%+v", d) }))
 	r.must(r.b.Backup(t.Context(), live))
 	for _, dir := range []string{live.dir, stopped.dir} {
 		for _, queue := range []string{"flushed", "logged"} {
@@ -162,32 +169,32 @@ func TestABackupKeepsFlowPoliciesPrioritiesAndLifetimes(t *testing.T) {
 // populateReceipts makes a queue with annotations, individual acks and send keys. Of its three messages the second
 // is completed, and the others have different timeouts.
 func (r *rig) populateReceipts(queue string) {
-	r.must(r.b.EditQueue(r.Context(), DefaultTenant, queue, func(*QueueSetup) (QueueEdit, error) {
-		return QueueEdit{Settings: []Setting{{Name: "ackMode", Text: "individual"}}, Annotations: map[string]string{"team": "billing"}}, nil
+	r.must(r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, queue, func(*admin.QueueSetup) (admin.QueueEdit, error) {
+		return admin.QueueEdit{Settings: []state.Setting{{Name: "ackMode", Text: "individual"}}, Annotations: map[string]string{"team": "billing"}}, nil
 	}))
 	r.sendWithKeys(queue, "a", "b", "c")
 	res := r.receiveAll(queue)
-	receipt := func(i int) Receipt {
-		return Receipt{Partition: res.Messages[i].PartitionUUID, Offset: res.Messages[i].Offset, Lease: res.LeaseID}
+	receipt := func(i int) consume.Receipt {
+		return consume.Receipt{Partition: res.Messages[i].PartitionUUID, Offset: res.Messages[i].Offset, Lease: res.LeaseID}
 	}
-	_, err := r.b.Settle(r.Context(), &SettleRequest{Tenant: DefaultTenant, Queue: queue, MaxSeconds: 3600, Changes: []ReceiptChange{
+	_, err := r.b.Consumer.Settle(r.Context(), &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: queue, MaxSeconds: 3600, Changes: []consume.ReceiptChange{
 		{Receipt: receipt(1), Complete: true}, {Receipt: receipt(2), Seconds: 600},
 	}})
 	r.must(err)
 }
 
 func (r *rig) sendWithKeys(queue string, keys ...string) {
-	req := &SendRequest{Tenant: DefaultTenant, Queue: queue, Keys: keys, KeySeconds: 86400}
+	req := &produce.SendRequest{Tenant: state.DefaultTenant, Queue: queue, Keys: keys, KeySeconds: 86400}
 	for _, key := range keys {
-		req.Items = append(req.Items, PushItem{Partition: "p", TxnID: []byte(key), Payload: []byte("1")})
+		req.Items = append(req.Items, produce.PushItem{Partition: "p", TxnID: []byte(key), Payload: []byte("1")})
 	}
-	_, err := r.b.Send(r.Context(), req)
+	_, err := r.b.Producer.Send(r.Context(), req)
 	r.must(err)
 }
 
-func (r *rig) receiveAll(queue string) *PopResult {
-	return r.popReq(func(q *PopRequest) {
-		q.Queue, q.Group, q.Batch, q.LeaseSeconds, q.Receive = queue, "", 10, 300, &Receive{}
+func (r *rig) receiveAll(queue string) *consume.PopResult {
+	return r.popReq(func(q *consume.PopRequest) {
+		q.Queue, q.Group, q.Batch, q.LeaseSeconds, q.Receive = queue, "", 10, 300, &consume.Receive{}
 	})
 }
 
@@ -195,7 +202,7 @@ func TestTheReceiptsInTheSampleOfFormat5StillWork(t *testing.T) {
 	t.Parallel()
 	r := formatRig(t, unpack(t, filepath.Join(formats, "5", "killed.tar.gz")))
 	r.maintenance(false)
-	r.pass(Hour)
+	r.pass(state.Hour)
 	for _, queue := range []string{"receipts-base", "receipts-delta", "receipts-log"} {
 		r.sendWithKeys(queue, "b", "d")
 		var got []string
@@ -209,26 +216,26 @@ func TestTheReceiptsInTheSampleOfFormat5StillWork(t *testing.T) {
 
 // populateClock makes two steps of the clock, a floor, and a timer that format 4 cannot hold.
 func (r *rig) populateClock(queue string) {
-	e := r.b.engine
-	for i, wrongBy := range []int64{Hour, 0} {
+	e := r.b.Engine
+	for i, wrongBy := range []int64{state.Hour, 0} {
 		e.Config.Wall = func() int64 { return e.Config.Now() + e.ClockLead() + wrongBy }
 		r.must(e.FollowClock())
 		r.pushTo(queue, "p", fmt.Sprint(i))
 	}
 	e.Config.Wall = nil
-	r.switchTo(Switches{})
-	r.pushItems([]PushItem{{Queue: queue, Payload: []byte("1"), Delay: &Delay{Micros: r.clock() + 30*Day + 7, Absolute: true}}})
+	r.switchTo(state.Switches{})
+	r.pushItems([]produce.PushItem{{Queue: queue, Payload: []byte("1"), Delay: &produce.Delay{Micros: r.clock() + 30*state.Day + 7, Absolute: true}}})
 }
 
 // populateWorkerErrors makes a queue with jitter, a cursor with errors and a dead letter with one.
 func (r *rig) populateWorkerErrors(queue string) {
-	_, err := r.b.Configure(r.Context(), Configure{
-		Tenant: DefaultTenant, Queue: queue, Settings: []Setting{{Name: "redeliveryJitterPercent", Int: 20}},
+	_, err := r.b.Admin.Configure(r.Context(), admin.Configure{
+		Tenant: state.DefaultTenant, Queue: queue, Settings: []state.Setting{{Name: "redeliveryJitterPercent", Int: 20}},
 	})
 	r.must(err)
 	r.pushTo(queue, "p", "a", "b")
-	failing := &popped{r, r.popReq(func(q *PopRequest) { q.Queue = queue })}
+	failing := &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue = queue })}
 	failing.ack("a=failed:declined b=retry:busy")
-	_, err = r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: queue, Partition: "p", DeadLetter: true})
+	_, err = r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: queue, Partition: "p", DeadLetter: true})
 	r.must(err)
 }

@@ -10,18 +10,21 @@ import (
 	"golang.org/x/sync/errgroup"
 	"gotest.tools/v3/assert"
 
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // purgeFrozen starts a request while q is frozen, and gives it time to run before a purge.
 func (r *rig) purgeFrozen(request func()) {
-	thaw := r.b.FreezeQueue(DefaultTenant, "q")
-	r.b.FreezeQueue(DefaultTenant, "q")()
-	r.pushJobs(PushItem{Queue: "other", Payload: []byte("1")})
+	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})
+	r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})()
+	r.pushJobs(produce.PushItem{Queue: "other", Payload: []byte("1")})
 	var running sync.WaitGroup
 	running.Go(request)
 	time.Sleep(30 * time.Millisecond)
-	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
 	thaw()
 	running.Wait()
 	r.must(err)
@@ -32,29 +35,29 @@ func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.push("old")
-			r.applyTimers(timerOp("k", Minute))
-			r.later(Hour)
+			r.applyTimers(timerOp("k", state.Minute))
+			r.later(state.Hour)
 			r.purgeFrozen(func() { request(r) })
 			assert.Equal(t, len(r.pop(1).Messages), 1)
 		})
 	}
 	f("a push", func(r *rig) { r.push("a") })
 	f("a staged push", func(r *rig) { r.pushJobs(unnamedJobs("p", produce.PartItems+1)...) })
-	f("a timer", func(r *rig) { r.must(r.b.FireTimers()) })
+	f("a timer", func(r *rig) { r.must(r.b.Timers.Fire()) })
 	f("a send", func(r *rig) {
-		_, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: jobsFor("p", "a")})
+		_, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: jobsFor("p", "a")})
 		r.must(err)
 	})
 	f("the spool", func(r *rig) {
 		r.maintenance(true)
 		r.spoolTo("q", "p", "a")
 		r.maintenance(false)
-		r.must(r.b.DrainSpool())
+		r.must(r.b.Producer.DrainSpool())
 	})
 	f("a redrive", func(r *rig) {
 		for range 2 {
-			_, err := r.b.Pop(r.Context(), PopRequest{
-				Tenant: DefaultTenant, Queue: "other", Batch: 1, Receive: &Receive{MaxReceives: 1, RedriveTo: "q"},
+			_, err := r.b.Consumer.Pop(r.Context(), consume.PopRequest{
+				Tenant: state.DefaultTenant, Queue: "other", Batch: 1, Receive: &consume.Receive{MaxReceives: 1, RedriveTo: "q"},
 			})
 			r.must(err)
 		}
@@ -74,9 +77,9 @@ func TestAPopTakesNothingThatAFrozenQueueIsAboutToLose(t *testing.T) {
 func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	thaw := r.b.FreezeQueue(DefaultTenant, "q")
-	left := r.newPoll(PopRequest{
-		Tenant: DefaultTenant, Queue: "q", Batch: 1, AutoAck: true, StillThere: func() bool { return false },
+	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})
+	left := r.newPoll(consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 1, AutoAck: true, StillThere: func() bool { return false },
 	})
 	_, done, err := left.next()
 	thaw()
@@ -90,11 +93,11 @@ func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing
 func TestAFrozenPartitionHoldsUpOneDiscoveryPopWithALease(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("shop.a", "p", "frozen")
-	req := PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1}
-	thaw := r.b.FreezeQueue(DefaultTenant, "shop.a")
-	results := make(chan *PopResult, 2)
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1}
+	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "shop.a"})
+	results := make(chan *consume.PopResult, 2)
 	pop := func() {
-		res, err := r.b.Pop(r.Context(), req)
+		res, err := r.b.Consumer.Pop(r.Context(), req)
 		assert.Check(t, err)
 		results <- res
 	}
@@ -115,14 +118,14 @@ func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("shop.a", "p", "frozen")
 	r.pushTo("shop.b", "p", "free")
-	named := PopRequest{Tenant: DefaultTenant, Queue: "shop.b", Group: "g", Mode: "all", Batch: 10, Partitions: 4}
+	named := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "shop.b", Group: "g", Mode: "all", Batch: 10, Partitions: 4}
 	ofBoth := named
 	ofBoth.Queue, ofBoth.Discovery, ofBoth.Namespace = "", true, "shop"
-	thaw := r.b.FreezeQueue(DefaultTenant, "shop.a")
+	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "shop.a"})
 	var waiting errgroup.Group
-	var later *PopResult
+	var later *consume.PopResult
 	waiting.Go(func() (err error) {
-		later, err = r.b.Pop(r.Context(), ofBoth)
+		later, err = r.b.Consumer.Pop(r.Context(), ofBoth)
 		return err
 	})
 	time.Sleep(30 * time.Millisecond)
@@ -130,7 +133,7 @@ func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
 	var cancel context.CancelFunc
 	named.Context, cancel = context.WithTimeout(r.Context(), 10*time.Second)
 	defer cancel()
-	res, err := r.b.Pop(named.Context, named)
+	res, err := r.b.Consumer.Pop(named.Context, named)
 	thaw()
 	r.must(cmp.Or(waiting.Wait(), err))
 	(&popped{r, res}).want("free")
@@ -139,13 +142,13 @@ func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
 
 func TestR12_NoPopOfAFrozenParallelQueueIsEmptyWhileAJobIsFree(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.Parallel = true })
+	r.options(func(o *state.Options) { o.Parallel = true })
 	r.pushTo("q", "", "a", "b")
-	thaw := r.b.FreezeQueue(DefaultTenant, "q")
+	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})
 	var pops sync.WaitGroup
 	for range 2 {
 		pops.Go(func() {
-			res, err := r.b.Pop(r.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1})
+			res, err := r.b.Consumer.Pop(r.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1})
 			if assert.Check(t, err) {
 				assert.Check(t, len(res.Messages) == 1)
 			}

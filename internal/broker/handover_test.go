@@ -5,27 +5,29 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
 	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // pollOnce makes the single attempt of a member's event loop.
-func (r *rig) pollOnce(req PopRequest) (*PopResult, error) {
+func (r *rig) pollOnce(req consume.PopRequest) (*consume.PopResult, error) {
 	r.Helper()
-	poll, err := r.b.consumer.BeginPoll(&req, func() {})
+	poll, err := r.b.Consumer.BeginPoll(&req, func() {})
 	r.must(err)
 	poll.Once()
-	res, _, err := r.b.consumer.PollInBatch(new(consume.Batch), poll)
+	res, _, err := r.b.Consumer.PollInBatch(new(consume.Batch), poll)
 	return res, err
 }
 
 // popAsMember pops as the event loop of a cluster's member does: it tries once, and leaves a pop that must wait to a
 // goroutine.
-func (r *rig) popAsMember(req PopRequest) (res *PopResult, handedOver bool) {
+func (r *rig) popAsMember(req consume.PopRequest) (res *consume.PopResult, handedOver bool) {
 	r.Helper()
 	res, err := r.pollOnce(req)
-	handedOver = err == ErrMustWait
+	handedOver = err == engine.ErrMustWait
 	if handedOver {
-		res, err = r.b.Pop(r.Context(), req)
+		res, err = r.b.Consumer.Pop(r.Context(), req)
 	}
 	r.must(err)
 	return res, handedOver
@@ -34,23 +36,23 @@ func (r *rig) popAsMember(req PopRequest) (res *PopResult, handedOver bool) {
 // A partition that lost its place with each such pop would wait for as long as the next one has a backlog.
 func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 	t.Parallel()
-	policy := FlowPolicy{Rate: FlowRate{Messages: 99, PerSeconds: 1}}
-	discover := func(_ *rig, q *PopRequest) { q.Discovery, q.Namespace = true, "n" }
-	for name, prepare := range map[string]func(*rig, *PopRequest){
-		"plain":      func(*rig, *PopRequest) {},
-		"priorities": func(r *rig, _ *PopRequest) { r.options(func(o *Options) { o.Priorities = true }) },
-		"jobs":       func(r *rig, _ *PopRequest) { r.options(func(o *Options) { o.Parallel = true }) },
-		"policy":     func(r *rig, _ *PopRequest) { r.setFlow(policy) },
+	policy := state.FlowPolicy{Rate: state.FlowRate{Messages: 99, PerSeconds: 1}}
+	discover := func(_ *rig, q *consume.PopRequest) { q.Discovery, q.Namespace = true, "n" }
+	for name, prepare := range map[string]func(*rig, *consume.PopRequest){
+		"plain":      func(*rig, *consume.PopRequest) {},
+		"priorities": func(r *rig, _ *consume.PopRequest) { r.options(func(o *state.Options) { o.Priorities = true }) },
+		"jobs":       func(r *rig, _ *consume.PopRequest) { r.options(func(o *state.Options) { o.Parallel = true }) },
+		"policy":     func(r *rig, _ *consume.PopRequest) { r.setFlow(policy) },
 		"discovery":  discover,
-		"by priority": func(r *rig, q *PopRequest) {
+		"by priority": func(r *rig, q *consume.PopRequest) {
 			discover(r, q)
 			q.ByPriority = true
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true}
-			r.options(func(*Options) {})
+			req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true}
+			r.options(func(*state.Options) {})
 			prepare(r, &req)
 			for _, part := range []string{"a", "b"} {
 				queue := "q"
@@ -60,7 +62,7 @@ func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 				r.pushTo(queue, part+"/~", series(part, 6)...) // a flow key, and in a parallel queue a pool
 			}
 			r.reopen() // so that a pop needs the disk
-			r.pass(Second)
+			r.pass(state.Second)
 			order, handovers := "", 0
 			for range 6 {
 				res, handedOver := r.popAsMember(req)
@@ -83,7 +85,7 @@ func TestAPinnedPopThatIsHandedOverMovesNoPartitionForward(t *testing.T) {
 		r.pushTo("q", part, part+"1", part+"2")
 	}
 	r.reopen()
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
 	req.Pinned, req.Partition = true, "c"
 	_, handedOver := r.popAsMember(req)
 	assert.Assert(t, handedOver)

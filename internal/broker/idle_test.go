@@ -10,6 +10,14 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // briefOptions remove a consumed message after a second, and keep its id for no longer than the broker's minimum.
@@ -18,7 +26,7 @@ var briefOptions = []string{"retentionEnabled=true", "completedRetentionSeconds=
 // newIdleRig returns a broker whose queue q keeps an empty partition for a minute, unless options overrule that.
 func newIdleRig(t *testing.T, options ...string) *rig {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.TxnWindowSeconds = 1 })
+	r := newRig(t, func(c *engine.Config) { c.TxnWindowSeconds = 1 })
 	r.idleSettings(options...)
 	return r
 }
@@ -39,7 +47,7 @@ func (r *rig) idleFor(d int64) {
 
 func (r *rig) partitionsLeft(queue string) string {
 	r.Helper()
-	detail, err := r.b.QueueDetail(r.Context(), DefaultTenant, queue)
+	detail, err := shortcut.QueueDetail(r.Context(), r.b.Query, state.DefaultTenant, queue)
 	r.must(err)
 	var names []string
 	for i := range detail.Partitions {
@@ -62,14 +70,14 @@ func (r *rig) finishIn(queue string, partitions ...string) {
 	for _, name := range partitions {
 		r.pushTo(queue, name, "a")
 	}
-	got := r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.AutoAck = queue, "g", true })
+	got := r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group, q.AutoAck = queue, "g", true })
 	assert.Equal(r, len(got.Messages), len(partitions))
 }
 
-func (r *rig) storePosition(p Position) {
+func (r *rig) storePosition(p consume.Position) {
 	r.Helper()
 	p.Queue = "q"
-	out, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, Riders{Positions: []Position{p}})
+	out, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: []consume.Position{p}})
 	assert.Assert(r, err == nil && out.Success, "%+v, %v", out, err)
 }
 
@@ -77,10 +85,10 @@ func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 	r := newIdleRig(t)
 	r.wantFormat("6")
 	r.finishIn("q", "p")
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "late", "new" })
-	r.leftAfter(59*Second, "p")
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "late", "new" })
+	r.leftAfter(59*state.Second, "p")
 	r.reopen()
-	r.leftAfter(5*Minute, "")
+	r.leftAfter(5*state.Minute, "")
 	r.reopen()
 	r.push("a")
 	for _, group := range []string{"g", "late"} {
@@ -90,16 +98,16 @@ func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 }
 
 // wantGroupStates checks the states of the groups of q, in the order of their names, and that their diagnoses agree.
-func (r *rig) wantGroupStates(want ...GroupState) {
+func (r *rig) wantGroupStates(want ...query.GroupState) {
 	r.Helper()
-	groups, err := r.b.ConsumerGroups(r.Context(), DefaultTenant)
+	groups, err := shortcut.ConsumerGroups(r.Context(), r.b.Query, state.DefaultTenant)
 	r.must(err)
 	assert.Equal(r, len(groups), len(want))
 	for i := range groups {
 		assert.Equal(r, groups[i].State, want[i])
-		found, err := r.b.Diagnose(r.Context(), DefaultTenant, "q", groups[i].Group)
+		found, err := r.b.Inspect.Diagnose(r.Context(), state.DefaultTenant, "q", groups[i].Group)
 		r.must(err)
-		assert.Equal(r, found.NeverConsumed, want[i] == GroupDead)
+		assert.Equal(r, found.NeverConsumed, want[i] == query.GroupDead)
 	}
 }
 
@@ -108,12 +116,12 @@ func TestR94_AGroupWhosePartitionsAreGoneIsNotDead(t *testing.T) {
 		t.Run(delivery, func(t *testing.T) {
 			r := newIdleRig(t, "delivery="+delivery)
 			r.finishIn("q", "acme/~")
-			r.popReq(func(q *PopRequest) { q.Group, q.Mode = "typo", "new" })
-			r.leftAfter(5*Minute, "")
-			r.wantGroupStates(GroupStable, GroupDead)
+			r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "typo", "new" })
+			r.leftAfter(5*state.Minute, "")
+			r.wantGroupStates(query.GroupStable, query.GroupDead)
 			r.reopen()
 			r.push("b")
-			r.wantGroupStates(GroupStable, GroupDead)
+			r.wantGroupStates(query.GroupStable, query.GroupDead)
 		})
 	}
 }
@@ -121,23 +129,23 @@ func TestR94_AGroupWhosePartitionsAreGoneIsNotDead(t *testing.T) {
 func TestR94_TheRecordOfDeliveriesIsWrittenOnceAndGoesWithItsGroup(t *testing.T) {
 	r := newIdleRig(t)
 	for _, deleteMetadata := range []bool{false, true} {
-		before := r.b.engine.State.LastVersion
+		before := r.b.Engine.State.LastVersion
 		for range 2 {
 			r.finishIn("q", "a", "b")
-			r.leftAfter(5*Minute, "")
+			r.leftAfter(5*state.Minute, "")
 		}
-		assert.Equal(t, r.b.engine.State.LastVersion, before+1+2) // each round raises the first offset too
-		_, _, err := r.b.RemoveGroup(t.Context(), DefaultTenant, "g", nil, deleteMetadata)
+		assert.Equal(t, r.b.Engine.State.LastVersion, before+1+2) // each round raises the first offset too
+		_, _, err := r.b.Admin.DeleteGroup(t.Context(), state.DefaultTenant, "g", nil, deleteMetadata)
 		r.must(err)
-		assert.Equal(t, r.b.engine.State.Rows.Len(), 1) // that of the first offset
+		assert.Equal(t, r.b.Engine.State.Rows.Len(), 1) // that of the first offset
 		r.popAs("g", 1)
-		r.wantGroupStates(GroupDead)
+		r.wantGroupStates(query.GroupDead)
 	}
 	r.finishIn("q", "p")
-	r.leftAfter(5*Minute, "")
-	_, err := r.b.DeleteQueue(t.Context(), DefaultTenant, "q")
+	r.leftAfter(5*state.Minute, "")
+	_, err := r.b.Admin.DeleteQueue(t.Context(), state.DefaultTenant, "q")
 	r.must(err)
-	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), 0)
 }
 
 func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
@@ -145,18 +153,18 @@ func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 		queue, option, partition, format string
 		stays                            int64
 	}{
-		{"plain", "leaseTime=9", "p", "1", 30 * Day},
-		{"orders.fifo", "leaseTime=9", "p", "1", 30 * Day},
-		{"named", "spreadPartitions=9", "p", "5", 30 * Day},
-		{"spread", "spreadPartitions=9", "~0", "5", 15 * Minute},
-		{"parallel", "delivery=parallel", "acme/~", "6", 15 * Minute},
-		{"long.fifo", "partitionIdleSeconds=8640000", "p", "6", 100 * Day},
+		{"plain", "leaseTime=9", "p", "1", 30 * state.Day},
+		{"orders.fifo", "leaseTime=9", "p", "1", 30 * state.Day},
+		{"named", "spreadPartitions=9", "p", "5", 30 * state.Day},
+		{"spread", "spreadPartitions=9", "~0", "5", 15 * state.Minute},
+		{"parallel", "delivery=parallel", "acme/~", "6", 15 * state.Minute},
+		{"long.fifo", "partitionIdleSeconds=8640000", "p", "6", 100 * state.Day},
 	} {
 		t.Run(c.queue, func(t *testing.T) {
-			r := newRig(t, func(c *Config) { c.TxnWindowSeconds = 1 })
+			r := newRig(t, func(c *engine.Config) { c.TxnWindowSeconds = 1 })
 			r.settings(c.queue, append([]string{c.option}, briefOptions...)...)
 			r.finishIn(c.queue, c.partition)
-			r.idleFor(c.stays - Second)
+			r.idleFor(c.stays - state.Second)
 			assert.Equal(t, r.partitionsLeft(c.queue), c.partition)
 			r.wantFormat(c.format)
 			r.idleFor(c.stays / 2)
@@ -169,19 +177,19 @@ func TestR94_TheDefaultTimeDependsOnTheKindOfQueue(t *testing.T) {
 func TestR94_AChangedTimeReachesExistingPartitions(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "p")
-	r.leftAfter(30*Second, "p")
+	r.leftAfter(30*state.Second, "p")
 	r.idleSettings("partitionIdleSeconds=9223372036854775807")
-	r.leftAfter(99*Day, "p")
+	r.leftAfter(99*state.Day, "p")
 	r.idleSettings()
-	r.leftAfter(5*Minute, "")
+	r.leftAfter(5*state.Minute, "")
 }
 
 func TestR94_TheSwitchOfTheBrokerOverrulesTheOption(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.CleanupOff = true })
+	r := newRig(t, func(c *engine.Config) { c.CleanupOff = true })
 	r.idleSettings()
 	r.finishIn("q", "p")
-	r.leftAfter(99*Day, "p")
-	got, err := r.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Merge: true})
+	r.leftAfter(99*state.Day, "p")
+	got, err := r.b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Merge: true})
 	r.must(err)
 	assert.DeepEqual(t, got.Warnings,
 		[]string{"partitionIdleSeconds has no effect: QUEEN_PARTITION_CLEANUP_ENABLED is false"})
@@ -190,11 +198,11 @@ func TestR94_TheSwitchOfTheBrokerOverrulesTheOption(t *testing.T) {
 func TestR94_APartitionOutlastsItsDedupWindow(t *testing.T) {
 	r := newIdleRig(t, "dedupWindowSeconds=3600")
 	r.finishIn("q", "p")
-	r.leftAfter(Hour-Second, "p")
-	got, err := r.storeEitherWay([]PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+	r.leftAfter(state.Hour-state.Second, "p")
+	got, err := r.storeEitherWay([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
 	r.must(err)
-	assert.Equal(t, got[0].Status, PushDuplicate)
-	r.leftAfter(5*Minute, "")
+	assert.Equal(t, got[0].Status, produce.PushDuplicate)
+	r.leftAfter(5*state.Minute, "")
 }
 
 func TestR94_APartitionOutlastsItsAckWindow(t *testing.T) {
@@ -203,9 +211,9 @@ func TestR94_APartitionOutlastsItsAckWindow(t *testing.T) {
 	r.push("a")
 	got := r.pop(1)
 	got.ack("a=completed")
-	r.leftAfter(15*Minute-Second, "p")
+	r.leftAfter(15*state.Minute-state.Second, "p")
 	assert.Assert(t, got.ack("a=completed")[0].Success)
-	r.leftAfter(5*Minute, "")
+	r.leftAfter(5*state.Minute, "")
 }
 
 func TestR94_UnfinishedWorkKeepsItsPartition(t *testing.T) {
@@ -217,11 +225,11 @@ func TestR94_UnfinishedWorkKeepsItsPartition(t *testing.T) {
 				r.pop(1).want("a").ack(ack)
 			}
 			r.pushTo("q", "waiting"+suffix, "b")
-			r.leftAfter(Day, fmt.Sprintf("dead%[1]s retry%[1]s waiting%[1]s", suffix))
-			assert.Equal(t, sortedIDs(r.popReq(func(q *PopRequest) { q.AutoAck = true }).Messages), "a b")
-			_, err := r.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q")})
+			r.leftAfter(state.Day, fmt.Sprintf("dead%[1]s retry%[1]s waiting%[1]s", suffix))
+			assert.Equal(t, sortedIDs(r.popReq(func(q *consume.PopRequest) { q.AutoAck = true }).Messages), "a b")
+			_, err := r.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})
 			r.must(err)
-			r.leftAfter(2*Day, "")
+			r.leftAfter(2*state.Day, "")
 		})
 	}
 }
@@ -232,10 +240,10 @@ func TestR94_ALeaseOnARemovedMessageKeepsThePartitionUntilItExpires(t *testing.T
 			r := newIdleRig(t, "delivery="+delivery, "maxWaitTimeSeconds=1", "leaseTime=3600")
 			r.pushTo("q", "acme/~", "a")
 			r.pop(1).want("a")
-			r.leftAfter(Hour-Second, "acme/~")
-			r.leftAfter(8*Second, "acme/~")
-			r.leftAfter(2*Day, "")
-			assert.Equal(t, len(r.b.Losses()), 1)
+			r.leftAfter(state.Hour-state.Second, "acme/~")
+			r.leftAfter(8*state.Second, "acme/~")
+			r.leftAfter(2*state.Day, "")
+			assert.Equal(t, len(r.b.Losses.All()), 1)
 			r.pushTo("q", "acme/~", "b")
 			r.pop(9).want("b").attempt(1)
 		})
@@ -245,59 +253,59 @@ func TestR94_ALeaseOnARemovedMessageKeepsThePartitionUntilItExpires(t *testing.T
 func TestR94_APositionWithMetadataOrPastTheEndKeepsItsPartition(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "ahead", "noted", "plain")
-	r.storePosition(Position{Group: "reader", Partition: "ahead", Offset: 2})
-	r.storePosition(Position{Group: "reader", Partition: "noted", Offset: 1, Metadata: "m"})
-	r.storePosition(Position{Group: "reader", Partition: "plain", Offset: 1})
-	r.leftAfter(Hour, "ahead noted")
-	r.leftAfter(99*Day, "ahead noted")
-	_, _, err := r.b.RemoveGroup(t.Context(), DefaultTenant, "reader", nil, true)
+	r.storePosition(consume.Position{Group: "reader", Partition: "ahead", Offset: 2})
+	r.storePosition(consume.Position{Group: "reader", Partition: "noted", Offset: 1, Metadata: "m"})
+	r.storePosition(consume.Position{Group: "reader", Partition: "plain", Offset: 1})
+	r.leftAfter(state.Hour, "ahead noted")
+	r.leftAfter(99*state.Day, "ahead noted")
+	_, _, err := r.b.Admin.DeleteGroup(t.Context(), state.DefaultTenant, "reader", nil, true)
 	r.must(err)
-	r.leftAfter(2*Day, "")
+	r.leftAfter(2*state.Day, "")
 }
 
 func TestR94_AReaderByOffsetGetsNoShortTimeByDefault(t *testing.T) {
 	r := newIdleRig(t, "partitionIdleSeconds=0", "delivery=parallel")
 	r.finishIn("q", "popped")
 	r.push("a")
-	r.storePosition(Position{Group: "g", Partition: "p", Offset: 1})
-	r.leftAfter(29*Day, "p")
-	r.leftAfter(4*Day, "")
+	r.storePosition(consume.Position{Group: "g", Partition: "p", Offset: 1})
+	r.leftAfter(29*state.Day, "p")
+	r.leftAfter(4*state.Day, "")
 }
 
 func TestR94_AStartTimeInTheFutureSkipsNothingOnAKnownPartition(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "p")
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "without-cursor", "new" })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "without-cursor", "new" })
 	for _, group := range []string{"without-cursor", "g"} {
-		_, err := r.b.SetSubscription(t.Context(), DefaultTenant, group, r.now+2*Day)
+		_, err := r.b.Admin.SetSubscription(t.Context(), state.DefaultTenant, group, r.now+2*state.Day)
 		r.must(err)
-		r.leftAfter(2*Day-Second, "p")
+		r.leftAfter(2*state.Day-state.Second, "p")
 	}
-	r.leftAfter(2*Day, "")
+	r.leftAfter(2*state.Day, "")
 }
 
 func TestR94_TheStateOfAnyQueryKeepsItsPartition(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "a", "b", "c", "d", "e")
 	for _, names := range []string{"d", "ab", "ae"} {
-		at := r.registerStream(DefaultTenant, names, "h")
+		at := r.registerStream(state.DefaultTenant, names, "h")
 		for _, name := range names {
 			at.Partition = r.part(string(name)).UUID.String()
-			r.streamCycle(DefaultTenant, upserts(at, 2, 1), CycleCommitted)
+			r.streamCycle(state.DefaultTenant, upserts(at, 2, 1), consume.CycleCommitted)
 		}
 	}
-	r.leftAfter(99*Day, "a b d e")
-	r.registerStream(DefaultTenant, "ab", "reset")
-	r.leftAfter(4*Day, "a d e")
+	r.leftAfter(99*state.Day, "a b d e")
+	r.registerStream(state.DefaultTenant, "ab", "reset")
+	r.leftAfter(4*state.Day, "a d e")
 }
 
 func TestSQ28_APartitionStaysWhileItsLastMessageIsAheadOfTheClock(t *testing.T) {
-	c := newClockRig(t, Day)
+	c := newClockRig(t, state.Day)
 	c.idleSettings()
 	c.finishIn("q", "p")
 	c.set(0)
-	c.leftAfter(Day-Minute, "p")
-	c.leftAfter(2*Day, "")
+	c.leftAfter(state.Day-state.Minute, "p")
+	c.leftAfter(2*state.Day, "")
 }
 
 func TestR94_OldHandlesCompleteNothingInANewPartition(t *testing.T) {
@@ -308,14 +316,14 @@ func TestR94_OldHandlesCompleteNothingInANewPartition(t *testing.T) {
 			job := r.pop(1).want("a")
 			job.ack("a=completed")
 			received := r.receive(1, 30).want("b")
-			received.settles(true, "b", ReceiptApplied)
-			r.leftAfter(5*Minute, "")
+			received.settles(true, "b", consume.ReceiptApplied)
+			r.leftAfter(5*state.Minute, "")
 
 			r.pushTo("q", "acme/~", "a", "b")
 			r.receive(2, 30).want("a b")
-			received.settles(true, "b", ReceiptDone)
+			received.settles(true, "b", consume.ReceiptDone)
 			assert.Assert(t, !r.ackItems("", ackCallOf(t, job.Messages[0].PartitionUUID, "", "a=completed"))[0].Success)
-			r.pass(Minute)
+			r.pass(state.Minute)
 			r.pop(9).want("a b")
 		})
 	}
@@ -324,24 +332,24 @@ func TestR94_OldHandlesCompleteNothingInANewPartition(t *testing.T) {
 func TestR94_TimersAndTheSpoolCreateAPartitionAgain(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "spooled", "timed")
-	_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{
-		{Queue: "q", Partition: "timed", TxnID: []byte("t"), Payload: []byte("1"), Delay: &Delay{Micros: Hour}},
+	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{
+		{Queue: "q", Partition: "timed", TxnID: []byte("t"), Payload: []byte("1"), Delay: &produce.Delay{Micros: state.Hour}},
 	})
 	r.must(err)
 	r.maintenance(true)
 	r.spoolTo("q", "spooled", "s")
-	r.leftAfter(5*Minute, "")
+	r.leftAfter(5*state.Minute, "")
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
-	r.fireAfter(Hour)
+	r.must(r.b.Producer.DrainSpool())
+	r.fireAfter(state.Hour)
 	assert.Equal(t, sortedIDs(r.popAs("g", 9).Messages), "s t")
 }
 
 func TestR94_AWaitingPopOutlastsItsPartition(t *testing.T) {
 	r := newIdleRig(t, "partitionIdleSeconds=5")
 	r.finishIn("q", "p")
-	waiting := r.parkPoll(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })
-	r.leftAfter(12*Second, "")
+	waiting := r.parkPoll(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })
+	r.leftAfter(12*state.Second, "")
 	r.push("b")
 	waiting.gets("b")
 }
@@ -349,15 +357,15 @@ func TestR94_AWaitingPopOutlastsItsPartition(t *testing.T) {
 func TestR94_TheRateOfAKeyOutlastsItsPartition(t *testing.T) {
 	r := newIdleRig(t)
 	r.pop(1).want("")
-	r.setFlow(FlowPolicy{})
-	r.overrideKey("p", KeyLimits{Rate: FlowRate{Messages: 1, PerSeconds: 3600, Burst: 1}})
-	r.pass(2 * Hour)
+	r.setFlow(state.FlowPolicy{})
+	r.overrideKey("p", state.KeyLimits{Rate: state.FlowRate{Messages: 1, PerSeconds: 3600, Burst: 1}})
+	r.pass(2 * state.Hour)
 	r.push("a")
 	r.pop(1).want("a").ack("a=completed")
-	r.leftAfter(5*Minute, "")
+	r.leftAfter(5*state.Minute, "")
 	r.push("b")
 	r.pop(1).want("")
-	r.pass(Hour)
+	r.pass(state.Hour)
 	r.pop(1).want("b")
 }
 
@@ -366,17 +374,17 @@ func TestR94_AMoveTaskLeavesNoPartitionBehind(t *testing.T) {
 	r.push("a")
 	r.startMove(0)
 	r.moves("COMPLETED 1")
-	r.leftAfter(Hour, "")
+	r.leftAfter(state.Hour, "")
 }
 
 func TestR94_OffloadedMessagesKeepTheirPartition(t *testing.T) {
 	r := newOffloadRig(t)
-	r.options(func(o *Options) { o.PartitionIdleSeconds = 1 })
+	r.options(func(o *state.Options) { o.PartitionIdleSeconds = 1 })
 	r.offloaded("p", "a")
-	r.leftAfter(2*Day, "p")
+	r.leftAfter(2*state.Day, "p")
 	r.pop(1).want("a").ack("a=completed")
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 1 })
-	r.leftAfter(2*Day, "")
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 1 })
+	r.leftAfter(2*state.Day, "")
 }
 
 // In each round, the partitions are due for removal when the pushes to half of them begin.
@@ -384,8 +392,8 @@ func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
 	r := newIdleRig(t)
 	names := series("p", 32)
 	for round := range 40 {
-		r.idleFor(8 * Second)
-		r.pass(2 * Minute)
+		r.idleFor(8 * state.Second)
+		r.pass(2 * state.Minute)
 		var ids []string
 		var running sync.WaitGroup
 		for i, name := range names[round%3*8:][:16] {
@@ -393,9 +401,9 @@ func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
 				running.Go(func() { assert.Check(t, r.b.Maintain()) })
 			}
 			ids = append(ids, fmt.Sprint(name, "-", round))
-			item := PushItem{Queue: "q", Partition: name, TxnID: []byte(ids[i]), Payload: []byte("1")}
+			item := produce.PushItem{Queue: "q", Partition: name, TxnID: []byte(ids[i]), Payload: []byte("1")}
 			running.Go(func() {
-				_, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{item})
+				_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{item})
 				assert.Check(t, err)
 			})
 		}
@@ -404,10 +412,10 @@ func TestR94_PushesThatRaceWithTheRemovalArriveOnce(t *testing.T) {
 			r.reopen()
 		}
 		slices.Sort(ids)
-		got := r.popReq(func(q *PopRequest) { q.AutoAck = true })
+		got := r.popReq(func(q *consume.PopRequest) { q.AutoAck = true })
 		assert.Equal(t, sortedIDs(got.Messages), strings.Join(ids, " "))
 	}
-	r.leftAfter(Hour, "")
+	r.leftAfter(state.Hour, "")
 }
 
 func TestR94_AReaderThatHasAlsoPoppedGetsNoShortTime(t *testing.T) {
@@ -415,9 +423,9 @@ func TestR94_AReaderThatHasAlsoPoppedGetsNoShortTime(t *testing.T) {
 		t.Run(option, func(t *testing.T) {
 			r := newIdleRig(t, "partitionIdleSeconds=0", option)
 			r.finishIn("q", "p")
-			r.storePosition(Position{Group: "g", Partition: "p", Offset: 1})
-			r.leftAfter(29*Day, "p")
-			r.leftAfter(4*Day, "")
+			r.storePosition(consume.Position{Group: "g", Partition: "p", Offset: 1})
+			r.leftAfter(29*state.Day, "p")
+			r.leftAfter(4*state.Day, "")
 		})
 	}
 }
@@ -428,10 +436,10 @@ func TestR94_AFIFOQueueGetsTheShortTimeFromTheSQSAPI(t *testing.T) {
 	r.settings("served.fifo", briefOptions...)
 	r.finishIn("created.fifo", "old")
 	r.finishIn("served.fifo", "old")
-	r.idleFor(Hour)
+	r.idleFor(state.Hour)
 	assert.Equal(t, r.partitionsLeft("created.fifo"), "")
 	assert.Equal(t, r.partitionsLeft("served.fifo"), "old")
 	r.sendWithKeys("served.fifo", "a")
-	r.idleFor(Hour)
+	r.idleFor(state.Hour)
 	assert.Equal(t, r.partitionsLeft("served.fifo"), "p")
 }

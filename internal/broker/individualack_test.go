@@ -7,13 +7,20 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend"
+	"queend/internal/inspect"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/stream"
 )
 
 // newIndividualRig returns a rig whose queue q has individual acks and these messages.
 func newIndividualRig(t *testing.T, ids ...string) *rig {
 	r := newRig(t)
-	r.options(func(o *Options) { o.AckIndividually, o.LeaseTime = true, 9 })
+	r.options(func(o *state.Options) { o.AckIndividually, o.LeaseTime = true, 9 })
 	r.push(ids...)
 	return r
 }
@@ -28,12 +35,12 @@ func TestA19_AnAckCompletesOnlyItsMessage(t *testing.T) {
 		r.said(p.ack("d=completed b=completed"), "ok")
 		r.said(p.ack("d=completed"), "noop")
 		r.said(p.ack("b=failed"), "passed")
-		r.owes(QueueMode, 4, 2)
+		r.owes(state.QueueMode, 4, 2)
 		between(r)
-		r.pass(10 * Second)
+		r.pass(10 * state.Second)
 		p = r.pop(3).want("a c e").attempt(2)
 		assert.Assert(t, !p.ack("e=completed a=completed")[0].LeaseReleased)
-		assert.Equal(t, int(r.cursor(QueueMode)), 1)
+		assert.Equal(t, int(r.cursor(state.QueueMode)), 1)
 		assert.Assert(t, p.ack("c=completed")[0].LeaseReleased)
 		r.said(p.ack("c=completed"), "ok") // a repeat (R34)
 		assert.Assert(t, r.part("p").Cursors.Find(1).Inflight == nil)
@@ -54,44 +61,44 @@ func TestA19_ATransactionSettlesSinglyToo(t *testing.T) {
 	r := newIndividualRig(t, "a", "b")
 	p := r.pop(2)
 	assert.Assert(t, r.transact(r.txnAcks(p.LeaseID.String(), "b=completed")).Success)
-	r.pass(10 * Second)
+	r.pass(10 * state.Second)
 	r.pop(10).want("a")
 }
 
 func TestA19_MarksOutliveTheOptionAndOtherMovesOfTheCursor(t *testing.T) {
 	for name, passA := range map[string]func(*rig){
 		"cumulative ack": func(r *rig) {
-			r.options(func(o *Options) { o.AckIndividually = false })
+			r.options(func(o *state.Options) { o.AckIndividually = false })
 			assert.Assert(r.T, r.pop(1).want("a").ack("a=completed")[0].LeaseReleased)
 		},
 		"autoAck": func(r *rig) { r.drainOneByOne(1) },
 		"skip": func(r *rig) {
-			_, err := r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "p"})
+			_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
 			r.must(err)
 		},
 		"purge": func(r *rig) {
 			r.pop(1).ack("a=retry")
-			_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: new(r.now - 15*Second)})
+			_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - 15*state.Second)})
 			r.must(err)
 		},
 		"retention": func(r *rig) {
-			r.options(func(o *Options) { o.MaxWaitTimeSeconds = 15 })
+			r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 15 })
 			r.b.retention.Run()
 		},
 		"delivery limit": func(r *rig) {
-			r.options(func(o *Options) { o.MaxDeliveries = 1 })
+			r.options(func(o *state.Options) { o.MaxDeliveries = 1 })
 			r.pop(1).want("a")
-			r.pass(10 * Second)
+			r.pass(10 * state.Second)
 			r.pop(1).want("c").ack("c=retry")
-			r.options(func(o *Options) { o.MaxDeliveries = 0 })
+			r.options(func(o *state.Options) { o.MaxDeliveries = 0 })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newIndividualRig(t, "a")
-			r.pass(10 * Second)
+			r.pass(10 * state.Second)
 			r.push("b", "c", "d", "e")
 			r.pop(5).ack("b=completed d=completed")
-			r.pass(10 * Second)
+			r.pass(10 * state.Second)
 			passA(r)
 			r.pop(10).want("c e")
 		})
@@ -101,9 +108,9 @@ func TestA19_MarksOutliveTheOptionAndOtherMovesOfTheCursor(t *testing.T) {
 func TestA19_ASeekForgetsTheMarks(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=completed")
-	res, err := r.b.Seek(r.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", To: SeekTarget{ToBeginning: true}})
+	res, err := r.b.Admin.Seek(r.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToBeginning: true}})
 	r.must(err)
-	assert.Equal(t, res, SeekResult{Partitions: 1, Repeated: 1})
+	assert.Equal(t, res, admin.SeekResult{Partitions: 1, Repeated: 1})
 	r.pop(10).want("a b c")
 }
 
@@ -113,18 +120,18 @@ func TestA19_ExpiryAndRemovalLeaveCompletedMessagesAlone(t *testing.T) {
 	r.expire()
 	r.wantLosses("default/maxWaitTimeSeconds=2")
 
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds, o.FileExpired = 0, true })
-	r.pushWith(Terms{TTLSeconds: 5}, "p", "d", "e", "f")
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds, o.FileExpired = 0, true })
+	r.pushWith(produce.Terms{TTLSeconds: 5}, "p", "d", "e", "f")
 	r.push("g")
 	r.pop(3).ack("e=completed")
-	r.pass(10 * Second)
+	r.pass(10 * state.Second)
 	r.pop(10).want("g")
 	r.wantDeadLetters("f:expired d:expired")
 }
 
 func TestA19_AReusedIDNamesTheMessageThatIsNotDone(t *testing.T) {
 	r := newIndividualRig(t, "a")
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	r.push("x")
 	r.push("x")
 	p := r.pop(3)
@@ -162,18 +169,20 @@ func TestA19_TheGapsOfAPartitionAreBounded(t *testing.T) {
 func TestA19_TheListOfMessagesShowsTheMarks(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c", "d", "e", "f", "g")
 	r.pop(7).ack("b=completed d=completed e=completed g=completed")
-	status := func(s MessageStatus) func(*MessagesQuery) { return func(q *MessagesQuery) { q.Status = s } }
-	r.browses("g e d b", status(StatusCompleted))
-	r.browses("f c a", status(StatusProcessing))
+	status := func(s query.MessageStatus) func(*query.MessagesQuery) {
+		return func(q *query.MessagesQuery) { q.Status = s }
+	}
+	r.browses("g e d b", status(query.StatusCompleted))
+	r.browses("f c a", status(query.StatusProcessing))
 }
 
 func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=dlq")
 	r.popAs("g", 3).ack("b=completed")
-	d, err := r.b.MessageByAddress(r.Context(), DefaultTenant, r.part("p").UUID.String(), []byte("b"))
+	d, err := r.b.Query.MessageByAddress(r.Context(), state.DefaultTenant, r.part("p").UUID.String(), []byte("b"), queend.NoOffset)
 	r.must(err)
-	assert.Equal(t, d.QueueStatus, StatusCompleted)
+	assert.Equal(t, d.QueueStatus, query.StatusCompleted)
 	assert.Equal(t, int(d.ConsumedBy), 1)
 	assert.Assert(t, d.LeaseExpires == nil)
 	var got []string
@@ -186,7 +195,7 @@ func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
 func TestA19_ALeaseHoldsNoMarkedMessage(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=completed")
-	leases, _, err := r.b.Leases(r.Context(), WorkQuery{Tenant: DefaultTenant, Limit: 10})
+	leases, _, err := r.b.Inspect.Leases(r.Context(), inspect.WorkQuery{Tenant: state.DefaultTenant, Limit: 10})
 	r.must(err)
 	assert.Equal(t, int(leases[0].Messages), 2)
 	r.popAs("g", 3).ack("a=completed b=completed c=completed")
@@ -196,18 +205,18 @@ func TestA19_ALeaseHoldsNoMarkedMessage(t *testing.T) {
 func TestA19_TheDiagnosisLeavesOutMarkedMessages(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c", "d", "e")
 	r.pop(5).ack("b=completed c=failed")
-	r.wantFindings(QueueMode, "message_failing:notice", "2 messages wait behind it")
+	r.wantFindings(state.QueueMode, "message_failing:notice", "2 messages wait behind it")
 	r.pop(5).ack("c=completed")
-	r.wantFindings(QueueMode, "healthy:ok", "3 messages left")
+	r.wantFindings(state.QueueMode, "healthy:ok", "3 messages left")
 }
 
 func TestA19_ACycleTakesAMarkedMessageForCommitted(t *testing.T) {
 	r := newIndividualRig(t, "a", "b")
 	r.pop(2).ack("b=dlq:bad")
-	at := r.registerStream(DefaultTenant, "n", "h")
+	at := r.registerStream(state.DefaultTenant, "n", "h")
 	at.Partition = r.part("p").UUID.String()
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("b"), DeadLetter: true}}, CycleRefused)
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("b"), KeepLease: true}}, CycleRepeated)
+	r.streamCycle(state.DefaultTenant, &stream.Cycle{Address: at, Ack: &consume.CycleAck{TxnID: []byte("b"), DeadLetter: true}}, consume.CycleRefused)
+	r.streamCycle(state.DefaultTenant, &stream.Cycle{Address: at, Ack: &consume.CycleAck{TxnID: []byte("b"), KeepLease: true}}, consume.CycleRepeated)
 	r.wantDeadLetters("b:bad")
 	r.pop(2).want("a")
 }

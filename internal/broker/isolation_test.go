@@ -8,6 +8,11 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // crashRun simulates workers that pop for their free places and renew their leases, in steps of a second. A job whose
@@ -36,7 +41,7 @@ type crashWorker struct {
 }
 
 type runningJob struct {
-	Delivered
+	consume.Delivered
 	lease string
 	ends  int
 }
@@ -88,7 +93,7 @@ func (c *crashRun) run() {
 		for i := range workers {
 			c.step(&workers[i])
 		}
-		c.pass(Second)
+		c.pass(state.Second)
 	}
 	for _, l := range c.page().Letters {
 		assert.Assert(c, strings.HasPrefix(string(l.TxnID), "bad") && l.Attempts >= c.limit, "%s after %d", l.TxnID, l.Attempts)
@@ -96,12 +101,12 @@ func (c *crashRun) run() {
 }
 
 func (c *crashRun) fill() {
-	c.options(func(o *Options) { o.MaxDeliveries, o.LeaseTime, o.Priorities = c.limit, crashLease, c.urgentBad })
+	c.options(func(o *state.Options) { o.MaxDeliveries, o.LeaseTime, o.Priorities = c.limit, crashLease, c.urgentBad })
 	ids := append(series("good", c.good), series("bad", c.bad)...)
 	c.random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	c.open = map[string]bool{}
 	for i, id := range ids {
-		item := PushItem{Queue: "q", Partition: id, TxnID: []byte(id), Payload: []byte("1")}
+		item := produce.PushItem{Queue: "q", Partition: id, TxnID: []byte(id), Payload: []byte("1")}
 		if c.partitions > 0 {
 			item.Partition = fmt.Sprint(i % c.partitions)
 		}
@@ -110,7 +115,7 @@ func (c *crashRun) fill() {
 		} else {
 			item.Terms.Priority = 9
 		}
-		_, err := c.storeEitherWay([]PushItem{item})
+		_, err := c.storeEitherWay([]produce.PushItem{item})
 		c.must(err)
 	}
 }
@@ -125,7 +130,7 @@ func (c *crashRun) step(w *crashWorker) {
 	}
 	w.jobs = slices.DeleteFunc(w.jobs, c.finishOrRenew)
 	for c.second >= w.upAt && len(w.jobs) < c.places {
-		res := c.popReq(func(q *PopRequest) { q.Batch, q.PerPartition = min(c.perPop, c.places-len(w.jobs)), 1 })
+		res := c.popReq(func(q *consume.PopRequest) { q.Batch, q.PerPartition = min(c.perPop, c.places-len(w.jobs)), 1 })
 		if len(res.Messages) == 0 {
 			return
 		}
@@ -142,7 +147,7 @@ func (c *crashRun) finishOrRenew(j runningJob) (finished bool) {
 		return true
 	}
 	if c.second%(crashLease/3) == 0 {
-		_, _, err := c.b.Extend(c.Context(), DefaultTenant, j.lease, crashLease)
+		_, _, err := shortcut.Extend(c.Context(), c.b.Consumer, state.DefaultTenant, j.lease, crashLease)
 		c.must(err)
 	}
 	return false
@@ -151,19 +156,19 @@ func (c *crashRun) finishOrRenew(j runningJob) (finished bool) {
 // killedRig has n jobs, each in a partition of its own, whose worker was killed some times while it held all of them.
 func killedRig(t *testing.T, limit int64, n, kills int) *rig {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxDeliveries, o.LeaseTime = limit, 30 })
+	r.options(func(o *state.Options) { o.MaxDeliveries, o.LeaseTime = limit, 30 })
 	for _, id := range series("j", n) {
 		r.pushTo("q", id, id)
 	}
 	for range kills {
 		assert.Equal(t, len(r.takeAll()), n)
-		r.pass(31 * Second)
+		r.pass(31 * state.Second)
 	}
 	return r
 }
 
 // takeAll pops until a pop is empty, and returns the items that complete the messages.
-func (r *rig) takeAll() (acks []AckItem) {
+func (r *rig) takeAll() (acks []consume.AckItem) {
 	for res := r.popReq(); len(res.Messages) > 0; res = r.popReq() {
 		for _, m := range res.Messages {
 			acks = append(acks, ackCallOf(r.T, m.PartitionUUID, res.LeaseID.String(), string(m.TxnID)+"=completed")...)
@@ -200,18 +205,18 @@ func TestA3_NewJobsNeverWaitForSuspects(t *testing.T) {
 func TestA3_ALongJobDoesNotHoldTheOtherSuspectsForEver(t *testing.T) {
 	for _, limit := range []int64{0, 5} {
 		r := killedRig(t, limit, 3, 2)
-		_, _, err := r.b.Extend(t.Context(), DefaultTenant, r.takeAll()[0].Lease, 86400)
+		_, _, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, r.takeAll()[0].Lease, 86400)
 		r.must(err)
-		r.pass(2*Minute - Second)
+		r.pass(2*state.Minute - state.Second)
 		r.pop(10).want("")
-		r.pass(2 * Second)
+		r.pass(2 * state.Second)
 		assert.Equal(t, len(r.takeAll()), 2)
 	}
 }
 
 func TestA3_ABatchIsNotGivenUpForItsFirstMessage(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxDeliveries = 1 })
+	r.options(func(o *state.Options) { o.MaxDeliveries = 1 })
 	r.push("good", "bad")
 	r.pop(2).release()
 	r.pop(2).want("good").ack("good=completed")
@@ -229,15 +234,15 @@ func TestA3_TheDiagnosisNamesTheIsolation(t *testing.T) {
 func TestA3_WithoutALimitLeasesMayExpireOnPurpose(t *testing.T) {
 	r := killedRig(t, 0, 3, 2)
 	assert.Equal(t, len(r.takeAll()), 1)
-	r.pass(16 * Second)
+	r.pass(16 * state.Second)
 	assert.Equal(t, len(r.takeAll()), 2)
 
 	for range 4 {
 		for _, id := range series("j", 3) {
-			pinned := r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "pinned", true, id })
+			pinned := r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "pinned", true, id })
 			(&popped{r, pinned}).want(id)
 		}
-		r.pass(Minute)
+		r.pass(state.Minute)
 	}
 }
 
@@ -245,7 +250,7 @@ func TestA3_ASuspectIsNotGivenUpForTheCrashOfANewJob(t *testing.T) {
 	r := killedRig(t, 3, 1, 2)
 	r.push("bad")
 	r.pop(10).want("j0 bad")
-	r.pass(Minute)
+	r.pass(state.Minute)
 	assert.Equal(t, len(r.takeAll()), 1)
 	r.wantDeadLetters("")
 }

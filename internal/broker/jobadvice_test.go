@@ -7,6 +7,12 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/store/scan"
 )
 
 func TestP3_TheDiagnosisNamesDamagedJobsAndCountsTheOthersAsReady(t *testing.T) {
@@ -20,8 +26,8 @@ func TestP3_TheDiagnosisNamesDamagedJobsAndCountsTheOthersAsReady(t *testing.T) 
 		r.wantFindings("", "damaged:problem", "hold up no other job")
 		f := r.diagnose("").Findings[0]
 		assert.Assert(t, !strings.Contains(f.Remedy, "seek"), f.Remedy)
-		skip := SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: *f.Partition, Offset: f.Offset}
-		skipped, err := r.b.Skip(t.Context(), skip)
+		skip := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: *f.Partition, Offset: f.Offset}
+		skipped, err := r.b.Admin.Skip(t.Context(), skip)
 		r.must(err)
 		assert.Assert(t, skipped.TxnID == nil)
 	}
@@ -30,7 +36,7 @@ func TestP3_TheDiagnosisNamesDamagedJobsAndCountsTheOthersAsReady(t *testing.T) 
 func TestP7_TheDiagnosisBlamesNoJobDuringTheIsolation(t *testing.T) {
 	r := newParallelRig(t, series("j", 2), "maxDeliveries=9")
 	for range 4 {
-		r.pass(Hour)
+		r.pass(state.Hour)
 		r.pop(9)
 	}
 	said := ""
@@ -41,8 +47,8 @@ func TestP7_TheDiagnosisBlamesNoJobDuringTheIsolation(t *testing.T) {
 	assert.Assert(t, strings.Contains(said, "is isolating") && !strings.Contains(said, "skip"), said)
 }
 
-func (r *rig) depthOfGroup(group string) *Depth {
-	d, err := r.b.ScanDepth(r.Context(), DefaultTenant, "q", &group, Page{}, func(*Depth) error { return nil })
+func (r *rig) depthOfGroup(group string) *query.Depth {
+	d, err := r.b.Query.ScanDepth(r.Context(), state.DefaultTenant, "q", &group, scan.Page{}, func(*query.Depth) error { return nil })
 	r.must(err)
 	return d
 }
@@ -51,23 +57,23 @@ func TestP11_MessagesBehindOpenJobsAreNotReady(t *testing.T) {
 	r := newParallelRig(t, series("j", 8))
 	held := r.pop(2)
 	r.settings("q", "delivery=ordered")
-	assert.Equal(t, r.diagnose("").Jobs, JobCounts{Running: 2, Delayed: 6})
+	assert.Equal(t, r.diagnose("").Jobs, delivery.JobCounts{Running: 2, Delayed: 6})
 	r.wantFindings("", "behind_open_jobs:notice", "6 messages wait")
-	assert.Equal(t, r.depthOfGroup(QueueMode).PartitionsReady, 0)
+	assert.Equal(t, r.depthOfGroup(state.QueueMode).PartitionsReady, 0)
 	held.settleJobs("completed")
-	assert.Equal(t, r.depthOfGroup(QueueMode).Ready, int64(6))
+	assert.Equal(t, r.depthOfGroup(state.QueueMode).Ready, int64(6))
 }
 
 func TestP9_AConflatingGroupCountsAndSkipsSingleJobs(t *testing.T) {
 	r := newParallelRig(t, series("j", 3))
 	r.pushTo("q", "p", "a", "b")
-	r.popReq(func(q *PopRequest) {
+	r.popReq(func(q *consume.PopRequest) {
 		q.Group, q.Mode, q.Pinned, q.Partition, q.Conflation = "g", "all", true, "p", true
 	})
 	d := r.depthOfGroup("g")
 	assert.Equal(t, [2]int64{d.EffectivePending, d.EffectiveReady}, [2]int64{4, 3})
-	skip := SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "Default"}
-	skipped, err := r.b.Skip(t.Context(), skip)
+	skip := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Partition: "Default"}
+	skipped, err := r.b.Admin.Skip(t.Context(), skip)
 	r.must(err)
 	assert.Equal(t, skipped.Offset, queend.Offset(0))
 }

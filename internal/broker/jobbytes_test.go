@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/produce"
 )
 
 // pushNoise pushes a job with a payload of about a size, which compression cannot shrink by more than half.
@@ -16,12 +18,12 @@ func (r *rig) pushNoise(id string, bytes int) {
 	noise := make([]byte, bytes/2)
 	_, err := rand.NewChaCha8(seed).Read(noise)
 	r.must(err)
-	r.pushJobs(PushItem{Queue: "q", TxnID: []byte(id), Payload: fmt.Appendf(nil, `"%x"`, noise)})
+	r.pushJobs(produce.PushItem{Queue: "q", TxnID: []byte(id), Payload: fmt.Appendf(nil, `"%x"`, noise)})
 }
 
 func (r *rig) backlogBytes() (n int64) {
 	q := r.part("Default").Queue
-	r.b.engine.Locked(func() { n = q.Options.MaxBytes - r.b.capacity.Room(q).Bytes })
+	r.b.Engine.Locked(func() { n = q.Options.MaxBytes - r.b.capacity.Room(q).Bytes })
 	return n
 }
 

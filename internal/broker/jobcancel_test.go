@@ -7,12 +7,19 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/stream"
 	"queend/test/harness"
 )
 
-func (r *rig) cancel(group, name string) []Job {
+func (r *rig) cancel(group, name string) []job.Job {
 	r.Helper()
-	jobs, err := r.b.CancelJob(r.Context(), scopeOfQ(group), refOf(name))
+	jobs, err := r.b.Jobs.Cancel(r.Context(), scopeOfQ(group), refOf(name))
 	r.must(err)
 	return jobs
 }
@@ -35,14 +42,14 @@ func TestACancelHoldsForAGroupThatComesMuchLaterJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.cancel("", "a")
 		r.cancel("g", "b")
-		r.runFor(3 * 86400 * Second)
+		r.runFor(3 * 86400 * state.Second)
 		r.lastingStates("a=cancelled b=waiting")
 		r.popAs("h", 5).want("b").ack("b=completed")
 		r.popAs("g", 5).want("")
 		r.statesFor("g", "a=cancelled b=cancelled")
 		r.statesFor("h", "a=cancelled b=completed")
-		r.runFor(Second)
-		assert.Equal(r, r.b.engine.State.Notes.Len(), 0)
+		r.runFor(state.Second)
+		assert.Equal(r, r.b.Engine.State.Notes.Len(), 0)
 	})
 }
 
@@ -50,9 +57,9 @@ func TestARunningJobLearnsOfItsCancelAndIsNotRetriedJ6(t *testing.T) {
 	endings := map[string]func(*popped){
 		"failed":  func(p *popped) { p.ack("a=failed~60000") },
 		"dlq":     func(p *popped) { p.ack("a=dlq") },
-		"silence": func(p *popped) { p.r.pass(61 * Second) },
+		"silence": func(p *popped) { p.r.pass(61 * state.Second) },
 		"late": func(p *popped) {
-			p.r.pass(61 * Second)
+			p.r.pass(61 * state.Second)
 			p.r.ackItems("", ackCallOf(p.r.T, p.Messages[0].PartitionUUID, "", "a=completed"))
 		},
 	}
@@ -61,7 +68,7 @@ func TestARunningJobLearnsOfItsCancelAndIsNotRetriedJ6(t *testing.T) {
 			inBothDeliveries(t, func(r *rig, parallel bool) {
 				held := r.pop(1).want("a")
 				assert.Assert(r, r.cancel("", "a")[0].CancelRequested)
-				renewal, err := r.b.Renew(r.Context(), DefaultTenant, held.LeaseID.String(), 1, nil)
+				renewal, err := r.b.Consumer.Extend(r.Context(), state.DefaultTenant, held.LeaseID.String(), 1, nil)
 				r.must(err)
 				assert.Equal(r, renewal.Cancelled[0].TxnID, "a")
 				cancelled, err := held.report("a", "1")
@@ -83,7 +90,7 @@ func TestACancelledJobEndsWithItsLeaseJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).want("a")
 		leaseEnd := r.cancel("", "a")[0].LeaseExpiresAt
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		assert.Equal(r, r.job("a").EndedAt, leaseEnd)
 	})
 }
@@ -117,7 +124,7 @@ func TestAScheduledJobIsCancelledForOneGroupOrForAllJ6(t *testing.T) {
 	r.cancel("g", "b")
 	r.lastingStates("a=cancelled b=scheduled")
 	r.statesFor("g", "a=cancelled b=cancelled")
-	r.runFor(3601 * Second)
+	r.runFor(3601 * state.Second)
 	r.popAs("g", 5).want("")
 	r.popAs("h", 5).want("b")
 	r.statesFor("g", "a=cancelled b=cancelled")
@@ -127,22 +134,22 @@ func TestAScheduledJobIsCancelledForOneGroupOrForAllJ6(t *testing.T) {
 
 func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.pushJob("brief", func(it *PushItem) { it.Terms.TTLSeconds = 20 })
+		r.pushJob("brief", func(it *produce.PushItem) { it.Terms.TTLSeconds = 20 })
 		r.pushJob("later", inAnHour)
-		query := JobQuery{Scope: scopeOfQ(""), WaitMS: 60_000}
+		query := job.Query{Scope: scopeOfQ(""), WaitMS: 60_000}
 		for _, id := range []string{"a", "b", "later", "brief", "unknown"} {
 			query.Jobs = append(query.Jobs, refOf(id))
 		}
-		answer := make(chan []Job, 1)
+		answer := make(chan []job.Job, 1)
 		go func() {
-			jobs, err := r.b.Jobs(r.Context(), query)
+			jobs, err := r.b.Jobs.Get(r.Context(), query)
 			assert.Check(r, err)
 			answer <- jobs
 		}()
 		watching := func(n int) {
 			r.Helper()
 			harness.Await(r.T, 10*time.Second, time.Millisecond, "the watches", func() (is bool) {
-				r.b.engine.Locked(func() { is = r.b.jobs.Watches.Len() == n })
+				r.b.Engine.Locked(func() { is = r.b.Jobs.Watches.Len() == n })
 				return is
 			})
 		}
@@ -153,34 +160,34 @@ func TestAWaitEndsWithTheLastOfItsJobsJ3(t *testing.T) {
 		watching(2)
 		r.cancel("", "later")
 		watching(1)
-		r.pass(21 * Second)
-		var states []JobState
+		r.pass(21 * state.Second)
+		var states []job.State
 		for _, job := range <-answer {
 			states = append(states, job.State)
 		}
-		assert.DeepEqual(r, states, []JobState{"completed", "cancelled", "cancelled", "expired", ""})
+		assert.DeepEqual(r, states, []job.State{"completed", "cancelled", "cancelled", "expired", ""})
 		watching(0)
 	})
 }
 
 func TestACancelLeavesAFinalJobAsItIsJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.pushJob("mortal", func(it *PushItem) { it.Terms = shortLived })
+		r.pushJob("mortal", func(it *produce.PushItem) { it.Terms = shortLived })
 		r.pop(1).want("a").ack("a=completed")
-		r.runFor(11 * Second)
+		r.runFor(11 * state.Second)
 		r.cancel("", "a")
 		r.cancel("", "mortal")
 		r.lastingStates("a=completed mortal=expired")
-		assert.Equal(r, r.b.engine.State.Notes.Len(), 0)
+		assert.Equal(r, r.b.Engine.State.Notes.Len(), 0)
 	})
 }
 
 func TestAJobThatHasExpiredForOneGroupStaysSoWhenAnotherIsCancelledJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.popAs("h", 2).want("a b").ack("a=completed b=completed")
-		r.pushJob("mortal", func(it *PushItem) { it.Terms = shortLived })
+		r.pushJob("mortal", func(it *produce.PushItem) { it.Terms = shortLived })
 		r.pop(3).want("a b mortal")
-		r.runFor(11 * Second)
+		r.runFor(11 * state.Second)
 		r.cancel("", "mortal")
 		r.statesFor("h", "mortal=expired")
 		r.popAs("h", 1).want("")
@@ -191,8 +198,8 @@ func TestAJobThatHasExpiredForOneGroupStaysSoWhenAnotherIsCancelledJ6(t *testing
 func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).completeWith("a", "1")
-		r.runFor(Second)
-		r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+		r.runFor(state.Second)
+		r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 		r.pushJob("a", inAnHour)
 		r.cancel("", "a")
 		r.lastingStates("a=cancelled")
@@ -203,9 +210,9 @@ func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ6(t *testing.T) {
 
 func TestAJobThatIsDroppedAtTheDeliveryLimitIsListedJ9(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.options(func(o *Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
+		r.options(func(o *state.Options) { o.MaxDeliveries, o.DeadLetterQueue, o.DLQAfterMaxRetries = 1, false, false })
 		r.pop(1).want("a")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(1).want("b")
 		assert.Equal(r, r.listed("failed"), "a")
 	})
@@ -213,13 +220,13 @@ func TestAJobThatIsDroppedAtTheDeliveryLimitIsListedJ9(t *testing.T) {
 
 func TestAMoveLeavesACancelledMessageOutJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		r.popAs(QueueMode, 1).want("a")
+		r.popAs(state.QueueMode, 1).want("a")
 		r.cancel("", "a")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.startMove(0)
 		r.moves("COMPLETED 1")
 		r.takesMoved("b")
-		r.statesFor(QueueMode, "a=cancelled")
+		r.statesFor(state.QueueMode, "a=cancelled")
 	})
 }
 
@@ -228,10 +235,10 @@ func TestACycleMakesNoDeadLetterOfACancelledMessageJ6(t *testing.T) {
 	r.push("a")
 	r.pop(1)
 	r.cancel("", "p/a")
-	at := r.registerStream(DefaultTenant, "n", "h")
+	at := r.registerStream(state.DefaultTenant, "n", "h")
 	at.Partition = r.part("p").UUID.String()
-	ack := &CycleAck{TxnID: []byte("a"), DeadLetter: true}
-	r.streamCycle(DefaultTenant, &StreamCycle{Address: at, Ack: ack}, CycleCommitted)
+	ack := &consume.CycleAck{TxnID: []byte("a"), DeadLetter: true}
+	r.streamCycle(state.DefaultTenant, &stream.Cycle{Address: at, Ack: ack}, consume.CycleCommitted)
 	r.lastingStates("p/a=cancelled")
 	assert.Equal(t, r.deadLetters(), "")
 }
@@ -240,15 +247,15 @@ func TestASpooledJobIsNotCalledUnknownJ1(t *testing.T) {
 	r := newRig(t)
 	r.maintenance(true)
 	r.spoolTo("q", "", "a")
-	_, err := r.b.CancelJob(r.Context(), scopeOfQ(""), refOf("a"))
-	r.wantCode(err, CodeMaintenance)
-	_, err = r.b.Jobs(r.Context(), JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{refOf("a")}})
-	r.wantCode(err, CodeMaintenance)
+	_, err := r.b.Jobs.Cancel(r.Context(), scopeOfQ(""), refOf("a"))
+	r.wantCode(err, engine.CodeMaintenance)
+	_, err = r.b.Jobs.Get(r.Context(), job.Query{Scope: scopeOfQ(""), Jobs: []job.Ref{refOf("a")}})
+	r.wantCode(err, engine.CodeMaintenance)
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.states("a=waiting")
-	_, err = r.b.CancelJob(r.Context(), scopeOfQ(""), refOf("b"))
-	r.wantCode(err, CodeNotFound)
+	_, err = r.b.Jobs.Cancel(r.Context(), scopeOfQ(""), refOf("b"))
+	r.wantCode(err, engine.CodeNotFound)
 }
 
 func TestAGroupThatConflatesGetsTheNewestMessageThatIsNotCancelledJ6(t *testing.T) {
@@ -257,7 +264,7 @@ func TestAGroupThatConflatesGetsTheNewestMessageThatIsNotCancelledJ6(t *testing.
 	for _, name := range []string{"b", "d", "e"} {
 		r.cancel("", name)
 	}
-	conflate := func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
+	conflate := func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
 	got := popped{r: r, PopResult: r.popReq(conflate)}
 	got.want("c").ack("c=completed")
 	r.popAs("g", 1).want("")
@@ -272,7 +279,7 @@ func TestAGroupThatConflatesGetsPastAnyNumberOfCancelsJ6(t *testing.T) {
 	for _, name := range slices.Concat(before, after) {
 		r.cancel("", name)
 	}
-	conflate := func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
+	conflate := func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
 	got := popped{r: r, PopResult: r.popReq(conflate)}
 	got.want("a").ack("a=completed")
 	r.popAs("g", 1).want("")
@@ -286,7 +293,7 @@ func TestAnAckKeepsTheOutcomesOfABoundedNumberOfCancelsJ2(t *testing.T) {
 	for _, name := range cancelled {
 		r.cancel("", name)
 	}
-	conflate := func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
+	conflate := func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "all", true }
 	got := popped{r: r, PopResult: r.popReq(conflate)}
 	got.want("z").ack("z=completed")
 	r.statesFor("g", "c100=cancelled c4150=done")
@@ -300,7 +307,7 @@ func TestTheCancelsBeyondThatBoundDoNotReadCompletedJ2(t *testing.T) {
 	for _, name := range cancelled {
 		r.cancel("", name)
 	}
-	r.pass(301 * Second)
+	r.pass(301 * state.Second)
 	r.ackItems(got.Group, ackCallOf(t, got.Messages[0].PartitionUUID, "", "z=completed"))
 	r.lastingStates("c100=cancelled c4150=done")
 }
@@ -309,9 +316,9 @@ func TestASkipTakesTheMessageThatAGroupThatConflatesWouldGetJ6(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "p", "a", "b", "c")
 	r.cancel("", "p/c")
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.Conflation = "g", "new", true })
-	r.seek("g", SeekTarget{ToBeginning: true})
-	skipped, err := r.b.Skip(t.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: "p"})
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "new", true })
+	r.seek("g", admin.SeekTarget{ToBeginning: true})
+	skipped, err := r.b.Admin.Skip(t.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Partition: "p"})
 	r.must(err)
 	assert.Equal(t, string(skipped.TxnID), "b")
 }
@@ -322,8 +329,8 @@ func TestAPositionDoesNotCancelAJobThatItsTransactionCompletesJ6(t *testing.T) {
 	got := r.pop(1).want("a")
 	r.cancel("", "a")
 	item := ackCallOf(t, got.Messages[0].PartitionUUID, got.LeaseID.String(), "a=completed")[0]
-	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 2}}}
-	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, []TxnOp{{Ack: &item}}, nil, riders)
+	riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 2}}}
+	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &item}}, nil, riders)
 	r.must(err)
 	r.lastingStates("a=done") // a position leaves no certainty (J2)
 }

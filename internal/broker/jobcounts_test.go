@@ -9,6 +9,11 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -16,9 +21,9 @@ import (
 // under the returned lease, and e is new.
 func rigInBackOff(t *testing.T, options ...string) (*rig, *popped) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.EncryptionKey = make([]byte, 32) })
+	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = make([]byte, 32) })
 	r.settings("q", append(options, "leaseTime=600")...)
-	r.options(func(o *Options) { o.Parallel = true })
+	r.options(func(o *state.Options) { o.Parallel = true })
 	r.pushTo("q", "", "a", "b", "c", "d", "e")
 	held := r.popBy("w", 4).want("a b c d")
 	held.ack("a=failed~3600000:boom b=completed d=completed")
@@ -27,7 +32,7 @@ func rigInBackOff(t *testing.T, options ...string) (*rig, *popped) {
 
 func (r *rig) wantJobDepth(group string, ready, running, delayed int64) {
 	r.Helper()
-	want := DepthRow{Pending: ready + running + delayed, Ready: ready, Processing: running, Delayed: delayed}
+	want := query.DepthRow{Pending: ready + running + delayed, Ready: ready, Processing: running, Delayed: delayed}
 	assert.Equal(r.T, r.depth(group).DepthRow, want)
 }
 
@@ -35,9 +40,9 @@ func (r *rig) wantJobDepth(group string, ready, running, delayed int64) {
 func (r *rig) wantRoomForJobs(want, bytes int) {
 	r.Helper()
 	for n := 0; ; n++ {
-		items := []PushItem{{Queue: "q", Payload: fmt.Appendf(nil, `"%*d"`, bytes, n)}}
-		if _, err := r.b.Push(r.Context(), DefaultTenant, nil, items); err != nil {
-			r.wantCode(err, CodeQueueFull)
+		items := []produce.PushItem{{Queue: "q", Payload: fmt.Appendf(nil, `"%*d"`, bytes, n)}}
+		if _, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, items); err != nil {
+			r.wantCode(err, engine.CodeQueueFull)
 			assert.Equal(r.T, n, want)
 			return
 		}
@@ -46,28 +51,28 @@ func (r *rig) wantRoomForJobs(want, bytes int) {
 
 func TestP7_DepthAndStatusTellJobsApart(t *testing.T) {
 	r, _ := rigInBackOff(t)
-	r.wantJobDepth(QueueMode, 1, 1, 1)
+	r.wantJobDepth(state.QueueMode, 1, 1, 1)
 	r.wantJobDepth("", 1, 1, 1)
-	for status, want := range map[MessageStatus]string{"pending": "e a", "processing": "c", "completed": "d b"} {
-		r.browses(want, func(q *MessagesQuery) { q.Status = status })
+	for status, want := range map[query.MessageStatus]string{"pending": "e a", "processing": "c", "completed": "d b"} {
+		r.browses(want, func(q *query.MessagesQuery) { q.Status = status })
 	}
 	r.popAs("other", 5).ack("a=completed c=completed d=completed e=completed")
 	r.wantJobDepth("", 1, 2, 1)
-	r.options(func(o *Options) { o.DelayedProcessing = 10 })
-	r.wantJobDepth(QueueMode, 0, 1, 2)
-	r.pass(11 * Second)
+	r.options(func(o *state.Options) { o.DelayedProcessing = 10 })
+	r.wantJobDepth(state.QueueMode, 0, 1, 2)
+	r.pass(11 * state.Second)
 	r.pushTo("q", "", "f", "g")
 	r.flushed()
-	r.wantJobDepth(QueueMode, 1, 1, 3)
+	r.wantJobDepth(state.QueueMode, 1, 1, 3)
 }
 
 func TestP7_AJobThatSeveralGroupsNeedCountsOnce(t *testing.T) {
 	r, _ := rigInBackOff(t, "maxMessages=60", "overflow=dropOldest")
-	random, groups := rand.New(rand.NewPCG(3, 4)), []string{QueueMode, "g", "h"}
+	random, groups := rand.New(rand.NewPCG(3, 4)), []string{state.QueueMode, "g", "h"}
 	for step := range 1500 {
 		switch group := groups[random.IntN(3)]; random.IntN(60) {
 		case 0:
-			r.seek(group, SeekTarget{ToBeginning: true})
+			r.seek(group, admin.SeekTarget{ToBeginning: true})
 		case 1:
 			r.deleteGroup("h", nil, true)
 		default:
@@ -76,7 +81,7 @@ func TestP7_AJobThatSeveralGroupsNeedCountsOnce(t *testing.T) {
 			for _, m := range got.Messages[min(random.IntN(2), len(got.Messages)):] {
 				got.ack(string(m.TxnID) + []string{"=completed", "=completed", "=retry~90000"}[random.IntN(3)])
 			}
-			r.pass(10 * Second)
+			r.pass(10 * state.Second)
 		}
 		if step%500 == 499 {
 			r.reopen()
@@ -98,7 +103,7 @@ func TestP7_ManyOpenJobsAreCountedRepeatedAndPurgedInSteps(t *testing.T) {
 	const open = state.SpanStep + 4
 	ids := series("j", 2*open)
 	r.pushTo("q", "", ids...)
-	for _, group := range []string{QueueMode, "g"} {
+	for _, group := range []string{state.QueueMode, "g"} {
 		var call strings.Builder
 		for i := range open {
 			call.WriteString(ids[2*i] + "=completed ")
@@ -106,28 +111,28 @@ func TestP7_ManyOpenJobsAreCountedRepeatedAndPurgedInSteps(t *testing.T) {
 		r.popAs(group, 10_000).ack(call.String())
 	}
 	r.wantBacklog(open + 5)
-	back := SeekRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("Default"), OnlyBack: true}
+	back := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("Default"), OnlyBack: true}
 	back.To.Offset = new(queend.Offset(5))
-	_, err := r.b.Seek(r.Context(), back)
+	_, err := r.b.Admin.Seek(r.Context(), back)
 	r.must(err)
-	r.wantJobDepth(QueueMode, 2*open, 2, 1)
-	purged, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	r.wantJobDepth(state.QueueMode, 2*open, 2, 1)
+	purged, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
 	r.must(err)
-	assert.Equal(t, purged, PurgeResult{Messages: 2*open + 5, Partitions: 1})
+	assert.Equal(t, purged, admin.PurgeResult{Messages: 2*open + 5, Partitions: 1})
 	r.wantBacklog(0)
 }
 
 func TestP9_SkipTakesAnyOneJob(t *testing.T) {
 	r, _ := rigInBackOff(t)
 	skip := func(off *queend.Offset) error {
-		req := SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "Default", Offset: off, DeadLetter: off == nil}
-		_, err := r.b.Skip(r.Context(), req)
+		req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "Default", Offset: off, DeadLetter: off == nil}
+		_, err := r.b.Admin.Skip(r.Context(), req)
 		return err
 	}
 	r.pushTo("q", "", "f")
 	r.must(skip(new(queend.Offset(5))))
 	for _, off := range []queend.Offset{-1, 1, 5, 6} {
-		r.wantCode(skip(&off), CodeConflict)
+		r.wantCode(skip(&off), engine.CodeConflict)
 	}
 	r.must(skip(nil))
 	r.wantLastErrors("a:skipped by an operator:boom")
@@ -137,15 +142,15 @@ func TestP9_SkipTakesAnyOneJob(t *testing.T) {
 
 func TestP9_ASeekOnlyBackKeepsEarlierJobs(t *testing.T) {
 	r, _ := rigInBackOff(t)
-	req := SeekRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("Default"), DryRun: true}
+	req := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("Default"), DryRun: true}
 	req.To.Offset = new(queend.Offset(3))
-	got, err := r.b.Seek(r.Context(), req)
+	got, err := r.b.Admin.Seek(r.Context(), req)
 	r.must(err)
-	assert.Equal(t, got, SeekResult{Partitions: 1, Repeated: 1, Skipped: 2})
+	assert.Equal(t, got, admin.SeekResult{Partitions: 1, Repeated: 1, Skipped: 2})
 	req.DryRun, req.OnlyBack = false, true
-	got, err = r.b.Seek(r.Context(), req)
+	got, err = r.b.Admin.Seek(r.Context(), req)
 	r.must(err)
-	assert.Equal(t, got, SeekResult{Partitions: 1, Repeated: 1})
+	assert.Equal(t, got, admin.SeekResult{Partitions: 1, Repeated: 1})
 	r.reopen()
 	r.wantJobDepth("", 2, 1, 1)
 	r.pop(9).want("d e").attempt(1)
@@ -156,16 +161,16 @@ func TestP9_TheNameOfAPoolCoversAllItsPartitions(t *testing.T) {
 	r.pushTo("q", "acme/~p5", "urgent")
 	r.pushTo("q", "acme/~17", "spread")
 	r.pushTo("q", "acme/1", "ordered")
-	r.browses("spread urgent", func(q *MessagesQuery) { q.Partition = "acme/~" })
-	seek := SeekRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("acme/~"), To: SeekTarget{ToEnd: true}}
-	moved, err := r.b.Seek(r.Context(), seek)
+	r.browses("spread urgent", func(q *query.MessagesQuery) { q.Partition = "acme/~" })
+	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~"), To: admin.SeekTarget{ToEnd: true}}
+	moved, err := r.b.Admin.Seek(r.Context(), seek)
 	r.must(err)
-	assert.Equal(t, moved, SeekResult{Partitions: 2, Skipped: 2})
-	_, err = r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("acme/~")})
+	assert.Equal(t, moved, admin.SeekResult{Partitions: 2, Skipped: 2})
+	_, err = r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~")})
 	r.must(err)
 	r.browses("ordered e d c b a")
-	_, err = r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("acne/~")})
-	r.wantCode(err, CodeNotFound)
+	_, err = r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acne/~")})
+	r.wantCode(err, engine.CodeNotFound)
 }
 
 func TestP7_FinishedJobsTakeNoRoom(t *testing.T) {
@@ -175,7 +180,7 @@ func TestP7_FinishedJobsTakeNoRoom(t *testing.T) {
 			r.pop(1)
 			for range 3 {
 				r.wantRoomForJobs(room, 1000)
-				r.popReq(func(q *PopRequest) { q.AutoAck = true })
+				r.popReq(func(q *consume.PopRequest) { q.AutoAck = true })
 			}
 		})
 	}
@@ -185,11 +190,11 @@ func TestP7_ExpiredJobsFreeTheirRoom(t *testing.T) {
 	for files, letters := range map[bool]string{false: "", true: "retried:expired"} {
 		t.Run(fmt.Sprint(files), func(t *testing.T) {
 			r, _ := rigInBackOff(t, "maxMessages=6")
-			r.options(func(o *Options) { o.FileExpired = files })
-			r.pushWith(Terms{TTLSeconds: 60}, "", "retried", "running", "new")
+			r.options(func(o *state.Options) { o.FileExpired = files })
+			r.pushWith(produce.Terms{TTLSeconds: 60}, "", "retried", "running", "new")
 			r.pop(3).ack("retried=failed~3600000")
 			for _, room := range []int{0, 2} {
-				r.pass(40 * Second)
+				r.pass(40 * state.Second)
 				r.must(r.b.capacity.Expire())
 				r.wantRoomForJobs(room, 1)
 			}
@@ -207,7 +212,7 @@ func TestP9_ADroppedJobIsLostUnlessItsWorkerCompletesIt(t *testing.T) {
 			r.pushTo("q", "", "h", "i")
 			r.wantLosses("default/dropOldest=1")
 			held.ack(ack)
-			r.pass(Hour)
+			r.pass(state.Hour)
 			r.wantLosses(fmt.Sprint("default/dropOldest=", lost))
 			r.pop(9).want("e f g h i")
 		})

@@ -5,15 +5,22 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
-func brief(it *PushItem) { it.Terms.TTLSeconds = 5 }
+func brief(it *produce.PushItem) { it.Terms.TTLSeconds = 5 }
 
 func TestACancelLeavesAnExpiredJobAsItIsJ6(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(2).ack("a=completed b=completed")
 		r.pushJob("brief", brief)
-		r.pass(6 * Second)
+		r.pass(6 * state.Second)
 		r.cancel("", "brief")
 		r.states("brief=expired")
 		r.pop(1).want("")
@@ -26,9 +33,9 @@ func TestAJobThatHasOutlivedItsLifetimeWhileRunningCanBeCancelledJ6(t *testing.T
 		r.pop(2).ack("a=completed b=completed")
 		r.pushJob("brief", brief)
 		r.pop(1).want("brief")
-		r.pass(6 * Second)
+		r.pass(6 * state.Second)
 		r.cancel("", "brief")
-		r.pass(60 * Second)
+		r.pass(60 * state.Second)
 		r.pop(1).want("")
 		r.lastingStates("brief=cancelled")
 		r.statesFor("other", "brief=expired")
@@ -39,21 +46,21 @@ func TestAJobThatHasOutlivedItsLifetimeWhileRunningCanBeCancelledJ6(t *testing.T
 // The worker falls silent, so no request has taken the cancelled job out of the line.
 func TestACancelledJobStaysSoHoweverItIsPassedJ6(t *testing.T) {
 	ways := map[string]func(*rig){
-		"seek": func(r *rig) { r.seekJobs(SeekTarget{ToEnd: true}) },
+		"seek": func(r *rig) { r.seekJobs(admin.SeekTarget{ToEnd: true}) },
 		"skip": func(r *rig) {
-			req := SkipRequest{Tenant: DefaultTenant, Queue: "q", Group: QueueMode, Partition: "Default"}
+			req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: state.QueueMode, Partition: "Default"}
 			req.DeadLetter = true
-			_, err := r.b.Skip(r.Context(), req)
+			_, err := r.b.Admin.Skip(r.Context(), req)
 			r.must(err)
 		},
 		"position": func(r *rig) {
-			riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 3}}}
-			_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+			riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 3}}}
+			_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, riders)
 			r.must(err)
 		},
 		"room in a full queue": func(r *rig) {
-			r.runFor(Second)
-			r.runFor(Second)
+			r.runFor(state.Second)
+			r.runFor(state.Second)
 		},
 	}
 	for name, pass := range ways {
@@ -63,7 +70,7 @@ func TestACancelledJobStaysSoHoweverItIsPassedJ6(t *testing.T) {
 				r.pushJob("brief", brief)
 				r.pop(1).want("brief")
 				r.cancel("", "brief")
-				r.pass(61 * Second)
+				r.pass(61 * state.Second)
 				pass(r)
 				r.lastingStates("brief=cancelled")
 				assert.Equal(r, r.listed("cancelled"), "brief")
@@ -76,7 +83,7 @@ func TestACancelledJobStaysSoHoweverItIsPassedJ6(t *testing.T) {
 func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ1(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).completeWith("a", "1")
-		r.pass(6 * Second)
+		r.pass(6 * state.Second)
 		r.pushJob("a", inAnHour)
 		r.cancel("", "a")
 		r.lastingStates("a=cancelled")
@@ -87,18 +94,18 @@ func TestTheCancelOfATimerLeavesAnEarlierMessageWithItsIDAloneJ1(t *testing.T) {
 func TestAReplayToAnotherGroupIsListedBehindPendingJobsJ9(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.popAs("other", 1).ack("a=dlq")
-		job, err := r.b.RetryJob(r.Context(), scopeOfQ("other"), refOf("a"), nil)
+		retried, err := r.b.Jobs.Retry(r.Context(), scopeOfQ("other"), refOf("a"), nil)
 		r.must(err)
-		page, err := r.b.ListJobs(r.Context(), JobListQuery{Scope: scopeOfQ("g"), State: "skipped", Limit: 9})
+		page, err := r.b.Jobs.List(r.Context(), job.ListQuery{Scope: scopeOfQ("g"), State: "skipped", Limit: 9})
 		r.must(err)
-		assert.Assert(r, len(page.Jobs) == 1 && page.Jobs[0].Offset == job.Offset, "%+v", page)
+		assert.Assert(r, len(page.Jobs) == 1 && page.Jobs[0].Offset == retried.Offset, "%+v", page)
 	})
 }
 
 func TestAJobIsListedAlthoughADeletedGroupHasLeftAnOutcomeJ9(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).completeWith("a", "1")
-		_, err := r.b.DeleteGroup(r.Context(), DefaultTenant, QueueMode, nil, true)
+		_, err := shortcut.DeleteGroup(r.Context(), r.b.Admin, state.DefaultTenant, state.QueueMode, nil, true)
 		r.must(err)
 		r.pop(1).ack("a=completed")
 		assert.Equal(r, r.listed("completed"), "a")
@@ -107,7 +114,7 @@ func TestAJobIsListedAlthoughADeletedGroupHasLeftAnOutcomeJ9(t *testing.T) {
 
 func TestAJobThatASeekHasBroughtBeforeItsGroupsStartIsNotSkippedJ2(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		_, err := r.b.SeekQueue(r.Context(), DefaultTenant, "g", "q", SeekTarget{At: r.now + 3600*Second})
+		_, err := shortcut.SeekQueue(r.Context(), r.b.Admin, state.DefaultTenant, "g", "q", admin.SeekTarget{At: r.now + 3600*state.Second})
 		r.must(err)
 		r.pushTo("q", "", "c")
 		r.popAs("g", 1).want("c").ack("c=completed")
@@ -118,11 +125,11 @@ func TestAJobThatASeekHasBroughtBeforeItsGroupsStartIsNotSkippedJ2(t *testing.T)
 func TestAPositionBeyondTheEndCompletesNoJobJ2(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "", "a")
-	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 9}}}
-	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+	riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 9}}}
+	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, riders)
 	r.must(err)
-	r.runFor(2 * Day)
-	r.runFor(2 * Day)
+	r.runFor(2 * state.Day)
+	r.runFor(2 * state.Day)
 	r.pushTo("q", "", "b")
 	r.lastingStates("a=done b=done")
 }
@@ -130,12 +137,12 @@ func TestAPositionBeyondTheEndCompletesNoJobJ2(t *testing.T) {
 func TestAnExpiredJobWithADeadLetterKeepsItsStateJ2(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pushJob("brief", brief)
-		r.pass(6 * Second)
+		r.pass(6 * state.Second)
 		r.pop(5).want("a b")
 		for range 3 {
 			r.states("brief=expired")
 			assert.Equal(r, r.listed("expired")+","+r.listed("failed"), "brief,")
-			r.runFor(3600 * Second)
+			r.runFor(3600 * state.Second)
 		}
 	}, "onExpiry=deadLetter", "resultRetentionSeconds=60")
 }
@@ -147,19 +154,19 @@ func TestASeekOverHugeCancelsWritesABoundedRecordJ2(t *testing.T) {
 	for _, id := range ids {
 		r.cancel("", id)
 	}
-	r.seekJobs(SeekTarget{ToEnd: true})
-	assert.Equal(t, r.job(ids[0]).State, JobState("cancelled"))
-	assert.Equal(t, r.job(ids[79]).State, JobState("done"))
+	r.seekJobs(admin.SeekTarget{ToEnd: true})
+	assert.Equal(t, r.job(ids[0]).State, job.State("cancelled"))
+	assert.Equal(t, r.job(ids[79]).State, job.State("done"))
 }
 
 func TestAPositionBehindThePushOfItsTransactionIsNotBeyondTheEndJ2(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "", "a")
-	riders := Riders{Positions: []Position{{Queue: "q", Group: QueueMode, Offset: 2}}}
-	ops := []TxnOp{{Push: &PushItem{Queue: "q", TxnID: []byte("b"), Payload: []byte("1")}}}
-	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, ops, nil, riders)
+	riders := Riders{Positions: []consume.Position{{Queue: "q", Group: state.QueueMode, Offset: 2}}}
+	ops := []consume.TxnOp{{Push: &produce.PushItem{Queue: "q", TxnID: []byte("b"), Payload: []byte("1")}}}
+	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, ops, nil, riders)
 	r.must(err)
-	r.pass(2 * 3600 * Second)
+	r.pass(2 * 3600 * state.Second)
 	r.pushTo("q", "", "c")
 	r.pop(1).want("c").ack("c=completed")
 	r.states("c=completed")
@@ -168,7 +175,7 @@ func TestAPositionBehindThePushOfItsTransactionIsNotBeyondTheEndJ2(t *testing.T)
 func TestAWorkersErrorDoesNotMakeAJobExpiredJ1(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(1).ack("a=dlq:expired")
-		r.runFor(2 * 86400 * Second)
+		r.runFor(2 * 86400 * state.Second)
 		r.lastingStates("a=failed")
 	}, "onExpiry=deadLetter")
 }

@@ -1,6 +1,11 @@
 package broker
 
-import "testing"
+import (
+	"testing"
+
+	"queend/internal/queue/redrive"
+	"queend/internal/state"
+)
 
 func TestAMoveOfJobsPassesThoseInFlightAndReturnsToThem(t *testing.T) {
 	r := newPoolRig(t)
@@ -18,9 +23,9 @@ func TestAMoveOfJobsPassesThoseInFlightAndReturnsToThem(t *testing.T) {
 	held.ack("m299=retry")
 	r.moves("RUNNING 601")
 	r.takesMoved("m299")
-	r.pass(299 * Second)
+	r.pass(299 * state.Second)
 	r.pop(1).want("late") // the task does not wait for it
-	r.pass(2 * Second)
+	r.pass(2 * state.Second)
 	r.moves("COMPLETED 898")
 	r.takesMoved(all[2:299]...)
 }
@@ -33,10 +38,10 @@ func TestJobsThatCannotMoveHoldUpNoOthers(t *testing.T) {
 	items := unnamedJobs("", 602)
 	items[600].Headers, items[601].Headers = []byte(`{"sqs.source":"full"}`), []byte(`{"sqs.source":"to"}`)
 	r.pushJobs(items...)
-	_, err := r.b.StartMove(t.Context(), DefaultTenant, "q", MoveTask{Origins: []string{"full", "to"}})
+	_, err := r.b.Redrives.Start(t.Context(), state.DefaultTenant, "q", redrive.Task{Origins: []string{"full", "to"}})
 	r.must(err)
 	r.moves("RUNNING 1")
 	r.settings("full")
-	r.must(r.b.redrives.Run())
+	r.must(r.b.Redrives.Run())
 	r.moves("FAILED 2 CouldNotDetermineMessageSource")
 }

@@ -10,17 +10,21 @@ import (
 	"syscall"
 	"testing"
 
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
 // jobStatus returns what Health says of a job.
-func (r *rig) jobStatus(j engine.Job) JobStatus { return r.b.Health().Jobs[j-engine.JobFlush] }
+func (r *rig) jobStatus(j engine.Job) engine.JobStatus {
+	return r.b.Telemetry.Health().Jobs[j-engine.JobFlush]
+}
 
 // hide makes every access below dir fail, even for root, until restore is called.
 func (r *rig) hide(dir string) (restore func()) {
 	r.Helper()
-	r.b.store.Files.Close()
+	r.b.Store.Files.Close()
 	r.must(os.Rename(dir, dir+".away"))
 	r.must(os.WriteFile(dir, nil, 0o600))
 	return func() {
@@ -30,14 +34,14 @@ func (r *rig) hide(dir string) (restore func()) {
 }
 
 func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
-	names := newRig(t).b.Health().Jobs
+	names := newRig(t).b.Telemetry.Health().Jobs
 	for _, c := range []struct {
 		job  engine.Job
 		fail func(r *rig) (restore func()) // makes the job due, and the disk fail
 	}{
 		{engine.JobFlush, func(r *rig) func() {
 			r.push("a")
-			r.later(r.b.engine.Config.SealAgeSeconds * Second)
+			r.later(r.b.Engine.Config.SealAgeSeconds * state.Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
 		{engine.JobMerge, func(r *rig) func() {
@@ -48,41 +52,41 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
 		{engine.JobCheckpoint, func(r *rig) func() {
-			r.b.engine.Config.CheckpointBytes = 1
+			r.b.Engine.Config.CheckpointBytes = 1
 			r.push("a")
 			restore := r.hide(filepath.Join(r.cfg.Dir, "checkpoints"))
 			return func() {
 				restore()
-				r.b.engine.Config.CheckpointBytes = 1 << 30 // only the failure makes it due now
+				r.b.Engine.Config.CheckpointBytes = 1 << 30 // only the failure makes it due now
 			}
 		}},
 		{engine.JobCleanup, func(r *rig) func() {
 			r.checkpointed(true)
-			oldest := r.b.store.Chains()[0].Files[0].Path
+			oldest := r.b.Store.Chains()[0].Files[0].Path
 			r.checkpointed(true)
 			r.must(os.Remove(oldest))
 			r.must(os.MkdirAll(filepath.Join(oldest, "busy"), 0o700))
-			if err := r.b.store.CheckpointNow(true, false); err == nil {
+			if err := r.b.Store.CheckpointNow(true, false); err == nil {
 				r.Fatal("the oldest checkpoint was deleted")
 			}
 			return func() { r.must(os.Remove(filepath.Join(oldest, "busy"))) }
 		}},
 		{engine.JobRetention, func(r *rig) func() {
-			r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
+			r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 })
 			r.push("a")
-			r.later(50 * Second)
+			r.later(50 * state.Second)
 			r.push("b")
 			r.reopen()
-			r.later(11 * Second)
+			r.later(11 * state.Second)
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
 		{engine.JobDelete, func(r *rig) func() {
 			r.push("a")
 			r.flushed()
-			_, err := r.b.DeleteQueue(r.Context(), DefaultTenant, "q")
+			_, err := r.b.Admin.DeleteQueue(r.Context(), state.DefaultTenant, "q")
 			r.must(err)
-			r.must(r.b.store.MergeIfDue())
-			r.must(r.b.engine.AwaitSynced(r.b.engine.Log.Last()))
+			r.must(r.b.Store.MergeIfDue())
+			r.must(r.b.Engine.AwaitSynced(r.b.Engine.Log.Last()))
 			return r.hide(filepath.Join(r.cfg.Dir, "segments"))
 		}},
 		{engine.JobSpool, func(r *rig) func() {
@@ -98,31 +102,31 @@ func TestAFailedJobIsReportedUntilItsRetrySucceeds(t *testing.T) {
 			r.push("a")
 			r.reopen()
 			restore := r.hide(filepath.Join(r.cfg.Dir, "segments"))
-			r.b.telemetry.InitHistory()
+			r.b.Telemetry.InitHistory()
 			return restore
 		}},
 		{engine.JobDiskCheck, func(r *rig) func() {
-			before := r.b.engine.Config.StatDisk
-			r.b.engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
-			return func() { r.b.engine.Config.StatDisk = before }
+			before := r.b.Engine.Config.StatDisk
+			r.b.Engine.Config.StatDisk = func(string) (uint64, uint64, error) { return 0, 0, syscall.EIO }
+			return func() { r.b.Engine.Config.StatDisk = before }
 		}},
 	} {
 		t.Run(names[c.job-engine.JobFlush].Name, func(t *testing.T) {
 			var logged bytes.Buffer
-			r := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
+			r := newRig(t, func(c *engine.Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 			restore := c.fail(r)
-			err := errors.Join(r.b.Maintain(), r.b.DrainSpool())
+			err := errors.Join(r.b.Maintain(), r.b.Producer.DrainSpool())
 			failed := r.jobStatus(c.job)
-			if h := r.b.Health(); failed.Error == "" || failed.Failures == 0 || !h.Degraded() {
+			if h := r.b.Telemetry.Health(); failed.Error == "" || failed.Failures == 0 || !h.Degraded() {
 				t.Errorf("after a round that returned %v: %+v", err, failed)
 			}
 			if !strings.Contains(logged.String(), `level=ERROR msg="storage: `+failed.Name+" failed") {
 				t.Errorf("the log says:\n%s", &logged)
 			}
 			restore()
-			r.later(engine.RetryAfter + Second)
-			r.must(errors.Join(r.b.Maintain(), r.b.DrainSpool()))
-			if h := r.b.Health(); h.Degraded() || r.jobStatus(c.job).Failures != failed.Failures {
+			r.later(engine.RetryAfter + state.Second)
+			r.must(errors.Join(r.b.Maintain(), r.b.Producer.DrainSpool()))
+			if h := r.b.Telemetry.Health(); h.Degraded() || r.jobStatus(c.job).Failures != failed.Failures {
 				t.Errorf("after the repair: %+v", h.Jobs)
 			}
 		})
@@ -136,7 +140,7 @@ func TestAnUnreadableCheckpointIsNotCalledDamage(t *testing.T) {
 	base := byName(t, filepath.Join(r.cfg.Dir, "checkpoints"))[0]
 	r.must(os.Remove(base))
 	r.must(os.Mkdir(base, 0o700)) // reading it fails with EISDIR
-	if _, err := Open(r.cfg); !errors.Is(err, syscall.EISDIR) || errors.Is(err, ErrDamaged) {
+	if _, err := Open(r.cfg); !errors.Is(err, syscall.EISDIR) || errors.Is(err, datadir.ErrDamaged) {
 		t.Errorf("Open: %v", err)
 	}
 }

@@ -11,6 +11,9 @@ import (
 
 	"queend/internal/backup/fsck"
 	"queend/internal/backup/keycheck"
+	"queend/internal/engine"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -35,8 +38,8 @@ func (r *rig) logOfStart(keys ...byte) string {
 
 // offloadedWithOldKey needs key 1 only for a message in the bucket, and key 2 for a local one.
 func offloadedWithOldKey(t *testing.T) *bucketRig {
-	r := newOffloadRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := newOffloadRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 	r.offloaded("p", "old")
 	r.wantKeysFit(true, 2, 1)
 	r.push("new")
@@ -59,7 +62,7 @@ func TestAKeyCheckSaysThatTheBucketFailsAndIsFinishedLater(t *testing.T) {
 	assert.Assert(t, is.Contains(r.logOfStart(2), "could not be read to check the encryption key"))
 	down = false
 	r.must(r.b.keys.FinishIfDue())
-	assert.Assert(t, r.b.Health().EncryptionError != "")
+	assert.Assert(t, r.b.Telemetry.Health().EncryptionError != "")
 }
 
 func TestAStartFindsASingleMessageOfAKeyOrSaysThatItTookASample(t *testing.T) {
@@ -78,7 +81,7 @@ func TestAStartFindsASingleMessageOfAKeyOrSaysThatItTookASample(t *testing.T) {
 func TestAKeyCheckCoversWhatDoesNotPreventAStart(t *testing.T) {
 	for name, store := range map[string]func(r *rig){
 		"last error": func(r *rig) {
-			r.options(func(o *Options) { o.EncryptionEnabled = false })
+			r.options(func(o *state.Options) { o.EncryptionEnabled = false })
 			r.push("a")
 			r.pop(1).ack("a=failed:why")
 		},
@@ -88,7 +91,7 @@ func TestAKeyCheckCoversWhatDoesNotPreventAStart(t *testing.T) {
 			r.cfg.EntryMaxBytes = 1000
 			r.reopen()
 			r.maintenance(false)
-			r.must(r.b.DrainSpool())
+			r.must(r.b.Producer.DrainSpool())
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,7 +108,7 @@ func TestAKeyIsNeededForAReplayedDeadLetter(t *testing.T) {
 	r.push("a")
 	r.pop(1).ack("a=dlq")
 	r.expire()
-	r.must(errorOfRead(r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil)))
+	r.must(errorOfRead(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil)))
 	assert.Assert(t, is.Contains(r.logOfStart(2), "wrong or missing encryption key"))
 	assert.Equal(t, r.checkKeys(2, 1).ByKey[1].Count, int64(1))
 }

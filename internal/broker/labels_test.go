@@ -3,13 +3,15 @@ package broker
 import (
 	"fmt"
 	"testing"
+
+	"queend/internal/queue/consume"
 )
 
 func TestR46_TheEarlierOfTwoStartsAppliesToANewQueue(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
 	discover := func(namespace, task, from string) *popped {
-		return &popped{r, r.popReq(func(q *PopRequest) {
+		return &popped{r, r.popReq(func(q *consume.PopRequest) {
 			q.Discovery, q.Namespace, q.Task, q.Group, q.From, q.AutoAck = true, namespace, task, "g", from, true
 		})}
 	}

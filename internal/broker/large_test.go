@@ -11,21 +11,26 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/inspect/query"
 	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/internal/store/scan"
 	"queend/segment"
+	"queend/test/shortcut"
 )
 
 // pushWide pushes one message to each of n partitions of q.
 func (r *rig) pushWide(n int) {
 	r.Helper()
-	items := make([]PushItem, n)
+	items := make([]produce.PushItem, n)
 	for i := range items {
-		items[i] = PushItem{Queue: "q", Partition: fmt.Sprint("p", i), Payload: []byte("1")}
+		items[i] = produce.PushItem{Queue: "q", Partition: fmt.Sprint("p", i), Payload: []byte("1")}
 	}
-	_, err := r.b.Push(context.Background(), DefaultTenant, nil, items)
+	_, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	r.must(err)
 }
 
@@ -33,34 +38,34 @@ func TestAPopFindsAMessageThatTheSweepOfItsGroupHasNotReached(t *testing.T) {
 	const n = 2*engine.SweepStep + 5
 	r := newRig(t)
 	r.pushWide(n)
-	r.later(Second)
-	from := fmt.Sprint(r.now / Millisecond)
+	r.later(state.Second)
+	from := fmt.Sprint(r.now / state.Millisecond)
 	r.pushTo("q", fmt.Sprint("p", n-1), "late")
 	for _, name := range []string{"first", "second"} { // in a turn and outside of one
-		(&popped{r, r.popReq(func(q *PopRequest) { q.Group, q.From = name, from })}).want("late")
+		(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.From = name, from })}).want("late")
 	}
 }
 
 func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	const n = 2*engine.SweepStep + 5
 	r := newRig(t)
-	r.options(func(o *Options) { o.DelayedProcessing = 3600 })
+	r.options(func(o *state.Options) { o.DelayedProcessing = 3600 })
 	r.pushWide(n)
 	r.pop(1).want("")
-	r.options(func(o *Options) { o.DelayedProcessing, o.MaxWaitTimeSeconds = 0, 60 })
-	ready := func() int { return r.b.Stats().Ready }
+	r.options(func(o *state.Options) { o.DelayedProcessing, o.MaxWaitTimeSeconds = 0, 60 })
+	ready := func() int { return r.b.Telemetry.Stats().Ready }
 	if ready() != engine.SweepStep {
 		t.Fatalf("%d partitions were examined within the record, want %d", ready(), engine.SweepStep)
 	}
-	for r.b.engine.AnySweep() {
+	for r.b.Engine.AnySweep() {
 		r.b.Tick()
 	}
 	if ready() != n {
 		t.Fatalf("%d partitions are ready, want %d", ready(), n)
 	}
-	r.pass(2 * Minute)
+	r.pass(2 * state.Minute)
 	r.must(r.b.Maintain())
-	if queues, err := r.b.Queues(context.Background(), DefaultTenant); err != nil || queues[0].Counts.Total != 0 {
+	if queues, err := shortcut.Queues(context.Background(), r.b.Query, state.DefaultTenant); err != nil || queues[0].Counts.Total != 0 {
 		t.Errorf("after retention: %+v, %v", queues, err)
 	}
 }
@@ -72,24 +77,24 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 	first := r.pop(1)
 	first.ack(string(first.Messages[0].TxnID) + "=dlq")
 	inSeveralRecords := func(what string, do func()) {
-		before := r.b.engine.Log.Last()
-		if do(); r.b.engine.Log.Last()-before < n/scan.BulkStep {
-			t.Errorf("%s took %d records", what, r.b.engine.Log.Last()-before)
+		before := r.b.Engine.Log.Last()
+		if do(); r.b.Engine.Log.Last()-before < n/scan.BulkStep {
+			t.Errorf("%s took %d records", what, r.b.Engine.Log.Last()-before)
 		}
 		r.reopen()
 	}
 	inSeveralRecords("the seek", func() {
-		if moved, err := r.b.SeekQueue(ctx, DefaultTenant, "", "q", SeekTarget{ToEnd: true}); err != nil || moved != n {
+		if moved, err := shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "", "q", admin.SeekTarget{ToEnd: true}); err != nil || moved != n {
 			t.Fatalf("%d partitions, %v", moved, err)
 		}
 	})
 	r.pop(1).want("")
 	inSeveralRecords("the deletion", func() {
-		if existed, err := r.b.DeleteQueue(ctx, DefaultTenant, "q"); err != nil || !existed {
+		if existed, err := r.b.Admin.DeleteQueue(ctx, state.DefaultTenant, "q"); err != nil || !existed {
 			t.Fatalf("existed %v, %v", existed, err)
 		}
 	})
-	if s := r.b.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.engine.State.DeadLetterIndex.Len() != 0 {
+	if s := r.b.Telemetry.Stats(); s.Queues+s.Partitions+s.DeadLetters+r.b.Engine.State.DeadLetterIndex.Len() != 0 {
 		t.Errorf("%d queues, %d partitions and %d dead letters are left", s.Queues, s.Partitions, s.DeadLetters)
 	}
 }
@@ -98,14 +103,14 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 	r, ctx, random := newRig(t), context.Background(), rand.New(rand.NewPCG(3, 4))
 	one := func(values ...string) string { return values[random.IntN(len(values))] }
-	var all []DeadLetter // the newest first
+	var all []deadletter.DeadLetter // the newest first
 	for step := range 400 {
-		r.later(Second)
+		r.later(state.Second)
 		switch random.IntN(10) {
 		case 0:
 			if len(all) > 0 {
 				i := random.IntN(len(all))
-				_, err := r.b.DeleteDeadLetter(ctx, DefaultTenant, all[i].ID)
+				_, err := r.b.DeadLetters.DeleteDeadLetter(ctx, state.DefaultTenant, all[i].ID)
 				r.must(err)
 				all = slices.Delete(all, i, i+1)
 			}
@@ -116,13 +121,13 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 		default:
 			queue, id := one("q", "other"), fmt.Sprint("m", step)
 			r.pushTo(queue, one("p", "p2"), id)
-			res := r.popReq(func(q *PopRequest) { q.Queue, q.Group, q.Batch = queue, one("g", "g2"), 1 })
+			res := r.popReq(func(q *consume.PopRequest) { q.Queue, q.Group, q.Batch = queue, one("g", "g2"), 1 })
 			(&popped{r, res}).ack(string(res.Messages[0].TxnID) + "=dlq:" + one("red", "dark-red", "blue"))
-			all = slices.Insert(all, 0, r.page(func(q *DeadLetterQuery) { q.Queue = &queue }).Letters[0])
+			all = slices.Insert(all, 0, r.page(func(q *deadletter.DeadLetterQuery) { q.Queue = &queue }).Letters[0])
 		}
-		query := DeadLetterQuery{
-			Tenant: DefaultTenant, Group: one("", "", "g"), Partition: one("", "", "p2"), ErrorContains: one("", "red"),
-			From: r.now - random.Int64N(400)*Second, To: r.now - random.Int64N(20)*Second, Limit: 5, Offset: random.IntN(8),
+		query := deadletter.DeadLetterQuery{
+			Tenant: state.DefaultTenant, Group: one("", "", "g"), Partition: one("", "", "p2"), ErrorContains: one("", "red"),
+			From: r.now - random.Int64N(400)*state.Second, To: r.now - random.Int64N(20)*state.Second, Limit: 5, Offset: random.IntN(8),
 		}
 		if random.IntN(2) == 0 {
 			query.Queue = new("q")
@@ -134,9 +139,9 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 				want = append(want, l.ID)
 			}
 		}
-		page, err := r.b.DeadLetters(ctx, query)
+		page, err := r.b.DeadLetters.DeadLetters(ctx, query)
 		r.must(err)
-		same := slices.EqualFunc(page.Letters, scan.Within(want, Page{Offset: query.Offset, Limit: query.Limit}), func(l DeadLetter, id queend.ID) bool { return l.ID == id })
+		same := slices.EqualFunc(page.Letters, scan.Within(want, scan.Page{Offset: query.Offset, Limit: query.Limit}), func(l deadletter.DeadLetter, id queend.ID) bool { return l.ID == id })
 		if !same || page.Total != len(want) {
 			t.Fatalf("step %d, %+v: %d of %d dead letters, want others of %d", step, query, len(page.Letters), page.Total, len(want))
 		}
@@ -149,13 +154,13 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	var keys []*state.Partition
 	for i := range n {
 		name := fmt.Sprint("p", i)
-		_, err := r.b.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: name, TxnID: []byte(name), Payload: make([]byte, size)}})
+		_, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: name, TxnID: []byte(name), Payload: make([]byte, size)}})
 		r.must(err)
 		keys = append(keys, r.part(name))
 	}
 	r.flushed()
 	seen := 0
-	r.must(scan.ReadEach(t.Context(), scan.New(r.b.engine, r.b.store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
+	r.must(scan.ReadEach(t.Context(), scan.New(r.b.Engine, r.b.Store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
 		if messages.Loaded > scan.ReadChunkBytes+size {
 			t.Errorf("%d bytes are loaded at once", messages.Loaded)
 		}
@@ -178,12 +183,12 @@ func TestAPartitionScanEndsAtItsDeadline(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	seen := 0
-	_, err := r.b.ScanDepth(ctx, DefaultTenant, "q", nil, Page{}, func(d *Depth) error {
+	_, err := r.b.Query.ScanDepth(ctx, state.DefaultTenant, "q", nil, scan.Page{}, func(d *query.Depth) error {
 		seen += len(d.Partitions)
 		cancel()
 		return nil
 	})
-	if r.wantCode(err, CodeTimeout); seen != scan.Step {
+	if r.wantCode(err, engine.CodeTimeout); seen != scan.Step {
 		t.Errorf("%d partitions were listed", seen)
 	}
 }

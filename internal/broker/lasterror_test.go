@@ -4,13 +4,16 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/inspect"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
 
 // skipToDeadLetters skips the next message of the default group in p.
 func (r *rig) skipToDeadLetters() {
 	r.Helper()
-	_, err := r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "p", DeadLetter: true})
+	_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", DeadLetter: true})
 	r.must(err)
 }
 
@@ -29,13 +32,13 @@ func (r *rig) wantLastErrors(want ...string) {
 func TestA5_ADeadLetterKeepsTheLastErrorWhateverFilesIt(t *testing.T) {
 	for want, file := range map[string]func(r *rig){
 		"a:skipped by an operator:declined": (*rig).skipToDeadLetters,
-		"a:delivery limit reached:declined": func(r *rig) { r.pop(1); r.pass(Hour); r.pop(1).want("") },
+		"a:delivery limit reached:declined": func(r *rig) { r.pop(1); r.pass(state.Hour); r.pop(1).want("") },
 		"a:Retries exhausted:declined":      func(r *rig) { r.pop(1).ack("a=dlq") },
 		"a:newer:":                          func(r *rig) { r.pop(1).ack("a=dlq:newer") },
 	} {
 		t.Run(want, func(t *testing.T) {
 			r := newRig(t)
-			r.options(func(o *Options) { o.MaxDeliveries = 1 })
+			r.options(func(o *state.Options) { o.MaxDeliveries = 1 })
 			r.push("a")
 			r.pop(1).ack("a=failed:first")
 			r.pop(1).ack("a=retry:declined")
@@ -44,7 +47,7 @@ func TestA5_ADeadLetterKeepsTheLastErrorWhateverFilesIt(t *testing.T) {
 			file(r)
 			r.reopen()
 			r.wantLastErrors(want)
-			found := r.page(func(q *DeadLetterQuery) { q.ErrorContains = "declined" }).Total
+			found := r.page(func(q *deadletter.DeadLetterQuery) { q.ErrorContains = "declined" }).Total
 			if (found == 1) != strings.HasSuffix(want, "declined") {
 				t.Errorf("the filter finds %d dead letters", found)
 			}
@@ -72,7 +75,7 @@ func TestA5_ACursorKeepsOnlyAFewShortErrorsAndOnlyWhileTheyMatter(t *testing.T) 
 		call += id + "=retry:" + id + strings.Repeat("é", 5000) + " "
 	}
 	r.pop(20).ack(call)
-	cursor := func() *state.Cursor { return r.part("p").Cursors.Find(r.part("p").Queue.Groups[QueueMode].ID) }
+	cursor := func() *state.Cursor { return r.part("p").Cursors.Find(r.part("p").Queue.Groups[state.QueueMode].ID) }
 	if n := len(cursor().Inflight.Errors.List); n != state.MaxWorkerErrors {
 		t.Errorf("%d errors are kept", n)
 	}
@@ -88,10 +91,10 @@ func TestA5_TheLastErrorOfAnEncryptedMessageIsEncrypted(t *testing.T) {
 	for _, stillEncrypts := range []bool{true, false} {
 		r := encryptedRig(t)
 		r.push("a")
-		r.options(func(o *Options) { o.EncryptionEnabled = stillEncrypts })
+		r.options(func(o *state.Options) { o.EncryptionEnabled = stillEncrypts })
 		r.pop(1).ack("a=failed:sesame")
 		r.reopen()
-		if f := r.standings(GroupPartitionsQuery{})[0].Failure; f.Text != "sesame" {
+		if f := r.standings(inspect.GroupPartitionsQuery{})[0].Failure; f.Text != "sesame" {
 			t.Errorf("%+v", f)
 		}
 		r.skipToDeadLetters()
@@ -105,7 +108,7 @@ func TestA5_TheLastErrorOfAnEncryptedMessageIsEncrypted(t *testing.T) {
 
 func TestOnlyAnErrorOfAMessageThatIsRetriedNeedsFormat5(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxDeliveries, o.RedeliveryDelayMaxMS = 2, 5 })
+	r.options(func(o *state.Options) { o.MaxDeliveries, o.RedeliveryDelayMaxMS = 2, 5 })
 	r.push("a", "b", "c", "d")
 	r.pop(1).ack("a=failed")
 	r.pop(1).ack("a=retry")
@@ -120,9 +123,9 @@ func TestOnlyAnErrorOfAMessageThatIsRetriedNeedsFormat5(t *testing.T) {
 func TestA2_JitterLengthensADelayByUpToItsShare(t *testing.T) {
 	for _, answer := range []string{"failed", "retry~10000"} {
 		r := newRig(t)
-		r.options(func(o *Options) { o.RedeliveryDelayMS, o.MaxMessages = 10_000, 100 })
+		r.options(func(o *state.Options) { o.RedeliveryDelayMS, o.MaxMessages = 10_000, 100 })
 		r.wantFormat("2")
-		r.options(func(o *Options) { o.RedeliveryJitterPercent = 50 })
+		r.options(func(o *state.Options) { o.RedeliveryJitterPercent = 50 })
 		r.wantFormat("5")
 		r.reopen()
 		for _, name := range series("p", 50) {
@@ -130,10 +133,10 @@ func TestA2_JitterLengthensADelayByUpToItsShare(t *testing.T) {
 			r.pop(1).ack("a=" + answer)
 		}
 		shortest, longest := state.Never, int64(0)
-		for _, row := range r.standings(GroupPartitionsQuery{}) {
+		for _, row := range r.standings(inspect.GroupPartitionsQuery{}) {
 			shortest, longest = min(shortest, row.Until-r.now), max(longest, row.Until-r.now)
 		}
-		if shortest < 10*Second || shortest > 11*Second || longest < 14*Second || longest > 15*Second {
+		if shortest < 10*state.Second || shortest > 11*state.Second || longest < 14*state.Second || longest > 15*state.Second {
 			t.Errorf("%s: the delays are from %d to %d µs, want them spread from 10 to 15 s", answer, shortest, longest)
 		}
 	}

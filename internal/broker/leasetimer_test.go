@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"queend/internal/queue/delivery"
+	"queend/internal/state"
 )
 
 func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {
@@ -13,10 +14,10 @@ func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {
 	for i := range leases {
 		r.pushTo("q", fmt.Sprint("p", i), "a")
 		r.said(r.pop(1).ack("a=completed"), "ok")
-		r.pass(Second / leases)
+		r.pass(state.Second / leases)
 	}
 	wakes := 0
-	for end := r.now + 600*Second; r.now < end; wakes++ {
+	for end := r.now + 600*state.Second; r.now < end; wakes++ {
 		r.later(r.b.Tick() - r.now)
 	}
 	if wakes > leases/10 {
@@ -25,14 +26,14 @@ func TestAckedLeasesDoNotEachWakeTheBrokerWhenTheyWouldHaveEnded(t *testing.T) {
 }
 
 func TestR3_ALeaseAfterAnAckedOneEndsAtItsMicrosecond(t *testing.T) {
-	for _, between := range []int64{0, Second / 3, 10 * Second, Hour} {
+	for _, between := range []int64{0, state.Second / 3, 10 * state.Second, state.Hour} {
 		r := newRig(t)
 		r.push("a")
 		r.said(r.pop(1).ack("a=completed"), "ok")
 		r.pass(between)
 		r.push("b")
 		r.pop(1).want("b")
-		r.pass(r.part("p").Cursors.Find(r.part("p").Queue.Groups[QueueMode].ID).Inflight.LeaseUntil - 1 - r.now)
+		r.pass(r.part("p").Cursors.Find(r.part("p").Queue.Groups[state.QueueMode].ID).Inflight.LeaseUntil - 1 - r.now)
 		r.pop(1).want("")
 		r.pass(1)
 		r.pop(1).want("b").attempt(2)
@@ -44,7 +45,7 @@ func TestAPartitionThatAnAckLeftIdleIsNotExaminedAgain(t *testing.T) {
 	r.push("a")
 	r.said(r.pop(1).ack("a=completed"), "ok")
 	p := r.part("p")
-	if g := p.Queue.Groups[QueueMode]; delivery.Of(g).Alarms.Fire(p.ID, r.now+Hour) {
+	if g := p.Queue.Groups[state.QueueMode]; delivery.Of(g).Alarms.Fire(p.ID, r.now+state.Hour) {
 		t.Error("the alarm of its lease asks for a look")
 	}
 }

@@ -6,17 +6,22 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // fillWithExpiring pushes messages of 1 kB that live for a minute until the queue is full, and returns their number.
 func (r *rig) fillWithExpiring(partitions int) (n int) {
 	for ; ; n++ {
-		_, err := r.b.Push(r.Context(), DefaultTenant, nil, []PushItem{{
+		_, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{
 			Queue: "q", Partition: strings.Repeat("p", 1+n%partitions),
-			Payload: fmt.Appendf(nil, `"%1000d"`, n), Terms: Terms{TTLSeconds: 60},
+			Payload: fmt.Appendf(nil, `"%1000d"`, n), Terms: produce.Terms{TTLSeconds: 60},
 		}})
 		if err != nil {
-			r.wantCode(err, CodeQueueFull)
+			r.wantCode(err, engine.CodeQueueFull)
 			return n
 		}
 	}
@@ -28,9 +33,9 @@ func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
 		"no group":             func(*rig) {},
 		"no worker":            func(r *rig) { r.popAs("g", 1) },
 		"a paused group":       func(r *rig) { r.popAs("g", 1); r.pause("q", "g", 0) },
-		"dead letters":         func(r *rig) { r.popAs("g", 1); r.options(func(o *Options) { o.FileExpired = true }) },
+		"dead letters":         func(r *rig) { r.popAs("g", 1); r.options(func(o *state.Options) { o.FileExpired = true }) },
 		"behind a living one":  func(r *rig) { r.popAs("g", 1); r.push("living") },
-		"behind a lease":       func(r *rig) { r.push("living"); r.popReq(func(q *PopRequest) { q.LeaseSeconds = 86400 }) },
+		"behind a lease":       func(r *rig) { r.push("living"); r.popReq(func(q *consume.PopRequest) { q.LeaseSeconds = 86400 }) },
 		"behind a retry delay": func(r *rig) { r.push("living"); r.pop(1).ack("living=retry~86400000") },
 	} {
 		for _, limit := range []string{"maxMessages=10", "maxBytes=11000"} {
@@ -41,7 +46,7 @@ func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
 				for round := range 5 {
 					n := r.fillWithExpiring(2)
 					assert.Assert(t, n == 9 || n == 10, "round %d had room for %d", round, n)
-					r.pass(59 * Second)
+					r.pass(59 * state.Second)
 					r.must(r.b.capacity.Expire())
 					if round <= 3 { // from then on, the older messages are compressed
 						assert.Equal(t, r.fillWithExpiring(2), 0)
@@ -49,7 +54,7 @@ func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
 					if round == 3 {
 						r.reopen()
 					}
-					r.pass(2 * Second)
+					r.pass(2 * state.Second)
 					r.must(r.b.Maintain())
 				}
 			})
@@ -63,10 +68,10 @@ func TestFL46_FreeingRoomLosesNoLivingMessageAndNoDeadLetter(t *testing.T) {
 		r.settings("q", "maxMessages=4", "onExpiry="+onExpiry)
 		r.popAs("g", 1)
 		r.fillWithExpiring(1)
-		r.options(func(o *Options) { o.MaxMessages = 10 })
+		r.options(func(o *state.Options) { o.MaxMessages = 10 })
 		r.push("living")
 		r.fillWithExpiring(1)
-		r.pass(2 * Minute)
+		r.pass(2 * state.Minute)
 		r.must(r.b.Maintain())
 		if letters == 0 {
 			assert.Equal(t, int(r.cursor("g")), 3)
@@ -83,8 +88,8 @@ func TestFL46_ARestartDropsNoLivingMessageForExpiredOnes(t *testing.T) {
 	r.settings("q", "maxMessages=3")
 	r.push("a")
 	r.fillWithExpiring(1)
-	r.options(func(o *Options) { o.DropOldest = true })
-	r.pass(2 * Minute)
+	r.options(func(o *state.Options) { o.DropOldest = true })
+	r.pass(2 * state.Minute)
 	r.must(r.b.Maintain())
 	r.push("b")
 	r.reopen()

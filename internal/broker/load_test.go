@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -30,20 +33,20 @@ const (
 // produce pushes n batches of ten, each id twice: in its batch and again.
 func (l *load) produce(who, n int) {
 	for i := range n {
-		var items []PushItem
+		var items []produce.PushItem
 		for j := range 10 {
-			items = append(items, PushItem{
+			items = append(items, produce.PushItem{
 				Queue: fmt.Sprint("q", i%loadQueues), Partition: fmt.Sprint("p", j%loadParts),
 				TxnID: fmt.Appendf(nil, "%d-%d-%d", who, i, j), Payload: fmt.Appendf(nil, `"%0*d"`, 1+i%700, j),
 			})
 		}
-		l.push(items, PushQueued)
-		l.push(items, PushDuplicate)
+		l.push(items, produce.PushQueued)
+		l.push(items, produce.PushDuplicate)
 	}
 }
 
-func (l *load) push(items []PushItem, want PushStatus) {
-	res, err := l.b.Push(context.Background(), DefaultTenant, nil, items)
+func (l *load) push(items []produce.PushItem, want produce.PushStatus) {
+	res, err := l.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	if err != nil {
 		l.t.Error(err)
 		return
@@ -55,9 +58,9 @@ func (l *load) push(items []PushItem, want PushStatus) {
 		switch {
 		case r.Status != want:
 			l.t.Errorf("item %s: %+v, want status %d", txn, r, want)
-		case want == PushDuplicate && !r.ID.IsZero() && l.sent[txn] != r.ID:
+		case want == produce.PushDuplicate && !r.ID.IsZero() && l.sent[txn] != r.ID:
 			l.t.Errorf("item %s: original %v, want %v", txn, r.ID, l.sent[txn])
-		case want == PushQueued:
+		case want == produce.PushQueued:
 			l.sent[txn] = r.ID
 		}
 	}
@@ -72,8 +75,8 @@ func (l *load) consume(queue string) {
 			stopped = true
 		default:
 		}
-		res, err := l.b.Pop(context.Background(), PopRequest{
-			Tenant: DefaultTenant, Queue: queue, Group: "g", Mode: "all", Batch: 40, Partitions: 3, Wait: !stopped, TimeoutMS: 200,
+		res, err := l.b.Consumer.Pop(context.Background(), consume.PopRequest{
+			Tenant: state.DefaultTenant, Queue: queue, Group: "g", Mode: "all", Batch: 40, Partitions: 3, Wait: !stopped, TimeoutMS: 200,
 		})
 		if err != nil {
 			l.t.Error(err)
@@ -89,18 +92,18 @@ func (l *load) consume(queue string) {
 	}
 }
 
-func (l *load) ack(res *PopResult) {
-	var items []AckItem
+func (l *load) ack(res *consume.PopResult) {
+	var items []consume.AckItem
 	l.mu.Lock()
 	for i := range res.Messages {
 		m := &res.Messages[i]
 		l.got[m.Queue+"/"+string(m.TxnID)]++
-		items = append(items, AckItem{
-			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: Completed, DelayMS: -1,
+		items = append(items, consume.AckItem{
+			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Completed, DelayMS: -1,
 		})
 	}
 	l.mu.Unlock()
-	acked, err := l.b.Ack(context.Background(), DefaultTenant, "g", items)
+	acked, err := l.b.Consumer.Ack(context.Background(), state.DefaultTenant, "g", items)
 	if err != nil {
 		l.t.Error(err)
 		return
@@ -120,17 +123,17 @@ func TestNothingIsLostWhileTheStorageWorks(t *testing.T) {
 	cfg.TailBytes, cfg.AdmitBytes = 16<<10, -1
 	b := openTest(t, cfg)
 	l := &load{t: t, b: b, stop: make(chan struct{}), sent: map[string]queend.ID{}, got: map[string]int{}}
-	b.engine.Locked(func() {
-		rec := b.engine.Begin()
+	b.Engine.Locked(func() {
+		rec := b.Engine.Begin()
 		for q := range loadQueues {
-			opts := DefaultOptions()
+			opts := state.DefaultOptions()
 			opts.RetentionEnabled, opts.CompletedRetentionSeconds = true, 1
 			rec.Add(&state.QueueSet{
-				ID: queend.QueueID(q + 1), UUID: b.engine.MintID(rec.Timestamp), Tenant: DefaultTenant, Name: fmt.Sprint("q", q),
+				ID: queend.QueueID(q + 1), UUID: b.Engine.MintID(rec.Timestamp), Tenant: state.DefaultTenant, Name: fmt.Sprint("q", q),
 				Created: rec.Timestamp, Options: opts,
 			})
 		}
-		b.engine.Commit(rec)
+		b.Engine.Commit(rec)
 	})
 	var producers, others sync.WaitGroup
 	for who := range 4 {
@@ -167,6 +170,6 @@ func TestNothingIsLostWhileTheStorageWorks(t *testing.T) {
 		t.Errorf("%d messages were stored", len(l.sent))
 	}
 	settled(t, b)
-	again := openTest(t, func() Config { c := cfg; c.Dir = copyDir(t, cfg.Dir); return c }())
+	again := openTest(t, func() engine.Config { c := cfg; c.Dir = copyDir(t, cfg.Dir); return c }())
 	sameDump(t, "after the load", dump(t, b), dump(t, again))
 }

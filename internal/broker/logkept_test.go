@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"testing"
 
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 )
 
@@ -14,33 +16,33 @@ func TestALargeStateIsWrittenWholeSeldomUnlessTheDiskIsFull(t *testing.T) {
 		cfg := testConfig(t.TempDir(), c)
 		cfg.CheckpointBytes = 16 << 10
 		b := openTest(t, cfg)
-		items := make([]PushItem, 2000)
+		items := make([]produce.PushItem, 2000)
 		for i := range items {
-			items[i] = PushItem{Queue: "idle", Partition: fmt.Sprint(i), Payload: []byte("1")}
+			items[i] = produce.PushItem{Queue: "idle", Partition: fmt.Sprint(i), Payload: []byte("1")}
 		}
-		if _, err := b.Push(context.Background(), DefaultTenant, nil, items); err != nil {
+		if _, err := b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items); err != nil {
 			t.Fatal(err)
 		}
-		l := newTestPartition(t, b, c, DefaultOptions())
+		l := newTestPartition(t, b, c, state.DefaultOptions())
 		// grow adds bytes to the log, and returns the newest base and the size of the log after that.
 		grow := func(bytes int64) (serial uint64, base, log int64) {
 			l.push(int(bytes), fmt.Sprint(len(l.all)))
-			if err := b.engine.Await(context.Background(), b.engine.Log.Last()); err != nil {
+			if err := b.Engine.Await(context.Background(), b.Engine.Log.Last()); err != nil {
 				t.Fatal(err)
 			}
-			if err := b.store.CheckpointIfDue(); err != nil {
+			if err := b.Store.CheckpointIfDue(); err != nil {
 				t.Fatal(err)
 			}
-			chains := b.store.Chains()
+			chains := b.Store.Chains()
 			newest := chains[len(chains)-1].Files[0]
-			return newest.Serial, newest.Size, b.engine.Log.Stats().DiskBytes
+			return newest.Serial, newest.Size, b.Engine.Log.Stats().DiskBytes
 		}
 		l.flush()
 		first, base, _ := grow(1)
 		if serial, _, _ := grow(store.LogPerBase / 2 * base); serial != first {
 			t.Fatal("a base is written for half of the log that is worth one")
 		}
-		setDiskFull(b.engine, full)
+		setDiskFull(b.Engine, full)
 		more := base
 		if full {
 			more = 1

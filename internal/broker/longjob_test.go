@@ -5,13 +5,16 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // keepRunning renews a lease of a minute twice a minute.
 func (p *popped) keepRunning(d int64) {
 	p.r.Helper()
-	for range d / (30 * Second) {
-		p.r.pass(30 * Second)
+	for range d / (30 * state.Second) {
+		p.r.pass(30 * state.Second)
 		renewed, _ := p.renew(60)
 		assert.Assert(p.r, renewed > 0)
 	}
@@ -20,16 +23,16 @@ func (p *popped) keepRunning(d int64) {
 func TestALongJobIsNeitherBehindNorBlocked(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		held := r.popBy("w", 2)
-		held.keepRunning(2 * Minute)
+		held.keepRunning(2 * state.Minute)
 		r.wantGroupStatus("flowing")
 		r.wantFindings("", "healthy:ok", "2 messages left")
 
 		r.flushed()
-		held.keepRunning(20 * Minute)
+		held.keepRunning(20 * state.Minute)
 		r.wantGroupStatus("flowing")
 		gauges := r.wantGauges("lag 2, leased 1, blocked 0, dead 0")
 		assert.Equal(r, gauges.LongestWait, int64(0))
-		assert.Assert(r, gauges.OldestAge > 21*Minute)
+		assert.Assert(r, gauges.OldestAge > 21*state.Minute)
 		f := r.wantFindings("", "job_running:notice", `leased to worker "w" for 22 minutes`)
 		assert.Equal(r, f.Lease, held.LeaseID)
 		assert.Assert(r, strings.Contains(f.Remedy, "set the queue's maxRunSeconds"), f.Remedy)
@@ -46,16 +49,16 @@ func TestALongJobDoesNotMakeOtherPartitionsLate(t *testing.T) {
 		r := newRig(t)
 		r.push("long")
 		held := r.popBy("w", 1)
-		held.keepRunning(10 * Minute)
+		held.keepRunning(10 * state.Minute)
 		r.pushTo("q", "other", "a", "b")
 		if flush {
 			r.flushed()
 		}
-		held.keepRunning(30 * Second)
+		held.keepRunning(30 * state.Second)
 		r.wantGroupStatus("flowing")
 		wait := r.wantGauges("lag 3, leased 1, blocked 0, dead 0").LongestWait
-		assert.Assert(t, wait > 29*Second && wait < 31*Second, wait)
-		held.keepRunning(Minute)
+		assert.Assert(t, wait > 29*state.Second && wait < 31*state.Second, wait)
+		held.keepRunning(state.Minute)
 		r.wantGroupStatus("behind")
 		r.wantFindings("", "workers_behind:problem job_running:notice", "2 messages in 1 partition are ready")
 	}
@@ -63,13 +66,13 @@ func TestALongJobDoesNotMakeOtherPartitionsLate(t *testing.T) {
 
 func TestALongJobDoesNotHideALeaseThatHoldsUpMessages(t *testing.T) {
 	r := newRig(t)
-	forAnHour := func(q *PopRequest) { q.LeaseSeconds = 3600 }
+	forAnHour := func(q *consume.PopRequest) { q.LeaseSeconds = 3600 }
 	r.push("long")
 	r.popBy("alone", 1, forAnHour)
-	r.pass(Minute)
+	r.pass(state.Minute)
 	r.pushTo("q", "other", "a", "b")
 	held := r.popBy("ahead", 1, forAnHour)
-	r.pass(6 * Minute)
+	r.pass(6 * state.Minute)
 	r.wantGauges("lag 3, leased 2, blocked 1, dead 0")
 	f := r.wantFindings("", "lease_held:problem job_running:notice", `"other" has been leased to worker "ahead"`)
 	assert.Equal(t, f.Lease, held.LeaseID)
@@ -81,7 +84,7 @@ func TestALongJobDoesNotHideALeaseThatHoldsUpMessages(t *testing.T) {
 func TestALongBatchIsNoHotPartition(t *testing.T) {
 	r := newRig(t)
 	r.push(series("m", 200)...)
-	r.popBy("w", 200).keepRunning(2 * Minute)
+	r.popBy("w", 200).keepRunning(2 * state.Minute)
 	r.wantFindings("", "healthy:ok", "200 messages left")
 }
 
@@ -96,9 +99,9 @@ func TestARetryIsALongJobOnceItOutlastsTheLeaseTime(t *testing.T) {
 			r.push("a")
 			prepare(r)
 			prepare(r)
-			r.popBy("w", 1, func(q *PopRequest) { q.LeaseSeconds = 3600 })
+			r.popBy("w", 1, func(q *consume.PopRequest) { q.LeaseSeconds = 3600 })
 			r.wantGroupStatus("blocked")
-			r.pass(2 * Minute)
+			r.pass(2 * state.Minute)
 			r.wantGroupStatus("flowing")
 			r.wantFindings("", want, "")
 		})

@@ -10,6 +10,7 @@ import (
 
 	"queend"
 	"queend/internal/disk/codec"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -33,31 +34,31 @@ type testPartition struct {
 }
 
 // newTestPartition creates a queue with one partition.
-func newTestPartition(t *testing.T, b *Broker, c *clock, opts Options) *testPartition {
+func newTestPartition(t *testing.T, b *Broker, c *clock, opts state.Options) *testPartition {
 	t.Helper()
 	l := &testPartition{t: t, b: b, c: c}
-	b.engine.Locked(func() {
-		rec := b.engine.Begin()
-		q := b.engine.State.LastQueue + 1
-		l.id = b.engine.State.LastPartition + 1
-		rec.Add(&state.QueueSet{ID: q, UUID: b.engine.MintID(rec.Timestamp), Name: fmt.Sprint("q", q), Created: rec.Timestamp, Options: opts})
-		rec.Add(&state.PartitionNew{ID: l.id, Queue: q, UUID: b.engine.MintID(rec.Timestamp), Name: "Default", Created: rec.Timestamp})
-		b.engine.Commit(rec)
+	b.Engine.Locked(func() {
+		rec := b.Engine.Begin()
+		q := b.Engine.State.LastQueue + 1
+		l.id = b.Engine.State.LastPartition + 1
+		rec.Add(&state.QueueSet{ID: q, UUID: b.Engine.MintID(rec.Timestamp), Name: fmt.Sprint("q", q), Created: rec.Timestamp, Options: opts})
+		rec.Add(&state.PartitionNew{ID: l.id, Queue: q, UUID: b.Engine.MintID(rec.Timestamp), Name: "Default", Created: rec.Timestamp})
+		b.Engine.Commit(rec)
 	})
 	return l
 }
 
-func (l *testPartition) p() *state.Partition { return l.b.engine.State.Partitions.Get(l.id) }
+func (l *testPartition) p() *state.Partition { return l.b.Engine.State.Partitions.Get(l.id) }
 
 // push appends one message of the given payload size for each transaction id.
 func (l *testPartition) push(size int, txns ...string) {
-	l.b.engine.Locked(func() {
-		rec := l.b.engine.Begin()
+	l.b.Engine.Locked(func() {
+		rec := l.b.Engine.Begin()
 		v := &state.Pushed{Partition: l.id, First: l.p().End, Count: len(txns)}
 		for _, txn := range txns {
-			m := segment.Message{ID: l.b.engine.MintID(rec.Timestamp), TxnID: []byte(txn), Payload: make([]byte, size)}
+			m := segment.Message{ID: l.b.Engine.MintID(rec.Timestamp), TxnID: []byte(txn), Payload: make([]byte, size)}
 			for i := range m.Payload {
-				m.Payload[i] = byte(l.b.engine.Config.Rand.Uint32())
+				m.Payload[i] = byte(l.b.Engine.Config.Rand.Uint32())
 			}
 			var e codec.Encoder
 			codec.AppendMessage(&e, &m)
@@ -65,33 +66,33 @@ func (l *testPartition) push(size int, txns ...string) {
 			l.all = append(l.all, known{txn, m.ID, rec.Timestamp})
 		}
 		rec.Add(v)
-		l.b.engine.Commit(rec)
+		l.b.Engine.Commit(rec)
 	})
 }
 
 func (l *testPartition) flush() {
 	l.t.Helper()
-	if _, err := l.b.store.Flush(); err != nil {
+	if _, err := l.b.Store.Flush(); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
 func (l *testPartition) setStart(off queend.Offset) {
-	l.b.engine.Locked(func() {
-		rec := l.b.engine.Begin()
+	l.b.Engine.Locked(func() {
+		rec := l.b.Engine.Begin()
 		rec.Add(&state.LogStart{Partition: l.id, Start: off})
-		l.b.engine.Commit(rec)
+		l.b.Engine.Commit(rec)
 	})
 }
 
 // find calls ask and loads until the lookup is ready. It fails after 20 rounds.
 func (l *testPartition) find(ask func(lookup *store.IDLookup) bool) {
 	l.t.Helper()
-	lookup := l.b.store.NewLookup()
+	lookup := l.b.Store.NewLookup()
 	defer lookup.Release()
 	for range 20 {
 		ready := false
-		l.b.engine.Locked(func() { ready = ask(lookup) })
+		l.b.Engine.Locked(func() { ready = ask(lookup) })
 		if ready {
 			return
 		}
@@ -140,10 +141,10 @@ func TestAnIDLookupAgreesWithAPlainList(t *testing.T) {
 			cfg := testConfig(t.TempDir(), c)
 			cfg.DedupCacheBytes = cache
 			b := openTest(t, cfg)
-			l := newTestPartition(t, b, c, DefaultOptions())
+			l := newTestPartition(t, b, c, state.DefaultOptions())
 			r := rand.New(rand.NewPCG(seed, 3))
 			for range 60 {
-				c.advance(r.Int64N(Second))
+				c.advance(r.Int64N(state.Second))
 				var txns []string
 				for range 1 + r.IntN(30) {
 					txns = append(txns, l.someID(r))
@@ -153,7 +154,7 @@ func TestAnIDLookupAgreesWithAPlainList(t *testing.T) {
 				case 0, 1:
 					l.flush()
 				case 2:
-					if err := b.store.MergeIfDue(); err != nil {
+					if err := b.Store.MergeIfDue(); err != nil {
 						t.Fatal(err)
 					}
 				case 3:
@@ -228,7 +229,7 @@ func (l *testPartition) compare(r *rand.Rand) {
 func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newTestPartition(t, b, c, DefaultOptions())
+	l := newTestPartition(t, b, c, state.DefaultOptions())
 	for i := range 12 {
 		l.push(50, fmt.Sprint("a", i), fmt.Sprint("b", i), fmt.Sprint("c", i))
 		if i%2 == 0 {
@@ -236,16 +237,16 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 		}
 	}
 	var v *store.View
-	b.engine.Locked(func() { v = b.store.View(l.p(), 4, 28) })
+	b.Engine.Locked(func() { v = b.Store.View(l.p(), 4, 28) })
 	l.push(10, "later")
 	l.flush()
 	l.setStart(30)
-	c.advance(11 * Minute) // old small files are merged even when they are few
-	if err := b.store.MergeIfDue(); err != nil {
+	c.advance(11 * state.Minute) // old small files are merged even when they are few
+	if err := b.Store.MergeIfDue(); err != nil {
 		t.Fatal(err)
 	}
 	settled(t, b)
-	b.store.DeleteRetiredFiles()
+	b.Store.DeleteRetiredFiles()
 	var got []segment.Message
 	for {
 		part, err := v.Read(120)
@@ -271,7 +272,7 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 	}
 	before := len(filesOf(t, b, "segments"))
 	v.Release()
-	b.store.DeleteRetiredFiles()
+	b.Store.DeleteRetiredFiles()
 	if after := len(filesOf(t, b, "segments")); after >= before {
 		t.Fatalf("%d segment files with the view, %d without", before, after)
 	}
@@ -280,13 +281,13 @@ func TestAViewReadsWhatWasThereWhenItWasTaken(t *testing.T) {
 // A pop judges visibility at one instant, however many reads it needs. Messages that become
 // visible meanwhile are left for the next pop.
 func TestAPopOfTheNewestVisibleMessageEndsThoughTimeGoesOn(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.DelayedProcessing = 5 }), true) // 10, 9, 8 ... 1 s old
+	l := tenSeconds(t, options(func(o *state.Options) { o.DelayedProcessing = 5 }), true) // 10, 9, 8 ... 1 s old
 	l.flush()
 	l.c.tick.Store(1)
-	req := PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
+	req := consume.PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	res, err := l.b.Pop(ctx, req)
+	res, err := l.b.Consumer.Pop(ctx, req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -298,10 +299,10 @@ func TestAPopOfTheNewestVisibleMessageEndsThoughTimeGoesOn(t *testing.T) {
 // Without a delay, a message that is pushed while a conflating pop reads counts as the newest
 // (R71).
 func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
-	l := tenSeconds(t, DefaultOptions(), true)
+	l := tenSeconds(t, state.DefaultOptions(), true)
 	l.flush()
 	l.c.tick.Store(1)
-	req := PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
+	req := consume.PopRequest{Queue: "q1", Group: "g", Mode: "all", Conflation: true}
 	loaded := make(chan struct{}, 1)
 	turn := l.b.BeginTurn()
 	poll, err := turn.Pop(&req, func() { loaded <- struct{}{} })
@@ -321,7 +322,7 @@ func TestAPopOfTheNewestMessageGivesWhatCameWhileItRead(t *testing.T) {
 
 func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 	c, dir := newClock(), t.TempDir()
-	l := newTestPartition(t, openTest(t, testConfig(dir, c)), c, DefaultOptions())
+	l := newTestPartition(t, openTest(t, testConfig(dir, c)), c, state.DefaultOptions())
 	uuid := func(n byte) string { return queend.ID{7: n}.String() }
 	txns := []string{uuid(5), "no uuid", uuid(9), uuid(2)}
 	l.push(1, txns...)
@@ -342,7 +343,7 @@ func TestTheRangeOfAShortRunIsLearnedAfterAStart(t *testing.T) {
 
 func TestMaxSortKeyCoversAWindowThatIsWidenedOrFlushed(t *testing.T) {
 	c := newClock()
-	l := newTestPartition(t, openTest(t, testConfig(t.TempDir(), c)), c, DefaultOptions())
+	l := newTestPartition(t, openTest(t, testConfig(t.TempDir(), c)), c, state.DefaultOptions())
 	push := func(key byte) { l.push(1, queend.ID{7: key}.String()) }
 	check := func(since int64, want uint64) {
 		t.Helper()

@@ -9,6 +9,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // wantLosses runs the background work, and checks the losses as group/reason=messages.
@@ -16,8 +22,8 @@ func (r *rig) wantLosses(want string) {
 	r.Helper()
 	r.must(r.b.Maintain())
 	var got []string
-	for _, l := range r.b.Losses() {
-		got = append(got, fmt.Sprintf("%s/%s=%d", strings.Replace(l.Group, QueueMode, "default", 1), l.Reason, l.Messages))
+	for _, l := range r.b.Losses.All() {
+		got = append(got, fmt.Sprintf("%s/%s=%d", strings.Replace(l.Group, state.QueueMode, "default", 1), l.Reason, l.Messages))
 	}
 	slices.Sort(got)
 	if text := strings.Join(got, " "); text != want {
@@ -26,19 +32,19 @@ func (r *rig) wantLosses(want string) {
 }
 
 func TestEachGroupLosesWhatItHasNotConsumed(t *testing.T) {
-	for reason, limit := range map[string]func(*Options){
-		"maxWaitTimeSeconds": func(o *Options) { o.MaxWaitTimeSeconds, o.RetentionSeconds = 10, 5 },
-		"retentionSeconds":   func(o *Options) { o.RetentionEnabled, o.RetentionSeconds, o.MaxWaitTimeSeconds = true, 10, 99 },
-		"dropOldest":         func(o *Options) { o.MaxMessages, o.DropOldest = 1, true },
+	for reason, limit := range map[string]func(*state.Options){
+		"maxWaitTimeSeconds": func(o *state.Options) { o.MaxWaitTimeSeconds, o.RetentionSeconds = 10, 5 },
+		"retentionSeconds":   func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds, o.MaxWaitTimeSeconds = true, 10, 99 },
+		"dropOldest":         func(o *state.Options) { o.MaxMessages, o.DropOldest = 1, true },
 	} {
 		t.Run(reason, func(t *testing.T) {
 			r := newRig(t)
 			r.push("a", "b", "c")
 			r.register()
-			r.popReq(func(q *PopRequest) { q.Group, q.Batch, q.AutoAck = "slow", 1, true })
-			r.popReq(func(q *PopRequest) { q.Group, q.AutoAck = "fast", true })
+			r.popReq(func(q *consume.PopRequest) { q.Group, q.Batch, q.AutoAck = "slow", 1, true })
+			r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = "fast", true })
 			r.options(limit)
-			r.pass(11 * Second)
+			r.pass(11 * state.Second)
 			r.push("d")
 			r.wantLosses(fmt.Sprintf("default/%s=3 slow/%[1]s=2", reason))
 			for group, want := range map[string]int64{"slow": 2, "fast": 0} {
@@ -58,24 +64,24 @@ func TestEachGroupLosesWhatItHasNotConsumed(t *testing.T) {
 
 func TestAQueueWithoutAGroupLosesEveryMessage(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 10 })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 10 })
 	r.push("a", "b")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.wantLosses("/maxWaitTimeSeconds=2")
 	r.register()
 	r.wantFindings("", "removed_unconsumed:notice healthy:ok", "2 messages while the queue had no group")
-	r.pass(24 * Hour)
+	r.pass(24 * state.Hour)
 	r.wantFindings("", "healthy:ok", "")
 }
 
 func TestMessagesThatNoGroupWaitsForAreNoLoss(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 10 })
+	r.options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 10 })
 	r.push("a", "b", "c")
 	r.pop(1).ack("a=completed")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.wantLosses("")
-	_, err := r.b.Purge(t.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+	_, err := r.b.Admin.Purge(t.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
 	r.must(err)
 	r.wantLosses("")
 }
@@ -83,20 +89,22 @@ func TestMessagesThatNoGroupWaitsForAreNoLoss(t *testing.T) {
 // startingWithinARun has four messages, and a group without a cursor that starts at the last of them.
 func startingWithinARun(t *testing.T) *rig {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 100 })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 100 })
 	r.push("a", "b", "c")
-	r.pass(10 * Second)
+	r.pass(10 * state.Second)
 	start := time.UnixMicro(r.now).UTC().Format(time.RFC3339)
-	r.pass(10 * Second)
+	r.pass(10 * state.Second)
 	r.push("d")
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode, q.From, q.Pinned, q.Partition = "late", "", start, true, "none" })
+	r.popReq(func(q *consume.PopRequest) {
+		q.Group, q.Mode, q.From, q.Pinned, q.Partition = "late", "", start, true, "none"
+	})
 	return r
 }
 
 func TestAGroupLosesNothingFromBeforeItsStart(t *testing.T) {
 	r := startingWithinARun(t)
 	r.reopen() // only the disk now knows where the group starts
-	r.pass(101 * Second)
+	r.pass(101 * state.Second)
 	r.wantLosses("late/maxWaitTimeSeconds=1")
 }
 
@@ -105,22 +113,22 @@ func TestADamagedFileExpiresAlthoughItsLossCannotBeCountedExactly(t *testing.T) 
 	r.close()
 	flip(t, byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], 30)
 	r.open()
-	r.pass(101 * Second)
+	r.pass(101 * state.Second)
 	r.b.retention.Run()
-	if got := r.b.Losses(); len(got) != 1 || got[0].Messages != 4 {
+	if got := r.b.Losses.All(); len(got) != 1 || got[0].Messages != 4 {
 		t.Errorf("%+v", got)
 	}
 }
 
 func TestAConflatingGroupLosesOnlyTheNewestMessage(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 10 })
-	r.popReq(func(q *PopRequest) { q.Group, q.Conflation = "g", true })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 10 })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation = "g", true })
 	r.push("a", "b")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.push("c", "d")
 	r.wantLosses("")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.wantLosses("g/maxWaitTimeSeconds=1")
 }
 
@@ -132,15 +140,15 @@ func TestALeasedMessageIsLostOnlyIfItsWorkerDoesNotCompleteIt(t *testing.T) {
 	}{
 		{"completed", func(_ *rig, p *popped) { p.ack("c=completed") }, 0},
 		{"handed back", func(_ *rig, p *popped) { p.ack("a=completed b=retry") }, 2},
-		{"expired", func(r *rig, p *popped) { p.ack("b=completed"); r.pass(Hour) }, 1},
-		{"expired and popped again", func(r *rig, _ *popped) { r.pass(Hour); r.pop(1) }, 3},
+		{"expired", func(r *rig, p *popped) { p.ack("b=completed"); r.pass(state.Hour) }, 1},
+		{"expired and popped again", func(r *rig, _ *popped) { r.pass(state.Hour); r.pop(1) }, 3},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t)
-			r.options(func(o *Options) { o.MaxWaitTimeSeconds = 10 })
+			r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 10 })
 			r.push("a", "b", "c", "d")
 			held := r.pop(3)
-			r.pass(11 * Second)
+			r.pass(11 * state.Second)
 			r.wantLosses("default/maxWaitTimeSeconds=1")
 			c.end(r, held)
 			r.wantLosses(fmt.Sprint("default/maxWaitTimeSeconds=", 1+c.lost))
@@ -150,17 +158,17 @@ func TestALeasedMessageIsLostOnlyIfItsWorkerDoesNotCompleteIt(t *testing.T) {
 
 func TestAnExpiredDeadLetterIsALoss(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.DeadLetterRetentionSeconds = 10 })
+	r.options(func(o *state.Options) { o.DeadLetterRetentionSeconds = 10 })
 	r.push("a")
 	r.pop(1).ack("a=dlq")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.wantLosses("default/deadLetterRetentionSeconds=1")
 	r.wantFindings("", "removed_unconsumed:notice healthy:ok", "1 dead letter")
 }
 
 func TestLossesAreLoggedOnceAMinuteAndAtTheEnd(t *testing.T) {
 	var logged bytes.Buffer
-	r := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
+	r := newRig(t, func(c *engine.Config) { c.Log = slog.New(slog.NewTextHandler(&logged, nil)) })
 	wantLines := func(want ...string) {
 		t.Helper()
 		var got []string
@@ -173,13 +181,13 @@ func TestLossesAreLoggedOnceAMinuteAndAtTheEnd(t *testing.T) {
 			t.Fatalf("logged %q, want %q", got, want)
 		}
 	}
-	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 1, true })
+	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 1, true })
 	for _, id := range series("m", 5) {
 		r.push(id)
 		r.must(r.b.Maintain())
 	}
 	wantLines("1")
-	r.pass(Minute + Second)
+	r.pass(state.Minute + state.Second)
 	r.must(r.b.Maintain())
 	wantLines("1", "3")
 	r.push("x", "y")
@@ -189,15 +197,15 @@ func TestLossesAreLoggedOnceAMinuteAndAtTheEnd(t *testing.T) {
 
 func TestLossesAreForgottenWithTheirGroupOrQueue(t *testing.T) {
 	r := newRig(t)
-	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 1, true })
+	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 1, true })
 	r.register()
-	r.popReq(func(q *PopRequest) { q.Group = "g" })
+	r.popReq(func(q *consume.PopRequest) { q.Group = "g" })
 	r.push("a", "b")
 	r.wantLosses("default/dropOldest=1 g/dropOldest=1")
-	_, err := r.b.DeleteGroup(t.Context(), DefaultTenant, "g", new("q"), true)
+	_, err := shortcut.DeleteGroup(t.Context(), r.b.Admin, state.DefaultTenant, "g", new("q"), true)
 	r.must(err)
 	r.wantLosses("default/dropOldest=1")
-	_, err = r.b.DeleteQueue(t.Context(), DefaultTenant, "q")
+	_, err = r.b.Admin.DeleteQueue(t.Context(), state.DefaultTenant, "q")
 	r.must(err)
 	r.wantLosses("")
 }
@@ -205,7 +213,7 @@ func TestLossesAreForgottenWithTheirGroupOrQueue(t *testing.T) {
 func TestAFullQueueDropsNothingOfAGroupFromBeforeItsStart(t *testing.T) {
 	r := startingWithinARun(t)
 	r.reopen() // only the disk now knows where the group starts
-	r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 2, true })
+	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 2, true })
 	r.push("e")
 	r.wantLosses("")
 	r.push("f")
@@ -217,11 +225,11 @@ func TestAFullQueueDropsFromADamagedFileAlthoughItsLossCannotBeCountedExactly(t 
 	r.close()
 	flip(t, byName(t, filepath.Join(r.cfg.Dir, "segments"))[0], 30)
 	r.open()
-	r.options(func(o *Options) { o.MaxMessages, o.DropOldest, o.DedupWindowSeconds = 2, true, 0 })
+	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest, o.DedupWindowSeconds = 2, true, 0 })
 	r.push("e")
 	_ = r.b.capacity.Run() //nolint:errcheck // it reports the damage
 	r.push("f")
-	if got := r.b.Losses(); len(got) != 1 || got[0].Messages != 4 {
+	if got := r.b.Losses.All(); len(got) != 1 || got[0].Messages != 4 {
 		t.Errorf("%+v", got)
 	}
 }

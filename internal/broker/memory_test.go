@@ -5,6 +5,9 @@ import (
 	"runtime"
 	"testing"
 
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/harness"
 )
 
@@ -36,11 +39,11 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	}
 	each := func(queue, part func(i int) string) {
 		for from := 0; from < n; from += 1000 {
-			var items []PushItem
+			var items []produce.PushItem
 			for i := from; i < from+1000; i++ {
-				items = append(items, PushItem{Queue: queue(i), Partition: part(i), TxnID: []byte("t"), Payload: []byte("1")})
+				items = append(items, produce.PushItem{Queue: queue(i), Partition: part(i), TxnID: []byte("t"), Payload: []byte("1")})
 			}
-			_, err := r.b.Push(r.Context(), DefaultTenant, nil, items)
+			_, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, items)
 			r.must(err)
 		}
 	}
@@ -50,7 +53,7 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	bound("a queue with a partition", 1350, func() { each(named("queue-%d"), func(int) string { return "p" }) })
 	bound("a cursor of a group", 90, func() {
 		for taken := 0; taken < n; {
-			res := r.popReq(func(q *PopRequest) { q.Group, q.Batch, q.Partitions, q.AutoAck = "g", 1000, 1000, true })
+			res := r.popReq(func(q *consume.PopRequest) { q.Group, q.Batch, q.Partitions, q.AutoAck = "g", 1000, 1000, true })
 			taken += len(res.Messages)
 			if len(res.Messages) == 0 {
 				t.Fatalf("%d popped", taken)
@@ -59,10 +62,10 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	})
 	bound("a dead letter", 350, func() {
 		for taken := 0; taken < n; {
-			res := r.popReq(func(q *PopRequest) { q.Group, q.Batch, q.Partitions = "h", 1000, 1000 })
-			var items []AckItem
+			res := r.popReq(func(q *consume.PopRequest) { q.Group, q.Batch, q.Partitions = "h", 1000, 1000 })
+			var items []consume.AckItem
 			for _, m := range res.Messages {
-				items = append(items, AckItem{TxnID: []byte(m.TxnID), Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: DLQ, DelayMS: -1})
+				items = append(items, consume.AckItem{TxnID: []byte(m.TxnID), Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.DLQ, DelayMS: -1})
 			}
 			if taken += len(items); len(items) == 0 {
 				t.Fatalf("%d filed", taken)
@@ -75,7 +78,7 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 		ids[i] = fmt.Sprint("id", i)
 	}
 	r.pushTo("ids", "p", ids...)
-	if fresh := &r.b.engine.State.TailIDs; fresh.Len() < len(ids) || fresh.Bytes() > 32*fresh.Len() {
+	if fresh := &r.b.Engine.State.TailIDs; fresh.Len() < len(ids) || fresh.Bytes() > 32*fresh.Len() {
 		t.Errorf("%d ids in no segment take %d bytes, at most 32 each are documented", fresh.Len(), fresh.Bytes())
 	} else {
 		t.Logf("an id in no segment: %d bytes", fresh.Bytes()/fresh.Len())

@@ -8,19 +8,25 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
 	const orders = 12_000
-	ctx, tenant := t.Context(), DefaultTenant
+	ctx, tenant := t.Context(), state.DefaultTenant
 	limit := func(m *memoryRig) { m.settings("q", "maxMessages=5") }
 	rank := func(m *memoryRig) { m.settings("q", "priorities=true") }
 	seek := func(m *memoryRig) error {
-		return errorOnly(m.b.SeekQueue(ctx, tenant, QueueMode, "q", SeekTarget{ToBeginning: true}))
+		return errorOnly(shortcut.SeekQueue(ctx, m.b.Admin, tenant, state.QueueMode, "q", admin.SeekTarget{ToBeginning: true}))
 	}
 	rewind := func(m *memoryRig) { m.must(seek(m)) }
 	popAll := func(m *memoryRig) error {
-		return errorOnly(m.popEitherWay(PopRequest{Tenant: tenant, Queue: "q", Group: "all", Mode: "all", Batch: 1}))
+		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: tenant, Queue: "q", Group: "all", Mode: "all", Batch: 1}))
 	}
 	for name, c := range map[string]struct {
 		before  func(*memoryRig)
@@ -30,29 +36,29 @@ func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
 		"new group with priorities": {rank, popAll},
 		"seek":                      {rank, seek},
 		"deleting the last group": {limit, func(m *memoryRig) error {
-			_, _, err := m.b.admin.DeleteGroup(ctx, tenant, QueueMode, nil, true)
+			_, _, err := m.b.Admin.DeleteGroup(ctx, tenant, state.QueueMode, nil, true)
 			return err
 		}},
 		"new limit": {rewind, func(m *memoryRig) error {
-			settings := []Setting{{Name: "maxMessages", Int: 5}}
-			return errorOnly(m.b.Configure(ctx, Configure{Tenant: tenant, Queue: "q", Settings: settings}))
+			settings := []state.Setting{{Name: "maxMessages", Int: 5}}
+			return errorOnly(m.b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Settings: settings}))
 		}},
 		"new policy": {rewind, func(m *memoryRig) error {
-			return errorOnly(m.b.SetFlow(ctx, FlowTarget{Tenant: tenant, Queue: "q"}, FlowPolicy{Concurrency: 1}))
+			return errorOnly(m.b.Admin.SetFlow(ctx, admin.FlowTarget{Tenant: tenant, Queue: "q"}, state.FlowPolicy{Concurrency: 1}))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMemoryRig(t)
 			m.must(m.pushing(itemsInPartitions(series("o", orders)...)...)())
-			m.seek(QueueMode, SeekTarget{ToEnd: true})
+			m.seek(state.QueueMode, admin.SeekTarget{ToEnd: true})
 			m.fill(80, "full")
 			c.before(m) // it tracks no backlog, so it is allowed
 
-			logged := m.b.Stats().LogLast
+			logged := m.b.Telemetry.Stats().LogLast
 			err := c.request(m)
-			m.wantCode(err, CodeMemoryFull)
+			m.wantCode(err, engine.CodeMemoryFull)
 			assert.ErrorContains(t, err, "more partitions")
-			assert.Equal(t, m.b.Stats().LogLast, logged)
+			assert.Equal(t, m.b.Telemetry.Stats().LogLast, logged)
 
 			m.fill(10, "ok")
 			m.must(c.request(m))
@@ -71,8 +77,8 @@ func TestAQueueAcceptsOnlyWhatItsFirstConsumerCanScheduleA20(t *testing.T) {
 			}
 			assert.ErrorContains(t, err, "start a consumer")
 			m.fill(85, "full")
-			m.must(errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1})))
-			m.seek(QueueMode, SeekTarget{ToBeginning: true}) // it tracks these partitions already
+			m.must(errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1})))
+			m.seek(state.QueueMode, admin.SeekTarget{ToBeginning: true}) // it tracks these partitions already
 		})
 	}
 }
@@ -83,13 +89,13 @@ func TestNoChangeLocksTheFirstConsumerOutA20(t *testing.T) {
 	m.fill(40, "ok")
 	changes := []func() error{
 		func() error {
-			target := FlowTarget{Tenant: DefaultTenant, Queue: "q"}
-			return errorOnly(m.b.SetFlow(t.Context(), target, FlowPolicy{Concurrency: 1}))
+			target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q"}
+			return errorOnly(m.b.Admin.SetFlow(t.Context(), target, state.FlowPolicy{Concurrency: 1}))
 		},
 		func() error {
-			settings := []Setting{{Name: "delivery", Text: "parallel"}}
-			request := Configure{Tenant: DefaultTenant, Queue: "q", Settings: settings}
-			return errorOnly(m.b.Configure(t.Context(), request))
+			settings := []state.Setting{{Name: "delivery", Text: "parallel"}}
+			request := admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings}
+			return errorOnly(m.b.Admin.Configure(t.Context(), request))
 		},
 	}
 	for _, change := range changes {
@@ -104,26 +110,26 @@ func TestNoChangeLocksTheFirstConsumerOutA20(t *testing.T) {
 func TestGroupsThatStartTogetherShareTheRoomA20(t *testing.T) {
 	m := newMemoryRig(t)
 	m.must(m.pushing(itemsInPartitions(series("o", 12_000)...)...)())
-	m.seek(QueueMode, SeekTarget{ToEnd: true})
+	m.seek(state.QueueMode, admin.SeekTarget{ToEnd: true})
 	m.settings("q", "priorities=true")
 	m.fill(60, "high")
 	pop := func(group string) error {
-		request := PopRequest{Tenant: DefaultTenant, Queue: "q", Group: group, Mode: "all", Batch: 1}
+		request := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: group, Mode: "all", Batch: 1}
 		return errorOnly(m.popEitherWay(request))
 	}
 	m.must(pop("first"))
-	m.seek("first", SeekTarget{ToBeginning: true}) // it adds no entries, and must not undo the promise
-	m.wantCode(pop("second"), CodeMemoryFull)
+	m.seek("first", admin.SeekTarget{ToBeginning: true}) // it adds no entries, and must not undo the promise
+	m.wantCode(pop("second"), engine.CodeMemoryFull)
 }
 
 func TestAnAnnotationKeepsTheCountOfALargeBacklog(t *testing.T) {
 	m := newMemoryRig(t)
 	m.settings("q", "maxMessages=12000")
 	m.must(m.pushing(itemsInPartitions(series("o", 12_000)...)...)())
-	m.must(m.b.EditQueue(t.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) {
-		return QueueEdit{Annotations: map[string]string{"a": "b"}}, nil
+	m.must(m.b.Admin.EditQueue(t.Context(), state.DefaultTenant, "q", func(*admin.QueueSetup) (admin.QueueEdit, error) {
+		return admin.QueueEdit{Annotations: map[string]string{"a": "b"}}, nil
 	}))
-	m.wantCode(m.pushing(itemsInPartitions("one more")...)(), CodeQueueFull)
+	m.wantCode(m.pushing(itemsInPartitions("one more")...)(), engine.CodeQueueFull)
 }
 
 func TestMergesOfManySmallOrdersFitTheMemoryAndComeToAnEnd(t *testing.T) {
@@ -132,10 +138,10 @@ func TestMergesOfManySmallOrdersFitTheMemoryAndComeToAnEnd(t *testing.T) {
 		m.must(m.pushing(itemsInPartitions(series(fmt.Sprint(i, "-"), 2500)...)...)())
 		m.flushed()
 	}
-	catalog := &m.b.engine.State.Catalog
+	catalog := &m.b.Engine.State.Catalog
 	maintain := func() (mostRuns int, file queend.FileID) {
 		for range 3 {
-			m.later(2 * Minute)
+			m.later(2 * state.Minute)
 			m.must(m.b.Maintain())
 		}
 		for _, id := range catalog.IDs() {
@@ -157,14 +163,14 @@ func TestShortRunsAreJoinedBeforeTheyFillASmallMemory(t *testing.T) {
 	for range 16 {
 		m.must(m.pushing(itemsInPartitions(series("c", partitions)...)...)())
 		m.flushed()
-		m.later(2 * Minute)
+		m.later(2 * state.Minute)
 		m.must(m.b.Maintain())
 	}
 	assert.Assert(t, len(m.part("c0").Runs()) < 12, len(m.part("c0").Runs()))
 }
 
 // itemsOfQueue is itemsInPartitions for another queue.
-func itemsOfQueue(queue string, names ...string) []PushItem {
+func itemsOfQueue(queue string, names ...string) []produce.PushItem {
 	items := itemsInPartitions(names...)
 	for i := range items {
 		items[i].Queue = queue
@@ -175,7 +181,7 @@ func itemsOfQueue(queue string, names ...string) []PushItem {
 func TestQueuesWithoutAConsumerShareTheirRoomA20(t *testing.T) {
 	m := newMemoryRig(t)
 	m.fill(10, "ok")
-	room := int(m.b.Health().Memory.Budget / 5 / 800)
+	room := int(m.b.Telemetry.Health().Memory.Budget / 5 / 800)
 	m.settings("q", "priorities=true")
 	m.settings("q2", "priorities=true")
 	m.must(m.pushing(itemsInPartitions(series("o", room-100)...)...)())
@@ -193,24 +199,24 @@ func TestAFirstConsumerCannotExceedTheLimitA20(t *testing.T) {
 	m.settings("q", "priorities=true")
 	m.must(m.pushing(itemsInPartitions(series("o", 10_000)...)...)())
 	m.fill(100, "exhausted")
-	m.wantCode(errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1})), CodeMemoryFull)
+	m.wantCode(errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1})), engine.CodeMemoryFull)
 }
 
 func TestQueuesThatGainSchedulersTogetherShareTheRoomA20(t *testing.T) {
 	m := newMemoryRig(t)
 	m.fill(10, "ok")
-	names := series("o", int(m.b.Health().Memory.Budget/5/800)-100)
+	names := series("o", int(m.b.Telemetry.Health().Memory.Budget/5/800)-100)
 	m.must(m.pushing(itemsOfQueue("q", names...)...)())
 	m.must(m.pushing(itemsOfQueue("q2", names...)...)())
 	m.settings("q", "priorities=true")
-	request := Configure{Tenant: DefaultTenant, Queue: "q2", Settings: []Setting{{Name: "delivery", Text: "parallel"}}}
-	assert.ErrorContains(t, errorOnly(m.b.Configure(t.Context(), request)), "start a consumer before")
+	request := admin.Configure{Tenant: state.DefaultTenant, Queue: "q2", Settings: []state.Setting{{Name: "delivery", Text: "parallel"}}}
+	assert.ErrorContains(t, errorOnly(m.b.Admin.Configure(t.Context(), request)), "start a consumer before")
 }
 
 func TestNewQueuesWithoutAConsumerShareTheirRoomAtOnceA20(t *testing.T) {
 	m := newMemoryRig(t)
 	m.fill(10, "ok")
-	names := series("o", int(m.b.Health().Memory.Budget/5/800)-100)
+	names := series("o", int(m.b.Telemetry.Health().Memory.Budget/5/800)-100)
 	m.settings("q0", "priorities=true")
 	m.must(m.pushing(itemsOfQueue("q0", "first")...)())
 	m.settings("q", "priorities=true")

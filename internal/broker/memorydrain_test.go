@@ -6,6 +6,16 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/stream"
+	"queend/internal/timer"
+	"queend/test/shortcut"
 )
 
 // ackNext pops messages of q by the hundred, and acks each with a status.
@@ -22,16 +32,16 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 	for name, grow := range map[string]func(*memoryRig){
 		"dead letters": func(m *memoryRig) {
 			for _, id := range series("m", 2000) {
-				got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, "p", 1 })
+				got := m.popReq(func(r *consume.PopRequest) { r.Pinned, r.Partition, r.Batch = true, "p", 1 })
 				(&popped{m.rig, got}).ack(id + "=dlq")
 			}
 		},
 		"cursors": func(m *memoryRig) {
-			m.must(errorOnly(m.b.SeekQueue(m.Context(), DefaultTenant, "g", "q", SeekTarget{ToEnd: true})))
+			m.must(errorOnly(shortcut.SeekQueue(m.Context(), m.b.Admin, state.DefaultTenant, "g", "q", admin.SeekTarget{ToEnd: true})))
 		},
 		"unpacking": func(m *memoryRig) {
 			m.flushed()
-			m.b.engine.Pack()
+			m.b.Engine.Pack()
 			m.b.checkMemory()
 			m.must(m.pushing(items...)())
 		},
@@ -42,10 +52,10 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 			m.must(m.pushing(items...)())
 			m.fill(65, "high")
 			m.collect()
-			m.wantLevelAfter(Minute, "high")
-			<-m.b.engine.MemorySignal
+			m.wantLevelAfter(state.Minute, "high")
+			<-m.b.Engine.MemorySignal
 			grow(m)
-			assert.Equal(t, len(m.b.engine.MemorySignal), 1)
+			assert.Equal(t, len(m.b.Engine.MemorySignal), 1)
 			m.setHeap(80)
 			m.collect()
 			m.wantLevelAfter(0, "full")
@@ -60,7 +70,7 @@ func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
 	m.pushTo("other", "p", "a")
 	m.flushed()
 	pop := func() error {
-		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1}))
+		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1}))
 	}
 	m.fill(100, "exhausted")
 	m.ackNext(1000, "dlq") // too few to matter
@@ -70,8 +80,8 @@ func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
 	m.fill(105, "exhausted")
 	m.ackNext(100, "dlq")
 	m.wantRefused("pop", pop)
-	assert.Equal(t, sortedIDs(m.popReq(func(r *PopRequest) { r.Queue = "other" }).Messages), "a")
-	m.must(errorOnly(m.b.DeleteDeadLetters(t.Context(), DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q")})))
+	assert.Equal(t, sortedIDs(m.popReq(func(r *consume.PopRequest) { r.Queue = "other" }).Messages), "a")
+	m.must(errorOnly(m.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})))
 	m.must(pop())
 }
 
@@ -88,25 +98,25 @@ func TestReceivesThatFillTheMemoryWithRedrivenGroupsAreRefused(t *testing.T) {
 	}
 	m.fill(105, "exhausted")
 	receive := func() error {
-		policy := &Receive{MaxReceives: 1, RedriveTo: "dead"}
-		return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Receive: policy}))
+		policy := &consume.Receive{MaxReceives: 1, RedriveTo: "dead"}
+		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Receive: policy}))
 	}
 	var err error
 	for i := 0; i < 150 && err == nil; i++ {
 		err = receive()
 	}
-	m.wantCode(err, CodeMemoryFull)
+	m.wantCode(err, engine.CodeMemoryFull)
 	m.fill(80, "full")
 	m.must(receive())
 }
 
 // forward pops a message, and returns a transaction that acks it with a status and pushes to a partition.
 func (m *memoryRig) forward(from, status, to string) func() error {
-	got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, from, 1 })
+	got := m.popReq(func(r *consume.PopRequest) { r.Pinned, r.Partition, r.Batch = true, from, 1 })
 	acks := ackCallOf(m.T, got.Messages[0].PartitionUUID, got.LeaseID.String(), sortedIDs(got.Messages)+"="+status)
 	return func() error {
-		ops := []TxnOp{{Ack: &acks[0]}, {Push: &itemsInPartitions(to)[0]}}
-		out, err := m.b.Transaction(m.Context(), DefaultTenant, nil, ops, nil)
+		ops := []consume.TxnOp{{Ack: &acks[0]}, {Push: &itemsInPartitions(to)[0]}}
+		out, err := m.b.Consumer.Transaction(m.Context(), state.DefaultTenant, nil, ops, nil, consume.Riders{})
 		assert.Assert(m, err != nil || out.Success, out.Error)
 		return err
 	}
@@ -138,31 +148,31 @@ func TestWorkersDrainABacklogThatHasExhaustedTheMemory(t *testing.T) {
 	for _, to := range series("out", 300) {
 		forward := m.forward("in", "completed", to)
 		if err := forward(); err != nil {
-			m.wantCode(err, CodeMemoryFull)
+			m.wantCode(err, engine.CodeMemoryFull)
 			waited++
-			m.later(Second)
+			m.later(state.Second)
 			m.must(forward())
 		}
 	}
 	assert.Equal(t, waited, 1) // after a burst of 250, 50 a second pass
-	assert.Equal(t, m.b.Stats().Partitions, 301)
+	assert.Equal(t, m.b.Telemetry.Stats().Partitions, 301)
 }
 
 func TestWorkersLeaveTheReserveOfDueTimersAlone(t *testing.T) {
 	m := newMemoryRig(t)
 	m.pushTo("q", "in", series("m", 300)...)
 	op := timerInPartition("timer")
-	op.Delay = 31 * Second
+	op.Delay = 31 * state.Second
 	m.applyTimers(op)
 	m.fill(90, "exhausted")
-	m.pass(2 * Second)
+	m.pass(2 * state.Second)
 	var err error
 	for i := 0; err == nil; i++ {
 		err = m.forward("in", "completed", fmt.Sprint("out", i))()
 	}
-	m.wantCode(err, CodeMemoryFull)
-	m.must(m.b.timers.Fire())
-	assert.Equal(t, m.b.engine.State.Timers.Len(), 0)
+	m.wantCode(err, engine.CodeMemoryFull)
+	m.must(m.b.Timers.Fire())
+	assert.Equal(t, m.b.Engine.State.Timers.Len(), 0)
 }
 
 func TestAWorkerMayFanOutAndSetTimersInAnExhaustedMemory(t *testing.T) {
@@ -171,35 +181,35 @@ func TestAWorkerMayFanOutAndSetTimersInAnExhaustedMemory(t *testing.T) {
 	targets := itemsInPartitions(series("n", 1500)...)
 	m.must(m.pushing(targets...)())
 	m.fill(90, "exhausted")
-	complete := func(pushes []PushItem, timers ...TimerOp) error {
-		got := m.popReq(func(r *PopRequest) { r.Pinned, r.Partition, r.Batch = true, "in", 1 })
+	complete := func(pushes []produce.PushItem, timers ...timer.Op) error {
+		got := m.popReq(func(r *consume.PopRequest) { r.Pinned, r.Partition, r.Batch = true, "in", 1 })
 		acks := ackCallOf(t, got.Messages[0].PartitionUUID, got.LeaseID.String(), sortedIDs(got.Messages)+"=completed")
-		ops := []TxnOp{{Ack: &acks[0]}}
+		ops := []consume.TxnOp{{Ack: &acks[0]}}
 		for i := range pushes {
-			ops = append(ops, TxnOp{Push: &pushes[i]})
+			ops = append(ops, consume.TxnOp{Push: &pushes[i]})
 		}
-		out, _, err := m.b.TransactionWith(t.Context(), DefaultTenant, nil, ops, nil, Riders{Timers: timers})
+		out, _, err := m.b.TransactionWith(t.Context(), state.DefaultTenant, nil, ops, nil, Riders{Timers: timers})
 		assert.Assert(t, err != nil || out.Success, out.Error)
 		return err
 	}
 	m.must(complete(targets))
-	var timers []TimerOp
+	var timers []timer.Op
 	for _, name := range series("t", 100) {
 		timers = append(timers, timerInPartition(name))
 	}
 	m.must(complete(itemsInPartitions(series("new", 200)...), timers...))
-	m.wantCode(complete(nil, timerInPartition("next")), CodeMemoryFull) // 300 take six seconds
+	m.wantCode(complete(nil, timerInPartition("next")), engine.CodeMemoryFull) // 300 take six seconds
 }
 
 func TestACycleThatCompletesAMessageMayUseTheReserve(t *testing.T) {
 	m := newMemoryRig(t)
 	m.push("a")
-	at := m.registerStream(DefaultTenant, "counts", "h")
+	at := m.registerStream(state.DefaultTenant, "counts", "h")
 	at.Partition = m.part("p").UUID.String()
 	m.fill(75, "full")
 	m.pop(1).want("a")
-	cycle := &StreamCycle{Address: at, Ack: &CycleAck{TxnID: []byte("a")}, Pushes: itemsInPartitions("sink")}
-	m.must(errorOnly(m.b.StreamCycle(t.Context(), DefaultTenant, nil, cycle)))
+	cycle := &stream.Cycle{Address: at, Ack: &consume.CycleAck{TxnID: []byte("a")}, Pushes: itemsInPartitions("sink")}
+	m.must(errorOnly(m.b.Streams.Cycle(t.Context(), state.DefaultTenant, nil, cycle)))
 	assert.Equal(t, m.partitionsLeft("q"), "p sink")
 }
 
@@ -210,12 +220,12 @@ func TestAcknowledgedMessagesMakeProgressInAnExhaustedMemory(t *testing.T) {
 	m.must(m.pushing(itemsInPartitions(series("n", 5000)...)...)())
 	m.fill(95, "exhausted")
 	m.maintenance(false)
-	m.wantCode(m.b.DrainSpool(), CodeMemoryFull)
-	for i := 0; i < 120 && m.b.DrainSpool() != nil; i++ {
-		m.later(Second)
+	m.wantCode(m.b.Producer.DrainSpool(), engine.CodeMemoryFull)
+	for i := 0; i < 120 && m.b.Producer.DrainSpool() != nil; i++ {
+		m.later(state.Second)
 	}
-	m.fireAfter(600 * Second)
-	assert.Equal(t, m.b.Stats().Partitions, 5001)
+	m.fireAfter(600 * state.Second)
+	assert.Equal(t, m.b.Telemetry.Stats().Partitions, 5001)
 }
 
 func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
@@ -227,10 +237,10 @@ func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
 			m.maintenance(true)
 			m.spoolTo("q", "", "a")
 			m.maintenance(false)
-			m.must(m.b.DrainSpool())
+			m.must(m.b.Producer.DrainSpool())
 			m.settings("q", append([]string{option, "partitionIdleSeconds=1"}, briefOptions...)...)
 			m.consumeAll()
-			m.leftAfter(Day, "")
+			m.leftAfter(state.Day, "")
 			m.must(m.pushing(itemsInPartitions("", "", "")...)())
 			m.wantRefused("another pool", m.pushing(itemsInPartitions("acme/~")...))
 		})
@@ -240,8 +250,10 @@ func TestAFullMemoryAllowsTheDefaultPoolOfAQueue(t *testing.T) {
 func TestAFullMemoryAllowsAFewGroups(t *testing.T) {
 	m := newMemoryRig(t)
 	m.push("a")
-	m.storePosition(Position{Group: "reader", Partition: "p"})
-	pop := func() error { return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q"})) }
+	m.storePosition(consume.Position{Group: "reader", Partition: "p"})
+	pop := func() error {
+		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q"}))
+	}
 	m.fill(95, "exhausted")
 	m.wantRefused("a second group", pop)
 	m.fill(75, "full")
@@ -256,20 +268,20 @@ func TestOnlyNewPartitionsAreFlushedAndPackedEarly(t *testing.T) {
 	push := m.pushing(itemsInPartitions(series("n", 10_000)...)...)
 	m.fill(55, "high")
 	m.must(push())
-	m.must(m.b.store.FlushIfDue())
-	m.later(Second)
-	m.b.engine.Pack()
-	assert.Equal(t, m.b.engine.State.Partitions.Packed(), 10_000)
+	m.must(m.b.Store.FlushIfDue())
+	m.later(state.Second)
+	m.b.Engine.Pack()
+	assert.Equal(t, m.b.Engine.State.Partitions.Packed(), 10_000)
 
 	m.must(push())
-	m.must(m.b.store.FlushIfDue())
-	assert.Assert(t, m.b.engine.State.TailBytes.Load() > 0)
+	m.must(m.b.Store.FlushIfDue())
+	assert.Assert(t, m.b.Engine.State.TailBytes.Load() > 0)
 }
 
 func TestARequestThatCanNeverFitIsTooLarge(t *testing.T) {
 	m := newMemoryRig(t)
 	push := m.pushing(itemsInPartitions(series("n", 100_000)...)...)
-	m.wantCode(push(), CodePayloadTooLarge)
+	m.wantCode(push(), engine.CodePayloadTooLarge)
 	m.fill(75, "full")
-	m.wantCode(push(), CodePayloadTooLarge)
+	m.wantCode(push(), engine.CodePayloadTooLarge)
 }

@@ -6,15 +6,22 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/kv"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 func (m *memoryRig) usedAfterCheck() int64 {
 	m.b.checkMemory()
-	return m.b.Health().Memory.Used
+	return m.b.Telemetry.Health().Memory.Used
 }
 
 func (m *memoryRig) registering(group, mode string) error {
-	return errorOnly(m.popEitherWay(PopRequest{Tenant: DefaultTenant, Queue: "q", Group: group, Mode: mode, Batch: 1}))
+	return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: group, Mode: mode, Batch: 1}))
 }
 
 func TestA20_GroupsOfAWideBacklogCountBeforeAnyCollection(t *testing.T) {
@@ -27,20 +34,20 @@ func TestA20_GroupsOfAWideBacklogCountBeforeAnyCollection(t *testing.T) {
 	for ; err == nil && groups < 200; groups++ { // no check runs meanwhile
 		err = m.registering(fmt.Sprint("instance-", groups), "all")
 	}
-	m.wantCode(err, CodeMemoryFull)
-	for m.b.engine.AnySweep() {
+	m.wantCode(err, engine.CodeMemoryFull)
+	for m.b.Engine.AnySweep() {
 		m.b.Tick()
 	}
-	status := m.b.Health().Memory
+	status := m.b.Telemetry.Health().Memory
 	assert.Assert(t, groups > 20 && int64(groups)*orders*36 < status.Budget, groups)
 	assert.Assert(t, m.usedAfterCheck()-before > int64(groups-2)*orders*23) // the cursors that are still to come
-	assert.Assert(t, m.b.Health().Memory.Level.String() != "ok")
+	assert.Assert(t, m.b.Telemetry.Health().Memory.Level.String() != "ok")
 
 	for i := range groups - 1 {
-		_, _, err := m.b.admin.DeleteGroup(t.Context(), DefaultTenant, fmt.Sprint("instance-", i), nil, true)
+		_, _, err := m.b.Admin.DeleteGroup(t.Context(), state.DefaultTenant, fmt.Sprint("instance-", i), nil, true)
 		m.must(err)
 	}
-	m.wantLevelAfter(Second, "ok")
+	m.wantLevelAfter(state.Second, "ok")
 }
 
 func TestA20_APushIsChargedForTheCursorsOfManyGroups(t *testing.T) {
@@ -51,7 +58,7 @@ func TestA20_APushIsChargedForTheCursorsOfManyGroups(t *testing.T) {
 				m.must(m.registering(group, "new"))
 			}
 			m.fill(10, "ok")
-			m.wantCode(m.pushing(itemsInPartitions(series("o", partitions)...)...)(), CodePayloadTooLarge)
+			m.wantCode(m.pushing(itemsInPartitions(series("o", partitions)...)...)(), engine.CodePayloadTooLarge)
 			m.must(m.pushing(itemsInPartitions(series("o", 100)...)...)())
 		})
 	}
@@ -66,12 +73,12 @@ func TestA20_KeysCountAtOnceAndStopAtExhausted(t *testing.T) {
 	assert.Assert(t, m.usedAfterCheck() >= before+50_000)
 
 	m.fill(92, "exhausted")
-	more := []KVOp{putKey("more", "1", 0)}
-	m.wantCode(errorOnly(m.b.KV(t.Context(), DefaultTenant, more)), CodeMemoryFull)
+	more := []kv.Op{putKey("more", "1", 0)}
+	m.wantCode(errorOnly(m.b.KV.Run(t.Context(), state.DefaultTenant, more)), engine.CodeMemoryFull)
 	m.kv(putKey("large", "1", 0))
 	held := m.pop(1)
 	ack := ackCallOf(t, m.part("p").UUID, held.LeaseID.String(), "a=completed")[0]
-	_, _, err := m.b.TransactionWith(t.Context(), DefaultTenant, nil, []TxnOp{{Ack: &ack}}, nil, Riders{KV: more})
+	_, _, err := m.b.TransactionWith(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil, Riders{KV: more})
 	m.must(err)
 	assert.Assert(t, m.getKey("more").OK)
 }
@@ -82,7 +89,7 @@ func TestA20_AFullMemoryTakesProgressAndCancels(t *testing.T) {
 	held := m.pop(1)
 	m.fill(92, "exhausted")
 	m.must(errorOnly(held.report("running", "50")))
-	m.must(errorOnly(m.b.CancelJob(t.Context(), scopeOfQ(""), refOf("p/waiting"))))
+	m.must(errorOnly(m.b.Jobs.Cancel(t.Context(), scopeOfQ(""), refOf("p/waiting"))))
 	held.completeWith("running", "1")
 	m.statesFor("", "p/running=completed p/waiting=cancelled")
 }
@@ -95,9 +102,9 @@ func TestA20_TheGateFollowsALimitThatChanges(t *testing.T) {
 	m.b.checkMemory()
 	m.fill(40, "ok")
 	limit = limit * 2 / 3
-	m.wantLevelAfter(Second, "full")
+	m.wantLevelAfter(state.Second, "full")
 	limit *= 2
-	m.wantLevelAfter(Second, "ok")
+	m.wantLevelAfter(state.Second, "ok")
 }
 
 func TestA20_AFullMemoryDropsTheIndexOfTraceNames(t *testing.T) {
@@ -111,21 +118,21 @@ func TestA20_AFullMemoryDropsTheIndexOfTraceNames(t *testing.T) {
 	m.traceNames()
 	assert.Assert(t, m.usedAfterCheck() > before+4<<20)
 	m.fill(75, "full")
-	assert.Equal(t, m.b.telemetry.TraceIndexBytes(), int64(0))
+	assert.Equal(t, m.b.Telemetry.TraceIndexBytes(), int64(0))
 }
 
 func TestA20_AnExhaustedMemoryTakesASeekThatAddsNoBacklog(t *testing.T) {
 	m := newMemoryRig(t)
 	m.must(m.pushing(itemsInPartitions(series("o", 5000)...)...)())
 	m.must(m.registering("behind", "all"))
-	m.pass(Hour)
+	m.pass(state.Hour)
 	middle := m.now
-	m.pass(Second)
+	m.pass(state.Second)
 	m.must(m.pushing(itemsInPartitions(series("later", 5000)...)...)())
-	m.pass(Second)
+	m.pass(state.Second)
 	m.must(m.registering("ahead", "new"))
 	m.fill(92, "exhausted")
-	m.seek("behind", SeekTarget{At: middle})
-	_, err := m.b.SeekQueue(t.Context(), DefaultTenant, "ahead", "q", SeekTarget{At: middle})
-	m.wantCode(err, CodeMemoryFull)
+	m.seek("behind", admin.SeekTarget{At: middle})
+	_, err := shortcut.SeekQueue(t.Context(), m.b.Admin, state.DefaultTenant, "ahead", "q", admin.SeekTarget{At: middle})
+	m.wantCode(err, engine.CodeMemoryFull)
 }

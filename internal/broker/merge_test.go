@@ -8,6 +8,9 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/harness"
 )
@@ -18,19 +21,19 @@ func TestShortRunsEndUpCompressedWhateverTheSizeOfAFlush(t *testing.T) {
 	const segmentBytes, flushes = 1 << 20, 2 * store.MergeFan
 	payload := []byte(`"` + strings.Repeat("x", 4000) + `"`)
 	for _, flushBytes := range []int{segmentBytes / 4, segmentBytes * 6 / 10, 2 * segmentBytes} {
-		rig := newRig(t, func(c *Config) { c.SegmentBytes = segmentBytes })
-		var items []PushItem
+		rig := newRig(t, func(c *engine.Config) { c.SegmentBytes = segmentBytes })
+		var items []produce.PushItem
 		for i := range flushBytes / len(payload) {
-			items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(i), Payload: payload})
+			items = append(items, produce.PushItem{Queue: "q", Partition: fmt.Sprint(i), Payload: payload})
 		}
 		for range flushes {
-			_, err := rig.b.Push(context.Background(), DefaultTenant, nil, items)
+			_, err := rig.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 			rig.must(err)
 			rig.flushed()
 		}
-		rig.later(rig.b.engine.Config.SealAgeSeconds * Second)
-		rig.must(rig.b.store.MergeIfDue())
-		if stored := rig.b.Stats().Storage.SegmentBytes; stored > int64(flushes*flushBytes/4) {
+		rig.later(rig.b.Engine.Config.SealAgeSeconds * state.Second)
+		rig.must(rig.b.Store.MergeIfDue())
+		if stored := rig.b.Telemetry.Stats().Storage.SegmentBytes; stored > int64(flushes*flushBytes/4) {
 			t.Errorf("%d flushes of %d bytes take %d bytes", flushes, flushBytes, stored)
 		}
 	}
@@ -69,19 +72,19 @@ func TestFilesAreNotMergedForNothing(t *testing.T) {
 		"small files of partitions written seldom": {random, 500, store.MergeFan, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			rig := newRig(t, func(c *Config) { c.SegmentBytes = 2 << 20 })
+			rig := newRig(t, func(c *engine.Config) { c.SegmentBytes = 2 << 20 })
 			const flushes = 2 * store.MergeFan
 			for flush := range flushes {
-				var items []PushItem
+				var items []produce.PushItem
 				for i := range 10 {
-					items = append(items, PushItem{Queue: "q", Partition: fmt.Sprint(flush % row.parts), TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
+					items = append(items, produce.PushItem{Queue: "q", Partition: fmt.Sprint(flush % row.parts), TxnID: row.id(10*flush + i).Append(nil), Payload: noise(row.bytes)})
 				}
-				_, err := rig.b.Push(context.Background(), DefaultTenant, nil, items)
+				_, err := rig.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 				rig.must(err)
 				rig.flushed()
 			}
-			rig.must(rig.b.store.MergeIfDue())
-			if files := len(rig.b.engine.State.Catalog.Files); (files < flushes) != row.merged {
+			rig.must(rig.b.Store.MergeIfDue())
+			if files := len(rig.b.Engine.State.Catalog.Files); (files < flushes) != row.merged {
 				t.Errorf("%d files after %d flushes", files, flushes)
 			}
 			got := 0
@@ -99,9 +102,9 @@ func TestStateSurvivesAKillAtAnyStepOfAJoin(t *testing.T) {
 	harness.SkipUnderRace(t)
 	t.Parallel()
 	const partitions, flushes = 12, 16
-	rig := newRig(t, func(c *Config) { c.SegmentBytes, c.LogSegmentBytes = 1<<10, 64<<10 })
+	rig := newRig(t, func(c *engine.Config) { c.SegmentBytes, c.LogSegmentBytes = 1<<10, 64<<10 })
 	b := rig.b
-	b.store.InstallStep = 1
+	b.Store.InstallStep = 1
 	for flush := range flushes {
 		for i := range partitions {
 			rig.pushTo("q", fmt.Sprint(i), fmt.Sprint("message-", flush))
@@ -109,16 +112,16 @@ func TestStateSurvivesAKillAtAnyStepOfAJoin(t *testing.T) {
 		rig.flushed()
 	}
 	steps := 0
-	b.store.OnStep = func(name string) {
+	b.Store.OnStep = func(name string) {
 		steps++
 		rig.pushTo("q", fmt.Sprint(steps%partitions), fmt.Sprint("during-", steps))
 		again := reopened(t, b, newClock())
 		sameDump(t, name, dump(t, b), dump(t, again))
 		kill(t, again)
 	}
-	rig.must(b.store.MergeIfDue())
-	b.store.OnStep = nil
-	if runs := b.Stats().Storage.SegmentRuns; runs > partitions*flushes/4 {
+	rig.must(b.Store.MergeIfDue())
+	b.Store.OnStep = nil
+	if runs := b.Telemetry.Stats().Storage.SegmentRuns; runs > partitions*flushes/4 {
 		t.Errorf("%d runs are left", runs)
 	}
 }
@@ -131,7 +134,7 @@ func TestAStopLeavesNoReplacedFileForTheQuarantine(t *testing.T) {
 		r.push(fmt.Sprint(i))
 		r.flushed()
 	}
-	r.must(r.b.store.MergeIfDue())
+	r.must(r.b.Store.MergeIfDue())
 	r.reopen()
 	if kept := filesOf(t, r.b, "quarantine"); len(kept) > 0 {
 		t.Errorf("in quarantine: %v", kept)

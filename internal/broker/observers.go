@@ -13,7 +13,7 @@ func (o observers) QueueChanging(q *state.Queue) {
 	o.b.delivery.QueueChanging(q)
 	o.b.capacity.QueueChanging(q)
 	o.b.spread.QueueChanging(q)
-	o.b.timers.BacklogChanging(q)
+	o.b.Timers.BacklogChanging(q)
 }
 
 func (o observers) QueueChanged(q *state.Queue) {
@@ -22,14 +22,14 @@ func (o observers) QueueChanged(q *state.Queue) {
 	o.b.retention.OptionsChanged(q)
 	o.b.capacity.QueueChanged(q)
 	o.b.spread.QueueChanged(q)
-	o.b.consumer.Timeouts.QueueChanged(q)
+	o.b.Consumer.Timeouts.QueueChanged(q)
 }
 
 // FirstAnnotated may shorten the idle time of partitions (engine.IsSQSFIFO).
 func (o observers) FirstAnnotated(q *state.Queue) { o.b.retention.OptionsChanged(q) }
 
 func (o observers) PartitionAdded(p *state.Partition) {
-	o.b.traffic.NotePartition(p, Traffic{PartitionsCreated: 1})
+	o.b.Traffic.NotePartition(p, traffic.Traffic{PartitionsCreated: 1})
 	o.b.retention.Watch(p)
 }
 
@@ -38,29 +38,29 @@ func (o observers) PartitionChanging(p *state.Partition) {
 	o.b.retention.PartitionChanging(p)
 	o.b.capacity.PartitionChanging(p)
 	o.b.spread.PartitionChanging(p)
-	o.b.timers.BacklogChanging(p.Queue)
+	o.b.Timers.BacklogChanging(p.Queue)
 }
 
 func (o observers) PartitionRemoving(p *state.Partition) {
-	o.b.traffic.NotePartition(p, Traffic{PartitionsDeleted: 1})
+	o.b.Traffic.NotePartition(p, traffic.Traffic{PartitionsDeleted: 1})
 	o.b.delivery.PartitionRemoving(p)
-	o.b.streams.PartitionRemoving()
-	o.b.jobs.Watches.Changed(p, "", 0, p.End)
+	o.b.Streams.PartitionRemoving()
+	o.b.Jobs.Watches.Changed(p, "", 0, p.End)
 }
 
 func (o observers) PartitionPacking(p *state.Partition) { o.b.delivery.PartitionPacking(p) }
 
 func (o observers) Appended(p *state.Partition, n int) {
-	o.b.traffic.NotePush(p, n)
-	o.b.store.TailGrew(p)
+	o.b.Traffic.NotePush(p, n)
+	o.b.Store.TailGrew(p)
 	o.b.retention.Appended(p, n)
 	o.b.capacity.Appended(p)
 	o.b.delivery.Appended(p)
 }
 
 func (o observers) Trimmed(p *state.Partition, from queend.Offset) {
-	o.b.traffic.NoteRemoved(p, from)
-	o.b.jobs.Watches.Changed(p, "", from, p.Start)
+	o.b.Traffic.NoteRemoved(p, from)
+	o.b.Jobs.Watches.Changed(p, "", from, p.Start)
 	if p.Empty() {
 		o.b.retention.Watch(p)
 	}
@@ -79,7 +79,7 @@ func (o observers) GroupChanged(g *state.Group, isNew bool) {
 func (o observers) GroupRemoving(g *state.Group) {
 	o.groupsChanged(g.Queue)
 	o.b.delivery.GroupRemoving(g)
-	o.b.losses.GroupRemoving(g)
+	o.b.Losses.GroupRemoving(g)
 }
 
 func (o observers) groupsChanged(q *state.Queue) {
@@ -87,8 +87,8 @@ func (o observers) groupsChanged(q *state.Queue) {
 	o.b.retention.GroupsChanged(q)
 	o.b.capacity.GroupsChanged(q)
 	o.b.spread.GroupsChanged(q)
-	o.b.jobs.Watches.GroupsChanged(q)
-	o.b.timers.BacklogChanging(q)
+	o.b.Jobs.Watches.GroupsChanged(q)
+	o.b.Timers.BacklogChanging(q)
 }
 
 func (o observers) LabelAdded(l *state.Label) { o.b.delivery.LabelAdded(l) }
@@ -112,8 +112,8 @@ func (o observers) FlowRemoved(f *state.Flow) {
 
 func (o observers) CursorChanged(p *state.Partition, g *state.Group, old, cur *state.Cursor) {
 	o.b.delivery.CursorChanged(p, g, old, cur)
-	o.b.losses.CursorChanged(p, g, old, cur)
-	o.b.jobs.Watches.CursorChanged(p, g, old, cur)
+	o.b.Losses.CursorChanged(p, g, old, cur)
+	o.b.Jobs.Watches.CursorChanged(p, g, old, cur)
 }
 
 func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, right *state.JobSpan) {
@@ -122,18 +122,18 @@ func (o observers) SpanSplit(p *state.Partition, g *state.Group, whole, left, ri
 
 func (o observers) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
 	o.b.delivery.SpansReplaced(p, g, replaced, span)
-	o.b.losses.SpansReplaced(p, g, replaced, span)
+	o.b.Losses.SpansReplaced(p, g, replaced, span)
 }
 
 func (o observers) JobsChanged(p *state.Partition, g *state.Group, changes []state.JobSpan, finished int64) {
-	o.b.jobs.Watches.JobsChanged(p, g, changes)
+	o.b.Jobs.Watches.JobsChanged(p, g, changes)
 	o.b.delivery.JobsChanged(p, g, finished)
 }
 
 func (o observers) DeadLetterAdded(l *state.DeadLetter) {
 	traffic.NoteChange(l.Queue)
 	o.b.retention.DeadLettersChanged(l.Queue)
-	o.b.traffic.Record(l.Queue, l.FailedAt, &Traffic{DeadLetters: 1})
+	o.b.Traffic.Record(l.Queue, l.FailedAt, &traffic.Traffic{DeadLetters: 1})
 }
 
 func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
@@ -143,17 +143,17 @@ func (o observers) DeadLetterRemoved(l *state.DeadLetter) {
 
 func (o observers) FlagsChanged() {
 	o.b.delivery.FlagsChanged()
-	o.b.timers.Wake()
+	o.b.Timers.Wake()
 }
 
 func (o observers) TimerAdded(t *state.Timer) {
-	o.b.timers.Set(t)
-	o.b.jobs.Watches.TimerChanged(t.Key)
+	o.b.Timers.Set(t)
+	o.b.Jobs.Watches.TimerChanged(t.Key)
 }
 
 func (o observers) TimerRemoved(key state.Key) {
-	o.b.timers.Removed(key)
-	o.b.jobs.Watches.TimerChanged(key)
+	o.b.Timers.Removed(key)
+	o.b.Jobs.Watches.TimerChanged(key)
 }
 
-func (o observers) ClockStepped() { o.b.timers.ClockStepped() }
+func (o observers) ClockStepped() { o.b.Timers.ClockStepped() }

@@ -10,6 +10,9 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/faultystore"
@@ -49,33 +52,33 @@ func TestOS17_OnlyOldMessagesThatEveryGroupHasConsumedAreOffloaded(t *testing.T)
 	assert.Equal(t, len(r.part("p").Queue.DeadLetterPartition.Cold()), 0)
 
 	r.full.Store(true)
-	r.work(10 * Second)
+	r.work(10 * state.Second)
 	assert.Equal(t, r.part("p").LocalStart(), r.part("p").End, "a full disk does not wait for the slow group")
 	r.popAs("slow", 2).want("c d")
 }
 
 func TestOS17_MessagesInTheDedupWindowStayLocal(t *testing.T) {
 	r := newOffloadRig(t)
-	r.options(func(o *Options) { o.DedupWindowSeconds = 3600 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 3600 })
 	r.pushKiB("p", 1100)
-	r.later(30 * Minute)
+	r.later(30 * state.Minute)
 	r.pushKiB("p", 1100)
 	r.flushed()
-	r.work(29 * Minute)
+	r.work(29 * state.Minute)
 	assert.Equal(t, len(r.coldKeys()), 0)
-	r.work(2 * Minute)
+	r.work(2 * state.Minute)
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(1100))
 }
 
 func TestOS18_AFewBytesWaitForADay(t *testing.T) {
 	r := newOffloadRig(t)
 	r.push("a")
-	r.later(Hour)
+	r.later(state.Hour)
 	r.push("b")
 	r.flushed()
-	r.work(22 * Hour)
+	r.work(22 * state.Hour)
 	assert.Equal(t, len(r.coldKeys()), 0)
-	r.work(Hour + 2*Minute)
+	r.work(state.Hour + 2*state.Minute)
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(2))
 	assert.Equal(t, len(r.part("p").Cold()), 1)
 }
@@ -85,12 +88,12 @@ func TestOS18_AGroupThatLagsForDaysCausesOneRunADay(t *testing.T) {
 	r.consumeAll()
 	for i := range 100 {
 		r.push(fmt.Sprint(i))
-		r.later(Hour)
+		r.later(state.Hour)
 	}
 	r.flushed()
 	for range 60 {
-		r.popReq(func(q *PopRequest) { q.Batch, q.AutoAck = 1, true })
-		r.work(Hour)
+		r.popReq(func(q *consume.PopRequest) { q.Batch, q.AutoAck = 1, true })
+		r.work(state.Hour)
 	}
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(50))
 	assert.Assert(t, len(r.part("p").Cold()) <= 4, r.part("p").Cold())
@@ -98,18 +101,18 @@ func TestOS18_AGroupThatLagsForDaysCausesOneRunADay(t *testing.T) {
 
 func TestOS18_ObjectsAreBoundedAndRunsSpanLessThanADay(t *testing.T) {
 	const size = 1 << 20
-	r := newOffloadRig(t, func(c *Config) { c.SegmentBytes = size })
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 0 })
+	r := newOffloadRig(t, func(c *engine.Config) { c.SegmentBytes = size })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 0 })
 	for range 5 {
 		r.pushKiB("p", 10)
 		r.pushKiB("large", 1200)
-		r.later(10 * Hour)
+		r.later(10 * state.Hour)
 	}
 	before := messageLines(r.inventory())
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 60 })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 60 })
 	r.offload()
-	r.work(Second)
-	assert.Equal(t, r.b.OffloadStatus().EligibleBytes, int64(0))
+	r.work(state.Second)
+	assert.Equal(t, r.b.Offloader.Status().EligibleBytes, int64(0))
 	assert.Equal(t, r.segmentBytes(), int64(0))
 	assert.DeepEqual(t, messageLines(r.inventory()), before)
 	assert.Equal(t, len(r.part("p").Cold()), 2)
@@ -126,10 +129,10 @@ func TestOS18_ADamagedFileKeepsOnlyItsOwnMessagesLocal(t *testing.T) {
 	flip(t, byName(t, r.cfg.Dir+"/segments")[0], 5000)
 	r.pushKiB("p", 100)
 	r.flushed()
-	r.later(2 * Day)
-	assert.Assert(t, store.IsDamage(r.b.offloader.RunIfDue()))
-	r.later(Minute)
-	r.must(r.b.offloader.RunIfDue())
+	r.later(2 * state.Day)
+	assert.Assert(t, store.IsDamage(r.b.Offloader.RunIfDue()))
+	r.later(state.Minute)
+	r.must(r.b.Offloader.RunIfDue())
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(100))
 	assert.Equal(t, r.part("bad").LocalStart(), queend.Offset(0))
 }
@@ -147,13 +150,13 @@ func TestOS20_AFailedUploadLosesNothingAndLeavesNothing(t *testing.T) {
 			r.push("a")
 			r.flushed()
 			r.faultOn(func(call faultystore.Call) bool { return isCold(call) && call.Op == c.op }, c.fault)
-			assert.Assert(t, r.tryWork(2*Day) != nil)
+			assert.Assert(t, r.tryWork(2*state.Day) != nil)
 			assert.Equal(t, len(r.part("p").Cold()), 0)
-			assert.Assert(t, r.b.OffloadStatus().EligibleBytes > 0)
+			assert.Assert(t, r.b.Offloader.Status().EligibleBytes > 0)
 			r.fail(nil)
 			r.days(11)
 			assert.Equal(t, len(r.coldKeys()), 1)
-			assert.Equal(t, r.b.OffloadStatus().Objects, 1)
+			assert.Equal(t, r.b.Offloader.Status().Objects, 1)
 			r.pop(1).want("a")
 		})
 	}
@@ -163,9 +166,9 @@ func TestOS20_WhatIsPurgedDuringTheUploadStaysPurged(t *testing.T) {
 	r := newOffloadRig(t)
 	r.pushTo("q", "gone", "secret-1")
 	r.push("secret-2")
-	r.later(Second)
+	r.later(state.Second)
 	between := r.now
-	r.later(Second)
+	r.later(state.Second)
 	r.push("kept")
 	r.bucket.SetHook(func(_ context.Context, c faultystore.Call) faultystore.Fault {
 		if isCold(c) && c.Op == faultystore.Put {
@@ -184,28 +187,28 @@ func TestOS20_WhatIsPurgedDuringTheUploadStaysPurged(t *testing.T) {
 
 func TestOS21_IdsLeaveTheDiskAlthoughMessagesAreRetainedForLong(t *testing.T) {
 	r := newOffloadRig(t)
-	r.options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 365*24*3600 })
+	r.options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 365*24*3600 })
 	r.pushKiB("p", 1100)
 	r.push("last")
 	r.consumeAll()
 	r.flushed()
-	r.work(2 * Minute)
+	r.work(2 * state.Minute)
 	assert.Equal(t, r.part("p").LocalStart(), r.part("p").End)
 	assert.Assert(t, r.segmentBytes() < 100<<10, "the payloads go at once")
 	reads := r.countColdReads()
 	r.said(r.leaseless("", "last=completed"), "noop")
-	r.work(15 * Minute)
+	r.work(15 * state.Minute)
 	assert.Equal(t, r.segmentBytes(), int64(0))
-	r.options(func(o *Options) { o.DedupWindowSeconds = 3600 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 3600 })
 	r.push("last")
 	assert.Equal(t, reads.Load(), int64(0))
 }
 
 func TestOS27_RetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
-	r := newOffloadRig(t, func(c *Config) { c.EncryptionKey = make([]byte, 32) })
+	r := newOffloadRig(t, func(c *engine.Config) { c.EncryptionKey = make([]byte, 32) })
 	r.setEncryption(true)
 	r.push("a")
-	r.later(10 * Hour)
+	r.later(10 * state.Hour)
 	r.push("b")
 	r.consumeAll()
 	r.offload()
@@ -215,22 +218,22 @@ func TestOS27_RetentionAndOrdinaryConsumersReadNoObject(t *testing.T) {
 	r.flushed()
 	r.pop(10).want("c").ack("c=completed")
 
-	r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 30*3600 })
-	r.work(Minute)
+	r.options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 30*3600 })
+	r.work(state.Minute)
 	assert.Equal(t, r.part("p").Start, queend.Offset(0), "a is too old, but its run is not")
-	r.work(6 * Hour)
+	r.work(6 * state.Hour)
 	assert.Equal(t, r.part("p").Start, queend.Offset(2))
-	assert.Equal(t, r.b.OffloadStatus().ColdBytes, int64(0))
+	assert.Equal(t, r.b.Offloader.Status().ColdBytes, int64(0))
 	assert.Equal(t, reads.Load(), int64(0))
 }
 
 func TestOS27_ASeekByTimeIsExact(t *testing.T) {
 	r := newOffloadRig(t)
 	r.push("a", "b")
-	r.later(Minute)
+	r.later(state.Minute)
 	at := r.now
 	r.offloaded("p", "c", "d")
-	r.seek("g", SeekTarget{At: at})
+	r.seek("g", admin.SeekTarget{At: at})
 	r.popAs("g", 10).want("c d")
 }
 
@@ -238,22 +241,22 @@ func TestOS28_AnObjectIsRewrittenOnceItIsHalfUnused(t *testing.T) {
 	r := newOffloadRig(t)
 	for _, part := range []string{"a", "b", "c"} {
 		r.pushKiB(part, 40)
-		r.later(3 * Day)
+		r.later(3 * state.Day)
 	}
 	r.offload()
 	first := r.coldKeys()
 	expire := func(days int64) {
-		r.options(func(o *Options) { o.MaxWaitTimeSeconds = days * 24 * 3600 })
-		r.work(Hour)
+		r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = days * 24 * 3600 })
+		r.work(state.Hour)
 	}
 	expire(9)
-	r.work(Day + Hour)
+	r.work(state.Day + state.Hour)
 	assert.Assert(t, r.part("a").Empty())
 	assert.DeepEqual(t, r.coldKeys(), first)
 	expire(7)
 	before := messageLines(r.inventory())
 	assert.Equal(t, len(before), 40)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 0 })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 0 })
 	r.days(11)
 	assert.Equal(t, len(r.coldKeys()), 1)
 	assert.Assert(t, len(r.bucket.Object(r.coldKeys()[0])) < 45<<10)
@@ -274,7 +277,7 @@ func TestOS29_AnObjectStaysForAsLongAsAnyMomentNeedsIt(t *testing.T) {
 	assert.Assert(t, day > 8, day)
 	_, _, err := restoreFrom(t, r.bucket, needs.timeline, needs.time)
 	assert.ErrorContains(t, err, "does not reach back")
-	assert.Equal(t, r.b.OffloadStatus().Objects, 0)
+	assert.Equal(t, r.b.Offloader.Status().Objects, 0)
 }
 
 // copyOf starts a broker on a copy of the directory.
@@ -293,26 +296,26 @@ func TestOS31_CopiesDoNotDeleteEachOthersObjects(t *testing.T) {
 			shared := winner.coldKeys()
 			loser := winner.copyOf()
 			winner.offloaded("own", "b")
-			assert.ErrorContains(t, loser.tryWork(Second), "new-timeline")
+			assert.ErrorContains(t, loser.tryWork(state.Second), "new-timeline")
 			purges, reads := winner, loser
 			if purger == "loser" {
 				purges, reads = loser, winner
-				_, err := loser.b.NewTimeline(t.Context())
+				_, err := loser.b.Shipper.NewTimeline(t.Context())
 				assert.NilError(t, err)
 			}
 			purges.purge(nil)
 			purges.days(12)
 			reads.popFrom("g", "p").want("a")
-			assert.Assert(t, purges.b.OffloadStatus().Kept.Bytes > 0)
+			assert.Assert(t, purges.b.Offloader.Status().Kept.Bytes > 0)
 			if purger == "winner" {
 				assert.DeepEqual(t, purges.coldKeys(), shared) // its later object is not shared
 			}
 
 			reads.close()
-			for _, key := range purges.b.OffloadStatus().Kept.Marks {
+			for _, key := range purges.b.Offloader.Status().Kept.Marks {
 				purges.bucket.Remove(key)
 			}
-			purges.work(Hour)
+			purges.work(state.Hour)
 			assert.Assert(t, !slices.Contains(purges.coldKeys(), shared[0]), "an operator has said that the other is gone")
 		})
 	}
@@ -328,11 +331,11 @@ func TestOS31_ABrokerThatAdoptsDeletesUnlessTheOldOneStillRuns(t *testing.T) {
 				heir.close()
 				heir.must(os.Remove(heir.cfg.Dir + "/OWNER"))
 				heir.open()
-				heir.work(Second)
+				heir.work(state.Second)
 			}
-			assert.Equal(t, len(heir.b.OffloadStatus().Adopted), 1, "the second timeline has no object")
+			assert.Equal(t, len(heir.b.Offloader.Status().Adopted), 1, "the second timeline has no object")
 			if runs {
-				old.work(Hour)
+				old.work(state.Hour)
 			}
 			heir.purge(nil)
 			heir.days(12)
@@ -361,31 +364,31 @@ func TestOS32_ADirectoryStartsOnlyWithItsBucket(t *testing.T) {
 	r.open()
 	r.fail(nil)
 	r.push("b")
-	assert.ErrorContains(t, r.tryWork(2*Day), "is not that bucket")
+	assert.ErrorContains(t, r.tryWork(2*state.Day), "is not that bucket")
 	assert.Equal(t, len(other.Keys()), 0)
 	r.wantUnavailable()
-	assert.Equal(t, r.b.OffloadStatus().LostObjects, 0, "an operator might skip messages that the right bucket has")
+	assert.Equal(t, r.b.Offloader.Status().LostObjects, 0, "an operator might skip messages that the right bucket has")
 
 	r.cfg.Objects.Store = own
 	r.reopen()
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 0 })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 0 })
 	r.pop(10).want("a b")
 }
 
 func TestOS23_ASearchOfManyColdRunsKeepsFewInMemory(t *testing.T) {
-	r := newOffloadRig(t, func(c *Config) { c.DedupCacheBytes = 1 })
+	r := newOffloadRig(t, func(c *engine.Config) { c.DedupCacheBytes = 1 })
 	for day := range 40 {
 		r.push(series(fmt.Sprint(day, "-"), 20)...)
-		r.later(Day + Second)
+		r.later(state.Day + state.Second)
 	}
 	r.offload()
 	r.segmentBytes()
-	r.work(Hour)
+	r.work(state.Hour)
 	p := r.part("p")
 	assert.Assert(t, len(p.Cold()) == 40 && len(p.Runs()) == 0, "%d %v", len(p.Cold()), p.Runs())
 	for id, want := range map[string]queend.Offset{"0-3": 3, "8-0": 160, "39-19": 799, "none": queend.NoOffset} {
 		var m store.Match
-		r.must(r.b.store.NewLookup().Plan(func(lookup *store.IDLookup) (ready bool) {
+		r.must(r.b.Store.NewLookup().Plan(func(lookup *store.IDLookup) (ready bool) {
 			assert.Check(t, lookup.LoadedItems() <= 8, lookup.LoadedItems())
 			m, ready = lookup.Find(p, []byte(id), 0, 0, p.End-1)
 			return ready

@@ -19,6 +19,7 @@ import (
 
 	"queend"
 	"queend/internal/backup/fsck"
+	"queend/internal/backup/ship"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
@@ -34,8 +35,8 @@ func newCopiesRig(t *testing.T, objects int) *bucketRig {
 	for i := range objects {
 		r.offloaded("p", fmt.Sprint("a", i), fmt.Sprint("b", i))
 	}
-	r.work(Hour) // frees the local copies
-	r.options(func(o *Options) { o.OffloadAfterSeconds = 0 })
+	r.work(state.Hour) // frees the local copies
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds = 0 })
 	r.push("local")
 	r.ship()
 	return r
@@ -45,27 +46,27 @@ func (r *rig) messages() []string { return messageLines(r.inventory()) }
 
 // objectKeys returns the keys of the objects that the state knows, the oldest first.
 func (r *bucketRig) objectKeys() (keys []string) {
-	for o := range r.b.engine.State.Objects.All() {
+	for o := range r.b.Engine.State.Objects.All() {
 		keys = append(keys, store.ObjectKey(&o.ObjectInfo))
 	}
 	return keys
 }
 
 // backedUp returns the directory that a backup restores to, after checking its announced size.
-func (r *bucketRig) backedUp(backup func(context.Context, BackupSink) error) *folder {
+func (r *bucketRig) backedUp(backup func(context.Context, store.BackupSink) error) *folder {
 	r.Helper()
 	to := &folder{dir: r.TempDir()}
 	r.must(backup(r.Context(), to))
 	size, err := datadir.Size(to.dir)
 	assert.Assert(r, err == nil && size == to.moment.Bytes, "%d bytes, %v, %+v", size, err, to.moment)
-	assert.DeepEqual(r, verified(r.T, to.dir), []Damage(nil))
+	assert.DeepEqual(r, verified(r.T, to.dir), []fsck.Damage(nil))
 	return to
 }
 
 // backupStopped is Broker.Backup for the closed directory.
-func (r *bucketRig) backupStopped(ctx context.Context, to BackupSink) error {
+func (r *bucketRig) backupStopped(ctx context.Context, to store.BackupSink) error {
 	offloaded := fsck.Offloaded{Bucket: func() (objstore.Store, error) { return r.bucket, nil }}
-	return fsck.BackupDir(ctx, r.cfg.Dir, offloaded, to, func(Damage) {})
+	return fsck.BackupDir(ctx, r.cfg.Dir, offloaded, to, func(fsck.Damage) {})
 }
 
 // startWith is startOn with another bucket, or with none.
@@ -97,9 +98,9 @@ func TestOS30_ABackupFileServesEverythingWithoutABucket(t *testing.T) {
 		assert.Equal(t, len(coldFiles(t, restored.backedUp(restored.b.Backup).dir)), 2)
 		restored.pop(10).want("a0 b0 a1 b1 local")
 		restored.purge(nil)
-		restored.work(Second)
+		restored.work(state.Second)
 		restored.checkpointed(true) // syncs the log
-		restored.work(Second)
+		restored.work(state.Second)
 		assert.Equal(t, len(coldFiles(t, to.dir)), 0)
 	}
 }
@@ -108,7 +109,7 @@ func TestOS30_TheFilesOfABackupMoveIntoTheBrokersOwnTimeline(t *testing.T) {
 	for _, which := range []string{"same", "another"} {
 		t.Run(which, func(t *testing.T) {
 			source := newCopiesRig(t, 6) // more than one round uploads
-			want, sourceID := source.messages(), source.b.BucketStatus().Timeline.String()
+			want, sourceID := source.messages(), source.b.Shipper.Status().Timeline.String()
 			sourceKeys, bucket := keysWith(source.bucket, sourceID), source.bucket
 			if which == "another" {
 				bucket = faultystore.New()
@@ -119,11 +120,11 @@ func TestOS30_TheFilesOfABackupMoveIntoTheBrokersOwnTimeline(t *testing.T) {
 			r.fail(nil)
 			var moments []moment
 			for _, files := range []int{6, 2, 0} {
-				assert.Equal(t, r.b.OffloadStatus().Files, files)
-				r.must(r.b.shipper.Finish(t.Context()))
+				assert.Equal(t, r.b.Offloader.Status().Files, files)
+				r.must(r.b.Shipper.Finish(t.Context()))
 				moments = append(moments, r.moment())
 				r.reopen()
-				r.work(Minute)
+				r.work(state.Minute)
 			}
 			r.days(1)
 			assert.Equal(t, len(coldFiles(t, r.cfg.Dir)), 0)
@@ -154,7 +155,7 @@ func TestOS30_ALocalOnlyBackupNeedsTheBucketAndAdopts(t *testing.T) {
 	assert.ErrorContains(t, err, "QUEEN_OBJECT_URL is not set")
 
 	heir, want := source.startOn(to.dir), source.messages()
-	heir.work(Second)
+	heir.work(state.Second)
 	assert.Equal(t, len(source.keys("users/")), 1)
 	source.purge(nil)
 	source.days(12)
@@ -175,17 +176,17 @@ func TestOS30_ABackupThatCannotReadAnObjectFailsAndNamesTheWayOut(t *testing.T) 
 		t.Run(name, func(t *testing.T) {
 			r := newCopiesRig(t, 2)
 			row.spoil(r, r.objectKeys()[1])
-			fails := func(backup func(context.Context, BackupSink) error, late bool) {
+			fails := func(backup func(context.Context, store.BackupSink) error, late bool) {
 				t.Helper()
 				to := &folder{dir: t.TempDir()}
 				err := backup(t.Context(), to)
 				assert.ErrorContains(t, err, "-local-only")
-				assert.Equal(t, errors.Is(err, ErrDamaged), row.lost, "%v", err)
+				assert.Equal(t, errors.Is(err, datadir.ErrDamaged), row.lost, "%v", err)
 				assert.Equal(t, to.moment.LSN != 0, late)
 			}
 			fails(r.b.Backup, row.late)
 			fails(r.b.Backup, row.late && !row.lost) // the loss is known by now
-			assert.Equal(t, len(r.b.store.Files.Damaged()), 0)
+			assert.Equal(t, len(r.b.Store.Files.Damaged()), 0)
 			r.close()
 			fails(r.backupStopped, row.late)
 		})
@@ -196,7 +197,7 @@ func TestBackupDirNeverLeavesOffloadedMessagesOut(t *testing.T) {
 	r := newCopiesRig(t, 1)
 	r.close()
 	to := &folder{dir: t.TempDir()}
-	assert.ErrorContains(t, BackupDir(r.cfg.Dir, to, func(Damage) {}), "offloaded to a bucket")
+	assert.ErrorContains(t, fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, to, func(fsck.Damage) {}), "offloaded to a bucket")
 	assert.Equal(t, len(byName(t, to.dir)), 0)
 }
 
@@ -219,7 +220,7 @@ func TestOS30_ADamagedObjectFileDoesNotEnterABase(t *testing.T) {
 
 // coldDamage verifies the closed directory with a bucket, and returns the damage as text.
 func (r *bucketRig) coldDamage(bucket objstore.Store) (n fsck.Objects, text string, err error) {
-	n, err = fsck.VerifyWith(r.Context(), r.cfg.Dir, bucket, func(d Damage) { text += d.File + ": " + d.Text + "\n" })
+	n, err = fsck.VerifyWith(r.Context(), r.cfg.Dir, bucket, func(d fsck.Damage) { text += d.File + ": " + d.Text + "\n" })
 	return n, text, err
 }
 
@@ -281,8 +282,8 @@ func TestARepairOfTheLocalCopyOfOffloadedMessagesLosesNothing(t *testing.T) {
 // segmentWith returns the segment file of the closed directory that has a message.
 func (r *rig) segmentWith(id string) (found string) {
 	for _, path := range byName(r.T, filepath.Join(r.cfg.Dir, "segments")) {
-		r.must(Dump(path, func(i Item) error {
-			if slices.ContainsFunc(i.Fields, func(f Field) bool { return f.Name == "transactionId" && f.Value == id }) {
+		r.must(fsck.Dump(path, func(i fsck.Item) error {
+			if slices.ContainsFunc(i.Fields, func(f fsck.Field) bool { return f.Name == "transactionId" && f.Value == id }) {
 				found = path
 			}
 			return nil
@@ -299,7 +300,7 @@ func TestARepairThatLosesLocalMessagesNamesTheOffloadedOnesBeforeThem(t *testing
 	assert.Assert(t, is.Contains(repaired(t, r.cfg.Dir).Losses,
 		`queue "q", partition "p": messages 0 to 2; those from 2 on are in a damaged run, those before it cannot stay without it`))
 	r.open()
-	assert.Equal(t, r.b.OffloadStatus().Runs, 0)
+	assert.Equal(t, r.b.Offloader.Status().Runs, 0)
 }
 
 func TestARepairTakesADamagedOrMissingObjectFileOutOfService(t *testing.T) {
@@ -311,7 +312,7 @@ func TestARepairTakesADamagedOrMissingObjectFileOutOfService(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			source := newCopiesRig(t, 3)
 			r := source.startWith(source.backedUp(source.b.Backup).dir, faultystore.New())
-			r.must(r.b.shipper.ShipIfDue()) // it has a timeline now, and has uploaded no object
+			r.must(r.b.Shipper.ShipIfDue()) // it has a timeline now, and has uploaded no object
 			r.close()
 			file := coldFiles(t, r.cfg.Dir)[1]
 			spoil(t, file)
@@ -323,7 +324,7 @@ func TestARepairTakesADamagedOrMissingObjectFileOutOfService(t *testing.T) {
 			r.open()
 			r.push("new")
 			r.flushed()
-			assert.Assert(t, !state.IsObject(r.b.engine.State.Catalog.LastFile), "the file in quarantine is no segment file")
+			assert.Assert(t, !state.IsObject(r.b.Engine.State.Catalog.LastFile), "the file in quarantine is no segment file")
 			r.days(3)
 			assert.Equal(t, len(coldFiles(t, r.cfg.Dir)), 0)
 			r.pop(10).want("a2 b2 local new")
@@ -367,7 +368,7 @@ func TestOS22_AMemberWhoseObjectsAreAllFilesNeedsNoBucket(t *testing.T) {
 	}))
 	member, err := OpenReplica(cfg, log, 0)
 	r.must(err)
-	assert.Check(t, member.offloader.CheckIfDue())
+	assert.Check(t, member.Offloader.CheckIfDue())
 	r.must(member.Close(t.Context()))
 }
 
@@ -376,7 +377,7 @@ func TestOS31_ABackupFileWithOnlyUnusedObjectsLeavesThemToTheSource(t *testing.T
 	source.purge(nil)
 	restored := source.startOn(source.backedUp(source.b.Backup).dir)
 	restored.days(12)
-	assert.Assert(t, restored.b.OffloadStatus().Objects == 0 && len(source.keys("cold/")) == 1)
+	assert.Assert(t, restored.b.Offloader.Status().Objects == 0 && len(source.keys("cold/")) == 1)
 	source.days(12)
 	assert.Equal(t, len(source.coldKeys())+len(keysWith(source.bucket, "/users/")), 0)
 }
@@ -387,8 +388,8 @@ func (r *bucketRig) loseTimeline() {
 	settled(r.T, r.b)
 	r.startOn(copyDir(r.T, r.cfg.Dir)).shipped("of the copy")
 	r.push("of the loser")
-	assert.ErrorIs(r, r.b.shipper.Finish(r.Context()), ErrNotBackedUp)
-	_, err := r.b.NewTimeline(r.Context())
+	assert.ErrorIs(r, r.b.Shipper.Finish(r.Context()), ship.ErrNotBackedUp)
+	_, err := r.b.Shipper.NewTimeline(r.Context())
 	r.must(err)
 }
 
@@ -416,18 +417,18 @@ func (r *bucketRig) whileOwnerIsRead(job func() error, during func()) {
 func TestOS30_AnUploadedFileStaysIfANewTimelineBeginsBeforeItIsRetired(t *testing.T) {
 	source := newCopiesRig(t, 1)
 	r := source.startWith(source.backedUp(source.b.Backup).dir, faultystore.New())
-	r.must(r.b.shipper.ShipIfDue())
+	r.must(r.b.Shipper.ShipIfDue())
 	var old []string
-	r.whileOwnerIsRead(r.b.offloader.RunIfDue, func() { // between the upload and the retirement
+	r.whileOwnerIsRead(r.b.Offloader.RunIfDue, func() { // between the upload and the retirement
 		old = r.keys("cold/")
 		r.loseTimeline()
 	})
 	assert.Equal(t, len(old), 1)
-	assert.Equal(t, r.b.OffloadStatus().Files, 1)
+	assert.Equal(t, r.b.Offloader.Status().Files, 1)
 
 	r.bucket.Remove(old[0]) // as the winner may, because the object is not adopted
 	r.days(1)
-	assert.Equal(t, r.b.OffloadStatus().Files, 0)
+	assert.Equal(t, r.b.Offloader.Status().Files, 0)
 	r.pop(2).want("a0 b0")
 }
 
@@ -442,11 +443,11 @@ func TestOS31_AnUploadGetsNoRunsIfANewTimelineHasBegunMeanwhile(t *testing.T) {
 		}
 		return false
 	}, faultystore.None)
-	assert.Check(t, is.ErrorContains(r.tryWork(2*Day), "a new timeline has begun"))
-	r.work(Minute)
-	assert.Assert(t, r.b.OffloadStatus().Runs > 0)
+	assert.Check(t, is.ErrorContains(r.tryWork(2*state.Day), "a new timeline has begun"))
+	r.work(state.Minute)
+	assert.Assert(t, r.b.Offloader.Status().Runs > 0)
 	r.close()
-	assert.DeepEqual(t, verified(t, r.cfg.Dir), []Damage(nil))
+	assert.DeepEqual(t, verified(t, r.cfg.Dir), []fsck.Damage(nil))
 }
 
 func TestOS32_ABrokerWhoseBucketIsLostGoesOnWithAnother(t *testing.T) {
@@ -460,29 +461,29 @@ func TestOS32_ABrokerWhoseBucketIsLostGoesOnWithAnother(t *testing.T) {
 	moved := r.startWith(r.cfg.Dir, faultystore.New())
 	moved.days(12)
 	moved.restores(moved.shipped("new"))
-	assert.Equal(t, moved.b.OffloadStatus().Objects, 0)
+	assert.Equal(t, moved.b.Offloader.Status().Objects, 0)
 }
 
 func TestOS31_TheMarksThatAnOperatorMayDeleteLeaveTheOldTimelineAdopted(t *testing.T) {
 	source := newCopiesRig(t, 1)
 	backup := source.backedUp(source.b.BackupLocal).dir
 	gone, heir := source.startOn(copyDir(t, backup)), source.startOn(backup)
-	gone.work(Second)
-	heir.work(Hour)
+	gone.work(state.Second)
+	heir.work(state.Hour)
 	assert.Equal(t, len(source.keys("users/")), 2)
-	for _, mark := range heir.b.OffloadStatus().Kept.Marks {
+	for _, mark := range heir.b.Offloader.Status().Kept.Marks {
 		for _, key := range keysWith(source.bucket, mark) {
 			source.bucket.Remove(key)
 		}
 	}
 	left := source.keys("users/")
-	assert.Assert(t, len(left) == 1 && strings.HasSuffix(left[0], heir.b.BucketStatus().Timeline.String()), left)
+	assert.Assert(t, len(left) == 1 && strings.HasSuffix(left[0], heir.b.Shipper.Status().Timeline.String()), left)
 }
 
 func TestOS31_TheOriginalNamesItsOwnMarkAsSoonAsItLeavesIt(t *testing.T) {
 	source := newCopiesRig(t, 1)
-	source.startOn(source.backedUp(source.b.BackupLocal).dir).work(Second)
-	source.work(Hour)
+	source.startOn(source.backedUp(source.b.BackupLocal).dir).work(state.Second)
+	source.work(state.Hour)
 	assert.Equal(t, len(source.keys("users/")), 2)
-	assert.Equal(t, len(source.b.OffloadStatus().Kept.Marks), 2, "the one that is left out would keep the objects too")
+	assert.Equal(t, len(source.b.Offloader.Status().Kept.Marks), 2, "the one that is left out would keep the objects too")
 }

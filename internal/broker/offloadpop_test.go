@@ -12,16 +12,20 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/faultystore"
 )
 
 // wantUnavailable checks that a pop fails because of the bucket.
-func (r *bucketRig) wantUnavailable(change ...func(*PopRequest)) {
+func (r *bucketRig) wantUnavailable(change ...func(*consume.PopRequest)) {
 	r.Helper()
 	_, err := r.tryPop(change...)
-	r.wantCode(err, CodeStorageUnavailable)
+	r.wantCode(err, engine.CodeStorageUnavailable)
 }
 
 func TestOS26_ABucketThatFailsGivesNeitherAnEmptyPopNorDamage(t *testing.T) {
@@ -30,10 +34,10 @@ func TestOS26_ABucketThatFailsGivesNeitherAnEmptyPopNorDamage(t *testing.T) {
 			t.Run(fmt.Sprint(fault, fromTime), func(t *testing.T) {
 				r := newOffloadRig(t)
 				r.push("before")
-				r.later(Second)
-				want, subscribe := "before a b", func(q *PopRequest) { q.Group = "g" }
+				r.later(state.Second)
+				want, subscribe := "before a b", func(q *consume.PopRequest) { q.Group = "g" }
 				if from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano); fromTime {
-					want, subscribe = "a b", func(q *PopRequest) { q.Group, q.Mode, q.From = "g", "", from }
+					want, subscribe = "a b", func(q *consume.PopRequest) { q.Group, q.Mode, q.From = "g", "", from }
 				}
 				r.offloaded("p", "a", "b")
 				r.pushTo("q", "local", "x")
@@ -44,18 +48,18 @@ func TestOS26_ABucketThatFailsGivesNeitherAnEmptyPopNorDamage(t *testing.T) {
 				r.must(err)
 				local.want("x")
 				r.wantUnavailable(subscribe)
-				r.wantUnavailable(subscribe, func(q *PopRequest) { q.Pinned, q.Partition = true, "p" })
+				r.wantUnavailable(subscribe, func(q *consume.PopRequest) { q.Pinned, q.Partition = true, "p" })
 				r.pass(consume.DamagePause)
 				r.wantUnavailable(subscribe)
-				health := r.b.Health()
-				assert.Assert(t, health.Degraded() && len(health.Damaged) == 0 && len(r.b.OffloadStatus().Lost) == 0)
+				health := r.b.Telemetry.Health()
+				assert.Assert(t, health.Degraded() && len(health.Damaged) == 0 && len(r.b.Offloader.Status().Lost) == 0)
 
 				r.fail(nil)
 				r.pass(consume.DamagePause)
 				cold, err := r.tryPop(subscribe)
 				r.must(err)
 				cold.want(want).attempt(1)
-				health = r.b.Health()
+				health = r.b.Telemetry.Health()
 				assert.Assert(t, !health.Degraded())
 			})
 		}
@@ -78,20 +82,20 @@ func TestOS26_LocalMessagesPassOffloadedOnesWhileTheBucketHangs(t *testing.T) {
 		}
 		return faultystore.None
 	})
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, Mode: "all"}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Mode: "all"}
 	for _, id := range series("local", 3) {
 		r.pushTo("q", id, id)
-		res, err := r.b.Pop(t.Context(), req)
+		res, err := r.b.Consumer.Pop(t.Context(), req)
 		r.must(err)
 		(&popped{r.rig, res}).want(id).ack(id + "=completed")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	_, err := r.b.Pop(ctx, req)
-	r.wantCode(err, CodeStorageUnavailable)
+	_, err := r.b.Consumer.Pop(ctx, req)
+	r.wantCode(err, engine.CodeStorageUnavailable)
 
 	close(back)
-	res, err := r.b.Pop(t.Context(), req)
+	res, err := r.b.Consumer.Pop(t.Context(), req)
 	r.must(err)
 	(&popped{r.rig, res}).want("a").attempt(1)
 }
@@ -114,11 +118,11 @@ func TestOS26_APopReadsFewChunksAndAReplayReadsEachOnce(t *testing.T) {
 }
 
 func TestOS26_AMessageMayBeLargerThanTheCacheAndThePopsShare(t *testing.T) {
-	r := newOffloadRig(t, func(c *Config) { c.Objects.CacheBytes = 1 })
+	r := newOffloadRig(t, func(c *engine.Config) { c.Objects.CacheBytes = 1 })
 	large := make([]byte, 6<<20)
 	_, err := rand.NewChaCha8([32]byte{}).Read(large)
 	r.must(err)
-	r.pushItems([]PushItem{{Queue: "q", Partition: "p", Payload: large}})
+	r.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", Payload: large}})
 	r.offload()
 	assert.Equal(t, r.part("p").LocalStart(), queend.Offset(1))
 	assert.Assert(t, bytes.Equal(r.pop(1).Messages[0].Payload, large))
@@ -132,7 +136,7 @@ func TestOS25_WrongBytesAreFetchedOnceMore(t *testing.T) {
 	r.faultOn(func(faultystore.Call) bool { flips--; return flips == 0 }, faultystore.FlipBit)
 	assert.Equal(t, len(r.pop(10).Messages), 10)
 	assert.Equal(t, flips, -1)
-	assert.Equal(t, len(r.b.OffloadStatus().Lost), 0)
+	assert.Equal(t, len(r.b.Offloader.Status().Lost), 0)
 }
 
 func TestOS25_ALostObjectIsReportedAndMarksNoNode(t *testing.T) {
@@ -152,12 +156,12 @@ func TestOS25_ALostObjectIsReportedAndMarksNoNode(t *testing.T) {
 			_, err := r.tryPop()
 			assert.Assert(t, store.IsDamage(err), err)
 			assert.ErrorContains(t, err, key)
-			assert.Equal(t, len(r.b.OffloadStatus().Lost), 1)
-			assert.Equal(t, len(r.b.Health().Damaged), 0)
+			assert.Equal(t, len(r.b.Offloader.Status().Lost), 1)
+			assert.Equal(t, len(r.b.Telemetry.Health().Damaged), 0)
 
 			r.purge(nil)
 			r.pop(1).want("")
-			assert.Equal(t, len(r.b.OffloadStatus().Lost), 0)
+			assert.Equal(t, len(r.b.Offloader.Status().Lost), 0)
 		})
 	}
 }
@@ -168,17 +172,17 @@ func TestOS26_ALostObjectHoldsUpNoPartitionWhosePositionIsInAnother(t *testing.T
 			r := newOffloadRig(t)
 			r.pushTo("q", "p0", "before")
 			r.pushTo("q", "p1", "before")
-			r.later(Second)
+			r.later(state.Second)
 			from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano)
 			r.pushKiB("p0", 1100)
 			r.pushTo("q", "p1", "a")
 			r.flushed()
-			r.work(2 * Minute) // only p0 is large enough to go at once
+			r.work(2 * state.Minute) // only p0 is large enough to go at once
 			r.offload()
 			assert.Equal(t, len(r.coldKeys()), 2)
-			r.bucket.Remove(store.ObjectKey(&r.b.engine.State.Objects.Get(r.part(fmt.Sprint("p", lost)).Cold()[0].File).ObjectInfo))
+			r.bucket.Remove(store.ObjectKey(&r.b.Engine.State.Objects.Get(r.part(fmt.Sprint("p", lost)).Cold()[0].File).ObjectInfo))
 
-			subscribe := func(q *PopRequest) { q.Group, q.Mode, q.From, q.Partitions, q.Batch = "g", "", from, 2, 5000 }
+			subscribe := func(q *consume.PopRequest) { q.Group, q.Mode, q.From, q.Partitions, q.Batch = "g", "", from, 2, 5000 }
 			got, err := r.tryPop(subscribe)
 			r.must(err)
 			assert.Equal(t, got.Messages[0].Partition, sound)
@@ -195,10 +199,10 @@ func (r *bucketRig) overtakeNextPop(onSecond func(key string) faultystore.Fault)
 	r.Helper()
 	r.offloaded("p", "a", "b")
 	r.offloaded("p", "c", "d")
-	r.options(func(o *Options) { o.DelayedProcessing = 60 })
+	r.options(func(o *state.Options) { o.DelayedProcessing = 60 })
 	keys := r.objectKeys()
 	overtake := sync.OnceFunc(func() {
-		_, err := r.b.Seek(r.Context(), SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Partition: new("p"), To: SeekTarget{Offset: new(queend.Offset(2))}})
+		_, err := r.b.Admin.Seek(r.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Partition: new("p"), To: admin.SeekTarget{Offset: new(queend.Offset(2))}})
 		r.must(err)
 		r.push("delayed")
 	})
@@ -216,7 +220,7 @@ func (r *bucketRig) overtakeNextPop(onSecond func(key string) faultystore.Fault)
 func TestOS26_ALostObjectIsNotBlamedOnAnotherPartitionThatWaitsForALookup(t *testing.T) {
 	r := newOffloadRig(t)
 	r.pushTo("q", "sound", "before")
-	r.later(Second)
+	r.later(state.Second)
 	from := time.UnixMicro(r.now).UTC().Format(time.RFC3339Nano)
 	r.pushTo("q", "sound", "x", "y")
 	r.overtakeNextPop(func(key string) faultystore.Fault {
@@ -225,7 +229,7 @@ func TestOS26_ALostObjectIsNotBlamedOnAnotherPartitionThatWaitsForALookup(t *tes
 	})
 	r.pushTo("q", "sound", "delayed") // so it needs a timestamp after its position, in the same round as p
 
-	subscribe := func(q *PopRequest) { q.Group, q.Mode, q.From, q.Partitions = "g", "", from, 2 }
+	subscribe := func(q *consume.PopRequest) { q.Group, q.Mode, q.From, q.Partitions = "g", "", from, 2 }
 	got, err := r.tryPop(subscribe)
 	r.must(err)
 	got.want("x y")
@@ -238,9 +242,9 @@ func TestOS26_APopDoesNotSpinOnALookupThatFailsAfterItHasReadMessages(t *testing
 	r.overtakeNextPop(func(string) faultystore.Fault { return faultystore.FailBefore })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	_, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Batch: 2, Mode: "all"})
+	_, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 2, Mode: "all"})
 	assert.NilError(t, ctx.Err(), "only its deadline has ended the pop")
-	r.wantCode(err, CodeStorageUnavailable)
+	r.wantCode(err, engine.CodeStorageUnavailable)
 }
 
 func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
@@ -249,8 +253,8 @@ func TestOS26_APopIsEmptyAgainOnceTheBucketIsBackAndNothingIsDue(t *testing.T) {
 	r.fail(isColdRead)
 	r.wantUnavailable()
 	r.fail(nil)
-	r.options(func(o *Options) { o.DelayedProcessing = 30 * 24 * 3600 })
-	r.work(10 * Second)
+	r.options(func(o *state.Options) { o.DelayedProcessing = 30 * 24 * 3600 })
+	r.work(10 * state.Second)
 	r.pop(1).want("")
 }
 
@@ -260,7 +264,7 @@ func TestOS25_APinnedPopShowsALostObjectToTheDiagnosis(t *testing.T) {
 			r := newOffloadRig(t)
 			r.offloadedAround()
 			r.bucket.Remove(r.coldKeys()[0])
-			_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = group, true, "p" })
+			_, err := r.tryPop(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = group, true, "p" })
 			assert.Assert(t, store.IsDamage(err), err)
 			assert.Equal(t, string(r.diagnose(group).Findings[0].Cause), "damaged")
 		})
@@ -275,10 +279,10 @@ func TestOS25_ASeekPastALostObjectCountsAlsoWhileAPopReadsIt(t *testing.T) {
 			r.bucket.Remove(r.coldKeys()[0])
 			r.bucket.SetHook(func(context.Context, faultystore.Call) faultystore.Fault {
 				r.fail(nil)
-				r.seek("g", SeekTarget{ToEnd: true})
+				r.seek("g", admin.SeekTarget{ToEnd: true})
 				return faultystore.None
 			})
-			_, err := r.tryPop(func(q *PopRequest) { q.Group, q.Pinned, q.Partition = "g", pinned, "p" })
+			_, err := r.tryPop(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "g", pinned, "p" })
 			assert.Assert(t, err == nil || store.IsDamage(err), err)
 			assert.Equal(t, r.cursor("g"), queend.Offset(0))
 			r.popAs("g", 1).want("")

@@ -20,6 +20,8 @@ import (
 	"queend/internal/backup/restore"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/objstore"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -38,7 +40,7 @@ func (r *bucketRig) tryRestore(ctx context.Context, m moment, change ...func(*re
 	}
 	if res, err = restore.Run(ctx, req); err == nil {
 		assert.Equal(r, res.Digest, m.digest)
-		assert.DeepEqual(r, verified(r.T, req.Dir), []Damage(nil))
+		assert.DeepEqual(r, verified(r.T, req.Dir), []fsck.Damage(nil))
 	}
 	return req.Dir, res, err
 }
@@ -67,7 +69,7 @@ func TestOS31_ARestoreBringsBackPurgedMessagesAndSharesNothing(t *testing.T) {
 			source.days(5)
 			var progress restore.Progress
 			restored := source.restored(m, func(req *restore.Request) { req.Progress = func(p restore.Progress) { progress = p } })
-			assert.Assert(t, progress.Copying && progress.Bytes == progress.Total && progress.Total == restored.b.OffloadStatus().ObjectBytes)
+			assert.Assert(t, progress.Copying && progress.Bytes == progress.Total && progress.Total == restored.b.Offloader.Status().ObjectBytes)
 			restored.work(0)
 			assert.Equal(t, len(restored.keys("cold/")), 2, "it ships to the timeline of its copies")
 			restored.restores(restored.shipped("later")).close()
@@ -101,15 +103,15 @@ func TestOS31_ARestoreLeavesUnusedObjectsToTheSource(t *testing.T) {
 		assert.Assert(t, err == nil && res.Objects.Timeline.IsZero(), err)
 		assert.DeepEqual(t, source.bucket.Keys(), before)
 		restored := source.startWith(dir, source.bucket.Clone())
-		restored.work(Hour)
-		assert.Equal(t, restored.b.OffloadStatus().Objects+len(keysWith(restored.bucket, "/users/")), 0)
+		restored.work(state.Hour)
+		assert.Equal(t, restored.b.Offloader.Status().Objects+len(keysWith(restored.bucket, "/users/")), 0)
 	}
-	source.options(func(o *Options) { o.OffloadAfterSeconds = 60 })
+	source.options(func(o *state.Options) { o.OffloadAfterSeconds = 60 })
 	source.offloaded("p", "new")
 	source.ship()
 	restored := source.restored(source.moment())
-	restored.work(Hour)
-	assert.Assert(t, restored.b.OffloadStatus().Objects == 1 && len(restored.keys("cold/")) == 1 && len(source.keys("users/")) == 0)
+	restored.work(state.Hour)
+	assert.Assert(t, restored.b.Offloader.Status().Objects == 1 && len(restored.keys("cold/")) == 1 && len(source.keys("users/")) == 0)
 }
 
 func TestOS31_ATakeOverCopiesNothingAndLeaksNothing(t *testing.T) {
@@ -139,7 +141,7 @@ func TestOS31_ATakeOverAdoptsWhatTheSourceHasUploadedOfABackupFile(t *testing.T)
 	first := newCopiesRig(t, 6)
 	source := first.startWith(first.backedUp(first.b.Backup).dir, faultystore.New())
 	source.work(0) // the base has all files, and four are uploaded after it
-	source.must(source.b.shipper.Finish(t.Context()))
+	source.must(source.b.Shipper.Finish(t.Context()))
 	m := source.moment()
 	source.close()
 	heir := source.restored(m, takeOver)
@@ -156,12 +158,12 @@ func TestOS31_AfterATakeOverFromABrokerThatStillRunsNobodyDeletesSharedObjects(t
 			m := source.moment()
 			purges, reads := source, source.restored(m, takeOver) // which does no background work yet
 			if purger == "heir" {
-				source.work(Hour)
+				source.work(state.Hour)
 				purges, reads = reads, purges
 			}
 			purges.purge(nil)
 			purges.days(12)
-			assert.Assert(t, purges.b.OffloadStatus().Kept.Bytes > 0)
+			assert.Assert(t, purges.b.Offloader.Status().Kept.Bytes > 0)
 			reads.reopen()
 			assert.DeepEqual(t, reads.messages(), m.messages())
 		})
@@ -258,7 +260,7 @@ func TestOS31_ARestoreRepeatsItsWritesAndUndoesThemIfItEnds(t *testing.T) {
 func TestOS31_TheTimelineOfARestoreCountsOnlyOnceItsBrokerHasRun(t *testing.T) {
 	r := newCopiesRig(t, 1)
 	m := r.moment()
-	r.later(Hour)
+	r.later(state.Hour)
 	restored := r.restored(m, func(req *restore.Request) { req.Home = "/srv/data" })
 	choose := func(to time.Time) queend.ID {
 		all, err := restore.Survey(t.Context(), r.bucket)
@@ -288,16 +290,16 @@ func writeOffloadSample(r *bucketRig) {
 	r.pushTo("gone", "p", "g")
 	r.offload()
 	r.deleteQueue("gone")
-	r.work(Hour)
+	r.work(state.Hour)
 	r.checkpointed(true)
 	r.push("purged")
-	r.later(Second)
+	r.later(state.Second)
 	before := r.now
 	r.offloaded("p", "b", "c")
-	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Partition: new("p"), Before: &before})
+	_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("p"), Before: &before})
 	r.must(err)
 	r.push("local")
-	r.must(r.b.shipper.Finish(r.Context()))
+	r.must(r.b.Shipper.Finish(r.Context()))
 
 	settled(r.T, r.b)
 	dir, bucket := copyDir(r.T, r.cfg.Dir), r.TempDir()
@@ -322,14 +324,14 @@ func TestAKeptDirectoryWithOffloadedMessagesOpensAndItsBucketIsRestored(t *testi
 	r.must(err)
 	want := strings.Split(strings.TrimSpace(string(contents)), "\n")
 	bucket, dir := objstore.NewDir(unpack(t, filepath.Join(offloadSample, "bucket.tar.gz"))), unpack(t, filepath.Join(offloadSample, "directory.tar.gz"))
-	n, err := fsck.VerifyWith(t.Context(), dir, bucket, func(d Damage) { assert.Check(t, d.Moot, "%+v", d) })
+	n, err := fsck.VerifyWith(t.Context(), dir, bucket, func(d fsck.Damage) { assert.Check(t, d.Moot, "%+v", d) })
 	assert.Assert(t, err == nil && n == fsck.Objects{Read: 2}, "%+v, %v", n, err)
 	r.close()
 	r.cfg.Objects.Store = bucket
-	r.later(5 * Day)
+	r.later(5 * state.Day)
 	kept := r.startOn(dir)
 	assert.DeepEqual(t, kept.messages(), want)
-	s := kept.b.OffloadStatus()
+	s := kept.b.Offloader.Status()
 	assert.Assert(t, s.Objects == 4 && s.Runs == 3 && s.Files == 1 && len(s.Adopted) == 1, "%+v", s)
 
 	all, err := restore.Survey(t.Context(), bucket)
@@ -337,18 +339,18 @@ func TestAKeptDirectoryWithOffloadedMessagesOpensAndItsBucketIsRestored(t *testi
 	dir, _, err = restoreFrom(t, bucket, all[1].Timeline, time.Time{})
 	r.must(err)
 	kept.days(2)
-	assert.Assert(t, len(kept.b.OffloadStatus().Kept.Marks) == 0, "it knows the mark in the bucket as its own")
+	assert.Assert(t, len(kept.b.Offloader.Status().Kept.Marks) == 0, "it knows the mark in the bucket as its own")
 	assert.DeepEqual(t, kept.messages(), want)
 	assert.DeepEqual(t, r.startOn(dir).messages(), want)
 }
 
 func TestOS31_ATakeOverNamesEveryTimelineThatHasItsObjects(t *testing.T) {
 	r := newCopiesRig(t, 1)
-	first := r.b.BucketStatus().Timeline
+	first := r.b.Shipper.Status().Timeline
 	r.close()
 	r.must(os.Remove(r.cfg.Dir + "/OWNER"))
 	r.open()
-	r.work(Second)
+	r.work(state.Second)
 	r.ship()
 	m := r.moment()
 	_, res, err := r.tryRestore(t.Context(), m, takeOver)

@@ -10,14 +10,18 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
 // newOffloadRig returns a broker whose queue q offloads what is older than a minute.
-func newOffloadRig(t *testing.T, change ...func(*Config)) *bucketRig {
+func newOffloadRig(t *testing.T, change ...func(*engine.Config)) *bucketRig {
 	r := newBucketRig(t, change...)
-	r.options(func(o *Options) { o.OffloadAfterSeconds, o.DedupWindowSeconds = 60, 60 })
+	r.options(func(o *state.Options) { o.OffloadAfterSeconds, o.DedupWindowSeconds = 60, 60 })
 	return r
 }
 
@@ -40,9 +44,9 @@ func (r *bucketRig) offloaded(part string, ids ...string) {
 func (r *bucketRig) pushKiB(part string, n int) {
 	r.Helper()
 	random := rand.NewChaCha8([32]byte{byte(r.ops), byte(r.ops >> 8)})
-	items := make([]PushItem, n)
+	items := make([]produce.PushItem, n)
 	for i := range items {
-		items[i] = PushItem{Queue: "q", Partition: part, Payload: make([]byte, 1<<10)}
+		items[i] = produce.PushItem{Queue: "q", Partition: part, Payload: make([]byte, 1<<10)}
 		_, err := random.Read(items[i].Payload)
 		r.must(err)
 	}
@@ -54,7 +58,7 @@ func (r *bucketRig) pushKiB(part string, n int) {
 func (r *bucketRig) days(n int) {
 	r.Helper()
 	for range n {
-		r.options(func(*Options) {})
+		r.options(func(*state.Options) {})
 		r.work(state.Day)
 	}
 }
@@ -85,8 +89,8 @@ func (r *bucketRig) countColdReads() *atomic.Int64 {
 }
 
 // tryPop is pop for one partition, and may fail.
-func (r *rig) tryPop(change ...func(*PopRequest)) (*popped, error) {
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 100, Partitions: 1, Mode: "all"}
+func (r *rig) tryPop(change ...func(*consume.PopRequest)) (*popped, error) {
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 100, Partitions: 1, Mode: "all"}
 	for _, f := range change {
 		f(&req)
 	}
@@ -117,6 +121,6 @@ func (r *bucketRig) coldHas(text string) bool {
 // purge removes the messages of q, or those before a time.
 func (r *bucketRig) purge(before *int64) {
 	r.Helper()
-	_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: before})
+	_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: before})
 	r.must(err)
 }

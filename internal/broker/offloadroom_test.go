@@ -9,6 +9,10 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // newSmallDiskRig returns an offloading broker on a disk of 100 MiB, whose gate closes with 15 MiB free.
@@ -35,7 +39,7 @@ func TestEverSmallerPartitionsAreOffloadedAsTheDiskFillsOS18(t *testing.T) {
 		want string
 	}{{90, "false false false"}, {40, "true false false"}, {25, "true true false"}, {20, "true true true"}} {
 		freeMiB.Store(step.free)
-		r.work(120 * Second)
+		r.work(120 * state.Second)
 		isCold := func(name string) bool { return r.part(name).LocalStart() > 0 }
 		assert.Equal(t, fmt.Sprint(isCold("medium0"), isCold("small0"), isCold("tiny0")), step.want)
 	}
@@ -47,16 +51,16 @@ func TestSmallPartitionsOfManyQueuesAddUpOS18(t *testing.T) {
 	payload := make([]byte, 100<<10)
 	_, err := rand.NewChaCha8([32]byte{}).Read(payload)
 	r.must(err)
-	settings := []Setting{{Name: "offloadAfterSeconds", Int: 60}, {Name: "dedupWindowSeconds", Int: 60}}
+	settings := []state.Setting{{Name: "offloadAfterSeconds", Int: 60}, {Name: "dedupWindowSeconds", Int: 60}}
 	for _, queue := range series("q", queues) {
-		_, err := r.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: queue, Settings: settings})
+		_, err := r.b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Settings: settings})
 		r.must(err)
-		_, err = r.storeEitherWay([]PushItem{{Queue: queue, Partition: "p", Payload: payload}})
+		_, err = r.storeEitherWay([]produce.PushItem{{Queue: queue, Partition: "p", Payload: payload}})
 		r.must(err)
 	}
 	r.flushed()
 	freeMiB.Store(16)
-	r.work(120 * Second)
+	r.work(120 * state.Second)
 	assert.Equal(t, len(r.coldKeys()), queues)
 }
 
@@ -65,7 +69,7 @@ func TestAFewBytesStayOnADiskThatSomethingElseHasFilledOS18(t *testing.T) {
 	r.pushKiB("p", 10)
 	r.flushed()
 	freeMiB.Store(16)
-	r.work(120 * Second)
+	r.work(120 * state.Second)
 	assert.Equal(t, len(r.coldKeys()), 0)
 }
 
@@ -90,7 +94,7 @@ func TestTheCacheGivesWayAsTheDiskFillsOS24(t *testing.T) {
 	readAll("first")
 	assert.Assert(t, cachedMiB() >= 8)
 	freeMiB.Store(10)
-	r.work(Second)
+	r.work(state.Second)
 	assert.Equal(t, cachedMiB(), int64(2))
 	readAll("second")
 	assert.Equal(t, cachedMiB(), int64(2))

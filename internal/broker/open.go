@@ -10,39 +10,33 @@ import (
 	"queend/internal/state"
 )
 
-// Config holds the settings of a broker. Dir and Now are required.
-type Config = engine.Config
-
-// Rate limits the calls of a tenant.
-type Rate = engine.Rate
-
 // Open opens or creates a data directory. It loads the newest complete checkpoint, replays the
 // log, and checks that no acknowledged data is missing. The broker runs until Close.
 //
 // Errors wrap ErrLocked, ErrFormat, ErrMember, ErrDamaged, ErrEncryptionKey, ErrWrongBucket or a
 // system error. After an error, only the lock file may have changed, and spool files of an
 // earlier version may have moved into the log.
-func Open(cfg Config) (*Broker, error) { return open(cfg, nil) }
+func Open(cfg engine.Config) (*Broker, error) { return open(cfg, nil) }
 
 // open opens the directory of a single node, or with replica that of a cluster member.
-func open(cfg Config, replica *engine.Replica) (*Broker, error) {
+func open(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	began := cfg.Now()
 	b, err := newBroker(cfg, replica)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.store.Recover(b.checkSettings); err != nil {
+	if err := b.Store.Recover(b.checkSettings); err != nil {
 		return nil, b.abandon(err)
 	}
 	if replica == nil {
-		b.store.StartClock()
+		b.Store.StartClock()
 	}
 	b.restore()
 	if replica == nil {
-		if !b.store.Dir().IsNew() {
-			b.engine.State.SkipLostVersions(max(b.engine.WallNow(), b.engine.Now()))
+		if !b.Store.Dir().IsNew() {
+			b.Engine.State.SkipLostVersions(max(b.Engine.WallNow(), b.Engine.Now()))
 		}
-		b.shipper.NoteDeparture()
+		b.Shipper.NoteDeparture()
 		b.startPlanning()
 		if err := b.migrateSpoolFiles(); err != nil {
 			return nil, b.abandon(err)
@@ -51,22 +45,22 @@ func open(cfg Config, replica *engine.Replica) (*Broker, error) {
 	if !cfg.Manual {
 		b.startBackground()
 	}
-	b.telemetry.BootTime = cfg.Now() - began
+	b.Telemetry.BootTime = cfg.Now() - began
 	return b, nil
 }
 
 // abandon releases the directory of a broker that cannot start, and returns the cause.
 func (b *Broker) abandon(cause error) error {
-	if b.engine.Log != nil {
-		_ = b.engine.CloseLog() //nolint:errcheck // the first error is the cause
+	if b.Engine.Log != nil {
+		_ = b.Engine.CloseLog() //nolint:errcheck // the first error is the cause
 	}
-	b.store.Close()
+	b.Store.Close()
 	return cause
 }
 
 // migrateSpoolFiles takes over the spool files of an earlier version, which the first check of the keys has not read.
 func (b *Broker) migrateSpoolFiles() error {
-	found, err := b.producer.MigrateSpoolFiles()
+	found, err := b.Producer.MigrateSpoolFiles()
 	if err != nil || !found {
 		return err
 	}
@@ -74,7 +68,7 @@ func (b *Broker) migrateSpoolFiles() error {
 }
 
 // MigrateSpoolFiles does that part of Open for a single node that is not to serve.
-func MigrateSpoolFiles(cfg Config) error {
+func MigrateSpoolFiles(cfg engine.Config) error {
 	if found, err := spool.HasOldFiles(spool.OldDirs(cfg.Dir, cfg.SpoolDir)...); !found {
 		return err
 	}
@@ -83,38 +77,38 @@ func MigrateSpoolFiles(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	return b.store.Shutdown()
+	return b.Store.Shutdown()
 }
 
 // checkSettings checks that the broker has the protections, the keys and the bucket that its data needs.
 func (b *Broker) checkSettings() error {
-	return cmp.Or(b.checkProtections(), b.keys.Check(), b.shipper.CheckStart())
+	return cmp.Or(b.checkProtections(), b.keys.Check(), b.Shipper.CheckStart())
 }
 
 // restore rebuilds the derived data from the recovered state. The observers then maintain it.
 func (b *Broker) restore() {
-	b.engine.StartWheel()
-	b.store.Restore()
+	b.Engine.StartWheel()
+	b.Store.Restore()
 	b.delivery.Restore()
 	b.capacity.Restore()
 	b.spread.Restore()
-	b.timers.Restore()
-	b.engine.State.Observer = observers{b}
-	b.engine.CheckDisk()
-	b.store.TrimCache()
+	b.Timers.Restore()
+	b.Engine.State.Observer = observers{b}
+	b.Engine.CheckDisk()
+	b.Store.TrimCache()
 	b.checkMemory()
 }
 
 // startPlanning does the steps of a start that may write records. A follower does them when it leads.
 func (b *Broker) startPlanning() {
-	b.engine.NoteClockStep(engine.JobReplica)
+	b.Engine.NoteClockStep(engine.JobReplica)
 	b.recordProtections()
-	b.streams.Start()
-	ephemeralOf(b).Load()
-	b.telemetry.InitTraces()
-	b.telemetry.InitHistory()
-	b.shipper.Lead()
-	b.admin.WarnOfHold()
+	b.Streams.Start()
+	EphemeralOf(b).Load()
+	b.Telemetry.InitTraces()
+	b.Telemetry.InitHistory()
+	b.Shipper.Lead()
+	b.Admin.WarnOfHold()
 }
 
 // Close ends the long polls, ships the log, flushes and writes a checkpoint, and marks the log as cleanly closed.
@@ -123,32 +117,32 @@ func (b *Broker) startPlanning() {
 func (b *Broker) Close(ctx context.Context) error {
 	skips := ctx.Err() != nil
 	b.StopWaiting()
-	b.engine.StopBackground()
-	b.losses.Log(true)
+	b.Engine.StopBackground()
+	b.Losses.Log(true)
 	if skips {
-		return b.store.Shutdown()
+		return b.Store.Shutdown()
 	}
-	b.engine.NoteClockStep(engine.Request)
-	b.telemetry.SaveHistory(true)
-	unshipped := b.shipper.Finish(ctx)
-	if err := b.store.CheckpointNow(false, true); err != nil {
-		b.engine.Config.Log.Error("no checkpoint at the end", "error", err)
+	b.Engine.NoteClockStep(engine.Request)
+	b.Telemetry.SaveHistory(true)
+	unshipped := b.Shipper.Finish(ctx)
+	if err := b.Store.CheckpointNow(false, true); err != nil {
+		b.Engine.Config.Log.Error("no checkpoint at the end", "error", err)
 	}
-	return cmp.Or(b.store.Shutdown(), unshipped)
+	return cmp.Or(b.Store.Shutdown(), unshipped)
 }
 
 // StopWaiting ends every long poll, and keeps new ones from waiting. Call it before Close.
 func (b *Broker) StopWaiting() {
 	b.delivery.StopWaiting()
-	ephemeralOf(b).StopWaiting()
+	EphemeralOf(b).StopWaiting()
 }
 
 // Tick advances the timing wheel, which ends leases and delays, and returns when it is next due. The
 // broker calls it by itself unless Config.Manual is set.
 func (b *Broker) Tick() (next int64) {
-	next = b.engine.Tick(engine.Request)
-	if due := ephemeralOf(b).Tick(); due != state.Never {
-		next = min(next, due+b.engine.ClockLead())
+	next = b.Engine.Tick(engine.Request)
+	if due := EphemeralOf(b).Tick(); due != state.Never {
+		next = min(next, due+b.Engine.ClockLead())
 	}
 	return next
 }
@@ -157,11 +151,11 @@ func (b *Broker) Tick() (next int64) {
 // which the sleeping background jobs would not notice.
 func (b *Broker) CatchUp() error {
 	b.Tick()
-	engine.Notify(b.engine.TimerSignal)
-	engine.Notify(ephemeralOf(b).Signal)
-	b.consumer.TimeOut()
-	return b.timers.Fire()
+	engine.Notify(b.Engine.TimerSignal)
+	engine.Notify(EphemeralOf(b).Signal)
+	b.Consumer.TimeOut()
+	return b.Timers.Fire()
 }
 
 // NewID returns a new UUIDv7.
-func (b *Broker) NewID() (id queend.ID) { return b.engine.NewID(engine.Request) }
+func (b *Broker) NewID() (id queend.ID) { return b.Engine.NewID(engine.Request) }

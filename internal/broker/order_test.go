@@ -3,25 +3,29 @@ package broker
 import (
 	"context"
 	"testing"
+
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 func TestMessageIDsRiseWithOffsetsWithinOneMillisecond(t *testing.T) {
 	r := newRig(t) // its clock stands still
 	push := func() {
 		for range 20 {
-			_, err := r.b.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Payload: []byte("1")}, {Queue: "q", Payload: []byte("2")}})
+			_, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Payload: []byte("1")}, {Queue: "q", Payload: []byte("2")}})
 			r.must(err)
 		}
 	}
 	push()
 	r.reopen()
 	push()
-	_, err := r.b.SetMaintenance(context.Background(), true)
+	_, err := r.b.Admin.SetMaintenance(context.Background(), true)
 	r.must(err)
 	push()
-	_, err = r.b.SetMaintenance(context.Background(), false)
+	_, err = r.b.Admin.SetMaintenance(context.Background(), false)
 	r.must(err)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 
 	messages := r.pop(200).Messages
 	if len(messages) != 120 {
@@ -37,7 +41,7 @@ func TestMessageIDsRiseWithOffsetsWithinOneMillisecond(t *testing.T) {
 func TestR10AConflatedClaimThatBeginsAtTheSameCursorIsAnotherAttempt(t *testing.T) {
 	r := newRig(t)
 	pop := func() *popped {
-		return &popped{r, r.popReq(func(q *PopRequest) { q.Group, q.Conflation = "g", true })}
+		return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation = "g", true })}
 	}
 	r.push("a")
 	pop().want("a").attempt(1).ack("a=failed")
@@ -51,16 +55,16 @@ func TestR121ALongPollIsHeldForASecondOrUntilMaintenanceEnds(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	pause := func(on bool) {
-		_, err := r.b.SetPopMaintenance(context.Background(), on)
+		_, err := r.b.Admin.SetPopMaintenance(context.Background(), on)
 		r.must(err)
 	}
-	var poll *Poll
+	var poll *consume.Poll
 	woken := false
-	look := func() (res *PopResult) { // nil while the pop is held
+	look := func() (res *consume.PopResult) { // nil while the pop is held
 		turn := r.b.BeginTurn()
 		var err error
 		if poll == nil {
-			poll, err = turn.Pop(&PopRequest{Tenant: DefaultTenant, Queue: "q", Wait: true}, func() { woken = true })
+			poll, err = turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Wait: true}, func() { woken = true })
 			r.must(err)
 		}
 		res, _, err = turn.Next(poll)
@@ -73,10 +77,10 @@ func TestR121ALongPollIsHeldForASecondOrUntilMaintenanceEnds(t *testing.T) {
 	if look() != nil {
 		t.Fatal("the long poll was answered at once")
 	}
-	if r.pass(900 * Millisecond); woken {
+	if r.pass(900 * state.Millisecond); woken {
 		t.Fatal("it was woken before its second was over")
 	}
-	if r.pass(200 * Millisecond); !woken || look().Empty != EmptyPaused {
+	if r.pass(200 * state.Millisecond); !woken || look().Empty != consume.EmptyPaused {
 		t.Fatal("it was not answered as paused after a second")
 	}
 	poll = nil

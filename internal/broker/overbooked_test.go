@@ -5,6 +5,11 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // A pop reserves for a partition before it has read it. What it then does not use must go to the urgent work of the
@@ -14,11 +19,11 @@ func TestP4_WhatAPopReservesInVainLetsNoLowerPriorityPass(t *testing.T) {
 		priority  int32
 		part, ids string // an id that begins with x is not delivered
 	}
-	places := func(n int64) KeyLimits { return KeyLimits{Concurrency: n} }
-	tokens := KeyLimits{Rate: FlowRate{Messages: 3, Burst: 3, PerSeconds: 3600}}
+	places := func(n int64) state.KeyLimits { return state.KeyLimits{Concurrency: n} }
+	tokens := state.KeyLimits{Rate: state.FlowRate{Messages: 3, Burst: 3, PerSeconds: 3600}}
 	low := push{0, "b/~", "low"}
 	for name, c := range map[string]struct {
-		limits KeyLimits
+		limits state.KeyLimits
 		pushes []push
 		want   string // the sorted ids of each pop, until one is empty
 	}{
@@ -35,12 +40,12 @@ func TestP4_WhatAPopReservesInVainLetsNoLowerPriorityPass(t *testing.T) {
 		for _, why := range []string{"unmatched", "expired"} {
 			t.Run(name+", "+why, func(t *testing.T) {
 				r := newParallelRig(t, nil, "priorities=true")
-				target := FlowTarget{Tenant: DefaultTenant, Queue: "q", Group: "g"}
-				_, err := r.b.SetFlow(r.Context(), target, FlowPolicy{KeySeparator: "/", PerKey: c.limits})
+				target := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}
+				_, err := r.b.Admin.SetFlow(r.Context(), target, state.FlowPolicy{KeySeparator: "/", PerKey: c.limits})
 				r.must(err)
 				for _, p := range c.pushes {
 					for id := range strings.FieldsSeq(p.ids) {
-						terms := Terms{Priority: p.priority}
+						terms := produce.Terms{Priority: p.priority}
 						if id[0] == 'x' && why == "expired" {
 							terms.TTLSeconds = 1
 						}
@@ -49,10 +54,10 @@ func TestP4_WhatAPopReservesInVainLetsNoLowerPriorityPass(t *testing.T) {
 				}
 				r.flushed()
 				r.reopen()
-				r.pass(Day) // which also fills the buckets
+				r.pass(state.Day) // which also fills the buckets
 				var pops []string
 				for {
-					res := r.popReq(func(q *PopRequest) {
+					res := r.popReq(func(q *consume.PopRequest) {
 						q.Group, q.Batch = "g", 10
 						if why == "unmatched" {
 							q.Where = "transactionId !prefix 'x'"
@@ -81,20 +86,20 @@ func TestP4_NothingTakesThePlaceOfARetryThatWasNotRead(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newParallelRig(t, nil, "priorities=true")
-			urgent := Terms{Priority: 9}
+			urgent := produce.Terms{Priority: 9}
 			r.pushWith(urgent, "b/~", "r")
-			running := &popped{r, r.popReq(func(q *PopRequest) { q.LeaseSeconds = 3600 })}
+			running := &popped{r, r.popReq(func(q *consume.PopRequest) { q.LeaseSeconds = 3600 })}
 			r.flushed()
 			r.pushWith(urgent, "a/~", "s1")
 			r.pushWith(urgent, "b/~", "s2")
 			for range 2 {
 				assert.Equal(t, sortedIDs(r.pop(2).Messages), "s1 s2")
-				r.pass(61 * Second)
+				r.pass(61 * state.Second)
 			}
 			running.settleJobs("retry")
-			r.pushWith(Terms{Priority: c.priority}, "b/~", "n1", "n2")
+			r.pushWith(produce.Terms{Priority: c.priority}, "b/~", "n1", "n2")
 			pop := func() string {
-				res := r.popReq(func(q *PopRequest) { q.Batch, q.PerPartition, q.Partitions = 10, c.perPool, 0 })
+				res := r.popReq(func(q *consume.PopRequest) { q.Batch, q.PerPartition, q.Partitions = 10, c.perPool, 0 })
 				return sortedIDs(res.Messages)
 			}
 			assert.Equal(t, pop(), "s1")

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -11,10 +12,16 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/backup/fsck"
 	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
+	"queend/internal/store/scan"
+	"queend/test/shortcut"
 )
 
 // packedOrders is more than one step of a walk.
@@ -31,10 +38,10 @@ func (r *rig) pushOrders(names []string) {
 // drainAs completes all messages of q, and checks that their ids are the wanted ones in any order.
 func (r *rig) drainAs(group string, want []string) {
 	r.Helper()
-	var all []Delivered
+	var all []consume.Delivered
 	for more := true; more; {
-		r.pass(Millisecond)
-		got := r.popReq(func(q *PopRequest) { q.Group, q.AutoAck = group, true }).Messages
+		r.pass(state.Millisecond)
+		got := r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = group, true }).Messages
 		all, more = append(all, got...), len(got) > 0
 	}
 	assert.Equal(r, sortedIDs(all), strings.Join(slices.Sorted(slices.Values(want)), " "))
@@ -54,15 +61,15 @@ func (r *rig) finishOrders() []string {
 func (r *rig) packAll() {
 	r.Helper()
 	r.flushed()
-	r.pass(10 * Second)
-	r.b.engine.PageThreshold = 1
-	r.b.engine.Pack()
+	r.pass(10 * state.Second)
+	r.b.Engine.PageThreshold = 1
+	r.b.Engine.Pack()
 	r.wantAllPacked()
 }
 
 func (r *rig) wantAllPacked() {
 	r.Helper()
-	for p := range r.b.engine.State.Partitions.Unpacked {
+	for p := range r.b.Engine.State.Partitions.Unpacked {
 		assert.Assert(r, p.Queue.Name != "q", "%s is unpacked", p.Name)
 	}
 }
@@ -103,21 +110,21 @@ func TestCountsUnpackNothingAndLeaveOnlyPartitionsWithWorkBusy(t *testing.T) {
 	r.packAll()
 	for range 2 {
 		for _, group := range []*string{nil, new("g")} {
-			depth, err := r.b.ScanDepth(t.Context(), DefaultTenant, "q", group, Page{}, nil)
+			depth, err := r.b.Query.ScanDepth(t.Context(), state.DefaultTenant, "q", group, scan.Page{}, nil)
 			r.must(err)
-			assert.Equal(t, depth.DepthRow, DepthRow{Pending: 3, Ready: 3})
+			assert.Equal(t, depth.DepthRow, query.DepthRow{Pending: 3, Ready: 3})
 		}
-		overview, err := r.b.Overview(t.Context(), DefaultTenant)
+		overview, err := r.b.Query.Overview(t.Context(), state.DefaultTenant)
 		r.must(err)
 		assert.Equal(t, overview.Partitions, packedOrders+3)
 		assert.Equal(t, [2]int64{overview.Counts.Pending, overview.Counts.Completed}, [2]int64{3, packedOrders})
-		groups, err := r.b.ConsumerGroups(t.Context(), DefaultTenant)
+		groups, err := shortcut.ConsumerGroups(t.Context(), r.b.Query, state.DefaultTenant)
 		r.must(err)
 		assert.Equal(t, groups[0].TotalLag, int64(3))
 		assert.Equal(t, groups[0].Cursors, packedOrders)
 		assert.Assert(t, !r.diagnose("g").NeverConsumed)
 		r.wantAllPacked()
-		assert.Equal(t, r.b.engine.State.Queue(DefaultTenant, "q").Busy(), 3)
+		assert.Equal(t, r.b.Engine.State.Queue(state.DefaultTenant, "q").Busy(), 3)
 		r.reopenFromPages()
 	}
 }
@@ -146,13 +153,13 @@ func TestRetentionThatAGroupBlockedGoesOnAfterAStartFromPages(t *testing.T) {
 			r := newIdleRig(t)
 			r.drainAs("slow", nil)
 			r.finishOrders()
-			r.idleFor(5 * Minute)
+			r.idleFor(5 * state.Minute)
 			assert.Assert(t, r.part("order-0").RetentionBlocked && !r.part("order-0").Empty())
 			r.packAll()
 			for _, step := range steps {
 				step(r)
 			}
-			r.leftAfter(10*Minute, "")
+			r.leftAfter(10*state.Minute, "")
 		})
 	}
 }
@@ -163,11 +170,11 @@ func TestListingsOfPackedPartitionsAreCompleteAndInOrder(t *testing.T) {
 	ids := series("m", 1000)
 	for _, id := range ids {
 		r.pushTo("q", fmt.Sprint(random.IntN(packedOrders)), id)
-		r.later(Millisecond)
+		r.later(state.Millisecond)
 	}
 	slices.Reverse(ids)
 	r.packAll()
-	f := func(messages []Message, want []string) {
+	f := func(messages []query.Message, want []string) {
 		t.Helper()
 		var got []string
 		for i := range messages {
@@ -177,12 +184,12 @@ func TestListingsOfPackedPartitionsAreCompleteAndInOrder(t *testing.T) {
 	}
 	for range 2 {
 		for offset := 0; offset < len(ids); offset += 250 {
-			page, err := r.b.Messages(t.Context(), MessagesQuery{Tenant: DefaultTenant, Limit: 250, Offset: offset})
+			page, err := r.b.Query.Messages(t.Context(), query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 250, Offset: offset})
 			r.must(err)
 			f(page.Messages, ids[offset:][:250])
 		}
 		for _, budget := range []int{37, 1000} {
-			search := SearchQuery{MessagesQuery: MessagesQuery{Limit: 90}, Contains: "m", Budget: budget}
+			search := query.SearchQuery{MessagesQuery: query.MessagesQuery{Limit: 90}, Contains: "m", Budget: budget}
 			f(r.searchAll(search, r.packAll), ids)
 		}
 		r.reopenFromPages()
@@ -200,8 +207,8 @@ func privateField(from any, path ...string) reflect.Value {
 
 // heldForPartitions counts the entries that exist for partitions of q.
 func (r *rig) heldForPartitions() map[string]int {
-	s := r.b.engine.State
-	q := s.Queue(DefaultTenant, "q")
+	s := r.b.Engine.State
+	q := s.Queue(state.DefaultTenant, "q")
 	held := map[string]int{
 		"names": q.ByName.Len(), "numbers": len(slices.Collect(q.Walk().Rest())),
 		"counted": q.Busy() + q.Finished.Partitions,
@@ -224,10 +231,10 @@ func TestChurnLeavesNothingBehind(t *testing.T) {
 	for name, consumers := range map[string][]string{"all groups pop": {"g", ""}, "no group pops again": nil} {
 		t.Run(name, func(t *testing.T) {
 			r := newIdleRig(t, "retentionSeconds=60")
-			r.setFlow(FlowPolicy{Concurrency: 1000})
+			r.setFlow(state.FlowPolicy{Concurrency: 1000})
 			r.drainAs("g", nil)
 			r.drainAs("", nil)
-			r.idleFor(10 * Minute) // the history gets its partitions
+			r.idleFor(10 * state.Minute) // the history gets its partitions
 			before := r.heldForPartitions()
 			for round := range 3 {
 				names := series(fmt.Sprint(round, "-"), 200)
@@ -238,7 +245,7 @@ func TestChurnLeavesNothingBehind(t *testing.T) {
 				for _, group := range consumers {
 					r.drainAs(group, names)
 				}
-				r.leftAfter(10*Minute, "")
+				r.leftAfter(10*state.Minute, "")
 				assert.DeepEqual(t, r.heldForPartitions(), before)
 			}
 		})
@@ -258,11 +265,11 @@ func TestACheckpointWithPagesIsDumpedVerifiedAndBackedUp(t *testing.T) {
 	online, offline := &folder{dir: t.TempDir()}, &folder{dir: t.TempDir()}
 	r.must(r.b.Backup(t.Context(), online))
 	r.close()
-	r.must(BackupDir(r.cfg.Dir, offline, func(d Damage) { t.Errorf("%+v", d) }))
+	r.must(fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, offline, func(d fsck.Damage) { t.Errorf("%+v", d) }))
 	for _, dir := range []string{online.dir, offline.dir} {
 		checkpointsWithPages(t, dir)
-		assert.DeepEqual(t, verified(t, dir), []Damage(nil))
-		newRig(t, func(c *Config) { c.Dir = dir }).wantInventory("restored", want)
+		assert.DeepEqual(t, verified(t, dir), []fsck.Damage(nil))
+		newRig(t, func(c *engine.Config) { c.Dir = dir }).wantInventory("restored", want)
 	}
 	flip(t, filepath.Join(r.cfg.Dir, "segments", "00000000000000000001.seg"), 30)
 	assert.Assert(t, strings.Contains(fmt.Sprint(live(verified(t, r.cfg.Dir))), `partition "order-0"`))
@@ -272,7 +279,7 @@ func TestABaseWithPagesIsRestoredFromTheBucket(t *testing.T) {
 	r := newBucketRig(t)
 	names := r.finishOrders()
 	bases := len(r.keys("base/"))
-	r.work(25 * Hour)
+	r.work(25 * state.Hour)
 	assert.Assert(t, len(r.keys("base/")) > bases)
 	checkpointsWithPages(t, r.cfg.Dir)
 	r.pushTo("q", names[0], "later")

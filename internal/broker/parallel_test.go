@@ -9,8 +9,12 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // newParallelRig has the parallel queue q with some jobs.
@@ -23,7 +27,7 @@ func newParallelRig(t *testing.T, ids []string, options ...string) *rig {
 }
 
 // itemsFor returns the same ack for every job of a pop, by its handle.
-func (p *popped) itemsFor(status string) (items []AckItem) {
+func (p *popped) itemsFor(status string) (items []consume.AckItem) {
 	for _, m := range p.Messages {
 		items = append(items, ackCallOf(p.r.T, m.JobHandle, p.LeaseID.String(), string(m.TxnID)+"="+status)...)
 	}
@@ -76,10 +80,10 @@ func TestAHandleNamesOneJobP5(t *testing.T) {
 	a, b := got.Messages[0].JobHandle, got.Messages[1].JobHandle
 	r.ackItems("", ackCallOf(t, b, got.LeaseID.String(), "a=completed")) // the transaction id decides
 
-	renewed, _, err := r.b.ExtendPartitions(t.Context(), DefaultTenant, got.LeaseID.String(), 600, []queend.ID{a, b, b})
+	renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant, got.LeaseID.String(), 600, []queend.ID{a, b, b})
 	r.must(err)
 	assert.DeepEqual(t, renewed, []queend.ID{b})
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	r.pop(3).want("c").attempt(2)
 }
 
@@ -87,7 +91,7 @@ func TestHandlesWorkUpToTheHighestPartitionNumberP5(t *testing.T) {
 	r := newRig(t)
 	r.settings("q", "delivery=parallel", "leaseTime=60")
 	for i, number := range []queend.PartitionID{1<<32 - 1, 1 << 32, 1<<33 - 1, 1<<40 - 1} {
-		r.b.engine.Locked(func() { r.b.engine.State.LastPartition = number - 1 })
+		r.b.Engine.Locked(func() { r.b.Engine.State.LastPartition = number - 1 })
 		r.pushTo("q", strings.Repeat("p", i+1)+"/~", "a", "b")
 		r.flushed()
 		got := r.pop(2).want("a b")
@@ -95,10 +99,10 @@ func TestHandlesWorkUpToTheHighestPartitionNumberP5(t *testing.T) {
 		assert.Assert(t, a != b, "partition %d", number)
 		r.reopen()
 
-		renewed, _, err := r.b.ExtendPartitions(t.Context(), DefaultTenant, got.LeaseID.String(), 600, []queend.ID{b})
+		renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant, got.LeaseID.String(), 600, []queend.ID{b})
 		r.must(err)
 		assert.DeepEqual(t, renewed, []queend.ID{b})
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(2).want("a").settleJobs("completed")
 		assert.Assert(t, r.ackItems("", got.itemsFor("completed")[1:])[0].Success)
 	}
@@ -108,7 +112,7 @@ func TestAWorkerWithPlacesGetsAJobForEachP5(t *testing.T) {
 	r := newParallelRig(t, series("j", 200))
 	r.pushTo("q", "other/~", series("j", 200)...)
 	for _, c := range []struct{ partitions, perPartition, want int }{{8, 1, 8}, {8, 5, 8}, {0, 3, 6}, {1, 0, 300}} {
-		got := r.popReq(func(q *PopRequest) {
+		got := r.popReq(func(q *consume.PopRequest) {
 			q.Batch, q.Partitions, q.PerPartition = 300, c.partitions, c.perPartition
 		})
 		assert.Equal(t, len(got.Messages), c.want, "%+v", c)
@@ -118,25 +122,25 @@ func TestAWorkerWithPlacesGetsAJobForEachP5(t *testing.T) {
 func TestOnlyTheHolderOfALeaseCanRepeatItsAckP2(t *testing.T) {
 	r := newParallelRig(t, []string{"a"})
 	late := r.pop(1)
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	holder := r.pop(1)
 	holder.settleJobs("completed")
 	assert.Assert(t, r.ackItems("", holder.itemsFor("completed"))[0].Noop)
 	assert.Equal(t, r.ackItems("", late.itemsFor("completed"))[0].Error, "invalid or expired lease")
-	assert.Equal(t, r.transact([]TxnOp{{Ack: &holder.itemsFor("completed")[0]}}).Reason, "rejected_ack")
+	assert.Equal(t, r.transact([]consume.TxnOp{{Ack: &holder.itemsFor("completed")[0]}}).Reason, "rejected_ack")
 }
 
 func TestJobsThatWereNotSentCountAsNeverDeliveredR11(t *testing.T) {
 	r := newParallelRig(t, strings.Fields("a b c d"))
 	unsent := r.pop(2)
 	r.pop(1).want("c").settleJobs("completed")
-	r.b.consumer.GiveBack(t.Context(), unsent.PopResult)
+	r.b.Consumer.GiveBack(t.Context(), unsent.PopResult)
 	r.pop(9).want("a b d").attempt(1)
 }
 
 func TestKeysShareAPopOfJobsFL16(t *testing.T) {
 	r := newParallelRig(t, nil)
-	r.setFlow(FlowPolicy{KeySeparator: "/"})
+	r.setFlow(state.FlowPolicy{KeySeparator: "/"})
 	r.pushTo("q", "a/~", series("a", 500)...)
 	r.flushed()
 	r.pushTo("q", "b/~", series("b", 500)...)
@@ -177,10 +181,10 @@ func TestOpenJobsLeaveNoMemoryBehindP8(t *testing.T) {
 			r.pop(9).ack("j1=completed j3=failed~9000:no j5=retry")
 			p := r.part("Default")
 			g := p.Queue.Groups[state.QueueMode]
-			r.b.engine.Locked(func() {
-				rec := r.b.engine.Begin()
+			r.b.Engine.Locked(func() {
+				rec := r.b.Engine.Begin()
 				rec.Add(event(p, g))
-				r.b.engine.Commit(rec)
+				r.b.Engine.Commit(rec)
 			})
 			_, _, leases := r.b.delivery.CountWaiting()
 			assert.Equal(t, r.b.delivery.OpenJobsBytes+delivery.Of(g).OpenJobs+int64(leases), int64(0))
@@ -195,7 +199,7 @@ func TestOnlyTheJobsThatCrashWorkersAreGivenUpA3(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(limit, restarts), func(t *testing.T) {
 				r := newParallelRig(t, series("j", 100), fmt.Sprint("maxDeliveries=", limit))
-				poisoned := func(m Delivered) bool { return slices.Contains([]string{"j7", "j50"}, string(m.TxnID)) }
+				poisoned := func(m consume.Delivered) bool { return slices.Contains([]string{"j7", "j50"}, string(m.TxnID)) }
 				completed := 0
 				for round := range 400 {
 					if round < 20 {
@@ -210,7 +214,7 @@ func TestOnlyTheJobsThatCrashWorkersAreGivenUpA3(t *testing.T) {
 					if restarts && len(got.Messages) > 0 {
 						r.reopen()
 					}
-					r.pass(61 * Second)
+					r.pass(61 * state.Second)
 				}
 				assert.Equal(t, completed, 118)
 				assert.Equal(t, strings.Count(r.deadLetters(), "delivery limit reached"), 2)
@@ -225,7 +229,7 @@ func TestAPopConvertsWhatASwitchHasLeftP11(t *testing.T) {
 	r.pushTo("q", "", "a", "b", "c", "d", "e")
 	r.pop(4).ack("a=failed b=completed c=failed")
 	held := r.pop(1).want("a")
-	r.options(func(o *Options) { o.Parallel = true }) // as after a crash, before any cursor was converted
+	r.options(func(o *state.Options) { o.Parallel = true }) // as after a crash, before any cursor was converted
 	r.pop(9).want("c d e").settleJobs("failed:no")
 	held.ack("a=failed:no")
 	assert.Equal(t, r.deadLetters(), "a:no c:no")
@@ -236,16 +240,16 @@ func TestDamagedJobsHoldNoOthersBackP3(t *testing.T) {
 	r.damageFirstRun(t)
 	r.pushTo("q", "", "new")
 	r.pop(9).want("new").settleJobs("completed")
-	_, err := r.b.Pop(t.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q"})
+	_, err := r.b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q"})
 	assert.ErrorContains(t, err, "damaged")
 }
 
 func TestARetryDelayEndsWithItsJobFL44(t *testing.T) {
 	r := newParallelRig(t, nil, "onExpiry=deadLetter")
-	r.pushItems([]PushItem{{Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: Terms{TTLSeconds: 5}}})
+	r.pushItems([]produce.PushItem{{Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 5}}})
 	r.flushed()
 	r.pop(1).settleJobs("retry~3600000")
-	r.pass(6 * Second)
+	r.pass(6 * state.Second)
 	r.pop(1).want("")
 	assert.Equal(t, r.deadLetters(), "a:expired")
 }
@@ -256,8 +260,8 @@ func TestAClaimSelectsNoJobTwiceBesideDamageP3(t *testing.T) {
 	r.damageFirstRun(t)
 	r.pushTo("q", "", "a", "b", "c")
 	r.pop(3).settleJobs("retry~6000")
-	r.pass(10 * Second)
-	r.options(func(o *Options) { o.DelayedProcessing = 5 })
+	r.pass(10 * state.Second)
+	r.options(func(o *state.Options) { o.DelayedProcessing = 5 })
 	r.pushTo("q", "", "delayed1", "delayed2")
 	r.pop(4).want("a b c")
 }
@@ -270,9 +274,9 @@ func TestALeaseFromBeforeTheSwitchKeepsItsCumulativeAcksP11(t *testing.T) {
 		r.settings("q", "delivery=parallel", "leaseTime=60")
 		r.reopen()
 		held.ack(call)
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(9).want(left).ack("e=completed")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(1).want(left[:1])
 	}
 }
@@ -306,25 +310,25 @@ func TestRetentionRemovesManyOpenJobsInStepsP9(t *testing.T) {
 	const n = 3 * state.SpanStep
 	r := newParallelRig(t, series("j", n), "redeliveryJitterPercent=50", "maxWaitTimeSeconds=100")
 	r.pop(n).settleJobs("retry~3600000")
-	r.later(101 * Second)
-	before := r.b.engine.Log.Last()
+	r.later(101 * state.Second)
+	before := r.b.Engine.Log.Last()
 	r.b.retention.Run()
 	assert.Equal(t, r.b.delivery.OpenJobsBytes, int64(0))
-	assert.Assert(t, r.b.engine.Log.Last() >= before+3)
+	assert.Assert(t, r.b.Engine.Log.Last() >= before+3)
 }
 
 func TestOnlyALiveCumulativeLeaseCompletesOtherJobsP11(t *testing.T) {
-	for mode, wait := range map[string]int64{"individual": 0, "cumulative": 61 * Second} {
+	for mode, wait := range map[string]int64{"individual": 0, "cumulative": 61 * state.Second} {
 		r := newRig(t)
 		r.settings("q", "ackMode="+mode, "leaseTime=60")
 		r.pushTo("q", "", "a", "b")
 		held := r.pop(2)
-		parallel := []Setting{{Name: "delivery", Text: "parallel"}}
-		_, err := r.b.Configure(t.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Settings: parallel})
+		parallel := []state.Setting{{Name: "delivery", Text: "parallel"}}
+		_, err := r.b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: parallel})
 		r.must(err)
 		r.pass(wait)
 		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", "b=completed"))
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(2).want("a")
 	}
 }
@@ -335,8 +339,8 @@ func TestRetriesOfASpreadBacklogKeepTheirOrderP4(t *testing.T) {
 	r.pushTo("q", "", "a", "b", "c", "d", "e")
 	r.settings("q", "delivery=parallel")
 	for _, item := range r.pop(3).want("a b c").itemsFor("retry") {
-		r.ackItems("", []AckItem{item})
-		r.pass(Second)
+		r.ackItems("", []consume.AckItem{item})
+		r.pass(state.Second)
 	}
 	r.pop(4).want("a b c d")
 }
@@ -352,7 +356,7 @@ func TestADeadLetterOfACumulativeLeaseCompletesEarlierJobsP11(t *testing.T) {
 		held := r.pop(5)
 		r.settings("q", "delivery=parallel", "retryLimit=0")
 		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", items))
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(5).want(left)
 	}
 }
@@ -374,7 +378,7 @@ func TestASwitchDoesNotChangeWhatAnAckSaysOfUnnamedMessagesP11(t *testing.T) {
 					unnamed = append(unnamed, id+" "+when)
 				}
 			}
-			r.pass(61 * Second)
+			r.pass(61 * state.Second)
 		}
 		return unnamed
 	}
@@ -423,15 +427,15 @@ func TestTheResultsOfABatchFromBeforeTheSwitchFollowItsLeaseP11(t *testing.T) {
 		"a=dlq,c=completed":          "refused held",
 	} {
 		r := newRig(t)
-		r.b.engine.Config.APIDefaults = 2
+		r.b.Engine.Config.APIDefaults = 2
 		options := []string{"ackMode=cumulative", "leaseTime=60", "maxWaitTimeSeconds=30"}
 		r.settings("q", options...)
 		r.pushTo("q", "", "a")
-		r.pass(20 * Second)
+		r.pass(20 * state.Second)
 		r.pushTo("q", "", "b", "c", "d")
 		held := r.pop(4)
 		r.settings("q", append(options, "delivery=parallel")...)
-		r.pass(20 * Second)
+		r.pass(20 * state.Second)
 		r.b.retention.Run() // removes a
 		var got []string
 		for items := range strings.SplitSeq(calls, ",") {

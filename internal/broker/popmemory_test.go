@@ -12,7 +12,11 @@ import (
 	"golang.org/x/sync/errgroup"
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
 	"queend/internal/membudget"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // shortage is a rig whose budget for responses is used up until hog is released.
@@ -22,7 +26,7 @@ type shortage struct {
 	hog    *membudget.Share
 }
 
-func newShortage(t *testing.T, changes ...func(*Config)) *shortage {
+func newShortage(t *testing.T, changes ...func(*engine.Config)) *shortage {
 	budget := membudget.New(0, 20*time.Second, errors.New("no memory"), nil)
 	s := &shortage{newRig(t, changes...), budget, budget.NewShare()}
 	assert.Assert(t, s.hog.Try(1<<20), "it has the overdraft")
@@ -30,28 +34,28 @@ func newShortage(t *testing.T, changes ...func(*Config)) *shortage {
 }
 
 // pushLarge pushes a message that needs more than the free memory of a request.
-func (s *shortage) pushLarge(terms Terms, part, id string) {
+func (s *shortage) pushLarge(terms produce.Terms, part, id string) {
 	item := itemWith(terms, part, id)
 	item.Payload = []byte(`"` + strings.Repeat("x", 100<<10) + `"`)
-	_, err := s.storeEitherWay([]PushItem{item})
+	_, err := s.storeEitherWay([]produce.PushItem{item})
 	s.must(err)
 }
 
 // request returns a pop of one message that is charged to the budget.
-func (s *shortage) request() PopRequest {
-	return PopRequest{
-		Tenant: DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true,
+func (s *shortage) request() consume.PopRequest {
+	return consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true,
 		Context: membudget.With(s.Context(), s.budget.NewShare()),
 	}
 }
 
 // beginPop returns once a pop waits for memory, or has ended. result waits for its end.
-func (s *shortage) beginPop(req PopRequest) (result func() *popped) {
+func (s *shortage) beginPop(req consume.PopRequest) (result func() *popped) {
 	share, ended := membudget.From(req.Context), make(chan error, 1)
-	var res *PopResult
+	var res *consume.PopResult
 	go func() {
 		var err error
-		res, err = s.b.Pop(req.Context, req)
+		res, err = s.b.Consumer.Pop(req.Context, req)
 		share.Release()
 		ended <- err
 	}()
@@ -69,12 +73,12 @@ func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	for _, isMember := range []bool{false, true} {
 		s := newShortage(t)
-		s.pushLarge(Terms{}, "a", "large")
+		s.pushLarge(produce.Terms{}, "a", "large")
 		s.pushTo("q", "b", "small")
 		req := s.request()
 		if isMember {
 			_, err := s.pollOnce(req)
-			assert.Equal(t, err, ErrMustWait)
+			assert.Equal(t, err, engine.ErrMustWait)
 		}
 		result := s.beginPop(req)
 		s.hog.Release()
@@ -85,11 +89,11 @@ func TestAPartitionKeepsItsTurnWhileItsPopWaitsForMemory(t *testing.T) {
 func TestAPopThatWaitsForAnotherKeepsNoMemoryFromIt(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.pushLarge(Terms{}, "a", "taken")
-	s.pushLarge(Terms{}, "b", "left")
+	s.pushLarge(produce.Terms{}, "a", "taken")
+	s.pushLarge(produce.Terms{}, "b", "left")
 	first := s.beginPop(s.request())
 	second := s.beginPop(s.request())
-	s.popReq(func(q *PopRequest) { q.Pinned, q.Partition, q.AutoAck = true, "a", true })
+	s.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.AutoAck = true, "a", true })
 	s.hog.Release()
 	second().want("left")
 	first().want("")
@@ -98,9 +102,9 @@ func TestAPopThatWaitsForAnotherKeepsNoMemoryFromIt(t *testing.T) {
 func TestP4_APopThatWaitsForMemoryHidesNoOtherJobOfItsPool(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.options(func(o *Options) { o.Parallel, o.Priorities = true, true })
-	s.pushLarge(Terms{Priority: 9}, "", "first")
-	s.pushLarge(Terms{Priority: 9}, "", "second")
+	s.options(func(o *state.Options) { o.Parallel, o.Priorities = true, true })
+	s.pushLarge(produce.Terms{Priority: 9}, "", "first")
+	s.pushLarge(produce.Terms{Priority: 9}, "", "second")
 	s.pushTo("q", "", "later")
 	waiting := s.beginPop(s.request())
 	s.pop(1).want("first")
@@ -111,8 +115,8 @@ func TestP4_APopThatWaitsForMemoryHidesNoOtherJobOfItsPool(t *testing.T) {
 func TestP4_APopThatHasReadItsJobsKeepsTheirMemory(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.options(func(o *Options) { o.Parallel = true })
-	s.pushLarge(Terms{}, "", "large")
+	s.options(func(o *state.Options) { o.Parallel = true })
+	s.pushLarge(produce.Terms{}, "", "large")
 	s.reopen() // so that the pop needs the disk
 	result := s.beginPop(s.request())
 	next, granted := s.budget.NewShare(), make(chan error, 1)
@@ -129,9 +133,9 @@ func TestP4_APopThatHasReadItsJobsKeepsTheirMemory(t *testing.T) {
 func TestAPopWithTheOverdraftJoinsNoRead(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.options(func(o *Options) { o.Parallel = true })
-	s.pushLarge(Terms{}, "", "a")
-	s.pushLarge(Terms{}, "", "b")
+	s.options(func(o *state.Options) { o.Parallel = true })
+	s.pushLarge(produce.Terms{}, "", "a")
+	s.pushLarge(produce.Terms{}, "", "b")
 	first := s.beginPop(s.request())
 	s.flushed()
 	second := s.beginPop(s.request())
@@ -143,10 +147,10 @@ func TestAPopWithTheOverdraftJoinsNoRead(t *testing.T) {
 func TestAPopWithTheOverdraftLeavesAReadThatAnotherRuns(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.options(func(o *Options) { o.Parallel = true })
-	s.pushLarge(Terms{}, "a/~", "a1")
-	s.pushLarge(Terms{}, "b/~", "b1")
-	s.pushLarge(Terms{}, "b/~", "b2")
+	s.options(func(o *state.Options) { o.Parallel = true })
+	s.pushLarge(produce.Terms{}, "a/~", "a1")
+	s.pushLarge(produce.Terms{}, "b/~", "b1")
+	s.pushLarge(produce.Terms{}, "b/~", "b2")
 	s.flushed()
 	ofBoth := s.request()
 	ofBoth.Batch, ofBoth.Partitions, ofBoth.PerPartition = 2, 2, 1
@@ -160,11 +164,11 @@ func TestAPopWithTheOverdraftLeavesAReadThatAnotherRuns(t *testing.T) {
 func TestNoMorePopsWaitForMemoryThanAPoolHasJobs(t *testing.T) {
 	t.Parallel()
 	s := newShortage(t)
-	s.options(func(o *Options) { o.Parallel, o.Priorities = true, true })
+	s.options(func(o *state.Options) { o.Parallel, o.Priorities = true, true })
 	for _, round := range []string{"1", "2"} { // the pops of one round do not count in the next
 		assert.Assert(t, s.hog.Try(1<<20))
-		s.pushLarge(Terms{Priority: 9}, "", "a"+round)
-		s.pushLarge(Terms{Priority: 9}, "", "b"+round)
+		s.pushLarge(produce.Terms{Priority: 9}, "", "a"+round)
+		s.pushLarge(produce.Terms{Priority: 9}, "", "b"+round)
 		s.pushTo("q", "", "small"+round)
 		first := s.beginPop(s.request())
 		second := s.beginPop(s.request())
@@ -180,11 +184,11 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 	const messages, workers = 200, 12
 	for _, parallel := range []bool{false, true} {
 		s, random := newShortage(t), rand.New(rand.NewPCG(1, 1))
-		s.options(func(o *Options) { o.Parallel = parallel })
+		s.options(func(o *state.Options) { o.Parallel = parallel })
 		for i := range messages {
 			part, id := fmt.Sprint(random.IntN(3), "/~"), fmt.Sprint(i)
 			if random.IntN(3) == 0 {
-				s.pushLarge(Terms{}, part, id)
+				s.pushLarge(produce.Terms{}, part, id)
 			} else {
 				s.pushTo("q", part, id)
 			}
@@ -200,7 +204,7 @@ func TestConcurrentPopsDeliverEverythingWhileMemoryIsShort(t *testing.T) {
 				for {
 					req := s.request()
 					req.Batch, req.Partitions = 1+worker, 1+worker%3
-					res, err := s.b.Pop(req.Context, req)
+					res, err := s.b.Consumer.Pop(req.Context, req)
 					membudget.From(req.Context).Release()
 					if err != nil || len(res.Messages) == 0 {
 						return err
@@ -220,13 +224,13 @@ func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 	cases := []struct{ isParallel, isOnDisk bool }{{false, false}, {false, true}, {true, false}, {true, true}}
 	for _, c := range cases {
 		s := newShortage(t)
-		s.options(func(o *Options) { o.Parallel = c.isParallel })
-		s.pushLarge(Terms{}, "", "large")
+		s.options(func(o *state.Options) { o.Parallel = c.isParallel })
+		s.pushLarge(produce.Terms{}, "", "large")
 		if c.isOnDisk {
 			s.reopen()
 		}
 		result := s.beginPop(s.request())
-		thaw := s.b.FreezeQueue(DefaultTenant, "q")
+		thaw := s.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})
 		s.hog.Release()
 		assert.Check(t, s.hog.Take(1<<20), "%+v", c)
 		s.hog.Release()
@@ -238,34 +242,34 @@ func TestAPopThatWaitsForAThawPassesOnTheOverdraft(t *testing.T) {
 // The transaction has its part of the write budget and waits for memory, and the push waits for that part.
 func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 	t.Parallel()
-	s := newShortage(t, func(c *Config) { c.AdmitBytes = 1 << 20 })
-	s.pushLarge(Terms{}, "a", "large")
+	s := newShortage(t, func(c *engine.Config) { c.AdmitBytes = 1 << 20 })
+	s.pushLarge(produce.Terms{}, "a", "large")
 	leased := s.pop(1)
 	s.flushed()
-	item := func(bytes int) *PushItem {
-		return &PushItem{Queue: "other", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", bytes))}
+	item := func(bytes int) *produce.PushItem {
+		return &produce.PushItem{Queue: "other", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", bytes))}
 	}
 	var others errgroup.Group
 	share := s.budget.NewShare()
 	others.Go(func() error {
 		defer share.Release()
 		ack := ackCallOf(t, leased.Messages[0].PartitionUUID, leased.LeaseID.String(), "large=dlq")[0]
-		operations := []TxnOp{{Ack: &ack}, {Push: item(1)}}
-		_, err := s.b.Transaction(membudget.With(t.Context(), share), DefaultTenant, nil, operations, nil)
+		operations := []consume.TxnOp{{Ack: &ack}, {Push: item(1)}}
+		_, err := s.b.Consumer.Transaction(membudget.With(t.Context(), share), state.DefaultTenant, nil, operations, nil, consume.Riders{})
 		return err
 	})
 	for !share.Waited() {
 		time.Sleep(time.Millisecond)
 	}
 	others.Go(func() error {
-		_, err := s.b.Push(t.Context(), DefaultTenant, nil, []PushItem{*item(1 << 20)})
+		_, err := s.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{*item(1 << 20)})
 		return err
 	})
-	for s.b.engine.Admission.Stats().Waiting == 0 {
+	for s.b.Engine.Admission.Stats().Waiting == 0 {
 		time.Sleep(time.Millisecond)
 	}
 
-	_, err := s.b.Push(membudget.With(t.Context(), s.hog), DefaultTenant, nil, []PushItem{*item(1 << 20)})
+	_, err := s.b.Producer.Push(membudget.With(t.Context(), s.hog), nil, state.DefaultTenant, nil, []produce.PushItem{*item(1 << 20)})
 	assert.Check(t, err)
 	s.hog.Release()
 	s.must(others.Wait())
@@ -276,12 +280,12 @@ func TestAPopThatWaitsForAThawDropsWhatItHasRead(t *testing.T) {
 	const size = 16 << 20
 	for _, isParallel := range []bool{false, true} {
 		s := newShortage(t)
-		s.options(func(o *Options) { o.Parallel = isParallel })
-		s.pushJobs(PushItem{Queue: "q", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", size))})
+		s.options(func(o *state.Options) { o.Parallel = isParallel })
+		s.pushJobs(produce.PushItem{Queue: "q", Payload: fmt.Appendf(nil, `"%s"`, strings.Repeat("x", size))})
 		s.reopen()
 		result := s.beginPop(s.request())
 		before := heapInUse()
-		thaw := s.b.FreezeQueue(DefaultTenant, "q")
+		thaw := s.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "q"})
 		s.hog.Release()
 		assert.Check(t, s.hog.Take(1<<20))
 		growth := heapInUse() - before

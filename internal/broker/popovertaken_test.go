@@ -4,6 +4,10 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 func TestAPopDeliversNothingThatWasTakenAwayDuringItsRead(t *testing.T) {
@@ -11,10 +15,10 @@ func TestAPopDeliversNothingThatWasTakenAwayDuringItsRead(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.push("a")
-			r.later(2 * Second)
+			r.later(2 * state.Second)
 			r.push("b", "c")
 			r.flushed()
-			reading := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 2, AutoAck: true})
+			reading := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 2, AutoAck: true})
 			_, done, err := reading.next()
 			assert.Assert(t, err == nil && !done, "the pop has not stopped for a read: %v", err)
 			during(r)
@@ -22,14 +26,14 @@ func TestAPopDeliversNothingThatWasTakenAwayDuringItsRead(t *testing.T) {
 		})
 	}
 	f("nothing", "a b", func(*rig) {})
-	f("a seek", "b c", func(r *rig) { r.seek("", SeekTarget{At: r.now - Second}) })
+	f("a seek", "b c", func(r *rig) { r.seek("", admin.SeekTarget{At: r.now - state.Second}) })
 	f("a deletion", "", func(r *rig) { r.deleteQueue("q") })
 	f("a purge", "b c", func(r *rig) {
-		_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: new(r.now - Second)})
+		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Second)})
 		r.must(err)
 	})
 	f("another pop", "b c", func(r *rig) {
-		r.popReq(func(p *PopRequest) { p.Pinned, p.Partition, p.Batch, p.AutoAck = true, "p", 1, true })
+		r.popReq(func(p *consume.PopRequest) { p.Pinned, p.Partition, p.Batch, p.AutoAck = true, "p", 1, true })
 	})
 }
 
@@ -38,7 +42,7 @@ func TestAPopClaimsNothingForAGroupThatWasDeletedDuringItsRead(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.flushed()
-	reading := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Mode: "all", AutoAck: true})
+	reading := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Mode: "all", AutoAck: true})
 	_, done, err := reading.next()
 	assert.Assert(t, err == nil && !done, "the pop has not stopped for a read: %v", err)
 	r.deleteGroup("g", nil, false)
@@ -50,9 +54,9 @@ func TestAPopUsesTheFilterThatAnImportSetsDuringItsRead(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	r.flushed()
-	in := Import{Tenant: DefaultTenant, Queue: "q", Groups: []ImportGroup{{Name: "g", Start: -1}}}
+	in := admin.Import{Tenant: state.DefaultTenant, Queue: "q", Groups: []admin.ImportGroup{{Name: "g", Start: -1}}}
 	r.imports(in)
-	reading := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Batch: 2})
+	reading := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 2})
 	_, done, err := reading.next()
 	assert.Assert(t, err == nil && !done, "the pop has not stopped for a read: %v", err)
 	in.Deleted, in.Groups[0].Where = true, "data != 'a'"

@@ -8,6 +8,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 )
@@ -34,24 +36,24 @@ func (s *scattered) next() queend.Offset { return append(slices.Clone(s.pending)
 
 // scatter returns three such partitions. Message n of each is pushed n seconds after the call.
 func (r *rig) scatter(random *rand.Rand) (all []*scattered) {
-	r.options(func(*Options) {})
+	r.options(func(*state.Options) {})
 	r.popAs("g", 1)
 	names := series("p", 3)
 	for _, id := range series("", scatteredEnd) {
 		for _, name := range names {
 			r.pushTo("q", name, id)
 		}
-		r.later(Second)
+		r.later(state.Second)
 	}
 	if random.IntN(2) == 0 {
 		r.flushed()
 	}
-	r.b.engine.Locked(func() {
-		rec := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		rec := r.b.Engine.Begin()
 		for _, name := range names {
 			all = append(all, scatterOne(rec, r.part(name), random))
 		}
-		r.b.engine.Commit(rec)
+		r.b.Engine.Commit(rec)
 	})
 	return all
 }
@@ -86,7 +88,7 @@ func scatterOne(rec *state.Record, p *state.Partition, random *rand.Rand) *scatt
 func (r *rig) drains(s *scattered, random *rand.Rand) {
 	var got []queend.Offset
 	for range scatteredEnd {
-		res := r.popReq(func(p *PopRequest) {
+		res := r.popReq(func(p *consume.PopRequest) {
 			p.Group, p.Pinned, p.Partition = "g", true, s.Name
 			p.Batch, p.AutoAck = 1+random.IntN(4), random.IntN(3) == 0
 		})
@@ -119,10 +121,10 @@ func TestAGroupGetsWhatIsNeitherDoneNorRemovedNorReservedForAnother(t *testing.T
 func TestR44_ASeekRepeatsAndSkipsWhatItReports(t *testing.T) {
 	forSeeds(t, 20, func(r *rig, random *rand.Rand) {
 		target := queend.Offset(random.IntN(10))
-		req := SeekRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", OnlyBack: random.IntN(2) == 0}
-		req.To.At = r.now + int64(target)*Second - Second/2
+		req := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", OnlyBack: random.IntN(2) == 0}
+		req.To.At = r.now + int64(target)*state.Second - state.Second/2
 		all := r.scatter(random)
-		want := SeekResult{Partitions: len(all)}
+		want := admin.SeekResult{Partitions: len(all)}
 		for _, s := range all {
 			if req.OnlyBack && s.next() <= max(target, s.Start) {
 				continue
@@ -131,14 +133,14 @@ func TestR44_ASeekRepeatsAndSkipsWhatItReports(t *testing.T) {
 			want.Repeated += countBetween(s.forGroup, target, s.End) - countBetween(s.pending, target, s.End)
 			s.pending = between(s.forGroup, target, s.End)
 		}
-		got, err := r.b.Seek(r.Context(), req)
+		got, err := r.b.Admin.Seek(r.Context(), req)
 		r.must(err)
 		assert.Equal(r, got, want)
 		for _, s := range all {
 			r.drains(s, random)
 			for _, off := range []queend.Offset{s.Start - 1, s.Start, s.End, s.End + 1} {
-				req.Partition, req.To = &s.Name, SeekTarget{Offset: &off}
-				_, err := r.b.Seek(r.Context(), req)
+				req.Partition, req.To = &s.Name, admin.SeekTarget{Offset: &off}
+				_, err := r.b.Admin.Seek(r.Context(), req)
 				assert.Equal(r, err == nil, off == s.Start || off == s.End, "offset %d: %v", off, err)
 			}
 		}

@@ -5,24 +5,26 @@ import (
 	"slices"
 	"testing"
 
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
 
 func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
-	set := func(positions ...Position) {
+	set := func(positions ...consume.Position) {
 		t.Helper()
 		out, _, err := r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: positions})
 		if err != nil || !out.Success {
 			t.Fatal(out, err)
 		}
 	}
-	want := func(want ...StoredPosition) {
+	want := func(want ...query.StoredPosition) {
 		t.Helper()
 		r.reopen()
-		var got []StoredPosition
-		r.must(r.b.EachPosition(t.Context(), state.DefaultTenant, "g", func(part []StoredPosition) error {
+		var got []query.StoredPosition
+		r.must(r.b.Query.EachPosition(t.Context(), state.DefaultTenant, "g", func(part []query.StoredPosition) error {
 			got = append(got, part...)
 			return nil
 		}))
@@ -30,19 +32,19 @@ func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
 			t.Fatalf("positions %+v, want %+v", got, want)
 		}
 	}
-	far := StoredPosition{Queue: "q", Partition: "p", Found: true, Offset: math.MaxInt64}
-	noted := StoredPosition{Queue: "q", Partition: "new", Found: true, Offset: 1, Metadata: "m"}
+	far := query.StoredPosition{Queue: "q", Partition: "p", Found: true, Offset: math.MaxInt64}
+	noted := query.StoredPosition{Queue: "q", Partition: "new", Found: true, Offset: 1, Metadata: "m"}
 
-	set(Position{Queue: "q", Partition: "p", Group: "g", Offset: far.Offset})
+	set(consume.Position{Queue: "q", Partition: "p", Group: "g", Offset: far.Offset})
 	want(far)
 	r.wantFormat("1")
-	set(Position{Queue: "q", Partition: "new", Group: "g", Offset: 1, Metadata: "m"})
+	set(consume.Position{Queue: "q", Partition: "new", Group: "g", Offset: 1, Metadata: "m"})
 	want(far, noted)
 	r.wantFormat("4")
 	r.flushed()
 	r.checkpointed(true)
 	want(far, noted)
-	set(Position{Queue: "q", Partition: "new", Group: "g", Forget: true})
+	set(consume.Position{Queue: "q", Partition: "new", Group: "g", Forget: true})
 	r.checkpointed(false)
 	want(far)
 	r.close()

@@ -9,8 +9,14 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/inspect/query"
 	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store/scan"
+	"queend/test/shortcut"
 )
 
 // A large queue loses its partitions while it still exists, so requests and background
@@ -22,8 +28,8 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	r.flushed()
 	// Partitions are deleted in order, so each request goes to one of the next.
 	next := func(random *rand.Rand) (name string) {
-		r.b.engine.Locked(func() {
-			if q := r.b.engine.State.Queue(DefaultTenant, "q"); q != nil {
+		r.b.Engine.Locked(func() {
+			if q := r.b.Engine.State.Queue(state.DefaultTenant, "q"); q != nil {
 				name = fmt.Sprint("p", max(n-q.ByName.Len(), 0)+random.IntN(scan.Step))
 			}
 		})
@@ -31,41 +37,41 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	}
 	jobs := []func(*rand.Rand) error{
 		func(random *rand.Rand) error {
-			item := PushItem{Queue: "q", Partition: next(random), TxnID: fmt.Append(nil, random.Int()), Payload: []byte("1")}
-			_, err := r.b.Push(ctx, DefaultTenant, nil, []PushItem{item})
+			item := produce.PushItem{Queue: "q", Partition: next(random), TxnID: fmt.Append(nil, random.Int()), Payload: []byte("1")}
+			_, err := r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
 			return err
 		},
 		func(random *rand.Rand) error {
-			res, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 20, Partitions: 20})
+			res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 20, Partitions: 20})
 			if err != nil {
 				return err
 			}
-			var acks []AckItem
+			var acks []consume.AckItem
 			for _, m := range res.Messages {
-				signal := []Signal{Completed, Failed, DLQ}[random.IntN(3)]
-				acks = append(acks, AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1})
+				signal := []consume.Signal{consume.Completed, consume.Failed, consume.DLQ}[random.IntN(3)]
+				acks = append(acks, consume.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1})
 			}
-			_, err = r.b.Ack(ctx, DefaultTenant, "", acks)
+			_, err = r.b.Consumer.Ack(ctx, state.DefaultTenant, "", acks)
 			return err
 		},
 		func(random *rand.Rand) error {
-			_, err := r.b.Pop(ctx, PopRequest{Tenant: DefaultTenant, Queue: "q", Group: "g", Mode: "all", Pinned: true, Partition: next(random)})
+			_, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Mode: "all", Pinned: true, Partition: next(random)})
 			return err
 		},
 		func(*rand.Rand) error {
-			_, err := r.b.SeekQueue(ctx, DefaultTenant, "g", "q", SeekTarget{At: 1})
+			_, err := shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "g", "q", admin.SeekTarget{At: 1})
 			return err
 		},
 		func(*rand.Rand) error {
-			_, err := r.b.ReplayDeadLetters(ctx, DeadLetterQuery{Tenant: DefaultTenant, Queue: new("q"), Group: QueueMode, Limit: 3}, false, nil)
+			_, err := r.b.DeadLetters.ReplayMatches(ctx, deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q"), Group: state.QueueMode, Limit: 3}, DryRun: false, Producer: nil})
 			return err
 		},
 		func(*rand.Rand) error {
-			_, err := r.b.Messages(ctx, MessagesQuery{Tenant: DefaultTenant, Status: StatusPending, Limit: 20})
+			_, err := r.b.Query.Messages(ctx, query.MessagesQuery{Tenant: state.DefaultTenant, Status: query.StatusPending, Limit: 20})
 			return err
 		},
 		func(*rand.Rand) error {
-			r.later(Minute)
+			r.later(state.Minute)
 			r.b.Tick()
 			return r.b.Maintain()
 		},
@@ -88,7 +94,7 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 		})
 	}
 	started.Wait()
-	existed, err := r.b.DeleteQueue(ctx, DefaultTenant, "q")
+	existed, err := r.b.Admin.DeleteQueue(ctx, state.DefaultTenant, "q")
 	close(deleted)
 	if running.Wait(); err != nil || !existed {
 		t.Fatalf("existed %v, %v", existed, err)
@@ -105,13 +111,13 @@ func TestAPushDuringTheStepsOfADeletionSurvivesIt(t *testing.T) {
 	const n = admin.MaxAtomicDelete + 1
 	r := newRig(t)
 	r.pushWide(n)
-	q := r.b.engine.State.Queue(DefaultTenant, "q")
+	q := r.b.Engine.State.Queue(state.DefaultTenant, "q")
 	var producer sync.WaitGroup
 	producer.Go(func() {
 		for begun := false; !begun; {
-			r.b.engine.Locked(func() { begun = q.ByName.Len() < n })
+			r.b.Engine.Locked(func() { begun = q.ByName.Len() < n })
 		}
-		_, err := r.b.Push(t.Context(), DefaultTenant, nil, jobsFor("p", "late"))
+		_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, jobsFor("p", "late"))
 		assert.Check(t, err)
 	})
 	r.deleteQueue("q")

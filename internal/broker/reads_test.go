@@ -9,17 +9,22 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 var background = context.Background()
 
-func (r *rig) depth(group string) *Depth {
+func (r *rig) depth(group string) *query.Depth {
 	r.Helper()
 	var g *string
 	if group != "" {
 		g = &group
 	}
-	d, err := r.b.Depth(background, DefaultTenant, "q", g)
+	d, err := shortcut.Depth(background, r.b.Query, state.DefaultTenant, "q", g)
 	r.must(err)
 	return d
 }
@@ -42,7 +47,7 @@ func TestDepthIsMeasuredFromTheGroupsCursor(t *testing.T) {
 	r.owes("", 3, 2)
 	pop.ack("a=completed b=completed")
 	r.owes("g", 1, 0)
-	r.popReq(func(q *PopRequest) { q.Group, q.Mode = "late", "new" })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "late", "new" })
 	r.owes("late", 0, 0)
 	r.push("d")
 	r.owes("late", 1, 0)
@@ -62,13 +67,13 @@ func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	r.popAs("g", 1).ack("a=completed")
-	r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 10 })
-	r.later(11 * Second)
+	r.options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 10 })
+	r.later(11 * state.Second)
 	r.b.retention.Run()
 	r.owes("g", 0, 0)
-	groups, err := r.b.ConsumerGroups(background, DefaultTenant)
+	groups, err := shortcut.ConsumerGroups(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
-	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 || g.State != GroupStable {
+	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 || g.State != query.GroupStable {
 		t.Errorf("group %+v", g)
 	}
 }
@@ -79,7 +84,7 @@ func TestProcessingCountsAMessageOnce(t *testing.T) {
 	r.popAs("g", 2)
 	r.popAs("h", 3)
 	r.owes("", 4, 3)
-	r.later(61 * Second) // leases are over
+	r.later(61 * state.Second) // leases are over
 	r.owes("", 4, 0)
 }
 
@@ -87,7 +92,7 @@ func TestAConflatingGroupOwesOneDeliveryPerPartition(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("q", "p", "a", "b", "c")
 	r.pushTo("q", "o", "d")
-	r.popReq(func(q *PopRequest) { q.Group, q.Conflation, q.Batch, q.Partitions = "g", true, 1, 1 })
+	r.popReq(func(q *consume.PopRequest) { q.Group, q.Conflation, q.Batch, q.Partitions = "g", true, 1, 1 })
 	d := r.depth("g")
 	if !d.Conflation || d.Pending != 4 || d.EffectivePending != 2 || d.EffectiveReady != 1 {
 		t.Errorf("depth %+v", d)
@@ -97,44 +102,44 @@ func TestAConflatingGroupOwesOneDeliveryPerPartition(t *testing.T) {
 func TestListingsAddUp(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("ns.task", "p", "a", "b")
-	r.later(Second)
+	r.later(state.Second)
 	r.pushTo("ns.task", "o", "c")
 	r.push("x")
 	r.pop(1).ack("x=dlq")
-	queues, err := r.b.Queues(background, DefaultTenant)
+	queues, err := shortcut.Queues(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
 	if len(queues) != 2 || queues[0].Name != "ns.task" || queues[0].Partitions != 2 || queues[0].Counts.Pending != 3 ||
-		queues[1].Counts != (MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) || queues[0].RetainedBytes == 0 {
+		queues[1].Counts != (query.MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) || queues[0].RetainedBytes == 0 {
 		t.Errorf("queues %+v", queues)
 	}
-	spaces, err := r.b.Namespaces(background, DefaultTenant)
+	spaces, err := r.b.Query.Namespaces(background, state.DefaultTenant)
 	r.must(err)
 	if len(spaces) != 2 || spaces[0].Name != "ns" || spaces[0].Counts.Total != 3 {
 		t.Errorf("namespaces %+v", spaces)
 	}
-	o, err := r.b.Overview(background, DefaultTenant)
+	o, err := r.b.Query.Overview(background, state.DefaultTenant)
 	r.must(err)
 	if o.Queues != 2 || o.Partitions != 3 || o.Namespaces != 2 || o.Tasks != 1 || o.Counts.Total != 4 || o.OffsetLag.Max != 2 {
 		t.Errorf("overview %+v", o)
 	}
-	top, err := r.b.Partitions(background, DefaultTenant, nil, 2)
+	top, err := r.b.Query.Partitions(background, state.DefaultTenant, nil, 2)
 	r.must(err)
-	if len(top) != 2 || top[0].Partition != "p" || top[0].Pending != 2 || *top[0].Lag < Second {
+	if len(top) != 2 || top[0].Partition != "p" || top[0].Pending != 2 || *top[0].Lag < state.Second {
 		t.Errorf("busiest %+v", top)
 	}
-	d, err := r.b.QueueDetail(background, DefaultTenant, "ns.task")
+	d, err := shortcut.QueueDetail(background, r.b.Query, state.DefaultTenant, "ns.task")
 	r.must(err)
 	if len(d.Partitions) != 2 || d.Partitions[0].Name != "p" || *d.Partitions[0].Oldest != *d.Partitions[0].Newest || d.Values.LeaseTime != 60 {
 		t.Errorf("detail %+v", d)
 	}
-	if _, err := r.b.QueueDetail(background, DefaultTenant, "none"); err == nil {
+	if _, err := shortcut.QueueDetail(background, r.b.Query, state.DefaultTenant, "none"); err == nil {
 		t.Error("a queue that is not there has a detail")
 	}
 }
 
 // clock is the broker's clock, which timestamps may have moved ahead of r.now.
 func (r *rig) clock() (now int64) {
-	r.b.engine.Locked(func() { now = r.b.engine.Now() })
+	r.b.Engine.Locked(func() { now = r.b.Engine.Now() })
 	return now
 }
 
@@ -146,31 +151,31 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 			r.pushTo("q", "p", fmt.Sprint("a", i))
 			r.pushTo("q", "o", fmt.Sprint("b", i))
 			timestamps = append(timestamps, r.part("p").LastPush)
-			r.later(100 * Second)
+			r.later(100 * state.Second)
 		}
 		if flushed {
 			r.flushed()
 		}
-		r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition, q.Batch = "g", true, "p", 2 })
+		r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition, q.Batch = "g", true, "p", 2 })
 		r.leaseless("g", "a1=completed")
-		r.popReq(func(q *PopRequest) { q.Group, q.Pinned, q.Partition, q.AutoAck = "g", true, "o", true })
-		rows, err := r.b.ConsumerGroups(background, DefaultTenant)
+		r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition, q.AutoAck = "g", true, "o", true })
+		rows, err := shortcut.ConsumerGroups(background, r.b.Query, state.DefaultTenant)
 		r.must(err)
 		want := r.clock() - timestamps[2]
 		if g := rows[0]; len(rows) != 1 || g.TotalLag != 3 || g.PartitionsWithLag != 1 || g.MaxTimeLag != want || g.Cursors != 2 {
 			t.Errorf("flushed %v: group %+v, want an age of %d", flushed, g, want)
 		}
-		lags, err := r.b.Lagging(background, DefaultTenant, want+1)
+		lags, err := shortcut.Lagging(background, r.b.Query, state.DefaultTenant, want+1)
 		r.must(err)
 		if len(lags) != 0 {
 			t.Errorf("flushed %v: lagging %+v", flushed, lags)
 		}
-		lags, err = r.b.Lagging(background, DefaultTenant, want)
+		lags, err = shortcut.Lagging(background, r.b.Query, state.DefaultTenant, want)
 		r.must(err)
 		if len(lags) != 1 || lags[0].Partition != "p" || lags[0].Lag != 3 || *lags[0].TimeLag != want || lags[0].Consumed != 2 {
 			t.Errorf("flushed %v: lagging %+v", flushed, lags)
 		}
-		detail, err := r.b.GroupDetail(background, DefaultTenant, "g")
+		detail, err := shortcut.GroupDetail(background, r.b.Query, state.DefaultTenant, "g")
 		r.must(err)
 		if len(detail) != 1 || len(detail[0].Partitions) != 2 || detail[0].Partitions[1].TimeLag != nil {
 			t.Errorf("flushed %v: detail %+v", flushed, detail)
@@ -179,14 +184,14 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 }
 
 // browse lists transaction ids, the newest first.
-func (r *rig) browse(change ...func(*MessagesQuery)) string {
+func (r *rig) browse(change ...func(*query.MessagesQuery)) string {
 	r.Helper()
 	name := "q"
-	q := MessagesQuery{Tenant: DefaultTenant, Queue: &name, Limit: 100}
+	q := query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &name, Limit: 100}
 	for _, f := range change {
 		f(&q)
 	}
-	page, err := r.b.Messages(background, q)
+	page, err := r.b.Query.Messages(background, q)
 	r.must(err)
 	var out []string
 	for i := range page.Messages {
@@ -195,7 +200,7 @@ func (r *rig) browse(change ...func(*MessagesQuery)) string {
 	return strings.Join(out, " ")
 }
 
-func (r *rig) browses(want string, change ...func(*MessagesQuery)) {
+func (r *rig) browses(want string, change ...func(*query.MessagesQuery)) {
 	r.Helper()
 	if got := r.browse(change...); got != want {
 		r.Errorf("browsed %q, want %q", got, want)
@@ -207,7 +212,7 @@ func TestMessagesComeNewestFirstByStatus(t *testing.T) {
 		r := newRig(t)
 		for _, id := range []string{"a", "b", "c", "d", "e", "f"} {
 			r.push(id)
-			r.later(Second)
+			r.later(state.Second)
 		}
 		pop := r.pop(4)
 		pop.ack("a=completed b=dlq")
@@ -215,18 +220,20 @@ func TestMessagesComeNewestFirstByStatus(t *testing.T) {
 		if flushed {
 			r.flushed()
 		}
-		status := func(s MessageStatus) func(*MessagesQuery) { return func(q *MessagesQuery) { q.Status = s } }
+		status := func(s query.MessageStatus) func(*query.MessagesQuery) {
+			return func(q *query.MessagesQuery) { q.Status = s }
+		}
 		r.browses("f e d c b a")
-		r.browses("e d", func(q *MessagesQuery) { q.Offset, q.Limit = 1, 2 })
-		r.browses("f e", status(StatusPending))
-		r.browses("d c", status(StatusProcessing))
-		r.browses("b", status(StatusDeadLetter))
-		r.browses("a", status(StatusCompleted))
-		r.browses("", func(q *MessagesQuery) { q.Partition = "o" })
-		r.browses("f e d", func(q *MessagesQuery) { q.From = r.now - 3*Second })
-		page, err := r.b.Messages(background, MessagesQuery{Tenant: DefaultTenant, Limit: 1})
+		r.browses("e d", func(q *query.MessagesQuery) { q.Offset, q.Limit = 1, 2 })
+		r.browses("f e", status(query.StatusPending))
+		r.browses("d c", status(query.StatusProcessing))
+		r.browses("b", status(query.StatusDeadLetter))
+		r.browses("a", status(query.StatusCompleted))
+		r.browses("", func(q *query.MessagesQuery) { q.Partition = "o" })
+		r.browses("f e d", func(q *query.MessagesQuery) { q.From = r.now - 3*state.Second })
+		page, err := r.b.Query.Messages(background, query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1})
 		r.must(err)
-		if m := page.Messages[0]; m.Queue != "q" || m.Partition != "p" || m.QueueStatus != StatusPending || page.Mode.Type != "queue" ||
+		if m := page.Messages[0]; m.Queue != "q" || m.Partition != "p" || m.QueueStatus != query.StatusPending || page.Mode.Type != "queue" ||
 			string(m.Payload) != `"f"` || (m.Segment != 0) != flushed {
 			t.Errorf("flushed %v: message %+v, mode %+v", flushed, m, page.Mode)
 		}
@@ -235,17 +242,17 @@ func TestMessagesComeNewestFirstByStatus(t *testing.T) {
 
 func TestTheWholeMinuteOfToBelongsToAPage(t *testing.T) {
 	r := newRig(t)
-	r.now -= r.now % Minute
+	r.now -= r.now % state.Minute
 	var at []int64
 	for i := range 4 {
 		r.push(fmt.Sprint("a", i))
 		at = append(at, r.part("p").LastPush)
-		r.later(30 * Second)
+		r.later(30 * state.Second)
 	}
-	r.browses("a1 a0", func(q *MessagesQuery) { q.To = at[0] })
+	r.browses("a1 a0", func(q *query.MessagesQuery) { q.To = at[0] })
 	r.flushed()
-	r.browses("a1 a0", func(q *MessagesQuery) { q.To = at[0] })
-	r.browses("a3 a2 a1", func(q *MessagesQuery) { q.From = at[1] })
+	r.browses("a1 a0", func(q *query.MessagesQuery) { q.To = at[0] })
+	r.browses("a3 a2 a1", func(q *query.MessagesQuery) { q.From = at[1] })
 }
 
 func TestBrowsingMergesPartitionsByTime(t *testing.T) {
@@ -262,7 +269,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 		id := fmt.Sprint("m", i)
 		r.pushTo("q", name, id)
 		all = append(all, sent{id, r.part(name).LastPush, r.part(name).ID})
-		r.later(int64(rnd.IntN(3)) * Millisecond)
+		r.later(int64(rnd.IntN(3)) * state.Millisecond)
 		if rnd.IntN(40) == 0 {
 			r.flushed()
 		}
@@ -271,7 +278,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 	for _, page := range []int{1, 7, 300} {
 		var got []string
 		for from := 0; from < len(all); from += page {
-			got = append(got, r.browse(func(q *MessagesQuery) { q.Limit, q.Offset = page, from }))
+			got = append(got, r.browse(func(q *query.MessagesQuery) { q.Limit, q.Offset = page, from }))
 		}
 		var want []string
 		for _, s := range all {
@@ -284,7 +291,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 }
 
 func TestABrowsedPageStopsAtItsBytes(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 10 })
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 10 })
 	r.push("aaaa", "bbbb", "cccc")
 	r.browses("cccc")
 }
@@ -299,24 +306,24 @@ func TestAMessageIsFoundByItsAddress(t *testing.T) {
 			r.flushed()
 		}
 		pid := r.part("p").UUID.String()
-		d, err := r.b.MessageByAddress(background, DefaultTenant, pid, []byte("a"))
+		d, err := r.b.Query.MessageByAddress(background, state.DefaultTenant, pid, []byte("a"), queend.NoOffset)
 		r.must(err)
-		if d.Status != StatusDeadLetter || d.Error != "broken" || d.Retries != 0 || len(d.Groups) != 1 || !d.Groups[0].Consumed ||
+		if d.Status != query.StatusDeadLetter || d.Error != "broken" || d.Retries != 0 || len(d.Groups) != 1 || !d.Groups[0].Consumed ||
 			string(d.Payload) != `"a"` || d.Mode.Type != "bus" || d.Options.RetryLimit != 3 {
 			t.Errorf("flushed %v: a is %+v", flushed, d)
 		}
 		r.popAs("g", 1).want("b")
-		d, err = r.b.MessageByAddress(background, DefaultTenant, pid, []byte("b"))
+		d, err = r.b.Query.MessageByAddress(background, state.DefaultTenant, pid, []byte("b"), queend.NoOffset)
 		r.must(err)
-		if d.Status != StatusProcessing || d.LeaseExpires == nil || d.Groups[0].LeaseExpires == nil || d.Groups[0].Consumed {
+		if d.Status != query.StatusProcessing || d.LeaseExpires == nil || d.Groups[0].LeaseExpires == nil || d.Groups[0].Consumed {
 			t.Errorf("flushed %v: b is %+v", flushed, d)
 		}
 		for _, address := range [][2]string{{pid, "c"}, {"nonsense", "a"}, {queend.ID{1}.String(), "a"}} {
-			if _, err := r.b.MessageByAddress(background, DefaultTenant, address[0], []byte(address[1])); err == nil {
+			if _, err := r.b.Query.MessageByAddress(background, state.DefaultTenant, address[0], []byte(address[1]), queend.NoOffset); err == nil {
 				t.Errorf("%v is found", address)
 			}
 		}
-		if _, err := r.b.MessageByAddress(background, queend.ID{15: 9}, pid, []byte("a")); err == nil {
+		if _, err := r.b.Query.MessageByAddress(background, queend.ID{15: 9}, pid, []byte("a"), queend.NoOffset); err == nil {
 			t.Error("another tenant finds a")
 		}
 	}

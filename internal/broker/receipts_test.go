@@ -6,13 +6,19 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/inspect"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // receive claims up to n messages with receipts for some seconds.
-func (r *rig) receive(n int, seconds int64, with ...Receive) *popped {
+func (r *rig) receive(n int, seconds int64, with ...consume.Receive) *popped {
 	r.Helper()
-	how := append(with, Receive{})[0]
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch, q.LeaseSeconds, q.Receive = n, seconds, &how })}
+	how := append(with, consume.Receive{})[0]
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Batch, q.LeaseSeconds, q.Receive = n, seconds, &how })}
 }
 
 // counts checks how often each message was received.
@@ -28,15 +34,15 @@ func (p *popped) counts(want string) *popped {
 }
 
 // settles carries out a call such as "a b=30", which completes a and gives b 30 s more, and checks its results.
-func (p *popped) settles(late bool, call string, want ...ReceiptStatus) {
+func (p *popped) settles(late bool, call string, want ...consume.ReceiptStatus) {
 	r := p.r
 	r.Helper()
-	req := &SettleRequest{Tenant: DefaultTenant, Queue: "q", Late: late, MaxSeconds: 100}
+	req := &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: "q", Late: late, MaxSeconds: 100}
 	for one := range strings.FieldsSeq(call) {
 		id, seconds, timed := strings.Cut(one, "=")
 		for _, m := range p.Messages {
 			if string(m.TxnID) == id {
-				change := ReceiptChange{Receipt: Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: p.LeaseID}, Complete: !timed}
+				change := consume.ReceiptChange{Receipt: consume.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: p.LeaseID}, Complete: !timed}
 				if timed {
 					_, err := fmt.Sscan(seconds, &change.Seconds)
 					r.must(err)
@@ -45,12 +51,12 @@ func (p *popped) settles(late bool, call string, want ...ReceiptStatus) {
 			}
 		}
 	}
-	var got []ReceiptStatus
+	var got []consume.ReceiptStatus
 	var err error
 	if r.inTurn() {
 		r.turn(func(t *Turn) { got, err = t.Settle(r.Context(), req) })
 	} else {
-		got, err = r.b.Settle(r.Context(), req)
+		got, err = r.b.Consumer.Settle(r.Context(), req)
 	}
 	r.must(err)
 	assert.DeepEqual(r.T, got, want)
@@ -60,16 +66,16 @@ func TestAReceiptCompletesOneMessageAndCountsAreKeptForEach(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c", "d", "e")
 	began := r.now
-	r.receive(3, 10).counts("1 1 1").settles(false, "b b", ReceiptApplied, ReceiptDone)
+	r.receive(3, 10).counts("1 1 1").settles(false, "b b", consume.ReceiptApplied, consume.ReceiptDone)
 	r.wantFormat("5")
 	r.reopen()
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.receive(1, 0).want("a").counts("2")
 	p := r.receive(3, 10).want("a c d").counts("3 2 1")
 	_, first := p.Messages[1].Receives()
-	assert.Assert(t, first-began < Second, "c was first received %d µs later", first-began)
-	p.settles(false, "d a", ReceiptApplied, ReceiptApplied)
-	r.pass(11 * Second)
+	assert.Assert(t, first-began < state.Second, "c was first received %d µs later", first-began)
+	p.settles(false, "d a", consume.ReceiptApplied, consume.ReceiptApplied)
+	r.pass(11 * state.Second)
 	r.pop(10).want("c e").ack("e=completed")
 	assert.Assert(t, r.part("p").Cursors.Find(1).Inflight == nil)
 }
@@ -78,12 +84,12 @@ func TestALeaseLastsUntilTheLastTimeoutOfItsMessages(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	p := r.receive(3, 30)
-	p.settles(false, "a=5 b=60 c=101", ReceiptApplied, ReceiptApplied, ReceiptTooLong)
-	r.pass(6 * Second)
-	p.settles(false, "a a=5 c=1", ReceiptStale, ReceiptStale, ReceiptApplied)
-	r.pass(50 * Second)
+	p.settles(false, "a=5 b=60 c=101", consume.ReceiptApplied, consume.ReceiptApplied, consume.ReceiptTooLong)
+	r.pass(6 * state.Second)
+	p.settles(false, "a a=5 c=1", consume.ReceiptStale, consume.ReceiptStale, consume.ReceiptApplied)
+	r.pass(50 * state.Second)
 	waiting := r.parkPoll()
-	p.settles(false, "b", ReceiptApplied)
+	p.settles(false, "b", consume.ReceiptApplied)
 	waiting.gets("a")
 }
 
@@ -93,8 +99,8 @@ func TestAShorterTimeoutWakesALongPollInTime(t *testing.T) {
 	r.pushTo("q", "other", "b")
 	p := r.receive(2, 40)
 	waiting := r.parkPoll()
-	p.settles(false, "b=2", ReceiptApplied)
-	r.pass(2*Second + Second/2)
+	p.settles(false, "b=2", consume.ReceiptApplied)
+	r.pass(2*state.Second + state.Second/2)
 	waiting.gets("b")
 	r.pop(1).want("")
 }
@@ -119,11 +125,11 @@ func TestATimeoutThatAWorkerCutsShortIsNoExpiry(t *testing.T) {
 			r.pushTo("q", "other", "c")
 			p := r.receive(3, 30)
 			for call := range strings.FieldsSeq(calls) {
-				r.pass(Second)
-				p.settles(true, call, ReceiptApplied)
+				r.pass(state.Second)
+				p.settles(true, call, consume.ReceiptApplied)
 			}
-			r.pass(60 * Second)
-			r.wantWorkers(WorkQuery{}, fmt.Sprint("q/@?:0:0:", expired))
+			r.pass(60 * state.Second)
+			r.wantWorkers(inspect.WorkQuery{}, fmt.Sprint("q/@?:0:0:", expired))
 		})
 	}
 }
@@ -132,23 +138,23 @@ func TestALateReceiptBeginsItsTimeoutAgainUntilTheNextClaim(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	first := r.receive(1, 0)
-	first.settles(true, "a=10", ReceiptApplied)
+	first.settles(true, "a=10", consume.ReceiptApplied)
 	r.receive(1, 10).want("")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	second := r.receive(1, 0).want("a")
-	first.settles(true, "a=5", ReceiptStale)
-	second.settles(true, "a=5", ReceiptApplied)
-	first.settles(true, "a=0", ReceiptApplied)
-	r.setFlow(FlowPolicy{Concurrency: 1})
-	second.settles(true, "a=5 a", ReceiptStale, ReceiptApplied)
+	first.settles(true, "a=5", consume.ReceiptStale)
+	second.settles(true, "a=5", consume.ReceiptApplied)
+	first.settles(true, "a=0", consume.ReceiptApplied)
+	r.setFlow(state.FlowPolicy{Concurrency: 1})
+	second.settles(true, "a=5 a", consume.ReceiptStale, consume.ReceiptApplied)
 	r.pop(10).want("b")
 }
 
 func TestAReceiveThatIsGivenBackDoesNotCount(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
-	r.receive(2, 0).settles(true, "b", ReceiptApplied)
-	r.b.GiveBack(r.Context(), r.receive(2, 10).PopResult)
+	r.receive(2, 0).settles(true, "b", consume.ReceiptApplied)
+	r.b.Consumer.GiveBack(r.Context(), r.receive(2, 10).PopResult)
 	r.receive(2, 10).want("a").counts("2")
 }
 
@@ -156,7 +162,7 @@ func TestTheMarksOfRemovedMessagesAreForgotten(t *testing.T) {
 	r := newRig(t)
 	for i := range 20 {
 		r.push(fmt.Sprint("poison", i), fmt.Sprint("good", i))
-		r.receive(2, 1).settles(false, fmt.Sprint("good", i), ReceiptApplied)
+		r.receive(2, 1).settles(false, fmt.Sprint("good", i), consume.ReceiptApplied)
 		r.expire()
 	}
 	marks := r.part("p").Cursors.Find(1).Marks()
@@ -167,18 +173,18 @@ func TestAReceiveCreatesNoQueue(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.pop(1)
-	waiting := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &Receive{}})
+	waiting := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &consume.Receive{}})
 	_, done, err := waiting.next()
 	r.must(err)
 	assert.Assert(t, !done)
 	r.deleteQueue("q")
 	_, err = waiting.wait()
-	r.wantCode(err, CodeNotFound)
-	_, err = r.b.QueueSetup(DefaultTenant, "q")
-	r.wantCode(err, CodeNotFound)
+	r.wantCode(err, engine.CodeNotFound)
+	_, err = r.b.Admin.Setup(state.DefaultTenant, "q")
+	r.wantCode(err, engine.CodeNotFound)
 }
 
-var twiceThenRedrive = Receive{MaxReceives: 2, RedriveTo: "dead", Redriven: func(_ []byte, receives int64) []byte {
+var twiceThenRedrive = consume.Receive{MaxReceives: 2, RedriveTo: "dead", Redriven: func(_ []byte, receives int64) []byte {
 	return fmt.Appendf(nil, `{"n":"%d"}`, receives)
 }}
 
@@ -194,7 +200,7 @@ func TestASpentMessageMovesToAnotherQueueWithItsIDs(t *testing.T) {
 	r.maintenance(false)
 	r.receive(3, 10, twiceThenRedrive).want("c")
 	r.reopen()
-	moved := (&popped{r, r.popReq(func(q *PopRequest) { q.Queue = "dead" })}).want("a a b").Messages[1]
+	moved := (&popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue = "dead" })}).want("a a b").Messages[1]
 	assert.Equal(t, moved.ID, original.ID)
 	assert.Equal(t, string(moved.Payload)+string(moved.Headers), `"a"{"n":"3"}`)
 	r.wantDeadLetters("")
@@ -221,10 +227,10 @@ func TestATimeoutOfZeroIsNoExpiredLease(t *testing.T) {
 	r.push("a", "b", "c")
 	for _, id := range []string{"a", "b"} {
 		p := r.receive(1, 0)
-		r.pass(Second)
-		p.settles(true, id, ReceiptApplied)
+		r.pass(state.Second)
+		p.settles(true, id, consume.ReceiptApplied)
 	}
-	r.wantFindings(QueueMode, "healthy:ok", "1 message left")
+	r.wantFindings(state.QueueMode, "healthy:ok", "1 message left")
 }
 
 func TestAnOldReceiptLeavesTheLeaseOfAPopAlone(t *testing.T) {
@@ -232,10 +238,10 @@ func TestAnOldReceiptLeavesTheLeaseOfAPopAlone(t *testing.T) {
 	r.push("a")
 	old := r.receive(1, 0)
 	p := r.pop(1).want("a")
-	old.settles(true, "a=0", ReceiptStale)
+	old.settles(true, "a=0", consume.ReceiptStale)
 	r.said(p.ack("a=retry"), "ok")
 	r.receive(1, 10).counts("2")
-	old.settles(true, "a=0", ReceiptApplied)
+	old.settles(true, "a=0", consume.ReceiptApplied)
 }
 
 func TestAnOldReceiptCompletesOnlyItsMessageInTheBatchOfAPop(t *testing.T) {
@@ -243,10 +249,10 @@ func TestAnOldReceiptCompletesOnlyItsMessageInTheBatchOfAPop(t *testing.T) {
 	r.push("a", "b", "c")
 	old := r.receive(3, 0)
 	p := r.pop(3).want("a b c")
-	old.settles(true, "a", ReceiptApplied)
+	old.settles(true, "a", consume.ReceiptApplied)
 	r.pop(3).want("")
 	r.said(p.ack("b=retry"), "ok")
-	old.settles(true, "c", ReceiptApplied)
+	old.settles(true, "c", consume.ReceiptApplied)
 	r.pop(3).want("b").attempt(3)
 }
 
@@ -255,10 +261,10 @@ func TestAReceiptFromBeforeASeekLeavesTheReplayAlone(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	old := r.receive(1, 10)
-	r.pass(11 * Second)
-	r.seek("", SeekTarget{ToBeginning: true})
+	r.pass(11 * state.Second)
+	r.seek("", admin.SeekTarget{ToBeginning: true})
 	r.receive(1, 10).counts("1")
-	old.settles(true, "a=0 a", ReceiptStale, ReceiptStale)
+	old.settles(true, "a=0 a", consume.ReceiptStale, consume.ReceiptStale)
 }
 
 func TestAnOldReceiptEndsTheRetryDelayOfItsMessage(t *testing.T) {
@@ -268,15 +274,15 @@ func TestAnOldReceiptEndsTheRetryDelayOfItsMessage(t *testing.T) {
 	old := r.receive(1, 0)
 	r.said(r.pop(2).ack("a=failed"), "ok")
 	r.pop(2).want("")
-	old.settles(true, "a", ReceiptApplied)
+	old.settles(true, "a", consume.ReceiptApplied)
 	r.pop(2).want("b")
 }
 
 // attemptReceive receives for 10 s, always with the same attempt id. It uses no Turn, because only Pop repeats.
 func (r *rig) attemptReceive() *popped {
 	r.Helper()
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, LeaseSeconds: 10, Receive: &Receive{Attempt: "x"}}
-	res, err := r.b.Pop(r.Context(), req)
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, LeaseSeconds: 10, Receive: &consume.Receive{Attempt: "x"}}
+	res, err := r.b.Consumer.Pop(r.Context(), req)
 	r.must(err)
 	return &popped{r, res}
 }
@@ -284,16 +290,16 @@ func (r *rig) attemptReceive() *popped {
 func TestAReceiveIsNotGivenBackOnceItWasRepeated(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	r.b.GiveBack(r.Context(), r.attemptReceive().PopResult)
+	r.b.Consumer.GiveBack(r.Context(), r.attemptReceive().PopResult)
 	r.receive(1, 0).counts("1")
 	lost := r.attemptReceive()
-	r.pass(5 * Second)
+	r.pass(5 * state.Second)
 	r.attemptReceive().counts("2")
-	r.b.GiveBack(r.Context(), lost.PopResult)
-	r.pass(6 * Second)
+	r.b.Consumer.GiveBack(r.Context(), lost.PopResult)
+	r.pass(6 * state.Second)
 	r.receive(1, 10).want("")
 	r.attemptReceive().counts("2")
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	r.receive(1, 10).counts("3")
 }
 
@@ -304,7 +310,7 @@ func TestAReceiveWhoseReceiptsWereUsedIsNotRepeated(t *testing.T) {
 			r.push("a", "b")
 			p := r.attemptReceive()
 			for call := range strings.FieldsSeq(calls) {
-				p.settles(false, call, ReceiptApplied)
+				p.settles(false, call, consume.ReceiptApplied)
 			}
 			r.attemptReceive().want("")
 		})
@@ -315,7 +321,7 @@ func TestAReceiveIsRepeatedAfterAnElection(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.attemptReceive().counts("1")
-	r.b.consumer.MoveLeases(r.now, 5*Second)
-	r.pass(12 * Second)
+	r.b.Consumer.MoveLeases(r.now, 5*state.Second)
+	r.pass(12 * state.Second)
 	r.attemptReceive().want("a").counts("1")
 }

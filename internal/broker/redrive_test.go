@@ -6,13 +6,17 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/consume"
+	"queend/internal/queue/redrive"
+	"queend/internal/state"
 )
 
 // startMove moves the messages of q to the queue "to", which it gives options.
 func (r *rig) startMove(perSecond int64, options ...string) (id string) {
 	r.Helper()
 	r.settings("to", options...)
-	id, err := r.b.StartMove(r.Context(), DefaultTenant, "q", MoveTask{Destination: "to", PerSecond: perSecond})
+	id, err := r.b.Redrives.Start(r.Context(), state.DefaultTenant, "q", redrive.Task{Destination: "to", PerSecond: perSecond})
 	r.must(err)
 	return id
 }
@@ -20,8 +24,8 @@ func (r *rig) startMove(perSecond int64, options ...string) (id string) {
 // moves runs the tasks, and checks the status, the count and the failure of the last one.
 func (r *rig) moves(want string) {
 	r.Helper()
-	r.must(r.b.redrives.Run())
-	tasks, err := r.b.MoveTasks(r.Context(), DefaultTenant, "q")
+	r.must(r.b.Redrives.Run())
+	tasks, err := r.b.Redrives.List(r.Context(), state.DefaultTenant, "q")
 	r.must(err)
 	got := fmt.Sprintln(tasks[0].Status, tasks[0].Moved, tasks[0].Failure)
 	assert.Equal(r.T, strings.TrimSpace(got), want)
@@ -31,7 +35,7 @@ func (r *rig) moves(want string) {
 func (r *rig) takesMoved(want ...string) {
 	r.Helper()
 	var got []string
-	for _, m := range r.popReq(func(q *PopRequest) { q.Queue, q.Batch, q.AutoAck = "to", 1000, true }).Messages {
+	for _, m := range r.popReq(func(q *consume.PopRequest) { q.Queue, q.Batch, q.AutoAck = "to", 1000, true }).Messages {
 		got = append(got, strings.Trim(string(m.Payload), `"`))
 	}
 	assert.DeepEqual(r.T, got, want)
@@ -46,12 +50,12 @@ func TestAMoveKeepsItsRateAndOrderUntilItIsCancelled(t *testing.T) {
 	r.moves("RUNNING 300")
 	r.reopen()
 	r.moves("RUNNING 300")
-	r.pass(5*Second + Second/2)
+	r.pass(5*state.Second + state.Second/2)
 	r.moves("RUNNING 600")
-	moved, err := r.b.CancelMove(r.Context(), DefaultTenant, "q", id)
+	moved, err := r.b.Redrives.Cancel(r.Context(), state.DefaultTenant, "q", id)
 	r.must(err)
 	assert.Equal(t, moved, int64(600))
-	r.pass(Second)
+	r.pass(state.Second)
 	r.moves("CANCELLED 600")
 	r.takesMoved(all[:600]...)
 	r.pop(10).want(all[600])
@@ -63,7 +67,7 @@ func TestAMoveRevivesNoExpiredMessage(t *testing.T) {
 		r.settings("q", "onExpiry="+onExpiry)
 		r.pushWith(shortLived, "p", "old")
 		r.push("a")
-		r.pass(Minute)
+		r.pass(state.Minute)
 		r.startMove(0)
 		r.moves("COMPLETED 1")
 		r.takesMoved("a")
@@ -76,7 +80,7 @@ func TestExpiredMessagesDoNotSlowAMoveDown(t *testing.T) {
 	r := newRig(t)
 	r.pushWith(shortLived, "p", series("old", 600)...)
 	r.push("a")
-	r.pass(Minute)
+	r.pass(state.Minute)
 	r.startMove(10)
 	r.moves("COMPLETED 1")
 }
@@ -98,7 +102,7 @@ func TestAMoveThatCannotGoOnFailsAndLeavesTheMessages(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b")
 	r.startMove(0, "maxMessages=1")
-	r.pass(37 * 3600 * Second)
+	r.pass(37 * 3600 * state.Second)
 	r.moves("FAILED 1 The task has not ended within 36 hours.")
 	r.startMove(0)
 	r.deleteQueue("to")
@@ -113,7 +117,7 @@ func TestTheRowsOfMovesAreBounded(t *testing.T) {
 		r.startMove(0)
 		r.moves("COMPLETED 1")
 	}
-	tasks, err := r.b.MoveTasks(r.Context(), DefaultTenant, "q")
+	tasks, err := r.b.Redrives.List(r.Context(), state.DefaultTenant, "q")
 	r.must(err)
 	assert.Equal(t, len(tasks), 10)
 	r.push("a", "b")
@@ -121,5 +125,5 @@ func TestTheRowsOfMovesAreBounded(t *testing.T) {
 	r.moves("RUNNING 1")
 	r.deleteQueue("q")
 	r.must(r.b.Maintain())
-	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), 0)
 }

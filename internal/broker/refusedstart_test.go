@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"queend/internal/disk/datadir"
 )
 
 // contents maps every path below a directory to what it holds.
@@ -37,7 +39,7 @@ func TestARefusedStartChangesNothingOnDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		before := contents(t, copied)
-		if _, err := Open(testConfig(copied, c)); !errors.Is(err, ErrDamaged) {
+		if _, err := Open(testConfig(copied, c)); !errors.Is(err, datadir.ErrDamaged) {
 			t.Fatalf("file %d: %v", i, err)
 		}
 		if after := contents(t, copied); !maps.Equal(before, after) {

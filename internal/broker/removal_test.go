@@ -5,6 +5,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -16,37 +19,37 @@ var leftovers = map[string]func(p *popped) (afterwards func()){
 	"a lost lease":   func(p *popped) func() { p.release(); return nil },
 	"a late delay":   func(p *popped) func() { return func() { p.ack("old=failed~86400000:of-old") } },
 	"a late release": func(p *popped) func() { return p.release },
-	"a late expiry":  func(p *popped) func() { return func() { p.r.pass(Hour) } },
+	"a late expiry":  func(p *popped) func() { return func() { p.r.pass(state.Hour) } },
 }
 
 // removals are the ways in which a group loses the message "old", which is older than a minute, and keeps "new".
 var removals = map[string]func(r *rig){
 	"retentionSeconds": func(r *rig) {
-		r.options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 60 })
+		r.options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 60 })
 		r.b.retention.Run()
 	},
 	"maxWaitTimeSeconds": func(r *rig) {
-		r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
+		r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 })
 		r.b.retention.Run()
 	},
 	"dropOldest": func(r *rig) {
-		r.options(func(o *Options) { o.MaxMessages, o.DropOldest = 2, true })
+		r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 2, true })
 		r.push("newest")
 	},
 	"purge": func(r *rig) {
-		_, err := r.b.Purge(r.Context(), PurgeRequest{Tenant: DefaultTenant, Queue: "q", Before: new(r.now - Minute)})
+		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Minute)})
 		r.must(err)
 	},
 	"skip": func(r *rig) {
-		_, err := r.b.Skip(r.Context(), SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "p"})
+		_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
 		r.must(err)
 	},
-	"expiry": func(r *rig) { r.pass(10 * Minute) },
+	"expiry": func(r *rig) { r.pass(10 * state.Minute) },
 	"repair, or an earlier version": func(r *rig) {
-		r.b.engine.Locked(func() {
-			rec := r.b.engine.Begin()
+		r.b.Engine.Locked(func() {
+			rec := r.b.Engine.Begin()
 			rec.Add(&state.LogStart{Partition: r.part("p").ID, Start: 1})
-			r.b.engine.Commit(rec)
+			r.b.Engine.Commit(rec)
 		})
 		r.reopen()
 	},
@@ -54,7 +57,7 @@ var removals = map[string]func(r *rig){
 
 func (p *popped) release() {
 	p.r.Helper()
-	_, err := p.r.b.Release(p.r.Context(), DefaultTenant, p.LeaseID.String())
+	_, err := p.r.b.Consumer.Release(p.r.Context(), state.DefaultTenant, p.LeaseID.String())
 	p.r.must(err)
 }
 
@@ -80,13 +83,13 @@ func TestR9_ARemovedMessageLeavesNothingToTheNext(t *testing.T) {
 // failedOnce has the messages "old", which has failed once and lives for ten minutes, and "new".
 func failedOnce(t *testing.T) *rig {
 	r := newRig(t)
-	r.options(func(o *Options) { o.RetryLimit, o.LeaseTime = 2, 1800 })
-	_, err := r.storeEitherWay([]PushItem{{
-		Queue: "q", Partition: "p", TxnID: []byte("old"), Payload: []byte("1"), Terms: Terms{TTLSeconds: 600},
+	r.options(func(o *state.Options) { o.RetryLimit, o.LeaseTime = 2, 1800 })
+	_, err := r.storeEitherWay([]produce.PushItem{{
+		Queue: "q", Partition: "p", TxnID: []byte("old"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 600},
 	}})
 	r.must(err)
 	r.pop(1).want("old").ack("old=failed:of-old")
-	r.pass(2 * Minute)
+	r.pass(2 * state.Minute)
 	r.push("new")
 	return r
 }
@@ -94,7 +97,7 @@ func failedOnce(t *testing.T) *rig {
 // wantUnburdened checks that "new" is delivered at once, with all its retries and without the error of another.
 func (r *rig) wantUnburdened(neverDelivered bool) {
 	r.Helper()
-	r.b.GiveBack(r.Context(), r.pop(1).want("new").PopResult) // which must not bring the old state back
+	r.b.Consumer.GiveBack(r.Context(), r.pop(1).want("new").PopResult) // which must not bring the old state back
 	first := r.pop(1).want("new")
 	if neverDelivered {
 		first.attempt(1)
@@ -107,25 +110,25 @@ func (r *rig) wantUnburdened(neverDelivered bool) {
 
 func TestR7_AutoAckLeavesNoFailuresToTheNextMessage(t *testing.T) {
 	r := failedOnce(t)
-	r.popReq(func(q *PopRequest) { q.Batch, q.AutoAck = 1, true })
+	r.popReq(func(q *consume.PopRequest) { q.Batch, q.AutoAck = 1, true })
 	r.wantUnburdened(true)
 }
 
 func TestR9_AVisibilityTimeoutEndsWithItsMessage(t *testing.T) {
 	r := failedOnce(t)
-	r.popReq(func(q *PopRequest) { q.Batch, q.LeaseSeconds, q.Receive = 1, 43200, &Receive{} })
+	r.popReq(func(q *consume.PopRequest) { q.Batch, q.LeaseSeconds, q.Receive = 1, 43200, &consume.Receive{} })
 	removals["retentionSeconds"](r)
 	r.wantUnburdened(true)
-	assert.Equal(t, r.b.Losses()[0].Messages, int64(1))
+	assert.Equal(t, r.b.Losses.All()[0].Messages, int64(1))
 }
 
 func TestA14_AMessageKeepsItsOwnDelayWhenAnEarlierOneIsRemoved(t *testing.T) {
 	r := failedOnce(t)
-	r.options(func(o *Options) { o.RetryPerMessage, o.RetryLimit = true, 1 })
+	r.options(func(o *state.Options) { o.RetryPerMessage, o.RetryLimit = true, 1 })
 	r.pop(2).want("old new").ack("new=failed~5000")
 	removals["purge"](r)
 	r.pop(1).want("")
-	r.pass(6 * Second)
+	r.pass(6 * state.Second)
 	r.said(r.pop(1).want("new").ack("new=failed"), "dlq")
 }
 
@@ -136,12 +139,12 @@ func TestS4_AnEmptiedPartitionThatFillsDuringAReadCountsTowardsTheLimit(t *testi
 	r.pop(1).ack("consumed=completed")
 	r.pushTo("q", "other", "stored")
 	r.flushed()
-	r.b.engine.Locked(func() {
-		rec := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		rec := r.b.Engine.Begin()
 		rec.Add(&state.LogStart{Partition: r.part("p").ID, Start: 2})
-		r.b.engine.Commit(rec)
+		r.b.Engine.Commit(rec)
 	})
-	poll := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
+	poll := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	_, done, err := poll.next()
 	r.must(err)
 	assert.Assert(t, !done, "the pop must read from disk")

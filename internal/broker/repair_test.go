@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"queend/internal/backup/fsck"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 	"queend/test/harness"
 )
 
@@ -33,10 +36,10 @@ func tree(t *testing.T, dir string) map[string]string {
 
 // repaired repairs a directory and checks that it is whole then, and that the
 // dry run had changed nothing.
-func repaired(t *testing.T, dir string) *Repair {
+func repaired(t *testing.T, dir string) *fsck.Repair {
 	t.Helper()
 	before := tree(t, dir)
-	planned, err := RepairDir(dir, false)
+	planned, err := fsck.RepairDir(dir, false, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +52,7 @@ func repaired(t *testing.T, dir string) *Repair {
 	if len(before) != len(after) {
 		t.Fatal("the dry run made or removed files")
 	}
-	r, err := RepairDir(dir, true)
+	r, err := fsck.RepairDir(dir, true, nil)
 	if err != nil {
 		t.Fatalf("%v\nsteps: %q", err, planned.Steps)
 	}
@@ -95,8 +98,8 @@ func TestRepairLosesOnlyWhatItSays(t *testing.T) {
 		}
 		flip(t, filepath.Join(copied, name), r.Int64N(st.Size()))
 		before := tree(t, copied)
-		if _, err := RepairDir(copied, false); errors.Is(err, ErrNoRepair) {
-			if _, err := RepairDir(copied, true); !errors.Is(err, ErrNoRepair) || len(tree(t, copied)) != len(before) {
+		if _, err := fsck.RepairDir(copied, false, nil); errors.Is(err, fsck.ErrNoRepair) {
+			if _, err := fsck.RepairDir(copied, true, nil); !errors.Is(err, fsck.ErrNoRepair) || len(tree(t, copied)) != len(before) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			continue
@@ -160,7 +163,7 @@ func TestRepairCutsADamagedLogAndCountsWhatFollows(t *testing.T) {
 	r := newRig(t)
 	for _, id := range []string{"a", "b", "c", "d"} {
 		r.push(id)
-		r.must(r.b.engine.AwaitAll(t.Context()))
+		r.must(r.b.Engine.AwaitAll(t.Context()))
 	}
 	kill(t, r.b)
 	r.b = nil
@@ -185,7 +188,7 @@ func TestRepairSaysThatAMissingEndOfTheLogMayHaveHeldRecords(t *testing.T) {
 		r.push("a")
 		r.reopen()
 		r.push("b")
-		r.must(r.b.engine.AwaitAll(t.Context()))
+		r.must(r.b.Engine.AwaitAll(t.Context()))
 		kill(t, r.b)
 		r.b = nil
 		names, err := filepath.Glob(filepath.Join(r.cfg.Dir, how))
@@ -202,7 +205,7 @@ func TestRepairSaysThatAMissingEndOfTheLogMayHaveHeldRecords(t *testing.T) {
 
 func TestAStartWarnsOfALogGenerationThatHasLostItsFiles(t *testing.T) {
 	var logged strings.Builder
-	r := newRig(t, func(c *Config) {
+	r := newRig(t, func(c *engine.Config) {
 		c.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	})
 	r.push("a")
@@ -250,7 +253,7 @@ func newestLog(t *testing.T, dir string) string {
 // groupOf is where the group with a payload begins.
 func groupOf(t *testing.T, path, payload string) (at int64) {
 	t.Helper()
-	if err := Dump(path, func(i Item) error {
+	if err := fsck.Dump(path, func(i fsck.Item) error {
 		if i.Kind == "message" && i.Fields[len(i.Fields)-1].Value == payload {
 			at = i.Offset
 		}
@@ -271,7 +274,7 @@ func TestRepairRefusesWhenNothingFits(t *testing.T) {
 	}
 	before := tree(t, dir)
 	for _, write := range []bool{false, true} {
-		if _, err := RepairDir(dir, write); !errors.Is(err, ErrNoRepair) {
+		if _, err := fsck.RepairDir(dir, write, nil); !errors.Is(err, fsck.ErrNoRepair) {
 			t.Fatal(err)
 		}
 	}
@@ -295,7 +298,7 @@ func TestRepairSetsASpoiledFormatAside(t *testing.T) {
 
 func TestRepairRefusesADirectoryInUse(t *testing.T) {
 	r := newRig(t)
-	if _, err := RepairDir(r.cfg.Dir, true); !errors.Is(err, ErrLocked) {
+	if _, err := fsck.RepairDir(r.cfg.Dir, true, nil); !errors.Is(err, datadir.ErrLocked) {
 		t.Fatal(err)
 	}
 }

@@ -26,9 +26,9 @@ func TestVerifyAndRepairNameEachTimerThatHasLostItsPayload(t *testing.T) {
 		"damaged run":  {func(r *rig) { flip(r.T, segment(r), 30) }, name},
 		"missing file": {func(r *rig) { r.must(os.Remove(segment(r))) }, "segment file"},
 		"missing partition": {func(r *rig) {
-			e := r.b.engine
+			e := r.b.Engine
 			e.Locked(func() {
-				lost, _ := e.State.Timers.Get(state.Key{Tenant: DefaultTenant, Space: "q", Name: "lost"})
+				lost, _ := e.State.Timers.Get(state.Key{Tenant: state.DefaultTenant, Space: "q", Name: "lost"})
 				rec := e.Begin()
 				rec.Add(&state.PartitionGone{ID: lost.Body.Partition})
 				e.Commit(rec)
@@ -38,10 +38,10 @@ func TestVerifyAndRepairNameEachTimerThatHasLostItsPayload(t *testing.T) {
 	} {
 		t.Run(how, func(t *testing.T) {
 			r := newRig(t)
-			r.applyTimers(timerOp("lost", Second), timerOp("fired", 0))
+			r.applyTimers(timerOp("lost", state.Second), timerOp("fired", 0))
 			r.fireAfter(0)
 			r.flushed()
-			r.applyTimers(timerOp("kept", 30*Day))
+			r.applyTimers(timerOp("kept", 30*state.Day))
 			c.damage(r)
 
 			report := ""
@@ -53,7 +53,7 @@ func TestVerifyAndRepairNameEachTimerThatHasLostItsPayload(t *testing.T) {
 			assert.Assert(t, strings.Contains(losses, name) && strings.Count(losses, "timer") == 1, losses)
 
 			r.open()
-			assert.Equal(t, r.b.TimerStats().Pending, 1)
+			assert.Equal(t, r.b.Timers.Stats().Pending, 1)
 			assert.Equal(t, string(r.peekTimer("kept").Payload), `"kept"`)
 		})
 	}

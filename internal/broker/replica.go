@@ -6,7 +6,9 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
+	"queend/internal/queue/erase"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -31,7 +33,7 @@ type Replica struct {
 
 // OpenReplica opens a directory that ConvertToReplica has prepared. It reads from the log only as
 // far as its own files need, so the caller must apply the committed records after log.Last.
-func OpenReplica(cfg Config, log ReplicatedLog, idWindowSeconds int64) (*Replica, error) {
+func OpenReplica(cfg engine.Config, log ReplicatedLog, idWindowSeconds int64) (*Replica, error) {
 	replica := &engine.Replica{Log: log}
 	replica.IDWindowSeconds.Store(idWindowSeconds)
 	b, err := open(cfg, replica)
@@ -44,15 +46,15 @@ func OpenReplica(cfg Config, log ReplicatedLog, idWindowSeconds int64) (*Replica
 // ConvertToReplica turns the stopped directory of a single node into that of a replica. It passes
 // the directory's last LSN to newLog, which must return a log that stands at the LSN that the state
 // is to have. After an error or a crash the directory is unusable, so it must be a copy.
-func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) error {
+func ConvertToReplica(cfg engine.Config, newLog func(last queend.LSN) ReplicatedLog) error {
 	cfg.Manual = true
 	b, err := newBroker(cfg, nil)
 	if err != nil {
 		return err
 	}
-	defer b.store.Close()
-	e := b.engine
-	err = b.store.Recover(func() error { return nil })
+	defer b.Store.Close()
+	e := b.Engine
+	err = b.Store.Recover(func() error { return nil })
 	if e.Log != nil {
 		err = cmp.Or(err, e.Log.Close())
 	}
@@ -61,8 +63,8 @@ func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) er
 	}
 	e.Replica = &engine.Replica{Log: newLog(e.Log.Last())}
 	e.StartWheel()
-	b.store.Restore()
-	err = b.store.BecomeMember()
+	b.Store.Restore()
+	err = b.Store.BecomeMember()
 	if e.Replica.Journal != nil {
 		err = cmp.Or(err, e.Replica.Journal.Close())
 	}
@@ -71,69 +73,69 @@ func ConvertToReplica(cfg Config, newLog func(last queend.LSN) ReplicatedLog) er
 
 // Apply applies the committed record that follows the last one. After an error the member must stop.
 func (r *Replica) Apply(lsn queend.LSN, rec []byte) (err error) {
-	r.engine.LockedFor(engine.JobReplica, func() { err = r.engine.Follow(lsn, rec) })
+	r.Engine.LockedFor(engine.JobReplica, func() { err = r.Engine.Follow(lsn, rec) })
 	if err != nil {
-		return fmt.Errorf("%w: record %d of the leader: %w", ErrDamaged, lsn, err)
+		return fmt.Errorf("%w: record %d of the leader: %w", datadir.ErrDamaged, lsn, err)
 	}
 	return nil
 }
 
 // Backlogged reports whether flushing has fallen so far behind that Apply should pause.
-func (r *Replica) Backlogged() bool { return r.engine.TailOver() > 0 }
+func (r *Replica) Backlogged() bool { return r.Engine.TailOver() > 0 }
 
 // SetIDWindow sets the cluster's value of Config.TxnWindowSeconds. It may be called at any time.
-func (r *Replica) SetIDWindow(seconds int64) { r.engine.Replica.IDWindowSeconds.Store(seconds) }
+func (r *Replica) SetIDWindow(seconds int64) { r.Engine.Replica.IDWindowSeconds.Store(seconds) }
 
 // SetMaxFormat sets the latest data format that every member of the cluster can read (CL25). It may
 // be called at any time.
-func (r *Replica) SetMaxFormat(format int) { r.engine.Replica.MaxFormat.Store(int32(format)) }
+func (r *Replica) SetMaxFormat(format int) { r.Engine.Replica.MaxFormat.Store(int32(format)) }
 
 // SetWall bounds the wall time of the majority minus Config.Now, in microseconds. The broker follows
 // that time. It may be called at any time.
 func (r *Replica) SetWall(least, most int64) {
-	r.engine.Replica.Wall.Store(&engine.WallRange{Least: least, Most: most})
+	r.Engine.Replica.Wall.Store(&engine.WallRange{Least: least, Most: most})
 }
 
 // DiskFull reports whether this member's own disk is nearly full. It may be called at any time.
-func (r *Replica) DiskFull() bool { return r.engine.DiskIsFull() }
+func (r *Replica) DiskFull() bool { return r.Engine.DiskIsFull() }
 
 // StorageFailure returns the failure of the last flush or checkpoint. It may be called at any time.
 func (r *Replica) StorageFailure() engine.JobFailure {
-	return r.engine.Jobs.FirstFailure(engine.JobFlush, engine.JobCheckpoint)
+	return r.Engine.Jobs.FirstFailure(engine.JobFlush, engine.JobCheckpoint)
 }
 
 // RecallFailure takes over a StorageFailure of an earlier replica. It may be called at any time.
-func (r *Replica) RecallFailure(f engine.JobFailure) { r.engine.Jobs.Recall(f, r.engine.Config.Now()) }
+func (r *Replica) RecallFailure(f engine.JobFailure) { r.Engine.Jobs.Recall(f, r.Engine.Config.Now()) }
 
 // SetSuccessorReady lets pushes use half the reserve of a full disk, because another member is about to
 // take over. It may be called at any time.
-func (r *Replica) SetSuccessorReady(ready bool) { r.engine.Replica.SuccessorReady.Store(ready) }
+func (r *Replica) SetSuccessorReady(ready bool) { r.Engine.Replica.SuccessorReady.Store(ready) }
 
 // Damage describes the first damaged segment file that was found, or is empty. It may be called at
 // any time.
-func (r *Replica) Damage() string { return cmp.Or(r.store.Files.Damaged()...) }
+func (r *Replica) Damage() string { return cmp.Or(r.Store.Files.Damaged()...) }
 
 // NoteDamage records damage that this replica's own reads did not find. It may be called at any time.
-func (r *Replica) NoteDamage(text string) { r.store.Files.NoteDamage(text) }
+func (r *Replica) NoteDamage(text string) { r.Store.Files.NoteDamage(text) }
 
 // PeriodicDigest is a Digest at an LSN at which all members of a cluster take one.
 type PeriodicDigest = store.PeriodicDigest
 
 // PeriodicDigest returns the latest one, or the zero value. It may be called at any time.
-func (r *Replica) PeriodicDigest() PeriodicDigest { return r.store.PeriodicDigest() }
+func (r *Replica) PeriodicDigest() PeriodicDigest { return r.Store.PeriodicDigest() }
 
 // SetPeerDiskFull refuses pushes, or allows them again. A leader sets it while no entry can commit
 // without a member whose disk is nearly full. It may be called at any time.
-func (r *Replica) SetPeerDiskFull(full bool) { r.engine.Replica.PeerDiskFull.Store(full) }
+func (r *Replica) SetPeerDiskFull(full bool) { r.Engine.Replica.PeerDiskFull.Store(full) }
 
 // MemoryStatus says how near the state is to the end of its memory.
 type MemoryStatus = engine.MemoryStatus
 
 // Memory returns the status of this member's own memory. It may be called at any time.
-func (r *Replica) Memory() MemoryStatus { return r.engine.ReportedMemory() }
+func (r *Replica) Memory() MemoryStatus { return r.Engine.ReportedMemory() }
 
 // SetPeerMemory makes the tightest memory of the other voters apply here too. It may be called at any time.
-func (r *Replica) SetPeerMemory(m MemoryStatus) { r.engine.Replica.SetPeerMemory(m) }
+func (r *Replica) SetPeerMemory(m MemoryStatus) { r.Engine.Replica.SetPeerMemory(m) }
 
 // TakeOver begins the lead of a replica that has applied the whole log (CL4). wall is a time that
 // the clocks of a majority have reached, and margin allows for clocks that run at different rates.
@@ -143,7 +145,7 @@ func (r *Replica) SetPeerMemory(m MemoryStatus) { r.engine.Replica.SetPeerMemory
 // behind. Serve will step it to wall, so each lease and permit first moves by as much. It can then
 // end late, but never early (CL15).
 func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
-	e := r.engine
+	e := r.Engine
 	var last int64
 	e.LockedFor(engine.JobReplica, func() {
 		e.Lead()
@@ -152,59 +154,65 @@ func (r *Replica) TakeOver(wall, margin int64) queend.LSN {
 			e.State.SkipLostVersions(max(e.WallNow()+r.step, e.Now()))
 		}
 	})
-	r.shipper.NoteDeparture()
+	r.Shipper.NoteDeparture()
 	before := e.Log.Last()
-	r.consumer.MoveLeases(last, r.step+margin)
-	r.locks.MovePermits(last, r.step+margin)
+	r.Consumer.MoveLeases(last, r.step+margin)
+	r.Locks.MovePermits(last, r.step+margin)
 	r.moved = e.Log.Last() > before
 	return e.Log.Last()
 }
 
 // Serve completes TakeOver. The Broker may be given requests when it returns.
 func (r *Replica) Serve() {
-	r.engine.LockedFor(engine.JobReplica, func() {
+	r.Engine.LockedFor(engine.JobReplica, func() {
 		// Log a timestamp after the step, or the next leader would move the leases by the same step again.
-		r.engine.StepClock(r.step)
-		r.engine.NoteDowntime()
+		r.Engine.StepClock(r.step)
+		r.Engine.NoteDowntime()
 		r.delivery.EmptyBuckets()
-		r.delivery.Started = r.engine.Now() // a follower sees no pops, and counts no traffic
+		r.delivery.Started = r.Engine.Now() // a follower sees no pops, and counts no traffic
 		if r.moved {
-			r.engine.CommitWithTime(r.engine.Begin())
+			r.Engine.CommitWithTime(r.Engine.Begin())
 		}
 	})
 	r.startPlanning()
-	r.engine.LockedFor(engine.JobReplica, func() { r.engine.Replica.Serving.Store(true) })
-	r.engine.NoteClockStep(engine.JobReplica)
+	r.Engine.LockedFor(engine.JobReplica, func() { r.Engine.Replica.Serving.Store(true) })
+	r.Engine.NoteClockStep(engine.JobReplica)
 	r.capacity.Wake()
-	r.timers.Wake()
-	r.producer.WakeDrain()
+	r.Timers.Wake()
+	r.Producer.WakeDrain()
 }
 
 // Snapshot passes the files of a single node with this replica's state to a sink, as Backup does.
 // The LSN of its Moment is that of the replicated log. It may be called at any time.
-func (r *Replica) Snapshot(ctx context.Context, to BackupSink) error {
-	return r.store.Snapshot(engine.WithJob(ctx, engine.JobSnapshotSend), to)
+func (r *Replica) Snapshot(ctx context.Context, to store.BackupSink) error {
+	return r.Store.Snapshot(engine.WithJob(ctx, engine.JobSnapshotSend), to)
 }
 
 // Retire ends a replica whose log has been retired, without a last checkpoint (CL6). When it returns
 // another replica may open the directory. Requests that still run fail.
 func (r *Replica) Retire() error {
 	r.StopWaiting()
-	r.engine.StopBackground()
-	r.store.EndJobs()
-	return r.store.Shutdown()
+	r.Engine.StopBackground()
+	r.Store.EndJobs()
+	return r.Store.Shutdown()
 }
+
+// ErasureProgress says how far this replica has scrubbed its files. It may be called at any time.
+func (r *Replica) ErasureProgress() erase.Progress { return r.Eraser.Progress() }
+
+// SetErasureMembers tells a leader how far all members are. It may be called at any time.
+func (r *Replica) SetErasureMembers(members []erase.Member) { r.Eraser.SetMembers(members) }
 
 // Confirm returns when everything that the caller has seen of the state is durable. On a cluster
 // member it also proves that the state was current.
-func (b *Broker) Confirm(ctx context.Context) error { return b.engine.AwaitAll(ctx) }
+func (b *Broker) Confirm(ctx context.Context) error { return b.Engine.AwaitAll(ctx) }
 
 // Retired reports whether this is the broker of a cluster member that has lost the lead.
-func (b *Broker) Retired() bool { return b.engine.Log.Err() == engine.ErrRetired }
+func (b *Broker) Retired() bool { return b.Engine.Log.Err() == engine.ErrRetired }
 
 // Digest is a hash of all that is replicated: queues, partitions, groups, cursors, dead letters,
 // rows, timers and switches.
 type Digest = state.Digest
 
 // Digest returns the digest of the state at a durable LSN. It walks over all of the state.
-func (b *Broker) Digest(ctx context.Context) (queend.LSN, Digest, error) { return b.store.Digest(ctx) }
+func (b *Broker) Digest(ctx context.Context) (queend.LSN, Digest, error) { return b.Store.Digest(ctx) }

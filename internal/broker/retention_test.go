@@ -10,6 +10,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -24,28 +25,28 @@ func (l *testPartition) start() queend.Offset { return l.p().Start }
 // group registers a group that popped and consumed everything below next.
 func (l *testPartition) group(name string, popped bool, next queend.Offset) queend.GroupID {
 	var id queend.GroupID
-	l.b.engine.Locked(func() {
-		rec := l.b.engine.Begin()
-		id = l.b.engine.State.LastGroup + 1
+	l.b.Engine.Locked(func() {
+		rec := l.b.Engine.Begin()
+		id = l.b.Engine.State.LastGroup + 1
 		rec.Add(&state.GroupSet{ID: id, Queue: l.p().Queue.ID, Name: name, Created: rec.Timestamp, Mode: "all", SeedMax: l.id, Popped: popped})
 		if next >= 0 {
 			rec.Add(&state.CursorSet{Partition: l.id, Cursor: state.Cursor{Group: id, Committed: next - 1}})
 		}
-		l.b.engine.Commit(rec)
+		l.b.Engine.Commit(rec)
 	})
 	return id
 }
 
 func (l *testPartition) commitCursor(g queend.GroupID, next queend.Offset) {
-	l.b.engine.Locked(func() {
-		rec := l.b.engine.Begin()
+	l.b.Engine.Locked(func() {
+		rec := l.b.Engine.Begin()
 		rec.Add(&state.CursorSet{Partition: l.id, Cursor: state.Cursor{Group: g, Committed: next - 1}})
-		l.b.engine.Commit(rec)
+		l.b.Engine.Commit(rec)
 	})
 }
 
 // retained is a queue with ten messages, one a second, the first at second 0.
-func tenSeconds(t *testing.T, opts Options, flushed bool) *testPartition {
+func tenSeconds(t *testing.T, opts state.Options, flushed bool) *testPartition {
 	t.Helper()
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
@@ -55,38 +56,38 @@ func tenSeconds(t *testing.T, opts Options, flushed bool) *testPartition {
 		if flushed && i%4 == 3 {
 			l.flush()
 		}
-		c.advance(Second)
+		c.advance(state.Second)
 	}
 	return l
 }
 
-func options(change func(*Options)) Options {
-	o := DefaultOptions()
+func options(change func(*state.Options)) state.Options {
+	o := state.DefaultOptions()
 	change(&o)
 	return o
 }
 
 func TestRetentionDeletesWhatIsOlderConsumedOrNot(t *testing.T) {
 	for _, flushed := range []bool{false, true} {
-		rules := map[string]Options{
-			"R90": options(func(o *Options) { o.RetentionEnabled, o.RetentionSeconds = true, 20 }),
-			"R92": options(func(o *Options) { o.MaxWaitTimeSeconds = 20 }),
-			"both": options(func(o *Options) {
+		rules := map[string]state.Options{
+			"R90": options(func(o *state.Options) { o.RetentionEnabled, o.RetentionSeconds = true, 20 }),
+			"R92": options(func(o *state.Options) { o.MaxWaitTimeSeconds = 20 }),
+			"both": options(func(o *state.Options) {
 				o.RetentionEnabled, o.RetentionSeconds, o.MaxWaitTimeSeconds = true, 100, 20
 			}),
 		}
 		for name, opts := range rules {
 			l := tenSeconds(t, opts, flushed)
 			l.group("slow", true, 0)
-			l.cycle(9 * Second) // the first is 19 s old
+			l.cycle(9 * state.Second) // the first is 19 s old
 			if l.start() != 0 {
 				t.Fatalf("%s, flushed %v: start %d, nothing may die early", name, flushed, l.start())
 			}
-			l.cycle(3*Second + Second/2) // 22.5, 21.5, 20.5, 19.5 ...
+			l.cycle(3*state.Second + state.Second/2) // 22.5, 21.5, 20.5, 19.5 ...
 			if l.start() != 3 {
 				t.Fatalf("%s, flushed %v: start %d, want 3", name, flushed, l.start())
 			}
-			l.cycle(Minute)
+			l.cycle(state.Minute)
 			if l.start() != 10 {
 				t.Fatalf("%s, flushed %v: start %d, want 10", name, flushed, l.start())
 			}
@@ -97,7 +98,7 @@ func TestRetentionDeletesWhatIsOlderConsumedOrNot(t *testing.T) {
 // The clock advances on every read. A decision that needs a disk read must keep the instant at
 // which it began.
 func TestRetentionEndsThoughTimeGoesOn(t *testing.T) {
-	opts := options(func(o *Options) {
+	opts := options(func(o *state.Options) {
 		o.RetentionEnabled, o.RetentionSeconds, o.CompletedRetentionSeconds = true, 20, 10
 	})
 	l := tenSeconds(t, opts, true)
@@ -106,7 +107,7 @@ func TestRetentionEndsThoughTimeGoesOn(t *testing.T) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		l.cycle(7*Second + Second/2) // 17.5, 16.5 ... 8.5
+		l.cycle(7*state.Second + state.Second/2) // 17.5, 16.5 ... 8.5
 	}()
 	select {
 	case <-ended:
@@ -119,40 +120,40 @@ func TestRetentionEndsThoughTimeGoesOn(t *testing.T) {
 }
 
 func TestRetentionNeedsItsSwitch(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.RetentionSeconds, o.CompletedRetentionSeconds = 1, 1 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionSeconds, o.CompletedRetentionSeconds = 1, 1 }), true)
 	l.group("g", true, 10)
-	l.cycle(Hour)
+	l.cycle(state.Hour)
 	if l.start() != 0 {
 		t.Fatalf("start %d with retention off", l.start())
 	}
 }
 
 func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
-	opts := options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 })
+	opts := options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 })
 	for _, flushed := range []bool{false, true} {
 		l := tenSeconds(t, opts, flushed)
-		l.cycle(Minute)
+		l.cycle(state.Minute)
 		if l.start() != 0 {
 			t.Fatalf("start %d without groups", l.start())
 		}
 		l.group("registered", false, -1)
 		fast := l.group("fast", true, 10)
 		slow := l.group("slow", true, 4)
-		l.cycle(Minute)
+		l.cycle(state.Minute)
 		if l.start() != 4 {
 			t.Fatalf("start %d, the slowest group is at 4", l.start())
 		}
 		l.commitCursor(slow, 7)
-		l.cycle(Second)
+		l.cycle(state.Second)
 		if l.start() != 7 {
 			t.Fatalf("start %d after the slowest moved to 7", l.start())
 		}
-		l.b.engine.Locked(func() {
-			rec := l.b.engine.Begin()
+		l.b.Engine.Locked(func() {
+			rec := l.b.Engine.Begin()
 			rec.Add(&state.GroupGone{ID: slow})
-			l.b.engine.Commit(rec)
+			l.b.Engine.Commit(rec)
 		})
-		l.cycle(Second)
+		l.cycle(state.Second)
 		if l.start() != 10 {
 			t.Fatalf("start %d after the slow group went", l.start())
 		}
@@ -161,29 +162,29 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 }
 
 func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
 	var seed int64
-	l.b.engine.Locked(func() {
-		rec := l.b.engine.Begin()
+	l.b.Engine.Locked(func() {
+		rec := l.b.Engine.Begin()
 		seed = l.all[6].time
 		rec.Add(&state.GroupSet{ID: 1, Queue: l.p().Queue.ID, Name: "g", Created: rec.Timestamp, Seed: seed, SeedMax: l.id, Start: rec.Timestamp, Popped: true})
-		l.b.engine.Commit(rec)
+		l.b.Engine.Commit(rec)
 	})
-	l.cycle(Minute)
+	l.cycle(state.Minute)
 	if l.start() != 6 {
 		t.Fatalf("start %d, the group's cursor stands before 6", l.start())
 	}
 }
 
 func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
-	l := tenSeconds(t, DefaultOptions(), true)
-	l.cycle(Hour)
-	l.b.engine.Locked(func() {
-		rec, q := l.b.engine.Begin(), l.p().Queue
-		rec.Add(&state.QueueSet{ID: q.ID, UUID: q.UUID, Name: q.Name, Created: q.Created, Options: options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })})
-		l.b.engine.Commit(rec)
+	l := tenSeconds(t, state.DefaultOptions(), true)
+	l.cycle(state.Hour)
+	l.b.Engine.Locked(func() {
+		rec, q := l.b.Engine.Begin(), l.p().Queue
+		rec.Add(&state.QueueSet{ID: q.ID, UUID: q.UUID, Name: q.Name, Created: q.Created, Options: options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 })})
+		l.b.Engine.Commit(rec)
 	})
-	l.cycle(Second)
+	l.cycle(state.Second)
 	if l.start() != 10 {
 		t.Fatalf("start %d", l.start())
 	}
@@ -191,32 +192,32 @@ func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
 
 // F45: retention looked at every partition in every cycle.
 func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
 	l.group("slow", true, 0)
-	l.cycle(Minute)
-	l.cycle(Minute)
+	l.cycle(state.Minute)
+	l.cycle(state.Minute)
 	for range 100 {
-		l.cycle(5 * Second)
+		l.cycle(5 * state.Second)
 		if n := len(l.b.retention.Due); n > 0 {
 			t.Fatalf("%d partitions are listed", n)
 		}
 	}
-	if n := l.b.engine.Wheel.Len(); n > 3 {
+	if n := l.b.Engine.Wheel.Len(); n > 3 {
 		t.Fatalf("%d entries on the wheel for one partition", n)
 	}
 }
 
 func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.MaxWaitTimeSeconds, o.DedupWindowSeconds = 60, 10 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.MaxWaitTimeSeconds, o.DedupWindowSeconds = 60, 10 }), true)
 	l.flush()
-	l.cycle(Minute + Second)
+	l.cycle(state.Minute + state.Second)
 	if l.start() != 10 {
 		t.Fatalf("start %d", l.start())
 	}
 	if m := l.lookup("3", 0, 0, 9); !m.Found || m.Offset != 3 {
 		t.Fatalf("an id within 900 s of its push is gone: %+v", m)
 	}
-	l.cycle(900 * Second)
+	l.cycle(900 * state.Second)
 	if len(l.p().Runs()) != 0 {
 		t.Fatalf("runs %v after the window", l.p().Runs())
 	}
@@ -224,7 +225,7 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 		t.Fatal(err)
 	}
 	settled(t, l.b)
-	l.b.store.DeleteRetiredFiles()
+	l.b.Store.DeleteRetiredFiles()
 	if files := filesOf(t, l.b, "segments"); len(files) != 0 {
 		t.Fatalf("files are left: %v", files)
 	}
@@ -233,14 +234,14 @@ func TestIDsOutliveMessagesByTheAckWindow(t *testing.T) {
 func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 	c := newClock()
 	b := openTest(t, testConfig(t.TempDir(), c))
-	l := newTestPartition(t, b, c, options(func(o *Options) { o.MaxWaitTimeSeconds = 10 }))
+	l := newTestPartition(t, b, c, options(func(o *state.Options) { o.MaxWaitTimeSeconds = 10 }))
 	for i := range 20 {
 		l.push(10_000, fmt.Sprint(i))
-		c.advance(Second)
+		c.advance(state.Second)
 	}
 	l.flush()
 	before := liveBytes(b)
-	l.cycle(Hour / 2)
+	l.cycle(state.Hour / 2)
 	if err := b.Maintain(); err != nil {
 		t.Fatal(err)
 	}
@@ -255,62 +256,62 @@ func TestMergesDropPayloadOfRemovedMessages(t *testing.T) {
 }
 
 func liveBytes(b *Broker) (n int64) {
-	for _, f := range b.engine.State.Catalog.Files {
+	for _, f := range b.Engine.State.Catalog.Files {
 		n += f.Bytes
 	}
 	return n
 }
 
 func TestUnusedPartitionsGoAfterTheirDays(t *testing.T) {
-	l := tenSeconds(t, options(func(o *Options) { o.MaxWaitTimeSeconds = 60 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 }), true)
 	g := l.group("g", true, 10)
-	l.cycle(Hour)
-	l.cycle(20 * Day)
+	l.cycle(state.Hour)
+	l.cycle(20 * state.Day)
 	l.commitCursor(g, 10)
-	l.cycle(20 * Day)
+	l.cycle(20 * state.Day)
 	if l.p() == nil {
 		t.Fatal("a partition went that a group used 20 days ago")
 	}
-	l.cycle(11 * Day)
+	l.cycle(11 * state.Day)
 	if l.p() != nil {
 		t.Fatal("a partition is still there that nobody used for 31 days")
 	}
 }
 
 func TestPartitionsWithMessagesOrDeadLettersStay(t *testing.T) {
-	l := tenSeconds(t, DefaultOptions(), true)
-	l.cycle(40 * Day)
-	l.cycle(40 * Day)
+	l := tenSeconds(t, state.DefaultOptions(), true)
+	l.cycle(40 * state.Day)
+	l.cycle(40 * state.Day)
 	if l.p() == nil {
 		t.Fatal("a partition with messages went")
 	}
 }
 
 func TestTheInternalPartitionStartsAtItsLowestDeadLetter(t *testing.T) {
-	l := tenSeconds(t, DefaultOptions(), true)
-	w := &world{b: l.b, r: l.b.engine.Config.Rand}
+	l := tenSeconds(t, state.DefaultOptions(), true)
+	w := &world{b: l.b, r: l.b.Engine.Config.Rand}
 	var ids []queend.ID
-	l.b.engine.Locked(func() {
+	l.b.Engine.Locked(func() {
 		for at := range queend.Offset(4) {
-			rec := l.b.engine.Begin()
+			rec := l.b.Engine.Begin()
 			box := l.id + 1
 			if at == 0 {
-				rec.Add(&state.PartitionNew{ID: box, Queue: l.p().Queue.ID, UUID: l.b.engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
+				rec.Add(&state.PartitionNew{ID: box, Queue: l.p().Queue.ID, UUID: l.b.Engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
 			}
-			ids = append(ids, l.b.engine.MintID(rec.Timestamp))
+			ids = append(ids, l.b.Engine.MintID(rec.Timestamp))
 			rec.Add(&state.Pushed{Partition: box, First: at, Count: 1, Raw: w.messages(rec, 1)})
 			rec.Add(&state.DeadLettered{ID: ids[at], Queue: l.p().Queue.ID, Group: "g", Partition: l.id, Offset: at, StoredAt: at})
-			l.b.engine.Commit(rec)
+			l.b.Engine.Commit(rec)
 		}
 	})
-	box := l.b.engine.State.Partitions.Get(l.id + 1)
+	box := l.b.Engine.State.Partitions.Get(l.id + 1)
 	drop := func(i int) {
-		l.b.engine.Locked(func() {
-			rec := l.b.engine.Begin()
+		l.b.Engine.Locked(func() {
+			rec := l.b.Engine.Begin()
 			rec.Add(&state.DeadLetterGone{ID: ids[i]})
-			l.b.engine.Commit(rec)
+			l.b.Engine.Commit(rec)
 		})
-		l.cycle(Second)
+		l.cycle(state.Second)
 	}
 	for i, want := range []queend.Offset{0: 1, 1: 1, 2: 3, 3: 4} {
 		drop([]int{0, 2, 1, 3}[i])
@@ -324,21 +325,21 @@ func TestR90_EachRoundIsExactThroughPushesFlushesAndMerges(t *testing.T) {
 	for _, limit := range []int64{5, 50, 100} {
 		c, random := newClock(), rand.New(rand.NewPCG(1, uint64(limit)))
 		b := openTest(t, testConfig(t.TempDir(), c))
-		l := newTestPartition(t, b, c, options(func(o *Options) { o.MaxWaitTimeSeconds = limit }))
+		l := newTestPartition(t, b, c, options(func(o *state.Options) { o.MaxWaitTimeSeconds = limit }))
 		var pushed []int64
 		for i := range 400 {
 			l.push(10, fmt.Sprint(i))
 			pushed = append(pushed, l.p().LastPush)
 			if random.IntN(6) == 0 {
 				l.flush()
-				assert.NilError(t, b.store.MergeIfDue())
+				assert.NilError(t, b.Store.MergeIfDue())
 			}
-			pause := Millisecond + random.Int64N(2*Second)
+			pause := state.Millisecond + random.Int64N(2*state.Second)
 			if random.IntN(100) == 0 {
-				pause += limit * Second
+				pause += limit * state.Second
 			}
 			l.cycle(pause)
-			want, _ := slices.BinarySearch(pushed, b.engine.Now()-limit*Second)
+			want, _ := slices.BinarySearch(pushed, b.Engine.Now()-limit*state.Second)
 			assert.Equal(t, int(l.start()), want, "limit %d, round %d", limit, i)
 		}
 	}
@@ -348,16 +349,16 @@ func TestR90_OneRoundTakesAnyNumberOfPartitions(t *testing.T) {
 	r := newRig(t)
 	r.settings("q", "maxWaitTimeSeconds=100")
 	for round := range 20 {
-		items := make([]PushItem, 1000)
+		items := make([]produce.PushItem, 1000)
 		for i := range items {
-			items[i] = PushItem{Queue: "q", Partition: fmt.Sprint(round, "-", i), Payload: []byte("1")}
+			items[i] = produce.PushItem{Queue: "q", Partition: fmt.Sprint(round, "-", i), Payload: []byte("1")}
 		}
 		r.pushItems(items)
-		r.later(Second)
+		r.later(state.Second)
 	}
-	r.later(100 * Second)
+	r.later(100 * state.Second)
 	r.b.retention.Run()
-	for p := range r.b.engine.State.Partitions.All() {
+	for p := range r.b.Engine.State.Partitions.All() {
 		assert.Assert(t, p.Empty(), p.Name)
 	}
 }

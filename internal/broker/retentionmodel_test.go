@@ -9,6 +9,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // forSeeds runs a subtest with a new broker for each seed.
@@ -28,7 +30,7 @@ type plainRetention struct {
 }
 
 func (m *plainRetention) expire(now int64) {
-	olderThan := func(limit int64) bool { return limit > 0 && now-m.pushedAt[m.start] > limit*Second }
+	olderThan := func(limit int64) bool { return limit > 0 && now-m.pushedAt[m.start] > limit*state.Second }
 	for ; m.start < len(m.pushedAt); m.start++ {
 		consumedAndOld := m.start < slices.Min(m.next[:]) && olderThan(m.consumedAge)
 		if !consumedAndOld && !olderThan(m.anyAge) {
@@ -42,7 +44,7 @@ func TestRetentionRemovesEachMessageInTheFirstRoundAfterItsLimit(t *testing.T) {
 		// A step takes two seconds and the limits are odd, so no message is just at its limit.
 		limits := []int64{0, 5, 11}
 		m := plainRetention{anyAge: limits[random.IntN(3)], consumedAge: limits[random.IntN(3)]}
-		r.options(func(o *Options) {
+		r.options(func(o *state.Options) {
 			o.RetentionEnabled, o.RetentionSeconds, o.CompletedRetentionSeconds = true, m.anyAge, m.consumedAge
 		})
 		r.popAs("0", 1)
@@ -54,12 +56,12 @@ func TestRetentionRemovesEachMessageInTheFirstRoundAfterItsLimit(t *testing.T) {
 				m.pushedAt = append(m.pushedAt, r.now)
 			case op < 7:
 				g := random.IntN(2)
-				res := r.popReq(func(p *PopRequest) { p.Group, p.Batch, p.AutoAck = fmt.Sprint(g), 2, true })
+				res := r.popReq(func(p *consume.PopRequest) { p.Group, p.Batch, p.AutoAck = fmt.Sprint(g), 2, true })
 				m.next[g] = max(m.next[g], m.start) + len(res.Messages)
 			case op == 7:
 				r.flushed()
 			}
-			r.pass(2 * Second)
+			r.pass(2 * state.Second)
 			r.b.retention.Run()
 			m.expire(r.now)
 			assert.Equal(r, r.part("p").Start, queend.Offset(m.start), "step %d: %+v", step, m)

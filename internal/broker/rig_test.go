@@ -11,6 +11,11 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/backup/ship"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/log"
 )
@@ -20,14 +25,14 @@ import (
 type rig struct {
 	*testing.T
 	b   *Broker
-	cfg Config
+	cfg engine.Config
 	now int64 // written atomically, because the log reads it too
 	ops int   // operations so far; every other one goes through a Turn
 }
 
-func newRig(t *testing.T, change ...func(*Config)) *rig {
-	r := &rig{T: t, now: 1_700_000_000 * Second}
-	r.cfg = Config{
+func newRig(t *testing.T, change ...func(*engine.Config)) *rig {
+	r := &rig{T: t, now: 1_700_000_000 * state.Second}
+	r.cfg = engine.Config{
 		Dir: t.TempDir(), Now: func() int64 { return atomic.LoadInt64(&r.now) }, Rand: rand.New(rand.NewPCG(1, 2)),
 		Manual: true, Sync: log.SyncNever, OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
 	}
@@ -51,7 +56,7 @@ func (r *rig) close() {
 	if r.b == nil {
 		return
 	}
-	if err := r.stop(); !errors.Is(err, ErrNotBackedUp) {
+	if err := r.stop(); !errors.Is(err, ship.ErrNotBackedUp) {
 		r.must(err)
 	}
 }
@@ -86,7 +91,7 @@ func (r *rig) pass(d int64) {
 // flushed moves every message from memory into segment files.
 func (r *rig) flushed() {
 	r.Helper()
-	_, err := r.b.store.Flush()
+	_, err := r.b.Store.Flush()
 	r.must(err)
 }
 
@@ -97,45 +102,45 @@ func (r *rig) push(ids ...string) {
 
 func (r *rig) pushTo(queue, part string, ids ...string) {
 	r.Helper()
-	var items []PushItem
+	var items []produce.PushItem
 	for _, id := range ids {
-		items = append(items, PushItem{Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`)})
+		items = append(items, produce.PushItem{Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`)})
 	}
 	results, err := r.storeEitherWay(items)
 	r.must(err)
 	for _, res := range results {
-		if res.Status != PushQueued {
+		if res.Status != produce.PushQueued {
 			r.Fatalf("push: %+v", res)
 		}
 	}
 }
 
 // options changes the options of q, and creates q if needed.
-func (r *rig) options(change func(*Options)) {
+func (r *rig) options(change func(*state.Options)) {
 	r.Helper()
-	r.b.engine.Locked(func() {
-		q := r.b.engine.State.Queue(DefaultTenant, "q")
+	r.b.Engine.Locked(func() {
+		q := r.b.Engine.State.Queue(state.DefaultTenant, "q")
 		if q == nil {
-			rec := r.b.engine.Begin()
-			rec.Add(r.b.engine.AddQueue(rec, DefaultTenant, "q"))
-			r.b.engine.Commit(rec)
-			q = r.b.engine.State.Queue(DefaultTenant, "q")
+			rec := r.b.Engine.Begin()
+			rec.Add(r.b.Engine.AddQueue(rec, state.DefaultTenant, "q"))
+			r.b.Engine.Commit(rec)
+			q = r.b.Engine.State.Queue(state.DefaultTenant, "q")
 		}
-		rec := r.b.engine.Begin()
+		rec := r.b.Engine.Begin()
 		ev := &state.QueueSet{
 			ID: q.ID, UUID: q.UUID, Tenant: q.Tenant, Name: q.Name, Created: q.Created,
 			Namespace: q.Namespace, Task: q.Task, Implicit: q.Implicit, Options: q.Options,
 		}
 		change(&ev.Options)
 		rec.Add(ev)
-		r.b.engine.Commit(rec)
+		r.b.Engine.Commit(rec)
 	})
 }
 
 // popReq pops up to 100 messages from all partitions of q, unless change says otherwise.
-func (r *rig) popReq(change ...func(*PopRequest)) *PopResult {
+func (r *rig) popReq(change ...func(*consume.PopRequest)) *consume.PopResult {
 	r.Helper()
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 100, Partitions: 64, Mode: "all"}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 100, Partitions: 64, Mode: "all"}
 	for _, f := range change {
 		f(&req)
 	}
@@ -147,17 +152,17 @@ func (r *rig) popReq(change ...func(*PopRequest)) *PopResult {
 // pop claims up to n messages.
 func (r *rig) pop(n int) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch = n })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Batch = n })}
 }
 
 func (r *rig) popAs(group string, n int) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *PopRequest) { q.Batch, q.Group = n, group })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Batch, q.Group = n, group })}
 }
 
 type popped struct {
 	r *rig
-	*PopResult
+	*consume.PopResult
 }
 
 // want checks the transaction ids of a pop, in order.
@@ -185,12 +190,12 @@ func (p *popped) attempt(n int) *popped {
 
 // ackCallOf parses "a=completed b=failed:text c=retry~500" into items for one partition. The
 // number after ~ is delayMs.
-func ackCallOf(t *testing.T, part queend.ID, lease, call string) []AckItem {
+func ackCallOf(t *testing.T, part queend.ID, lease, call string) []consume.AckItem {
 	t.Helper()
-	words := map[string]Signal{"completed": Completed, "retry": Retry, "failed": Failed, "dlq": DLQ}
-	var items []AckItem
+	words := map[string]consume.Signal{"completed": consume.Completed, "retry": consume.Retry, "failed": consume.Failed, "dlq": consume.DLQ}
+	var items []consume.AckItem
 	for one := range strings.FieldsSeq(call) {
-		it := AckItem{Partition: part.String(), Lease: lease, DelayMS: -1}
+		it := consume.AckItem{Partition: part.String(), Lease: lease, DelayMS: -1}
 		id, rest, _ := strings.Cut(one, "=")
 		rest, it.Error, _ = strings.Cut(rest, ":")
 		word, delay, delayed := strings.Cut(rest, "~")
@@ -206,7 +211,7 @@ func ackCallOf(t *testing.T, part queend.ID, lease, call string) []AckItem {
 	return items
 }
 
-func (r *rig) ackItems(group string, items []AckItem) []AckResult {
+func (r *rig) ackItems(group string, items []consume.AckItem) []consume.AckResult {
 	r.Helper()
 	results, err := r.ackEitherWay(group, items)
 	r.must(err)
@@ -214,20 +219,20 @@ func (r *rig) ackItems(group string, items []AckItem) []AckResult {
 }
 
 // ack settles messages under the pop's lease.
-func (p *popped) ack(call string) []AckResult {
+func (p *popped) ack(call string) []consume.AckResult {
 	p.r.Helper()
 	return p.r.ackItems(p.Group, ackCallOf(p.r.T, p.Messages[0].PartitionUUID, p.LeaseID.String(), call))
 }
 
 // leaseless settles messages of p without a lease.
-func (r *rig) leaseless(group, call string) []AckResult {
+func (r *rig) leaseless(group, call string) []consume.AckResult {
 	r.Helper()
 	return r.ackItems(group, ackCallOf(r.T, r.part("p").UUID, "", call))
 }
 
 func (r *rig) part(name string) *state.Partition {
 	r.Helper()
-	p := r.b.engine.State.Partition(r.b.engine.State.Queue(DefaultTenant, "q"), name)
+	p := r.b.Engine.State.Partition(r.b.Engine.State.Queue(state.DefaultTenant, "q"), name)
 	if p == nil {
 		r.Fatalf("no partition %q", name)
 	}
@@ -246,7 +251,7 @@ func (r *rig) cursor(group string) queend.Offset {
 }
 
 // said checks the results of an ack, in the notation of answers.
-func (r *rig) said(results []AckResult, want string) {
+func (r *rig) said(results []consume.AckResult, want string) {
 	r.Helper()
 	if got := answers(results); got != want {
 		r.Fatalf("answers %q, want %q", got, want)
@@ -263,22 +268,22 @@ func (r *rig) deadLetters() string {
 	return strings.Join(out, " ")
 }
 
-func (r *rig) page(change ...func(*DeadLetterQuery)) DeadLetterPage {
+func (r *rig) page(change ...func(*deadletter.DeadLetterQuery)) deadletter.DeadLetterPage {
 	r.Helper()
 	q := "q"
-	query := DeadLetterQuery{Tenant: DefaultTenant, Queue: &q, Limit: 100}
+	query := deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &q, Limit: 100}
 	for _, f := range change {
 		f(&query)
 	}
-	page, err := r.b.DeadLetters(context.Background(), query)
+	page, err := r.b.DeadLetters.DeadLetters(context.Background(), query)
 	r.must(err)
 	return page
 }
 
 // wantCode checks that an error is a refusal with the code.
-func (r *rig) wantCode(err error, code ErrorCode) {
+func (r *rig) wantCode(err error, code engine.ErrorCode) {
 	r.Helper()
-	refusal, ok := err.(*Refusal)
+	refusal, ok := err.(*engine.Refusal)
 	if !ok || refusal.Code != code {
 		r.Fatalf("error %v, want a refusal %q", err, code)
 	}
@@ -292,7 +297,7 @@ func series(prefix string, n int) []string {
 	return ids
 }
 
-func sortedIDs(messages []Delivered) string {
+func sortedIDs(messages []consume.Delivered) string {
 	var ids []string
 	for i := range messages {
 		ids = append(ids, string(messages[i].TxnID))

@@ -5,6 +5,10 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 func (r *rig) scope(patterns ...string) queend.Scope {
@@ -14,8 +18,8 @@ func (r *rig) scope(patterns ...string) queend.Scope {
 	return scope
 }
 
-func discovery(scope queend.Scope) PopRequest {
-	return PopRequest{Tenant: DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Scope: scope, Partitions: 64, AutoAck: true}
+func discovery(scope queend.Scope) consume.PopRequest {
+	return consume.PopRequest{Tenant: state.DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Scope: scope, Partitions: 64, AutoAck: true}
 }
 
 // discover checks the messages that a discovery pop gets, and the queues that its group is then
@@ -28,7 +32,7 @@ func (r *rig) discover(scope queend.Scope, want string) {
 	for _, m := range res.Messages {
 		ids = append(ids, string(m.TxnID))
 	}
-	groups, err := r.b.ConsumerGroups(r.Context(), DefaultTenant)
+	groups, err := shortcut.ConsumerGroups(r.Context(), r.b.Query, state.DefaultTenant)
 	r.must(err)
 	for _, g := range groups {
 		queues = append(queues, g.Queue)
@@ -81,7 +85,7 @@ func TestDeletingAGroupInAScopeKeepsTheLabelsOfOthers(t *testing.T) {
 	mine, theirs := r.scope("shop.mine"), r.scope("shop.theirs")
 	r.discover(mine, "[] []")
 	r.discover(theirs, "[] []")
-	_, err := r.b.DeleteGroup(WithScope(r.Context(), mine), DefaultTenant, "g", nil, true)
+	_, err := shortcut.DeleteGroup(engine.WithScope(r.Context(), mine), r.b.Admin, state.DefaultTenant, "g", nil, true)
 	r.must(err)
 	r.pushTo("shop.mine", "p", "a")
 	r.pushTo("shop.theirs", "p", "b")

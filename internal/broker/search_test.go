@@ -8,13 +8,19 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // searchAll follows a search to its end, and calls between after each page.
-func (r *rig) searchAll(q SearchQuery, between func()) (found []Message) {
+func (r *rig) searchAll(q query.SearchQuery, between func()) (found []query.Message) {
 	r.Helper()
-	for q.Tenant = DefaultTenant; ; between() {
-		page, err := r.b.SearchMessages(r.Context(), q)
+	for q.Tenant = state.DefaultTenant; ; between() {
+		page, err := r.b.Query.SearchMessages(r.Context(), q)
 		r.must(err)
 		if len(page.Messages) > q.Limit || page.Scanned > q.Budget || page.Next != "" && page.Next == q.After {
 			r.Fatalf("%+v: %d messages, %d scanned, next %q", q, len(page.Messages), page.Scanned, page.Next)
@@ -25,7 +31,7 @@ func (r *rig) searchAll(q SearchQuery, between func()) (found []Message) {
 	}
 }
 
-func addresses(msgs []Message) (all []string) {
+func addresses(msgs []query.Message) (all []string) {
 	for _, m := range msgs {
 		all = append(all, fmt.Sprint(m.Queue, "/", m.Partition, "/", m.Offset, " ", string(m.Payload), " ", m.Status))
 	}
@@ -33,29 +39,29 @@ func addresses(msgs []Message) (all []string) {
 }
 
 func TestASearchInPagesFindsWhatAFilteredListingHas(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{7}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled, o.DedupWindowSeconds = true, 0 })
+	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{7}, 32) })
+	r.options(func(o *state.Options) { o.EncryptionEnabled, o.DedupWindowSeconds = true, 0 })
 	rnd := rand.New(rand.NewPCG(3, 4))
 	for i := range 30 {
-		var items []PushItem // they share a timestamp, across partitions too
+		var items []produce.PushItem // they share a timestamp, across partitions too
 		for _, id := range rnd.Perm(6)[:4] {
-			items = append(items, PushItem{
+			items = append(items, produce.PushItem{
 				Queue: []string{"q", "q", "plain"}[rnd.IntN(3)], Partition: fmt.Sprint("p", rnd.IntN(4)), TxnID: fmt.Append(nil, "id", id),
 				Headers: fmt.Appendf(nil, `{"h":"%d"}`, rnd.IntN(3)), Payload: fmt.Appendf(nil, `"word%d"`, rnd.IntN(4)),
 			})
 		}
 		_, err := r.storeEitherWay(items)
 		r.must(err)
-		if r.later(5 * Minute); i%12 == 11 {
+		if r.later(5 * state.Minute); i%12 == 11 {
 			r.flushed()
 		}
 	}
-	r.popReq(func(p *PopRequest) { p.Batch, p.AutoAck = 25, true })
-	all, err := r.b.Messages(r.Context(), MessagesQuery{Tenant: DefaultTenant, From: 1, Limit: 1000})
+	r.popReq(func(p *consume.PopRequest) { p.Batch, p.AutoAck = 25, true })
+	all, err := r.b.Query.Messages(r.Context(), query.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 1000})
 	r.must(err)
-	f := func(q SearchQuery, keep func(m *Message) bool) {
+	f := func(q query.SearchQuery, keep func(m *query.Message) bool) {
 		t.Helper()
-		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m Message) bool { return !keep(&m) }))
+		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m query.Message) bool { return !keep(&m) }))
 		for _, size := range [][2]int{{1000, 1000}, {1, 1000}, {1000, 1}, {3, 7}} {
 			q.Limit, q.Budget = size[0], size[1]
 			got := addresses(r.searchAll(q, func() { r.pushTo("q", "p0", "newer") }))
@@ -67,16 +73,16 @@ func TestASearchInPagesFindsWhatAFilteredListingHas(t *testing.T) {
 			}
 		}
 	}
-	word1 := func(m *Message) bool { return bytes.Contains(m.Payload, []byte("word1")) }
+	word1 := func(m *query.Message) bool { return bytes.Contains(m.Payload, []byte("word1")) }
 	middle := all.Messages[len(all.Messages)/2].Time
-	f(SearchQuery{Contains: "word"}, func(*Message) bool { return true })
-	f(SearchQuery{Contains: "word1"}, word1)
-	f(SearchQuery{Header: "h:2", Contains: "word1"}, func(m *Message) bool { return word1(m) && string(m.Headers) == `{"h":"2"}` })
-	f(SearchQuery{Header: "h", MessagesQuery: MessagesQuery{Status: StatusCompleted}}, func(m *Message) bool { return m.Status == StatusCompleted })
-	f(SearchQuery{Header: "h", MessagesQuery: MessagesQuery{To: middle, Partition: "p1"}}, func(m *Message) bool { return m.Time < middle+Minute && m.Partition == "p1" })
-	f(SearchQuery{TxnID: "id3"}, func(m *Message) bool { return string(m.TxnID) == "id3" })
-	f(SearchQuery{TxnID: "id2", MessagesQuery: MessagesQuery{From: middle, Status: StatusPending}}, func(m *Message) bool {
-		return string(m.TxnID) == "id2" && m.Time >= middle && m.Status == StatusPending
+	f(query.SearchQuery{Contains: "word"}, func(*query.Message) bool { return true })
+	f(query.SearchQuery{Contains: "word1"}, word1)
+	f(query.SearchQuery{Header: "h:2", Contains: "word1"}, func(m *query.Message) bool { return word1(m) && string(m.Headers) == `{"h":"2"}` })
+	f(query.SearchQuery{Header: "h", MessagesQuery: query.MessagesQuery{Status: query.StatusCompleted}}, func(m *query.Message) bool { return m.Status == query.StatusCompleted })
+	f(query.SearchQuery{Header: "h", MessagesQuery: query.MessagesQuery{To: middle, Partition: "p1"}}, func(m *query.Message) bool { return m.Time < middle+state.Minute && m.Partition == "p1" })
+	f(query.SearchQuery{TxnID: "id3"}, func(m *query.Message) bool { return string(m.TxnID) == "id3" })
+	f(query.SearchQuery{TxnID: "id2", MessagesQuery: query.MessagesQuery{From: middle, Status: query.StatusPending}}, func(m *query.Message) bool {
+		return string(m.TxnID) == "id2" && m.Time >= middle && m.Status == query.StatusPending
 	})
 }
 
@@ -88,17 +94,17 @@ func TestASearchByIDReadsNoOtherMessages(t *testing.T) {
 	}
 	r.push(ids...)
 	r.flushed()
-	page, err := r.b.SearchMessages(r.Context(), SearchQuery{MessagesQuery: MessagesQuery{Tenant: DefaultTenant, Limit: 10}, TxnID: "id250", Budget: 3})
+	page, err := r.b.Query.SearchMessages(r.Context(), query.SearchQuery{MessagesQuery: query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 10}, TxnID: "id250", Budget: 3})
 	if err != nil || len(page.Messages) != 1 || page.Next != "" {
 		t.Errorf("%+v, %v", page, err)
 	}
 }
 
 func TestLargeMatchesEndAPageButNotTheSearch(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 5 })
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 5 })
 	r.push("long1", "long2", "long3")
 	pages := 1
-	if got := r.searchAll(SearchQuery{MessagesQuery: MessagesQuery{Limit: 10}, Contains: "long", Budget: 10}, func() { pages++ }); len(got) != 3 || pages == 1 {
+	if got := r.searchAll(query.SearchQuery{MessagesQuery: query.MessagesQuery{Limit: 10}, Contains: "long", Budget: 10}, func() { pages++ }); len(got) != 3 || pages == 1 {
 		t.Errorf("%q in %d pages", addresses(got), pages)
 	}
 }
@@ -111,8 +117,8 @@ func (nearlyOver) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 func TestASearchThatRunsOutOfTimeReturnsWhereItWas(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
-	q := SearchQuery{MessagesQuery: MessagesQuery{Tenant: DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
-	page, err := r.b.SearchMessages(nearlyOver{r.Context()}, q)
+	q := query.SearchQuery{MessagesQuery: query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
+	page, err := r.b.Query.SearchMessages(nearlyOver{r.Context()}, q)
 	r.must(err)
 	q.After = page.Next
 	if rest := r.searchAll(q, func() {}); page.Scanned != 1 || len(rest) != 1 {

@@ -8,27 +8,33 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // sendKeyed sends an item to q for each "partition/key", with the key as its transaction id.
-func (r *rig) sendKeyed(names ...string) (sent []Sent, err error) {
+func (r *rig) sendKeyed(names ...string) (sent []produce.Sent, err error) {
 	r.Helper()
-	req := &SendRequest{Tenant: DefaultTenant, Queue: "q", KeySeconds: 300}
+	req := &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", KeySeconds: 300}
 	for _, name := range names {
 		part, key, _ := strings.Cut(name, "/")
 		req.Items, req.Keys = append(req.Items, jobsFor(part, key)...), append(req.Keys, key)
 	}
-	err = ErrMustWait
+	err = engine.ErrMustWait
 	if r.inTurn() {
 		r.turn(func(t *Turn) { sent, err = t.Send(r.Context(), req) })
 	}
-	if err == ErrMustWait {
-		return r.b.Send(r.Context(), req)
+	if err == engine.ErrMustWait {
+		return r.b.Producer.Send(r.Context(), req)
 	}
 	return sent, err
 }
 
-func (r *rig) sent(names ...string) []Sent {
+func (r *rig) sent(names ...string) []produce.Sent {
 	r.Helper()
 	sent, err := r.sendKeyed(names...)
 	r.must(err)
@@ -37,8 +43,8 @@ func (r *rig) sent(names ...string) []Sent {
 
 func (r *rig) annotate(annotations map[string]string) {
 	r.Helper()
-	r.must(r.b.EditQueue(r.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) {
-		return QueueEdit{Annotations: annotations}, nil
+	r.must(r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, "q", func(*admin.QueueSetup) (admin.QueueEdit, error) {
+		return admin.QueueEdit{Annotations: annotations}, nil
 	}))
 }
 
@@ -48,31 +54,31 @@ func TestAKeyMarksDuplicatesInAllPartitionsForItsTime(t *testing.T) {
 	first := r.sent("p/a", "other/a", "p/b")
 	assert.Equal(t, first[1], first[0])
 	delivered := r.pop(10).want("a b").Messages[1]
-	assert.Equal(t, first[2], Sent{ID: delivered.ID, Offset: 1, CreatedAt: delivered.Time})
+	assert.Equal(t, first[2], produce.Sent{ID: delivered.ID, Offset: 1, CreatedAt: delivered.Time})
 	r.expire()
 	r.reopen()
 	assert.Equal(t, r.sent("third/b")[0], first[2])
-	r.pass(300 * Second)
+	r.pass(300 * state.Second)
 	assert.Equal(t, int(r.sent("p/b")[0].Offset), 2) // although the partition's own window is an hour
-	r.must(r.b.ForgetSendKeys(r.Context(), DefaultTenant, "q"))
+	r.must(r.b.Producer.ForgetKeys(r.Context(), state.DefaultTenant, "q"))
 	assert.Equal(t, int(r.sent("p/b")[0].Offset), 3)
 }
 
 func TestARefusedSendStoresNoKey(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.KVMaxBytes = 250 })
-	refused := func(code ErrorCode, names ...string) {
+	r := newRig(t, func(c *engine.Config) { c.KVMaxBytes = 250 })
+	refused := func(code engine.ErrorCode, names ...string) {
 		t.Helper()
 		_, err := r.sendKeyed(names...)
 		r.wantCode(err, code)
 	}
-	refused(CodeNotFound, "p/a")
-	r.options(func(o *Options) { o.MaxMessages = 1 })
-	refused(CodeOverloaded, "p/a", "p/b", "p/c")
+	refused(engine.CodeNotFound, "p/a")
+	r.options(func(o *state.Options) { o.MaxMessages = 1 })
+	refused(engine.CodeOverloaded, "p/a", "p/b", "p/c")
 	r.maintenance(true)
-	refused(CodeMaintenance, "p/a")
+	refused(engine.CodeMaintenance, "p/a")
 	r.maintenance(false)
 	r.push("filler")
-	refused(CodeQueueFull, "p/a")
+	refused(engine.CodeQueueFull, "p/a")
 	r.drainOneByOne(1)
 	r.sent("p/a")
 	r.pop(10).want("a")
@@ -82,10 +88,10 @@ func TestASendWithoutKeysIsSpooledDuringMaintenance(t *testing.T) {
 	r := newRig(t)
 	r.annotate(nil)
 	r.maintenance(true)
-	sent, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: unnamedJobs("p", 1)})
+	sent, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: unnamedJobs("p", 1)})
 	r.must(err)
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.pop(10).want(sent[0].ID.String())
 }
 
@@ -95,7 +101,7 @@ func TestAnnotationsLastAsLongAsTheirQueue(t *testing.T) {
 		t.Helper()
 		r.checkpointed(false)
 		r.reopen()
-		s, err := r.b.QueueSetup(DefaultTenant, "q")
+		s, err := r.b.Admin.Setup(state.DefaultTenant, "q")
 		r.must(err)
 		assert.Assert(t, maps.Equal(s.Annotations, annotations), "%v", s.Annotations)
 	}
@@ -112,13 +118,13 @@ func TestAnnotationsLastAsLongAsTheirQueue(t *testing.T) {
 
 func TestARefusedEditCreatesNoQueue(t *testing.T) {
 	r := newRig(t)
-	edit := func(e QueueEdit, err error) error {
-		return r.b.EditQueue(r.Context(), DefaultTenant, "q", func(*QueueSetup) (QueueEdit, error) { return e, err })
+	edit := func(e admin.QueueEdit, err error) error {
+		return r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, "q", func(*admin.QueueSetup) (admin.QueueEdit, error) { return e, err })
 	}
-	assert.Error(t, edit(QueueEdit{}, errors.New("no")), "no")
-	r.wantCode(edit(QueueEdit{Annotations: map[string]string{"a": strings.Repeat("x", 64<<10)}}, nil), CodeBadRequest)
-	r.wantCode(edit(QueueEdit{Settings: []Setting{{Name: "encryptionEnabled", Bool: true}}}, nil), CodeBadRequest)
-	for s := range r.b.QueueSetups(r.Context(), DefaultTenant) {
+	assert.Error(t, edit(admin.QueueEdit{}, errors.New("no")), "no")
+	r.wantCode(edit(admin.QueueEdit{Annotations: map[string]string{"a": strings.Repeat("x", 64<<10)}}, nil), engine.CodeBadRequest)
+	r.wantCode(edit(admin.QueueEdit{Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}}}, nil), engine.CodeBadRequest)
+	for s := range r.b.Admin.Setups(r.Context(), state.DefaultTenant) {
 		t.Errorf("%s exists", s.Name)
 	}
 }
@@ -127,15 +133,15 @@ func TestKeysAreFoundInEveryGenerationAfterARestart(t *testing.T) {
 	r := newRig(t)
 	r.annotate(nil)
 	early := r.sent("p/early")[0]
-	r.pass(200 * Second)
+	r.pass(200 * state.Second)
 	for i := range 40 { // more rows than one hold of the lock indexes
 		r.sent(series(fmt.Sprint("p/", i, "-"), 100)...)
 	}
 	middle := r.sent("p/middle")[0]
-	r.pass(150 * Second)
+	r.pass(150 * state.Second)
 	late := r.sent("p/late")[0]
 	for range 2 {
-		assert.DeepEqual(t, r.sent("p/middle", "p/late"), []Sent{middle, late})
+		assert.DeepEqual(t, r.sent("p/middle", "p/late"), []produce.Sent{middle, late})
 		r.must(r.b.Maintain())
 		r.reopen()
 	}
@@ -146,29 +152,29 @@ func TestAttributesInAPayloadRaiseTheFormat(t *testing.T) {
 	r := newRig(t)
 	r.annotate(map[string]string{"a": "1"})
 	for _, step := range [][2]string{{`{"sqs.text":"true"}`, "5"}, {`{"sqs.packed":"true"}`, "6"}} {
-		items := []PushItem{{Payload: []byte("1"), Headers: []byte(step[0])}}
-		_, err := r.b.Send(r.Context(), &SendRequest{Tenant: DefaultTenant, Queue: "q", Items: items})
+		items := []produce.PushItem{{Payload: []byte("1"), Headers: []byte(step[0])}}
+		_, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: items})
 		r.must(err)
 		r.wantFormat(step[1])
 	}
 }
 
 func TestImportedAttributesInAPayloadRaiseTheFormat(t *testing.T) {
-	item := PushItem{Queue: "q", Payload: []byte("1"), Headers: []byte(`{"sqs.packed":"true"}`)}
+	item := produce.PushItem{Queue: "q", Payload: []byte("1"), Headers: []byte(`{"sqs.packed":"true"}`)}
 	r := newRig(t)
-	messages := []ImportMessage{{PushItem: item}}
-	_, _, err := r.b.ImportMessages(r.Context(), MessageImport{Tenant: DefaultTenant, Messages: messages})
+	messages := []admin.ImportMessage{{PushItem: item}}
+	_, _, err := r.b.Admin.ImportMessages(r.Context(), admin.MessageImport{Tenant: state.DefaultTenant, Messages: messages})
 	r.must(err)
 	r.wantFormat("6")
 
 	r = newRig(t)
 	r.pushTo("q", "p", "m")
-	letters := []ImportLetter{{TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers}}
-	_, err = r.b.Import(r.Context(), Import{Tenant: DefaultTenant, Queue: "q", Letters: letters})
+	letters := []admin.ImportLetter{{TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers}}
+	_, err = r.b.Admin.Import(r.Context(), admin.Import{Tenant: state.DefaultTenant, Queue: "q", Letters: letters})
 	r.must(err)
 	r.wantFormat("6")
 
 	r = newRig(t)
-	r.applyTimers(TimerOp{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers})
+	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: item.Payload, Headers: item.Headers})
 	r.wantFormat("6")
 }

@@ -12,6 +12,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -19,35 +21,35 @@ import (
 
 func (r *rig) maintenance(on bool) {
 	r.Helper()
-	_, err := r.b.SetMaintenance(context.Background(), on)
+	_, err := r.b.Admin.SetMaintenance(context.Background(), on)
 	r.must(err)
 }
 
 // spoolTo pushes in maintenance; a txn of "" is left out.
-func (r *rig) spoolTo(queue, part string, txns ...string) []PushResult {
+func (r *rig) spoolTo(queue, part string, txns ...string) []produce.PushResult {
 	r.Helper()
-	var items []PushItem
+	var items []produce.PushItem
 	for _, txn := range txns {
-		it := PushItem{Queue: queue, Partition: part, Payload: []byte(`"` + txn + `"`)}
+		it := produce.PushItem{Queue: queue, Partition: part, Payload: []byte(`"` + txn + `"`)}
 		if txn != "" {
 			it.TxnID = []byte(txn)
 		}
 		items = append(items, it)
 	}
 	sub := "me"
-	results, err := r.b.Push(context.Background(), DefaultTenant, &sub, items)
+	results, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, &sub, items)
 	r.must(err)
 	for _, res := range results {
-		if res.Status != PushBuffered {
+		if res.Status != produce.PushBuffered {
 			r.Fatalf("spooled push: %+v", res)
 		}
 	}
 	return results
 }
 
-func (r *rig) buffered(want int64) MaintenanceStatus {
+func (r *rig) buffered(want int64) admin.MaintenanceStatus {
 	r.Helper()
-	s, err := r.b.MaintenanceStatus(context.Background())
+	s, err := r.b.Admin.MaintenanceStatus(context.Background())
 	r.must(err)
 	if s.Buffered != want {
 		r.Fatalf("%d items are buffered, want %d", s.Buffered, want)
@@ -62,13 +64,13 @@ func TestSpooledPushesComeInOrderOnceMaintenanceEnds(t *testing.T) {
 	minted := r.spoolTo("q", "p", "b", "a", "")[2]
 	r.spoolTo("q", "p", "c")
 	r.buffered(4)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.buffered(4) // still on
 	r.reopen()
 	r.buffered(4)
 	r.maintenance(false)
 	r.push("d") // goes straight in
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.buffered(0)
 	got := r.pop(10).want("a d b " + string(minted.TxnID) + " c")
 	if m := got.Messages[3]; m.ID != minted.ID || string(m.Producer) != "me" || string(m.Payload) != `""` {
@@ -86,8 +88,8 @@ func (l *onLogLine) Write(line []byte) (int, error) {
 
 func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 	lines := &onLogLine{func() {}}
-	r := newRig(t, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(lines, nil)) })
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r := newRig(t, func(c *engine.Config) { c.Log = slog.New(slog.NewTextHandler(lines, nil)) })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	r.maintenance(true)
 	r.spoolTo("q", "p", "a", strings.Repeat("x", 1000), "b")
 	r.cfg.EntryMaxBytes = 1000
@@ -97,11 +99,11 @@ func TestADrainThatStopsGoesOnWhereItWas(t *testing.T) {
 		lines.call = func() {}
 		r.maintenance(true)
 	}
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.reopen()
 	r.pop(10).want("a")
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	assert.Equal(t, r.buffered(0).FailedFiles, int64(1))
 	r.popAs("all", 10).want("a b")
 }
@@ -115,11 +117,11 @@ func TestDamagedPushesOfTheSpoolAreSetAsideAndHoldUpNoOther(t *testing.T) {
 	file := r.damageText("damaged")
 	r.spoolTo("q", "p", "after")
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.reopen()
 	r.pop(10).want("before after")
 	assert.Equal(t, r.buffered(0).FailedFiles, int64(2))
-	records, err := r.b.ListSetAside(r.Context(), "", 10)
+	records, err := r.b.Producer.ListSetAside(r.Context(), "", 10)
 	r.must(err)
 	for _, record := range records {
 		assert.Assert(t, record.Damaged && strings.Contains(string(record.Raw), file), "%s", record.Raw)
@@ -148,20 +150,20 @@ func TestTheContinuousBackupHasTheSpool(t *testing.T) {
 	r.ship()
 	restored := r.restores(r.moment())
 	restored.maintenance(false)
-	restored.must(restored.b.DrainSpool())
+	restored.must(restored.b.Producer.DrainSpool())
 	restored.pop(10).want("a b c")
 }
 
 func TestTheSpoolEncryptsByTheQueuesFlag(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{7}, 32) })
-	r.options(func(o *Options) { o.EncryptionEnabled = true })
+	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{7}, 32) })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = true })
 	r.maintenance(true)
 	r.spoolTo("q", "p", "secret-text")
 	if files := r.filesWith(`"secret-text"`); len(files) > 0 {
 		t.Errorf("%v hold the payload as plain text", files)
 	}
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	if m := r.pop(1).want("secret-text").Messages[0]; string(m.Payload) != `"secret-text"` || !m.Encrypted {
 		t.Errorf("popped %s, encrypted %v", m.Payload, m.Encrypted)
 	}
@@ -172,12 +174,12 @@ func TestTenantsInTheSpoolStayApart(t *testing.T) {
 	r.maintenance(true)
 	other := queend.ID{15: 9}
 	r.spoolTo("q", "p", "mine")
-	_, err := r.b.Push(context.Background(), other, nil, []PushItem{{Queue: "q", TxnID: []byte("theirs"), Payload: []byte("1")}})
+	_, err := r.b.Producer.Push(context.Background(), nil, other, nil, []produce.PushItem{{Queue: "q", TxnID: []byte("theirs"), Payload: []byte("1")}})
 	r.must(err)
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.pop(10).want("mine")
-	res := r.popReq(func(q *PopRequest) { q.Tenant = other })
+	res := r.popReq(func(q *consume.PopRequest) { q.Tenant = other })
 	(&popped{r, res}).want("theirs")
 	if m := res.Messages[0]; m.HasProducer {
 		t.Errorf("its producer is %q", m.Producer)
@@ -186,9 +188,9 @@ func TestTenantsInTheSpoolStayApart(t *testing.T) {
 
 func TestPopMaintenanceAnswersParkedPops(t *testing.T) {
 	r := newRig(t)
-	done := make(chan *PopResult)
+	done := make(chan *consume.PopResult)
 	go func() {
-		res, err := r.b.Pop(context.Background(), PopRequest{Tenant: DefaultTenant, Queue: "q", Wait: true, TimeoutMS: 60000})
+		res, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Wait: true, TimeoutMS: 60000})
 		if err != nil {
 			t.Error(err)
 		}
@@ -196,13 +198,13 @@ func TestPopMaintenanceAnswersParkedPops(t *testing.T) {
 	}()
 	r.parked(1)
 	r.later(consume.PausedHold)
-	_, err := r.b.SetPopMaintenance(context.Background(), true)
+	_, err := r.b.Admin.SetPopMaintenance(context.Background(), true)
 	r.must(err)
-	if res := <-done; res == nil || res.Empty != EmptyPaused {
+	if res := <-done; res == nil || res.Empty != consume.EmptyPaused {
 		t.Errorf("parked pop: %+v", res)
 	}
 	r.reopen()
-	if res := r.popReq(); res.Empty != EmptyPaused {
+	if res := r.popReq(); res.Empty != consume.EmptyPaused {
 		t.Errorf("pop after a restart: %+v", res)
 	}
 }
@@ -214,8 +216,8 @@ func TestPushesDuringTheSwitchAreStoredOnce(t *testing.T) {
 	for w := range pushers {
 		sent.Go(func() {
 			for i := range each {
-				items := []PushItem{{Queue: "q", Partition: "p", TxnID: fmt.Appendf(nil, "%d-%d", w, i), Payload: []byte("1")}}
-				if _, err := r.b.Push(context.Background(), DefaultTenant, nil, items); err != nil {
+				items := []produce.PushItem{{Queue: "q", Partition: "p", TxnID: fmt.Appendf(nil, "%d-%d", w, i), Payload: []byte("1")}}
+				if _, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items); err != nil {
 					t.Error(err)
 				}
 			}
@@ -223,13 +225,13 @@ func TestPushesDuringTheSwitchAreStoredOnce(t *testing.T) {
 	}
 	for i := range 20 {
 		r.maintenance(i%2 == 0)
-		r.must(r.b.DrainSpool())
+		r.must(r.b.Producer.DrainSpool())
 	}
 	sent.Wait()
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.buffered(0)
-	res := r.popReq(func(q *PopRequest) { q.Batch = 2 * pushers * each })
+	res := r.popReq(func(q *consume.PopRequest) { q.Batch = 2 * pushers * each })
 	seen := map[string]bool{}
 	for i := range res.Messages {
 		seen[string(res.Messages[i].TxnID)] = true
@@ -240,19 +242,19 @@ func TestPushesDuringTheSwitchAreStoredOnce(t *testing.T) {
 }
 
 func TestWhatWasBufferedIsNeverTooLargeToDrain(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EntryMaxBytes = 3 * produce.MessageOverhead })
+	r := newRig(t, func(c *engine.Config) { c.EntryMaxBytes = 3 * produce.MessageOverhead })
 	r.maintenance(true)
 	for _, id := range []string{"a", "b", "c", "d"} { // each fits, but not all together
 		r.spoolTo("q", "p", id)
 	}
 	// This one fits only without the bytes that storing adds.
-	almost := PushItem{Queue: "q", Partition: "p", TxnID: []byte("e"), Payload: bytes.Repeat([]byte("1"), 2*produce.MessageOverhead+1)}
-	results, err := r.b.Push(t.Context(), DefaultTenant, nil, []PushItem{almost})
+	almost := produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte("e"), Payload: bytes.Repeat([]byte("1"), 2*produce.MessageOverhead+1)}
+	results, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{almost})
 	r.must(err)
-	if results[0].Status != PushFailed {
+	if results[0].Status != produce.PushFailed {
 		t.Errorf("a message that cannot be stored was answered %v", results[0].Status)
 	}
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	r.pop(10).want("a b c d")
 }

@@ -11,6 +11,9 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/disk/encryption"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
 	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/segment"
@@ -22,14 +25,14 @@ type oldSpool struct {
 	dir string
 }
 
-func newOldSpool(t *testing.T, drained state.SpoolPosition, changes ...func(*Config)) oldSpool {
+func newOldSpool(t *testing.T, drained state.SpoolPosition, changes ...func(*engine.Config)) oldSpool {
 	r := newRig(t, changes...)
-	r.options(func(o *Options) { o.DedupWindowSeconds = 0 })
+	r.options(func(o *state.Options) { o.DedupWindowSeconds = 0 })
 	r.maintenance(true)
-	r.b.engine.Locked(func() {
-		rec := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		rec := r.b.Engine.Begin()
 		rec.Add(&state.SpoolDrained{SpoolPosition: drained})
-		r.b.engine.Commit(rec)
+		r.b.Engine.Commit(rec)
 	})
 	r.close()
 	return oldSpool{r, filepath.Join(r.cfg.Dir, "spool")}
@@ -40,7 +43,7 @@ func spoolRecords(txns string) (data []byte) {
 	for txn := range strings.FieldsSeq(txns) {
 		m := segment.Message{TxnID: []byte(txn), Payload: []byte(`"` + txn + `"`)}
 		copy(m.ID[:], txn)
-		data = append(data, (&spool.Record{Tenant: DefaultTenant, Queue: "q", Partition: "p", Message: m}).Encode()...)
+		data = append(data, (&spool.Record{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}).Encode()...)
 	}
 	return data
 }
@@ -60,15 +63,15 @@ func (s oldSpool) putFailed(number, at int, data []byte) {
 }
 
 // want drains the spool of the running broker. In setAside, a question mark stands for damaged bytes.
-func (s oldSpool) want(pushed, setAside string) []SetAside {
+func (s oldSpool) want(pushed, setAside string) []produce.SetAside {
 	s.Helper()
 	found, err := spool.HasOldFiles(s.dir)
 	assert.Assert(s, err == nil && !found, "files are left: %v", err)
 	s.buffered(int64(len(strings.Fields(pushed))))
 	s.maintenance(false)
-	s.must(s.b.DrainSpool())
+	s.must(s.b.Producer.DrainSpool())
 	s.pop(10_000).want(pushed)
-	records, err := s.b.ListSetAside(s.Context(), "", 100)
+	records, err := s.b.Producer.ListSetAside(s.Context(), "", 100)
 	s.must(err)
 	var got []string
 	for _, record := range records {
@@ -90,14 +93,14 @@ func TestSpoolFilesMoveIntoTheLogInOrderFromTheDrainedPosition(t *testing.T) {
 }
 
 func TestALargeSpoolFileMovesInStepsThatAreFlushed(t *testing.T) {
-	s := newOldSpool(t, state.SpoolPosition{}, func(c *Config) { c.TailBytes = 64 << 10 })
+	s := newOldSpool(t, state.SpoolPosition{}, func(c *engine.Config) { c.TailBytes = 64 << 10 })
 	var txns []string
 	for i := range 9000 {
 		txns = append(txns, fmt.Sprint("m", i))
 	}
 	s.putFile(1, spoolFile(strings.Join(txns, " ")))
 	s.open()
-	assert.Assert(t, s.b.engine.State.TailBytes.Load() < s.cfg.TailBytes)
+	assert.Assert(t, s.b.Engine.State.TailBytes.Load() < s.cfg.TailBytes)
 	s.cfg.TailBytes = 0 // or the drain would wait for a flush
 	s.reopen()
 	s.want(strings.Join(txns, " "), "")
@@ -117,7 +120,7 @@ func TestASpoolFileThatReappearsIsNotMovedAgain(t *testing.T) {
 	s.want("a b c d", "failed")
 	s.later(31 * state.Day)
 	s.must(s.b.Maintain())
-	assert.Equal(t, s.b.engine.State.Rows.Count(state.MigratedFileRow("")), 0)
+	assert.Equal(t, s.b.Engine.State.Rows.Count(state.MigratedFileRow("")), 0)
 }
 
 func TestWhatAnOldSpoolHasSetAsideStaysSoOnce(t *testing.T) {
@@ -193,17 +196,17 @@ func TestASpoolFileThatCannotBeReadStopsTheStartAndLosesNothing(t *testing.T) {
 
 func TestAWrongKeyIsNoticedInASpoolFile(t *testing.T) {
 	right := bytes.Repeat([]byte{7}, 32)
-	s := newOldSpool(t, state.SpoolPosition{}, func(c *Config) { c.EncryptionKey, c.EncryptionRequired = right, true })
+	s := newOldSpool(t, state.SpoolPosition{}, func(c *engine.Config) { c.EncryptionKey, c.EncryptionRequired = right, true })
 	s.open()
 	m := segment.Message{TxnID: []byte("a")}
-	m.Payload, m.Encrypted, _ = s.b.producer.Protect(true, []byte(`"a"`), nil)
+	m.Payload, m.Encrypted, _ = s.b.Producer.Protect(true, []byte(`"a"`), nil)
 	s.close()
-	rec := spool.Record{Tenant: DefaultTenant, Queue: "q", Partition: "p", Message: m}
+	rec := spool.Record{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}
 	s.putFile(1, slices.Concat(spoolFile(""), rec.Encode()))
 	wrong := s.cfg
 	wrong.EncryptionKey = bytes.Repeat([]byte{8}, 32)
 	_, err := Open(wrong)
-	assert.ErrorIs(t, err, ErrEncryptionKey)
+	assert.ErrorIs(t, err, encryption.ErrEncryptionKey)
 	s.open()
 	s.want("a", "")
 }

@@ -8,17 +8,23 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // A pop of several partitions may choose one and then put it back. These tests check that this cannot go on for as
 // long as other partitions have work.
 
 // scarce are the policies under which one claim uses up what the group, or the key a, may have.
-var scarce = map[string]FlowPolicy{
-	"rate":            {Rate: FlowRate{Messages: 1}},
+var scarce = map[string]state.FlowPolicy{
+	"rate":            {Rate: state.FlowRate{Messages: 1}},
 	"concurrency":     {Concurrency: 1},
-	"key rate":        {PerKey: KeyLimits{Rate: FlowRate{Messages: 1}}},
-	"key concurrency": {PerKey: KeyLimits{Concurrency: 1}},
+	"key rate":        {PerKey: state.KeyLimits{Rate: state.FlowRate{Messages: 1}}},
+	"key concurrency": {PerKey: state.KeyLimits{Concurrency: 1}},
 }
 
 // underScarcity runs a test under each scarce policy, in memory and on disk. Its partition has a key of its own
@@ -27,12 +33,12 @@ func underScarcity(t *testing.T, test func(r *rig, part string, settle func())) 
 	t.Parallel()
 	for name, policy := range scarce {
 		part := "c/p"
-		if policy.PerKey != (KeyLimits{}) {
+		if policy.PerKey != (state.KeyLimits{}) {
 			part = "a/p"
 		}
 		t.Run(name, func(t *testing.T) {
 			inMemoryAndOnDisk(t, func(r *rig, settle func()) {
-				r.options(func(o *Options) { o.LeaseTime, o.FileExpired = 60, true })
+				r.options(func(o *state.Options) { o.LeaseTime, o.FileExpired = 60, true })
 				r.setFlow(policy)
 				test(r, part, settle)
 			})
@@ -41,10 +47,10 @@ func underScarcity(t *testing.T, test func(r *rig, part string, settle func())) 
 }
 
 // work pops n times, each with full buckets, completes all messages and returns their ids. No pop may be empty.
-func (r *rig) work(n int, change ...func(*PopRequest)) (ids []string) {
+func (r *rig) work(n int, change ...func(*consume.PopRequest)) (ids []string) {
 	r.Helper()
 	for range n {
-		r.pass(2 * Second)
+		r.pass(2 * state.Second)
 		res := r.popReq(change...)
 		assert.Assert(r.T, len(res.Messages) > 0, "an empty pop after %v", ids)
 		for _, m := range res.Messages {
@@ -59,11 +65,11 @@ func TestFL46_AnExpiredMessageIsPassedAlthoughTheSamePopUsesUpALimit(t *testing.
 	for _, priority := range []int32{0, 9} {
 		t.Run(fmt.Sprint("priority ", priority), func(t *testing.T) {
 			underScarcity(t, func(r *rig, part string, settle func()) {
-				r.options(func(o *Options) { o.Priorities = true })
-				r.pushWith(Terms{TTLSeconds: 10, Priority: priority}, part, "x")
+				r.options(func(o *state.Options) { o.Priorities = true })
+				r.pushWith(produce.Terms{TTLSeconds: 10, Priority: priority}, part, "x")
 				r.pushKey("a", 20)
 				settle()
-				r.pass(11 * Second)
+				r.pass(11 * state.Second)
 				r.work(2)
 				assert.Equal(r.T, r.deadLetters(), "x:expired")
 			})
@@ -77,7 +83,7 @@ func TestFL16_AMessageBehindManyExpiredOnesGetsItsTurn(t *testing.T) {
 		r.pushTo("q", part, "live")
 		r.pushKey("a", 4)
 		settle()
-		r.pass(11 * Second)
+		r.pass(11 * state.Second)
 		var got []string
 		for i := range 20 {
 			got = append(got, r.work(1)...)
@@ -89,16 +95,16 @@ func TestFL16_AMessageBehindManyExpiredOnesGetsItsTurn(t *testing.T) {
 
 func TestFL46_AFilteredGroupPassesMessagesAlthoughALimitIsUsedUp(t *testing.T) {
 	underScarcity(t, func(r *rig, part string, settle func()) {
-		status, err := r.b.Flow(r.Context(), ofQueueMode)
+		status, err := r.b.Admin.Flow(r.Context(), ofQueueMode)
 		r.must(err)
-		_, err = r.b.SetFlow(r.Context(), FlowTarget{Tenant: DefaultTenant, Queue: "q", Group: "g"}, *status.Policy)
+		_, err = r.b.Admin.SetFlow(r.Context(), admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}, *status.Policy)
 		r.must(err)
 		r.pushTo("q", part, "unmatched")
 		r.pushWith(shortLived, part, "a-expired")
 		r.pushKey("a", 20)
 		settle()
-		r.pass(11 * Second)
-		r.work(2, func(q *PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
+		r.pass(11 * state.Second)
+		r.work(2, func(q *consume.PopRequest) { q.Group, q.Where = "g", "data prefix 'a'" })
 		assert.Equal(r.T, r.deadLetters(), "a-expired:expired")
 	})
 }
@@ -112,37 +118,37 @@ func TestA3_TheLimitIsAppliedAlthoughOtherPartitionsHaveWork(t *testing.T) {
 }
 
 func testDeliveryLimitAmongOtherWork(r *rig, part string, settle func()) {
-	r.options(func(o *Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
+	r.options(func(o *state.Options) { o.LeaseTime, o.MaxDeliveries = 60, 1 })
 	r.pushTo("q", part, "x")
 	r.pop(1).want("x")
 	settle()
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	r.pushKey("a", 20)
-	r.work(2, func(q *PopRequest) { q.Batch = 2 })
+	r.work(2, func(q *consume.PopRequest) { q.Batch = 2 })
 	assert.Equal(r.T, r.deadLetters(), "x:delivery limit reached")
 }
 
 func TestFL16_AKeyKeepsItsTurnIfTheResponseIsFull(t *testing.T) {
 	t.Parallel()
 	for name, small := range map[string]struct {
-		limits     KeyLimits
+		limits     state.KeyLimits
 		partitions int
 	}{
-		"its last partition": {KeyLimits{Weight: 1}, 1},
-		"its last token":     {KeyLimits{Rate: FlowRate{Messages: 1}}, 30},
-		"its last place":     {KeyLimits{Concurrency: 1}, 30},
+		"its last partition": {state.KeyLimits{Weight: 1}, 1},
+		"its last token":     {state.KeyLimits{Rate: state.FlowRate{Messages: 1}}, 30},
+		"its last place":     {state.KeyLimits{Concurrency: 1}, 30},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
-			r.options(func(o *Options) { o.LeaseTime, o.FileExpired = 60, true })
-			r.setFlow(FlowPolicy{})
+			r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
+			r.options(func(o *state.Options) { o.LeaseTime, o.FileExpired = 60, true })
+			r.setFlow(state.FlowPolicy{})
 			r.overrideKey("small", small.limits)
 			r.pop(1).want("")
 			r.pushKey("a", 100) // more than one pop can choose
 			r.pushKey("b", 100)
 			r.pushKey("small", small.partitions)
 			r.pushWith(shortLived, "late/0", "x")
-			r.pass(11 * Second)
+			r.pass(11 * state.Second)
 			got := r.work(4)
 			assert.Assert(t, slices.Contains(got, "small"), got)
 			assert.Equal(t, r.deadLetters(), "x:expired")
@@ -152,16 +158,16 @@ func TestFL16_AKeyKeepsItsTurnIfTheResponseIsFull(t *testing.T) {
 
 func TestFL16_AKeyKeepsItsTurnAlthoughThePopHasChosenItsLastUrgentPartition(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
-	r.options(func(o *Options) { o.LeaseTime, o.Priorities = 60, true })
-	r.setFlow(FlowPolicy{})
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
+	r.options(func(o *state.Options) { o.LeaseTime, o.Priorities = 60, true })
+	r.setFlow(state.FlowPolicy{})
 	r.pop(1).want("")
 	for i := range 100 {
-		r.pushWith(Terms{Priority: 9}, fmt.Sprint("a/", i), "a")
-		r.pushWith(Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+		r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("a/", i), "a")
+		r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
 	}
-	r.pushWith(Terms{Priority: 9}, "small/0", "urgent")
-	r.pushWith(Terms{}, "small/1", "later")
+	r.pushWith(produce.Terms{Priority: 9}, "small/0", "urgent")
+	r.pushWith(produce.Terms{}, "small/1", "later")
 	got := r.work(4)
 	assert.Assert(t, slices.Contains(got, "urgent"), got)
 }
@@ -169,8 +175,8 @@ func TestFL16_AKeyKeepsItsTurnAlthoughThePopHasChosenItsLastUrgentPartition(t *t
 func TestFL16_AKeyWhosePopFailsDoesNotKeepItsTurn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	r.options(func(o *Options) { o.LeaseTime = 60 })
-	r.setFlow(FlowPolicy{})
+	r.options(func(o *state.Options) { o.LeaseTime = 60 })
+	r.setFlow(state.FlowPolicy{})
 	r.pushTo("q", "unreadable/0", "x")
 	r.flushed()
 	r.reopen()
@@ -180,7 +186,7 @@ func TestFL16_AKeyWhosePopFailsDoesNotKeepItsTurn(t *testing.T) {
 	r.pushKey("a", 10)
 	delivered := 0
 	for range 10 {
-		if res, err := r.b.Pop(r.Context(), PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all"}); err == nil {
+		if res, err := r.b.Consumer.Pop(r.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all"}); err == nil {
 			delivered += len(res.Messages)
 		}
 	}
@@ -189,15 +195,15 @@ func TestFL16_AKeyWhosePopFailsDoesNotKeepItsTurn(t *testing.T) {
 
 func TestFL17_AKeyWithOnePartitionGetsItsShareOfFullResponsesWithAutoAck(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
-	r.options(func(o *Options) { o.LeaseTime = 60 })
-	r.setFlow(FlowPolicy{})
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
+	r.options(func(o *state.Options) { o.LeaseTime = 60 })
+	r.setFlow(state.FlowPolicy{})
 	r.pop(1).want("")
 	r.pushTo("q", "a/0", "1", "2", "3", "4", "5")
 	r.pushKey("b", 100)
 	keys := ""
 	for range 8 {
-		for _, m := range r.popReq(func(q *PopRequest) { q.PerPartition, q.AutoAck = 1, true }).Messages {
+		for _, m := range r.popReq(func(q *consume.PopRequest) { q.PerPartition, q.AutoAck = 1, true }).Messages {
 			keys += m.Partition[:1]
 		}
 	}
@@ -215,19 +221,19 @@ func TestFL17_SharesFollowTheWeightsIfEveryResponseIsFull(t *testing.T) {
 		{1, 2, true, 64}, {1, 4, true, 64}, {1, 8, true, 4}, {1, 8, false, 64},
 		{10, 100, false, 1}, {10, 100, false, 4}, {10, 100, false, 64}, {10, 4, true, 64}, {3, 1, true, 64},
 	} {
-		r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
-		r.options(func(o *Options) { o.LeaseTime, o.Priorities = 60, true })
-		r.setFlow(FlowPolicy{})
-		r.overrideKey("a", KeyLimits{Weight: int64(c.weight)})
+		r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
+		r.options(func(o *state.Options) { o.LeaseTime, o.Priorities = 60, true })
+		r.setFlow(state.FlowPolicy{})
+		r.overrideKey("a", state.KeyLimits{Weight: int64(c.weight)})
 		r.pop(1).want("")
 		for i := range 100 {
-			r.pushWith(Terms{Priority: 9}, fmt.Sprint("a/", i%c.partitions), fmt.Sprint("a", i))
-			r.pushWith(Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
+			r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("a/", i%c.partitions), fmt.Sprint("a", i))
+			r.pushWith(produce.Terms{Priority: 9}, fmt.Sprint("b/", i), "b")
 		}
 		if c.lessUrgent {
-			r.pushWith(Terms{}, "a/later", "later")
+			r.pushWith(produce.Terms{}, "a/later", "later")
 		}
-		got := r.work(44, func(q *PopRequest) { q.Partitions, q.PerPartition = c.chosen, 1 })
+		got := r.work(44, func(q *consume.PopRequest) { q.Partitions, q.PerPartition = c.chosen, 1 })
 		toB, want := len(slices.DeleteFunc(got, func(id string) bool { return id != "b" })), 44/(1+c.weight)
 		assert.Check(t, toB >= want-1 && toB <= want+1, "%+v: b got %d of 44, want %d", c, toB, want)
 	}
@@ -235,11 +241,11 @@ func TestFL17_SharesFollowTheWeightsIfEveryResponseIsFull(t *testing.T) {
 
 func TestFL16_APartitionKeepsItsPlaceIfTheResponseIsFull(t *testing.T) {
 	t.Parallel()
-	for name, policy := range map[string]*FlowPolicy{"no policy": nil, "one key": {}} {
+	for name, policy := range map[string]*state.FlowPolicy{"no policy": nil, "one key": {}} {
 		for _, autoAck := range []bool{false, true} {
 			for chosen := 2; chosen <= 5; chosen++ {
-				r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
-				r.options(func(o *Options) { o.LeaseTime = 60 })
+				r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
+				r.options(func(o *state.Options) { o.LeaseTime = 60 })
 				if policy != nil {
 					r.setFlow(*policy)
 				}
@@ -249,7 +255,7 @@ func TestFL16_APartitionKeepsItsPlaceIfTheResponseIsFull(t *testing.T) {
 				}
 				order := ""
 				for range 12 {
-					res := r.popReq(func(q *PopRequest) { q.Partitions, q.PerPartition, q.AutoAck = chosen, 1, autoAck })
+					res := r.popReq(func(q *consume.PopRequest) { q.Partitions, q.PerPartition, q.AutoAck = chosen, 1, autoAck })
 					m := res.Messages[0]
 					if order += m.Partition[2:]; !autoAck {
 						r.ackItems(res.Group, ackCallOf(t, m.PartitionUUID, res.LeaseID.String(), string(m.TxnID)+"=completed"))
@@ -266,7 +272,7 @@ func TestFL41_AQueueKeepsItsTurnIfTheResponseOfADiscoveryPopIsFull(t *testing.T)
 	for _, byPriority := range []bool{false, true} {
 		for partitions := 1; partitions <= 2; partitions++ { // of each queue
 			for chosen := 2; chosen <= 6; chosen++ {
-				r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+				r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
 				for _, queue := range []string{"n.a", "n.b", "n.c"} {
 					for p := range partitions {
 						r.pushTo(queue, fmt.Sprint(p), series("m", 9)...)
@@ -274,7 +280,7 @@ func TestFL41_AQueueKeepsItsTurnIfTheResponseOfADiscoveryPopIsFull(t *testing.T)
 				}
 				got := map[string]int{}
 				for range 9 {
-					got[r.popReq(func(q *PopRequest) {
+					got[r.popReq(func(q *consume.PopRequest) {
 						q.Discovery, q.Namespace, q.ByPriority, q.AutoAck = true, "n", byPriority, true
 						q.Partitions, q.PerPartition = chosen, 1
 					}).Messages[0].Queue]++
@@ -288,7 +294,7 @@ func TestFL41_AQueueKeepsItsTurnIfTheResponseOfADiscoveryPopIsFull(t *testing.T)
 func TestR46_AQueueWithManyExpiredMessagesDoesNotKeepItsTurn(t *testing.T) {
 	t.Parallel()
 	r := newRig(t)
-	var items []PushItem
+	var items []produce.PushItem
 	for p := range 20 { // more than one pop can pass
 		for _, id := range series("x", 1000) {
 			item := itemWith(shortLived, fmt.Sprint(p), id)
@@ -296,7 +302,7 @@ func TestR46_AQueueWithManyExpiredMessagesDoesNotKeepItsTurn(t *testing.T) {
 			items = append(items, item)
 		}
 	}
-	discover := func(q *PopRequest) {
+	discover := func(q *consume.PopRequest) {
 		q.Discovery, q.Namespace, q.AutoAck, q.Partitions, q.PerPartition = true, "n", true, 32, 1
 	}
 	r.popReq(discover)              // the label then gets its queues in the order of their creation
@@ -306,7 +312,7 @@ func TestR46_AQueueWithManyExpiredMessagesDoesNotKeepItsTurn(t *testing.T) {
 	for p := range 12 {
 		r.pushTo("n.c", fmt.Sprint(p), series("m", 2)...)
 	}
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	assert.Equal(t, r.popReq(discover).Messages[0].Queue, "n.c")
 	assert.Equal(t, r.popReq(discover).Messages[0].Queue, "n.a")
 }

@@ -30,30 +30,30 @@ func (c *clock) advance(d int64) { c.now.Add(d) }
 
 func newClock() *clock {
 	c := &clock{}
-	c.now.Store(1_700_000_000 * Second)
+	c.now.Store(1_700_000_000 * state.Second)
 	return c
 }
 
 func emptyDisk(string) (uint64, uint64, error) { return 1 << 30, 100 << 30, nil }
 
 // testConfig configures a broker with small limits and no background work.
-func testConfig(dir string, c *clock) Config {
-	return Config{
+func testConfig(dir string, c *clock) engine.Config {
+	return engine.Config{
 		Dir: dir, Now: c.read, Manual: true, StatDisk: emptyDisk, Rand: rand.New(rand.NewPCG(1, 2)),
 		TailBytes: 64 << 10, SegmentBytes: 256 << 10, CheckpointBytes: 256 << 10, DedupCacheBytes: 1 << 20,
 	}
 }
 
 // openTest opens a broker that is closed when the test ends.
-func openTest(t *testing.T, cfg Config) *Broker {
+func openTest(t *testing.T, cfg engine.Config) *Broker {
 	t.Helper()
 	b, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.store.WalkStep, b.store.InstallStep = 3, 2
+	b.Store.WalkStep, b.Store.InstallStep = 3, 2
 	t.Cleanup(func() {
-		if !b.engine.Stopping() {
+		if !b.Engine.Stopping() {
 			kill(t, b)
 		}
 	})
@@ -73,7 +73,7 @@ func kill(t *testing.T, b *Broker) {
 // settled waits until every appended record is durable.
 func settled(t *testing.T, b *Broker) {
 	t.Helper()
-	if err := b.engine.Log.Wait(context.Background(), b.engine.Log.Last()); err != nil {
+	if err := b.Engine.Log.Wait(context.Background(), b.Engine.Log.Last()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -98,7 +98,7 @@ func copyDir(t *testing.T, from string) string {
 func reopened(t *testing.T, b *Broker, c *clock) *Broker {
 	t.Helper()
 	settled(t, b)
-	return openTest(t, testConfig(copyDir(t, b.engine.Config.Dir), c))
+	return openTest(t, testConfig(copyDir(t, b.Engine.Config.Dir), c))
 }
 
 // dump renders the whole state and every retained message, one entity per line, in a fixed order.
@@ -106,7 +106,7 @@ func dump(t *testing.T, b *Broker) string {
 	t.Helper()
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	s := b.engine.State
+	s := b.Engine.State
 	for _, q := range s.Queues {
 		dlq := queend.PartitionID(0)
 		if q.DeadLetterPartition != nil {
@@ -162,7 +162,7 @@ func dump(t *testing.T, b *Broker) string {
 // readAll reads every retained message of a partition.
 func readAll(t *testing.T, b *Broker, p *state.Partition) []segment.Message {
 	t.Helper()
-	v := b.store.View(p, p.Start, 1<<40)
+	v := b.Store.View(p, p.Start, 1<<40)
 	defer v.Release()
 	var all []segment.Message
 	for {
@@ -218,25 +218,25 @@ func pick[V any](w *world, from iter.Seq[V], less func(a, b V) int) (v V) {
 }
 
 func (w *world) queue() *state.Queue {
-	return pick(w, maps.Values(w.b.engine.State.Queues), func(a, b *state.Queue) int { return int(a.ID) - int(b.ID) })
+	return pick(w, maps.Values(w.b.Engine.State.Queues), func(a, b *state.Queue) int { return int(a.ID) - int(b.ID) })
 }
 
 func (w *world) group() *state.Group {
-	return pick(w, maps.Values(w.b.engine.State.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
+	return pick(w, maps.Values(w.b.Engine.State.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
 }
 
 func (w *world) partition() *state.Partition {
-	return pick(w, w.b.engine.State.Partitions.All(), func(a, b *state.Partition) int { return int(a.ID) - int(b.ID) })
+	return pick(w, w.b.Engine.State.Partitions.All(), func(a, b *state.Partition) int { return int(a.ID) - int(b.ID) })
 }
 
 func (w *world) pickDeadLetter() *state.DeadLetter {
-	return pick(w, maps.Values(w.b.engine.State.DeadLetters), func(a, b *state.DeadLetter) int { return strings.Compare(a.ID.String(), b.ID.String()) })
+	return pick(w, maps.Values(w.b.Engine.State.DeadLetters), func(a, b *state.DeadLetter) int { return strings.Compare(a.ID.String(), b.ID.String()) })
 }
 
 // act commits one random record.
 func (w *world) act() {
-	w.b.engine.Locked(func() {
-		rec := w.b.engine.Begin()
+	w.b.Engine.Locked(func() {
+		rec := w.b.Engine.Begin()
 		w.n++
 		switch k := w.r.IntN(100); {
 		case k < 4:
@@ -278,21 +278,21 @@ func (w *world) act() {
 			rec.Add(&state.FlagsSet{Maintenance: w.r.IntN(2) == 0, PopMaintenance: w.r.IntN(2) == 0})
 		}
 		rec.Totals.PushRequests++
-		w.b.engine.Commit(rec)
+		w.b.Engine.Commit(rec)
 	})
 }
 
 func (w *world) newQueue(rec *state.Record) {
-	o := DefaultOptions()
+	o := state.DefaultOptions()
 	o.LeaseTime = w.r.Int64N(100)
-	id := w.b.engine.State.LastQueue + 1
+	id := w.b.Engine.State.LastQueue + 1
 	if q := w.queue(); q != nil && w.r.IntN(2) == 0 {
 		rec.Add(&state.QueueSet{ID: q.ID, UUID: q.UUID, Name: q.Name, Created: q.Created, Namespace: fmt.Sprint(w.n), Options: o})
 		return
 	}
 	name := fmt.Sprint("q", w.r.IntN(20))
-	if w.b.engine.State.Names[state.QueueKey{Name: name}] == nil {
-		rec.Add(&state.QueueSet{ID: id, UUID: w.b.engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp, Options: o})
+	if w.b.Engine.State.Names[state.QueueKey{Name: name}] == nil {
+		rec.Add(&state.QueueSet{ID: id, UUID: w.b.Engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp, Options: o})
 	}
 }
 
@@ -302,9 +302,9 @@ func (w *world) newPartition(rec *state.Record) {
 		return
 	}
 	name := fmt.Sprint("p", w.r.IntN(30))
-	if w.b.engine.State.Partition(q, name) == nil {
+	if w.b.Engine.State.Partition(q, name) == nil {
 		rec.Add(&state.PartitionNew{
-			ID: w.b.engine.State.LastPartition + 1, Queue: q.ID, UUID: w.b.engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp,
+			ID: w.b.Engine.State.LastPartition + 1, Queue: q.ID, UUID: w.b.Engine.MintID(rec.Timestamp), Name: name, Created: rec.Timestamp,
 		})
 	}
 }
@@ -317,8 +317,8 @@ func (w *world) newGroup(rec *state.Record) {
 	name := fmt.Sprint("g", w.r.IntN(4))
 	if q.Groups[name] == nil {
 		rec.Add(&state.GroupSet{
-			ID: w.b.engine.State.LastGroup + 1, Queue: q.ID, Name: name, Created: rec.Timestamp, Mode: "new",
-			Seed: rec.Timestamp - w.r.Int64N(100), SeedMax: w.b.engine.State.LastPartition, Start: rec.Timestamp, Popped: w.r.IntN(2) == 0,
+			ID: w.b.Engine.State.LastGroup + 1, Queue: q.ID, Name: name, Created: rec.Timestamp, Mode: "new",
+			Seed: rec.Timestamp - w.r.Int64N(100), SeedMax: w.b.Engine.State.LastPartition, Start: rec.Timestamp, Popped: w.r.IntN(2) == 0,
 		})
 	}
 }
@@ -326,7 +326,7 @@ func (w *world) newGroup(rec *state.Record) {
 func (w *world) messages(rec *state.Record, count int) []byte {
 	var e codec.Encoder
 	for range count {
-		id := w.b.engine.MintID(rec.Timestamp)
+		id := w.b.Engine.MintID(rec.Timestamp)
 		m := segment.Message{ID: id, TxnID: id.Append(nil), Payload: make([]byte, w.r.IntN(300))}
 		for i := range m.Payload {
 			m.Payload[i] = 'a' + byte(w.r.IntN(26))
@@ -357,10 +357,10 @@ func (w *world) cursor(rec *state.Record) {
 	g := pick(w, maps.Values(p.Queue.Groups), func(a, b *state.Group) int { return int(a.ID) - int(b.ID) })
 	cur := state.Cursor{Group: g.ID, Committed: queend.Offset(w.r.Int64N(int64(p.End)+1)) - 1, LastDelivery: rec.Timestamp}
 	if w.r.IntN(2) == 0 {
-		cur.Inflight = &state.Inflight{Lease: w.b.engine.MintID(rec.Timestamp), LeaseUntil: rec.Timestamp + w.r.Int64N(Second), BatchEnd: p.End, Claimed: rec.Timestamp, Retry: w.r.Int64N(3)}
+		cur.Inflight = &state.Inflight{Lease: w.b.Engine.MintID(rec.Timestamp), LeaseUntil: rec.Timestamp + w.r.Int64N(state.Second), BatchEnd: p.End, Claimed: rec.Timestamp, Retry: w.r.Int64N(3)}
 	}
 	if w.r.IntN(3) == 0 {
-		cur.Settled, cur.SettledFrom, cur.SettledTo = w.b.engine.MintID(rec.Timestamp), 1, 2
+		cur.Settled, cur.SettledFrom, cur.SettledTo = w.b.Engine.MintID(rec.Timestamp), 1, 2
 	}
 	rec.Add(&state.CursorSet{Partition: p.ID, Cursor: cur})
 }
@@ -374,11 +374,11 @@ func (w *world) deadLetter(rec *state.Record) {
 	if d := p.Queue.DeadLetterPartition; d != nil {
 		box, at = d.ID, d.End
 	} else {
-		box = w.b.engine.State.LastPartition + 1
-		rec.Add(&state.PartitionNew{ID: box, Queue: p.Queue.ID, UUID: w.b.engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
+		box = w.b.Engine.State.LastPartition + 1
+		rec.Add(&state.PartitionNew{ID: box, Queue: p.Queue.ID, UUID: w.b.Engine.MintID(rec.Timestamp), Created: rec.Timestamp, Internal: true})
 	}
 	rec.Add(&state.Pushed{Partition: box, First: at, Count: 1, Raw: w.messages(rec, 1)})
-	rec.Add(&state.DeadLettered{ID: w.b.engine.MintID(rec.Timestamp), Queue: p.Queue.ID, Group: "g", Partition: p.ID, Offset: p.End - 1, StoredAt: at})
+	rec.Add(&state.DeadLettered{ID: w.b.Engine.MintID(rec.Timestamp), Queue: p.Queue.ID, Group: "g", Partition: p.ID, Offset: p.End - 1, StoredAt: at})
 }
 
 func (w *world) acts(n int) {
@@ -390,7 +390,7 @@ func (w *world) acts(n int) {
 // filesOf lists the paths in a subdirectory of the data directory.
 func filesOf(t *testing.T, b *Broker, dir string) []string {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(b.engine.Config.Dir, dir, "*"))
+	names, err := filepath.Glob(filepath.Join(b.Engine.Config.Dir, dir, "*"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,7 +13,13 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
+	"queend/test/shortcut"
 	"queend/test/syncdisk"
 )
 
@@ -57,17 +63,17 @@ func (r *cutRig) onSync(path string) error {
 	return nil
 }
 
-func numberedItem(n int) PushItem {
+func numberedItem(n int) produce.PushItem {
 	text := []byte(strconv.Itoa(n))
-	return PushItem{Queue: "q", Partition: "p", TxnID: text, Payload: text}
+	return produce.PushItem{Queue: "q", Partition: "p", TxnID: text, Payload: text}
 }
 
 func (r *cutRig) pushNext() error {
-	results, err := r.b.Push(r.Context(), DefaultTenant, nil, []PushItem{numberedItem(r.answered.pushed)})
+	results, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{numberedItem(r.answered.pushed)})
 	if err != nil {
 		return err
 	}
-	if status := results[0].Status; status != PushQueued && status != PushBuffered {
+	if status := results[0].Status; status != produce.PushQueued && status != produce.PushBuffered {
 		return fmt.Errorf("push: %+v", results[0])
 	}
 	r.answered.pushed++
@@ -75,21 +81,21 @@ func (r *cutRig) pushNext() error {
 }
 
 func (r *cutRig) consumeNext() error {
-	_, err := r.tryPop(func(p *PopRequest) { p.Batch, p.AutoAck = 1, true })
+	_, err := r.tryPop(func(p *consume.PopRequest) { p.Batch, p.AutoAck = 1, true })
 	r.answered.consumed++
 	return err
 }
 
 func (r *cutRig) mergeAndDelete() error {
-	r.later(11 * Minute) // then two small files are enough for a merge
-	err := r.b.store.MergeIfDue()
-	r.b.store.DeleteRetiredFiles()
+	r.later(11 * state.Minute) // then two small files are enough for a merge
+	err := r.b.Store.MergeIfDue()
+	r.b.Store.DeleteRetiredFiles()
 	return err
 }
 
 // checkpoint looks for the file itself, because the older checkpoint and the log would hide its loss.
 func (r *cutRig) checkpoint() error {
-	err := r.b.store.CheckpointNow(true, false)
+	err := r.b.Store.CheckpointNow(true, false)
 	if err == nil {
 		path := "data/checkpoints/" + filepath.Base(r.newest())
 		assert.Assert(r, r.disk.Cut()[0][path] != nil, "%s is not durable", path)
@@ -110,7 +116,7 @@ func (r *cutRig) script() []cutStep {
 	}
 	maintenance := func(on bool) cutStep {
 		return cutStep{name: "maintenance", run: func() error {
-			_, err := r.b.SetMaintenance(r.Context(), on)
+			_, err := r.b.Admin.SetMaintenance(r.Context(), on)
 			return err
 		}}
 	}
@@ -119,7 +125,7 @@ func (r *cutRig) script() []cutStep {
 	merge := cutStep{"merge", r.mergeAndDelete, false}
 	return []cutStep{
 		{"open", open, false}, push, checkpoint, pop,
-		maintenance(true), push, maintenance(false), {"drain", func() error { return r.b.DrainSpool() }, false},
+		maintenance(true), push, maintenance(false), {"drain", func() error { return r.b.Producer.DrainSpool() }, false},
 		checkpoint, merge, checkpoint, merge, push,
 	}
 }
@@ -172,16 +178,16 @@ func (c powerCut) check(t *testing.T, image syncdisk.Image) {
 			t.Logf("the power was cut %s: %+v", c.when, c.durable)
 		}
 	}()
-	r := newRig(t, func(c *Config) { c.Dir = filepath.Join(image.Restore(t), "data") })
+	r := newRig(t, func(c *engine.Config) { c.Dir = filepath.Join(image.Restore(t), "data") })
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
+	r.must(r.b.Producer.DrainSpool())
 	all := r.popAs("new", 100)
 	assert.Assert(t, len(all.Messages) >= c.pushed, "%d messages are left", len(all.Messages))
 	for i, m := range all.Messages {
 		assert.Equal(t, string(m.Payload), strconv.Itoa(i))
-		again, err := r.storeEitherWay([]PushItem{numberedItem(i)})
+		again, err := r.storeEitherWay([]produce.PushItem{numberedItem(i)})
 		r.must(err)
-		assert.Equal(t, again[0].Status, PushDuplicate)
+		assert.Equal(t, again[0].Status, produce.PushDuplicate)
 	}
 	assert.Assert(t, len(r.pop(100).Messages) <= len(all.Messages)-c.consumed, "a consumed message is back")
 	kill(t, r.b)
@@ -225,16 +231,16 @@ func TestNothingIsAnsweredOrDeletedBeforeItsSyncHasSucceeded(t *testing.T) {
 
 func TestNoChangeOfACursorSucceedsIfItsSyncFails(t *testing.T) {
 	ctx := t.Context()
-	f := func(name string, change func(*Broker, Receipt) (any, error)) {
+	f := func(name string, change func(*Broker, consume.Receipt) (any, error)) {
 		t.Run(name, func(t *testing.T) {
 			var failure atomic.Pointer[error]
 			failure.Store(new(error))
 			disk := syncdisk.New(t, func(string) error { return *failure.Load() })
-			r := newRig(t, func(c *Config) {
+			r := newRig(t, func(c *engine.Config) {
 				c.Dir, c.Sync, c.LogWriter, c.OnFail = disk.Dir, log.SyncAlways, log.WriterTidwall, func(error) {}
 			})
 			r.push("a")
-			receipt := Receipt{Partition: r.part("p").UUID, Lease: r.receive(1, 10).LeaseID}
+			receipt := consume.Receipt{Partition: r.part("p").UUID, Lease: r.receive(1, 10).LeaseID}
 			failure.Store(new(errors.New("injected")))
 			_, err := change(r.b, receipt)
 			assert.Check(t, err != nil, "it has succeeded")
@@ -243,23 +249,25 @@ func TestNoChangeOfACursorSucceedsIfItsSyncFails(t *testing.T) {
 		})
 	}
 	syncdisk.Run(t, func() {
-		f("settle", func(b *Broker, r Receipt) (any, error) {
-			changes := []ReceiptChange{{Receipt: r, Complete: true}}
-			return b.Settle(ctx, &SettleRequest{Tenant: DefaultTenant, Queue: "q", Changes: changes})
+		f("settle", func(b *Broker, r consume.Receipt) (any, error) {
+			changes := []consume.ReceiptChange{{Receipt: r, Complete: true}}
+			return b.Consumer.Settle(ctx, &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: "q", Changes: changes})
 		})
-		f("extend", func(b *Broker, r Receipt) (any, error) {
-			renewed, _, err := b.Extend(ctx, DefaultTenant, r.Lease.String(), 60)
+		f("extend", func(b *Broker, r consume.Receipt) (any, error) {
+			renewed, _, err := shortcut.Extend(ctx, b.Consumer, state.DefaultTenant, r.Lease.String(), 60)
 			return renewed, err
 		})
-		f("release", func(b *Broker, r Receipt) (any, error) { return b.Release(ctx, DefaultTenant, r.Lease.String()) })
-		f("seek", func(b *Broker, _ Receipt) (any, error) {
-			return b.SeekQueue(ctx, DefaultTenant, "", "q", SeekTarget{ToEnd: true})
+		f("release", func(b *Broker, r consume.Receipt) (any, error) {
+			return b.Consumer.Release(ctx, state.DefaultTenant, r.Lease.String())
 		})
-		f("skip", func(b *Broker, _ Receipt) (any, error) {
-			return b.Skip(ctx, SkipRequest{Tenant: DefaultTenant, Queue: "q", Partition: "p"})
+		f("seek", func(b *Broker, _ consume.Receipt) (any, error) {
+			return shortcut.SeekQueue(ctx, b.Admin, state.DefaultTenant, "", "q", admin.SeekTarget{ToEnd: true})
 		})
-		f("purge", func(b *Broker, _ Receipt) (any, error) {
-			return b.Purge(ctx, PurgeRequest{Tenant: DefaultTenant, Queue: "q"})
+		f("skip", func(b *Broker, _ consume.Receipt) (any, error) {
+			return b.Admin.Skip(ctx, admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
+		})
+		f("purge", func(b *Broker, _ consume.Receipt) (any, error) {
+			return b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q"})
 		})
 	})
 }

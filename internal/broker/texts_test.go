@@ -3,6 +3,8 @@ package broker
 import (
 	"slices"
 	"strings"
+
+	"queend/internal/queue/consume"
 )
 
 // Texts that clients see, spelled out so that the tests notice when one changes.
@@ -22,7 +24,7 @@ const (
 )
 
 // answers writes the results as words, one per item.
-func answers(results []AckResult) string {
+func answers(results []consume.AckResult) string {
 	var out []string
 	for _, r := range results {
 		word := "ok"

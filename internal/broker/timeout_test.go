@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // runFor advances the clock, and does the background work that is then due.
@@ -17,9 +20,9 @@ func (r *rig) runFor(d int64) {
 // renew extends the lease of a pop, and returns how many seconds it has left.
 func (p *popped) renew(seconds int64) (renewed int, left int64) {
 	p.r.Helper()
-	renewed, until, err := p.r.b.Extend(p.r.Context(), DefaultTenant, p.LeaseID.String(), seconds)
+	renewed, until, err := shortcut.Extend(p.r.Context(), p.r.b.Consumer, state.DefaultTenant, p.LeaseID.String(), seconds)
 	p.r.must(err)
-	return renewed, max(until-p.r.now, 0) / Second
+	return renewed, max(until-p.r.now, 0) / state.Second
 }
 
 // inBothDeliveries runs a test with the messages a and b, once as jobs and once in order.
@@ -38,14 +41,14 @@ func TestARenewedLeaseTimesOutAndIsChargedA21(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, parallel bool) {
 		for attempt := 1; attempt <= 2; attempt++ {
 			held := r.pop(2).attempt(attempt)
-			r.runFor(50 * Second)
+			r.runFor(50 * state.Second)
 			_, left := held.renew(60)
 			assert.Equal(r, left, int64(50), "the limit ends the renewal")
 			r.flushed()
 			r.reopen()
-			r.runFor(49 * Second)
+			r.runFor(49 * state.Second)
 			r.pop(2).want("")
-			r.pass(2 * Second)
+			r.pass(2 * state.Second)
 			renewed, _ := held.renew(60)
 			assert.Equal(r, renewed, 0)
 			r.must(r.b.Maintain())
@@ -64,7 +67,7 @@ func TestARenewedLeaseTimesOutAndIsChargedA21(t *testing.T) {
 func TestALeaseAsLongAsItsLimitIsNotClaimedBeforeItsChargeA21(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(2).want("a b")
-		r.pass(61 * Second)
+		r.pass(61 * state.Second)
 		r.pop(2).want("")
 		r.must(r.b.Maintain())
 		assert.Assert(r, strings.HasSuffix(r.deadLetters(), "a:timed out"))
@@ -74,7 +77,7 @@ func TestALeaseAsLongAsItsLimitIsNotClaimedBeforeItsChargeA21(t *testing.T) {
 func TestALeaseThatExpiresBeforeItsLimitIsNotChargedA21(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		r.pop(2).want("a b")
-		r.runFor(101 * Second)
+		r.runFor(101 * state.Second)
 		r.pop(2).want("a b")
 	}, "maxRunSeconds=100", "retryLimit=0")
 }
@@ -83,9 +86,9 @@ func TestANewLimitReachesALiveLeaseAndSparesWhatIsCompletedA21(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		held := r.pop(2)
 		held.ack("a=completed")
-		r.runFor(30 * Second)
-		r.options(func(o *Options) { o.MaxRunSeconds = 20 })
-		r.runFor(Second)
+		r.runFor(30 * state.Second)
+		r.options(func(o *state.Options) { o.MaxRunSeconds = 20 })
+		r.runFor(state.Second)
 		assert.Equal(r, r.deadLetters(), "b:timed out")
 	}, "retryLimit=0")
 }
@@ -94,7 +97,7 @@ func TestAReceiveHasNoLimitA21(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
 		assert.Equal(r, len(r.receiveAll("q").Messages), 2)
 		r.reopen()
-		r.runFor(Minute)
+		r.runFor(state.Minute)
 		assert.Equal(r, r.deadLetters(), "")
 		r.pop(2).want("")
 	}, "maxRunSeconds=10", "retryLimit=0")
@@ -104,6 +107,6 @@ func TestAllJobsOfALargeLeaseTimeOutA21(t *testing.T) {
 	r := newParallelRig(t, series("m", 200), "maxRunSeconds=10", "retryLimit=0")
 	r.pop(200)
 	r.flushed()
-	r.runFor(11 * Second)
+	r.runFor(11 * state.Second)
 	assert.Equal(t, r.page().Total, 200)
 }

@@ -10,10 +10,14 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/backup/fsck"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // bulkyTimer has a payload that does not compress.
-func bulkyTimer(key string, delay int64) TimerOp {
+func bulkyTimer(key string, delay int64) timer.Op {
 	op, noise := timerOp(key, delay), make([]byte, 48<<10)
 	rand.Read(noise)
 	op.Payload = []byte(`"` + base64.StdEncoding.EncodeToString(noise) + `"`)
@@ -23,8 +27,8 @@ func bulkyTimer(key string, delay int64) TimerOp {
 func (r *rig) compactTimers() {
 	r.Helper()
 	for range 3 {
-		r.pass(6 * Second)
-		r.must(r.b.timers.Compact())
+		r.pass(6 * state.Second)
+		r.must(r.b.Timers.Compact())
 	}
 }
 
@@ -44,38 +48,38 @@ func (r *rig) segmentBytes() (n int64) {
 
 func TestReplacedAndCancelledBodiesFreeTheirSpaceBesideALiveOne(t *testing.T) {
 	r := newRig(t)
-	r.applyTimers(timerOp("first", 30*Day))
+	r.applyTimers(timerOp("first", 30*state.Day))
 	for _, key := range series("m", 20) {
-		r.applyTimers(bulkyTimer("replaced", 30*Day), bulkyTimer(key, 30*Day))
+		r.applyTimers(bulkyTimer("replaced", 30*state.Day), bulkyTimer(key, 30*state.Day))
 	}
 	assert.Assert(t, r.segmentBytes() > 1500<<10)
 	for _, key := range series("m", 20) {
-		r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: key})
+		r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: key})
 	}
-	before := []*Timer{r.peekTimer("first"), r.peekTimer("replaced")}
+	before := []*timer.Info{r.peekTimer("first"), r.peekTimer("replaced")}
 	r.compactTimers()
 	left := r.segmentBytes()
 	assert.Assert(t, left < 200<<10, "%d bytes", left)
 
-	last := r.b.engine.Log.Last()
+	last := r.b.Engine.Log.Last()
 	r.compactTimers()
-	assert.Equal(t, r.b.engine.Log.Last(), last, "nothing is left to move")
+	assert.Equal(t, r.b.Engine.Log.Last(), last, "nothing is left to move")
 	r.close()
-	r.must(Verify(r.cfg.Dir, func(d Damage) { t.Errorf("%+v", d) }))
+	r.must(fsck.Verify(r.cfg.Dir, func(d fsck.Damage) { t.Errorf("%+v", d) }))
 	r.open()
-	assert.DeepEqual(t, []*Timer{r.peekTimer("first"), r.peekTimer("replaced")}, before)
-	r.fireAfter(30 * Day)
+	assert.DeepEqual(t, []*timer.Info{r.peekTimer("first"), r.peekTimer("replaced")}, before)
+	r.fireAfter(30 * state.Day)
 	r.consumeAll().want("first replaced")
 }
 
 func TestCompactionKeepsABodyThatItCannotRead(t *testing.T) {
 	r := newRig(t)
-	r.applyTimers(timerOp("bad", Day))
+	r.applyTimers(timerOp("bad", state.Day))
 	r.flushed()
 	for range 3 {
-		r.applyTimers(bulkyTimer("replaced", Day))
+		r.applyTimers(bulkyTimer("replaced", state.Day))
 	}
-	r.applyTimers(timerOp("replaced", Day))
+	r.applyTimers(timerOp("replaced", state.Day))
 	r.flushed()
 	path := byName(t, filepath.Join(r.cfg.Dir, "segments"))[0]
 	r.close()
@@ -84,25 +88,25 @@ func TestCompactionKeepsABodyThatItCannotRead(t *testing.T) {
 	flip(t, path, 30)
 	r.open()
 	r.compactTimers()
-	last := r.b.engine.Log.Last()
+	last := r.b.Engine.Log.Last()
 	r.compactTimers()
-	assert.Equal(t, r.b.engine.Log.Last(), last, "the other body is not moved again and again")
+	assert.Equal(t, r.b.Engine.Log.Last(), last, "the other body is not moved again and again")
 	r.close()
 	r.must(os.WriteFile(path, intact, 0o600))
 	r.open()
-	r.fireAfter(Day)
+	r.fireAfter(state.Day)
 	r.consumeAll().want("bad replaced")
 }
 
 func TestCompactionReportsAFailedReadAndTriesAgain(t *testing.T) {
 	c := newClockRig(t, 0)
-	c.applyTimers(timerOp("kept", Day))
-	c.applyTimers(bulkyTimer("wasted", Day))
+	c.applyTimers(timerOp("kept", state.Day))
+	c.applyTimers(bulkyTimer("wasted", state.Day))
 	assert.Assert(t, c.segmentBytes() > 40<<10)
-	c.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
+	c.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "wasted"})
 	restore := c.hide(filepath.Join(c.cfg.Dir, "segments"))
-	c.later(6 * Second)
-	c.must(c.b.timers.Compact())
+	c.later(6 * state.Second)
+	c.must(c.b.Timers.Compact())
 	restore()
 	assert.Assert(t, strings.Contains(c.logged.String(), "not a directory"), c.logged.String())
 	c.compactTimers()
@@ -112,10 +116,10 @@ func TestCompactionReportsAFailedReadAndTriesAgain(t *testing.T) {
 
 // populateMovedTimer makes a timer whose body a compaction has moved.
 func (r *rig) populateMovedTimer(queue string) {
-	kept, wasted := timerOp("moved", 70*Day), bulkyTimer("wasted", 70*Day)
+	kept, wasted := timerOp("moved", 70*state.Day), bulkyTimer("wasted", 70*state.Day)
 	kept.Queue, wasted.Queue, wasted.Payload = queue, queue, wasted.Payload[:8<<10]
 	r.applyTimers(kept, wasted)
-	r.applyTimers(TimerOp{Cancel: true, Queue: queue, Key: "wasted"})
+	r.applyTimers(timer.Op{Cancel: true, Queue: queue, Key: "wasted"})
 	r.compactTimers()
 }
 
@@ -124,42 +128,42 @@ func TestCompactionKeepsTheOrderOfTimersThatAreFiring(t *testing.T) {
 	r := newRig(t)
 	keys := series("m", 5000)
 	for from := 0; from < len(keys); from += 250 {
-		var ops []TimerOp
+		var ops []timer.Op
 		for i := from; i < from+250; i++ { // compaction goes by key, which is not the order of firing
 			op := timerOp(keys[i], 0)
-			op.Key, op.Instant, op.Delay = rand.Text(), true, r.now+Day+int64(i)*Millisecond
+			op.Key, op.Instant, op.Delay = rand.Text(), true, r.now+state.Day+int64(i)*state.Millisecond
 			ops = append(ops, op)
 		}
-		r.applyTimers(append(ops, bulkyTimer("wasted", Day))...)
-		r.applyTimers(bulkyTimer("wasted", Day))
+		r.applyTimers(append(ops, bulkyTimer("wasted", state.Day))...)
+		r.applyTimers(bulkyTimer("wasted", state.Day))
 	}
-	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
-	r.pass(Day + Minute)
+	r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "wasted"})
+	r.pass(state.Day + state.Minute)
 	compacted := make(chan error)
-	go func() { compacted <- r.b.timers.Compact() }()
-	r.must(r.b.FireTimers())
+	go func() { compacted <- r.b.Timers.Compact() }()
+	r.must(r.b.Timers.Fire())
 	r.must(<-compacted)
 	r.consumeAll().want(strings.Join(keys, " "))
 }
 
 // populateWastefulTimers makes timers whose bodies a compaction must move, and returns their keys in firing order.
 func (r *rig) populateWastefulTimers() []string {
-	keys, delay := series("m", 2000), 30*Day
+	keys, delay := series("m", 2000), 30*state.Day
 	for some := range slices.Chunk(keys, 250) {
-		ops := []TimerOp{bulkyTimer("wasted", delay)}
+		ops := []timer.Op{bulkyTimer("wasted", delay)}
 		for _, key := range some {
-			delay += Millisecond
+			delay += state.Millisecond
 			ops = append(ops, timerOp(key, delay))
 		}
 		r.applyTimers(ops...)
 	}
-	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "wasted"})
+	r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "wasted"})
 	return keys
 }
 
 // watchMoves calls see whenever bodies are being moved, with their size. No timer can fire meanwhile.
 func (r *rig) watchMoves(see func(bytes int64)) {
-	e := r.b.engine
+	e := r.b.Engine
 	e.Config.Now = func() int64 {
 		if bytes := e.Admission.Stats().Taken; bytes > 0 {
 			see(bytes)
@@ -180,22 +184,22 @@ func TestCompactionHoldsUpFiringOnlyForAPartOfTheTimersUnlessItIsOverdue(t *test
 		r.watchMoves(func(int64) {})
 		left := r.segmentBytes()
 		assert.Assert(t, left < 200<<10, "%d bytes", left)
-		r.fireAfter(31 * Day)
+		r.fireAfter(31 * state.Day)
 		r.consumeAll().want(strings.Join(keys, " "))
 		return largest
 	}
-	usual, overdue := largestMove(0), largestMove(Minute)
+	usual, overdue := largestMove(0), largestMove(state.Minute)
 	assert.Assert(t, 2*usual < overdue, "%d and %d bytes", usual, overdue)
 }
 
 func TestACompactionThatIsStoppedBetweenTwoPartsRemovesNoBody(t *testing.T) {
 	r := newRig(t)
 	keys := r.populateWastefulTimers()
-	r.watchMoves(func(int64) { r.b.engine.StopBackground() })
+	r.watchMoves(func(int64) { r.b.Engine.StopBackground() })
 	r.compactTimers()
-	assert.Assert(t, r.b.engine.Stopping())
+	assert.Assert(t, r.b.Engine.Stopping())
 	r.close()
 	r.open()
-	r.fireAfter(31 * Day)
+	r.fireAfter(31 * state.Day)
 	r.consumeAll().want(strings.Join(keys, " "))
 }

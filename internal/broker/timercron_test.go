@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 func TestT24_AStoredTimerKeepsItsAmbiguousExpressionUntilItIsCancelled(t *testing.T) {
@@ -16,11 +19,11 @@ func TestT24_AStoredTimerKeepsItsAmbiguousExpressionUntilItIsCancelled(t *testin
 		r.reopen()
 		assert.Equal(t, r.applyTimers(op)[0].DeliverAt, due)
 	}
-	r.fireAfter(60 * Minute)
-	assert.Equal(t, r.peekTimer("k").DeliverAt, due+60*Minute)
+	r.fireAfter(60 * state.Minute)
+	assert.Equal(t, r.peekTimer("k").DeliverAt, due+60*state.Minute)
 
 	r.reopen()
-	assert.Equal(t, r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "k"})[0].Cron, op.Cron)
-	_, err := r.b.ApplyTimers(r.Context(), DefaultTenant, nil, []TimerOp{op})
+	assert.Equal(t, r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "k"})[0].Cron, op.Cron)
+	_, err := r.b.Timers.Apply(r.Context(), state.DefaultTenant, nil, []timer.Op{op})
 	assert.ErrorContains(t, err, "can be read in two ways")
 }

@@ -5,13 +5,19 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
-func (r *rig) setEncryption(on bool) { r.options(func(o *Options) { o.EncryptionEnabled = on }) }
+func (r *rig) setEncryption(on bool) { r.options(func(o *state.Options) { o.EncryptionEnabled = on }) }
 
 func (r *rig) wantEncryption(want bool) {
 	r.Helper()
-	assert.Equal(r.T, r.b.engine.State.Queue(DefaultTenant, "q").Options.EncryptionEnabled, want)
+	assert.Equal(r.T, r.b.Engine.State.Queue(state.DefaultTenant, "q").Options.EncryptionEnabled, want)
 }
 
 func TestT27_ADeletedEncryptedQueueComesBackEncrypted(t *testing.T) {
@@ -23,20 +29,20 @@ func TestT27_ADeletedEncryptedQueueComesBackEncrypted(t *testing.T) {
 				leave(r)
 				r.setEncryption(true)
 				r.deleteQueue("q")
-				r.must(r.b.FireTimers())
+				r.must(r.b.Timers.Fire())
 				r.reopen()
 				r.maintenance(false)
-				r.must(r.b.DrainSpool())
-				r.fireAfter(Hour)
+				r.must(r.b.Producer.DrainSpool())
+				r.fireAfter(state.Hour)
 				r.wantEncryption(true)
-				assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+				assert.Equal(t, r.b.Engine.State.Rows.Len(), 0)
 			})
 		}
 	}
-	f("a timer", func(r *rig) { r.applyTimers(timerOp("k", Minute)) })
+	f("a timer", func(r *rig) { r.applyTimers(timerOp("k", state.Minute)) })
 	f("a recurring timer", func(r *rig) { r.applyTimers(hourly()) })
 	f("a delayed push", func(r *rig) {
-		r.pushItems([]PushItem{{Queue: "q", Payload: []byte("1"), Delay: &Delay{Micros: Minute}}})
+		r.pushItems([]produce.PushItem{{Queue: "q", Payload: []byte("1"), Delay: &produce.Delay{Micros: state.Minute}}})
 	})
 	f("a spooled push", func(r *rig) {
 		r.maintenance(true)
@@ -45,16 +51,16 @@ func TestT27_ADeletedEncryptedQueueComesBackEncrypted(t *testing.T) {
 }
 
 func TestT27_TheDeadLetterOfATimerBringsEncryptionBack(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
-	r.applyTimers(bulkyTimer("k", Minute))
+	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
+	r.applyTimers(bulkyTimer("k", state.Minute))
 	r.setEncryption(true)
 	r.deleteQueue("q")
 	r.cfg.EntryMaxBytes = 1 << 10
 	r.reopen()
 	for range 5 {
-		r.fireAfter(Minute)
+		r.fireAfter(state.Minute)
 	}
-	assert.Equal(t, r.b.TimerStats().DeadLetters, uint64(1))
+	assert.Equal(t, r.b.Timers.Stats().DeadLetters, uint64(1))
 	r.wantEncryption(true)
 }
 
@@ -63,9 +69,9 @@ func TestT27_TheNameEncryptsUntilAQueueIsConfiguredOtherwise(t *testing.T) {
 	r.deleteQueue("q")
 	r.applyTimers(hourly())
 	assert.Assert(t, r.peekTimer("tick").Encrypted)
-	r.applyTimers(TimerOp{Cancel: true, Queue: "q", Key: "tick"})
+	r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "tick"})
 	for _, merge := range []bool{true, false} {
-		r.must(errorOnly(r.b.Configure(r.Context(), Configure{Tenant: DefaultTenant, Queue: "q", Merge: merge})))
+		r.must(errorOnly(r.b.Admin.Configure(r.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Merge: merge})))
 		r.wantEncryption(merge)
 		r.deleteQueue("q")
 	}
@@ -76,34 +82,34 @@ func TestT27_TheNameEncryptsUntilAQueueIsConfiguredOtherwise(t *testing.T) {
 // An earlier version has left no row when it deleted a queue, and neither does this deletion.
 func TestT27_AnEncryptedPayloadCreatesAnEncryptedQueue(t *testing.T) {
 	r := encryptedRig(t)
-	r.applyTimers(timerOp("k", Minute))
+	r.applyTimers(timerOp("k", state.Minute))
 	r.setEncryption(false)
 	r.deleteQueue("q")
-	r.fireAfter(Minute)
+	r.fireAfter(state.Minute)
 	r.wantEncryption(true)
 }
 
 func TestT27_AnEncryptedDeadLetterCreatesAnEncryptedQueue(t *testing.T) {
 	r := encryptedRig(t)
-	r.applyTimers(bulkyTimer("k", Minute))
+	r.applyTimers(bulkyTimer("k", state.Minute))
 	r.setEncryption(false)
 	r.deleteQueue("q")
 	r.cfg.EntryMaxBytes = 1 << 10
 	r.reopen()
 	for range 5 {
-		r.fireAfter(Minute)
+		r.fireAfter(state.Minute)
 	}
-	assert.Equal(t, r.b.TimerStats().DeadLetters, uint64(1))
+	assert.Equal(t, r.b.Timers.Stats().DeadLetters, uint64(1))
 	r.wantEncryption(true)
 }
 
 // populateEncryptedName deletes an encrypted queue that has a timer.
 func (r *rig) populateEncryptedName(queue string) {
-	op := timerOp("outlives", 80*Day)
+	op := timerOp("outlives", 80*state.Day)
 	op.Queue = queue
 	r.applyTimers(op)
-	_, err := r.b.Configure(r.Context(), Configure{
-		Tenant: DefaultTenant, Queue: queue, Settings: []Setting{{Name: "encryptionEnabled", Bool: true}},
+	_, err := r.b.Admin.Configure(r.Context(), admin.Configure{
+		Tenant: state.DefaultTenant, Queue: queue, Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}},
 	})
 	r.must(err)
 	r.deleteQueue(queue)
@@ -114,25 +120,25 @@ func TestT27_EncryptionOutlivesAQueue(t *testing.T) {
 	for _, days := range []int64{0, 400} {
 		r.deleteQueue("q")
 		r.reopen()
-		r.fireAfter(days * Day)
+		r.fireAfter(days * state.Day)
 		r.push("a")
 		r.wantEncryption(true)
 	}
-	r.fireAfter(Minute)
-	assert.Equal(t, r.b.engine.State.Rows.Len(), 0)
+	r.fireAfter(state.Minute)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), 0)
 }
 
 func TestT27_TheNamesOfTemporaryQueuesAreBounded(t *testing.T) {
 	const kept = 10_000
 	r := encryptedRig(t)
 	for _, name := range series("temporary-", kept+64) {
-		settings := []Setting{{Name: "encryptionEnabled", Bool: true}}
-		r.must(errorOnly(r.b.Configure(r.Context(), Configure{Tenant: DefaultTenant, Queue: name, Settings: settings})))
+		settings := []state.Setting{{Name: "encryptionEnabled", Bool: true}}
+		r.must(errorOnly(r.b.Admin.Configure(r.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: name, Settings: settings})))
 		r.deleteQueue(name)
 	}
-	r.fireAfter(29 * Day)
-	assert.Equal(t, r.b.engine.State.Rows.Len(), kept+64)
-	r.fireAfter(2 * Day)
-	r.fireAfter(Minute)
-	assert.Equal(t, r.b.engine.State.Rows.Len(), kept)
+	r.fireAfter(29 * state.Day)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), kept+64)
+	r.fireAfter(2 * state.Day)
+	r.fireAfter(state.Minute)
+	assert.Equal(t, r.b.Engine.State.Rows.Len(), kept)
 }

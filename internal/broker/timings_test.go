@@ -15,9 +15,9 @@ func (r *rig) meteredRounds(pause int64) {
 		if task.Tick != nil {
 			task.Run = steps(func() { task.Tick() })
 		}
-		before := r.b.Timings()
-		r.must(r.b.engine.RunOnce(task))
-		after := r.b.Timings()
+		before := r.b.Engine.Timings()
+		r.must(r.b.Engine.RunOnce(task))
+		after := r.b.Engine.Timings()
 		assert.Equal(r, after.LockWaits, before.LockWaits, "%v took the lock as a request", task.Job)
 		listed := false
 		for i, job := range after.Jobs {
@@ -48,11 +48,11 @@ func TestEachHoldOfTheLockCountsForTheJobThatTakesIt(t *testing.T) {
 		r.flushed()
 	}
 	r.push("tail")
-	for _, pause := range []int64{Second, Minute, state.Hour, Minute, 2 * state.Day, state.Hour, state.Hour} {
+	for _, pause := range []int64{state.Second, state.Minute, state.Hour, state.Minute, 2 * state.Day, state.Hour, state.Hour} {
 		r.meteredRounds(pause)
 	}
 	assert.Assert(t, len(r.coldKeys()) > 0)
-	r.options(func(o *Options) { o.MaxWaitTimeSeconds = 60 })
+	r.options(func(o *state.Options) { o.MaxWaitTimeSeconds = 60 })
 	for range 4 {
 		r.meteredRounds(30 * state.Day)
 	}
@@ -61,11 +61,11 @@ func TestEachHoldOfTheLockCountsForTheJobThatTakesIt(t *testing.T) {
 
 func TestRequestsCountForNoJob(t *testing.T) {
 	r := newRig(t)
-	before := r.b.Timings()
+	before := r.b.Engine.Timings()
 	r.push("a", "b")
-	r.must(r.b.store.CheckpointNow(true, true)) // as a backup does
+	r.must(r.b.Store.CheckpointNow(true, true)) // as a backup does
 	r.pop(2).ack("b=completed")
-	r.b.Gauges()
-	assert.DeepEqual(t, r.b.Timings().Jobs, before.Jobs)
-	assert.Assert(t, r.b.Timings().LockWaits[0] > before.LockWaits[0])
+	r.b.Inspect.Gauges()
+	assert.DeepEqual(t, r.b.Engine.Timings().Jobs, before.Jobs)
+	assert.Assert(t, r.b.Engine.Timings().LockWaits[0] > before.LockWaits[0])
 }

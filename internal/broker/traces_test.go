@@ -7,20 +7,22 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/inspect/telemetry"
 	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 func (r *rig) trace(pid, txn, data string, names ...string) queend.ID {
 	r.Helper()
-	id, err := r.b.RecordTrace(context.Background(), DefaultTenant,
-		TraceEntry{PartitionID: pid, TxnID: txn, Data: []byte(data), Names: names})
+	id, err := r.b.Telemetry.RecordTrace(context.Background(), state.DefaultTenant,
+		telemetry.TraceEntry{PartitionID: pid, TxnID: txn, Data: []byte(data), Names: names})
 	r.must(err)
 	return id
 }
 
-func (r *rig) tracesOf(pid, txn string) []Trace {
+func (r *rig) tracesOf(pid, txn string) []telemetry.Trace {
 	r.Helper()
-	traces, err := r.b.TracesOf(context.Background(), DefaultTenant, pid, txn)
+	traces, err := shortcut.TracesOf(context.Background(), r.b.Telemetry, state.DefaultTenant, pid, txn)
 	r.must(err)
 	return traces
 }
@@ -28,7 +30,7 @@ func (r *rig) tracesOf(pid, txn string) []Trace {
 // named lists the data of a page of traces with a name and their total.
 func (r *rig) named(name string, limit, offset int) string {
 	r.Helper()
-	page, err := r.b.TracesByName(context.Background(), DefaultTenant, name, limit, offset)
+	page, err := shortcut.TracesByName(context.Background(), r.b.Telemetry, state.DefaultTenant, name, limit, offset)
 	r.must(err)
 	var out []string
 	for _, tr := range page.Traces {
@@ -39,7 +41,7 @@ func (r *rig) named(name string, limit, offset int) string {
 
 func (r *rig) traceNames() string {
 	r.Helper()
-	page, err := r.b.TraceNames(context.Background(), DefaultTenant, 10, 0)
+	page, err := r.b.Telemetry.TraceNames(context.Background(), state.DefaultTenant, 10, 0)
 	r.must(err)
 	var out []string
 	for _, n := range page.Names {
@@ -53,9 +55,9 @@ func TestTracesAreFoundByAddressAndByName(t *testing.T) {
 		t.Run(at, func(t *testing.T) {
 			r := newRig(t)
 			r.trace("p1", "a", "1", "x")
-			r.later(Second)
+			r.later(state.Second)
 			r.trace("p1", "a", "2", "x", "y", "x")
-			r.later(Second)
+			r.later(state.Second)
 			r.trace("p1", "b", "3", "x")
 			r.trace("p", "1a", "4")
 			switch at {
@@ -65,7 +67,7 @@ func TestTracesAreFoundByAddressAndByName(t *testing.T) {
 				r.reopen()
 			}
 			if got := r.tracesOf("p1", "a"); len(got) != 2 || string(got[0].Data) != "1" || string(got[1].Data) != "2" ||
-				got[0].EventType != "info" || got[0].Group != QueueMode || got[1].At <= got[0].At {
+				got[0].EventType != "info" || got[0].Group != state.QueueMode || got[1].At <= got[0].At {
 				t.Errorf("traces of a: %+v", got)
 			}
 			if got := r.tracesOf("p1", "c"); len(got) != 0 {
@@ -101,9 +103,9 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 	r.trace("p", "a", "1", "x")
 	r.cfg.TraceRetentionSeconds = 60
 	r.reopen()
-	r.later(30 * Second)
+	r.later(30 * state.Second)
 	r.trace("p", "b", "2", "x", "y")
-	r.later(31 * Second)
+	r.later(31 * state.Second)
 	r.b.retention.Run()
 	if got := r.tracesOf("p", "a"); len(got) != 0 {
 		t.Errorf("an old trace is left: %+v", got)
@@ -111,7 +113,7 @@ func TestTracesGoWithTheirRetention(t *testing.T) {
 	if got, want := r.traceNames(), "x:1/1 y:1/1 of 2"; got != want {
 		t.Errorf("names: %s, want %s", got, want)
 	}
-	r.later(Minute)
+	r.later(state.Minute)
 	r.b.retention.Run()
 	if got, want := r.traceNames(), " of 0"; got != want {
 		t.Errorf("names: %s, want %s", got, want)
@@ -122,17 +124,17 @@ func TestTracesAreNoQueue(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.trace("p", "a", "1", "x")
-	queues, err := r.b.Queues(context.Background(), DefaultTenant)
+	queues, err := shortcut.Queues(context.Background(), r.b.Query, state.DefaultTenant)
 	r.must(err)
 	if len(queues) != 1 || queues[0].Name != "q" {
 		t.Errorf("queues %+v", queues)
 	}
-	o, err := r.b.Overview(context.Background(), DefaultTenant)
+	o, err := r.b.Query.Overview(context.Background(), state.DefaultTenant)
 	r.must(err)
 	if o.Counts.Total != 1 {
 		t.Errorf("overview %+v", o)
 	}
-	if _, err := r.b.QueueDetail(context.Background(), DefaultTenant, state.TracesQueue); err == nil {
+	if _, err := shortcut.QueueDetail(context.Background(), r.b.Query, state.DefaultTenant, state.TracesQueue); err == nil {
 		t.Error("the queue of the traces has a detail")
 	}
 	if res := r.popReq(); len(res.Messages) != 1 {
@@ -143,7 +145,7 @@ func TestTracesAreNoQueue(t *testing.T) {
 func TestTracesOfTenantsStayApart(t *testing.T) {
 	r := newRig(t)
 	r.trace("p", "a", "1", "x")
-	traces, err := r.b.TracesOf(context.Background(), queend.ID{15: 9}, "p", "a")
+	traces, err := shortcut.TracesOf(context.Background(), r.b.Telemetry, queend.ID{15: 9}, "p", "a")
 	r.must(err)
 	if len(traces) != 0 {
 		t.Errorf("another tenant sees %+v", traces)

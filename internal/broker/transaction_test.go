@@ -5,26 +5,29 @@ import (
 	"testing"
 
 	"queend"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
-func txnPush(queue, part, id string) TxnOp {
-	return TxnOp{Push: &PushItem{Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte("1")}}
+func txnPush(queue, part, id string) consume.TxnOp {
+	return consume.TxnOp{Push: &produce.PushItem{Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte("1")}}
 }
 
 // txnAcks makes operations of ack items of queue mode.
-func (r *rig) txnAcks(lease, call string) []TxnOp {
+func (r *rig) txnAcks(lease, call string) []consume.TxnOp {
 	r.Helper()
-	var ops []TxnOp
+	var ops []consume.TxnOp
 	for _, it := range ackCallOf(r.T, r.part("p").UUID, lease, call) {
-		ops = append(ops, TxnOp{Ack: &it})
+		ops = append(ops, consume.TxnOp{Ack: &it})
 	}
 	return ops
 }
 
-func (r *rig) transact(ops []TxnOp, leases ...string) TxnOutcome {
+func (r *rig) transact(ops []consume.TxnOp, leases ...string) consume.TxnOutcome {
 	r.Helper()
-	out, err := r.b.Transaction(r.Context(), DefaultTenant, nil, ops, leases)
+	out, err := r.b.Consumer.Transaction(r.Context(), state.DefaultTenant, nil, ops, leases, consume.Riders{})
 	r.must(err)
 	if out.ID.IsZero() || out.Success != (out.Reason == "") || !out.Success && len(out.Results) != 0 {
 		r.Fatalf("outcome %+v", out)
@@ -50,7 +53,7 @@ func TestR110_ATransactionIsAllOrNothing(t *testing.T) {
 	if got := r.deadLetters(); got != "b:"+retriesExhausted {
 		t.Fatalf("dead letters %q", got)
 	}
-	if res := r.popReq(func(q *PopRequest) { q.Queue = "out" }); len(res.Messages) != 2 {
+	if res := r.popReq(func(q *consume.PopRequest) { q.Queue = "out" }); len(res.Messages) != 2 {
 		t.Fatalf("popped %d", len(res.Messages))
 	}
 }
@@ -60,12 +63,12 @@ func TestR111_APushedIDInItsWindowRollsBack(t *testing.T) {
 	r.push("a")
 	p := r.pop(1)
 	r.pushTo("out", "x", "1")
-	ops := append([]TxnOp{txnPush("out", "x", "1"), txnPush("fresh", "x", "2")}, r.txnAcks(p.LeaseID.String(), "a=completed")...)
+	ops := append([]consume.TxnOp{txnPush("out", "x", "1"), txnPush("fresh", "x", "2")}, r.txnAcks(p.LeaseID.String(), "a=completed")...)
 	out := r.transact(ops)
 	if out.Reason != "duplicate" || !strings.HasPrefix(out.Error, "QDUP") {
 		t.Fatalf("%+v", out)
 	}
-	if r.b.engine.State.Queue(DefaultTenant, "fresh") != nil || r.cursor(QueueMode) != -1 {
+	if r.b.Engine.State.Queue(state.DefaultTenant, "fresh") != nil || r.cursor(state.QueueMode) != -1 {
 		t.Error("a rolled back transaction did something")
 	}
 }
@@ -84,23 +87,23 @@ func TestR112_ARefusedAckRollsBack(t *testing.T) {
 		{lease, "a=failed b=completed", "QTXN " + errPassed + "; transaction rolled back"},
 		{lease, "b=completed~5", "QTXN " + errDelayStatus + "; transaction rolled back"},
 	} {
-		out := r.transact(append([]TxnOp{txnPush("out", "x", "1")}, r.txnAcks(c.lease, c.call)...))
+		out := r.transact(append([]consume.TxnOp{txnPush("out", "x", "1")}, r.txnAcks(c.lease, c.call)...))
 		if out.Reason != "rejected_ack" || out.Error != c.want {
 			t.Errorf("%s: %q, %q", c.call, out.Reason, out.Error)
 		}
 	}
-	it := AckItem{TxnID: []byte("a"), Partition: "nowhere", Signal: Completed, DelayMS: -1}
-	if out := r.transact([]TxnOp{{Ack: &it}}); out.Reason != "rejected_ack" {
+	it := consume.AckItem{TxnID: []byte("a"), Partition: "nowhere", Signal: consume.Completed, DelayMS: -1}
+	if out := r.transact([]consume.TxnOp{{Ack: &it}}); out.Reason != "rejected_ack" {
 		t.Errorf("%+v", out)
 	}
-	if out := r.transact([]TxnOp{{Ack: &it, Group: "nobody"}}); out.Reason != "rejected_ack" {
+	if out := r.transact([]consume.TxnOp{{Ack: &it, Group: "nobody"}}); out.Reason != "rejected_ack" {
 		t.Errorf("%+v", out)
 	}
 	// completed at the cursor is a no-op that commits.
 	if out := r.transact(r.txnAcks(lease, "a=completed b=retry")); !out.Success {
 		t.Errorf("%+v", out)
 	}
-	if r.b.engine.State.Queue(DefaultTenant, "out") != nil {
+	if r.b.Engine.State.Queue(state.DefaultTenant, "out") != nil {
 		t.Error("a rolled back transaction pushed")
 	}
 	r.pop(10).want("b c").attempt(2)
@@ -127,7 +130,7 @@ func TestR113_AckWithoutALeaseIsFencedByTheRequiredOnes(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	first := r.pop(1)
-	r.pass(61 * Second)
+	r.pass(61 * state.Second)
 	second := r.pop(3)
 	one, two := first.LeaseID.String(), second.LeaseID.String()
 	for _, c := range []struct {
@@ -159,12 +162,12 @@ func TestR114_AcksAreGuardedBeforePushes(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.pop(1)
-	ops := append([]TxnOp{txnPush("q", "p", "a")}, r.txnAcks("wrong", "a=completed")...)
+	ops := append([]consume.TxnOp{txnPush("q", "p", "a")}, r.txnAcks("wrong", "a=completed")...)
 	if out := r.transact(ops); out.Reason != "rejected_ack" {
 		t.Errorf("%+v", out)
 	}
 	// Acks see the state before the pushes.
-	ops = append([]TxnOp{txnPush("q", "p", "new")}, r.txnAcks("", "new=completed")...)
+	ops = append([]consume.TxnOp{txnPush("q", "p", "new")}, r.txnAcks("", "new=completed")...)
 	if out := r.transact(ops); out.Error != txnUnknown {
 		t.Errorf("%+v", out)
 	}
@@ -175,18 +178,18 @@ func TestTransactionShapesAreRefused(t *testing.T) {
 	if out := r.transact(nil); out.Reason != "bad_request" {
 		t.Errorf("%+v", out)
 	}
-	if out := r.transact([]TxnOp{txnPush(strings.Repeat("x", 500), "p", "1")}); out.Reason != "name_too_long" {
+	if out := r.transact([]consume.TxnOp{txnPush(strings.Repeat("x", 500), "p", "1")}); out.Reason != "name_too_long" {
 		t.Errorf("%+v", out)
 	}
 	r.push("a")
 	r.pop(1)
-	r.b.engine.Locked(func() {
-		b := r.b.engine.Begin()
+	r.b.Engine.Locked(func() {
+		b := r.b.Engine.Begin()
 		b.Add(&state.FlagsSet{Maintenance: true})
-		r.b.engine.Commit(b)
+		r.b.Engine.Commit(b)
 	})
-	_, err := r.b.Transaction(t.Context(), DefaultTenant, nil, []TxnOp{txnPush("q", "p", "1")}, nil)
-	r.wantCode(err, CodeMaintenance)
+	_, err := r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{txnPush("q", "p", "1")}, nil, consume.Riders{})
+	r.wantCode(err, engine.CodeMaintenance)
 	if out := r.transact(r.txnAcks("", "a=completed")); !out.Success {
 		t.Errorf("acks only: %+v", out)
 	}

@@ -27,8 +27,8 @@ type Turn struct {
 
 // BeginTurn begins a turn. The caller must end it, and use it on one goroutine at a time.
 func (b *Broker) BeginTurn() *Turn {
-	b.engine.Log.BeginTurn()
-	return &Turn{b: b, began: b.engine.Uptime()}
+	b.Engine.Log.BeginTurn()
+	return &Turn{b: b, began: b.Engine.Uptime()}
 }
 
 // End returns when everything that the turn has done is durable. After an error none of the
@@ -36,15 +36,15 @@ func (b *Broker) BeginTurn() *Turn {
 // clears the Turn, so a long poll that still points to it keeps no messages in memory.
 func (t *Turn) End() error {
 	defer func() { *t = Turn{} }()
-	t.b.engine.Budget.NoteWait(t.b.engine.Uptime() - t.began)
-	if err := t.b.engine.Log.EndTurn(); err != nil {
+	t.b.Engine.Budget.NoteWait(t.b.Engine.Uptime() - t.began)
+	if err := t.b.Engine.Log.EndTurn(); err != nil {
 		return err
 	}
-	if err := t.b.consumer.CheckLeases(&t.others); err != nil {
+	if err := t.b.Consumer.CheckLeases(&t.others); err != nil {
 		return err
 	}
-	t.b.producer.CountPushes(&t.pushes)
-	t.b.consumer.CountBatch(&t.others)
+	t.b.Producer.CountPushes(&t.pushes)
+	t.b.Consumer.CountBatch(&t.others)
 	return nil
 }
 
@@ -52,48 +52,48 @@ func (t *Turn) End() error {
 // delaying any message. Such a turn should share the commit of the next push, instead of
 // making that push wait for a commit of its own.
 func (t *Turn) CanWait() (can bool) {
-	return t.pushes.Requests == 0 && t.rows.Calls == 0 && t.b.consumer.CanDelay(&t.others)
+	return t.pushes.Requests == 0 && t.rows.Calls == 0 && t.b.Consumer.CanDelay(&t.others)
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
-func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
+func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items []produce.PushItem) ([]produce.PushResult, error) {
 	return t.PushInto(nil, tenant, producer, items)
 }
 
 // PushInto is Push, but stores the results in the memory of buffer if that is large enough.
-func (t *Turn) PushInto(buffer []PushResult, tenant queend.ID, producer *string, items []PushItem) ([]PushResult, error) {
-	return t.b.producer.PushInBatch(&t.pushes, buffer, tenant, producer, items)
+func (t *Turn) PushInto(buffer []produce.PushResult, tenant queend.ID, producer *string, items []produce.PushItem) ([]produce.PushResult, error) {
+	return t.b.Producer.PushInBatch(&t.pushes, buffer, tenant, producer, items)
 }
 
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.
-func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []AckItem) ([]AckResult, error) {
-	return t.b.consumer.AckInBatch(&t.others, tenant, group, items)
+func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []consume.AckItem) ([]consume.AckResult, error) {
+	return t.b.Consumer.AckInBatch(&t.others, tenant, group, items)
 }
 
 // Send is Broker.Send within the turn. Errors are those of Broker.Send, or ErrMustWait.
-func (t *Turn) Send(_ context.Context, r *SendRequest) ([]Sent, error) {
-	return t.b.producer.SendInBatch(&t.pushes, r)
+func (t *Turn) Send(_ context.Context, r *produce.SendRequest) ([]produce.Sent, error) {
+	return t.b.Producer.SendInBatch(&t.pushes, r)
 }
 
 // Settle is Broker.Settle within the turn. It never fails.
-func (t *Turn) Settle(_ context.Context, r *SettleRequest) ([]ReceiptStatus, error) {
-	results, _ := t.b.consumer.SettleInBatch(&t.others, r)
+func (t *Turn) Settle(_ context.Context, r *consume.SettleRequest) ([]consume.ReceiptStatus, error) {
+	results, _ := t.b.Consumer.SettleInBatch(&t.others, r)
 	return results, nil
 }
 
 // KV is Broker.KV within the turn. It returns ErrMustWait for a call that is not small.
-func (t *Turn) KV(_ context.Context, tenant queend.ID, ops []KVOp) (KVOutcome, error) {
-	return t.b.rows.RunInBatch(&t.rows, tenant, ops)
+func (t *Turn) KV(_ context.Context, tenant queend.ID, ops []kv.Op) (kv.Outcome, error) {
+	return t.b.KV.RunInBatch(&t.rows, tenant, ops)
 }
 
 // Pop begins a pop. onWake is called when a turn should call Next again. It may run on any
 // goroutine and with locks held, so it must only record that the poll is ready.
-func (t *Turn) Pop(req *PopRequest, onWake func()) (*Poll, error) {
-	return t.b.consumer.BeginPoll(req, onWake)
+func (t *Turn) Pop(req *consume.PopRequest, onWake func()) (*consume.Poll, error) {
+	return t.b.Consumer.BeginPoll(req, onWake)
 }
 
 // Next tries to claim messages. If done is false, onWake will be called later. Errors are
 // those of Broker.Pop.
-func (t *Turn) Next(q *Poll) (res *PopResult, done bool, err error) {
-	return t.b.consumer.PollInBatch(&t.others, q)
+func (t *Turn) Next(q *consume.Poll) (res *consume.PopResult, done bool, err error) {
+	return t.b.Consumer.PollInBatch(&t.others, q)
 }

@@ -5,6 +5,11 @@ import (
 	"runtime"
 	"testing"
 	"weak"
+
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // Tests of the broker do every other operation in a turn, as an event loop does.
@@ -22,34 +27,34 @@ func (r *rig) turn(f func(*Turn)) {
 	r.must(t.End())
 }
 
-func (r *rig) storeEitherWay(items []PushItem) (results []PushResult, err error) {
+func (r *rig) storeEitherWay(items []produce.PushItem) (results []produce.PushResult, err error) {
 	r.Helper()
-	err = ErrMustWait
+	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.turn(func(t *Turn) { results, err = t.Push(context.Background(), DefaultTenant, nil, items) })
+		r.turn(func(t *Turn) { results, err = t.Push(context.Background(), state.DefaultTenant, nil, items) })
 	}
-	if err == ErrMustWait {
-		return r.b.Push(context.Background(), DefaultTenant, nil, items)
+	if err == engine.ErrMustWait {
+		return r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	}
 	return results, err
 }
 
-func (r *rig) ackEitherWay(group string, items []AckItem) (results []AckResult, err error) {
+func (r *rig) ackEitherWay(group string, items []consume.AckItem) (results []consume.AckResult, err error) {
 	r.Helper()
-	err = ErrMustWait
+	err = engine.ErrMustWait
 	if r.inTurn() {
-		r.turn(func(t *Turn) { results, err = t.Ack(context.Background(), DefaultTenant, group, items) })
+		r.turn(func(t *Turn) { results, err = t.Ack(context.Background(), state.DefaultTenant, group, items) })
 	}
-	if err == ErrMustWait {
-		return r.b.Ack(context.Background(), DefaultTenant, group, items)
+	if err == engine.ErrMustWait {
+		return r.b.Consumer.Ack(context.Background(), state.DefaultTenant, group, items)
 	}
 	return results, err
 }
 
-func (r *rig) popEitherWay(req PopRequest) (*PopResult, error) {
+func (r *rig) popEitherWay(req consume.PopRequest) (*consume.PopResult, error) {
 	r.Helper()
 	if !r.inTurn() {
-		return r.b.Pop(context.Background(), req)
+		return r.b.Consumer.Pop(context.Background(), req)
 	}
 	return r.newPoll(req).wait()
 }
@@ -57,12 +62,12 @@ func (r *rig) popEitherWay(req PopRequest) (*PopResult, error) {
 // polled is a pop that runs in turns.
 type polled struct {
 	r *rig
-	*Poll
+	*consume.Poll
 	looks chan struct{}
 	err   error // of its beginning
 }
 
-func (r *rig) newPoll(req PopRequest) *polled {
+func (r *rig) newPoll(req consume.PopRequest) *polled {
 	r.Helper()
 	q := &polled{r: r, looks: make(chan struct{}, 1)}
 	r.turn(func(t *Turn) {
@@ -77,7 +82,7 @@ func (r *rig) newPoll(req PopRequest) *polled {
 }
 
 // next makes one attempt.
-func (q *polled) next() (res *PopResult, done bool, err error) {
+func (q *polled) next() (res *consume.PopResult, done bool, err error) {
 	q.r.Helper()
 	if q.err != nil {
 		return nil, true, q.err
@@ -87,7 +92,7 @@ func (q *polled) next() (res *PopResult, done bool, err error) {
 }
 
 // wait makes an attempt after each wake-up.
-func (q *polled) wait() (*PopResult, error) {
+func (q *polled) wait() (*consume.PopResult, error) {
 	q.r.Helper()
 	for {
 		if res, done, err := q.next(); done {
@@ -115,7 +120,7 @@ func (q *polled) told() bool {
 	}
 }
 
-var parked = PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 100, Mode: "all", Wait: true, TimeoutMS: 10_000}
+var parked = consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 100, Mode: "all", Wait: true, TimeoutMS: 10_000}
 
 func TestAPushWakesAPollWithinItsTurn(t *testing.T) {
 	r := newRig(t)
@@ -124,7 +129,7 @@ func TestAPushWakesAPollWithinItsTurn(t *testing.T) {
 		t.Fatalf("done %v, %v", done, err)
 	}
 	r.turn(func(turn *Turn) {
-		_, err := turn.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+		_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
 		r.must(err)
 		if !q.told() {
 			t.Fatal("the poll was not told")
@@ -141,11 +146,11 @@ func TestAPollEndsWithItsTime(t *testing.T) {
 	r := newRig(t)
 	q := r.newPoll(parked)
 	q.next()
-	r.pass(11 * Second)
+	r.pass(11 * state.Second)
 	if !q.told() {
 		t.Fatal("the poll was not told")
 	}
-	if res, done, err := q.next(); !done || err != nil || res.Empty != EmptyTimeout {
+	if res, done, err := q.next(); !done || err != nil || res.Empty != consume.EmptyTimeout {
 		t.Fatalf("done %v, %+v, %v", done, res, err)
 	}
 }
@@ -198,7 +203,7 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 	if res, err := other.wait(); err != nil || len(res.Messages) != 1 {
 		t.Fatalf("%+v, %v", res, err)
 	}
-	files := r.b.store.Files
+	files := r.b.Store.Files
 	for held := 1; held > 0; { // until the last reading has ended
 		runtime.Gosched()
 		held = files.Pinned()
@@ -206,28 +211,28 @@ func TestAPollThatLeavesWhileItReadsHoldsNothing(t *testing.T) {
 }
 
 func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.AdmitBytes = 1000 })
-	big := []PushItem{{Queue: "q", Partition: "p", Payload: make([]byte, 900)}}
+	r := newRig(t, func(c *engine.Config) { c.AdmitBytes = 1000 })
+	big := []produce.PushItem{{Queue: "q", Partition: "p", Payload: make([]byte, 900)}}
 	for i := range big[0].Payload {
 		big[0].Payload[i] = '1'
 	}
 	r.turn(func(turn *Turn) {
-		if _, err := turn.Push(context.Background(), DefaultTenant, nil, big); err != nil {
+		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := turn.Push(context.Background(), DefaultTenant, nil, big); err != ErrMustWait {
+		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("the write budget is full: %v", err)
 		}
 	})
 	r.turn(func(turn *Turn) { // the first one is durable
-		if _, err := turn.Push(context.Background(), DefaultTenant, nil, big); err != nil {
+		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != nil {
 			t.Fatal(err)
 		}
 	})
-	_, err := r.b.SetMaintenance(context.Background(), true)
+	_, err := r.b.Admin.SetMaintenance(context.Background(), true)
 	r.must(err)
 	r.turn(func(turn *Turn) {
-		if _, err := turn.Push(context.Background(), DefaultTenant, nil, big); err != ErrMustWait {
+		if _, err := turn.Push(context.Background(), state.DefaultTenant, nil, big); err != engine.ErrMustWait {
 			t.Fatalf("maintenance spools pushes: %v", err)
 		}
 	})
@@ -236,13 +241,13 @@ func TestATurnLeavesToOthersWhatMustWait(t *testing.T) {
 func TestATurnCountsWhatIsDurable(t *testing.T) {
 	r := newRig(t)
 	turn := r.b.BeginTurn()
-	_, err := turn.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}})
+	_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte("1")}})
 	r.must(err)
-	if n := r.b.Stats().Counters.PushMessages; n != 0 {
+	if n := r.b.Telemetry.Stats().Counters.PushMessages; n != 0 {
 		t.Errorf("%d messages are counted before they are durable", n)
 	}
 	r.must(turn.End())
-	if n := r.b.Stats().Counters.PushMessages; n != 1 {
+	if n := r.b.Telemetry.Stats().Counters.PushMessages; n != 1 {
 		t.Errorf("%d messages are counted", n)
 	}
 }
@@ -262,7 +267,7 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 			}
 			r.turn(func(turn *Turn) {
 				items := ackCallOf(t, r.part("p").UUID, got.LeaseID.String(), call)
-				_, err := turn.Ack(context.Background(), DefaultTenant, got.Group, items)
+				_, err := turn.Ack(context.Background(), state.DefaultTenant, got.Group, items)
 				r.must(err)
 				if also != nil {
 					also(r, turn, q)
@@ -283,11 +288,11 @@ func TestATurnCanWaitOnlyWhenItsAcksHoldUpNoMessage(t *testing.T) {
 	f("nothing is acked", false, 2, "", "", nil)
 	f("the pop has left", false, 2, both, "", func(_ *rig, _ *Turn, q *polled) { q.Leave() })
 	f("a push is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
-		_, err := turn.Push(context.Background(), DefaultTenant, nil, []PushItem{{Queue: "another", Payload: []byte("1")}})
+		_, err := turn.Push(context.Background(), state.DefaultTenant, nil, []produce.PushItem{{Queue: "another", Payload: []byte("1")}})
 		r.must(err)
 	})
 	f("a pop is answered", false, 2, both, "", func(r *rig, turn *Turn, _ *polled) {
-		q, err := turn.Pop(&PopRequest{Tenant: DefaultTenant, Queue: "another", Batch: 1}, func() {})
+		q, err := turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "another", Batch: 1}, func() {})
 		r.must(err)
 		_, _, err = turn.Next(q)
 		r.must(err)
@@ -300,7 +305,7 @@ func TestATurnThatHasEndedKeepsNoPopAlive(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	var ended *Turn
-	var answer weak.Pointer[PopResult]
+	var answer weak.Pointer[consume.PopResult]
 	r.turn(func(turn *Turn) {
 		req := parked
 		q, err := turn.Pop(&req, func() {})
@@ -322,7 +327,7 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
 	r.flushed()
-	one := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	one := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
 	first, second := r.newPoll(one), r.newPoll(one)
 	for i, q := range []*polled{first, second} {
 		if res, done, err := q.next(); done || err != nil {
@@ -345,11 +350,11 @@ func TestR12_AnAutoAckThatReadsFromDiskHidesNoMessage(t *testing.T) {
 
 // The first partition uses up the bytes of the pop, so that it returns the second unclaimed.
 func TestR12_APopThatReadsSeveralPartitionsHidesNoneThatItLeaves(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.PopMaxBytes = 1 })
+	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 1 })
 	r.pushTo("q", "p", "a")
 	r.pushTo("q", "other", "b")
 	r.flushed()
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 2, Partitions: 2, Mode: "all"}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 2, Partitions: 2, Mode: "all"}
 	first, second := r.newPoll(req), r.newPoll(req)
 	for i, q := range []*polled{first, second} {
 		if res, done, err := q.next(); done || err != nil {
@@ -363,12 +368,12 @@ func TestR12_APopThatReadsSeveralPartitionsHidesNoneThatItLeaves(t *testing.T) {
 // A pop that names its partition does not use the ready queue, so its read hides nothing from other
 // pops, and their reads hide nothing from it.
 func TestR12_APinnedPopNeitherWaitsForOtherReadsNorMakesOthersWait(t *testing.T) {
-	f := func(name string, reading, other PopRequest) {
+	f := func(name string, reading, other consume.PopRequest) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.push("a")
 			r.flushed()
-			leasing := r.newPoll(PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all"})
+			leasing := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all"})
 			polls := []*polled{r.newPoll(reading)}
 			if reading.Pinned { // another worker takes the partition, so that the last pop finds nothing
 				polls = append(polls, leasing)
@@ -385,8 +390,8 @@ func TestR12_APinnedPopNeitherWaitsForOtherReadsNorMakesOthersWait(t *testing.T)
 			leasing.finish().want("")
 		})
 	}
-	anywhere := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
-	pinned := func(partition string) PopRequest {
+	anywhere := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	pinned := func(partition string) consume.PopRequest {
 		req := anywhere
 		req.Pinned, req.Partition = true, partition
 		return req
@@ -399,7 +404,7 @@ func TestR11_APopThatWaitedForAReadClaimsNothingForAClientThatHasLeft(t *testing
 	r := newRig(t)
 	r.push("a", "b")
 	r.flushed()
-	req := PopRequest{Tenant: DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", AutoAck: true}
 	first := r.newPoll(req)
 	req.StillThere = func() bool { return false }
 	second := r.newPoll(req)

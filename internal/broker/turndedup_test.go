@@ -5,11 +5,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"queend/internal/engine"
 	"queend/internal/platform"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.DedupCacheBytes = 1 }) // without filters, every new id is a false positive
+	r := newRig(t, func(c *engine.Config) { c.DedupCacheBytes = 1 }) // without filters, every new id is a false positive
 	probe, err := os.Create(filepath.Join(t.TempDir(), "probe"))
 	r.must(err)
 	_, err = probe.WriteString("x")
@@ -23,22 +26,22 @@ func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.
 		r.push(series(prefix, 50)...)
 		r.flushed()
 	}
-	r.must(r.b.store.IndexIfDue())
+	r.must(r.b.Store.IndexIfDue())
 	push := func(want error, ids ...string) {
 		t.Helper()
-		var items []PushItem
+		var items []produce.PushItem
 		for _, id := range ids {
-			items = append(items, PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte("1")})
+			items = append(items, produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte(id), Payload: []byte("1")})
 		}
 		r.turn(func(turn *Turn) {
-			if _, err := turn.Push(t.Context(), DefaultTenant, nil, items); err != want {
+			if _, err := turn.Push(t.Context(), state.DefaultTenant, nil, items); err != want {
 				t.Errorf("%d ids from %s on: %v, want %v", len(ids), ids[0], err, want)
 			}
 		})
 	}
 	push(nil, series("new", 10)...)
-	push(ErrMustWait, "another", series("a", 50)[7])
-	push(ErrMustWait, series("too many reads", 200)...)
+	push(engine.ErrMustWait, "another", series("a", 50)[7])
+	push(engine.ErrMustWait, series("too many reads", 200)...)
 	if end := r.part("p").End; end != 160 {
 		t.Errorf("%d messages are stored, want 160", end)
 	}

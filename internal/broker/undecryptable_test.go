@@ -6,6 +6,15 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/job"
+	"queend/internal/kv"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
 )
 
 func (r *rig) restartWithKeys(keys ...byte) {
@@ -15,14 +24,14 @@ func (r *rig) restartWithKeys(keys ...byte) {
 	r.open()
 }
 
-func (r *rig) wantHeldBack(req PopRequest) {
+func (r *rig) wantHeldBack(req consume.PopRequest) {
 	r.Helper()
-	req.Tenant, req.Queue, req.Mode = DefaultTenant, "q", "all"
-	r.wantCode(errorOnly(r.popEitherWay(req)), CodeUndecryptable)
+	req.Tenant, req.Queue, req.Mode = state.DefaultTenant, "q", "all"
+	r.wantCode(errorOnly(r.popEitherWay(req)), engine.CodeUndecryptable)
 }
 
 func TestR101_PopsHoldBackWhatNoKeyDecrypts(t *testing.T) {
-	requests := map[string]PopRequest{
+	requests := map[string]consume.PopRequest{
 		"leased":   {},
 		"autoAck":  {AutoAck: true},
 		"pinned":   {Pinned: true, Partition: "p"},
@@ -37,7 +46,7 @@ func TestR101_PopsHoldBackWhatNoKeyDecrypts(t *testing.T) {
 				r.setEncryption(true)
 				r.push("a", "b")
 				pop := func() *popped {
-					return &popped{r, r.popReq(func(q *PopRequest) {
+					return &popped{r, r.popReq(func(q *consume.PopRequest) {
 						q.Pinned, q.Partition, q.Group, q.Where = req.Pinned, req.Partition, req.Group, req.Where
 						q.AutoAck = true
 					})}
@@ -46,7 +55,7 @@ func TestR101_PopsHoldBackWhatNoKeyDecrypts(t *testing.T) {
 				pop().want("plain")
 				r.wantHeldBack(req)
 				r.wantHeldBack(req)
-				r.pass(Hour)
+				r.pass(state.Hour)
 				r.wantHeldBack(req)
 
 				r.restartWithKeys(1)
@@ -62,7 +71,7 @@ func TestR101_OtherPartitionsPassAHeldOneAndTheDiagnosisNamesIt(t *testing.T) {
 	r.restartWithKeys(2)
 	r.pushTo("q", "other", "b")
 	r.popAs("g", 10).want("b").ack("b=completed")
-	r.wantHeldBack(PopRequest{Group: "g"})
+	r.wantHeldBack(consume.PopRequest{Group: "g"})
 	r.wantFindings("g", "undecryptable:problem", `Partition "p" cannot be read from offset 0 on, because no key`)
 }
 
@@ -70,29 +79,29 @@ func TestR101_AWaitingPopEndsWithTheReason(t *testing.T) {
 	for _, parallel := range []bool{false, true} {
 		for _, pinned := range []bool{false, true} {
 			r := encryptedRig(t)
-			r.options(func(o *Options) { o.Parallel = parallel })
+			r.options(func(o *state.Options) { o.Parallel = parallel })
 			r.pushTo("q", "", "a")
 			r.restartWithKeys()
-			poll := r.newPoll(PopRequest{
-				Tenant: DefaultTenant, Queue: "q", Pinned: pinned, Wait: true, TimeoutMS: 1000,
+			poll := r.newPoll(consume.PopRequest{
+				Tenant: state.DefaultTenant, Queue: "q", Pinned: pinned, Wait: true, TimeoutMS: 1000,
 			})
 			_, done, err := poll.next()
 			assert.Assert(t, !done, err)
-			r.pass(2 * Second)
-			r.wantCode(errorOnly(poll.wait()), CodeUndecryptable)
+			r.pass(2 * state.Second)
+			r.wantCode(errorOnly(poll.wait()), engine.CodeUndecryptable)
 		}
 	}
 }
 
 func TestR101_JobsWaitForTheirKey(t *testing.T) {
 	r := encryptedRig(t)
-	r.options(func(o *Options) { o.Parallel = true })
+	r.options(func(o *state.Options) { o.Parallel = true })
 	r.pushTo("q", "", "retried")
 	r.popAs("g", 1).settleJobs("retry")
 	r.pushTo("q", "", "a", "b")
 	r.restartWithKeys()
-	r.wantHeldBack(PopRequest{Group: "g", AutoAck: true})
-	r.wantHeldBack(PopRequest{Group: "g"})
+	r.wantHeldBack(consume.PopRequest{Group: "g", AutoAck: true})
+	r.wantHeldBack(consume.PopRequest{Group: "g"})
 	assert.Equal(t, string(r.diagnose("g").Findings[0].Cause), "undecryptable")
 	r.restartWithKeys(1)
 	r.popAs("g", 10).want("retried a b")
@@ -104,9 +113,9 @@ func TestR101_AFetchEndsBeforeWhatNoKeyDecrypts(t *testing.T) {
 	r.restartWithKeys(2, 1)
 	r.push("b")
 	r.restartWithKeys(1)
-	assert.Equal(t, len(r.fetch(0, FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
-	second := FetchRequest{Tenant: DefaultTenant, Entries: []FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
-	r.wantCode(errorOnly(r.b.Fetch(r.Context(), second)), CodeUndecryptable)
+	assert.Equal(t, len(r.fetch(0, query.FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
+	second := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
+	r.wantCode(errorOnly(r.b.Query.Fetch(r.Context(), second)), engine.CodeUndecryptable)
 }
 
 func TestR101_ASpooledPushWaitsForItsKey(t *testing.T) {
@@ -115,8 +124,8 @@ func TestR101_ASpooledPushWaitsForItsKey(t *testing.T) {
 	r.spoolTo("q", "p", "a")
 	r.restartWithKeys(2)
 	r.maintenance(false)
-	r.must(r.b.DrainSpool())
-	r.wantHeldBack(PopRequest{})
+	r.must(r.b.Producer.DrainSpool())
+	r.wantHeldBack(consume.PopRequest{})
 	r.restartWithKeys(1)
 	assert.Equal(t, string(r.pop(1).want("a").Messages[0].Payload), `"a"`)
 }
@@ -125,9 +134,9 @@ func TestR101_ASearchDoesNotGuessAtWhatNoKeyDecrypts(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("a")
 	r.restartWithKeys(2)
-	query := SearchQuery{Contains: "a"}
-	query.Tenant, query.Limit = DefaultTenant, 10
-	r.wantCode(errorOnly(r.b.SearchMessages(r.Context(), query)), CodeUndecryptable)
+	query := query.SearchQuery{Contains: "a"}
+	query.Tenant, query.Limit = state.DefaultTenant, 10
+	r.wantCode(errorOnly(r.b.Query.SearchMessages(r.Context(), query)), engine.CodeUndecryptable)
 }
 
 func TestR102_AStartWarnsOfQueuesThatLackTheirKey(t *testing.T) {
@@ -141,24 +150,24 @@ func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {
 	r.push("a")
 	r.pop(1).ack("a=dlq:why")
 	replay := func() error {
-		return errorOnly(r.b.ReplayByID(r.Context(), DefaultTenant, r.page().Letters[0].ID, ReplayTarget{}, nil))
+		return errorOnly(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil))
 	}
 	r.restartWithKeys()
-	r.wantCode(replay(), CodeUndecryptable)
+	r.wantCode(replay(), engine.CodeUndecryptable)
 	r.restartWithKeys(1)
 	r.must(replay())
 	r.restartWithKeys()
-	r.wantHeldBack(PopRequest{})
-	r.options(func(o *Options) { o.EncryptionEnabled = false })
-	r.wantHeldBack(PopRequest{})
+	r.wantHeldBack(consume.PopRequest{})
+	r.options(func(o *state.Options) { o.EncryptionEnabled = false })
+	r.wantHeldBack(consume.PopRequest{})
 }
 
 func TestR101_AnIdThatLooksLikeAReplayIsHeldBackToo(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("dlq:mine")
-	r.options(func(o *Options) { o.EncryptionEnabled = false })
+	r.options(func(o *state.Options) { o.EncryptionEnabled = false })
 	r.restartWithKeys()
-	r.wantHeldBack(PopRequest{})
+	r.wantHeldBack(consume.PopRequest{})
 }
 
 func TestR101_ACallThatHasWrittenEndsItsPageBeforeWhatNoKeyDecrypts(t *testing.T) {
@@ -166,42 +175,42 @@ func TestR101_ACallThatHasWrittenEndsItsPageBeforeWhatNoKeyDecrypts(t *testing.T
 	r.kv(putKey("k2", "2", 0))
 	r.restartWithKeys(2)
 	r.kv(putKey("k1", "1", 0))
-	page := r.kv(KVOp{Kind: KVDelete, Namespace: "n", Key: "k1"}, KVOp{Kind: KVGetPrefix, Namespace: "n", Key: "k", Limit: 1})[1].Page
+	page := r.kv(kv.Op{Kind: kv.Delete, Namespace: "n", Key: "k1"}, kv.Op{Kind: kv.GetPrefix, Namespace: "n", Key: "k", Limit: 1})[1].Page
 	assert.Assert(t, page.Truncated && len(page.Rows) == 0 && page.NextAfter() == "")
 }
 
 func TestR101_TheMetadataOfAPositionIsEncrypted(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("a")
-	riders := Riders{Positions: []Position{{Queue: "q", Partition: "p", Group: "g", Metadata: "Lovelace"}}}
-	_, _, err := r.b.TransactionWith(r.Context(), DefaultTenant, nil, nil, nil, riders)
+	riders := Riders{Positions: []consume.Position{{Queue: "q", Partition: "p", Group: "g", Metadata: "Lovelace"}}}
+	_, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, riders)
 	r.must(err)
 	p := r.part("p")
 	assert.Assert(t, !strings.Contains(p.Metadata(p.Queue.Groups["g"].ID), "Lovelace"))
-	r.must(r.b.EachPosition(r.Context(), DefaultTenant, "g", func(all []StoredPosition) error {
+	r.must(r.b.Query.EachPosition(r.Context(), state.DefaultTenant, "g", func(all []query.StoredPosition) error {
 		assert.Equal(t, all[0].Metadata, "Lovelace")
 		return nil
 	}))
-	read := []StoredPosition{{Queue: "q", Partition: "p"}}
-	r.must(r.b.ReadPositions(r.Context(), DefaultTenant, "g", read))
+	read := []query.StoredPosition{{Queue: "q", Partition: "p"}}
+	r.must(r.b.Query.ReadPositions(r.Context(), state.DefaultTenant, "g", read))
 	assert.Equal(t, read[0].Metadata, "Lovelace")
 	r.restartWithKeys(2)
-	r.wantCode(r.b.ReadPositions(r.Context(), DefaultTenant, "g", read), CodeUndecryptable)
+	r.wantCode(r.b.Query.ReadPositions(r.Context(), state.DefaultTenant, "g", read), engine.CodeUndecryptable)
 }
 
 func TestR101_ValuesThatNoKeyDecryptsAreNotShown(t *testing.T) {
 	r := encryptedRig(t)
 	r.kv(putKey("k", "1", 0))
 	r.restartWithKeys(2)
-	for _, op := range []KVOp{
-		{Kind: KVGet, Key: "k"},
-		{Kind: KVGetMany, Keys: []string{"k"}},
-		{Kind: KVGetPrefix, Key: "k", Limit: 10},
-		{Kind: KVPutIfAbsent, Key: "k", Value: "2"},
+	for _, op := range []kv.Op{
+		{Kind: kv.Get, Key: "k"},
+		{Kind: kv.GetMany, Keys: []string{"k"}},
+		{Kind: kv.GetPrefix, Key: "k", Limit: 10},
+		{Kind: kv.PutIfAbsent, Key: "k", Value: "2"},
 	} {
 		op.Namespace = "n"
-		_, err := r.b.KV(r.Context(), DefaultTenant, []KVOp{putKey("other", "1", 0), op})
-		r.wantCode(err, CodeUndecryptable)
+		_, err := r.b.KV.Run(r.Context(), state.DefaultTenant, []kv.Op{putKey("other", "1", 0), op})
+		r.wantCode(err, engine.CodeUndecryptable)
 		assert.Assert(t, !r.getKey("other").OK)
 	}
 	r.kv(putKey("k", "3", 0))
@@ -213,21 +222,21 @@ func TestR101_AResultThatNoKeyDecryptsIsNotShown(t *testing.T) {
 	r.push("a")
 	r.pop(1).completeWith("a", "1")
 	r.restartWithKeys()
-	query := JobQuery{Scope: scopeOfQ(""), Jobs: []JobRef{refOf("p/a")}}
-	r.wantCode(errorOnly(r.b.Jobs(r.Context(), query)), CodeUndecryptable)
-	r.options(func(o *Options) { o.EncryptionEnabled = false })
-	r.wantCode(errorOnly(r.b.Jobs(r.Context(), query)), CodeUndecryptable)
+	query := job.Query{Scope: scopeOfQ(""), Jobs: []job.Ref{refOf("p/a")}}
+	r.wantCode(errorOnly(r.b.Jobs.Get(r.Context(), query)), engine.CodeUndecryptable)
+	r.options(func(o *state.Options) { o.EncryptionEnabled = false })
+	r.wantCode(errorOnly(r.b.Jobs.Get(r.Context(), query)), engine.CodeUndecryptable)
 }
 
 func TestR102_ARequestCanRequireTheKey(t *testing.T) {
 	r := newRig(t)
-	c := Configure{Tenant: DefaultTenant, Queue: "q", Merge: true, RequireKey: true}
-	c.Settings = []Setting{{Name: "encryptionEnabled", Bool: true}}
-	r.wantCode(errorOnly(r.b.Configure(r.Context(), c)), CodeBadRequest)
-	assert.Assert(t, r.b.engine.State.Queue(DefaultTenant, "q") == nil)
+	c := admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Merge: true, RequireKey: true}
+	c.Settings = []state.Setting{{Name: "encryptionEnabled", Bool: true}}
+	r.wantCode(errorOnly(r.b.Admin.Configure(r.Context(), c)), engine.CodeBadRequest)
+	assert.Assert(t, r.b.Engine.State.Queue(state.DefaultTenant, "q") == nil)
 
 	r.setEncryption(true) // as Queen's SDKs can
-	r.wantCode(errorOnly(r.b.Configure(r.Context(), c)), CodeBadRequest)
-	c.Settings = []Setting{{Name: "leaseTime", Int: 5}}
-	r.must(errorOnly(r.b.Configure(r.Context(), c)))
+	r.wantCode(errorOnly(r.b.Admin.Configure(r.Context(), c)), engine.CodeBadRequest)
+	c.Settings = []state.Setting{{Name: "leaseTime", Int: 5}}
+	r.must(errorOnly(r.b.Admin.Configure(r.Context(), c)))
 }

@@ -7,11 +7,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"queend/internal/backup/fsck"
+	"queend/internal/disk/datadir"
 )
 
-func verified(t *testing.T, dir string) (all []Damage) {
+func verified(t *testing.T, dir string) (all []fsck.Damage) {
 	t.Helper()
-	if err := Verify(dir, func(d Damage) { all = append(all, d) }); err != nil {
+	if err := fsck.Verify(dir, func(d fsck.Damage) { all = append(all, d) }); err != nil {
 		t.Fatal(err)
 	}
 	return all
@@ -51,7 +54,7 @@ func TestVerifyNamesEveryDamagedFile(t *testing.T) {
 }
 
 // live are the reports about what a broker needs.
-func live(all []Damage) (out []Damage) {
+func live(all []fsck.Damage) (out []fsck.Damage) {
 	for _, d := range all {
 		if !d.Moot {
 			out = append(out, d)
@@ -92,7 +95,7 @@ func TestVerifyTellsWhatAStartCopesWith(t *testing.T) {
 }
 
 func TestVerifyRefusesWhatIsNoDataDirectory(t *testing.T) {
-	if err := Verify(t.TempDir(), func(Damage) {}); !errors.Is(err, ErrNoData) {
+	if err := fsck.Verify(t.TempDir(), func(fsck.Damage) {}); !errors.Is(err, datadir.ErrNoData) {
 		t.Fatal(err)
 	}
 }
@@ -131,11 +134,11 @@ func TestMissingPartsAreSeenByAStartAndByVerify(t *testing.T) {
 		if got := live(verified(t, copied)); len(got) == 0 {
 			t.Errorf("without %q verify finds nothing", gone)
 		}
-		if r, err := RepairDir(copied, false); !errors.Is(err, ErrNoRepair) && (err != nil || len(r.Steps) == 0) {
+		if r, err := fsck.RepairDir(copied, false, nil); !errors.Is(err, fsck.ErrNoRepair) && (err != nil || len(r.Steps) == 0) {
 			t.Errorf("without %q repair plans %+v, %v", gone, r, err)
 		}
 		b, err := Open(testConfig(copied, c))
-		if !errors.Is(err, ErrDamaged) {
+		if !errors.Is(err, datadir.ErrDamaged) {
 			t.Errorf("without %q a start says %v", gone, err)
 		}
 		if err == nil {
@@ -179,7 +182,7 @@ func TestVerifyNamesEveryMissingSegmentFile(t *testing.T) {
 		}
 	}
 	_, err := Open(r.cfg)
-	want := fmt.Sprintf("%v: segment file %s is missing, and 2 more are missing or have another size", ErrDamaged, names[0])
+	want := fmt.Sprintf("%v: segment file %s is missing, and 2 more are missing or have another size", datadir.ErrDamaged, names[0])
 	if err == nil || err.Error() != want {
 		t.Errorf("a start says %v\nwant %s", err, want)
 	}

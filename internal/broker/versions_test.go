@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/state"
 )
 
 func (r *rig) nextVersion() int64 {
@@ -24,7 +26,7 @@ func TestK3_NoKindOfRestoreRepeatsAVersion(t *testing.T) {
 		func() *bucketRig { return r.startWith(file, nil) },
 		func() *bucketRig { return r.startOn(copied) },
 	} {
-		r.later(Minute)
+		r.later(state.Minute)
 		next := start()
 		assert.Assert(t, next.nextVersion() > highest, "restore %d", i)
 		for range 100 {
@@ -35,7 +37,7 @@ func TestK3_NoKindOfRestoreRepeatsAVersion(t *testing.T) {
 }
 
 func TestK3_VersionsRiseAndStayExactWhateverTheClockSays(t *testing.T) {
-	const year = 365 * 24 * Hour
+	const year = 365 * 24 * state.Hour
 	for _, step := range []int64{0, -30 * year, 400 * year} {
 		r := newRig(t)
 		r.reopen()
@@ -49,8 +51,8 @@ func TestK3_VersionsRiseAndStayExactWhateverTheClockSays(t *testing.T) {
 }
 
 func TestK3_TwoRestoresOfOneMomentDifferAfterAFastClockWasCorrected(t *testing.T) {
-	c := newClockRig(t, 40*Day)
-	c.restartWith(40 * Day)
+	c := newClockRig(t, 40*state.Day)
+	c.restartWith(40 * state.Day)
 	c.nextVersion()
 	c.set(0)
 	c.close()
@@ -58,7 +60,7 @@ func TestK3_TwoRestoresOfOneMomentDifferAfterAFastClockWasCorrected(t *testing.T
 	for range 2 {
 		c.cfg.Dir = copyDir(t, moment)
 		c.boots++
-		c.later(Minute)
+		c.later(state.Minute)
 		c.start()
 		version := c.nextVersion()
 		assert.Assert(t, version > highest)

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"gotest.tools/v3/assert"
+
+	"queend/internal/queue/consume"
 )
 
-func withRoom(batch, partitions int) func(*PopRequest) {
-	return func(req *PopRequest) { req.Batch, req.Partitions = batch, partitions }
+func withRoom(batch, partitions int) func(*consume.PopRequest) {
+	return func(req *consume.PopRequest) { req.Batch, req.Partitions = batch, partitions }
 }
 
 func TestR12_OnlyAsManyPopsAreWokenAsThePartitionsNeed(t *testing.T) {

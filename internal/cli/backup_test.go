@@ -10,8 +10,10 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // backedUp returns a data directory and a backup of it.
@@ -34,7 +36,7 @@ func TestARestoredBackupServesWhatWasThere(t *testing.T) {
 	}
 	b := openBroker(t, to)
 	defer func() { assert.Check(t, b.Close(context.Background())) }()
-	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
+	res, err := b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	if err != nil || len(res.Messages) != 1 || string(res.Messages[0].TxnID) != "t1" {
 		t.Fatalf("%+v, %v", res, err)
 	}
@@ -121,7 +123,7 @@ func TestARunningBrokerIsBackedUp(t *testing.T) {
 	s.stdoutOf(exit.OK, "restore", file, to)
 	b := openBroker(t, to)
 	defer func() { assert.Check(t, b.Close(context.Background())) }()
-	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
+	res, err := b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Partitions: 1})
 	if err != nil || len(res.Messages) != 2 {
 		t.Fatalf("%+v, %v", res, err)
 	}
@@ -131,7 +133,7 @@ func TestARunningBrokerIsBackedUp(t *testing.T) {
 func TestABackupThatCannotBeRestoredIsNotApproved(t *testing.T) {
 	dir, segment := dataDir(t)
 	flipBit(t, segment, 30)
-	s := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Dir: dir, Now: newClock()}, api.Config{})
 	out := filepath.Join(t.TempDir(), "b")
 	s.contains(s.stderrOf(exit.Damaged, "backup", s.url, out), "was damaged in the broker")
 	s.contains(s.stderrOf(exit.Damaged, "restore", "-check", out), "was damaged in the broker")

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 // cutter is a proxy that truncates responses after a number of bytes; 0 means never.
@@ -98,7 +98,7 @@ func (s *testBroker) backupWhenFree(code int, from, to string) string {
 
 func TestAnInterruptedBackupResumes(t *testing.T) {
 	// A merge in the background would replace the files that an attempt has kept.
-	s, rnd := newTestBrokerWith(t, broker.Config{Now: newClock(), Manual: true}, api.Config{}), rand.New(rand.NewPCG(1, 2))
+	s, rnd := newTestBrokerWith(t, engine.Config{Now: newClock(), Manual: true}, api.Config{}), rand.New(rand.NewPCG(1, 2))
 	dir := t.TempDir()
 	var c cutter
 	front := c.front(t, s.url)
@@ -138,7 +138,7 @@ func TestAnInterruptedBackupResumes(t *testing.T) {
 	b := openBroker(t, restored)
 	defer b.Close(t.Context())
 	// Each later backup flushes the audit entry of the one before it into one more file.
-	if n := b.Stats().Storage.SegmentFiles; n != 3+3 {
+	if n := b.Telemetry.Stats().Storage.SegmentFiles; n != 3+3 {
 		t.Errorf("%d segment files", n)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 func TestBenchIsBoundedAndLeavesNothingBehind(t *testing.T) {
@@ -30,7 +30,7 @@ func TestBenchIsBoundedAndLeavesNothingBehind(t *testing.T) {
 }
 
 func TestBenchDeletesItsQueueAfterAnError(t *testing.T) {
-	s := newTestBrokerWith(t, broker.Config{Now: newClock(), EntryMaxBytes: 1000}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: newClock(), EntryMaxBytes: 1000}, api.Config{})
 	s.refused(exit.Failure, "bench -n 100", "push: ")
 	s.refused(exit.OK, "queues", "no queues")
 }

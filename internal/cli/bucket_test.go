@@ -15,25 +15,26 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/api"
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
 	"queend/internal/cli/exit"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
 )
 
 // shippingBroker returns a broker with a bucket in a directory, once that has a base.
 func shippingBroker(t *testing.T, bucket string) *testBroker {
 	t.Helper()
-	cfg := broker.Config{Now: newClock()}
+	cfg := engine.Config{Now: newClock()}
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+bucket, objstore.NewDir(bucket), 1
 	s := newTestBrokerWith(t, cfg, api.Config{})
-	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches != 0 })
+	s.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
 	return s
 }
 
-func (s *testBroker) awaitBucket(done func(broker.BucketStatus) bool) {
+func (s *testBroker) awaitBucket(done func(ship.Status) bool) {
 	s.Helper()
 	poll.WaitOn(s, func(poll.LogT) poll.Result {
-		if status := s.broker.BucketStatus(); !done(status) {
+		if status := s.broker.Shipper.Status(); !done(status) {
 			return poll.Continue("the backup stays at %+v", status)
 		}
 		return poll.Success()
@@ -44,7 +45,7 @@ func (s *testBroker) awaitBucket(done func(broker.BucketStatus) bool) {
 func (s *testBroker) pushAndShip() {
 	s.Helper()
 	s.stdoutOf(exit.OK, "push", "q", "1")
-	s.awaitBucket(func(b broker.BucketStatus) bool { return b.Lag == 0 })
+	s.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
 }
 
 func TestRestoreFromABucketReachesAMomentOrNamesTheLastOne(t *testing.T) {

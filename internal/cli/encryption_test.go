@@ -8,14 +8,14 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 // newKeyed serves a data directory with a key that repeats one byte.
 func newKeyed(t *testing.T, dir string, key byte) *testBroker {
 	t.Helper()
-	return newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock(), EncryptionKey: bytes.Repeat([]byte{key}, 32)}, api.Config{})
+	return newTestBrokerWith(t, engine.Config{Dir: dir, Now: newClock(), EncryptionKey: bytes.Repeat([]byte{key}, 32)}, api.Config{})
 }
 
 // exportEncrypted stores a message of an encrypted queue in dir, stops the

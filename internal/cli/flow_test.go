@@ -10,8 +10,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 // wantJSON runs a command with -json, and compares its one line.
@@ -131,7 +131,7 @@ func realClock() int64 { return time.Now().UnixMicro() }
 // withFlows returns a broker on the real clock with two policies, one of them of a group that does not exist.
 func withFlows(t *testing.T) *testBroker {
 	t.Helper()
-	s := newTestBrokerWith(t, broker.Config{Now: realClock}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: realClock}, api.Config{})
 	for _, line := range []string{
 		"push q -partition active/1 1 2", "pop q -group g -mode all -ack",
 		"group flow g q -key-separator / -concurrency 9 -rate 100 -key-concurrency 2 -key-rate 6 -key-per 1m -key-burst 3",
@@ -160,7 +160,7 @@ func (s *testBroker) wantFlows() {
 func TestAnImportKeepsFlowPoliciesOverridesAndPauses(t *testing.T) {
 	t.Parallel()
 	export := withFlows(t).do("export")
-	target := newTestBrokerWith(t, broker.Config{Now: realClock}, api.Config{})
+	target := newTestBrokerWith(t, engine.Config{Now: realClock}, api.Config{})
 	for range 2 { // an import can be repeated
 		target.importLines(export)
 		target.wantFlows()
@@ -200,5 +200,5 @@ func TestABackupKeepsFlowPoliciesOverridesAndPauses(t *testing.T) {
 	file, data := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "data")
 	source.stdoutOf(exit.OK, "backup", source.url, file)
 	source.stdoutOf(exit.OK, "restore", file, data)
-	newTestBrokerWith(t, broker.Config{Dir: data, Now: realClock}, api.Config{}).wantFlows()
+	newTestBrokerWith(t, engine.Config{Dir: data, Now: realClock}, api.Config{}).wantFlows()
 }

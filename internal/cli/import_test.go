@@ -10,8 +10,9 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 // unmarked makes an export look like one of a version that wrote no marks.
@@ -92,9 +93,9 @@ func newAging(t *testing.T) (s *testBroker, pass func(seconds int64)) {
 	t.Helper()
 	var ahead atomic.Int64
 	clock := newClock()
-	s = newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+	s = newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 	return s, func(seconds int64) {
-		ahead.Add(seconds * broker.Second)
+		ahead.Add(seconds * state.Second)
 		if err := s.broker.Maintain(); err != nil {
 			t.Fatal(err)
 		}
@@ -130,7 +131,7 @@ func TestAnInterruptedImportLosesNothingToRetention(t *testing.T) {
 
 func TestExportCoversATenantOrSaysThatItDoesNot(t *testing.T) {
 	const tenant = "11111111-1111-4111-8111-111111111111"
-	from := newTestBrokerWith(t, broker.Config{Now: newClock()}, api.Config{Tenancy: true})
+	from := newTestBrokerWith(t, engine.Config{Now: newClock()}, api.Config{Tenancy: true})
 	from.stdoutOf(exit.OK, "push", "-tenant", tenant, "theirs", "1")
 	out, said := from.run(exit.OK, "", "export")
 	from.contains(said, "only the default tenant was exported")
@@ -149,7 +150,7 @@ func TestExportCoversATenantOrSaysThatItDoesNot(t *testing.T) {
 
 func TestRetentionStaysOffWhenAMessageWasNotStored(t *testing.T) {
 	export := strings.Replace(twoGroups(t), "größe", strings.Repeat("x", 8<<10), 1)
-	s := newTestBrokerWith(t, broker.Config{Now: newClock(), EntryMaxBytes: 4 << 10}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: newClock(), EntryMaxBytes: 4 << 10}, api.Config{})
 	_, said := s.run(exit.Failure, export, "import")
 	s.contains(said, "not stored", "retention stays off")
 	s.contains(s.stdoutOf(exit.OK, "export"), `"retentionEnabled":false`)

@@ -10,32 +10,35 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // workJobs pops all that g gets of q, whose payloads are numbers. It completes those that finishes accepts, keeps the
 // leases of the others, and returns both, sorted.
 func (s *testBroker) workJobs(finishes func(n int) bool) (got []int) {
 	for {
-		req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Batch: 1000}
-		res, err := s.broker.Pop(s.Context(), req)
+		req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 1000}
+		res, err := s.broker.Consumer.Pop(s.Context(), req)
 		assert.NilError(s, err)
 		if len(res.Messages) == 0 {
 			return slices.Sorted(slices.Values(got))
 		}
-		var acks []broker.AckItem
+		var acks []consume.AckItem
 		for _, m := range res.Messages {
 			n, err := strconv.Atoi(string(m.Payload))
 			assert.NilError(s, err)
 			got = append(got, n)
 			if finishes(n) {
-				acks = append(acks, broker.AckItem{
-					TxnID: m.TxnID, Partition: m.JobHandle.String(), Signal: broker.Completed, DelayMS: -1,
+				acks = append(acks, consume.AckItem{
+					TxnID: m.TxnID, Partition: m.JobHandle.String(), Signal: consume.Completed, DelayMS: -1,
 				})
 			}
 		}
-		results, err := s.broker.Ack(s.Context(), broker.DefaultTenant, "g", acks)
+		results, err := s.broker.Consumer.Ack(s.Context(), state.DefaultTenant, "g", acks)
 		assert.NilError(s, err)
 		for _, r := range results {
 			assert.Assert(s, r.Success, r.Error)
@@ -50,9 +53,9 @@ func scatteredJobs(t *testing.T, n int) (s *testBroker, open []int) {
 	s = newTestBroker(t)
 	s.do("queue configure q -create -jobs priorities=true leaseTime=1d")
 	s.drain("g")
-	items := make([]broker.PushItem, n)
+	items := make([]produce.PushItem, n)
 	for i := range items {
-		items[i] = broker.PushItem{Queue: "q", Payload: []byte(strconv.Itoa(i))}
+		items[i] = produce.PushItem{Queue: "q", Payload: []byte(strconv.Itoa(i))}
 		if i < 4 {
 			items[i].Terms.Priority = 5
 		}
@@ -60,7 +63,7 @@ func scatteredJobs(t *testing.T, n int) (s *testBroker, open []int) {
 			open = append(open, i)
 		}
 	}
-	_, err := s.broker.Push(t.Context(), broker.DefaultTenant, nil, items)
+	_, err := s.broker.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, items)
 	assert.NilError(t, err)
 	s.workJobs(func(n int) bool { return n%2 == 0 })
 	return s, open
@@ -104,7 +107,7 @@ func TestAnImportOfJobsStopsAtTheMemoryLimitAndGoesOnLater(t *testing.T) {
 	t.Parallel()
 	from, open := scatteredJobs(t, 1500)
 	export := from.do("export")
-	to := newTestBrokerWith(t, broker.Config{Now: newClock(), OpenJobsBytes: 80_000}, api.Config{})
+	to := newTestBrokerWith(t, engine.Config{Now: newClock(), OpenJobsBytes: 80_000}, api.Config{})
 	_, said := to.run(exit.Failure, export, "import")
 	to.contains(said, "QUEEN_OPEN_JOBS_MB")
 	got := to.workJobs(everyJob)
@@ -146,9 +149,9 @@ func TestABackupKeepsOpenJobsWithTheirLeases(t *testing.T) {
 	var ahead atomic.Int64
 	clock := newClock()
 	now := func() int64 { return clock() + ahead.Load() }
-	to := newTestBrokerWith(t, broker.Config{Dir: dir, Now: now}, api.Config{})
+	to := newTestBrokerWith(t, engine.Config{Dir: dir, Now: now}, api.Config{})
 	assert.Equal(t, len(to.workJobs(everyJob)), 0)
-	ahead.Store(25 * 3600 * broker.Second)
+	ahead.Store(25 * 3600 * state.Second)
 	to.broker.Tick()
 	assert.DeepEqual(t, to.workJobs(everyJob), open)
 }

@@ -8,12 +8,12 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/api"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // newForgetfulBroker returns a broker on which removePartitions is quick.
 func newForgetfulBroker(t *testing.T) *testBroker {
-	s := newTestBrokerWith(t, broker.Config{Now: newClock(), TxnWindowSeconds: 1, RetentionMS: 100}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: newClock(), TxnWindowSeconds: 1, RetentionMS: 100}, api.Config{})
 	s.do("queue configure q -create -yes dedupWindowSeconds=1")
 	return s
 }

@@ -8,16 +8,18 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/job"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // settleNext acks the next job of g.
-func (s *testBroker) settleNext(signal broker.Signal, result string) {
-	request := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Batch: 1}
-	res, err := s.broker.Pop(s.Context(), request)
+func (s *testBroker) settleNext(signal consume.Signal, result string) {
+	request := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 1}
+	res, err := s.broker.Consumer.Pop(s.Context(), request)
 	assert.NilError(s, err)
 	m := res.Messages[0]
-	results, err := s.broker.Ack(s.Context(), broker.DefaultTenant, "g", []broker.AckItem{{
+	results, err := s.broker.Consumer.Ack(s.Context(), state.DefaultTenant, "g", []consume.AckItem{{
 		TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1,
 		Result: []byte(result),
 	}})
@@ -26,11 +28,11 @@ func (s *testBroker) settleNext(signal broker.Signal, result string) {
 
 // jobsFor describes jobs as "id=state:result".
 func (s *testBroker) jobsFor(group, ids string) string {
-	query := broker.JobQuery{Scope: broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q", Group: group}}
+	query := job.Query{Scope: job.Scope{Tenant: state.DefaultTenant, Queue: "q", Group: group}}
 	for id := range strings.FieldsSeq(ids) {
-		query.Jobs = append(query.Jobs, broker.JobRef{ID: []byte(id)})
+		query.Jobs = append(query.Jobs, job.Ref{ID: []byte(id)})
 	}
-	jobs, err := s.broker.Jobs(s.Context(), query)
+	jobs, err := s.broker.Jobs.Get(s.Context(), query)
 	assert.NilError(s, err)
 	var all []string
 	for _, job := range jobs {
@@ -54,14 +56,14 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 		}
 	}
 	push(nil, "purged")
-	from.settleNext(broker.Completed, `"kept"`)
+	from.settleNext(consume.Completed, `"kept"`)
 	from.do("queue purge q -yes")
 	push(nil, "plain", "result", "replayed")
-	from.settleNext(broker.Completed, "")
-	from.settleNext(broker.Completed, "12345678901234567890")
-	from.settleNext(broker.DLQ, "")
+	from.settleNext(consume.Completed, "")
+	from.settleNext(consume.Completed, "12345678901234567890")
+	from.settleNext(consume.DLQ, "")
 	from.post("/api/v1/jobs/q/replayed/retry", map[string]any{})
-	from.settleNext(broker.Completed, "2")
+	from.settleNext(consume.Completed, "2")
 	push(nil, "stopped", "open")
 	push(map[string]any{"delayMs": 600_000}, "never", "notForG")
 	from.post("/api/v1/jobs/q/stopped/cancel", map[string]any{})
@@ -78,7 +80,7 @@ func TestAnImportKeepsResultsReplaysAndCancels(t *testing.T) {
 		assert.Equal(t, to.jobsFor("later", "stopped never notForG"),
 			"stopped=cancelled never=cancelled notForG=scheduled")
 	}
-	counts, err := to.broker.CountJobs(t.Context(), broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q"})
+	counts, err := to.broker.Jobs.Count(t.Context(), job.Scope{Tenant: state.DefaultTenant, Queue: "q"})
 	assert.NilError(t, err)
 	assert.Equal(t, counts.Jobs["completed"], int64(3))
 }

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
+	"queend/internal/engine"
 	"queend/internal/textfile"
 )
 
@@ -136,7 +136,7 @@ func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 }
 
 func TestBatchesShrinkToTheBodyLimit(t *testing.T) {
-	from, to := newTestBroker(t), newTestBrokerWith(t, broker.Config{Now: newClock()}, api.Config{MaxBodyBytes: 20_000})
+	from, to := newTestBroker(t), newTestBrokerWith(t, engine.Config{Now: newClock()}, api.Config{MaxBodyBytes: 20_000})
 	var lines, letters strings.Builder
 	for i := range 600 {
 		fmt.Fprintf(&lines, "\"%d%s\"\n", i, strings.Repeat("x", 3000))

@@ -8,9 +8,9 @@ import (
 
 	"queend/api"
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 	"queend/internal/transfer"
 )
 
@@ -250,7 +250,7 @@ func TestDeleteAndPurgeWarnOfTheTimersThatStay(t *testing.T) {
 func TestWhyMentionsPendingAndOverdueTimers(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() - time.Hour.Microseconds() }}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() - time.Hour.Microseconds() }}, api.Config{})
 	s.do("maintenance -timers-fire disabled")
 	s.do("timer schedule q later 1 -delay 2h")
 	s.refused(exit.Failure, "why q", "does not exist", "1 pending timer", "the next is due at")

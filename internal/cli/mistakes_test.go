@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
+	"queend/internal/engine"
 )
 
 func TestAMistakeIsAnsweredWithTheNextStep(t *testing.T) {
@@ -126,7 +126,7 @@ func TestQueueShowListsTheOptionsThatWork(t *testing.T) {
 func TestListingsShowWhatNeedsAttention(t *testing.T) {
 	var ahead atomic.Int64
 	clock := newClock()
-	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 	s.refused(exit.OK, "why", "no backlog needs attention")
 	s.do("push a 1 2")
 	s.do("push q 1 2")
@@ -158,7 +158,7 @@ func TestListingsShowWhatNeedsAttention(t *testing.T) {
 func TestWhyOffersToDeleteOnlyAGroupThatNeverConsumed(t *testing.T) {
 	var ahead atomic.Int64
 	clock := newClock()
-	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 	s.do("push q 1 2")
 	s.do("pop q -group billing -mode all -ack")
 	ahead.Add(time.Minute.Microseconds())
@@ -174,7 +174,7 @@ func TestWhyOffersToDeleteOnlyAGroupThatNeverConsumed(t *testing.T) {
 func TestWhyDoesNotOfferToDeleteTheDefaultGroup(t *testing.T) {
 	var ahead atomic.Int64
 	clock := newClock()
-	s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 	s.do("queue configure q -create leaseTime=30")
 	s.refused(exit.Empty, "pop q")
 	s.do("push q 1")

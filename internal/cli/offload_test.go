@@ -15,12 +15,16 @@ import (
 	"queend/internal/broker"
 	"queend/internal/cli/exit"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // offloadedDir is the directory of a stopped broker with two objects, each of which has one message of q.
 type offloadedDir struct {
 	*testing.T
-	config      broker.Config
+	config      engine.Config
 	bucket, out string
 	objects     []string // their paths, the older first
 }
@@ -29,20 +33,20 @@ func newOffloadedDir(t *testing.T) *offloadedDir {
 	t.Parallel()
 	var now atomic.Int64
 	now.Store(time.Now().AddDate(0, 0, -10).UnixMicro())
-	d := &offloadedDir{T: t, config: broker.Config{Dir: t.TempDir(), Manual: true, Now: now.Load}, bucket: t.TempDir(), out: t.TempDir()}
+	d := &offloadedDir{T: t, config: engine.Config{Dir: t.TempDir(), Manual: true, Now: now.Load}, bucket: t.TempDir(), out: t.TempDir()}
 	d.config.Objects.URL, d.config.Objects.Store = "file://"+d.bucket, objstore.NewDir(d.bucket)
 	d.config.DiskHighPct, d.config.DiskLowPct = 99, 98
 	for _, payload := range []string{`"first"`, `"second"`, ""} { // each close flushes what the next round offloads
 		b, err := broker.Open(d.config)
 		assert.NilError(t, err)
-		now.Add(2 * 24 * broker.Hour)
+		now.Add(2 * 24 * state.Hour)
 		assert.NilError(t, b.Maintain())
 		if payload != "" {
-			_, err = b.Configure(t.Context(), broker.Configure{
-				Tenant: broker.DefaultTenant, Queue: "q", Settings: []broker.Setting{{Name: "offloadAfterSeconds", Int: 60}},
+			_, err = b.Admin.Configure(t.Context(), admin.Configure{
+				Tenant: state.DefaultTenant, Queue: "q", Settings: []state.Setting{{Name: "offloadAfterSeconds", Int: 60}},
 			})
 			assert.NilError(t, err)
-			_, err = b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{{Queue: "q", Partition: "p", Payload: []byte(payload)}})
+			_, err = b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", Payload: []byte(payload)}})
 			assert.NilError(t, err)
 		}
 		assert.NilError(t, b.Close(t.Context()))
@@ -71,7 +75,7 @@ func (d *offloadedDir) says(url string, code int, want string, args ...string) s
 
 // serve starts a broker on a directory, with the bucket or without.
 func (d *offloadedDir) serve(dir string, withBucket bool) *testBroker {
-	cfg := broker.Config{Dir: dir, Now: newClock()}
+	cfg := engine.Config{Dir: dir, Now: newClock()}
 	if withBucket {
 		cfg.Objects = d.config.Objects
 	}

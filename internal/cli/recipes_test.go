@@ -15,8 +15,12 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/api"
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // traffic is a producer of 64-bit ids, and a slower worker of the group g, which go on during a recipe.
@@ -48,19 +52,19 @@ func startTraffic(s *testBroker) *traffic {
 }
 
 func (x *traffic) produce() {
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for _, partition := range []string{"a", "b", "c"} {
 		id := strconv.AppendInt(nil, firstID+x.pushed.Add(1)-1, 10)
-		items = append(items, broker.PushItem{Queue: "q", Partition: partition, Payload: id})
+		items = append(items, produce.PushItem{Queue: "q", Partition: partition, Payload: id})
 	}
-	_, err := x.broker.Push(context.Background(), broker.DefaultTenant, nil, items)
+	_, err := x.broker.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	assert.Check(x, err)
 }
 
 // work completes messages as it pops them, because a mistake that ends a lease repeats the running job in any case.
 func (x *traffic) work(n int) int {
-	res, err := x.broker.Pop(context.Background(), broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: "q", Group: "g", Mode: "new", Batch: n, AutoAck: true,
+	res, err := x.broker.Consumer.Pop(context.Background(), consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Group: "g", Mode: "new", Batch: n, AutoAck: true,
 	})
 	if !assert.Check(x, err) {
 		return 0
@@ -111,10 +115,10 @@ func TestUndoingAMistakeUnderTrafficLosesAndRepeatsNothing(t *testing.T) {
 			s.do("timer schedule q later -delay 1h 1")
 			s.do("queue " + command + " -yes")
 			now := s.broker.Clock().Now()
-			s.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches > now })
+			s.awaitBucket(func(b ship.Status) bool { return b.Reaches > now })
 			moment := s.lines(s.do("audit -json -action queue." + mistake))[0]["time"].(string)
 			s.stdoutOf(exit.OK, "restore", "file://"+bucket, dir, "-to", moment)
-			export := newTestBrokerWith(t, broker.Config{Dir: dir, Now: newClock()}, api.Config{}).do("export -queue q")
+			export := newTestBrokerWith(t, engine.Config{Dir: dir, Now: newClock()}, api.Config{}).do("export -queue q")
 			s.contains(export, `{"kind":"timer"`)
 			cut := export[:strings.LastIndex(export[:len(export)/2], "\n")]
 			s.run(exit.Failure, cut, "import", "-"+mistake+"d")
@@ -139,7 +143,7 @@ func TestTheRecipesThatDestroyNothingLoseAndRepeatNothingUnderTraffic(t *testing
 		s.do(line)
 		s.flow()
 	}
-	assert.NilError(t, s.broker.DrainSpool())
+	assert.NilError(t, s.broker.Producer.DrainSpool())
 	s.importLines(s.do("export"))
 	s.wantEachOnce()
 }

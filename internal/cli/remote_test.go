@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"queend/api"
+	"queend/internal/backup/ship"
 	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
+	"queend/internal/engine"
 )
 
 // testBroker is a broker with its HTTP API, and runs commands against it.
@@ -27,10 +29,10 @@ type testBroker struct {
 
 func newTestBroker(t *testing.T) *testBroker {
 	t.Helper()
-	return newTestBrokerWith(t, broker.Config{Now: newClock()}, api.Config{})
+	return newTestBrokerWith(t, engine.Config{Now: newClock()}, api.Config{})
 }
 
-func newTestBrokerWith(t *testing.T, storage broker.Config, front api.Config) *testBroker {
+func newTestBrokerWith(t *testing.T, storage engine.Config, front api.Config) *testBroker {
 	t.Helper()
 	storage.Dir, storage.DiskHighPct, storage.DiskLowPct, front.Now = cmp.Or(storage.Dir, t.TempDir()), 99, 98, storage.Now
 	b, err := broker.Open(storage)
@@ -52,7 +54,7 @@ func newTestBrokerWith(t *testing.T, storage broker.Config, front api.Config) *t
 		if err := errors.Join(server.Shutdown(context.Background()), <-ended); err != nil {
 			t.Error(err)
 		}
-		if err := b.Close(context.Background()); err != nil && !errors.Is(err, broker.ErrNotBackedUp) {
+		if err := b.Close(context.Background()); err != nil && !errors.Is(err, ship.ErrNotBackedUp) {
 			t.Error(err)
 		}
 	})

@@ -8,6 +8,8 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 )
 
 func TestRestoreFillsAnEmptyDirectoryInPlace(t *testing.T) {
@@ -67,7 +69,7 @@ func TestNoBrokerStartsOnARestoreThatWasKilled(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(dir, ".restoring", "segments"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := broker.Open(broker.Config{Dir: dir, Now: newClock()}); !errors.Is(err, broker.ErrDamaged) {
+	if _, err := broker.Open(engine.Config{Dir: dir, Now: newClock()}); !errors.Is(err, datadir.ErrDamaged) {
 		t.Errorf("the start gave %v", err)
 	}
 }

@@ -9,8 +9,8 @@ import (
 
 	"queend/api"
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 // withTerms returns a broker whose queue q has a dead letter, a message and a timer with priorities.
@@ -67,7 +67,7 @@ func TestAnImportKeepsPrioritiesAndLifetimes(t *testing.T) {
 
 func TestAnImportedMessageThatHasExpiredKeepsItsOffsetAndIsNotDelivered(t *testing.T) {
 	t.Parallel()
-	s := newTestBrokerWith(t, broker.Config{Now: realClock}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: realClock}, api.Config{})
 	const head = `{"kind":"message","queue":"q","partition":"p","payload":1,`
 	s.importLines(
 		`{"kind":"queue","queue":"q","options":{"onExpiry":"deadLetter"}}`,

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
+	"queend/internal/engine"
 )
 
 // withTokens returns a broker with the given JWT_ settings, and a function that makes a
@@ -25,7 +25,7 @@ func withTokens(t *testing.T, environ ...string) (s *testBroker, create func(fla
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newTestBrokerWith(t, broker.Config{Now: newClock()}, api.Config{Auth: tokens}), func(flags string) string {
+	return newTestBrokerWith(t, engine.Config{Now: newClock()}, api.Config{Auth: tokens}), func(flags string) string {
 		code, token, said := start(t, environ, strings.Fields("token create "+flags)...)
 		if code != exit.OK {
 			t.Fatalf("%s: exit %d, %s", flags, code, said)

@@ -19,9 +19,10 @@ import (
 
 	"queend/api"
 	"queend/client"
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
 	"queend/internal/cli/exit"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
 )
 
 // undoBroker is a broker with a continuous backup, whose queue q is to be restored.
@@ -31,14 +32,14 @@ type undoBroker struct {
 	began           string // a time before all that the test does
 }
 
-func newUndoBroker(t *testing.T, cfg broker.Config, front api.Config) *undoBroker {
+func newUndoBroker(t *testing.T, cfg engine.Config, front api.Config) *undoBroker {
 	t.Helper()
 	t.Parallel()
 	u := &undoBroker{bucket: t.TempDir(), scratch: t.TempDir(), began: time.Now().UTC().Format(time.RFC3339Nano)}
 	cfg.Now = newClock()
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+u.bucket, objstore.NewDir(u.bucket), 1
 	u.testBroker = newTestBrokerWith(t, cfg, front)
-	u.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches != 0 })
+	u.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
 	return u
 }
 
@@ -76,7 +77,7 @@ func (u *undoBroker) lastEntry(action string) string {
 }
 
 func TestAPurgeIsUndoneOnceAndOnlyWithConsent(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q 1 2 3")
 	body := json.RawMessage(`{"items":[{"queue":"q","payload":{"n": 9007199254740993}}]}`)
 	_, err := u.client().Call(t.Context(), http.MethodPost, "/api/v1/push", nil, body)
@@ -103,7 +104,7 @@ func TestAPurgeIsUndoneOnceAndOnlyWithConsent(t *testing.T) {
 }
 
 func TestOnlyWhatAPurgeHasRemovedComesBack(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q -partition a 1 2")
 	u.do("push q -partition b 3")
 	cut := time.Now().UTC().Format(time.RFC3339Nano)
@@ -116,7 +117,7 @@ func TestOnlyWhatAPurgeHasRemovedComesBack(t *testing.T) {
 }
 
 func TestATimeLongBeforeADeletionRepeatsAndLosesNothing(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("queue configure q -create -yes retryLimit=7")
 	u.deadLetter("broken")
 	u.do("push q -partition p 2 3 4 5")
@@ -137,7 +138,7 @@ func TestATimeLongBeforeADeletionRepeatsAndLosesNothing(t *testing.T) {
 }
 
 func TestAGroupThatRegistersDuringARestoreMissesNothing(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.stdoutOf(exit.Empty, "pop", "q", "-group", "g", "-mode", "new")
 	u.do("push q 1")
 	u.do("queue delete q -yes")
@@ -157,7 +158,7 @@ func sortedWords(text string) string {
 }
 
 func TestSeveralMistakesAreUndoneInTheirOrder(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q 1 2")
 	u.do("pop q -group g -mode all -ack")
 	u.do("queue purge q -yes")
@@ -172,7 +173,7 @@ func TestSeveralMistakesAreUndoneInTheirOrder(t *testing.T) {
 func TestOnlyTheTimersThatAMistakeHasCancelledComeBack(t *testing.T) {
 	for _, mistake := range []string{"purge", "delete"} {
 		t.Run(mistake, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{})
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
 			u.do("timer schedule q fired -delay 1h 1")
 			u.do("timer schedule q lost -delay 1h 2")
 			u.do("push q -delay 1h -id delayed 3")
@@ -199,7 +200,7 @@ func TestOnlyTheTimersThatAMistakeHasCancelledComeBack(t *testing.T) {
 func TestAJobKeepsItsResultAfterARestore(t *testing.T) {
 	for _, mistake := range []string{"purge", "delete"} {
 		t.Run(mistake, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{})
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
 			u.do("queue configure q -create -yes delivery=parallel")
 			u.do("push q -id j 1 2 3")
 			u.ack(u.lines(u.do("pop q -group g -mode all -json"))[0], "answer")
@@ -228,7 +229,7 @@ func (u *undoBroker) ack(m map[string]any, result string) {
 }
 
 func TestALeaseThatOutlastsAPurgeCountsOnlyIfItIsAcked(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q -partition acked 1")
 	u.do("push q -partition released 2")
 	cut := time.Now().UTC().Format(time.RFC3339Nano)
@@ -247,7 +248,7 @@ func TestALeaseThatOutlastsAPurgeCountsOnlyIfItIsAcked(t *testing.T) {
 func TestAnAckThatComesWithANackAfterAPurgeCounts(t *testing.T) {
 	for failed, want := range map[int]string{1: "3 2", 2: "3"} {
 		t.Run(want, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{})
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
 			u.do("push q 1 2")
 			cut := time.Now().UTC().Format(time.RFC3339Nano)
 			u.do("push q 3")
@@ -270,7 +271,7 @@ func TestAnAckThatComesWithANackAfterAPurgeCounts(t *testing.T) {
 }
 
 func TestARestoreCanBeRepeatedAfterEachOfItsRequests(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("queue configure q -create -yes maxMessages=100")
 	u.do("push q 1 2 3")
 	u.do("pop q -group g -mode all -ack")
@@ -297,7 +298,7 @@ func TestAMissingKeyStopsARestoreBeforeAnyChange(t *testing.T) {
 	key := "QUEEN_ENCRYPTION_KEY=" + strings.Repeat("07", 32)
 	for _, line := range []string{"push q 1", "timer schedule q later -delay 1h 1"} {
 		t.Run(line, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{EncryptionKey: slices.Repeat([]byte{7}, 32)}, api.Config{})
+			u := newUndoBroker(t, engine.Config{EncryptionKey: slices.Repeat([]byte{7}, 32)}, api.Config{})
 			u.do("queue configure q -create -yes encryptionEnabled=true")
 			u.do(line)
 			u.do("queue delete q -yes -timers")
@@ -312,7 +313,7 @@ func TestAMissingKeyStopsARestoreBeforeAnyChange(t *testing.T) {
 }
 
 func TestOffloadedMessagesAreRestoredWithoutWritingToTheBucket(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{SealAgeSeconds: 1}, api.Config{})
+	u := newUndoBroker(t, engine.Config{SealAgeSeconds: 1}, api.Config{})
 	u.do("queue configure q -create -yes offloadAfterSeconds=1 dedupWindowSeconds=1")
 	var lines strings.Builder
 	for range 800 {
@@ -322,14 +323,14 @@ func TestOffloadedMessagesAreRestoredWithoutWritingToTheBucket(t *testing.T) {
 		lines.WriteString("\n")
 	}
 	u.stdoutWithInput(exit.OK, lines.String(), "push", "-text", "q")
-	u.awaitBucket(func(broker.BucketStatus) bool { return u.broker.OffloadStatus().ColdBytes > 1<<20 })
+	u.awaitBucket(func(ship.Status) bool { return u.broker.Offloader.Status().ColdBytes > 1<<20 })
 	u.do("queue delete q -yes")
 	u.contains(u.restoreAll(), "800 messages")
 	export := u.do("export")
 	for line := range strings.FieldsSeq(lines.String()) {
 		assert.Assert(t, strings.Contains(export, line))
 	}
-	timeline := u.broker.BucketStatus().Timeline.String()
+	timeline := u.broker.Shipper.Status().Timeline.String()
 	assert.NilError(t, filepath.WalkDir(u.bucket, func(path string, d fs.DirEntry, err error) error {
 		foreign := strings.Contains(path, "users") || !strings.Contains(path, timeline)
 		uploading := strings.HasPrefix(filepath.Base(path), ".upload-") // the running broker has yet to name it
@@ -339,22 +340,22 @@ func TestOffloadedMessagesAreRestoredWithoutWritingToTheBucket(t *testing.T) {
 }
 
 func TestAMistakeIsUndoneAfterTheBrokerWasRestored(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q 1")
 	u.do("queue purge q -yes")
-	u.awaitBucket(func(b broker.BucketStatus) bool { return b.Lag == 0 })
-	cfg := broker.Config{Dir: filepath.Join(t.TempDir(), "data"), Now: newClock()}
+	u.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
+	cfg := engine.Config{Dir: filepath.Join(t.TempDir(), "data"), Now: newClock()}
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+u.bucket, objstore.NewDir(u.bucket), 1
 	u.stdoutOf(exit.OK, "restore", cfg.Objects.URL, cfg.Dir)
 	u.testBroker = newTestBrokerWith(t, cfg, api.Config{})
-	u.awaitBucket(func(b broker.BucketStatus) bool { return b.Reaches != 0 })
+	u.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
 	u.restoreAll()
 	assert.Equal(t, u.drain("g"), "1")
 }
 
 func TestTheQueueOfATenantIsRestored(t *testing.T) {
 	const tenant = " -tenant 11111111-1111-1111-1111-111111111111"
-	u := newUndoBroker(t, broker.Config{}, api.Config{Tenancy: true})
+	u := newUndoBroker(t, engine.Config{}, api.Config{Tenancy: true})
 	u.do("push q 1")
 	u.do("push q 2" + tenant)
 	u.do("queue purge q -yes" + tenant)
@@ -364,7 +365,7 @@ func TestTheQueueOfATenantIsRestored(t *testing.T) {
 }
 
 func TestARestoreSaysWhyItCannotBegin(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	f := func(code int, flags, want string) { t.Helper(); u.contains(u.restore(code, "-yes "+flags), want) }
 	f(exit.Usage, "", "either -before or -audit")
 	f(exit.Usage, "-before 1h -audit 1", "either -before or -audit")
@@ -401,7 +402,7 @@ func TestARestoreSaysWhyItCannotBegin(t *testing.T) {
 func TestARestoreWaitsForALeaseThatOutlastsThePurge(t *testing.T) {
 	for end, want := range map[string]string{"ack": "", "expiry": "2 1"} {
 		t.Run(end, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{})
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
 			u.do("push q 1")
 			cut := time.Now().UTC().Format(time.RFC3339Nano)
 			u.do("push q 2")
@@ -409,7 +410,7 @@ func TestARestoreWaitsForALeaseThatOutlastsThePurge(t *testing.T) {
 			held := u.lines(u.do("pop q -group g -mode all -n 2 -json -lease " + lease))
 			u.do("queue purge q -yes -before " + cut)
 			u.contains(u.restore(exit.OK, "-dry-run -before 1h"), "would restore 1 message")
-			u.awaitBucket(func(b broker.BucketStatus) bool { return b.Lag == 0 })
+			u.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
 			var once sync.Once
 			var polls atomic.Int64
 			late := u.through(func(path string) bool {
@@ -431,7 +432,7 @@ func TestAnErasureOrADeletionStopsARunningRestore(t *testing.T) {
 	const erase = "queue purge q -partition p -erase -yes"
 	f := func(change, at, says, want string) {
 		t.Run(change+at, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{})
+			u := newUndoBroker(t, engine.Config{}, api.Config{})
 			u.do("push q -partition p 1")
 			u.do("push q -partition other 2")
 			u.do("queue purge q -yes")
@@ -472,7 +473,7 @@ func TestAMistakeAfterAnInterruptedRestoreRepeatsNothing(t *testing.T) {
 		"delete delete", "delete purge", "purge delete", "purge purge", "delete purge delete", "delete delete delete",
 	} {
 		t.Run(mistakes, func(t *testing.T) {
-			u, steps := newUndoBroker(t, broker.Config{}, api.Config{}), strings.Fields(mistakes)
+			u, steps := newUndoBroker(t, engine.Config{}, api.Config{}), strings.Fields(mistakes)
 			u.do("queue configure q -create -yes dedupWindowSeconds=0")
 			u.popNew()
 			u.do("push q -id m 1 2 3")
@@ -493,7 +494,7 @@ func TestAMistakeAfterAnInterruptedRestoreRepeatsNothing(t *testing.T) {
 }
 
 func TestTwoRestoresAtOnceStoreEachMessageOnce(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q " + strings.Repeat("1 ", 1001))
 	u.do("queue purge q -yes")
 	var requests atomic.Int64
@@ -508,7 +509,7 @@ func TestTwoRestoresAtOnceStoreEachMessageOnce(t *testing.T) {
 }
 
 func TestAnIdThatWasUsedAgainCostsNoMessage(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("queue configure q -create -yes dedupWindowSeconds=1")
 	u.do("push q -id reused 1")
 	time.Sleep(time.Second) // the window passes
@@ -523,7 +524,7 @@ func TestAGroupMissesNothingBetweenTwoMistakes(t *testing.T) {
 	for _, second := range []string{"delete", "purge"} {
 		for _, comesBack := range []string{"between", "seeking", "after", "one by one"} {
 			t.Run(second+" "+comesBack, func(t *testing.T) {
-				u, want := newUndoBroker(t, broker.Config{}, api.Config{}), "1 2 3"
+				u, want := newUndoBroker(t, engine.Config{}, api.Config{}), "1 2 3"
 				u.popNew()
 				u.do("push q 1")
 				u.do("queue delete q -yes")
@@ -552,7 +553,7 @@ func TestAGroupMissesNothingBetweenTwoMistakes(t *testing.T) {
 }
 
 func TestWhatAGroupHadMissedIsRestoredOnce(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.popNew()
 	u.do("queue delete q -yes")
 	u.do("push q 1 2")
@@ -567,7 +568,7 @@ func TestWhatAGroupHadMissedIsRestoredOnce(t *testing.T) {
 func TestAMistakeThroughTheSQSAPIIsUndone(t *testing.T) {
 	for _, action := range []string{"PurgeQueue", "DeleteQueue"} {
 		t.Run(action, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{}, api.Config{SQS: api.SQS{Enabled: true}})
+			u := newUndoBroker(t, engine.Config{}, api.Config{SQS: api.SQS{Enabled: true}})
 			u.do("push q 1")
 			u.do("push q -delay 1h 2")
 			body := strings.NewReader(`{"QueueUrl":"` + u.url + `/000000000000/q"}`)
@@ -586,7 +587,7 @@ func TestAMistakeThroughTheSQSAPIIsUndone(t *testing.T) {
 }
 
 func TestManySmallPartitionsAreRestoredWithFewRequests(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.popNew()
 	items := make([]client.Item, 900)
 	for i := range items {
@@ -608,7 +609,7 @@ func TestManySmallPartitionsAreRestoredWithFewRequests(t *testing.T) {
 func TestALateRepetitionLeavesOutTheCopiesThatRetentionHasRemoved(t *testing.T) {
 	for _, mistake := range []string{"purge", "delete"} {
 		t.Run(mistake, func(t *testing.T) {
-			u := newUndoBroker(t, broker.Config{TxnWindowSeconds: 1, RetentionMS: 100}, api.Config{})
+			u := newUndoBroker(t, engine.Config{TxnWindowSeconds: 1, RetentionMS: 100}, api.Config{})
 			u.popNew()
 			u.do("push q -id m 1 2 3")
 			u.do("queue configure q -yes dedupWindowSeconds=0")
@@ -617,7 +618,7 @@ func TestALateRepetitionLeavesOutTheCopiesThatRetentionHasRemoved(t *testing.T) 
 			u.restoreUntil("/import/messages", 3)
 			u.do("queue configure q -yes retentionEnabled=true completedRetentionSeconds=1 partitionIdleSeconds=1")
 			assert.Equal(t, u.drain("g"), "1 2 3")
-			u.awaitBucket(func(broker.BucketStatus) bool { // the partition goes, and with it the ids
+			u.awaitBucket(func(ship.Status) bool { // the partition goes, and with it the ids
 				q, err := u.client().Queue(t.Context(), "q")
 				return err == nil && len(q.Partitions) == 0
 			})
@@ -628,14 +629,14 @@ func TestALateRepetitionLeavesOutTheCopiesThatRetentionHasRemoved(t *testing.T) 
 }
 
 func TestAnAbandonedRestoreThatTheBackupNoLongerReachesBlocksNoLaterOne(t *testing.T) {
-	u := newUndoBroker(t, broker.Config{}, api.Config{})
+	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q 1")
 	u.do("queue purge q -yes")
 	u.restoreUntil("/import/messages", 2)
 	u.do("push other 1")
 	u.do("queue purge other -erase -yes") // which causes a base
 	var bases []string
-	u.awaitBucket(func(broker.BucketStatus) bool {
+	u.awaitBucket(func(ship.Status) bool {
 		var err error
 		bases, err = filepath.Glob(filepath.Join(u.bucket, "*", "base", "[0-9]*"))
 		return err == nil && len(bases) > 1

@@ -12,6 +12,9 @@ import (
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // dataDir is a closed data directory with a message in a segment file.
@@ -19,8 +22,8 @@ func dataDir(t *testing.T) (dir, segment string) {
 	t.Helper()
 	dir = t.TempDir()
 	b := openBroker(t, dir)
-	item := broker.PushItem{Queue: "q", Partition: "p", TxnID: []byte("t1"), Payload: []byte(`{"n":1}`)}
-	if _, err := b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{item}); err != nil {
+	item := produce.PushItem{Queue: "q", Partition: "p", TxnID: []byte("t1"), Payload: []byte(`{"n":1}`)}
+	if _, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{item}); err != nil {
 		t.Fatal(err)
 	}
 	if err := b.Close(context.Background()); err != nil {
@@ -31,7 +34,7 @@ func dataDir(t *testing.T) (dir, segment string) {
 
 func openBroker(t *testing.T, dir string) *broker.Broker {
 	t.Helper()
-	b, err := broker.Open(broker.Config{Dir: dir, Manual: true, Now: newClock()})
+	b, err := broker.Open(engine.Config{Dir: dir, Manual: true, Now: newClock()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
+	"queend/internal/engine"
 )
 
 // commandsFor returns the commands that why suggests for a cause, and whether it found it.
@@ -73,7 +73,7 @@ func TestTheCommandThatWhyPrintsFixesTheQueue(t *testing.T) {
 			t.Parallel()
 			var ahead atomic.Int64
 			clock := newClock()
-			s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+			s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 			w := world{testBroker: s, advance: func(d time.Duration) { ahead.Add(d.Microseconds()) }}
 			w.pop = func(flags ...string) string {
 				return s.stdoutOf(exit.OK, slices.Concat([]string{"pop", "-json", "-mode", "all", "-group", group}, flags, []string{"--", queue})...)
@@ -106,7 +106,7 @@ func TestWhyAdvisesARunLimitThatSparesTheLongJob(t *testing.T) {
 		t.Run(delivery, func(t *testing.T) {
 			var ahead atomic.Int64
 			clock := newClock()
-			s := newTestBrokerWith(t, broker.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
+			s := newTestBrokerWith(t, engine.Config{Now: func() int64 { return clock() + ahead.Load() }}, api.Config{})
 			s.do("queue configure q -create delivery=" + delivery)
 			s.do("push q 1")
 			held := s.do("pop q -json -lease 12000")
@@ -141,7 +141,7 @@ func TestWhyCoversEveryGroupAndAQueueWithNone(t *testing.T) {
 
 func TestWhyNamesAFullMemoryForAQueueWithoutAGroup(t *testing.T) {
 	heap := func(bool) (int64, uint64) { return 60 << 30, 1 }
-	s := newTestBrokerWith(t, broker.Config{Now: newClock(), MemoryBytes: 100 << 30, MeasureHeap: heap}, api.Config{})
+	s := newTestBrokerWith(t, engine.Config{Now: newClock(), MemoryBytes: 100 << 30, MeasureHeap: heap}, api.Config{})
 	s.do("push unread 1")
 	s.contains(s.do("why unread"), "the broker's memory is filling up", "To make room, delete queues")
 }

@@ -6,10 +6,10 @@ import (
 	"net"
 	"time"
 
-	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
 	"queend/internal/platform"
 )
 
@@ -17,7 +17,7 @@ import (
 type Config struct {
 	// Broker is used for every broker that the member loads. Its Now must be monotonic, and its
 	// OnFail receives the error that stops the member.
-	Broker broker.Config
+	Broker engine.Config
 	// Wall returns the system's time in microseconds since 1970, which may step.
 	Wall func() int64
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"queend"
+	"queend/internal/backup/fsck"
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
@@ -19,7 +20,7 @@ import (
 
 // convert makes a replica of such a directory, and returns the LSN of its state. That is *at, or
 // without it the directory's last LSN.
-func convert(c broker.Config, dir string, at *queend.LSN) (lsn queend.LSN, err error) {
+func convert(c engine.Config, dir string, at *queend.LSN) (lsn queend.LSN, err error) {
 	c.Dir, c.Log, c.OnFail, c.Rand, c.Objects.Store = dir, nil, nil, nil, nil
 	err = broker.ConvertToReplica(c, func(last queend.LSN) broker.ReplicatedLog {
 		lsn = last
@@ -41,7 +42,7 @@ func conversionBytes(files store.Moment) int64 {
 
 // verify reads every byte of such a directory, so that damage on one member does not spread.
 func verify(dir string) (err error) {
-	verifyErr := broker.Verify(dir, func(d broker.Damage) {
+	verifyErr := fsck.Verify(dir, func(d fsck.Damage) {
 		if err == nil && !d.Moot {
 			err = fmt.Errorf("%w: %s: %s", datadir.ErrDamaged, d.File, d.Text)
 		}

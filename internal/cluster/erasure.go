@@ -1,6 +1,6 @@
 package cluster
 
-import "queend/internal/broker"
+import "queend/internal/queue/erase"
 
 // The broker scrubs its own replica after an erasure (OS42). A member has further copies of the data, which only the
 // core knows: the replicas that snapshots have replaced, a snapshot that is arriving, and the files that were set
@@ -63,10 +63,10 @@ func (e *erasures) clear(through int64) {
 }
 
 // progress is that of this member. It goes back when a snapshot arrives, which may be from before an erasure.
-func (e *erasures) progress() (p broker.ErasureProgress) {
+func (e *erasures) progress() (p erase.Progress) {
 	t := e.tenure
 	if t == nil || t.retired() || !e.hasOneReplica() {
-		return broker.ErasureProgress{Doing: "loading its state, or receiving a snapshot"}
+		return erase.Progress{Doing: "loading its state, or receiving a snapshot"}
 	}
 	p = t.replica.ErasureProgress()
 	cleared := e.cleared
@@ -82,10 +82,10 @@ func (e *erasures) progress() (p broker.ErasureProgress) {
 	return p
 }
 
-func (e *erasures) ofMembers() (all []broker.ErasureMember) {
+func (e *erasures) ofMembers() (all []erase.Member) {
 	for _, m := range e.members.Members {
 		p := e.peers.of(m.ID)
-		one := broker.ErasureMember{ID: m.ID, Address: m.Address, Reachable: e.peers.reachable(p), Progress: p.Erasure}
+		one := erase.Member{ID: m.ID, Address: m.Address, Reachable: e.peers.reachable(p), Progress: p.Erasure}
 		if m.ID == e.self {
 			one.Reachable, one.Progress = true, e.progress()
 		}

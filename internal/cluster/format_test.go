@@ -17,6 +17,8 @@ import (
 	"gotest.tools/v3/golden"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
 
@@ -28,13 +30,13 @@ const format3Sample = "testdata/formats/3/member.tar.gz"
 // The last checkpoint has ten of them. The storage journal after it has the flush of ten more, and a
 // merge of all twenty. The rest is only in the Raft log.
 func populateMember(t *testing.T) *testMember {
-	m, b := startAlone(t, func(c *broker.Config) { c.Manual, c.TailBytes, c.CheckpointSeconds = true, 400, 3600 })
+	m, b := startAlone(t, func(c *engine.Config) { c.Manual, c.TailBytes, c.CheckpointSeconds = true, 400, 3600 })
 	push(t, b, 0, 10)
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
 	push(t, b, 10, 20)
-	before := b.Stats().Storage
+	before := b.Telemetry.Stats().Storage
 	assert.NilError(t, b.Maintain())
-	after := b.Stats().Storage
+	after := b.Telemetry.Stats().Storage
 	assert.Assert(t, after.Checkpoints == before.Checkpoints && after.SegmentFiles == 1 && after.TailBytes == 0, "%+v", after)
 	push(t, b, 20, 30)
 	switchMaintenance(t, b, true)
@@ -131,12 +133,12 @@ func TestTheSampleOfFormat3OpensWithAllThatIsInIt(t *testing.T) {
 
 	status := c.status()
 	assert.Assert(t, !status.Cluster.IsZero() && len(status.Members) == 1 && status.Members[0].ID == status.Self, "%+v", status)
-	assert.Equal(t, b.Stats().Storage.SegmentFiles, 1)
-	assert.Equal(t, b.Stats().Totals, state.Totals{PushRequests: 3, PushMessages: 30})
+	assert.Equal(t, b.Telemetry.Stats().Storage.SegmentFiles, 1)
+	assert.Equal(t, b.Telemetry.Stats().Totals, state.Totals{PushRequests: 3, PushMessages: 30})
 	assertMessages(t, b, 30)
-	assert.Equal(t, spoolStatus(t, b), broker.MaintenanceStatus{Maintenance: true, Buffered: 1, Healthy: true})
+	assert.Equal(t, spoolStatus(t, b), admin.MaintenanceStatus{Maintenance: true, Buffered: 1, Healthy: true})
 	switchMaintenance(t, b, false)
-	assert.NilError(t, b.DrainSpool())
+	assert.NilError(t, b.Producer.DrainSpool())
 	push(t, b, 0, 30) // duplicates
 	push(t, b, 31, 35)
 	assertMessages(t, b, 35)

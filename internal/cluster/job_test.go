@@ -9,33 +9,38 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
-func refusalCode(err error) broker.ErrorCode {
-	if refusal, is := errors.AsType[*broker.Refusal](err); is {
+func refusalCode(err error) engine.ErrorCode {
+	if refusal, is := errors.AsType[*engine.Refusal](err); is {
 		return refusal.Code
 	}
 	return ""
 }
 
-var jobScope = broker.JobScope{Tenant: broker.DefaultTenant, Queue: "q"}
+var jobScope = job.Scope{Tenant: state.DefaultTenant, Queue: "q"}
 
 // startJob pushes a job and pops it. It returns the item that completes it.
-func startJob(t *testing.T, b *broker.Broker, id string) []broker.AckItem {
+func startJob(t *testing.T, b *broker.Broker, id string) []consume.AckItem {
 	t.Helper()
-	item := broker.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")}
-	assert.NilError(t, errorOf(b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{item})))
-	got, err := b.Pop(t.Context(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: "q", LeaseSeconds: 3600})
+	item := produce.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")}
+	assert.NilError(t, errorOf(b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{item})))
+	got, err := b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", LeaseSeconds: 3600})
 	assert.Assert(t, err == nil && len(got.Messages) == 1, err)
-	return []broker.AckItem{{
+	return []consume.AckItem{{
 		TxnID: item.TxnID, Partition: got.Messages[0].PartitionUUID.String(), Lease: got.LeaseID.String(),
-		Signal: broker.Completed, DelayMS: -1,
+		Signal: consume.Completed, DelayMS: -1,
 	}}
 }
 
-func queryOf(id string, waitMS int64) broker.JobQuery {
-	return broker.JobQuery{Scope: jobScope, Jobs: []broker.JobRef{{ID: []byte(id)}}, WaitMS: waitMS}
+func queryOf(id string, waitMS int64) job.Query {
+	return job.Query{Scope: jobScope, Jobs: []job.Ref{{ID: []byte(id)}}, WaitMS: waitMS}
 }
 
 func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
@@ -44,37 +49,37 @@ func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
 		assert.NilError(t, err)
 	})
 	leader, b := c.leader()
-	ctx, tenant := t.Context(), broker.DefaultTenant
-	wantState := func(id string, want broker.JobState) {
+	ctx, tenant := t.Context(), state.DefaultTenant
+	wantState := func(id string, want job.State) {
 		t.Helper()
-		jobs, err := b.Jobs(ctx, queryOf(id, 0))
+		jobs, err := b.Jobs.Get(ctx, queryOf(id, 0))
 		assert.NilError(t, err)
 		assert.Equal(t, jobs[0].State, want, id)
 	}
-	use := func(id string, items []broker.AckItem) []error {
-		ref := broker.JobRef{ID: []byte(id)}
-		report := broker.JobReport{Scope: jobScope, Ref: ref, Lease: items[0].Lease, Progress: []byte("1")}
-		retention := []broker.Setting{{Name: "resultRetentionSeconds", Int: 600}}
+	use := func(id string, items []consume.AckItem) []error {
+		ref := job.Ref{ID: []byte(id)}
+		report := job.Report{Scope: jobScope, Ref: ref, Lease: items[0].Lease, Progress: []byte("1")}
+		retention := []state.Setting{{Name: "resultRetentionSeconds", Int: 600}}
 		return []error{
-			errorOf(b.Configure(ctx, broker.Configure{Tenant: tenant, Queue: "q", Merge: true, Settings: retention})),
-			errorOf(b.SetProgress(ctx, report)),
-			errorOf(b.CancelJob(ctx, jobScope, ref)),
+			errorOf(b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Merge: true, Settings: retention})),
+			errorOf(b.Jobs.SetProgress(ctx, report)),
+			errorOf(b.Jobs.Cancel(ctx, jobScope, ref)),
 		}
 	}
-	withResult := func(items []broker.AckItem) []broker.AckItem {
+	withResult := func(items []consume.AckItem) []consume.AckItem {
 		items[0].Result = []byte("1")
 		return items
 	}
-	step := func(items []broker.AckItem) {
+	step := func(items []consume.AckItem) {
 		t.Helper()
-		assert.NilError(t, errorOf(b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Ack: &items[0]}}, nil)))
+		assert.NilError(t, errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil, consume.Riders{})))
 	}
 	items := startJob(t, b, "early")
 	for i, err := range use("early", items) {
-		assert.Equal(t, refusalCode(err), broker.CodeClusterVersion, "request %d: %v", i, err)
+		assert.Equal(t, refusalCode(err), engine.CodeClusterVersion, "request %d: %v", i, err)
 	}
 	wantState("early", "running")
-	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", withResult(items))))
+	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", withResult(items))))
 	wantState("early", "done")
 	step(withResult(startJob(t, b, "step")))
 	wantState("step", "done")
@@ -85,12 +90,12 @@ func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
 	}
 
 	eventually(t, "the version is raised", func() bool { return leader.Upgrade(ctx) == nil })
-	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", items)))
-	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", startJob(t, b, "plain"))))
+	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", items)))
+	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", startJob(t, b, "plain"))))
 	items = startJob(t, b, "late")
 	assert.NilError(t, errors.Join(use("late", items)...))
 	step(withResult(items))
-	assert.NilError(t, errorOf(b.Ack(ctx, tenant, "", items)))
+	assert.NilError(t, errorOf(b.Consumer.Ack(ctx, tenant, "", items)))
 	c.awaitEqualDigests()
 	for range 2 {
 		wantState("early", "done")
@@ -122,7 +127,7 @@ func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
 			startJob(t, b, "a")
 			answered := make(chan error, 1)
 			go func() {
-				jobs, err := b.Jobs(t.Context(), queryOf("a", 60_000))
+				jobs, err := b.Jobs.Get(t.Context(), queryOf("a", 60_000))
 				assert.Check(t, err != nil || jobs[0].State == "running", "%+v", jobs)
 				answered <- err
 			}()
@@ -130,7 +135,7 @@ func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
 			end(c, leader)
 			select {
 			case err := <-answered:
-				assert.Assert(t, err == nil || refusalCode(err) == broker.CodeNoLeader, "%v", err)
+				assert.Assert(t, err == nil || refusalCode(err) == engine.CodeNoLeader, "%v", err)
 			case <-time.After(30 * time.Second):
 				t.Fatal("the request still waits")
 			}

@@ -7,6 +7,10 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
 
@@ -14,9 +18,9 @@ import (
 func failNext(t *testing.T, b *broker.Broker) (partition string) {
 	got := pop(t, b)
 	m := got.Messages[0]
-	results, err := b.Ack(t.Context(), state.DefaultTenant, "", []broker.AckItem{{
+	results, err := b.Consumer.Ack(t.Context(), state.DefaultTenant, "", []consume.AckItem{{
 		TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: got.LeaseID.String(),
-		Signal: broker.Failed, Error: "declined", DelayMS: -1,
+		Signal: consume.Failed, Error: "declined", DelayMS: -1,
 	}})
 	assert.Assert(t, err == nil && results[0].Success, err)
 	return m.Partition
@@ -24,9 +28,9 @@ func failNext(t *testing.T, b *broker.Broker) (partition string) {
 
 // skipNext skips a message into the dead letters, and returns the last error that it has there.
 func skipNext(t *testing.T, b *broker.Broker, partition string) string {
-	_, err := b.Skip(t.Context(), broker.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: partition, DeadLetter: true})
+	_, err := b.Admin.Skip(t.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: partition, DeadLetter: true})
 	assert.NilError(t, err)
-	page, err := b.DeadLetters(t.Context(), broker.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1})
+	page, err := b.DeadLetters.DeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1})
 	assert.NilError(t, err)
 	return page.Letters[0].LastError
 }
@@ -38,14 +42,14 @@ func TestALastErrorWaitsForTheUpgradeAndThenOutlivesItsLeader(t *testing.T) {
 	})
 	leader, b := c.leader()
 	setJitter := func() error {
-		settings := []broker.Setting{{Name: "redeliveryJitterPercent", Int: 10}}
-		_, err := b.Configure(t.Context(), broker.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings})
+		settings := []state.Setting{{Name: "redeliveryJitterPercent", Int: 10}}
+		_, err := b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings})
 		return err
 	}
 	push(t, b, 0, 1)
 	assert.Equal(t, skipNext(t, b, failNext(t, b)), "")
-	var refusal *broker.Refusal
-	assert.Assert(t, errors.As(setJitter(), &refusal) && refusal.Code == broker.CodeClusterVersion)
+	var refusal *engine.Refusal
+	assert.Assert(t, errors.As(setJitter(), &refusal) && refusal.Code == engine.CodeClusterVersion)
 
 	eventually(t, "the version is raised", func() bool { return leader.Upgrade(t.Context()) == nil })
 	assert.NilError(t, setJitter())

@@ -16,6 +16,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/transfer"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/log"
 )
@@ -49,7 +50,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 	}
 	n := &Node{started: make(chan struct{}), snapshotPace: transfer.NewLimiter(snapshotRate)}
 	var err error
-	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, broker.ErrDamaged) {
+	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, datadir.ErrDamaged) {
 		return nil, fmt.Errorf("%w. The other members have their own copies: run \"queend cluster replace\" on this directory", err)
 	} else if err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func (n *Node) openOnceUnlocked(c Config, limit time.Duration) (*core, error) {
 	deadline := time.Now().Add(limit)
 	for first := true; ; first = false {
 		opened, err := openCore(c, (*nodeHost)(n))
-		if !errors.Is(err, broker.ErrLocked) || time.Now().After(deadline) {
+		if !errors.Is(err, datadir.ErrLocked) || time.Now().After(deadline) {
 			return opened, err
 		}
 		if first {
@@ -150,7 +151,7 @@ func (n *Node) Forwarded() net.Listener { return n.forwarded }
 func (n *Node) Digest(ctx context.Context) (lsn queend.LSN, digest string, err error) {
 	b := n.Local()
 	if b == nil {
-		return 0, "", &broker.Refusal{Code: broker.CodeRetry, Text: "this member has not loaded its state yet"}
+		return 0, "", &engine.Refusal{Code: engine.CodeRetry, Text: "this member has not loaded its state yet"}
 	}
 	lsn, sum, err := b.Digest(ctx)
 	return lsn, fmt.Sprintf("%016x", uint64(sum)), err
@@ -168,7 +169,7 @@ func (n *Node) HandOver(ctx context.Context) {
 }
 
 // Close stops the member. If ctx ends first, it returns while the files are still being closed. Unless closing them
-// fails, the error wraps broker.ErrNotBackedUp if the bucket may lack something.
+// fails, the error wraps ship.ErrNotBackedUp if the bucket may lack something.
 func (n *Node) Close(ctx context.Context) error {
 	unshipped := n.finishShipping(ctx)
 	err := n.close(ctx)

@@ -16,8 +16,13 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/test/harness"
+	"queend/test/shortcut"
 )
 
 // testMember is a Node on loopback that can be stopped and started again.
@@ -34,7 +39,7 @@ func newTestMember(t *testing.T) *testMember {
 	assert.NilError(t, err)
 	m := &testMember{t: t, address: "127.0.0.1:" + harness.Port(t), failed: make(chan error, 1)}
 	now := func() int64 { return time.Now().UnixMicro() }
-	m.config = Config{Wall: now, Credentials: credentials, MaxClockSkew: 500 * time.Millisecond, Broker: broker.Config{
+	m.config = Config{Wall: now, Credentials: credentials, MaxClockSkew: 500 * time.Millisecond, Broker: engine.Config{
 		Dir: filepath.Join(t.TempDir(), "data"), Now: now, LogSegmentBytes: 64 << 10, DefaultMode: "all",
 		Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("at", m.address),
 		OnFail: func(err error) {
@@ -162,11 +167,11 @@ func (c testCluster) awaitEqualDigests() {
 // push stores the messages with the numbers in [from, to) in the queue q.
 func push(t *testing.T, b *broker.Broker, from, to int) {
 	t.Helper()
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for i := from; i < to; i++ {
-		items = append(items, broker.PushItem{Queue: "q", TxnID: fmt.Append(nil, "id-", i), Payload: fmt.Append(nil, i)})
+		items = append(items, produce.PushItem{Queue: "q", TxnID: fmt.Append(nil, "id-", i), Payload: fmt.Append(nil, i)})
 	}
-	results, err := b.Push(t.Context(), state.DefaultTenant, nil, items)
+	results, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, items)
 	assert.NilError(t, err)
 	for i, r := range results {
 		assert.Equal(t, r.Offset, queend.Offset(from+i))
@@ -176,7 +181,7 @@ func push(t *testing.T, b *broker.Broker, from, to int) {
 // assertMessages checks that the queue q has exactly the first n messages of push.
 func assertMessages(t *testing.T, b *broker.Broker, n int) {
 	t.Helper()
-	got, err := b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	got, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
 	assert.NilError(t, err)
 	assert.Equal(t, len(got[0].Records), n)
 	for i, m := range got[0].Records {
@@ -184,9 +189,9 @@ func assertMessages(t *testing.T, b *broker.Broker, n int) {
 	}
 }
 
-func pop(t *testing.T, b *broker.Broker) *broker.PopResult {
+func pop(t *testing.T, b *broker.Broker) *consume.PopResult {
 	t.Helper()
-	res, err := b.Pop(t.Context(), broker.PopRequest{Tenant: state.DefaultTenant, Queue: "q"})
+	res, err := b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q"})
 	assert.NilError(t, err)
 	return res
 }
@@ -205,7 +210,7 @@ func TestMessagesLeasesAndIDsSurviveTheLossOfTheLeader(t *testing.T) {
 	push(t, b, 5, 20) // the first five are duplicates
 	assertMessages(t, b, 20)
 	assert.Equal(t, len(pop(t, b).Messages), 0, "the partition is still leased")
-	renewed, _, err := b.Extend(t.Context(), state.DefaultTenant, leased.LeaseID.String(), 60)
+	renewed, _, err := shortcut.Extend(t.Context(), b.Consumer, state.DefaultTenant, leased.LeaseID.String(), 60)
 	assert.NilError(t, err)
 	assert.Equal(t, renewed, 1)
 
@@ -262,15 +267,15 @@ func TestAHandOverLetsAnotherMemberServe(t *testing.T) {
 // The event loop of a member hands a pop that needs the disk to a goroutine.
 func TestAPopThatATurnGivesUpHidesNoMessageFromItsRepetition(t *testing.T) {
 	t.Parallel()
-	_, b := startAlone(t, func(*broker.Config) {})
+	_, b := startAlone(t, func(*engine.Config) {})
 	push(t, b, 0, 10)
 	assert.NilError(t, b.Backup(t.Context(), discardBackup{})) // which flushes
 	turn := b.BeginTurn()
-	poll, err := turn.Pop(&broker.PopRequest{Tenant: state.DefaultTenant, Queue: "q"}, func() {})
+	poll, err := turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q"}, func() {})
 	assert.NilError(t, err)
 	poll.Once()
 	_, _, err = turn.Next(poll)
-	assert.ErrorIs(t, err, broker.ErrMustWait)
+	assert.ErrorIs(t, err, engine.ErrMustWait)
 	assert.Equal(t, len(pop(t, b).Messages), 10)
 	assert.NilError(t, turn.End())
 }

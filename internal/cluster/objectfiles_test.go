@@ -13,14 +13,17 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
 	"queend/internal/state"
+	"queend/internal/store"
 	"queend/test/faultystore"
 )
 
 // restoredBackup is a sink that writes the directory to which a backup is restored.
 type restoredBackup string
 
-func (restoredBackup) Begin(broker.Moment) error { return nil }
+func (restoredBackup) Begin(store.Moment) error { return nil }
 
 func (dir restoredBackup) Add(name string, _ int64, r io.Reader) error {
 	path := filepath.Join(string(dir), filepath.FromSlash(name))
@@ -38,12 +41,12 @@ func (dir restoredBackup) Add(name string, _ int64, r io.Reader) error {
 func restoreOffloaded(t *testing.T, dir string) {
 	var now atomic.Int64
 	now.Store(time.Now().AddDate(0, 0, -3).UnixMicro())
-	config := broker.Config{Dir: t.TempDir(), Manual: true, Now: now.Load}
+	config := engine.Config{Dir: t.TempDir(), Manual: true, Now: now.Load}
 	config.Objects.Store = faultystore.New()
 	b, err := broker.Open(config)
 	assert.NilError(t, err)
-	_, err = b.Configure(t.Context(), broker.Configure{
-		Tenant: state.DefaultTenant, Queue: "q", Settings: []broker.Setting{{Name: "offloadAfterSeconds", Int: 60}},
+	_, err = b.Admin.Configure(t.Context(), admin.Configure{
+		Tenant: state.DefaultTenant, Queue: "q", Settings: []state.Setting{{Name: "offloadAfterSeconds", Int: 60}},
 	})
 	assert.NilError(t, err)
 	push(t, b, 0, 10)
@@ -80,7 +83,7 @@ func TestOS30_TheObjectFilesOfABackupPassThroughInitSnapshotsAndRecovery(t *test
 	assertMessages(t, b, 10)
 	backup := t.TempDir()
 	assert.NilError(t, b.Backup(t.Context(), restoredBackup(backup)))
-	node, err := broker.Open(broker.Config{Dir: backup, Manual: true, Now: survivor.config.Wall})
+	node, err := broker.Open(engine.Config{Dir: backup, Manual: true, Now: survivor.config.Wall})
 	assert.NilError(t, err)
 	assertMessages(t, node, 10)
 	assert.NilError(t, node.Close(context.Background()))

@@ -18,9 +18,13 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend"
+	"queend/internal/backup/fsck"
 	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/test/harness"
 )
@@ -30,7 +34,7 @@ import (
 func damageIn(t *testing.T, dir string) (text string) {
 	t.Helper()
 	before := readTree(t, dir)
-	assert.NilError(t, broker.Verify(dir, func(d broker.Damage) {
+	assert.NilError(t, fsck.Verify(dir, func(d fsck.Damage) {
 		if !d.Moot {
 			text += fmt.Sprintf("%s: %s\n", d.File, d.Text)
 		}
@@ -136,8 +140,8 @@ func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
 	m, replica := memberAheadOfItsLog(t)
 	assertNoted := func(mark string) {
 		t.Helper()
-		var found []broker.Damage
-		assert.NilError(t, broker.Verify(m.config.Broker.Dir, func(d broker.Damage) { found = append(found, d) }))
+		var found []fsck.Damage
+		assert.NilError(t, fsck.Verify(m.config.Broker.Dir, func(d fsck.Damage) { found = append(found, d) }))
 		assert.Assert(t, len(found) == 1 && found[0].Moot && strings.Contains(found[0].Text, "right after a snapshot"), "%s: %v", mark, found)
 	}
 	assertNoted("no end mark")
@@ -155,13 +159,13 @@ func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
 	assert.ErrorContains(t, err, "the member stopped right after a snapshot")
 
 	assert.NilError(t, errors.Join(os.Remove(mark), os.Mkdir(mark, 0o700)))
-	assert.ErrorContains(t, broker.Verify(m.config.Broker.Dir, func(broker.Damage) {}), "is a directory")
+	assert.ErrorContains(t, fsck.Verify(m.config.Broker.Dir, func(fsck.Damage) {}), "is a directory")
 }
 
 func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 	t.Parallel()
 	t.Run("by the checkpoints", func(t *testing.T) {
-		m, b := startAlone(t, func(*broker.Config) {})
+		m, b := startAlone(t, func(*engine.Config) {})
 		push(t, b, 0, 10)
 		push(t, b, 10, 20)
 		assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
@@ -170,7 +174,7 @@ func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 		assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
 	})
 	t.Run("by the end mark, if all checkpoints have one state, as on an idle member", func(t *testing.T) {
-		longer, _ := startAlone(t, func(*broker.Config) {})
+		longer, _ := startAlone(t, func(*engine.Config) {})
 		assert.NilError(t, longer.core.disk.log.Vouch())
 		longer.stop()
 		mark, err := os.ReadFile(matching(t, longer.config.Broker.Dir, "replica/*/raft/end")[0])
@@ -187,23 +191,23 @@ func TestVerifyAcceptsAMemberThatHasNotJoinedAndRefusesOneThatRuns(t *testing.T)
 	_, _, err := Join(dir, "127.0.0.1:2", "127.0.0.1:1") // never started
 	assert.NilError(t, err)
 	assert.Equal(t, damageIn(t, dir), "")
-	m, _ := startAlone(t, func(*broker.Config) {})
-	assert.ErrorIs(t, broker.Verify(m.config.Broker.Dir, nil), broker.ErrLocked)
+	m, _ := startAlone(t, func(*engine.Config) {})
+	assert.ErrorIs(t, fsck.Verify(m.config.Broker.Dir, nil), datadir.ErrLocked)
 }
 
 func TestRepairAndOfflineBackupRefuseAMemberAndSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	dir, replica := copyOfSample(t)
-	assert.ErrorIs(t, broker.Verify(replica, nil), broker.ErrMember)
+	assert.ErrorIs(t, fsck.Verify(replica, nil), datadir.ErrMember)
 	for _, lose := range []string{"nothing", "FORMAT", "replica/00000000000000000001/journal"} {
 		assert.NilError(t, os.RemoveAll(filepath.Join(dir, lose)))
 		before := readTree(t, dir)
 		for _, path := range []string{dir, replica} {
-			_, err := broker.RepairDir(path, true)
-			assert.ErrorIs(t, err, broker.ErrMember)
+			_, err := fsck.RepairDir(path, true, nil)
+			assert.ErrorIs(t, err, datadir.ErrMember)
 			assert.ErrorContains(t, err, `run "queend cluster replace" on this directory`)
-			err = broker.BackupDir(path, nil, nil)
-			assert.ErrorIs(t, err, broker.ErrMember)
+			err = fsck.BackupDir(context.Background(), path, fsck.Offloaded{}, nil, nil)
+			assert.ErrorIs(t, err, datadir.ErrMember)
 			assert.ErrorContains(t, err, "from the running cluster")
 		}
 		assert.DeepEqual(t, readTree(t, dir), before)
@@ -217,7 +221,7 @@ func dumpKinds(t *testing.T, paths []string) map[string]int {
 	for _, path := range paths {
 		data, err := os.ReadFile(path)
 		assert.NilError(t, errors.Join(err, os.WriteFile(moved, data, 0o600)))
-		assert.NilError(t, broker.Dump(moved, func(i broker.Item) error {
+		assert.NilError(t, fsck.Dump(moved, func(i fsck.Item) error {
 			kinds[i.Kind]++
 			return nil
 		}), path)
@@ -258,11 +262,11 @@ func TestABackupOfALeaderUnderLoadIsASingleNodeWithEveryAcknowledgedMessage(t *t
 	defer stop()
 	pushing.Go(func() {
 		for n := 0; load.Err() == nil && n < 1_000_000; n += 50 {
-			items := make([]broker.PushItem, 50)
+			items := make([]produce.PushItem, 50)
 			for i := range items {
-				items[i] = broker.PushItem{Queue: "q", Payload: fmt.Append(nil, n+i)}
+				items[i] = produce.PushItem{Queue: "q", Payload: fmt.Append(nil, n+i)}
 			}
-			if _, err := b.Push(t.Context(), state.DefaultTenant, nil, items); !assert.Check(t, err) {
+			if _, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, items); !assert.Check(t, err) {
 				return
 			}
 			acknowledged.Store(int64(n + len(items)))
@@ -271,7 +275,7 @@ func TestABackupOfALeaderUnderLoadIsASingleNodeWithEveryAcknowledgedMessage(t *t
 	// Only a merge makes the number of files fall, because nothing is removed.
 	most, merges := 0, 0
 	harness.Await(t, 3*patience, 10*time.Millisecond, "three backups were made between merges", func() bool {
-		files := b.Stats().Storage.SegmentFiles
+		files := b.Telemetry.Stats().Storage.SegmentFiles
 		if files < most {
 			assertBackupHolds(t, b, leader.config.Broker, int(acknowledged.Load()))
 			merges, files = merges+1, 0
@@ -288,7 +292,7 @@ func TestABackupOfALeaderUnderLoadIsASingleNodeWithEveryAcknowledgedMessage(t *t
 }
 
 // assertBackupHolds checks that a backup verifies, and opens with at least the first n numbers.
-func assertBackupHolds(t *testing.T, b *broker.Broker, config broker.Config, n int) {
+func assertBackupHolds(t *testing.T, b *broker.Broker, config engine.Config, n int) {
 	t.Helper()
 	config.Dir, config.Manual = t.TempDir(), true
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(config.Dir)))
@@ -306,9 +310,9 @@ func assertBackupHolds(t *testing.T, b *broker.Broker, config broker.Config, n i
 func TestTheSizeOfACopyIncludesTheMessagesThatAreOnlyInTheLog(t *testing.T) {
 	t.Parallel()
 	const size = 1 << 20
-	m, b := startAlone(t, func(*broker.Config) {})
-	item := broker.PushItem{Queue: "q", Payload: []byte(`"` + strings.Repeat("x", size) + `"`)}
-	_, err := b.Push(t.Context(), state.DefaultTenant, nil, []broker.PushItem{item})
+	m, b := startAlone(t, func(*engine.Config) {})
+	item := produce.PushItem{Queue: "q", Payload: []byte(`"` + strings.Repeat("x", size) + `"`)}
+	_, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{item})
 	assert.NilError(t, err)
 	m.stop()
 	space, err := MeasureCopy(m.config.Broker)

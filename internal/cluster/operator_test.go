@@ -16,7 +16,9 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/engine"
+	"queend/internal/inspect/query"
 	"queend/internal/state"
+	"queend/internal/store"
 )
 
 func assertRefused(t *testing.T, err error, code ChangeCode) {
@@ -180,7 +182,7 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	m, b := c.leader()
 	push(t, b, 0, 100)
 	damageSegment(t, m, b)
-	_, err := b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	_, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
 	assert.Assert(t, err != nil)
 
 	eventually(t, "it has handed over", b.Retired)
@@ -194,7 +196,7 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	})
 	m.stop()
 	m.start()
-	assert.Assert(t, strings.Contains(strings.Join(m.Local().Health().Damaged, ""), ".seg"), "a restart has hidden the damage")
+	assert.Assert(t, strings.Contains(strings.Join(m.Local().Telemetry.Health().Damaged, ""), ".seg"), "a restart has hidden the damage")
 	eventually(t, "the leader hears of it again", func() bool {
 		return slices.ContainsFunc(leader.Status().Members, func(s MemberStatus) bool { return s.Damaged && s.Reachable })
 	})
@@ -239,7 +241,7 @@ func damageSegment(t *testing.T, m *testMember, b *broker.Broker) {
 // discardBackup is a sink that keeps nothing.
 type discardBackup struct{}
 
-func (discardBackup) Begin(broker.Moment) error          { return nil }
+func (discardBackup) Begin(store.Moment) error           { return nil }
 func (discardBackup) Add(string, int64, io.Reader) error { return nil }
 
 func TestForcedRecoveryFoundsANewClusterOnTheSurvivorsLog(t *testing.T) {

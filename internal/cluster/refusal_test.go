@@ -12,6 +12,9 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
+	"queend/internal/disk/datadir"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -59,8 +62,8 @@ func TestTheDataOfASingleNodeIsNotGivenUpForAJoin(t *testing.T) {
 	b, err := broker.Open(m.config.Broker)
 	assert.NilError(t, err)
 	_, _, err = Init(m.config.Broker, m.address)
-	assert.ErrorIs(t, err, broker.ErrLocked)
-	_, err = b.Push(t.Context(), broker.DefaultTenant, nil, []broker.PushItem{{Queue: "q", Payload: []byte("1")}})
+	assert.ErrorIs(t, err, datadir.ErrLocked)
+	_, err = b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Payload: []byte("1")}})
 	assert.NilError(t, err)
 	assert.NilError(t, b.Close(t.Context()))
 	before := files(t, m.config.Broker.Dir)
@@ -77,11 +80,11 @@ func TestAMemberStartsNeitherAsASingleNodeNorWithoutSyncs(t *testing.T) {
 	before := files(t, m.config.Broker.Dir)
 
 	_, err = broker.Open(m.config.Broker)
-	assert.ErrorIs(t, err, broker.ErrMember)
+	assert.ErrorIs(t, err, datadir.ErrMember)
 	inner := m.config.Broker
 	inner.Dir = filepath.Join(inner.Dir, "replica", "00000000000000000001")
 	_, err = broker.Open(inner)
-	assert.ErrorIs(t, err, broker.ErrMember)
+	assert.ErrorIs(t, err, datadir.ErrMember)
 	m.config.Broker.Sync = log.SyncNever
 	_, err = Start(m.config)
 	assert.ErrorContains(t, err, "QUEEN_FSYNC=always")

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/backup/ship"
 	"queend/internal/broker"
+	"queend/internal/queue/erase"
 )
 
 // report is what each member sends to every other on each tick, as JSON. Raft's own messages pass
@@ -41,7 +43,7 @@ type report struct {
 
 	AwaitsShipping bool `json:"awaitsShipping,omitempty"` // see lastShipment
 
-	Erasure broker.ErasureProgress `json:"erasure,omitzero"`
+	Erasure erase.Progress `json:"erasure,omitzero"`
 
 	WriteTime time.Duration `json:"writeTime,omitempty"` // the mean of the last writes
 	LastWrite time.Duration `json:"lastWrite,omitempty"` // how long the latest one took
@@ -60,7 +62,7 @@ type report struct {
 	Committed  queend.LSN    `json:"committed,omitempty"` // the last such record, if there is a bucket
 	Match      uint64        `json:"match,omitempty"`     // the last entry that the receiver has acknowledged
 
-	Backup broker.BackupSummary `json:"backup,omitzero"`
+	Backup ship.Summary `json:"backup,omitzero"`
 }
 
 // ownReport describes this member.

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"queend"
-	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
@@ -45,7 +44,7 @@ type CopySpace struct {
 
 // MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way. With an
 // error it returns what it could measure: Need may then be wrong, and the space too high.
-func MeasureCopy(c broker.Config) (CopySpace, error) {
+func MeasureCopy(c engine.Config) (CopySpace, error) {
 	need, sizeErr := replicaBytes(member.Dir{Path: c.Dir})
 	space, diskErr := engine.MeasureDisk(&c)
 	return CopySpace{Need: need, Room: space.Room, Free: space.Free}, errors.Join(sizeErr, diskErr)
@@ -166,7 +165,7 @@ type Survivor struct {
 // Recover makes a stopped member the only voter of a new cluster, for when the majority is lost for
 // good. It takes the member's whole log as committed. Writes that only the others had are lost, though
 // they were acknowledged (CL24). It changes nothing unless confirm returns nil.
-func Recover(config broker.Config, confirm func(Survivor) error) (id Identity, err error) {
+func Recover(config engine.Config, confirm func(Survivor) error) (id Identity, err error) {
 	config.Manual, config.Sync = true, log.SyncAlways
 	c := newCore(Config{Broker: config}, nil)
 	if c.lock, c.identity, err = lockMember(c.dir); err != nil {

@@ -99,7 +99,7 @@ func (rm *room) measureHolding() {
 		return
 	}
 	rm.startJob(jobMeasure, func() (func(), error) {
-		s := t.replica.Stats().Storage
+		s := t.replica.Telemetry.Stats().Storage
 		h := holding{Segments: s.SegmentBytes - s.DeadBytes, Tail: s.TailBytes, Room: lastRoom(rm.measure())}
 		return func() { rm.holding = h }, nil
 	})

@@ -16,6 +16,7 @@ import (
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // Identity says who a member is.
@@ -48,7 +49,7 @@ func lockMember(dir member.Dir) (*datadir.Dir, Identity, error) {
 // of a stopped single node. If it is such a member already, Init changes nothing and created is false.
 //
 // The member's log begins after a snapshot, so that those who join are sent the existing data.
-func Init(c broker.Config, advertise string) (id Identity, created bool, err error) {
+func Init(c engine.Config, advertise string) (id Identity, created bool, err error) {
 	return initAt(c, advertise, MaxVersion)
 }
 
@@ -58,7 +59,7 @@ func InitBytes(dir string) (int64, error) {
 	return datadir.Size(filepath.Join(dir, "wal"), filepath.Join(dir, "checkpoints"))
 }
 
-func initAt(c broker.Config, advertise string, version int) (id Identity, created bool, err error) {
+func initAt(c engine.Config, advertise string, version int) (id Identity, created bool, err error) {
 	random := orRandom(c.Rand)
 	id = Identity{Cluster: newClusterID(random), Member: newMemberID(random), Address: advertise}
 	if err := checkAdvertised(id); err != nil {

@@ -19,7 +19,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/test/harness"
 )
 
@@ -123,8 +124,8 @@ func (s *sim) form() {
 	s.awaitAgreement()
 	s.do(func() {
 		for _, queue := range []string{simOrders[0].queue, simResults[0].queue} {
-			outcome := s.configure(queue, broker.Setting{Name: "dedupWindowSeconds", Int: 86400},
-				broker.Setting{Name: "retryLimit", Int: 1}, broker.Setting{Name: "deadLetterQueue", Bool: true})
+			outcome := s.configure(queue, state.Setting{Name: "dedupWindowSeconds", Int: 86400},
+				state.Setting{Name: "retryLimit", Int: 1}, state.Setting{Name: "deadLetterQueue", Bool: true})
 			s.check(outcome == simDone, "%s cannot be created", queue)
 		}
 	})
@@ -240,7 +241,7 @@ func (s *sim) drain() {
 	t := s.spawn(func() {
 		for !s.delivered() {
 			if l := s.pop(s.request, simPick(s, simGroups), simMaxLease); l != nil {
-				s.ack(s.request, l, broker.Completed)
+				s.ack(s.request, l, consume.Completed)
 			} else {
 				s.sleep(50 * time.Millisecond)
 			}

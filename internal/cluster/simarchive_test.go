@@ -10,6 +10,10 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // The archive is a queue whose messages are offloaded, replayed, purged and expired.
@@ -18,7 +22,7 @@ var simArchive = []simPartition{{"archive", "p0"}, {"archive", "p1"}, {"archive"
 // simArchiveRetention lets its messages be in the bucket for two of the days that begin with a jump.
 const simArchiveRetention = 60 * time.Hour
 
-var simArchiveSettings = []broker.Setting{
+var simArchiveSettings = []state.Setting{
 	{Name: "offloadAfterSeconds", Int: 1}, {Name: "dedupWindowSeconds", Int: 1},
 	{Name: "retentionEnabled", Bool: true}, {Name: "retentionSeconds", Int: int64(simArchiveRetention.Seconds())},
 }
@@ -48,7 +52,7 @@ func (s *sim) purge(p simPartition, age time.Duration) simOutcome {
 	s.ledger.purging[p]++
 	outcome := s.request("purge", func(ctx context.Context, b *simBroker) error {
 		before := b.process.wall() - age.Microseconds()
-		_, err := b.replica.Purge(ctx, broker.PurgeRequest{Tenant: broker.DefaultTenant, Queue: p.queue, Partition: &p.name, Before: &before})
+		_, err := b.replica.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: p.queue, Partition: &p.name, Before: &before})
 		return err
 	})
 	s.ledger.purging[p]--
@@ -66,7 +70,7 @@ func (s *sim) mustPurge(p simPartition) {
 func (s *sim) deleteArchive() {
 	s.do(func() {
 		s.mustRequest("delete the archive", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.DeleteQueue(ctx, broker.DefaultTenant, simArchive[0].queue)
+			_, err := b.replica.Admin.DeleteQueue(ctx, state.DefaultTenant, simArchive[0].queue)
 			return err
 		})
 	})
@@ -94,20 +98,20 @@ func (s *sim) checkRemoved(what string, p simPartition, from, end queend.Offset)
 // that fails moves no cursor (OS26).
 func (s *sim) replayArchive() {
 	s.serial++
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: simArchive[0].queue, Group: fmt.Sprint("replay-", s.serial), Batch: 20, Partitions: 1 + s.random.IntN(3), AutoAck: true,
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: simArchive[0].queue, Group: fmt.Sprint("replay-", s.serial), Batch: 20, Partitions: 1 + s.random.IntN(3), AutoAck: true,
 	}
 	defer s.request("end a replay", func(ctx context.Context, b *simBroker) error {
-		_, _, err := b.replica.RemoveGroup(ctx, req.Tenant, req.Group, &req.Queue, true)
+		_, _, err := b.replica.Admin.DeleteGroup(ctx, req.Tenant, req.Group, &req.Queue, true)
 		return err
 	})
 	next := map[simPartition]queend.Offset{}
 	for range 12 {
-		var res *broker.PopResult
+		var res *consume.PopResult
 		ends, unavailable := maps.Clone(s.ledger.ends), false
 		switch s.request("replay", func(ctx context.Context, b *simBroker) (err error) {
 			reads := b.process.seen.coldReads
-			res, err = b.replica.Pop(ctx, req)
+			res, err = b.replica.Consumer.Pop(ctx, req)
 			if unavailable = simIsUnavailable(err); err == nil && len(res.Messages) > 0 && b.process.seen.coldReads > reads {
 				s.reach("offload: pops of cold messages")
 			}
@@ -184,8 +188,8 @@ func (s *sim) readOn(m *simMember, p simPartition) bool {
 // returns the end of the partition.
 func (s *sim) readPartition(ctx context.Context, b *broker.Broker, p simPartition) (queend.Offset, error) {
 	for from := queend.Offset(0); ; {
-		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		got, err := b.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		got, err := b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
 		if err != nil {
 			return 0, err
 		}

@@ -11,7 +11,6 @@ import (
 
 	"queend"
 	"queend/internal/backup/timeline"
-	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/test/faultystore"
 )
@@ -167,7 +166,7 @@ func TestScriptedLeaderFromASnapshotLeavesAGapAndMakesABaseOS11(t *testing.T) {
 		s.replaceMember(followers[0])
 		s.transfer(s.members[len(s.members)-1])
 		s.bucket.downUntil = 0
-		status := s.awaitBackup().serving().replica.BucketStatus()
+		status := s.awaitBackup().serving().replica.Shipper.Status()
 		s.require(status.GapAt != 0 && len(s.bucket.bases) == 2, "OS11: after %d bases the status is %+v", len(s.bucket.bases), status)
 	})
 }
@@ -267,7 +266,7 @@ func (s *sim) refound(m *simMember, id Identity) {
 func (s *sim) requireNewTimeline(old queend.ID, begin func()) {
 	before := s.bucket.Clone()
 	begin()
-	s.require(s.awaitBackup().serving().replica.BucketStatus().Timeline != old, "OS7: the new cluster continues the timeline")
+	s.require(s.awaitBackup().serving().replica.Shipper.Status().Timeline != old, "OS7: the new cluster continues the timeline")
 	s.passDays(simBackupDays + 2)
 	objects := func(keys []string, read func(string) []byte) map[string]string {
 		all := map[string]string{}
@@ -286,9 +285,9 @@ func TestScriptedConversionBeginsANewTimelineOS7(t *testing.T) {
 	bucketScript(t, func(s *sim, leader *simMember, _ []*simMember) {
 		m := s.newMember(s.newAddress())
 		m.dir, s.bucket.Store = s.restore(simMoment{lsn: leader.serving().digested})
-		node := s.openNode(broker.Config{Dir: m.dir, Objects: simObjectConfig(s.bucket.Store)})
+		node := s.openNode(engine.Config{Dir: m.dir, Objects: simObjectConfig(s.bucket.Store)})
 		s.checkNoError(node.Maintain(), "shipping from a single node")
-		status := node.BucketStatus()
+		status := node.Shipper.Status()
 		s.require(node.Close(context.Background()) == nil && status.Reaches != 0, "the single node has no backup: %+v", status)
 		s.discardAll()
 		s.requireNewTimeline(status.Timeline, func() {
@@ -301,7 +300,7 @@ func TestScriptedConversionBeginsANewTimelineOS7(t *testing.T) {
 
 func TestScriptedForcedRecoveryBeginsANewTimelineOS7(t *testing.T) {
 	bucketScript(t, func(s *sim, leader *simMember, followers []*simMember) {
-		old, m := leader.serving().replica.BucketStatus().Timeline, followers[0]
+		old, m := leader.serving().replica.Shipper.Status().Timeline, followers[0]
 		s.discardAll()
 		s.requireNewTimeline(old, func() {
 			id, err := Recover(m.config(&simProcess{simMember: m}).Broker, func(survivor Survivor) error {
@@ -324,7 +323,7 @@ func TestScriptedClusterOfVersion1SaysWhyItCannotShipCL25(t *testing.T) {
 		s.refound(m, id)
 		s.mustPush(s.leader())
 		s.runFor(2 * time.Second)
-		status := s.leader().serving().replica.BucketStatus()
+		status := s.leader().serving().replica.Shipper.Status()
 		s.require(strings.Contains(status.Error, "queend cluster upgrade"), "the status is %+v", status)
 		s.require(len(s.bucket.Keys()) == 0, "the bucket has %v", s.bucket.Keys())
 

@@ -13,7 +13,11 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/test/shortcut"
 )
 
 // script runs a scripted case on a cluster that has one order, and no faults or clients of its own.
@@ -81,7 +85,7 @@ func (s *sim) transfer(to *simMember) {
 // clock returns the time of a broker, which is in the ids that it makes.
 func (b *simBroker) clock() time.Duration {
 	id := b.replica.NewID()
-	return time.Duration(int64(binary.BigEndian.Uint64(id[:])>>16)*broker.Millisecond-simEpoch) * time.Microsecond
+	return time.Duration(int64(binary.BigEndian.Uint64(id[:])>>16)*state.Millisecond-simEpoch) * time.Microsecond
 }
 
 func TestScriptedRecordsOfAnEarlierTermAreNotProposedCL5(t *testing.T) {
@@ -161,15 +165,15 @@ func TestScriptedLeaseOutlastedByItsCommitIsNotGrantedCL16(t *testing.T) {
 				s.check(s.request(what, call) == simUnknown, "CL16: %s has granted a lease that was over", what)
 			})
 		}
-		req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simOrders[0].queue, Group: simGroups[0], LeaseSeconds: 1}
+		req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: simOrders[0].queue, Group: simGroups[0], LeaseSeconds: 1}
 		outlast("a pop", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.Pop(ctx, req)
+			_, err := b.replica.Consumer.Pop(ctx, req)
 			return err
 		})
 		outlast("a commit batch", func(_ context.Context, b *simBroker) error { return s.poll(b, &req, &simLease{}) })
 		l := s.mustPop(leader, 1)
 		outlast("an extension", func(ctx context.Context, b *simBroker) error {
-			_, _, err := b.replica.Extend(ctx, broker.DefaultTenant, l.LeaseID.String(), 1)
+			_, _, err := shortcut.Extend(ctx, b.replica.Consumer, state.DefaultTenant, l.LeaseID.String(), 1)
 			return err
 		})
 	})
@@ -287,11 +291,11 @@ func TestScriptedOldCopyOfADirectoryNeverRunsAgainCL22(t *testing.T) {
 
 func TestScriptedFollowerForgetsNoIDByItsOwnClockCL11(t *testing.T) {
 	script(t, func(s *sim, leader *simMember, followers []*simMember) {
-		pushSide := func(want broker.PushStatus) {
+		pushSide := func(want produce.PushStatus) {
 			s.do(func() {
 				outcome := s.request("push", func(ctx context.Context, b *simBroker) error {
-					items := []broker.PushItem{{Queue: "side", TxnID: []byte("a"), Payload: simPayload("a")}, {Queue: "side", Payload: simPayload("b")}}
-					results, err := b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+					items := []produce.PushItem{{Queue: "side", TxnID: []byte("a"), Payload: simPayload("a")}, {Queue: "side", Payload: simPayload("b")}}
+					results, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 					s.check(err != nil || results[0].Status == want, "CL11: the push has the results %v", results)
 					return err
 				})
@@ -299,20 +303,20 @@ func TestScriptedFollowerForgetsNoIDByItsOwnClockCL11(t *testing.T) {
 			})
 		}
 		s.do(func() {
-			s.configure("side", broker.Setting{Name: "retentionEnabled", Bool: true},
-				broker.Setting{Name: "retentionSeconds", Int: 1}, broker.Setting{Name: "dedupWindowSeconds", Int: 100})
+			s.configure("side", state.Setting{Name: "retentionEnabled", Bool: true},
+				state.Setting{Name: "retentionSeconds", Int: 1}, state.Setting{Name: "dedupWindowSeconds", Int: 100})
 		})
 		ahead := followers[0]
 		ahead.stop()
 		ahead.wallOffset = 400 * time.Second
 		ahead.start()
-		pushSide(broker.PushQueued)
+		pushSide(produce.PushQueued)
 		for range 30 { // the messages expire, and their ids are flushed and merged
 			s.runFor(time.Second)
 			s.mustPush(leader)
 		}
 		s.transfer(ahead)
-		pushSide(broker.PushDuplicate)
+		pushSide(produce.PushDuplicate)
 	})
 }
 
@@ -338,7 +342,7 @@ type simSlowSink struct {
 	hasLog bool
 }
 
-func (k *simSlowSink) Begin(broker.Moment) error {
+func (k *simSlowSink) Begin(store.Moment) error {
 	k.began()
 	k.sim.sleep(5 * time.Second)
 	return nil

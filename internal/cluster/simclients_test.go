@@ -7,6 +7,13 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // simOutcome is what a client knows of its request.
@@ -55,8 +62,8 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 	if err == nil && !p.dead {
 		p.checkAccepted(what, began)
 	}
-	var refusal *broker.Refusal
-	code := broker.CodeInternal
+	var refusal *engine.Refusal
+	code := engine.CodeInternal
 	if errors.As(err, &refusal) {
 		code = refusal.Code
 	}
@@ -66,10 +73,10 @@ func (s *sim) requestTo(b *simBroker, what string, call simRequest) simOutcome {
 		s.reach("lost responses")
 	case err == nil:
 		return simDone
-	case code == broker.CodeNoLeader, code == broker.CodeStorageFull, code == broker.CodeMaintenance, b.explainsUnavailable(err):
+	case code == engine.CodeNoLeader, code == engine.CodeStorageFull, code == engine.CodeMaintenance, b.explainsUnavailable(err):
 		s.reach("answers " + string(code))
 		return simRefused
-	case code == broker.CodeOutcomeUnknown, code == broker.CodeTimeout:
+	case code == engine.CodeOutcomeUnknown, code == engine.CodeTimeout:
 		s.reach("answers " + string(code))
 	default:
 		s.check(false, "%s on %v: %v", what, p, err)
@@ -88,7 +95,7 @@ func (s *sim) inTurn(b *simBroker, batched func(*broker.Turn) error, plain func(
 	err := batched(turn)
 	s.sleep(b.process.scheduling()) // other requests join the batch
 	switch ended := turn.End(); {
-	case errors.Is(err, broker.ErrMustWait):
+	case errors.Is(err, engine.ErrMustWait):
 		return plain()
 	case err != nil:
 		return err
@@ -170,26 +177,26 @@ func (s *sim) produce() {
 }
 
 func (s *sim) push(send simSender, messages ...*simMessage) simOutcome {
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for _, m := range messages {
 		items = append(items, m.item())
 	}
-	var results []broker.PushResult
+	var results []produce.PushResult
 	outcome := send("push", func(ctx context.Context, b *simBroker) error {
 		return s.inTurn(b, func(turn *broker.Turn) (err error) {
-			results, err = turn.Push(ctx, broker.DefaultTenant, nil, items)
+			results, err = turn.Push(ctx, state.DefaultTenant, nil, items)
 			return err
 		}, func() (err error) {
-			results, err = b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+			results, err = b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 			return err
 		})
 	})
 	for i, m := range messages {
-		if outcome == simDone && results[i].Status == broker.PushBuffered {
+		if outcome == simDone && results[i].Status == produce.PushBuffered {
 			m.promised = true
 			s.reach("messages spooled")
 		} else if outcome == simDone {
-			if results[i].Status == broker.PushDuplicate {
+			if results[i].Status == produce.PushDuplicate {
 				s.check(m.sent, "%s is new, but was called a duplicate", m.id)
 				s.reach("duplicates")
 			}
@@ -207,14 +214,14 @@ func (s *sim) read(send simSender, p simPartition) simOutcome {
 }
 
 func (s *sim) readFrom(send simSender, p simPartition, from queend.Offset) simOutcome {
-	var got []broker.Fetched
+	var got []query.Fetched
 	var seen queend.Offset
 	cutShort := false // by the bucket
 	outcome := send("fetch", func(ctx context.Context, b *simBroker) (err error) {
 		seen = s.ledger.ends[p]
 		failures := b.process.seen.coldFailures
-		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		got, err = b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		got, err = b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
 		cutShort = b.process.seen.coldFailures > failures
 		return err
 	})
@@ -231,16 +238,16 @@ func (s *sim) readFrom(send simSender, p simPartition, from queend.Offset) simOu
 	return outcome
 }
 
-func (s *sim) configure(queue string, settings ...broker.Setting) simOutcome {
+func (s *sim) configure(queue string, settings ...state.Setting) simOutcome {
 	return s.request("configure", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Configure(ctx, broker.Configure{Tenant: broker.DefaultTenant, Queue: queue, Settings: settings})
+		_, err := b.replica.Admin.Configure(ctx, admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Settings: settings})
 		return err
 	})
 }
 
-func (s *sim) setMaintenance(on bool) (status broker.MaintenanceStatus, done bool) {
+func (s *sim) setMaintenance(on bool) (status admin.MaintenanceStatus, done bool) {
 	outcome := s.request("maintenance", func(ctx context.Context, b *simBroker) (err error) {
-		status, err = b.replica.SetMaintenance(ctx, on)
+		status, err = b.replica.Admin.SetMaintenance(ctx, on)
 		return err
 	})
 	return status, outcome == simDone
@@ -254,17 +261,17 @@ const simIDWindow = 3
 // useSideQueue does something to a queue that is not in the ledger, because its messages expire and
 // it is deleted. What becomes of it shows in the digests.
 func (s *sim) useSideQueue() {
-	tenant, queue, group := broker.DefaultTenant, simPick(s, simSideQueues), simPick(s, simGroups)
+	tenant, queue, group := state.DefaultTenant, simPick(s, simSideQueues), simPick(s, simGroups)
 	switch n := s.random.IntN(20); {
 	case n < 4:
 		s.configure(queue,
-			broker.Setting{Name: "partitionIdleSeconds", Int: int64(n)},
-			broker.Setting{Name: "retentionEnabled", Bool: true}, broker.Setting{Name: "retentionSeconds", Int: 1 + s.random.Int64N(4)},
-			broker.Setting{Name: "completedRetentionSeconds", Int: s.random.Int64N(2)}, broker.Setting{Name: "deadLetterRetentionSeconds", Int: 2},
-			broker.Setting{Name: "dedupWindowSeconds", Int: simIDWindow}, broker.Setting{Name: "encryptionEnabled", Bool: s.chance(0.3)})
+			state.Setting{Name: "partitionIdleSeconds", Int: int64(n)},
+			state.Setting{Name: "retentionEnabled", Bool: true}, state.Setting{Name: "retentionSeconds", Int: 1 + s.random.Int64N(4)},
+			state.Setting{Name: "completedRetentionSeconds", Int: s.random.Int64N(2)}, state.Setting{Name: "deadLetterRetentionSeconds", Int: 2},
+			state.Setting{Name: "dedupWindowSeconds", Int: simIDWindow}, state.Setting{Name: "encryptionEnabled", Bool: s.chance(0.3)})
 	case n < 5:
 		s.request("delete a queue", func(ctx context.Context, b *simBroker) error {
-			existed, err := b.replica.DeleteQueue(ctx, tenant, queue)
+			existed, err := b.replica.Admin.DeleteQueue(ctx, tenant, queue)
 			if existed && err == nil {
 				s.reach("queues deleted")
 			}
@@ -272,7 +279,7 @@ func (s *sim) useSideQueue() {
 		})
 	case n < 6:
 		s.request("delete a group", func(ctx context.Context, b *simBroker) error {
-			_, existed, err := b.replica.RemoveGroup(ctx, tenant, group, &queue, true)
+			_, existed, err := b.replica.Admin.DeleteGroup(ctx, tenant, group, &queue, true)
 			if existed && err == nil {
 				s.reach("groups deleted")
 			}
@@ -280,29 +287,29 @@ func (s *sim) useSideQueue() {
 		})
 	case n < 11:
 		s.request("pop and ack", func(ctx context.Context, b *simBroker) error {
-			res, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: queue, Group: group, Batch: 2, Partitions: 2, LeaseSeconds: 2})
+			res, err := b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: queue, Group: group, Batch: 2, Partitions: 2, LeaseSeconds: 2})
 			if err == nil && len(res.Messages) > 0 && s.chance(0.8) {
-				_, err = b.replica.Ack(ctx, tenant, group, simAckItems(res, res.Messages, simPick(s, []broker.Signal{broker.Completed, broker.DLQ})))
+				_, err = b.replica.Consumer.Ack(ctx, tenant, group, simAckItems(res, res.Messages, simPick(s, []consume.Signal{consume.Completed, consume.DLQ})))
 			}
 			return err
 		})
 	case n < 12:
 		s.request("trace", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.RecordTrace(ctx, queend.ID{byte(s.random.IntN(3))}, broker.TraceEntry{PartitionID: "p", TxnID: "a", Data: []byte("1")})
+			_, err := b.replica.Telemetry.RecordTrace(ctx, queend.ID{byte(s.random.IntN(3))}, telemetry.TraceEntry{PartitionID: "p", TxnID: "a", Data: []byte("1")})
 			return err
 		})
 	case n < 14:
 		s.request("fetch", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: tenant, Entries: []broker.FetchEntry{{Queue: queue, Partition: "p0"}}})
+			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{{Queue: queue, Partition: "p0"}}})
 			if err == nil && got[0].LogStart > 0 {
 				s.reach("reads after retention")
 			}
 			return err
 		})
 	default:
-		item := broker.PushItem{Queue: queue, Partition: simPick(s, simOrders).name, TxnID: []byte{'a' + byte(s.random.IntN(26))}, Payload: simPayload("side")}
+		item := produce.PushItem{Queue: queue, Partition: simPick(s, simOrders).name, TxnID: []byte{'a' + byte(s.random.IntN(26))}, Payload: simPayload("side")}
 		s.request("push", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.Push(ctx, tenant, nil, []broker.PushItem{item})
+			_, err := b.replica.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{item})
 			return err
 		})
 	}
@@ -312,22 +319,22 @@ func (s *sim) useSideQueue() {
 // A new leader must choose partitions from the backlogs that it has seen as a follower.
 func (s *sim) useSpreadQueue() {
 	const queue = "spread"
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	switch n := s.random.IntN(10); {
 	case n < 2:
-		s.configure(queue, broker.Setting{Name: "spreadPartitions", Int: 2 + s.random.Int64N(3)})
+		s.configure(queue, state.Setting{Name: "spreadPartitions", Int: 2 + s.random.Int64N(3)})
 	case n < 6:
 		s.request("pop and ack jobs", func(ctx context.Context, b *simBroker) error {
-			res, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
+			res, err := b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
 			if err == nil && len(res.Messages) > 0 {
-				_, err = b.replica.Ack(ctx, tenant, "", simAckItems(res, res.Messages, broker.Completed))
+				_, err = b.replica.Consumer.Ack(ctx, tenant, "", simAckItems(res, res.Messages, consume.Completed))
 			}
 			return err
 		})
 	default:
-		job := broker.PushItem{Queue: queue, Payload: simPayload("job")}
+		job := produce.PushItem{Queue: queue, Payload: simPayload("job")}
 		s.request("push jobs", func(ctx context.Context, b *simBroker) error {
-			results, err := b.replica.Push(ctx, tenant, nil, []broker.PushItem{job, job})
+			results, err := b.replica.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{job, job})
 			if err == nil && results[0].Partition != "" {
 				s.reach("jobs spread")
 			}

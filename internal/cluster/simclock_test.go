@@ -5,7 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/state"
 )
 
 // setClocks makes the wall clocks of some members wrong by an offset.
@@ -62,7 +63,7 @@ func (s *sim) auditClock() {
 func (s *sim) keyLives() (lives bool) {
 	s.do(func() {
 		s.mustRequest("get", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{{Kind: broker.KVGet, Namespace: "app", Key: "k"}})
+			got, err := b.replica.KV.Run(ctx, state.DefaultTenant, []kv.Op{{Kind: kv.Get, Namespace: "app", Key: "k"}})
 			lives = err == nil && got.Results[0].OK
 			return err
 		})
@@ -73,8 +74,8 @@ func (s *sim) keyLives() (lives bool) {
 func (s *sim) putKey(ttlSeconds int64) {
 	s.do(func() {
 		s.mustRequest("put", func(ctx context.Context, b *simBroker) error {
-			op := broker.KVOp{Kind: broker.KVPut, Namespace: "app", Key: "k", Value: "1", TTLSeconds: ttlSeconds}
-			_, err := b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{op})
+			op := kv.Op{Kind: kv.Put, Namespace: "app", Key: "k", Value: "1", TTLSeconds: ttlSeconds}
+			_, err := b.replica.KV.Run(ctx, state.DefaultTenant, []kv.Op{op})
 			return err
 		})
 	})

@@ -5,6 +5,9 @@ import (
 	"time"
 
 	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // simLeases holds every lease that a worker was granted.
@@ -19,7 +22,7 @@ type simCursor struct {
 // simLease is a lease as its holder knows it.
 type simLease struct {
 	simCursor
-	*broker.PopResult
+	*consume.PopResult
 
 	// The holder relies on it in [from, until), in true time.
 	from, until time.Duration
@@ -49,7 +52,7 @@ func (s *sim) checkLeases() {
 
 // pop returns a lease on messages of the queue of orders, or nil.
 func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simOrders[0].queue, Group: group, Batch: 1 + s.random.IntN(8), LeaseSeconds: seconds}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: simOrders[0].queue, Group: group, Batch: 1 + s.random.IntN(8), LeaseSeconds: seconds}
 	l := &simLease{}
 	outcome := send("pop", func(ctx context.Context, b *simBroker) (err error) {
 		if s.network.rough && s.chance(0.5) {
@@ -61,7 +64,7 @@ func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 			l.until = b.process.leaseEnd(seconds)
 			return true
 		}
-		l.PopResult, err = b.replica.Pop(ctx, req)
+		l.PopResult, err = b.replica.Consumer.Pop(ctx, req)
 		return err
 	})
 	if outcome != simDone || len(l.Messages) == 0 {
@@ -79,7 +82,7 @@ func (s *sim) pop(send simSender, group string, seconds int64) *simLease {
 }
 
 // poll is a long poll in commit batches.
-func (s *sim) poll(b *simBroker, req *broker.PopRequest, l *simLease) error {
+func (s *sim) poll(b *simBroker, req *consume.PopRequest, l *simLease) error {
 	req.Wait, req.TimeoutMS = s.chance(0.5), 400
 	woken := false
 	turn := b.replica.BeginTurn()
@@ -104,7 +107,7 @@ func (s *sim) extend(send simSender, l *simLease, seconds int64) (renewed bool) 
 	var count int
 	outcome := send("extend", func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(seconds)
-		count, _, err = b.replica.Extend(ctx, broker.DefaultTenant, l.LeaseID.String(), seconds)
+		count, _, err = shortcut.Extend(ctx, b.replica.Consumer, state.DefaultTenant, l.LeaseID.String(), seconds)
 		return err
 	})
 	switch {
@@ -128,9 +131,9 @@ func (s *sim) toldOver(l *simLease) {
 	s.reach("leases called over")
 }
 
-func simAckItems(res *broker.PopResult, messages []broker.Delivered, signal broker.Signal) (items []broker.AckItem) {
+func simAckItems(res *consume.PopResult, messages []consume.Delivered, signal consume.Signal) (items []consume.AckItem) {
 	for _, m := range messages {
-		items = append(items, broker.AckItem{
+		items = append(items, consume.AckItem{
 			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1,
 			Error: "declined", // a cursor stores it if the message is retried
 		})
@@ -156,30 +159,30 @@ func (s *sim) settle(send simSender, l *simLease, what string, call func(context
 }
 
 // ack completes the messages of a lease, or fails the first one.
-func (s *sim) ack(send simSender, l *simLease, signal broker.Signal) simOutcome {
+func (s *sim) ack(send simSender, l *simLease, signal consume.Signal) simOutcome {
 	messages := l.Messages
-	if signal != broker.Completed {
+	if signal != consume.Completed {
 		messages = messages[:1]
 	}
 	items := simAckItems(l.PopResult, messages, signal)
-	var results []broker.AckResult
+	var results []consume.AckResult
 	outcome, success := s.settle(send, l, "ack", func(ctx context.Context, b *simBroker) (bool, error) {
 		err := s.inTurn(b, func(turn *broker.Turn) (err error) {
-			results, err = turn.Ack(ctx, broker.DefaultTenant, l.group, items)
+			results, err = turn.Ack(ctx, state.DefaultTenant, l.group, items)
 			return err
 		}, func() (err error) {
-			results, err = b.replica.Ack(ctx, broker.DefaultTenant, l.group, items)
+			results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, l.group, items)
 			return err
 		})
 		return err == nil && results[0].Success, err
 	})
 	for _, m := range messages {
 		switch d := (simDelivery{l.simCursor, m.Offset}); {
-		case success && signal == broker.Completed:
+		case success && signal == consume.Completed:
 			s.complete(d, l)
 		case success && results[0].DLQ:
 			s.ledger.filed[d] = true
-		case outcome == simUnknown && signal == broker.Completed:
+		case outcome == simUnknown && signal == consume.Completed:
 			s.ledger.mayBeCompleted[d] = true
 		}
 	}
@@ -190,12 +193,12 @@ func (s *sim) ack(send simSender, l *simLease, signal broker.Signal) simOutcome 
 func (s *sim) transact(l *simLease) simOutcome {
 	x := simTransaction{l, [2]*simMessage{s.newMessage(simResults[0]), s.newMessage(simResults[1])}}
 	s.ledger.transactions = append(s.ledger.transactions, &x)
-	ops := []broker.TxnOp{{Push: new(x.results[0].item())}, {Push: new(x.results[1].item())}}
-	for _, item := range simAckItems(l.PopResult, l.Messages, broker.Completed) {
-		ops = append(ops, broker.TxnOp{Ack: &item, Group: l.group})
+	ops := []consume.TxnOp{{Push: new(x.results[0].item())}, {Push: new(x.results[1].item())}}
+	for _, item := range simAckItems(l.PopResult, l.Messages, consume.Completed) {
+		ops = append(ops, consume.TxnOp{Ack: &item, Group: l.group})
 	}
 	outcome, success := s.settle(s.request, l, "transaction", func(ctx context.Context, b *simBroker) (bool, error) {
-		out, err := b.replica.Transaction(ctx, broker.DefaultTenant, nil, ops, nil)
+		out, err := b.replica.Consumer.Transaction(ctx, state.DefaultTenant, nil, ops, nil, consume.Riders{})
 		return out.Success, err
 	})
 	for _, m := range x.results {
@@ -232,11 +235,11 @@ func (s *sim) consume() {
 		case 0, 1:
 			outcome = s.transact(l)
 		case 2:
-			outcome = s.ack(s.request, l, broker.Failed)
+			outcome = s.ack(s.request, l, consume.Failed)
 		case 3:
-			outcome = s.ack(s.request, l, broker.DLQ)
+			outcome = s.ack(s.request, l, consume.DLQ)
 		default:
-			outcome = s.ack(s.request, l, broker.Completed)
+			outcome = s.ack(s.request, l, consume.Completed)
 		}
 		if outcome == simDone {
 			return

@@ -15,6 +15,10 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -44,7 +48,7 @@ func (s *sim) newCopies() []*simCopy {
 	c.cut(false)
 	c.start()
 	settings := simArchiveSettings[:2] // without retention
-	_, err := c.Configure(context.Background(), broker.Configure{Tenant: broker.DefaultTenant, Queue: simArchive[0].queue, Settings: settings})
+	_, err := c.Admin.Configure(context.Background(), admin.Configure{Tenant: state.DefaultTenant, Queue: simArchive[0].queue, Settings: settings})
 	s.checkNoError(err, "creating the archive")
 	for _, p := range simArchive {
 		c.push(p, 1)
@@ -52,14 +56,14 @@ func (s *sim) newCopies() []*simCopy {
 		s.now += simDay + time.Minute
 		c.work()
 	}
-	s.require(c.OffloadStatus().Objects == len(simArchive), "the status is %+v", c.OffloadStatus())
+	s.require(c.Offloader.Status().Objects == len(simArchive), "the status is %+v", c.Offloader.Status())
 	return []*simCopy{c}
 }
 
 func (c *simCopy) String() string { return "node " + filepath.Base(c.dir) }
 
 func (c *simCopy) start() {
-	c.Broker = c.sim.openNode(broker.Config{Dir: c.dir, Objects: simObjectConfig(&c.bucket), SealAgeSeconds: 8})
+	c.Broker = c.sim.openNode(engine.Config{Dir: c.dir, Objects: simObjectConfig(&c.bucket), SealAgeSeconds: 8})
 }
 
 func (c *simCopy) stop() {
@@ -83,7 +87,7 @@ func (c *simCopy) push(p simPartition, records int) {
 	for range records {
 		c.sim.serial++
 		m := simMessage{id: fmt.Sprint("copy-", c.sim.serial), partition: p}
-		_, err := c.Push(context.Background(), broker.DefaultTenant, nil, []broker.PushItem{m.item()})
+		_, err := c.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{m.item()})
 		c.sim.checkNoError(err, "a push")
 	}
 }
@@ -94,8 +98,8 @@ func (c *simCopy) write() { c.push(simLocal, 1) }
 // work does the background work. Its jobs fail while the node is cut off, after a fork, and for lost objects.
 func (c *simCopy) work() {
 	err := c.Maintain()
-	status := c.BucketStatus()
-	c.sim.trace("%v works: %v; %+v", c, err, c.OffloadStatus())
+	status := c.Shipper.Status()
+	c.sim.trace("%v works: %v; %+v", c, err, c.Offloader.Status())
 	c.sim.check(err == nil || c.isCut() || status.Forked || c.unsafe, "the background work of %v: %v", c, err)
 	if !c.isCut() {
 		c.contactAt = c.sim.now
@@ -155,7 +159,7 @@ func (x *simCopies) act(c *simCopy) {
 		c.stop()
 		c.start()
 	case 5, 6:
-		_, err := c.Purge(ctx, broker.PurgeRequest{Tenant: broker.DefaultTenant, Queue: p.queue, Partition: &p.name})
+		_, err := c.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: p.queue, Partition: &p.name})
 		x.checkNoError(err, "a purge")
 	case 7:
 		c.push(p, 1+x.random.IntN(3))
@@ -164,8 +168,8 @@ func (x *simCopies) act(c *simCopy) {
 	case 9:
 		x.damageLog(c)
 	default:
-		if c.BucketStatus().Forked {
-			_, err := c.NewTimeline(ctx)
+		if c.Shipper.Status().Forked {
+			_, err := c.Shipper.NewTimeline(ctx)
 			x.checkNoError(err, "beginning a timeline")
 			x.reach("copies: new timelines after a fork")
 		}
@@ -175,7 +179,7 @@ func (x *simCopies) act(c *simCopy) {
 // damageLog damages the last log object of a node's timeline. A copy with more records cannot compare that with its own,
 // and takes the timeline over through a gap (OS11).
 func (x *simCopies) damageLog(c *simCopy) {
-	folder := c.BucketStatus().Timeline.String() + "/log/"
+	folder := c.Shipper.Status().Timeline.String() + "/log/"
 	keys := slices.DeleteFunc(x.bucket.Keys(), func(key string) bool { return !strings.HasPrefix(key, folder) })
 	if len(keys) > 0 {
 		x.bucket.Set(keys[len(keys)-1], []byte("damaged"))
@@ -192,11 +196,11 @@ func (x *simCopies) pass(d time.Duration) {
 		} else if away && !c.isCut() && !c.unsafe {
 			x.reach("copies: returns after the window")
 		}
-		before, objects := c.BucketStatus(), len(x.coldKeys())
+		before, objects := c.Shipper.Status(), len(x.coldKeys())
 		c.work()
-		after := c.BucketStatus()
+		after := c.Shipper.Status()
 		for what, happened := range map[string]bool{
-			"forks": after.Forked && !before.Forked, "deletions": len(x.coldKeys()) < objects, "objects kept for another": c.OffloadStatus().Kept.Bytes > 0,
+			"forks": after.Forked && !before.Forked, "deletions": len(x.coldKeys()) < objects, "objects kept for another": c.Offloader.Status().Kept.Bytes > 0,
 			"timelines taken over through a gap": after.GapAt != before.GapAt && x.othersWrite(c, after.Timeline),
 		} {
 			if happened {
@@ -211,7 +215,7 @@ func (x *simCopies) pass(d time.Duration) {
 
 func (x *simCopies) othersWrite(c *simCopy, timeline queend.ID) bool {
 	return slices.ContainsFunc(x.nodes, func(other *simCopy) bool {
-		status := other.BucketStatus()
+		status := other.Shipper.Status()
 		return other != c && status.Timeline == timeline && !status.Forked
 	})
 }
@@ -272,16 +276,16 @@ func TestScriptedOffloadingOfACopyThatReturnsAfterTheWindowOS10(t *testing.T) {
 		late.push(simLocal, 100)
 		x.pass(time.Minute)
 
-		_, err := late.DeleteQueue(context.Background(), broker.DefaultTenant, simArchive[0].queue)
+		_, err := late.Admin.DeleteQueue(context.Background(), state.DefaultTenant, simArchive[0].queue)
 		s.checkNoError(err, "deleting a queue")
 		late.cut(false)
 		x.pass(time.Minute)
-		s.require(late.BucketStatus().Forked, "OS10: the copy has not looked for a fork before its first upload")
+		s.require(late.Shipper.Status().Forked, "OS10: the copy has not looked for a fork before its first upload")
 		for range simBackupDays + 5 {
 			late.write()
 			x.pass(simDay + time.Minute)
 		}
-		s.require(late.BucketStatus().Forked && !original.BucketStatus().Forked, "OS10: the copy has not found the fork")
+		s.require(late.Shipper.Status().Forked && !original.Shipper.Status().Forked, "OS10: the copy has not found the fork")
 		s.auditNode("OS31: the original", original.Broker)
 		original.stop()
 		late.stop()

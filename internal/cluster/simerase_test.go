@@ -11,8 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/erase"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/residue"
 )
@@ -42,17 +46,17 @@ func (s *sim) addCustomers() string {
 	s.serial++
 	erased, kept := fmt.Sprint("erased", s.serial), fmt.Sprint("kept", s.serial)
 	outcome := s.request("add customers", func(ctx context.Context, b *simBroker) error {
-		var items []broker.PushItem
+		var items []produce.PushItem
 		for _, c := range []string{erased, kept} {
-			item := broker.PushItem{Queue: simCustomersQueue, Partition: c + "/"}
+			item := produce.PushItem{Queue: simCustomersQueue, Partition: c + "/"}
 			item.Payload = []byte(`"` + simSecret(c) + `"`)
 			item.Headers = []byte(`{"h":"` + simSecret(c) + `"}`)
 			items = append(items, item)
 		}
 		items = append(items, items[0], items[0])
-		items[3].Delay = &broker.Delay{Micros: time.Hour.Microseconds()}
-		items[2].Delay = &broker.Delay{Micros: s.between(0, 10*time.Second).Microseconds()}
-		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+		items[3].Delay = &produce.Delay{Micros: time.Hour.Microseconds()}
+		items[2].Delay = &produce.Delay{Micros: s.between(0, 10*time.Second).Microseconds()}
+		_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 		return err
 	})
 	if outcome != simDone {
@@ -63,14 +67,14 @@ func (s *sim) addCustomers() string {
 }
 
 func (s *sim) erase(customer string) simOutcome {
-	var res broker.EraseResult
+	var res erase.Result
 	outcome := s.request("erase", func(ctx context.Context, b *simBroker) (err error) {
-		req := broker.EraseRequest{Tenant: broker.DefaultTenant, Queue: simCustomersQueue, Prefix: customer + "/"}
-		res, err = b.replica.Erase(ctx, req)
+		req := erase.Request{Tenant: state.DefaultTenant, Queue: simCustomersQueue, Prefix: customer + "/"}
+		res, err = b.replica.Eraser.Erase(ctx, req)
 		// The spool has pushes, perhaps all of this queue, or another erasure is in the way.
-		later := []broker.ErrorCode{broker.CodeConflict, broker.CodeNotFound, broker.CodeRetry}
-		if refusal, ok := errors.AsType[*broker.Refusal](err); ok && slices.Contains(later, refusal.Code) {
-			return &broker.Refusal{Code: broker.CodeMaintenance}
+		later := []engine.ErrorCode{engine.CodeConflict, engine.CodeNotFound, engine.CodeRetry}
+		if refusal, ok := errors.AsType[*engine.Refusal](err); ok && slices.Contains(later, refusal.Code) {
+			return &engine.Refusal{Code: engine.CodeMaintenance}
 		}
 		return err
 	})
@@ -91,10 +95,10 @@ func (s *sim) useErasures() {
 }
 
 // checkErasure searches the files of the members that the leader does not list as pending (OS42).
-func (s *sim) checkErasure(x simErasure) (status broker.ErasureStatus) {
+func (s *sim) checkErasure(x simErasure) (status erase.Status) {
 	s.request("read an erasure", func(ctx context.Context, b *simBroker) (err error) {
 		members := slices.Clone(b.process.core.members.Members)
-		status, err = b.replica.ErasureStatus(ctx, broker.DefaultTenant, simCustomersQueue, x.id)
+		status, err = b.replica.Eraser.Status(ctx, state.DefaultTenant, simCustomersQueue, x.id)
 		if err != nil || !status.Done {
 			return err
 		}
@@ -136,14 +140,14 @@ func (s *sim) auditErasures() {
 		s.check(s.now-began < 50*time.Second, "OS42: an erasure does not end: %+v", status)
 	}
 	s.serial++
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: simCustomersQueue, Group: fmt.Sprint("audit", s.serial), Batch: 1000,
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: simCustomersQueue, Group: fmt.Sprint("audit", s.serial), Batch: 1000,
 		Partitions: 64, AutoAck: true,
 	}
 	missing := slices.Clone(s.customers.kept)
 	for tries := 0; tries < 20 && len(missing) > 0; tries++ {
 		s.request("read the customers", func(ctx context.Context, b *simBroker) error {
-			res, err := b.replica.Pop(ctx, req)
+			res, err := b.replica.Consumer.Pop(ctx, req)
 			for i := 0; err == nil && i < len(res.Messages); i++ {
 				m := &res.Messages[i]
 				missing = slices.DeleteFunc(missing, func(c string) bool {
@@ -217,13 +221,13 @@ func TestScriptedErasureRewritesObjectsAndLeavesNoGapOS41(t *testing.T) {
 		s.offloadEagerly(true)
 		s.mustErase(func() {
 			s.await(time.Minute, "the customers are offloaded", func() bool {
-				return s.leader().serving().replica.OffloadStatus().Runs > 2
+				return s.leader().serving().replica.Offloader.Status().Runs > 2
 			})
 		})
 		s.do(s.auditErasures)
 		s.mustErase(func() { s.bucket.downUntil = s.now + 20*time.Second })
 		s.runFor(20 * time.Second)
 		s.do(s.auditErasures)
-		s.check(s.awaitBackup().serving().replica.BucketStatus().GapAt == 0, "OS42: the erasure has left a gap")
+		s.check(s.awaitBackup().serving().replica.Shipper.Status().GapAt == 0, "OS42: the erasure has left a gap")
 	})
 }

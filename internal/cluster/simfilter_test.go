@@ -6,7 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // simSorted is a queue whose group simFiltered has one of simFilters. The payload of a message is its kind: both
@@ -19,34 +22,34 @@ func (s *sim) createFilteredGroup() {
 	s.filtered = map[string]bool{}
 	s.check(s.configure(simSorted) == simDone, "%s cannot be created", simSorted)
 	s.mustRequest("register a filtered group", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simSorted, Group: simFiltered, Mode: "all", Where: simFilters[0]})
+		_, err := b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: simSorted, Group: simFiltered, Mode: "all", Where: simFilters[0]})
 		return err
 	})
 }
 
 func (s *sim) pushKinds(kinds ...int) simOutcome {
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for _, kind := range kinds {
 		s.serial++
-		items = append(items, broker.PushItem{Queue: simSorted, Partition: "p", TxnID: fmt.Append(nil, s.serial), Payload: fmt.Append(nil, kind)})
+		items = append(items, produce.PushItem{Queue: simSorted, Partition: "p", TxnID: fmt.Append(nil, s.serial), Payload: fmt.Append(nil, kind)})
 	}
 	return s.request("push for a filter", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+		_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 		return err
 	})
 }
 
 func (s *sim) setFilter(text string) simOutcome {
 	return s.request("set a filter", func(ctx context.Context, b *simBroker) error {
-		return b.replica.SetFilter(ctx, broker.DefaultTenant, simSorted, simFiltered, text)
+		return b.replica.Admin.SetFilter(ctx, state.DefaultTenant, simSorted, simFiltered, text)
 	})
 }
 
 // completeMatches pops a batch and acks its first messages. It returns the offsets of the batch.
 func (s *sim) completeMatches(send simSender, acked int) (offsets []string) {
-	var res *broker.PopResult
+	var res *consume.PopResult
 	outcome := send("filtered pop", func(ctx context.Context, b *simBroker) (err error) {
-		res, err = b.replica.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simSorted, Group: simFiltered, Batch: 3, LeaseSeconds: 1})
+		res, err = b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: simSorted, Group: simFiltered, Batch: 3, LeaseSeconds: 1})
 		return err
 	})
 	if outcome != simDone || len(res.Messages) == 0 {
@@ -57,7 +60,7 @@ func (s *sim) completeMatches(send simSender, acked int) (offsets []string) {
 		s.filtered[string(m.TxnID)], offsets = true, append(offsets, fmt.Sprint(m.Offset))
 	}
 	send("filtered ack", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Ack(ctx, broker.DefaultTenant, simFiltered, simAckItems(res, res.Messages[:min(acked, len(res.Messages))], broker.Completed))
+		_, err := b.replica.Consumer.Ack(ctx, state.DefaultTenant, simFiltered, simAckItems(res, res.Messages[:min(acked, len(res.Messages))], consume.Completed))
 		return err
 	})
 	return offsets
@@ -80,11 +83,11 @@ func (s *sim) auditFilter() {
 		return
 	}
 	s.mustRequest("read filtered messages", func(ctx context.Context, b *simBroker) error {
-		at := []broker.StoredPosition{{Queue: simSorted, Partition: "p"}}
-		if err := b.replica.ReadPositions(ctx, broker.DefaultTenant, simFiltered, at); err != nil {
+		at := []query.StoredPosition{{Queue: simSorted, Partition: "p"}}
+		if err := b.replica.Query.ReadPositions(ctx, state.DefaultTenant, simFiltered, at); err != nil {
 			return err
 		}
-		got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: simSorted, Partition: "p", MaxBytes: 1 << 20}}})
+		got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: simSorted, Partition: "p", MaxBytes: 1 << 20}}})
 		for i := 0; err == nil && i < len(got[0].Records); i++ {
 			if m := &got[0].Records[i]; m.Offset < at[0].Offset && !s.filtered[string(m.TxnID)] {
 				s.check(string(m.Payload) != "0", "G7: %s matches, but was passed", m.TxnID)

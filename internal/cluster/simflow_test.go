@@ -8,17 +8,21 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/limits"
 )
 
 // simLimited is a group whose policy never changes, so that all its claims can be checked. Its bursts are more than
 // the buckets gain during an election.
 var (
-	simLimited = broker.FlowTarget{Tenant: broker.DefaultTenant, Queue: "limited"}
-	simPolicy  = broker.FlowPolicy{
-		KeySeparator: "/", Concurrency: 3, Rate: broker.FlowRate{Messages: 2, PerSeconds: 1, Burst: 10},
-		PerKey: broker.KeyLimits{Concurrency: 2, Rate: broker.FlowRate{Messages: 3, PerSeconds: 2, Burst: 7}},
+	simLimited = admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "limited"}
+	simPolicy  = state.FlowPolicy{
+		KeySeparator: "/", Concurrency: 3, Rate: state.FlowRate{Messages: 2, PerSeconds: 1, Burst: 10},
+		PerKey: state.KeyLimits{Concurrency: 2, Rate: state.FlowRate{Messages: 3, PerSeconds: 2, Burst: 7}},
 	}
 	simLimitedPartitions = []string{"a/1", "a/2", "a/3", "b/1", "b/2"}
 )
@@ -26,14 +30,14 @@ var (
 func (s *sim) createLimitedQueue() {
 	s.check(s.configure(simLimited.Queue) == simDone, "%s cannot be created", simLimited.Queue)
 	s.mustRequest("set a policy", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.SetFlow(ctx, simLimited, simPolicy)
+		_, err := b.replica.Admin.SetFlow(ctx, simLimited, simPolicy)
 		return err
 	})
 }
 
 // checkLimits checks the claims of that group in true time (FL20, FL24).
 func (s *sim) checkLimits() {
-	of := func(concurrency int64, r broker.FlowRate) limits.Limits {
+	of := func(concurrency int64, r state.FlowRate) limits.Limits {
 		fastest := float64(r.Messages) / float64(r.PerSeconds) * (1 + simMaxDrift)
 		return limits.Limits{Concurrency: int(concurrency), Burst: int(r.Burst), PerSecond: fastest}
 	}
@@ -44,21 +48,21 @@ func (s *sim) checkLimits() {
 
 // popLimited pushes a job to each partition of that queue, and pops. It returns the messages and their index in
 // s.claims, or nil.
-func (s *sim) popLimited(send simSender, batch int, seconds int64) (_ *broker.PopResult, index int) {
-	var jobs []broker.PushItem
+func (s *sim) popLimited(send simSender, batch int, seconds int64) (_ *consume.PopResult, index int) {
+	var jobs []produce.PushItem
 	for _, name := range simLimitedPartitions {
-		jobs = append(jobs, broker.PushItem{Queue: simLimited.Queue, Partition: name, Payload: []byte("1")})
+		jobs = append(jobs, produce.PushItem{Queue: simLimited.Queue, Partition: name, Payload: []byte("1")})
 	}
-	var res *broker.PopResult
+	var res *consume.PopResult
 	var claim limits.Claim
 	outcome := send("pop under limits", func(ctx context.Context, b *simBroker) (err error) {
-		if _, err = b.replica.Push(ctx, simLimited.Tenant, nil, jobs); err == nil {
+		if _, err = b.replica.Producer.Push(ctx, nil, simLimited.Tenant, nil, jobs); err == nil {
 			claim.Asked, claim.Until = s.now, b.process.leaseEnd(seconds)
-			res, err = b.replica.Pop(ctx, broker.PopRequest{Tenant: simLimited.Tenant, Queue: simLimited.Queue, Batch: batch, LeaseSeconds: seconds})
+			res, err = b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: simLimited.Tenant, Queue: simLimited.Queue, Batch: batch, LeaseSeconds: seconds})
 		}
 		return err
 	})
-	if outcome == simDone && res.Empty == broker.EmptyLimited {
+	if outcome == simDone && res.Empty == consume.EmptyLimited {
 		s.reach("pops that a limit held")
 	}
 	if outcome != simDone || len(res.Messages) == 0 {
@@ -80,7 +84,7 @@ func (s *sim) workUnderLimits() {
 	s.sleep(s.between(0, time.Second))
 	s.claims[claim].Until = min(s.claims[claim].Until, s.now)
 	s.request("ack under limits", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Ack(ctx, simLimited.Tenant, "", simAckItems(res, res.Messages, broker.Completed))
+		_, err := b.replica.Consumer.Ack(ctx, simLimited.Tenant, "", simAckItems(res, res.Messages, consume.Completed))
 		return err
 	})
 }
@@ -88,22 +92,22 @@ func (s *sim) workUnderLimits() {
 // changeSidePolicy changes a flow policy on a side queue, with whose group or queue it is deleted. What becomes of
 // it shows in the digests.
 func (s *sim) changeSidePolicy() {
-	at := broker.FlowTarget{Tenant: broker.DefaultTenant, Queue: simPick(s, simSideQueues), Group: simPick(s, simGroups)}
+	at := admin.FlowTarget{Tenant: state.DefaultTenant, Queue: simPick(s, simSideQueues), Group: simPick(s, simGroups)}
 	kind, key, n := s.random.IntN(10), simPick(s, simOrders).name, s.random.Int64N(3)
 	s.request("change a policy", func(ctx context.Context, b *simBroker) (err error) {
 		switch {
 		case kind < 4:
-			_, err = b.replica.SetFlow(ctx, at, broker.FlowPolicy{Concurrency: n, PerKey: broker.KeyLimits{Rate: broker.FlowRate{Messages: n}}})
+			_, err = b.replica.Admin.SetFlow(ctx, at, state.FlowPolicy{Concurrency: n, PerKey: state.KeyLimits{Rate: state.FlowRate{Messages: n}}})
 		case kind < 6:
-			_, err = b.replica.OverrideKey(ctx, at, key, broker.KeyLimits{Weight: n})
+			_, err = b.replica.Admin.OverrideKey(ctx, at, key, state.KeyLimits{Weight: n})
 		case kind < 9:
-			if _, err = b.replica.PauseKey(ctx, at, key, n); err == nil {
+			if _, err = b.replica.Admin.PauseKey(ctx, at, key, n); err == nil {
 				s.reach("keys paused")
 			}
 		default:
-			_, err = b.replica.DeleteFlow(ctx, at)
+			_, err = b.replica.Admin.DeleteFlow(ctx, at)
 		}
-		if refusal, ok := errors.AsType[*broker.Refusal](err); ok && (refusal.Code == broker.CodeNotFound || refusal.Code == broker.CodeNoFlowPolicy) {
+		if refusal, ok := errors.AsType[*engine.Refusal](err); ok && (refusal.Code == engine.CodeNotFound || refusal.Code == engine.CodeNoFlowPolicy) {
 			return b.replica.Confirm(ctx)
 		}
 		return err
@@ -126,7 +130,7 @@ func TestScriptedANewLeaderKeepsToTheLimitsFL20FL24(t *testing.T) {
 		next := s.depose(first).serving()
 		s.do(func() {
 			s.requestTo(next, "read the policy", func(ctx context.Context, b *simBroker) error {
-				status, err := b.replica.Flow(ctx, simLimited)
+				status, err := b.replica.Admin.Flow(ctx, simLimited)
 				s.check(err == nil && status.Tokens == 0, "FL25: the new leader has %d tokens (error: %v)", status.Tokens, err)
 				return err
 			})

@@ -7,7 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/job"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // simFollowed is a parallel queue whose jobs are looked up by their ids (docs/rules/job-rules.md). It has a few
@@ -17,7 +21,7 @@ const simFollowed = "followed"
 // simRunLimit is its maxRunSeconds in a seed.
 const simRunLimit = 2
 
-var simFollowedScope = broker.JobScope{Tenant: broker.DefaultTenant, Queue: simFollowed}
+var simFollowedScope = job.Scope{Tenant: state.DefaultTenant, Queue: simFollowed}
 
 // simKnown is a value that a client was told at some time.
 type simKnown[T comparable] struct {
@@ -35,9 +39,9 @@ func (k simKnown[T]) at(began time.Duration) (value T) {
 
 // simFollowedJob is what clients were told about one job. Its transaction id is its index in sim.followed.
 type simFollowedJob struct {
-	ref               broker.JobRef
+	ref               job.Ref
 	stored, cancelled simKnown[bool]
-	final             simKnown[broker.JobState]
+	final             simKnown[job.State]
 	result            simKnown[string]
 	progress          simKnown[int]
 	progressAttempt   int64
@@ -46,75 +50,75 @@ type simFollowedJob struct {
 
 func (s *sim) createFollowedQueue(runLimit int64) {
 	outcome := s.configure(simFollowed,
-		broker.Setting{Name: "delivery", Text: "parallel"}, broker.Setting{Name: "maxRunSeconds", Int: runLimit},
-		broker.Setting{Name: "retryLimit", Int: 1}, broker.Setting{Name: "resultRetentionSeconds", Int: 30 * 86400})
+		state.Setting{Name: "delivery", Text: "parallel"}, state.Setting{Name: "maxRunSeconds", Int: runLimit},
+		state.Setting{Name: "retryLimit", Int: 1}, state.Setting{Name: "resultRetentionSeconds", Int: 30 * 86400})
 	s.check(outcome == simDone, "%s cannot be created", simFollowed)
 }
 
-func (s *sim) pushFollowed(partition string, delay *broker.Delay) *simFollowedJob {
-	job := &simFollowedJob{ref: broker.JobRef{Partition: partition, ID: fmt.Append(nil, len(s.followed))}}
+func (s *sim) pushFollowed(partition string, delay *produce.Delay) *simFollowedJob {
+	job := &simFollowedJob{ref: job.Ref{Partition: partition, ID: fmt.Append(nil, len(s.followed))}}
 	s.followed = append(s.followed, job)
-	item := broker.PushItem{Queue: simFollowed, Partition: partition, TxnID: job.ref.ID, Payload: []byte("1")}
+	item := produce.PushItem{Queue: simFollowed, Partition: partition, TxnID: job.ref.ID, Payload: []byte("1")}
 	item.Delay = delay
-	var results []broker.PushResult
+	var results []produce.PushResult
 	outcome := s.request("push a followed job", func(ctx context.Context, b *simBroker) (err error) {
-		results, err = b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
+		results, err = b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
 		return err
 	})
-	job.stored = simKnown[bool]{outcome == simDone && results[0].Status != broker.PushBuffered, s.now}
+	job.stored = simKnown[bool]{outcome == simDone && results[0].Status != produce.PushBuffered, s.now}
 	return job
 }
 
 // observeJob checks a response against all that was told before its request began.
-func (s *sim) observeJob(job *simFollowedJob, got *broker.Job, began time.Duration) {
-	id, final, result := job.ref.ID, job.final.at(began), job.result.at(began)
-	s.check(got.State != "" || !job.stored.at(began), "J1: job %s is unknown", id)
+func (s *sim) observeJob(followed *simFollowedJob, got *job.Job, began time.Duration) {
+	id, final, result := followed.ref.ID, followed.final.at(began), followed.result.at(began)
+	s.check(got.State != "" || !followed.stored.at(began), "J1: job %s is unknown", id)
 	s.check(final == "" || got.State == final, "J1: job %s was %s, and is %q", id, final, got.State)
 	s.check(got.State != "done" && got.State != "skipped", "J2: job %s is %s", id, got.State)
-	s.check(got.State != "completed" || job.mayBeCompleted, "J2: no worker has completed job %s", id)
+	s.check(got.State != "completed" || followed.mayBeCompleted, "J2: no worker has completed job %s", id)
 	s.check(result == "" || string(got.Result) == result, "J4: job %s has lost its result", id)
 	keepsCancel := got.State == "cancelled" || got.State == "completed" || got.CancelRequested
-	s.check(keepsCancel || !job.cancelled.at(began), "J6: job %s has lost its cancel, and is %s", id, got.State)
+	s.check(keepsCancel || !followed.cancelled.at(began), "J6: job %s has lost its cancel, and is %s", id, got.State)
 	progress, _ := strconv.Atoi(string(got.Progress)) //nolint:errcheck // none is 0
-	runsAgain := got.State == "running" && got.Attempts != job.progressAttempt
-	s.check(runsAgain || progress >= job.progress.at(began), "J4: job %s has lost its progress", id)
-	if got.State.Final() && job.final.value == "" {
-		job.final = simKnown[broker.JobState]{got.State, s.now}
+	runsAgain := got.State == "running" && got.Attempts != followed.progressAttempt
+	s.check(runsAgain || progress >= followed.progress.at(began), "J4: job %s has lost its progress", id)
+	if got.State.Final() && followed.final.value == "" {
+		followed.final = simKnown[job.State]{got.State, s.now}
 	}
 	if got.Error == "timed out" {
 		s.reach("jobs timed out")
 	}
 }
 
-func (s *sim) lookUpJob(job *simFollowedJob) (got broker.Job, outcome simOutcome) {
-	var all []broker.Job
+func (s *sim) lookUpJob(followed *simFollowedJob) (got job.Job, outcome simOutcome) {
+	var all []job.Job
 	began := s.now
 	outcome = s.request("look a job up", func(ctx context.Context, b *simBroker) (err error) {
-		all, err = b.replica.Jobs(ctx, broker.JobQuery{Scope: simFollowedScope, Jobs: []broker.JobRef{job.ref}})
+		all, err = b.replica.Jobs.Get(ctx, job.Query{Scope: simFollowedScope, Jobs: []job.Ref{followed.ref}})
 		return err
 	})
 	if outcome == simDone {
 		got = all[0]
-		s.observeJob(job, &got, began)
+		s.observeJob(followed, &got, began)
 	}
 	return got, outcome
 }
 
-func (s *sim) cancelJob(job *simFollowedJob, group string) {
-	var got []broker.Job
+func (s *sim) cancelJob(followed *simFollowedJob, group string) {
+	var got []job.Job
 	began, scope := s.now, simFollowedScope
 	scope.Group = group
 	outcome := s.request("cancel a job", func(ctx context.Context, b *simBroker) (err error) {
-		got, err = b.replica.CancelJob(ctx, scope, job.ref)
+		got, err = b.replica.Jobs.Cancel(ctx, scope, followed.ref)
 		return err
 	})
 	if outcome != simDone {
 		return
 	}
-	s.observeJob(job, &got[0], began)
-	s.check(got[0].State.Final() || got[0].CancelRequested, "J6: a cancel leaves job %s %s", job.ref.ID, got[0].State)
+	s.observeJob(followed, &got[0], began)
+	s.check(got[0].State.Final() || got[0].CancelRequested, "J6: a cancel leaves job %s %s", followed.ref.ID, got[0].State)
 	if got[0].CancelRequested {
-		job.cancelled = simKnown[bool]{true, s.now}
+		followed.cancelled = simKnown[bool]{true, s.now}
 		s.reach("running jobs cancelled")
 	} else if got[0].State == "cancelled" {
 		s.reach("jobs cancelled")
@@ -124,17 +128,17 @@ func (s *sim) cancelJob(job *simFollowedJob, group string) {
 // simFollowedRun is a delivery of such a job.
 type simFollowedRun struct {
 	*simFollowedJob
-	item    broker.AckItem
+	item    consume.AckItem
 	attempt int64
 }
 
 // popFollowed returns nil if it gets no job.
 func (s *sim) popFollowed(seconds int64) *simFollowedRun {
-	var res *broker.PopResult
+	var res *consume.PopResult
 	began := s.now
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simFollowed, Batch: 1, LeaseSeconds: seconds}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: simFollowed, Batch: 1, LeaseSeconds: seconds}
 	outcome := s.request("pop a followed job", func(ctx context.Context, b *simBroker) (err error) {
-		res, err = b.replica.Pop(ctx, req)
+		res, err = b.replica.Consumer.Pop(ctx, req)
 		return err
 	})
 	if outcome != simDone || len(res.Messages) == 0 {
@@ -146,7 +150,7 @@ func (s *sim) popFollowed(seconds int64) *simFollowedRun {
 	job := s.followed[n]
 	s.check(job.final.at(began) == "", "J6: job %d is delivered although it is %s", n, job.final.value)
 	s.check(!job.cancelled.at(began), "J6: job %d is delivered again after its cancel", n)
-	item := broker.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), DelayMS: -1}
+	item := consume.AckItem{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), DelayMS: -1}
 	item.Lease = res.LeaseID.String()
 	return &simFollowedRun{job, item, int64(m.Attempt)}
 }
@@ -154,13 +158,13 @@ func (s *sim) popFollowed(seconds int64) *simFollowedRun {
 func (s *sim) reportProgress(run *simFollowedRun) {
 	s.serial++
 	progress, began, stored := int(s.serial), s.now, false
-	report := broker.JobReport{Scope: simFollowedScope, Ref: run.ref, Lease: run.item.Lease}
+	report := job.Report{Scope: simFollowedScope, Ref: run.ref, Lease: run.item.Lease}
 	report.Progress = fmt.Append(nil, progress)
 	var cancelled bool
 	outcome := s.request("report progress", func(ctx context.Context, b *simBroker) (err error) {
-		cancelled, err = b.replica.SetProgress(ctx, report)
+		cancelled, err = b.replica.Jobs.SetProgress(ctx, report)
 		stored = err == nil
-		if refusalCode(err) == broker.CodeConflict { // the lease has ended
+		if refusalCode(err) == engine.CodeConflict { // the lease has ended
 			return nil
 		}
 		return err
@@ -173,20 +177,20 @@ func (s *sim) reportProgress(run *simFollowedRun) {
 }
 
 // endFollowed completes a job with a result, or fails it.
-func (s *sim) endFollowed(run *simFollowedRun, signal broker.Signal) {
+func (s *sim) endFollowed(run *simFollowedRun, signal consume.Signal) {
 	item := run.item
 	item.Signal = signal
-	if signal == broker.Completed {
+	if signal == consume.Completed {
 		item.Result, run.mayBeCompleted = fmt.Append(nil, run.attempt), true
 	}
-	var results []broker.AckResult
+	var results []consume.AckResult
 	outcome := s.request("ack a followed job", func(ctx context.Context, b *simBroker) (err error) {
-		results, err = b.replica.Ack(ctx, broker.DefaultTenant, "", []broker.AckItem{item})
+		results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, "", []consume.AckItem{item})
 		return err
 	})
-	if outcome == simDone && results[0].Success && !results[0].Noop && signal == broker.Completed {
+	if outcome == simDone && results[0].Success && !results[0].Noop && signal == consume.Completed {
 		s.check(run.final.value == "" || run.final.value == "completed", "J1: job %s ends twice", run.ref.ID)
-		run.final = simKnown[broker.JobState]{"completed", s.now}
+		run.final = simKnown[job.State]{"completed", s.now}
 		run.result = simKnown[string]{string(item.Result), s.now}
 		s.reach("results stored")
 	}
@@ -195,7 +199,7 @@ func (s *sim) endFollowed(run *simFollowedRun, signal broker.Signal) {
 func (s *sim) useFollowedQueue() {
 	switch n := s.random.IntN(10); {
 	case n < 3 || len(s.followed) == 0:
-		delay := simPick(s, []*broker.Delay{nil, nil, nil, {Micros: broker.Second}})
+		delay := simPick(s, []*produce.Delay{nil, nil, nil, {Micros: state.Second}})
 		s.pushFollowed(simPick(s, []string{"", "", "p0", "p1"}), delay)
 	case n < 6:
 		s.workOnFollowed()
@@ -203,7 +207,7 @@ func (s *sim) useFollowedQueue() {
 		s.lookUpJob(simPick(s, s.followed))
 	default:
 		if job := simPick(s, s.followed[max(len(s.followed)-4, 0):]); job.stored.value {
-			s.cancelJob(job, simPick(s, []string{"", broker.QueueMode}))
+			s.cancelJob(job, simPick(s, []string{"", state.QueueMode}))
 		}
 	}
 }
@@ -219,7 +223,7 @@ func (s *sim) workOnFollowed() {
 		s.reportProgress(run)
 	}
 	if s.chance(0.75) {
-		s.endFollowed(run, simPick(s, []broker.Signal{broker.Completed, broker.Completed, broker.Failed}))
+		s.endFollowed(run, simPick(s, []consume.Signal{consume.Completed, consume.Completed, consume.Failed}))
 	}
 }
 
@@ -229,7 +233,7 @@ func (s *sim) auditFollowed() {
 		return
 	}
 	for run := s.popFollowed(60); run != nil; run = s.popFollowed(60) {
-		s.endFollowed(run, broker.Completed)
+		s.endFollowed(run, consume.Completed)
 	}
 	for _, job := range s.followed {
 		s.lookUpJob(job)
@@ -258,20 +262,20 @@ func (s *sim) leaveFollowedJobs() {
 	for range 4 {
 		s.pushFollowed("", nil)
 	}
-	s.pushFollowed("", &broker.Delay{Micros: 5 * broker.Second})
+	s.pushFollowed("", &produce.Delay{Micros: 5 * state.Second})
 	s.pushFollowed("", nil)
-	s.endFollowed(s.popFollowed(3600), broker.Completed)
+	s.endFollowed(s.popFollowed(3600), consume.Completed)
 	s.reportProgress(s.popFollowed(3600))
 	s.reportProgress(s.popFollowed(3600))
 	s.cancelJob(s.followed[1], "")
 	s.cancelJob(s.followed[3], "")
-	s.cancelJob(s.followed[4], broker.QueueMode)
+	s.cancelJob(s.followed[4], state.QueueMode)
 }
 
 func (s *sim) wantJobs(want string) {
 	s.do(func() {
 		s.auditFollowed()
-		var states []broker.JobState
+		var states []job.State
 		for _, job := range s.followed {
 			got, _ := s.lookUpJob(job)
 			states = append(states, got.State)

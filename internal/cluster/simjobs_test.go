@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // simParallel is a queue whose messages are jobs (docs/rules/parallel-rules.md).
@@ -27,32 +30,32 @@ type simJobRecord struct {
 // simRun is a delivery of a job, on which its worker relies in [from, until), in true time.
 type simRun struct {
 	job         *simJobRecord
-	item        broker.AckItem
+	item        consume.AckItem
 	attempt     int
 	from, until time.Duration
 }
 
 func (s *sim) createParallelQueue() {
 	outcome := s.configure(simParallel,
-		broker.Setting{Name: "delivery", Text: "parallel"}, broker.Setting{Name: "priorities", Bool: true},
-		broker.Setting{Name: "retryLimit", Int: 1000}, broker.Setting{Name: "dedupWindowSeconds", Int: 86400})
+		state.Setting{Name: "delivery", Text: "parallel"}, state.Setting{Name: "priorities", Bool: true},
+		state.Setting{Name: "retryLimit", Int: 1000}, state.Setting{Name: "dedupWindowSeconds", Int: 86400})
 	s.check(outcome == simDone, "%s cannot be created", simParallel)
 }
 
 // pushJobs pushes new jobs. It mostly repeats a push with an unknown outcome, with the next priority (P6).
 func (s *sim) pushJobs(n int, priority int32) {
-	first, items := len(s.jobs), make([]broker.PushItem, n)
+	first, items := len(s.jobs), make([]produce.PushItem, n)
 	for range n {
 		s.jobs = append(s.jobs, &simJobRecord{})
 	}
 	for try := range int32(3) {
 		for i := range items {
 			id := strconv.Itoa(first + i)
-			items[i] = broker.PushItem{Queue: simParallel, TxnID: []byte(id), Payload: simPayload(id)}
+			items[i] = produce.PushItem{Queue: simParallel, TxnID: []byte(id), Payload: simPayload(id)}
 			items[i].Terms.Priority = priority + try
 		}
 		outcome := s.request("push parallel jobs", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, items)
+			_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 			return err
 		})
 		if outcome == simDone {
@@ -66,13 +69,13 @@ func (s *sim) pushJobs(n int, priority int32) {
 }
 
 func (s *sim) popJobs(send simSender, batch int, seconds int64) (runs []*simRun) {
-	var res *broker.PopResult
+	var res *consume.PopResult
 	var until time.Duration
 	began := s.now
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simParallel, Batch: batch, LeaseSeconds: seconds}
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: simParallel, Batch: batch, LeaseSeconds: seconds}
 	outcome := send("pop parallel jobs", func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(seconds)
-		res, err = b.replica.Pop(ctx, req)
+		res, err = b.replica.Consumer.Pop(ctx, req)
 		return err
 	})
 	if outcome != simDone {
@@ -86,7 +89,7 @@ func (s *sim) popJobs(send simSender, batch int, seconds int64) (runs []*simRun)
 		s.check(job.place == place, "P6: job %d is at %s and at %s", n, job.place, place)
 		s.check(!job.completed || job.completedAt >= began, "P2: job %d is delivered after its completion", n)
 		run := &simRun{job: job, attempt: m.Attempt, from: s.now, until: until}
-		run.item = broker.AckItem{TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String()}
+		run.item = consume.AckItem{TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String()}
 		job.runs, runs = append(job.runs, run), append(runs, run)
 	}
 	return runs
@@ -95,13 +98,13 @@ func (s *sim) popJobs(send simSender, batch int, seconds int64) (runs []*simRun)
 // endRun completes a job, or fails it if delayMS is not -1.
 func (s *sim) endRun(send simSender, run *simRun, delayMS int64) (settled bool) {
 	item, job, began := run.item, run.job, s.now
-	item.Signal, item.DelayMS = broker.Completed, delayMS
+	item.Signal, item.DelayMS = consume.Completed, delayMS
 	if delayMS >= 0 {
-		item.Signal, item.Error = broker.Failed, "declined"
+		item.Signal, item.Error = consume.Failed, "declined"
 	}
-	var results []broker.AckResult
+	var results []consume.AckResult
 	outcome := send("ack a parallel job", func(ctx context.Context, b *simBroker) (err error) {
-		results, err = b.replica.Ack(ctx, broker.DefaultTenant, "", []broker.AckItem{item})
+		results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, "", []consume.AckItem{item})
 		return err
 	})
 	settled = outcome == simDone && results[0].Success && !results[0].Noop
@@ -111,7 +114,7 @@ func (s *sim) endRun(send simSender, run *simRun, delayMS int64) (settled bool) 
 	case outcome == simDone && !settled:
 		s.check(s.now > run.until-simRounding, "CL15: job %s has lost its lease: %+v", item.TxnID, results[0])
 		return false
-	case item.Signal == broker.Failed:
+	case item.Signal == consume.Failed:
 	case settled:
 		s.check(!job.completed, "P2: job %s is completed twice", item.TxnID)
 		job.completed, job.completedAt = true, s.now
@@ -160,7 +163,7 @@ func (s *sim) auditJobs() {
 		}
 	}
 	s.mustRequest("count parallel jobs", func(ctx context.Context, b *simBroker) error {
-		d, err := b.replica.Depth(ctx, broker.DefaultTenant, simParallel, new(broker.QueueMode))
+		d, err := shortcut.Depth(ctx, b.replica.Query, state.DefaultTenant, simParallel, new(state.QueueMode))
 		if err == nil {
 			s.check(least <= d.Pending && d.Pending <= most,
 				"P2: %d jobs are pending, want %d to %d", d.Pending, least, most)

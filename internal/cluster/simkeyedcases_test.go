@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 func TestScriptedPermitOutlastsAStepOfTheClockCL15(t *testing.T) {
@@ -34,8 +34,8 @@ func TestScriptedEachSlotFiresOnceAcrossFailoversT21(t *testing.T) {
 		lags := []time.Duration{0, 3 * time.Millisecond, 50 * time.Millisecond}
 		for _, lag := range lags {
 			b := leader.serving()
-			before := b.replica.TimerStats().Fired
-			s.await(2*time.Minute, "a slot has fired", func() bool { return b.replica.TimerStats().Fired > before })
+			before := b.replica.Timers.Stats().Fired
+			s.await(2*time.Minute, "a slot has fired", func() bool { return b.replica.Timers.Stats().Fired > before })
 			s.runFor(lag)
 			s.depose(leader)
 			s.runFor(5 * time.Second)
@@ -106,7 +106,7 @@ func TestScriptedOneWildClockOrASlowNetworkIsNoStepCL15(t *testing.T) {
 		followers[0].start()
 		leader.wallOffset, s.network.latency = 0, 700*time.Millisecond
 		s.runFor(10 * time.Second)
-		s.require(b.replica.Clock().Status() == broker.ClockStatus{}, "the clock has stepped: %+v", b.replica.Clock().Status())
+		s.require(b.replica.Clock().Status() == engine.ClockStatus{}, "the clock has stepped: %+v", b.replica.Clock().Status())
 		s.network.latency = time.Millisecond
 	})
 }

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/segment"
 )
 
@@ -77,8 +79,8 @@ func (s *sim) newMessage(p simPartition) *simMessage {
 
 func simPayload(id string) []byte { return []byte(`"` + strings.Repeat(id, 20) + `"`) }
 
-func (m *simMessage) item() broker.PushItem {
-	return broker.PushItem{Queue: m.partition.queue, Partition: m.partition.name, TxnID: []byte(m.id), Payload: simPayload(m.id)}
+func (m *simMessage) item() produce.PushItem {
+	return produce.PushItem{Queue: m.partition.queue, Partition: m.partition.name, TxnID: []byte(m.id), Payload: simPayload(m.id)}
 }
 
 // observe takes note of an answer that shows a message at an offset.
@@ -153,9 +155,9 @@ func (s *sim) auditDeliveries() {
 }
 
 func (s *sim) deadLetters() map[simDelivery]bool {
-	var page broker.DeadLetterPage
+	var page deadletter.DeadLetterPage
 	outcome := s.request("list dead letters", func(ctx context.Context, b *simBroker) (err error) {
-		page, err = b.replica.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Queue: &simOrders[0].queue, Limit: 1000})
+		page, err = b.replica.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &simOrders[0].queue, Limit: 1000})
 		return err
 	})
 	s.check(outcome == simDone && len(page.Letters) == page.Total, "the dead letters cannot be listed")

@@ -13,8 +13,10 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
 	"queend/internal/cluster/raftlog"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -51,7 +53,7 @@ type simMember struct {
 }
 
 // simEpoch is the true time at which a simulation begins, in microseconds since 1970.
-const simEpoch = 1_800_000_000 * broker.Second
+const simEpoch = 1_800_000_000 * state.Second
 
 // The margin covers the longest lease when the clocks differ most: 10 s times 4 % is 400 ms.
 const (
@@ -97,7 +99,7 @@ func (m *simMember) config(p *simProcess) Config {
 			return at, nil
 		},
 	}
-	return Config{simulated: &machine, Wall: m.wall, MaxClockSkew: simMargin, Broker: broker.Config{
+	return Config{simulated: &machine, Wall: m.wall, MaxClockSkew: simMargin, Broker: engine.Config{
 		Dir: m.dir, Manual: true, Sync: log.SyncNever, LogWriter: log.WriterTidwall, DefaultMode: "all", EncryptionKey: m.key,
 		TailBytes: 6 << 10, CheckpointBytes: 4 << 10 << m.sim.random.IntN(3), LogSegmentBytes: 16 << 10, DedupCacheBytes: 1 << 20, SealAgeSeconds: 8,
 		CheckpointSeconds: 1 + m.sim.random.Int64N(5),
@@ -123,7 +125,7 @@ func (m *simMember) config(p *simProcess) Config {
 }
 
 func (m *simMember) mayStopFor(err error) bool {
-	return m.mayStop && (errors.Is(err, ErrSetup) || m.noURL && errors.Is(err, broker.ErrWrongBucket))
+	return m.mayStop && (errors.Is(err, ErrSetup) || m.noURL && errors.Is(err, ship.ErrWrongBucket))
 }
 
 // start starts the member unless it is running.
@@ -252,8 +254,8 @@ func (h simLogHandler) Handle(_ context.Context, r slog.Record) error {
 	for attr := range r.Attrs {
 		text += " " + attr.String()
 		if err, ok := attr.Value.Any().(error); ok {
-			refusal, refused := errors.AsType[*broker.Refusal](err)
-			explained = refused && refusal.Code == broker.CodeStorageFull || h.process.explainsBackupFailure(err)
+			refusal, refused := errors.AsType[*engine.Refusal](err)
+			explained = refused && refusal.Code == engine.CodeStorageFull || h.process.explainsBackupFailure(err)
 		}
 	}
 	if s.printed {

@@ -195,7 +195,7 @@ func (x *simTransfer) run() (err error) {
 	if x.receiver.core.hasState() {
 		s.reach("snapshots for members that fell behind")
 	}
-	if x.sender.replica.OffloadStatus().Runs > 0 {
+	if x.sender.replica.Offloader.Status().Runs > 0 {
 		s.reach("offload: snapshots with objects")
 	}
 	x.to.snapshotLSN = x.lsn

@@ -13,8 +13,10 @@ import (
 
 	"queend"
 	"queend/internal/backup/offload"
+	"queend/internal/backup/ship"
 	"queend/internal/backup/timeline"
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/faultystore"
@@ -158,8 +160,8 @@ func (p *simProcess) limitFlips(key string, fault faultystore.Fault) faultystore
 }
 
 func simIsUnavailable(err error) bool {
-	refusal, refused := errors.AsType[*broker.Refusal](err)
-	return refused && refusal.Code == broker.CodeStorageUnavailable
+	refusal, refused := errors.AsType[*engine.Refusal](err)
+	return refused && refusal.Code == engine.CodeStorageUnavailable
 }
 
 // explainsUnavailable reports whether an error is 503 storage_unavailable, from a broker that has a cause for it.
@@ -171,7 +173,7 @@ func (b *simBroker) explainsUnavailable(err error) bool {
 // cause.
 func (p *simProcess) explainsOffloadFailure(err error) bool {
 	switch text := err.Error(); {
-	case errors.Is(err, broker.ErrWrongBucket):
+	case errors.Is(err, ship.ErrWrongBucket):
 		return p.noURL
 	case strings.Contains(text, "while a member cannot read the bucket"):
 		p.sim.reach(simVoterLacks)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"queend/internal/broker"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -119,7 +120,7 @@ func TestScriptedOffloadingRetiresNothingWhileTheLogIsNotShippedOS29(t *testing.
 		}
 		s.now += 2 * time.Hour
 		s.runFor(5 * time.Second)
-		s.require(len(s.bucket.objects) == 1 && leader.serving().replica.OffloadStatus().Runs == 0, "the object is still in use")
+		s.require(len(s.bucket.objects) == 1 && leader.serving().replica.Offloader.Status().Runs == 0, "the object is still in use")
 		s.bucket.refused = ""
 	})
 }
@@ -152,7 +153,7 @@ func TestScriptedOffloadingTakesNoFailedReadForDamageOS25(t *testing.T) {
 			})
 		}
 		s.require(s.reached["offload: pops that the bucket has failed"] > 0 && s.reached["offload: complete replays"] == 0, "a replay has not needed the bucket")
-		s.require(s.leader() == leader && len(leader.serving().replica.OffloadStatus().Lost) == 0, "OS25: a failed read has counted as damage")
+		s.require(s.leader() == leader && len(leader.serving().replica.Offloader.Status().Lost) == 0, "OS25: a failed read has counted as damage")
 		s.bucket.chunkFault = faultystore.None
 		s.do(s.replayArchive)
 		s.require(s.reached["offload: complete replays"] == 1, "OS26: the replay has not recovered")
@@ -194,7 +195,7 @@ func TestScriptedOffloadingOfAConvertedNodeThatGoesOnRunningOS31(t *testing.T) {
 					node.cut(false)
 				} else {
 					s.bucket.downUntil = math.MaxInt64
-					_, err := node.DeleteQueue(context.Background(), broker.DefaultTenant, simArchive[0].queue)
+					_, err := node.Admin.DeleteQueue(context.Background(), state.DefaultTenant, simArchive[0].queue)
 					s.checkNoError(err, "deleting a queue")
 					for range simBackupDays + 5 {
 						s.beginDay()
@@ -204,7 +205,7 @@ func TestScriptedOffloadingOfAConvertedNodeThatGoesOnRunningOS31(t *testing.T) {
 					purger = node.Broker
 					s.bucket.downUntil = 0
 				}
-				kept := purger.OffloadStatus().Kept
+				kept := purger.Offloader.Status().Kept
 				passDays(2)
 				s.require(len(shared) > 0 && !slices.ContainsFunc(shared, func(key string) bool { return s.bucket.Object(key) == nil }),
 					"OS31: an object that both had is deleted")

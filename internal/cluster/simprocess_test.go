@@ -88,7 +88,7 @@ func (p *simProcess) currentBroker() *simBroker {
 // endBroker takes note of what the last broker has done.
 func (p *simProcess) endBroker() {
 	if b := p.broker; b != nil {
-		p.sim.reached["checkpoints"] += int(b.replica.Stats().Storage.Checkpoints)
+		p.sim.reached["checkpoints"] += int(b.replica.Telemetry.Stats().Storage.Checkpoints)
 		if b.movedLeases && b.stream.Durable() <= b.moved {
 			p.sim.reach(simCutTakeovers)
 		}
@@ -172,18 +172,18 @@ func (p *simProcess) maintainNow() {
 	}
 	b.job = s.spawn(func() {
 		defer func() { b.job = nil }()
-		before := b.replica.Stats().Storage
+		before := b.replica.Telemetry.Stats().Storage
 		p.beginBackupRound()
 		p.maintaining.Store(true)
 		err := b.replica.Maintain()
 		p.maintaining.Store(false)
 		if err == nil || p.explainsBackupFailure(err) {
-			err = b.replica.DrainSpool()
+			err = b.replica.Producer.DrainSpool()
 		}
-		refusal, refused := errors.AsType[*broker.Refusal](err)
-		s.check(err == nil || p.flushesFail || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == broker.CodeStorageFull,
+		refusal, refused := errors.AsType[*engine.Refusal](err)
+		s.check(err == nil || p.flushesFail || errors.Is(err, engine.ErrRetired) || refused && refusal.Code == engine.CodeStorageFull,
 			"the background work of %v: %v", p, err)
-		after := b.replica.Stats().Storage
+		after := b.replica.Telemetry.Stats().Storage
 		p.seen.filesChanged = p.seen.filesChanged || after.Checkpoints != before.Checkpoints || after.SegmentFiles != before.SegmentFiles
 		s.trace("%v has %d segment files and %d checkpoints", p, after.SegmentFiles, after.Checkpoints)
 		if after.TailBytes < before.TailBytes {

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
+	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 )
 
 // simSettled is time enough for every member to check the bucket, and for a leader to act on the results.
@@ -31,8 +33,8 @@ func (s *sim) requireBucketError(of *simMember, want string) {
 
 // offloadError returns the failure of a leader's last attempt to offload.
 func (m *simMember) offloadError() string {
-	jobs := m.serving().replica.Health().Jobs
-	return jobs[slices.IndexFunc(jobs, func(j broker.JobStatus) bool { return j.Name == "offload" })].Error
+	jobs := m.serving().replica.Telemetry.Health().Jobs
+	return jobs[slices.IndexFunc(jobs, func(j engine.JobStatus) bool { return j.Name == "offload" })].Error
 }
 
 // dropURL restarts a member without a bucket.
@@ -54,7 +56,7 @@ func TestScriptedNothingIsOffloadedWhileAVoterCannotReadOS22(t *testing.T) {
 				s.fillArchive()
 				s.now += simDay
 				s.runFor(2 * simSettled)
-				s.require(leader.serving().replica.OffloadStatus().Runs == 0, "OS22: messages were offloaded")
+				s.require(leader.serving().replica.Offloader.Status().Runs == 0, "OS22: messages were offloaded")
 				s.require(strings.Contains(leader.offloadError(), "queend cluster status"), "OS22: the leader does not say why it waits")
 				s.requireBucketError(followers[0], want)
 				s.mustPush(leader)
@@ -157,7 +159,7 @@ func TestScriptedMemberWithoutAURLStopsWhenItLoadsObjectsOS32(t *testing.T) {
 		"reload": func(s *sim, m *simMember) {
 			s.reconnect()
 			s.await(simSettled, "the member knows of the objects", func() bool {
-				return strings.Contains(m.process.core.bucket.failure, broker.ErrWrongBucket.Error())
+				return strings.Contains(m.process.core.bucket.failure, ship.ErrWrongBucket.Error())
 			})
 			s.runFor(10 * time.Second) // until its next checkpoint
 			c := m.process.core
@@ -184,8 +186,8 @@ func TestScriptedMemberWithoutAURLStopsWhenItLoadsObjectsOS32(t *testing.T) {
 				damaged := m.process.core.guards.damaged
 				m.stop()
 				for _, err := range []error{m.stopped, m.tryStart()} {
-					clear := errors.Is(err, broker.ErrWrongBucket) && strings.Contains(err.Error(), "QUEEN_OBJECT_URL is not set")
-					s.require(clear && !damaged && !errors.Is(err, broker.ErrDamaged), "OS32: the member has stopped with: %v", err)
+					clear := errors.Is(err, ship.ErrWrongBucket) && strings.Contains(err.Error(), "QUEEN_OBJECT_URL is not set")
+					s.require(clear && !damaged && !errors.Is(err, datadir.ErrDamaged), "OS32: the member has stopped with: %v", err)
 				}
 				m.noURL, m.mayStop = false, false
 				m.start()

@@ -13,6 +13,12 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/queue/redrive"
+	"queend/internal/state"
 )
 
 // The messages of simMailbox are completed one by one, as those of a FIFO queue of the SQS API are. They move to
@@ -41,7 +47,7 @@ type simLetter struct {
 
 // simReceipt is a delivery, on which its holder relies in [from, until), in true time.
 type simReceipt struct {
-	broker.Receipt
+	consume.Receipt
 	key         string
 	count       int64
 	from, until time.Duration
@@ -55,12 +61,12 @@ func (s *sim) createMailbox() {
 // editMailbox makes an annotation one longer.
 func (s *sim) editMailbox() simOutcome {
 	outcome := s.request("edit a queue", func(ctx context.Context, b *simBroker) error {
-		return b.replica.EditQueue(ctx, broker.DefaultTenant, simMailbox, func(q *broker.QueueSetup) (broker.QueueEdit, error) {
+		return b.replica.Admin.EditQueue(ctx, state.DefaultTenant, simMailbox, func(q *admin.QueueSetup) (admin.QueueEdit, error) {
 			tally := "|"
 			if q != nil {
 				tally += q.Annotations["tally"]
 			}
-			return broker.QueueEdit{Annotations: map[string]string{"tally": tally}}, nil
+			return admin.QueueEdit{Annotations: map[string]string{"tally": tally}}, nil
 		})
 	})
 	if outcome != simRefused {
@@ -87,17 +93,17 @@ func (s *sim) identify(key string, id queend.ID) *simLetter {
 }
 
 func (s *sim) sendLetter(partition, key string) simOutcome {
-	req := &broker.SendRequest{
-		Tenant: broker.DefaultTenant, Queue: simMailbox, Keys: []string{key}, KeySeconds: 86400,
-		Items: []broker.PushItem{{Partition: partition, TxnID: []byte(key), Payload: simPayload(key)}},
+	req := &produce.SendRequest{
+		Tenant: state.DefaultTenant, Queue: simMailbox, Keys: []string{key}, KeySeconds: 86400,
+		Items: []produce.PushItem{{Partition: partition, TxnID: []byte(key), Payload: simPayload(key)}},
 	}
-	var sent []broker.Sent
+	var sent []produce.Sent
 	outcome := s.request("send", func(ctx context.Context, b *simBroker) error {
 		return s.inTurn(b, func(turn *broker.Turn) (err error) {
 			sent, err = turn.Send(ctx, req)
 			return err
 		}, func() (err error) {
-			sent, err = b.replica.Send(ctx, req)
+			sent, err = b.replica.Producer.Send(ctx, req)
 			return err
 		})
 	})
@@ -111,13 +117,13 @@ func (s *sim) sendLetter(partition, key string) simOutcome {
 
 // receiveLetters returns the deliveries of one receive.
 func (s *sim) receiveLetters(send simSender, seconds int64) (all []*simReceipt) {
-	var res *broker.PopResult
+	var res *consume.PopResult
 	var until time.Duration
 	outcome := send("receive", func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(seconds)
-		res, err = b.replica.Pop(ctx, broker.PopRequest{
-			Tenant: broker.DefaultTenant, Queue: simMailbox, Batch: 10, Partitions: 2, LeaseSeconds: seconds,
-			Receive: &broker.Receive{MaxReceives: simMaxReceives, RedriveTo: simRedriven},
+		res, err = b.replica.Consumer.Pop(ctx, consume.PopRequest{
+			Tenant: state.DefaultTenant, Queue: simMailbox, Batch: 10, Partitions: 2, LeaseSeconds: seconds,
+			Receive: &consume.Receive{MaxReceives: simMaxReceives, RedriveTo: simRedriven},
 		})
 		return err
 	})
@@ -125,7 +131,7 @@ func (s *sim) receiveLetters(send simSender, seconds int64) (all []*simReceipt) 
 		return nil
 	}
 	for _, m := range res.Messages {
-		r := &simReceipt{Receipt: broker.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: res.LeaseID}, key: string(m.TxnID), from: s.now, until: until}
+		r := &simReceipt{Receipt: consume.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: res.LeaseID}, key: string(m.TxnID), from: s.now, until: until}
 		r.count, _ = m.Receives()
 		l := s.identify(r.key, m.ID)
 		// During push maintenance a message cannot move, and is delivered instead.
@@ -137,11 +143,11 @@ func (s *sim) receiveLetters(send simSender, seconds int64) (all []*simReceipt) 
 
 // settleLetter completes a message, or else sets its timeout.
 func (s *sim) settleLetter(send simSender, r *simReceipt, complete bool, seconds int64) (applied bool) {
-	req := &broker.SettleRequest{
-		Tenant: broker.DefaultTenant, Queue: simMailbox, MaxSeconds: 86400,
-		Changes: []broker.ReceiptChange{{Receipt: r.Receipt, Complete: complete, Seconds: seconds}},
+	req := &consume.SettleRequest{
+		Tenant: state.DefaultTenant, Queue: simMailbox, MaxSeconds: 86400,
+		Changes: []consume.ReceiptChange{{Receipt: r.Receipt, Complete: complete, Seconds: seconds}},
 	}
-	var results []broker.ReceiptStatus
+	var results []consume.ReceiptStatus
 	began, until := s.now, r.until
 	outcome := send("settle", func(ctx context.Context, b *simBroker) error {
 		until = b.process.leaseEnd(seconds)
@@ -149,12 +155,12 @@ func (s *sim) settleLetter(send simSender, r *simReceipt, complete bool, seconds
 			results, err = turn.Settle(ctx, req)
 			return err
 		}, func() (err error) {
-			results, err = b.replica.Settle(ctx, req)
+			results, err = b.replica.Consumer.Settle(ctx, req)
 			return err
 		})
 	})
 	l := s.receipts.letters[r.key]
-	applied = outcome == simDone && results[0] == broker.ReceiptApplied
+	applied = outcome == simDone && results[0] == consume.ReceiptApplied
 	switch {
 	case outcome == simRefused:
 	case outcome == simDone && !applied:
@@ -201,7 +207,7 @@ func (s *sim) auditReceipts() {
 		return
 	}
 	s.mustRequest("read the annotations", func(ctx context.Context, b *simBroker) error {
-		q, err := b.replica.QueueSetup(broker.DefaultTenant, simMailbox)
+		q, err := b.replica.Admin.Setup(state.DefaultTenant, simMailbox)
 		n := len(q.Annotations["tally"])
 		s.check(n >= s.receipts.edits && n <= s.receipts.mayBeEdits, "SQ14: the queue has had %d edits, but %d were acknowledged", n, s.receipts.edits)
 		return cmp.Or(err, b.replica.Confirm(ctx))
@@ -231,7 +237,7 @@ func (s *sim) countLetters(queue string) map[string]int {
 	counts := map[string]int{}
 	for _, name := range simMailPartitions {
 		s.mustRequest("read letters", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: queue, Partition: name, MaxBytes: 1 << 20}}})
+			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: queue, Partition: name, MaxBytes: 1 << 20}}})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				m := &got[0].Records[i]
 				s.identify(string(m.TxnID), m.ID)
@@ -246,10 +252,10 @@ func (s *sim) countLetters(queue string) map[string]int {
 // checkDone asks whether a message is done, with a receipt that has no lease and so changes nothing.
 func (s *sim) checkDone(l *simLetter, redriven bool) {
 	r := l.deliveries[0]
-	probe := broker.ReceiptChange{Receipt: broker.Receipt{Partition: r.Partition, Offset: r.Offset}}
+	probe := consume.ReceiptChange{Receipt: consume.Receipt{Partition: r.Partition, Offset: r.Offset}}
 	s.mustRequest("probe a receipt", func(ctx context.Context, b *simBroker) error {
-		results, err := b.replica.Settle(ctx, &broker.SettleRequest{Tenant: broker.DefaultTenant, Queue: simMailbox, Changes: []broker.ReceiptChange{probe}})
-		if err == nil && results[0] == broker.ReceiptDone {
+		results, err := b.replica.Consumer.Settle(ctx, &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: simMailbox, Changes: []consume.ReceiptChange{probe}})
+		if err == nil && results[0] == consume.ReceiptDone {
 			s.check(l.mayBeCompleted || redriven, "SQ38: %s is done, but nobody has completed it", r.key)
 		} else if err == nil {
 			s.check(!l.completed && !redriven, "SQ38: %s is pending; completed: %t, redriven: %t", r.key, l.completed, redriven)
@@ -304,8 +310,8 @@ func TestScriptedANewLeaderGoesOnWithAMoveTaskSQ50(t *testing.T) {
 				want = append(want, string(simPayload(key)))
 			}
 			s.mustRequest("start a move", func(ctx context.Context, b *simBroker) error {
-				task := broker.MoveTask{Destination: simRedriven, PerSecond: 2}
-				_, err := b.replica.StartMove(ctx, broker.DefaultTenant, simMailbox, task)
+				task := redrive.Task{Destination: simRedriven, PerSecond: 2}
+				_, err := b.replica.Redrives.Start(ctx, state.DefaultTenant, simMailbox, task)
 				return err
 			})
 		})
@@ -321,10 +327,10 @@ func TestScriptedANewLeaderGoesOnWithAMoveTaskSQ50(t *testing.T) {
 
 // movedLetters returns the payloads in the first partition of simRedriven.
 func (s *sim) movedLetters() (payloads []string) {
-	entries := []broker.FetchEntry{{Queue: simRedriven, Partition: "m0", MaxBytes: 1 << 20}}
+	entries := []query.FetchEntry{{Queue: simRedriven, Partition: "m0", MaxBytes: 1 << 20}}
 	s.do(func() {
 		s.mustRequest("read letters", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: entries})
+			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				payloads = append(payloads, string(got[0].Records[i].Payload))
 			}

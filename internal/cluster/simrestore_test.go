@@ -12,6 +12,8 @@ import (
 	"queend/internal/backup/restore"
 	"queend/internal/backup/timeline"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/faultystore"
 )
@@ -24,7 +26,7 @@ func (s *sim) awaitBackup() (leader *simMember) {
 			return false
 		}
 		serving := leader.serving()
-		last, status := serving.stream.Last(), serving.replica.BucketStatus()
+		last, status := serving.stream.Last(), serving.replica.Shipper.Status()
 		s.check(!status.Forked, "OS10: %v reports a fork", leader)
 		return serving.job == nil && serving.digested == last && status.Error == "" && status.Reaches != 0 && b.baseFor(last) != nil
 	})
@@ -94,8 +96,8 @@ func (s *sim) restore(m simMoment) (dir string, bucket *faultystore.Store) {
 func (s *sim) auditMoment(m simMoment) {
 	dir, bucket := s.restore(m)
 	if len(s.bucket.objects) > 0 {
-		node := s.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(bucket)})
-		if node.OffloadStatus().Runs > 0 {
+		node := s.openNode(engine.Config{Dir: dir, Objects: simObjectConfig(bucket)})
+		if node.Offloader.Status().Runs > 0 {
 			s.auditNode(fmt.Sprint("OS29: the restore of record ", m.lsn), node)
 			s.reach("offload: restores with cold messages")
 		}
@@ -128,7 +130,7 @@ func (s *sim) auditBackup(restores int) {
 		}
 	}
 	dir, bucket := s.restore(simMoment{lsn: b.digested})
-	node := s.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(bucket)})
+	node := s.openNode(engine.Config{Dir: dir, Objects: simObjectConfig(bucket)})
 	for p, seen := range s.ledger.ends {
 		end := simEndOf(b.replica.Broker, p) // later than seen, if a push with an unknown outcome was purged before any read
 		got, err := s.readPartition(context.Background(), node, p)
@@ -139,14 +141,14 @@ func (s *sim) auditBackup(restores int) {
 
 func simEndOf(b *broker.Broker, p simPartition) (end queend.Offset) {
 	svc := offloaderOf(b)
-	svc.Locked(func() { end = svc.State.Partition(svc.State.Queue(broker.DefaultTenant, p.queue), p.name).End })
+	svc.Locked(func() { end = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.queue), p.name).End })
 	return end
 }
 
 const simRestores = "bucket: restores to a random moment"
 
 // openNode opens a single node, which the caller drives directly.
-func (s *sim) openNode(c broker.Config) *broker.Broker {
+func (s *sim) openNode(c engine.Config) *broker.Broker {
 	m := &simMember{sim: s, key: simKey}
 	if len(s.members) > 0 {
 		m = s.members[0]

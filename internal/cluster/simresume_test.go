@@ -16,6 +16,11 @@ import (
 	"queend"
 	"queend/internal/backup/restore"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/faultystore"
 )
 
@@ -58,7 +63,7 @@ func (x *simResumes) fault(_ context.Context, c faultystore.Call) faultystore.Fa
 
 // start opens a directory, which must have exactly the given messages.
 func (x *simResumes) start(dir string, want map[simPartition][]string) *simLife {
-	config := broker.Config{Dir: dir, Objects: simObjectConfig(x.bucket.Store), SealAgeSeconds: 8}
+	config := engine.Config{Dir: dir, Objects: simObjectConfig(x.bucket.Store), SealAgeSeconds: 8}
 	l := &simLife{Broker: x.openNode(config), pushed: simCloneIDs(want), shipped: simCloneIDs(want)}
 	partitions := simPartitionsOf(l.Broker)
 	x.require(len(partitions) == len(want), "OS36: the partitions are %v, and %v were shipped", partitions, want)
@@ -66,8 +71,8 @@ func (x *simResumes) start(dir string, want map[simPartition][]string) *simLife 
 		got := x.idsOf(l, p)
 		x.require(slices.Equal(got, want[p]), "OS36: %v has %v, and %v were shipped", p, got, want[p])
 	}
-	x.require(!l.Health().Held, "OS36: the node has a hold")
-	if l.OffloadStatus().Runs > 0 {
+	x.require(!l.Telemetry.Health().Held, "OS36: the node has a hold")
+	if l.Offloader.Status().Runs > 0 {
 		x.reach("resumes: with offloaded messages")
 	}
 	return l
@@ -76,9 +81,9 @@ func (x *simResumes) start(dir string, want map[simPartition][]string) *simLife 
 func (x *simResumes) idsOf(l *simLife, p simPartition) (ids []string) {
 	for {
 		from := queend.Offset(len(ids))
-		entry := broker.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		req := broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}}
-		got, err := l.Fetch(context.Background(), req)
+		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		req := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}}
+		got, err := l.Query.Fetch(context.Background(), req)
 		x.require(err == nil, "OS36: reading %v: %v", p, err)
 		if len(got[0].Records) == 0 {
 			return ids
@@ -93,7 +98,7 @@ func (x *simResumes) push(l *simLife) {
 	x.serial++
 	p := simPick(x.sim, []simPartition{simLocal, simArchive[0]})
 	m := simMessage{id: fmt.Sprint("life-", x.serial), partition: p}
-	_, err := l.Push(context.Background(), broker.DefaultTenant, nil, []broker.PushItem{m.item()})
+	_, err := l.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{m.item()})
 	x.checkNoError(err, "a push")
 	l.pushed[m.partition] = append(l.pushed[m.partition], m.id)
 }
@@ -197,7 +202,7 @@ func (x *simResumes) replaceIdle(old *simLife) *simLife {
 	x.push(old)
 	x.work(old, 2*time.Second)
 	chosen := simPick(x.sim, []*simLife{old, next})
-	timeline := chosen.BucketStatus().Timeline
+	timeline := chosen.Shipper.Status().Timeline
 	x.abandon(old.Broker)
 	x.abandon(next.Broker)
 	if !next.inUse {
@@ -220,7 +225,7 @@ func (x *simResumes) takeOver(timeline queend.ID, want map[simPartition][]string
 	req := restore.Request{Bucket: x.bucket.Store, History: history, Dir: dir, Now: x.clock, TakeOver: true}
 	_, err = restore.Run(ctx, req)
 	x.require(err == nil, "OS35: restoring a branch: %v", err)
-	node := x.openNode(broker.Config{Dir: dir, Objects: simObjectConfig(x.bucket.Store)})
+	node := x.openNode(engine.Config{Dir: dir, Objects: simObjectConfig(x.bucket.Store)})
 	_, err = node.ReleaseHold(ctx)
 	x.checkNoError(err, "ending the hold")
 	x.abandon(node)
@@ -235,8 +240,8 @@ func (s *sim) runResumes() {
 	s.bucket.SetHook(x.fault)
 	l := x.succeed(&simLife{inUse: true, based: true}, func() {})
 	settings := simArchiveSettings[:2] // without retention
-	archive := broker.Configure{Tenant: broker.DefaultTenant, Queue: simArchive[0].queue, Settings: settings}
-	_, err := l.Configure(context.Background(), archive)
+	archive := admin.Configure{Tenant: state.DefaultTenant, Queue: simArchive[0].queue, Settings: settings}
+	_, err := l.Admin.Configure(context.Background(), archive)
 	s.checkNoError(err, "creating the archive")
 	x.noBases = x.chance(0.5)
 	x.work(l, time.Second)

@@ -13,9 +13,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/broker"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // requireProblem checks that a member names the problem of another, and counts no spare.
@@ -339,7 +340,7 @@ func TestScriptedFullFollowerHearsOfADeletionThatFreesItsDiskCL28(t *testing.T) 
 
 				s.do(func() {
 					s.mustRequest("delete", func(ctx context.Context, b *simBroker) error {
-						_, err := b.replica.DeleteQueue(ctx, broker.DefaultTenant, "side")
+						_, err := b.replica.Admin.DeleteQueue(ctx, state.DefaultTenant, "side")
 						return err
 					})
 				})
@@ -362,7 +363,7 @@ func (s *sim) pushSide(payload string) (outcome simOutcome) {
 
 func simPushSide(payload string) simRequest {
 	return func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{Queue: "side", Payload: []byte(payload)}})
+		_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "side", Payload: []byte(payload)}})
 		return err
 	}
 }

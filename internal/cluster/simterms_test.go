@@ -7,7 +7,10 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -25,35 +28,35 @@ type simTerms struct {
 
 func (s *sim) createUrgentQueue() {
 	s.terms = simTerms{delivered: map[string]bool{}, completed: map[string]bool{}}
-	outcome := s.configure(simUrgent, broker.Setting{Name: "priorities", Bool: true}, broker.Setting{Name: "onExpiry", Text: "deadLetter"})
+	outcome := s.configure(simUrgent, state.Setting{Name: "priorities", Bool: true}, state.Setting{Name: "onExpiry", Text: "deadLetter"})
 	s.check(outcome == simDone, "%s cannot be created", simUrgent)
 }
 
 // simTermsPrefix begins the transaction id of a message with these terms.
-func simTermsPrefix(t broker.Terms) string { return fmt.Sprintf("%d/%d/", t.Priority, t.TTLSeconds) }
+func simTermsPrefix(t produce.Terms) string { return fmt.Sprintf("%d/%d/", t.Priority, t.TTLSeconds) }
 
-func (s *sim) pushWithTerms(partition string, terms broker.Terms) simOutcome {
+func (s *sim) pushWithTerms(partition string, terms produce.Terms) simOutcome {
 	s.serial++
-	item := broker.PushItem{
+	item := produce.PushItem{
 		Queue: simUrgent, Partition: partition, TxnID: fmt.Append(nil, simTermsPrefix(terms), s.serial), Payload: []byte("1"), Terms: terms,
 	}
 	return s.request("push with terms", func(ctx context.Context, b *simBroker) error {
-		_, err := b.replica.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{item})
+		_, err := b.replica.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{item})
 		return err
 	})
 }
 
 func (s *sim) checkTerms(m *segment.Message) {
-	terms := broker.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
+	terms := produce.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
 	s.check(strings.HasPrefix(string(m.TxnID), simTermsPrefix(terms)), "FL40: %s has the terms %+v", m.TxnID, terms)
 }
 
 // completeUrgent pops one partition of that queue and acks it. It returns the messages, if it has got any.
-func (s *sim) completeUrgent(send simSender) []broker.Delivered {
-	var res *broker.PopResult
+func (s *sim) completeUrgent(send simSender) []consume.Delivered {
+	var res *consume.PopResult
 	asked := s.terms.newest
 	outcome := send("pop by priority", func(ctx context.Context, b *simBroker) (err error) {
-		res, err = b.replica.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: simUrgent, Batch: 3, LeaseSeconds: 2})
+		res, err = b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: simUrgent, Batch: 3, LeaseSeconds: 2})
 		return err
 	})
 	if outcome != simDone || len(res.Messages) == 0 {
@@ -65,9 +68,9 @@ func (s *sim) completeUrgent(send simSender) []broker.Delivered {
 		s.terms.newest = max(s.terms.newest, m.Time)
 		s.terms.delivered[string(m.TxnID)] = true
 	}
-	var results []broker.AckResult
+	var results []consume.AckResult
 	outcome = send("ack by priority", func(ctx context.Context, b *simBroker) (err error) {
-		results, err = b.replica.Ack(ctx, broker.DefaultTenant, "", simAckItems(res, res.Messages, broker.Completed))
+		results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, "", simAckItems(res, res.Messages, consume.Completed))
 		return err
 	})
 	for i, m := range res.Messages {
@@ -84,7 +87,7 @@ func (s *sim) useTerms() {
 		s.completeUrgent(s.request)
 		return
 	}
-	s.pushWithTerms(simPick(s, simUrgentPartitions), broker.Terms{Priority: simPick(s, []int32{0, 0, 3, 9}), TTLSeconds: s.random.Int32N(3)})
+	s.pushWithTerms(simPick(s, simUrgentPartitions), produce.Terms{Priority: simPick(s, []int32{0, 0, 3, 9}), TTLSeconds: s.random.Int32N(3)})
 }
 
 // auditTerms checks that the group has passed only messages that it has acked, and expired ones, each of which is
@@ -93,9 +96,9 @@ func (s *sim) auditTerms() {
 	if s.terms.delivered == nil {
 		return
 	}
-	filed, tenant := map[string]int{}, broker.DefaultTenant
+	filed, tenant := map[string]int{}, state.DefaultTenant
 	s.mustRequest("list expired messages", func(ctx context.Context, b *simBroker) error {
-		page, err := b.replica.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: tenant, Queue: new(simUrgent), ErrorContains: "expired", Limit: 1000})
+		page, err := b.replica.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: tenant, Queue: new(simUrgent), ErrorContains: "expired", Limit: 1000})
 		for _, l := range page.Letters {
 			filed[string(l.TxnID)]++
 			s.reach("messages expired")
@@ -104,11 +107,11 @@ func (s *sim) auditTerms() {
 	})
 	for _, name := range simUrgentPartitions {
 		s.mustRequest("read messages with terms", func(ctx context.Context, b *simBroker) error {
-			at := []broker.StoredPosition{{Queue: simUrgent, Partition: name}}
-			if err := b.replica.ReadPositions(ctx, tenant, broker.QueueMode, at); err != nil {
+			at := []query.StoredPosition{{Queue: simUrgent, Partition: name}}
+			if err := b.replica.Query.ReadPositions(ctx, tenant, state.QueueMode, at); err != nil {
 				return err
 			}
-			got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: tenant, Entries: []broker.FetchEntry{{Queue: simUrgent, Partition: name, MaxBytes: 1 << 20}}})
+			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{{Queue: simUrgent, Partition: name, MaxBytes: 1 << 20}}})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				s.checkFate(&got[0].Records[i], at[0].Offset, filed)
 			}
@@ -141,7 +144,7 @@ func TestScriptedANewLeaderKeepsToTheTermsFL37FL43(t *testing.T) {
 				s.do(func() {
 					s.createUrgentQueue()
 					s.completeUrgent(s.request) // registers the group
-					for i, terms := range []broker.Terms{{TTLSeconds: 1}, {}, {}, {}, {Priority: 3, TTLSeconds: 3600}, {Priority: 9}} {
+					for i, terms := range []produce.Terms{{TTLSeconds: 1}, {}, {}, {}, {Priority: 3, TTLSeconds: 3600}, {Priority: 9}} {
 						s.check(s.pushWithTerms(simUrgentPartitions[i%3], terms) == simDone, "a push has failed")
 					}
 				})

@@ -11,6 +11,11 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/kv"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
+	"queend/internal/timer"
 	"queend/segment"
 )
 
@@ -30,21 +35,21 @@ type simTimer struct {
 	with *simMessage
 }
 
-func (s *sim) newTimer(recurs bool) (*simTimer, []broker.TimerOp) {
+func (s *sim) newTimer(recurs bool) (*simTimer, []timer.Op) {
 	t := &simTimer{id: fmt.Sprint("timer-", len(s.timers)), recurs: recurs, cancel: simRefused}
 	s.timers = append(s.timers, t)
-	op := broker.TimerOp{
+	op := timer.Op{
 		Queue: simTimed.queue, Partition: simTimed.name, Key: t.id, TxnID: []byte(t.id), Payload: simPayload(t.id),
 		Delay: s.between(0, 3*time.Second).Microseconds(),
 	}
 	if recurs {
 		op.Cron, op.Delay = "* * * * *", 0
 	}
-	return t, []broker.TimerOp{op}
+	return t, []timer.Op{op}
 }
 
 func (s *sim) createTimedQueue() {
-	s.check(s.configure(simTimed.queue, broker.Setting{Name: "dedupWindowSeconds"}) == simDone, "%v cannot be created", simTimed)
+	s.check(s.configure(simTimed.queue, state.Setting{Name: "dedupWindowSeconds"}) == simDone, "%v cannot be created", simTimed)
 }
 
 // schedule sends a timer once. A repeat might come after its firing, and would then rightly fire too.
@@ -52,7 +57,7 @@ func (s *sim) schedule(recurs bool) *simTimer {
 	t, ops := s.newTimer(recurs)
 	t.outcome = s.request("schedule", func(ctx context.Context, b *simBroker) error {
 		sent := b.replica.Clock().Now()
-		_, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops)
+		_, err := b.replica.Timers.Apply(ctx, state.DefaultTenant, nil, ops)
 		if err == nil && !recurs {
 			t.notBefore = sent + ops[0].Delay
 		}
@@ -68,13 +73,13 @@ func (s *sim) scheduleBesideWaste() {
 	for i := range noise {
 		noise[i] = byte(s.random.Uint32())
 	}
-	ops[0].Delay = broker.Minute
-	ops = append(ops, broker.TimerOp{Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: noise, Delay: ops[0].Delay})
+	ops[0].Delay = state.Minute
+	ops = append(ops, timer.Op{Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: noise, Delay: ops[0].Delay})
 	s.mustRequest("schedule", func(ctx context.Context, b *simBroker) error {
-		if _, err := b.replica.ApplyTimers(ctx, broker.DefaultTenant, nil, ops); err != nil {
+		if _, err := b.replica.Timers.Apply(ctx, state.DefaultTenant, nil, ops); err != nil {
 			return err
 		}
-		_, err := b.replica.CancelTimer(ctx, broker.DefaultTenant, "wasted", "k", nil)
+		_, err := b.replica.Timers.Cancel(ctx, state.DefaultTenant, "wasted", "k", nil)
 		return err
 	})
 	t.outcome = simDone
@@ -87,12 +92,12 @@ func (s *sim) useTimer() {
 		return
 	}
 	s.sleep(s.between(0, 3*time.Second))
-	var result broker.TimerResult
+	var result timer.Result
 	t.cancel = s.request("cancel", func(ctx context.Context, b *simBroker) (err error) {
-		result, err = b.replica.CancelTimer(ctx, broker.DefaultTenant, simTimed.queue, t.id, nil)
+		result, err = b.replica.Timers.Cancel(ctx, state.DefaultTenant, simTimed.queue, t.id, nil)
 		return err
 	})
-	if t.cancel == simDone && result.Status == broker.TimerAbsent {
+	if t.cancel == simDone && result.Status == timer.Absent {
 		t.cancel = simRefused
 	}
 }
@@ -102,12 +107,12 @@ func (s *sim) useRiders() {
 	t, timers := s.newTimer(false)
 	t.with = s.newMessage(simResults[0])
 	riders := broker.Riders{
-		KV:        []broker.KVOp{{Kind: broker.KVPut, Namespace: "app", Key: t.id, Value: "1"}},
+		KV:        []kv.Op{{Kind: kv.Put, Namespace: "app", Key: t.id, Value: "1"}},
 		Timers:    timers,
-		Positions: []broker.Position{{Queue: simTimed.queue, Partition: simTimed.name, Group: t.id, Metadata: t.id}},
+		Positions: []consume.Position{{Queue: simTimed.queue, Partition: simTimed.name, Group: t.id, Metadata: t.id}},
 	}
 	t.outcome = s.request("riders", func(ctx context.Context, b *simBroker) error {
-		out, _, err := b.replica.TransactionWith(ctx, broker.DefaultTenant, nil, []broker.TxnOp{{Push: new(t.with.item())}}, nil, riders)
+		out, _, err := b.replica.TransactionWith(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Push: new(t.with.item())}}, nil, riders)
 		s.check(err != nil || out.Success, "a transaction was rolled back: %s", out.Error)
 		return err
 	})
@@ -123,7 +128,7 @@ func (s *sim) mustRequest(what string, call simRequest) {
 func (s *sim) awaitTimers() (pending map[string]bool) {
 	for waiting := true; waiting && s.failure == ""; s.sleep(500 * time.Millisecond) {
 		s.mustRequest("list timers", func(ctx context.Context, b *simBroker) error {
-			page, err := b.replica.Timers(ctx, broker.DefaultTenant, simTimed.queue, "", broker.MaxPageTimers)
+			page, err := b.replica.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: simTimed.queue, After: "", Limit: timer.MaxPageTimers})
 			pending, waiting = map[string]bool{}, false
 			for _, t := range page.Timers {
 				pending[t.Key], waiting = true, waiting || t.Cron == ""
@@ -138,15 +143,15 @@ func (s *sim) awaitTimers() (pending map[string]bool) {
 // is there twice, and that no slot has fired early (T6, T21).
 func (s *sim) firings() map[string][]segment.Message {
 	var messages []segment.Message
-	var steady []broker.Message
+	var steady []query.Message
 	s.mustRequest("fetch", func(ctx context.Context, b *simBroker) error {
-		entry := broker.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
-		got, err := b.replica.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		entry := query.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
+		got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
 		if err != nil {
 			return err
 		}
 		messages = got[0].Records
-		page, err := b.replica.Messages(ctx, broker.MessagesQuery{Tenant: broker.DefaultTenant, Queue: &simTimed.queue, From: 1, Limit: 1000})
+		page, err := b.replica.Query.Messages(ctx, query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &simTimed.queue, From: 1, Limit: 1000})
 		if err == nil {
 			steady = page.Messages
 		}
@@ -157,7 +162,7 @@ func (s *sim) firings() map[string][]segment.Message {
 	for _, m := range messages {
 		id, slot, recurs := strings.Cut(string(m.TxnID), "@")
 		s.check(!recurs || time.UnixMicro(m.Time).UTC().Format(time.RFC3339) >= slot, "T3: %s has fired early", m.TxnID)
-		if i := slices.IndexFunc(steady, func(listed broker.Message) bool { return listed.Offset == m.Offset }); i >= 0 {
+		if i := slices.IndexFunc(steady, func(listed query.Message) bool { return listed.Offset == m.Offset }); i >= 0 {
 			m.Time = steady[i].Time
 		} else {
 			m.Time = math.MaxInt64 // it has fired between the two requests
@@ -195,14 +200,14 @@ func (s *sim) auditTimers() {
 }
 
 func (s *sim) auditRiders(t *simTimer, fired bool) {
-	var row broker.KVOutcome
+	var row kv.Outcome
 	s.mustRequest("get", func(ctx context.Context, b *simBroker) (err error) {
-		row, err = b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{{Kind: broker.KVGet, Namespace: "app", Key: t.id}})
+		row, err = b.replica.KV.Run(ctx, state.DefaultTenant, []kv.Op{{Kind: kv.Get, Namespace: "app", Key: t.id}})
 		return err
 	})
-	position := []broker.StoredPosition{{Queue: simTimed.queue, Partition: simTimed.name}}
+	position := []query.StoredPosition{{Queue: simTimed.queue, Partition: simTimed.name}}
 	s.mustRequest("read a position", func(ctx context.Context, b *simBroker) error {
-		return b.replica.ReadPositions(ctx, broker.DefaultTenant, t.id, position)
+		return b.replica.Query.ReadPositions(ctx, state.DefaultTenant, t.id, position)
 	})
 	if s.failure != "" {
 		return

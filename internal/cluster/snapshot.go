@@ -12,8 +12,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"queend"
-	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
+	"queend/internal/disk/datadir"
 	"queend/internal/disk/member"
 	"queend/internal/store"
 )
@@ -112,7 +112,7 @@ func (r *snapshotReceipt) finish(lsn queend.LSN) error {
 	if lsn < r.data.LSN {
 		return fmt.Errorf("the snapshot ends with record %d, but its entry with record %d", lsn, r.data.LSN)
 	}
-	if err := verify(c.dir.Incoming()); errors.Is(err, broker.ErrDamaged) {
+	if err := verify(c.dir.Incoming()); errors.Is(err, datadir.ErrDamaged) {
 		return fmt.Errorf("%s: %w", senderDamaged, err)
 	} else if err != nil {
 		return err

@@ -18,6 +18,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/test/harness"
 )
@@ -29,8 +31,8 @@ func fill(t *testing.T, b *broker.Broker, megabytes int) {
 		_, err := random.Read(raw)
 		assert.NilError(t, err)
 		payload := fmt.Appendf(nil, "%q", base64.StdEncoding.EncodeToString(raw))
-		results, err := b.Push(t.Context(), state.DefaultTenant, nil, []broker.PushItem{{Queue: "bulk", Payload: payload}})
-		assert.Assert(t, err == nil && results[0].Status == broker.PushQueued, err)
+		results, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "bulk", Payload: payload}})
+		assert.Assert(t, err == nil && results[0].Status == produce.PushQueued, err)
 	}
 }
 
@@ -41,7 +43,7 @@ func keepWriting(t *testing.T, b *broker.Broker) (stop func() (written int, peak
 	written, peak := 0, uint64(0)
 	done.Go(func() {
 		for ; !stopped.Load(); time.Sleep(5 * time.Millisecond) {
-			_, err := b.Push(context.Background(), state.DefaultTenant, nil, []broker.PushItem{{Queue: "q", Payload: []byte("1")}})
+			_, err := b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Payload: []byte("1")}})
 			if !assert.Check(t, err) {
 				return
 			}
@@ -66,7 +68,7 @@ func TestABrokenSnapshotResumesWhileWritesGoOn(t *testing.T) {
 	skipIfShort(t)
 	megabytes, err := strconv.Atoi(cmp.Or(os.Getenv("SNAPSHOT_MB"), "96"))
 	assert.NilError(t, err)
-	first, b := startAlone(t, func(c *broker.Config) { c.LogSegmentBytes, c.TailBytes, c.SegmentBytes = 0, 16<<20, 8<<20 })
+	first, b := startAlone(t, func(c *engine.Config) { c.LogSegmentBytes, c.TailBytes, c.SegmentBytes = 0, 16<<20, 8<<20 })
 	fill(t, b, megabytes)
 	stopWriting := keepWriting(t, b)
 	whileWriting := func(what string, holds func() bool) {

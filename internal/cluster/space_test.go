@@ -14,9 +14,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
 )
 
 // smallDisk is a disk that holds the directory of a member and a filler.
@@ -57,7 +57,7 @@ func exists(t *testing.T, path string) bool {
 
 func TestCL31MemberWithoutRoomSaysSoAndMendsByItself(t *testing.T) {
 	t.Parallel()
-	first, b := startAlone(t, func(*broker.Config) {})
+	first, b := startAlone(t, func(*engine.Config) {})
 	fill(t, b, 4)
 	m := newTestMember(t)
 	disk := m.useDisk(16 << 20)
@@ -114,7 +114,7 @@ func TestCL31StartOnAFullDiskDeletesWhatATransferHasLeft(t *testing.T) {
 
 func TestCL31HungReceiverHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
-	first, _ := startAlone(t, func(*broker.Config) {})
+	first, _ := startAlone(t, func(*engine.Config) {})
 	hung, other := newTestMember(t), newTestMember(t)
 	reached, resume := make(chan struct{}), make(chan struct{})
 	defer close(resume)

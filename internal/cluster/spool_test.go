@@ -18,13 +18,17 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/produce"
 	"queend/internal/queue/spool"
 	"queend/internal/state"
+	"queend/internal/store"
 	"queend/segment"
 )
 
 // startAlone founds a cluster of one voter, and returns its broker once it serves.
-func startAlone(t *testing.T, change func(*broker.Config)) (*testMember, *broker.Broker) {
+func startAlone(t *testing.T, change func(*engine.Config)) (*testMember, *broker.Broker) {
 	m := newTestMember(t)
 	m.config.AllowFewerVoters = true
 	change(&m.config.Broker)
@@ -35,13 +39,13 @@ func startAlone(t *testing.T, change func(*broker.Config)) (*testMember, *broker
 
 func switchMaintenance(t *testing.T, b *broker.Broker, on bool) {
 	t.Helper()
-	_, err := b.SetMaintenance(t.Context(), on)
+	_, err := b.Admin.SetMaintenance(t.Context(), on)
 	assert.NilError(t, err)
 }
 
-func spoolStatus(t *testing.T, b *broker.Broker) broker.MaintenanceStatus {
+func spoolStatus(t *testing.T, b *broker.Broker) admin.MaintenanceStatus {
 	t.Helper()
-	status, err := b.MaintenanceStatus(t.Context())
+	status, err := b.Admin.MaintenanceStatus(t.Context())
 	assert.NilError(t, err)
 	return status
 }
@@ -51,12 +55,12 @@ func awaitDrained(t *testing.T, b *broker.Broker) {
 	eventually(t, "the spool is drained", func() bool { return spoolStatus(t, b).Buffered == 0 })
 }
 
-func buffer(t *testing.T, b *broker.Broker, tenant queend.ID, producer *string, items ...broker.PushItem) []broker.PushResult {
+func buffer(t *testing.T, b *broker.Broker, tenant queend.ID, producer *string, items ...produce.PushItem) []produce.PushResult {
 	t.Helper()
-	results, err := b.Push(t.Context(), tenant, producer, items)
+	results, err := b.Producer.Push(t.Context(), nil, tenant, producer, items)
 	assert.NilError(t, err)
 	for _, r := range results {
-		assert.Equal(t, r.Status, broker.PushBuffered, r.Error)
+		assert.Equal(t, r.Status, produce.PushBuffered, r.Error)
 	}
 	return results
 }
@@ -65,9 +69,9 @@ func buffer(t *testing.T, b *broker.Broker, tenant queend.ID, producer *string, 
 // is drained twice is stored twice.
 func bufferNumbers(t *testing.T, b *broker.Broker, from, to int) {
 	t.Helper()
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for i := from; i < to; i++ {
-		items = append(items, broker.PushItem{Queue: "q", Payload: fmt.Append(nil, i)})
+		items = append(items, produce.PushItem{Queue: "q", Payload: fmt.Append(nil, i)})
 	}
 	buffer(t, b, state.DefaultTenant, nil, items...)
 }
@@ -76,8 +80,8 @@ func bufferNumbers(t *testing.T, b *broker.Broker, from, to int) {
 func fetchAll(t *testing.T, b *broker.Broker, tenant queend.ID, queue string) (all []segment.Message) {
 	t.Helper()
 	for {
-		entry := broker.FetchEntry{Queue: queue, Offset: queend.Offset(len(all)), MaxBytes: 1 << 20}
-		got, err := b.Fetch(t.Context(), broker.FetchRequest{Tenant: tenant, Entries: []broker.FetchEntry{entry}})
+		entry := query.FetchEntry{Queue: queue, Offset: queend.Offset(len(all)), MaxBytes: 1 << 20}
+		got, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{entry}})
 		assert.NilError(t, err)
 		if len(got[0].Records) == 0 {
 			return all
@@ -89,7 +93,7 @@ func fetchAll(t *testing.T, b *broker.Broker, tenant queend.ID, queue string) (a
 // backupFolder is a sink that writes a backup into a directory.
 type backupFolder string
 
-func (backupFolder) Begin(broker.Moment) error { return nil }
+func (backupFolder) Begin(store.Moment) error { return nil }
 
 func (f backupFolder) Add(name string, _ int64, r io.Reader) error {
 	path := filepath.Join(string(f), filepath.FromSlash(name))
@@ -117,14 +121,14 @@ func TestBufferedPushesSurviveTheLeaderWithIDsTenantsProducersAndOrder(t *testin
 	switchMaintenance(t, b, true)
 	other, producer := queend.ID{15: 9}, "me"
 	mine := buffer(t, b, state.DefaultTenant, &producer,
-		broker.PushItem{Queue: "q", TxnID: []byte("id-0"), Payload: []byte(`"a duplicate"`)},
-		broker.PushItem{Queue: "q", TxnID: []byte("id-1"), Payload: []byte("1"), Headers: []byte(`{"h":"v"}`), TraceID: other})
-	buffer(t, b, other, nil, broker.PushItem{Queue: "q", Payload: []byte(`"theirs"`)})
+		produce.PushItem{Queue: "q", TxnID: []byte("id-0"), Payload: []byte(`"a duplicate"`)},
+		produce.PushItem{Queue: "q", TxnID: []byte("id-1"), Payload: []byte("1"), Headers: []byte(`{"h":"v"}`), TraceID: other})
+	buffer(t, b, other, nil, produce.PushItem{Queue: "q", Payload: []byte(`"theirs"`)})
 
 	first.stop()
 	_, b = c.leader()
 	bufferNumbers(t, b, 2, 3)
-	assert.Equal(t, spoolStatus(t, b), broker.MaintenanceStatus{Maintenance: true, Buffered: 4, Healthy: true})
+	assert.Equal(t, spoolStatus(t, b), admin.MaintenanceStatus{Maintenance: true, Buffered: 4, Healthy: true})
 	switchMaintenance(t, b, false)
 	awaitDrained(t, b)
 
@@ -152,17 +156,17 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	assert.Equal(t, first, c[0])
 	switchMaintenance(t, b, true)
 	bufferNumbers(t, b, 0, 700)
-	tooLarge := broker.PushItem{Queue: "large", Payload: fmt.Appendf(nil, `"%0760000d"`, 0)}
+	tooLarge := produce.PushItem{Queue: "large", Payload: fmt.Appendf(nil, `"%0760000d"`, 0)}
 	failed := buffer(t, b, state.DefaultTenant, nil, tooLarge)[0]
 	// It fits now, but not once it has to be encrypted.
-	_, err := b.Configure(t.Context(), broker.Configure{Tenant: state.DefaultTenant, Queue: "large", Settings: []broker.Setting{{Name: "encryptionEnabled", Bool: true}}})
+	_, err := b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "large", Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}}})
 	assert.NilError(t, err)
 	bufferNumbers(t, b, 700, 1200)
 	switchMaintenance(t, b, false)
 
 	// The leader stops between its first batch and the commit of its second.
-	assert.ErrorIs(t, b.DrainSpool(), engine.ErrRetired)
-	assert.Equal(t, b.Stats().Spool.Buffered, int64(201), "the memory of the old leader is ahead of the log")
+	assert.ErrorIs(t, b.Producer.DrainSpool(), engine.ErrRetired)
+	assert.Equal(t, b.Telemetry.Stats().Spool.Buffered, int64(201), "the memory of the old leader is ahead of the log")
 
 	_, b = c.leader()
 	awaitDrained(t, b)
@@ -175,20 +179,20 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 		Tenant: state.DefaultTenant, Queue: "large", Partition: state.DefaultPartition,
 		Message: segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload},
 	}
-	want := broker.MaintenanceStatus{Healthy: true, FailedFiles: 1, FailedBytes: int64(len(record.Encode()))}
+	want := admin.MaintenanceStatus{Healthy: true, FailedFiles: 1, FailedBytes: int64(len(record.Encode()))}
 	assert.Equal(t, spoolStatus(t, b), want)
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // which flushes
 
 	first.start()
 	c.awaitEqualDigests()
 	for _, m := range c {
-		assert.Equal(t, m.Local().Stats().Spool, want)
+		assert.Equal(t, m.Local().Telemetry.Stats().Spool, want)
 	}
 }
 
 func TestBufferedPushesTravelInASnapshot(t *testing.T) {
 	t.Parallel()
-	first, b := startAlone(t, func(c *broker.Config) { c.Manual = true })
+	first, b := startAlone(t, func(c *engine.Config) { c.Manual = true })
 	switchMaintenance(t, b, true)
 	bufferNumbers(t, b, 0, 50)
 	switchMaintenance(t, b, false) // this leader does not drain by itself
@@ -200,8 +204,8 @@ func TestBufferedPushesTravelInASnapshot(t *testing.T) {
 	c.awaitEqualDigests()
 	for _, m := range c[1:] {
 		assert.Assert(t, m.Status().Counters.SnapshotsReceived > 0)
-		assert.NilError(t, m.Local().DrainSpool())
-		assert.Equal(t, m.Local().Stats().Spool.Buffered, int64(50), "a follower does not drain")
+		assert.NilError(t, m.Local().Producer.DrainSpool())
+		assert.Equal(t, m.Local().Telemetry.Stats().Spool.Buffered, int64(50), "a follower does not drain")
 	}
 	first.stop()
 	_, b = c.leader()
@@ -212,7 +216,7 @@ func TestBufferedPushesTravelInASnapshot(t *testing.T) {
 func TestTheSpoolQueueIsHiddenNeverExpiresAndFreesWhatIsDrained(t *testing.T) {
 	t.Parallel()
 	var ahead atomic.Int64
-	_, b := startAlone(t, func(c *broker.Config) {
+	_, b := startAlone(t, func(c *engine.Config) {
 		c.Manual, c.Now = true, func() int64 { return time.Now().UnixMicro() + ahead.Load() }
 	})
 	aYearLater := func() {
@@ -225,43 +229,43 @@ func TestTheSpoolQueueIsHiddenNeverExpiresAndFreesWhatIsDrained(t *testing.T) {
 	bufferNumbers(t, b, 0, 20)
 	aYearLater()
 
-	stats := b.Stats()
+	stats := b.Telemetry.Stats()
 	assert.Equal(t, stats.Spool.Buffered, int64(20))
 	assert.Equal(t, stats.Totals, state.Totals{})
-	assert.Equal(t, stats.Queues+stats.Partitions+len(b.QueueStats())+len(b.Gauges()), 0)
-	queues, err := b.ListQueues(t.Context(), broker.QueueQuery{Tenant: state.DefaultTenant})
+	assert.Equal(t, stats.Queues+stats.Partitions+len(b.Telemetry.QueueStats())+len(b.Inspect.Gauges()), 0)
+	queues, err := b.Query.ListQueues(t.Context(), query.QueueQuery{Tenant: state.DefaultTenant})
 	assert.NilError(t, err)
 	assert.Equal(t, len(queues), 0)
-	fetched, err := b.Fetch(t.Context(), broker.FetchRequest{Tenant: state.DefaultTenant, Entries: []broker.FetchEntry{
+	fetched, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{
 		{Queue: state.SpoolQueue, Partition: state.SpoolPendingPartition, MaxBytes: 1 << 20},
 	}})
 	assert.Assert(t, err != nil || fetched[0].HighWatermark == 0 && len(fetched[0].Records) == 0, "%+v", fetched)
 
 	switchMaintenance(t, b, false)
-	assert.NilError(t, b.DrainSpool())
+	assert.NilError(t, b.Producer.DrainSpool())
 	assertMessages(t, b, 20)
-	assert.Equal(t, b.Stats().Totals.PushMessages, uint64(20))
-	_, err = b.DeleteQueue(t.Context(), state.DefaultTenant, "q")
+	assert.Equal(t, b.Telemetry.Stats().Totals.PushMessages, uint64(20))
+	_, err = b.Admin.DeleteQueue(t.Context(), state.DefaultTenant, "q")
 	assert.NilError(t, err)
 	aYearLater()
 	aYearLater()
-	storage := b.Stats().Storage
+	storage := b.Telemetry.Stats().Storage
 	assert.Equal(t, storage.SegmentBytes+storage.TailBytes, int64(0))
 
 	switchMaintenance(t, b, true)
-	before := b.Stats().LogLast
+	before := b.Telemetry.Stats().LogLast
 	bufferNumbers(t, b, 0, 2)
-	assert.Equal(t, b.Stats().LogLast, before+1, "the idle partitions need not be created again")
+	assert.Equal(t, b.Telemetry.Stats().LogLast, before+1, "the idle partitions need not be created again")
 	assert.Equal(t, spoolStatus(t, b).Buffered, int64(2))
 }
 
 func TestTheSpoolQueueIsEncryptedAndItsKeyIsChecked(t *testing.T) {
 	t.Parallel()
 	key := bytes.Repeat([]byte{7}, 32)
-	m, b := startAlone(t, func(c *broker.Config) { c.EncryptionKey, c.EncryptionRequired = key, true })
-	_, err := b.Configure(t.Context(), broker.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: []broker.Setting{{Name: "encryptionEnabled", Bool: true}}})
+	m, b := startAlone(t, func(c *engine.Config) { c.EncryptionKey, c.EncryptionRequired = key, true })
+	_, err := b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}}})
 	assert.NilError(t, err)
-	secret := broker.PushItem{Queue: "q", Payload: []byte(`"secret-text"`)}
+	secret := produce.PushItem{Queue: "q", Payload: []byte(`"secret-text"`)}
 	switchMaintenance(t, b, true)
 	buffer(t, b, state.DefaultTenant, nil, secret)
 	switchMaintenance(t, b, false)
@@ -272,7 +276,7 @@ func TestTheSpoolQueueIsEncryptedAndItsKeyIsChecked(t *testing.T) {
 	// Only the spool is left to tell that the key is wrong.
 	switchMaintenance(t, b, true)
 	buffer(t, b, state.DefaultTenant, nil, secret, secret)
-	_, err = b.DeleteQueue(t.Context(), state.DefaultTenant, "q")
+	_, err = b.Admin.DeleteQueue(t.Context(), state.DefaultTenant, "q")
 	assert.NilError(t, err)
 	assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
 	m.stop()

@@ -12,8 +12,15 @@ import (
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/member"
+	"queend/internal/engine"
+	"queend/internal/kv"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/store"
+	"queend/internal/timer"
+	"queend/test/shortcut"
 )
 
 // A later data format must not be written before the operator has raised the version, so it needs a
@@ -30,7 +37,7 @@ func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
 // formatSink keeps only the FORMAT file of a backup.
 type formatSink struct{ text []byte }
 
-func (*formatSink) Begin(broker.Moment) error { return nil }
+func (*formatSink) Begin(store.Moment) error { return nil }
 
 func (s *formatSink) Add(name string, _ int64, r io.Reader) (err error) {
 	if name == "FORMAT" {
@@ -59,10 +66,10 @@ func (m *testMember) backupFormat() string {
 func nackTwice(t *testing.T, b *broker.Broker) (repeated bool) {
 	got := pop(t, b)
 	m := got.Messages[0]
-	items := []broker.AckItem{{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: got.LeaseID.String(), Signal: broker.Retry, DelayMS: -1}}
-	first, err := b.Ack(t.Context(), state.DefaultTenant, "", items)
+	items := []consume.AckItem{{TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: got.LeaseID.String(), Signal: consume.Retry, DelayMS: -1}}
+	first, err := b.Consumer.Ack(t.Context(), state.DefaultTenant, "", items)
 	assert.Assert(t, err == nil && first[0].Success, err)
-	again, err := b.Ack(t.Context(), state.DefaultTenant, "", items)
+	again, err := b.Consumer.Ack(t.Context(), state.DefaultTenant, "", items)
 	assert.NilError(t, err)
 	return again[0].Success
 }
@@ -86,14 +93,14 @@ func TestFormat4WaitsForTheUpgradeAndForARecordThatNeedsIt(t *testing.T) {
 	push(t, b, 0, 1)
 	assert.Assert(t, !nackTwice(t, b))
 	setPosition := func(metadata string) error {
-		riders := broker.Riders{Positions: []broker.Position{{Queue: "q", Group: "g", Metadata: metadata}}}
+		riders := broker.Riders{Positions: []consume.Position{{Queue: "q", Group: "g", Metadata: metadata}}}
 		out, _, err := b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, riders)
 		assert.Equal(t, out.Success, err == nil)
 		return err
 	}
 	assert.NilError(t, setPosition(""))
-	var refusal *broker.Refusal
-	assert.Assert(t, errors.As(setPosition("m"), &refusal) && refusal.Code == broker.CodeClusterVersion)
+	var refusal *engine.Refusal
+	assert.Assert(t, errors.As(setPosition("m"), &refusal) && refusal.Code == engine.CodeClusterVersion)
 	assert.ErrorContains(t, refusal, "queend cluster upgrade")
 	assertFormat("queend 2\n")
 
@@ -116,48 +123,50 @@ func TestPrioritiesAndLifetimesWaitForTheUpgrade(t *testing.T) {
 	})
 	leader, b := c.leader()
 	ctx, tenant := t.Context(), state.DefaultTenant
-	plain := broker.PushItem{Queue: "q", Payload: []byte("1")}
+	plain := produce.PushItem{Queue: "q", Payload: []byte("1")}
 	brief := plain
 	brief.Terms.TTLSeconds = 60
 	delayed := brief
-	delayed.Delay = &broker.Delay{Micros: 3600 * broker.Second}
-	configure := func(s broker.Setting) error {
-		return errorOf(b.Configure(ctx, broker.Configure{Tenant: tenant, Queue: "q", Settings: []broker.Setting{s}}))
+	delayed.Delay = &produce.Delay{Micros: 3600 * state.Second}
+	configure := func(s state.Setting) error {
+		return errorOf(b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Settings: []state.Setting{s}}))
 	}
 	requests := map[string]func() error{
-		"priorities":   func() error { return configure(broker.Setting{Name: "priorities", Bool: true}) },
-		"onExpiry":     func() error { return configure(broker.Setting{Name: "onExpiry", Text: "deadLetter"}) },
-		"push":         func() error { return errorOf(b.Push(ctx, tenant, nil, []broker.PushItem{plain, brief})) },
-		"delayed push": func() error { return errorOf(b.Push(ctx, tenant, nil, []broker.PushItem{plain, delayed})) },
-		"run limit":    func() error { return configure(broker.Setting{Name: "maxRunSeconds", Int: 9}) },
-		"idle time":    func() error { return configure(broker.Setting{Name: "partitionIdleSeconds", Int: 9}) },
+		"priorities": func() error { return configure(state.Setting{Name: "priorities", Bool: true}) },
+		"onExpiry":   func() error { return configure(state.Setting{Name: "onExpiry", Text: "deadLetter"}) },
+		"push":       func() error { return errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, brief})) },
+		"delayed push": func() error {
+			return errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, delayed}))
+		},
+		"run limit": func() error { return configure(state.Setting{Name: "maxRunSeconds", Int: 9}) },
+		"idle time": func() error { return configure(state.Setting{Name: "partitionIdleSeconds", Int: 9}) },
 		"large push": func() error {
-			return errorOf(b.Push(ctx, tenant, nil, append(slices.Repeat([]broker.PushItem{plain}, produce.PartItems), brief)))
+			return errorOf(b.Producer.Push(ctx, nil, tenant, nil, append(slices.Repeat([]produce.PushItem{plain}, produce.PartItems), brief)))
 		},
 		"transaction": func() error {
-			return errorOf(b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Push: &plain}, {Push: &brief}}, nil))
+			return errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Push: &plain}, {Push: &brief}}, nil, consume.Riders{}))
 		},
 		"timer": func() error {
-			op := broker.TimerOp{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: brief.Payload, Terms: brief.Terms}
-			return errorOf(b.ApplyTimers(ctx, tenant, nil, []broker.TimerOp{op}))
+			op := timer.Op{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: brief.Payload, Terms: brief.Terms}
+			return errorOf(b.Timers.Apply(ctx, tenant, nil, []timer.Op{op}))
 		},
 		"spooled push": func() error {
-			assert.NilError(t, errorOf(b.SetMaintenance(ctx, true)))
-			_, refused := b.Push(ctx, tenant, nil, []broker.PushItem{plain, brief})
-			status, err := b.SetMaintenance(ctx, false)
+			assert.NilError(t, errorOf(b.Admin.SetMaintenance(ctx, true)))
+			_, refused := b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, brief})
+			status, err := b.Admin.SetMaintenance(ctx, false)
 			assert.Assert(t, err == nil && (refused == nil || status.Buffered == 0), "%+v (error: %v)", status, err)
 			return refused
 		},
 	}
 	for name, request := range requests {
 		err := request()
-		refusal, ok := errors.AsType[*broker.Refusal](err)
-		assert.Assert(t, ok && refusal.Code == broker.CodeClusterVersion, "%s: %v", name, err)
-		queues, err := b.Queues(ctx, tenant)
-		assert.Assert(t, err == nil && len(queues) == 0 && b.TimerStats().Pending == 0, "%s has had an effect (error: %v)", name, err)
+		refusal, ok := errors.AsType[*engine.Refusal](err)
+		assert.Assert(t, ok && refusal.Code == engine.CodeClusterVersion, "%s: %v", name, err)
+		queues, err := shortcut.Queues(ctx, b.Query, tenant)
+		assert.Assert(t, err == nil && len(queues) == 0 && b.Timers.Stats().Pending == 0, "%s has had an effect (error: %v)", name, err)
 	}
 	plain.Terms.Priority = 9 // which the queue ignores
-	assert.NilError(t, errorOf(b.Push(ctx, tenant, nil, []broker.PushItem{plain})))
+	assert.NilError(t, errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain})))
 	c.awaitEqualDigests()
 	for _, m := range c {
 		assert.Assert(t, m.backupFormat() < "queend 5\n")
@@ -198,7 +207,7 @@ func TestScriptedRestartKeepsTheClusterVersionCL25(t *testing.T) {
 		s.awaitAgreement()
 		s.do(func() {
 			s.request("put", func(ctx context.Context, b *simBroker) error { // a refusal is a violation
-				_, err := b.replica.KV(ctx, broker.DefaultTenant, []broker.KVOp{{Kind: broker.KVPut, Namespace: "app", Key: "k", Value: "1"}})
+				_, err := b.replica.KV.Run(ctx, state.DefaultTenant, []kv.Op{{Kind: kv.Put, Namespace: "app", Key: "k", Value: "1"}})
 				return err
 			})
 		})

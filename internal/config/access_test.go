@@ -7,7 +7,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 func TestOnlyTokensOrAnAddressOpenTheBrokerToTheNetwork(t *testing.T) {
@@ -67,12 +67,12 @@ func TestAProtectionIsLostOnlyIfItHasItsDefault(t *testing.T) {
 		"QUEEN_TENANCY_HEADER=1 QUEEN_KV_TRUSTED_PROXY=1",
 		"QUEEN_ENCRYPTION_REQUIRED=yes QUEEN_ENCRYPTION_KEY=" + strings.Repeat("ab", 32),
 	} {
-		with := func(environ string) broker.Protection {
+		with := func(environ string) engine.Protection {
 			return mustLoad(t, strings.Fields(environ)...).Protections()[i]
 		}
 		name := with("").Name
-		assert.Equal(t, with(on), broker.Protection{Name: name, On: true})
-		assert.Equal(t, with(name+"=false"), broker.Protection{Name: name})
+		assert.Equal(t, with(on), engine.Protection{Name: name, On: true})
+		assert.Equal(t, with(name+"=false"), engine.Protection{Name: name})
 		assert.Assert(t, strings.Contains(with("").IfLost, name+"=false"))
 		assert.Equal(t, with(name+"="), with(""))
 	}

@@ -5,7 +5,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 func TestKeyedSettingsReachTheirFields(t *testing.T) {
@@ -15,8 +15,8 @@ func TestKeyedSettingsReachTheirFields(t *testing.T) {
 		"QUEEN_TIMERS_MAX_PAYLOAD_BYTES=12", "QUEEN_TIMERS_MAX_OPS_PER_CALL=13", "QUEEN_SWEEPER_MAX_ATTEMPTS=14").Broker
 	assert.DeepEqual(t, []int64{b.KVMaxBytes, b.TimersHorizonSeconds, b.TimersMaxAttempts}, []int64{mebi, 11, 14})
 	assert.DeepEqual(t, []int{b.KVMaxOps, b.KVMaxKeys, b.KVMaxValueBytes, b.TimersMaxPayloadBytes, b.TimersMaxOps}, []int{2, 3, 4, 12, 13})
-	assert.DeepEqual(t, []broker.Rate{b.KVReadRate, b.KVWriteRate, b.KVTxnWriteRate},
-		[]broker.Rate{{PerSecond: 5, Burst: 6}, {PerSecond: 7, Burst: 8}, {PerSecond: 9, Burst: 10}})
+	assert.DeepEqual(t, []engine.Rate{b.KVReadRate, b.KVWriteRate, b.KVTxnWriteRate},
+		[]engine.Rate{{PerSecond: 5, Burst: 6}, {PerSecond: 7, Burst: 8}, {PerSecond: 9, Burst: 10}})
 }
 
 func TestTheBoundOfASettingIsAccepted(t *testing.T) {

@@ -18,13 +18,13 @@ import (
 	"syscall"
 
 	"queend/api"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // Config is the validated configuration of a broker process. Package server adds the
 // logger, the clock and the failure callback to Broker before it opens it.
 type Config struct {
-	Broker        broker.Config
+	Broker        engine.Config
 	Port          int64
 	Bind          string
 	inContainer   bool

@@ -13,6 +13,7 @@ import (
 	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/disk/datadir"
+	"queend/internal/engine"
 )
 
 // backend is what the HTTP server serves: a single node's broker, or a member of a cluster.
@@ -26,7 +27,7 @@ type backend interface {
 
 // open opens the data directory, as a member of a cluster unless m is nil. It does not wait for a
 // leader, or no member could be started by a supervisor that waits for one after the other.
-func open(c broker.Config, m *cluster.Config) (backend, error) {
+func open(c engine.Config, m *cluster.Config) (backend, error) {
 	if m == nil {
 		b, err := broker.Open(c)
 		return single{b}, err
@@ -81,7 +82,7 @@ func RecoverMember(c *config.Config, stderr io.Writer, confirm func(cluster.Surv
 }
 
 // offline returns the broker's settings for a command that opens its directory but does not serve.
-func offline(c *config.Config, stderr io.Writer) broker.Config {
+func offline(c *config.Config, stderr io.Writer) engine.Config {
 	b := c.Broker
 	b.Log = slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	setClocks(&b)

@@ -4,12 +4,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/platform"
+	"queend/internal/state"
 )
 
 // setClocks gives a broker the clocks of the machine.
-func setClocks(c *broker.Config) {
+func setClocks(c *engine.Config) {
 	steady := newSteadyClock(platform.Uptime)
 	c.Now, c.Wall = steady.now, wallTime
 	if steady.uptime != nil {
@@ -33,7 +34,7 @@ type steadyClock struct {
 
 // uptimeInterval spares most readings a system call. It takes longer than that to suspend a machine
 // and wake it, so the first reading after that is correct.
-const uptimeInterval = 5 * broker.Millisecond
+const uptimeInterval = 5 * state.Millisecond
 
 func newSteadyClock(uptime func() (time.Duration, bool)) *steadyClock {
 	c := &steadyClock{start: time.Now(), startedAt: wallTime()}

@@ -6,7 +6,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestTheSteadyClockCountsASuspension(t *testing.T) {
@@ -16,7 +16,7 @@ func TestTheSteadyClockCountsASuspension(t *testing.T) {
 	slept = time.Hour
 	c.checked.Add(-uptimeInterval) // as the time that it takes to wake would
 	passed := c.now() - before
-	assert.Assert(t, passed > broker.Hour-broker.Minute && passed < broker.Hour+broker.Minute, "%d µs", passed)
+	assert.Assert(t, passed > state.Hour-state.Minute && passed < state.Hour+state.Minute, "%d µs", passed)
 
 	slept = 0
 	c.checked.Add(-uptimeInterval)

@@ -145,7 +145,7 @@ func readHeap() heapStats {
 	}
 }
 
-// measureHeap is broker.Config.MeasureHeap.
+// measureHeap is engine.Config.MeasureHeap.
 func measureHeap(collect bool) (live int64, collections uint64) {
 	if collect {
 		runtime.GC()

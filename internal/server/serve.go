@@ -24,7 +24,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"queend/api"
-	"queend/internal/broker"
+	"queend/internal/backup/ship"
 	"queend/internal/cli/build"
 	"queend/internal/cli/exit"
 	"queend/internal/cluster"
@@ -268,7 +268,7 @@ func stop(logger *slog.Logger, server *api.Server, b backend, shipping time.Dura
 		logger.Warn("some requests were cut off", "error", err)
 	}
 	switch err := b.Close(closing); {
-	case errors.Is(err, broker.ErrNotBackedUp):
+	case errors.Is(err, ship.ErrNotBackedUp):
 		logger.Error("stopped", "error", err)
 		return exit.NotBackedUp
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):

@@ -7,9 +7,9 @@ import (
 	"os"
 	"sync/atomic"
 
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
+	"queend/internal/engine"
 )
 
 // RunTemporary is Load and Run for a broker whose data lasts as long as the process, and whose clock tests can advance.
@@ -39,7 +39,7 @@ func RunTemporary(environ []string, stderr io.Writer) (code int) {
 }
 
 // setTestClock gives a broker a clock that runs like the real one, and returns a function that moves it forward.
-func setTestClock(c *broker.Config) (advance func(micros int64)) {
+func setTestClock(c *engine.Config) (advance func(micros int64)) {
 	var ahead atomic.Int64
 	setClocks(c)
 	now := c.Now

@@ -128,3 +128,14 @@ func (svc *Service) Queues(ctx context.Context, tenant queend.ID) ([]QueueSummar
 	}
 	return all, svc.AwaitAll(ctx)
 }
+
+// Decrypt replaces an encrypted payload with the one that a consumer would receive. It leaves
+// the timer as it is if no key decrypts the payload.
+func (svc *Service) Decrypt(t *Info) {
+	if !t.Encrypted {
+		return
+	}
+	if payload, decrypted := svc.Keys.Decrypt(t.Payload); decrypted {
+		t.Payload, t.Encrypted = payload, false
+	}
+}

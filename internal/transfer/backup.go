@@ -17,7 +17,6 @@ import (
 
 	"queend/internal/backup/archive"
 	"queend/internal/backup/fsck"
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
@@ -27,6 +26,7 @@ import (
 	"queend/internal/disk/objstore"
 	"queend/internal/platform"
 	"queend/internal/queue/spool"
+	"queend/internal/store"
 )
 
 // backupSink writes the files that it receives into a backup and shows the progress.
@@ -43,7 +43,7 @@ type backupSink struct {
 	progress  *console.Progress
 }
 
-func (s *backupSink) Begin(m broker.Moment) error {
+func (s *backupSink) Begin(m store.Moment) error {
 	return s.begin(archive.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 }
 
@@ -129,7 +129,7 @@ func (s *backupSink) fromDirectory(c *console.Console, dir string, out io.Writer
 		}
 	}
 	bucket := func() (objstore.Store, error) { return config.OwnBucket(config.NewEnvironment(c.Environ)) }
-	report := func(d broker.Damage) { offline.PrintDamage(c.Stderr, d) }
+	report := func(d fsck.Damage) { offline.PrintDamage(c.Stderr, d) }
 	if err := fsck.BackupDir(context.Background(), dir, fsck.Offloaded{Bucket: bucket, LocalOnly: s.localOnly}, s, report); err != nil {
 		return err
 	}

@@ -20,11 +20,11 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/disk/encryption"
+	"queend/internal/queue/consume"
 )
 
 // exportLine is one line of an export. Kind determines which fields are set.
@@ -438,7 +438,7 @@ func (e *exporter) isTooNew(rec *client.Record) bool {
 	if e.before.IsZero() {
 		return false
 	}
-	pushed, valid := broker.ParseTime(rec.Time)
+	pushed, valid := consume.ParseTime(rec.Time)
 	return valid && pushed >= e.before.UnixMicro()
 }
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/remote"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/internal/timer"
 	"queend/internal/timer/crontab"
@@ -134,7 +134,7 @@ func secondsUntil(expires time.Time) int64 {
 }
 
 func timeOfMember(member, text string) (time.Time, error) {
-	if micros, ok := broker.ParseTime(text); ok {
+	if micros, ok := consume.ParseTime(text); ok {
 		return time.UnixMicro(micros), nil
 	}
 	return time.Time{}, fmt.Errorf("%s: %q is not a time with its zone, such as 2026-01-31T09:30:00Z", member, text)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/remote"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/internal/timer"
 )
@@ -136,7 +136,7 @@ func (m *importer) messageOf(v *exportLine) (msg message, err error) {
 	m.ahead.complete(v)
 	msg = message{Offset: v.Offset, Time: v.Time, Done: v.Done, OnlyGroup: v.OnlyGroup, location: m.location}
 	msg.OriginalID, msg.Cancelled = v.OriginalID, v.Cancelled
-	if _, valid := broker.ParseTime(v.Time); !valid { // another tool may have written the line
+	if _, valid := consume.ParseTime(v.Time); !valid { // another tool may have written the line
 		msg.Time = ""
 	}
 	msg.Item = client.Item{

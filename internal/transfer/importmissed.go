@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/remote"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
 
@@ -95,8 +95,8 @@ func (s seek) reaches(partition string, rec *client.Record) bool {
 	case s.Offset != nil:
 		return *s.Offset <= rec.Offset
 	}
-	target, hasTime := broker.ParseTime(strings.Trim(string(s.Timestamp), `"`))
-	pushed, _ := broker.ParseTime(rec.Time)
+	target, hasTime := consume.ParseTime(strings.Trim(string(s.Timestamp), `"`))
+	pushed, _ := consume.ParseTime(rec.Time)
 	return s.ToBeginning || (hasTime && target <= pushed)
 }
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"queend/client"
-	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/state"
 )
 
@@ -102,7 +102,7 @@ func (m *importer) addOutcome(v *exportLine, size int) error {
 func (m *importer) storeOutcomes(batch []*jobOutcome) error {
 	err := m.postOutcomes(m.outcomesOf, batch)
 	refusal, _ := errors.AsType[*client.Error](err)
-	if refusal != nil && refusal.Code == string(broker.CodeClusterVersion) {
+	if refusal != nil && refusal.Code == string(engine.CodeClusterVersion) {
 		m.lostOutcomes += len(batch)
 		return nil
 	}

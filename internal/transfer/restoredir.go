@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 
 	"queend/internal/backup/restore"
-	"queend/internal/broker"
 	"queend/internal/cluster"
 	"queend/internal/config"
 	"queend/internal/disk/datadir"
@@ -49,7 +48,7 @@ func newRestoreTarget(dir string) (*restoreTarget, error) {
 // claim locks an existing directory, which must be empty.
 func (t *restoreTarget) claim() error {
 	if isMember, err := cluster.IsMember(t.dir); err == nil && isMember {
-		return fmt.Errorf(`%w: %s; restore into an empty directory, and found a new cluster from it with "queend cluster init"`, broker.ErrMember, t.dir)
+		return fmt.Errorf(`%w: %s; restore into an empty directory, and found a new cluster from it with "queend cluster init"`, datadir.ErrMember, t.dir)
 	}
 	if err := t.checkEmpty(); err != nil {
 		return err
@@ -59,7 +58,7 @@ func (t *restoreTarget) claim() error {
 		return err
 	}
 	if err := platform.Lock(lock); err != nil {
-		return errors.Join(fmt.Errorf("%w: %s: %w", broker.ErrLocked, t.dir, err), lock.Close())
+		return errors.Join(fmt.Errorf("%w: %s: %w", datadir.ErrLocked, t.dir, err), lock.Close())
 	}
 	if err := t.checkEmpty(); err != nil { // a broker may have run in between
 		return errors.Join(err, lock.Close())

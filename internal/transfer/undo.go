@@ -20,12 +20,12 @@ import (
 	"queend"
 	"queend/client"
 	"queend/internal/backup/timeline"
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
+	"queend/internal/engine"
 	"queend/internal/platform"
 	"queend/internal/state"
 )
@@ -41,7 +41,7 @@ type undo struct {
 
 	queue  string
 	tenant queend.ID
-	keys   broker.Config // only its encryption keys are set
+	keys   engine.Config // only its encryption keys are set
 
 	removals  []*change // all of the queue, the oldest first
 	lastRead  int64     // the newest audit entry that has been read

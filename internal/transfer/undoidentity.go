@@ -37,7 +37,7 @@ func (o originals) add(v *exportLine, entry int64) {
 	}
 }
 
-// microsOf parses a time that a broker has written. It is much faster than broker.ParseTime.
+// microsOf parses a time that a broker has written. It is much faster than consume.ParseTime.
 func microsOf(text string) int64 {
 	t, _ := time.Parse(time.RFC3339, text) //nolint:errcheck // "" stands for the beginning, as the zero time does
 	return t.UnixMicro()

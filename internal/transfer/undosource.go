@@ -23,6 +23,7 @@ import (
 	"queend/internal/cli/console"
 	"queend/internal/cli/remote"
 	"queend/internal/disk/objstore"
+	"queend/internal/engine"
 )
 
 // source is the restore of the moment before a change.
@@ -126,7 +127,7 @@ const sourceCacheBytes = 256 << 20
 // export writes the lines of a source that a filter admits. It fails if a payload stays encrypted.
 func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writer, p *console.Progress) (err error) {
 	began := time.Now()
-	cfg := broker.Config{
+	cfg := engine.Config{
 		Dir: s.dir, EncryptionKey: u.keys.EncryptionKey, OldEncryptionKeys: u.keys.OldEncryptionKeys,
 		Now:    func() int64 { return began.UnixMicro() + time.Since(began).Microseconds() },
 		Manual: true, // so that nothing expires, fires or is uploaded
@@ -152,12 +153,12 @@ func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writ
 			return err
 		}
 	}
-	ofOthers := b.Health().Undecryptable // the start has read samples of all queues
+	ofOthers := b.Telemetry.Health().Undecryptable // the start has read samples of all queues
 	e := newExporter(r)
 	e.undo, e.onlyPartition, e.progress = f, s.Partition, p
 	err = e.writeTo(out, u.queue)
 	lacksDeadLetters := e.deadEnvelopes > 0 && ofOthers > 0
-	if b.Health().Undecryptable > ofOthers || f.ciphertexts > 0 || lacksDeadLetters {
+	if b.Telemetry.Health().Undecryptable > ofOthers || f.ciphertexts > 0 || lacksDeadLetters {
 		return errMissingKey
 	}
 	return err

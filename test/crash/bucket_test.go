@@ -20,6 +20,9 @@ import (
 	"queend/internal/broker"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/test/faultystore"
 	"queend/test/fusedisk"
 )
@@ -117,7 +120,7 @@ func shipForDays(s *session) {
 			}
 			s.do(call{Op: "push", Items: items})
 			got := s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 7})
-			s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+			s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 			s.checkpoint()
 		}
 		if base == 1 {
@@ -226,11 +229,11 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 		return fmt.Errorf("push: %s%s", out.Err, out.Refused)
 	}
 	for range 2 { // a round offloads after it has shipped
-		r.ahead.Add(2 * broker.Second)
+		r.ahead.Add(2 * state.Second)
 		err = cmp.Or(err, r.b.Maintain())
 	}
 	err = cmp.Or(err, checkArchive(r.b, bucket))
-	if status := r.b.BucketStatus(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
+	if status := r.b.Shipper.Status(); err != nil || status.Forked || status.GapAt != 0 || status.Reaches == 0 {
 		return errors.Join(err, fmt.Errorf("the status of the backup is %+v", status))
 	}
 	lsn, digest, err := r.b.Digest(ctx)
@@ -251,11 +254,11 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 // checkArchive reads all retained messages of the archive, and counts the objects.
 func checkArchive(b *broker.Broker, bucket *faultystore.Store) error {
 	for _, part := range archivePartitions {
-		req := broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: archiveQueue, Partition: part, MaxBytes: 1 << 20}}}
-		got, err := b.Fetch(context.Background(), req)
+		req := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: archiveQueue, Partition: part, MaxBytes: 1 << 20}}}
+		got, err := b.Query.Fetch(context.Background(), req)
 		if err == nil && got[0].LogStart > 0 && part != archivePartitions[2] {
 			req.Entries[0].Offset = got[0].LogStart
-			got, err = b.Fetch(context.Background(), req)
+			got, err = b.Query.Fetch(context.Background(), req)
 		}
 		if err != nil {
 			return fmt.Errorf("reading %s of the archive: %w", part, err)
@@ -271,7 +274,7 @@ func checkArchive(b *broker.Broker, bucket *faultystore.Store) error {
 		}
 	}
 	keys := slices.DeleteFunc(bucket.Keys(), func(key string) bool { return folderOf(key) != "cold" })
-	if known := b.OffloadStatus().Objects; len(keys) > known {
+	if known := b.Offloader.Status().Objects; len(keys) > known {
 		return fmt.Errorf("the broker knows %d objects, and the bucket has %v", known, keys)
 	}
 	return nil

@@ -16,6 +16,12 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
 )
 
@@ -78,7 +84,7 @@ func largePayload(txn string) string {
 
 type ackItem struct {
 	Txn, PartID, Lease string
-	Signal             broker.Signal
+	Signal             consume.Signal
 	// For the history only:
 	Queue, Part string
 	Offset      int64
@@ -94,11 +100,11 @@ type reply struct {
 	Acked    []acked
 	Letters  []deadLetter
 	N        int64              // configure: leaseTime; a call that writes a row: its version; pass-expired: an offset
-	Failing  []broker.JobStatus // health
+	Failing  []engine.JobStatus // health
 }
 
 type pushed struct {
-	Status broker.PushStatus
+	Status produce.PushStatus
 	Offset int64
 }
 
@@ -118,10 +124,10 @@ type deadLetter struct {
 }
 
 // config returns limits so small that files are constantly written, merged and dropped.
-func (r *rig) config(dir string) broker.Config {
+func (r *rig) config(dir string) engine.Config {
 	start := time.Now()
 	now := func() int64 { return start.UnixMicro() + time.Since(start).Microseconds() + r.ahead.Load() }
-	return broker.Config{
+	return engine.Config{
 		Dir: dir, Now: now, Wall: func() int64 { return now() + r.wrongBy.Load() },
 		Sync: log.SyncAlways, TailBytes: 4 << 10, SegmentBytes: 24 << 10, CheckpointBytes: 12 << 10, CheckpointSeconds: 1,
 		SealAgeSeconds: 2, RetentionMS: 100, DedupCacheBytes: 64 << 10, LogSegmentBytes: 6 << 10,
@@ -136,7 +142,7 @@ type rig struct {
 
 	wrongBy atomic.Int64 // of the system clock alone
 
-	received *broker.PopResult // by the last receive of receiptScript, or pop of jobsScript
+	received *consume.PopResult // by the last receive of receiptScript, or pop of jobsScript
 }
 
 const patience = 20 * time.Second
@@ -151,7 +157,7 @@ func (r *rig) do(c *call) reply {
 	defer done()
 	out := reply{ID: c.ID}
 	err := r.run(ctx, c, &out)
-	if refusal := (*broker.Refusal)(nil); errors.As(err, &refusal) && refusal.Code != broker.CodeTimeout {
+	if refusal := (*engine.Refusal)(nil); errors.As(err, &refusal) && refusal.Code != engine.CodeTimeout {
 		out.Refused = refusal.Text
 	} else if err != nil {
 		out.Err = err.Error()
@@ -160,16 +166,16 @@ func (r *rig) do(c *call) reply {
 }
 
 func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	switch c.Op {
 	case "push":
-		results, err := r.b.Push(ctx, tenant, nil, pushItems(c.Items))
+		results, err := r.b.Producer.Push(ctx, nil, tenant, nil, pushItems(c.Items))
 		for _, p := range results {
 			out.Pushed = append(out.Pushed, pushed{p.Status, int64(p.Offset)})
 		}
 		return err
 	case "pop":
-		res, err := r.b.Pop(ctx, broker.PopRequest{
+		res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{
 			Tenant: tenant, Queue: c.Queue, Group: c.Group, Batch: c.Batch, Partitions: 64, Mode: "all", AutoAck: c.Auto,
 			PerPartition: c.Batch, // so that one pop can empty a spread queue too
 		})
@@ -184,7 +190,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 			})
 		}
 	case "ack":
-		results, err := r.b.Ack(ctx, tenant, c.Group, ackItems(c.Acks))
+		results, err := r.b.Consumer.Ack(ctx, tenant, c.Group, ackItems(c.Acks))
 		for _, a := range results {
 			if err == nil && a.Error == flushFailed {
 				err = errors.New(a.Error)
@@ -195,7 +201,7 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 	case "transaction":
 		return r.transaction(ctx, c, out)
 	case "letters":
-		page, err := r.b.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: tenant, Limit: 100000})
+		page, err := r.b.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: tenant, Limit: 100000})
 		for i := range page.Letters {
 			l := &page.Letters[i]
 			out.Letters = append(out.Letters, deadLetter{
@@ -208,21 +214,21 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 		if err != nil {
 			return err
 		}
-		res, err := r.b.ReplayByID(ctx, tenant, id, broker.ReplayTarget{OnlyGroup: c.On}, nil)
+		res, err := r.b.DeadLetters.ReplayByID(ctx, tenant, id, deadletter.ReplayTarget{OnlyGroup: c.On}, nil)
 		out.Pushed = []pushed{{res.Push.Status, int64(res.Push.Offset)}}
 		return err
 	case "configure":
 		return r.configure(ctx, c, out)
 	case "spool":
-		_, err = r.b.SetMaintenance(ctx, c.On)
+		_, err = r.b.Admin.SetMaintenance(ctx, c.On)
 	case "drain":
-		err = r.b.DrainSpool()
+		err = r.b.Producer.DrainSpool()
 	case "maintain":
 		err = r.b.Maintain()
 	case "health":
-		out.Failing = slices.DeleteFunc(r.b.Health().Jobs, func(j broker.JobStatus) bool { return j.Error == "" })
+		out.Failing = slices.DeleteFunc(r.b.Telemetry.Health().Jobs, func(j engine.JobStatus) bool { return j.Error == "" })
 	case "advance":
-		r.ahead.Add(c.N * broker.Second)
+		r.ahead.Add(c.N * state.Second)
 		r.b.Tick()
 	case "pass-expired":
 		err = r.passExpired(ctx, out)
@@ -249,16 +255,16 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 }
 
 func (r *rig) transaction(ctx context.Context, c *call, out *reply) error {
-	var ops []broker.TxnOp
+	var ops []consume.TxnOp
 	pushes := pushItems(c.Items)
 	for i := range pushes {
-		ops = append(ops, broker.TxnOp{Push: &pushes[i]})
+		ops = append(ops, consume.TxnOp{Push: &pushes[i]})
 	}
 	acks := ackItems(c.Acks)
 	for i := range acks {
-		ops = append(ops, broker.TxnOp{Ack: &acks[i], Group: c.Group})
+		ops = append(ops, consume.TxnOp{Ack: &acks[i], Group: c.Group})
 	}
-	res, err := r.b.Transaction(ctx, broker.DefaultTenant, nil, ops, nil)
+	res, err := r.b.Consumer.Transaction(ctx, state.DefaultTenant, nil, ops, nil, consume.Riders{})
 	if err == nil && !res.Success {
 		out.Refused = res.Reason + ": " + res.Error
 	}
@@ -266,24 +272,24 @@ func (r *rig) transaction(ctx context.Context, c *call, out *reply) error {
 }
 
 func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
-	req := broker.Configure{Tenant: broker.DefaultTenant, Queue: c.Queue, Merge: true}
+	req := admin.Configure{Tenant: state.DefaultTenant, Queue: c.Queue, Merge: true}
 	if c.N > 0 {
-		req.Settings = append(req.Settings, broker.Setting{Name: "leaseTime", Int: c.N})
+		req.Settings = append(req.Settings, state.Setting{Name: "leaseTime", Int: c.N})
 	}
 	if c.Keep > 0 {
 		req.Settings = append(req.Settings,
-			broker.Setting{Name: "retentionEnabled", Bool: true}, broker.Setting{Name: "completedRetentionSeconds", Int: c.Keep})
+			state.Setting{Name: "retentionEnabled", Bool: true}, state.Setting{Name: "completedRetentionSeconds", Int: c.Keep})
 	}
 	if c.Queue == spreadQueue {
-		req.Settings = append(req.Settings, broker.Setting{Name: "spreadPartitions", Int: spreadPartitions})
+		req.Settings = append(req.Settings, state.Setting{Name: "spreadPartitions", Int: spreadPartitions})
 	}
 	if c.Queue == archiveQueue {
-		req.Settings = append(req.Settings, broker.Setting{Name: "offloadAfterSeconds", Int: 1}, broker.Setting{Name: "dedupWindowSeconds", Int: 1})
+		req.Settings = append(req.Settings, state.Setting{Name: "offloadAfterSeconds", Int: 1}, state.Setting{Name: "dedupWindowSeconds", Int: 1})
 	}
 	if c.Queue == termsQueue {
-		req.Settings = append(req.Settings, broker.Setting{Name: "priorities", Bool: true}, broker.Setting{Name: "onExpiry", Text: "deadLetter"})
+		req.Settings = append(req.Settings, state.Setting{Name: "priorities", Bool: true}, state.Setting{Name: "onExpiry", Text: "deadLetter"})
 	}
-	res, err := r.b.Configure(ctx, req)
+	res, err := r.b.Admin.Configure(ctx, req)
 	for _, o := range res.Options {
 		if o.Name == "leaseTime" {
 			out.N = o.Int
@@ -292,23 +298,23 @@ func (r *rig) configure(ctx context.Context, c *call, out *reply) error {
 	return err
 }
 
-func pushItems(items []item) []broker.PushItem {
-	var out []broker.PushItem
+func pushItems(items []item) []produce.PushItem {
+	var out []produce.PushItem
 	for _, it := range items {
 		if it.Queue == spreadQueue {
 			it.Part = "" // the broker must choose the one that spreadItem expects
 		}
-		out = append(out, broker.PushItem{
+		out = append(out, produce.PushItem{
 			Queue: it.Queue, Partition: it.Part, TxnID: []byte(it.Txn), Payload: []byte(payload(it.Txn)), Terms: termsOf(it.Txn),
 		})
 	}
 	return out
 }
 
-func ackItems(items []ackItem) []broker.AckItem {
-	var out []broker.AckItem
+func ackItems(items []ackItem) []consume.AckItem {
+	var out []consume.AckItem
 	for _, it := range items {
-		out = append(out, broker.AckItem{
+		out = append(out, consume.AckItem{
 			TxnID: []byte(it.Txn), Partition: it.PartID, Lease: it.Lease, Signal: it.Signal, DelayMS: -1,
 			Error: "declined", // a cursor stores it if the message is retried
 		})

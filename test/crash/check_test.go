@@ -13,7 +13,13 @@ import (
 	"time"
 
 	"queend"
+	"queend/internal/backup/fsck"
 	"queend/internal/broker"
+	"queend/internal/disk/datadir"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/segment"
 	"queend/test/fusedisk"
 )
@@ -38,7 +44,7 @@ type stored struct {
 }
 
 // leasesOver is longer than any lease but that of useFlow, and shorter than the deduplication window.
-const leasesOver = 90 * broker.Second
+const leasesOver = 90 * state.Second
 
 // checkImage opens the image in dir with a broker and reports where it contradicts the history.
 // ahead is the offset of the clock at the time of the cut.
@@ -86,7 +92,7 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 		c.fail("the log failed: %v", err)
 	}
 	if whole {
-		if err := verify(dir, func(d broker.Damage) { c.fail("verify: %+v", d) }); err != nil {
+		if err := verify(dir, func(d fsck.Damage) { c.fail("verify: %+v", d) }); err != nil {
 			c.fail("verify: %v", err)
 		}
 	}
@@ -95,9 +101,9 @@ func checkImage(dir string, h past, ahead int64, whole bool) error {
 
 // verify runs the offline check, retrying while the directory is locked. A child process that
 // is being started inherits our open files, and so the lock, until its exec.
-func verify(dir string, report func(broker.Damage)) (err error) {
+func verify(dir string, report func(fsck.Damage)) (err error) {
 	for range 500 {
-		if err = broker.Verify(dir, report); !errors.Is(err, broker.ErrLocked) {
+		if err = fsck.Verify(dir, report); !errors.Is(err, datadir.ErrLocked) {
 			break
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -152,7 +158,7 @@ func (c *checker) read(p partitionKey) {
 	ctx, done := context.WithTimeout(context.Background(), patience)
 	defer done()
 	for from := int64(0); ; {
-		out, err := c.r.b.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{
+		out, err := c.r.b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{
 			Queue: p.queue, Partition: p.part, Offset: queend.Offset(from), MaxBytes: 1 << 20,
 		}}})
 		if err != nil {
@@ -160,9 +166,9 @@ func (c *checker) read(p partitionKey) {
 			return
 		}
 		switch e := out[0]; {
-		case e.Error == broker.FetchUnknown:
+		case e.Error == query.FetchUnknown:
 			return
-		case e.Error == broker.FetchOutOfRange && from < int64(e.LogStart):
+		case e.Error == query.FetchOutOfRange && from < int64(e.LogStart):
 			from = int64(e.LogStart)
 			s.start, s.end = from, int64(e.HighWatermark)
 			if s.start == s.end {
@@ -255,7 +261,7 @@ func (c *checker) consumeAll(queue, group string) map[partitionKey][]message {
 		for _, m := range out.Messages {
 			got[partitionKey{m.Queue, m.Part}] = append(got[partitionKey{m.Queue, m.Part}], m)
 		}
-		c.call(call{Op: "ack", Group: group, Acks: acks(out, broker.Completed)})
+		c.call(call{Op: "ack", Group: group, Acks: acks(out, consume.Completed)})
 	}
 	return got
 }
@@ -381,11 +387,11 @@ func (c *checker) checkDedup(p partitionKey) {
 			at, there := s.byID[ids[i]]
 			there = there || c.ids[p][ids[i]]
 			switch {
-			case there && got.Status != broker.PushDuplicate:
+			case there && got.Status != produce.PushDuplicate:
 				c.fail("%v: %s was there and is pushed again, status %d", p, ids[i], got.Status)
 			case there && at > 0 && got.Offset != at:
 				c.fail("%v: %s is at %d, its duplicate says %d", p, ids[i], at, got.Offset)
-			case !there && p.queue != retainedQueue && (got.Status != broker.PushQueued || got.Offset < s.end):
+			case !there && p.queue != retainedQueue && (got.Status != produce.PushQueued || got.Offset < s.end):
 				c.fail("%v: %s was not there: status %d, offset %d, end %d", p, ids[i], got.Status, got.Offset, s.end)
 			}
 		}

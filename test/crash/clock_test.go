@@ -6,17 +6,19 @@ import (
 	"context"
 	"errors"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 // setBack pushes a message before and after a step backwards of the system clock, and then corrects
 // the clock.
 func (r *rig) setBack(ctx context.Context, c *call) error {
 	var errs []error
-	for _, wrongBy := range []int64{-2 * broker.Second, 0} {
-		_, err := r.b.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{Queue: steppedQueue, Partition: c.Name, Payload: []byte("1")}})
+	for _, wrongBy := range []int64{-2 * state.Second, 0} {
+		_, err := r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: steppedQueue, Partition: c.Name, Payload: []byte("1")}})
 		r.wrongBy.Store(wrongBy)
-		errs = append(errs, err, r.b.FireTimers()) // which notices the step
+		errs = append(errs, err, r.b.Timers.Fire()) // which notices the step
 	}
 	return errors.Join(errs...)
 }
@@ -29,8 +31,8 @@ func (c *checker) checkSteps(ctx context.Context, format string) {
 		if e.Op != "set-back" {
 			continue
 		}
-		entry := broker.FetchEntry{Queue: steppedQueue, Partition: e.Name, MaxBytes: 1 << 10}
-		got, err := c.r.b.Fetch(ctx, broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{entry}})
+		entry := query.FetchEntry{Queue: steppedQueue, Partition: e.Name, MaxBytes: 1 << 10}
+		got, err := c.r.b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
 		if !c.must("fetch", err) {
 			return
 		}

@@ -10,8 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/erase"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
+	"queend/internal/timer"
 	"queend/test/fusedisk"
 	"queend/test/residue"
 )
@@ -46,15 +49,15 @@ func useErasure(s *session) {
 func (r *rig) eraseStep(ctx context.Context, step int64) (err error) {
 	switch step {
 	case customersPushed:
-		var items []broker.PushItem
+		var items []produce.PushItem
 		for _, customer := range []string{"acme", "bolt"} {
-			item := broker.PushItem{Queue: erasedQueue, Partition: customer, Payload: []byte(secretOf(customer))}
+			item := produce.PushItem{Queue: erasedQueue, Partition: customer, Payload: []byte(secretOf(customer))}
 			items = append(items, item, item)
-			items[len(items)-1].Delay = &broker.Delay{Micros: 86400 * broker.Second}
+			items[len(items)-1].Delay = &produce.Delay{Micros: 86400 * state.Second}
 		}
-		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, items)
+		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, items)
 	case erasureBegun:
-		_, err = r.b.Erase(ctx, broker.EraseRequest{Tenant: broker.DefaultTenant, Queue: erasedQueue, Prefix: "acme"})
+		_, err = r.b.Eraser.Erase(ctx, erase.Request{Tenant: state.DefaultTenant, Queue: erasedQueue, Prefix: "acme"})
 	case erasureDone:
 		err = r.finishErasure(ctx)
 	}
@@ -65,7 +68,7 @@ func (r *rig) eraseStep(ctx context.Context, step int64) (err error) {
 func (r *rig) erasureID() (id int64) {
 	e := r.engine()
 	e.Locked(func() {
-		space := state.Key{Tenant: broker.DefaultTenant, Space: state.ErasureSpace}
+		space := state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace}
 		for row := range e.State.Rows.WithPrefix(space, "") {
 			id, _ = strconv.ParseInt(row.Name, 10, 64) //nolint:errcheck // 0 fails the check
 		}
@@ -75,7 +78,7 @@ func (r *rig) erasureID() (id int64) {
 
 func (r *rig) finishErasure(ctx context.Context) error {
 	for range 20 {
-		status, err := r.b.ErasureStatus(ctx, broker.DefaultTenant, erasedQueue, r.erasureID())
+		status, err := r.b.Eraser.Status(ctx, state.DefaultTenant, erasedQueue, r.erasureID())
 		if err != nil || status.Done {
 			return err
 		}
@@ -107,12 +110,12 @@ func (c *checker) checkErased(dir, format string) {
 	if reached < customersPushed {
 		return
 	}
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: erasedQueue, Batch: 9, Partitions: 9, Mode: "all"}
-	got, err := c.r.b.Pop(ctx, req)
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: erasedQueue, Batch: 9, Partitions: 9, Mode: "all"}
+	got, err := c.r.b.Consumer.Pop(ctx, req)
 	if !c.must("pop", err) {
 		return
 	}
-	page, err := c.r.b.Timers(ctx, broker.DefaultTenant, erasedQueue, "", 9)
+	page, err := c.r.b.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: erasedQueue, After: "", Limit: 9})
 	want := 2
 	if begun {
 		want = 1
@@ -121,7 +124,7 @@ func (c *checker) checkErased(dir, format string) {
 		c.fail("%d messages and %d timers are left, want %d of each", len(got.Messages), len(page.Timers), want)
 		return
 	}
-	timer, err := c.r.b.PeekTimer(ctx, broker.DefaultTenant, erasedQueue, page.Timers[0].Key)
+	timer, err := c.r.b.Timers.Peek(ctx, state.DefaultTenant, erasedQueue, page.Timers[0].Key)
 	kept := secretOf("bolt")
 	if begun && c.must("peek", err) && string(got.Messages[0].Payload)+string(timer.Payload) != kept+kept {
 		c.fail("the neighbour has %s and %s", got.Messages[0].Payload, timer.Payload)

@@ -7,7 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // partitionKey names a partition, and reader a consumer group on it.
@@ -153,7 +154,7 @@ func (f *expectedState) addPush(h *history, e *event, done bool) {
 	for i, it := range e.Items {
 		p := partitionKey{it.Queue, it.Part}
 		f.id(p, it.Txn, done)
-		if done && e.Pushed[i].Status != broker.PushBuffered && e.Pushed[i].Offset >= 0 {
+		if done && e.Pushed[i].Status != produce.PushBuffered && e.Pushed[i].Offset >= 0 {
 			f.see(p, e.Pushed[i].Offset, it.Txn)
 		}
 	}
@@ -212,8 +213,8 @@ func (f *expectedState) addAcks(e *event, done bool) {
 		if done && e.Op == "ack" && !e.Acked[i].Success {
 			continue
 		}
-		filed := a.Signal == broker.DLQ || a.Signal == broker.Failed
-		if filed && done && e.Op == "ack" && !e.Acked[i].DLQ || a.Signal == broker.Retry {
+		filed := a.Signal == consume.DLQ || a.Signal == consume.Failed
+		if filed && done && e.Op == "ack" && !e.Acked[i].DLQ || a.Signal == consume.Retry {
 			continue
 		}
 		if filed {

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 const filteredQueue = "filtered"
@@ -36,17 +37,17 @@ func (r *rig) filterStep(ctx context.Context, step int64) (err error) {
 		for _, id := range ids {
 			items = append(items, item{filteredQueue, "p", id})
 		}
-		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems(items))
+		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, pushItems(items))
 	}
-	pop := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: filteredQueue, Group: "g", Mode: "all", Batch: 2}
+	pop := consume.PopRequest{Tenant: state.DefaultTenant, Queue: filteredQueue, Group: "g", Mode: "all", Batch: 2}
 	switch step {
 	case pushMixed:
 		push("a0", "x1", "a2", "b3", "a4")
 	case claimMatches:
 		pop.Where = "transactionId prefix 'a' and headers.none !exists" // which needs format 6
-		_, err = r.b.Pop(ctx, pop)
+		_, err = r.b.Consumer.Pop(ctx, pop)
 	case widenFilter:
-		err = r.b.SetFilter(ctx, broker.DefaultTenant, filteredQueue, "g", "transactionId !prefix 'x'")
+		err = r.b.Admin.SetFilter(ctx, state.DefaultTenant, filteredQueue, "g", "transactionId !prefix 'x'")
 	case pushLast:
 		push("x5", "b6")
 	}
@@ -111,7 +112,7 @@ func (c *checker) checkFilter() {
 	if !begun {
 		return
 	}
-	res, err := c.r.b.Pop(context.Background(), broker.PopRequest{Tenant: broker.DefaultTenant, Queue: filteredQueue, Group: "g", Mode: "all"})
+	res, err := c.r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: filteredQueue, Group: "g", Mode: "all"})
 	if c.must("filtered pop", err); err != nil {
 		return
 	}

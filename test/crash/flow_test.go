@@ -8,11 +8,14 @@ import (
 	"maps"
 	"slices"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // limited is the flow policy that the calls in this file change.
-var limited = broker.FlowTarget{Tenant: broker.DefaultTenant, Queue: "limited", Group: "g"}
+var limited = admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "limited", Group: "g"}
 
 // useFlow is the part of the script with a flow policy. One checkpoint has the policy with its keys, and the next
 // has its deletion together with a new policy of the same name.
@@ -37,18 +40,18 @@ func (s *session) useFlow() {
 func (r *rig) flow(ctx context.Context, c *call) (err error) {
 	switch {
 	case c.Op == "flow" && c.N == 0:
-		_, err = r.b.DeleteFlow(ctx, limited)
+		_, err = r.b.Admin.DeleteFlow(ctx, limited)
 	case c.Op == "flow":
-		_, err = r.b.SetFlow(ctx, limited, broker.FlowPolicy{Concurrency: c.N, Rate: broker.FlowRate{Messages: 1, PerSeconds: 3600, Burst: 5}})
+		_, err = r.b.Admin.SetFlow(ctx, limited, state.FlowPolicy{Concurrency: c.N, Rate: state.FlowRate{Messages: 1, PerSeconds: 3600, Burst: 5}})
 	case c.Op == "override":
-		_, err = r.b.OverrideKey(ctx, limited, "heavy", broker.KeyLimits{Weight: c.N})
+		_, err = r.b.Admin.OverrideKey(ctx, limited, "heavy", state.KeyLimits{Weight: c.N})
 	case c.Op == "pause-key" && c.On:
-		_, err = r.b.PauseKey(ctx, limited, "paused", distant)
+		_, err = r.b.Admin.PauseKey(ctx, limited, "paused", distant)
 	case c.Op == "pause-key":
-		_, err = r.b.ResumeKey(ctx, limited, "paused")
+		_, err = r.b.Admin.ResumeKey(ctx, limited, "paused")
 	default:
-		if _, err = r.b.Push(ctx, limited.Tenant, nil, pushItems([]item{{limited.Queue, "p", "leased"}})); err == nil {
-			_, err = r.b.Pop(ctx, broker.PopRequest{Tenant: limited.Tenant, Queue: limited.Queue, Group: limited.Group, Mode: "all", LeaseSeconds: distant})
+		if _, err = r.b.Producer.Push(ctx, nil, limited.Tenant, nil, pushItems([]item{{limited.Queue, "p", "leased"}})); err == nil {
+			_, err = r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: limited.Tenant, Queue: limited.Queue, Group: limited.Group, Mode: "all", LeaseSeconds: distant})
 		}
 	}
 	return err
@@ -101,13 +104,13 @@ func (h *history) possibleFlows() map[flowState]bool {
 // format is the text of the image's FORMAT file.
 func (c *checker) checkFlow(format string) {
 	ctx, got := context.Background(), flowState{}
-	status, err := c.r.b.Flow(ctx, limited)
-	if refusal, ok := errors.AsType[*broker.Refusal](err); !ok || refusal.Code != broker.CodeNotFound {
+	status, err := c.r.b.Admin.Flow(ctx, limited)
+	if refusal, ok := errors.AsType[*engine.Refusal](err); !ok || refusal.Code != engine.CodeNotFound {
 		c.must("flow", err)
 	}
 	if status.Policy != nil {
 		got = flowState{concurrency: status.Policy.Concurrency, leased: status.Leased}
-		keys, _, err := c.r.b.FlowKeys(ctx, limited, nil, 10)
+		keys, _, err := c.r.b.Admin.FlowKeys(ctx, limited, nil, 10)
 		c.must("flow keys", err)
 		for _, k := range keys {
 			got.weight, got.paused = got.weight+k.Override.Weight, got.paused || k.PausedUntil != 0

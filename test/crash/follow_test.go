@@ -10,13 +10,17 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/job"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/fusedisk"
 )
 
 const followedQueue = "followed"
 
-var followedScope = broker.JobScope{Tenant: broker.DefaultTenant, Queue: followedQueue}
+var followedScope = job.Scope{Tenant: state.DefaultTenant, Queue: followedQueue}
 
 // followedJobs are its ids. A small letter has an ordered partition of its own, and a capital is in the pool.
 const followedJobs = "abcdeABCDE"
@@ -74,58 +78,58 @@ func followJobs(s *session) {
 	s.do(call{Op: "close"})
 }
 
-func followedRef(id string) broker.JobRef {
+func followedRef(id string) job.Ref {
 	if id == strings.ToUpper(id) {
-		return broker.JobRef{Partition: broker.DefaultPartition, ID: []byte(id)}
+		return job.Ref{Partition: state.DefaultPartition, ID: []byte(id)}
 	}
-	return broker.JobRef{Partition: id, ID: []byte(id)}
+	return job.Ref{Partition: id, ID: []byte(id)}
 }
 
 // followStep carries out a step of followScript.
 func (r *rig) followStep(ctx context.Context, i int64) (err error) {
-	step, tenant, scope := followScript[i], broker.DefaultTenant, followedScope
+	step, tenant, scope := followScript[i], state.DefaultTenant, followedScope
 	ref := followedRef(step.jobs)
-	configure := func(settings ...broker.Setting) {
-		change := broker.Configure{Tenant: tenant, Queue: scope.Queue, Merge: true, Settings: settings}
-		_, err = r.b.Configure(ctx, change)
+	configure := func(settings ...state.Setting) {
+		change := admin.Configure{Tenant: tenant, Queue: scope.Queue, Merge: true, Settings: settings}
+		_, err = r.b.Admin.Configure(ctx, change)
 	}
 	switch step.op {
 	case "push", "schedule":
 		err = r.pushFollowed(ctx, step.jobs, step.op == "schedule")
 	case "pop":
-		r.received, err = r.b.Pop(ctx, broker.PopRequest{
+		r.received, err = r.b.Consumer.Pop(ctx, consume.PopRequest{
 			Tenant: tenant, Queue: scope.Queue, Pinned: true, Partition: ref.Partition, Batch: len(step.jobs),
 			LeaseSeconds: distant,
 		})
 	case "complete", "transaction":
-		items := r.jobAcks(step.jobs, broker.Completed, -1)
+		items := r.jobAcks(step.jobs, consume.Completed, -1)
 		items[0].Result = []byte("1")
 		if step.op == "complete" {
-			_, err = r.b.Ack(ctx, tenant, "", items)
+			_, err = r.b.Consumer.Ack(ctx, tenant, "", items)
 		} else {
-			_, err = r.b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Ack: &items[0]}}, nil)
+			_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil, consume.Riders{})
 		}
 	case "give-up":
-		_, err = r.b.Ack(ctx, tenant, "", r.jobAcks(step.jobs, broker.DLQ, -1))
+		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.DLQ, -1))
 	case "progress":
-		report := broker.JobReport{Scope: scope, Ref: ref, Lease: r.received.LeaseID.String(), Progress: []byte("40")}
-		_, err = r.b.SetProgress(ctx, report)
+		report := job.Report{Scope: scope, Ref: ref, Lease: r.received.LeaseID.String(), Progress: []byte("40")}
+		_, err = r.b.Jobs.SetProgress(ctx, report)
 	case "cancel":
-		_, err = r.b.CancelJob(ctx, scope, ref)
+		_, err = r.b.Jobs.Cancel(ctx, scope, ref)
 	case "cancel-for-group":
-		scope.Group = broker.QueueMode
-		_, err = r.b.CancelJob(ctx, scope, ref)
+		scope.Group = state.QueueMode
+		_, err = r.b.Jobs.Cancel(ctx, scope, ref)
 	case "retry":
-		_, err = r.b.RetryJob(ctx, scope, ref, nil)
+		_, err = r.b.Jobs.Retry(ctx, scope, ref, nil)
 	case "fire":
 		err = r.fireFollowed(ctx, ref)
 	case "parallel":
-		configure(broker.Setting{Name: "delivery", Text: "parallel"}, broker.Setting{Name: "retryLimit"})
+		configure(state.Setting{Name: "delivery", Text: "parallel"}, state.Setting{Name: "retryLimit"})
 	case "limit":
-		configure(broker.Setting{Name: "maxRunSeconds", Int: 1})
+		configure(state.Setting{Name: "maxRunSeconds", Int: 1})
 	case "time-out":
 		err = r.b.Maintain()
-		_, durable := r.b.Jobs(ctx, broker.JobQuery{Scope: scope}) // which waits for the log
+		_, durable := r.b.Jobs.Get(ctx, job.Query{Scope: scope}) // which waits for the log
 		err = errors.Join(err, durable)
 	}
 	return err
@@ -138,16 +142,16 @@ func (r *rig) pushFollowed(ctx context.Context, letters string, delayed bool) er
 	}
 	requests := pushItems(items)
 	if delayed {
-		requests[0].Delay = &broker.Delay{Micros: distant * broker.Second}
+		requests[0].Delay = &produce.Delay{Micros: distant * state.Second}
 	}
-	_, err := r.b.Push(ctx, broker.DefaultTenant, nil, requests)
+	_, err := r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, requests)
 	return err
 }
 
-func (r *rig) fireFollowed(ctx context.Context, ref broker.JobRef) error {
-	jobs, err := r.b.Jobs(ctx, broker.JobQuery{Scope: followedScope, Jobs: []broker.JobRef{ref}})
+func (r *rig) fireFollowed(ctx context.Context, ref job.Ref) error {
+	jobs, err := r.b.Jobs.Get(ctx, job.Query{Scope: followedScope, Jobs: []job.Ref{ref}})
 	if err == nil {
-		_, err = r.b.FireTimerNow(ctx, broker.DefaultTenant, followedQueue, jobs[0].Timer)
+		_, err = r.b.Timers.FireNow(ctx, state.DefaultTenant, followedQueue, jobs[0].Timer)
 	}
 	return err
 }
@@ -169,7 +173,7 @@ func followedAfter(last int64) string {
 	return strings.Join(all, " ")
 }
 
-func describeJob(job *broker.Job) string {
+func describeJob(job *job.Job) string {
 	text := fmt.Sprintf("%s=%s", job.ID, job.State)
 	if job.CancelRequested {
 		text += "!"
@@ -186,11 +190,11 @@ func describeJob(job *broker.Job) string {
 // checkFollowed checks that each step is whole or absent, and that pops get exactly the waiting jobs (J1 to J7). format
 // is the text of the image's FORMAT file.
 func (c *checker) checkFollowed(format string) {
-	ctx, query := context.Background(), broker.JobQuery{Scope: followedScope}
+	ctx, query := context.Background(), job.Query{Scope: followedScope}
 	for id := range strings.SplitSeq(followedJobs, "") {
 		query.Jobs = append(query.Jobs, followedRef(id))
 	}
-	jobs, err := c.r.b.Jobs(ctx, query)
+	jobs, err := c.r.b.Jobs.Get(ctx, query)
 	c.must("jobs", err)
 	var states, waiting []string
 	for i := range jobs {
@@ -214,8 +218,8 @@ func (c *checker) checkFollowed(format string) {
 }
 
 func (c *checker) checkDeliverable(want []string) {
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: followedQueue, Partitions: 64, AutoAck: true}
-	res, err := c.r.b.Pop(context.Background(), req)
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: followedQueue, Partitions: 64, AutoAck: true}
+	res, err := c.r.b.Consumer.Pop(context.Background(), req)
 	if !c.must("pop", err) {
 		return
 	}

@@ -12,10 +12,11 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/internal/broker"
 	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/test/fusedisk"
 )
@@ -62,16 +63,16 @@ func useIdlePartition(s *session) {
 func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
 	switch step := idleScript[i]; step.op {
 	case "configure":
-		settings := []broker.Setting{
+		settings := []state.Setting{
 			{Name: "partitionIdleSeconds", Int: 1}, {Name: "dedupWindowSeconds", Int: 1},
 			{Name: "retentionEnabled", Bool: true}, {Name: "completedRetentionSeconds", Int: 1},
 		}
-		request := broker.Configure{Tenant: broker.DefaultTenant, Queue: idleQueue, Settings: settings}
-		_, err = r.b.Configure(ctx, request)
+		request := admin.Configure{Tenant: state.DefaultTenant, Queue: idleQueue, Settings: settings}
+		_, err = r.b.Admin.Configure(ctx, request)
 	case "push":
-		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems([]item{{idleQueue, "p", step.txn}}))
+		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, pushItems([]item{{idleQueue, "p", step.txn}}))
 	case "push elsewhere":
-		_, err = r.b.Push(ctx, broker.DefaultTenant, nil, pushItems([]item{{idleQueue, "other", step.txn}}))
+		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, pushItems([]item{{idleQueue, "other", step.txn}}))
 	case "consume":
 		_, err = r.consumeIdle(ctx)
 	}
@@ -79,7 +80,7 @@ func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
 }
 
 func (r *rig) consumeIdle(ctx context.Context) (messages string, err error) {
-	got, err := r.b.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: idleQueue, Batch: 9, AutoAck: true})
+	got, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: idleQueue, Batch: 9, AutoAck: true})
 	if err != nil {
 		return "", err
 	}
@@ -93,9 +94,9 @@ func (r *rig) consumeIdle(ctx context.Context) (messages string, err error) {
 // FORMAT file.
 func (c *checker) checkIdle(format string) {
 	got := ""
-	setup, err := c.r.b.QueueSetup(broker.DefaultTenant, idleQueue)
-	refusal, refused := errors.AsType[*broker.Refusal](err)
-	absent := refused && refusal.Code == broker.CodeNotFound
+	setup, err := c.r.b.Admin.Setup(state.DefaultTenant, idleQueue)
+	refusal, refused := errors.AsType[*engine.Refusal](err)
+	absent := refused && refusal.Code == engine.CodeNotFound
 	if !absent && c.must("setup", err) {
 		if setup.Options.PartitionIdleSeconds != 1 || format < "queend 6\n" {
 			c.fail("partitionIdleSeconds is %d, and FORMAT has %q", setup.Options.PartitionIdleSeconds, format)
@@ -132,7 +133,7 @@ func usePages(s *session) {
 		txn := fmt.Sprint("order-", round)
 		s.do(call{Op: "push", Items: []item{{"work", "p0", txn}, {"work", txn, txn + "-own"}}})
 		got := s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 9})
-		s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+		s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 		s.checkpoint()
 	}
 	s.do(call{Op: "close"})

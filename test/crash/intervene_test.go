@@ -9,29 +9,32 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // intervene carries out a pause (or a resume, without On), a skip of the message of one ack, or a
 // purge.
 func (r *rig) intervene(ctx context.Context, c *call) (err error) {
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	switch {
 	case c.Op == "pause" && c.On:
-		_, err = r.b.Pause(ctx, tenant, c.Queue, c.Group, 0)
+		_, err = r.b.Admin.Pause(ctx, tenant, c.Queue, c.Group, 0)
 	case c.Op == "pause":
-		_, err = r.b.Resume(ctx, tenant, c.Queue, c.Group)
+		_, err = r.b.Admin.Resume(ctx, tenant, c.Queue, c.Group)
 	case c.Op == "skip":
 		a := c.Acks[0]
-		_, err = r.b.Skip(ctx, broker.SkipRequest{
+		_, err = r.b.Admin.Skip(ctx, admin.SkipRequest{
 			Tenant: tenant, Queue: a.Queue, Group: c.Group, Partition: a.Part, Offset: new(queend.Offset(a.Offset)), DeadLetter: true,
 		})
 	case c.Op == "purge":
-		req := broker.PurgeRequest{Tenant: tenant, Queue: c.Queue}
+		req := admin.PurgeRequest{Tenant: tenant, Queue: c.Queue}
 		if c.Name != "" {
 			req.Partition = &c.Name
 		}
-		_, err = r.b.Purge(ctx, req)
+		_, err = r.b.Admin.Purge(ctx, req)
 	default:
 		err = fmt.Errorf("unknown call %q", c.Op)
 	}
@@ -45,7 +48,7 @@ func (s *session) intervene(txn string, pause bool) {
 
 	s.do(call{Op: "push", Items: []item{{"stuck", "p", txn}}})
 	if got := s.do(call{Op: "pop", Queue: "stuck", Group: "g", Batch: 1}); len(got.Messages) > 0 {
-		s.do(call{Op: "skip", Group: "g", Acks: acks(got, broker.DLQ)})
+		s.do(call{Op: "skip", Group: "g", Acks: acks(got, consume.DLQ)})
 	}
 	if got := s.do(call{Op: "push", Items: []item{{retainedQueue, "p", txn}}}); len(got.Pushed) > 0 {
 		s.do(call{Op: "purge", Queue: retainedQueue, N: got.Pushed[0].Offset + 1})
@@ -58,8 +61,8 @@ func (c *checker) checkInterventions(format string) {
 	if s := c.stored[partitionKey{retainedQueue, "p"}]; c.purged > 0 && s.start < c.purged {
 		c.fail("%s begins at %d and was purged up to %d", retainedQueue, s.start, c.purged)
 	}
-	paused, err := c.r.b.Resume(context.Background(), broker.DefaultTenant, pausedQueue, "g")
-	if refusal := (*broker.Refusal)(nil); err != nil && (!errors.As(err, &refusal) || refusal.Code != broker.CodeNotFound) {
+	paused, err := c.r.b.Admin.Resume(context.Background(), state.DefaultTenant, pausedQueue, "g")
+	if refusal := (*engine.Refusal)(nil); err != nil && (!errors.As(err, &refusal) || refusal.Code != engine.CodeNotFound) {
 		c.fail("resume: %v", err)
 	}
 	if !slices.Contains(c.paused, paused) {

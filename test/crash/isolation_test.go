@@ -5,7 +5,7 @@ package crash
 import (
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/fusedisk"
 )
@@ -19,7 +19,7 @@ func TestPowerCutWhileSuspectsAreKeptApart(t *testing.T) {
 		s.do(call{Op: "drain"})
 		for range 3 {
 			s.do(call{Op: "pop", Queue: spooledQueue, Group: "g", Batch: 3})
-			s.advance(leasesOver / broker.Second)
+			s.advance(leasesOver / state.Second)
 			s.checkpoint()
 		}
 	})

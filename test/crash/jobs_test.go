@@ -10,8 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/fusedisk"
+	"queend/test/shortcut"
 )
 
 const jobsQueue = "jobs"
@@ -77,12 +83,12 @@ func useJobs(s *session) {
 
 // jobsStep carries out a step of jobsScript.
 func (r *rig) jobsStep(ctx context.Context, i int64) (err error) {
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	switch step := jobsScript[i]; step.op {
 	case "ordered", "parallel":
 		err = r.setDelivery(ctx, step.op)
 	case "push":
-		_, err = r.b.Push(ctx, tenant, nil, jobItems(step.jobs))
+		_, err = r.b.Producer.Push(ctx, nil, tenant, nil, jobItems(step.jobs))
 	case "pop":
 		var got string
 		got, err = r.popJobs(ctx, len(step.jobs), step.n)
@@ -90,33 +96,33 @@ func (r *rig) jobsStep(ctx context.Context, i int64) (err error) {
 			err = fmt.Errorf("the pop has %q, want %q", got, step.jobs)
 		}
 	case "extend":
-		_, _, err = r.b.Extend(ctx, tenant, r.received.LeaseID.String(), step.n)
+		_, _, err = shortcut.Extend(ctx, r.b.Consumer, tenant, r.received.LeaseID.String(), step.n)
 	case "release":
-		_, err = r.b.Release(ctx, tenant, r.received.LeaseID.String())
+		_, err = r.b.Consumer.Release(ctx, tenant, r.received.LeaseID.String())
 	case "complete":
-		_, err = r.b.Ack(ctx, tenant, "", r.jobAcks(step.jobs, broker.Completed, -1))
+		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.Completed, -1))
 	case "fail":
-		_, err = r.b.Ack(ctx, tenant, "", r.jobAcks(step.jobs, broker.Failed, 1000*step.n))
+		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.Failed, 1000*step.n))
 	case "give-up":
-		_, err = r.b.Ack(ctx, tenant, "", r.jobAcks(step.jobs, broker.DLQ, -1))
+		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.DLQ, -1))
 	case "forward":
-		ack, push := r.jobAcks(step.jobs, broker.Completed, -1), jobItems(strings.ToUpper(step.jobs))
-		_, err = r.b.Transaction(ctx, tenant, nil, []broker.TxnOp{{Ack: &ack[0]}, {Push: &push[0]}}, nil)
+		ack, push := r.jobAcks(step.jobs, consume.Completed, -1), jobItems(strings.ToUpper(step.jobs))
+		_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &ack[0]}, {Push: &push[0]}}, nil, consume.Riders{})
 	case "seek":
-		_, err = r.b.SeekQueue(ctx, tenant, "", jobsQueue, broker.SeekTarget{At: 1})
+		_, err = shortcut.SeekQueue(ctx, r.b.Admin, tenant, "", jobsQueue, admin.SeekTarget{At: 1})
 	case "purge":
-		_, err = r.b.Purge(ctx, broker.PurgeRequest{Tenant: tenant, Queue: jobsQueue})
+		_, err = r.b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: tenant, Queue: jobsQueue})
 	}
 	return err
 }
 
 func (r *rig) setDelivery(ctx context.Context, delivery string) error {
-	settings := []broker.Setting{{Name: "delivery", Text: delivery}}
-	_, err := r.b.Configure(ctx, broker.Configure{Tenant: broker.DefaultTenant, Queue: jobsQueue, Settings: settings})
+	settings := []state.Setting{{Name: "delivery", Text: delivery}}
+	_, err := r.b.Admin.Configure(ctx, admin.Configure{Tenant: state.DefaultTenant, Queue: jobsQueue, Settings: settings})
 	return err
 }
 
-func jobItems(letters string) []broker.PushItem {
+func jobItems(letters string) []produce.PushItem {
 	var items []item
 	for _, letter := range letters {
 		items = append(items, item{jobsQueue, "", string(letter)})
@@ -125,8 +131,8 @@ func jobItems(letters string) []broker.PushItem {
 }
 
 func (r *rig) popJobs(ctx context.Context, batch int, seconds int64) (letters string, err error) {
-	req := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: jobsQueue, Batch: batch, LeaseSeconds: seconds}
-	if r.received, err = r.b.Pop(ctx, req); err != nil {
+	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: jobsQueue, Batch: batch, LeaseSeconds: seconds}
+	if r.received, err = r.b.Consumer.Pop(ctx, req); err != nil {
 		return "", err
 	}
 	for _, m := range r.received.Messages {
@@ -136,10 +142,10 @@ func (r *rig) popJobs(ctx context.Context, batch int, seconds int64) (letters st
 }
 
 // jobAcks returns the items for some jobs of the last pop.
-func (r *rig) jobAcks(letters string, signal broker.Signal, delayMS int64) (items []broker.AckItem) {
+func (r *rig) jobAcks(letters string, signal consume.Signal, delayMS int64) (items []consume.AckItem) {
 	for _, m := range r.received.Messages {
 		if strings.Contains(letters, string(m.TxnID)) {
-			item := broker.AckItem{TxnID: m.TxnID, Signal: signal, DelayMS: delayMS}
+			item := consume.AckItem{TxnID: m.TxnID, Signal: signal, DelayMS: delayMS}
 			item.Partition, item.Lease = m.PartitionUUID.String(), r.received.LeaseID.String()
 			items = append(items, item)
 		}
@@ -151,9 +157,9 @@ func (r *rig) jobAcks(letters string, signal broker.Signal, delayMS int64) (item
 // format is the text of the image's FORMAT file.
 func (c *checker) checkJobs(format string) {
 	var got jobsState
-	detail, err := c.r.b.QueueDetail(context.Background(), broker.DefaultTenant, jobsQueue)
-	refusal, refused := errors.AsType[*broker.Refusal](err)
-	absent := refused && refusal.Code == broker.CodeNotFound
+	detail, err := shortcut.QueueDetail(context.Background(), c.r.b.Query, state.DefaultTenant, jobsQueue)
+	refusal, refused := errors.AsType[*engine.Refusal](err)
+	absent := refused && refusal.Code == engine.CodeNotFound
 	if !absent && c.must("detail", err) {
 		got = c.readJobs(detail.Values.Parallel)
 	}
@@ -171,7 +177,7 @@ func (c *checker) readJobs(parallel bool) jobsState {
 	if !parallel { // otherwise the pops must finish a switch that the cut has interrupted
 		c.must("switch", c.r.setDelivery(context.Background(), "parallel"))
 	}
-	c.takeDeadJobs(func(l *broker.DeadLetter) { got.dead += string(l.TxnID) })
+	c.takeDeadJobs(func(l *deadletter.DeadLetter) { got.dead += string(l.TxnID) })
 	got.ready = c.takeReadyJobs()
 	c.call(call{Op: "advance", N: distant})
 	got.later = c.takeReadyJobs()
@@ -185,24 +191,24 @@ func (c *checker) takeReadyJobs() string {
 		if !c.must("pop", err) || letters == "" {
 			break
 		}
-		_, err = c.r.b.Ack(ctx, broker.DefaultTenant, "", c.r.jobAcks(letters, broker.DLQ, -1))
+		_, err = c.r.b.Consumer.Ack(ctx, state.DefaultTenant, "", c.r.jobAcks(letters, consume.DLQ, -1))
 		c.must("ack", err)
 	}
 	var all []string
-	c.takeDeadJobs(func(l *broker.DeadLetter) {
+	c.takeDeadJobs(func(l *deadletter.DeadLetter) {
 		all = append(all, fmt.Sprint(string(l.TxnID), l.Attempts-1, strings.Repeat("!", int(l.RetryCount))))
 	})
 	slices.Sort(all)
 	return strings.Join(all, " ")
 }
 
-func (c *checker) takeDeadJobs(visit func(*broker.DeadLetter)) {
-	query := broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Queue: new(jobsQueue), Limit: 100}
-	page, err := c.r.b.DeadLetters(context.Background(), query)
+func (c *checker) takeDeadJobs(visit func(*deadletter.DeadLetter)) {
+	query := deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new(jobsQueue), Limit: 100}
+	page, err := c.r.b.DeadLetters.DeadLetters(context.Background(), query)
 	c.must("dead letters", err)
 	for i := range page.Letters {
 		visit(&page.Letters[i])
 	}
-	_, err = c.r.b.DeleteDeadLetters(context.Background(), query)
+	_, err = c.r.b.DeadLetters.DeleteDeadLetters(context.Background(), query)
 	c.must("delete dead letters", err)
 }

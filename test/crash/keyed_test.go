@@ -7,6 +7,14 @@ import (
 	"fmt"
 
 	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/internal/stream"
+	"queend/internal/timer"
 )
 
 // The calls in this file need data format 4. Everything that one of them stores has the call's Name
@@ -58,58 +66,58 @@ func (s *session) compactTimers(name string) {
 
 // waste leaves the body of a cancelled timer behind, which is large enough to start a compaction.
 func (r *rig) waste(ctx context.Context, c *call) error {
-	op := broker.TimerOp{
-		Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: []byte(largePayload("")[:16<<10]), Delay: c.N * broker.Second,
+	op := timer.Op{
+		Queue: "wasted", Key: "k", TxnID: []byte("k"), Payload: []byte(largePayload("")[:16<<10]), Delay: c.N * state.Second,
 	}
-	if _, err := r.b.ApplyTimers(ctx, broker.DefaultTenant, nil, []broker.TimerOp{op}); err != nil {
+	if _, err := r.b.Timers.Apply(ctx, state.DefaultTenant, nil, []timer.Op{op}); err != nil {
 		return err
 	}
-	_, err := r.b.CancelTimer(ctx, broker.DefaultTenant, op.Queue, op.Key, nil)
+	_, err := r.b.Timers.Cancel(ctx, state.DefaultTenant, op.Queue, op.Key, nil)
 	return err
 }
 
-func (c *call) putOp() []broker.KVOp {
-	return []broker.KVOp{{Kind: broker.KVPut, Namespace: keySpace, Key: c.Name, Value: payload(c.Name)}}
+func (c *call) putOp() []kv.Op {
+	return []kv.Op{{Kind: kv.Put, Namespace: keySpace, Key: c.Name, Value: payload(c.Name)}}
 }
 
-func (c *call) timerOp() []broker.TimerOp {
-	op := broker.TimerOp{
+func (c *call) timerOp() []timer.Op {
+	op := timer.Op{
 		Cancel: c.Op == "cancel", Queue: timedQueue, Partition: "p", Key: c.Name, TxnID: []byte(c.Name),
-		Payload: []byte(payload(c.Name)), Delay: c.N * broker.Second,
+		Payload: []byte(payload(c.Name)), Delay: c.N * state.Second,
 	}
 	if c.Op == "recurring" {
 		op.Cron = "* * * * *"
 	}
-	return []broker.TimerOp{op}
+	return []timer.Op{op}
 }
 
 // keyed carries out a call of keyedCalls. It sets out.N to the version of the row that it writes.
 func (r *rig) keyed(ctx context.Context, c *call, out *reply) (err error) {
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	switch c.Op {
 	case "no-dedup":
-		_, err = r.b.Configure(ctx, broker.Configure{Tenant: tenant, Queue: timedQueue, Settings: []broker.Setting{{Name: "dedupWindowSeconds"}}})
+		_, err = r.b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: timedQueue, Settings: []state.Setting{{Name: "dedupWindowSeconds"}}})
 	case "put", "put-and-delete":
-		got, err := r.b.KV(ctx, tenant, c.putOp())
+		got, err := r.b.KV.Run(ctx, tenant, c.putOp())
 		if err != nil {
 			return err
 		}
 		if out.N = got.Results[0].Row.Version; c.Op == "put-and-delete" {
-			_, err = r.b.KV(ctx, tenant, []broker.KVOp{{Kind: broker.KVDelete, Namespace: keySpace, Key: c.Name}})
+			_, err = r.b.KV.Run(ctx, tenant, []kv.Op{{Kind: kv.Delete, Namespace: keySpace, Key: c.Name}})
 		}
 		return err
 	case "acquire":
-		got, err := r.b.Locks(ctx, tenant, []broker.LockOp{{Kind: broker.LockAcquire, Name: c.Name, TTLSeconds: distant, Limit: 1}})
+		got, err := r.b.Locks.Run(ctx, tenant, []lock.Op{{Kind: lock.Acquire, Name: c.Name, TTLSeconds: distant, Limit: 1}})
 		if err != nil {
 			return err
 		}
 		out.N = got[0].Token
 	case "timer", "recurring", "cancel":
-		_, err = r.b.ApplyTimers(ctx, tenant, nil, c.timerOp())
+		_, err = r.b.Timers.Apply(ctx, tenant, nil, c.timerOp())
 	case "delayed":
 		items := pushItems([]item{{timedQueue, "p", c.Name}})
-		items[0].Delay = &broker.Delay{Micros: c.N * broker.Second}
-		_, err = r.b.Push(ctx, tenant, nil, items)
+		items[0].Delay = &produce.Delay{Micros: c.N * state.Second}
+		_, err = r.b.Producer.Push(ctx, nil, tenant, nil, items)
 	case "riders":
 		err = r.riders(ctx, c, out)
 	case "waste":
@@ -125,10 +133,10 @@ func (r *rig) keyed(ctx context.Context, c *call, out *reply) (err error) {
 }
 
 func (r *rig) riders(ctx context.Context, c *call, out *reply) error {
-	push := broker.TxnOp{Push: &pushItems([]item{{sinkQueue, "p", c.Name}})[0]}
-	got, results, err := r.b.TransactionWith(ctx, broker.DefaultTenant, nil, []broker.TxnOp{push}, nil, broker.Riders{
+	push := consume.TxnOp{Push: &pushItems([]item{{sinkQueue, "p", c.Name}})[0]}
+	got, results, err := r.b.TransactionWith(ctx, state.DefaultTenant, nil, []consume.TxnOp{push}, nil, broker.Riders{
 		KV: c.putOp(), Timers: c.timerOp(),
-		Positions: []broker.Position{{Queue: sinkQueue, Partition: c.Name, Group: "g", Offset: 1, Metadata: c.Name}},
+		Positions: []consume.Position{{Queue: sinkQueue, Partition: c.Name, Group: "g", Offset: 1, Metadata: c.Name}},
 	})
 	if err == nil && !got.Success {
 		out.Refused = got.Reason + ": " + got.Error
@@ -140,31 +148,31 @@ func (r *rig) riders(ctx context.Context, c *call, out *reply) error {
 
 // streamQuery registers the query, unless it exists, and returns its id.
 func (r *rig) streamQuery(ctx context.Context) (string, error) {
-	got, err := r.b.RegisterStream(ctx, broker.DefaultTenant, broker.StreamRegistration{Name: "query", Source: sourceQueue, ConfigHash: "h"})
+	got, err := r.b.Streams.Register(ctx, state.DefaultTenant, stream.Registration{Name: "query", Source: sourceQueue, ConfigHash: "h"})
 	return got.ID.String(), err
 }
 
 // cycle pushes a message to a new partition, and consumes it in a cycle with state and output.
 func (r *rig) cycle(ctx context.Context, c *call) error {
-	tenant := broker.DefaultTenant
+	tenant := state.DefaultTenant
 	query, err := r.streamQuery(ctx)
 	if err != nil {
 		return err
 	}
-	if _, err := r.b.Push(ctx, tenant, nil, pushItems([]item{{sourceQueue, c.Name, c.Name}})); err != nil {
+	if _, err := r.b.Producer.Push(ctx, nil, tenant, nil, pushItems([]item{{sourceQueue, c.Name, c.Name}})); err != nil {
 		return err
 	}
-	res, err := r.b.Pop(ctx, broker.PopRequest{Tenant: tenant, Queue: sourceQueue, Partition: c.Name, Pinned: true, Group: "g", Mode: "all"})
+	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: sourceQueue, Partition: c.Name, Pinned: true, Group: "g", Mode: "all"})
 	if err != nil || len(res.Messages) == 0 {
 		return fmt.Errorf("the cycle has no input (error: %w)", err)
 	}
-	got, err := r.b.StreamCycle(ctx, tenant, nil, &broker.StreamCycle{
-		Address: broker.StreamAddress{Query: query, Partition: res.Messages[0].PartitionUUID.String()}, Group: "g",
-		Ops:    []broker.StreamOp{{Key: c.Name, Value: []byte(payload(c.Name))}},
+	got, err := r.b.Streams.Cycle(ctx, tenant, nil, &stream.Cycle{
+		Address: stream.Address{Query: query, Partition: res.Messages[0].PartitionUUID.String()}, Group: "g",
+		Ops:    []stream.Op{{Key: c.Name, Value: []byte(payload(c.Name))}},
 		Pushes: pushItems([]item{{sinkQueue, "p", c.Name}}),
-		Ack:    &broker.CycleAck{TxnID: []byte(c.Name), Lease: res.LeaseID.String()},
+		Ack:    &consume.CycleAck{TxnID: []byte(c.Name), Lease: res.LeaseID.String()},
 	})
-	if err == nil && got.Status != broker.CycleCommitted {
+	if err == nil && got.Status != consume.CycleCommitted {
 		err = fmt.Errorf("the cycle has status %d: %s", got.Status, got.Error)
 	}
 	return err

@@ -9,13 +9,19 @@ import (
 	"syscall"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
+	"queend/internal/state"
+	"queend/internal/stream"
+	"queend/internal/timer"
+	"queend/test/shortcut"
 )
 
 // keyedState is what an image holds of the calls of keyedCalls, by their names.
 type keyedState struct {
-	rows      map[string]broker.KVRow // with permits
-	pending   map[string]broker.Timer
+	rows      map[string]state.Row // with permits
+	pending   map[string]timer.Info
 	fired     map[string][]string // transaction ids; a recurring timer has one for each slot
 	output    map[string]int64    // messages in sinkQueue
 	positions map[string]bool     // of "g", past the first message of a partition
@@ -114,11 +120,11 @@ func (c *checker) checkVersions(ctx context.Context, s *keyedState) {
 // checkFiring checks that a timer has either fired or is pending, and that the pending ones then fire
 // (T6). read reports a message that is stored twice.
 func (c *checker) checkFiring(ctx context.Context, before *keyedState) {
-	c.must("firing", c.r.b.FireTimers())
+	c.must("firing", c.r.b.Timers.Fire())
 	after := &keyedState{}
 	c.readTimers(ctx, after)
 	for name, t := range before.pending {
-		due := t.DeliverAt-t.CreatedAt < distant*broker.Second/2
+		due := t.DeliverAt-t.CreatedAt < distant*state.Second/2
 		if t.Cron != "" {
 			slot := name + "@" + time.UnixMicro(t.DeliverAt).UTC().Format(time.RFC3339)
 			if slices.ContainsFunc(before.fired[name], func(txn string) bool { return txn >= slot }) {
@@ -144,11 +150,11 @@ func (c *checker) readAll(queue string) *stored {
 	return c.stored[p]
 }
 
-func (c *checker) readRows(ctx context.Context) map[string]broker.KVRow {
-	rows := map[string]broker.KVRow{}
-	for _, space := range []string{keySpace, broker.LockNamespace} {
-		for q, more := (broker.KVListing{Namespace: space, Limit: 1000}), true; more; {
-			page, _, err := c.r.b.ListKV(ctx, broker.DefaultTenant, q)
+func (c *checker) readRows(ctx context.Context) map[string]state.Row {
+	rows := map[string]state.Row{}
+	for _, space := range []string{keySpace, lock.Namespace} {
+		for q, more := (kv.Listing{Namespace: space, Limit: 1000}), true; more; {
+			page, _, err := c.r.b.KV.List(ctx, state.DefaultTenant, q)
 			more = c.must("listing rows", err) && page.Truncated
 			for _, row := range page.Rows {
 				if space == keySpace && row.Value != payload(row.Name) {
@@ -162,9 +168,9 @@ func (c *checker) readRows(ctx context.Context) map[string]broker.KVRow {
 }
 
 func (c *checker) readTimers(ctx context.Context, s *keyedState) {
-	s.pending, s.fired = map[string]broker.Timer{}, map[string][]string{}
+	s.pending, s.fired = map[string]timer.Info{}, map[string][]string{}
 	for after, more := "", true; more; {
-		page, err := c.r.b.Timers(ctx, broker.DefaultTenant, timedQueue, after, broker.MaxPageTimers)
+		page, err := c.r.b.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: timedQueue, After: after, Limit: timer.MaxPageTimers})
 		more = c.must("listing timers", err) && page.Truncated
 		for _, t := range page.Timers {
 			// A firing that has met an injected fault keeps its error (T15). Nothing is injected here.
@@ -184,7 +190,7 @@ func (c *checker) readTimers(ctx context.Context, s *keyedState) {
 func (c *checker) readPartitions(ctx context.Context, s *keyedState) {
 	s.positions, s.state = map[string]bool{}, map[string]bool{}
 	hasSource := false
-	c.must("reading positions", c.r.b.EachPosition(ctx, broker.DefaultTenant, "g", func(some []broker.StoredPosition) error {
+	c.must("reading positions", c.r.b.Query.EachPosition(ctx, state.DefaultTenant, "g", func(some []query.StoredPosition) error {
 		for _, p := range some {
 			s.positions[p.Partition] = p.Offset == 1 && (p.Queue == sourceQueue || p.Metadata == p.Partition)
 			hasSource = hasSource || p.Queue == sourceQueue
@@ -196,14 +202,14 @@ func (c *checker) readPartitions(ctx context.Context, s *keyedState) {
 	}
 	query, err := c.r.streamQuery(ctx)
 	c.must("registering the query", err)
-	source, err := c.r.b.QueueDetail(ctx, broker.DefaultTenant, sourceQueue)
+	source, err := shortcut.QueueDetail(ctx, c.r.b.Query, state.DefaultTenant, sourceQueue)
 	if !c.must("listing partitions", err) {
 		return
 	}
 	for i := range source.Partitions {
-		at := broker.StreamAddress{Query: query, Partition: source.Partitions[i].ID.String()}
-		if rows, err := c.r.b.StreamState(ctx, broker.DefaultTenant, broker.StreamRead{Address: at}); c.must("reading state", err) {
-			c.must("reading state", rows.Each(ctx, func(row broker.StreamRow) error {
+		at := stream.Address{Query: query, Partition: source.Partitions[i].ID.String()}
+		if rows, err := c.r.b.Streams.Read(ctx, state.DefaultTenant, stream.Read{Address: at}); c.must("reading state", err) {
+			c.must("reading state", rows.Each(ctx, func(row stream.Row) error {
 				s.state[row.Key] = row.Value == payload(row.Key)
 				return nil
 			}))

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 	"queend/log"
 	"queend/test/fusedisk"
 )
@@ -185,7 +185,7 @@ func (w *worker) consume() bool {
 		time.Sleep(time.Millisecond)
 		return ok
 	}
-	_, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+	_, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 	return ok
 }
 
@@ -203,7 +203,7 @@ func (w *worker) move() bool {
 	if !ok || len(got.Messages) == 0 {
 		return ok
 	}
-	_, ok = w.try(call{Op: "transaction", Group: "g", Acks: acks(got, broker.Completed),
+	_, ok = w.try(call{Op: "transaction", Group: "g", Acks: acks(got, consume.Completed),
 		Items: []item{{"out", "a", w.id()}, {"out", "b", w.id()}, {"out", "a", w.id()}}})
 	return ok
 }
@@ -218,7 +218,7 @@ func (w *worker) deadLetterAndReplay() bool {
 		return false
 	}
 	if len(got.Messages) > 0 {
-		if _, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, broker.DLQ)}); !ok {
+		if _, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, consume.DLQ)}); !ok {
 			return false
 		}
 	}
@@ -240,7 +240,7 @@ func (w *worker) retained() bool {
 	}
 	got, ok := w.try(call{Op: "pop", Queue: retainedQueue, Group: "g", Batch: 10})
 	if ok && len(got.Messages) > 0 {
-		_, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+		_, ok = w.try(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 	}
 	return ok
 }

@@ -15,8 +15,10 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/broker"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/spool"
+	"queend/internal/state"
 	"queend/log"
 	"queend/segment"
 	"queend/test/fusedisk"
@@ -36,7 +38,7 @@ func oldSpoolFiles(t *testing.T, m *fusedisk.Mount) *fusedisk.Image {
 		data := []byte(head)
 		for i := from; i < to; i++ {
 			number := []byte(strconv.Itoa(i))
-			rec := spool.Record{Tenant: broker.DefaultTenant, Queue: spooledQueue, Partition: "p"}
+			rec := spool.Record{Tenant: state.DefaultTenant, Queue: spooledQueue, Partition: "p"}
 			rec.Message = segment.Message{TxnID: number, Payload: number}
 			data = append(data, rec.Encode()...)
 		}
@@ -69,12 +71,12 @@ func checkMigrated(t *testing.T, name string, image *fusedisk.Image) {
 	cancel() // no checkpoint at the end
 	defer func() { assert.NilError(t, r.b.Close(ended), name) }()
 
-	status, err := r.b.SetMaintenance(t.Context(), false)
+	status, err := r.b.Admin.SetMaintenance(t.Context(), false)
 	assert.NilError(t, err, name)
 	assert.Assert(t, status.Buffered == migratedPushes && status.FailedFiles == 2, "%s: %+v", name, status)
-	assert.NilError(t, r.b.DrainSpool(), name)
-	all := broker.PopRequest{Tenant: broker.DefaultTenant, Queue: spooledQueue, Batch: migratedPushes}
-	got, err := r.b.Pop(t.Context(), all)
+	assert.NilError(t, r.b.Producer.DrainSpool(), name)
+	all := consume.PopRequest{Tenant: state.DefaultTenant, Queue: spooledQueue, Batch: migratedPushes}
+	got, err := r.b.Consumer.Pop(t.Context(), all)
 	assert.NilError(t, err, name)
 	assert.Equal(t, len(got.Messages), migratedPushes, name)
 	for i := range got.Messages {

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 	"queend/log"
 	"queend/test/fusedisk"
 )
@@ -94,7 +94,7 @@ func (c *checker) traceOf(e *event) (there, gone bool) {
 	case "ack":
 		for i, a := range e.Acks {
 			at, known := c.cursor[reader{partitionKey{a.Queue, a.Part}, e.Group}]
-			moved := e.done != never && e.Acked[i].Success && (a.Signal == broker.Completed || e.Acked[i].DLQ)
+			moved := e.done != never && e.Acked[i].Success && (a.Signal == consume.Completed || e.Acked[i].DLQ)
 			if known && moved && a.Queue != retainedQueue {
 				gone = gone || at < a.Offset
 			}

@@ -10,8 +10,14 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/queue/redrive"
+	"queend/internal/state"
 	"queend/test/fusedisk"
+	"queend/test/shortcut"
 )
 
 // Messages of receiptsQueue are completed one by one, and move to redrivenQueue after maxReceives deliveries.
@@ -90,66 +96,66 @@ func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
 		if step.name != "" {
 			annotations["tag"] = step.name
 		}
-		return r.b.EditQueue(ctx, broker.DefaultTenant, receiptsQueue, func(*broker.QueueSetup) (broker.QueueEdit, error) {
-			return broker.QueueEdit{Annotations: annotations}, nil
+		return r.b.Admin.EditQueue(ctx, state.DefaultTenant, receiptsQueue, func(*admin.QueueSetup) (admin.QueueEdit, error) {
+			return admin.QueueEdit{Annotations: annotations}, nil
 		})
 	case "send":
 		return r.send(ctx, "p", step.name)
 	case "receive":
-		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, broker.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
+		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, consume.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
 		return err
 	case "start-move":
-		_, err = r.b.StartMove(ctx, broker.DefaultTenant, redrivenQueue, broker.MoveTask{Destination: receiptsQueue})
+		_, err = r.b.Redrives.Start(ctx, state.DefaultTenant, redrivenQueue, redrive.Task{Destination: receiptsQueue})
 		return err
 	case "maintain":
 		return r.b.Maintain()
 	case "import":
 		return r.importMessages(ctx)
 	case "forget-keys":
-		return r.b.ForgetSendKeys(ctx, broker.DefaultTenant, receiptsQueue)
+		return r.b.Producer.ForgetKeys(ctx, state.DefaultTenant, receiptsQueue)
 	default:
-		return r.settle(ctx, step.name, broker.ReceiptChange{Complete: step.op == "complete", Seconds: step.n})
+		return r.settle(ctx, step.name, consume.ReceiptChange{Complete: step.op == "complete", Seconds: step.n})
 	}
 }
 
 // importMessages imports three messages, of which a receive may only ever get the second.
 func (r *rig) importMessages(ctx context.Context) error {
 	items := pushItems([]item{{receiptsQueue, "p", "x"}, {receiptsQueue, "p", "y"}, {receiptsQueue, "p", "z"}})
-	messages := []broker.ImportMessage{
-		{PushItem: items[0], Done: []string{broker.QueueMode}},
+	messages := []admin.ImportMessage{
+		{PushItem: items[0], Done: []string{state.QueueMode}},
 		{PushItem: items[1]},
 		{PushItem: items[2], OnlyGroup: "other"},
 	}
-	_, _, err := r.b.ImportMessages(ctx, broker.MessageImport{Tenant: broker.DefaultTenant, Messages: messages})
+	_, _, err := r.b.Admin.ImportMessages(ctx, admin.MessageImport{Tenant: state.DefaultTenant, Messages: messages})
 	return err
 }
 
 func (r *rig) send(ctx context.Context, part, letters string) error {
-	req := &broker.SendRequest{Tenant: broker.DefaultTenant, Queue: receiptsQueue, Keys: strings.Split(letters, ""), KeySeconds: distant}
+	req := &produce.SendRequest{Tenant: state.DefaultTenant, Queue: receiptsQueue, Keys: strings.Split(letters, ""), KeySeconds: distant}
 	for _, key := range req.Keys {
 		req.Items = append(req.Items, pushItems([]item{{receiptsQueue, part, key}})...)
 	}
-	_, err := r.b.Send(ctx, req)
+	_, err := r.b.Producer.Send(ctx, req)
 	return err
 }
 
-func (r *rig) receive(ctx context.Context, queue, part string, seconds int64, how broker.Receive) (*broker.PopResult, error) {
-	return r.b.Pop(ctx, broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: queue, Pinned: true, Partition: part, Batch: 10, LeaseSeconds: seconds, Receive: &how,
+func (r *rig) receive(ctx context.Context, queue, part string, seconds int64, how consume.Receive) (*consume.PopResult, error) {
+	return r.b.Consumer.Pop(ctx, consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: queue, Pinned: true, Partition: part, Batch: 10, LeaseSeconds: seconds, Receive: &how,
 	})
 }
 
 // settle makes the same change to some messages of the last receive.
-func (r *rig) settle(ctx context.Context, letters string, change broker.ReceiptChange) error {
-	req := &broker.SettleRequest{Tenant: broker.DefaultTenant, Queue: receiptsQueue, MaxSeconds: 2 * distant}
+func (r *rig) settle(ctx context.Context, letters string, change consume.ReceiptChange) error {
+	req := &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: receiptsQueue, MaxSeconds: 2 * distant}
 	for _, m := range r.received.Messages {
 		if strings.Contains(letters, string(m.TxnID)) {
-			change.Receipt = broker.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: r.received.LeaseID}
+			change.Receipt = consume.Receipt{Partition: m.PartitionUUID, Offset: m.Offset, Lease: r.received.LeaseID}
 			req.Changes = append(req.Changes, change)
 		}
 	}
-	results, err := r.b.Settle(ctx, req)
-	if err == nil && !slices.Equal(results, slices.Repeat([]broker.ReceiptStatus{broker.ReceiptApplied}, len(letters))) {
+	results, err := r.b.Consumer.Settle(ctx, req)
+	if err == nil && !slices.Equal(results, slices.Repeat([]consume.ReceiptStatus{consume.ReceiptApplied}, len(letters))) {
 		return fmt.Errorf("the receipts of %q have the results %v", letters, results)
 	}
 	return err
@@ -175,8 +181,8 @@ func possibleStates[S any](h *history, op string, leaves func(step int64) S) []S
 // (SQ27, SQ38, SQ42, SQ50). format is the text of the image's FORMAT file.
 func (c *checker) checkReceipts(format string) {
 	var got receiptState
-	setup, err := c.r.b.QueueSetup(broker.DefaultTenant, receiptsQueue)
-	if refusal, ok := errors.AsType[*broker.Refusal](err); (!ok || refusal.Code != broker.CodeNotFound) && c.must("setup", err) {
+	setup, err := c.r.b.Admin.Setup(state.DefaultTenant, receiptsQueue)
+	if refusal, ok := errors.AsType[*engine.Refusal](err); (!ok || refusal.Code != engine.CodeNotFound) && c.must("setup", err) {
 		if got = c.readReceipts(setup); format < "queend 5\n" {
 			c.fail("a queue has annotations, and FORMAT has %q", format)
 		}
@@ -187,17 +193,17 @@ func (c *checker) checkReceipts(format string) {
 	}
 }
 
-func (c *checker) readReceipts(setup broker.QueueSetup) receiptState {
+func (c *checker) readReceipts(setup admin.QueueSetup) receiptState {
 	const letters = "abcdef"
 	ctx, got := context.Background(), receiptState{tag: setup.Annotations["tag"], keys: letters}
-	receive := func(queue, part string) []broker.Delivered {
-		res, err := c.r.receive(ctx, queue, part, 0, broker.Receive{})
+	receive := func(queue, part string) []consume.Delivered {
+		res, err := c.r.receive(ctx, queue, part, 0, consume.Receive{})
 		if !c.must("receive", err) {
 			return nil
 		}
 		return res.Messages
 	}
-	if depth, err := c.r.b.Depth(ctx, broker.DefaultTenant, receiptsQueue, new(broker.QueueMode)); c.must("depth", err) {
+	if depth, err := shortcut.Depth(ctx, c.r.b.Query, state.DefaultTenant, receiptsQueue, new(state.QueueMode)); c.must("depth", err) {
 		got.hidden = depth.Processing
 	}
 	for _, m := range receive(receiptsQueue, "p") {
@@ -208,7 +214,7 @@ func (c *checker) readReceipts(setup broker.QueueSetup) receiptState {
 	for _, m := range receive(redrivenQueue, "p") {
 		got.redriven += string(m.TxnID)
 	}
-	if tasks, err := c.r.b.MoveTasks(ctx, broker.DefaultTenant, redrivenQueue); c.must("tasks", err) && tasks != nil {
+	if tasks, err := c.r.b.Redrives.List(ctx, state.DefaultTenant, redrivenQueue); c.must("tasks", err) && tasks != nil {
 		got.redriven += fmt.Sprintf(", %d moved", tasks[0].Moved)
 	}
 	c.must("send", c.r.send(ctx, "again", letters))

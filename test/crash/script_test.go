@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 	"queend/log"
 	"queend/test/fusedisk"
 )
@@ -38,18 +38,18 @@ func work(s *session, rounds int) {
 		s.do(call{Op: "configure", Queue: optionsQueue, N: int64(round + 1)})
 
 		got := s.do(call{Op: "pop", Queue: "work", Group: "g", Batch: 7})
-		s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+		s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 		s.do(call{Op: "pop", Queue: "work", Group: "auto", Batch: 4, Auto: true})
 		got = s.do(call{Op: "pop", Queue: retainedQueue, Group: "g", Batch: 100})
-		s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+		s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 
 		got = s.do(call{Op: "pop", Queue: "in", Group: "g", Batch: 1})
-		s.do(call{Op: "transaction", Group: "g", Acks: acks(got, broker.Completed),
+		s.do(call{Op: "transaction", Group: "g", Acks: acks(got, consume.Completed),
 			Items: []item{{"out", "a", id("out", 0)}, {"out", "b", id("out", 1)}, {"work", "p0", id("out", 2)}}})
 
-		signal := broker.DLQ
+		signal := consume.DLQ
 		if round%2 == 1 {
-			signal = broker.Failed
+			signal = consume.Failed
 		}
 		for range 4 {
 			if got = s.do(call{Op: "pop", Queue: "bad", Group: "g", Batch: 1}); len(got.Messages) == 0 {
@@ -80,7 +80,7 @@ func work(s *session, rounds int) {
 			}
 			s.do(call{Op: "push", Items: jobs})
 			got = s.do(call{Op: "pop", Queue: spreadQueue, Group: "g", Batch: 2})
-			s.do(call{Op: "ack", Group: "g", Acks: acks(got, broker.Completed)})
+			s.do(call{Op: "ack", Group: "g", Acks: acks(got, consume.Completed)})
 			s.useFlow()
 			s.useFilter()
 		}

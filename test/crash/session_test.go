@@ -5,7 +5,8 @@ package crash
 import (
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 	"queend/log"
 	"queend/test/fusedisk"
 )
@@ -77,7 +78,7 @@ func (s *session) through(script func(*session)) (whole bool) {
 }
 
 func (s *session) advance(seconds int64) {
-	s.ahead += seconds * broker.Second
+	s.ahead += seconds * state.Second
 	s.do(call{Op: "advance", N: seconds})
 }
 
@@ -88,7 +89,7 @@ func (s *session) checkpoint() {
 }
 
 // acks builds acks with the same signal for all messages of a pop.
-func acks(r reply, signal broker.Signal) []ackItem {
+func acks(r reply, signal consume.Signal) []ackItem {
 	var out []ackItem
 	for _, m := range r.Messages {
 		out = append(out, ackItem{

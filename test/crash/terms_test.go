@@ -8,7 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/fusedisk"
 )
 
@@ -21,9 +24,9 @@ func withTerms(queue, part, name string, priority, ttlSeconds int) item {
 }
 
 // termsOf returns the terms that a transaction id says, if it is from withTerms.
-func termsOf(txn string) (t broker.Terms) {
+func termsOf(txn string) (t produce.Terms) {
 	if _, err := fmt.Sscanf(txn, "terms-%d-%d-", &t.Priority, &t.TTLSeconds); err != nil {
-		return broker.Terms{}
+		return produce.Terms{}
 	}
 	return t
 }
@@ -63,7 +66,7 @@ func useTerms(s *session) {
 
 // passExpired pops the partition with the expired messages, and reports the offset at which it begins.
 func (r *rig) passExpired(ctx context.Context, out *reply) error {
-	res, err := r.b.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: termsQueue, Pinned: true, Partition: "late", LeaseSeconds: 10})
+	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: termsQueue, Pinned: true, Partition: "late", LeaseSeconds: 10})
 	if err == nil && len(res.Messages) > 0 {
 		out.N = int64(res.Messages[0].Offset)
 	}
@@ -74,8 +77,8 @@ func (r *rig) passExpired(ctx context.Context, out *reply) error {
 func (c *checker) checkTerms(format string) {
 	for p, s := range c.stored {
 		for _, m := range s.at {
-			got := broker.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
-			if got != termsOf(string(m.TxnID)) || got != (broker.Terms{}) && format < "queend 5\n" {
+			got := produce.Terms{Priority: int32(m.Priority), TTLSeconds: int32(m.TTLSeconds)}
+			if got != termsOf(string(m.TxnID)) || got != (produce.Terms{}) && format < "queend 5\n" {
 				c.fail("%v: %s has the terms %+v, and FORMAT has %q", p, m.TxnID, got, format)
 			}
 		}
@@ -102,8 +105,8 @@ func (c *checker) checkUrgentAndExpired() {
 		return
 	}
 	ctx, queue := context.Background(), termsQueue
-	for before := uint8(broker.MaxPriority); ; {
-		res, err := c.r.b.Pop(ctx, broker.PopRequest{Tenant: broker.DefaultTenant, Queue: queue, AutoAck: true})
+	for before := uint8(state.MaxPriority); ; {
+		res, err := c.r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, AutoAck: true})
 		if !c.must("pop", err) || len(res.Messages) == 0 {
 			break
 		}
@@ -114,7 +117,7 @@ func (c *checker) checkUrgentAndExpired() {
 			before = priorities[m.Partition]
 		}
 	}
-	page, err := c.r.b.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Queue: &queue, Limit: 100})
+	page, err := c.r.b.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, Limit: 100})
 	c.must("letters", err)
 	for _, l := range page.Letters {
 		got = append(got, l.Error+" "+string(l.TxnID))

@@ -8,21 +8,28 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/log"
+	"queend/test/shortcut"
 )
 
 // frozenBroker is an in-process broker whose clock moves only when the test moves it.
 type frozenBroker struct {
 	*testing.T
 	b   *broker.Broker
-	cfg broker.Config
+	cfg engine.Config
 	now atomic.Int64
 }
 
 func newStill(t *testing.T) *frozenBroker {
 	s := &frozenBroker{T: t}
-	s.now.Store(1_700_000_000 * broker.Second)
-	s.cfg = broker.Config{
+	s.now.Store(1_700_000_000 * state.Second)
+	s.cfg = engine.Config{
 		Dir: t.TempDir(), Now: s.now.Load, Manual: true, Sync: log.SyncNever, DiskHighPct: 99, DiskLowPct: 98,
 		OnFail: func(err error) { t.Errorf("the broker failed: %v", err) },
 	}
@@ -69,29 +76,29 @@ func (s *frozenBroker) step(d int64) {
 	s.must(s.b.Maintain())
 }
 
-func (s *frozenBroker) configure(settings ...broker.Setting) {
+func (s *frozenBroker) configure(settings ...state.Setting) {
 	s.Helper()
-	_, err := s.b.Configure(context.Background(), broker.Configure{Tenant: broker.DefaultTenant, Queue: "q", Settings: settings})
+	_, err := s.b.Admin.Configure(context.Background(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: settings})
 	s.must(err)
 }
 
-func number64(name string, n int64) broker.Setting { return broker.Setting{Name: name, Int: n} }
+func number64(name string, n int64) state.Setting { return state.Setting{Name: name, Int: n} }
 
 func (s *frozenBroker) push(ids ...string) {
 	s.Helper()
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for _, id := range ids {
-		items = append(items, broker.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")})
+		items = append(items, produce.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")})
 	}
-	_, err := s.b.Push(context.Background(), broker.DefaultTenant, nil, items)
+	_, err := s.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	s.must(err)
 }
 
 // pop leases all messages for two seconds and compares them with want.
-func (s *frozenBroker) pop(want string) *broker.PopResult {
+func (s *frozenBroker) pop(want string) *consume.PopResult {
 	s.Helper()
-	res, err := s.b.Pop(context.Background(), broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: "q", Batch: 100, LeaseSeconds: 2, Mode: "all",
+	res, err := s.b.Consumer.Pop(context.Background(), consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 100, LeaseSeconds: 2, Mode: "all",
 	})
 	s.must(err)
 	if got := popped(res); got != want {
@@ -100,7 +107,7 @@ func (s *frozenBroker) pop(want string) *broker.PopResult {
 	return res
 }
 
-func popped(res *broker.PopResult) string {
+func popped(res *consume.PopResult) string {
 	text := ""
 	for i := range res.Messages {
 		if i > 0 {
@@ -112,11 +119,11 @@ func popped(res *broker.PopResult) string {
 }
 
 // ack completes all of a pop and reports whether that was accepted.
-func (s *frozenBroker) ack(res *broker.PopResult) bool {
+func (s *frozenBroker) ack(res *consume.PopResult) bool {
 	s.Helper()
 	last := &res.Messages[len(res.Messages)-1]
-	said, err := s.b.Ack(context.Background(), broker.DefaultTenant, "", []broker.AckItem{{
-		TxnID: last.TxnID, Partition: last.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: broker.Completed, DelayMS: -1,
+	said, err := s.b.Consumer.Ack(context.Background(), state.DefaultTenant, "", []consume.AckItem{{
+		TxnID: last.TxnID, Partition: last.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Completed, DelayMS: -1,
 	}})
 	s.must(err)
 	return said[0].Success
@@ -125,8 +132,8 @@ func (s *frozenBroker) ack(res *broker.PopResult) bool {
 // rising checks that timestamps increase with offsets and returns the number of messages.
 func (s *frozenBroker) rising() int {
 	s.Helper()
-	got, err := s.b.Fetch(context.Background(), broker.FetchRequest{
-		Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}},
+	got, err := s.b.Query.Fetch(context.Background(), query.FetchRequest{
+		Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}},
 	})
 	s.must(err)
 	last := int64(0)
@@ -145,10 +152,10 @@ var jumps = []struct {
 	name string
 	do   func(*frozenBroker)
 }{
-	{"back while it runs", func(s *frozenBroker) { s.step(-broker.Hour) }},
-	{"back while it is down", func(s *frozenBroker) { s.restart(-broker.Hour) }},
-	{"on and back", func(s *frozenBroker) { s.step(broker.Hour); s.step(-broker.Hour) }},
-	{"on, then back while it is down", func(s *frozenBroker) { s.step(broker.Hour); s.push("x"); s.restart(-broker.Hour) }},
+	{"back while it runs", func(s *frozenBroker) { s.step(-state.Hour) }},
+	{"back while it is down", func(s *frozenBroker) { s.restart(-state.Hour) }},
+	{"on and back", func(s *frozenBroker) { s.step(state.Hour); s.step(-state.Hour) }},
+	{"on, then back while it is down", func(s *frozenBroker) { s.step(state.Hour); s.push("x"); s.restart(-state.Hour) }},
 }
 
 // TestLeaseEndsAfterTheClockWentBack: the broker's time continues from its last value (F26).
@@ -159,9 +166,9 @@ func TestLeaseEndsAfterTheClockWentBack(t *testing.T) {
 			s.push("a")
 			jump.do(s)
 			all := popped(s.pop(popAll(s)))
-			s.step(1900 * broker.Millisecond)
+			s.step(1900 * state.Millisecond)
 			s.pop("")
-			s.step(200 * broker.Millisecond)
+			s.step(200 * state.Millisecond)
 			res := s.pop(all)
 			if !s.ack(res) {
 				t.Fatal("an ack under a live lease was refused")
@@ -187,9 +194,9 @@ func TestLeaseHeldOverAStepBackKeepsItsLength(t *testing.T) {
 			s.push("a", "b")
 			first := s.pop("a b")
 			jump.do(s)
-			s.step(1900 * broker.Millisecond)
+			s.step(1900 * state.Millisecond)
 			s.pop("")
-			s.step(200 * broker.Millisecond)
+			s.step(200 * state.Millisecond)
 			if s.ack(first) {
 				t.Fatal("an ack under a lease that is over was accepted")
 			}
@@ -205,9 +212,9 @@ func TestLeaseEndsWhenTheClockGoesOn(t *testing.T) {
 		s.push("a")
 		first := s.pop("a")
 		if restart {
-			s.restart(broker.Hour)
+			s.restart(state.Hour)
 		} else {
-			s.step(broker.Hour)
+			s.step(state.Hour)
 		}
 		if s.ack(first) {
 			t.Fatal("an ack an hour late was accepted")
@@ -227,9 +234,9 @@ func TestDelaysAndWindowsPassAfterTheClockWentBack(t *testing.T) {
 				s.push("a")
 				s.pop("")
 				jump.do(s)
-				s.step(9 * broker.Second)
+				s.step(9 * state.Second)
 				s.pop("")
-				s.step(1100 * broker.Millisecond)
+				s.step(1100 * state.Millisecond)
 				s.pop("a")
 			})
 		}
@@ -242,13 +249,13 @@ func TestRetentionGoesOnAfterTheClockWentBack(t *testing.T) {
 	for _, jump := range jumps[:2] {
 		t.Run(jump.name, func(t *testing.T) {
 			s := newStill(t)
-			s.configure(broker.Setting{Name: "retentionEnabled", Bool: true}, number64("retentionSeconds", 60))
+			s.configure(state.Setting{Name: "retentionEnabled", Bool: true}, number64("retentionSeconds", 60))
 			s.push("a")
 			jump.do(s)
 			s.push("b")
-			s.step(55 * broker.Second)
+			s.step(55 * state.Second)
 			s.left(2)
-			s.step(10 * broker.Second)
+			s.step(10 * state.Second)
 			s.left(0)
 			s.push("c")
 			s.left(1)
@@ -259,7 +266,7 @@ func TestRetentionGoesOnAfterTheClockWentBack(t *testing.T) {
 // left checks how many messages are retained.
 func (s *frozenBroker) left(want int64) {
 	s.Helper()
-	d, err := s.b.QueueDetail(context.Background(), broker.DefaultTenant, "q")
+	d, err := shortcut.QueueDetail(context.Background(), s.b.Query, state.DefaultTenant, "q")
 	s.must(err)
 	if d.Counts.Total != want {
 		s.Fatalf("%d messages are retained, want %d", d.Counts.Total, want)
@@ -275,12 +282,12 @@ func TestDedupWindowEndsAfterTheClockWentBack(t *testing.T) {
 			s.configure(number64("dedupWindowSeconds", 30))
 			s.push("a")
 			jump.do(s)
-			s.step(25 * broker.Second)
+			s.step(25 * state.Second)
 			s.push("a")
 			if n := s.rising(); n != 1 {
 				t.Fatalf("%d messages, want one: its id is in the window", n)
 			}
-			s.step(10 * broker.Second)
+			s.step(10 * state.Second)
 			s.push("a")
 			if n := s.rising(); n != 2 {
 				t.Fatalf("%d messages, want two: its window is over", n)
@@ -305,7 +312,7 @@ func TestTimestampsNeverGoBack(t *testing.T) {
 	}
 	push()
 	for range 2 {
-		for _, d := range []int64{broker.Second, -broker.Hour, 1, broker.Hour, -2 * broker.Hour} {
+		for _, d := range []int64{state.Second, -state.Hour, 1, state.Hour, -2 * state.Hour} {
 			s.step(d)
 			push()
 			s.restart(d)
@@ -320,21 +327,21 @@ func TestPopFindsWhatIsDueBeforeTheTimerDoes(t *testing.T) {
 	s := newStill(t)
 	s.push("a")
 	s.pop("a")
-	s.now.Add(2100 * broker.Millisecond)
+	s.now.Add(2100 * state.Millisecond)
 	s.ack(s.pop("a"))
 	s.configure(number64("delayedProcessing", 10))
 	s.push("b")
 	s.pop("")
-	s.now.Add(10100 * broker.Millisecond)
+	s.now.Add(10100 * state.Millisecond)
 	s.pop("b")
 }
 
 // retry returns all messages of a pop for redelivery after a delay.
-func (s *frozenBroker) retry(res *broker.PopResult, seconds int64) {
+func (s *frozenBroker) retry(res *consume.PopResult, seconds int64) {
 	s.Helper()
 	last := &res.Messages[len(res.Messages)-1]
-	said, err := s.b.Ack(context.Background(), broker.DefaultTenant, "", []broker.AckItem{{
-		TxnID: last.TxnID, Partition: last.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: broker.Retry, DelayMS: seconds * 1000,
+	said, err := s.b.Consumer.Ack(context.Background(), state.DefaultTenant, "", []consume.AckItem{{
+		TxnID: last.TxnID, Partition: last.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Retry, DelayMS: seconds * 1000,
 	}})
 	s.must(err)
 	if !said[0].Success {
@@ -350,9 +357,9 @@ func TestSpacedRetriesPassAfterTheClockWentBack(t *testing.T) {
 			s.push("a")
 			s.retry(s.pop("a"), 10)
 			jump.do(s)
-			s.step(9 * broker.Second)
+			s.step(9 * state.Second)
 			s.pop("")
-			s.step(1100 * broker.Millisecond)
+			s.step(1100 * state.Millisecond)
 			s.pop("a")
 		})
 	}
@@ -362,8 +369,8 @@ func TestSpacedRetriesPassAfterTheClockWentBack(t *testing.T) {
 // past that time.
 func TestAnHourOnIsAnHourGone(t *testing.T) {
 	on := map[string]func(*frozenBroker){
-		"while it runs":    func(s *frozenBroker) { s.step(broker.Hour) },
-		"while it is down": func(s *frozenBroker) { s.restart(broker.Hour); s.step(0) },
+		"while it runs":    func(s *frozenBroker) { s.step(state.Hour) },
+		"while it is down": func(s *frozenBroker) { s.restart(state.Hour); s.step(0) },
 	}
 	for name, jump := range on {
 		for _, option := range []string{"delayedProcessing", "windowBuffer"} {
@@ -386,7 +393,7 @@ func TestAnHourOnIsAnHourGone(t *testing.T) {
 		})
 		t.Run("retention "+name, func(t *testing.T) {
 			s := newStill(t)
-			s.configure(broker.Setting{Name: "retentionEnabled", Bool: true}, number64("retentionSeconds", 600))
+			s.configure(state.Setting{Name: "retentionEnabled", Bool: true}, number64("retentionSeconds", 600))
 			s.push("a")
 			s.left(1)
 			jump(s)

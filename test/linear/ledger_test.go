@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"sync"
 
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // groupKey names a consumer group on a partition.
@@ -12,7 +13,7 @@ type groupKey struct{ queue, part, group string }
 
 // hold is a batch that a client may still hold under a lease.
 type hold struct {
-	res    *broker.PopResult
+	res    *consume.PopResult
 	got    int64 // when the pop's response arrived
 	until  int64 // the lease cannot expire before this time
 	ending bool  // a call that may end the lease has started
@@ -88,8 +89,8 @@ func (l *ledger) line(k groupKey) *groupRecord {
 }
 
 // byPartition groups the messages of a pop by partition.
-func byPartition(res *broker.PopResult) map[groupKey][]*broker.Delivered {
-	all := map[groupKey][]*broker.Delivered{}
+func byPartition(res *consume.PopResult) map[groupKey][]*consume.Delivered {
+	all := map[groupKey][]*consume.Delivered{}
 	for i := range res.Messages {
 		m := &res.Messages[i]
 		k := groupKey{m.Queue, m.Partition, res.Group}
@@ -100,7 +101,7 @@ func byPartition(res *broker.PopResult) map[groupKey][]*broker.Delivered {
 
 // delivered checks and records the result of a pop, given the times of its request and
 // response.
-func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked, answered int64) error {
+func (l *ledger) delivered(res *consume.PopResult, req *consume.PopRequest, asked, answered int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, messages := range byPartition(res) {
@@ -121,7 +122,7 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 		if !req.AutoAck {
 			u := l.upsetOf(k.queue, k.group)
 			n.holds = append(n.holds, &hold{
-				res: res, got: answered, until: asked + req.LeaseSeconds*broker.Second, ending: u.running > 0 || u.ended >= asked,
+				res: res, got: answered, until: asked + req.LeaseSeconds*state.Second, ending: u.running > 0 || u.ended >= asked,
 			})
 		}
 		for i, m := range messages {
@@ -148,7 +149,7 @@ func (l *ledger) delivered(res *broker.PopResult, req *broker.PopRequest, asked,
 }
 
 // ending records that a batch's lease may have ended.
-func (l *ledger) ending(res *broker.PopResult) {
+func (l *ledger) ending(res *consume.PopResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k := range byPartition(res) {
@@ -194,14 +195,14 @@ func (l *ledger) disrupt(queue string, groups []string, now func() int64, do fun
 
 // settled records the messages that must never be delivered again: those completed below the
 // lowest other signal of an accepted call (R23, R28).
-func (l *ledger) settled(res *broker.PopResult, items []broker.AckItem, said []broker.AckResult) {
+func (l *ledger) settled(res *consume.PopResult, items []consume.AckItem, said []consume.AckResult) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stopped := map[groupKey]bool{}
 	for i := range items {
 		m := &res.Messages[i]
 		k := groupKey{m.Queue, m.Partition, res.Group}
-		if items[i].Signal != broker.Completed {
+		if items[i].Signal != consume.Completed {
 			stopped[k] = true
 		}
 		if said[i].Success && !stopped[k] {

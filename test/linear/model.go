@@ -33,9 +33,9 @@ type cursor struct {
 	settledFrom, settledTo int32
 }
 
-// state is the model of one queue. It stores logs as strings of two bytes per message, so that it
+// modelState is the model of one queue. It stores logs as strings of two bytes per message, so that it
 // is comparable.
-type state struct {
+type modelState struct {
 	log         [parts]string
 	cursors     [parts][groups]cursor
 	deadLetters uint64 // sum of deadLetterKey over the dead letters
@@ -76,8 +76,8 @@ func deadLetterKey(part, group int, offset int32) uint64 {
 	return x ^ x>>29
 }
 
-func newState() state {
-	var s state
+func newState() modelState {
+	var s modelState
 	for p := range s.cursors {
 		for g := range s.cursors[p] {
 			s.cursors[p][g].committed = -1
@@ -94,20 +94,20 @@ func (m *cellModel) porcupine() porcupine.Model {
 		Init: func() []any { return []any{newState()} },
 		Step: func(s, input, _ any) []any {
 			var out []any
-			for _, next := range m.step(s.(state), input.(*op)) {
+			for _, next := range m.step(s.(modelState), input.(*op)) {
 				out = append(out, next)
 			}
 			return out
 		},
-		Equal:             func(a, b any) bool { return a.(state) == b.(state) },
-		Hash:              func(s any) uint64 { return maphash.Comparable(hashSeed, s.(state)) },
+		Equal:             func(a, b any) bool { return a.(modelState) == b.(modelState) },
+		Hash:              func(s any) uint64 { return maphash.Comparable(hashSeed, s.(modelState)) },
 		DescribeOperation: func(input, _ any) string { return input.(*op).String() },
-		DescribeState:     func(s any) string { return s.(state).String() },
+		DescribeState:     func(s any) string { return s.(modelState).String() },
 	}
 	return nm.ToModel()
 }
 
-func (s state) String() string {
+func (s modelState) String() string {
 	text := ""
 	for p := range s.cursors {
 		text += fmt.Sprintf("p%d end=%d", p, s.end(p))
@@ -121,12 +121,12 @@ func (s state) String() string {
 }
 
 // end is the offset the next message gets.
-func (s *state) end(p int) int32 { return int32(len(s.log[p]) / 2) }
+func (s *modelState) end(p int) int32 { return int32(len(s.log[p]) / 2) }
 
 // step returns every state that an operation may lead to, or none if its response is impossible.
 // An operation without a response may have had no effect.
-func (m *cellModel) step(s state, o *op) []state {
-	var out []state
+func (m *cellModel) step(s modelState, o *op) []modelState {
+	var out []modelState
 	if o.lost {
 		out = append(out, s)
 	}
@@ -177,7 +177,7 @@ func (l cursor) seenDead(o *op) cursor {
 }
 
 // push stores the messages that are not duplicates (R1, R80, R81).
-func (s state) push(o *op) []state {
+func (s modelState) push(o *op) []modelState {
 	for i, msg := range o.msgs {
 		at := find(s.log[o.part], msg)
 		want := pushResult{at >= 0, at}
@@ -189,11 +189,11 @@ func (s state) push(o *op) []state {
 			return nil
 		}
 	}
-	return []state{s}
+	return []modelState{s}
 }
 
 // pop models a claim (R2, R3, R6, R7, R10).
-func (s state) pop(o *op) []state {
+func (s modelState) pop(o *op) []modelState {
 	switch {
 	case o.lost:
 		return s.lostPop(o)
@@ -220,7 +220,7 @@ func (s state) pop(o *op) []state {
 		}
 		s.cursors[r.part][o.group] = l
 	}
-	return []state{s}
+	return []modelState{s}
 }
 
 // claim is the cursor after a claim of n messages.
@@ -259,7 +259,7 @@ func (l *cursor) mayWaitFor(other *cursor, o *op) bool {
 }
 
 // emptyPop requires a moment at which none of the pop's partitions can deliver.
-func (s state) emptyPop(o *op) []state {
+func (s modelState) emptyPop(o *op) []modelState {
 	for p := range parts {
 		if o.part >= 0 && o.part != p {
 			continue
@@ -273,14 +273,14 @@ func (s state) emptyPop(o *op) []state {
 		}
 		*l = l.seenLive(o)
 	}
-	return []state{s}
+	return []modelState{s}
 }
 
 // lostPop models a pop whose response was lost, so its lease ID is unknown. If the client
 // disconnected, the broker may also undo the claim at any time (R11).
-func (s state) lostPop(o *op) []state {
+func (s modelState) lostPop(o *op) []modelState {
 	orders := [][]int{{0}, {1}, {0, 1}, {1, 0}}
-	var out []state
+	var out []modelState
 	for _, order := range orders {
 		if len(order) > o.partitions || o.part >= 0 && (len(order) > 1 || order[0] != o.part) {
 			continue
@@ -314,9 +314,9 @@ func (s state) lostPop(o *op) []state {
 }
 
 // renew extends or releases the live cursors of a lease (R16, A6).
-func (s state) renew(o *op) []state {
+func (s modelState) renew(o *op) []modelState {
 	type fork struct {
-		s     state
+		s     modelState
 		count int
 	}
 	forks := []fork{{s, 0}}
@@ -342,7 +342,7 @@ func (s state) renew(o *op) []state {
 			forks = next
 		}
 	}
-	var out []state
+	var out []modelState
 	for _, f := range forks {
 		if o.lost || f.count == o.count {
 			out = append(out, f.s)

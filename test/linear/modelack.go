@@ -21,13 +21,13 @@ type settled struct {
 
 // ack carries out the calls on each (partition, lease) of o, in order of first
 // appearance.
-func (m *cellModel) ack(s state, o *op) []state {
+func (m *cellModel) ack(s modelState, o *op) []modelState {
 	type call struct {
 		part  int
 		lease int32
 	}
 	type fork struct {
-		s    state
+		s    modelState
 		said []ackResult
 		// vague marks items whose leaseReleased is not compared.
 		vague []bool
@@ -60,7 +60,7 @@ func (m *cellModel) ack(s state, o *op) []state {
 		}
 		forks = next
 	}
-	var out []state
+	var out []modelState
 	for _, f := range forks {
 		if o.lost || sameSaid(o.said, f.said, f.vague) {
 			out = append(out, f.s)
@@ -83,7 +83,7 @@ func sameSaid(got, want []ackResult, vague []bool) bool {
 }
 
 // take applies the outcome for one cursor to the state.
-func (s *state) take(part, group int, r settled) {
+func (s *modelState) take(part, group int, r settled) {
 	s.cursors[part][group] = r.lane
 	for _, off := range r.letters {
 		s.deadLetters += deadLetterKey(part, group, off)
@@ -266,9 +266,9 @@ func (w *walk) settle(next *cursor, l cursor, live, own bool) (released bool) {
 }
 
 // txn applies a transaction atomically (R110-R113).
-func (m *cellModel) txn(s state, o *op) []state {
+func (m *cellModel) txn(s modelState, o *op) []modelState {
 	type fork struct {
-		s       state
+		s       modelState
 		refused bool
 		dlqs    map[int]bool
 	}
@@ -305,7 +305,7 @@ func (m *cellModel) txn(s state, o *op) []state {
 		}
 		forks = next
 	}
-	var out []state
+	var out []modelState
 	for _, f := range forks {
 		reason := ""
 		if f.refused {

@@ -36,7 +36,7 @@ const unbounded = math.MaxInt64 / 2
 // position is how many answered calls of each client have been placed, and the state after them.
 type position struct {
 	placed [maxClients]int
-	state  state
+	state  modelState
 }
 
 // prefix is the beginning of an order.
@@ -116,7 +116,7 @@ func (m *cellModel) newSearch(ops []*op, delay int64) *search {
 func (s *search) run() ([]porcupine.Operation, error) {
 	s.add(&prefix{position: position{state: newState()}, used: new(big.Int)})
 	var stuck *op
-	var before state
+	var before modelState
 	for len(s.open) > 0 && s.count < maxPrefixes {
 		a := heap.Pop(&s.open).(attempt)
 		p := a.prefix
@@ -210,7 +210,7 @@ func (s *search) addLost(a attempt, deadline int64) {
 
 // contradicts reports whether a state cannot lead to what the final reads have seen. Logs only grow, and
 // a message becomes a dead letter when the cursor passes it, or never.
-func (s *search) contradicts(st *state) bool {
+func (s *search) contradicts(st *modelState) bool {
 	for p, log := range st.log {
 		if n := min(len(log), len(s.read[p])); log[:n] != s.read[p][:n] {
 			return true

@@ -12,7 +12,11 @@ import (
 	"time"
 
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 	"queend/log"
+	"queend/test/shortcut"
 )
 
 // shape sets the numbers of clients and partitions.
@@ -51,7 +55,7 @@ type stress struct {
 	*testing.T
 	shape
 	seed    uint64
-	cfg     broker.Config
+	cfg     engine.Config
 	b       *broker.Broker
 	ledger  *ledger
 	stop    atomic.Bool
@@ -68,12 +72,12 @@ const (
 	wildQueue  = "wild"
 )
 
-var stressGroups = []string{broker.QueueMode, "ledger"}
+var stressGroups = []string{state.QueueMode, "ledger"}
 
 func newStress(t *testing.T, sh shape, seed uint64) *stress {
 	start, wall := time.Now(), time.Now().UnixMicro()
 	x := &stress{T: t, shape: sh, seed: seed, ledger: newLedger()}
-	x.cfg = broker.Config{
+	x.cfg = engine.Config{
 		Dir: t.TempDir(), Now: func() int64 { return wall + time.Since(start).Microseconds() }, Sync: log.SyncNever,
 		TailBytes: 64 << 10, SegmentBytes: 128 << 10, SealAgeSeconds: 1, CheckpointBytes: 256 << 10, CheckpointSeconds: 1,
 		DedupCacheBytes: 64 << 10, RetentionMS: 100, DiskHighPct: 99, DiskLowPct: 98,
@@ -156,14 +160,14 @@ func (x *stress) maintainer() {
 	}
 }
 
-func (x *stress) configure(ctx context.Context, queue string, settings []broker.Setting) error {
-	_, err := x.b.Configure(ctx, broker.Configure{Tenant: broker.DefaultTenant, Queue: queue, Settings: settings})
+func (x *stress) configure(ctx context.Context, queue string, settings []state.Setting) error {
+	_, err := x.b.Admin.Configure(ctx, admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Settings: settings})
 	return err
 }
 
 // exactOptions affect when a message is delivered, but never whether.
-func exactOptions(rng *rand.Rand) []broker.Setting {
-	s := []broker.Setting{number64("retryLimit", 1<<40), number64("leaseTime", 1)}
+func exactOptions(rng *rand.Rand) []state.Setting {
+	s := []state.Setting{number64("retryLimit", 1<<40), number64("leaseTime", 1)}
 	seldom := func(n int64) int64 { return max(0, rng.Int64N(6*n)-5*n) }
 	if rng != nil {
 		s = append(s, number64("delayedProcessing", seldom(2)), number64("windowBuffer", seldom(2)),
@@ -173,9 +177,9 @@ func exactOptions(rng *rand.Rand) []broker.Setting {
 }
 
 // wildOptions may be anything.
-func wildOptions(rng *rand.Rand) []broker.Setting {
+func wildOptions(rng *rand.Rand) []state.Setting {
 	return append(exactOptions(rng),
-		number64("retryLimit", rng.Int64N(3)), broker.Setting{Name: "retentionEnabled", Bool: rng.IntN(2) == 0},
+		number64("retryLimit", rng.Int64N(3)), state.Setting{Name: "retentionEnabled", Bool: rng.IntN(2) == 0},
 		number64("retentionSeconds", rng.Int64N(3)), number64("completedRetentionSeconds", rng.Int64N(3)),
 		number64("maxWaitTimeSeconds", rng.Int64N(4)), number64("dedupWindowSeconds", rng.Int64N(5)), number64("maxDeliveries", rng.Int64N(4)))
 }
@@ -195,23 +199,23 @@ func (x *stress) chaos(rng *rand.Rand) {
 			err = x.configure(ctx, wild, wildOptions(rng))
 		case n < 8:
 			err = x.ledger.disrupt(wild, []string{group}, x.cfg.Now, func() error {
-				_, err := x.b.SeekQueue(ctx, broker.DefaultTenant, group, wild, broker.SeekTarget{
-					ToEnd: rng.IntN(2) == 0, At: x.cfg.Now() - rng.Int64N(5*broker.Second),
+				_, err := shortcut.SeekQueue(ctx, x.b.Admin, state.DefaultTenant, group, wild, admin.SeekTarget{
+					ToEnd: rng.IntN(2) == 0, At: x.cfg.Now() - rng.Int64N(5*state.Second),
 				})
 				return err
 			})
 		case n < 10:
 			err = x.ledger.disrupt(wild, []string{group}, x.cfg.Now, func() error {
-				_, err := x.b.DeleteGroup(ctx, broker.DefaultTenant, group, &wild, rng.IntN(2) == 0)
+				_, err := shortcut.DeleteGroup(ctx, x.b.Admin, state.DefaultTenant, group, &wild, rng.IntN(2) == 0)
 				return err
 			})
 		case n < 11:
 			err = x.ledger.disrupt(wild, stressGroups, x.cfg.Now, func() error {
-				_, err := x.b.DeleteQueue(ctx, broker.DefaultTenant, wild)
+				_, err := x.b.Admin.DeleteQueue(ctx, state.DefaultTenant, wild)
 				return err
 			})
 		default:
-			_, err = x.b.Queues(ctx, broker.DefaultTenant)
+			_, err = shortcut.Queues(ctx, x.b.Query, state.DefaultTenant)
 		}
 		if err != nil {
 			x.Errorf("chaos: %v", err)

@@ -7,7 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // stranded is how long a pop may wait while messages are ready. Delays and windows of exact queues
@@ -30,11 +34,11 @@ func (x *stress) watch(queue, group string) {
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
-			req := broker.PopRequest{
-				Tenant: broker.DefaultTenant, Queue: queue, Group: group, Mode: "all", Batch: 1, Wait: true, TimeoutMS: 20000, LeaseSeconds: 1,
+			req := consume.PopRequest{
+				Tenant: state.DefaultTenant, Queue: queue, Group: group, Mode: "all", Batch: 1, Wait: true, TimeoutMS: 20000, LeaseSeconds: 1,
 			}
 			asked := x.cfg.Now()
-			res, err := x.b.Pop(ctx, req)
+			res, err := x.b.Consumer.Pop(ctx, req)
 			if err != nil && !tolerable(err) {
 				x.Errorf("pop: %v", err)
 			}
@@ -46,7 +50,7 @@ func (x *stress) watch(queue, group string) {
 				return
 			}
 			x.ledger.ending(res)
-			x.b.GiveBack(ctx, res)
+			x.b.Consumer.GiveBack(ctx, res)
 		}()
 		since := time.Now() // every poll since then found messages ready
 		for waiting := true; waiting; {
@@ -57,10 +61,10 @@ func (x *stress) watch(queue, group string) {
 				if x.stop.Load() {
 					leave()
 				}
-				d, err := x.b.Depth(context.Background(), broker.DefaultTenant, queue, &group)
+				d, err := shortcut.Depth(context.Background(), x.b.Query, state.DefaultTenant, queue, &group)
 				if err != nil {
 					x.Errorf("depth: %v", err)
-					d = &broker.Depth{}
+					d = &query.Depth{}
 				}
 				if d.Ready == 0 {
 					since = time.Now()
@@ -87,7 +91,7 @@ func (x *stress) settleDown() {
 		queue := queueName(exactQueue, i)
 		for _, group := range stressGroups {
 			for end := time.Now().Add(patience); ; {
-				d, err := x.b.Depth(ctx, broker.DefaultTenant, queue, &group)
+				d, err := shortcut.Depth(ctx, x.b.Query, state.DefaultTenant, queue, &group)
 				x.must(err)
 				if d.Pending == 0 {
 					break
@@ -108,25 +112,25 @@ func (x *stress) settleDown() {
 func (x *stress) takeAll(queue, group string) {
 	x.Helper()
 	ctx := context.Background()
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: queue, Group: group, Mode: "all", Batch: 500, Partitions: 64, Wait: true, TimeoutMS: 500, LeaseSeconds: 30,
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: queue, Group: group, Mode: "all", Batch: 500, Partitions: 64, Wait: true, TimeoutMS: 500, LeaseSeconds: 30,
 	}
 	asked := x.cfg.Now()
-	res, err := x.b.Pop(ctx, req)
+	res, err := x.b.Consumer.Pop(ctx, req)
 	x.must(err)
 	if len(res.Messages) == 0 {
 		return
 	}
 	x.must(x.ledger.delivered(res, &req, asked, x.cfg.Now()))
 	x.ledger.ending(res)
-	var items []broker.AckItem
+	var items []consume.AckItem
 	for i := range res.Messages {
 		m := &res.Messages[i]
-		items = append(items, broker.AckItem{
-			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: broker.Completed, DelayMS: -1,
+		items = append(items, consume.AckItem{
+			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Completed, DelayMS: -1,
 		})
 	}
-	said, err := x.b.Ack(ctx, broker.DefaultTenant, group, items)
+	said, err := x.b.Consumer.Ack(ctx, state.DefaultTenant, group, items)
 	x.must(err)
 	for i := range said {
 		if !said[i].Success {
@@ -174,27 +178,27 @@ func (x *stress) dumpState() string {
 		x.must(err)
 		fmt.Fprintf(&out, "%s %s\n", name, text)
 	}
-	queues, err := x.b.Queues(ctx, broker.DefaultTenant)
+	queues, err := shortcut.Queues(ctx, x.b.Query, state.DefaultTenant)
 	x.must(err)
 	for _, q := range queues {
-		d, err := x.b.QueueDetail(ctx, broker.DefaultTenant, q.Name)
+		d, err := shortcut.QueueDetail(ctx, x.b.Query, state.DefaultTenant, q.Name)
 		x.must(err)
 		print("options "+q.Name, d.Values)
-		var entries []broker.FetchEntry
+		var entries []query.FetchEntry
 		for _, p := range d.Partitions {
 			p.Counts.Processing = 0 // leases end
 			print("partition", p)
-			entries = append(entries, broker.FetchEntry{Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20})
+			entries = append(entries, query.FetchEntry{Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20})
 		}
 		x.messages(print, entries)
 		for _, group := range stressGroups {
-			depth, err := x.b.Depth(ctx, broker.DefaultTenant, q.Name, &group)
+			depth, err := shortcut.Depth(ctx, x.b.Query, state.DefaultTenant, q.Name, &group)
 			x.must(err)
 			for _, r := range depth.Partitions {
 				print("depth", []any{q.Name, group, r.Partition, r.Pending})
 			}
 		}
-		letters, err := x.b.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: broker.DefaultTenant, Queue: &q.Name})
+		letters, err := x.b.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &q.Name})
 		x.must(err)
 		print("letters", letters)
 	}
@@ -202,14 +206,14 @@ func (x *stress) dumpState() string {
 }
 
 // messages prints the contents of the partitions.
-func (x *stress) messages(print func(string, any), entries []broker.FetchEntry) {
+func (x *stress) messages(print func(string, any), entries []query.FetchEntry) {
 	x.Helper()
 	for _, e := range entries {
-		got, err := x.b.Fetch(context.Background(), broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{e}})
+		got, err := x.b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{e}})
 		x.must(err)
-		if got[0].Error == broker.FetchOutOfRange {
+		if got[0].Error == query.FetchOutOfRange {
 			e.Offset = got[0].LogStart
-			got, err = x.b.Fetch(context.Background(), broker.FetchRequest{Tenant: broker.DefaultTenant, Entries: []broker.FetchEntry{e}})
+			got, err = x.b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{e}})
 			x.must(err)
 		}
 		print("messages of "+e.Queue+" "+e.Partition, got[0])

@@ -8,13 +8,17 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
+	"queend/test/shortcut"
 )
 
 // tolerable accepts timeouts and overload, which deliberately canceled calls may report.
 func tolerable(err error) bool {
-	var refusal *broker.Refusal
-	return errors.As(err, &refusal) && (refusal.Code == broker.CodeTimeout || refusal.Code == broker.CodeOverloaded)
+	var refusal *engine.Refusal
+	return errors.As(err, &refusal) && (refusal.Code == engine.CodeTimeout || refusal.Code == engine.CodeOverloaded)
 }
 
 // client pushes, pops and settles until the run is over.
@@ -39,12 +43,12 @@ func (x *stress) client(rng *rand.Rand) {
 
 // push stores some messages in one to three partitions.
 func (x *stress) push(rng *rand.Rand, queue string) error {
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for range 1 + rng.IntN(3) {
 		part := fmt.Sprint("p", rng.IntN(x.parts))
 		for range 1 + rng.IntN(6) {
 			id := x.ledger.newID()
-			items = append(items, broker.PushItem{
+			items = append(items, produce.PushItem{
 				Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + strings.Repeat("x", rng.IntN(300)) + `"`),
 			})
 		}
@@ -52,14 +56,14 @@ func (x *stress) push(rng *rand.Rand, queue string) error {
 	if rng.IntN(8) == 0 {
 		return x.pushInTxn(queue, items)
 	}
-	said, err := x.b.Push(context.Background(), broker.DefaultTenant, nil, items)
+	said, err := x.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items)
 	if tolerable(err) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("push: %w", err)
 	}
 	for i, s := range said {
-		if s.Status != broker.PushQueued {
+		if s.Status != produce.PushQueued {
 			return fmt.Errorf("push of a new id: %+v", s)
 		}
 		if isExact(queue) {
@@ -69,12 +73,12 @@ func (x *stress) push(rng *rand.Rand, queue string) error {
 	return nil
 }
 
-func (x *stress) pushInTxn(queue string, items []broker.PushItem) error {
-	var ops []broker.TxnOp
+func (x *stress) pushInTxn(queue string, items []produce.PushItem) error {
+	var ops []consume.TxnOp
 	for i := range items {
-		ops = append(ops, broker.TxnOp{Push: &items[i]})
+		ops = append(ops, consume.TxnOp{Push: &items[i]})
 	}
-	out, err := x.b.Transaction(context.Background(), broker.DefaultTenant, nil, ops, nil)
+	out, err := x.b.Consumer.Transaction(context.Background(), state.DefaultTenant, nil, ops, nil, consume.Riders{})
 	if tolerable(err) {
 		return nil
 	} else if err != nil || !out.Success {
@@ -92,8 +96,8 @@ func (x *stress) pushInTxn(queue string, items []broker.PushItem) error {
 func (x *stress) consume(rng *rand.Rand, queue string) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: queue, Group: stressGroups[rng.IntN(len(stressGroups))], Mode: "all",
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: queue, Group: stressGroups[rng.IntN(len(stressGroups))], Mode: "all",
 		Batch: 1 + rng.IntN(12), Partitions: 1 + rng.IntN(4), LeaseSeconds: 1 + rng.Int64N(2),
 		Wait: rng.IntN(2) == 0, TimeoutMS: 200 + rng.Int64N(3000),
 	}
@@ -107,7 +111,7 @@ func (x *stress) consume(rng *rand.Rand, queue string) error {
 		defer timer.Stop()
 	}
 	asked := x.cfg.Now()
-	res, err := x.b.Pop(ctx, req)
+	res, err := x.b.Consumer.Pop(ctx, req)
 	if cancelled && (err == nil || tolerable(err)) {
 		x.breaks.Add(1)
 	}
@@ -132,18 +136,18 @@ func (x *stress) consume(rng *rand.Rand, queue string) error {
 	}
 	if rng.IntN(20) == 0 {
 		x.ledger.ending(res)
-		x.b.GiveBack(context.Background(), res)
+		x.b.Consumer.GiveBack(context.Background(), res)
 		return nil
 	}
 	return x.settle(rng, res)
 }
 
 // settle acks the batch of a pop in one of many ways, or lets it expire.
-func (x *stress) settle(rng *rand.Rand, res *broker.PopResult) error {
+func (x *stress) settle(rng *rand.Rand, res *consume.PopResult) error {
 	ctx := context.Background()
 	n := rng.IntN(60)
 	if n == 0 {
-		if _, _, err := x.b.Extend(ctx, broker.DefaultTenant, res.LeaseID.String(), 1); err != nil {
+		if _, _, err := shortcut.Extend(ctx, x.b.Consumer, state.DefaultTenant, res.LeaseID.String(), 1); err != nil {
 			return fmt.Errorf("extend: %w", err)
 		}
 	}
@@ -152,21 +156,21 @@ func (x *stress) settle(rng *rand.Rand, res *broker.PopResult) error {
 	}
 	x.ledger.ending(res)
 	if n == 2 {
-		_, err := x.b.Release(ctx, broker.DefaultTenant, res.LeaseID.String())
+		_, err := x.b.Consumer.Release(ctx, state.DefaultTenant, res.LeaseID.String())
 		return err
 	}
-	var items []broker.AckItem
+	var items []consume.AckItem
 	for i := range res.Messages {
 		m := &res.Messages[i]
-		it := broker.AckItem{
-			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: broker.Completed, DelayMS: -1,
+		it := consume.AckItem{
+			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: consume.Completed, DelayMS: -1,
 		}
 		if rng.IntN(15) == 0 {
-			it.Signal = broker.Retry + broker.Signal(rng.IntN(2))
+			it.Signal = consume.Retry + consume.Signal(rng.IntN(2))
 		}
 		items = append(items, it)
 	}
-	said, err := x.b.Ack(ctx, broker.DefaultTenant, res.Group, items)
+	said, err := x.b.Consumer.Ack(ctx, state.DefaultTenant, res.Group, items)
 	if tolerable(err) {
 		return nil
 	} else if err != nil {
@@ -187,7 +191,7 @@ func (x *stress) cancelStorm() {
 			at := groupKey{queueName(exactQueue, i), fmt.Sprint("p", p), ""}
 			for range 5 {
 				id := x.ledger.newID()
-				said, err := x.b.Push(ctx, broker.DefaultTenant, nil, []broker.PushItem{{
+				said, err := x.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, []produce.PushItem{{
 					Queue: at.queue, Partition: at.part, TxnID: []byte(id), Payload: []byte(`"` + strings.Repeat("x", 500) + `"`),
 				}})
 				x.must(err)
@@ -216,12 +220,12 @@ func (x *stress) leavingPop(rng *rand.Rand) error {
 	defer cancel()
 	timer := time.AfterFunc(time.Duration(rng.Int64N(int64(400*time.Microsecond))), cancel)
 	defer timer.Stop()
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: queueName(exactQueue, rng.IntN(x.queues)), Group: stressGroups[rng.IntN(len(stressGroups))],
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: queueName(exactQueue, rng.IntN(x.queues)), Group: stressGroups[rng.IntN(len(stressGroups))],
 		Mode: "all", Batch: 1 + rng.IntN(12), Partitions: 1 + rng.IntN(8), LeaseSeconds: 1, Wait: rng.IntN(2) == 0, TimeoutMS: 1000,
 	}
 	asked := x.cfg.Now()
-	res, err := x.b.Pop(ctx, req)
+	res, err := x.b.Consumer.Pop(ctx, req)
 	if tolerable(err) || err == nil && len(res.Messages) == 0 {
 		x.breaks.Add(1)
 		return nil
@@ -232,6 +236,6 @@ func (x *stress) leavingPop(rng *rand.Rand) error {
 		return err
 	}
 	x.ledger.ending(res)
-	_, err = x.b.Release(context.Background(), broker.DefaultTenant, res.LeaseID.String())
+	_, err = x.b.Consumer.Release(context.Background(), state.DefaultTenant, res.LeaseID.String())
 	return err
 }

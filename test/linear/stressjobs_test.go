@@ -12,8 +12,12 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 	"queend/test/harness"
+	"queend/test/shortcut"
 )
 
 const (
@@ -55,7 +59,7 @@ func (x *jobStress) run() {
 	defer func() { x.must(x.b.Close(context.Background())) }()
 	defer x.crew.Wait()
 	defer x.stop.Store(true)
-	x.must(x.configure(x.Context(), jobQueue, []broker.Setting{
+	x.must(x.configure(x.Context(), jobQueue, []state.Setting{
 		{Name: "delivery", Text: "parallel"},
 		{Name: "priorities", Bool: x.seed&withPriorities != 0},
 		number64("retryLimit", 1<<20), number64("leaseTime", 3600),
@@ -74,39 +78,39 @@ func (x *jobStress) run() {
 	for range 5 {
 		from := x.cfg.Now()
 		x.push(jobWorkers)
-		x.seek(broker.SeekTarget{ToEnd: true})
+		x.seek(admin.SeekTarget{ToEnd: true})
 		x.flush()
-		x.withWorkers(func() { x.seek(broker.SeekTarget{At: from}) }, x.takeOne)
+		x.withWorkers(func() { x.seek(admin.SeekTarget{At: from}) }, x.takeOne)
 		x.withWorkers(func() { x.push(jobWorkers) }, x.takeOne)
 	}
 }
 
-func (x *jobStress) seek(to broker.SeekTarget) {
-	_, err := x.b.SeekQueue(x.Context(), broker.DefaultTenant, "g", jobQueue, to)
+func (x *jobStress) seek(to admin.SeekTarget) {
+	_, err := shortcut.SeekQueue(x.Context(), x.b.Admin, state.DefaultTenant, "g", jobQueue, to)
 	x.must(err)
 }
 
 // flush moves all jobs to disk, by overfilling the tail.
 func (x *jobStress) flush() {
-	filler := broker.PushItem{Queue: "filler", Payload: fmt.Appendf(nil, `"%*s"`, int(x.cfg.TailBytes), "")}
-	_, err := x.b.Push(x.Context(), broker.DefaultTenant, nil, []broker.PushItem{filler})
+	filler := produce.PushItem{Queue: "filler", Payload: fmt.Appendf(nil, `"%*s"`, int(x.cfg.TailBytes), "")}
+	_, err := x.b.Producer.Push(x.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{filler})
 	x.must(err)
 	x.must(x.b.Maintain())
 }
 
 // push pushes jobs for the group. If that has a filter, others lie between them.
 func (x *jobStress) push(n int) {
-	var items []broker.PushItem
+	var items []produce.PushItem
 	for range n {
 		x.pushed++
-		item := broker.PushItem{Queue: jobQueue, TxnID: []byte(strconv.Itoa(x.pushed))}
+		item := produce.PushItem{Queue: jobQueue, TxnID: []byte(strconv.Itoa(x.pushed))}
 		item.Payload, item.Terms.Priority = fmt.Appendf(nil, `{"n":1,"text":"%100d"}`, x.pushed), int32(x.pushed%5/4)
 		items = append(items, item)
 		if x.seed&withFilter != 0 && x.pushed%3 == 0 {
-			items = append(items, broker.PushItem{Queue: jobQueue, Payload: []byte(`{"n":0}`)})
+			items = append(items, produce.PushItem{Queue: jobQueue, Payload: []byte(`{"n":0}`)})
 		}
 	}
-	_, err := x.b.Push(x.Context(), broker.DefaultTenant, nil, items)
+	_, err := x.b.Producer.Push(x.Context(), nil, state.DefaultTenant, nil, items)
 	x.must(err)
 }
 
@@ -127,18 +131,18 @@ func (x *jobStress) withWorkers(supply func(), worker func(context.Context, *ran
 }
 
 // poll returns the result of a long poll, which is empty if its context has ended.
-func (x *jobStress) poll(ctx context.Context, batch int, pinned bool) *broker.PopResult {
-	req := broker.PopRequest{
-		Tenant: broker.DefaultTenant, Queue: jobQueue, Group: "g", Mode: "all", Batch: batch, Pinned: pinned,
+func (x *jobStress) poll(ctx context.Context, batch int, pinned bool) *consume.PopResult {
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: jobQueue, Group: "g", Mode: "all", Batch: batch, Pinned: pinned,
 		Wait: true, TimeoutMS: 4 * patience.Milliseconds(),
 	}
 	if x.seed&withFilter != 0 {
 		req.Where = "data.n = 1"
 	}
-	res, err := x.b.Pop(ctx, req)
+	res, err := x.b.Consumer.Pop(ctx, req)
 	if err != nil {
 		assert.Check(x, ctx.Err() != nil, "pop: %v", err)
-		return &broker.PopResult{}
+		return &consume.PopResult{}
 	}
 	for _, m := range res.Messages {
 		state, taken := x.states.LoadOrStore(string(m.TxnID), "running")
@@ -164,25 +168,25 @@ func (x *jobStress) work(ctx context.Context, rng *rand.Rand) {
 		for _, m := range res.Messages {
 			x.states.Delete(string(m.TxnID))
 		}
-		released, err := x.b.Release(x.Context(), broker.DefaultTenant, res.LeaseID.String())
+		released, err := x.b.Consumer.Release(x.Context(), state.DefaultTenant, res.LeaseID.String())
 		assert.Check(x, err == nil && released == len(res.Messages), "%d jobs are released: %v", released, err)
 		return
 	}
 	for _, i := range rng.Perm(len(res.Messages)) {
 		m := res.Messages[i]
-		item := broker.AckItem{TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String()}
+		item := consume.AckItem{TxnID: m.TxnID, Partition: m.JobHandle.String(), Lease: res.LeaseID.String()}
 		if rng.IntN(10) == 0 {
 			item.Partition = m.PartitionUUID.String()
 		}
 		if rng.IntN(8) == 0 {
-			item.Signal, item.DelayMS = broker.Failed, rng.Int64N(10)
+			item.Signal, item.DelayMS = consume.Failed, rng.Int64N(10)
 			x.states.Delete(string(m.TxnID))
 		} else {
-			item.Signal, item.DelayMS = broker.Completed, -1
+			item.Signal, item.DelayMS = consume.Completed, -1
 			x.states.Store(string(m.TxnID), "done")
 			x.completed.Add(1)
 		}
-		got, err := x.b.Ack(x.Context(), broker.DefaultTenant, "g", []broker.AckItem{item})
+		got, err := x.b.Consumer.Ack(x.Context(), state.DefaultTenant, "g", []consume.AckItem{item})
 		assert.Check(x, err == nil && got[0].Success && !got[0].Noop, "ack %s gets %+v: %v", m.TxnID, got, err)
 	}
 }

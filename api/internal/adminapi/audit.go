@@ -7,7 +7,9 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 )
 
 // auditEntry is one administrative change.
@@ -35,7 +37,7 @@ var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.An
 
 func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	q := &r.Query
-	filter := broker.AuditQuery{
+	filter := telemetry.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
 		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
 		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),
@@ -50,7 +52,7 @@ func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.Audit(ctx, filter)
+	found, err := r.Broker.Telemetry.Audit(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +71,7 @@ func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 
 // auditConfigure gives the audit entry of a configure the new value of every option that changed.
 // SDKs repeat their configure at every start, so one that changes nothing is not recorded.
-func auditConfigure(r *httpx.Request, out *broker.Configured) {
+func auditConfigure(r *httpx.Request, out *admin.Configured) {
 	r.Unchanged = !out.Created && len(out.Changed) == 0
 	r.AuditDetails = map[string]any{}
 	if out.Created {
@@ -81,15 +83,15 @@ func auditConfigure(r *httpx.Request, out *broker.Configured) {
 }
 
 // configuredValue returns nil for an option that is not shown because it is back at its default.
-func configuredValue(out *broker.Configured, name string) any {
-	i := slices.IndexFunc(out.Options, func(o broker.OptionValue) bool { return o.Name == name })
+func configuredValue(out *admin.Configured, name string) any {
+	i := slices.IndexFunc(out.Options, func(o state.OptionValue) bool { return o.Name == name })
 	if i < 0 {
 		return nil
 	}
 	switch o := &out.Options[i]; o.Kind {
-	case broker.OptionBool:
+	case state.OptionBool:
 		return o.Bool
-	case broker.OptionInt:
+	case state.OptionInt:
 		return o.Int
 	default:
 		return httpx.ShortDetail(o.Text)

@@ -11,7 +11,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 	"queend/internal/backup/archive"
-	"queend/internal/broker"
+	"queend/internal/store"
 )
 
 // BackupRequest is the optional body of POST /internal/backup.
@@ -82,7 +82,7 @@ type backupSink struct {
 	w     *archive.Writer
 }
 
-func (s *backupSink) Begin(m broker.Moment) (err error) {
+func (s *backupSink) Begin(m store.Moment) (err error) {
 	close(s.begun)
 	s.w, err = archive.NewWriter(s.pipe, archive.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 	return err

@@ -4,7 +4,9 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/backup/offload"
+	"queend/internal/backup/ship"
+	"queend/internal/state"
 )
 
 // bucketPage describes the continuous backup (OS34). It leaves out what does not exist yet.
@@ -41,7 +43,7 @@ type offloadPage struct {
 	Error         string   `json:"error,omitempty"`
 }
 
-func offloadPageOf(s broker.OffloadStatus) offloadPage {
+func offloadPageOf(s offload.Status) offloadPage {
 	page := offloadPage{
 		ColdBytes: s.ColdBytes, Objects: s.Objects, ObjectBytes: s.ObjectBytes, EligibleBytes: s.EligibleBytes, Files: s.Files,
 		Marks: s.Kept.Marks, KeptBytes: s.Kept.Bytes, LostObjects: s.LostObjects, Lost: s.Lost, Error: s.Error,
@@ -52,10 +54,10 @@ func offloadPageOf(s broker.OffloadStatus) offloadPage {
 	return page
 }
 
-func bucketPageOf(s broker.BucketStatus, offloaded broker.OffloadStatus) *bucketPage {
+func bucketPageOf(s ship.Status, offloaded offload.Status) *bucketPage {
 	page := &bucketPage{
 		Enabled: s.URL != "", URL: s.URL, Checking: s.Checking, Reaches: httpx.Instant(s.Reaches),
-		Lag:    httpx.Rounded(float64(s.Lag) / float64(broker.Second)),
+		Lag:    httpx.Rounded(float64(s.Lag) / float64(state.Second)),
 		BaseAt: httpx.Instant(s.BaseAt), BaseBytes: s.BaseBytes,
 		GapAt: httpx.Instant(s.GapAt), Forked: s.Forked, Error: s.Error, Finding: s.Finding,
 		Offload: offloadPageOf(offloaded),
@@ -73,7 +75,7 @@ var _ = Routes.Add("GET /api/v1/system/bucket", httpx.AdminOnly, httpx.BrokerWid
 	httpx.Strict)
 
 func getBucket(_ context.Context, r *httpx.Request) (*bucketPage, error) {
-	return bucketPageOf(r.Broker.BucketStatus(), r.Broker.OffloadStatus()), nil
+	return bucketPageOf(r.Broker.Shipper.Status(), r.Broker.Offloader.Status()), nil
 }
 
 var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, httpx.BrokerWide,
@@ -81,8 +83,8 @@ var _ = Routes.Add("POST /api/v1/system/bucket/new-timeline", httpx.AdminOnly, h
 	httpx.Strict)
 
 func newTimeline(ctx context.Context, r *httpx.Request) (*bucketPage, error) {
-	s, err := r.Broker.NewTimeline(ctx)
-	return bucketPageOf(s, r.Broker.OffloadStatus()), err
+	s, err := r.Broker.Shipper.NewTimeline(ctx)
+	return bucketPageOf(s, r.Broker.Offloader.Status()), err
 }
 
 type holdReleased struct {
@@ -95,7 +97,7 @@ var _ = Routes.Add("POST /api/v1/system/maintenance/release", httpx.AdminOnly, h
 
 // releaseHold follows OS15. Only a restore begins a hold, so none can appear after the check.
 func releaseHold(ctx context.Context, r *httpx.Request) (*holdReleased, error) {
-	s, err := r.Broker.MaintenanceStatus(ctx)
+	s, err := r.Broker.Admin.MaintenanceStatus(ctx)
 	if err == nil && s.Held {
 		_, err = r.Broker.ReleaseHold(ctx)
 	}

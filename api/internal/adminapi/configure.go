@@ -11,7 +11,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -22,7 +23,8 @@ var _ = Routes.Add("POST /api/v1/configure", httpx.ReadWrite, httpx.ByHandler, h
 
 // configure follows docs/rules/rules.md, S5.
 func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
-	c, warnings, err := decodeConfigure(r.JSONBody(), r.Top(), r.Broker.MergesByDefault())
+	mergesByDefault := r.Broker.Engine.Config.APIDefaults >= 2
+	c, warnings, err := decodeConfigure(r.JSONBody(), r.Top(), mergesByDefault)
 	switch {
 	case errors.As(err, new(*modeError)):
 		return nil, httpx.Invalid(err.Error())
@@ -32,7 +34,7 @@ func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 		return nil, httpx.ErrResponded
 	}
 	c.Tenant = r.Tenant
-	out, err := r.Broker.Configure(ctx, c)
+	out, err := r.Broker.Admin.Configure(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +43,7 @@ func configure(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	return func(dst []byte) []byte { return appendConfigured(dst, &c, &out) }, nil
 }
 
-func appendConfigured(dst []byte, c *broker.Configure, out *broker.Configured) []byte {
+func appendConfigured(dst []byte, c *admin.Configure, out *admin.Configured) []byte {
 	dst = fmt.Appendf(dst, `{"configured":%t`, !c.DryRun)
 	if c.DryRun {
 		dst = httpx.AppendBool(dst, "dryRun", true)
@@ -59,14 +61,14 @@ func appendConfigured(dst []byte, c *broker.Configure, out *broker.Configured) [
 }
 
 // appendOptions writes the options as an object.
-func appendOptions(dst []byte, options []broker.OptionValue) []byte {
+func appendOptions(dst []byte, options []state.OptionValue) []byte {
 	dst = append(dst, '{')
 	for i, o := range options {
 		at := len(dst)
 		switch o.Kind {
-		case broker.OptionBool:
+		case state.OptionBool:
 			dst = httpx.AppendBool(dst, o.Name, o.Bool)
-		case broker.OptionText:
+		case state.OptionText:
 			dst = httpx.AppendText(dst, o.Name, o.Text)
 		default:
 			dst = httpx.AppendInt(dst, o.Name, o.Int)
@@ -87,11 +89,11 @@ func (e *modeError) Error() string {
 
 // configureBody collects the members of a configure request.
 type configureBody struct {
-	c        broker.Configure
+	c        admin.Configure
 	at       httpx.Place // of the top level
 	hasQueue bool
-	nested   []broker.Setting // inside "options"
-	top      []broker.Setting // at the top level
+	nested   []state.Setting // inside "options"
+	top      []state.Setting // at the top level
 	hasNest  bool
 	warnings []string // about members that are ignored
 }
@@ -109,12 +111,12 @@ func (b *configureBody) ignore(at httpx.Place, name string) error {
 
 // decodeConfigure reads the body. merge applies if it names no mode. The warnings name the members
 // that are ignored.
-func decodeConfigure(body []byte, top httpx.Place, merge bool) (c broker.Configure, warnings []string, err error) {
+func decodeConfigure(body []byte, top httpx.Place, merge bool) (c admin.Configure, warnings []string, err error) {
 	s, err := httpx.ScanObject(body, httpx.ErrObject)
 	if err != nil {
 		return c, nil, err
 	}
-	b := configureBody{c: broker.Configure{Merge: merge}, at: top}
+	b := configureBody{c: admin.Configure{Merge: merge}, at: top}
 	err = s.Object(func(key []byte) error { return b.member(&s, string(key)) })
 	if err == nil {
 		err = s.End()
@@ -212,33 +214,33 @@ func (b *configureBody) resolve() error {
 
 // readSetting reads one option. An unknown one causes a warning, except that "from" is an error: it
 // requests a queue that is fed by other queues, and a plain queue would stay empty.
-func (b *configureBody) readSetting(s *jsonscan.Scanner, at httpx.Place, name string, into *[]broker.Setting) error {
+func (b *configureBody) readSetting(s *jsonscan.Scanner, at httpx.Place, name string, into *[]state.Setting) error {
 	v, err := s.Value()
-	kind := broker.KindOf(name)
+	kind := state.KindOf(name)
 	switch {
 	case err != nil:
 		return err
-	case kind == broker.OptionNone && v.Kind == jsonscan.Null:
+	case kind == state.OptionNone && v.Kind == jsonscan.Null:
 		return nil
 	case name == "dryRun", name == "preset":
 		return errors.New(name + " must be next to options, not inside it")
 	case name == "from":
 		return errors.New("from is not supported by this broker")
-	case kind == broker.OptionNone:
+	case kind == state.OptionNone:
 		return b.ignore(at, name)
 	}
-	set := broker.Setting{Name: name, Null: v.Kind == jsonscan.Null}
+	set := state.Setting{Name: name, Null: v.Kind == jsonscan.Null}
 	if !set.Null {
 		switch kind {
-		case broker.OptionInt:
+		case state.OptionInt:
 			if httpx.ReadInt(name, v, &set.Int) != nil {
 				return fmt.Errorf("%s must be a whole number", name)
 			}
-		case broker.OptionBool:
+		case state.OptionBool:
 			if set.Bool, err = v.Bool(); err != nil {
 				return fmt.Errorf("%s must be true or false", name)
 			}
-		case broker.OptionText:
+		case state.OptionText:
 			text, err := v.Name()
 			if err != nil {
 				return fmt.Errorf("%s must be a string: %w", name, err)

@@ -13,6 +13,8 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/deadletter"
 	"queend/internal/queue/origin"
 )
 
@@ -23,9 +25,9 @@ const (
 )
 
 // readDeadLetterFilters reads the filters of a listing or a purge (docs/rules/rules.md, S6, A4).
-func readDeadLetterFilters(r *httpx.Request) broker.DeadLetterQuery {
+func readDeadLetterFilters(r *httpx.Request) deadletter.DeadLetterQuery {
 	q := &r.Query
-	return broker.DeadLetterQuery{
+	return deadletter.DeadLetterQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: q.Text("consumerGroup", ""),
 		Partition: q.Text("partition", ""), ErrorContains: string(q.Args.Peek("errorContains")),
 		From: q.Time("from", 0), To: q.Time("to", 0),
@@ -42,14 +44,14 @@ func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, err
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	page, err := r.Broker.DeadLetters(ctx, filter)
+	page, err := r.Broker.DeadLetters.DeadLetters(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
 	clock := r.Clock()
 	return func(_ context.Context, o *httpx.Output) error {
 		o.Text(`{"messages":[`)
-		err := httpx.AppendEach(o, page.Letters, func(dst []byte, l *broker.DeadLetter) []byte {
+		err := httpx.AppendEach(o, page.Letters, func(dst []byte, l *deadletter.DeadLetter) []byte {
 			shown := *l
 			if originalIDs {
 				shown.Headers = origin.Add(l.Headers, l.MessageID)
@@ -62,7 +64,7 @@ func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, err
 	}, nil
 }
 
-func appendDeadLetter(dst []byte, clock broker.Clock, l *broker.DeadLetter) []byte {
+func appendDeadLetter(dst []byte, clock broker.Clock, l *deadletter.DeadLetter) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(l.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", string(l.TxnID))
@@ -122,8 +124,8 @@ func retryMessage(ctx context.Context, r *httpx.Request, body *retryBody) (httpx
 	if err != nil {
 		return nil, noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
 	}
-	to := broker.ReplayTarget{Payload: string(body.Payload), OnlyGroup: body.OnlyGroup}
-	out, err := r.Broker.ReplayByAddressTo(ctx, r.Tenant, id, []byte(txn), to, r.Producer)
+	to := deadletter.ReplayTarget{Payload: string(body.Payload), OnlyGroup: body.OnlyGroup}
+	out, err := r.Broker.DeadLetters.ReplayByAddress(ctx, r.Tenant, id, []byte(txn), to, r.Producer)
 	switch {
 	case isNotFound(err):
 		return nil, noDeadLetterAt(r, pid, txn, OnlyDeadLetters)
@@ -149,7 +151,7 @@ func deleteMessage(ctx context.Context, r *httpx.Request) (*addressDeleted, erro
 	pid, txn := r.Param("pid"), r.Param("txn")
 	removed := 0
 	if id, err := queend.ParseID(pid); err == nil {
-		if removed, err = r.Broker.DeleteAddress(ctx, r.Tenant, id, []byte(txn)); err != nil {
+		if removed, err = r.Broker.DeadLetters.DeleteAddress(ctx, r.Tenant, id, []byte(txn)); err != nil {
 			return nil, err
 		}
 	}
@@ -181,8 +183,8 @@ func noDeadLetterAt(r *httpx.Request, pid, txn, message string) error {
 }
 
 func isNotFound(err error) bool {
-	var refused *broker.Refusal
-	return errors.As(err, &refused) && refused.Code == broker.CodeNotFound
+	var refused *engine.Refusal
+	return errors.As(err, &refused) && refused.Code == engine.CodeNotFound
 }
 
 // NoDeadLetterToDelete is the 404 for deleting an unknown dead letter.
@@ -207,7 +209,7 @@ func deleteDeadLetter(ctx context.Context, r *httpx.Request) (*deadLetterDeleted
 	text := r.Param("id")
 	found := false
 	if id, err := queend.ParseID(text); err == nil {
-		if found, err = r.Broker.DeleteDeadLetter(ctx, r.Tenant, id); err != nil {
+		if found, err = r.Broker.DeadLetters.DeleteDeadLetter(ctx, r.Tenant, id); err != nil {
 			return nil, err
 		}
 	}
@@ -243,11 +245,11 @@ func purgeDeadLetters(ctx context.Context, r *httpx.Request) (*deadLettersPurged
 	out := deadLettersPurged{Success: true, Queue: *filter.Queue, DryRun: dryRun}
 	var err error
 	if dryRun {
-		var page broker.DeadLetterPage
-		page, err = r.Broker.DeadLetters(ctx, filter)
+		var page deadletter.DeadLetterPage
+		page, err = r.Broker.DeadLetters.DeadLetters(ctx, filter)
 		out.Matched = &page.Total
 	} else {
-		out.Deleted, err = r.Broker.DeleteDeadLetters(ctx, filter)
+		out.Deleted, err = r.Broker.DeadLetters.DeleteDeadLetters(ctx, filter)
 	}
 	if err != nil {
 		return nil, err
@@ -293,15 +295,15 @@ func replayDeadLetters(ctx context.Context, r *httpx.Request, body *bulkReplayBo
 	case !r.MayUse(*body.Queue):
 		return nil, httpx.ErrResponded
 	}
-	filter := broker.DeadLetterQuery{
+	filter := deadletter.DeadLetterQuery{
 		Tenant: r.Tenant, Queue: body.Queue, Group: body.Group, Partition: body.Partition,
 		ErrorContains: string(body.Contains), From: int64(body.From), Limit: int(min(body.Limit, 1<<31-1)),
 	}
 	if body.To != nil {
 		filter.To = httpx.TimeBound(int64(*body.To))
 	}
-	replay := broker.BulkReplay{Query: filter, OnlyGroup: body.OnlyGroup, DryRun: body.DryRun, Producer: r.Producer}
-	sum, err := r.Broker.ReplayMatches(ctx, replay)
+	replay := deadletter.BulkReplay{Query: filter, OnlyGroup: body.OnlyGroup, DryRun: body.DryRun, Producer: r.Producer}
+	sum, err := r.Broker.DeadLetters.ReplayMatches(ctx, replay)
 	if err != nil {
 		return nil, replayRefused(r, err)
 	}
@@ -330,7 +332,7 @@ var _ = Routes.Add("POST /api/v1/dlq/:id/replay", httpx.ReadWrite, httpx.ByHandl
 	httpx.AnswerBody("replay", replayDeadLetter), httpx.Strict|httpx.OptionalBody|httpx.NullBody, replayAudit)
 
 func replayDeadLetter(ctx context.Context, r *httpx.Request, body *replayBody) (httpx.Appended, error) {
-	to := broker.ReplayTarget{
+	to := deadletter.ReplayTarget{
 		Queue: (*string)(body.Queue), Partition: (*string)(body.Partition),
 		Payload: string(body.Payload), OnlyGroup: body.OnlyGroup,
 	}
@@ -341,7 +343,7 @@ func replayDeadLetter(ctx context.Context, r *httpx.Request, body *replayBody) (
 	if err != nil {
 		return nil, deadLetterGone(r)
 	}
-	out, err := r.Broker.ReplayByID(ctx, r.Tenant, id, to, r.Producer)
+	out, err := r.Broker.DeadLetters.ReplayByID(ctx, r.Tenant, id, to, r.Producer)
 	switch {
 	case isNotFound(err):
 		return nil, deadLetterGone(r)
@@ -371,7 +373,7 @@ func replayRefused(r *httpx.Request, err error) error {
 	r.Code = code
 	r.WriteJSON(status, func(dst []byte) []byte {
 		dst = append(dst, `{"success":false`...)
-		if code == string(broker.CodeMaintenance) {
+		if code == string(engine.CodeMaintenance) {
 			dst = httpx.AppendText(dst, "result", "maintenance")
 		}
 		dst = httpx.AppendText(dst, "error", text)
@@ -381,7 +383,7 @@ func replayRefused(r *httpx.Request, err error) error {
 	return httpx.ErrResponded
 }
 
-func replayed(out *broker.Replayed) httpx.Appended {
+func replayed(out *deadletter.Replayed) httpx.Appended {
 	return func(dst []byte) []byte {
 		dst = append(dst, `{"success":true`...)
 		dst = httpx.AppendText(dst, "queue", out.Push.Queue)

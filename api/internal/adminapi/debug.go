@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 const (
@@ -22,7 +23,7 @@ const (
 	scrapeWait = 2 * time.Second
 )
 
-var errDebugBusy = &broker.Refusal{Code: broker.CodeConflict, Text: "another debug archive is being made"}
+var errDebugBusy = &engine.Refusal{Code: engine.CodeConflict, Text: "another debug archive is being made"}
 
 // The route has no Audit, because it must work without the state lock and the disk.
 var _ = Routes.Add("GET /internal/debug", httpx.AdminOnly, httpx.BrokerWide, httpx.Plain(sendDebugArchive),
@@ -42,7 +43,7 @@ func sendDebugArchive(r *httpx.Request) {
 		return
 	}
 	defer r.Server.Debugging.Unlock()
-	r.RequestedWait = seconds * broker.Second
+	r.RequestedWait = seconds * state.Second
 	gone, stop := r.WatchHangup()
 	defer stop()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -8,7 +8,10 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // The routes in this file discard messages that were not consumed. They reject a null member,
@@ -51,21 +54,21 @@ func purgeQueue(ctx context.Context, r *httpx.Request, body *purgeRequest) (*que
 	if err != nil {
 		return nil, err
 	}
-	req := broker.PurgeRequest{
+	req := admin.PurgeRequest{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Before: (*int64)(body.Before),
 		Prefix: prefix, DryRun: body.DryRun,
 	}
 	if body.Timers && !body.DryRun {
-		thaw := r.Broker.FreezeQueue(req.Tenant, req.Queue)
+		thaw := r.Broker.Engine.Freeze(state.QueueKey{Tenant: req.Tenant, Name: req.Queue})
 		defer thaw()
 	}
-	selection := broker.TimerSelection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
+	selection := timer.Selection{Tenant: req.Tenant, Queue: req.Queue, Before: req.Before, DryRun: req.DryRun}
 	settled, before, err := settleTimers(ctx, r, body.Timers, selection, "push to the queue")
 	if err != nil {
 		return nil, err
 	}
-	res, err := r.Broker.Purge(ctx, req)
-	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound && settled.Cancelled > 0 {
+	res, err := r.Broker.Admin.Purge(ctx, req)
+	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Code == engine.CodeNotFound && settled.Cancelled > 0 {
 		res.Before, err = before, nil // only a firing would have created the queue
 	}
 	out := queuePurged{true, req.Queue, req.DryRun, res.Messages, res.Partitions, "", settled}
@@ -97,11 +100,11 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions
 	httpx.Audit{Action: "group.skip", Details: "offset transactionId deadLetterId dryRun"})
 
 func skipMessage(ctx context.Context, r *httpx.Request, body *skipRequest) (*messageSkipped, error) {
-	req := broker.SkipRequest{
-		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), broker.DefaultPartition),
+	req := admin.SkipRequest{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r), Partition: cmp.Or(r.Param("partition"), state.DefaultPartition),
 		Offset: (*queend.Offset)(body.Offset), DeadLetter: body.DeadLetter, DryRun: body.DryRun,
 	}
-	res, err := r.Broker.Skip(ctx, req)
+	res, err := r.Broker.Admin.Skip(ctx, req)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/erase"
 )
 
 type eraseRequest struct {
@@ -40,10 +40,10 @@ func eraseQueue(ctx context.Context, r *httpx.Request, body *eraseRequest) (*que
 	if err != nil {
 		return nil, err
 	}
-	req := broker.EraseRequest{
+	req := erase.Request{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Partition: body.Partition, Prefix: prefix, DryRun: body.DryRun,
 	}
-	res, err := r.Broker.Erase(ctx, req)
+	res, err := r.Broker.Eraser.Erase(ctx, req)
 	out := queueErased{
 		Success: true, Queue: req.Queue, DryRun: req.DryRun, Partitions: res.Partitions, Messages: res.Messages,
 		DeadLetters: res.DeadLetters, Timers: res.Timers, Results: res.Results, Traces: res.Traces,
@@ -88,7 +88,7 @@ func showErasure(ctx context.Context, r *httpx.Request) (*erasureStatus, error) 
 	if err != nil {
 		return nil, httpx.Invalid("the id of an erasure is the number that its request has returned")
 	}
-	status, err := r.Broker.ErasureStatus(ctx, r.Tenant, r.Param("queue"), id)
+	status, err := r.Broker.Eraser.Status(ctx, r.Tenant, r.Param("queue"), id)
 	out := erasureStatus{Done: status.Done, Doing: status.Doing, Pending: []erasingMember{}}
 	for _, m := range status.Pending {
 		out.Pending = append(out.Pending, erasingMember{m.ID, m.Address, m.Reachable, m.Doing})

@@ -7,7 +7,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // filterText is a filter in a body: a string in either form, or the list form itself. The broker parses it.
@@ -40,8 +40,8 @@ func setFilter(ctx context.Context, r *httpx.Request, body *subscriptionBody) (*
 	}
 	group := groupParam(r)
 	r.AuditDetails = map[string]any{"where": httpx.ShortDetail(string(body.Where))}
-	err := r.Broker.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))
-	if refusal, ok := errors.AsType[*broker.Refusal](err); ok && refusal.Code == broker.CodeNotFound {
+	err := r.Broker.Admin.SetFilter(ctx, r.Tenant, *body.Queue, group, string(body.Where))
+	if refusal, ok := errors.AsType[*engine.Refusal](err); ok && refusal.Code == engine.CodeNotFound {
 		r.Code = string(refusal.Code)
 		return nil, r.Fail(fasthttp.StatusNotFound, NoFilterToReplace{Error: refusal.Text, Code: r.Code})
 	}

@@ -6,12 +6,14 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 )
 
 const flowPath = "/api/v1/consumer-groups/:group/queues/:queue/flow"
 
-func flowTarget(r *httpx.Request) broker.FlowTarget {
-	return broker.FlowTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r)}
+func flowTarget(r *httpx.Request) admin.FlowTarget {
+	return admin.FlowTarget{Tenant: r.Tenant, Queue: r.Param("queue"), Group: groupParam(r)}
 }
 
 // flowStatus is empty if the group has no policy.
@@ -38,25 +40,25 @@ type limitsShown struct {
 	Lifted      []string  `json:"lifted,omitempty"` // the limits of the policy from which an override frees its key
 }
 
-func showRate(r broker.FlowRate) rateShown {
+func showRate(r state.FlowRate) rateShown {
 	if r.Messages <= 0 {
 		return rateShown{}
 	}
 	return rateShown{r.Messages, r.PerSeconds, r.Burst}
 }
 
-func showLimits(l broker.KeyLimits) limitsShown {
+func showLimits(l state.KeyLimits) limitsShown {
 	out := limitsShown{Concurrency: max(l.Concurrency, 0), Rate: showRate(l.Rate), Weight: l.Weight}
-	if l.Concurrency == broker.Lifted {
+	if l.Concurrency == state.Lifted {
 		out.Lifted = append(out.Lifted, "concurrency")
 	}
-	if l.Rate.Messages == broker.Lifted {
+	if l.Rate.Messages == state.Lifted {
 		out.Lifted = append(out.Lifted, "rate")
 	}
 	return out
 }
 
-func showFlow(s broker.FlowStatus) *flowStatus {
+func showFlow(s admin.FlowStatus) *flowStatus {
 	p := s.Policy
 	if p == nil {
 		return &flowStatus{}
@@ -76,7 +78,7 @@ var _ = Routes.Add("PUT "+flowPath, httpx.ReadWrite, httpx.ByPath, httpx.AnswerB
 
 func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStatus, error) {
 	at := flowTarget(r)
-	status, err := r.Broker.SetFlow(ctx, at, body.policy())
+	status, err := r.Broker.Admin.SetFlow(ctx, at, body.policy())
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +101,7 @@ func setFlow(ctx context.Context, r *httpx.Request, body *flowPolicy) (*flowStat
 var _ = Routes.Add("GET "+flowPath, httpx.ReadOnly, httpx.ByPath, httpx.Answer("flow", getFlow), httpx.Strict)
 
 func getFlow(ctx context.Context, r *httpx.Request) (*flowStatus, error) {
-	status, err := r.Broker.Flow(ctx, flowTarget(r))
+	status, err := r.Broker.Admin.Flow(ctx, flowTarget(r))
 	return showFlow(status), err
 }
 
@@ -116,7 +118,7 @@ func listFlowGroups(ctx context.Context, r *httpx.Request) (*flowGroups, error) 
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	groups, more, err := r.Broker.FlowGroups(ctx, r.Tenant, r.Param("queue"), after, limit)
+	groups, more, err := r.Broker.Admin.FlowGroups(ctx, r.Tenant, r.Param("queue"), after, limit)
 	out := &flowGroups{Groups: append([]string{}, groups...)}
 	if more {
 		out.Next = &groups[len(groups)-1]
@@ -133,7 +135,7 @@ var _ = Routes.Add("DELETE "+flowPath, httpx.ReadWrite, httpx.ByPath, httpx.Answ
 	httpx.Audit{Action: "flow.delete", Effect: "existed"})
 
 func deleteFlow(ctx context.Context, r *httpx.Request) (*flowDeleted, error) {
-	existed, err := r.Broker.DeleteFlow(ctx, flowTarget(r))
+	existed, err := r.Broker.Admin.DeleteFlow(ctx, flowTarget(r))
 	return &flowDeleted{true, existed}, err
 }
 
@@ -147,7 +149,7 @@ type flowKey struct {
 	Override limitsShown    `json:"override,omitzero"`
 }
 
-func showKey(clock broker.Clock, k *broker.FlowKey) *flowKey {
+func showKey(clock broker.Clock, k *admin.FlowKey) *flowKey {
 	out := &flowKey{Key: k.Name, Ready: k.Ready, Leased: k.Leased, Override: showLimits(k.Override)}
 	if k.HasRate {
 		out.Tokens = &k.Tokens
@@ -178,7 +180,7 @@ func listFlowKeys(ctx context.Context, r *httpx.Request) (*flowKeys, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	keys, more, err := r.Broker.FlowKeys(ctx, flowTarget(r), after, limit)
+	keys, more, err := r.Broker.Admin.FlowKeys(ctx, flowTarget(r), after, limit)
 	out := &flowKeys{Keys: make([]flowKey, len(keys))}
 	for i := range keys {
 		out.Keys[i] = *showKey(r.Clock(), &keys[i])
@@ -193,7 +195,7 @@ const flowKeyPath = flowPath + "/keys/:key"
 
 // showChangedKey returns the response to a change of a key, and prepares its audit entry. That takes the key from
 // the path, because a request whose outcome is uncertain has no key in its response.
-func showChangedKey(r *httpx.Request, key *broker.FlowKey, err error) *flowKey {
+func showChangedKey(r *httpx.Request, key *admin.FlowKey, err error) *flowKey {
 	r.Unchanged = err == nil && key.Unchanged
 	r.AuditDetails = map[string]any{"key": httpx.ShortDetail(r.Param("key"))}
 	return showKey(r.Clock(), key)
@@ -209,7 +211,7 @@ func overrideKey(ctx context.Context, r *httpx.Request, body *keyOverride) (*flo
 	if err != nil {
 		return nil, err
 	}
-	key, err := r.Broker.OverrideKey(ctx, flowTarget(r), r.Param("key"), limits)
+	key, err := r.Broker.Admin.OverrideKey(ctx, flowTarget(r), r.Param("key"), limits)
 	out := showChangedKey(r, &key, err)
 	r.AuditDetails["override"] = out.Override
 	return out, err
@@ -230,7 +232,7 @@ var _ = Routes.Add("POST "+flowKeyPath+"/pause", httpx.ReadWrite, httpx.ByPath, 
 const maxRoutinePause = 3600
 
 func pauseKey(ctx context.Context, r *httpx.Request, body *pauseRequest) (*flowKey, error) {
-	key, err := r.Broker.PauseKey(ctx, flowTarget(r), r.Param("key"), int64(body.Seconds))
+	key, err := r.Broker.Admin.PauseKey(ctx, flowTarget(r), r.Param("key"), int64(body.Seconds))
 	out := showChangedKey(r, &key, err)
 	if body.Seconds > 0 && body.Seconds <= maxRoutinePause && !r.ByOperator() {
 		r.Unchanged = true
@@ -242,6 +244,6 @@ var _ = Routes.Add("POST "+flowKeyPath+"/resume", httpx.ReadWrite, httpx.ByPath,
 	httpx.Strict, httpx.Audit{Action: "flow.resume"})
 
 func resumeKey(ctx context.Context, r *httpx.Request) (*flowKey, error) {
-	key, err := r.Broker.ResumeKey(ctx, flowTarget(r), r.Param("key"))
+	key, err := r.Broker.Admin.ResumeKey(ctx, flowTarget(r), r.Param("key"))
 	return showChangedKey(r, &key, err), err
 }

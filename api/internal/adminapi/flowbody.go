@@ -6,7 +6,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 // These are the bodies of the flow routes. Only their types are checked here, and that no
@@ -46,7 +46,7 @@ type keyOverride struct {
 type (
 	positive     int64
 	separator    string
-	liftableRate broker.FlowRate
+	liftableRate state.FlowRate
 )
 
 func (n *positive) Decode(f httpx.Field) error {
@@ -68,7 +68,7 @@ func (l *keyLimits) Decode(f httpx.Field) error { return decodeInner(f, l) }
 
 func (r *liftableRate) Decode(f httpx.Field) error {
 	if f.Value.Kind == jsonscan.Null {
-		*r = liftableRate{Messages: broker.Lifted}
+		*r = liftableRate{Messages: state.Lifted}
 		return nil
 	}
 	var sent flowRate
@@ -89,27 +89,27 @@ func decodeInner(f httpx.Field, into any) error {
 	return nil
 }
 
-func (p *flowPolicy) policy() broker.FlowPolicy {
-	out := broker.FlowPolicy{KeySeparator: string(p.KeySeparator), Concurrency: int64(p.Concurrency), Rate: p.Rate.rate()}
+func (p *flowPolicy) policy() state.FlowPolicy {
+	out := state.FlowPolicy{KeySeparator: string(p.KeySeparator), Concurrency: int64(p.Concurrency), Rate: p.Rate.rate()}
 	if l := p.PerKey; l != nil {
-		out.PerKey = broker.KeyLimits{Concurrency: int64(l.Concurrency), Rate: l.Rate.rate(), Weight: int64(l.Weight)}
+		out.PerKey = state.KeyLimits{Concurrency: int64(l.Concurrency), Rate: l.Rate.rate(), Weight: int64(l.Weight)}
 	}
 	return out
 }
 
-func (r *flowRate) rate() broker.FlowRate {
+func (r *flowRate) rate() state.FlowRate {
 	if r == nil {
-		return broker.FlowRate{}
+		return state.FlowRate{}
 	}
-	return broker.FlowRate{Messages: int64(r.Messages), PerSeconds: int64(r.PerSeconds), Burst: int64(r.Burst)}
+	return state.FlowRate{Messages: int64(r.Messages), PerSeconds: int64(r.PerSeconds), Burst: int64(r.Burst)}
 }
 
-func (o *keyOverride) limits() (broker.KeyLimits, error) {
-	out := broker.KeyLimits{Rate: broker.FlowRate(o.Rate), Weight: int64(o.Weight)}
+func (o *keyOverride) limits() (state.KeyLimits, error) {
+	out := state.KeyLimits{Rate: state.FlowRate(o.Rate), Weight: int64(o.Weight)}
 	switch {
 	case o.Concurrency.Raw == nil:
 	case o.Concurrency.Kind == jsonscan.Null:
-		out.Concurrency = broker.Lifted
+		out.Concurrency = state.Lifted
 	default:
 		if err := (*positive)(&out.Concurrency).Decode(httpx.Field{Key: "concurrency", Value: o.Concurrency}); err != nil {
 			return out, httpx.Invalid(err.Error())

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func FuzzConfigureBody(f *testing.F) {
@@ -25,7 +25,7 @@ func FuzzConfigureBody(f *testing.F) {
 			t.Fatalf("%q was taken for JSON", body)
 		}
 		for _, s := range c.Settings {
-			if broker.KindOf(s.Name) == broker.OptionNone {
+			if state.KindOf(s.Name) == state.OptionNone {
 				t.Fatalf("%q is no option", s.Name)
 			}
 		}

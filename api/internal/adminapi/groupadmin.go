@@ -6,7 +6,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // subscriptionSet has At and Rows for a new start, and Queue and Where for a new filter.
@@ -37,12 +37,12 @@ func setSubscription(ctx context.Context, r *httpx.Request, body *subscriptionBo
 	if strings.TrimSpace(text) == "" {
 		return nil, httpx.Invalid("subscriptionTimestamp is required")
 	}
-	at, ok := broker.ParseTime(text)
+	at, ok := consume.ParseTime(text)
 	if !ok {
 		return nil, httpx.Invalid("subscriptionTimestamp is " + httpx.NotATime)
 	}
 	group := groupParam(r)
-	rows, err := r.Broker.SetSubscription(ctx, r.Tenant, group, at)
+	rows, err := r.Broker.Admin.SetSubscription(ctx, r.Tenant, group, at)
 	return &subscriptionSet{Success: true, Group: group, At: text, Rows: &rows}, err
 }
 
@@ -67,7 +67,7 @@ func deleteGroup(ctx context.Context, r *httpx.Request) (*groupDeleted, error) {
 		return nil, err
 	}
 	group, queue := groupParam(r), r.OptionalParam("queue")
-	n, existed, err := r.Broker.RemoveGroup(ctx, r.Tenant, group, queue, metadata)
+	n, existed, err := r.Broker.Admin.DeleteGroup(ctx, r.Tenant, group, queue, metadata)
 	if err != nil {
 		return nil, err
 	}

@@ -10,10 +10,12 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/state"
 )
 
 // groupParam returns the group in the path. An empty name means queue mode.
-func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), broker.QueueMode) }
+func groupParam(r *httpx.Request) string { return cmp.Or(r.Param("group"), state.QueueMode) }
 
 // GroupRow is one group on one queue in GET /api/v1/consumer-groups (docs/rules/rules.md, S7).
 type GroupRow struct {
@@ -45,18 +47,18 @@ func listGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
 	r.Stream("consumer groups", func(ctx context.Context, o *httpx.Output) error {
 		o.Text("[")
-		err := b.ScanConsumerGroups(ctx, tenant, page, func(rows []broker.GroupRow) error {
-			return httpx.EncodeEach(o, rows, func(g *broker.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
+		err := b.Query.ScanConsumerGroups(ctx, tenant, page, func(rows []query.GroupRow) error {
+			return httpx.EncodeEach(o, rows, func(g *query.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
 		})
 		o.Text("]")
 		return err
 	})
 }
 
-func groupRowOf(clock broker.Clock, g *broker.GroupRow) *GroupRow {
+func groupRowOf(clock broker.Clock, g *query.GroupRow) *GroupRow {
 	row := &GroupRow{
 		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
-		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / broker.Second,
+		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / state.Second,
 		State: string(g.State), Storage: "segments", Mode: g.Mode, Created: httpx.InstantOf(clock, g.Created),
 		Conflation: g.Conflation, Consumers: g.Consumers, Where: g.Where, Conditions: json.RawMessage(g.Conditions),
 	}
@@ -74,14 +76,14 @@ var _ = Routes.Add("GET /api/v1/consumer-groups/lagging", httpx.ReadOnly, httpx.
 	httpx.Answer("lagging", listLagging), httpx.Bulky, httpx.Params("minLagSeconds:integer")+httpx.PageParams)
 
 func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
-	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/broker.Second)
+	least := min(max(r.Query.Int("minLagSeconds", 3600), 0), math.MaxInt64/state.Second)
 	page := r.Query.OptionalPage()
 	r.Query.LimitRanking(page.Offset+1, maxLagging)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
 	page.Limit = min(page.Limit, maxLagging-page.Offset)
-	rows, total, err := r.Broker.LaggingPage(ctx, r.Tenant, least*broker.Second, page)
+	rows, total, err := r.Broker.Query.LaggingPage(ctx, r.Tenant, least*state.Second, page)
 	if err != nil {
 		return nil, err
 	}
@@ -100,8 +102,8 @@ func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	}, nil
 }
 
-func appendLagRow(dst []byte, clock broker.Clock, l *broker.LagRow) []byte {
-	seconds := *l.TimeLag / broker.Second
+func appendLagRow(dst []byte, clock broker.Clock, l *query.LagRow) []byte {
+	seconds := *l.TimeLag / state.Second
 	dst = httpx.AppendString(append(dst, `{"consumer_group":`...), l.Group)
 	dst = httpx.AppendText(dst, "queue_name", l.Queue)
 	dst = httpx.AppendText(dst, "partition_name", l.Partition)
@@ -122,7 +124,7 @@ func getGroup(r *httpx.Request) {
 	r.Stream("consumer group", func(ctx context.Context, o *httpx.Output) error {
 		var open *string // the queue whose partitions are being written
 		o.Text("{")
-		err := b.ScanGroup(ctx, tenant, group, page, func(q *broker.QueueLag) error {
+		err := b.Query.ScanGroup(ctx, tenant, group, page, func(q *query.QueueLag) error {
 			if open == nil || *open != q.Queue {
 				if open != nil {
 					o.Text("]}")
@@ -147,10 +149,10 @@ func getGroup(r *httpx.Request) {
 	})
 }
 
-func appendGroupPartition(dst []byte, l *broker.LagRow) []byte {
+func appendGroupPartition(dst []byte, l *query.LagRow) []byte {
 	seconds := int64(0)
 	if l.TimeLag != nil {
-		seconds = *l.TimeLag / broker.Second
+		seconds = *l.TimeLag / state.Second
 	}
 	dst = httpx.AppendString(append(dst, `{"partition":`...), l.Partition)
 	dst = httpx.AppendIDOrNull(dst, "workerId", l.Worker)

@@ -9,9 +9,11 @@ import (
 	"queend"
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/origin"
+	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
+	"queend/internal/state"
 )
 
 type imported struct {
@@ -25,11 +27,11 @@ type imported struct {
 }
 
 type importBody struct {
-	Queue   string                                          `json:"queue" body:"required"`
-	Groups  httpx.List[importedGroup, broker.ImportGroup]   `json:"groups,omitempty"`
-	Letters httpx.List[importedLetter, broker.ImportLetter] `json:"deadLetters,omitempty"`
+	Queue   string                                         `json:"queue" body:"required"`
+	Groups  httpx.List[importedGroup, admin.ImportGroup]   `json:"groups,omitempty"`
+	Letters httpx.List[importedLetter, admin.ImportLetter] `json:"deadLetters,omitempty"`
 
-	FlowKeys httpx.List[importedFlowKey, broker.ImportFlowKey] `json:"flowKeys,omitempty" max:"1000"`
+	FlowKeys httpx.List[importedFlowKey, admin.ImportFlowKey] `json:"flowKeys,omitempty" max:"1000"`
 
 	Annotations annotations `json:"annotations,omitempty" schema:"headers"`
 	Deleted     bool        `json:"deleted,omitempty"`
@@ -47,9 +49,9 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 	if target := r.Server.Dialect.Target(body.Annotations); target != "" && !r.MayUse(target) {
 		return nil, httpx.ErrResponded
 	}
-	in := broker.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
+	in := admin.Import{Tenant: r.Tenant, Queue: body.Queue, Groups: body.Groups, Letters: body.Letters, FlowKeys: body.FlowKeys, Annotations: body.Annotations}
 	in.Deleted = body.Deleted
-	out, err := r.Broker.Import(ctx, in)
+	out, err := r.Broker.Admin.Import(ctx, in)
 	if err == nil { // the filters are then of a bounded size
 		for i := range in.Groups {
 			// A copy must keep the filter that its source has, so this is no reason to refuse it.
@@ -62,16 +64,16 @@ func importState(ctx context.Context, r *httpx.Request, body *importBody) (*impo
 }
 
 type importedGroup struct {
-	Name       string                                          `json:"name,omitempty"`
-	Mode       string                                          `json:"mode,omitempty"`
-	Start      *httpx.Time                                     `json:"start,omitempty"`
-	Conflation bool                                            `json:"conflation,omitempty"`
-	Where      filterText                                      `json:"where,omitempty" schema:"any"`
-	Cursors    httpx.List[importedCursor, broker.ImportCursor] `json:"cursors,omitempty"`
+	Name       string                                         `json:"name,omitempty"`
+	Mode       string                                         `json:"mode,omitempty"`
+	Start      *httpx.Time                                    `json:"start,omitempty"`
+	Conflation bool                                           `json:"conflation,omitempty"`
+	Where      filterText                                     `json:"where,omitempty" schema:"any"`
+	Cursors    httpx.List[importedCursor, admin.ImportCursor] `json:"cursors,omitempty"`
 }
 
-func (g importedGroup) Check() (broker.ImportGroup, error) {
-	out := broker.ImportGroup{
+func (g importedGroup) Check() (admin.ImportGroup, error) {
+	out := admin.ImportGroup{
 		Name: g.Name, Mode: g.Mode, Start: -1, Conflation: g.Conflation, Where: string(g.Where), Cursors: g.Cursors,
 	}
 	if g.Start != nil {
@@ -86,14 +88,14 @@ type importedCursor struct {
 	From      *int64 `json:"from,omitempty"`
 }
 
-func (c importedCursor) Check() (broker.ImportCursor, error) {
+func (c importedCursor) Check() (admin.ImportCursor, error) {
 	if c.Next == nil || *c.Next < 0 {
-		return broker.ImportCursor{}, errors.New("next is required and not negative")
+		return admin.ImportCursor{}, errors.New("next is required and not negative")
 	}
 	if c.From != nil && (*c.From < 0 || *c.From > *c.Next) {
-		return broker.ImportCursor{}, errors.New("from must be between 0 and next")
+		return admin.ImportCursor{}, errors.New("from must be between 0 and next")
 	}
-	return broker.ImportCursor{
+	return admin.ImportCursor{
 		Partition: c.Partition, Next: queend.Offset(*c.Next), From: (*queend.Offset)(c.From),
 	}, nil
 }
@@ -117,15 +119,15 @@ type importedLetter struct {
 	OriginalID uuid `json:"originalId,omitempty" schema:"string"`
 }
 
-func (l importedLetter) Check() (broker.ImportLetter, error) {
-	out := broker.ImportLetter{
+func (l importedLetter) Check() (admin.ImportLetter, error) {
+	out := admin.ImportLetter{
 		ID: queend.ID(l.ID), Partition: l.Partition, Group: l.Group, Offset: queend.NoOffset, TxnID: l.TxnID,
 		Producer: (*string)(l.Producer), Payload: l.Payload, Error: string(l.Error),
 		LastError: string(l.LastError), Retries: l.Retries, Attempts: l.Attempts, Enqueued: int64(l.Enqueued),
 		Priority: uint8(l.Priority), Headers: origin.Add(l.Headers, queend.ID(l.OriginalID)),
 	}
-	if l.Priority < 0 || l.Priority > broker.MaxPriority {
-		return out, fmt.Errorf("priority must be a whole number from 0 to %d", broker.MaxPriority)
+	if l.Priority < 0 || l.Priority > state.MaxPriority {
+		return out, fmt.Errorf("priority must be a whole number from 0 to %d", state.MaxPriority)
 	}
 	if l.Offset != nil && *l.Offset >= 0 {
 		out.Offset = queend.Offset(*l.Offset)
@@ -145,8 +147,8 @@ type importedOverride keyOverride
 
 func (o *importedOverride) Decode(f httpx.Field) error { return decodeInner(f, o) }
 
-func (k importedFlowKey) Check() (broker.ImportFlowKey, error) {
-	out := broker.ImportFlowKey{Group: k.Group, Key: k.Key, Paused: k.Paused, PauseSeconds: int64(k.Seconds)}
+func (k importedFlowKey) Check() (admin.ImportFlowKey, error) {
+	out := admin.ImportFlowKey{Group: k.Group, Key: k.Key, Paused: k.Paused, PauseSeconds: int64(k.Seconds)}
 	if k.Seconds > 0 && !k.Paused {
 		return out, errors.New("seconds needs paused")
 	}
@@ -184,7 +186,7 @@ type headers []byte
 
 func (h *headers) Decode(f httpx.Field) error {
 	*h = f.Value.Raw
-	return data.SetHeaders(&broker.PushItem{}, f.Value) // it checks them as a push does
+	return data.SetHeaders(&produce.PushItem{}, f.Value) // it checks them as a push does
 }
 
 type annotations map[string]string

@@ -8,13 +8,14 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/origin"
+	"queend/internal/queue/produce"
 )
 
 type messagesBody struct {
-	Items  httpx.List[exportedMessage, broker.ImportMessage] `json:"items" max:"1000"`
-	Purged bool                                              `json:"purged,omitempty"`
+	Items  httpx.List[exportedMessage, admin.ImportMessage] `json:"items" max:"1000"`
+	Purged bool                                             `json:"purged,omitempty"`
 }
 
 type exportedMessage struct {
@@ -38,8 +39,8 @@ type exportedMessage struct {
 	After     int64      `json:"after,omitempty"`
 }
 
-func (m exportedMessage) Check() (broker.ImportMessage, error) {
-	out := broker.ImportMessage{
+func (m exportedMessage) Check() (admin.ImportMessage, error) {
+	out := admin.ImportMessage{
 		Offset: queend.NoOffset, Time: int64(m.Time), Done: m.Done, OnlyGroup: m.OnlyGroup, Repeated: m.Repeated,
 		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After), Cancelled: m.Cancelled,
 	}
@@ -90,15 +91,15 @@ func importMessages(ctx context.Context, r *httpx.Request, body *messagesBody) (
 			return nil, httpx.ErrResponded
 		}
 	}
-	in := broker.MessageImport{Tenant: r.Tenant, Producer: r.Producer, Messages: body.Items, Purged: body.Purged}
-	results, cursors, err := r.Broker.ImportMessages(ctx, in)
+	in := admin.MessageImport{Tenant: r.Tenant, Producer: r.Producer, Messages: body.Items, Purged: body.Purged}
+	results, cursors, err := r.Broker.Admin.ImportMessages(ctx, in)
 	out := &importedMessages{make([]importedMessage, len(results)), cursors}
 	for i, res := range results {
 		out.Results[i] = importedMessage{"queued", new(int64(res.Offset)), res.Copy, res.Removed, ""}
 		if res.Offset == queend.NoOffset {
 			out.Results[i].Offset = nil
 		}
-		if res.Status == broker.PushDuplicate {
+		if res.Status == produce.PushDuplicate {
 			out.Results[i].Status = "duplicate"
 		} else if res.Error != "" {
 			out.Results[i] = importedMessage{Status: "failed", Error: res.Error}
@@ -137,7 +138,7 @@ func listCompletions(ctx context.Context, r *httpx.Request, body *completionsBod
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	found, err := r.Broker.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
+	found, err := r.Broker.Admin.Completions(ctx, r.Tenant, body.Queue, body.Partition, queend.Offset(body.From))
 	out := &completions{[]groupRange{}, []groupRange{}, []groupRange{}, nil, found.Pauses, int64(found.More)}
 	for _, note := range found.Cancelled {
 		out.Cancelled = append(out.Cancelled, groupRange{note.Group, int64(note.At.Offset), int64(note.At.Offset)})

@@ -12,8 +12,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/engine"
 )
 
 type membershipChanged struct {
@@ -224,10 +224,10 @@ func refuseChange(r *httpx.Request, err error) {
 		status = fasthttp.StatusBadRequest
 	case string(cluster.CodeTimeout):
 		status = fasthttp.StatusGatewayTimeout
-	case string(cluster.CodeNotLeader), string(broker.CodeNoLeader):
+	case string(cluster.CodeNotLeader), string(engine.CodeNoLeader):
 		r.SetHeader("Retry-After", "1")
-		status, code, r.Code = fasthttp.StatusServiceUnavailable, "leader_unreachable", string(broker.CodeNoLeader)
-	case string(broker.CodeOutcomeUnknown):
+		status, code, r.Code = fasthttp.StatusServiceUnavailable, "leader_unreachable", string(engine.CodeNoLeader)
+	case string(engine.CodeOutcomeUnknown):
 		status, code = fasthttp.StatusConflict, string(cluster.CodeLeaderChanged)
 	}
 	respondRefused(r, status, code, text)

@@ -10,6 +10,8 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/job"
 )
 
 // messageStatuses are the values of the status filter. No message is "failed", since a failed one
@@ -23,10 +25,10 @@ var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx
 // listMessages follows docs/rules/rules.md, S6.
 func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	q := &r.Query
-	filter := broker.MessagesQuery{
+	filter := query.MessagesQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Partition: q.Text("partition", ""),
 		Namespace: q.Text("namespace", q.Text("ns", "")), Task: q.Text("task", ""),
-		Status: broker.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
+		Status: query.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
 	}
 	filter.Limit, filter.Offset = q.Page(200, 1000)
 	if slices.ContainsFunc(searchParameters, q.Has) {
@@ -35,7 +37,7 @@ func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	page, err := r.Broker.Messages(ctx, filter)
+	page, err := r.Broker.Query.Messages(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +50,7 @@ func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error)
 }
 
 // openMessages writes the members that a listing and a search share, and leaves the object open.
-func openMessages(o *httpx.Output, clock broker.Clock, page *broker.MessagesPage) error {
+func openMessages(o *httpx.Output, clock broker.Clock, page *query.MessagesPage) error {
 	o.Text(`{"messages":[`)
 	err := httpx.AppendEach(o, page.Messages, httpx.WithClock(clock, appendListed))
 	o.Text(`],"mode":`)
@@ -56,7 +58,7 @@ func openMessages(o *httpx.Output, clock broker.Clock, page *broker.MessagesPage
 	return err
 }
 
-func appendMode(dst []byte, m *broker.MessageMode) []byte {
+func appendMode(dst []byte, m *query.MessageMode) []byte {
 	dst = strconv.AppendBool(append(dst, `{"hasQueueMode":`...), m.HasQueueMode)
 	dst = httpx.AppendInt(dst, "busGroupsCount", int64(m.Groups))
 	return append(httpx.AppendText(dst, "type", m.Type), '}')
@@ -64,7 +66,7 @@ func appendMode(dst []byte, m *broker.MessageMode) []byte {
 
 // appendMessage writes the members that the listing and the detail of a message share, and leaves
 // the object open.
-func appendMessage(dst []byte, clock broker.Clock, m *broker.Message) []byte {
+func appendMessage(dst []byte, clock broker.Clock, m *query.Message) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
@@ -85,7 +87,7 @@ func appendMessage(dst []byte, clock broker.Clock, m *broker.Message) []byte {
 }
 
 // appendListed writes a message of the listing.
-func appendListed(dst []byte, clock broker.Clock, m *broker.Message) []byte {
+func appendListed(dst []byte, clock broker.Clock, m *query.Message) []byte {
 	dst = appendMessage(dst, clock, m)
 	// A string, because some JSON parsers lose digits of a 64-bit number.
 	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
@@ -110,14 +112,14 @@ func getMessage(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	d, err := r.Broker.MessageAt(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")), offset)
+	d, err := r.Broker.Query.MessageByAddress(ctx, r.Tenant, r.Param("pid"), []byte(r.Param("txn")), offset)
 	if err != nil {
 		return nil, err
 	}
 	return func(dst []byte) []byte { return appendMessageDetail(dst, r.Clock(), d) }, nil
 }
 
-func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail) []byte {
+func appendMessageDetail(dst []byte, clock broker.Clock, d *query.MessageDetail) []byte {
 	dst = appendMessage(dst, clock, &d.Message)
 	namespace, task := labelsOf(&d.Message)
 	dst = httpx.AppendText(dst, "namespace", namespace)
@@ -150,7 +152,7 @@ func appendMessageDetail(dst []byte, clock broker.Clock, d *broker.MessageDetail
 }
 
 // appendJobOfGroup writes what a group knows of the job of a message (J1).
-func appendJobOfGroup(dst []byte, j *broker.Job) []byte {
+func appendJobOfGroup(dst []byte, j *job.Job) []byte {
 	if j == nil {
 		return dst
 	}
@@ -168,7 +170,7 @@ func appendJobOfGroup(dst []byte, j *broker.Job) []byte {
 
 // labelsOf returns the namespace and task of a message's queue. They default to the first two
 // dot-separated parts of the queue's name.
-func labelsOf(m *broker.Message) (namespace, task string) {
+func labelsOf(m *query.Message) (namespace, task string) {
 	parts := strings.SplitN(m.Queue, ".", 3)
 	namespace, task = cmp.Or(m.Namespace, parts[0]), m.Task
 	if task == "" && len(parts) > 1 {

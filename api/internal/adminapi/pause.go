@@ -34,7 +34,7 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/pause", ht
 
 func pauseGroup(ctx context.Context, r *httpx.Request, body *pauseRequest) (*groupPaused, error) {
 	group, queue := groupParam(r), r.Param("queue")
-	until, err := r.Broker.Pause(ctx, r.Tenant, queue, group, int64(body.Seconds))
+	until, err := r.Broker.Admin.Pause(ctx, r.Tenant, queue, group, int64(body.Seconds))
 	return &groupPaused{true, group, queue, true, (*httpx.Instant)(httpx.WallOrNil(r.Clock(), until))}, err
 }
 
@@ -43,7 +43,7 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/resume", h
 
 func resumeGroup(ctx context.Context, r *httpx.Request) (*groupPaused, error) {
 	group, queue := groupParam(r), r.Param("queue")
-	wasPaused, err := r.Broker.Resume(ctx, r.Tenant, queue, group)
+	wasPaused, err := r.Broker.Admin.Resume(ctx, r.Tenant, queue, group)
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/timer"
 )
 
 // QueueTimers is the part of the response to a purge or a deletion that is about the queue's timers.
@@ -18,12 +18,12 @@ type QueueTimers struct {
 // or deletion, so that no timer fires into the emptied queue (T33).
 //
 // before is that of a dry run of the cancel.
-func settleTimers(ctx context.Context, r *httpx.Request, cancel bool, s broker.TimerSelection, effect string) (out QueueTimers, before int64, err error) {
-	var res broker.TimerCancellation
+func settleTimers(ctx context.Context, r *httpx.Request, cancel bool, s timer.Selection, effect string) (out QueueTimers, before int64, err error) {
+	var res timer.Cancellation
 	if cancel {
-		res, err = r.Broker.CancelTimers(ctx, s)
+		res, err = r.Broker.Timers.CancelMany(ctx, s)
 	} else {
-		res.Remaining, err = r.Broker.CountTimers(ctx, s.Tenant, s.Queue, "")
+		res.Remaining, err = r.Broker.Timers.Count(ctx, s.Tenant, s.Queue, "")
 	}
 	out = QueueTimers{Cancelled: res.Cancelled, Remaining: res.Remaining}
 	if out.Remaining > 0 {

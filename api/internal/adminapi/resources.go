@@ -7,6 +7,9 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 // queueSegments counts a queue's segment files and its messages.
@@ -45,7 +48,7 @@ func listQueues(ctx context.Context, r *httpx.Request) (*queuesPage, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.ListQueues(ctx, filter)
+	found, err := r.Broker.Query.ListQueues(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +92,7 @@ func queueDetail(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	r.Stream("queue", func(ctx context.Context, o *httpx.Output) error {
 		begun := false
-		d, err := b.ScanQueue(ctx, tenant, name, &page, func(d *broker.QueueDetail) error {
+		d, err := b.Query.ScanQueue(ctx, tenant, name, &page, func(d *query.QueueDetail) error {
 			if !begun {
 				begun = true
 				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options, d.Annotations})
@@ -106,12 +109,12 @@ func queueDetail(r *httpx.Request) {
 	})
 }
 
-func appendQueuePartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+func appendQueuePartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byte {
 	return ClosePartition(AppendCounts(OpenPartition(dst, clock, p), "stats", &p.Counts, true), clock, p)
 }
 
 // Options are the options of a queue, in the order in which responses list them.
-type Options []broker.OptionValue
+type Options []state.OptionValue
 
 // MarshalJSON writes them as an object.
 func (o Options) MarshalJSON() ([]byte, error) { return appendOptions(nil, o), nil }
@@ -143,7 +146,7 @@ type overviewPage struct {
 var _ = Routes.Add("GET /api/v1/resources/overview", httpx.ReadOnly, httpx.Filtered, httpx.Answer("overview", overview))
 
 func overview(ctx context.Context, r *httpx.Request) (*overviewPage, error) {
-	o, err := r.Broker.Overview(ctx, r.Tenant)
+	o, err := r.Broker.Query.Overview(ctx, r.Tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +165,7 @@ type Distribution struct {
 	Max    httpx.Rounded `json:"max"`
 }
 
-func distributionOf(s broker.Spread) Distribution {
+func distributionOf(s query.Spread) Distribution {
 	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
 }
 
@@ -173,9 +176,9 @@ var _ = Routes.Add("GET /api/v1/resources/tasks", httpx.ReadOnly, httpx.Filtered
 
 // listLabels lists the totals of each namespace or task.
 func listLabels(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
-	name, read := "namespace", r.Broker.Namespaces
+	name, read := "namespace", r.Broker.Query.Namespaces
 	if strings.HasSuffix(r.Route.Pattern, "/tasks") {
-		name, read = "task", r.Broker.Tasks
+		name, read = "task", r.Broker.Query.Tasks
 	}
 	page := r.Query.OptionalPage()
 	if err := r.Query.Err(); err != nil {
@@ -227,7 +230,7 @@ func busyPartitions(ctx context.Context, r *httpx.Request) (*busyPartitionsPage,
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.Partitions(ctx, r.Tenant, queue, offset+limit)
+	found, err := r.Broker.Query.Partitions(ctx, r.Tenant, queue, offset+limit)
 	if err != nil {
 		return nil, err
 	}
@@ -262,13 +265,13 @@ func deleteQueue(ctx context.Context, r *httpx.Request) (*queueDeleted, error) {
 	}
 	out := queueDeleted{Queue: r.Param("queue")}
 	if timers {
-		thaw := r.Broker.FreezeQueue(r.Tenant, out.Queue)
+		thaw := r.Broker.Engine.Freeze(state.QueueKey{Tenant: r.Tenant, Name: out.Queue})
 		defer thaw()
 	}
 	var err error
-	out.QueueTimers, _, err = settleTimers(ctx, r, timers, broker.TimerSelection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
+	out.QueueTimers, _, err = settleTimers(ctx, r, timers, timer.Selection{Tenant: r.Tenant, Queue: out.Queue}, "create the queue again")
 	if err == nil {
-		out.Existed, err = r.Broker.DeleteQueue(ctx, r.Tenant, out.Queue)
+		out.Existed, err = r.Broker.Admin.DeleteQueue(ctx, r.Tenant, out.Queue)
 	}
 	if err != nil {
 		return nil, err

@@ -10,7 +10,8 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
 )
 
 // SeekRequest is the body of a seek on a queue. Its handler decodes a partitionSeekRequest nevertheless, so
@@ -42,20 +43,20 @@ func (t *seekTime) Decode(f httpx.Field) error {
 const NoSeekTarget = "Must specify toEnd=true or a timestamp"
 
 // seek checks that the body has exactly one target, and moves the group on one partition or on all.
-func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *string) (broker.SeekResult, error) {
+func (b *partitionSeekRequest) seek(ctx context.Context, r *httpx.Request, on *string) (admin.SeekResult, error) {
 	timed, others := b.At.text != nil, b.ToBeginning || b.Offset != nil
 	switch {
 	case b.ToEnd && timed:
-		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget + ", not both")
+		return admin.SeekResult{}, httpx.Invalid(NoSeekTarget + ", not both")
 	case others && (b.ToEnd || timed) || b.ToBeginning && b.Offset != nil:
-		return broker.SeekResult{}, httpx.Invalid("a seek takes only one of toEnd, toBeginning, timestamp and offset")
+		return admin.SeekResult{}, httpx.Invalid("a seek takes only one of toEnd, toBeginning, timestamp and offset")
 	case !b.ToEnd && !timed && !others:
-		return broker.SeekResult{}, httpx.Invalid(NoSeekTarget)
+		return admin.SeekResult{}, httpx.Invalid(NoSeekTarget)
 	}
-	to := broker.SeekTarget{
+	to := admin.SeekTarget{
 		ToEnd: b.ToEnd, ToBeginning: b.ToBeginning, At: int64(b.At.time), Offset: (*queend.Offset)(b.Offset),
 	}
-	return r.Broker.Seek(ctx, broker.SeekRequest{
+	return r.Broker.Admin.Seek(ctx, admin.SeekRequest{
 		Tenant: r.Tenant, Group: groupParam(r), Queue: r.Param("queue"), Partition: on, To: to, DryRun: b.DryRun,
 		OnlyBack: b.OnlyBack,
 	})
@@ -77,7 +78,7 @@ type SeekEffect struct {
 	DryRun   bool  `json:"dryRun"`
 }
 
-func (b *SeekRequest) effect(res broker.SeekResult) SeekEffect {
+func (b *SeekRequest) effect(res admin.SeekResult) SeekEffect {
 	return SeekEffect{res.GroupCreated, res.Repeated, res.Skipped, b.DryRun}
 }
 
@@ -145,7 +146,7 @@ var _ = Routes.Add("POST /api/v1/consumer-groups/:group/queues/:queue/partitions
 // that the client failed to format.
 func seekPartition(ctx context.Context, r *httpx.Request, body *partitionSeekRequest) (*partitionSought, error) {
 	body.ToEnd = body.ToEnd || !namesTarget(r.JSONBody())
-	group, queue, partition := groupParam(r), r.Param("queue"), cmp.Or(r.Param("partition"), broker.DefaultPartition)
+	group, queue, partition := groupParam(r), r.Param("queue"), cmp.Or(r.Param("partition"), state.DefaultPartition)
 	res, err := body.seek(ctx, r, &partition)
 	switch {
 	case err != nil:

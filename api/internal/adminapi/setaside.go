@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // setAsideRecord is a record of the spool that could not be pushed.
@@ -44,7 +44,7 @@ func listSetAside(ctx context.Context, r *httpx.Request) (*setAsidePage, error) 
 	if err := r.TakesOnly(); err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.ListSetAside(ctx, after, limit)
+	found, err := r.Broker.Producer.ListSetAside(ctx, after, limit)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +55,7 @@ func listSetAside(ctx context.Context, r *httpx.Request) (*setAsidePage, error) 
 	return &page, nil
 }
 
-func describeSetAside(s *broker.SetAside, whole bool) setAsideRecord {
+func describeSetAside(s *produce.SetAside, whole bool) setAsideRecord {
 	out, m := setAsideRecord{ID: s.ID, Bytes: len(s.Raw), Damaged: s.Damaged}, &s.Message
 	if s.Damaged {
 		if whole {
@@ -93,6 +93,6 @@ func clearSetAside(ctx context.Context, r *httpx.Request) (*setAsideCleared, err
 	if through == "" {
 		return nil, httpx.Invalid("through is required: give the id of the last record to delete")
 	}
-	deleted, err := r.Broker.ClearSetAside(ctx, through)
+	deleted, err := r.Broker.Producer.ClearSetAside(ctx, through)
 	return &setAsideCleared{deleted}, err
 }

@@ -5,7 +5,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
 )
 
 // failedFiles counts the spool records that were set aside.
@@ -25,7 +25,7 @@ type bufferStats struct {
 	Files   failedFiles `json:"failedFiles"`
 }
 
-func bufferStatsOf(s *broker.MaintenanceStatus) bufferStats {
+func bufferStatsOf(s *admin.MaintenanceStatus) bufferStats {
 	return bufferStats{s.Buffered, s.FailedFiles, s.Healthy, failedFiles{
 		Count: s.FailedFiles, TotalBytes: s.FailedBytes, TotalMB: httpx.Rounded(float64(s.FailedBytes) / (1 << 20)), Failovers: s.FailedFiles,
 	}}
@@ -45,7 +45,7 @@ var _ = Routes.Add("GET /api/v1/system/maintenance", httpx.AdminOnly, httpx.Brok
 
 // getMaintenance follows docs/rules/rules.md, S10.
 func getMaintenance(ctx context.Context, r *httpx.Request) (*maintenancePage, error) {
-	s, err := r.Broker.MaintenanceStatus(ctx)
+	s, err := r.Broker.Admin.MaintenanceStatus(ctx)
 	return &maintenancePage{s.Maintenance, s.PopMaintenance, s.Buffered, s.Healthy, bufferStatsOf(&s), s.Held}, err
 }
 
@@ -71,7 +71,7 @@ func setMaintenance(ctx context.Context, r *httpx.Request, body *switchBody) (*m
 	if err != nil {
 		return nil, errNoSwitch
 	}
-	s, err := r.Broker.SetMaintenance(ctx, on)
+	s, err := r.Broker.Admin.SetMaintenance(ctx, on)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ var _ = Routes.Add("GET /api/v1/system/maintenance/pop", httpx.AdminOnly, httpx.
 	httpx.Answer("maintenance", getPopMaintenance))
 
 func getPopMaintenance(ctx context.Context, r *httpx.Request) (*popMaintenancePage, error) {
-	s, err := r.Broker.MaintenanceStatus(ctx)
+	s, err := r.Broker.Admin.MaintenanceStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func setPopMaintenance(ctx context.Context, r *httpx.Request, body *switchBody) 
 	if err != nil {
 		return nil, errNoSwitch
 	}
-	s, err := r.Broker.SetPopMaintenance(ctx, on)
+	s, err := r.Broker.Admin.SetPopMaintenance(ctx, on)
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +134,6 @@ var _ = Routes.Add("GET /api/v1/system/shared-state", httpx.AdminOnly, httpx.Bro
 
 // sharedState reports that there is no shared state, as on a single node.
 func sharedState(ctx context.Context, r *httpx.Request) (*sharedStatePage, error) {
-	s, err := r.Broker.MaintenanceStatus(ctx)
+	s, err := r.Broker.Admin.MaintenanceStatus(ctx)
 	return &sharedStatePage{false, "single_node_segments_broker", s.Maintenance, s.PopMaintenance}, err
 }

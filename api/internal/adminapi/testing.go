@@ -5,13 +5,15 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect"
+	"queend/internal/state"
 )
 
 // These routes are for the tests of applications, and work only on a temporary broker.
 
-var errNotTemporary = &broker.Refusal{
-	Code: broker.CodeConflict,
+var errNotTemporary = &engine.Refusal{
+	Code: engine.CodeConflict,
 	Text: `this broker keeps its data, and so has no routes for tests; start one with "queend serve -temporary"`,
 }
 
@@ -36,13 +38,13 @@ func advanceClock(_ context.Context, r *httpx.Request, body *clockRequest) (*clo
 	if body.AdvanceMS < 0 || body.AdvanceMS > maxAdvanceMS {
 		return nil, httpx.Invalid("advanceMs must be between 0 and ten years")
 	}
-	r.Server.AdvanceClock(body.AdvanceMS * broker.Millisecond)
+	r.Server.AdvanceClock(body.AdvanceMS * state.Millisecond)
 	return &clockAdvanced{httpx.Instant(r.Server.Now())}, r.Broker.CatchUp()
 }
 
 type drainRequest struct {
-	Queues    httpx.List[drainedQueue, broker.Reader] `json:"queues" max:"1024"`
-	TimeoutMS int64                                   `json:"timeoutMs,omitempty"`
+	Queues    httpx.List[drainedQueue, inspect.Reader] `json:"queues" max:"1024"`
+	TimeoutMS int64                                    `json:"timeoutMs,omitempty"`
 }
 
 type drainedQueue struct {
@@ -50,7 +52,7 @@ type drainedQueue struct {
 	Group string `json:"group,omitempty"`
 }
 
-func (q drainedQueue) Check() (broker.Reader, error) { return broker.Reader(q), nil }
+func (q drainedQueue) Check() (inspect.Reader, error) { return inspect.Reader(q), nil }
 
 type drained struct {
 	Empty bool     `json:"empty"`
@@ -77,7 +79,7 @@ func awaitEmpty(ctx context.Context, r *httpx.Request, body *drainRequest) (*dra
 		if err := r.Broker.CatchUp(); err != nil {
 			return nil, err
 		}
-		busy, err := r.Broker.Busy(ctx, r.Tenant, body.Queues)
+		busy, err := r.Broker.Inspect.Busy(ctx, r.Tenant, body.Queues)
 		if err != nil || len(busy) == 0 || time.Now().After(end) || r.Server.Closing.Load() {
 			return &drained{Empty: len(busy) == 0, Busy: busy}, err
 		}

@@ -26,7 +26,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // The first bytes of the two forms.
@@ -55,7 +55,7 @@ type Memory interface {
 
 // Body is a decoded push or transaction. It aliases the request.
 type Body struct {
-	Items  []broker.PushItem
+	Items  []produce.PushItem
 	Head   []byte // the JSON of a transaction; may be empty
 	Counts bool   // the client wants counts instead of results
 }
@@ -71,7 +71,7 @@ type decoder struct {
 }
 
 // DecodePush decodes a body that begins with PushMagic. The items overwrite buffer if it is large enough.
-func DecodePush(buffer []broker.PushItem, body []byte, memory Memory) (Body, error) {
+func DecodePush(buffer []produce.PushItem, body []byte, memory Memory) (Body, error) {
 	in := reader{rest: body[len(PushMagic):]}
 	d := decoder{flags: in.u8()}
 	switch {
@@ -109,7 +109,7 @@ func unknownFlags(form string, flags byte) error {
 	return fmt.Errorf("a binary %s has no flag %s", form, strings.Join(values, " or "))
 }
 
-func (d *decoder) decode(buffer []broker.PushItem, memory Memory) (Body, error) {
+func (d *decoder) decode(buffer []produce.PushItem, memory Memory) (Body, error) {
 	d.Counts = d.flags&flagCounts != 0
 	if err := d.inflate(memory); err != nil {
 		return Body{}, err
@@ -155,7 +155,7 @@ func (d *decoder) fill() error {
 		if i == 0 && string(g.partition) != partition {
 			partition = string(g.partition)
 		}
-		it := broker.PushItem{Queue: queue, Partition: partition}
+		it := produce.PushItem{Queue: queue, Partition: partition}
 		if m.headers != nil {
 			from := len(headers)
 			if headers, err = m.appendHeaders(headers); err != nil {

@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // frameHeaders is the only flag of a frame that a client may set.
@@ -89,7 +89,7 @@ func (m *message) appendHeaders(dst []byte) ([]byte, error) {
 }
 
 // complete checks a message and puts it into an item, which has its names and headers already.
-func (m *message) complete(it *broker.PushItem) error {
+func (m *message) complete(it *produce.PushItem) error {
 	if err := checkName("transactionId", m.txn); err != nil {
 		return err
 	}
@@ -113,6 +113,6 @@ func (m *message) complete(it *broker.PushItem) error {
 	if len(it.TxnID) == 0 {
 		it.TxnID = id.Append(nil) // the broker would do the same, but would take the id for a new one
 	}
-	broker.SetMessageID(it, id)
+	produce.SetClientsID(it, id)
 	return nil
 }

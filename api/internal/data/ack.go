@@ -7,7 +7,9 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 // maxRetryLimit bounds the retryLimit of an ack item (R26).
@@ -28,10 +30,10 @@ var _ = Routes.Add("POST /api/v1/ack", httpx.ReadWrite, httpx.ByHandler, httpx.P
 // serveAck follows docs/rules/rules.md, S4.
 func serveAck(r *httpx.Request) {
 	s, err := httpx.ScanObject(r.JSONBody(), httpx.ErrObject)
-	items := make([]broker.AckItem, 1)
+	items := make([]consume.AckItem, 1)
 	var call ackCall
 	if err == nil {
-		err = decodeAck(&s, r.Top(), &items[0], &broker.AckItem{}, &call)
+		err = decodeAck(&s, r.Top(), &items[0], &consume.AckItem{}, &call)
 	}
 	if err == nil {
 		err = s.End()
@@ -73,7 +75,7 @@ func ackCapacity(s jsonscan.Scanner, bodyBytes int) int {
 }
 
 // decodeAckBatch decodes a batch; the items alias body. All items belong to the batch's group.
-func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.AckItem, err error) {
+func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []consume.AckItem, err error) {
 	s, err := httpx.ScanObject(body, errAcknowledgments)
 	if err != nil {
 		return call, nil, err
@@ -99,13 +101,13 @@ func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.
 				return errAcknowledgments
 			}
 			found = true
-			items = make([]broker.AckItem, 0, ackCapacity(s, len(body)))
-			before := &broker.AckItem{}
+			items = make([]consume.AckItem, 0, ackCapacity(s, len(body)))
+			before := &consume.AckItem{}
 			return s.Array(func(i int) error {
 				if i == httpx.MaxItems {
 					return httpx.ErrTooManyItems
 				}
-				items = append(items, broker.AckItem{})
+				items = append(items, consume.AckItem{})
 				it := &items[len(items)-1]
 				var own ackCall
 				err := decodeAck(&s, at, it, before, &own)
@@ -122,7 +124,7 @@ func decodeAckBatch(body []byte, top httpx.Place) (call ackCall, items []broker.
 	if err == nil && !found {
 		err = errAcknowledgments
 	}
-	if err == nil && named.differFrom(cmp.Or(call.group, broker.QueueMode)) {
+	if err == nil && named.differFrom(cmp.Or(call.group, state.QueueMode)) {
 		err = errGroupOfItem
 	}
 	return call, items, err
@@ -157,8 +159,8 @@ func groupField(v jsonscan.Value) (string, error) {
 
 // decodeAck decodes the ack item at s, and what it says about the call. An invalid member refuses the
 // item, not the request. Strings equal to those of before are reused to avoid allocations.
-func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, call *ackCall) error {
-	*it = broker.AckItem{Signal: broker.Completed, DelayMS: -1}
+func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *consume.AckItem, call *ackCall) error {
+	*it = consume.AckItem{Signal: consume.Completed, DelayMS: -1}
 	if s.Kind() != jsonscan.Object {
 		it.Refused = "must be an object"
 		_, err := s.Value()
@@ -195,7 +197,7 @@ func decodeAck(s *jsonscan.Scanner, at httpx.Place, it, before *broker.AckItem, 
 }
 
 // setAck stores a member other than status and error, and reports whether it knows it.
-func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.AckItem, call *ackCall) bool {
+func setAck(it *consume.AckItem, key []byte, v jsonscan.Value, before *consume.AckItem, call *ackCall) bool {
 	switch string(key) {
 	case "transactionId":
 		it.TxnID = ackText(it, key, v)
@@ -235,7 +237,7 @@ func setAck(it *broker.AckItem, key []byte, v jsonscan.Value, before *broker.Ack
 }
 
 // ackText reads an id, which some clients send as a number. The result aliases the body.
-func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
+func ackText(it *consume.AckItem, key []byte, v jsonscan.Value) []byte {
 	if v.Kind == jsonscan.Number {
 		return v.Raw
 	}
@@ -248,33 +250,33 @@ func ackText(it *broker.AckItem, key []byte, v jsonscan.Value) []byte {
 }
 
 // signalOf maps an ack status, which is case-sensitive. Anything unknown means failed.
-func signalOf(v jsonscan.Value) broker.Signal {
+func signalOf(v jsonscan.Value) consume.Signal {
 	text, err := v.Text()
 	if err != nil {
-		return broker.Failed
+		return consume.Failed
 	}
 	switch string(text) {
 	case "completed", "success", "acked", "ok":
-		return broker.Completed
+		return consume.Completed
 	case "retry":
-		return broker.Retry
+		return consume.Retry
 	case "dlq":
-		return broker.DLQ
+		return consume.DLQ
 	}
-	return broker.Failed
+	return consume.Failed
 }
 
 // applyAcks passes the items to the broker and writes the response.
-func applyAcks(r *httpx.Request, call ackCall, items []broker.AckItem) {
+func applyAcks(r *httpx.Request, call ackCall, items []consume.AckItem) {
 	if !mayAck(r, items) {
 		return
 	}
-	ack := r.Broker.Ack
+	ack := r.Broker.Consumer.Ack
 	if r.Turn != nil {
 		ack = r.Turn.Ack
 	}
 	results, err := ack(r.Server.Statements.For(r), r.Tenant, call.group, items)
-	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
+	if r.MustWait = err == engine.ErrMustWait; r.MustWait {
 		return
 	}
 	if err != nil {
@@ -297,7 +299,7 @@ func applyAcks(r *httpx.Request, call ackCall, items []broker.AckItem) {
 	})
 }
 
-func appendAck(dst []byte, i int, txn []byte, a *broker.AckResult) []byte {
+func appendAck(dst []byte, i int, txn []byte, a *consume.AckResult) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(i), 10)
 	dst = httpx.AppendText(dst, "transactionId", txn)

@@ -7,6 +7,7 @@ import (
 	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // The handlers here only decode. What follows is the code of the JSON forms (docs/rules/binary-rules.md).
@@ -62,7 +63,7 @@ func decodeBinaryTransaction(text []byte, memory binarybody.Memory, top httpx.Pl
 		err = t.read(body.Head, top, b)
 	}
 	for i := 0; i < len(body.Items) && err == nil; i++ {
-		err = t.add(broker.TxnOp{Push: &body.Items[i]})
+		err = t.add(consume.TxnOp{Push: &body.Items[i]})
 	}
 	t.counts = body.Counts
 	return t, err

@@ -14,7 +14,7 @@ import (
 	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
 	"queend/client"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 	"queend/test/binaryform"
 )
 
@@ -72,9 +72,9 @@ func FuzzBinaryPushAgainstJSON(f *testing.F) {
 			m.Headers[fmt.Sprint(i)] = value
 		}
 		for _, flags := range []byte{binaryform.Framed, binaryform.IDs, binaryform.IDs | binaryform.Zstd} {
-			want, wantErr := decodePush(nil, &broker.PushItem{}, pushAsJSON(m), httpx.Place{})
+			want, wantErr := decodePush(nil, &produce.PushItem{}, pushAsJSON(m), httpx.Place{})
 			if wantErr == nil && flags == binaryform.Framed {
-				broker.SetMessageID(&want[0], m.ID)
+				produce.SetClientsID(&want[0], m.ID)
 				if txn == "" {
 					want[0].TxnID = queend.ID(m.ID).Append(nil)
 				}
@@ -106,7 +106,7 @@ func BenchmarkPushForms(b *testing.B) {
 			Queue: it.Queue, Partition: it.Partition, TxnID: it.TransactionID, Payload: string(it.Payload), ID: [16]byte{1, byte(i)},
 		})
 	}
-	items := make([]broker.PushItem, len(messages))
+	items := make([]produce.PushItem, len(messages))
 	measure := func(name string, encode func() []byte, decode func([]byte) error) {
 		text := encode()
 		b.Run(name+"/encode", func(b *testing.B) {
@@ -126,7 +126,7 @@ func BenchmarkPushForms(b *testing.B) {
 		must(err)
 		return text
 	}, func(text []byte) error {
-		_, err := decodePush(items[:0], &broker.PushItem{}, text, httpx.Place{})
+		_, err := decodePush(items[:0], &produce.PushItem{}, text, httpx.Place{})
 		return err
 	})
 	for name, flags := range map[string]byte{"plain": binaryform.IDs, "framed": binaryform.Framed} {
@@ -137,7 +137,7 @@ func BenchmarkPushForms(b *testing.B) {
 	}
 	measure("response", func() []byte {
 		return httpx.AppendList(nil, len(items), func(dst []byte, i int) []byte {
-			return AppendPushResult(dst, i, &broker.PushResult{Status: broker.PushQueued, TxnID: items[i].TxnID, Queue: items[i].Queue})
+			return AppendPushResult(dst, i, &produce.PushResult{Status: produce.PushQueued, TxnID: items[i].TxnID, Queue: items[i].Queue})
 		})
 	}, func(text []byte) error { return json.Unmarshal(text, new([]client.Pushed)) })
 }

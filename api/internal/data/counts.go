@@ -5,7 +5,9 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // A client can ask for counts instead of one result for each item (B4, B5, B8).
@@ -16,7 +18,7 @@ func (s *pushScratch) storeAndCount(r *httpx.Request) {
 		return
 	}
 	byStatus, err := s.pushCounting(r)
-	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
+	if r.MustWait = err == engine.ErrMustWait; r.MustWait {
 		return
 	}
 	if err != nil {
@@ -24,9 +26,9 @@ func (s *pushScratch) storeAndCount(r *httpx.Request) {
 		return
 	}
 	r.WriteJSON(201, func(dst []byte) []byte {
-		dst = httpx.AppendInt(openCounts(dst, len(s.items)), "queued", byStatus[broker.PushQueued]+byStatus[broker.PushBuffered])
-		dst = httpx.AppendInt(dst, "duplicate", byStatus[broker.PushDuplicate])
-		return append(httpx.AppendInt(dst, "error", byStatus[broker.PushFailed]), '}')
+		dst = httpx.AppendInt(openCounts(dst, len(s.items)), "queued", byStatus[produce.PushQueued]+byStatus[produce.PushBuffered])
+		dst = httpx.AppendInt(dst, "duplicate", byStatus[produce.PushDuplicate])
+		return append(httpx.AppendInt(dst, "error", byStatus[produce.PushFailed]), '}')
 	})
 }
 
@@ -39,7 +41,7 @@ func (s *pushScratch) pushCounting(r *httpx.Request) (byStatus [len(pushStatusNa
 		}
 		return byStatus, err
 	}
-	receipts, err := r.Broker.PushMany(ctx, r.Tenant, r.Producer, s.items)
+	receipts, err := r.Broker.Producer.PushMany(ctx, r.Tenant, r.Producer, s.items)
 	if err != nil {
 		return byStatus, err
 	}
@@ -54,7 +56,7 @@ func openCounts(dst []byte, count int) []byte {
 	return strconv.AppendInt(append(dst, `{"count":`...), int64(count), 10)
 }
 
-func appendAckCounts(dst []byte, results []broker.AckResult) []byte {
+func appendAckCounts(dst []byte, results []consume.AckResult) []byte {
 	failed, first := 0, ""
 	for i := range results {
 		if !results[i].Success {
@@ -67,7 +69,7 @@ func appendAckCounts(dst []byte, results []broker.AckResult) []byte {
 }
 
 // appendTxnCounts appends the members that stand for the results of a transaction's operations.
-func appendTxnCounts(dst []byte, results []broker.TxnResult) []byte {
+func appendTxnCounts(dst []byte, results []consume.TxnResult) []byte {
 	var pushed, duplicate, acked int64
 	for i := range results {
 		switch {

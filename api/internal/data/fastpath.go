@@ -13,7 +13,9 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/membudget"
+	"queend/internal/queue/consume"
 )
 
 // FastPath is the eventloop.Handler that serves pushes, pops, acks, their SQS actions, ephemeral traffic and
@@ -64,8 +66,8 @@ func clientOf(r *httpx.Request) *loopClient { return r.LoopConn.State.(*loopClie
 
 // poll is a long poll that is parked on the loop.
 type poll struct {
-	*broker.Poll
-	req     broker.PopRequest
+	*consume.Poll
+	req     consume.PopRequest
 	respond PopResponder
 	request httpx.Request // a copy; its Ctx has been reused by other requests
 	path    string
@@ -208,7 +210,7 @@ func (e *FastPath) Serve(c *eventloop.Conn, in []byte) (used int, next eventloop
 func (e *FastPath) refusedByMember(r *httpx.Request) bool {
 	status := e.ctx.Response.StatusCode()
 	return status >= fasthttp.StatusBadRequest && status != fasthttp.StatusInternalServerError &&
-		r.Code != string(broker.CodeOutcomeUnknown) && e.server.Member.Load() != nil
+		r.Code != string(engine.CodeOutcomeUnknown) && e.server.Member.Load() != nil
 }
 
 // read parses a request head. It returns nil if the fast path cannot serve the request.
@@ -323,7 +325,7 @@ func (e *FastPath) Resume(c *eventloop.Conn) eventloop.Next {
 	return e.finishPoll(client, res, err)
 }
 
-func (e *FastPath) finishPoll(client *loopClient, res *broker.PopResult, err error) eventloop.Next {
+func (e *FastPath) finishPoll(client *loopClient, res *consume.PopResult, err error) eventloop.Next {
 	q := client.poll
 	client.poll = nil
 	e.last.forget()

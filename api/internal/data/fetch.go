@@ -12,8 +12,9 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
 	"queend/internal/queue/origin"
+	"queend/internal/state"
 	"queend/segment"
 )
 
@@ -60,7 +61,7 @@ type fetchEntry struct {
 }
 
 type checkedEntry struct {
-	broker.FetchEntry
+	query.FetchEntry
 	originalIDs bool
 }
 
@@ -68,7 +69,7 @@ func (e fetchEntry) Check() (checkedEntry, error) {
 	if e.Offset < 0 {
 		return checkedEntry{}, errors.New("offset must not be negative")
 	}
-	return checkedEntry{broker.FetchEntry{
+	return checkedEntry{query.FetchEntry{
 		Queue: e.Queue, Partition: string(e.Partition), Offset: queend.Offset(e.Offset),
 		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes), Previous: int64(e.Previous),
 	}, e.OriginalIDs}, nil
@@ -95,7 +96,7 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 	case !mayUseAll(r, body.Entries, func(e *checkedEntry) string { return e.Queue }):
 		return nil, httpx.ErrResponded
 	}
-	q := broker.FetchRequest{
+	q := query.FetchRequest{
 		Tenant: r.Tenant, MaxWaitMS: min(body.MaxWaitMS, maxFetchWaitMS),
 		MinBytes: body.MinBytes, MaxBytes: limitOr(body.MaxBytes, 0, math.MaxInt64),
 	}
@@ -103,12 +104,12 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 	for i, e := range body.Entries {
 		q.Entries, withIDs[i] = append(q.Entries, e.FetchEntry), e.originalIDs
 	}
-	r.RequestedWait = q.MaxWaitMS * broker.Millisecond
+	r.RequestedWait = q.MaxWaitMS * state.Millisecond
 	timeout := r.Server.StatementTimeout + time.Duration(q.MaxWaitMS)*time.Millisecond
 	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	q.MaxWaitMS = min(q.MaxWaitMS, r.WaitLeft(q.MaxWaitMS))
-	out, err := r.Broker.Fetch(ctx, q)
+	out, err := r.Broker.Query.Fetch(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +143,7 @@ func openEntry(dst []byte, queue, partition string) []byte {
 	return httpx.AppendText(dst, "partition", partition)
 }
 
-func writeFetched(o *httpx.Output, f *broker.Fetched, originalIDs bool) error {
+func writeFetched(o *httpx.Output, f *query.Fetched, originalIDs bool) error {
 	if err := o.Next(); err != nil {
 		return err
 	}
@@ -154,7 +155,7 @@ func writeFetched(o *httpx.Output, f *broker.Fetched, originalIDs bool) error {
 	return err
 }
 
-func appendWatermarks(dst []byte, end, start queend.Offset, problem broker.FetchError) []byte {
+func appendWatermarks(dst []byte, end, start queend.Offset, problem query.FetchError) []byte {
 	dst = httpx.AppendInt(dst, "highWatermark", int64(end))
 	dst = httpx.AppendInt(dst, "logStartOffset", int64(start))
 	if problem != "" {
@@ -177,7 +178,7 @@ func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
 }
 
 type offsetsBody struct {
-	Entries httpx.List[offsetEntry, broker.OffsetEntry] `json:"entries" max:"1024"`
+	Entries httpx.List[offsetEntry, query.OffsetEntry] `json:"entries" max:"1024"`
 }
 
 type offsetEntry struct {
@@ -185,8 +186,8 @@ type offsetEntry struct {
 	At timestamp `json:"timestamp" body:"required" schema:"any"`
 }
 
-func (e offsetEntry) Check() (broker.OffsetEntry, error) {
-	return broker.OffsetEntry{Queue: e.Queue, Partition: string(e.Partition), Time: int64(e.At)}, nil
+func (e offsetEntry) Check() (query.OffsetEntry, error) {
+	return query.OffsetEntry{Queue: e.Queue, Partition: string(e.Partition), Time: int64(e.At)}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/fetch/offsets", httpx.ReadOnly, httpx.ByHandler,
@@ -196,10 +197,10 @@ func fetchOffsets(ctx context.Context, r *httpx.Request, body *offsetsBody) (htt
 	if body.Entries == nil {
 		return nil, r.InvalidBody(errNoEntries)
 	}
-	if !mayUseAll(r, body.Entries, func(e *broker.OffsetEntry) string { return e.Queue }) {
+	if !mayUseAll(r, body.Entries, func(e *query.OffsetEntry) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
-	out, err := r.Broker.FetchOffsets(ctx, r.Tenant, body.Entries)
+	out, err := r.Broker.Query.FetchOffsets(ctx, r.Tenant, body.Entries)
 	if err != nil {
 		return nil, err
 	}
@@ -224,11 +225,11 @@ func (t *timestamp) Decode(f httpx.Field) error {
 	if !ok || ms > maxMillis || ms < -maxMillis {
 		return fmt.Errorf("%s is not a whole number of milliseconds", f.Key)
 	}
-	*t = timestamp(ms * broker.Millisecond)
+	*t = timestamp(ms * state.Millisecond)
 	return nil
 }
 
-func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
+func appendFoundOffset(dst []byte, f *query.FoundOffset) []byte {
 	dst = openEntry(dst, f.Queue, f.Partition)
 	if f.Found {
 		dst = httpx.AppendInt(dst, "offset", int64(f.Offset))
@@ -240,7 +241,7 @@ func appendFoundOffset(dst []byte, f *broker.FoundOffset) []byte {
 }
 
 type changedBody struct {
-	Entries httpx.List[changedRequest, broker.ChangedEntry] `json:"entries" max:"1024"`
+	Entries httpx.List[changedRequest, query.ChangedEntry] `json:"entries" max:"1024"`
 }
 
 type changedRequest struct {
@@ -250,12 +251,12 @@ type changedRequest struct {
 	Limit *int64     `json:"limit,omitempty"`
 }
 
-func (e changedRequest) Check() (broker.ChangedEntry, error) {
+func (e changedRequest) Check() (query.ChangedEntry, error) {
 	if strings.TrimSpace(e.Queue) == "" {
-		return broker.ChangedEntry{}, errors.New("queue is required")
+		return query.ChangedEntry{}, errors.New("queue is required")
 	}
 	limit := int(limitOr(e.Limit, maxChanged, maxChanged))
-	return broker.ChangedEntry{Queue: e.Queue, Since: (*int64)(e.Since), After: e.After, Limit: limit}, nil
+	return query.ChangedEntry{Queue: e.Queue, Since: (*int64)(e.Since), After: e.After, Limit: limit}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler,
@@ -265,10 +266,10 @@ func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody)
 	if body.Entries == nil {
 		return nil, r.InvalidBody(errNoEntries)
 	}
-	if !mayUseAll(r, body.Entries, func(e *broker.ChangedEntry) string { return e.Queue }) {
+	if !mayUseAll(r, body.Entries, func(e *query.ChangedEntry) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
-	safe, out, err := r.Broker.PartitionsChanged(ctx, r.Tenant, body.Entries)
+	safe, out, err := r.Broker.Query.PartitionsChanged(ctx, r.Tenant, body.Entries)
 	if err != nil {
 		return nil, err
 	}
@@ -281,7 +282,7 @@ func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody)
 	}, nil
 }
 
-func appendChanged(dst []byte, c *broker.Changed) []byte {
+func appendChanged(dst []byte, c *query.Changed) []byte {
 	dst = httpx.AppendString(append(dst, `{"queue":`...), c.Queue)
 	dst = httpx.AppendKey(dst, "partitions")
 	dst = httpx.AppendList(dst, len(c.Partitions), func(dst []byte, i int) []byte {

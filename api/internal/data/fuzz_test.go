@@ -9,13 +9,16 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // valid is what the standard library takes for JSON text in UTF-8.
 func valid(body []byte) bool { return json.Valid(body) && utf8.Valid(body) }
 
 // payloadOf fails unless what an item carries verbatim is JSON.
-func payloadOf(t *testing.T, item *broker.PushItem) {
+func payloadOf(t *testing.T, item *produce.PushItem) {
 	t.Helper()
 	if !json.Valid(item.Payload) {
 		t.Fatalf("payload %q is not JSON", item.Payload)
@@ -37,7 +40,7 @@ func FuzzPushBody(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		before := bytes.Clone(body)
 		readBothWays(t, bytes.TrimPrefix(body, []byte(`{"items":[`)))
-		items, err := decodePush(nil, &broker.PushItem{Queue: "q"}, body, httpx.Place{})
+		items, err := decodePush(nil, &produce.PushItem{Queue: "q"}, body, httpx.Place{})
 		if !bytes.Equal(before, body) {
 			t.Fatal("the body was changed")
 		}
@@ -69,7 +72,7 @@ func FuzzAckBody(f *testing.F) {
 			t.Fatalf("%q was taken for JSON", body)
 		}
 		for _, it := range items {
-			if it.Refused == "" && (it.TxnID == nil || it.Partition == "" || it.Signal < broker.Completed) {
+			if it.Refused == "" && (it.TxnID == nil || it.Partition == "" || it.Signal < consume.Completed) {
 				t.Fatalf("%+v is no ack", it)
 			}
 		}
@@ -84,7 +87,7 @@ func FuzzTransactionBody(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	b, err := broker.Open(broker.Config{Dir: f.TempDir(), Now: func() int64 { return 1 }, Manual: true}) // for its limits
+	b, err := broker.Open(engine.Config{Dir: f.TempDir(), Now: func() int64 { return 1 }, Manual: true}) // for its limits
 	if err != nil {
 		f.Fatal(err)
 	}

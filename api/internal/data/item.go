@@ -8,11 +8,12 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // last returns the last item, or nil if there is none.
-func last(items []broker.PushItem) *broker.PushItem {
+func last(items []produce.PushItem) *produce.PushItem {
 	if len(items) == 0 {
 		return nil
 	}
@@ -78,8 +79,8 @@ func NameField(v jsonscan.Value, field string) ([]byte, error) {
 
 // decodeItem decodes the message object at s. Names equal to those of before, which may be nil, are
 // reused to avoid allocations.
-func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *broker.PushItem) (broker.PushItem, error) {
-	var it broker.PushItem
+func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *produce.PushItem) (produce.PushItem, error) {
+	var it produce.PushItem
 	if before == nil {
 		before = &it
 	}
@@ -124,7 +125,7 @@ func decodeItem(s *jsonscan.Scanner, at httpx.Place, rules itemRules, before *br
 	return it, nil
 }
 
-func setItemField(it *broker.PushItem, hasQueue *bool, before *broker.PushItem, key string, v jsonscan.Value) error {
+func setItemField(it *produce.PushItem, hasQueue *bool, before *produce.PushItem, key string, v jsonscan.Value) error {
 	switch key {
 	case "payload":
 		it.Payload = v.Raw
@@ -166,7 +167,7 @@ func setItemField(it *broker.PushItem, hasQueue *bool, before *broker.PushItem, 
 }
 
 // setDelay reads delayMs or deliverAt.
-func setDelay(it *broker.PushItem, key string, v jsonscan.Value) error {
+func setDelay(it *produce.PushItem, key string, v jsonscan.Value) error {
 	if v.Kind == jsonscan.Null {
 		return nil
 	}
@@ -174,15 +175,15 @@ func setDelay(it *broker.PushItem, key string, v jsonscan.Value) error {
 		return errField("delayMs", "and deliverAt exclude each other")
 	}
 	if key == "deliverAt" {
-		at, ok := broker.ParseTime(httpx.ScalarText(v))
-		it.Delay = &broker.Delay{Micros: at, Absolute: true}
+		at, ok := consume.ParseTime(httpx.ScalarText(v))
+		it.Delay = &produce.Delay{Micros: at, Absolute: true}
 		if !ok {
 			return errField(key, "is "+httpx.NotATime)
 		}
 		return nil
 	}
 	micros, ok := httpx.DelayMicros(v)
-	it.Delay = &broker.Delay{Micros: micros}
+	it.Delay = &produce.Delay{Micros: micros}
 	if !ok {
 		return errField(key, "must be a number")
 	}
@@ -211,7 +212,7 @@ func sameText(text []byte, known string) string {
 }
 
 // SetHeaders validates the headers of a message and sets them on it (A1).
-func SetHeaders(it *broker.PushItem, v jsonscan.Value) error {
+func SetHeaders(it *produce.PushItem, v jsonscan.Value) error {
 	if v.Kind == jsonscan.Null {
 		return nil
 	}

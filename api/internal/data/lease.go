@@ -10,7 +10,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 type extendBody struct {
@@ -74,7 +74,7 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 	}
 	ctx, cancel := r.StatementContext() // the time for decoding does not count
 	defer cancel()
-	renewal, err := r.Broker.Renew(ctx, r.Tenant, id, int64(body.Seconds), body.Partitions)
+	renewal, err := r.Broker.Consumer.Extend(ctx, r.Tenant, id, int64(body.Seconds), body.Partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func extendLease(_ context.Context, r *httpx.Request) (httpx.Appended, error) {
 }
 
 // appendCancelled tells the worker which of its jobs to stop, if any (J6).
-func appendCancelled(dst []byte, renewal *broker.Renewal) []byte {
+func appendCancelled(dst []byte, renewal *consume.Renewal) []byte {
 	if len(renewal.Cancelled) == 0 {
 		return dst
 	}
@@ -125,7 +125,7 @@ var _ = Routes.Add("DELETE /api/v1/lease/:leaseId", httpx.ReadWrite, httpx.ByPat
 // releaseLease follows rule A6.
 func releaseLease(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	id := r.Param("leaseId")
-	released, err := r.Broker.Release(ctx, r.Tenant, id)
+	released, err := r.Broker.Consumer.Release(ctx, r.Tenant, id)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,10 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
 )
 
 // popParams are the parameters of all three pop routes (docs/rules/rules.md, S4).
@@ -25,24 +29,24 @@ var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath
 
 func popQueue(r *httpx.Request) {
 	preset := r.Query.Text("preset", "")
-	if preset != "" && preset != broker.PresetJobs {
+	if preset != "" && preset != state.PresetJobs {
 		r.Query.Reject("preset", "it "+httpx.NotAPreset)
 	}
-	pop(r, broker.PopRequest{Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1})
+	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
 	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
 
 func popPartition(r *httpx.Request) {
-	pop(r, broker.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
+	pop(r, consume.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
 }
 
 var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover),
 	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" namespace task byPriority:boolean")
 
 func popDiscover(r *httpx.Request) {
-	pop(r, broker.PopRequest{
+	pop(r, consume.PopRequest{
 		Discovery: true, Namespace: r.Query.Text("namespace", ""), Task: r.Query.Text("task", ""), Scope: r.Scope(),
 		ByPriority: r.Query.Bool("byPriority", false),
 	})
@@ -62,7 +66,7 @@ func popTraits(r *httpx.Request) httpx.Traits {
 // popMargin is added to a pop's requested wait and the push timeout to give its deadline.
 const popMargin = 5 * time.Second
 
-func pop(r *httpx.Request, req broker.PopRequest) {
+func pop(r *httpx.Request, req consume.PopRequest) {
 	readPop(r, &req)
 	err := r.Query.Err()
 	if err == nil && r.SentWhere {
@@ -86,18 +90,18 @@ func pop(r *httpx.Request, req broker.PopRequest) {
 	if req.Wait {
 		req.TimeoutMS = r.WaitLeft(req.TimeoutMS)
 	}
-	res, err := r.Broker.Pop(ctx, req)
+	res, err := r.Broker.Consumer.Pop(ctx, req)
 	respondPop(r, &req, res, err)
 }
 
 // PopResponder writes the response for the result of a pop. If the pop was parked, r is a copy of its request
 // without the head and the body.
-type PopResponder func(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error)
+type PopResponder func(r *httpx.Request, req *consume.PopRequest, res *consume.PopResult, err error)
 
 // BeginPoll is pop on the fast path. If it has to wait for messages, it parks the request and
 // FastPath.Resume responds later. A member of a cluster leaves that to a goroutine, which can take
 // the request to the next leader.
-func BeginPoll(r *httpx.Request, req broker.PopRequest, respond PopResponder) {
+func BeginPoll(r *httpx.Request, req consume.PopRequest, respond PopResponder) {
 	q := &poll{req: req, respond: respond}
 	q.req.Context = r.Metered(context.Background())
 	if req.Wait && req.AutoAck { // auto-acked messages cannot be released again
@@ -113,7 +117,7 @@ func BeginPoll(r *httpx.Request, req broker.PopRequest, respond PopResponder) {
 		q.Once() // only a goroutine can move a waiting pop to the next leader
 	}
 	if res, done, err := r.Turn.Next(q.Poll); done {
-		if r.MustWait = err == broker.ErrMustWait; !r.MustWait {
+		if r.MustWait = err == engine.ErrMustWait; !r.MustWait {
 			respond(r, &q.req, res, err)
 		}
 		return
@@ -125,7 +129,7 @@ func BeginPoll(r *httpx.Request, req broker.PopRequest, respond PopResponder) {
 }
 
 // respondPop writes the response for the result of a pop.
-func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error) {
+func respondPop(r *httpx.Request, req *consume.PopRequest, res *consume.PopResult, err error) {
 	if err != nil {
 		popFailed(r, err)
 		return
@@ -147,28 +151,28 @@ func respondPop(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult,
 
 // MayDeliver reports whether the client of a pop with messages is still there. If it is not, or if the response
 // cannot be written later, the messages are given back (R11).
-func MayDeliver(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) bool {
+func MayDeliver(r *httpx.Request, req *consume.PopRequest, res *consume.PopResult) bool {
 	if !res.LeaseID.IsZero() && pollAbandoned(r, req) {
-		r.Broker.GiveBack(context.Background(), res)
+		r.Broker.Consumer.GiveBack(context.Background(), res)
 		return false
 	}
 	r.Leased = req.Wait && !res.LeaseID.IsZero()
 	b := r.Broker // the fast path reuses r
-	OnWriteFailure(r, func() { b.GiveBack(context.Background(), res) })
+	OnWriteFailure(r, func() { b.Consumer.GiveBack(context.Background(), res) })
 	return true
 }
 
 // pollAbandoned reports whether the client of a long poll has hung up (R11). The write would not
 // reveal that, because the kernel accepts the bytes anyway.
-func pollAbandoned(r *httpx.Request, req *broker.PopRequest) bool { return req.Wait && r.ClientGone() }
+func pollAbandoned(r *httpx.Request, req *consume.PopRequest) bool { return req.Wait && r.ClientGone() }
 
 // AbandonPoll responds to a long poll whose client has hung up, or has closed only its sending side.
 func AbandonPoll(r *httpx.Request) {
 	if r.SentWhere {
-		popEmptyFiltered(r, broker.EmptyNothing)
+		popEmptyFiltered(r, consume.EmptyNothing)
 		return
 	}
-	r.NoContent(EmptyHeader, string(broker.EmptyNothing))
+	r.NoContent(EmptyHeader, string(consume.EmptyNothing))
 }
 
 // abandonUnread is AbandonPoll for a pop whose handler has not run, as on a follower.
@@ -179,7 +183,7 @@ func abandonUnread(r *httpx.Request) {
 
 // AnsweredAsAbandoned recognizes the response of AbandonPoll.
 func AnsweredAsAbandoned(r *httpx.Request) bool {
-	return string(r.Ctx.Response.Header.Peek(EmptyHeader)) == string(broker.EmptyNothing)
+	return string(r.Ctx.Response.Header.Peek(EmptyHeader)) == string(consume.EmptyNothing)
 }
 
 func popTimeoutMS(q *httpx.Query) int64 { return min(max(q.Int("timeout", 0), 0), 60000) }
@@ -200,7 +204,7 @@ func whereOf(q *httpx.Query) string {
 
 // readPop reads the query parameters into req. An absent batch stays 0, which means the default; a
 // batch below 1 becomes 1.
-func readPop(r *httpx.Request, req *broker.PopRequest) {
+func readPop(r *httpx.Request, req *consume.PopRequest) {
 	q := &r.Query
 	req.Tenant = r.Tenant
 	if q.Has("where") {
@@ -229,7 +233,7 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	req.From = q.Text("subscriptionFrom", "")
 	req.Conflation = q.Bool("conflation", false)
 	req.Autopilot = q.Bool("autopilot", false)
-	req.Caller = broker.Caller{Worker: q.Text("worker", ""), Address: r.PeerAddress()}
+	req.Caller = delivery.Caller{Worker: q.Text("worker", ""), Address: r.PeerAddress()}
 	if r.Producer != nil {
 		req.Caller.Subject = *r.Producer
 	}
@@ -242,7 +246,7 @@ func readPop(r *httpx.Request, req *broker.PopRequest) {
 	if req.Wait {
 		r.RequestedWait = httpx.MaxDeadline.Microseconds()
 		if req.TimeoutMS > 0 {
-			r.RequestedWait = req.TimeoutMS * broker.Millisecond
+			r.RequestedWait = req.TimeoutMS * state.Millisecond
 		}
 	}
 }
@@ -268,18 +272,18 @@ func popFailed(r *httpx.Request, err error) {
 
 // popEmpty responds 204 with the reason (A8), or 200 with the body that conflation or a filter requires
 // (docs/rules/rules.md, S4 and S20).
-func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
-	reason := cmp.Or(res.Empty, broker.EmptyNothing)
+func popEmpty(r *httpx.Request, req *consume.PopRequest, res *consume.PopResult) {
+	reason := cmp.Or(res.Empty, consume.EmptyNothing)
 	if res.Empty == "" && r.Forwarded { // a hang-up has ended the wait, and the follower need not ask again
-		reason = broker.EmptyTimeout
+		reason = consume.EmptyTimeout
 	}
 	switch {
 	case req.Where != "":
 		popEmptyFiltered(r, reason)
-	case res.Empty == broker.EmptyPaused && req.Conflation:
+	case res.Empty == consume.EmptyPaused && req.Conflation:
 		r.SetHeader(EmptyHeader, string(reason))
 		r.WriteJSON(200, func(dst []byte) []byte { return append(dst, `{"messages":[],"paused":true,"conflation":true}`...) })
-	case res.Empty != broker.EmptyPaused && (res.Conflation || res.Conflict):
+	case res.Empty != consume.EmptyPaused && (res.Conflation || res.Conflict):
 		r.SetHeader(EmptyHeader, string(reason))
 		r.WriteJSON(200, func(dst []byte) []byte {
 			dst = append(dst, `{"success":true`...)
@@ -296,11 +300,11 @@ func popEmpty(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult) {
 
 // popEmptyFiltered responds to an empty pop that has sent a filter. SDKs take a 204 for the response of a broker
 // that ignores filters (G3).
-func popEmptyFiltered(r *httpx.Request, reason broker.EmptyReason) {
+func popEmptyFiltered(r *httpx.Request, reason consume.EmptyReason) {
 	r.SetHeader(EmptyHeader, string(reason))
 	r.WriteJSON(200, func(dst []byte) []byte {
 		dst = append(dst, `{"success":true,"messages":[],"partitionsClaimed":0,"filtered":true`...)
-		if reason == broker.EmptyPaused {
+		if reason == consume.EmptyPaused {
 			dst = httpx.AppendBool(dst, "paused", true)
 		}
 		return append(dst, '}')
@@ -310,7 +314,7 @@ func popEmptyFiltered(r *httpx.Request, reason broker.EmptyReason) {
 // EmptyHeader is the response header that gives the reason for an empty pop.
 const EmptyHeader = "X-Queen-Empty"
 
-func appendConflation(dst []byte, res *broker.PopResult) []byte {
+func appendConflation(dst []byte, res *consume.PopResult) []byte {
 	if res.Conflation {
 		dst = httpx.AppendBool(dst, "conflation", true)
 	}
@@ -323,7 +327,7 @@ func appendConflation(dst []byte, res *broker.PopResult) []byte {
 // deliveredBytes is the approximate size of a message in the response, without its payload.
 const deliveredBytes = 512
 
-func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *broker.PopResult) []byte {
+func appendPop(dst []byte, clock broker.Clock, req *consume.PopRequest, res *consume.PopResult) []byte {
 	first := &res.Messages[0]
 	size := deliveredBytes * len(res.Messages)
 	for i := range res.Messages {
@@ -360,9 +364,9 @@ func appendPop(dst []byte, clock broker.Clock, req *broker.PopRequest, res *brok
 // copy those that are equal instead of formatting them again.
 type previousMessage struct {
 	clock   broker.Clock
-	message *broker.Delivered // nil before the first message
-	origin  span              // from createdAt to partition
-	lease   span              // from leaseId to deliveryAttempt
+	message *consume.Delivered // nil before the first message
+	origin  span               // from createdAt to partition
+	lease   span               // from leaseId to deliveryAttempt
 
 	partitionID int // where that id begins within origin
 }
@@ -372,7 +376,7 @@ type span struct{ from, to int }
 
 // appendDelivered writes one message. Most messages of a batch share their time, partition and
 // attempt.
-func (w *previousMessage) appendDelivered(dst []byte, m *broker.Delivered, res *broker.PopResult) []byte {
+func (w *previousMessage) appendDelivered(dst []byte, m *consume.Delivered, res *consume.PopResult) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", m.TxnID)

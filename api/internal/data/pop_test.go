@@ -13,28 +13,29 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/queue/consume"
 	"queend/segment"
 	"queend/test/harness"
 )
 
 func TestAMessageIsEncodedTheSameAfterAnyOther(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
-	res := &broker.PopResult{Group: "g", LeaseID: queend.ID{7}}
+	res := &consume.PopResult{Group: "g", LeaseID: queend.ID{7}}
 	for range 200 {
 		part := byte(1 + rnd.IntN(2))
-		m := broker.Delivered{
+		m := consume.Delivered{
 			Message: &segment.Message{
 				Offset: queend.Offset(rnd.IntN(100)), Time: 1700000000_000000 + rnd.Int64N(2), ID: queend.ID{byte(rnd.IntN(256))},
 				TxnID: []byte("t"), Payload: []byte(`{"a":1}`),
 			},
-			DeliveredFrom: &broker.DeliveredFrom{Queue: "q", Partition: strings.Repeat("p", int(part)), PartitionUUID: queend.ID{part}, Attempt: 1 + rnd.IntN(2)},
+			DeliveredFrom: &consume.DeliveredFrom{Queue: "q", Partition: strings.Repeat("p", int(part)), PartitionUUID: queend.ID{part}, Attempt: 1 + rnd.IntN(2)},
 		}
 		if rnd.IntN(3) == 0 {
 			m.Headers = []byte(`{"h":"` + strings.Repeat("x", rnd.IntN(100)) + `"}`)
 		}
 		res.Messages = append(res.Messages, m)
 	}
-	whole := string(appendPop(nil, broker.Clock{}, &broker.PopRequest{Queue: "q"}, res))
+	whole := string(appendPop(nil, broker.Clock{}, &consume.PopRequest{Queue: "q"}, res))
 	var each []string
 	for i := range res.Messages {
 		var first previousMessage
@@ -54,7 +55,7 @@ func TestR11_APopThatMayWaitCanAskWhetherItsClientHasLeft(t *testing.T) {
 			var ctx fasthttp.RequestCtx
 			ctx.Init2(server, nil, false)
 			ctx.QueryArgs().Parse(query)
-			var req broker.PopRequest
+			var req consume.PopRequest
 			readPop(&httpx.Request{Ctx: &ctx, Query: httpx.Query{Args: ctx.QueryArgs()}}, &req)
 
 			assert.Assert(t, req.StillThere != nil && req.StillThere())

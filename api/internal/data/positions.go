@@ -7,19 +7,20 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
 )
 
 type positionsBody struct {
 	Group string `json:"consumerGroup"`
 	// Without entries, the response has all positions of the group.
-	Entries httpx.List[positionEntry, broker.StoredPosition] `json:"entries,omitempty" max:"65536"`
+	Entries httpx.List[positionEntry, query.StoredPosition] `json:"entries,omitempty" max:"65536"`
 }
 
 type positionEntry struct{ address }
 
-func (e positionEntry) Check() (broker.StoredPosition, error) {
-	return broker.StoredPosition{Queue: e.Queue, Partition: string(e.Partition)}, nil
+func (e positionEntry) Check() (query.StoredPosition, error) {
+	return query.StoredPosition{Queue: e.Queue, Partition: string(e.Partition)}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/positions", httpx.ReadOnly, httpx.ByHandler,
@@ -35,17 +36,17 @@ func listPositions(_ context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	if err != nil {
 		return nil, httpx.Invalid(err.Error()) // this route has the code bad_request for a bad body too
 	}
-	if !mayUseAll(r, q.Entries, func(e *broker.StoredPosition) string { return e.Queue }) {
+	if !mayUseAll(r, q.Entries, func(e *query.StoredPosition) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
 	b, tenant := r.Broker, r.Tenant
 	return func(ctx context.Context, o *httpx.Output) error {
 		o.Buf = append(httpx.AppendString(append(o.Buf, `{"consumerGroup":`...), q.Group), `,"entries":[`...)
-		write := func(part []broker.StoredPosition) error { return httpx.AppendEach(o, part, appendStoredPosition) }
+		write := func(part []query.StoredPosition) error { return httpx.AppendEach(o, part, appendStoredPosition) }
 		var err error
 		if q.Entries == nil {
-			err = b.EachPosition(ctx, tenant, q.Group, write)
-		} else if err = b.ReadPositions(ctx, tenant, q.Group, q.Entries); err == nil {
+			err = b.Query.EachPosition(ctx, tenant, q.Group, write)
+		} else if err = b.Query.ReadPositions(ctx, tenant, q.Group, q.Entries); err == nil {
 			err = write(q.Entries)
 		}
 		o.Text("]}")
@@ -53,7 +54,7 @@ func listPositions(_ context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	}, nil
 }
 
-func appendStoredPosition(dst []byte, p *broker.StoredPosition) []byte {
+func appendStoredPosition(dst []byte, p *query.StoredPosition) []byte {
 	dst = openEntry(dst, p.Queue, p.Partition)
 	if !p.Found {
 		return append(httpx.AppendNull(dst, "offset"), '}')
@@ -64,13 +65,13 @@ func appendStoredPosition(dst []byte, p *broker.StoredPosition) []byte {
 
 // readPositions consumes the array at the scanner, which is the rider of a transaction. An invalid
 // position is a rollbackError, unlike invalid JSON (X9).
-func readPositions(s *jsonscan.Scanner, at httpx.Place) ([]broker.Position, error) {
+func readPositions(s *jsonscan.Scanner, at httpx.Place) ([]consume.Position, error) {
 	list, err := s.Value()
 	if err != nil {
 		return nil, err
 	}
-	var positions httpx.List[PositionOperation, broker.Position]
-	err = positions.Decode(httpx.Field{Key: "positions", Value: list, Inner: at, Max: broker.MaxPositions})
+	var positions httpx.List[PositionOperation, consume.Position]
+	err = positions.Decode(httpx.Field{Key: "positions", Value: list, Inner: at, Max: consume.MaxPositions})
 	if err != nil {
 		return nil, rollbackError{err}
 	}
@@ -86,11 +87,11 @@ type PositionOperation struct {
 	Mode     string     `json:"subscriptionMode,omitempty"`
 }
 
-func (p PositionOperation) Check() (broker.Position, error) {
+func (p PositionOperation) Check() (consume.Position, error) {
 	if p.Offset == nil {
-		return broker.Position{}, errors.New("offset is required: a whole number, or null to forget the cursor")
+		return consume.Position{}, errors.New("offset is required: a whole number, or null to forget the cursor")
 	}
-	return broker.Position{
+	return consume.Position{
 		Queue: p.Queue, Partition: string(p.Partition), Group: p.Group, Mode: p.Mode, Metadata: string(p.Metadata),
 		Offset: queend.Offset(p.Offset.next), Forget: p.Offset.forget,
 	}, nil

@@ -16,7 +16,8 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -26,9 +27,9 @@ var errItemsRequired = errors.New("items must be an array")
 
 // pushScratch is the memory that pushes reuse. The broker does not retain it.
 type pushScratch struct {
-	items   []broker.PushItem
-	results []broker.PushResult
-	names   broker.PushItem // has only the queue and the partition of the previous push
+	items   []produce.PushItem
+	results []produce.PushResult
+	names   produce.PushItem // has only the queue and the partition of the previous push
 }
 
 var pushScratches = sync.Pool{New: func() any { return new(pushScratch) }}
@@ -44,9 +45,9 @@ func (s *pushScratch) release() {
 }
 
 // push stores the items, on the fast path within the current commit batch.
-func (s *pushScratch) push(ctx context.Context, r *httpx.Request) (results []broker.PushResult, err error) {
+func (s *pushScratch) push(ctx context.Context, r *httpx.Request) (results []produce.PushResult, err error) {
 	if r.Turn == nil {
-		s.results, err = r.Broker.PushInto(ctx, s.results, r.Tenant, r.Producer, s.items)
+		s.results, err = r.Broker.Producer.Push(ctx, s.results, r.Tenant, r.Producer, s.items)
 		return s.results, err
 	}
 	s.results, err = r.Turn.PushInto(s.results, r.Tenant, r.Producer, s.items)
@@ -84,7 +85,7 @@ func servePush(r *httpx.Request) {
 
 // allowed checks the items against the token, and responds if it refuses one.
 func (s *pushScratch) allowed(r *httpx.Request) bool {
-	return mayUseAll(r, s.items, func(it *broker.PushItem) string { return it.Queue })
+	return mayUseAll(r, s.items, func(it *produce.PushItem) string { return it.Queue })
 }
 
 // store carries out a decoded push, and writes the response.
@@ -98,7 +99,7 @@ func (s *pushScratch) store(r *httpx.Request) {
 		return
 	}
 	results, err := s.push(ctx, r)
-	if r.MustWait = err == broker.ErrMustWait; r.MustWait {
+	if r.MustWait = err == engine.ErrMustWait; r.MustWait {
 		return
 	}
 	if err != nil {
@@ -118,7 +119,7 @@ func pushTraits(r *httpx.Request) httpx.Traits { return httpx.Traits{Timeout: r.
 // refusePush writes the error response. The rejection of a delayed item gets the body of any other
 // refused push, which is what clients of this route read.
 func refusePush(r *httpx.Request, err error) {
-	var rejected *broker.Rejection
+	var rejected *engine.Rejection
 	r.Refuse(err, "push")
 	if errors.As(err, &rejected) {
 		r.WriteJSON(httpx.RejectionStatus(rejected.Code), func(dst []byte) []byte {
@@ -129,8 +130,8 @@ func refusePush(r *httpx.Request, err error) {
 }
 
 // pushMany stores a large push and streams its results. The response retains items.
-func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
-	receipts, err := r.Broker.PushMany(ctx, r.Tenant, r.Producer, items)
+func pushMany(r *httpx.Request, ctx context.Context, items []produce.PushItem) {
+	receipts, err := r.Broker.Producer.PushMany(ctx, r.Tenant, r.Producer, items)
 	if err != nil {
 		refusePush(r, err)
 		return
@@ -147,11 +148,11 @@ func pushMany(r *httpx.Request, ctx context.Context, items []broker.PushItem) {
 
 // pushStatusNames spell each status for clients.
 var pushStatusNames = [...]string{
-	broker.PushQueued: "queued", broker.PushDuplicate: "duplicate", broker.PushBuffered: "buffered",
-	broker.PushFailed: "failed", broker.PushScheduled: "scheduled",
+	produce.PushQueued: "queued", produce.PushDuplicate: "duplicate", produce.PushBuffered: "buffered",
+	produce.PushFailed: "failed", produce.PushScheduled: "scheduled",
 }
 
-func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
+func AppendPushResult(dst []byte, i int, p *produce.PushResult) []byte {
 	dst = append(dst, `{"index":`...)
 	dst = strconv.AppendInt(dst, int64(i), 10)
 	dst = p.ID.Append(append(dst, `,"message_id":"`...))
@@ -164,7 +165,7 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 	if p.Partition != "" {
 		dst = httpx.AppendText(dst, "partition", p.Partition)
 	}
-	if p.Status == broker.PushScheduled {
+	if p.Status == produce.PushScheduled {
 		dst = httpx.AppendTime(httpx.AppendID(dst, "timerKey", p.ID), "deliverAt", p.DeliverAt, httpx.LayoutMicros)
 	}
 	if p.Error != "" {
@@ -175,7 +176,7 @@ func AppendPushResult(dst []byte, i int, p *broker.PushResult) []byte {
 
 // decodePush decodes the body of a push and appends its items, which alias body. The first
 // item reuses the names of before if they are equal.
-func decodePush(items []broker.PushItem, before *broker.PushItem, body []byte, top httpx.Place) ([]broker.PushItem, error) {
+func decodePush(items []produce.PushItem, before *produce.PushItem, body []byte, top httpx.Place) ([]produce.PushItem, error) {
 	s, err := httpx.ScanObject(body, errItemsRequired)
 	if err != nil {
 		return items, err
@@ -224,7 +225,7 @@ var commonKeys = [...]string{"queue", "partition", "transactionId", "payload"}
 
 // appendCommonItem is a faster decodeItem for a valid item that has exactly commonKeys. For any
 // other item it changes nothing and returns false.
-func appendCommonItem(items []broker.PushItem, before *broker.PushItem, s *jsonscan.Scanner) ([]broker.PushItem, bool) {
+func appendCommonItem(items []produce.PushItem, before *produce.PushItem, s *jsonscan.Scanner) ([]produce.PushItem, bool) {
 	var v [len(commonKeys)]jsonscan.Value
 	ahead := *s
 	if !ahead.Members(commonKeys[:], v[:]) {
@@ -237,7 +238,7 @@ func appendCommonItem(items []broker.PushItem, before *broker.PushItem, s *jsons
 		return items, false
 	}
 	*s = ahead
-	items = append(items, broker.PushItem{TxnID: txn, Payload: v[3].Raw})
+	items = append(items, produce.PushItem{TxnID: txn, Payload: v[3].Raw})
 	it := last(items)
 	it.Queue, it.Partition = sameText(queue, before.Queue), sameText(partition, before.Partition)
 	return items, true

@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
 )
 
 // readBothWays reports whether appendCommonItem accepts the item at the start of text. If so, the
@@ -21,10 +21,10 @@ func readBothWays(t *testing.T, text []byte) (common bool) {
 		return false
 	}
 	long := short
-	got, common := appendCommonItem(nil, &broker.PushItem{Queue: "q", Partition: "p"}, &short)
-	var want []broker.PushItem
+	got, common := appendCommonItem(nil, &produce.PushItem{Queue: "q", Partition: "p"}, &short)
+	var want []produce.PushItem
 	if common {
-		want = make([]broker.PushItem, 1)
+		want = make([]produce.PushItem, 1)
 		want[0], err = decodeItem(&long, httpx.Place{}, pushItemFields, nil)
 	}
 	if err != nil || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(short, long) {
@@ -70,10 +70,10 @@ func orderBatch(note string) []byte {
 func BenchmarkDecodePush(b *testing.B) {
 	for name, note := range map[string]string{"ascii": "ring twice", "unicode": "an der Tür", "escapes": `ring \"twice\"`} {
 		b.Run(name, func(b *testing.B) {
-			body, items := orderBatch(note), make([]broker.PushItem, 100)
+			body, items := orderBatch(note), make([]produce.PushItem, 100)
 			b.SetBytes(int64(len(body)))
 			for b.Loop() {
-				if _, err := decodePush(items[:0], &broker.PushItem{}, body, httpx.Place{}); err != nil {
+				if _, err := decodePush(items[:0], &produce.PushItem{}, body, httpx.Place{}); err != nil {
 					b.Fatal(err)
 				}
 			}

@@ -11,6 +11,9 @@ import (
 	"queend/api/internal/timerapi"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/timer"
 )
 
 // readRider consumes the member kv, timers or positions of a transaction (X1).
@@ -20,10 +23,10 @@ func readRider(s *jsonscan.Scanner, name string, top httpx.Place, b *broker.Brok
 	case kind != jsonscan.Array:
 		err = fmt.Errorf("%s must be an array", name)
 	case name == "kv":
-		maxOps, maxKeys := b.KVLimits(true)
+		maxOps, maxKeys := b.KV.Limits(true)
 		riders.KV, err = kvapi.ReadOperations(s, top.In("kv"), maxOps, maxKeys)
 	case name == "timers":
-		riders.Timers, err = timerapi.ReadOperations(s, top.In("timers"), b.MaxTimerOps())
+		riders.Timers, err = timerapi.ReadOperations(s, top.In("timers"), b.Engine.Config.TimersMaxOps)
 	default:
 		riders.Positions, err = readPositions(s, top.In("positions"))
 	}
@@ -36,25 +39,25 @@ func countRiders(riders *broker.Riders) int {
 
 func mayRide(r *httpx.Request, riders *broker.Riders) bool {
 	return kvapi.MayUse(r, riders.KV) && kvapi.Reserve(r, riders.KV) &&
-		mayUseAll(r, riders.Timers, func(op *broker.TimerOp) string { return op.Queue }) &&
-		mayUseAll(r, riders.Positions, func(p *broker.Position) string { return p.Queue })
+		mayUseAll(r, riders.Timers, func(op *timer.Op) string { return op.Queue }) &&
+		mayUseAll(r, riders.Positions, func(p *consume.Position) string { return p.Queue })
 }
 
 // rejectRider responds to an invalid rider in the shape of a failed transaction (X9). A rate, the bound
 // of the store or a switch gets the answer of the rider's own route (X10).
-func rejectRider(r *httpx.Request, rejected *broker.Rejection) {
+func rejectRider(r *httpx.Request, rejected *engine.Rejection) {
 	status, reason := fasthttp.StatusBadRequest, rejected.Reason
 	switch {
-	case rejected.Code == broker.CodeKVBadRequest, reason == "kv_key_too_large", reason == "kv_value_too_large":
+	case rejected.Code == engine.CodeKVBadRequest, reason == "kv_key_too_large", reason == "kv_value_too_large":
 		status = httpx.RejectionStatus(rejected.Code)
-	case rejected.Code == broker.CodeHorizonExceeded:
+	case rejected.Code == engine.CodeHorizonExceeded:
 		reason = string(rejected.Code)
 	case reason == "timers_server_owned_field", reason == "timers_too_many_ops", reason == "timers_payload_too_large":
 	case reason == "timers_encrypted_conflict":
 		status, reason = fasthttp.StatusOK, "bad_request"
 	case reason == "timers_call_too_large":
 		status, reason = fasthttp.StatusOK, "too_large"
-	case rejected.Code == broker.CodeTimersBadRequest:
+	case rejected.Code == engine.CodeTimersBadRequest:
 		reason = "bad_request"
 	default:
 		r.Reject(rejected)
@@ -66,7 +69,7 @@ func rejectRider(r *httpx.Request, rejected *broker.Rejection) {
 
 // transactionAnswer is a transaction with its results, which share one index (X4).
 type transactionAnswer struct {
-	broker.TxnOutcome
+	consume.TxnOutcome
 	clock      broker.Clock
 	operations int
 	counts     bool // the results of the operations are counted, not listed

@@ -2,7 +2,8 @@ package data
 
 import (
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // The functions here check the items of a body against the token's queues claim, before any of
@@ -13,8 +14,8 @@ func mayUseAll[T any](r *httpx.Request, items []T, queueOf func(*T) string) bool
 	return checkEach(r, items, queueOf, r.MayUse)
 }
 
-func mayAck(r *httpx.Request, items []broker.AckItem) bool {
-	return checkEach(r, items, func(it *broker.AckItem) string { return it.Partition },
+func mayAck(r *httpx.Request, items []consume.AckItem) bool {
+	return checkEach(r, items, func(it *consume.AckItem) string { return it.Partition },
 		func(id string) bool { return r.MayUsePartition(id, true) })
 }
 
@@ -31,11 +32,11 @@ func checkEach[T any](r *httpx.Request, items []T, keyOf func(*T) string, check 
 	return true
 }
 
-func mayTransact(r *httpx.Request, ops []broker.TxnOp) bool {
+func mayTransact(r *httpx.Request, ops []consume.TxnOp) bool {
 	if !r.Scope().Limited() {
 		return true
 	}
-	var before *broker.PushItem // a binary body can give one long name to very many items
+	var before *produce.PushItem // a binary body can give one long name to very many items
 	for _, op := range ops {
 		switch {
 		case op.Ack != nil && !r.MayUsePartition(op.Ack.Partition, true):

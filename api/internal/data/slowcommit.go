@@ -8,6 +8,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // maxCommitWait is how long the event loop waits for a commit. A sync can hang for minutes and
@@ -27,14 +28,14 @@ func (c *commit) run() {
 	close(c.done)
 }
 
-// result returns nil if the batch is durable, the log's error if it failed, or broker.ErrDeadline
+// result returns nil if the batch is durable, the log's error if it failed, or engine.ErrDeadline
 // while the commit is running.
 func (c *commit) result() error {
 	select {
 	case <-c.done:
 		return c.err
 	default:
-		return broker.ErrDeadline
+		return engine.ErrDeadline
 	}
 }
 

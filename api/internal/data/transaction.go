@@ -11,11 +11,14 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
 )
 
 // transactionBody is a decoded transaction.
 type transactionBody struct {
-	ops      []broker.TxnOp
+	ops      []consume.TxnOp
 	required []string
 	riders   broker.Riders
 	found    bool // it has the array "operations", or that of a rider
@@ -50,7 +53,7 @@ func applyTransaction(r *httpx.Request, body *transactionBody) {
 	a := &transactionAnswer{clock: r.Clock(), operations: len(body.ops), riders: body.riders, counts: body.counts}
 	var err error
 	a.TxnOutcome, a.ridden, err = r.Broker.TransactionWith(r.Server.Statements.For(r), r.Tenant, r.Producer, body.ops, body.required, body.riders)
-	var rejected *broker.Rejection
+	var rejected *engine.Rejection
 	switch {
 	case errors.As(err, &rejected):
 		rejectRider(r, rejected)
@@ -77,7 +80,7 @@ func (e rollbackError) Unwrap() error { return e.error }
 
 // badTransaction reports an invalid body in the shape of a failed transaction.
 func badTransaction(r *httpx.Request, err error) {
-	if rejected := (*broker.Rejection)(nil); errors.As(err, &rejected) {
+	if rejected := (*engine.Rejection)(nil); errors.As(err, &rejected) {
 		rejectRider(r, rejected)
 		return
 	}
@@ -99,7 +102,7 @@ func failTransaction(r *httpx.Request, status int, reason, text string) {
 	})
 }
 
-func appendTxnResult(dst []byte, i int, t *broker.TxnResult) []byte {
+func appendTxnResult(dst []byte, i int, t *consume.TxnResult) []byte {
 	dst = strconv.AppendInt(append(dst, `{"index":`...), int64(i), 10)
 	if t.Push {
 		dst = httpx.AppendText(dst, "type", "push")
@@ -235,7 +238,7 @@ func (t *transactionBody) addItems(v jsonscan.Value, at httpx.Place) error {
 		if s.Kind() != jsonscan.Array {
 			return errField("items", "must be an array")
 		}
-		var before *broker.PushItem
+		var before *produce.PushItem
 		return s.Array(func(i int) error {
 			if s.Kind() != jsonscan.Object {
 				return errField(fmt.Sprintf("items[%d]", i), "must be an object")
@@ -245,7 +248,7 @@ func (t *transactionBody) addItems(v jsonscan.Value, at httpx.Place) error {
 				return errorIn(fmt.Sprintf(".items[%d]", i), err)
 			}
 			before = &item
-			return t.add(broker.TxnOp{Push: &item})
+			return t.add(consume.TxnOp{Push: &item})
 		})
 	})
 }
@@ -258,24 +261,24 @@ func (t *transactionBody) addInlineItem(v jsonscan.Value, at httpx.Place) error 
 	case errors.Is(err, errQueueRequired):
 		return rollbackError{err}
 	case err == nil:
-		return t.add(broker.TxnOp{Push: &item})
+		return t.add(consume.TxnOp{Push: &item})
 	}
 	return err
 }
 
 func (t *transactionBody) addAck(v jsonscan.Value, at httpx.Place) error {
 	s := v.Scanner()
-	it, call := &broker.AckItem{}, ackCall{}
-	if err := decodeAck(&s, at, it, &broker.AckItem{}, &call); err != nil {
+	it, call := &consume.AckItem{}, ackCall{}
+	if err := decodeAck(&s, at, it, &consume.AckItem{}, &call); err != nil {
 		return err
 	}
 	if it.Refused != "" {
 		return errors.New(it.Refused)
 	}
-	return t.add(broker.TxnOp{Ack: it, Group: call.group})
+	return t.add(consume.TxnOp{Ack: it, Group: call.group})
 }
 
-func (t *transactionBody) add(op broker.TxnOp) error {
+func (t *transactionBody) add(op consume.TxnOp) error {
 	if len(t.ops) == httpx.MaxItems {
 		return httpx.ErrTooManyItems
 	}

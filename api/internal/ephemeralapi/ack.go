@@ -8,12 +8,13 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/ephemeral"
 )
 
 type ephemeralAckBody struct {
-	Queue string                                        `json:"queue" body:"required"`
-	Group optionalName                                  `json:"group,omitempty"`
-	Acks  httpx.List[ephemeralAck, broker.EphemeralAck] `json:"acks" body:"required" max:"10000"`
+	Queue string                                  `json:"queue" body:"required"`
+	Group optionalName                            `json:"group,omitempty"`
+	Acks  httpx.List[ephemeralAck, ephemeral.Ack] `json:"acks" body:"required" max:"10000"`
 }
 
 type ephemeralAck struct {
@@ -22,8 +23,8 @@ type ephemeralAck struct {
 	Error  json.RawMessage `json:"error,omitempty"` // not stored (E9)
 }
 
-func (a ephemeralAck) Check() (broker.EphemeralAck, error) {
-	ack := broker.EphemeralAck{ID: string(a.ID)}
+func (a ephemeralAck) Check() (ephemeral.Ack, error) {
+	ack := ephemeral.Ack{ID: string(a.ID)}
 	if a.Status == nil {
 		if httpx.ReportsError(a.Error) {
 			return ack, httpx.ErrErrorWithoutStatus
@@ -49,7 +50,7 @@ func ack(r *httpx.Request) {
 		r.Refuse(err, "ack")
 		return
 	}
-	outcomes, err := r.Broker.AckEphemeral(r.Server.Statements.For(r), &broker.EphemeralAcks{
+	outcomes, err := broker.EphemeralOf(r.Broker).Ack(r.Server.Statements.For(r), &ephemeral.AckRequest{
 		Tenant: r.Tenant, Queue: body.Queue, Group: string(body.Group), Acks: body.Acks,
 	})
 	if err != nil {

@@ -6,6 +6,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/ephemeral"
 )
 
 type ephemeralQueue struct {
@@ -53,7 +55,7 @@ func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	return func(ctx context.Context, o *httpx.Output) error {
 		var end listingEnd
 		o.Text(`{"queues":[`)
-		for q := range b.EphemeralQueues(ctx, tenant, after) {
+		for q := range broker.EphemeralOf(b).Queues(tenant, engine.ScopeOf(ctx), after) {
 			if end.Truncated = end.Count == limit; end.Truncated {
 				break
 			}
@@ -67,7 +69,7 @@ func listQueues(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 			end.CellBytes += q.Memory
 		}
 		if seesAll { // the total would tell anybody else about the queues of others
-			end.CellBytes = b.EphemeralStats().Bytes
+			end.CellBytes = broker.EphemeralOf(b).Stats().Bytes
 		}
 		o.Text("]")
 		o.Close(end)
@@ -109,14 +111,14 @@ func depth(ctx context.Context, r *httpx.Request) (*ephemeralDepth, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, invalid(err)
 	}
-	found, err := r.Broker.EphemeralDepth(ctx, r.Tenant, queue, group)
+	found, err := broker.EphemeralOf(r.Broker).Depth(ctx, r.Tenant, queue, group)
 	if err != nil {
 		return nil, err
 	}
 	return depthPage(queue, r.Query.Optional("group"), found), nil
 }
 
-func depthPage(queue string, group *string, d *broker.EphemeralDepth) *ephemeralDepth {
+func depthPage(queue string, group *string, d *ephemeral.Depth) *ephemeralDepth {
 	page := &ephemeralDepth{
 		Queue: queue, Group: group, Tier: tier(d.Declared), Pending: d.Pending, Bytes: d.Bytes, Truncated: d.Truncated,
 		Partitions: make([]ephemeralPartition, len(d.Partitions)), Groups: make([]ephemeralGroup, len(d.Groups)),

@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
+	"queend/internal/broker"
 )
 
 type ephemeralConfigureBody struct {
@@ -30,7 +31,7 @@ func configure(ctx context.Context, r *httpx.Request) (*ephemeralConfigured, err
 	}
 	r.AuditDetails = map[string]any{"options": body.Options}
 	r.Ctx.SetStatusCode(fasthttp.StatusCreated)
-	err := r.Broker.ConfigureEphemeral(ctx, r.Tenant, body.Queue, body.Options.forBroker())
+	err := broker.EphemeralOf(r.Broker).Configure(ctx, r.Tenant, body.Queue, body.Options.forBroker())
 	return &ephemeralConfigured{body.Queue, body.Options, true}, err
 }
 
@@ -52,7 +53,7 @@ func reset(_ context.Context, r *httpx.Request) (*ephemeralReset, error) {
 	if err := decode(r, &body, &body.Queue); err != nil {
 		return nil, err
 	}
-	dropped, err := r.Broker.ResetEphemeral(r.Tenant, body.Queue)
+	dropped, err := broker.EphemeralOf(r.Broker).Reset(r.Tenant, body.Queue)
 	return &ephemeralReset{body.Queue, dropped}, err
 }
 
@@ -68,7 +69,7 @@ var _ = Routes.Add("DELETE /api/v1/ephemeral/queue/:queue", httpx.ReadWrite, htt
 
 func deleteQueue(ctx context.Context, r *httpx.Request) (*ephemeralDeleted, error) {
 	queue := r.Param("queue")
-	deleted, declared, err := r.Broker.DeleteEphemeral(ctx, r.Tenant, queue)
+	deleted, declared, err := broker.EphemeralOf(r.Broker).Delete(ctx, r.Tenant, queue)
 	r.Unchanged = err == nil && !declared && !r.ByOperator() // an application that deletes its inbox (E21)
 	return &ephemeralDeleted{queue, deleted, declared}, err
 }
@@ -81,7 +82,7 @@ var _ = Routes.Add("GET /api/v1/system/ephemeral", httpx.AdminOnly, httpx.Broker
 	httpx.Answer("switch", getSwitch), httpx.Awaits)
 
 func getSwitch(ctx context.Context, r *httpx.Request) (*ephemeralSwitch, error) {
-	enabled, err := r.Broker.EphemeralEnabled(ctx)
+	enabled, err := broker.EphemeralOf(r.Broker).Enabled(), r.Broker.Confirm(ctx)
 	return &ephemeralSwitch{enabled}, err
 }
 
@@ -93,5 +94,5 @@ var _ = Routes.Add("POST /api/v1/system/ephemeral", httpx.AdminOnly, httpx.Broke
 	httpx.AnswerBody("switch", setSwitch), httpx.Awaits, httpx.Audit{Action: "maintenance.ephemeral", Details: "enabled"})
 
 func setSwitch(ctx context.Context, r *httpx.Request, body *ephemeralSwitchBody) (*ephemeralSwitch, error) {
-	return &ephemeralSwitch{body.Enabled}, r.Broker.SetEphemeralEnabled(ctx, body.Enabled)
+	return &ephemeralSwitch{body.Enabled}, broker.EphemeralOf(r.Broker).SetEnabled(ctx, body.Enabled)
 }

@@ -5,7 +5,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/ephemeral"
 )
 
 // ephemeralOptions are the options of a declaration. An unknown one is refused, because ignoring it would leave a
@@ -56,13 +56,13 @@ func (b *bound) value() int64 {
 	return int64(*b)
 }
 
-func (o *ephemeralOptions) forBroker() broker.EphemeralOptions {
-	options := broker.EphemeralOptions{
+func (o *ephemeralOptions) forBroker() ephemeral.Options {
+	options := ephemeral.Options{
 		MaxBytes: o.MaxBytes.value(), MaxLength: o.MaxLength.value(), TTLSeconds: o.TTLSeconds.value(),
 		LeaseSeconds: o.LeaseSeconds.value(), WindowMS: o.Window.MS.value(), WindowCount: o.Window.Count.value(),
 	}
 	if o.Policy != nil {
-		options.Policy = broker.EphemeralPolicy(*o.Policy)
+		options.Policy = ephemeral.Policy(*o.Policy)
 	}
 	if o.RetryLimit != nil {
 		options.RetryLimit = max(o.RetryLimit.value(), 1) // every message is delivered once
@@ -71,7 +71,7 @@ func (o *ephemeralOptions) forBroker() broker.EphemeralOptions {
 }
 
 // optionsInForce has every option.
-func optionsInForce(o *broker.EphemeralOptions) ephemeralOptions {
+func optionsInForce(o *ephemeral.Options) ephemeralOptions {
 	return ephemeralOptions{
 		MaxBytes: new(bound(o.MaxBytes)), MaxLength: new(bound(o.MaxLength)), Policy: new(string(o.Policy)),
 		TTLSeconds: new(bound(o.TTLSeconds)), LeaseSeconds: new(bound(o.LeaseSeconds)), RetryLimit: new(bound(o.RetryLimit)),

@@ -10,6 +10,9 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/ephemeral"
+	"queend/internal/queue/consume"
+	"queend/internal/state"
 )
 
 var _ = Routes.Add("GET /api/v1/ephemeral/pop", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(pop),
@@ -24,8 +27,8 @@ const (
 	maxWaitMS     = 300_000
 )
 
-func readPop(q *httpx.Query) broker.EphemeralPop {
-	req := broker.EphemeralPop{
+func readPop(q *httpx.Query) ephemeral.PopRequest {
+	req := ephemeral.PopRequest{
 		Queue: q.Text("queue", ""), Partition: optionalParam(q, "partition"), Group: optionalParam(q, "group"),
 		Batch: int(min(max(q.Int("batch", 1), 1), 1<<30)),
 	}
@@ -51,8 +54,8 @@ func popTraits(r *httpx.Request) httpx.Traits {
 
 // popper serves one pop. On an event loop it is the data.Waiter.
 type popper struct {
-	request broker.EphemeralPop
-	poll    broker.EphemeralPoll
+	request ephemeral.PopRequest
+	poll    *ephemeral.Poll
 }
 
 func pop(r *httpx.Request) {
@@ -64,7 +67,7 @@ func pop(r *httpx.Request) {
 	if !r.MayUse(p.request.Queue) {
 		return
 	}
-	p.request.Tenant, r.RequestedWait = r.Tenant, p.request.WaitMS*broker.Millisecond
+	p.request.Tenant, r.RequestedWait = r.Tenant, p.request.WaitMS*state.Millisecond
 	if r.LoopConn != nil {
 		p.serveOnLoop(r)
 	} else {
@@ -81,7 +84,7 @@ func (p *popper) serveOnGoroutine(r *httpx.Request) {
 		req.WaitMS, req.Watch = r.WaitLeft(req.WaitMS), r.WatchHangup
 		req.StillThere = func() bool { return !r.ClientGone() }
 	}
-	messages, err := r.Broker.PopEphemeral(ctx, req)
+	messages, err := broker.EphemeralOf(r.Broker).Pop(ctx, req)
 	if err == nil && len(messages) == 0 && req.WaitMS > 0 && r.ClientGone() {
 		abandon(r, req.Queue)
 		return
@@ -95,7 +98,7 @@ func (p *popper) serveOnLoop(r *httpx.Request) {
 	}
 	p.request.Context = r.Metered(context.Background())
 	var err error
-	if p.poll, err = r.Broker.BeginEphemeralPop(&p.request, r.LoopConn.Wake); err != nil {
+	if p.poll, err = broker.EphemeralOf(r.Broker).BeginPop(&p.request, r.LoopConn.Wake); err != nil {
 		r.Refuse(err, "pop")
 	} else if !p.Resume(r) {
 		data.Park(r, p)
@@ -118,18 +121,18 @@ func (p *popper) Abandon(r *httpx.Request) {
 // abandon responds to a waiting pop whose client has hung up, or has closed only its sending side. The header tells
 // a member that has passed the pop on.
 func abandon(r *httpx.Request, queue string) {
-	r.SetHeader(data.EmptyHeader, string(broker.EmptyNothing))
+	r.SetHeader(data.EmptyHeader, string(consume.EmptyNothing))
 	writeMessages(r, queue, nil)
 }
 
-func (p *popper) respond(r *httpx.Request, messages []broker.EphemeralMessage, err error) {
+func (p *popper) respond(r *httpx.Request, messages []ephemeral.Message, err error) {
 	if err != nil {
 		r.Refuse(err, "pop")
 		return
 	}
 	if len(messages) > 0 && !p.request.AutoAck {
 		b := r.Broker // the fast path reuses r
-		data.OnWriteFailure(r, func() { b.GiveBackEphemeral(&p.request, messages) })
+		data.OnWriteFailure(r, func() { broker.EphemeralOf(b).GiveBack(&p.request, messages) })
 	}
 	writeMessages(r, p.request.Queue, messages)
 }
@@ -137,7 +140,7 @@ func (p *popper) respond(r *httpx.Request, messages []broker.EphemeralMessage, e
 // messageBytes is the approximate size of a message in the response, without its payload and partition.
 const messageBytes = 96
 
-func writeMessages(r *httpx.Request, queue string, messages []broker.EphemeralMessage) {
+func writeMessages(r *httpx.Request, queue string, messages []ephemeral.Message) {
 	size := messageBytes + len(queue)
 	for i := range messages {
 		size += messageBytes + len(messages[i].Partition) + len(messages[i].Payload)

@@ -8,6 +8,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/ephemeral"
 )
 
 type ephemeralPushBody struct {
@@ -29,7 +30,7 @@ func push(r *httpx.Request) {
 	var body ephemeralPushBody
 	err := decode(r, &body, &body.Queue)
 	if err == nil {
-		err = r.Broker.PushEphemeral(r.Server.Statements.For(r), &broker.EphemeralPush{
+		err = broker.EphemeralOf(r.Broker).Push(r.Server.Statements.For(r), &ephemeral.PushRequest{
 			Tenant: r.Tenant, Queue: body.Queue, Partition: string(body.Partition), Payloads: body.Messages,
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // Routes has the routes of this package.
@@ -20,7 +20,7 @@ func invalid(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &broker.Refusal{Code: broker.CodeEphemeralBadRequest, Text: err.Error()}
+	return &engine.Refusal{Code: engine.CodeEphemeralBadRequest, Text: err.Error()}
 }
 
 // decode decodes a body, and checks that the token allows the queue that it names.

@@ -12,7 +12,9 @@ import (
 
 	"queend"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/state"
 )
 
 // Audit marks a route as an administrative change, which is recorded in the audit trail. The
@@ -61,14 +63,14 @@ func (r *Request) serveAudited(handler func(*Request)) {
 }
 
 // record waits until an entry is durable. It returns false if it has replaced the response by an error.
-func (r *Request) record(entry broker.AuditEntry) bool {
+func (r *Request) record(entry telemetry.AuditEntry) bool {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	if entry.Uncertain {
 		cancel() // an error response promises nothing, and must not wait for a stalled disk again
 	}
 	entry.At = r.changeAt
-	err := r.Broker.RecordAudit(ctx, r.Tenant, entry)
+	err := r.Broker.Telemetry.RecordAudit(ctx, r.Tenant, entry)
 	if err == nil || entry.Uncertain {
 		return true
 	}
@@ -97,19 +99,19 @@ func (r *Request) AuditSteering(ctx context.Context, details map[string]any, unc
 	o.Value(details)
 	entry := r.newAuditEntry()
 	entry.Details, entry.Uncertain = o.Buf, uncertain
-	err := b.RecordAudit(ctx, r.Tenant, entry)
+	err := b.Telemetry.RecordAudit(ctx, r.Tenant, entry)
 	if err != nil && b.Retired() {
 		return errLeadLost
 	}
 	return err
 }
 
-func (r *Request) newAuditEntry() broker.AuditEntry {
-	return broker.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
+func (r *Request) newAuditEntry() telemetry.AuditEntry {
+	return telemetry.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
 }
 
 // locateChange fills in the queue, group and partition that the path names, directly or by an id.
-func (r *Request) locateChange(entry *broker.AuditEntry) {
+func (r *Request) locateChange(entry *telemetry.AuditEntry) {
 	if at, found := r.locateID(); found {
 		entry.Queue, entry.Partition = &at.Queue, &at.Partition
 		if at.Group != "" {
@@ -118,19 +120,19 @@ func (r *Request) locateChange(entry *broker.AuditEntry) {
 	}
 	entry.Queue = cmp.Or(r.OptionalParam("queue"), entry.Queue)
 	if name, ok := r.optionalParam("group"); ok {
-		entry.Group = new(cmp.Or(name, broker.QueueMode))
+		entry.Group = new(cmp.Or(name, state.QueueMode))
 	}
 	if name, ok := r.optionalParam("partition"); ok {
-		entry.Partition = new(cmp.Or(name, broker.DefaultPartition))
+		entry.Partition = new(cmp.Or(name, state.DefaultPartition))
 	}
 }
 
 // locateID finds the partition (:pid) or the dead letter (:id) that the path names.
-func (r *Request) locateID() (at broker.Location, found bool) {
-	locate := r.Broker.LocatePartition
+func (r *Request) locateID() (at query.Location, found bool) {
+	locate := r.Broker.Query.LocatePartition
 	text, ok := r.optionalParam("pid")
 	if !ok {
-		locate = r.Broker.LocateDeadLetter
+		locate = r.Broker.Query.LocateDeadLetter
 		text, _ = r.optionalParam("id")
 	}
 	id, err := queend.ParseID(text)
@@ -141,7 +143,7 @@ func (r *Request) locateID() (at broker.Location, found bool) {
 }
 
 // describeChange fills in the details of an entry. It returns false if nothing has changed.
-func (r *Request) describeChange(entry *broker.AuditEntry) (changed bool) {
+func (r *Request) describeChange(entry *telemetry.AuditEntry) (changed bool) {
 	mark := &r.Route.Audit
 	names := strings.Fields(mark.Details)
 	details := r.requestDetails(names)

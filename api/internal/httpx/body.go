@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // JSONBody returns the body without the byte order mark that Windows tools put before UTF-8. RFC
@@ -91,7 +91,7 @@ const (
 
 // InvalidBody returns the error for a request whose body is refused for the reason err.
 func (r *Request) InvalidBody(err error) error {
-	return &broker.Refusal{Code: broker.ErrorCode(BodyErrorCode(err, codeBadBody)), Text: r.BodyErrorText(err)}
+	return &engine.Refusal{Code: engine.ErrorCode(BodyErrorCode(err, codeBadBody)), Text: r.BodyErrorText(err)}
 }
 
 // BadBody responds 400 to a body that cannot be decoded.

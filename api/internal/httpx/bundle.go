@@ -2,7 +2,7 @@ package httpx
 
 import (
 	"queend/api/internal/forward"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // BundlePool returns the connections to the leader if this server follows one that takes bundles, or nil.
@@ -45,7 +45,7 @@ func (r *Request) AnswerFrom(b *forward.Bundle, i int) {
 }
 
 func answerLost(err error) error {
-	return &broker.Refusal{Code: broker.CodeOutcomeUnknown, Text: "the request may have been carried out: " + err.Error()}
+	return &engine.Refusal{Code: engine.CodeOutcomeUnknown, Text: "the request may have been carried out: " + err.Error()}
 }
 
 // MarkForwarded makes r a request that another member has passed on, and reads what that member says about it.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // Text is a string that, unlike a name, may contain any character.
@@ -24,7 +24,7 @@ func (t *Text) Decode(f Field) error {
 type Time int64
 
 func (t *Time) Decode(f Field) error {
-	at, ok := broker.ParseTime(ScalarText(f.Value))
+	at, ok := consume.ParseTime(ScalarText(f.Value))
 	if !ok {
 		return fmt.Errorf("%s is %s", f.Key, NotATime)
 	}

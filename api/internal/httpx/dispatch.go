@@ -11,6 +11,7 @@ import (
 	"queend/api/internal/transport"
 	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/engine"
 )
 
 const (
@@ -85,7 +86,7 @@ func (d *dispatcher) serveForwarded() {
 		route = d.member.Route()
 	}
 	if !d.servesHere(route) {
-		d.refuse(broker.CodeNoLeader, cmp.Or(route.Why, "the lead is passing to another member"))
+		d.refuse(engine.CodeNoLeader, cmp.Or(route.Why, "the lead is passing to another member"))
 		return
 	}
 	d.serveWith(route.Broker)
@@ -104,7 +105,7 @@ func (d *dispatcher) countBundleTime() bool {
 
 func (d *dispatcher) serveClient() {
 	if !d.countBundleTime() {
-		d.refuse(broker.CodeNoLeader, "the leader has not accepted the request in time")
+		d.refuse(engine.CodeNoLeader, "the leader has not accepted the request in time")
 		return
 	}
 	for {
@@ -121,9 +122,9 @@ func (d *dispatcher) serveClient() {
 			continue
 		}
 		if d.uncertain {
-			d.refuse(broker.CodeOutcomeUnknown, "the leader was lost during the request, and now "+why)
+			d.refuse(engine.CodeOutcomeUnknown, "the leader was lost during the request, and now "+why)
 		} else {
-			d.refuse(broker.CodeNoLeader, why)
+			d.refuse(engine.CodeNoLeader, why)
 		}
 		return
 	}
@@ -147,9 +148,9 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	case errors.Is(err, forward.ErrTenancy) && !d.uncertain:
 		d.fail(fasthttp.StatusForbidden, "forbidden", err.Error())
 	case errors.Is(err, forward.ErrNoSlot) && !d.uncertain:
-		d.refuse(broker.CodeRetry, err.Error())
+		d.refuse(engine.CodeRetry, err.Error())
 	default:
-		d.Code = string(broker.CodeNoLeader)
+		d.Code = string(engine.CodeNoLeader)
 		return "the leader at " + route.Address + " cannot be reached: " + err.Error()
 	}
 	if d.Code == "" {
@@ -161,10 +162,10 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 // mustRepeat reports whether the response of an attempt calls for another, and notes if the
 // attempt may have had an effect.
 func (d *dispatcher) mustRepeat() bool {
-	switch broker.ErrorCode(d.Code) {
-	case broker.CodeNoLeader:
+	switch engine.ErrorCode(d.Code) {
+	case engine.CodeNoLeader:
 		return true
-	case broker.CodeOutcomeUnknown:
+	case engine.CodeOutcomeUnknown:
 		d.uncertain = d.uncertain || d.Leases
 		return d.Leases || d.Route.ReadsOnly()
 	}
@@ -192,7 +193,7 @@ func (d *dispatcher) serveWith(b *broker.Broker) {
 	switch err := b.Confirm(ctx); {
 	case err == nil:
 	case refused && !d.changed && b.Retired():
-		d.refuse(broker.CodeNoLeader, "this member has lost the lead")
+		d.refuse(engine.CodeNoLeader, "this member has lost the lead")
 	default:
 		d.replaceResponse(err)
 	}
@@ -200,8 +201,8 @@ func (d *dispatcher) serveWith(b *broker.Broker) {
 
 // failedOpenly reports whether the response is an error that says nothing about the state.
 func (r *Request) failedOpenly() bool {
-	switch broker.ErrorCode(r.Code) {
-	case broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeTimeout, broker.CodeInternal:
+	switch engine.ErrorCode(r.Code) {
+	case engine.CodeNoLeader, engine.CodeOutcomeUnknown, engine.CodeTimeout, engine.CodeInternal:
 		return true
 	}
 	return false
@@ -242,7 +243,7 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	// ready. During a shutdown the next attempt does not wait, so it is not interrupted.
 	hasTime := time.Until(d.holdEnd(time.Now())) > retryPause
 	if err == nil && x.WaitLeft > 0 && hasTime && d.Abandoned != nil && d.Abandoned(d.Request) && !d.ClientGone() {
-		d.Code, d.uncertain = string(broker.CodeNoLeader), d.uncertain || d.Leases
+		d.Code, d.uncertain = string(engine.CodeNoLeader), d.uncertain || d.Leases
 	}
 	return err
 }
@@ -282,8 +283,8 @@ func (d *dispatcher) await(changed <-chan struct{}, pause time.Duration) bool {
 	return time.Now().Before(d.giveUp)
 }
 
-func (d *dispatcher) refuse(code broker.ErrorCode, text string) {
-	d.replaceResponse(&broker.Refusal{Code: code, Text: text})
+func (d *dispatcher) refuse(code engine.ErrorCode, text string) {
+	d.replaceResponse(&engine.Refusal{Code: code, Text: text})
 }
 
 func (d *dispatcher) replaceResponse(err error) {

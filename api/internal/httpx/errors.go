@@ -9,7 +9,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/transport"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/stream"
 )
 
 // appendError appends the JSON body of an error response. An empty code is omitted.
@@ -64,73 +65,73 @@ func (r *Request) closeUnread() {
 // overBudget responds 429 to a request that got no memory for its body in time.
 func overBudget(r *Request) {
 	r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
-	r.fail(fasthttp.StatusTooManyRequests, string(broker.CodeOverloaded), "too many large requests at once")
+	r.fail(fasthttp.StatusTooManyRequests, string(engine.CodeOverloaded), "too many large requests at once")
 }
 
 func tooLarge(r *Request) {
 	r.fail(fasthttp.StatusRequestEntityTooLarge, "too_large", "request body too large")
 }
 
-// statusOf maps the code of a broker.Refusal to an HTTP status (docs/rules/rules.md, S1).
-func statusOf(code broker.ErrorCode) int {
+// statusOf maps the code of a engine.Refusal to an HTTP status (docs/rules/rules.md, S1).
+func statusOf(code engine.ErrorCode) int {
 	switch code {
-	case broker.CodeBadRequest, broker.CodeClusterVersion, broker.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
-		broker.CodeBadWhere, broker.CodeWhereMismatch, broker.CodeNoQueueToFilter,
-		broker.CodeEphemeralBadRequest:
+	case engine.CodeBadRequest, engine.CodeClusterVersion, engine.CodeTooManyOverrides, codeBadBody, codeTooManyItems,
+		engine.CodeBadWhere, engine.CodeWhereMismatch, engine.CodeNoQueueToFilter,
+		engine.CodeEphemeralBadRequest:
 		return fasthttp.StatusBadRequest
 	case "forbidden":
 		return fasthttp.StatusForbidden
-	case broker.CodeNotFound, broker.CodeEphemeralNotFound:
+	case engine.CodeNotFound, engine.CodeEphemeralNotFound:
 		return fasthttp.StatusNotFound
-	case broker.CodeConflict, broker.CodeNoFlowPolicy:
+	case engine.CodeConflict, engine.CodeNoFlowPolicy:
 		return fasthttp.StatusConflict
-	case broker.CodeNameTooLong, broker.CodePayloadTooLarge:
+	case engine.CodeNameTooLong, engine.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge
-	case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeRateLimited:
+	case engine.CodeOverloaded, engine.CodeQueueFull, engine.CodeRateLimited:
 		return fasthttp.StatusTooManyRequests
-	case broker.CodeStorageFull:
+	case engine.CodeStorageFull:
 		return fasthttp.StatusInsufficientStorage
-	case broker.CodeTimeout, broker.CodeRetry, broker.CodeMaintenance, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
-		broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled, broker.CodeMemoryFull, broker.CodeUndecryptable:
+	case engine.CodeTimeout, engine.CodeRetry, engine.CodeMaintenance, engine.CodeNoLeader, engine.CodeOutcomeUnknown, engine.CodeStorageUnavailable,
+		engine.CodeEphemeralUnavailable, engine.CodeEphemeralDisabled, engine.CodeMemoryFull, engine.CodeUndecryptable:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusInternalServerError
 }
 
-var errLeadLost = &broker.Refusal{Code: broker.CodeOutcomeUnknown, Text: "the leader changed during the request, which may have been carried out"}
+var errLeadLost = &engine.Refusal{Code: engine.CodeOutcomeUnknown, Text: "the leader changed during the request, which may have been carried out"}
 
 // retired reports whether the member has lost the lead since the request was given its broker.
 func (r *Request) retired() bool { return r.Broker != nil && !r.Route.Is(Local) && r.Broker.Retired() }
 
 // Classify returns the status, code and message for err, and sets Retry-After where it applies. It
-// decides by the kind of error, never by its text: anything but a broker.Refusal is logged and
+// decides by the kind of error, never by its text: anything but a engine.Refusal is logged and
 // becomes a 500 whose message starts with operation (S4 to S6).
 func (r *Request) Classify(err error, operation string) (status int, code, text string) {
-	var refused *broker.Refusal
+	var refused *engine.Refusal
 	if !errors.As(err, &refused) && r.retired() {
 		refused = errLeadLost // a retired broker is being closed, so its files may be gone
 	}
 	if refused != nil {
 		switch refused.Code {
-		case broker.CodeOverloaded, broker.CodeQueueFull, broker.CodeMemoryFull, broker.CodeUndecryptable:
+		case engine.CodeOverloaded, engine.CodeQueueFull, engine.CodeMemoryFull, engine.CodeUndecryptable:
 			r.SetHeader("Retry-After", strconv.Itoa(1+rand.IntN(5)))
-		case broker.CodeRetry, broker.CodeNoLeader, broker.CodeOutcomeUnknown, broker.CodeStorageUnavailable,
-			broker.CodeRateLimited, broker.CodeEphemeralUnavailable, broker.CodeEphemeralDisabled:
+		case engine.CodeRetry, engine.CodeNoLeader, engine.CodeOutcomeUnknown, engine.CodeStorageUnavailable,
+			engine.CodeRateLimited, engine.CodeEphemeralUnavailable, engine.CodeEphemeralDisabled:
 			r.SetHeader("Retry-After", "1")
 		}
 		return statusOf(refused.Code), string(refused.Code), refused.Text
 	}
 	r.Server.Log.Error("a request failed", "request", r.ID(), "operation", operation, "error", err)
-	return fasthttp.StatusInternalServerError, string(broker.CodeInternal), operation + " failed: " + err.Error()
+	return fasthttp.StatusInternalServerError, string(engine.CodeInternal), operation + " failed: " + err.Error()
 }
 
 // Refuse writes the route's error response for err.
 func (r *Request) Refuse(err error, operation string) {
 	switch {
 	case errors.Is(err, ErrResponded):
-	case errors.Is(err, broker.ErrStreamScope):
+	case errors.Is(err, stream.ErrScope):
 		r.refuseID("the query")
-	case r.Route != nil && r.Route.Family != "" || errors.As(err, new(*broker.Rejection)):
+	case r.Route != nil && r.Route.Family != "" || errors.As(err, new(*engine.Rejection)):
 		r.Reject(err)
 	default:
 		r.fail(r.Classify(err, operation))
@@ -138,7 +139,7 @@ func (r *Request) Refuse(err error, operation string) {
 }
 
 // Invalid returns the error for a request that gets 400 with the given message.
-func Invalid(text string) error { return &broker.Refusal{Code: broker.CodeBadRequest, Text: text} }
+func Invalid(text string) error { return &engine.Refusal{Code: engine.CodeBadRequest, Text: text} }
 
 // Fail sets an error response that has a shape of its own, and returns ErrResponded.
 func (r *Request) Fail(status int, response any) error {

@@ -14,7 +14,8 @@ import (
 	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/internal/auth"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 // AuthPolicy has the fields of api.Auth, which converts to it.
@@ -67,7 +68,7 @@ func WithBroker(handler func(*Request)) func(*Request) {
 			r.Broker = r.Server.Broker.Load()
 			if r.Broker == nil && !r.Route.Is(DuringBoot) {
 				r.SetHeader("Retry-After", "1")
-				r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), "starting: "+r.Server.Progress("the data directory is being read"))
+				r.fail(fasthttp.StatusServiceUnavailable, string(engine.CodeRetry), "starting: "+r.Server.Progress("the data directory is being read"))
 				return
 			}
 		}
@@ -204,7 +205,7 @@ func (r *Request) forbidden(roles []string) {
 func (r *Request) unauthorized(err error) {
 	if errors.Is(err, auth.ErrKeysUnavailable) { // the failed fetch has been logged
 		r.SetHeader("Retry-After", "5")
-		r.fail(fasthttp.StatusServiceUnavailable, string(broker.CodeRetry), err.Error())
+		r.fail(fasthttp.StatusServiceUnavailable, string(engine.CodeRetry), err.Error())
 		return
 	}
 	status := fasthttp.StatusUnauthorized
@@ -269,7 +270,7 @@ func (r *Request) NamedTenant() *queend.ID {
 
 // readTenant sets Tenant. It returns false if it has written an error response.
 func (r *Request) readTenant() bool {
-	r.Tenant = broker.DefaultTenant
+	r.Tenant = state.DefaultTenant
 	if r.Server.Tenancy && len(r.Ctx.Request.Header.PeekAll("X-Queen-Tenant")) > 1 {
 		// A proxy that appends the header instead of replacing it would let the client choose.
 		r.BadRequest("invalid x-queen-tenant header (sent more than once)")

@@ -4,7 +4,7 @@ import (
 	"context"
 	"runtime/debug"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/membudget"
 )
 
@@ -17,7 +17,7 @@ const (
 	bulkyBytes   = 16 << 20
 )
 
-var errNoMemory = &broker.Refusal{Code: broker.CodeOverloaded, Text: "too many large reads and responses at once"}
+var errNoMemory = &engine.Refusal{Code: engine.CodeOverloaded, Text: "too many large reads and responses at once"}
 
 func (s *Server) newReadBudget() *membudget.Budget {
 	size := min(readBudgetBytes, debug.SetMemoryLimit(-1)/8) // this only reads GOMEMLIMIT

@@ -6,10 +6,11 @@ import (
 	"strconv"
 
 	"queend/api/jsonscan"
-	"queend/internal/broker"
 	"queend/internal/queue/headerlimit"
 	"queend/internal/queue/origin"
+	"queend/internal/queue/produce"
 	"queend/internal/queue/sqsheader"
+	"queend/internal/state"
 	"queend/segment"
 )
 
@@ -72,7 +73,7 @@ func DelayMicros(v jsonscan.Value) (micros int64, ok bool) {
 
 // ReadTerm stores the member priority or ttlSeconds. The broker checks the ranges, because only it knows whether
 // the queue ignores priorities. What is no whole number therefore becomes a value that is out of range.
-func ReadTerm(key string, v jsonscan.Value, into *broker.Terms) {
+func ReadTerm(key string, v jsonscan.Value, into *produce.Terms) {
 	if v.Kind == jsonscan.Null {
 		return
 	}
@@ -92,12 +93,12 @@ var ErrNoPriorities = errors.New("must be 0 unless the queue has the option prio
 
 // CheckTerms returns ErrNoPriorities if a queue would ignore the priority in the terms of a message. Consecutive
 // messages for one queue take the state lock only once.
-func (p Place) CheckTerms(queue string, terms broker.Terms) error {
+func (p Place) CheckTerms(queue string, terms produce.Terms) error {
 	r := p.request
 	if terms.Priority == 0 || r == nil || r.Broker == nil || r.prioritiesOf == queue || !r.Scope().Allows(queue) {
 		return nil
 	}
-	if !r.Broker.HasPriorities(r.Tenant, queue) {
+	if !r.Broker.Producer.HasPriorities(r.Tenant, queue) {
 		return ErrNoPriorities
 	}
 	r.prioritiesOf = queue
@@ -123,7 +124,7 @@ func AppendHeaders(dst, stored []byte) []byte {
 func AppendTerms(dst []byte, m *segment.Message, createdAt int64) []byte {
 	dst = AppendPriority(dst, m.Priority)
 	if m.TTLSeconds != 0 {
-		dst = AppendTime(dst, "expiresAt", createdAt+int64(m.TTLSeconds)*broker.Second, LayoutMicros)
+		dst = AppendTime(dst, "expiresAt", createdAt+int64(m.TTLSeconds)*state.Second, LayoutMicros)
 	}
 	return dst
 }
@@ -154,5 +155,5 @@ const NotAPreset = `must be "jobs"`
 // IsJobsPreset reports whether the member preset of a message asks for a job queue (P10).
 func IsJobsPreset(v jsonscan.Value) bool {
 	text, err := v.Text()
-	return err == nil && string(text) == broker.PresetJobs
+	return err == nil && string(text) == state.PresetJobs
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/forward"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/state"
 )
 
 // unroutedOperation is the metrics label of requests that match no route.
@@ -115,7 +116,7 @@ func (s *Server) ObserveAt(a *Timing, now int64) {
 		if seconds == nil { // its series begins with its first request
 			seconds = s.Metrics.Latency(a.Route.Operation)
 		}
-		seconds.Observe(float64(took) / float64(broker.Second))
+		seconds.Observe(float64(took) / float64(state.Second))
 	}
 	if took -= a.requestedWait; slow == 0 || took < slow {
 		return
@@ -126,7 +127,7 @@ func (s *Server) ObserveAt(a *Timing, now int64) {
 			log = log.With("operation", a.Route.Operation)
 		}
 		log.Warn("slow request", "request", a.Request.String(), "method", a.Route.Method, "path", a.Path,
-			"status", a.Status, "ms", took/broker.Millisecond, "body", a.body, "unlogged", more)
+			"status", a.Status, "ms", took/state.Millisecond, "body", a.body, "unlogged", more)
 	}
 }
 
@@ -166,11 +167,11 @@ func (r *Request) countError() {
 	case status == fasthttp.StatusForbidden:
 		reason = "forbidden"
 	case status == fasthttp.StatusNotFound:
-		reason = string(broker.CodeNotFound)
+		reason = string(engine.CodeNotFound)
 	case status == fasthttp.StatusServiceUnavailable:
-		reason = string(broker.CodeRetry)
+		reason = string(engine.CodeRetry)
 	default:
-		reason = string(broker.CodeInternal)
+		reason = string(engine.CodeInternal)
 	}
 	r.Server.Metrics.CountError(operation, reason)
 }
@@ -186,7 +187,7 @@ const linesPerSecond = 10
 
 // take reports whether a line may be written now, and how many were suppressed before it.
 func (l *logLimiter) take(now int64) (ok bool, left int64) {
-	if second := now / broker.Second; l.second.Swap(second) != second {
+	if second := now / state.Second; l.second.Swap(second) != second {
 		l.lines.Store(0)
 	}
 	if l.lines.Add(1) > linesPerSecond {

@@ -7,9 +7,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"queend/internal/broker"
-
 	"github.com/valyala/fasthttp"
+
+	"queend/internal/inspect/query"
+	"queend/internal/queue/consume"
+	"queend/internal/store/scan"
 )
 
 // Query reads the query parameters of a request. Each getter returns its argument absent for a
@@ -106,7 +108,7 @@ func (q *Query) Page(absent, most int64) (int, int) {
 }
 
 // OptionalPage reads limit and offset for a listing that returns everything by default.
-func (q *Query) OptionalPage() (page broker.Page) {
+func (q *Query) OptionalPage() (page scan.Page) {
 	page.Limit, page.Offset = q.Page(math.MaxInt32, math.MaxInt32)
 	return page
 }
@@ -119,9 +121,9 @@ func (q *Query) LimitRanking(end, rows int) {
 }
 
 // QueueQuery reads the parameters that select queues.
-func (r *Request) QueueQuery() broker.QueueQuery {
+func (r *Request) QueueQuery() query.QueueQuery {
 	q := &r.Query
-	return broker.QueueQuery{Tenant: r.Tenant, Queue: q.Optional("queue"), Namespace: q.Text("namespace", ""), Task: q.Text("task", "")}
+	return query.QueueQuery{Tenant: r.Tenant, Queue: q.Optional("queue"), Namespace: q.Text("namespace", ""), Task: q.Text("task", "")}
 }
 
 // Time returns a time parameter in microseconds; an empty one counts as absent. A time that was
@@ -131,7 +133,7 @@ func (q *Query) Time(name string, absent int64) int64 {
 	if value == "" {
 		return absent
 	}
-	at, ok := broker.ParseTime(value)
+	at, ok := consume.ParseTime(value)
 	if !ok {
 		q.Reject(name, NotATime)
 		return absent

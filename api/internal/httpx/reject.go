@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // Family names the error responses of the key-value, lock and timer routes, which have their code in
@@ -19,20 +19,20 @@ const (
 )
 
 // CodePreconditionFailed rejects a request whose If-Match or If-None-Match does not hold.
-const CodePreconditionFailed broker.ErrorCode = "precondition_failed"
+const CodePreconditionFailed engine.ErrorCode = "precondition_failed"
 
-// RejectionStatus maps the code of a broker.Rejection to an HTTP status.
-func RejectionStatus(code broker.ErrorCode) int {
+// RejectionStatus maps the code of a engine.Rejection to an HTTP status.
+func RejectionStatus(code engine.ErrorCode) int {
 	switch code {
 	case CodePreconditionFailed:
 		return fasthttp.StatusPreconditionFailed
-	case broker.CodePayloadTooLarge:
+	case engine.CodePayloadTooLarge:
 		return fasthttp.StatusRequestEntityTooLarge
-	case broker.CodeHorizonExceeded, broker.CodeKVQuotaExceeded:
+	case engine.CodeHorizonExceeded, engine.CodeKVQuotaExceeded:
 		return fasthttp.StatusForbidden
-	case broker.CodeRateLimited:
+	case engine.CodeRateLimited:
 		return fasthttp.StatusTooManyRequests
-	case broker.CodeKVDisabled, broker.CodeTimersDisabled:
+	case engine.CodeKVDisabled, engine.CodeTimersDisabled:
 		return fasthttp.StatusServiceUnavailable
 	}
 	return fasthttp.StatusBadRequest
@@ -41,7 +41,7 @@ func RejectionStatus(code broker.ErrorCode) int {
 // Reject writes the error response for err in the shape of the route's Family. Refusals that any route
 // may get, such as that of a full disk, keep the standard shape.
 func (r *Request) Reject(err error) {
-	if rejected, ok := errors.AsType[*broker.Rejection](err); ok {
+	if rejected, ok := errors.AsType[*engine.Rejection](err); ok {
 		r.Code = string(rejected.Code)
 		r.reject(RejectionStatus(rejected.Code), r.Code, rejected.Reason, rejected.Detail)
 		return
@@ -49,14 +49,14 @@ func (r *Request) Reject(err error) {
 	family := string(r.Route.Family)
 	status, code, text := r.Classify(err, r.Route.Operation)
 	r.Code = code // the dispatcher of a cluster member reads it
-	switch broker.ErrorCode(code) {
-	case broker.CodeInternal:
+	switch engine.ErrorCode(code) {
+	case engine.CodeInternal:
 		r.reject(status, family+"_error", family+"_error", text)
-	case broker.CodeTimeout:
+	case engine.CodeTimeout:
 		r.reject(status, family+"_unavailable", family+"_timeout", text)
-	case broker.CodeRetry, broker.CodeOutcomeUnknown:
+	case engine.CodeRetry, engine.CodeOutcomeUnknown:
 		r.reject(status, family+"_unavailable", family+"_retry", text)
-	case broker.CodeNoLeader:
+	case engine.CodeNoLeader:
 		if r.Route.Family == FamilyKV {
 			code = "kv_no_leader"
 		}

@@ -13,6 +13,7 @@ import (
 	"queend/api/internal/transport"
 	"queend/internal/auth"
 	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/membudget"
 )
 
@@ -204,5 +205,5 @@ func (r *Request) StatementContext() (context.Context, context.CancelFunc) {
 
 // BadRequest responds 400 with the given message.
 func (r *Request) BadRequest(text string) {
-	r.fail(fasthttp.StatusBadRequest, string(broker.CodeBadRequest), text)
+	r.fail(fasthttp.StatusBadRequest, string(engine.CodeBadRequest), text)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // Scoping says how a route keeps a token with a queues claim to its queues. Whatever it says, the
@@ -30,9 +30,9 @@ const (
 func (r *Request) Scope() queend.Scope { return r.Caller.Queues }
 
 func (r *Request) scopedContext() context.Context {
-	ctx := broker.WithScope(r.Metered(context.Background()), r.Scope())
+	ctx := engine.WithScope(r.Metered(context.Background()), r.Scope())
 	if r.changeAt != 0 {
-		return broker.WithChangeTime(ctx, &r.changeAt)
+		return engine.WithChangeTime(ctx, &r.changeAt)
 	}
 	return ctx
 }
@@ -60,7 +60,7 @@ func (r *Request) withinScope() bool {
 		return r.refuseID("the message")
 	}
 	if lease, ok := r.optionalParam("leaseId"); ok {
-		if slices.ContainsFunc(r.Broker.LeasedQueues(r.Tenant, lease), func(queue string) bool { return !r.Scope().Allows(queue) }) {
+		if slices.ContainsFunc(r.Broker.Consumer.LeasedQueues(r.Tenant, lease), func(queue string) bool { return !r.Scope().Allows(queue) }) {
 			return r.refuseID("the lease")
 		}
 	}
@@ -88,7 +88,7 @@ func (r *Request) MayUsePartition(partitionID string, unknownAllowed bool) bool 
 		return true
 	}
 	if id, err := queend.ParseID(partitionID); err == nil {
-		if at, found := r.Broker.LocatePartition(r.Tenant, id); found {
+		if at, found := r.Broker.Query.LocatePartition(r.Tenant, id); found {
 			return r.Scope().Allows(at.Queue) || r.refuseID(fmt.Sprintf("partition %v", id))
 		}
 	}

@@ -45,7 +45,7 @@ func ScalarText(v jsonscan.Value) string {
 	return string(v.Raw)
 }
 
-// NotATime completes the error for a value that broker.ParseTime does not accept.
+// NotATime completes the error for a value that consume.ParseTime does not accept.
 const NotATime = "not an ISO-8601 time with a zone"
 
 // TimeBound converts a time that a client sent into a bound of a broker query, in which

@@ -11,7 +11,7 @@ import (
 
 	"queend/api/internal/spelling"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
 	"queend/internal/queue/where"
 )
 
@@ -108,7 +108,7 @@ func (r *Request) note(n notice) bool {
 // CheckFilter returns an error if a filter on a queue, or on all queues if that is "", has an evident mistake (W15).
 func CheckFilter(filter, queue string) error {
 	if mistakes := where.Warnings(filter, queue); len(mistakes) > 0 {
-		return &broker.Refusal{Code: broker.CodeBadWhere, Text: mistakes[0]}
+		return &engine.Refusal{Code: engine.CodeBadWhere, Text: mistakes[0]}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/job"
 )
 
 type progressRequest struct {
@@ -29,14 +29,14 @@ func setProgress(ctx context.Context, r *httpx.Request, body *progressRequest) (
 	if err != nil {
 		return nil, err
 	}
-	report := broker.JobReport{Scope: scope, Ref: ref, Lease: body.LeaseID, Progress: body.Progress}
-	cancelled, err := r.Broker.SetProgress(ctx, report)
+	report := job.Report{Scope: scope, Ref: ref, Lease: body.LeaseID, Progress: body.Progress}
+	cancelled, err := r.Broker.Jobs.SetProgress(ctx, report)
 	return &progressStored{true, cancelled}, err
 }
 
 // cancelledJob is the job for the first group that it was cancelled for, or else for the first of all.
 type cancelledJob struct {
-	job
+	jobView
 	Groups []jobOfGroup `json:"groups"`
 }
 
@@ -57,13 +57,13 @@ func cancelJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*cance
 		return nil, err
 	}
 	r.Unchanged = r.DeclinesAudit()
-	all, err := r.Broker.CancelJob(ctx, scope, ref)
+	all, err := r.Broker.Jobs.Cancel(ctx, scope, ref)
 	if err != nil {
 		return nil, err
 	}
 	warnOfGroup(r, all)
-	shown := slices.IndexFunc(all, func(j broker.Job) bool { return j.CancelRequested || j.State == "cancelled" })
-	out := &cancelledJob{job: jobOf(scope.Queue, &all[max(shown, 0)])}
+	shown := slices.IndexFunc(all, func(j job.Job) bool { return j.CancelRequested || j.State == "cancelled" })
+	out := &cancelledJob{jobView: jobOf(scope.Queue, &all[max(shown, 0)])}
 	for i := range all {
 		out.Groups = append(out.Groups, jobOfGroup{all[i].Group, string(all[i].State), all[i].CancelRequested})
 	}
@@ -75,17 +75,17 @@ var _ = Routes.Add("POST /api/v1/jobs/:queue/:txn/retry", httpx.ReadWrite, httpx
 	httpx.Audit{Action: "job.retry"})
 
 // retryJob follows rule J7.
-func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*job, error) {
+func retryJob(ctx context.Context, r *httpx.Request, body *jobSelector) (*jobView, error) {
 	scope, ref, err := auditedTarget(r, body)
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.Broker.RetryJob(ctx, scope, ref, r.Producer)
+	found, err := r.Broker.Jobs.Retry(ctx, scope, ref, r.Producer)
 	return new(jobOf(scope.Queue, &found)), err
 }
 
 // auditedTarget is jobSelector.target for a change, which the audit trail records.
-func auditedTarget(r *httpx.Request, body *jobSelector) (broker.JobScope, broker.JobRef, error) {
+func auditedTarget(r *httpx.Request, body *jobSelector) (job.Scope, job.Ref, error) {
 	scope, ref, err := body.target(r)
 	r.AuditDetails = map[string]any{"id": httpx.ShortDetail(string(ref.ID))}
 	for name, value := range map[string]string{"consumerGroup": scope.Group, "partition": ref.Partition} {

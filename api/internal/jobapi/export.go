@@ -6,7 +6,7 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/job"
 )
 
 // outcome is the result or the unusual end of a job, as an export has it.
@@ -33,7 +33,7 @@ type place struct {
 
 func (p *place) Decode(f httpx.Field) error { return f.Inner.Decode(f.Value.Raw, p, false) }
 
-func placeOf(p *broker.JobPlace) place {
+func placeOf(p *job.Place) place {
 	out := place{Partition: p.Partition, TxnID: httpx.Text(p.ID)}
 	if p.ID != nil && p.Offset != queend.NoOffset {
 		out.Offset = new(int64(p.Offset))
@@ -41,8 +41,8 @@ func placeOf(p *broker.JobPlace) place {
 	return out
 }
 
-func (p place) ofBroker() broker.JobPlace {
-	out := broker.JobPlace{Ref: broker.JobRef{Partition: p.Partition}, Offset: queend.NoOffset}
+func (p place) ofBroker() job.Place {
+	out := job.Place{Ref: job.Ref{Partition: p.Partition}, Offset: queend.NoOffset}
 	if p != (place{}) {
 		out.ID = []byte(p.TxnID)
 	}
@@ -52,8 +52,8 @@ func (p place) ofBroker() broker.JobPlace {
 	return out
 }
 
-func (o outcome) Check() (broker.JobRecord, error) {
-	return broker.JobRecord{
+func (o outcome) Check() (job.Record, error) {
+	return job.Record{
 		Kind: o.Kind, Group: o.Group, Place: o.ofBroker(), Time: int64(o.Time), Attempts: o.Attempts,
 		Failures: o.Failures, Worker: string(o.Worker), Error: string(o.Error), Value: o.Value,
 		First: o.First.ofBroker(), To: o.To.ofBroker(), Timer: string(o.TimerKey),
@@ -77,7 +77,7 @@ func exportOutcomes(ctx context.Context, r *httpx.Request, body *outcomesRequest
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	records, next, err := r.Broker.ExportJobs(ctx, broker.JobScope{Tenant: r.Tenant, Queue: body.Queue}, body.After)
+	records, next, err := r.Broker.Jobs.Export(ctx, job.Scope{Tenant: r.Tenant, Queue: body.Queue}, body.After)
 	page := &outcomePage{Outcomes: make([]outcome, len(records))}
 	for i := range records {
 		x := &records[i]
@@ -94,8 +94,8 @@ func exportOutcomes(ctx context.Context, r *httpx.Request, body *outcomesRequest
 }
 
 type outcomesImport struct {
-	Queue    string                                `json:"queue" body:"required"`
-	Outcomes httpx.List[outcome, broker.JobRecord] `json:"outcomes" max:"1000"`
+	Queue    string                          `json:"queue" body:"required"`
+	Outcomes httpx.List[outcome, job.Record] `json:"outcomes" max:"1000"`
 }
 
 type outcomesImported struct {
@@ -109,6 +109,6 @@ func importOutcomes(ctx context.Context, r *httpx.Request, body *outcomesImport)
 	if !r.MayUse(body.Queue) {
 		return nil, httpx.ErrResponded
 	}
-	stored, err := r.Broker.ImportJobs(ctx, broker.JobScope{Tenant: r.Tenant, Queue: body.Queue}, body.Outcomes)
+	stored, err := r.Broker.Jobs.Import(ctx, job.Scope{Tenant: r.Tenant, Queue: body.Queue}, body.Outcomes)
 	return &outcomesImported{stored}, err
 }

@@ -6,14 +6,14 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/job"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
 var Routes httpx.Table
 
-// job is a job as all routes show it. What is not known is left out.
-type job struct {
+// jobView is a job as all routes show it. What is not known is left out.
+type jobView struct {
 	ID        string `json:"id"`
 	Queue     string `json:"queue"`
 	Partition string `json:"partition"`
@@ -51,8 +51,8 @@ type jobMessage struct {
 	Offset      int64  `json:"offset"`
 }
 
-func jobOf(queue string, j *broker.Job) job {
-	out := job{
+func jobOf(queue string, j *job.Job) jobView {
+	out := jobView{
 		ID: string(j.ID), Queue: queue, Partition: j.Partition, Group: j.Group, State: string(j.State),
 		CancelRequested: j.CancelRequested, Attempts: j.Attempts, Failures: j.Failures,
 		Error: j.Error, LastError: j.LastError, Worker: j.Worker,
@@ -70,8 +70,8 @@ func jobOf(queue string, j *broker.Job) job {
 	return out
 }
 
-func jobsOf(queue string, all []broker.Job) []job {
-	out := make([]job, len(all))
+func jobsOf(queue string, all []job.Job) []jobView {
+	out := make([]jobView, len(all))
 	for i := range all {
 		out[i] = jobOf(queue, &all[i])
 	}
@@ -88,7 +88,7 @@ type jobSelector struct {
 }
 
 // target returns the job that a request names in its path, its parameters and its body.
-func (s jobSelector) target(r *httpx.Request) (broker.JobScope, broker.JobRef, error) {
+func (s jobSelector) target(r *httpx.Request) (job.Scope, job.Ref, error) {
 	q := &r.Query
 	q.RequireValues("group")
 	either := func(name, inBody string) string {
@@ -98,8 +98,8 @@ func (s jobSelector) target(r *httpx.Request) (broker.JobScope, broker.JobRef, e
 		}
 		return value
 	}
-	scope := broker.JobScope{Tenant: r.Tenant, Queue: r.Param("queue"), Group: either("group", s.Group)}
-	ref := broker.JobRef{Partition: either("partition", s.Partition)}
+	scope := job.Scope{Tenant: r.Tenant, Queue: r.Param("queue"), Group: either("group", s.Group)}
+	ref := job.Ref{Partition: either("partition", s.Partition)}
 	if id := r.OptionalParam("txn"); id != nil {
 		ref.ID = []byte(*id)
 	}

@@ -10,7 +10,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/job"
+	"queend/internal/state"
 )
 
 // The default and the longest wait of a long poll, which are those of a pop.
@@ -39,24 +40,24 @@ func lookUpTraits(r *httpx.Request) httpx.Traits {
 }
 
 // lookUp makes its own context, because its wait does not count against StatementTimeout.
-func lookUp(r *httpx.Request, q broker.JobQuery) ([]broker.Job, error) {
+func lookUp(r *httpx.Request, q job.Query) ([]job.Job, error) {
 	q.WaitMS, q.Payloads = waitOf(&r.Query), r.Query.Flag("payload", false)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	r.RequestedWait = q.WaitMS * broker.Millisecond
+	r.RequestedWait = q.WaitMS * state.Millisecond
 	timeout := r.Server.StatementTimeout + time.Duration(q.WaitMS)*time.Millisecond
 	ctx, cancel := context.WithTimeout(r.Metered(context.Background()), r.TimeLeft(timeout))
 	defer cancel()
 	q.WaitMS = min(q.WaitMS, r.WaitLeft(q.WaitMS))
-	found, err := r.Broker.Jobs(ctx, q)
+	found, err := r.Broker.Jobs.Get(ctx, q)
 	warnOfGroup(r, found)
 	return found, err
 }
 
 // warnOfGroup warns of a misspelled group, for which a job would wait for ever, and whose cancel would stop nothing.
-func warnOfGroup(r *httpx.Request, jobs []broker.Job) {
-	if slices.ContainsFunc(jobs, func(j broker.Job) bool { return j.UnknownGroup }) {
+func warnOfGroup(r *httpx.Request, jobs []job.Job) {
+	if slices.ContainsFunc(jobs, func(j job.Job) bool { return j.UnknownGroup }) {
 		r.Top().Warn("group", "the queue has no consumer group of that name so far, but has others")
 	}
 }
@@ -64,12 +65,12 @@ func warnOfGroup(r *httpx.Request, jobs []broker.Job) {
 var _ = Routes.Add("GET /api/v1/jobs/:queue/:txn", httpx.ReadOnly, httpx.ByPath, httpx.Answer("job", getJob),
 	httpx.Awaits, lookUpParams, httpx.TraitsFunc(lookUpTraits), httpx.Strict)
 
-func getJob(_ context.Context, r *httpx.Request) (*job, error) {
+func getJob(_ context.Context, r *httpx.Request) (*jobView, error) {
 	scope, ref, err := jobSelector{}.target(r)
 	if err != nil {
 		return nil, err
 	}
-	found, err := lookUp(r, broker.JobQuery{Scope: scope, Jobs: []broker.JobRef{ref}, MustExist: true})
+	found, err := lookUp(r, job.Query{Scope: scope, Jobs: []job.Ref{ref}, MustExist: true})
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +83,7 @@ type jobsRequest struct {
 }
 
 // jobIDs is an array whose elements are ids, or objects with an id and a partition.
-type jobIDs []broker.JobRef
+type jobIDs []job.Ref
 
 // maxIDs bounds the jobs of one request or page.
 const maxIDs = 1000
@@ -112,13 +113,13 @@ func (ids *jobIDs) Decode(f httpx.Field) error {
 		if err != nil {
 			return fmt.Errorf("ids[%d]: %w", i, err)
 		}
-		*ids = append(*ids, broker.JobRef{Partition: one.Partition, ID: []byte(one.ID)})
+		*ids = append(*ids, job.Ref{Partition: one.Partition, ID: []byte(one.ID)})
 		return nil
 	})
 }
 
 type jobList struct {
-	Jobs []job `json:"jobs"`
+	Jobs []jobView `json:"jobs"`
 }
 
 var _ = Routes.Add("POST /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, httpx.AnswerBody("jobs", getJobs),
@@ -132,13 +133,13 @@ func getJobs(_ context.Context, r *httpx.Request, body *jobsRequest) (*jobList, 
 	for i := range body.IDs {
 		body.IDs[i].Partition = cmp.Or(body.IDs[i].Partition, common.Partition)
 	}
-	found, err := lookUp(r, broker.JobQuery{Scope: scope, Jobs: body.IDs})
+	found, err := lookUp(r, job.Query{Scope: scope, Jobs: body.IDs})
 	return &jobList{jobsOf(scope.Queue, found)}, err
 }
 
 type jobPage struct {
-	Jobs []job   `json:"jobs"`
-	Next *string `json:"next"` // null at the end
+	Jobs []jobView `json:"jobs"`
+	Next *string   `json:"next"` // null at the end
 
 	Counts        map[string]int64 `json:"counts,omitempty"`
 	CountsPartial bool             `json:"countsPartial,omitempty"`
@@ -150,17 +151,17 @@ var _ = Routes.Add("GET /api/v1/jobs/:queue", httpx.ReadOnly, httpx.ByPath, http
 // listJobs follows rule J9.
 func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
 	q := &r.Query
-	query := broker.JobListQuery{State: broker.JobState(q.Text("state", "")), After: q.Text("after", "")}
+	query := job.ListQuery{State: job.State(q.Text("state", "")), After: q.Text("after", "")}
 	query.Limit = q.Limit(100, maxIDs)
 	wantsCounts := q.Flag("counts", false)
 	scope, _, err := jobSelector{}.target(r)
 	if err != nil {
 		return nil, err
 	}
-	page := &jobPage{Jobs: []job{}}
+	page := &jobPage{Jobs: []jobView{}}
 	if query.State != "" || !wantsCounts {
 		query.Scope = scope
-		found, err := r.Broker.ListJobs(ctx, query)
+		found, err := r.Broker.Jobs.List(ctx, query)
 		if err != nil {
 			return nil, err
 		}
@@ -175,8 +176,8 @@ func listJobs(ctx context.Context, r *httpx.Request) (*jobPage, error) {
 	return page, err
 }
 
-func (p *jobPage) addCounts(ctx context.Context, r *httpx.Request, scope broker.JobScope) error {
-	counts, err := r.Broker.CountJobs(ctx, scope)
+func (p *jobPage) addCounts(ctx context.Context, r *httpx.Request, scope job.Scope) error {
+	counts, err := r.Broker.Jobs.Count(ctx, scope)
 	p.Counts, p.CountsPartial = map[string]int64{}, counts.Partial
 	for state, n := range counts.Jobs {
 		p.Counts[string(state)] = n

@@ -2,18 +2,19 @@ package kvapi
 
 import (
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
 )
 
 // actionOf returns the action of an operation in the audit trail, or "" if it only reads.
-func actionOf(op *broker.KVOp) string {
+func actionOf(op *kv.Op) string {
 	switch op.Kind {
-	case broker.KVPut, broker.KVPutIfAbsent:
+	case kv.Put, kv.PutIfAbsent:
 		return "kv.put"
-	case broker.KVIncr:
+	case kv.Incr:
 		return "kv.incr"
-	case broker.KVDelete:
-		if op.Namespace == broker.LockNamespace {
+	case kv.Delete:
+		if op.Namespace == lock.Namespace {
 			return "lock.release"
 		}
 		return "kv.delete"
@@ -24,13 +25,13 @@ func actionOf(op *broker.KVOp) string {
 
 // isAudited reports whether an operation is an administrative change. Holders use the route of locks, so
 // whoever writes the row of a permit overrides them.
-func isAudited(op *broker.KVOp, byOperator bool) bool {
-	return actionOf(op) != "" && (byOperator || op.Namespace == broker.LockNamespace)
+func isAudited(op *kv.Op, byOperator bool) bool {
+	return actionOf(op) != "" && (byOperator || op.Namespace == lock.Namespace)
 }
 
 // hasAudited reports whether any operation is an administrative change. It reads the headers at most
 // once, and not at all for a call that only reads.
-func hasAudited(r *httpx.Request, ops []broker.KVOp) bool {
+func hasAudited(r *httpx.Request, ops []kv.Op) bool {
 	writes := false
 	for i := range ops {
 		if isAudited(&ops[i], false) {
@@ -42,7 +43,7 @@ func hasAudited(r *httpx.Request, ops []broker.KVOp) bool {
 }
 
 // Changes returns the administrative changes of a call, or those that it has attempted if it failed.
-func Changes(r *httpx.Request, ops []broker.KVOp, out *broker.KVOutcome, err error) (changes []httpx.Change) {
+func Changes(r *httpx.Request, ops []kv.Op, out *kv.Outcome, err error) (changes []httpx.Change) {
 	byOperator := r.ByOperator()
 	for i := range ops {
 		op := &ops[i]
@@ -55,13 +56,13 @@ func Changes(r *httpx.Request, ops []broker.KVOp, out *broker.KVOutcome, err err
 }
 
 // lockChanges is Changes for the route of locks.
-func lockChanges(r *httpx.Request, ops []broker.LockOp, results []broker.LockResult, err error) (changes []httpx.Change) {
+func lockChanges(r *httpx.Request, ops []lock.Op, results []lock.Result, err error) (changes []httpx.Change) {
 	if !r.ByOperator() {
 		return nil
 	}
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind == broker.LockGet || err == nil && (!results[i].OK || results[i].Already) {
+		if op.Kind == lock.Get || err == nil && (!results[i].OK || results[i].Already) {
 			continue
 		}
 		details := map[string]any{"name": op.Name}

@@ -5,13 +5,14 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/kv"
 )
 
 // The functions here check the types of members. The broker checks their values.
 
 // decodeBatch reads the body of POST /api/v1/kv.
-func decodeBatch(body []byte, top httpx.Place, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
+func decodeBatch(body []byte, top httpx.Place, maxOps, maxKeys int) (ops []kv.Op, err error) {
 	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) (err error) {
 		ops, err = ReadOperations(s, at, maxOps, maxKeys)
 		return err
@@ -20,11 +21,11 @@ func decodeBatch(body []byte, top httpx.Place, maxOps, maxKeys int) (ops []broke
 }
 
 // ReadOperations consumes the array of operations at the scanner. They do not point into its text. The
-// error is a *broker.Rejection, or one of the scanner.
-func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps, maxKeys int) (ops []broker.KVOp, err error) {
-	err = kvDialect.readOperations(s, at, maxOps, func(m *members) *broker.Rejection {
-		op := broker.KVOp{Kind: broker.KVKind(text(m.get("op"))), Namespace: text(m.get("ns"))}
-		if op.Kind != broker.KVGetMany && op.Kind != broker.KVGetPrefix {
+// error is a *engine.Rejection, or one of the scanner.
+func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps, maxKeys int) (ops []kv.Op, err error) {
+	err = kvDialect.readOperations(s, at, maxOps, func(m *members) *engine.Rejection {
+		op := kv.Op{Kind: kv.Kind(text(m.get("op"))), Namespace: text(m.get("ns"))}
+		if op.Kind != kv.GetMany && op.Kind != kv.GetPrefix {
 			op.Key = text(m.get("key"))
 		}
 		rejected := readOperation(m, &op, maxKeys)
@@ -35,28 +36,28 @@ func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps, maxKeys int) (o
 }
 
 // readOperation fills in all that follows from the kind of op.
-func readOperation(m *members, op *broker.KVOp, maxKeys int) *broker.Rejection {
+func readOperation(m *members, op *kv.Op, maxKeys int) *engine.Rejection {
 	if m.namesTenant() {
 		return kvDialect.tenantNamed()
 	}
 	switch op.Kind {
-	case broker.KVGetMany:
+	case kv.GetMany:
 		return readKeys(m.get("keys"), op, maxKeys)
-	case broker.KVGetPrefix:
+	case kv.GetPrefix:
 		q, rejected := readListing(m)
 		op.Key, op.After, op.Limit, op.KeysOnly = q.Prefix, q.After, q.Limit, q.KeysOnly
 		return rejected
-	case broker.KVPut, broker.KVPutIfAbsent, broker.KVIncr:
+	case kv.Put, kv.PutIfAbsent, kv.Incr:
 		if rejected := readExpiry(m, op); rejected != nil {
 			return rejected
 		}
-		if op.Kind == broker.KVIncr {
+		if op.Kind == kv.Incr {
 			op.Delta, op.Min, op.Max = m.number("delta"), m.number("min"), m.number("max")
 		} else {
 			op.Value = compact(m.get("value"))
 		}
 		return readCondition(m, op)
-	case broker.KVDelete, broker.KVCheck:
+	case kv.Delete, kv.Check:
 		return readCondition(m, op)
 	}
 	return nil
@@ -72,7 +73,7 @@ func (m *members) number(name string) string {
 
 var errTooManyKeys = errors.New("too many keys")
 
-func readKeys(v jsonscan.Value, op *broker.KVOp, maxKeys int) *broker.Rejection {
+func readKeys(v jsonscan.Value, op *kv.Op, maxKeys int) *engine.Rejection {
 	if v.Kind != jsonscan.Array {
 		return kvDialect.invalid("bad_request", "keys must be an array")
 	}
@@ -94,8 +95,8 @@ func readKeys(v jsonscan.Value, op *broker.KVOp, maxKeys int) *broker.Rejection 
 const defaultPage = 100
 
 // readListing reads the members that getPrefix and the listing share.
-func readListing(m *members) (q broker.KVListing, rejected *broker.Rejection) {
-	q = broker.KVListing{Prefix: text(m.get("prefix")), After: text(m.get("after")), Limit: defaultPage}
+func readListing(m *members) (q kv.Listing, rejected *engine.Rejection) {
+	q = kv.Listing{Prefix: text(m.get("prefix")), After: text(m.get("after")), Limit: defaultPage}
 	var ok bool
 	if q.KeysOnly, ok = m.flag("keysOnly"); !ok {
 		return q, kvDialect.invalid("bad_request", "keysOnly must be true or false")
@@ -111,7 +112,7 @@ func readListing(m *members) (q broker.KVListing, rejected *broker.Rejection) {
 	return q, nil
 }
 
-func readExpiry(m *members, op *broker.KVOp) *broker.Rejection {
+func readExpiry(m *members, op *kv.Op) *engine.Rejection {
 	if m.has("ttlSeconds") {
 		if op.TTLSeconds = m.wholeOr("ttlSeconds", -1); op.TTLSeconds <= 0 {
 			return kvDialect.invalid("bad_ttl", "ttlSeconds must be a whole number above 0")
@@ -123,7 +124,7 @@ func readExpiry(m *members, op *broker.KVOp) *broker.Rejection {
 	return nil
 }
 
-func readCondition(m *members, op *broker.KVOp) *broker.Rejection {
+func readCondition(m *members, op *kv.Op) *engine.Rejection {
 	if m.has("expect") {
 		op.Expect = new(m.wholeOr("expect", -1))
 	}
@@ -156,8 +157,8 @@ func readObject(body []byte, top httpx.Place, optional bool) (*members, error) {
 }
 
 // decodeForPath completes an operation whose kind and key come from the request line.
-func decodeForPath(body []byte, top httpx.Place, op *broker.KVOp) error {
-	m, err := readObject(body, top, op.Kind == broker.KVDelete)
+func decodeForPath(body []byte, top httpx.Place, op *kv.Op) error {
+	m, err := readObject(body, top, op.Kind == kv.Delete)
 	if err != nil {
 		return err
 	}
@@ -171,10 +172,10 @@ func decodeForPath(body []byte, top httpx.Place, op *broker.KVOp) error {
 }
 
 // decodeListing reads the body of POST /api/v1/resources/kv/list.
-func decodeListing(body []byte, top httpx.Place) (broker.KVListing, error) {
+func decodeListing(body []byte, top httpx.Place) (kv.Listing, error) {
 	m, err := readObject(body, top, false)
 	if err != nil {
-		return broker.KVListing{}, err
+		return kv.Listing{}, err
 	}
 	q, rejected := readListing(m)
 	q.Namespace = text(m.get("namespace"))

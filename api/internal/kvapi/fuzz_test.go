@@ -8,12 +8,15 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/kv"
+	"queend/internal/state"
 	"queend/log"
 )
 
 // checkDecoded checks that a body was JSON if it was accepted, and otherwise got a rejection.
 func checkDecoded(t *testing.T, body []byte, err error) {
-	if err != nil && !errors.As(err, new(*broker.Rejection)) || err == nil && !json.Valid(body) {
+	if err != nil && !errors.As(err, new(*engine.Rejection)) || err == nil && !json.Valid(body) {
 		t.Fatalf("%q gives %v", body, err)
 	}
 }
@@ -28,7 +31,7 @@ func FuzzBatches(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
-	b, err := broker.Open(broker.Config{Dir: f.TempDir(), Now: func() int64 { return 1 }, Manual: true, Sync: log.SyncNever})
+	b, err := broker.Open(engine.Config{Dir: f.TempDir(), Now: func() int64 { return 1 }, Manual: true, Sync: log.SyncNever})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -41,14 +44,14 @@ func FuzzBatches(f *testing.F) {
 		var answer []byte
 		ops, err := decodeBatch(body, httpx.Place{}, 4, 8)
 		if checkDecoded(t, body, err); err == nil {
-			out, err := b.KV(t.Context(), broker.DefaultTenant, ops)
+			out, err := b.KV.Run(t.Context(), state.DefaultTenant, ops)
 			if checkDecoded(t, body, err); err == nil && out.Lost < 0 {
 				answer = appendResults(nil, len(ops), func(dst []byte, i int) []byte { return AppendResult(dst, broker.Clock{}, &ops[i], &out.Results[i]) })
 			}
 		}
 		locks, err := decodeLocks(body, httpx.Place{})
 		if checkDecoded(t, body, err); err == nil {
-			results, err := b.Locks(t.Context(), broker.DefaultTenant, locks)
+			results, err := b.Locks.Run(t.Context(), state.DefaultTenant, locks)
 			if checkDecoded(t, body, err); err == nil {
 				answer = appendResults(nil, len(locks), func(dst []byte, i int) []byte { return appendLockResult(dst, broker.Clock{}, &locks[i], &results[i]) })
 			}
@@ -63,7 +66,7 @@ func FuzzObjects(f *testing.F) {
 	f.Add([]byte(`{"value":[1, 2],"forever":true,"expect":3}`))
 	f.Add([]byte(`{"namespace":"n","prefix":"p","after":null,"limit":1e3,"includeExpired":true}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		op := broker.KVOp{Kind: broker.KVPut}
+		op := kv.Op{Kind: kv.Put}
 		err := decodeForPath(body, httpx.Place{}, &op)
 		if checkDecoded(t, body, err); err == nil && op.Value != "" && !json.Valid([]byte(op.Value)) {
 			t.Fatalf("%q has the value %q", body, op.Value)

@@ -5,14 +5,16 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
 )
 
 var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveBatch),
 	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, httpx.Audit{Actions: "kv.put kv.incr kv.delete lock.release"})
 
 func serveBatch(r *httpx.Request) {
-	maxOps, maxKeys := r.Broker.KVLimits(false)
+	maxOps, maxKeys := r.Broker.KV.Limits(false)
 	ops, err := decodeBatch(r.JSONBody(), r.Top(), maxOps, maxKeys)
 	if err = cmp.Or(err, checkNoConditions(r)); err != nil {
 		r.Reject(err)
@@ -41,11 +43,11 @@ func checkNoQuery(r *httpx.Request) error {
 }
 
 // run carries out operations. If ok is false it has set the response, or r.MustWait.
-func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
+func run(r *httpx.Request, ops []kv.Op) (out kv.Outcome, ok bool) {
 	if !MayUse(r, ops) || !Reserve(r, ops) {
 		return out, false
 	}
-	call, audited := r.Broker.KV, hasAudited(r, ops)
+	call, audited := r.Broker.KV.Run, hasAudited(r, ops)
 	if r.Turn != nil {
 		if audited { // its entry waits for a commit of its own
 			r.MustWait = true
@@ -54,7 +56,7 @@ func run(r *httpx.Request, ops []broker.KVOp) (out broker.KVOutcome, ok bool) {
 		call = r.Turn.KV
 	}
 	out, err := call(r.Server.Statements.For(r), r.Tenant, ops)
-	r.MustWait = err == broker.ErrMustWait
+	r.MustWait = err == engine.ErrMustWait
 	if err != nil && !r.MustWait {
 		r.Reject(err)
 	}
@@ -69,11 +71,11 @@ const (
 )
 
 // Reserve is Request.Reserve for the values that operations may return.
-func Reserve(r *httpx.Request, ops []broker.KVOp) bool {
+func Reserve(r *httpx.Request, ops []kv.Op) bool {
 	var single, shared int64
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind != broker.KVPut || op.Expect != nil {
+		if op.Kind != kv.Put || op.Expect != nil {
 			single++
 		}
 		shared += int64(len(op.Keys)) + min(max(op.Limit, 0), sharedValues)
@@ -83,7 +85,7 @@ func Reserve(r *httpx.Request, ops []broker.KVOp) bool {
 }
 
 // respondLost reports a required precondition that has failed (K16).
-func respondLost(r *httpx.Request, out *broker.KVOutcome) {
+func respondLost(r *httpx.Request, out *kv.Outcome) {
 	r.WriteJSON(200, func(dst []byte) []byte {
 		return append(AppendLost(append(dst, `{"ok":false,"reason":"kv_precondition"`...), out.Lost, &out.Results[out.Lost]), '}')
 	})
@@ -98,12 +100,12 @@ func listKeys(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
-	if scope := r.Scope(); q.Namespace == broker.LockNamespace && !allowsNamespace(scope, q.Namespace) {
+	if scope := r.Scope(); q.Namespace == lock.Namespace && !allowsNamespace(scope, q.Namespace) {
 		q.Keep = func(key string) bool { return allowsPermit(scope, key) }
 	} else if !r.MayUseNamed("namespace", q.Namespace) {
 		return
 	}
-	page, now, err := r.Broker.ListKV(r.Server.Statements.For(r), r.Tenant, q)
+	page, now, err := r.Broker.KV.List(r.Server.Statements.For(r), r.Tenant, q)
 	if err != nil {
 		r.Reject(err)
 		return
@@ -138,7 +140,7 @@ func listNamespaces(r *httpx.Request) {
 	}
 	b, tenant, scope := r.Broker, r.Tenant, r.Scope()
 	r.Stream("kv", func(ctx context.Context, o *httpx.Output) error {
-		all, err := b.KVNamespaces(ctx, tenant)
+		all, err := b.KV.Namespaces(ctx, tenant)
 		if err != nil {
 			return err
 		}

@@ -9,25 +9,26 @@ import (
 
 	"queend/api/internal/etag"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/kv"
 )
 
-var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, keyHandler(broker.KVGet),
+var _ = Routes.Add("GET /api/v1/kv/:ns/*key", httpx.ReadOnly, httpx.ByHandler, keyHandler(kv.Get),
 	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery)
-var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVPut),
+var _ = Routes.Add("PUT /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(kv.Put),
 	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery, httpx.Audit{Actions: "kv.put"})
-var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(broker.KVDelete),
+var _ = Routes.Add("DELETE /api/v1/kv/:ns/*key", httpx.ReadWrite, httpx.ByHandler, keyHandler(kv.Delete),
 	httpx.FastPath|httpx.Awaits, httpx.FamilyKV, noQuery, httpx.Audit{Actions: "kv.delete lock.release"})
 
-func keyHandler(kind broker.KVKind) httpx.Handler {
+func keyHandler(kind kv.Kind) httpx.Handler {
 	return httpx.Plain(func(r *httpx.Request) { serveKey(r, kind) })
 }
 
-func serveKey(r *httpx.Request, kind broker.KVKind) {
-	ops := []broker.KVOp{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}
+func serveKey(r *httpx.Request, kind kv.Kind) {
+	ops := []kv.Op{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}
 	conditions := etag.Of(&r.Ctx.Request.Header)
 	err := checkNoQuery(r)
-	if err == nil && kind != broker.KVGet {
+	if err == nil && kind != kv.Get {
 		err = readWrite(r, &ops[0], conditions)
 	}
 	if err != nil {
@@ -39,11 +40,11 @@ func serveKey(r *httpx.Request, kind broker.KVKind) {
 		return
 	}
 	res := &out.Results[0]
-	if kind == broker.KVGet && res.OK {
+	if kind == kv.Get && res.OK {
 		r.SetHeader("ETag", tagOf(res.Row.Version))
 	}
 	status := 0
-	if conditions != nil && (kind == broker.KVGet || !res.OK) { // an applied write has met them
+	if conditions != nil && (kind == kv.Get || !res.OK) { // an applied write has met them
 		status = conditions.Check(tagOf(res.Row.Version))
 	}
 	switch {
@@ -61,7 +62,7 @@ func serveKey(r *httpx.Request, kind broker.KVKind) {
 }
 
 // readWrite completes a put or a delete from the body and the conditions of its request (K25).
-func readWrite(r *httpx.Request, op *broker.KVOp, conditions *etag.Conditions) error {
+func readWrite(r *httpx.Request, op *kv.Op, conditions *etag.Conditions) error {
 	if conditions != nil {
 		if conditions.FailsOpen() {
 			return kvDialect.invalid("bad_request", `If-None-Match must be * or a list of versions in double quotes, such as "17"`)
@@ -79,8 +80,8 @@ func tagOf(version int64) string {
 	return `"` + strconv.FormatInt(version, 10) + `"`
 }
 
-func conditionFailed(r *httpx.Request, version int64) *broker.Rejection {
-	rejected := &broker.Rejection{
+func conditionFailed(r *httpx.Request, version int64) *engine.Rejection {
+	rejected := &engine.Rejection{
 		Code: httpx.CodePreconditionFailed, Reason: "absent", Detail: "If-Match does not hold: the key does not exist",
 	}
 	if version != 0 {

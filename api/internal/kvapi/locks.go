@@ -6,6 +6,8 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/kv/lock"
 )
 
 var _ = Routes.Add("POST /api/v1/locks", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveLocks), httpx.Awaits,
@@ -22,7 +24,7 @@ func serveLocks(r *httpx.Request) {
 			return
 		}
 	}
-	results, err := r.Broker.Locks(r.Server.Statements.For(r), r.Tenant, ops)
+	results, err := r.Broker.Locks.Run(r.Server.Statements.For(r), r.Tenant, ops)
 	if err != nil {
 		r.Reject(err)
 	}
@@ -35,9 +37,9 @@ func serveLocks(r *httpx.Request) {
 	})
 }
 
-func decodeLocks(body []byte, top httpx.Place) (ops []broker.LockOp, err error) {
+func decodeLocks(body []byte, top httpx.Place) (ops []lock.Op, err error) {
 	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) error {
-		return locksDialect.readOperations(s, at, broker.MaxLockOps, func(m *members) *broker.Rejection {
+		return locksDialect.readOperations(s, at, lock.MaxOps, func(m *members) *engine.Rejection {
 			op, rejected := readLockOperation(m)
 			ops = append(ops, op)
 			return rejected
@@ -47,58 +49,58 @@ func decodeLocks(body []byte, top httpx.Place) (ops []broker.LockOp, err error) 
 }
 
 // readLockOperation turns a member of the wrong type into a value that the broker rejects.
-func readLockOperation(m *members) (broker.LockOp, *broker.Rejection) {
-	op := broker.LockOp{
-		Kind: broker.LockKind(text(m.get("op"))), Name: text(m.get("name")),
+func readLockOperation(m *members) (lock.Op, *engine.Rejection) {
+	op := lock.Op{
+		Kind: lock.Kind(text(m.get("op"))), Name: text(m.get("name")),
 		TTLSeconds: m.wholeOr("ttlSeconds", -1), Token: m.wholeOr("token", -1), Limit: m.wholeOr("limit", 1), Slot: m.wholeOr("slot", 0),
 	}
 	if m.set("owner") {
 		op.Owner = new(text(m.get("owner")))
 	}
-	switch renews := op.Kind == broker.LockRenew; {
+	switch renews := op.Kind == lock.Renew; {
 	case m.namesTenant():
 		return op, locksDialect.tenantNamed()
-	case (renews || op.Kind == broker.LockAcquire) && (!m.has("ttlSeconds") || m.has("forever")):
+	case (renews || op.Kind == lock.Acquire) && (!m.has("ttlSeconds") || m.has("forever")):
 		return op, locksDialect.invalid("ttl_required", "a permit needs ttlSeconds, and cannot be held forever")
-	case (renews || op.Kind == broker.LockRelease) && !m.has("token"):
+	case (renews || op.Kind == lock.Release) && !m.has("token"):
 		return op, locksDialect.invalid("token_required", "renew and release need the token of the permit")
 	}
 	return op, nil
 }
 
 // successKeys has the member that says whether an operation has succeeded.
-var successKeys = map[broker.LockKind]string{
-	broker.LockAcquire: "acquired", broker.LockRenew: "renewed", broker.LockRelease: "released", broker.LockGet: "held",
+var successKeys = map[lock.Kind]string{
+	lock.Acquire: "acquired", lock.Renew: "renewed", lock.Release: "released", lock.Get: "held",
 }
 
-func appendLockResult(dst []byte, clock broker.Clock, op *broker.LockOp, res *broker.LockResult) []byte {
+func appendLockResult(dst []byte, clock broker.Clock, op *lock.Op, res *lock.Result) []byte {
 	dst = httpx.AppendText(httpx.AppendText(dst, "op", string(op.Kind)), "name", op.Name)
 	dst = httpx.AppendBool(dst, successKeys[op.Kind], res.OK)
 	switch {
-	case op.Kind == broker.LockGet:
+	case op.Kind == lock.Get:
 		return appendHolders(dst, clock, res.Holders, true)
-	case !res.OK && op.Kind == broker.LockAcquire:
+	case !res.OK && op.Kind == lock.Acquire:
 		return appendHolders(httpx.AppendText(dst, "reason", "held"), clock, res.Holders, false)
 	}
 	dst = httpx.AppendInt(dst, "slot", res.Slot)
 	switch {
 	case !res.OK:
 		return appendHolders(httpx.AppendText(dst, "reason", "lost"), clock, res.Holders, false)
-	case op.Kind == broker.LockRelease:
+	case op.Kind == lock.Release:
 		return dst
-	case op.Kind == broker.LockAcquire:
+	case op.Kind == lock.Acquire:
 		dst = httpx.AppendTextOrNull(dst, "owner", op.Owner)
 		if res.Already {
 			dst = httpx.AppendBool(dst, "already", true)
 		}
 	}
-	dst = append(httpx.AppendInt(dst, "token", res.Token), `,"guard":{"op":"check","ns":"`+broker.LockNamespace+`"`...)
-	dst = httpx.AppendInt(httpx.AppendText(dst, "key", broker.LockKey(op.Name, res.Slot)), "expect", res.Token)
+	dst = append(httpx.AppendInt(dst, "token", res.Token), `,"guard":{"op":"check","ns":"`+lock.Namespace+`"`...)
+	dst = httpx.AppendInt(httpx.AppendText(dst, "key", lock.Key(op.Name, res.Slot)), "expect", res.Token)
 	return append(dst, `,"required":true}`...)
 }
 
 // appendHolders appends tokens and times only if full is set.
-func appendHolders(dst []byte, clock broker.Clock, holders []broker.LockHolder, full bool) []byte {
+func appendHolders(dst []byte, clock broker.Clock, holders []lock.Holder, full bool) []byte {
 	return httpx.AppendList(httpx.AppendKey(dst, "holders"), len(holders), func(dst []byte, i int) []byte {
 		h := &holders[i]
 		dst = strconv.AppendInt(append(dst, `{"slot":`...), h.Slot, 10)

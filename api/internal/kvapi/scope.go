@@ -6,13 +6,14 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/kv"
+	"queend/internal/kv/lock"
 )
 
 // MayUse checks operations against the token's queues claim, which also limits the names of namespaces
 // and locks. The row of a permit goes by the name of its lock, so that a guard needs no other grant. It
 // returns false if it has written an error response.
-func MayUse(r *httpx.Request, ops []broker.KVOp) bool {
+func MayUse(r *httpx.Request, ops []kv.Op) bool {
 	scope := r.Scope()
 	if !scope.Limited() {
 		return true
@@ -29,7 +30,7 @@ func MayUse(r *httpx.Request, ops []broker.KVOp) bool {
 // holds the permits of all teams, so a pattern that happens to match its name does not grant it. The
 // scope must name it exactly, or allow every lock.
 func allowsNamespace(scope queend.Scope, name string) bool {
-	if name != broker.LockNamespace || !scope.Limited() {
+	if name != lock.Namespace || !scope.Limited() {
 		return scope.Allows(name)
 	}
 	patterns := scope.Patterns()
@@ -37,11 +38,11 @@ func allowsNamespace(scope queend.Scope, name string) bool {
 }
 
 // namesOwnPermits reports whether an operation reaches only permits of the locks in a scope.
-func namesOwnPermits(scope queend.Scope, op *broker.KVOp) bool {
+func namesOwnPermits(scope queend.Scope, op *kv.Op) bool {
 	switch {
-	case op.Namespace != broker.LockNamespace:
+	case op.Namespace != lock.Namespace:
 		return false
-	case op.Kind == broker.KVGetMany:
+	case op.Kind == kv.GetMany:
 		return !slices.ContainsFunc(op.Keys, func(key string) bool { return !allowsPermit(scope, key) })
 	}
 	return allowsPermit(scope, op.Key)

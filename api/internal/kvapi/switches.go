@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 type switchesPage struct {
@@ -40,7 +40,7 @@ func setSwitches(ctx context.Context, r *httpx.Request, body *switchesBody) (*sw
 }
 
 func changeSwitches(ctx context.Context, r *httpx.Request, body *switchesBody) (*switchesPage, error) {
-	now, err := r.Broker.SetSwitches(ctx, func(s *broker.Switches) {
+	now, err := r.Broker.KV.SetSwitches(ctx, func(s *state.Switches) {
 		if body.KV != nil {
 			s.NoKV = !*body.KV
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/broker"
+	"queend/internal/inspect"
 )
 
 // series is one sample of a family whose labels are a queue, or a queue and a group.
@@ -18,17 +18,17 @@ type series struct {
 
 // backlogMetrics returns the series of stored bytes and of consumer groups. Unlike those of traffic
 // they are shown while they are 0, so that a drained backlog differs from a missing one.
-func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
+func backlogMetrics(queues []inspect.QueueGauges) (out []prometheus.Metric) {
 	// The series have no tenant label, so queues and groups of the same name are added up.
 	bytes := map[string]int64{}
-	groups := map[[2]string]broker.GroupGauges{}
+	groups := map[[2]string]inspect.GroupGauges{}
 	for _, q := range queues {
 		bytes[q.Queue] += q.StoredBytes
 		for _, g := range q.Groups {
 			key := [2]string{q.Queue, g.Group}
 			sum := groups[key]
 			sum.Jobs.Add(g.Jobs)
-			groups[key] = broker.GroupGauges{
+			groups[key] = inspect.GroupGauges{
 				Lag: sum.Lag + g.Lag, OldestAge: max(sum.OldestAge, g.OldestAge), Leased: sum.Leased + g.Leased,
 				Blocked: sum.Blocked + g.Blocked, DeadLetters: sum.DeadLetters + g.DeadLetters, Paused: sum.Paused || g.Paused,
 				Workable: sum.Workable + g.Workable, LongestWait: max(sum.LongestWait, g.LongestWait),
@@ -44,14 +44,14 @@ func backlogMetrics(queues []broker.QueueGauges) (out []prometheus.Metric) {
 		out = append(out, storedBytes.sample(s.value, s.queue))
 	}
 	out = append(out, groupFamilies.samples(groups)...)
-	maps.DeleteFunc(groups, func(_ [2]string, g broker.GroupGauges) bool { return !g.Parallel && g.OpenJobs == 0 })
+	maps.DeleteFunc(groups, func(_ [2]string, g inspect.GroupGauges) bool { return !g.Parallel && g.OpenJobs == 0 })
 	return append(out, jobFamilies.samples(groups)...)
 }
 
 // gaugeFamilies are families with the values that they take from the gauges of a group.
-type gaugeFamilies map[*family]func(broker.GroupGauges) float64
+type gaugeFamilies map[*family]func(inspect.GroupGauges) float64
 
-func (families gaugeFamilies) samples(groups map[[2]string]broker.GroupGauges) (out []prometheus.Metric) {
+func (families gaugeFamilies) samples(groups map[[2]string]inspect.GroupGauges) (out []prometheus.Metric) {
 	all := make([]series, 0, len(groups))
 	for f, value := range families {
 		all = all[:0]
@@ -66,22 +66,22 @@ func (families gaugeFamilies) samples(groups map[[2]string]broker.GroupGauges) (
 }
 
 var jobFamilies = gaugeFamilies{
-	groupReadyJobs:   func(g broker.GroupGauges) float64 { return float64(g.Jobs.Ready) },
-	groupRunningJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Running) },
-	groupDelayedJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Delayed) },
-	groupFailingJobs: func(g broker.GroupGauges) float64 { return float64(g.Jobs.Failing) },
-	groupOpenJobs:    func(g broker.GroupGauges) float64 { return float64(g.OpenJobs) },
+	groupReadyJobs:   func(g inspect.GroupGauges) float64 { return float64(g.Jobs.Ready) },
+	groupRunningJobs: func(g inspect.GroupGauges) float64 { return float64(g.Jobs.Running) },
+	groupDelayedJobs: func(g inspect.GroupGauges) float64 { return float64(g.Jobs.Delayed) },
+	groupFailingJobs: func(g inspect.GroupGauges) float64 { return float64(g.Jobs.Failing) },
+	groupOpenJobs:    func(g inspect.GroupGauges) float64 { return float64(g.OpenJobs) },
 }
 
 var groupFamilies = gaugeFamilies{
-	groupLongestWait: func(g broker.GroupGauges) float64 { return seconds(g.LongestWait) },
-	groupLag:         func(g broker.GroupGauges) float64 { return float64(g.Lag) },
-	groupOldestAge:   func(g broker.GroupGauges) float64 { return seconds(g.OldestAge) },
-	groupLeased:      func(g broker.GroupGauges) float64 { return float64(g.Leased) },
-	groupWorkable:    func(g broker.GroupGauges) float64 { return float64(g.Workable) },
-	groupBlocked:     func(g broker.GroupGauges) float64 { return float64(g.Blocked) },
-	groupDeadLetters: func(g broker.GroupGauges) float64 { return float64(g.DeadLetters) },
-	groupPaused:      func(g broker.GroupGauges) float64 { return oneIf(g.Paused) },
+	groupLongestWait: func(g inspect.GroupGauges) float64 { return seconds(g.LongestWait) },
+	groupLag:         func(g inspect.GroupGauges) float64 { return float64(g.Lag) },
+	groupOldestAge:   func(g inspect.GroupGauges) float64 { return seconds(g.OldestAge) },
+	groupLeased:      func(g inspect.GroupGauges) float64 { return float64(g.Leased) },
+	groupWorkable:    func(g inspect.GroupGauges) float64 { return float64(g.Workable) },
+	groupBlocked:     func(g inspect.GroupGauges) float64 { return float64(g.Blocked) },
+	groupDeadLetters: func(g inspect.GroupGauges) float64 { return float64(g.DeadLetters) },
+	groupPaused:      func(g inspect.GroupGauges) float64 { return oneIf(g.Paused) },
 }
 
 // highest returns the seriesCap series with the highest values. Among equal values the names

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/inspect"
 )
 
 func TestTheSeriesWithTheHighestValuesAreKept(t *testing.T) {
@@ -23,8 +23,8 @@ func TestTheSeriesWithTheHighestValuesAreKept(t *testing.T) {
 
 // A scrape would fail as a whole if two series had the same labels.
 func TestTenantsShareTheSeriesOfAName(t *testing.T) {
-	q := broker.QueueGauges{Queue: "q", Groups: []broker.GroupGauges{{Group: "g", Lag: 1}}}
-	if n := len(backlogMetrics([]broker.QueueGauges{q, q})); n != 1+len(groupFamilies) {
+	q := inspect.QueueGauges{Queue: "q", Groups: []inspect.GroupGauges{{Group: "g", Lag: 1}}}
+	if n := len(backlogMetrics([]inspect.QueueGauges{q, q})); n != 1+len(groupFamilies) {
 		t.Errorf("%d series", n)
 	}
 }

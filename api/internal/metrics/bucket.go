@@ -3,7 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/broker"
+	"queend/internal/backup/offload"
+	"queend/internal/backup/ship"
 )
 
 // The continuous backup (OS34).
@@ -17,7 +18,7 @@ var (
 	restoreIsHeld = gauge("queend_restore_held", "1 while retention and timers wait for an operator after a restore.")
 )
 
-func bucketMetrics(s broker.BucketStatus, held bool) (out []prometheus.Metric) {
+func bucketMetrics(s ship.Status, held bool) (out []prometheus.Metric) {
 	if s.URL != "" || held { // a restored broker need not have a bucket
 		out = append(out, restoreIsHeld.sample(oneIf(held)))
 	}
@@ -46,7 +47,7 @@ var (
 	offloadKept     = gauge("queend_offload_kept_bytes", "Bytes of objects that are kept only for another broker.")
 )
 
-func offloadMetrics(bucket broker.BucketStatus, s broker.OffloadStatus) (out []prometheus.Metric) {
+func offloadMetrics(bucket ship.Status, s offload.Status) (out []prometheus.Metric) {
 	if bucket.URL != "" || s.Objects > 0 { // objects from a backup file need no bucket
 		out = append(out,
 			offloadCold.sample(float64(s.ColdBytes)), offloadRuns.sample(float64(s.Runs)), offloadObjects.sample(float64(s.Objects)),

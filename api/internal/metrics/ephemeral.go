@@ -3,7 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/broker"
+	"queend/internal/ephemeral"
 )
 
 // Ephemeral queues. No series names one, because every request may have a queue of its own (E21).
@@ -19,7 +19,7 @@ var (
 	ephemeralDropped   = counter("queend_ephemeral_dropped_total", "Those that were dropped since the start, by cause.", "cause")
 )
 
-func ephemeralMetrics(s broker.EphemeralStats) []prometheus.Metric {
+func ephemeralMetrics(s ephemeral.Stats) []prometheus.Metric {
 	return []prometheus.Metric{
 		ephemeralQueues.sample(float64(s.Queues)), ephemeralMessages.sample(float64(s.Messages)),
 		ephemeralWaiting.sample(float64(s.Waiting)), ephemeralBytes.sample(float64(s.Bytes)),

@@ -24,7 +24,7 @@ var (
 )
 
 func keyedMetrics(b *broker.Broker) []prometheus.Metric {
-	kv, locks, timers, streams := b.KVStats(), b.LockStats(), b.TimerStats(), b.StreamStats()
+	kv, locks, timers, streams := b.KV.Stats(), b.Locks.Stats(), b.Timers.Stats(), b.Streams.Stats()
 	return []prometheus.Metric{
 		kvRows.sample(float64(kv.Rows)), kvBytes.sample(float64(kv.Bytes)), kvMaxBytes.sample(float64(kv.MaxBytes)),
 		kvOperations.sample(float64(kv.Reads), "read"), kvOperations.sample(float64(kv.Writes), "written"),

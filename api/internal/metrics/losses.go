@@ -7,17 +7,18 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/broker"
+	"queend/internal/inspect"
+	"queend/internal/queue/loss"
 )
 
 // lossMetrics returns the series of removed messages. If there are more than seriesCap it keeps the
 // latest and not the highest, because an alert must see a new loss however small it is.
-func lossMetrics(losses []broker.Loss) (out []prometheus.Metric) {
+func lossMetrics(losses []loss.Loss) (out []prometheus.Metric) {
 	type labels = [3]string
-	sums := map[labels]broker.Loss{} // over tenants, for which the series have no label
+	sums := map[labels]loss.Loss{} // over tenants, for which the series have no label
 	for _, l := range losses {
 		key := labels{l.Queue, l.Group, string(l.Reason)}
-		sums[key] = broker.Loss{Messages: sums[key].Messages + l.Messages, Last: max(sums[key].Last, l.Last)}
+		sums[key] = loss.Loss{Messages: sums[key].Messages + l.Messages, Last: max(sums[key].Last, l.Last)}
 	}
 	keys := slices.SortedFunc(maps.Keys(sums), func(x, y labels) int {
 		return cmp.Or(cmp.Compare(sums[y].Last, sums[x].Last), slices.Compare(x[:], y[:]))
@@ -29,7 +30,7 @@ func lossMetrics(losses []broker.Loss) (out []prometheus.Metric) {
 }
 
 // passedMetrics returns the series of a family that counts the messages which groups have passed.
-func passedMetrics(f *family, counts []broker.Passed) (out []prometheus.Metric) {
+func passedMetrics(f *family, counts []inspect.Passed) (out []prometheus.Metric) {
 	sums := map[[2]string]uint64{} // over tenants
 	for _, x := range counts {
 		sums[[2]string{x.Queue, x.Group}] += x.Messages

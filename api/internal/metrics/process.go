@@ -6,13 +6,13 @@ import (
 	"sync"
 	"time"
 
-	"queend/internal/broker"
 	"queend/internal/platform"
+	"queend/internal/state"
 )
 
 const (
 	sampleInterval = 15 * time.Second
-	samplesKept    = 7 * broker.Day
+	samplesKept    = 7 * state.Day
 )
 
 // Samples summarizes the sampled values of one metric.
@@ -77,8 +77,8 @@ func (h *ProcessHistory) Start(now func() int64) {
 func (h *ProcessHistory) sample(now int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	minute, n := now-now%broker.Minute, len(h.minutes)
-	if now <= h.at || n > 0 && h.minutes[n-1].At == minute && now-h.at < broker.Second {
+	minute, n := now-now%state.Minute, len(h.minutes)
+	if now <= h.at || n > 0 && h.minutes[n-1].At == minute && now-h.at < state.Second {
 		return
 	}
 	user, system := CPUTime()

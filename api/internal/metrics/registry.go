@@ -18,7 +18,10 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/engine"
+	"queend/internal/inspect/telemetry"
 	"queend/internal/platform"
+	"queend/internal/state"
 )
 
 // seriesCap is the most queues or groups that one family shows, so that a scrape stays small however many
@@ -76,7 +79,7 @@ func (m *Registry) Latency(operation string) prometheus.Observer {
 // of series would be unbounded.
 func (m *Registry) CountError(operation, reason string) {
 	m.refused.WithLabelValues(operation, reason).Inc()
-	if reason == string(broker.CodeOutcomeUnknown) {
+	if reason == string(engine.CodeOutcomeUnknown) {
 		m.unknown.Add(1)
 	}
 }
@@ -97,7 +100,7 @@ func (m *Registry) CountBinary(operation string) {
 func (m *Registry) BinaryRequests() uint64 { return m.binaries.Load() }
 
 // CountRefusedConnection counts a connection that was rejected at the connection limit.
-func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(broker.CodeRetry)) }
+func (m *Registry) CountRefusedConnection() { m.CountError("connect", string(engine.CodeRetry)) }
 
 // Describe implements prometheus.Collector.
 func (m *Registry) Describe(to chan<- *prometheus.Desc) {
@@ -122,15 +125,15 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 		return
 	}
 	to <- clockOffset.sample(seconds(b.Clock().Status().Offset))
-	s, bucket := b.Stats(), b.BucketStatus()
+	s, bucket := b.Telemetry.Stats(), b.Shipper.Status()
 	for _, metric := range slices.Concat(processMetrics(&s), clusterMetrics(&s), storeMetrics(&s), jobMetrics(s.Health.Jobs),
-		keyedMetrics(b), ephemeralMetrics(b.EphemeralStats()),
-		bucketMetrics(bucket, s.Health.Held), offloadMetrics(bucket, b.OffloadStatus())) {
+		keyedMetrics(b), ephemeralMetrics(broker.EphemeralOf(b).Stats()),
+		bucketMetrics(bucket, s.Health.Held), offloadMetrics(bucket, b.Offloader.Status())) {
 		to <- metric
 	}
 }
 
-func processMetrics(s *broker.Stats) []prometheus.Metric {
+func processMetrics(s *telemetry.Stats) []prometheus.Metric {
 	c := &s.Counters
 	return []prometheus.Metric{
 		processPushRequests.sample(float64(c.PushRequests)), processPushMessages.sample(float64(c.PushMessages)),
@@ -141,7 +144,7 @@ func processMetrics(s *broker.Stats) []prometheus.Metric {
 	}
 }
 
-func clusterMetrics(s *broker.Stats) []prometheus.Metric {
+func clusterMetrics(s *telemetry.Stats) []prometheus.Metric {
 	t := &s.Totals
 	return []prometheus.Metric{
 		clusterPushRequests.sample(float64(t.PushRequests), clusterScope), clusterPushMessages.sample(float64(t.PushMessages), clusterScope),
@@ -154,7 +157,7 @@ func clusterMetrics(s *broker.Stats) []prometheus.Metric {
 	}
 }
 
-func storeMetrics(s *broker.Stats) []prometheus.Metric {
+func storeMetrics(s *telemetry.Stats) []prometheus.Metric {
 	l := &s.Log
 	perGroup := 0.0
 	if l.Groups > 0 {
@@ -187,14 +190,14 @@ func storeMetrics(s *broker.Stats) []prometheus.Metric {
 	}
 }
 
-func jobMetrics(jobs []broker.JobStatus) (out []prometheus.Metric) {
+func jobMetrics(jobs []engine.JobStatus) (out []prometheus.Metric) {
 	for _, j := range jobs {
 		out = append(out, jobFailures.sample(float64(j.Failures), j.Name), jobFailing.sample(oneIf(j.Error != ""), j.Name))
 	}
 	return out
 }
 
-func seconds(micros int64) float64 { return float64(micros) / float64(broker.Second) }
+func seconds(micros int64) float64 { return float64(micros) / float64(state.Second) }
 
 func oneIf(yes bool) float64 {
 	if yes {
@@ -204,16 +207,16 @@ func oneIf(yes bool) float64 {
 }
 
 // queueMetrics returns the per-queue series, each family for the queues that rank highest in it.
-func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
+func queueMetrics(all []telemetry.QueueStats) []prometheus.Metric {
 	all = mergeTenants(all)
 	var out []prometheus.Metric
-	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.Parked) }) {
+	for _, q := range topQueues(all, func(q *telemetry.QueueStats) int64 { return int64(q.Parked) }) {
 		out = append(out, parkedLongPolls.sample(float64(q.Parked), q.Name))
 	}
-	for _, q := range topQueues(all, func(q *broker.QueueStats) int64 { return int64(q.DeadLetters) }) {
+	for _, q := range topQueues(all, func(q *telemetry.QueueStats) int64 { return int64(q.DeadLetters) }) {
 		out = append(out, deadLetterQueue.sample(float64(q.DeadLetters), q.Name))
 	}
-	active := topQueues(all, func(q *broker.QueueStats) int64 {
+	active := topQueues(all, func(q *telemetry.QueueStats) int64 {
 		if q.Last == nil {
 			return 0
 		}
@@ -226,7 +229,7 @@ func queueMetrics(all []broker.QueueStats) []prometheus.Metric {
 }
 
 // mergeTenants adds up queues of the same name, because the series have no tenant label.
-func mergeTenants(all []broker.QueueStats) []broker.QueueStats {
+func mergeTenants(all []telemetry.QueueStats) []telemetry.QueueStats {
 	merged := all[:0:0]
 	for _, q := range all { // sorted by name
 		n := len(merged)
@@ -252,27 +255,27 @@ func mergeTenants(all []broker.QueueStats) []broker.QueueStats {
 
 // topQueues returns the queues with the highest weights, at most seriesCap and
 // none of weight 0.
-func topQueues(all []broker.QueueStats, weight func(*broker.QueueStats) int64) []*broker.QueueStats {
-	var some []*broker.QueueStats
+func topQueues(all []telemetry.QueueStats, weight func(*telemetry.QueueStats) int64) []*telemetry.QueueStats {
+	var some []*telemetry.QueueStats
 	for i := range all {
 		if weight(&all[i]) > 0 {
 			some = append(some, &all[i])
 		}
 	}
-	slices.SortFunc(some, func(x, y *broker.QueueStats) int {
+	slices.SortFunc(some, func(x, y *telemetry.QueueStats) int {
 		return cmp.Or(cmp.Compare(weight(y), weight(x)), cmp.Compare(x.Idle, y.Idle), cmp.Compare(x.Name, y.Name))
 	})
 	return some[:min(len(some), seriesCap)]
 }
 
-func trafficMetrics(q *broker.QueueStats) []prometheus.Metric {
+func trafficMetrics(q *telemetry.QueueStats) []prometheus.Metric {
 	t := &q.Last.Traffic
 	out := []prometheus.Metric{
 		pushRequestsRate.sample(float64(t.PushRequests), q.Name), pushMessagesRate.sample(float64(t.PushMessages), q.Name),
 		popMessagesRate.sample(float64(t.PopMessages), q.Name), popEmptyRate.sample(float64(t.PopEmpty), q.Name),
 		transactionsRate.sample(float64(t.Transactions), q.Name), conflatedRate.sample(float64(t.Conflated), q.Name),
 		acksRate.sample(float64(t.AckSuccess), q.Name, "success"), acksRate.sample(float64(t.AckFailed), q.Name, "failed"),
-		parkedConsumers.sample(float64(q.Parked), q.Name), metricsAge.sample(float64(q.Idle)/float64(broker.Second), q.Name),
+		parkedConsumers.sample(float64(q.Parked), q.Name), metricsAge.sample(float64(q.Idle)/float64(state.Second), q.Name),
 	}
 	if t.LagCount > 0 {
 		out = append(out, popLag.sample(float64(t.LagTotal)/float64(t.LagCount)/1000, q.Name, "avg"), popLag.sample(float64(t.LagMax)/1000, q.Name, "max"))

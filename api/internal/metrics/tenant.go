@@ -7,6 +7,10 @@ import (
 
 	"queend"
 	"queend/internal/broker"
+	"queend/internal/inspect"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect/traffic"
+	"queend/internal/queue/loss"
 )
 
 // Viewer says whose queues a scrape may show. The zero value sees all.
@@ -32,12 +36,12 @@ func (queueCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	b := c.broker
-	stats := slices.DeleteFunc(b.QueueStats(), func(q broker.QueueStats) bool { return c.hides(q.Tenant, q.Name) })
-	gauges := slices.DeleteFunc(b.Gauges(), func(q broker.QueueGauges) bool { return c.hides(q.Tenant, q.Queue) })
-	losses := slices.DeleteFunc(b.Losses(), func(l broker.Loss) bool { return c.hides(l.Tenant, l.Queue) })
-	hidden := func(p broker.Passed) bool { return c.hides(p.Tenant, p.Queue) }
-	expired, filtered := slices.DeleteFunc(b.Expiries(), hidden), slices.DeleteFunc(b.FilteredOut(), hidden)
-	work := slices.DeleteFunc(b.Work(), func(w broker.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })
+	stats := slices.DeleteFunc(b.Telemetry.QueueStats(), func(q telemetry.QueueStats) bool { return c.hides(q.Tenant, q.Name) })
+	gauges := slices.DeleteFunc(b.Inspect.Gauges(), func(q inspect.QueueGauges) bool { return c.hides(q.Tenant, q.Queue) })
+	losses := slices.DeleteFunc(b.Losses.All(), func(l loss.Loss) bool { return c.hides(l.Tenant, l.Queue) })
+	hidden := func(p inspect.Passed) bool { return c.hides(p.Tenant, p.Queue) }
+	expired, filtered := slices.DeleteFunc(b.Inspect.Expiries(), hidden), slices.DeleteFunc(b.Inspect.FilteredOut(), hidden)
+	work := slices.DeleteFunc(b.Traffic.AllWork(), func(w traffic.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })
 	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses), workMetrics(work),
 		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered))
 	for _, metric := range all {

@@ -30,7 +30,7 @@ func (c timingCollector) Collect(to chan<- prometheus.Metric) {
 	if b == nil {
 		return
 	}
-	t := b.Timings()
+	t := b.Engine.Timings()
 	for _, job := range t.Jobs {
 		to <- jobWorked.sample(job.Worked.Seconds(), job.Name)
 		to <- jobRested.sample(job.Rested.Seconds(), job.Name)

@@ -3,8 +3,8 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/broker"
 	"queend/internal/inspect/traffic"
+	"queend/internal/state"
 )
 
 var (
@@ -48,7 +48,7 @@ func (f *family) ofSpans(h *traffic.Histogram, labels ...string) prometheus.Metr
 	for i, n := range h.Buckets {
 		count += n
 		if i < len(traffic.Bounds) {
-			buckets[float64(traffic.Bounds[i])/float64(broker.Second)] = count
+			buckets[float64(traffic.Bounds[i])/float64(state.Second)] = count
 		}
 	}
 	return prometheus.MustNewConstHistogram(f.desc, count, h.Seconds, buckets, labels...)

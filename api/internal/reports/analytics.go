@@ -7,7 +7,9 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect/traffic"
+	"queend/internal/state"
 )
 
 // QueueLagRow is the lag of a queue in one bucket.
@@ -25,9 +27,9 @@ var _ = Routes.Add("GET /api/v1/analytics/queue-lag", httpx.ReadOnly, httpx.Filt
 
 // queueLag lists the newest bucket first.
 func queueLag(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	byBucket := map[int64][]QueueLagRow{}
-	err := scanTraffic(ctx, r, &w, func(q *broker.QueueSeries) {
+	err := scanTraffic(ctx, r, &w, func(q *telemetry.QueueSeries) {
 		for i := range q.Points {
 			if p := &q.Points[i]; p.PopMessages > 0 {
 				byBucket[p.At] = append(byBucket[p.At], QueueLagRow{q.Name, p.PopMessages, lagsOf(&p.Traffic), backlogOf(p), w.minutes, w.bucketAt(p.At)})
@@ -73,7 +75,7 @@ type QueueOps struct {
 	Backlog   *int64        `json:"backlog"`
 }
 
-func (w *window) opsOf(q *broker.QueueSeries, p *broker.TrafficPoint) QueueOps {
+func (w *window) opsOf(q *telemetry.QueueSeries, p *traffic.TrafficPoint) QueueOps {
 	t := &p.Traffic
 	return QueueOps{
 		At: w.bucketAt(p.At), Queue: q.Name, PushRequests: t.PushRequests, PushMessages: t.PushMessages, PopMessages: t.PopMessages,
@@ -94,15 +96,15 @@ var _ = Routes.Add("GET /api/v1/analytics/queue-ops", httpx.ReadOnly, httpx.Filt
 	windowParams)
 
 func queueOperations(r *httpx.Request) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	b, filter := r.Broker, trafficQuery(r, &w)
 	r.Stream("history", func(ctx context.Context, o *httpx.Output) error {
 		o.Open(WindowHead{w.timeRange(), w.minutes})
 		o.Text(`,"series":[`)
 		names := []string{}
-		err := b.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
+		err := b.Telemetry.ScanTraffic(ctx, filter, func(q *telemetry.QueueSeries) error {
 			names = append(names, q.Name)
-			return httpx.EncodeEach(o, q.Points, func(p *broker.TrafficPoint) QueueOps { return w.opsOf(q, p) })
+			return httpx.EncodeEach(o, q.Points, func(p *traffic.TrafficPoint) QueueOps { return w.opsOf(q, p) })
 		})
 		o.Buf = append(httpx.AppendTexts(append(o.Buf, ']'), "queues", names), '}')
 		return err
@@ -136,7 +138,7 @@ var _ = Routes.Add("GET /api/v1/analytics/queue-parked-replicas", httpx.ReadOnly
 
 // parkedReplicas reports only the pops that are parked now.
 func parkedReplicas(ctx context.Context, r *httpx.Request) (*parkedPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	series, _, err := readTraffic(ctx, r, &w)
 	if err != nil {
 		return nil, err
@@ -159,7 +161,7 @@ type removed struct {
 	Events    int64 `json:"eventCount"` // buckets with at least one removal
 }
 
-func removedOf(points []broker.TrafficPoint) (m removed) {
+func removedOf(points []traffic.TrafficPoint) (m removed) {
 	for i := range points {
 		t := &points[i].Traffic
 		if n := t.RetentionMessages + t.CompletedMessages + t.EvictedMessages; n > 0 {
@@ -195,7 +197,7 @@ func retention(ctx context.Context, r *httpx.Request) (*retentionPage, error) {
 	if !ok {
 		return nil, httpx.Invalid("bad groupBy")
 	}
-	w := readWindow(r, broker.Day)
+	w := readWindow(r, state.Day)
 	sums := removals{label: label, all: buckets{}, byLabel: map[string]buckets{}}
 	if err := scanTraffic(ctx, r, &w, sums.add); err != nil {
 		return nil, err
@@ -219,21 +221,21 @@ type retentionRow struct {
 }
 
 // groupings maps each value of groupBy to the label that it groups by.
-var groupings = map[string]func(*broker.QueueSeries) string{
+var groupings = map[string]func(*telemetry.QueueSeries) string{
 	"":          nil,
-	"queue":     func(q *broker.QueueSeries) string { return q.Name },
-	"namespace": func(q *broker.QueueSeries) string { return q.Namespace },
-	"task":      func(q *broker.QueueSeries) string { return q.Task },
+	"queue":     func(q *telemetry.QueueSeries) string { return q.Name },
+	"namespace": func(q *telemetry.QueueSeries) string { return q.Namespace },
+	"task":      func(q *telemetry.QueueSeries) string { return q.Task },
 }
 
 // removals adds up the buckets in which retention removed something.
 type removals struct {
-	label   func(*broker.QueueSeries) string // nil disables byLabel
+	label   func(*telemetry.QueueSeries) string // nil disables byLabel
 	all     buckets
 	byLabel map[string]buckets
 }
 
-func (s *removals) add(q *broker.QueueSeries) {
+func (s *removals) add(q *telemetry.QueueSeries) {
 	for i := range q.Points {
 		point := q.Points[i : i+1]
 		if removedOf(point).Total == 0 {
@@ -286,7 +288,7 @@ var _ = Routes.Add("GET /api/v1/analytics/workload", httpx.ReadOnly, httpx.Filte
 
 // workload lists the busiest queue first.
 func workload(ctx context.Context, r *httpx.Request) (*workloadPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	series, _, err := readTraffic(ctx, r, &w)
 	if err != nil {
 		return nil, err
@@ -321,7 +323,7 @@ var _ = Routes.Add("GET /api/v1/analytics/partition-liveness", httpx.ReadOnly, h
 
 // partitionLiveness counts each queue's partitions, and those that a group could claim now.
 func partitionLiveness(ctx context.Context, r *httpx.Request) (*livenessPage, error) {
-	w := readWindow(r, broker.Day)
+	w := readWindow(r, state.Day)
 	series, _, err := readTraffic(ctx, r, &w)
 	if err != nil {
 		return nil, err

@@ -3,17 +3,18 @@ package reports
 import (
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect/traffic"
 )
 
 func TestRetentionRemovalsAreSummedByRule(t *testing.T) {
-	point := func(at, aged, done, evicted int64) broker.TrafficPoint {
-		return broker.TrafficPoint{At: at, Traffic: broker.Traffic{RetentionMessages: aged, CompletedMessages: done, EvictedMessages: evicted}}
+	point := func(at, aged, done, evicted int64) traffic.TrafficPoint {
+		return traffic.TrafficPoint{At: at, Traffic: traffic.Traffic{RetentionMessages: aged, CompletedMessages: done, EvictedMessages: evicted}}
 	}
-	series := []broker.QueueSeries{
-		{QueueStats: broker.QueueStats{Name: "a", Namespace: "n"}, Points: []broker.TrafficPoint{point(1, 1, 0, 0), point(2, 0, 0, 0)}},
-		{QueueStats: broker.QueueStats{Name: "b", Namespace: "n"}, Points: []broker.TrafficPoint{point(1, 0, 2, 0), point(3, 0, 0, 4)}},
-		{QueueStats: broker.QueueStats{Name: "c", Namespace: "m"}},
+	series := []telemetry.QueueSeries{
+		{QueueStats: telemetry.QueueStats{Name: "a", Namespace: "n"}, Points: []traffic.TrafficPoint{point(1, 1, 0, 0), point(2, 0, 0, 0)}},
+		{QueueStats: telemetry.QueueStats{Name: "b", Namespace: "n"}, Points: []traffic.TrafficPoint{point(1, 0, 2, 0), point(3, 0, 0, 4)}},
+		{QueueStats: telemetry.QueueStats{Name: "c", Namespace: "m"}},
 	}
 	sumBy := func(grouping string) *removals {
 		sums := &removals{label: groupings[grouping], all: buckets{}, byLabel: map[string]buckets{}}

@@ -6,6 +6,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect"
 )
 
 type backlogPage struct {
@@ -76,15 +77,15 @@ var _ = Routes.Add("GET /api/v1/backlog", httpx.ReadOnly, httpx.Filtered, httpx.
 
 func backlog(ctx context.Context, r *httpx.Request) (*backlogPage, error) {
 	q := &r.Query
-	query := broker.BacklogQuery{
+	query := inspect.BacklogQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Contains: q.Text("contains", ""),
-		Sort: broker.BacklogOrder(q.OneOf("sort", "", "worst", "name", "backlog", "age", "deadLetters")),
+		Sort: inspect.BacklogOrder(q.OneOf("sort", "", "worst", "name", "backlog", "age", "deadLetters")),
 	}
 	query.Limit, query.Offset = q.Page(50, 1000)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	report, err := r.Broker.Backlog(ctx, query)
+	report, err := r.Broker.Inspect.Backlog(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func backlog(ctx context.Context, r *httpx.Request) (*backlogPage, error) {
 	return &page, nil
 }
 
-func queueBacklogOf(clock broker.Clock, q *broker.QueueBacklog) queueBacklog {
+func queueBacklogOf(clock broker.Clock, q *inspect.QueueBacklog) queueBacklog {
 	row := queueBacklog{
 		q.Queue, q.Status.String(), q.Retained, flowOf(&q.Flow), orNull(httpx.InstantOf(clock, q.Measured)),
 		make([]groupBacklog, len(q.Groups)), make([]queueLoss, len(q.Losses)),
@@ -121,7 +122,7 @@ func queueBacklogOf(clock broker.Clock, q *broker.QueueBacklog) queueBacklog {
 // differ only by rounding.
 const longestDrain = 365 * 24 * 3600
 
-func flowOf(f *broker.Flow) flow {
+func flowOf(f *inspect.Flow) flow {
 	out := flow{
 		Partitions: f.Partitions, Backlog: f.Backlog, OldestAge: ageOf(f.Backlog, f.OldestAge), DeadLetters: f.DeadLetters, StoredBytes: f.StoredBytes,
 		Offloaded: f.OffloadedBytes,

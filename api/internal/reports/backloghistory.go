@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/state"
 )
 
 type backlogHistoryPage struct {
@@ -28,27 +30,27 @@ var _ = Routes.Add("GET /api/v1/backlog/history", httpx.ReadOnly, httpx.Filtered
 	httpx.Answer("history", backlogHistory), httpx.Strict, httpx.Params("queue from:time to:time"))
 
 func backlogHistory(ctx context.Context, r *httpx.Request) (*backlogHistoryPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	now := w.now
-	if w.from > w.to || w.to-w.from > maxHistoryDays*broker.Day {
+	if w.from > w.to || w.to-w.from > maxHistoryDays*state.Day {
 		r.Query.Reject("from", fmt.Sprintf("after to, or more than %d days before it", maxHistoryDays))
 	}
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
 	w.to = min(w.to, now) + 1 // a bucket that begins at this very moment is included
-	sum := historySum{start: w.start(), step: w.step(), running: w.to > now-now%broker.Minute}
+	sum := historySum{start: w.start(), step: w.step(), running: w.to > now-now%state.Minute}
 	sum.buckets = make([]historyBucket, max(w.to-sum.start+sum.step-1, 0)/sum.step)
 	if err := scanTraffic(ctx, r, &w, sum.add); err != nil {
 		return nil, err
 	}
 	if queue := r.Query.Optional("queue"); queue != nil && sum.queues == 0 {
 		text := fmt.Sprintf("queue %.411q does not exist", *queue)
-		return nil, &broker.Refusal{Code: broker.CodeNotFound, Text: text}
+		return nil, &engine.Refusal{Code: engine.CodeNotFound, Text: text}
 	}
 	// The history has whole minutes, so the counts reach to the end of the last one, or to now.
-	end := min((w.to+broker.Minute-1)/broker.Minute*broker.Minute, now)
-	return &backlogHistoryPage{sum.step / broker.Second, sum.points(&w, end)}, nil
+	end := min((w.to+state.Minute-1)/state.Minute*state.Minute, now)
+	return &backlogHistoryPage{sum.step / state.Second, sum.points(&w, end)}, nil
 }
 
 // historySum adds up the history of queues.
@@ -67,7 +69,7 @@ type historyBucket struct {
 	known                    bool // the backlog of some queue is known from here on
 }
 
-func (s *historySum) add(q *broker.QueueSeries) {
+func (s *historySum) add(q *telemetry.QueueSeries) {
 	s.queues++
 	if len(s.buckets) == 0 {
 		return
@@ -99,7 +101,7 @@ func (s *historySum) points(w *window, end int64) []backlogPoint {
 	backlog, known := int64(0), s.queues == 0
 	for i, b := range s.buckets {
 		at := s.start + int64(i)*s.step
-		seconds := httpx.Rounded(max(min(s.step, end-at), broker.Second)) / httpx.Rounded(broker.Second)
+		seconds := httpx.Rounded(max(min(s.step, end-at), state.Second)) / httpx.Rounded(state.Second)
 		points[i] = backlogPoint{
 			Time: httpx.Instant(w.bucketAt(at)), PushRate: httpx.Rounded(b.pushed) / seconds,
 			ConsumeRate: httpx.Rounded(b.consumed) / seconds, FailedRate: httpx.Rounded(b.failed) / seconds,

@@ -9,6 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/queue/deadletter"
 )
 
 // deadLetterSample is how many of the newest dead letters a summary examines.
@@ -53,12 +54,12 @@ func summarizeDeadLetters(ctx context.Context, r *httpx.Request) (deadSummary, e
 	return s, nil
 }
 
-func sampleDeadLetters(ctx context.Context, r *httpx.Request, queue *string) (broker.DeadLetterPage, error) {
-	return r.Broker.DeadLetters(ctx, broker.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
+func sampleDeadLetters(ctx context.Context, r *httpx.Request, queue *string) (deadletter.DeadLetterPage, error) {
+	return r.Broker.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
 }
 
 // signaturesOf groups dead letters, given newest first, by error. The most frequent comes first.
-func signaturesOf(clock broker.Clock, deadLetters []broker.DeadLetter) []signature {
+func signaturesOf(clock broker.Clock, deadLetters []deadletter.DeadLetter) []signature {
 	index := map[string]int{}
 	groups := map[string]map[string]bool{}
 	out := []signature{}

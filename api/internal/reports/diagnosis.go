@@ -45,7 +45,7 @@ var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/diagnosis",
 	httpx.Answer("diagnosis", diagnosis), httpx.Strict)
 
 func diagnosis(ctx context.Context, r *httpx.Request) (*diagnosisPage, error) {
-	d, err := r.Broker.Diagnose(ctx, r.Tenant, r.Param("queue"), r.Param("group"))
+	d, err := r.Broker.Inspect.Diagnose(ctx, r.Tenant, r.Param("queue"), r.Param("group"))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect"
+	"queend/internal/state"
 )
 
 // partitionStanding is a partition as one group sees it.
@@ -59,16 +61,16 @@ var _ = Routes.Add("GET /api/v1/consumer-groups/:group/queues/:queue/partitions"
 
 func groupPartitions(ctx context.Context, r *httpx.Request) (*groupPartitionsPage, error) {
 	q := &r.Query
-	query := broker.GroupPartitionsQuery{
+	query := inspect.GroupPartitionsQuery{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Group: r.Param("group"),
-		State:  broker.PartitionState(q.OneOf("state", "", partitionStates...)),
-		Sort:   broker.PartitionOrder(q.OneOf("sort", "", "lag", "age", "name")),
+		State:  inspect.PartitionState(q.OneOf("state", "", partitionStates...)),
+		Sort:   inspect.PartitionOrder(q.OneOf("sort", "", "lag", "age", "name")),
 		Prefix: q.Text("prefix", ""), After: q.Text("after", ""), Limit: readLimit(q),
 	}
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := r.Broker.GroupPartitions(ctx, query)
+	rows, next, err := r.Broker.Inspect.GroupPartitions(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +81,7 @@ func groupPartitions(ctx context.Context, r *httpx.Request) (*groupPartitionsPag
 	return &page, nil
 }
 
-func standingOf(clock broker.Clock, p *broker.GroupPartition) partitionStanding {
+func standingOf(clock broker.Clock, p *inspect.GroupPartition) partitionStanding {
 	row := partitionStanding{
 		Partition: p.Partition, PartitionID: p.PartitionID.String(), Lag: p.Lag, OldestAge: ageOf(p.Lag, p.OldestAge),
 		State: string(p.State), Until: orNull(httpx.InstantOf(clock, p.Until)), RetryCount: p.RetryCount, Attempt: p.Attempts,
@@ -97,5 +99,5 @@ func ageOf(lag, age int64) *int64 {
 	if lag == 0 {
 		return nil
 	}
-	return new(age / broker.Second)
+	return new(age / state.Second)
 }

@@ -6,8 +6,9 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/engine"
+	"queend/internal/inspect/telemetry"
 )
 
 var _ = Routes.Add("GET /health", httpx.Public, httpx.NoQueues, httpx.Plain(health))
@@ -18,9 +19,9 @@ var _ = Routes.Add("GET /health", httpx.Public, httpx.NoQueues, httpx.Plain(heal
 // through it could commit. The trouble of another member is listed, but changes neither status, or a load
 // balancer would drop the healthy members too.
 func health(r *httpx.Request) {
-	var h broker.Health
+	var h telemetry.Health
 	if r.Broker != nil {
-		h = r.Broker.Health()
+		h = r.Broker.Telemetry.Health()
 	}
 	details := r.MaySeeAll()
 	if !details {
@@ -60,7 +61,7 @@ func health(r *httpx.Request) {
 }
 
 // hideDetails replaces the texts that may name a queue, a path, the bucket, its server or the account.
-func hideDetails(h *broker.Health) {
+func hideDetails(h *telemetry.Health) {
 	const hidden = "the details are in the log, and are shown here with a token for all queues"
 	for i, j := range h.Jobs {
 		if j.Error != "" {
@@ -70,7 +71,7 @@ func hideDetails(h *broker.Health) {
 	h.Damaged, h.Lost = slices.Repeat([]string{hidden}, len(h.Damaged)), slices.Repeat([]string{hidden}, len(h.Lost))
 }
 
-func appendStorage(dst []byte, h *broker.Health) []byte {
+func appendStorage(dst []byte, h *telemetry.Health) []byte {
 	dst = httpx.AppendText(dst, "walWriter", h.LogWriter)
 	dst = httpx.AppendText(dst, "encryption", h.Encryption)
 	if h.EncryptionError != "" {
@@ -95,7 +96,7 @@ func appendStorage(dst []byte, h *broker.Health) []byte {
 }
 
 // appendMemory adds the member memory, unless the broker knows of no limit.
-func appendMemory(dst []byte, h *broker.Health) []byte {
+func appendMemory(dst []byte, h *telemetry.Health) []byte {
 	if h.Memory.Budget == 0 {
 		return dst
 	}
@@ -109,8 +110,8 @@ func appendMemory(dst []byte, h *broker.Health) []byte {
 }
 
 // appendClock adds the member clock, unless the system clock has never stepped.
-func appendClock(dst []byte, s broker.ClockStatus) []byte {
-	if s == (broker.ClockStatus{}) {
+func appendClock(dst []byte, s engine.ClockStatus) []byte {
+	if s == (engine.ClockStatus{}) {
 		return dst
 	}
 	dst = httpx.AppendFloat(append(httpx.AppendKey(dst, "clock"), `{"offsetSeconds":`...), float64(s.Offset)/1e6)
@@ -135,8 +136,8 @@ func appendRaft(dst []byte, s *cluster.Status, details bool) []byte {
 
 // appendFailing adds the member failing, which lists the background jobs whose
 // last attempt failed. It is left out when there is none.
-func appendFailing(dst []byte, jobs []broker.JobStatus) []byte {
-	failing := slices.DeleteFunc(jobs, func(j broker.JobStatus) bool { return j.Error == "" })
+func appendFailing(dst []byte, jobs []engine.JobStatus) []byte {
+	failing := slices.DeleteFunc(jobs, func(j engine.JobStatus) bool { return j.Error == "" })
 	if len(failing) == 0 {
 		return dst
 	}

@@ -8,7 +8,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/internal/broker"
+	"queend/internal/inspect/telemetry"
 	"queend/internal/platform"
 )
 
@@ -46,9 +46,9 @@ var _ = Routes.Add("GET /metrics", httpx.Public, httpx.NoQueues, httpx.Answer("m
 func metricsJSON(_ context.Context, r *httpx.Request) (*metricsPage, error) {
 	seconds := r.Server.Metrics.Uptime().Seconds()
 	page := metricsPage{Uptime: httpx.Rounded(seconds)}
-	var stats broker.Stats
+	var stats telemetry.Stats
 	if r.Broker != nil {
-		stats = r.Broker.Stats() // also for a probe, which must notice a stuck state lock
+		stats = r.Broker.Telemetry.Stats() // also for a probe, which must notice a stuck state lock
 	}
 	if !r.MaySeeAll() {
 		return &page, nil

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/inspect"
 )
 
 type queuePartitionsPage struct {
@@ -28,14 +28,14 @@ var _ = Routes.Add("GET /api/v1/resources/queues/:queue/partitions", httpx.ReadO
 
 func queuePartitions(ctx context.Context, r *httpx.Request) (*queuePartitionsPage, error) {
 	q := &r.Query
-	query := broker.QueuePartitionsQuery{
-		Tenant: r.Tenant, Queue: r.Param("queue"), Sort: broker.PartitionOrder(q.OneOf("sort", "", "backlog", "recent", "name")),
+	query := inspect.QueuePartitionsQuery{
+		Tenant: r.Tenant, Queue: r.Param("queue"), Sort: inspect.PartitionOrder(q.OneOf("sort", "", "backlog", "recent", "name")),
 		Prefix: q.Text("prefix", ""), After: q.Text("after", ""), Limit: readLimit(q),
 	}
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := r.Broker.QueuePartitions(ctx, query)
+	rows, next, err := r.Broker.Inspect.QueuePartitions(ctx, query)
 	if err != nil {
 		return nil, err
 	}

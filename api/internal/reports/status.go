@@ -11,7 +11,9 @@ import (
 	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/inspect/traffic"
+	"queend/internal/state"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -37,7 +39,7 @@ type throughput struct {
 	Resident *httpx.Rounded `json:"queenRssMb"`
 }
 
-func (w *window) throughputOf(p *broker.TrafficPoint, process []metrics.ProcessPoint) throughput {
+func (w *window) throughputOf(p *traffic.TrafficPoint, process []metrics.ProcessPoint) throughput {
 	t := &p.Traffic
 	out := throughput{
 		At: w.bucketAt(p.At), Ingested: t.PushMessages, Processed: consumed(t), Popped: t.PopMessages,
@@ -125,7 +127,7 @@ var _ = Routes.Add("GET /api/v1/status", httpx.ReadOnly, httpx.Filtered, httpx.A
 
 // statusOverview lists the newest bucket first.
 func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	queues, points, err := readTraffic(ctx, r, &w)
 	if err != nil {
 		return nil, err
@@ -149,7 +151,7 @@ func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) 
 	for _, p := range slices.Backward(points) {
 		page.Throughput = append(page.Throughput, w.throughputOf(&p, process))
 	}
-	var total broker.MessageCounts
+	var total query.MessageCounts
 	for i := range queues {
 		q := &queues[i]
 		if row := rows[q.Name]; row != nil {
@@ -164,15 +166,15 @@ func statusOverview(ctx context.Context, r *httpx.Request) (*statusPage, error) 
 		ByOperation[*httpx.Rounded]{ratio(t.PushMessages, t.PushRequests), ratio(t.PopMessages, popRequests(&t)), ratio(ackMessages(&t), t.AckRequests)},
 	}
 	if !r.Server.Tenancy && !r.Scope().Limited() { // leases are counted for all tenants and queues together
-		page.Leases.Active = new(r.Broker.Stats().Leases)
+		page.Leases.Active = new(r.Broker.Telemetry.Stats().Leases)
 	}
 	return &page, nil
 }
 
 // queuesByName returns the totals of the queues that the query selects.
-func queuesByName(ctx context.Context, r *httpx.Request) (map[string]*broker.QueueRow, error) {
-	rows, err := r.Broker.ListQueues(ctx, r.QueueQuery())
-	byName := make(map[string]*broker.QueueRow, len(rows))
+func queuesByName(ctx context.Context, r *httpx.Request) (map[string]*query.QueueRow, error) {
+	rows, err := r.Broker.Query.ListQueues(ctx, r.QueueQuery())
+	byName := make(map[string]*query.QueueRow, len(rows))
 	for i := range rows {
 		byName[rows[i].Name] = &rows[i]
 	}
@@ -197,7 +199,7 @@ var _ = Routes.Add("GET /api/v1/status/analytics", httpx.ReadOnly, httpx.Filtere
 
 func statusAnalytics(ctx context.Context, r *httpx.Request) (*analyticsPage, error) {
 	interval := r.Query.OneOf("interval", "hour", "minute", "hour", "day")
-	w := readWindow(r, broker.Day)
+	w := readWindow(r, state.Day)
 	w.minutes = map[string]int64{"minute": 1, "hour": 60, "day": 1440}[interval]
 	_, buckets, err := readTraffic(ctx, r, &w)
 	if err != nil {
@@ -221,7 +223,7 @@ var _ = Routes.Add("GET /api/v1/status/buffers", httpx.ReadOnly, httpx.BrokerWid
 	httpx.Answer("status", statusBuffers))
 
 func statusBuffers(_ context.Context, r *httpx.Request) (*buffersPage, error) {
-	s := r.Broker.Stats().Spool
+	s := r.Broker.Telemetry.Stats().Spool
 	return &buffersPage{s.Buffered, s.FailedFiles, s.Healthy, 0}, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/inspect/query"
+	"queend/internal/store/scan"
 )
 
 // FiveCounts is admin.Counts without "failed".
@@ -18,7 +20,7 @@ type FiveCounts struct {
 	DeadLetter int64 `json:"deadLetter"`
 }
 
-func fiveCountsOf(c broker.MessageCounts) FiveCounts {
+func fiveCountsOf(c query.MessageCounts) FiveCounts {
 	return FiveCounts{c.Total, c.Pending, c.Processing, c.Completed, c.DeadLetter}
 }
 
@@ -53,8 +55,8 @@ func statusQueues(ctx context.Context, r *httpx.Request) (*statusQueuesPage, err
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	filter.Page = broker.Page{Offset: offset, Limit: limit}
-	found, err := r.Broker.ListQueues(ctx, filter)
+	filter.Page = scan.Page{Offset: offset, Limit: limit}
+	found, err := r.Broker.Query.ListQueues(ctx, filter)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +105,7 @@ func queueStatus(r *httpx.Request) {
 	}
 	r.Stream("status", func(ctx context.Context, o *httpx.Output) error {
 		begun := false
-		d, err := b.ScanQueue(ctx, tenant, name, page, func(d *broker.QueueDetail) error {
+		d, err := b.Query.ScanQueue(ctx, tenant, name, page, func(d *query.QueueDetail) error {
 			if !begun {
 				begun = true
 				v := &d.Values
@@ -125,7 +127,7 @@ func queueStatus(r *httpx.Request) {
 	})
 }
 
-func appendStatusPartition(dst []byte, clock broker.Clock, p *broker.PartitionRow) []byte {
+func appendStatusPartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byte {
 	dst = adminapi.AppendCounts(adminapi.OpenPartition(dst, clock, p), "messages", &p.Counts, false)
 	dst = adminapi.AppendCounts(dst, "stats", &p.Counts, true)
 	dst = strconv.AppendInt(append(dst, `,"cursor":{"totalConsumed":`...), p.Consumed, 10)

@@ -9,7 +9,9 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/internal/broker"
+	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect/traffic"
+	"queend/internal/state"
 )
 
 // BucketTime is the start of a bucket in microseconds since 1970. It marshals as whole seconds.
@@ -41,7 +43,7 @@ const windowParams httpx.Params = "from:time to:time queue namespace task"
 
 // widths gives the bucket width for windows up to each length.
 var widths = []struct{ window, minutes int64 }{
-	{broker.Hour, 1}, {6 * broker.Hour, 5}, {broker.Day, 15}, {7 * broker.Day, 60}, {math.MaxInt64, 360},
+	{state.Hour, 1}, {6 * state.Hour, 5}, {state.Day, 15}, {7 * state.Day, 60}, {math.MaxInt64, 360},
 }
 
 // readWindow reads the parameters from and to. span is the default length of the window.
@@ -69,12 +71,12 @@ func (w *window) bucketAt(start int64) BucketTime {
 }
 
 func wholeMinutes(micros int64) int64 {
-	return int64(math.Round(float64(micros)/float64(broker.Minute))) * broker.Minute
+	return int64(math.Round(float64(micros)/float64(state.Minute))) * state.Minute
 }
 
 func wallNow(r *httpx.Request) httpx.Instant { return httpx.InstantOf(r.Clock(), r.Clock().Now()) }
 
-func (w *window) step() int64 { return w.minutes * broker.Minute }
+func (w *window) step() int64 { return w.minutes * state.Minute }
 
 // perSecond is the mean rate of a count in one bucket.
 func (w *window) perSecond(count int64) httpx.Rounded {
@@ -85,18 +87,18 @@ func (w *window) perSecond(count int64) httpx.Rounded {
 func (w *window) start() int64 { return w.from - w.from%w.step() }
 
 // trafficQuery returns the query for the selected queues in the buckets of w.
-func trafficQuery(r *httpx.Request, w *window) broker.TrafficQuery {
+func trafficQuery(r *httpx.Request, w *window) telemetry.TrafficQuery {
 	c := r.QueueQuery()
-	return broker.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
+	return telemetry.TrafficQuery{Tenant: c.Tenant, Queue: c.Queue, Namespace: c.Namespace, Task: c.Task, From: w.start(), To: w.to, Step: w.step()}
 }
 
 // scanTraffic checks the parameters and calls visit with the traffic of each selected queue.
-func scanTraffic(ctx context.Context, r *httpx.Request, w *window, visit func(*broker.QueueSeries)) error {
+func scanTraffic(ctx context.Context, r *httpx.Request, w *window, visit func(*telemetry.QueueSeries)) error {
 	filter := trafficQuery(r, w)
 	if err := r.Query.Err(); err != nil {
 		return err
 	}
-	err := r.Broker.ScanTraffic(ctx, filter, func(q *broker.QueueSeries) error {
+	err := r.Broker.Telemetry.ScanTraffic(ctx, filter, func(q *telemetry.QueueSeries) error {
 		visit(q)
 		return nil
 	})
@@ -109,15 +111,15 @@ func scanTraffic(ctx context.Context, r *httpx.Request, w *window, visit func(*b
 
 // queueTotal is a queue with its traffic in a whole window.
 type queueTotal struct {
-	broker.QueueStats
-	total broker.Traffic
+	telemetry.QueueStats
+	total traffic.Traffic
 }
 
 // readTraffic sums the result of scanTraffic both by queue and by bucket, oldest bucket first.
-func readTraffic(ctx context.Context, r *httpx.Request, w *window) ([]queueTotal, []broker.TrafficPoint, error) {
+func readTraffic(ctx context.Context, r *httpx.Request, w *window) ([]queueTotal, []traffic.TrafficPoint, error) {
 	var queues []queueTotal
 	sum := buckets{}
-	err := scanTraffic(ctx, r, w, func(q *broker.QueueSeries) {
+	err := scanTraffic(ctx, r, w, func(q *telemetry.QueueSeries) {
 		queues = append(queues, queueTotal{q.QueueStats, totalOf(q.Points)})
 		sum.add(q.Points)
 	})
@@ -125,26 +127,26 @@ func readTraffic(ctx context.Context, r *httpx.Request, w *window) ([]queueTotal
 }
 
 // buckets sums the traffic of several queues, keyed by the start of the bucket.
-type buckets map[int64]*broker.Traffic
+type buckets map[int64]*traffic.Traffic
 
-func (b buckets) add(points []broker.TrafficPoint) {
+func (b buckets) add(points []traffic.TrafficPoint) {
 	for i := range points {
 		p := &points[i]
 		if b[p.At] == nil {
-			b[p.At] = &broker.Traffic{}
+			b[p.At] = &traffic.Traffic{}
 		}
 		b[p.At].Add(&p.Traffic)
 	}
 }
 
-func (b buckets) points() (points []broker.TrafficPoint) {
+func (b buckets) points() (points []traffic.TrafficPoint) {
 	for _, at := range slices.Sorted(maps.Keys(b)) {
-		points = append(points, broker.TrafficPoint{At: at, Traffic: *b[at]})
+		points = append(points, traffic.TrafficPoint{At: at, Traffic: *b[at]})
 	}
 	return points
 }
 
-func totalOf(points []broker.TrafficPoint) (t broker.Traffic) {
+func totalOf(points []traffic.TrafficPoint) (t traffic.Traffic) {
 	for i := range points {
 		t.Add(&points[i].Traffic)
 	}
@@ -157,7 +159,7 @@ type lags struct {
 	Max *httpx.Rounded `json:"maxLagMs"`
 }
 
-func lagsOf(t *broker.Traffic) lags {
+func lagsOf(t *traffic.Traffic) lags {
 	if t.LagCount == 0 {
 		return lags{}
 	}
@@ -166,7 +168,7 @@ func lagsOf(t *broker.Traffic) lags {
 }
 
 // backlogOf returns the last backlog that was sampled in a bucket, or nil.
-func backlogOf(p *broker.TrafficPoint) *int64 {
+func backlogOf(p *traffic.TrafficPoint) *int64 {
 	if messages, sampled := p.Backlog(); sampled {
 		return &messages
 	}
@@ -174,13 +176,13 @@ func backlogOf(p *broker.TrafficPoint) *int64 {
 }
 
 // consumed counts the messages that were acknowledged, explicitly or on delivery.
-func consumed(t *broker.Traffic) int64 { return t.AckSuccess + t.AutoAcked }
+func consumed(t *traffic.Traffic) int64 { return t.AckSuccess + t.AutoAcked }
 
 // ackMessages counts ack items, whether they succeeded or not.
-func ackMessages(t *broker.Traffic) int64 { return t.AckSuccess + t.AckFailed }
+func ackMessages(t *traffic.Traffic) int64 { return t.AckSuccess + t.AckFailed }
 
 // popRequests counts pops, including empty ones.
-func popRequests(t *broker.Traffic) int64 { return t.PopRequests + t.PopEmpty }
+func popRequests(t *traffic.Traffic) int64 { return t.PopRequests + t.PopEmpty }
 
 // ratio returns a/b, or nil if b is 0.
 func ratio(a, b int64) *httpx.Rounded {

@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/inspect"
+	"queend/internal/queue/delivery"
 )
 
 // workerIdentity says who a worker is. Each member is null if it is not known.
@@ -14,11 +15,11 @@ type workerIdentity struct {
 	Subject *string `json:"subject"`
 }
 
-func identityOf(c broker.Caller) workerIdentity {
+func identityOf(c delivery.Caller) workerIdentity {
 	return workerIdentity{orNull(c.Worker), orNull(addressOf(c)), orNull(c.Subject)}
 }
 
-func addressOf(c broker.Caller) string {
+func addressOf(c delivery.Caller) string {
 	if !c.Address.IsValid() {
 		return ""
 	}
@@ -43,9 +44,9 @@ func readLimit(q *httpx.Query) int {
 	return int(min(limit, 1000))
 }
 
-func readWorkQuery(r *httpx.Request) (broker.WorkQuery, error) {
+func readWorkQuery(r *httpx.Request) (inspect.WorkQuery, error) {
 	q := &r.Query
-	query := broker.WorkQuery{
+	query := inspect.WorkQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Group: orNull(q.Text("consumerGroup", "")), After: q.Text("after", ""), Limit: readLimit(q),
 	}
 	return query, q.Err()
@@ -78,7 +79,7 @@ func listLeases(ctx context.Context, r *httpx.Request) (*leasesPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	leases, next, err := r.Broker.Leases(ctx, query)
+	leases, next, err := r.Broker.Inspect.Leases(ctx, query)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +118,7 @@ func listWorkers(ctx context.Context, r *httpx.Request) (*workersPage, error) {
 	if err != nil {
 		return nil, err
 	}
-	workers, next, err := r.Broker.Workers(ctx, query)
+	workers, next, err := r.Broker.Inspect.Workers(ctx, query)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/metrics"
-	"queend/internal/broker"
 	"queend/internal/platform"
+	"queend/internal/state"
 )
 
 // Queen MQ's dashboard expects a cluster of replicas and workers. These routes present the single
@@ -72,7 +72,7 @@ var _ = Routes.Add("GET /api/v1/analytics/system-metrics", httpx.ReadOnly, httpx
 
 // systemMetrics lists the oldest bucket first.
 func systemMetrics(_ context.Context, r *httpx.Request) (*systemPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ var _ = Routes.Add("GET /api/v1/analytics/worker-metrics", httpx.ReadOnly, httpx
 
 // workerMetrics lists the newest bucket first.
 func workerMetrics(ctx context.Context, r *httpx.Request) (*workerPage, error) {
-	w := readWindow(r, broker.Hour)
+	w := readWindow(r, state.Hour)
 	queues, points, err := readTraffic(ctx, r, &w)
 	if err != nil {
 		return nil, err

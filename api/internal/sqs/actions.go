@@ -9,7 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // action is one operation of the API.
@@ -150,7 +150,7 @@ func (c *call) conclude(err error) {
 	switch {
 	case err == nil:
 		c.endResponse()
-	case errors.Is(err, broker.ErrMustWait):
+	case errors.Is(err, engine.ErrMustWait):
 		c.MustWait = true
 	default:
 		refuse(c.Request, err)
@@ -160,7 +160,7 @@ func (c *call) conclude(err error) {
 // confirm is for a frequent action that has no call of the broker to wait for, which httpx.Awaits requires.
 func (c *call) confirm() error {
 	if c.Turn != nil {
-		return broker.ErrMustWait
+		return engine.ErrMustWait
 	}
 	return c.Broker.Confirm(c.ctx)
 }

@@ -8,12 +8,13 @@ import (
 	"strconv"
 	"strings"
 
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
 	"queend/internal/queue/sqsheader"
+	"queend/internal/state"
 )
 
 // queue is a queue as SQS sees it.
-type queue struct{ *broker.QueueSetup }
+type queue struct{ *admin.QueueSetup }
 
 const fifoSuffix = sqsheader.FIFOSuffix
 
@@ -102,7 +103,7 @@ var (
 	deduplicationScope = &queueAttribute{name: "DeduplicationScope", fallback: "queue", words: []string{"queue", "messageGroup"}, fifoOnly: true}
 	throughputLimit    = &queueAttribute{name: "FifoThroughputLimit", fallback: "perQueue", words: []string{"perQueue", "perMessageGroupId"}, fifoOnly: true}
 	fifoQueue          = &queueAttribute{name: "FifoQueue", fallback: "true", words: booleans, fifoOnly: true, set: func(*queueEdit, string) {}}
-	redrive            = &queueAttribute{
+	redriveAttribute   = &queueAttribute{
 		name: "RedrivePolicy",
 		get:  func(q queue) string { return q.redrivePolicy().String() },
 		set: func(e *queueEdit, value string) {
@@ -122,7 +123,7 @@ const (
 
 // queueAttributes has all of them.
 var queueAttributes = []*queueAttribute{
-	visibilityTimeout, maximumMessageSize, retentionPeriod, delaySeconds, waitTimeSeconds, redrive,
+	visibilityTimeout, maximumMessageSize, retentionPeriod, delaySeconds, waitTimeSeconds, redriveAttribute,
 	fifoQueue, contentBased, deduplicationScope, throughputLimit,
 	redriveAllow, accessPolicy, managedEncryption, kmsKey,
 	{name: "KmsDataKeyReusePeriodSeconds", low: 60, high: 86_400},
@@ -182,7 +183,7 @@ func (c *call) assignments(q queue) ([]assignment, error) {
 			err = invalidAttributeName.with("You can specify the %s only when FifoQueue is set to true.", name)
 		case a == nil:
 			err = unknownAttribute(p.name)
-		case a == redrive:
+		case a == redriveAttribute:
 			value, err = c.checkRedrivePolicy(q, p.value)
 		case a == accessPolicy:
 			value, err = c.checkAccessPolicy(p.value)
@@ -240,7 +241,7 @@ func (a *queueAttribute) invalid(reason string) error {
 // queueEdit collects the changes of a queue.
 type queueEdit struct {
 	queue
-	broker.QueueEdit
+	admin.QueueEdit
 }
 
 func editOf(q queue) *queueEdit {
@@ -251,11 +252,11 @@ func editOf(q queue) *queueEdit {
 }
 
 func (e *queueEdit) option(name string, value int64) {
-	e.Settings = append(e.Settings, broker.Setting{Name: name, Int: value})
+	e.Settings = append(e.Settings, state.Setting{Name: name, Int: value})
 }
 
 func (e *queueEdit) toggle(name string, on bool) {
-	e.Settings = append(e.Settings, broker.Setting{Name: name, Bool: on})
+	e.Settings = append(e.Settings, state.Setting{Name: name, Bool: on})
 }
 
 // annotate sets an annotation. "" removes it.

@@ -2,7 +2,9 @@ package sqs
 
 import (
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
+	"queend/internal/timer"
 )
 
 var _ = add("PurgeQueue", httpx.AdminOnly, purgeQueue)
@@ -15,13 +17,13 @@ func purgeQueue(c *call) error {
 	}
 	details := map[string]any{}
 	c.change = &httpx.Change{Action: "queue.purge", Queue: q.Name, Details: details}
-	thaw := c.Broker.FreezeQueue(c.Tenant, q.Name)
+	thaw := c.Broker.Engine.Freeze(state.QueueKey{Tenant: c.Tenant, Name: q.Name})
 	defer thaw()
 	cancelled, err := c.cancelTimers(q, details)
 	if err != nil {
 		return err
 	}
-	purged, err := c.Broker.Purge(c.ctx, broker.PurgeRequest{Tenant: c.Tenant, Queue: q.Name})
+	purged, err := c.Broker.Admin.Purge(c.ctx, admin.PurgeRequest{Tenant: c.Tenant, Queue: q.Name})
 	if err != nil {
 		return err
 	}
@@ -29,7 +31,7 @@ func purgeQueue(c *call) error {
 	if purged.Messages == 0 && cancelled == 0 {
 		c.change = nil
 	}
-	return c.Broker.ForgetSendKeys(c.ctx, c.Tenant, q.Name)
+	return c.Broker.Producer.ForgetKeys(c.ctx, c.Tenant, q.Name)
 }
 
 var _ = add("DeleteQueue", httpx.AdminOnly, deleteQueue)
@@ -42,18 +44,18 @@ func deleteQueue(c *call) error {
 	}
 	details := map[string]any{}
 	c.change = &httpx.Change{Action: "queue.delete", Queue: q.Name, Details: details}
-	thaw := c.Broker.FreezeQueue(c.Tenant, q.Name)
+	thaw := c.Broker.Engine.Freeze(state.QueueKey{Tenant: c.Tenant, Name: q.Name})
 	defer thaw()
 	if _, err := c.cancelTimers(q, details); err != nil {
 		return err
 	}
-	_, err = c.Broker.DeleteQueue(c.ctx, c.Tenant, q.Name)
+	_, err = c.Broker.Admin.DeleteQueue(c.ctx, c.Tenant, q.Name)
 	return err
 }
 
 // cancelTimers removes the delayed messages of a queue, and adds their number to the details for the audit trail.
 func (c *call) cancelTimers(q queue, details map[string]any) (int, error) {
-	res, err := c.Broker.CancelTimers(c.ctx, broker.TimerSelection{Tenant: c.Tenant, Queue: q.Name})
+	res, err := c.Broker.Timers.CancelMany(c.ctx, timer.Selection{Tenant: c.Tenant, Queue: q.Name})
 	if res.Cancelled > 0 {
 		details["timersCancelled"] = res.Cancelled
 	}

@@ -50,7 +50,7 @@ func (c *call) checkEncryption(all []assignment) error {
 		}
 		asked = a.queueAttribute
 	}
-	if asked != nil && !c.Broker.CanEncrypt() {
+	if asked != nil && !c.Broker.Engine.Keys.HasKey {
 		return asked.invalid("The broker has no key (QUEEN_ENCRYPTION_KEY).")
 	}
 	return nil

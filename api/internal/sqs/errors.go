@@ -10,7 +10,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
 )
 
 // faultKind is a type of error. SDKs take the exception from its name, and the error code from its code.
@@ -93,7 +93,7 @@ func invalidValue(parameter string, value []byte, reason string) error {
 // a cluster decide whether to try again, and API.Finish translates it.
 func refuse(r *httpx.Request, err error) {
 	if f, ok := errors.AsType[*fault](err); ok {
-		r.Code = string(broker.CodeBadRequest)
+		r.Code = string(engine.CodeBadRequest)
 		writeFault(r, f)
 	} else {
 		r.Refuse(err, r.Route.Operation)
@@ -135,7 +135,7 @@ func translate(r *httpx.Request) *fault {
 
 func notFound(r *httpx.Request) *fault {
 	switch {
-	case r.Code != string(broker.CodeNotFound):
+	case r.Code != string(engine.CodeNotFound):
 		return &fault{unavailable, "The leader of the cluster runs a version without the SQS API."}
 	case speaksJSON(r):
 		return &fault{noSuchQueue, "The specified queue does not exist."}
@@ -144,11 +144,11 @@ func notFound(r *httpx.Request) *fault {
 }
 
 // errNoSuchQueue equals the broker's error for a missing queue, so that both take the same way.
-var errNoSuchQueue = &broker.Refusal{Code: broker.CodeNotFound, Text: "no such queue"}
+var errNoSuchQueue = &engine.Refusal{Code: engine.CodeNotFound, Text: "no such queue"}
 
 func isNotFound(err error) bool {
-	refused, ok := errors.AsType[*broker.Refusal](err)
-	return ok && refused.Code == broker.CodeNotFound
+	refused, ok := errors.AsType[*engine.Refusal](err)
+	return ok && refused.Code == engine.CodeNotFound
 }
 
 func writeFault(r *httpx.Request, f *fault) {

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 // A receipt handle (SQ37) is this in base64url, big endian:
@@ -31,7 +31,7 @@ func handlesOf(queue string) handleCodec { return handleCodec(xxhash.Sum64String
 
 func (h handleCodec) sum(checked []byte) uint32 { return uint32(uint64(h) + xxhash.Sum64(checked)) }
 
-func (h handleCodec) append(dst []byte, r broker.Receipt) []byte {
+func (h handleCodec) append(dst []byte, r consume.Receipt) []byte {
 	b := append(make([]byte, 0, handleBytes), handleVersion)
 	b = append(append(b, r.Partition[:]...), r.Lease[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
@@ -39,7 +39,7 @@ func (h handleCodec) append(dst []byte, r broker.Receipt) []byte {
 	return base64.RawURLEncoding.AppendEncode(dst, b)
 }
 
-func (h handleCodec) parse(handle []byte) (r broker.Receipt, ok bool) {
+func (h handleCodec) parse(handle []byte) (r consume.Receipt, ok bool) {
 	if len(handle) != handleLength {
 		return r, false
 	}

@@ -7,10 +7,10 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
-var receipt = broker.Receipt{Partition: queend.ID{1}, Lease: queend.ID{2}, Offset: 3}
+var receipt = consume.Receipt{Partition: queend.ID{1}, Lease: queend.ID{2}, Offset: 3}
 
 func TestAHandleIsRefusedAfterAnyChange(t *testing.T) {
 	handle := handlesOf("q").append(nil, receipt)

@@ -6,7 +6,8 @@ import (
 	"encoding/json"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/redrive"
+	"queend/internal/state"
 )
 
 var (
@@ -56,15 +57,15 @@ func startMoveTask(c *call) error {
 		details["destination"] = task.Destination
 	}
 	c.change = &httpx.Change{Action: "dlq.replay", Queue: source.Name, Details: details}
-	id, err := c.Broker.StartMove(c.ctx, c.Tenant, source.Name, task)
+	id, err := c.Broker.Redrives.Start(c.ctx, c.Tenant, source.Name, task)
 	c.out.text("TaskHandle", taskHandle(id, c.endpoint().arn(source.Name)))
 	return err
 }
 
 // routeFrom returns a task that has the queues to which the caller may move the messages of a source.
-func (c *call) routeFrom(source queue) (task broker.MoveTask, err error) {
+func (c *call) routeFrom(source queue) (task redrive.Task, err error) {
 	isTarget := false
-	for setup := range c.Broker.QueueSetups(context.Background(), c.Tenant) { // also those outside of the claim
+	for setup := range c.Broker.Admin.Setups(context.Background(), c.Tenant) { // also those outside of the claim
 		if policyIn(setup.Annotations).target() != source.Name {
 			continue
 		}
@@ -84,7 +85,7 @@ func (c *call) routeFrom(source queue) (task broker.MoveTask, err error) {
 	return task, nil
 }
 
-func (c *call) routeToDestination(source queue) (task broker.MoveTask, err error) {
+func (c *call) routeToDestination(source queue) (task redrive.Task, err error) {
 	destination, err := c.queueAt("DestinationArn", c.in.destinationARN)
 	switch {
 	case err != nil:
@@ -92,7 +93,7 @@ func (c *call) routeToDestination(source queue) (task broker.MoveTask, err error
 	case destination.isFIFO() != source.isFIFO(), destination.Name == source.Name:
 		return task, invalidValue("DestinationArn", c.in.destinationARN, "Must be another queue of the source's type.")
 	}
-	return broker.MoveTask{Destination: destination.Name}, nil
+	return redrive.Task{Destination: destination.Name}, nil
 }
 
 var _ = add("ListMessageMoveTasks", httpx.ReadOnly, listMoveTasks)
@@ -107,14 +108,14 @@ func listMoveTasks(c *call) error {
 	if err != nil {
 		return err
 	}
-	tasks, err := c.Broker.MoveTasks(c.ctx, c.Tenant, source.Name)
+	tasks, err := c.Broker.Redrives.List(c.ctx, c.Tenant, source.Name)
 	c.out.list("Results", "ListMessageMoveTasksResultEntry", min(len(tasks), int(most)), func(i int) {
 		c.out.object(func() { c.writeTask(source, &tasks[i]) })
 	})
 	return err
 }
 
-func (c *call) writeTask(source queue, task *broker.MoveTask) {
+func (c *call) writeTask(source queue, task *redrive.Task) {
 	o, e := &c.out, c.endpoint()
 	if task.IsRunning() {
 		o.text("TaskHandle", taskHandle(task.ID, e.arn(source.Name)))
@@ -132,7 +133,7 @@ func (c *call) writeTask(source queue, task *broker.MoveTask) {
 	if task.Failure != "" {
 		o.text("FailureReason", task.Failure)
 	}
-	o.number("StartedTimestamp", c.Clock().Wall(task.Started)/broker.Millisecond)
+	o.number("StartedTimestamp", c.Clock().Wall(task.Started)/state.Millisecond)
 }
 
 var _ = add("CancelMessageMoveTask", httpx.ReadWrite, cancelMoveTask)
@@ -146,7 +147,7 @@ func cancelMoveTask(c *call) error {
 	if err != nil {
 		return err
 	}
-	moved, err := c.Broker.CancelMove(c.ctx, c.Tenant, source.Name, id)
+	moved, err := c.Broker.Redrives.Cancel(c.ctx, c.Tenant, source.Name, id)
 	if isNotFound(err) {
 		return noSuchResource.with("Task does not exist.")
 	}

@@ -8,7 +8,8 @@ import (
 	"slices"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/produce"
 	"queend/internal/queue/sqsheader"
 )
 
@@ -63,9 +64,9 @@ func (m *message) packed() (payload, headers []byte, err error) {
 
 // failPacked fails the packed entries if err says that the cluster cannot store them yet, so that the others of the
 // batch can be sent again. It reports whether there were any. Each entry that has not failed has one of the items.
-func failPacked(entries []entry, items []broker.PushItem, err error) (found bool) {
-	refused, ok := errors.AsType[*broker.Refusal](err)
-	if !ok || refused.Code != broker.CodeClusterVersion {
+func failPacked(entries []entry, items []produce.PushItem, err error) (found bool) {
+	refused, ok := errors.AsType[*engine.Refusal](err)
+	if !ok || refused.Code != engine.CodeClusterVersion {
 		return false
 	}
 	for i := range entries {

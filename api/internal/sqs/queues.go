@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/admin"
+	"queend/internal/state"
+	"queend/internal/store/scan"
 )
 
 // completedRetentionSeconds is an option of a new queue that no attribute sets (SQ14).
@@ -38,16 +40,16 @@ func (c *call) queueNamed(name string) (queue, error) {
 	if !c.MayUse(name) {
 		return queue{}, httpx.ErrResponded
 	}
-	setup, err := c.Broker.QueueSetup(c.Tenant, name)
+	setup, err := c.Broker.Admin.Setup(c.Tenant, name)
 	return queue{&setup}, err
 }
 
 // edit changes a queue that exists. change runs under the state lock, and returns the details for the audit trail,
 // which are empty if nothing changes.
 func (c *call) edit(name string, change func(e *queueEdit) (details map[string]any, err error)) error {
-	return c.Broker.EditQueue(c.ctx, c.Tenant, name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
+	return c.Broker.Admin.EditQueue(c.ctx, c.Tenant, name, func(present *admin.QueueSetup) (admin.QueueEdit, error) {
 		if present == nil {
-			return broker.QueueEdit{}, errNoSuchQueue
+			return admin.QueueEdit{}, errNoSuchQueue
 		}
 		e := editOf(queue{present})
 		details, err := change(e)
@@ -62,7 +64,7 @@ var _ = add("CreateQueue", httpx.ReadWrite, createQueue)
 
 // createQueue follows SQ12 to SQ14.
 func createQueue(c *call) error {
-	q := queue{&broker.QueueSetup{Name: string(c.in.queueName)}}
+	q := queue{&admin.QueueSetup{Name: string(c.in.queueName)}}
 	if err := c.checkNewName(q); err != nil {
 		return err
 	}
@@ -73,13 +75,13 @@ func createQueue(c *call) error {
 	if err != nil {
 		return err
 	}
-	e, canEncrypt := editOf(q), c.Broker.CanEncrypt()
+	e, canEncrypt := editOf(q), c.Broker.Engine.Keys.HasKey
 	if _, err := e.tag(c.in.tags); err != nil {
 		return err
 	}
-	err = c.Broker.EditQueue(c.ctx, c.Tenant, q.Name, func(present *broker.QueueSetup) (broker.QueueEdit, error) {
+	err = c.Broker.Admin.EditQueue(c.ctx, c.Tenant, q.Name, func(present *admin.QueueSetup) (admin.QueueEdit, error) {
 		if present != nil && !present.Blank {
-			return broker.QueueEdit{}, queue{present}.checkEqual(wanted)
+			return admin.QueueEdit{}, queue{present}.checkEqual(wanted)
 		}
 		e.setDefaults(canEncrypt)
 		if present == nil { // an existing queue may have producers that rely on its window
@@ -162,7 +164,7 @@ func setQueueAttributes(c *call) error {
 		for _, a := range wanted {
 			if e.value(a.queueAttribute) != a.value {
 				e.assign(a)
-				e.annotate(modifiedAnnotation, formatInt(now/broker.Second))
+				e.annotate(modifiedAnnotation, formatInt(now/state.Second))
 				details[a.name] = httpx.ShortDetail(a.value)
 			}
 		}
@@ -186,7 +188,7 @@ func getQueueAttributes(c *call) error {
 			return err
 		}
 	}
-	created := q.Created / broker.Second
+	created := q.Created / state.Second
 	modified, err := strconv.ParseInt(q.Annotations[modifiedAnnotation], 10, 64)
 	if err != nil {
 		modified = created
@@ -218,11 +220,11 @@ func textPair(name, value string) pair { return pair{[]byte(name), []byte(value)
 
 // count returns how many messages are visible, in flight and delayed.
 func (c *call) count(q queue) (counts [3]int64, err error) {
-	d, err := c.Broker.ScanDepth(c.ctx, c.Tenant, q.Name, new(broker.QueueMode), broker.Page{}, nil)
+	d, err := c.Broker.Query.ScanDepth(c.ctx, c.Tenant, q.Name, new(state.QueueMode), scan.Page{}, nil)
 	if err != nil {
 		return counts, err
 	}
-	timers, err := c.Broker.CountTimers(c.ctx, c.Tenant, q.Name, "")
+	timers, err := c.Broker.Timers.Count(c.ctx, c.Tenant, q.Name, "")
 	return [...]int64{d.Ready, d.Processing, d.Delayed + int64(timers)}, err
 }
 
@@ -270,7 +272,7 @@ func (c *call) listPage(member string, evenIfEmpty bool, matches func(queue) boo
 	}
 	var names []string
 	more := false
-	for setup := range c.Broker.QueueSetups(c.ctx, c.Tenant) {
+	for setup := range c.Broker.Admin.Setups(c.ctx, c.Tenant) {
 		if setup.Name > string(after) && matches(queue{&setup}) {
 			if more = int64(len(names)) == most; more {
 				break

@@ -15,6 +15,10 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
 )
 
 const maxWaitSeconds = 20
@@ -47,9 +51,9 @@ func receiveMessage(c *call) error {
 		return err
 	}
 	if c.Turn != nil && req.Receive.Attempt != "" { // repeating a result may need the disk
-		return broker.ErrMustWait
+		return engine.ErrMustWait
 	}
-	c.RequestedWait = req.TimeoutMS * broker.Millisecond
+	c.RequestedWait = req.TimeoutMS * state.Millisecond
 	c.PopTimeout = time.Duration(req.TimeoutMS)*time.Millisecond + c.Server.PushTimeout
 	w := c.newReceiver(q)
 	if c.Turn == nil {
@@ -57,7 +61,7 @@ func receiveMessage(c *call) error {
 		return w.writeAll(&req, res, err)
 	}
 	c.Ctx.Response.SwapBody(c.out.buf[:0])
-	data.BeginPoll(c.Request, req, func(r *httpx.Request, req *broker.PopRequest, res *broker.PopResult, err error) {
+	data.BeginPoll(c.Request, req, func(r *httpx.Request, req *consume.PopRequest, res *consume.PopResult, err error) {
 		c.Request = r
 		c.beginResponse()
 		c.conclude(w.writeAll(req, res, err))
@@ -66,13 +70,13 @@ func receiveMessage(c *call) error {
 }
 
 // popRequest follows SQ30 to SQ32.
-func (c *call) popRequest(q queue) (broker.PopRequest, error) {
+func (c *call) popRequest(q queue) (consume.PopRequest, error) {
 	batch, err1 := messagesLimit.read(c.in.maxMessages, 1)
 	wait, err2 := waitLimit.read(c.in.waitSeconds, q.number(waitTimeSeconds))
 	lease, err3 := visibilityLimit.read(c.in.visibilitySeconds, q.number(visibilityTimeout))
-	req := broker.PopRequest{
+	req := consume.PopRequest{
 		Tenant: c.Tenant, Queue: q.Name, Batch: int(batch), Partitions: int(batch), LeaseSeconds: lease,
-		Wait: wait > 0, TimeoutMS: wait * 1000, Caller: broker.Caller{Address: c.PeerAddress()}, Receive: &broker.Receive{},
+		Wait: wait > 0, TimeoutMS: wait * 1000, Caller: delivery.Caller{Address: c.PeerAddress()}, Receive: &consume.Receive{},
 	}
 	if !q.isFIFO() {
 		req.PerPartition = 1
@@ -81,7 +85,7 @@ func (c *call) popRequest(q queue) (broker.PopRequest, error) {
 		req.Caller.Subject = *c.Producer
 	}
 	if policy := q.redrivePolicy(); policy.MaxReceives > 0 && policy.target() != q.Name {
-		req.Receive = &broker.Receive{
+		req.Receive = &consume.Receive{
 			MaxReceives: policy.MaxReceives, RedriveTo: policy.target(),
 			Redriven: func(headers []byte, receives int64) []byte { return redriven(headers, q.Name, receives) },
 		}
@@ -93,9 +97,9 @@ func (c *call) popRequest(q queue) (broker.PopRequest, error) {
 }
 
 // pop claims messages on a goroutine.
-func (c *call) pop(req *broker.PopRequest) (*broker.PopResult, error) {
+func (c *call) pop(req *consume.PopRequest) (*consume.PopResult, error) {
 	if !req.Wait {
-		return c.Broker.Pop(c.ctx, *req)
+		return c.Broker.Consumer.Pop(c.ctx, *req)
 	}
 	ctx, cancel := context.WithTimeout(c.Metered(context.Background()), c.TimeLeft(c.PopTimeout))
 	defer cancel()
@@ -105,7 +109,7 @@ func (c *call) pop(req *broker.PopRequest) (*broker.PopResult, error) {
 		data.AbandonPoll(c.Request)
 		return nil, httpx.ErrResponded
 	}
-	return c.Broker.Pop(ctx, *req)
+	return c.Broker.Consumer.Pop(ctx, *req)
 }
 
 // receiver writes the messages of one receive. It has copies of what it needs of the request, which may be gone by then.
@@ -139,7 +143,7 @@ func cloneAll(lists ...[][]byte) [][]byte {
 }
 
 // writeAll writes the result of a pop. A long poll whose client has hung up gets no messages (R11).
-func (w *receiver) writeAll(req *broker.PopRequest, res *broker.PopResult, err error) error {
+func (w *receiver) writeAll(req *consume.PopRequest, res *consume.PopResult, err error) error {
 	switch {
 	case err != nil || len(res.Messages) == 0:
 	case !data.MayDeliver(w.Request, req, res):
@@ -160,11 +164,11 @@ func (w *receiver) writeAll(req *broker.PopRequest, res *broker.PopResult, err e
 }
 
 // write follows SQ33.
-func (w *receiver) write(d broker.Delivered) {
+func (w *receiver) write(d consume.Delivered) {
 	o, m := &w.out, loadMessage(d.Payload, d.Headers)
 	o.token("MessageId", d.ID.Append)
 	o.token("ReceiptHandle", func(dst []byte) []byte {
-		return w.handles.append(dst, broker.Receipt{Partition: d.PartitionUUID, Offset: d.Offset, Lease: w.lease})
+		return w.handles.append(dst, consume.Receipt{Partition: d.PartitionUUID, Offset: d.Offset, Lease: w.lease})
 	})
 	o.digest("MD5OfBody", md5.Sum(m.body))
 	o.bytes("Body", m.body)
@@ -205,7 +209,7 @@ func (w *receiver) asks(name string) bool {
 }
 
 // systemAttributes follows SQ34.
-func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
+func (w *receiver) systemAttributes(d consume.Delivered, m *message) []pair {
 	w.system, w.numbers = w.system[:0], w.numbers[:0]
 	add := func(name string, value func() []byte) {
 		if !w.asks(name) {
@@ -229,9 +233,9 @@ func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
 		}
 		return []byte(w.endpoint.account)
 	})
-	add("SentTimestamp", func() []byte { return number(sentAt(clock, d.ID, createdAt) / broker.Millisecond) })
+	add("SentTimestamp", func() []byte { return number(sentAt(clock, d.ID, createdAt) / state.Millisecond) })
 	add("ApproximateReceiveCount", func() []byte { return number(m.receives + count) })
-	add("ApproximateFirstReceiveTimestamp", func() []byte { return number(clock.Wall(first) / broker.Millisecond) })
+	add("ApproximateFirstReceiveTimestamp", func() []byte { return number(clock.Wall(first) / state.Millisecond) })
 	if w.queue.isFIFO() {
 		add("MessageGroupId", func() []byte { return []byte(d.Partition) })
 		add("MessageDeduplicationId", func() []byte { return deduplicationID(d, m) })
@@ -247,7 +251,7 @@ func (w *receiver) systemAttributes(d broker.Delivered, m *message) []pair {
 }
 
 // deduplicationID gives a dead letter its message id. With that of the original, sending it back would store nothing.
-func deduplicationID(d broker.Delivered, m *message) []byte {
+func deduplicationID(d consume.Delivered, m *message) []byte {
 	if m.source != nil {
 		return d.ID.Append(nil)
 	}
@@ -260,13 +264,13 @@ func sentAt(clock broker.Clock, id queend.ID, createdAt int64) int64 {
 	if id[6]>>4 != 7 {
 		return createdAt
 	}
-	return min(createdAt, clock.Wall(int64(binary.BigEndian.Uint64(id[:])>>16)*broker.Millisecond))
+	return min(createdAt, clock.Wall(int64(binary.BigEndian.Uint64(id[:])>>16)*state.Millisecond))
 }
 
 // tenantOf returns the group id for a partition of a standard queue, or "" if its messages have none (SQ29).
 func tenantOf(partition string) string {
 	pool := strings.TrimSuffix(strings.TrimRight(partition, "0123456789"), "p") // without a number or a priority
-	if partition == broker.DefaultPartition || pool == "~" {
+	if partition == state.DefaultPartition || pool == "~" {
 		return ""
 	}
 	if group, spread := strings.CutSuffix(pool, tenantPool); spread {

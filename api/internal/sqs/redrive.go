@@ -90,7 +90,7 @@ func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
 		}
 	}
 	if problem != "" {
-		return "", invalidValue(redrive.name, text, problem)
+		return "", invalidValue(redriveAttribute.name, text, problem)
 	}
 	return p.String(), nil
 }
@@ -98,7 +98,7 @@ func (c *call) checkRedrivePolicy(q queue, text []byte) (string, error) {
 // redrivesTo reports whether a queue exists and has a dead-letter queue already. An application that declares its
 // queues at each start must still start after the RedriveAllowPolicy has changed.
 func (c *call) redrivesTo(name, target string) bool {
-	setup, err := c.Broker.QueueSetup(c.Tenant, name)
+	setup, err := c.Broker.Admin.Setup(c.Tenant, name)
 	return err == nil && policyIn(setup.Annotations).target() == target
 }
 

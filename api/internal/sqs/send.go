@@ -13,7 +13,8 @@ import (
 
 	"queend"
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/produce"
+	"queend/internal/state"
 )
 
 const (
@@ -33,7 +34,7 @@ var sendTraits = httpx.TraitsFunc(func(r *httpx.Request) httpx.Traits { return h
 // outgoing is an entry of a send.
 type outgoing struct {
 	message
-	sent broker.Sent
+	sent produce.Sent
 }
 
 var _ = add("SendMessage", httpx.WriteOnly, sendMessage, frequent|httpx.Produces, sendTraits)
@@ -109,9 +110,9 @@ func (e *entry) size() int {
 // an entry over the queue's limit, which AWS words differently in a batch.
 func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error) {
 	all, maxBytes := make([]outgoing, len(entries)), q.number(maximumMessageSize)
-	req := broker.SendRequest{
+	req := produce.SendRequest{
 		Tenant: c.Tenant, Producer: c.Producer, Queue: q.Name, KeySeconds: dedupSeconds,
-		Items: make([]broker.PushItem, 0, len(entries)),
+		Items: make([]produce.PushItem, 0, len(entries)),
 	}
 	if q.isFIFO() {
 		req.Keys = make([]string, 0, len(entries))
@@ -131,7 +132,7 @@ func (c *call) send(q queue, entries []entry, tooLong string) ([]outgoing, error
 	if len(req.Items) == 0 {
 		return all, c.confirm()
 	}
-	store := c.Broker.Send
+	store := c.Broker.Producer.Send
 	if c.Turn != nil {
 		store = c.Turn.Send
 	}
@@ -199,7 +200,7 @@ func (m *message) tracedBy(trace []byte) *message {
 }
 
 // addTo adds the item of an entry to a request, unless it is invalid.
-func (e *entry) addTo(req *broker.SendRequest, q queue, m *message) (err error) {
+func (e *entry) addTo(req *produce.SendRequest, q queue, m *message) (err error) {
 	const idRule = " can only include alphanumeric and punctuation characters. 1 to 128 in length."
 	if e.group != nil && !isMessageID(e.group) {
 		return invalidValue("MessageGroupId", e.group, "MessageGroupId"+idRule)
@@ -207,7 +208,7 @@ func (e *entry) addTo(req *broker.SendRequest, q queue, m *message) (err error) 
 	if e.dedup != nil && !isMessageID(e.dedup) {
 		return invalidValue("MessageDeduplicationId", e.dedup, "MessageDeduplicationId"+idRule)
 	}
-	var item broker.PushItem
+	var item produce.PushItem
 	if n := len(req.Items); n > 0 && req.Items[n-1].Partition == string(e.group) {
 		item.Partition = req.Items[n-1].Partition // most batches have one group, whose name is then copied once
 	} else {
@@ -222,7 +223,7 @@ func (e *entry) addTo(req *broker.SendRequest, q queue, m *message) (err error) 
 	return e.addStandard(req, q, item)
 }
 
-func (e *entry) addStandard(req *broker.SendRequest, q queue, item broker.PushItem) error {
+func (e *entry) addStandard(req *produce.SendRequest, q queue, item produce.PushItem) error {
 	if e.dedup != nil {
 		return invalidValue("MessageDeduplicationId", e.dedup, notForThisQueue)
 	}
@@ -231,7 +232,7 @@ func (e *entry) addStandard(req *broker.SendRequest, q queue, item broker.PushIt
 		return err
 	}
 	if seconds > 0 {
-		item.Delay = &broker.Delay{Micros: seconds * broker.Second}
+		item.Delay = &produce.Delay{Micros: seconds * state.Second}
 	}
 	if e.group != nil && q.Options.HasPools() {
 		item.Partition += tenantPool
@@ -240,7 +241,7 @@ func (e *entry) addStandard(req *broker.SendRequest, q queue, item broker.PushIt
 	return nil
 }
 
-func (e *entry) addFIFO(req *broker.SendRequest, q queue, item broker.PushItem) error {
+func (e *entry) addFIFO(req *produce.SendRequest, q queue, item produce.PushItem) error {
 	if e.delay != nil && string(e.delay) != "0" {
 		return invalidValue("DelaySeconds", e.delay, notForThisQueue)
 	}

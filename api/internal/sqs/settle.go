@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
 )
 
 const maxVisibilitySeconds = 43_200
@@ -49,14 +49,14 @@ func (c *call) settleBatch(deletes bool) error {
 
 // settle applies the valid entries in one record, and sets the failure of each entry.
 func (c *call) settle(q queue, entries []entry, deletes bool) error {
-	req := broker.SettleRequest{
+	req := consume.SettleRequest{
 		Tenant: c.Tenant, Queue: q.Name, Late: !q.isFIFO(), MaxSeconds: maxVisibilitySeconds,
-		Changes: make([]broker.ReceiptChange, 0, len(entries)),
+		Changes: make([]consume.ReceiptChange, 0, len(entries)),
 	}
 	handles := handlesOf(q.Name)
 	for i := range entries {
 		e := &entries[i]
-		var change broker.ReceiptChange
+		var change consume.ReceiptChange
 		if change, e.failure = e.receiptChange(handles, deletes); e.failure == nil {
 			req.Changes = append(req.Changes, change)
 		}
@@ -64,7 +64,7 @@ func (c *call) settle(q queue, entries []entry, deletes bool) error {
 	if len(req.Changes) == 0 {
 		return c.confirm()
 	}
-	settle := c.Broker.Settle
+	settle := c.Broker.Consumer.Settle
 	if c.Turn != nil {
 		settle = c.Turn.Settle
 	}
@@ -80,7 +80,7 @@ func (c *call) settle(q queue, entries []entry, deletes bool) error {
 	return nil
 }
 
-func (e *entry) receiptChange(handles handleCodec, deletes bool) (change broker.ReceiptChange, err error) {
+func (e *entry) receiptChange(handles handleCodec, deletes bool) (change consume.ReceiptChange, err error) {
 	receipt, ok := handles.parse(e.handle)
 	switch {
 	case len(e.handle) == 0:
@@ -90,7 +90,7 @@ func (e *entry) receiptChange(handles handleCodec, deletes bool) (change broker.
 	case !ok:
 		return change, invalidHandle.with(`The input receipt handle "%s" is not a valid receipt handle.`, e.handle)
 	}
-	change = broker.ReceiptChange{Receipt: receipt, Complete: deletes}
+	change = consume.ReceiptChange{Receipt: receipt, Complete: deletes}
 	if !deletes { // in a batch, the SDK for Go leaves out a timeout of 0
 		change.Seconds, err = visibilityLimit.read(e.visibilitySeconds, 0)
 	}
@@ -98,15 +98,15 @@ func (e *entry) receiptChange(handles handleCodec, deletes bool) (change broker.
 }
 
 // settleFailure returns the error for what the broker has made of an entry, or nil (SQ41).
-func (e *entry) settleFailure(status broker.ReceiptStatus, deletes, fifo bool) error {
+func (e *entry) settleFailure(status consume.ReceiptStatus, deletes, fifo bool) error {
 	switch {
-	case status == broker.ReceiptStale && fifo:
+	case status == consume.ReceiptStale && fifo:
 		return invalidValue("ReceiptHandle", e.handle, "The receipt handle has expired.")
-	case status == broker.ReceiptApplied, deletes:
+	case status == consume.ReceiptApplied, deletes:
 		return nil
-	case status == broker.ReceiptDone:
+	case status == consume.ReceiptDone:
 		return invalidValue("ReceiptHandle", e.handle, "Message does not exist or is not available for visibility timeout change.")
-	case status == broker.ReceiptTooLong:
+	case status == consume.ReceiptTooLong:
 		return invalidValue("VisibilityTimeout", e.visibilitySeconds,
 			"Total VisibilityTimeout for the message is beyond the limit ["+strconv.Itoa(maxVisibilitySeconds)+" seconds]")
 	}

@@ -9,7 +9,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/stream"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -90,12 +90,12 @@ func optionalBool(v jsonscan.Value, field string, fallback bool) (bool, error) {
 }
 
 // readAddress reads the two ids that a state read and a cycle must have (ST17).
-func readAddress(query, partition jsonscan.Value) (broker.StreamAddress, error) {
+func readAddress(query, partition jsonscan.Value) (stream.Address, error) {
 	switch {
 	case query.Kind != jsonscan.String:
-		return broker.StreamAddress{}, errors.New("query_id is required")
+		return stream.Address{}, errors.New("query_id is required")
 	case partition.Kind != jsonscan.String:
-		return broker.StreamAddress{}, errors.New("partition_id is required")
+		return stream.Address{}, errors.New("partition_id is required")
 	}
-	return broker.StreamAddress{Query: httpx.ScalarText(query), Partition: httpx.ScalarText(partition)}, nil
+	return stream.Address{Query: httpx.ScalarText(query), Partition: httpx.ScalarText(partition)}, nil
 }

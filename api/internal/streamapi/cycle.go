@@ -6,7 +6,9 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/stream"
 )
 
 var _ = Routes.Add("POST /streams/v1/cycle", httpx.ReadWrite, httpx.ByHandler, httpx.Answer("cycle", runCycle),
@@ -22,7 +24,7 @@ func runCycle(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	}
 	ctx, cancel := r.StatementContext() // a large body takes long to decode, which must not count
 	defer cancel()
-	out, err := r.Broker.StreamCycle(ctx, r.Tenant, r.Producer, c)
+	out, err := r.Broker.Streams.Cycle(ctx, r.Tenant, r.Producer, c)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +44,7 @@ func runCycle(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 
 // mayCycle checks the source partition and the sinks against the token's queues claim. It returns
 // false if it has written an error response.
-func mayCycle(r *httpx.Request, c *broker.StreamCycle) bool {
+func mayCycle(r *httpx.Request, c *stream.Cycle) bool {
 	for i := range c.Pushes {
 		if !r.MayUse(c.Pushes[i].Queue) {
 			return false
@@ -52,16 +54,16 @@ func mayCycle(r *httpx.Request, c *broker.StreamCycle) bool {
 }
 
 // appendCycleHead appends the response up to its first push result (ST43, ST44).
-func appendCycleHead(dst []byte, c *broker.StreamCycle, out *broker.CycleOutcome) []byte {
-	dst = strconv.AppendBool(append(dst, `{"success":`...), out.Status != broker.CycleRefused)
-	if out.Status == broker.CycleRefused {
+func appendCycleHead(dst []byte, c *stream.Cycle, out *consume.CycleOutcome) []byte {
+	dst = strconv.AppendBool(append(dst, `{"success":`...), out.Status != consume.CycleRefused)
+	if out.Status == consume.CycleRefused {
 		dst = httpx.AppendText(dst, "error", out.Error)
 	}
 	dst = httpx.AppendText(dst, "query_id", c.Query)
 	dst = httpx.AppendText(dst, "partition_id", c.Partition)
 	dst = httpx.AppendTextOrNull(dst, "queueName", out.Queue)
 	applied := 0
-	if out.Status == broker.CycleCommitted {
+	if out.Status == consume.CycleCommitted {
 		applied = len(c.Ops)
 	}
 	dst = httpx.AppendInt(dst, "state_ops_applied", int64(applied))
@@ -69,12 +71,12 @@ func appendCycleHead(dst []byte, c *broker.StreamCycle, out *broker.CycleOutcome
 }
 
 // appendPushResult appends the result of one item (ST32).
-func appendPushResult(dst []byte, i int, p *broker.CyclePush) []byte {
+func appendPushResult(dst []byte, i int, p *consume.CyclePush) []byte {
 	dst = strconv.AppendInt(append(dst, `{"index":`...), int64(i), 10)
 	dst = httpx.AppendText(dst, "transaction_id", p.TxnID)
 	dst = httpx.AppendID(dst, "message_id", p.ID)
 	dst = httpx.AppendText(dst, "queueName", p.Queue)
-	if p.Status == broker.PushDuplicate {
+	if p.Status == produce.PushDuplicate {
 		return append(httpx.AppendText(dst, "status", "duplicate"), '}')
 	}
 	dst = httpx.AppendText(dst, "status", "queued")
@@ -83,12 +85,12 @@ func appendPushResult(dst []byte, i int, p *broker.CyclePush) []byte {
 }
 
 // appendAckResult appends the member ack_result (ST40, ST42, ST45).
-func appendAckResult(dst []byte, ack *broker.CycleAck, status broker.CycleStatus) []byte {
-	if ack == nil || status == broker.CycleRefused {
+func appendAckResult(dst []byte, ack *consume.CycleAck, status consume.CycleStatus) []byte {
+	if ack == nil || status == consume.CycleRefused {
 		return httpx.AppendNull(dst, "ack_result")
 	}
 	count := ack.Count
-	if ack.DeadLetter || status == broker.CycleRepeated {
+	if ack.DeadLetter || status == consume.CycleRepeated {
 		count = 0
 	}
 	dst = append(httpx.AppendKey(dst, "ack_result"), `{"success":true`...)

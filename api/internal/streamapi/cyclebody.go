@@ -9,13 +9,15 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/queue/consume"
+	"queend/internal/queue/produce"
+	"queend/internal/stream"
 )
 
 // decodeCycle decodes a cycle, whose values and payloads alias body. An error is one of shape, and
 // gets status 400 (ST3). A fault in an operation, an item or the ack is noted in the cycle instead,
 // because it is reported in its turn and with status 200 (ST25, ST44).
-func decodeCycle(body []byte, top httpx.Place) (*broker.StreamCycle, error) {
+func decodeCycle(body []byte, top httpx.Place) (*stream.Cycle, error) {
 	var query, partition, group, ops, pushes, ack, release jsonscan.Value
 	err := readObject(body, top, map[string]*jsonscan.Value{
 		"query_id": &query, "partition_id": &partition, "consumer_group": &group,
@@ -24,7 +26,7 @@ func decodeCycle(body []byte, top httpx.Place) (*broker.StreamCycle, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &broker.StreamCycle{}
+	c := &stream.Cycle{}
 	var errs [3]error
 	var releases bool
 	c.Address, errs[0] = readAddress(query, partition)
@@ -40,7 +42,7 @@ func decodeCycle(body []byte, top httpx.Place) (*broker.StreamCycle, error) {
 		c.Refused = err.Error()
 	}
 	if given(ack) {
-		c.Ack = &broker.CycleAck{KeepLease: !releases}
+		c.Ack = &consume.CycleAck{KeepLease: !releases}
 		if err := decodeAck(ack, top.In("ack"), c.Ack); err != nil {
 			c.Ack.Refused = err.Error()
 		}
@@ -67,8 +69,8 @@ func decodeEach[T any](
 	}
 	s := array.Scanner()
 	err = s.Array(func(i int) error {
-		if i == broker.MaxCycleItems {
-			return fmt.Errorf("%s may have at most %d elements", field, broker.MaxCycleItems)
+		if i == stream.MaxItems {
+			return fmt.Errorf("%s may have at most %d elements", field, stream.MaxItems)
 		}
 		if s.Kind() != jsonscan.Object {
 			return fmt.Errorf("%s[%d] must be an object", field, i)
@@ -88,14 +90,14 @@ func decodeEach[T any](
 const noKey = "\xff"
 
 // decodeOp decodes a state operation (ST26, ST27).
-func decodeOp(s *jsonscan.Scanner, at httpx.Place) (op broker.StreamOp, err error) {
+func decodeOp(s *jsonscan.Scanner, at httpx.Place) (op stream.Op, err error) {
 	var kind, key, value jsonscan.Value
 	if err := readMembers(s, at, map[string]*jsonscan.Value{"type": &kind, "key": &key, "value": &value}); err != nil {
 		return op, err
 	}
 	switch word := httpx.ScalarText(kind); {
 	case word == "delete" && !given(key):
-		return broker.StreamOp{Key: noKey}, nil
+		return stream.Op{Key: noKey}, nil
 	case word == "delete":
 	case word != "upsert":
 		return op, unknownOp(cmp.Or(word, string(kind.Raw), "null"))
@@ -130,7 +132,7 @@ func orEmptyObject(v jsonscan.Value) []byte {
 
 // decodePush decodes a message (ST29). Its transaction id is a copy, because the response may be
 // written after the request's body is gone.
-func decodePush(s *jsonscan.Scanner, at httpx.Place) (it broker.PushItem, err error) {
+func decodePush(s *jsonscan.Scanner, at httpx.Place) (it produce.PushItem, err error) {
 	var queue, partition, txn, trace, message, payload jsonscan.Value
 	err = readMembers(s, at, map[string]*jsonscan.Value{
 		"queue": &queue, "partition": &partition, "transactionId": &txn, "traceId": &trace, "messageId": &message, "payload": &payload,
@@ -150,7 +152,7 @@ func decodePush(s *jsonscan.Scanner, at httpx.Place) (it broker.PushItem, err er
 		txnID = id.String() // as for any message, but this one is not known to be new
 	}
 	it.TxnID, it.Payload = []byte(txnID), orEmptyObject(payload)
-	broker.SetMessageID(&it, id)
+	produce.SetClientsID(&it, id)
 	return it, cmp.Or(errs[:]...)
 }
 
@@ -167,7 +169,7 @@ func optionalID(v jsonscan.Value, field string) (queend.ID, error) {
 }
 
 // decodeAck decodes the ack of a cycle (ST35, ST41).
-func decodeAck(v jsonscan.Value, at httpx.Place, ack *broker.CycleAck) error {
+func decodeAck(v jsonscan.Value, at httpx.Place, ack *consume.CycleAck) error {
 	if v.Kind != jsonscan.Object {
 		return errors.New("ack must be an object")
 	}

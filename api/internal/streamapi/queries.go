@@ -9,7 +9,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/stream"
 )
 
 // queryRegistered is the response to POST /streams/v1/queries (ST13).
@@ -52,19 +53,19 @@ func register(_ context.Context, r *httpx.Request) (*queryRegistered, error) {
 	}
 	ctx, cancel := r.StatementContext() // the time for decoding does not count
 	defer cancel()
-	out, err := r.Broker.RegisterStream(ctx, r.Tenant, req)
+	out, err := r.Broker.Streams.Register(ctx, r.Tenant, req)
 	switch {
 	case err != nil:
 		return nil, err
 	case out.Conflict:
-		r.Code = string(broker.CodeConflict)
+		r.Code = string(engine.CodeConflict)
 		return nil, r.Fail(fasthttp.StatusConflict, QueryConflict{false, out.ID.String(), req.Name, fmt.Sprintf(
 			"config_hash mismatch: query %q is registered with other operators; send reset:true to discard its state, or use another name", req.Name)})
 	}
 	return &queryRegistered{true, out.ID.String(), req.Name, req.ConfigHash, out.Fresh, out.Reset}, nil
 }
 
-func decodeRegistration(body []byte, top httpx.Place) (req broker.StreamRegistration, err error) {
+func decodeRegistration(body []byte, top httpx.Place) (req stream.Registration, err error) {
 	var b queryBody
 	if err := top.Decode(body, &b, false); err != nil {
 		return req, bodyError(body, err)
@@ -104,7 +105,7 @@ func listQueries(ctx context.Context, r *httpx.Request) (*queriesPage, error) {
 	if err := r.Query.Err(); err != nil {
 		return nil, err
 	}
-	found, more, err := r.Broker.StreamQueries(ctx, r.Tenant, after, limit)
+	found, more, err := r.Broker.Streams.Queries(ctx, r.Tenant, after, limit)
 	if err != nil {
 		return nil, err
 	}

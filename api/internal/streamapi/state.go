@@ -8,6 +8,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
+	"queend/internal/stream"
 )
 
 type streamStateBody struct {
@@ -32,14 +33,14 @@ func readState(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	}
 	ctx, cancel := r.StatementContext() // the time for decoding does not count
 	defer cancel()
-	snapshot, err := r.Broker.StreamState(ctx, r.Tenant, req)
+	snapshot, err := r.Broker.Streams.Read(ctx, r.Tenant, req)
 	if err != nil {
 		return nil, err
 	}
 	clock := r.Clock()
 	return func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"success":true,"rows":[`)
-		err := snapshot.Each(ctx, func(row broker.StreamRow) error {
+		err := snapshot.Each(ctx, func(row stream.Row) error {
 			err := o.Next()
 			o.Buf = appendRow(o.Buf, clock, row)
 			return err
@@ -49,14 +50,14 @@ func readState(_ context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	}, nil
 }
 
-func appendRow(dst []byte, clock broker.Clock, row broker.StreamRow) []byte {
+func appendRow(dst []byte, clock broker.Clock, row stream.Row) []byte {
 	dst = httpx.AppendString(append(dst, `{"key":`...), row.Key)
 	dst = append(httpx.AppendKey(dst, "value"), row.Value...)
 	return append(httpx.AppendTime(dst, "updated_at", clock.Wall(row.Updated), httpx.LayoutMillis), '}')
 }
 
 // decodeRead decodes a state read. A filter of the wrong type is no filter (ST18).
-func decodeRead(body []byte, top httpx.Place) (req broker.StreamRead, err error) {
+func decodeRead(body []byte, top httpx.Place) (req stream.Read, err error) {
 	var b streamStateBody
 	if err := top.Decode(body, &b, false); err != nil {
 		return req, bodyError(body, err)
@@ -78,8 +79,8 @@ func decodeRead(body []byte, top httpx.Place) (req broker.StreamRead, err error)
 }
 
 func decodeKeys(array jsonscan.Value) (keys []string, err error) {
-	tooMany := fmt.Errorf("keys may have at most %d elements", broker.MaxCycleItems)
-	err = httpx.ReadArray(new(array.Scanner()), broker.MaxCycleItems, tooMany, func(_ int, v jsonscan.Value) error {
+	tooMany := fmt.Errorf("keys may have at most %d elements", stream.MaxItems)
+	err = httpx.ReadArray(new(array.Scanner()), stream.MaxItems, tooMany, func(_ int, v jsonscan.Value) error {
 		keys = append(keys, httpx.ScalarText(v))
 		return nil
 	})

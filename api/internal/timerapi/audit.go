@@ -2,19 +2,19 @@ package timerapi
 
 import (
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/timer"
 )
 
 // Changes returns the administrative changes of a call, or those that it has attempted if it failed.
 // They are those of an operator, and the cancel of a recurring timer by anybody, which ends a job for good.
-func Changes(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResult, err error) (changes []httpx.Change) {
+func Changes(r *httpx.Request, ops []timer.Op, results []timer.Result, err error) (changes []httpx.Change) {
 	byOperator := r.ByOperator()
 	for i := range ops {
-		op, res := &ops[i], broker.TimerResult{}
+		op, res := &ops[i], timer.Result{}
 		if results != nil { // also after an error, if only the wait for the disk has failed
 			res = results[i]
 		}
-		if err == nil && res.Status == broker.TimerAbsent || !byOperator && res.Cron == "" {
+		if err == nil && res.Status == timer.Absent || !byOperator && res.Cron == "" {
 			continue
 		}
 		details := map[string]any{"timerKey": httpx.ShortDetail(op.Key)}

@@ -9,7 +9,9 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/broker"
+	"queend/internal/engine"
+	"queend/internal/queue/consume"
+	"queend/internal/timer"
 	"queend/internal/timer/crontab"
 )
 
@@ -23,19 +25,19 @@ const (
 )
 
 func reject(reason, format string, args ...any) error {
-	return &broker.Rejection{Code: broker.CodeTimersBadRequest, Reason: reason, Detail: fmt.Sprintf(format, args...)}
+	return &engine.Rejection{Code: engine.CodeTimersBadRequest, Reason: reason, Detail: fmt.Sprintf(format, args...)}
 }
 
 // orReject returns err if it is a rejection or nil, and else makes it one with a reason.
 func orReject(err error, reason string) error {
-	if err == nil || errors.As(err, new(*broker.Rejection)) {
+	if err == nil || errors.As(err, new(*engine.Rejection)) {
 		return err
 	}
 	return reject(reason, "%v", err)
 }
 
 // decodeBody decodes the body of a call. The operations alias it.
-func decodeBody(body []byte, top httpx.Place, maxOps int) (ops []broker.TimerOp, err error) {
+func decodeBody(body []byte, top httpx.Place, maxOps int) (ops []timer.Op, err error) {
 	err = httpx.ReadBatch(body, top, func(s *jsonscan.Scanner, at httpx.Place) (err error) {
 		ops, err = ReadOperations(s, at, maxOps)
 		return err
@@ -44,22 +46,22 @@ func decodeBody(body []byte, top httpx.Place, maxOps int) (ops []broker.TimerOp,
 }
 
 // ReadOperations consumes the array at s, which may be the rider of a transaction. The error is a
-// *broker.Rejection, or one of the scanner.
-func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]broker.TimerOp, error) {
-	var ops []broker.TimerOp
+// *engine.Rejection, or one of the scanner.
+func ReadOperations(s *jsonscan.Scanner, at httpx.Place, maxOps int) ([]timer.Op, error) {
+	var ops []timer.Op
 	err := s.Array(func(i int) error {
 		if i == maxOps {
-			return reject(broker.ReasonTooManyTimers, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", maxOps)
+			return reject(timer.ReasonTooManyOps, "a call may have at most %d timers (QUEEN_TIMERS_MAX_OPS_PER_CALL)", maxOps)
 		}
 		v, err := s.Value()
 		if err != nil {
 			return err
 		}
 		d := opDecoder{at: at}
-		if rejection, ok := errors.AsType[*broker.Rejection](orReject(d.decode(v), broker.ReasonBadTimerOp)); ok {
+		if rejection, ok := errors.AsType[*engine.Rejection](orReject(d.decode(v), timer.ReasonBadOp)); ok {
 			return reject(rejection.Reason, "timer %d: %s", i, rejection.Detail)
 		}
-		ops = append(ops, d.TimerOp)
+		ops = append(ops, d.Op)
 		return nil
 	})
 	return ops, err
@@ -76,7 +78,7 @@ var serverOwned = map[string]bool{
 
 // opDecoder decodes one operation. The broker checks its values.
 type opDecoder struct {
-	broker.TimerOp
+	timer.Op
 	at                      httpx.Place
 	op                      string
 	delay, instant, payload jsonscan.Value
@@ -105,7 +107,7 @@ func (d *opDecoder) decode(v jsonscan.Value) error {
 	case err != nil:
 		return err
 	case d.Queue == "":
-		return reject(broker.ReasonTimerQueueRequired, "queue is required")
+		return reject(timer.ReasonQueueRequired, "queue is required")
 	case d.Cancel:
 		return nil
 	case d.op != "schedule" && d.op != "reschedule":
@@ -126,7 +128,7 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 		return httpx.ReadText(key, v, &d.op)
 	case "queue":
 		if v.Kind != jsonscan.String {
-			return reject(broker.ReasonTimerQueueRequired, "queue must be a string")
+			return reject(timer.ReasonQueueRequired, "queue must be a string")
 		}
 		return httpx.ReadText(key, v, &d.Queue)
 	case "timerKey":
@@ -225,7 +227,7 @@ func (d *opDecoder) readTime() error {
 	if !d.Instant {
 		return nil
 	}
-	if d.Delay, ok = broker.ParseTime(httpx.ScalarText(d.instant)); !ok {
+	if d.Delay, ok = consume.ParseTime(httpx.ScalarText(d.instant)); !ok {
 		return errors.New("dueInstant is " + httpx.NotATime)
 	}
 	return nil

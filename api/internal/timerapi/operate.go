@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/timer"
 )
 
 var _ = Routes.Add("GET /api/v1/resources/timers/:queue", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", search),
@@ -13,10 +13,10 @@ var _ = Routes.Add("GET /api/v1/resources/timers/:queue", httpx.ReadOnly, httpx.
 
 // search follows rule T32.
 func search(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
-	q := broker.TimerQuery{
+	q := timer.Query{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: r.Query.Text("prefix", ""), Contains: r.Query.Text("contains", ""),
 		ByDue: r.Query.OneOf("sort", "key", "key", "due") == "due", After: r.Query.Text("after", ""),
-		Limit: int(min(r.Query.Int("limit", defaultPageTimers), broker.MaxPageTimers)),
+		Limit: int(min(r.Query.Int("limit", defaultPageTimers), timer.MaxPageTimers)),
 	}
 	if err := r.Query.Err(); err != nil {
 		return nil, err
@@ -45,11 +45,11 @@ var _ = Routes.Add("POST /api/v1/resources/timers/:queue/cancel", httpx.AdminOnl
 // cancelMany cancels the selected timers of a queue (T30). Its route is not a DELETE of the queue's timers,
 // because the cancel of one timer would become that if its key were empty.
 func cancelMany(ctx context.Context, r *httpx.Request, body *timerSelection) (*timersCancelled, error) {
-	s := broker.TimerSelection{
+	s := timer.Selection{
 		Tenant: r.Tenant, Queue: r.Param("queue"), Prefix: body.Prefix, Before: (*int64)(body.Before),
 		DryRun: body.DryRun,
 	}
-	res, err := r.Broker.CancelTimers(ctx, s)
+	res, err := r.Broker.Timers.CancelMany(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +83,7 @@ func fire(ctx context.Context, r *httpx.Request, body *timerToFire) (*timerFired
 	if out.Key == "" {
 		return nil, httpx.Invalid("timerKey is required")
 	}
-	fired, err := r.Broker.FireTimerNow(ctx, r.Tenant, out.Queue, out.Key)
+	fired, err := r.Broker.Timers.FireNow(ctx, r.Tenant, out.Queue, out.Key)
 	if err != nil {
 		return nil, err
 	}

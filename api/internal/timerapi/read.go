@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/timer"
 )
 
 var _ = Routes.Add("GET /api/v1/timers/:queue/*timerKey", httpx.ReadOnly, httpx.ByPath, httpx.Answer("timers", peek),
@@ -16,12 +16,12 @@ var _ = Routes.Add("GET /api/v1/timers/:queue/*timerKey", httpx.ReadOnly, httpx.
 
 func peek(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	queue, key := r.Param("queue"), r.Rest()
-	t, err := r.Broker.PeekTimer(ctx, r.Tenant, queue, key)
+	t, err := r.Broker.Timers.Peek(ctx, r.Tenant, queue, key)
 	if err != nil {
 		return nil, err
 	}
 	if t != nil && string(r.Query.Args.Peek("decrypt")) == "true" {
-		r.Broker.DecryptTimer(t)
+		r.Broker.Timers.Decrypt(t)
 	}
 	return func(dst []byte) []byte {
 		if t == nil {
@@ -34,7 +34,7 @@ func peek(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 }
 
 // appendTimer appends the members that peek and list share, without a leading comma.
-func appendTimer(dst []byte, t *broker.Timer) []byte {
+func appendTimer(dst []byte, t *timer.Info) []byte {
 	dst = httpx.AppendString(append(dst, `"queue":`...), t.Queue)
 	dst = httpx.AppendText(dst, "timerKey", t.Key)
 	dst = httpx.AppendText(dst, "partition", t.Partition)
@@ -87,14 +87,14 @@ func list(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if !ok {
 		limit = defaultPageTimers
 	}
-	return pageOf(ctx, r, broker.TimerQuery{
+	return pageOf(ctx, r, timer.Query{
 		Tenant: r.Tenant, Queue: r.Param("queue"), After: string(r.Query.Args.Peek("after")),
-		Limit: int(min(max(limit, 1), broker.MaxPageTimers)),
+		Limit: int(min(max(limit, 1), timer.MaxPageTimers)),
 	})
 }
 
-func pageOf(ctx context.Context, r *httpx.Request, q broker.TimerQuery) (httpx.Appended, error) {
-	page, err := r.Broker.SearchTimers(ctx, q)
+func pageOf(ctx context.Context, r *httpx.Request, q timer.Query) (httpx.Appended, error) {
+	page, err := r.Broker.Timers.Search(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func count(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	if err := checkCount(&r.Query, prefix); err != nil {
 		return nil, err
 	}
-	n, err := r.Broker.CountTimers(ctx, r.Tenant, r.Param("queue"), prefix)
+	n, err := r.Broker.Timers.Count(ctx, r.Tenant, r.Param("queue"), prefix)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +154,7 @@ var _ = Routes.Add("GET /api/v1/resources/timers", httpx.ReadOnly, httpx.Filtere
 	httpx.FamilyTimers, httpx.Strict)
 
 func listQueues(ctx context.Context, r *httpx.Request) (*timerQueues, error) {
-	queues, err := r.Broker.TimerQueues(ctx, r.Tenant)
+	queues, err := r.Broker.Timers.Queues(ctx, r.Tenant)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,7 @@ package timerapi
 
 import (
 	"queend/api/internal/httpx"
-	"queend/internal/broker"
+	"queend/internal/timer"
 )
 
 // Routes has the routes of this package. Each is added beside its handler.
@@ -13,7 +13,7 @@ var _ = Routes.Add("POST /api/v1/timers", httpx.WriteOnly, httpx.ByHandler, http
 	httpx.Audit{Actions: "timer.schedule timer.cancel"})
 
 func serveBatch(r *httpx.Request) {
-	ops, err := decodeBody(r.JSONBody(), r.Top(), r.Broker.MaxTimerOps())
+	ops, err := decodeBody(r.JSONBody(), r.Top(), r.Broker.Engine.Config.TimersMaxOps)
 	if err != nil {
 		r.Reject(err)
 		return
@@ -23,7 +23,7 @@ func serveBatch(r *httpx.Request) {
 			return
 		}
 	}
-	results, err := r.Broker.ApplyTimers(r.Server.Statements.For(r), r.Tenant, r.Producer, ops)
+	results, err := r.Broker.Timers.Apply(r.Server.Statements.For(r), r.Tenant, r.Producer, ops)
 	if !conclude(r, ops, results, err) {
 		return
 	}
@@ -39,19 +39,19 @@ var _ = Routes.Add("DELETE /api/v1/timers/:queue/*timerKey", httpx.ReadWrite, ht
 	httpx.FamilyTimers, httpx.Params("txn"), httpx.Audit{Actions: "timer.cancel"})
 
 func cancelOne(r *httpx.Request) {
-	op := broker.TimerOp{Cancel: true, Queue: r.Param("queue"), Key: r.Rest()}
+	op := timer.Op{Cancel: true, Queue: r.Param("queue"), Key: r.Rest()}
 	if r.Query.Has("txn") {
 		op.TxnID = append([]byte{}, r.Query.Args.Peek("txn")...)
 	}
-	result, err := r.Broker.CancelTimer(r.Server.Statements.For(r), r.Tenant, op.Queue, op.Key, op.TxnID)
-	if !conclude(r, []broker.TimerOp{op}, []broker.TimerResult{result}, err) {
+	result, err := r.Broker.Timers.Cancel(r.Server.Statements.For(r), r.Tenant, op.Queue, op.Key, op.TxnID)
+	if !conclude(r, []timer.Op{op}, []timer.Result{result}, err) {
 		return
 	}
 	r.WriteJSON(200, func(dst []byte) []byte { return appendObject(dst, &result) })
 }
 
 // conclude audits a call. It returns false if it has written an error response.
-func conclude(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResult, err error) bool {
+func conclude(r *httpx.Request, ops []timer.Op, results []timer.Result, err error) bool {
 	if err != nil {
 		r.Reject(err)
 	}
@@ -60,8 +60,8 @@ func conclude(r *httpx.Request, ops []broker.TimerOp, results []broker.TimerResu
 }
 
 // AppendResult appends the members of a result to an object that has others already.
-func AppendResult(dst []byte, res *broker.TimerResult) []byte {
-	dst = httpx.AppendBool(dst, "ok", res.Status != broker.TimerAbsent)
+func AppendResult(dst []byte, res *timer.Result) []byte {
+	dst = httpx.AppendBool(dst, "ok", res.Status != timer.Absent)
 	dst = httpx.AppendText(dst, "status", string(res.Status))
 	dst = httpx.AppendText(dst, "queue", res.Queue)
 	dst = httpx.AppendText(dst, "timerKey", res.Key)
@@ -73,7 +73,7 @@ func AppendResult(dst []byte, res *broker.TimerResult) []byte {
 }
 
 // appendObject appends a result as an object of its own.
-func appendObject(dst []byte, res *broker.TimerResult) []byte {
+func appendObject(dst []byte, res *timer.Result) []byte {
 	start := len(dst)
 	dst = AppendResult(dst, res)
 	dst[start] = '{' // in place of the first comma

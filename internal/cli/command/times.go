@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/broker"
 	"queend/internal/cli/console"
+	"queend/internal/queue/consume"
 )
 
 // TimeHelp explains the values of flags that take a time.
@@ -51,7 +51,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	if span, err := ParseSpan(strings.TrimSuffix(strings.TrimPrefix(short, "-"), " ago")); err == nil {
 		return now.Add(-span).Truncate(time.Millisecond), nil
 	}
-	if micros, ok := broker.ParseTime(text); ok {
+	if micros, ok := consume.ParseTime(text); ok {
 		return time.UnixMicro(micros), nil
 	}
 	return time.Time{}, fmt.Errorf("%q is not a span such as 1h, a date, or a time with its zone such as 2026-01-31T09:30:00Z", text)
@@ -102,7 +102,7 @@ func (cmd *Command) DueFlags() *DueTime {
 	d := new(DueTime)
 	cmd.SpanFlag(&d.Delay, "delay", "deliver after this `SPAN`, such as 90s or 2d")
 	cmd.EachFlag("at", "deliver at this future `TIME` with its zone, such as 2026-01-31T09:30:00Z", func(text string) error {
-		micros, ok := broker.ParseTime(text)
+		micros, ok := consume.ParseTime(text)
 		if !ok {
 			return fmt.Errorf("%q is not a date, or a time with its zone such as 2026-01-31T09:30:00Z; -delay takes a span", text)
 		}

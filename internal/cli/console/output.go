@@ -12,8 +12,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"queend/internal/broker"
 	"queend/internal/cli/exit"
+	"queend/internal/disk/datadir"
 )
 
 // checkedWriter remembers the first failed write and fails all later ones, so
@@ -115,7 +115,7 @@ func Compact(payload json.RawMessage) string {
 // Fail reports the error of a command that works on files, and returns its exit code.
 func (c *Console) Fail(name string, err error) int {
 	c.PrintError("queend "+name, "%v", err)
-	if errors.Is(err, broker.ErrLocked) {
+	if errors.Is(err, datadir.ErrLocked) {
 		fmt.Fprintln(c.Stderr, "A directory in use changes while it is read. Stop the broker, or give its URL to queend backup and restore that elsewhere.")
 	}
 	return exit.CodeOf(err)

@@ -6,9 +6,12 @@ import (
 	"errors"
 
 	"queend/internal/backup/restore"
+	"queend/internal/backup/ship"
 	"queend/internal/backup/timeline"
 	"queend/internal/broker"
 	"queend/internal/cluster"
+	"queend/internal/disk/datadir"
+	"queend/internal/disk/encryption"
 	"queend/log"
 )
 
@@ -49,11 +52,11 @@ var Codes = []struct {
 // CodeOf returns the exit code for an error from opening or reading a data directory.
 func CodeOf(err error) int {
 	switch {
-	case errors.Is(err, broker.ErrDamaged), errors.Is(err, timeline.ErrDamaged):
+	case errors.Is(err, datadir.ErrDamaged), errors.Is(err, timeline.ErrDamaged):
 		return Damaged
-	case errors.Is(err, broker.ErrLocked):
+	case errors.Is(err, datadir.ErrLocked):
 		return Locked
-	case errors.Is(err, broker.ErrEncryptionKey), errors.Is(err, broker.ErrWrongBucket),
+	case errors.Is(err, encryption.ErrEncryptionKey), errors.Is(err, ship.ErrWrongBucket),
 		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup), errors.Is(err, restore.ErrAmbiguous),
 		errors.Is(err, restore.ErrHasBackup), errors.Is(err, broker.ErrLostSetting):
 		return Usage

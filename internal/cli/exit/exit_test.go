@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/disk/encryption"
 )
 
 func TestAWrongKeyEndsWithTheExitCodeOfABadSetting(t *testing.T) {
-	if code := CodeOf(fmt.Errorf("start: %w", broker.ErrEncryptionKey)); code != Usage {
+	if code := CodeOf(fmt.Errorf("start: %w", encryption.ErrEncryptionKey)); code != Usage {
 		t.Errorf("exit code %d", code)
 	}
 }

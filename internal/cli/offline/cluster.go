@@ -7,12 +7,12 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cluster"
 	"queend/internal/config"
+	"queend/internal/disk/datadir"
 	"queend/internal/platform"
 	"queend/internal/server"
 )
@@ -71,7 +71,7 @@ func required(name, address string) error {
 
 // failed reports an error and returns its exit code.
 func (s *memberSetup) failed(err error) int {
-	if errors.Is(err, broker.ErrLocked) {
+	if errors.Is(err, datadir.ErrLocked) {
 		err = fmt.Errorf("%w; stop the broker first", err)
 	}
 	s.Note("%v", err)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/broker"
+	"queend/internal/backup/fsck"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
@@ -26,7 +26,7 @@ its end may then be incomplete. Exits with 3 if the file is damaged.`)
 		out := bufio.NewWriterSize(c.Stdout, 64<<10)
 		damaged := false
 		var line bytes.Buffer
-		err := broker.Dump(cmd.Arg(0), func(i broker.Item) error {
+		err := fsck.Dump(cmd.Arg(0), func(i fsck.Item) error {
 			damaged = damaged || i.Damaged()
 			line.Reset()
 			writeItem(&line, i, asJSON)
@@ -46,9 +46,9 @@ its end may then be incomplete. Exits with 3 if the file is damaged.`)
 
 // writeItem writes an item as "byte kind name=value ...", or as a JSON object with
 // the members in that order.
-func writeItem(w *bytes.Buffer, i broker.Item, asJSON bool) {
+func writeItem(w *bytes.Buffer, i fsck.Item, asJSON bool) {
 	if asJSON {
-		writeValue(w, append([]broker.Field{{Name: "byte", Value: i.Offset}, {Name: "kind", Value: i.Kind}}, i.Fields...), true)
+		writeValue(w, append([]fsck.Field{{Name: "byte", Value: i.Offset}, {Name: "kind", Value: i.Kind}}, i.Fields...), true)
 		return
 	}
 	fmt.Fprintf(w, "%d %s", i.Offset, i.Kind)
@@ -65,7 +65,7 @@ func writeValue(w *bytes.Buffer, value any, asJSON bool) {
 	case string:
 		quoted, _ := console.JSONLine(v) //nolint:errcheck // every string can be encoded
 		w.WriteString(quoted)
-	case broker.Field:
+	case fsck.Field:
 		if asJSON {
 			writeValue(w, v.Name, true)
 			w.WriteByte(':')
@@ -73,7 +73,7 @@ func writeValue(w *bytes.Buffer, value any, asJSON bool) {
 			w.WriteString(v.Name + "=")
 		}
 		writeValue(w, v.Value, asJSON)
-	case []broker.Field:
+	case []fsck.Field:
 		writeList(w, "{}", v, asJSON)
 	case []any:
 		writeList(w, "[]", v, asJSON)

@@ -8,7 +8,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
@@ -28,7 +27,7 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 	cmd.SpaceFlag()
 	return cmd.Action(1, 1, func() int {
 		r, err := fsck.RepairDir(cmd.Arg(0), write, c.CheckSpace)
-		if errors.Is(err, broker.ErrNoRepair) {
+		if errors.Is(err, fsck.ErrNoRepair) {
 			fmt.Fprintf(c.Stderr, "queend repair: %v\nNothing was changed.\n", err)
 			return exit.Damaged
 		}
@@ -51,7 +50,7 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 	})
 }
 
-func printRepair(w io.Writer, r *broker.Repair, done bool) {
+func printRepair(w io.Writer, r *fsck.Repair, done bool) {
 	if len(r.Steps) == 0 {
 		fmt.Fprintln(w, "nothing to do: a start copes with what is there")
 		return

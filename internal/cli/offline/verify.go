@@ -10,7 +10,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
@@ -18,7 +17,7 @@ import (
 	"queend/internal/disk/objstore"
 )
 
-// DamageJSON is a broker.Damage as -json prints it.
+// DamageJSON is a fsck.Damage as -json prints it.
 type DamageJSON struct {
 	File   string `json:"file,omitempty"`
 	Offset *int64 `json:"offset,omitempty"`
@@ -26,7 +25,7 @@ type DamageJSON struct {
 	Moot   bool   `json:"moot,omitempty"`
 }
 
-func newDamageJSON(d broker.Damage) DamageJSON {
+func newDamageJSON(d fsck.Damage) DamageJSON {
 	p := DamageJSON{File: d.File, Text: d.Text, Moot: d.Moot}
 	if d.Offset >= 0 {
 		p.Offset = &d.Offset
@@ -54,7 +53,7 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 			}
 		}
 		damages, moot := 0, 0
-		objects, err := fsck.VerifyWith(context.Background(), cmd.Arg(0), bucket, func(d broker.Damage) {
+		objects, err := fsck.VerifyWith(context.Background(), cmd.Arg(0), bucket, func(d fsck.Damage) {
 			if d.Moot {
 				moot++
 			} else {
@@ -87,7 +86,7 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 }
 
 // PrintDamage prints one line that says where the damage is and what it is.
-func PrintDamage(w io.Writer, d broker.Damage) {
+func PrintDamage(w io.Writer, d fsck.Damage) {
 	kind := "damage"
 	if d.Moot {
 		kind = "note"

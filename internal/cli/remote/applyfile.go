@@ -13,10 +13,10 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"queend/client"
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
+	"queend/internal/queue/consume"
 	"queend/internal/queue/headerlimit"
 	"queend/internal/state"
 	"queend/internal/timer"
@@ -148,8 +148,8 @@ func (t *treeReader) queue(of member) *queueSetup {
 // option returns the value of a queue option, or nil for its default.
 func (t *treeReader) option(m member) any {
 	option, _ := state.OptionNamed(m.name)
-	switch kind := broker.KindOf(m.name); {
-	case kind == broker.OptionNone:
+	switch kind := state.KindOf(m.name); {
+	case kind == state.OptionNone:
 		hint := command.DidYouMean(m.name, command.OptionHelp.Names())
 		t.fail(m, "there is no such option; %squeend queue configure -help lists them", hint)
 		return nil
@@ -157,7 +157,7 @@ func (t *treeReader) option(m member) any {
 		return nil
 	case option.Words != nil:
 		return t.oneOf(m, option.Words...)
-	case kind == broker.OptionBool:
+	case kind == state.OptionBool:
 		return t.oneOf(m, "true", "false") == "true"
 	}
 	value, err := parseOptionValue(m.name, t.text(m))
@@ -197,7 +197,7 @@ func (t *treeReader) start(m member) string {
 	if text == startOldest {
 		return ""
 	}
-	micros, parsed := broker.ParseTime(text)
+	micros, parsed := consume.ParseTime(text)
 	if isTime := parsed && micros >= 0; !isTime && text != startNew {
 		t.fail(m, "%q is not %s, %s or a time such as 2026-01-31T09:30:00Z", text, startOldest, startNew)
 	}

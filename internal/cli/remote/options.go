@@ -14,7 +14,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"queend/internal/broker"
 	"queend/internal/cli/command"
 	"queend/internal/state"
 )
@@ -79,7 +78,7 @@ func parseOptions(pairs, reset []string) (options, error) {
 			}
 		}
 		// The broker would only warn about an unknown option, and apply the others.
-		if broker.KindOf(name) == broker.OptionNone {
+		if state.KindOf(name) == state.OptionNone {
 			return nil, fmt.Errorf("there is no option %q; %squeend queue configure -help lists them", name, command.DidYouMean(name, command.OptionHelp.Names()))
 		}
 		if _, twice := o[name]; twice {
@@ -97,13 +96,13 @@ func parseOptions(pairs, reset []string) (options, error) {
 }
 
 func parseOptionValue(name, text string) (any, error) {
-	switch broker.KindOf(name) {
-	case broker.OptionBool:
+	switch state.KindOf(name) {
+	case state.OptionBool:
 		if text != "true" && text != "false" {
 			return nil, fmt.Errorf("%q is not true or false", text)
 		}
 		return text == "true", nil
-	case broker.OptionInt:
+	case state.OptionInt:
 		option, _ := state.OptionNamed(name)
 		return parseAmount(option.Unit, text)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/broker"
+	"queend/internal/state"
 )
 
 func TestOptionValuesHaveUnits(t *testing.T) {
@@ -40,7 +40,7 @@ func FuzzParseOptions(f *testing.F) {
 			return
 		}
 		for name, value := range parsed {
-			if n, isNumber := value.(int64); n < 0 || value == nil || isNumber != (broker.KindOf(name) == broker.OptionInt) {
+			if n, isNumber := value.(int64); n < 0 || value == nil || isNumber != (state.KindOf(name) == state.OptionInt) {
 				t.Errorf("%q: %#v", pair, value)
 			}
 		}

@@ -8,11 +8,14 @@ import (
 )
 
 // Pause stops deliveries to a group on a queue for some seconds, or until Resume if seconds is 0.
-// Its leases stay valid. It returns the end of the pause, or state.Never.
-func (svc *Service) Pause(ctx context.Context, tenant queend.ID, queue, group string, seconds int64) (until int64, err error) {
+// Its leases stay valid. It returns the end of the pause, or nil if it has none.
+func (svc *Service) Pause(ctx context.Context, tenant queend.ID, queue, group string, seconds int64) (until *int64, err error) {
 	err = svc.changeGroup(ctx, tenant, queue, group, func(rec *state.Record, g *state.Group) {
-		until = pauseEnd(rec.Timestamp, seconds)
-		rec.Add(&state.GroupPaused{ID: g.ID, Until: until})
+		end := pauseEnd(rec.Timestamp, seconds)
+		rec.Add(&state.GroupPaused{ID: g.ID, Until: end})
+		if end != state.Never {
+			until = &end
+		}
 	})
 	return until, err
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -44,10 +45,12 @@ func (svc *Service) Setup(tenant queend.ID, name string) (s QueueSetup, err erro
 }
 
 // Setups yields the setups of a tenant's queues in the scope of ctx, sorted by name.
-func (svc *Service) Setups(ctx context.Context, tenant queend.ID, yield func(QueueSetup) bool) {
-	for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
-		if s, err := svc.Setup(tenant, q.Name); err == nil && !yield(s) {
-			return
+func (svc *Service) Setups(ctx context.Context, tenant queend.ID) iter.Seq[QueueSetup] {
+	return func(yield func(QueueSetup) bool) {
+		for _, q := range svc.scanner.QueuesOf(ctx, tenant, nil) {
+			if s, err := svc.Setup(tenant, q.Name); err == nil && !yield(s) {
+				return
+			}
 		}
 	}
 }

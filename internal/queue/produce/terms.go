@@ -31,8 +31,8 @@ var (
 	errTTL      = engine.Refuse(engine.CodeBadRequest, fmt.Sprint("ttlSeconds must be a whole number from 1 to ", state.MaxTTLSeconds))
 )
 
-// HasPriorities reports whether a queue exists and has the option priorities. The caller holds the lock.
-func (svc *Service) HasPriorities(tenant queend.ID, queue string) bool {
+// hasPriorities reports whether a queue exists and has the option priorities. The caller holds the lock.
+func (svc *Service) hasPriorities(tenant queend.ID, queue string) bool {
 	q := svc.State.Queue(tenant, queue)
 	return q != nil && q.Options.Priorities
 }
@@ -43,7 +43,7 @@ func (svc *Service) AcceptTerms(tenant queend.ID, queue string, t Terms) (Terms,
 	if t == (Terms{}) {
 		return t, nil
 	}
-	if !svc.HasPriorities(tenant, queue) {
+	if !svc.hasPriorities(tenant, queue) {
 		t.Priority = 0
 	}
 	switch {
@@ -96,4 +96,10 @@ func (svc *Service) spoolTerms(tenant queend.ID, items []PushItem) (terms []Term
 		}
 	})
 	return terms, err
+}
+
+// HasPriorities reports whether a queue exists and has the option priorities.
+func (svc *Service) HasPriorities(tenant queend.ID, queue string) (has bool) {
+	svc.Locked(func() { has = svc.hasPriorities(tenant, queue) })
+	return has
 }
