@@ -38,7 +38,8 @@ linters:
               desc: these packages know the broker only as a program
         system-calls-are-in-platform:
           list-mode: lax
-          files: ["!$test", "!${base-path}/internal/platform/*.go", "!${base-path}/bench/**"]
+          files: ["!$test", "!${base-path}/internal/platform/*.go", "!${base-path}/log/system_*.go",
+            "!${base-path}/bench/**"]
           deny:
             - pkg: golang.org/x/sys
               desc: calls that differ between operating systems belong in internal/platform
@@ -46,60 +47,33 @@ linters:
         # A trailing $ matches exactly one package. A file must satisfy every rule that names it.
         standalone: &layer
           list-mode: lax
-          files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/backup/*.go",
-            "${base-path}/client/*.go", "${base-path}/api/jsonscan/*.go", "${base-path}/internal/platform/*.go"]
+          files: ["!$test", "${base-path}/*.go", "${base-path}/sched/*.go", "${base-path}/client/*.go",
+            "${base-path}/api/jsonscan/*.go", "${base-path}/internal/platform/*.go",
+            "${base-path}/internal/textfile/*.go", "${base-path}/internal/typo/*.go",
+            "${base-path}/internal/membudget/*.go", "${base-path}/internal/timer/crontab/*.go"]
           deny:
             - pkg: queend
               desc: the import runs against the layers; see Packages in ARCHITECTURE.md
-        formats:
+        building-blocks:
           <<: *layer
-          files: ["!$test", "${base-path}/segment/*.go", "${base-path}/index/*.go", "${base-path}/dedup/*.go"]
+          files: ["!$test", "${base-path}/log/*.go", "${base-path}/segment/*.go", "${base-path}/index/*.go",
+            "${base-path}/dedup/*.go", "${base-path}/internal/queue/header/*.go",
+            "${base-path}/internal/queue/where/*.go"]
           allow: [queend$]
-        system-users:
+        event-loop:
           <<: *layer
-          files: ["!$test", "${base-path}/log/*.go", "${base-path}/api/eventloop/*.go"]
+          files: ["!$test", "${base-path}/api/eventloop/*.go"]
           allow: [queend$, queend/internal/platform]
         auth:
           <<: *layer
-          files: ["!$test", "${base-path}/auth/*.go"]
+          files: ["!$test", "${base-path}/internal/auth/*.go"]
           allow: [queend$, queend/dedup]
-        base:
+        disk:
           <<: *layer
-          files: ["!$test", "${base-path}/internal/base/**"]
-          allow: [queend$, queend/log, queend/segment, queend/internal/base]
-        core:
-          <<: *layer
-          files: ["!$test", "${base-path}/internal/core/**"]
-          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
-            queend/internal/base, queend/internal/core]
-        service-and-broker:
-          <<: *layer
-          files: ["!$test", "${base-path}/internal/service/**", "${base-path}/broker/*.go"]
-          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
-            queend/internal/base, queend/internal/core, queend/internal/service]
-        cluster:
-          <<: *layer
-          files: ["!$test", "${base-path}/internal/cluster/**"]
-          allow: [queend$, queend/log, queend/internal/broker, queend/internal/base, queend/internal/core,
-            queend/internal/cluster]
-        # The HTTP server reaches the state only through broker.
-        api:
-          <<: *layer
-          files: ["!$test", "${base-path}/api/**"]
-          allow: [queend$, queend/log, queend/segment, queend/internal/auth, queend/internal/backup/archive, queend/internal/broker,
-            queend/internal/platform, queend/internal/timer/crontab, queend/internal/queue/sqsheader,
-            queend/internal/queue/origin, queend/internal/typo, queend/internal/queue/where,
-            queend/internal/membudget, queend/internal/queue/headerlimit, queend/internal/cluster$, queend/api]
-        program:
-          <<: *layer
-          files: ["!$test", "${base-path}/internal/program/**"]
-          allow: [queend$, queend/log, queend/internal/auth, queend/internal/backup/archive, queend/client, queend/internal/broker, queend/api$,
-            queend/internal]
-        cmd:
-          <<: *layer
-          files: ["!$test", "${base-path}/cmd/**"]
-          allow: [queend/internal/program]
-        # The two packages that everything else rests on import less than their layer may.
+          files: ["!$test", "${base-path}/internal/disk/**", "${base-path}/internal/backup/timeline/*.go",
+            "${base-path}/internal/cluster/raftlog/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/internal/platform, queend/internal/disk,
+            queend/internal/queue/header]
         state:
           <<: *layer
           files: ["!$test", "${base-path}/internal/state/*.go"]
@@ -108,9 +82,57 @@ linters:
         engine:
           <<: *layer
           files: ["!$test", "${base-path}/internal/engine/*.go"]
-          allow: [queend$, queend/log, queend/sched, queend/internal/disk/datadir, queend/internal/disk/encryption,
-            queend/internal/disk/journal, queend/internal/disk/objstore$, queend/internal/queue/where, queend/segment,
-            queend/internal/membudget, queend/internal/queue/sqsheader, queend/internal/state]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
+            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state]
+        store:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/store/*.go"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
+            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/engine]
+        features:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/queue/**", "${base-path}/internal/job/**",
+            "${base-path}/internal/timer/**", "${base-path}/internal/kv/**", "${base-path}/internal/stream/**",
+            "${base-path}/internal/ephemeral/**", "${base-path}/internal/inspect/**",
+            "${base-path}/internal/backup/**", "${base-path}/internal/broker/**"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
+            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
+            queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
+            queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog]
+        cluster:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/cluster/**"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
+            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
+            queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
+            queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog,
+            queend/internal/textfile, queend/internal/broker, queend/internal/cluster]
+        api:
+          <<: *layer
+          files: ["!$test", "${base-path}/api/**"]
+          allow: [queend$, queend/log, queend/segment, queend/index, queend/dedup, queend/sched,
+            queend/internal/platform, queend/internal/membudget, queend/internal/disk, queend/internal/queue/header,
+            queend/internal/queue/where, queend/internal/backup/timeline, queend/internal/state,
+            queend/internal/engine, queend/internal/store, queend/internal/queue, queend/internal/job,
+            queend/internal/timer, queend/internal/kv, queend/internal/stream, queend/internal/ephemeral,
+            queend/internal/inspect, queend/internal/backup, queend/internal/cluster/raftlog, queend/internal/typo,
+            queend/internal/auth, queend/internal/broker, queend/internal/cluster$, queend/api]
+        program:
+          <<: *layer
+          files: ["!$test", "${base-path}/internal/config/*.go", "${base-path}/internal/server/*.go",
+            "${base-path}/internal/cli/**", "${base-path}/internal/transfer/*.go"]
+          allow: [queend$, queend/log, queend/client, queend/api$, queend/internal]
+        cmd:
+          <<: *layer
+          files: ["!$test", "${base-path}/cmd/**"]
+          allow: [queend/internal/cli$, queend/internal/server]
         state-machine-does-no-io:
           list-mode: lax
           files: ["!$test", "${base-path}/internal/state/*.go", "${base-path}/index/*.go"]

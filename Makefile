@@ -254,7 +254,7 @@ cross-vet: ## like cross, but only check the types and run vet, without compilin
 	$(GO) build -C test/linters -o "$(CURDIR)/bin/test/vet" ./vet
 	GOOS=darwin  GOARCH=arm64 $(VET) ./...
 	GOOS=freebsd GOARCH=amd64 $(VET) ./...
-	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./internal/backup/archive ./client ./internal/cli/... ./internal/transfer ./internal/platform
+	GOOS=windows GOARCH=amd64 $(VET) ./cmd/... ./internal/backup ./client ./internal/cli/... ./internal/transfer ./internal/platform
 
 ##@ More tests
 

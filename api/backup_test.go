@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/backup/archive"
+	"queend/internal/backup"
 )
 
 func TestABackupIsCompleteAndRecordsItsPointInTime(t *testing.T) {
@@ -14,7 +14,7 @@ func TestABackupIsCompleteAndRecordsItsPointInTime(t *testing.T) {
 	h.ask(201, "POST", "/api/v1/push", `{"items":[{"queue":"q","payload":1}]}`)
 	got := h.do("POST", "/internal/backup", "")
 	names := map[string]bool{}
-	p, err := archive.Read(bytes.NewReader([]byte(got.body)), func(name string, _ int64, r io.Reader) error {
+	p, err := backup.ReadArchive(bytes.NewReader([]byte(got.body)), func(name string, _ int64, r io.Reader) error {
 		names[name] = true
 		_, err := io.Copy(io.Discard, r)
 		return err
@@ -36,7 +36,7 @@ func TestABackupLeavesOutOnlySegmentsThatTheReaderHas(t *testing.T) {
 	names := func(body string) (sent, kept map[string]bool) {
 		sent, kept = map[string]bool{}, map[string]bool{}
 		got := h.do("POST", "/internal/backup", body)
-		if _, err := archive.ReadTo(strings.NewReader(got.body), archive.Sink{
+		if _, err := backup.ReadArchiveTo(strings.NewReader(got.body), backup.ArchiveSink{
 			File: func(name string, _ int64, r io.Reader) error {
 				sent[name] = true
 				_, err := io.Copy(io.Discard, r)

@@ -17,7 +17,6 @@ import (
 	"github.com/valyala/fasthttp"
 	"gotest.tools/v3/assert"
 
-	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/internal/cluster"
 )
@@ -39,12 +38,12 @@ func bundlingLeader(t *testing.T, m *fakeMember, serve func(requests []string) s
 			body, err := io.ReadAll(req.Body)
 			assert.Check(t, err)
 			text := response11(200, "")
-			if req.Method != forward.BundleMethod {
+			if req.Method != transport.BundleMethod {
 				text = response11(201, req.Header.Get("X-Queen-Time-Left")+"ms")
 			} else if len(body) > 0 {
-				assert.Check(t, len(body) <= forward.BundleBytes)
+				assert.Check(t, len(body) <= transport.BundleBytes)
 				var requests []string
-				for r := range forward.Requests(body) {
+				for r := range transport.BundledRequests(body) {
 					requests = append(requests, string(r.Head)+string(r.Body))
 				}
 				text = serve(requests)
@@ -67,24 +66,24 @@ func echoed(requests []string) string {
 	for _, text := range requests {
 		var resp fasthttp.Response
 		resp.SetBodyString(text)
-		answers = forward.AppendAnswer(answers, &resp)
+		answers = transport.AppendAnswer(answers, &resp)
 	}
 	return response11(200, string(answers))
 }
 
 func declined(requests []string) string {
-	return response11(200, string(bytes.Repeat(forward.AppendDeclined(nil), len(requests))))
+	return response11(200, string(bytes.Repeat(transport.AppendDeclined(nil), len(requests))))
 }
 
 // sendBundle sends requests to m as a follower does.
-func (m *fakeMember) sendBundle(requests ...string) *forward.Bundle {
+func (m *fakeMember) sendBundle(requests ...string) *transport.Bundle {
 	dial := func(context.Context) (net.Conn, error) { return net.Dial("tcp", m.peers.Addr().String()) }
-	pool, b := forward.NewPool(dial, &transport.Slots{Limit: 1}), new(forward.Bundle)
+	pool, b := transport.NewLeaderPool(dial, &transport.Slots{Limit: 1}), new(transport.Bundle)
 	defer pool.Retire()
 	for _, text := range requests {
 		var ctx fasthttp.RequestCtx
 		assert.NilError(m.t, ctx.Request.Read(bufio.NewReader(strings.NewReader(text))))
-		b.Add(forward.Exchange{Ctx: &ctx, Method: string(ctx.Method())})
+		b.Add(transport.Exchange{Ctx: &ctx, Method: string(ctx.Method())})
 	}
 	pool.Send(b, time.Now().Add(testTimeout), false)
 	return b
@@ -110,7 +109,7 @@ func TestPushesShareBoundedBundlesAndGetTheirOwnAnswers(t *testing.T) {
 		return shared.Load()
 	})
 	c := m.relayed()
-	c.send(pushOf("large", forward.BundledBodyBytes))
+	c.send(pushOf("large", transport.BundledBodyBytes))
 	c.expect(201)
 }
 
@@ -149,7 +148,7 @@ func TestABundleIsPlannedBeforeItsCommitAndAnsweredAfterIt(t *testing.T) {
 func TestOnlyMembersCanSendABundleOrNameItsClients(t *testing.T) {
 	leader, follower := leaderAndFollower(t)
 	for _, m := range []*fakeMember{leader, follower} {
-		m.begin(request11(forward.BundleMethod, "/", "", "Connection: close")).expect(404)
+		m.begin(request11(transport.BundleMethod, "/", "", "Connection: close")).expect(404)
 	}
 	bundlingLeader(t, follower, echoed)
 	c := follower.relayed()
@@ -325,7 +324,7 @@ func TestPushesTooLargeForABundleShareOneConnectionToTheLeader(t *testing.T) {
 	_, follower := leaderAndFollower(t)
 	c := follower.connect()
 	for i := range 20 {
-		c.send(pushOf(fmt.Sprint(i), forward.BundledBodyBytes))
+		c.send(pushOf(fmt.Sprint(i), transport.BundledBodyBytes))
 		c.expect(201, "queued")
 	}
 	assert.Assert(t, follower.dials.Load() == 1)

@@ -13,7 +13,7 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/state"
@@ -44,7 +44,7 @@ func newOffloadingServer(t *testing.T) *offloadingServer {
 	h.server.Attach(b)
 	t.Cleanup(func() {
 		assert.Check(t, h.shutdown())
-		if err := b.Close(context.Background()); !errors.Is(err, ship.ErrNotBackedUp) { // tests lose objects
+		if err := b.Close(context.Background()); !errors.Is(err, backup.ErrNotBackedUp) { // tests lose objects
 			assert.Check(t, err)
 		}
 	})

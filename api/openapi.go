@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"queend/api/internal/httpx"
-	"queend/api/internal/spelling"
 )
 
 // openAPIDocument describes every route. "make golden" generates it
@@ -17,8 +16,8 @@ var openAPIDocument []byte
 
 // vocabularies has the parameters and members of each route, so that the warnings about misspelled
 // ones need no table of their own.
-var vocabularies = sync.OnceValue(func() map[string]*spelling.Vocabulary {
-	all, err := spelling.Load(openAPIDocument)
+var vocabularies = sync.OnceValue(func() map[string]*httpx.Vocabulary {
+	all, err := httpx.LoadVocabulary(openAPIDocument)
 	if err != nil {
 		panic(err) // the tests load the same document
 	}

@@ -3,7 +3,6 @@ package api
 import (
 	"queend/api/internal/adminapi"
 	"queend/api/internal/ephemeralapi"
-	"queend/api/internal/reports"
 	"queend/api/internal/streamapi"
 )
 
@@ -522,7 +521,7 @@ var routeCases = map[string]routeCase{
 		level: "RO", scope: refusesAll, doc: operation{id: "statusBuffers"},
 	},
 	"GET /api/v1/analytics/queue-lag": {
-		level: "RO", scope: hidesOther, doc: operation{id: "queueLag", ok: []reports.QueueLagRow{}},
+		level: "RO", scope: hidesOther, doc: operation{id: "queueLag", ok: []adminapi.QueueLagRow{}},
 	},
 	"GET /api/v1/analytics/queue-ops": {
 		level: "RO", scope: hidesOther, doc: operation{id: "queueOps", ok: queueOpsPage{}},

@@ -9,7 +9,6 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/internal/jobapi"
 	"queend/api/internal/kvapi"
-	"queend/api/internal/reports"
 	"queend/api/internal/streamapi"
 	"queend/api/internal/timerapi"
 )
@@ -20,6 +19,6 @@ var ownRoutes httpx.Table
 // routes returns every route of the API. Each is declared beside its handler, and
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
-	return slices.Concat(data.Routes, adminapi.Routes, reports.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
+	return slices.Concat(data.Routes, adminapi.Routes, adminapi.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
 		streamapi.Routes, ephemeralapi.Routes, ownRoutes)
 }

@@ -13,7 +13,6 @@ import (
 	"queend"
 	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
-	"queend/api/internal/reports"
 )
 
 // schemas turns types into schemas. Named structs become components.
@@ -28,7 +27,7 @@ type schemas struct {
 func (s *schemas) of(t reflect.Type) map[string]any {
 	switch t {
 	case reflect.TypeFor[moment](), reflect.TypeFor[httpx.Instant](), reflect.TypeFor[httpx.ExactInstant](),
-		reflect.TypeFor[reports.BucketTime]():
+		reflect.TypeFor[adminapi.BucketTime]():
 		return map[string]any{"type": "string", "format": "date-time"}
 	case reflect.TypeFor[queend.ID]():
 		return map[string]any{"type": "string", "format": "uuid"}

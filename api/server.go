@@ -1,8 +1,7 @@
-// Package api serves the broker over HTTP. It has the server's life cycle; the rest is in packages under
-// internal, each of which imports only those before it: transport (connections and request bodies), forward
-// (requests to the leader of a cluster), metrics, httpx (routes, access control, JSON) and the handlers in kv,
-// timers, data, streams, ephemeral, admin, reports and sqs. A route is declared beside its handler, with httpx.Table.Add. All
-// of them use only the public API of package broker, and the status and the route of a cluster member.
+// Package api serves the broker over HTTP. It has the server's life cycle; the rest is in packages under internal,
+// each of which imports only those before it: transport (connections, request bodies and forwarding to a leader),
+// metrics, httpx (routes, access control, JSON), and the handlers. A route is declared beside its handler, with
+// httpx.Table.Add, and the handler calls a service of broker.Broker.
 package api
 
 import (

@@ -2,7 +2,7 @@ package api
 
 import (
 	"queend"
-	"queend/api/internal/reports"
+	"queend/api/internal/adminapi"
 )
 
 type storedMessage struct {
@@ -114,10 +114,10 @@ type deadLetterRow struct {
 }
 
 type deadLettersAnswer struct {
-	Messages []deadLetterRow    `json:"messages"`
-	Page     reports.Pagination `json:"pagination"`
-	Total    int                `json:"total"`
-	Count    int                `json:"totalCount"`
+	Messages []deadLetterRow     `json:"messages"`
+	Page     adminapi.Pagination `json:"pagination"`
+	Total    int                 `json:"total"`
+	Count    int                 `json:"totalCount"`
 }
 
 type replayAnswer struct {

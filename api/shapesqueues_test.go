@@ -4,7 +4,6 @@ import (
 	"queend"
 	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
-	"queend/api/internal/reports"
 )
 
 type configureRequest struct {
@@ -49,9 +48,9 @@ type queueDetailPage struct {
 }
 
 type statusQueuePage struct {
-	Queue      reports.StatusQueueHead `json:"queue"`
-	Partitions []statusPartition       `json:"partitions"`
-	Totals     reports.StatusTotals    `json:"totals"`
+	Queue      adminapi.StatusQueueHead `json:"queue"`
+	Partitions []statusPartition        `json:"partitions"`
+	Totals     adminapi.StatusTotals    `json:"totals"`
 }
 
 type groupQueue struct {
@@ -61,9 +60,9 @@ type groupQueue struct {
 }
 
 type queueOpsPage struct {
-	reports.WindowHead
-	Series []reports.QueueOps `json:"series"`
-	Queues []string           `json:"queues"`
+	adminapi.WindowHead
+	Series []adminapi.QueueOps `json:"series"`
+	Queues []string            `json:"queues"`
 }
 
 type depthRow struct {
@@ -148,11 +147,11 @@ type queuePartition struct {
 
 // statusPartition is a partition in the status of its queue.
 type statusPartition struct {
-	ID       string             `json:"id"`
-	Name     string             `json:"name"`
-	Created  httpx.Instant      `json:"createdAt"`
-	Messages reports.FiveCounts `json:"messages"`
-	Stats    adminapi.Counts    `json:"stats"`
+	ID       string              `json:"id"`
+	Name     string              `json:"name"`
+	Created  httpx.Instant       `json:"createdAt"`
+	Messages adminapi.FiveCounts `json:"messages"`
+	Stats    adminapi.Counts     `json:"stats"`
 	Cursor   struct {
 		Consumed int64 `json:"totalConsumed"`
 		Batches  int64 `json:"batchesConsumed"` // not kept: always 0

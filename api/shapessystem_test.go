@@ -1,8 +1,8 @@
 package api
 
 import (
+	"queend/api/internal/adminapi"
 	"queend/api/internal/httpx"
-	"queend/api/internal/reports"
 )
 
 type healthAnswer struct {
@@ -37,8 +37,8 @@ type healthAnswer struct {
 		LastStepAt httpx.Instant `json:"lastStepAt,omitempty"`
 		Unfollowed float64       `json:"unfollowedSeconds,omitempty"`
 	} `json:"clock,omitzero"`
-	Reason string             `json:"reason,omitempty"`
-	Raft   reports.RaftHealth `json:"raft,omitzero"`
+	Reason string              `json:"reason,omitempty"`
+	Raft   adminapi.RaftHealth `json:"raft,omitzero"`
 }
 
 // membershipRefusal lacks ok if the token was refused.

@@ -2,7 +2,7 @@ package api
 
 import (
 	"queend"
-	"queend/api/internal/reports"
+	"queend/api/internal/adminapi"
 )
 
 type traceRecorded struct {
@@ -34,9 +34,9 @@ type namedTraceRow struct {
 }
 
 type namedTracesAnswer struct {
-	Traces []namedTraceRow    `json:"traces"`
-	Total  int                `json:"total"`
-	Page   reports.Pagination `json:"pagination"`
+	Traces []namedTraceRow     `json:"traces"`
+	Total  int                 `json:"total"`
+	Page   adminapi.Pagination `json:"pagination"`
 }
 
 type traceNameRow struct {
@@ -47,7 +47,7 @@ type traceNameRow struct {
 }
 
 type traceNamesAnswer struct {
-	Names []traceNameRow     `json:"trace_names"`
-	Total int                `json:"total"`
-	Page  reports.Pagination `json:"pagination"`
+	Names []traceNameRow      `json:"trace_names"`
+	Total int                 `json:"total"`
+	Page  adminapi.Pagination `json:"pagination"`
 }

@@ -14,14 +14,14 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/backup/offload"
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
 	"queend/internal/state"
 )
 
 // offloader returns the service that the broker keeps to itself.
-func (h *harness) offloader() *offload.Service {
-	return (*offload.Service)(reflect.ValueOf(h.b).Elem().FieldByName("offloader").UnsafePointer())
+func (h *harness) offloader() *backup.Offloader {
+	return (*backup.Offloader)(reflect.ValueOf(h.b).Elem().FieldByName("offloader").UnsafePointer())
 }
 
 // followColdRuns tells the model where the cold runs end. Retention and estimates depend on that.
@@ -84,7 +84,7 @@ func (h *harness) verifyOffloaded(after op) error {
 func TestSequencesThatOffloadReadFromTheBucket(t *testing.T) {
 	for seed := range uint64(20) {
 		s, ops, err := generate(seed, 60, func(s *setup) { s.Bucket, s.Offloads = true, true })
-		var status offload.Status
+		var status backup.OffloadStatus
 		assert.NilError(t, cmp.Or(err, with(s, func(h *harness) (err error) {
 			for _, o := range ops {
 				err = cmp.Or(err, h.do(o))

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/consume"
 )
 
@@ -64,7 +63,7 @@ func (g *gen) kvItems(n int) (items []kvItem) {
 
 func (g *gen) lock() op {
 	return lockOp{
-		Kind: pick(g.Rand, lock.Acquire, lock.Acquire, lock.Renew, lock.Release),
+		Kind: pick(g.Rand, kv.LockAcquire, kv.LockAcquire, kv.LockRenew, kv.LockRelease),
 		Name: pick(g.Rand, lockNames...), Owner: pick(g.Rand, "", "ann", "bob"), Token: pick(g.Rand, "latest", "latest", "older"),
 		TTL: pick(g.Rand, int64(1), 5, 60), Limit: pick(g.Rand, int64(1), 1, 2), Slot: pick(g.Rand, int64(0), 0, 1),
 	}

@@ -13,7 +13,7 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/log"
@@ -303,7 +303,7 @@ func (o maintainOp) run(h *harness) error {
 	return nil
 }
 
-func listed(d *query.QueueDetail, name string) bool {
+func listed(d *inspect.QueueDetail, name string) bool {
 	for i := range d.Partitions {
 		if d.Partitions[i].Name == name {
 			return true

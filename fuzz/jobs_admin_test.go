@@ -5,7 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -34,8 +34,8 @@ func (r *jobRun) maintain() {
 	starts := map[string]queend.Offset{}
 	for _, j := range r.jobs {
 		if j.offset == 0 {
-			entries := []query.FetchEntry{{Queue: jobQueue, Partition: j.partition, MaxBytes: 1}}
-			got, err := r.h.b.Query.Fetch(r.h.ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
+			entries := []inspect.FetchEntry{{Queue: jobQueue, Partition: j.partition, MaxBytes: 1}}
+			got, err := r.h.b.Query.Fetch(r.h.ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
 			r.must(err)
 			starts[j.partition] = got[0].LogStart
 		}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/job"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
@@ -274,7 +274,7 @@ func (r *jobRun) drain() {
 	}
 }
 
-func (r *jobRun) depth(g *jobGroup) *query.Depth {
+func (r *jobRun) depth(g *jobGroup) *inspect.Depth {
 	d, err := shortcut.Depth(r.h.ctx, r.h.b.Query, state.DefaultTenant, jobQueue, &g.name)
 	r.must(err)
 	return d

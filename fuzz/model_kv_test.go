@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/state"
 )
 
@@ -166,7 +165,7 @@ func (m *model) settleKV(c *mKVCall, got kv.Outcome) error {
 			}
 			want.row.version = res.Row.Version
 		}
-		if op.Namespace == lock.Namespace {
+		if op.Namespace == kv.LockNamespace {
 			want.row.value = res.Row.Value // the model has only the owner
 		}
 		if res.OK != want.ok || res.Reason != want.reason || !want.row.matches(&res.Row) {

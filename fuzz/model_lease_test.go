@@ -5,7 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/queue/deadletter"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 )
 
 // holders lists the group-partitions that hold this lease while it is live.
@@ -140,7 +140,7 @@ func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string
 	m.replayed = append(m.replayed, l.msg.payload)
 	msg := m.store(it, producer, now)
 	msg.payload, msg.headers, msg.trace = l.msg.payload, l.msg.headers, l.msg.trace
-	msg.headers = string(origin.Add([]byte(msg.headers), l.msg.id))
+	msg.headers = string(header.AddOriginalID([]byte(msg.headers), l.msg.id))
 	if g := l.q.groups[l.group]; g != nil && queue == l.q.name {
 		groupPartition{g, l.part}.life(l.msg.off).link(groupPartition{g, m.find(queue, part)}.life(msg.off), now)
 	}

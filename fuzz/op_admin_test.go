@@ -5,7 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
@@ -302,8 +302,8 @@ func (o deadLettersOp) run(h *harness) error {
 
 // learnID reads the id that the broker gave a message.
 func (h *harness) learnID(p *mPart, msg *mMsg) error {
-	out, err := h.b.Query.Fetch(h.ctx, query.FetchRequest{
-		Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: p.q.name, Partition: p.name, Offset: offset(msg.off), MaxBytes: 1}},
+	out, err := h.b.Query.Fetch(h.ctx, inspect.FetchRequest{
+		Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: p.q.name, Partition: p.name, Offset: offset(msg.off), MaxBytes: 1}},
 	})
 	if err != nil || len(out[0].Records) == 0 {
 		return fmt.Errorf("fetch offset %d: %v", msg.off, err)

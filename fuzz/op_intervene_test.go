@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
@@ -171,7 +171,7 @@ func (l groupPartition) count(from, end int) (n int64) {
 
 // storedNext returns the offset after the broker's cursor, or 0 if it has none.
 func (h *harness) storedNext(l groupPartition) (int, error) {
-	entries := []query.StoredPosition{{Queue: l.p.q.name, Partition: l.p.name}}
+	entries := []inspect.StoredPosition{{Queue: l.p.q.name, Partition: l.p.name}}
 	err := h.b.Query.ReadPositions(h.ctx, state.DefaultTenant, l.g.name, entries)
 	return int(entries[0].Offset), err
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/state"
 )
 
@@ -25,7 +24,7 @@ func (m *model) kvRequests(items []kvItem) (ops []kv.Op) {
 	for _, it := range items {
 		op := kv.Op{Kind: it.Kind, Namespace: kvSpace, Key: it.Key, Value: it.Value, TTLSeconds: it.TTL, Required: it.Required, Delta: "1"}
 		if it.Guard {
-			op.Namespace, op.Key = lock.Namespace, lock.Key(it.Key, 0)
+			op.Namespace, op.Key = kv.LockNamespace, kv.LockKey(it.Key, 0)
 		}
 		if it.Expect != "" {
 			op.Expect = ptr(m.version(mKey{op.Namespace, op.Key}, it.Expect))
@@ -52,22 +51,22 @@ func (o kvOp) run(h *harness) error {
 
 // lockOp is one operation on a lock. Token is a reference for model.version.
 type lockOp struct {
-	Kind               lock.Kind
+	Kind               kv.LockKind
 	Name, Owner, Token string
 	TTL, Limit, Slot   int64
 }
 
-func (o lockOp) key(slot int64) mKey { return mKey{lock.Namespace, lock.Key(o.Name, slot)} }
+func (o lockOp) key(slot int64) mKey { return mKey{kv.LockNamespace, kv.LockKey(o.Name, slot)} }
 
 func (o lockOp) owns(permit mRow) bool { return o.Owner != "" && o.Owner == permit.owner }
 
 func (o lockOp) run(h *harness) error {
 	m := h.m
-	req := lock.Op{Kind: o.Kind, Name: o.Name, TTLSeconds: o.TTL, Limit: o.Limit, Slot: o.Slot, Token: m.version(o.key(o.Slot), o.Token)}
+	req := kv.LockOp{Kind: o.Kind, Name: o.Name, TTLSeconds: o.TTL, Limit: o.Limit, Slot: o.Slot, Token: m.version(o.key(o.Slot), o.Token)}
 	if o.Owner != "" {
 		req.Owner = &o.Owner
 	}
-	results, err := h.b.Locks.Run(h.ctx, state.DefaultTenant, []lock.Op{req})
+	results, err := h.b.Locks.Run(h.ctx, state.DefaultTenant, []kv.LockOp{req})
 	if err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
@@ -75,48 +74,48 @@ func (o lockOp) run(h *harness) error {
 	if got.OK != want.OK || got.Already != want.Already || got.Slot != want.Slot || want.Already && got.Token != want.Token {
 		return fmt.Errorf("%s: %+v, want %+v", o.Kind, got, want)
 	}
-	if want.OK && !want.Already && o.Kind != lock.Release {
+	if want.OK && !want.Already && o.Kind != kv.LockRelease {
 		return m.settleVersion(o.key(want.Slot), got.Token)
 	}
 	return nil
 }
 
 // decide applies the operation to the model. A slot has one permit, so it never has two holders.
-func (o lockOp) decide(m *model, token int64) lock.Result {
+func (o lockOp) decide(m *model, token int64) kv.LockResult {
 	now := m.timestamp()
-	if o.Kind == lock.Acquire {
+	if o.Kind == kv.LockAcquire {
 		return o.acquire(m, now)
 	}
 	switch held := m.rows.live(o.key(o.Slot), now); {
-	case o.Kind == lock.Renew && (held.version == token || o.owns(held)):
+	case o.Kind == kv.LockRenew && (held.version == token || o.owns(held)):
 		m.rows[o.key(o.Slot)] = &mRow{owner: held.owner, expires: expiry(now, o.TTL)}
-	case o.Kind == lock.Release && held.version == token:
+	case o.Kind == kv.LockRelease && held.version == token:
 		delete(m.rows, o.key(o.Slot))
 	default:
-		return lock.Result{Slot: o.Slot}
+		return kv.LockResult{Slot: o.Slot}
 	}
-	return lock.Result{OK: true, Slot: o.Slot}
+	return kv.LockResult{OK: true, Slot: o.Slot}
 }
 
-func (o lockOp) acquire(m *model, now int64) lock.Result {
+func (o lockOp) acquire(m *model, now int64) kv.LockResult {
 	for slot := range o.Limit {
 		if held := m.rows.live(o.key(slot), now); o.owns(held) {
-			return lock.Result{OK: true, Already: true, Slot: slot, Token: held.version}
+			return kv.LockResult{OK: true, Already: true, Slot: slot, Token: held.version}
 		}
 	}
 	for slot := range o.Limit {
 		if m.rows.live(o.key(slot), now).version == 0 {
 			m.rows[o.key(slot)] = &mRow{owner: o.Owner, expires: expiry(now, o.TTL)}
-			return lock.Result{OK: true, Slot: slot}
+			return kv.LockResult{OK: true, Slot: slot}
 		}
 	}
-	return lock.Result{}
+	return kv.LockResult{}
 }
 
 // verifyRows compares the live rows and permits.
 func (h *harness) verifyRows() error {
 	var got []state.Row
-	for _, space := range []string{kvSpace, lock.Namespace} {
+	for _, space := range []string{kvSpace, kv.LockNamespace} {
 		page, _, err := h.b.KV.List(h.ctx, state.DefaultTenant, kv.Listing{Namespace: space, Limit: 1000})
 		if err != nil {
 			return err
@@ -128,7 +127,7 @@ func (h *harness) verifyRows() error {
 		return fmt.Errorf("rows %+v, want %v", got, live)
 	}
 	for i, k := range live {
-		if k.space == lock.Namespace {
+		if k.space == kv.LockNamespace {
 			got[i].Value = "" // the model has only the owner
 		}
 		if want := h.m.rows[k]; (mKey{got[i].Space, got[i].Name}) != k || !want.matches(&got[i]) {

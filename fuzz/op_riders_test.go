@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -85,9 +85,9 @@ func (m *model) setPosition(pos consume.Position, partsBefore int) {
 
 // verifyPositions compares the metadata of a group's cursors. verifyDepth covers their offsets.
 func (h *harness) verifyPositions(g *mGroup) error {
-	entries := make([]query.StoredPosition, len(g.q.order))
+	entries := make([]inspect.StoredPosition, len(g.q.order))
 	for i, p := range g.q.order {
-		entries[i] = query.StoredPosition{Queue: g.q.name, Partition: p.name}
+		entries[i] = inspect.StoredPosition{Queue: g.q.name, Partition: p.name}
 	}
 	if err := h.b.Query.ReadPositions(h.ctx, state.DefaultTenant, g.name, entries); err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 )
 
@@ -98,14 +98,14 @@ func (p *sqsPlay) followMoves() error {
 // storeMoved adds messages to the source as new ones. Only their ids are taken from the broker.
 func (p *sqsPlay) storeMoved(moved []*sqsMessage) error {
 	q, now := p.source, p.now.Load()
-	newest := query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &q.name, Limit: len(moved)}
+	newest := inspect.MessagesQuery{Tenant: state.DefaultTenant, Queue: &q.name, Limit: len(moved)}
 	page, err := p.b.Query.Messages(context.Background(), newest)
 	if err != nil {
 		return err
 	}
 	slices.Reverse(page.Messages)
 	for _, old := range moved {
-		i := slices.IndexFunc(page.Messages, func(m query.Message) bool {
+		i := slices.IndexFunc(page.Messages, func(m inspect.Message) bool {
 			return string(m.Payload) == `"`+old.body+`"` && strings.HasPrefix(m.Partition, old.group)
 		})
 		if i < 0 || page.Messages[i].ID.String() == old.id {

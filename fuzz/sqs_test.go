@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -281,12 +281,12 @@ func (p *sqsPlay) followRedrives(q *sqsQueue, spent []*sqsMessage) error {
 	if len(spent) == 0 {
 		return nil
 	}
-	page, err := p.b.Query.Messages(context.Background(), query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &q.deadLetters.name, Limit: 1000})
+	page, err := p.b.Query.Messages(context.Background(), inspect.MessagesQuery{Tenant: state.DefaultTenant, Queue: &q.deadLetters.name, Limit: 1000})
 	if err != nil {
 		return err
 	}
 	for _, m := range spent {
-		if slices.ContainsFunc(page.Messages, func(moved query.Message) bool { return moved.ID.String() == m.id }) {
+		if slices.ContainsFunc(page.Messages, func(moved inspect.Message) bool { return moved.ID.String() == m.id }) {
 			p.note("redriven: %s", m.body)
 			q.redrive(m)
 		}

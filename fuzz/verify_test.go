@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/state"
@@ -87,7 +87,7 @@ func (h *harness) verifyQueue(q *mQueue) error {
 }
 
 // counts measures a partition for all of its groups together (docs/rules/rules.md, S5).
-func (m *model) counts(p *mPart) (c query.MessageCounts) {
+func (m *model) counts(p *mPart) (c inspect.MessageCounts) {
 	groups := m.poppedGroups(p.q)
 	pending, leased := map[int]bool{}, map[int]bool{}
 	behind := 0
@@ -124,12 +124,12 @@ func (m *model) counts(p *mPart) (c query.MessageCounts) {
 	return c
 }
 
-func (h *harness) depth(g *mGroup) (map[string]query.DepthRow, *query.Depth, error) {
+func (h *harness) depth(g *mGroup) (map[string]inspect.DepthRow, *inspect.Depth, error) {
 	d, err := shortcut.Depth(h.ctx, h.b.Query, state.DefaultTenant, g.q.name, &g.name)
 	if err != nil {
 		return nil, nil, err
 	}
-	rows := map[string]query.DepthRow{}
+	rows := map[string]inspect.DepthRow{}
 	for _, r := range d.Partitions {
 		rows[r.Partition] = r
 	}
@@ -147,7 +147,7 @@ func (h *harness) verifyDepth(g *mGroup) error {
 	for _, p := range g.q.order {
 		l, r := groupPartition{g, p}, g.cursor(p)
 		next, live := l.next(r), r.live(h.m.clock())
-		want := query.DepthRow{Partition: p.name, Pending: l.count(next, p.end())}
+		want := inspect.DepthRow{Partition: p.name, Pending: l.count(next, p.end())}
 		if live {
 			want.Processing = l.count(next, r.batchEnd+1)
 		}
@@ -216,8 +216,8 @@ func (h *harness) verifyLog() error {
 	for _, name := range h.m.names() {
 		for _, p := range h.m.queues[name].order {
 			for off := p.start; off < p.end(); {
-				out, err := h.b.Query.Fetch(h.ctx, query.FetchRequest{
-					Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: name, Partition: p.name, Offset: offset(off), MaxBytes: 1 << 20}},
+				out, err := h.b.Query.Fetch(h.ctx, inspect.FetchRequest{
+					Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: name, Partition: p.name, Offset: offset(off), MaxBytes: 1 << 20}},
 				})
 				if err != nil {
 					return err

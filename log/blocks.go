@@ -2,9 +2,8 @@ package log
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
-
-	"queend/internal/platform"
 )
 
 // blockBuffer writes entries with direct I/O, to one file at a time and to each from its start.
@@ -19,7 +18,7 @@ type blockBuffer struct {
 const blockBytes = 4 << 10
 
 func newBlockBuffer() (*blockBuffer, error) {
-	page, release, err := platform.DirectBuffer()
+	page, release, err := directBuffer()
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +40,7 @@ func (b *blockBuffer) write(f *os.File, group []byte, at int64) (end int64, err 
 	n += binary.PutUvarint(b.page[n:], uint64(len(group)))
 	for ; n+len(group) >= len(b.page); n, at = 0, at+int64(len(b.page)) {
 		group = group[copy(b.page[n:], group):]
-		if err := platform.WriteDirect(f, b.page, at); err != nil {
+		if err := writeDirect(f, b.page, at); err != nil {
 			return 0, err
 		}
 	}
@@ -49,9 +48,12 @@ func (b *blockBuffer) write(f *os.File, group []byte, at int64) (end int64, err 
 	last := n - n%blockBytes
 	blocks := b.page[:last+blockBytes]
 	clear(blocks[n:])
-	if err := platform.WriteDirect(f, blocks, at); err != nil {
+	if err := writeDirect(f, blocks, at); err != nil {
 		return 0, err
 	}
 	copy(b.page, blocks[last:n])
 	return at + int64(len(blocks)), nil
 }
+
+// errNoDirect means that the operating system or the file system cannot do direct I/O.
+var errNoDirect = errors.New("direct I/O is not supported")

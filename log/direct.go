@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"queend/internal/platform"
 )
 
 // directWriter is the segmentWriter that overwrites preallocated files (see spares.go) with direct
@@ -57,7 +55,7 @@ func (w *directWriter) sync() error {
 	if err := w.files.step("sync", w.path); err != nil {
 		return err
 	}
-	if err := platform.SyncData(w.file); err != nil {
+	if err := SyncData(w.file); err != nil {
 		return fmt.Errorf("sync %s: %w", w.path, err)
 	}
 	return nil
@@ -109,7 +107,7 @@ func (w *directWriter) begin() error {
 	} else if w.file, err = os.OpenFile(w.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm); err != nil {
 		return err
 	}
-	if err := platform.SetDirect(w.file); err != nil {
+	if err := setDirect(w.file); err != nil {
 		return err
 	}
 	return w.files.syncOpenDir(w.dir)

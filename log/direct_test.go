@@ -7,8 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-
-	"queend/internal/platform"
 )
 
 // Entries overwrite old bytes and end before, at and after block and page boundaries.
@@ -26,7 +24,7 @@ func TestWholeBlocksKeepWhatWasWrittenAndEndWithAZero(t *testing.T) {
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		must(t, err)
 		defer f.Close()
-		must(t, platform.SetDirect(f))
+		must(t, setDirect(f))
 		var want []byte
 		for i, size := range sizes {
 			entry := make([]byte, size)

@@ -28,7 +28,6 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/platform"
 )
 
 // SyncMode says when a record counts as durable.
@@ -266,7 +265,7 @@ func (l *Log) start(b *boot) error {
 func (l *Log) startWriter(b *boot) error {
 	var err error
 	l.writer, err = b.newGeneration(l)
-	if l.blocks == nil || !errors.Is(err, platform.ErrNoDirect) {
+	if l.blocks == nil || !errors.Is(err, errNoDirect) {
 		return err
 	}
 	if err := b.removeLeftovers(); err != nil {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"queend/internal/platform"
 )
 
 // spares is the direct writer's pool of preallocated files. A spare has the size of a segment and
@@ -160,7 +158,7 @@ func (s *spares) make(quit <-chan struct{}) error {
 			break
 		}
 		if (at+sparePages)%spareChunk == 0 || at+sparePages >= s.size {
-			err = platform.SyncData(f)
+			err = SyncData(f)
 		}
 		select {
 		case <-quit:

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/tidwall/wal"
-
-	"queend/internal/platform"
 )
 
 func TestAutoIsDirectOnlyWhenEveryCommitIsSynced(t *testing.T) {
@@ -27,7 +25,7 @@ func TestAutoIsDirectOnlyWhenEveryCommitIsSynced(t *testing.T) {
 
 // withoutDirectIO makes the first write fail as it does on a file system without direct I/O.
 func (d *disk) withoutDirectIO() {
-	refusal := platform.ErrNoDirect
+	refusal := errNoDirect
 	d.c.hook = func(step, _ string) (err error) {
 		if step == "write" {
 			err, refusal = refusal, nil

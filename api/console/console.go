@@ -15,7 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/etag"
+	"queend/api/internal/httpx"
 )
 
 //go:embed static
@@ -87,7 +87,7 @@ func (s site) serve(ctx *fasthttp.RequestCtx) bool {
 	h.Set("Cache-Control", "no-cache") // the names stay the same when the broker is upgraded
 	h.Set("ETag", f.etag)
 	h.Add("Vary", "Accept-Encoding")
-	if status := etag.Of(&ctx.Request.Header).Check(f.etag); status != 0 {
+	if status := httpx.ETagOf(&ctx.Request.Header).Check(f.etag); status != 0 {
 		ctx.SetStatusCode(status)
 		return true
 	}

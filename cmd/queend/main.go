@@ -5,13 +5,13 @@ import (
 	"os"
 
 	"queend/internal/cli"
-	"queend/internal/cli/build"
+	"queend/internal/server"
 )
 
 // version is set for releases with -ldflags "-X main.version=...".
 var version string
 
 func main() {
-	build.Version = build.Identify(version)
+	server.Version = server.IdentifyBuild(version)
 	os.Exit(cli.Run(os.Args[1:], os.Environ(), os.Stdout, os.Stderr))
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/state"
 	"queend/test/harness"
 	"queend/test/shortcut"
@@ -15,10 +15,10 @@ import (
 
 func (r *rig) audit(action string) {
 	r.Helper()
-	r.must(r.b.Telemetry.RecordAudit(r.Context(), state.DefaultTenant, telemetry.AuditEntry{Action: action, Details: []byte("{}")}))
+	r.must(r.b.Telemetry.RecordAudit(r.Context(), state.DefaultTenant, inspect.AuditEntry{Action: action, Details: []byte("{}")}))
 }
 
-func (r *rig) audited(q telemetry.AuditQuery) []telemetry.AuditEntry {
+func (r *rig) audited(q inspect.AuditQuery) []inspect.AuditEntry {
 	r.Helper()
 	q.Tenant, q.Limit = state.DefaultTenant, 10
 	page, err := r.b.Telemetry.Audit(r.Context(), q)
@@ -33,17 +33,17 @@ func TestTheAuditTrailKeepsItsNewestEntriesWhateverTheirAge(t *testing.T) {
 	})
 	r.audit("rare")
 	r.audit("rare")
-	for range telemetry.AuditEntriesKept - 1 {
+	for range inspect.AuditEntriesKept - 1 {
 		r.audit("common")
 	}
 	r.reopen()
 	r.pass(400 * state.Day)
 	r.must(r.b.Maintain())
-	if got := r.audited(telemetry.AuditQuery{Action: "rare"}); len(got) != 1 || got[0].Number != 2 {
+	if got := r.audited(inspect.AuditQuery{Action: "rare"}); len(got) != 1 || got[0].Number != 2 {
 		t.Errorf("%+v, want only the second entry", got)
 	}
 	r.audit("new")
-	if got := r.audited(telemetry.AuditQuery{}); got[0].Action != "new" || got[1].Number != telemetry.AuditEntriesKept+1 {
+	if got := r.audited(inspect.AuditQuery{}); got[0].Action != "new" || got[1].Number != inspect.AuditEntriesKept+1 {
 		t.Errorf("%+v", got)
 	}
 	queues, err := shortcut.Queues(r.Context(), r.b.Query, state.DefaultTenant)
@@ -63,9 +63,9 @@ func TestAnAuditEntryIsWrittenWhenPushesAreNot(t *testing.T) {
 	if full, _ := r.b.Engine.DiskFull(); !full {
 		t.Fatal("the disk is not full")
 	}
-	entry := telemetry.AuditEntry{Action: "x", Subject: new("ops\nlevel=ERROR"), Group: new(strings.Repeat("€", 1000)), Details: []byte("{}")}
+	entry := inspect.AuditEntry{Action: "x", Subject: new("ops\nlevel=ERROR"), Group: new(strings.Repeat("€", 1000)), Details: []byte("{}")}
 	r.must(r.b.Telemetry.RecordAudit(r.Context(), state.DefaultTenant, entry))
-	if got := r.audited(telemetry.AuditQuery{}); len(got) != 1 || *got[0].Group != strings.Repeat("€", 170) || got[0].Queue != nil {
+	if got := r.audited(inspect.AuditQuery{}); len(got) != 1 || *got[0].Group != strings.Repeat("€", 170) || got[0].Queue != nil {
 		t.Errorf("%+v", got)
 	}
 	if !strings.Contains(logged.String(), `msg=audit action=x address="" request="" subject="ops\nlevel=ERROR" group=€`) {

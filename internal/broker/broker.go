@@ -1,33 +1,24 @@
 package broker
 
 import (
-	"queend/internal/backup/keycheck"
-	"queend/internal/backup/offload"
+	"queend/internal/backup"
+	"queend/internal/backup/fsck"
 	"queend/internal/backup/restore"
-	"queend/internal/backup/ship"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/ephemeral"
 	"queend/internal/inspect"
-	"queend/internal/inspect/query"
-	"queend/internal/inspect/telemetry"
 	"queend/internal/inspect/traffic"
 	"queend/internal/job"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/admin"
-	"queend/internal/queue/capacity"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/erase"
-	"queend/internal/queue/loss"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/redrive"
 	"queend/internal/queue/retention"
-	"queend/internal/queue/spread"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 	"queend/internal/stream"
 	"queend/internal/timer"
 )
@@ -39,27 +30,27 @@ type Broker struct {
 	Store       *store.Store
 	Traffic     *traffic.Recorder
 	delivery    *delivery.Dispatcher
-	Losses      *loss.Counter
+	Losses      *retention.LossCounter
 	retention   *retention.Service
-	capacity    *capacity.Service
-	spread      *spread.Service
+	capacity    *retention.Capacity
+	spread      *produce.Pools
 	Producer    *produce.Service
 	DeadLetters *deadletter.Service
 	Consumer    *consume.Service
-	Redrives    *redrive.Service
+	Redrives    *deadletter.Redriver
 	KV          *kv.Service
-	Locks       *lock.Service
+	Locks       *kv.Locks
 	Timers      *timer.Service
 	Jobs        *job.Service
 	Streams     *stream.Service
 	ephemeral   any // see ephemeralOf
-	Query       *query.Service
+	Query       *inspect.Queries
 	Inspect     *inspect.Service
 	Admin       *admin.Service
-	Telemetry   *telemetry.Service
-	Shipper     *ship.Service
-	keys        *keycheck.Service
-	Offloader   *offload.Service
+	Telemetry   *inspect.Telemetry
+	Shipper     *backup.Shipper
+	keys        *fsck.KeyChecker
+	Offloader   *backup.Offloader
 	Eraser      *erase.Service
 }
 
@@ -80,35 +71,35 @@ func newBroker(cfg engine.Config, replica *engine.Replica) (*Broker, error) {
 	e.Replica = replica
 	b := &Broker{Engine: e}
 	b.Store = store.New(e, dir)
-	scanner := scan.New(e, b.Store)
+	scanner := store.NewScanner(e, b.Store)
 	b.Traffic = traffic.New(e)
 	b.delivery = delivery.New(e)
-	b.Losses = loss.New(e)
+	b.Losses = retention.NewLossCounter(e)
 	b.retention = retention.New(e, b.Store, b.Losses)
-	b.capacity = capacity.New(e, b.Store, b.delivery, b.Losses)
-	b.spread = spread.New(e)
+	b.capacity = retention.NewCapacity(e, b.Store, b.delivery, b.Losses)
+	b.spread = produce.NewPools(e)
 	b.Producer = produce.New(e, b.Store, b.Traffic, b.capacity, b.spread)
 	b.DeadLetters = deadletter.New(e, b.Store, scanner, b.Producer)
 	b.capacity.FileExpired = b.DeadLetters.FileExpiredJob
 	b.Consumer = consume.New(e, b.Store, b.Traffic, b.delivery, b.Producer, b.DeadLetters)
-	b.Redrives = redrive.New(e, b.Store, scanner, b.Producer, b.DeadLetters)
+	b.Redrives = deadletter.NewRedriver(e, b.Store, scanner, b.Producer, b.DeadLetters)
 	b.KV = kv.New(e)
-	b.Locks = lock.New(e, b.KV)
+	b.Locks = kv.NewLocks(e, b.KV)
 	b.Timers = timer.New(e, b.Store, b.Producer, b.DeadLetters)
 	b.Jobs = job.New(e, b.Store, scanner, b.delivery, b.Producer, b.DeadLetters, b.Timers)
 	b.Streams = stream.New(e, b.KV, b.Consumer)
 	b.ephemeral = ephemeral.New(e, b.KV)
-	b.Query = query.New(e, b.Store, scanner, b.Traffic, b.delivery, b.DeadLetters, b.Jobs)
+	b.Query = inspect.NewQueries(e, b.Store, scanner, b.Traffic, b.delivery, b.DeadLetters, b.Jobs)
 	b.Inspect = inspect.New(e, b.Store, scanner, b.Traffic, b.delivery, b.capacity, b.Losses)
 	b.Admin = admin.New(e, b.Store, scanner, b.delivery, b.Producer, b.DeadLetters)
-	b.Telemetry = telemetry.New(e, b.Store, scanner, b.Traffic, b.delivery, b.Producer, b.Admin)
-	b.Shipper = ship.New(e, b.Store)
+	b.Telemetry = inspect.NewTelemetry(e, b.Store, scanner, b.Traffic, b.delivery, b.Producer, b.Admin)
+	b.Shipper = backup.NewShipper(e, b.Store)
 	if cfg.Objects.RestoreIfEmpty {
 		b.Shipper.FindRivals = new(restore.Rivals).Find
 	}
 	b.Store.CheckBucketWith(b.Shipper.CheckBucket)
-	b.keys = keycheck.New(e, b.Store)
-	b.Offloader = offload.New(e, b.Store, b.Shipper)
+	b.keys = fsck.NewKeyChecker(e, b.Store)
+	b.Offloader = backup.NewOffloader(e, b.Store, b.Shipper)
 	b.Eraser = erase.New(e, erase.Parts{
 		Store: b.Store, DeadLetters: b.DeadLetters, Timers: b.Timers, Admin: b.Admin,
 		Shipper: b.Shipper, Offloader: b.Offloader,

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/queue/admin"
 	"queend/internal/store"
 )
@@ -49,10 +49,10 @@ func (r *Replica) ShipSoon() { r.Shipper.ShipSoon() }
 func (r *Replica) CheckSoon() { r.Shipper.CheckSoon() }
 
 // BackupSummary returns what a leader tells its followers besides Shipped. It may be called at any time.
-func (r *Replica) BackupSummary() ship.Summary { return r.Shipper.Summary() }
+func (r *Replica) BackupSummary() backup.Summary { return r.Shipper.Summary() }
 
 // SetBackupSummary gives a follower the leader's value of BackupSummary. It may be called at any time.
-func (r *Replica) SetBackupSummary(s ship.Summary) { r.Shipper.Follow(s) }
+func (r *Replica) SetBackupSummary(s backup.Summary) { r.Shipper.Follow(s) }
 
 // Committed returns the last record that a majority has. It may be called at any time.
 func (r *Replica) Committed() queend.LSN { return r.Engine.Log.Durable() }

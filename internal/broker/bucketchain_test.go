@@ -19,8 +19,8 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
-	"queend/internal/backup/ship"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
@@ -390,7 +390,7 @@ func TestOS36_ABrokerWithOtherDataDoesNotForkTheBackup(t *testing.T) {
 	other.push("b")
 	assert.ErrorContains(t, other.tryWork(state.Second), "a prefix of its own")
 	assert.Equal(t, other.b.Shipper.Status().PassedOver, m.timeline)
-	assert.ErrorIs(t, other.stop(), ship.ErrNotBackedUp)
+	assert.ErrorIs(t, other.stop(), backup.ErrNotBackedUp)
 	r.wantNewest(m)
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
-	"queend/internal/backup/ship"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
 	"queend/test/faultystore"
@@ -54,7 +54,7 @@ func TestOS32_ABrokerThatHasLostItsBucketSettingDoesNotStart(t *testing.T) {
 	r.close()
 	r.cfg.Objects = engine.ObjectConfig{}
 	_, err = Open(r.cfg)
-	assert.ErrorIs(t, err, ship.ErrWrongBucket)
+	assert.ErrorIs(t, err, backup.ErrWrongBucket)
 	assert.ErrorContains(t, err, "QUEEN_OBJECT_URL=off")
 	r.cfg.Objects.Off = true
 	r.open()

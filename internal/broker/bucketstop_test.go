@@ -12,7 +12,7 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/engine"
 	"queend/test/faultystore"
 )
@@ -60,7 +60,7 @@ func TestAStopSaysWhatItCouldNotMendOS8(t *testing.T) {
 			}
 			r.fail(func(c faultystore.Call) bool { return c.Op == faultystore.Put })
 			err := r.stop()
-			assert.ErrorIs(t, err, ship.ErrNotBackedUp)
+			assert.ErrorIs(t, err, backup.ErrNotBackedUp)
 			assert.ErrorContains(t, err, want)
 		})
 	}
@@ -71,7 +71,7 @@ func TestAStopFailsIfTheBucketLacksWritesOS8(t *testing.T) {
 	r.shipped("a")
 	r.fail(everyCall)
 	r.push("b")
-	assert.ErrorIs(t, r.stop(), ship.ErrNotBackedUp)
+	assert.ErrorIs(t, r.stop(), backup.ErrNotBackedUp)
 	r.fail(nil)
 	r.open()
 	r.push("c")
@@ -84,7 +84,7 @@ func TestTheLoserOfAForkDoesNotStopWellOS8(t *testing.T) {
 	r.shipped("a")
 	r.startOn(copyDir(t, r.cfg.Dir)).shipped("b")
 	r.push("c")
-	assert.ErrorIs(t, r.stop(), ship.ErrNotBackedUp)
+	assert.ErrorIs(t, r.stop(), backup.ErrNotBackedUp)
 }
 
 func TestAStopWhoseCheckTakesTooLongDoesNotWarnOS8(t *testing.T) {

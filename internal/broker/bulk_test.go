@@ -11,15 +11,13 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
-	"queend/internal/queue/grouping"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 	"queend/test/harness"
 	"queend/test/shortcut"
 )
@@ -51,7 +49,7 @@ func TestGroupsKeepTheOrderOfTheirElements(t *testing.T) {
 			want = append(want, int32(i))
 		}
 		slices.SortStableFunc(want, func(x, y int32) int { return slices.Index(keys, keys[x]) - slices.Index(keys, keys[y]) })
-		for left := grouping.By(len(keys), func(i int) int { return keys[i] }); len(left.Order) > 0; {
+		for left := produce.GroupBy(len(keys), func(i int) int { return keys[i] }); len(left.Order) > 0; {
 			part, weight := left.Take(3, 10, func(int32) int { return 1 })
 			single := keys[part[0]] == keys[part[len(part)-1]]
 			if weight != len(part) || weight > 10 && !single || len(got) > 0 && keys[got[len(got)-1]] == keys[part[0]] {
@@ -277,23 +275,23 @@ func TestConfigureEndsVeryManyDelaysInSeveralRecords(t *testing.T) {
 }
 
 func TestPagesOfTracesFollowEachOther(t *testing.T) {
-	const n = 3*telemetry.TraceSearchStep + 1
+	const n = 3*inspect.TraceSearchStep + 1
 	r, ctx := newRig(t), context.Background()
 	var all []string
 	for i := range n {
 		all = append(all, fmt.Sprint(i))
-		_, err := r.b.Telemetry.RecordTrace(ctx, state.DefaultTenant, telemetry.TraceEntry{PartitionID: "p", TxnID: "t", Data: []byte(all[i])})
+		_, err := r.b.Telemetry.RecordTrace(ctx, state.DefaultTenant, inspect.TraceEntry{PartitionID: "p", TxnID: "t", Data: []byte(all[i])})
 		if r.must(err); i == n/2 {
 			r.flushed()
 		}
 	}
-	for _, page := range []scan.Page{{}, {Limit: 1}, {Offset: 3, Limit: 20}, {Offset: 2 * telemetry.TraceSearchStep}, {Offset: n, Limit: 5}} {
+	for _, page := range []store.Page{{}, {Limit: 1}, {Offset: 3, Limit: 20}, {Offset: 2 * inspect.TraceSearchStep}, {Offset: n, Limit: 5}} {
 		var got []string
-		r.must(r.b.Telemetry.ScanTraces(ctx, state.DefaultTenant, "p", "t", page, func(tr *telemetry.Trace) error {
+		r.must(r.b.Telemetry.ScanTraces(ctx, state.DefaultTenant, "p", "t", page, func(tr *inspect.Trace) error {
 			got = append(got, string(tr.Data))
 			return nil
 		}))
-		if !slices.Equal(got, scan.Within(all, page)) {
+		if !slices.Equal(got, store.Within(all, page)) {
 			t.Errorf("%+v: %v", page, got)
 		}
 	}

@@ -18,7 +18,6 @@ import (
 
 	"queend"
 	"queend/index"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/codec"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
@@ -64,12 +63,12 @@ func (h checkpointDir) put(t testing.TB, name string, file []byte) (path string)
 // or a state that a broker can run on.
 func (h checkpointDir) load(t testing.TB, file []byte) error {
 	name := "00000000000000000001.base"
-	if len(file) >= checkpoint.HeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
+	if len(file) >= datadir.CheckpointHeaderSize && binary.LittleEndian.Uint64(file[chainPrev:]) != 0 {
 		name = "00000000000000000002.delta"
 		defer os.Remove(h.put(t, "00000000000000000001.base", h.base)) //nolint:errcheck // in a temporary directory
 	}
 	defer os.Remove(h.put(t, name, file)) //nolint:errcheck // in a temporary directory
-	found, err := checkpoint.FindChains(h.dir.Checkpoints())
+	found, err := datadir.FindChains(h.dir.Checkpoints())
 	if err != nil {
 		return err
 	}
@@ -96,7 +95,7 @@ func (h checkpointDir) load(t testing.TB, file []byte) error {
 // it the first base or its delta. It skips frames that claim more than a MiB, which would slow the
 // fuzzer.
 func fixChecksums(file []byte) {
-	if len(file) < checkpoint.HeaderSize {
+	if len(file) < datadir.CheckpointHeaderSize {
 		return
 	}
 	sum := func(b []byte) {
@@ -109,25 +108,25 @@ func fixChecksums(file []byte) {
 	}
 	binary.LittleEndian.PutUint64(file[12:], serial)
 	binary.LittleEndian.PutUint64(file[20:], 1)
-	sum(file[:checkpoint.HeaderSize])
-	pos, frames := checkpoint.HeaderSize, uint32(0)
-	for len(file)-pos >= checkpoint.FrameHeaderSize {
+	sum(file[:datadir.CheckpointHeaderSize])
+	pos, frames := datadir.CheckpointHeaderSize, uint32(0)
+	for len(file)-pos >= datadir.CheckpointFrameHeaderSize {
 		b := file[pos:]
 		stored := binary.LittleEndian.Uint32(b)
 		if stored == 0 {
-			if len(b) >= checkpoint.TrailerSize {
+			if len(b) >= datadir.CheckpointTrailerSize {
 				binary.LittleEndian.PutUint32(b[4:], frames)
 				binary.LittleEndian.PutUint64(b[16:], uint64(len(file)))
-				sum(b[:checkpoint.TrailerSize])
+				sum(b[:datadir.CheckpointTrailerSize])
 			}
 			return
 		}
-		if uint64(stored) > uint64(len(b)-checkpoint.FrameHeaderSize) || binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
+		if uint64(stored) > uint64(len(b)-datadir.CheckpointFrameHeaderSize) || binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
 			return
 		}
-		data := b[checkpoint.FrameHeaderSize : checkpoint.FrameHeaderSize+stored]
+		data := b[datadir.CheckpointFrameHeaderSize : datadir.CheckpointFrameHeaderSize+stored]
 		binary.LittleEndian.PutUint32(b[8:], frameSum(serial, frames, b[:8], data))
-		pos += checkpoint.FrameHeaderSize + int(stored)
+		pos += datadir.CheckpointFrameHeaderSize + int(stored)
 		frames++
 	}
 }
@@ -148,12 +147,12 @@ func FuzzCheckpointFile(f *testing.F) {
 
 // chainFileOf is the base checkpoint with these entries, in one frame.
 func chainFileOf(entries []byte) []byte {
-	file := append([]byte(checkpoint.Magic), 1, 0, 0, 0) // version 1
-	file = append(file, make([]byte, checkpoint.HeaderSize-len(file))...)
+	file := append([]byte(datadir.CheckpointMagic), 1, 0, 0, 0) // version 1
+	file = append(file, make([]byte, datadir.CheckpointHeaderSize-len(file))...)
 	stored := chainEncoder().EncodeAll(entries, nil)
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(stored)))
 	file = binary.LittleEndian.AppendUint32(file, uint32(len(entries)))
-	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, checkpoint.TrailerSize))
+	file = slices.Concat(file, make([]byte, 4), stored, make([]byte, datadir.CheckpointTrailerSize))
 	fixChecksums(file)
 	return file
 }
@@ -191,7 +190,7 @@ func FuzzCheckpointEntries(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		entries = cutEntries(entries)
-		if len(entries) == 0 || len(entries) > checkpoint.FrameBytes {
+		if len(entries) == 0 || len(entries) > datadir.CheckpointFrameBytes {
 			return
 		}
 		file := chainFileOf(entries)

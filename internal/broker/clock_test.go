@@ -15,9 +15,8 @@ import (
 	"gotest.tools/v3/assert/cmp"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -99,7 +98,7 @@ func eachStep(t *testing.T, test func(c *clockRig, step func())) {
 }
 
 func (c *clockRig) acquires(owner string) bool {
-	got, err := c.b.Locks.Run(c.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Acquire, Name: "l", Owner: &owner, TTLSeconds: 600, Limit: 1}})
+	got, err := c.b.Locks.Run(c.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "l", Owner: &owner, TTLSeconds: 600, Limit: 1}})
 	c.must(err)
 	return got[0].OK
 }
@@ -116,7 +115,7 @@ func (c *clockRig) createdAt(partition, id string) int64 {
 }
 
 func (c *clockRig) storedTimes(partition string) (times []int64) {
-	for _, m := range c.fetch(0, query.FetchEntry{Queue: "q", Partition: partition, MaxBytes: 1 << 20})[0].Records {
+	for _, m := range c.fetch(0, inspect.FetchEntry{Queue: "q", Partition: partition, MaxBytes: 1 << 20})[0].Records {
 		times = append(times, m.Time)
 	}
 	return times

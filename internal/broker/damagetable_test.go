@@ -17,7 +17,7 @@ import (
 	"queend/internal/backup/fsck"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/test/harness"
@@ -327,7 +327,7 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 // that its id stands for.
 func (c *damageCase) readable(b *Broker, p *state.Partition) bool {
 	for from := p.Start; from < p.End; {
-		out, err := b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{
+		out, err := b.Query.Fetch(context.Background(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
 			Queue: p.Queue.Name, Partition: p.Name, Offset: from, MaxBytes: 1 << 20,
 		}}})
 		if err != nil {

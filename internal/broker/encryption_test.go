@@ -12,10 +12,9 @@ import (
 	"testing"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/backup/keycheck"
 	"queend/internal/disk/encryption"
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
@@ -131,7 +130,7 @@ func TestAnOldKeyIsNeededUntilItsLastMessageIsGone(t *testing.T) {
 	r.push("old")
 	r.later(state.Hour)
 	r.wantKeysFit(true, 2, 1)
-	for _, name := range series("p", 2*keycheck.SamplePartitions) {
+	for _, name := range series("p", 2*fsck.SamplePartitions) {
 		r.pushTo("q", name, "x")
 	}
 	r.push("new")
@@ -209,7 +208,7 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 		r.pop(1).ack("a=failed:secret-first")
 		r.pop(1).ack("a=failed:secret-error")
 		part := r.part("p").UUID.String()
-		_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, telemetry.TraceEntry{
+		_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, inspect.TraceEntry{
 			PartitionID: part, TxnID: "a", Data: []byte(`"secret-data"`), EventType: "secret-type", Names: []string{"secret-name", ""},
 		})
 		r.must(err)
@@ -242,6 +241,6 @@ func TestErrorTextsAndTracesOfAnEncryptedQueueAreEncrypted(t *testing.T) {
 
 func TestATraceThatIsTooLargeIsRefused(t *testing.T) {
 	r := newRig(t, func(c *engine.Config) { c.EntryMaxBytes = 1000 })
-	_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, telemetry.TraceEntry{PartitionID: "p", TxnID: "a", Data: bytes.Repeat([]byte("1"), 1000)})
+	_, err := r.b.Telemetry.RecordTrace(r.Context(), state.DefaultTenant, inspect.TraceEntry{PartitionID: "p", TxnID: "a", Data: bytes.Repeat([]byte("1"), 1000)})
 	r.wantCode(err, engine.CodeBadRequest)
 }

@@ -14,7 +14,6 @@ import (
 	"queend"
 	"queend/index"
 	"queend/internal/backup/fsck"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -63,9 +62,9 @@ func (r *rig) newest() string {
 func (r *rig) rewriteRun(change func(*index.Run)) {
 	r.Helper()
 	s := state.New()
-	var info checkpoint.Info
+	var info datadir.CheckpointInfo
 	r.must(s.LoadCheckpoint(func(visit func([]byte) error) (err error) {
-		info, err = checkpoint.Read(r.newest(), visit)
+		info, err = datadir.ReadCheckpoint(r.newest(), visit)
 		return err
 	}))
 	s.EndLoad()
@@ -79,7 +78,7 @@ func (r *rig) rewriteRun(change func(*index.Run)) {
 	f, err := os.Create(r.newest())
 	r.must(err)
 	defer f.Close()
-	w, err := checkpoint.NewWriter(f, info.Header, func(int) {})
+	w, err := datadir.NewCheckpointWriter(f, info.CheckpointHeader, func(int) {})
 	r.must(err)
 	r.must(w.Add(entriesOf(s)))
 	r.must(w.Finish(info.Durable))
@@ -182,10 +181,10 @@ func moveField(t *testing.T, path string, at int, by uint64, resummed bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	whole := b[:checkpoint.HeaderSize]
+	whole := b[:datadir.CheckpointHeaderSize]
 	if at < 0 {
-		whole = b[len(b)-checkpoint.TrailerSize:]
-		at += checkpoint.TrailerSize
+		whole = b[len(b)-datadir.CheckpointTrailerSize:]
+		at += datadir.CheckpointTrailerSize
 	}
 	field := whole[at : at+8]
 	n := binary.LittleEndian.Uint64(field) + by

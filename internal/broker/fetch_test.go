@@ -5,23 +5,23 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 )
 
-func (r *rig) fetch(wait int64, entries ...query.FetchEntry) []query.Fetched {
+func (r *rig) fetch(wait int64, entries ...inspect.FetchEntry) []inspect.Fetched {
 	r.Helper()
 	for i := range entries {
 		if entries[i].MaxBytes == 0 {
 			entries[i].MaxBytes = 1 << 20
 		}
 	}
-	out, err := r.b.Query.Fetch(background, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries, MaxWaitMS: wait})
+	out, err := r.b.Query.Fetch(background, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries, MaxWaitMS: wait})
 	r.must(err)
 	return out
 }
 
-func idsOf(f *query.Fetched) string {
+func idsOf(f *inspect.Fetched) string {
 	out := ""
 	for i := range f.Records {
 		out += fmt.Sprintf("%d:%s ", f.Records[i].Offset, f.Records[i].TxnID)
@@ -35,15 +35,15 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 	r.flushed()
 	r.push("c")
 	out := r.fetch(0,
-		query.FetchEntry{Queue: "q", Partition: "p"}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3},
-		query.FetchEntry{Queue: "q", Partition: "p", Offset: 3}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 4},
-		query.FetchEntry{Queue: "q"}, query.FetchEntry{Queue: "none"},
+		inspect.FetchEntry{Queue: "q", Partition: "p"}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3},
+		inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 3}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 4},
+		inspect.FetchEntry{Queue: "q"}, inspect.FetchEntry{Queue: "none"},
 	)
 	want := []struct {
 		ids string
 		end queend.Offset
-		err query.FetchError
-	}{{"0:a 1:b 2:c ", 3, ""}, {"1:b ", 3, ""}, {"", 3, ""}, {"", 3, query.FetchOutOfRange}, {"", 0, ""}, {"", 0, query.FetchUnknown}}
+		err inspect.FetchError
+	}{{"0:a 1:b 2:c ", 3, ""}, {"1:b ", 3, ""}, {"", 3, ""}, {"", 3, inspect.FetchOutOfRange}, {"", 0, ""}, {"", 0, inspect.FetchUnknown}}
 	for i, w := range want {
 		if got := &out[i]; idsOf(got) != w.ids || got.HighWatermark != w.end || got.Error != w.err {
 			t.Errorf("entry %d: %+v, want %+v", i, got, w)
@@ -55,9 +55,9 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 func TestAWaitingFetchIsAnsweredByAPushToItsPartition(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	done := make(chan []query.Fetched)
+	done := make(chan []inspect.Fetched)
 	go func() {
-		done <- r.fetch(30000, query.FetchEntry{Queue: "q", Partition: "new"}, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1})
+		done <- r.fetch(30000, inspect.FetchEntry{Queue: "q", Partition: "new"}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 1})
 	}()
 	r.fetching(1)
 	r.pushTo("q", "other", "x")
@@ -71,8 +71,8 @@ func TestAWaitingFetchIsAnsweredByAPushToItsPartition(t *testing.T) {
 func TestAWaitingFetchEndsInTime(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
-	done := make(chan []query.Fetched)
-	go func() { done <- r.fetch(1000, query.FetchEntry{Queue: "q", Partition: "p", Offset: 1}) }()
+	done := make(chan []inspect.Fetched)
+	go func() { done <- r.fetch(1000, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 1}) }()
 	r.fetching(1)
 	r.pass(2 * state.Second)
 	if out := <-done; len(out[0].Records) != 0 || out[0].Error != "" {
@@ -91,8 +91,8 @@ func TestOffsetsAreFoundByTime(t *testing.T) {
 		}
 		r.later(state.Second)
 	}
-	find := func(part string, t int64) query.FoundOffset {
-		out, err := r.b.Query.FetchOffsets(background, state.DefaultTenant, []query.OffsetEntry{{Queue: "q", Partition: part, Time: t}})
+	find := func(part string, t int64) inspect.FoundOffset {
+		out, err := r.b.Query.FetchOffsets(background, state.DefaultTenant, []inspect.OffsetEntry{{Queue: "q", Partition: part, Time: t}})
 		r.must(err)
 		return out[0]
 	}
@@ -117,9 +117,9 @@ func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
 		r.pushTo("q", fmt.Sprint("p", i), "a")
 		r.later(state.Second)
 	}
-	changed := func(since *int64, after string, limit int) (int64, query.Changed) {
+	changed := func(since *int64, after string, limit int) (int64, inspect.Changed) {
 		safe, out, err := r.b.Query.PartitionsChanged(background, state.DefaultTenant,
-			[]query.ChangedEntry{{Queue: "q", Since: since, After: after, Limit: limit}})
+			[]inspect.ChangedEntry{{Queue: "q", Since: since, After: after, Limit: limit}})
 		r.must(err)
 		return safe, out[0]
 	}
@@ -144,7 +144,7 @@ func TestPartitionsChangedListsWhatWasWrittenSince(t *testing.T) {
 	if _, one := changed(&safe, "", 0); len(one.Partitions) != 1 || one.Partitions[0].Name != "p3" || one.Partitions[0].Last != 1 {
 		t.Errorf("since the safe time: %+v", one)
 	}
-	if _, bad := changed(nil, "?", 0); bad.Error != query.FetchBadCursor {
+	if _, bad := changed(nil, "?", 0); bad.Error != inspect.FetchBadCursor {
 		t.Errorf("bad cursor: %+v", bad)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/test/shortcut"
@@ -21,9 +21,9 @@ func (r *rig) removeAfter(ids ...string) {
 	r.leftAfter(state.Hour, "")
 }
 
-func (r *rig) fetchAt(off queend.Offset) *query.Fetched {
+func (r *rig) fetchAt(off queend.Offset) *inspect.Fetched {
 	r.Helper()
-	return &r.fetch(0, query.FetchEntry{Queue: "q", Partition: "p", Offset: off})[0]
+	return &r.fetch(0, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: off})[0]
 }
 
 func TestR94_OffsetsGoOnAfterAPartitionWasRemoved(t *testing.T) {
@@ -31,13 +31,13 @@ func TestR94_OffsetsGoOnAfterAPartitionWasRemoved(t *testing.T) {
 	r.removeAfter("a", "b", "c")
 	r.reopen()
 	assert.Equal(t, r.fetchAt(3).HighWatermark, queend.Offset(3))
-	found, err := r.b.Query.FetchOffsets(t.Context(), state.DefaultTenant, []query.OffsetEntry{{Queue: "q", Partition: "p"}})
+	found, err := r.b.Query.FetchOffsets(t.Context(), state.DefaultTenant, []inspect.OffsetEntry{{Queue: "q", Partition: "p"}})
 	r.must(err)
-	assert.Equal(t, found[0], query.FoundOffset{Queue: "q", Partition: "p", HighWatermark: 3, LogStart: 3})
+	assert.Equal(t, found[0], inspect.FoundOffset{Queue: "q", Partition: "p", HighWatermark: 3, LogStart: 3})
 	r.push("d", "e", "f", "g")
 	for range 2 {
 		assert.Equal(t, idsOf(r.fetchAt(3)), "3:d 4:e 5:f 6:g ")
-		assert.Equal(t, r.fetchAt(2).Error, query.FetchOutOfRange) // this reader has missed c
+		assert.Equal(t, r.fetchAt(2).Error, inspect.FetchOutOfRange) // this reader has missed c
 		r.flushed()
 		r.checkpointed(false)
 		r.reopen()

@@ -13,7 +13,6 @@ import (
 	"queend"
 	"queend/internal/backup/fsck"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/internal/timer"
@@ -58,7 +57,7 @@ func (r *rig) populateFormat4(stage string) {
 	nacked.ack("a=retry")
 	r.b.Engine.Config.APIDefaults = defaults
 	r.streamCycle(state.DefaultTenant, upserts(r.registerStream(state.DefaultTenant, queue, "h"), 1, 3), consume.CycleCommitted)
-	_, err := r.b.Locks.Run(r.Context(), queend.ID{7}, []lock.Op{{Kind: lock.Acquire, Name: stage, Owner: new("ann"), TTLSeconds: 600, Limit: 1}})
+	_, err := r.b.Locks.Run(r.Context(), queend.ID{7}, []kv.LockOp{{Kind: kv.LockAcquire, Name: stage, Owner: new("ann"), TTLSeconds: 600, Limit: 1}})
 	r.must(err)
 
 	for _, earlier := range map[string][]string{"delta": {"keyed-base"}, "log": {"keyed-delta"}}[stage] {
@@ -106,7 +105,7 @@ func (r *rig) wantFormat4Works(stage string) {
 	got, err := r.b.KV.Run(r.Context(), state.DefaultTenant, []kv.Op{{Kind: kv.Get, Namespace: queue, Key: "kept"}})
 	r.must(err)
 	assert.Equal(r, got.Results[0].Row.Value, `{"a":1}`)
-	permit, err := r.b.Locks.Run(r.Context(), queend.ID{7}, []lock.Op{{Kind: lock.Acquire, Name: stage, Owner: new("ann"), TTLSeconds: 1, Limit: 1}})
+	permit, err := r.b.Locks.Run(r.Context(), queend.ID{7}, []kv.LockOp{{Kind: kv.LockAcquire, Name: stage, Owner: new("ann"), TTLSeconds: 1, Limit: 1}})
 	assert.Assert(r, err == nil && permit[0].Already, "%+v, %v", permit, err)
 	rows, err := r.streamRows(r.registerStream(state.DefaultTenant, queue, "h"))
 	assert.Assert(r, err == nil && rows == 1, "%d rows, %v", rows, err)

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"queend/internal/inspect"
-	"queend/internal/inspect/telemetry"
 	"queend/internal/inspect/traffic"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
@@ -85,7 +84,7 @@ func TestALargeQueueIsMeasuredInTheBackgroundAndOnlyForAScrape(t *testing.T) {
 // wantBacklogs checks the backlog of q in each bucket of the last day, as "minutes ago:messages".
 func (r *rig) wantBacklogs(step int64, want string) {
 	r.Helper()
-	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, telemetry.TrafficQuery{Tenant: state.DefaultTenant, From: r.now - state.Day, To: r.now + state.Minute, Step: step})
+	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, inspect.TrafficQuery{Tenant: state.DefaultTenant, From: r.now - state.Day, To: r.now + state.Minute, Step: step})
 	r.must(err)
 	got := ""
 	for _, p := range all[0].Points {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/internal/state"
 	"queend/test/shortcut"
@@ -21,7 +21,7 @@ func withHistory(days int64) func(*engine.Config) {
 func (r *rig) pushedIn(span, step int64) string {
 	r.Helper()
 	name, now := "q", r.now-r.now%state.Minute
-	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, telemetry.TrafficQuery{Tenant: state.DefaultTenant, Queue: &name, From: r.now - span, To: r.now + state.Minute, Step: step})
+	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, inspect.TrafficQuery{Tenant: state.DefaultTenant, Queue: &name, From: r.now - span, To: r.now + state.Minute, Step: step})
 	r.must(err)
 	out := ""
 	for i := range all {

@@ -11,7 +11,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
@@ -98,7 +98,7 @@ func TestR94_AnIdlePartitionGoesAndReturns(t *testing.T) {
 }
 
 // wantGroupStates checks the states of the groups of q, in the order of their names, and that their diagnoses agree.
-func (r *rig) wantGroupStates(want ...query.GroupState) {
+func (r *rig) wantGroupStates(want ...inspect.GroupState) {
 	r.Helper()
 	groups, err := shortcut.ConsumerGroups(r.Context(), r.b.Query, state.DefaultTenant)
 	r.must(err)
@@ -107,7 +107,7 @@ func (r *rig) wantGroupStates(want ...query.GroupState) {
 		assert.Equal(r, groups[i].State, want[i])
 		found, err := r.b.Inspect.Diagnose(r.Context(), state.DefaultTenant, "q", groups[i].Group)
 		r.must(err)
-		assert.Equal(r, found.NeverConsumed, want[i] == query.GroupDead)
+		assert.Equal(r, found.NeverConsumed, want[i] == inspect.GroupDead)
 	}
 }
 
@@ -118,10 +118,10 @@ func TestR94_AGroupWhosePartitionsAreGoneIsNotDead(t *testing.T) {
 			r.finishIn("q", "acme/~")
 			r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode = "typo", "new" })
 			r.leftAfter(5*state.Minute, "")
-			r.wantGroupStates(query.GroupStable, query.GroupDead)
+			r.wantGroupStates(inspect.GroupStable, inspect.GroupDead)
 			r.reopen()
 			r.push("b")
-			r.wantGroupStates(query.GroupStable, query.GroupDead)
+			r.wantGroupStates(inspect.GroupStable, inspect.GroupDead)
 		})
 	}
 }
@@ -139,7 +139,7 @@ func TestR94_TheRecordOfDeliveriesIsWrittenOnceAndGoesWithItsGroup(t *testing.T)
 		r.must(err)
 		assert.Equal(t, r.b.Engine.State.Rows.Len(), 1) // that of the first offset
 		r.popAs("g", 1)
-		r.wantGroupStates(query.GroupDead)
+		r.wantGroupStates(inspect.GroupDead)
 	}
 	r.finishIn("q", "p")
 	r.leftAfter(5*state.Minute, "")

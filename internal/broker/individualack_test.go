@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/internal/inspect"
-	"queend/internal/inspect/query"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -169,11 +168,11 @@ func TestA19_TheGapsOfAPartitionAreBounded(t *testing.T) {
 func TestA19_TheListOfMessagesShowsTheMarks(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c", "d", "e", "f", "g")
 	r.pop(7).ack("b=completed d=completed e=completed g=completed")
-	status := func(s query.MessageStatus) func(*query.MessagesQuery) {
-		return func(q *query.MessagesQuery) { q.Status = s }
+	status := func(s inspect.MessageStatus) func(*inspect.MessagesQuery) {
+		return func(q *inspect.MessagesQuery) { q.Status = s }
 	}
-	r.browses("g e d b", status(query.StatusCompleted))
-	r.browses("f c a", status(query.StatusProcessing))
+	r.browses("g e d b", status(inspect.StatusCompleted))
+	r.browses("f c a", status(inspect.StatusProcessing))
 }
 
 func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
@@ -182,7 +181,7 @@ func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
 	r.popAs("g", 3).ack("b=completed")
 	d, err := r.b.Query.MessageByAddress(r.Context(), state.DefaultTenant, r.part("p").UUID.String(), []byte("b"), queend.NoOffset)
 	r.must(err)
-	assert.Equal(t, d.QueueStatus, query.StatusCompleted)
+	assert.Equal(t, d.QueueStatus, inspect.StatusCompleted)
 	assert.Equal(t, int(d.ConsumedBy), 1)
 	assert.Assert(t, d.LeaseExpires == nil)
 	var got []string

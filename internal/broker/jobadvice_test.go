@@ -7,12 +7,12 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 func TestP3_TheDiagnosisNamesDamagedJobsAndCountsTheOthersAsReady(t *testing.T) {
@@ -47,8 +47,8 @@ func TestP7_TheDiagnosisBlamesNoJobDuringTheIsolation(t *testing.T) {
 	assert.Assert(t, strings.Contains(said, "is isolating") && !strings.Contains(said, "skip"), said)
 }
 
-func (r *rig) depthOfGroup(group string) *query.Depth {
-	d, err := r.b.Query.ScanDepth(r.Context(), state.DefaultTenant, "q", &group, scan.Page{}, func(*query.Depth) error { return nil })
+func (r *rig) depthOfGroup(group string) *inspect.Depth {
+	d, err := r.b.Query.ScanDepth(r.Context(), state.DefaultTenant, "q", &group, store.Page{}, func(*inspect.Depth) error { return nil })
 	r.must(err)
 	return d
 }

@@ -10,7 +10,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -32,7 +32,7 @@ func rigInBackOff(t *testing.T, options ...string) (*rig, *popped) {
 
 func (r *rig) wantJobDepth(group string, ready, running, delayed int64) {
 	r.Helper()
-	want := query.DepthRow{Pending: ready + running + delayed, Ready: ready, Processing: running, Delayed: delayed}
+	want := inspect.DepthRow{Pending: ready + running + delayed, Ready: ready, Processing: running, Delayed: delayed}
 	assert.Equal(r.T, r.depth(group).DepthRow, want)
 }
 
@@ -53,8 +53,8 @@ func TestP7_DepthAndStatusTellJobsApart(t *testing.T) {
 	r, _ := rigInBackOff(t)
 	r.wantJobDepth(state.QueueMode, 1, 1, 1)
 	r.wantJobDepth("", 1, 1, 1)
-	for status, want := range map[query.MessageStatus]string{"pending": "e a", "processing": "c", "completed": "d b"} {
-		r.browses(want, func(q *query.MessagesQuery) { q.Status = status })
+	for status, want := range map[inspect.MessageStatus]string{"pending": "e a", "processing": "c", "completed": "d b"} {
+		r.browses(want, func(q *inspect.MessagesQuery) { q.Status = status })
 	}
 	r.popAs("other", 5).ack("a=completed c=completed d=completed e=completed")
 	r.wantJobDepth("", 1, 2, 1)
@@ -161,7 +161,7 @@ func TestP9_TheNameOfAPoolCoversAllItsPartitions(t *testing.T) {
 	r.pushTo("q", "acme/~p5", "urgent")
 	r.pushTo("q", "acme/~17", "spread")
 	r.pushTo("q", "acme/1", "ordered")
-	r.browses("spread urgent", func(q *query.MessagesQuery) { q.Partition = "acme/~" })
+	r.browses("spread urgent", func(q *inspect.MessagesQuery) { q.Partition = "acme/~" })
 	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~"), To: admin.SeekTarget{ToEnd: true}}
 	moved, err := r.b.Admin.Seek(r.Context(), seek)
 	r.must(err)

@@ -9,7 +9,6 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/inspect"
-	"queend/internal/inspect/query"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
@@ -35,7 +34,7 @@ func TestP7_AJobInBackOffBlocksNothing(t *testing.T) {
 		`last error was "boom". Its next attempt is in 40 minutes. Others have failed with "bang".`)
 	groups, err := shortcut.ConsumerGroups(r.Context(), r.b.Query, state.DefaultTenant)
 	r.must(err)
-	assert.Equal(t, groups[0].State, query.GroupStable)
+	assert.Equal(t, groups[0].State, inspect.GroupStable)
 
 	r.flushed()
 	r.pass(6 * state.Minute)
@@ -121,7 +120,7 @@ func TestP5_AHandleWorksInPlaceOfThePartitionID(t *testing.T) {
 		assert.Equal(t, traces[0].Worker, held.LeaseID.String())
 		d, err := r.b.Query.MessageByAddress(r.Context(), state.DefaultTenant, id, job.TxnID, queend.NoOffset)
 		r.must(err)
-		assert.Assert(t, d.Status == query.StatusProcessing && d.Groups[0].LeaseExpires != nil)
+		assert.Assert(t, d.Status == inspect.StatusProcessing && d.Groups[0].LeaseExpires != nil)
 	}
 }
 

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"queend/internal/queue/redrive"
+	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
 
@@ -38,7 +38,7 @@ func TestJobsThatCannotMoveHoldUpNoOthers(t *testing.T) {
 	items := unnamedJobs("", 602)
 	items[600].Headers, items[601].Headers = []byte(`{"sqs.source":"full"}`), []byte(`{"sqs.source":"to"}`)
 	r.pushJobs(items...)
-	_, err := r.b.Redrives.Start(t.Context(), state.DefaultTenant, "q", redrive.Task{Origins: []string{"full", "to"}})
+	_, err := r.b.Redrives.Start(t.Context(), state.DefaultTenant, "q", deadletter.RedriveTask{Origins: []string{"full", "to"}})
 	r.must(err)
 	r.moves("RUNNING 1")
 	r.settings("full")

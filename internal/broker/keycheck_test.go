@@ -10,7 +10,6 @@ import (
 	is "gotest.tools/v3/assert/cmp"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/backup/keycheck"
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
 	"queend/internal/state"
@@ -18,7 +17,7 @@ import (
 )
 
 // checkKeys runs the complete check with some keys, and starts the broker with them.
-func (r *rig) checkKeys(keys ...byte) keycheck.Report {
+func (r *rig) checkKeys(keys ...byte) fsck.KeyReport {
 	r.close()
 	defer r.open()
 	r.useKeys(keys...)
@@ -49,7 +48,7 @@ func offloadedWithOldKey(t *testing.T) *bucketRig {
 func TestAKeyIsNeededForOffloadedMessages(t *testing.T) {
 	r := offloadedWithOldKey(t)
 	r.wantKeysFit(false, 2)
-	assert.DeepEqual(t, r.checkKeys(2, 1, 3), keycheck.Report{ByKey: []keycheck.Tally{
+	assert.DeepEqual(t, r.checkKeys(2, 1, 3), fsck.KeyReport{ByKey: []fsck.Tally{
 		{Count: 1, First: `queue "q", partition "p", offset 1`},
 		{Count: 1, First: `queue "q", partition "p", offset 0`}, {},
 	}})
@@ -133,6 +132,6 @@ func TestAKeyCheckCoversResultsAndProgressJ4(t *testing.T) {
 		r.push("a")
 		r.logOfStart(2, 1)
 		end(r.pop(1))
-		assert.Equal(t, r.checkKeys(1, 2).ByKey[1], keycheck.Tally{Count: 1, First: want})
+		assert.Equal(t, r.checkKeys(1, 2).ByKey[1], fsck.Tally{Count: 1, First: want})
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -66,18 +65,18 @@ func TestTenantsDoNotShareKeysOrLocks(t *testing.T) {
 		op.Kind = kv.PutIfAbsent
 		out, err := r.b.KV.Run(t.Context(), tenant, []kv.Op{op})
 		assert.Assert(t, err == nil && out.Results[0].OK)
-		permits, err := r.b.Locks.Run(t.Context(), tenant, []lock.Op{{Kind: lock.Acquire, Name: "l", Limit: 1, TTLSeconds: 1}})
+		permits, err := r.b.Locks.Run(t.Context(), tenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "l", Limit: 1, TTLSeconds: 1}})
 		assert.Assert(t, err == nil && permits[0].OK)
 		spaces, err := r.b.KV.Namespaces(t.Context(), tenant)
 		assert.NilError(t, err)
-		assert.DeepEqual(t, slices.Collect(spaces), []kv.Namespace{{Name: "n", Keys: 1}, {Name: lock.Namespace, Keys: 1}})
+		assert.DeepEqual(t, slices.Collect(spaces), []kv.Namespace{{Name: "n", Keys: 1}, {Name: kv.LockNamespace, Keys: 1}})
 	}
 }
 
 func TestWithAKeyNoValueOrOwnerReachesTheDiskInClear(t *testing.T) {
 	r := newRig(t, func(c *engine.Config) { c.EncryptionKey = bytes.Repeat([]byte{1}, 32) })
 	owner, incr := "secret owner", kv.Op{Kind: kv.Incr, Namespace: "n", Key: "count", Delta: "700700700"}
-	acquire := []lock.Op{{Kind: lock.Acquire, Name: "l", Owner: &owner, Limit: 1, TTLSeconds: 60}}
+	acquire := []kv.LockOp{{Kind: kv.LockAcquire, Name: "l", Owner: &owner, Limit: 1, TTLSeconds: 60}}
 	r.kv(putKey("k", `"secret value"`, 0), incr)
 	_, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, acquire)
 	r.must(err)
@@ -100,8 +99,8 @@ func TestAFullDiskRefusesOnlyCallsThatStore(t *testing.T) {
 	used := uint64(0)
 	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
 	r.kv(putKey("k", "1", 0))
-	acquire := lock.Op{Kind: lock.Acquire, Name: "l", Limit: 2, TTLSeconds: 60}
-	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{acquire})
+	acquire := kv.LockOp{Kind: kv.LockAcquire, Name: "l", Limit: 2, TTLSeconds: 60}
+	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{acquire})
 	r.must(err)
 	used = 99
 	r.must(r.b.Maintain())
@@ -111,17 +110,17 @@ func TestAFullDiskRefusesOnlyCallsThatStore(t *testing.T) {
 	r.wantCode(err, engine.CodeStorageFull)
 	_, _, err = r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: []consume.Position{{Queue: "q", Group: "g", Metadata: "m"}}})
 	r.wantCode(err, engine.CodeStorageFull)
-	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{acquire})
+	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{acquire})
 	r.wantCode(err, engine.CodeStorageFull)
 	assert.Equal(t, r.kv(kv.Op{Kind: kv.Delete, Namespace: "n", Key: "k"})[0].Row.Value, "1")
-	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Release, Name: "l", Token: permits[0].Token}})
+	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockRelease, Name: "l", Token: permits[0].Token}})
 	assert.Assert(t, err == nil && permits[0].OK)
 }
 
 func TestANewLeaderMovesEveryLivePermitAndNoOtherRow(t *testing.T) {
 	r := newRig(t)
 	permit := func(key string, ttlSeconds int64) kv.Op {
-		return kv.Op{Kind: kv.Put, Namespace: lock.Namespace, Key: key, Value: "{}", TTLSeconds: ttlSeconds}
+		return kv.Op{Kind: kv.Put, Namespace: kv.LockNamespace, Key: key, Value: "{}", TTLSeconds: ttlSeconds}
 	}
 	for call := range 12 {
 		ops := []kv.Op{putKey("k", "1", 60), permit("expired", 1), permit("endless", 0), {Kind: kv.Put, Namespace: "z", Key: "k", Value: "1", TTLSeconds: 60}}
@@ -135,7 +134,7 @@ func TestANewLeaderMovesEveryLivePermitAndNoOtherRow(t *testing.T) {
 	before := r.b.Engine.State.Rows.Frozen()
 	r.b.Locks.MovePermits(r.now, 7)
 	for want := range before.From(state.Row{}.Key) {
-		if want.Space == lock.Namespace && want.Name != "expired" && want.Name != "endless" {
+		if want.Space == kv.LockNamespace && want.Name != "expired" && want.Name != "endless" {
 			want.Expires += 7
 		}
 		got, _ := r.b.Engine.State.Rows.Get(want.Key)
@@ -163,29 +162,29 @@ func TestAStartFindsARowThatNeedsADroppedKey(t *testing.T) {
 
 func TestAFullStoreStillRenewsAPermit(t *testing.T) {
 	r := newRig(t)
-	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Acquire, Name: "l", Limit: 1, TTLSeconds: 60}})
+	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "l", Limit: 1, TTLSeconds: 60}})
 	r.must(err)
 	r.cfg.KVMaxBytes = r.b.KV.Stats().Bytes
 	r.reopen()
-	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Renew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
+	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
 	assert.Assert(t, err == nil && permits[0].OK, err)
-	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Acquire, Name: "m", Limit: 1, TTLSeconds: 60}})
+	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "m", Limit: 1, TTLSeconds: 60}})
 	assert.ErrorContains(t, err, "is full")
 }
 
 func TestAWrongKeySpoilsNoPermitAndNoCounter(t *testing.T) {
 	r := encryptedRig(t)
 	owner, incr := "me", kv.Op{Kind: kv.Incr, Namespace: "n", Key: "count", Delta: "1"}
-	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Acquire, Name: "l", Owner: &owner, Limit: 1, TTLSeconds: 60}})
+	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "l", Owner: &owner, Limit: 1, TTLSeconds: 60}})
 	r.must(err)
 	r.kv(incr)
 	r.wantKeysFit(false, 2)
-	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Renew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
+	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
 	r.must(err)
 	_, err = r.b.KV.Run(t.Context(), state.DefaultTenant, []kv.Op{incr})
 	r.wantCode(err, engine.CodeUndecryptable)
 	r.wantKeysFit(true, 1)
-	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []lock.Op{{Kind: lock.Get, Name: "l"}})
+	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockGet, Name: "l"}})
 	r.must(err)
 	assert.DeepEqual(t, permits[0].Holders[0].Owner, &owner)
 }

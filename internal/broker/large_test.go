@@ -11,14 +11,13 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 	"queend/segment"
 	"queend/test/shortcut"
 )
@@ -78,7 +77,7 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 	first.ack(string(first.Messages[0].TxnID) + "=dlq")
 	inSeveralRecords := func(what string, do func()) {
 		before := r.b.Engine.Log.Last()
-		if do(); r.b.Engine.Log.Last()-before < n/scan.BulkStep {
+		if do(); r.b.Engine.Log.Last()-before < n/store.BulkScanStep {
 			t.Errorf("%s took %d records", what, r.b.Engine.Log.Last()-before)
 		}
 		r.reopen()
@@ -141,7 +140,7 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 		}
 		page, err := r.b.DeadLetters.DeadLetters(ctx, query)
 		r.must(err)
-		same := slices.EqualFunc(page.Letters, scan.Within(want, scan.Page{Offset: query.Offset, Limit: query.Limit}), func(l deadletter.DeadLetter, id queend.ID) bool { return l.ID == id })
+		same := slices.EqualFunc(page.Letters, store.Within(want, store.Page{Offset: query.Offset, Limit: query.Limit}), func(l deadletter.DeadLetter, id queend.ID) bool { return l.ID == id })
 		if !same || page.Total != len(want) {
 			t.Fatalf("step %d, %+v: %d of %d dead letters, want others of %d", step, query, len(page.Letters), page.Total, len(want))
 		}
@@ -149,7 +148,7 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 }
 
 func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
-	const n, size = 12, scan.ReadChunkBytes / 4
+	const n, size = 12, store.ReadChunkBytes / 4
 	r := newRig(t)
 	var keys []*state.Partition
 	for i := range n {
@@ -160,8 +159,8 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 	}
 	r.flushed()
 	seen := 0
-	r.must(scan.ReadEach(t.Context(), scan.New(r.b.Engine, r.b.Store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
-		if messages.Loaded > scan.ReadChunkBytes+size {
+	r.must(store.ReadEach(t.Context(), store.NewScanner(r.b.Engine, r.b.Store), keys, func(_ *store.IDLookup, messages *store.MessageLoader, p *state.Partition) (segment.Message, bool, bool) {
+		if messages.Loaded > store.ReadChunkBytes+size {
 			t.Errorf("%d bytes are loaded at once", messages.Loaded)
 		}
 		return messages.Get(p, 0)
@@ -179,16 +178,16 @@ func TestLargeMessagesAreReadAFewAtATime(t *testing.T) {
 
 func TestAPartitionScanEndsAtItsDeadline(t *testing.T) {
 	r := newRig(t)
-	r.pushWide(2 * scan.Step)
+	r.pushWide(2 * store.ScanStep)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	seen := 0
-	_, err := r.b.Query.ScanDepth(ctx, state.DefaultTenant, "q", nil, scan.Page{}, func(d *query.Depth) error {
+	_, err := r.b.Query.ScanDepth(ctx, state.DefaultTenant, "q", nil, store.Page{}, func(d *inspect.Depth) error {
 		seen += len(d.Partitions)
 		cancel()
 		return nil
 	})
-	if r.wantCode(err, engine.CodeTimeout); seen != scan.Step {
+	if r.wantCode(err, engine.CodeTimeout); seen != store.ScanStep {
 		t.Errorf("%d partitions were listed", seen)
 	}
 }

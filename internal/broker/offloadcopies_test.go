@@ -18,8 +18,8 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend"
+	"queend/internal/backup"
 	"queend/internal/backup/fsck"
-	"queend/internal/backup/ship"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
@@ -388,7 +388,7 @@ func (r *bucketRig) loseTimeline() {
 	settled(r.T, r.b)
 	r.startOn(copyDir(r.T, r.cfg.Dir)).shipped("of the copy")
 	r.push("of the loser")
-	assert.ErrorIs(r, r.b.Shipper.Finish(r.Context()), ship.ErrNotBackedUp)
+	assert.ErrorIs(r, r.b.Shipper.Finish(r.Context()), backup.ErrNotBackedUp)
 	_, err := r.b.Shipper.NewTimeline(r.Context())
 	r.must(err)
 }

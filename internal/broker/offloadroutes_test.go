@@ -13,7 +13,6 @@ import (
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/inspect"
-	"queend/internal/inspect/query"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -143,13 +142,13 @@ func TestOS25_AFetchEndsWhereTheBucketFails(t *testing.T) {
 	r.offloaded("p", "b")
 	r.push("c")
 	r.fail(func(c faultystore.Call) bool { return isColdRead(c) && c.Key != first })
-	entry := []query.FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 1 << 20}}
-	got, err := r.b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: entry})
+	entry := []inspect.FetchEntry{{Queue: "q", Partition: "p", MaxBytes: 1 << 20}}
+	got, err := r.b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entry})
 	assert.Assert(t, err == nil && len(got[0].Records) == 1 && got[0].HighWatermark == 3, "%+v, %v", got, err)
 	entry[0].Offset = 1
-	_, err = r.b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: entry})
+	_, err = r.b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entry})
 	r.wantCode(err, engine.CodeStorageUnavailable)
-	_, err = r.b.Query.Messages(t.Context(), query.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 10})
+	_, err = r.b.Query.Messages(t.Context(), inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 10})
 	r.wantCode(err, engine.CodeStorageUnavailable)
 }
 
@@ -161,18 +160,18 @@ func TestOS25_AWaitForTheBucketEndsWithTheRequest(t *testing.T) {
 	stream := &stream.Cycle{Address: r.registerStream(state.DefaultTenant, "n", "h"), Ack: &consume.CycleAck{TxnID: []byte("a")}}
 	stream.Partition = id
 	r.cfg.Manual = false // so that a fetch outlasts its request
-	all := query.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 10}
+	all := inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 10}
 	failure := func(_ any, err error) error { return err }
 	for name, request := range map[string]func(context.Context) error{
 		"fetch": func(ctx context.Context) error {
-			return failure(r.b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", Partition: "p"}}}))
+			return failure(r.b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", Partition: "p"}}}))
 		},
 		"offsets": func(ctx context.Context) error {
-			return failure(r.b.Query.FetchOffsets(ctx, state.DefaultTenant, []query.OffsetEntry{{Queue: "q", Partition: "p", Time: within}}))
+			return failure(r.b.Query.FetchOffsets(ctx, state.DefaultTenant, []inspect.OffsetEntry{{Queue: "q", Partition: "p", Time: within}}))
 		},
 		"listing": func(ctx context.Context) error { return failure(r.b.Query.Messages(ctx, all)) },
 		"search": func(ctx context.Context) error {
-			return failure(r.b.Query.SearchMessages(ctx, query.SearchQuery{MessagesQuery: all, TxnID: "a"}))
+			return failure(r.b.Query.SearchMessages(ctx, inspect.SearchQuery{MessagesQuery: all, TxnID: "a"}))
 		},
 		"message": func(ctx context.Context) error {
 			return failure(r.b.Query.MessageByAddress(ctx, state.DefaultTenant, id, []byte("a"), 1))

@@ -6,7 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/spool"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
@@ -69,7 +69,7 @@ func (b *Broker) migrateSpoolFiles() error {
 
 // MigrateSpoolFiles does that part of Open for a single node that is not to serve.
 func MigrateSpoolFiles(cfg engine.Config) error {
-	if found, err := spool.HasOldFiles(spool.OldDirs(cfg.Dir, cfg.SpoolDir)...); !found {
+	if found, err := produce.HasSpoolFiles(produce.SpoolDirs(cfg.Dir, cfg.SpoolDir)...); !found {
 		return err
 	}
 	cfg.Manual = true

@@ -13,14 +13,13 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 	"queend/test/shortcut"
 )
 
@@ -75,13 +74,13 @@ func (r *rig) wantAllPacked() {
 }
 
 // checkpointsWithPages returns the checkpoint files of a directory that have a page entry. There must be some.
-func checkpointsWithPages(t *testing.T, dir string) (files []checkpoint.Info) {
+func checkpointsWithPages(t *testing.T, dir string) (files []datadir.CheckpointInfo) {
 	t.Helper()
 	paths, err := filepath.Glob(filepath.Join((&datadir.Dir{Path: dir}).Checkpoints(), "*"))
 	assert.NilError(t, err)
 	for _, path := range paths {
 		found := false
-		info, err := checkpoint.Read(path, func(entry []byte) error {
+		info, err := datadir.ReadCheckpoint(path, func(entry []byte) error {
 			found = found || entry[0] == state.KindPageSnapshot
 			return nil
 		})
@@ -110,9 +109,9 @@ func TestCountsUnpackNothingAndLeaveOnlyPartitionsWithWorkBusy(t *testing.T) {
 	r.packAll()
 	for range 2 {
 		for _, group := range []*string{nil, new("g")} {
-			depth, err := r.b.Query.ScanDepth(t.Context(), state.DefaultTenant, "q", group, scan.Page{}, nil)
+			depth, err := r.b.Query.ScanDepth(t.Context(), state.DefaultTenant, "q", group, store.Page{}, nil)
 			r.must(err)
-			assert.Equal(t, depth.DepthRow, query.DepthRow{Pending: 3, Ready: 3})
+			assert.Equal(t, depth.DepthRow, inspect.DepthRow{Pending: 3, Ready: 3})
 		}
 		overview, err := r.b.Query.Overview(t.Context(), state.DefaultTenant)
 		r.must(err)
@@ -174,7 +173,7 @@ func TestListingsOfPackedPartitionsAreCompleteAndInOrder(t *testing.T) {
 	}
 	slices.Reverse(ids)
 	r.packAll()
-	f := func(messages []query.Message, want []string) {
+	f := func(messages []inspect.Message, want []string) {
 		t.Helper()
 		var got []string
 		for i := range messages {
@@ -184,12 +183,12 @@ func TestListingsOfPackedPartitionsAreCompleteAndInOrder(t *testing.T) {
 	}
 	for range 2 {
 		for offset := 0; offset < len(ids); offset += 250 {
-			page, err := r.b.Query.Messages(t.Context(), query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 250, Offset: offset})
+			page, err := r.b.Query.Messages(t.Context(), inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 250, Offset: offset})
 			r.must(err)
 			f(page.Messages, ids[offset:][:250])
 		}
 		for _, budget := range []int{37, 1000} {
-			search := query.SearchQuery{MessagesQuery: query.MessagesQuery{Limit: 90}, Contains: "m", Budget: budget}
+			search := inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Limit: 90}, Contains: "m", Budget: budget}
 			f(r.searchAll(search, r.packAll), ids)
 		}
 		r.reopenFromPages()

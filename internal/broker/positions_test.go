@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 )
@@ -20,11 +20,11 @@ func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
 			t.Fatal(out, err)
 		}
 	}
-	want := func(want ...query.StoredPosition) {
+	want := func(want ...inspect.StoredPosition) {
 		t.Helper()
 		r.reopen()
-		var got []query.StoredPosition
-		r.must(r.b.Query.EachPosition(t.Context(), state.DefaultTenant, "g", func(part []query.StoredPosition) error {
+		var got []inspect.StoredPosition
+		r.must(r.b.Query.EachPosition(t.Context(), state.DefaultTenant, "g", func(part []inspect.StoredPosition) error {
 			got = append(got, part...)
 			return nil
 		}))
@@ -32,8 +32,8 @@ func TestPositionsSurviveReplayAndEveryKindOfCheckpoint(t *testing.T) {
 			t.Fatalf("positions %+v, want %+v", got, want)
 		}
 	}
-	far := query.StoredPosition{Queue: "q", Partition: "p", Found: true, Offset: math.MaxInt64}
-	noted := query.StoredPosition{Queue: "q", Partition: "new", Found: true, Offset: 1, Metadata: "m"}
+	far := inspect.StoredPosition{Queue: "q", Partition: "p", Found: true, Offset: math.MaxInt64}
+	noted := inspect.StoredPosition{Queue: "q", Partition: "new", Found: true, Offset: 1, Metadata: "m"}
 
 	set(consume.Position{Queue: "q", Partition: "p", Group: "g", Offset: far.Offset})
 	want(far)

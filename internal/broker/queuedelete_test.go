@@ -9,13 +9,13 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 	"queend/test/shortcut"
 )
 
@@ -30,7 +30,7 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 	next := func(random *rand.Rand) (name string) {
 		r.b.Engine.Locked(func() {
 			if q := r.b.Engine.State.Queue(state.DefaultTenant, "q"); q != nil {
-				name = fmt.Sprint("p", max(n-q.ByName.Len(), 0)+random.IntN(scan.Step))
+				name = fmt.Sprint("p", max(n-q.ByName.Len(), 0)+random.IntN(store.ScanStep))
 			}
 		})
 		return name
@@ -67,7 +67,7 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 			return err
 		},
 		func(*rand.Rand) error {
-			_, err := r.b.Query.Messages(ctx, query.MessagesQuery{Tenant: state.DefaultTenant, Status: query.StatusPending, Limit: 20})
+			_, err := r.b.Query.Messages(ctx, inspect.MessagesQuery{Tenant: state.DefaultTenant, Status: inspect.StatusPending, Limit: 20})
 			return err
 		},
 		func(*rand.Rand) error {

@@ -10,7 +10,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/test/shortcut"
@@ -18,7 +18,7 @@ import (
 
 var background = context.Background()
 
-func (r *rig) depth(group string) *query.Depth {
+func (r *rig) depth(group string) *inspect.Depth {
 	r.Helper()
 	var g *string
 	if group != "" {
@@ -73,7 +73,7 @@ func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
 	r.owes("g", 0, 0)
 	groups, err := shortcut.ConsumerGroups(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
-	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 || g.State != query.GroupStable {
+	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 || g.State != inspect.GroupStable {
 		t.Errorf("group %+v", g)
 	}
 }
@@ -109,7 +109,7 @@ func TestListingsAddUp(t *testing.T) {
 	queues, err := shortcut.Queues(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
 	if len(queues) != 2 || queues[0].Name != "ns.task" || queues[0].Partitions != 2 || queues[0].Counts.Pending != 3 ||
-		queues[1].Counts != (query.MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) || queues[0].RetainedBytes == 0 {
+		queues[1].Counts != (inspect.MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) || queues[0].RetainedBytes == 0 {
 		t.Errorf("queues %+v", queues)
 	}
 	spaces, err := r.b.Query.Namespaces(background, state.DefaultTenant)
@@ -184,10 +184,10 @@ func TestLagIsExactInMessagesAndTime(t *testing.T) {
 }
 
 // browse lists transaction ids, the newest first.
-func (r *rig) browse(change ...func(*query.MessagesQuery)) string {
+func (r *rig) browse(change ...func(*inspect.MessagesQuery)) string {
 	r.Helper()
 	name := "q"
-	q := query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &name, Limit: 100}
+	q := inspect.MessagesQuery{Tenant: state.DefaultTenant, Queue: &name, Limit: 100}
 	for _, f := range change {
 		f(&q)
 	}
@@ -200,7 +200,7 @@ func (r *rig) browse(change ...func(*query.MessagesQuery)) string {
 	return strings.Join(out, " ")
 }
 
-func (r *rig) browses(want string, change ...func(*query.MessagesQuery)) {
+func (r *rig) browses(want string, change ...func(*inspect.MessagesQuery)) {
 	r.Helper()
 	if got := r.browse(change...); got != want {
 		r.Errorf("browsed %q, want %q", got, want)
@@ -220,20 +220,20 @@ func TestMessagesComeNewestFirstByStatus(t *testing.T) {
 		if flushed {
 			r.flushed()
 		}
-		status := func(s query.MessageStatus) func(*query.MessagesQuery) {
-			return func(q *query.MessagesQuery) { q.Status = s }
+		status := func(s inspect.MessageStatus) func(*inspect.MessagesQuery) {
+			return func(q *inspect.MessagesQuery) { q.Status = s }
 		}
 		r.browses("f e d c b a")
-		r.browses("e d", func(q *query.MessagesQuery) { q.Offset, q.Limit = 1, 2 })
-		r.browses("f e", status(query.StatusPending))
-		r.browses("d c", status(query.StatusProcessing))
-		r.browses("b", status(query.StatusDeadLetter))
-		r.browses("a", status(query.StatusCompleted))
-		r.browses("", func(q *query.MessagesQuery) { q.Partition = "o" })
-		r.browses("f e d", func(q *query.MessagesQuery) { q.From = r.now - 3*state.Second })
-		page, err := r.b.Query.Messages(background, query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1})
+		r.browses("e d", func(q *inspect.MessagesQuery) { q.Offset, q.Limit = 1, 2 })
+		r.browses("f e", status(inspect.StatusPending))
+		r.browses("d c", status(inspect.StatusProcessing))
+		r.browses("b", status(inspect.StatusDeadLetter))
+		r.browses("a", status(inspect.StatusCompleted))
+		r.browses("", func(q *inspect.MessagesQuery) { q.Partition = "o" })
+		r.browses("f e d", func(q *inspect.MessagesQuery) { q.From = r.now - 3*state.Second })
+		page, err := r.b.Query.Messages(background, inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1})
 		r.must(err)
-		if m := page.Messages[0]; m.Queue != "q" || m.Partition != "p" || m.QueueStatus != query.StatusPending || page.Mode.Type != "queue" ||
+		if m := page.Messages[0]; m.Queue != "q" || m.Partition != "p" || m.QueueStatus != inspect.StatusPending || page.Mode.Type != "queue" ||
 			string(m.Payload) != `"f"` || (m.Segment != 0) != flushed {
 			t.Errorf("flushed %v: message %+v, mode %+v", flushed, m, page.Mode)
 		}
@@ -249,10 +249,10 @@ func TestTheWholeMinuteOfToBelongsToAPage(t *testing.T) {
 		at = append(at, r.part("p").LastPush)
 		r.later(30 * state.Second)
 	}
-	r.browses("a1 a0", func(q *query.MessagesQuery) { q.To = at[0] })
+	r.browses("a1 a0", func(q *inspect.MessagesQuery) { q.To = at[0] })
 	r.flushed()
-	r.browses("a1 a0", func(q *query.MessagesQuery) { q.To = at[0] })
-	r.browses("a3 a2 a1", func(q *query.MessagesQuery) { q.From = at[1] })
+	r.browses("a1 a0", func(q *inspect.MessagesQuery) { q.To = at[0] })
+	r.browses("a3 a2 a1", func(q *inspect.MessagesQuery) { q.From = at[1] })
 }
 
 func TestBrowsingMergesPartitionsByTime(t *testing.T) {
@@ -278,7 +278,7 @@ func TestBrowsingMergesPartitionsByTime(t *testing.T) {
 	for _, page := range []int{1, 7, 300} {
 		var got []string
 		for from := 0; from < len(all); from += page {
-			got = append(got, r.browse(func(q *query.MessagesQuery) { q.Limit, q.Offset = page, from }))
+			got = append(got, r.browse(func(q *inspect.MessagesQuery) { q.Limit, q.Offset = page, from }))
 		}
 		var want []string
 		for _, s := range all {
@@ -308,14 +308,14 @@ func TestAMessageIsFoundByItsAddress(t *testing.T) {
 		pid := r.part("p").UUID.String()
 		d, err := r.b.Query.MessageByAddress(background, state.DefaultTenant, pid, []byte("a"), queend.NoOffset)
 		r.must(err)
-		if d.Status != query.StatusDeadLetter || d.Error != "broken" || d.Retries != 0 || len(d.Groups) != 1 || !d.Groups[0].Consumed ||
+		if d.Status != inspect.StatusDeadLetter || d.Error != "broken" || d.Retries != 0 || len(d.Groups) != 1 || !d.Groups[0].Consumed ||
 			string(d.Payload) != `"a"` || d.Mode.Type != "bus" || d.Options.RetryLimit != 3 {
 			t.Errorf("flushed %v: a is %+v", flushed, d)
 		}
 		r.popAs("g", 1).want("b")
 		d, err = r.b.Query.MessageByAddress(background, state.DefaultTenant, pid, []byte("b"), queend.NoOffset)
 		r.must(err)
-		if d.Status != query.StatusProcessing || d.LeaseExpires == nil || d.Groups[0].LeaseExpires == nil || d.Groups[0].Consumed {
+		if d.Status != inspect.StatusProcessing || d.LeaseExpires == nil || d.Groups[0].LeaseExpires == nil || d.Groups[0].Consumed {
 			t.Errorf("flushed %v: b is %+v", flushed, d)
 		}
 		for _, address := range [][2]string{{pid, "c"}, {"nonsense", "a"}, {queend.ID{1}.String(), "a"}} {

@@ -8,7 +8,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/queue/consume"
-	"queend/internal/queue/redrive"
+	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
 
@@ -16,7 +16,7 @@ import (
 func (r *rig) startMove(perSecond int64, options ...string) (id string) {
 	r.Helper()
 	r.settings("to", options...)
-	id, err := r.b.Redrives.Start(r.Context(), state.DefaultTenant, "q", redrive.Task{Destination: "to", PerSecond: perSecond})
+	id, err := r.b.Redrives.Start(r.Context(), state.DefaultTenant, "q", deadletter.RedriveTask{Destination: "to", PerSecond: perSecond})
 	r.must(err)
 	return id
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
@@ -56,7 +56,7 @@ func (r *rig) close() {
 	if r.b == nil {
 		return
 	}
-	if err := r.stop(); !errors.Is(err, ship.ErrNotBackedUp) {
+	if err := r.stop(); !errors.Is(err, backup.ErrNotBackedUp) {
 		r.must(err)
 	}
 }

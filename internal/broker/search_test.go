@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
 
 // searchAll follows a search to its end, and calls between after each page.
-func (r *rig) searchAll(q query.SearchQuery, between func()) (found []query.Message) {
+func (r *rig) searchAll(q inspect.SearchQuery, between func()) (found []inspect.Message) {
 	r.Helper()
 	for q.Tenant = state.DefaultTenant; ; between() {
 		page, err := r.b.Query.SearchMessages(r.Context(), q)
@@ -31,7 +31,7 @@ func (r *rig) searchAll(q query.SearchQuery, between func()) (found []query.Mess
 	}
 }
 
-func addresses(msgs []query.Message) (all []string) {
+func addresses(msgs []inspect.Message) (all []string) {
 	for _, m := range msgs {
 		all = append(all, fmt.Sprint(m.Queue, "/", m.Partition, "/", m.Offset, " ", string(m.Payload), " ", m.Status))
 	}
@@ -57,11 +57,11 @@ func TestASearchInPagesFindsWhatAFilteredListingHas(t *testing.T) {
 		}
 	}
 	r.popReq(func(p *consume.PopRequest) { p.Batch, p.AutoAck = 25, true })
-	all, err := r.b.Query.Messages(r.Context(), query.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 1000})
+	all, err := r.b.Query.Messages(r.Context(), inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 1000})
 	r.must(err)
-	f := func(q query.SearchQuery, keep func(m *query.Message) bool) {
+	f := func(q inspect.SearchQuery, keep func(m *inspect.Message) bool) {
 		t.Helper()
-		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m query.Message) bool { return !keep(&m) }))
+		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m inspect.Message) bool { return !keep(&m) }))
 		for _, size := range [][2]int{{1000, 1000}, {1, 1000}, {1000, 1}, {3, 7}} {
 			q.Limit, q.Budget = size[0], size[1]
 			got := addresses(r.searchAll(q, func() { r.pushTo("q", "p0", "newer") }))
@@ -73,16 +73,16 @@ func TestASearchInPagesFindsWhatAFilteredListingHas(t *testing.T) {
 			}
 		}
 	}
-	word1 := func(m *query.Message) bool { return bytes.Contains(m.Payload, []byte("word1")) }
+	word1 := func(m *inspect.Message) bool { return bytes.Contains(m.Payload, []byte("word1")) }
 	middle := all.Messages[len(all.Messages)/2].Time
-	f(query.SearchQuery{Contains: "word"}, func(*query.Message) bool { return true })
-	f(query.SearchQuery{Contains: "word1"}, word1)
-	f(query.SearchQuery{Header: "h:2", Contains: "word1"}, func(m *query.Message) bool { return word1(m) && string(m.Headers) == `{"h":"2"}` })
-	f(query.SearchQuery{Header: "h", MessagesQuery: query.MessagesQuery{Status: query.StatusCompleted}}, func(m *query.Message) bool { return m.Status == query.StatusCompleted })
-	f(query.SearchQuery{Header: "h", MessagesQuery: query.MessagesQuery{To: middle, Partition: "p1"}}, func(m *query.Message) bool { return m.Time < middle+state.Minute && m.Partition == "p1" })
-	f(query.SearchQuery{TxnID: "id3"}, func(m *query.Message) bool { return string(m.TxnID) == "id3" })
-	f(query.SearchQuery{TxnID: "id2", MessagesQuery: query.MessagesQuery{From: middle, Status: query.StatusPending}}, func(m *query.Message) bool {
-		return string(m.TxnID) == "id2" && m.Time >= middle && m.Status == query.StatusPending
+	f(inspect.SearchQuery{Contains: "word"}, func(*inspect.Message) bool { return true })
+	f(inspect.SearchQuery{Contains: "word1"}, word1)
+	f(inspect.SearchQuery{Header: "h:2", Contains: "word1"}, func(m *inspect.Message) bool { return word1(m) && string(m.Headers) == `{"h":"2"}` })
+	f(inspect.SearchQuery{Header: "h", MessagesQuery: inspect.MessagesQuery{Status: inspect.StatusCompleted}}, func(m *inspect.Message) bool { return m.Status == inspect.StatusCompleted })
+	f(inspect.SearchQuery{Header: "h", MessagesQuery: inspect.MessagesQuery{To: middle, Partition: "p1"}}, func(m *inspect.Message) bool { return m.Time < middle+state.Minute && m.Partition == "p1" })
+	f(inspect.SearchQuery{TxnID: "id3"}, func(m *inspect.Message) bool { return string(m.TxnID) == "id3" })
+	f(inspect.SearchQuery{TxnID: "id2", MessagesQuery: inspect.MessagesQuery{From: middle, Status: inspect.StatusPending}}, func(m *inspect.Message) bool {
+		return string(m.TxnID) == "id2" && m.Time >= middle && m.Status == inspect.StatusPending
 	})
 }
 
@@ -94,7 +94,7 @@ func TestASearchByIDReadsNoOtherMessages(t *testing.T) {
 	}
 	r.push(ids...)
 	r.flushed()
-	page, err := r.b.Query.SearchMessages(r.Context(), query.SearchQuery{MessagesQuery: query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 10}, TxnID: "id250", Budget: 3})
+	page, err := r.b.Query.SearchMessages(r.Context(), inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 10}, TxnID: "id250", Budget: 3})
 	if err != nil || len(page.Messages) != 1 || page.Next != "" {
 		t.Errorf("%+v, %v", page, err)
 	}
@@ -104,7 +104,7 @@ func TestLargeMatchesEndAPageButNotTheSearch(t *testing.T) {
 	r := newRig(t, func(c *engine.Config) { c.PopMaxBytes = 5 })
 	r.push("long1", "long2", "long3")
 	pages := 1
-	if got := r.searchAll(query.SearchQuery{MessagesQuery: query.MessagesQuery{Limit: 10}, Contains: "long", Budget: 10}, func() { pages++ }); len(got) != 3 || pages == 1 {
+	if got := r.searchAll(inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Limit: 10}, Contains: "long", Budget: 10}, func() { pages++ }); len(got) != 3 || pages == 1 {
 		t.Errorf("%q in %d pages", addresses(got), pages)
 	}
 }
@@ -117,7 +117,7 @@ func (nearlyOver) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 func TestASearchThatRunsOutOfTimeReturnsWhereItWas(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
-	q := query.SearchQuery{MessagesQuery: query.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
+	q := inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
 	page, err := r.b.Query.SearchMessages(nearlyOver{r.Context()}, q)
 	r.must(err)
 	q.After = page.Next

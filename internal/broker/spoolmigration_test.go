@@ -14,7 +14,6 @@ import (
 	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -43,7 +42,7 @@ func spoolRecords(txns string) (data []byte) {
 	for txn := range strings.FieldsSeq(txns) {
 		m := segment.Message{TxnID: []byte(txn), Payload: []byte(`"` + txn + `"`)}
 		copy(m.ID[:], txn)
-		data = append(data, (&spool.Record{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}).Encode()...)
+		data = append(data, (&produce.SpoolRecord{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}).Encode()...)
 	}
 	return data
 }
@@ -65,7 +64,7 @@ func (s oldSpool) putFailed(number, at int, data []byte) {
 // want drains the spool of the running broker. In setAside, a question mark stands for damaged bytes.
 func (s oldSpool) want(pushed, setAside string) []produce.SetAside {
 	s.Helper()
-	found, err := spool.HasOldFiles(s.dir)
+	found, err := produce.HasSpoolFiles(s.dir)
 	assert.Assert(s, err == nil && !found, "files are left: %v", err)
 	s.buffered(int64(len(strings.Fields(pushed))))
 	s.maintenance(false)
@@ -201,7 +200,7 @@ func TestAWrongKeyIsNoticedInASpoolFile(t *testing.T) {
 	m := segment.Message{TxnID: []byte("a")}
 	m.Payload, m.Encrypted, _ = s.b.Producer.Protect(true, []byte(`"a"`), nil)
 	s.close()
-	rec := spool.Record{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}
+	rec := produce.SpoolRecord{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}
 	s.putFile(1, slices.Concat(spoolFile(""), rec.Encode()))
 	wrong := s.cfg
 	wrong.EncryptionKey = bytes.Repeat([]byte{8}, 32)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/state"
 	"queend/test/shortcut"
 )
@@ -15,12 +15,12 @@ import (
 func (r *rig) trace(pid, txn, data string, names ...string) queend.ID {
 	r.Helper()
 	id, err := r.b.Telemetry.RecordTrace(context.Background(), state.DefaultTenant,
-		telemetry.TraceEntry{PartitionID: pid, TxnID: txn, Data: []byte(data), Names: names})
+		inspect.TraceEntry{PartitionID: pid, TxnID: txn, Data: []byte(data), Names: names})
 	r.must(err)
 	return id
 }
 
-func (r *rig) tracesOf(pid, txn string) []telemetry.Trace {
+func (r *rig) tracesOf(pid, txn string) []inspect.Trace {
 	r.Helper()
 	traces, err := shortcut.TracesOf(context.Background(), r.b.Telemetry, state.DefaultTenant, pid, txn)
 	r.must(err)

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -13,7 +13,7 @@ import (
 // traffic adds up what q remembers.
 func (r *rig) traffic() (sum traffic.Traffic) {
 	r.Helper()
-	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, telemetry.TrafficQuery{Tenant: state.DefaultTenant, To: state.Never, Step: state.Hour})
+	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, inspect.TrafficQuery{Tenant: state.DefaultTenant, To: state.Never, Step: state.Hour})
 	r.must(err)
 	for i := range all {
 		for k := range all[i].Points {

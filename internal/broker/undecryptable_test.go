@@ -8,7 +8,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/job"
 	"queend/internal/kv"
 	"queend/internal/queue/admin"
@@ -113,8 +113,8 @@ func TestR101_AFetchEndsBeforeWhatNoKeyDecrypts(t *testing.T) {
 	r.restartWithKeys(2, 1)
 	r.push("b")
 	r.restartWithKeys(1)
-	assert.Equal(t, len(r.fetch(0, query.FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
-	second := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
+	assert.Equal(t, len(r.fetch(0, inspect.FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
+	second := inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
 	r.wantCode(errorOnly(r.b.Query.Fetch(r.Context(), second)), engine.CodeUndecryptable)
 }
 
@@ -134,7 +134,7 @@ func TestR101_ASearchDoesNotGuessAtWhatNoKeyDecrypts(t *testing.T) {
 	r := encryptedRig(t)
 	r.push("a")
 	r.restartWithKeys(2)
-	query := query.SearchQuery{Contains: "a"}
+	query := inspect.SearchQuery{Contains: "a"}
 	query.Tenant, query.Limit = state.DefaultTenant, 10
 	r.wantCode(errorOnly(r.b.Query.SearchMessages(r.Context(), query)), engine.CodeUndecryptable)
 }
@@ -187,11 +187,11 @@ func TestR101_TheMetadataOfAPositionIsEncrypted(t *testing.T) {
 	r.must(err)
 	p := r.part("p")
 	assert.Assert(t, !strings.Contains(p.Metadata(p.Queue.Groups["g"].ID), "Lovelace"))
-	r.must(r.b.Query.EachPosition(r.Context(), state.DefaultTenant, "g", func(all []query.StoredPosition) error {
+	r.must(r.b.Query.EachPosition(r.Context(), state.DefaultTenant, "g", func(all []inspect.StoredPosition) error {
 		assert.Equal(t, all[0].Metadata, "Lovelace")
 		return nil
 	}))
-	read := []query.StoredPosition{{Queue: "q", Partition: "p"}}
+	read := []inspect.StoredPosition{{Queue: "q", Partition: "p"}}
 	r.must(r.b.Query.ReadPositions(r.Context(), state.DefaultTenant, "g", read))
 	assert.Equal(t, read[0].Metadata, "Lovelace")
 	r.restartWithKeys(2)

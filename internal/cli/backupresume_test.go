@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
 )
@@ -85,7 +85,7 @@ func (s *testBroker) backupWhenFree(code int, from, to string) string {
 	s.Helper()
 	for deadline := time.Now().Add(time.Minute); ; {
 		var said strings.Builder
-		got := run(&console.Console{Stdout: &said, Stderr: &said}, []string{"backup", from, to})
+		got := run(&command.Console{Stdout: &said, Stderr: &said}, []string{"backup", from, to})
 		if strings.Contains(said.String(), "another backup is being made") && time.Now().Before(deadline) {
 			continue
 		}

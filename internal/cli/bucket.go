@@ -8,7 +8,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
@@ -16,14 +15,14 @@ import (
 	"queend/internal/transfer"
 )
 
-func bucketCommand(c *console.Console) *cli.Command {
+func bucketCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "bucket", "check or inspect the continuous backup",
 		"Works on the continuous backup to the bucket that QUEEN_OBJECT_URL names.\nqueend restore lists and restores what is in it.",
 		bucketCheckCommand(c), transfer.BucketDrillCommand(c),
 		remote.BucketStatusCommand(c), remote.BucketNewTimelineCommand(c))
 }
 
-func bucketCheckCommand(c *console.Console) *cli.Command {
+func bucketCheckCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "bucket check", "", "test the settings and permissions of the bucket",
 		`Creates, reads, lists and deletes one small object in the bucket, with the settings
 that a broker would have in this environment. No broker needs to run. Exits with 2
@@ -46,7 +45,7 @@ if a setting is invalid, and with 1 if a request fails.`)
 			cmd.Note("QUEEN_OBJECT_URL=%s does not work: %v", bucket.URL, err)
 			return exit.Failure
 		}
-		c.Printf("%s works: objects can be created, read, listed and deleted, and none is created twice\n", console.Escape(bucket.URL))
+		c.Printf("%s works: objects can be created, read, listed and deleted, and none is created twice\n", command.Escape(bucket.URL))
 		return exit.OK
 	})
 }

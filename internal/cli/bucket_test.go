@@ -15,7 +15,7 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/api"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/cli/exit"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
@@ -27,11 +27,11 @@ func shippingBroker(t *testing.T, bucket string) *testBroker {
 	cfg := engine.Config{Now: newClock()}
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+bucket, objstore.NewDir(bucket), 1
 	s := newTestBrokerWith(t, cfg, api.Config{})
-	s.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
+	s.awaitBucket(func(b backup.Status) bool { return b.Reaches != 0 })
 	return s
 }
 
-func (s *testBroker) awaitBucket(done func(ship.Status) bool) {
+func (s *testBroker) awaitBucket(done func(backup.Status) bool) {
 	s.Helper()
 	poll.WaitOn(s, func(poll.LogT) poll.Result {
 		if status := s.broker.Shipper.Status(); !done(status) {
@@ -45,7 +45,7 @@ func (s *testBroker) awaitBucket(done func(ship.Status) bool) {
 func (s *testBroker) pushAndShip() {
 	s.Helper()
 	s.stdoutOf(exit.OK, "push", "q", "1")
-	s.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
+	s.awaitBucket(func(b backup.Status) bool { return b.Lag == 0 })
 }
 
 func TestRestoreFromABucketReachesAMomentOrNamesTheLastOne(t *testing.T) {

@@ -3,10 +3,10 @@
 // have the rest:
 //
 //	remote   the commands that call a running broker
-//	move     export, import, backup and restore
 //	offline  the commands that work on a directory that is not in use
-//	command  the definition of a command: flags, arguments, confirmation and completion
-//	console  the standard streams: escaping, tables, colours, progress and JSON input
+//	command  the definition of a command: flags, arguments, confirmation, completion and the standard streams
+//
+// Package transfer has export, import, backup and restore.
 //
 // The commands are built on github.com/urfave/cli. Scripts depend on the flag syntax, the standard
 // output and the exit code of every command, so those must not change. The tests of this package
@@ -22,7 +22,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
 	"queend/internal/cli/remote"
@@ -33,11 +32,11 @@ import (
 // Run executes a command line, given without the program name, and returns the
 // exit code. environ has the form of os.Environ.
 func Run(args, environ []string, stdout, stderr io.Writer) int {
-	return run(console.New(environ, stdout, stderr), args)
+	return run(command.NewConsole(environ, stdout, stderr), args)
 }
 
 // commands returns the command tree, in the order of the help.
-func commands(c *console.Console) *cli.Command {
+func commands(c *command.Console) *cli.Command {
 	root := command.New(c, "queend", "", "a partitioned message broker in one binary", serveDescription)
 	var showVersion bool
 	serve := serveFlags(root)
@@ -90,7 +89,7 @@ func commands(c *console.Console) *cli.Command {
 
 // run executes a command line. A command that succeeded still fails if its output
 // could not be written, for example to a full disk.
-func run(c *console.Console, args []string) int {
+func run(c *command.Console, args []string) int {
 	c.Words = args
 	c.CheckOutput()
 	root := commands(c)
@@ -123,7 +122,7 @@ func run(c *console.Console, args []string) int {
 	return c.Code
 }
 
-func clusterCommand(c *console.Console) *cli.Command {
+func clusterCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "cluster", "set up, inspect or change a cluster",
 		"Works on a cluster of brokers that replicate all data.",
 		offline.ClusterInitCommand(c), offline.ClusterJoinCommand(c), offline.ClusterPrepareCommand(c),

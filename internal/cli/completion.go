@@ -8,7 +8,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -38,7 +37,7 @@ __queend_build_completion_request() {
 
 // completionCommand turns on completion for root and returns the command that prints
 // the library's scripts.
-func completionCommand(c *console.Console, root *cli.Command) *cli.Command {
+func completionCommand(c *command.Console, root *cli.Command) *cli.Command {
 	var scripts *cli.Command // hidden; has one subcommand for each shell
 	root.EnableShellCompletion = true
 	root.ConfigureShellCompletionCommand = func(builtin *cli.Command) { scripts = builtin }

@@ -7,19 +7,18 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cluster"
 	"queend/internal/config"
 )
 
-var settingColumns = console.Columns{
+var settingColumns = command.Columns{
 	{"SETTING", "the environment variable"},
 	{"VALUE", "the value that the broker would use"},
 	{"FROM", "where that value comes from"},
 }
 
-func configCommand(c *console.Console) *cli.Command {
+func configCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "config", "", "print the value and source of every setting",
 		`Prints the value that every setting has in this environment, and its source:
 default, environment, file, flag, tokens or memory limit. Secrets are masked.
@@ -53,7 +52,7 @@ Exits with 2 if the broker would not start with these settings.`+settingColumns.
 			switch {
 			case changed && v.Source == config.FromDefault:
 			case asJSON:
-				console.PrintJSON(c.Stdout, map[string]string{"name": v.Name, "value": v.Redacted(), "from": v.Source})
+				command.PrintJSON(c.Stdout, map[string]string{"name": v.Name, "value": v.Redacted(), "from": v.Source})
 			default:
 				t.Row(v.Name, v.Redacted(), v.Source)
 			}

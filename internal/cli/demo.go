@@ -11,15 +11,13 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
-	"queend/internal/cli/demo"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 	"queend/internal/platform"
 	"queend/internal/server"
 )
 
-func demoCommand(c *console.Console) *cli.Command {
+func demoCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "demo", "", "run a throw-away broker with a live order pipeline",
 		`Starts a broker on localhost and runs the order pipeline of an imaginary shop on
 it, with one stuck partition, a group without a worker, some dead letters, a
@@ -40,7 +38,7 @@ removes its data. It ignores the broker's settings in the environment.`)
 	})
 }
 
-func runDemo(c *console.Console, port int) error {
+func runDemo(c *command.Console, port int) error {
 	if err := platform.CheckBroker(); err != nil {
 		return err
 	}
@@ -52,7 +50,7 @@ func runDemo(c *console.Console, port int) error {
 	defer stop()
 	fmt.Fprintln(c.Stderr, "Playing the shop's last hour...")
 	log := slog.New(slog.NewTextHandler(c.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	return demo.Run(ctx, ln, log, func(url string) {
+	return serveDemo(ctx, ln, log, func(url string) {
 		fmt.Fprintf(c.Stdout, "The console is at %s\n", url)
 		fmt.Fprintln(c.Stderr, "One partition of orders is stuck: see if you can find out why. Ctrl-C stops the demo and removes its data.")
 	})

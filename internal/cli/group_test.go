@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 )
@@ -47,7 +47,7 @@ func (m meanwhile) Read(p []byte) (int, error) {
 func TestSkipPassesOverOnlyTheMessageThatWasShown(t *testing.T) {
 	s := withBacklog(t)
 	answer := meanwhile(func() { s.do("pop q -group g -ack") })
-	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: io.Discard, Stderr: io.Discard, Stdin: answer, Interactive: true}
+	c := &command.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: io.Discard, Stderr: io.Discard, Stdin: answer, Interactive: true}
 	if code := run(c, strings.Fields("group skip g q p")); code != exit.Failure {
 		t.Errorf("exit %d", code)
 	}
@@ -59,7 +59,7 @@ func TestGroupShowPagesAndFilters(t *testing.T) {
 	s := withBacklog(t)
 	var items []any
 	for i := range remote.PageSize + 1 {
-		items = append(items, map[string]any{"queue": "q", "partition": "many-" + console.Count(i, "x"), "payload": i})
+		items = append(items, map[string]any{"queue": "q", "partition": "many-" + command.Count(i, "x"), "payload": i})
 	}
 	s.post("/api/v1/push", map[string]any{"items": items})
 	if got := s.lines(s.do("group show g q -json -prefix many -sort name -n 5000")); len(got) != remote.PageSize+1 {

@@ -8,11 +8,10 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/build"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
+	"queend/internal/server"
 )
 
 // The help templates list each flag as "  -name", because the completion scripts of
@@ -81,10 +80,10 @@ func printHelp(w io.Writer, template string, data any) {
 	if cmd, ok := data.(*cli.Command); ok && template == commandHelp {
 		width, _ = cmd.Root().Metadata["Width"].(int)
 	}
-	fmt.Fprint(w, console.Reflow(text.String(), width))
+	fmt.Fprint(w, command.Reflow(text.String(), width))
 }
 
-func helpCommand(c *console.Console) *cli.Command {
+func helpCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "help", "[COMMAND|commands|settings]", "print the help of queend or of a command",
 		`Prints the same text as queend -help or queend COMMAND -help. help commands says
 what each command does, and help settings lists the environment variables.`)
@@ -114,20 +113,20 @@ what each command does, and help settings lists the environment variables.`)
 	})
 }
 
-func printSettings(c *console.Console) {
-	t := c.NewTable(console.Columns{{Name: "SETTING"}, {Name: "DEFAULT"}, {Name: "EFFECT"}})
+func printSettings(c *command.Console) {
+	t := c.NewTable(command.Columns{{Name: "SETTING"}, {Name: "DEFAULT"}, {Name: "EFFECT"}})
 	for _, s := range config.Settings() {
-		t.Row(s.Name, console.OrDash(s.Default), s.Effect)
+		t.Row(s.Name, command.OrDash(s.Default), s.Effect)
 	}
 	t.Flush()
 }
 
-func versionCommand(c *console.Console) *cli.Command {
+func versionCommand(c *command.Console) *cli.Command {
 	return command.New(c, "version", "", "print the version", "Prints the version of queend and of the Go release that built it.").
 		Action(0, 0, func() int { return printVersion(c) })
 }
 
-func printVersion(c *console.Console) int {
-	c.Printf("queend %s\n", build.Describe())
+func printVersion(c *command.Console) int {
+	c.Printf("queend %s\n", server.DescribeBuild())
 	return exit.OK
 }

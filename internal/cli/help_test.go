@@ -8,13 +8,13 @@ import (
 
 	"gotest.tools/v3/golden"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
 func TestHelpMatchesTheGoldenFile(t *testing.T) {
 	topics := []string{""}
-	for _, cmd := range commands(new(console.Console)).Commands {
+	for _, cmd := range commands(new(command.Console)).Commands {
 		topics = append(topics, cmd.Name)
 		for _, sub := range cmd.Commands {
 			topics = append(topics, cmd.Name+" "+sub.Name)
@@ -43,7 +43,7 @@ func TestHelpFitsOneScreenAndNamesEveryCommand(t *testing.T) {
 	if _, commands, _ := start(t, nil, "help", "commands"); widestLine(commands) >= 80 {
 		t.Errorf("help commands has %d columns:\n%s", widestLine(commands), commands)
 	}
-	for _, cmd := range commands(new(console.Console)).VisibleCommands() {
+	for _, cmd := range commands(new(command.Console)).VisibleCommands() {
 		if !slices.Contains(strings.Fields(help), cmd.Name) {
 			t.Errorf("%s is not in the help", cmd.Name)
 		}

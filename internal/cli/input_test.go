@@ -12,7 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"queend/api"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/engine"
@@ -127,7 +127,7 @@ func TestAFileWithAMistakeStoresNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		code := run(&console.Console{Stdout: &out, Stderr: &out, Stdin: in}, []string{"push", "-url", s.url, "q"})
+		code := run(&command.Console{Stdout: &out, Stderr: &out, Stdin: in}, []string{"push", "-url", s.url, "q"})
 		stored := len(strings.Fields(s.stdoutOf(exit.OK, "tail", "-once", "-json", "-n", "9999", "-partition", "Default", "q")))
 		if err := in.Close(); err != nil || code != c.code || stored != c.stored {
 			t.Errorf("exit %d, %d stored, %v: %s", code, stored, err, &out)

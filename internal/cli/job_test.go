@@ -12,7 +12,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -38,7 +38,7 @@ func TestAJobIsShownAndAwaitedWithItsTextEscaped(t *testing.T) {
 		t.Helper()
 		out := s.stdoutOf(code, strings.Fields(strings.Replace(line, "ID", id, 1))...)
 		s.contains(out, parts...)
-		assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(out, "\n", ""), console.UnsafeForTerminal), out)
+		assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(out, "\n", ""), command.UnsafeForTerminal), out)
 	}
 	f(exit.OK, "job show q ID", "running", "w-1", `"half\u202e"`, `{"to":"ann"}`)
 	f(exit.OK, "job list q -state running", `a/\u202e`, `"half\u202e"`)

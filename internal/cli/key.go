@@ -12,7 +12,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
 	"queend/internal/config"
@@ -26,7 +25,7 @@ the new key, and still decrypts with the old ones.
 Stored data is not encrypted again, so the old keys stay in the file. Copy the file
 to wherever you keep the key before you restart. No key is printed.`
 
-func keyCommand(c *console.Console) *cli.Command {
+func keyCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "key rotate", "FILE", "add a new encryption key to a key file", keyRotateDescription)
 	var asJSON bool
 	cmd.BoolFlag(&asJSON, "json", "print JSON")
@@ -36,9 +35,9 @@ func keyCommand(c *console.Console) *cli.Command {
 		case err != nil:
 			return c.Fail("key", err)
 		case asJSON:
-			console.PrintJSON(c.Stdout, map[string]any{"file": cmd.Arg(0), "keys": keys})
+			command.PrintJSON(c.Stdout, map[string]any{"file": cmd.Arg(0), "keys": keys})
 		default:
-			c.Printf("%s now has a new key and %s; back it up, then restart the broker\n", console.Escape(cmd.Arg(0)), console.Count(keys-1, "old key"))
+			c.Printf("%s now has a new key and %s; back it up, then restart the broker\n", command.Escape(cmd.Arg(0)), command.Count(keys-1, "old key"))
 		}
 		return exit.OK
 	})

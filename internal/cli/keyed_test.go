@@ -8,7 +8,7 @@ import (
 
 	"queend/api"
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
 	"queend/internal/transfer"
@@ -74,7 +74,7 @@ func TestATimerNeedsOneClearTime(t *testing.T) {
 	}
 	s.refused(exit.Usage, "push q 1 -delay 1h -at 2999-01-01")
 	s.refused(exit.Empty, "timer list")
-	at := console.FormatTime(time.Now().Add(time.Hour).Truncate(time.Second))
+	at := command.FormatTime(time.Now().Add(time.Hour).Truncate(time.Second))
 	s.contains(s.do("push q 1 2 -at "+at), "2 scheduled")
 	s.contains(s.do("timer list q"), strings.TrimSuffix(at, "Z"))
 	s.do("timer schedule q k 1 -cron @yearly -zone Europe/Rome -header a=b")

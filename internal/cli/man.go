@@ -6,11 +6,10 @@ import (
 	docs "github.com/urfave/cli-docs/v3"
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/build"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
+	"queend/internal/server"
 )
 
 // manTemplate is the Markdown from which the library renders the manual page. It
@@ -63,7 +62,7 @@ func init() { docs.MarkdownDocTemplate = manTemplate }
 // markdownEscaper protects the characters that Markdown would read as markup.
 var markdownEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "<", `\<`, ">", `\>`)
 
-func manCommand(c *console.Console) *cli.Command {
+func manCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "man", "", "print the manual page",
 		"Prints the manual page of queend for man(1):\n\n  queend man > /usr/local/share/man/man1/queend.1")
 	return cmd.Action(0, 0, func() int {
@@ -83,7 +82,7 @@ func manPage(root *cli.Command) (string, error) {
 	for i := range settings {
 		settings[i].Effect = markdownEscaper.Replace(settings[i].Effect)
 	}
-	root.Version, root.Metadata["Settings"] = "queend "+build.Version, settings
+	root.Version, root.Metadata["Settings"] = "queend "+server.Version, settings
 	var flat []*cli.Command
 	for _, cmd := range root.Commands {
 		flat = append(flat, cmd)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 )
@@ -18,7 +18,7 @@ func TestTheManualHasEverything(t *testing.T) {
 	}
 	text := strings.ReplaceAll(page.String(), `\-`, "-")
 	want := []string{".TH QUEEND 1 ", `\fB--data\fP`, `\fB--profile\fP`, `\fB--version\fP`}
-	for _, c := range commands(new(console.Console)).Commands {
+	for _, c := range commands(new(command.Console)).Commands {
 		want = append(want, ".SS "+c.Name+"\n", "Usage: queend "+c.Name+" ")
 	}
 	for _, s := range config.Settings() {
@@ -54,7 +54,7 @@ func TestGroffTakesTheManual(t *testing.T) {
 }
 
 func TestRoffHasNoRequestsInText(t *testing.T) {
-	root := commands(new(console.Console))
+	root := commands(new(command.Console))
 	root.Command("verify").Description = ".TH a-b\n'c\\d\n e"
 	page, err := manPage(root)
 	if want := "\\&.TH a-b\n\\&'c\\\\\\&d\n e"; err != nil || !strings.Contains(page, want) {

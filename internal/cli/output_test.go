@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 )
@@ -57,7 +57,7 @@ func TestEveryCommandEscapesControlCharacters(t *testing.T) {
 		s.hostileText()
 		for _, c := range s.printingCommands() {
 			out, said := s.run(exit.OK, "", strings.Fields(c[0]+flag+c[1])...)
-			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && console.UnsafeForTerminal(r) }) {
+			if c[0] != "export" && strings.ContainsFunc(out+said, func(r rune) bool { return r != '\n' && command.UnsafeForTerminal(r) }) {
 				t.Errorf("%s%s: %q", c[0], flag, out+said)
 			}
 			for line := range strings.Lines(out) {
@@ -79,7 +79,7 @@ func TestEveryCommandReportsAFailedWrite(t *testing.T) {
 	endless := [][2]string{{"tail", "q"}, {"top"}, {"man"}, {"completion", "bash"}, {"-version"}, {"-help"}}
 	for _, c := range append(s.printingCommands(), endless...) {
 		var said bytes.Buffer
-		terminal := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: fullDisk{}, Stderr: &said, Stdin: strings.NewReader("")}
+		terminal := &command.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: fullDisk{}, Stderr: &said, Stdin: strings.NewReader("")}
 		if code := run(terminal, strings.Fields(c[0]+" "+c[1])); code != exit.Failure || !strings.Contains(said.String(), "no space left") {
 			t.Errorf("%s: exit %d, %q", c[0], code, &said)
 		}
@@ -143,7 +143,7 @@ func TestPopSaysThatItCreatedTheQueue(t *testing.T) {
 
 func TestFlagErrorsEscapeControlCharacters(t *testing.T) {
 	lines := [][]string{nil, {"dlq", "list"}}
-	for _, c := range commands(new(console.Console)).Commands {
+	for _, c := range commands(new(command.Console)).Commands {
 		lines = append(lines, []string{c.Name})
 	}
 	for _, line := range lines {

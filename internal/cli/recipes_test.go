@@ -15,7 +15,7 @@ import (
 	"gotest.tools/v3/poll"
 
 	"queend/api"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
@@ -115,7 +115,7 @@ func TestUndoingAMistakeUnderTrafficLosesAndRepeatsNothing(t *testing.T) {
 			s.do("timer schedule q later -delay 1h 1")
 			s.do("queue " + command + " -yes")
 			now := s.broker.Clock().Now()
-			s.awaitBucket(func(b ship.Status) bool { return b.Reaches > now })
+			s.awaitBucket(func(b backup.Status) bool { return b.Reaches > now })
 			moment := s.lines(s.do("audit -json -action queue." + mistake))[0]["time"].(string)
 			s.stdoutOf(exit.OK, "restore", "file://"+bucket, dir, "-to", moment)
 			export := newTestBrokerWith(t, engine.Config{Dir: dir, Now: newClock()}, api.Config{}).do("export -queue q")

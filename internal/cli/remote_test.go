@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/broker"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/engine"
@@ -54,7 +54,7 @@ func newTestBrokerWith(t *testing.T, storage engine.Config, front api.Config) *t
 		if err := errors.Join(server.Shutdown(context.Background()), <-ended); err != nil {
 			t.Error(err)
 		}
-		if err := b.Close(context.Background()); err != nil && !errors.Is(err, ship.ErrNotBackedUp) {
+		if err := b.Close(context.Background()); err != nil && !errors.Is(err, backup.ErrNotBackedUp) {
 			t.Error(err)
 		}
 	})
@@ -84,7 +84,7 @@ func (s *testBroker) stderrOf(code int, args ...string) (stderr string) {
 func (s *testBroker) run(code int, stdin string, args ...string) (stdout, stderr string) {
 	s.Helper()
 	var out, errs bytes.Buffer
-	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &out, Stderr: &errs, Stdin: strings.NewReader(stdin)}
+	c := &command.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &out, Stderr: &errs, Stdin: strings.NewReader(stdin)}
 	if got := run(c, args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s%s", args, got, code, out.String(), errs.String())
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/platform"
 	"queend/internal/server"
@@ -17,7 +16,7 @@ const serveDescription = `Serves the HTTP API on PORT (6632) and keeps all data 
 SIGTERM and SIGINT stop the broker cleanly; SIGHUP reloads the TLS certificate.
 queend help settings lists the environment variables that configure it.`
 
-func serveCommand(c *console.Console) *cli.Command {
+func serveCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "serve", "", "run the broker (the default without a command)", serveDescription)
 	return cmd.Action(0, 0, serveFlags(cmd))
 }

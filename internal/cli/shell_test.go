@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // splitInBash returns the words that bash makes of a command line.
@@ -28,9 +28,9 @@ func TestQuotedWordsReachTheCommandUnchanged(t *testing.T) {
 	}
 	var line string
 	for _, name := range names {
-		line += " " + console.ShellQuote(name)
+		line += " " + command.ShellQuote(name)
 	}
-	if got := splitInBash(t, line); !slices.Equal(got, names) || console.Escape(line) != line {
+	if got := splitInBash(t, line); !slices.Equal(got, names) || command.Escape(line) != line {
 		t.Errorf("%q gave %q", line, got)
 	}
 }

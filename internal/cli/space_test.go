@@ -13,8 +13,8 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/backup/archive"
-	"queend/internal/cli/console"
+	"queend/internal/backup"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/platform"
 )
@@ -46,7 +46,7 @@ func TestABackupAnnouncesItsSize(t *testing.T) {
 	for _, source := range []string{dir, s.url} {
 		var made struct {
 			Bytes int64
-			Point archive.Point
+			Point backup.Point
 		}
 		assert.NilError(t, json.Unmarshal([]byte(s.stdoutOf(exit.OK, "backup", "-json", source, filepath.Join(t.TempDir(), "b"))), &made))
 		assert.Assert(t, made.Bytes > 0 && made.Point.Bytes == made.Bytes, "%+v", made)
@@ -56,7 +56,7 @@ func TestABackupAnnouncesItsSize(t *testing.T) {
 func TestWhatDoesNotFitIsNotBegun(t *testing.T) {
 	to := filepath.Join(t.TempDir(), "new")
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		_, err := archive.NewWriter(w, archive.Point{Bytes: 1 << 60})
+		_, err := backup.NewArchiveWriter(w, backup.Point{Bytes: 1 << 60})
 		assert.Check(t, err)
 	}))
 	defer s.Close()
@@ -72,7 +72,7 @@ func TestWhatDoesNotFitIsNotBegun(t *testing.T) {
 
 func TestTheSpaceCheckCanBeSkipped(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		empty, err := archive.NewWriter(w, archive.Point{Bytes: 1 << 60})
+		empty, err := backup.NewArchiveWriter(w, backup.Point{Bytes: 1 << 60})
 		assert.Check(t, err == nil && empty.Close() == nil)
 	}))
 	defer s.Close()
@@ -105,7 +105,7 @@ func TestReplaceAsksBeforeItGivesUpAHealthyMember(t *testing.T) {
 			change(dir)
 		}
 		var said bytes.Buffer
-		c := &console.Console{Stdout: &said, Stderr: &said, Stdin: strings.NewReader(answer), Interactive: answer != ""}
+		c := &command.Console{Stdout: &said, Stderr: &said, Stdin: strings.NewReader(answer), Interactive: answer != ""}
 		code = run(c, append(strings.Fields("cluster replace -peer 127.0.0.1:7402 "+flag), "-data", dir))
 		_, err := os.Stat(filepath.Join(dir, "replaced-1"))
 		assert.Assert(t, code == want && (err == nil) == (want == exit.OK), fmt.Sprint(code, said.String()))

@@ -10,7 +10,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -151,7 +150,7 @@ func TestPaddedNumbersAreDecimal(t *testing.T) {
 	s := newTestBroker(t)
 	assert.Equal(t, s.stdoutOf(exit.OK, "kv", "incr", "n", "k", "010", "-max", "0010.5", "-forever"), "10\n")
 	for text, want := range map[string]int{"0600": 600, "09": 9, "000": 0, "010s": 10, "0_10": 10, "1_000": 1000, "0x10": 16} {
-		c := &console.Console{Stdout: io.Discard, Stderr: io.Discard}
+		c := &command.Console{Stdout: io.Discard, Stderr: io.Discard}
 		cmd, seconds := command.New(c, "test", "", "", ""), -1
 		cmd.SecondsFlag(&seconds, "ttl", "")
 		assert.NilError(t, cmd.Action(0, 0, func() int { return exit.OK }).Run(t.Context(), []string{"test", "--ttl=" + text}))

@@ -9,7 +9,7 @@ import (
 	"github.com/rivo/uniseg"
 	"gotest.tools/v3/assert"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -21,9 +21,9 @@ func widestLine(text string) (width int) {
 }
 
 // onScreen returns a console with a terminal of some width, and what that shows.
-func onScreen(width int, environ ...string) (*console.Console, *bytes.Buffer) {
+func onScreen(width int, environ ...string) (*command.Console, *bytes.Buffer) {
 	screen := new(bytes.Buffer)
-	return &console.Console{Environ: environ, Stdout: screen, Stderr: screen, Width: width, ErrWidth: width}, screen
+	return &command.Console{Environ: environ, Stdout: screen, Stderr: screen, Width: width, ErrWidth: width}, screen
 }
 
 func TestATableGivesWayStepByStep(t *testing.T) {
@@ -58,9 +58,9 @@ SIZE  7
 TEXT  日本語のとても長いエ…
 `} {
 		c, screen := onScreen(width)
-		table := c.NewTable(console.Columns{{Name: "ID"}, {Name: "SIZE"}, {Name: "NONE"}, {Name: "TEXT"}})
-		table.Row("注文-1", console.Detail(1024), "-", console.Excerpt("the quick brown fox jumps over it"))
-		table.Row("order-1234", console.Detail(7), "-", console.Excerpt(console.Red.Cell("日本語のとても長いエラーの説明")))
+		table := c.NewTable(command.Columns{{Name: "ID"}, {Name: "SIZE"}, {Name: "NONE"}, {Name: "TEXT"}})
+		table.Row("注文-1", command.Detail(1024), "-", command.Excerpt("the quick brown fox jumps over it"))
+		table.Row("order-1234", command.Detail(7), "-", command.Excerpt(command.Red.Cell("日本語のとても長いエラーの説明")))
 		table.Flush()
 		assert.Equal(t, "\n"+screen.String(), want, "width %d", width)
 	}
@@ -79,9 +79,9 @@ func TestAWrappedCommandKeepsItsWords(t *testing.T) {
 	names := []string{"a b c d e f", "it's  so", `back\ slash`, "tab\t and ' quote", "", "plain"}
 	line := `printf '[%s]'`
 	for _, name := range names {
-		line += " " + console.ShellQuote(name)
+		line += " " + command.ShellQuote(name)
 	}
-	wrapped := new(console.Console).Pasteable(10, "  ", line)
+	wrapped := new(command.Console).Pasteable(10, "  ", line)
 	got, err := exec.Command("bash", "-c", wrapped).Output()
 	assert.NilError(t, err)
 	assert.Assert(t, strings.Count(wrapped, "\n") > 3, wrapped)

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -39,7 +39,7 @@ func TestTailFollowsARecreatedQueue(t *testing.T) {
 				s.stdoutWithInput(exit.OK, strings.Repeat("0\n", fresh), "push", "-id", "new", "q")
 			}}
 			var said bytes.Buffer
-			code := run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -n 2 -url "+s.url+" "+flags+" q"))
+			code := run(&command.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -n 2 -url "+s.url+" "+flags+" q"))
 			want := "old-2 old-3"
 			for i := range fresh {
 				want += fmt.Sprint(" new-", i+1)
@@ -64,7 +64,7 @@ func TestTailDoesNotCountSkippedOffsetsAsLostMessages(t *testing.T) {
 		}
 	}}
 	var said bytes.Buffer
-	run(&console.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -partition p -url "+s.url+" q"))
+	run(&command.Console{Stdout: out, Stderr: &said}, strings.Fields("tail -once -partition p -url "+s.url+" q"))
 	s.contains(out.text.String(), " 42\n")
 	s.contains(said.String(), "offsets 1 to 2 were removed before they were read, or never used")
 }

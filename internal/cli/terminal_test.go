@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -15,7 +15,7 @@ import (
 func (s *testBroker) atTerminal(code int, answer string, args ...string) string {
 	s.Helper()
 	var screen bytes.Buffer
-	c := &console.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &screen, Stderr: &screen, Stdin: strings.NewReader(answer), Interactive: true, Colour: true}
+	c := &command.Console{Environ: []string{"QUEEND_URL=" + s.url}, Stdout: &screen, Stderr: &screen, Stdin: strings.NewReader(answer), Interactive: true, Colour: true}
 	if got := run(c, args); got != code {
 		s.Fatalf("%v: exit %d, want %d\n%s", args, got, code, &screen)
 	}

@@ -13,13 +13,12 @@ import (
 
 	"queend/internal/auth"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
 )
 
-func tokenCommand(c *console.Console) *cli.Command {
+func tokenCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "token", "make a token, or show the rights of one",
 		"Works on the tokens that a broker with a key for tokens requires.",
 		tokenCreateCommand(c), tokenShowCommand(c))
@@ -32,7 +31,7 @@ so run it with the broker's JWT_ variables:
 
 A token cannot be revoked before it expires, except by changing the secret.`
 
-func tokenCreateCommand(c *console.Console) *cli.Command {
+func tokenCreateCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "token create", "", "make a token", tokenCreateDescription)
 	var grant auth.Grant
 	expires, asJSON := "30d", false
@@ -60,10 +59,10 @@ func tokenCreateCommand(c *console.Console) *cli.Command {
 		}
 		report := map[string]any{"token": token, "expiresAt": nil}
 		if !grant.Expires.IsZero() {
-			report["expiresAt"] = console.FormatTime(grant.Expires)
+			report["expiresAt"] = command.FormatTime(grant.Expires)
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, report)
+			command.PrintJSON(c.Stdout, report)
 			return exit.OK
 		}
 		c.Printf("%s\n", token)
@@ -94,7 +93,7 @@ func completeGrant(g *auth.Grant, expires string) error {
 	return nil
 }
 
-func tokenShowCommand(c *console.Console) *cli.Command {
+func tokenShowCommand(c *command.Console) *cli.Command {
 	r := remote.New(c, "token show", "", "show the rights of a token",
 		"Asks the broker for the subject, roles, queues and expiry of the token in use.")
 	return r.Action(0, 0, func() int {
@@ -107,10 +106,10 @@ func tokenShowCommand(c *console.Console) *cli.Command {
 		}
 		queues := "all"
 		if who.Queues != nil {
-			queues = cmp.Or(console.QuoteEach(who.Queues), "none")
+			queues = cmp.Or(command.QuoteEach(who.Queues), "none")
 		}
 		t := c.NewTable(nil)
-		t.Row("subject", console.OrDash(who.Subject))
+		t.Row("subject", command.OrDash(who.Subject))
 		t.Row("roles", cmp.Or(strings.Join(who.Roles, ", "), "none"))
 		t.Row("queues", queues)
 		t.Row("expires", cmp.Or(who.ExpiresAt, "never"))

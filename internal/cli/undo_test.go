@@ -19,7 +19,7 @@ import (
 
 	"queend/api"
 	"queend/client"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/cli/exit"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
@@ -39,7 +39,7 @@ func newUndoBroker(t *testing.T, cfg engine.Config, front api.Config) *undoBroke
 	cfg.Now = newClock()
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+u.bucket, objstore.NewDir(u.bucket), 1
 	u.testBroker = newTestBrokerWith(t, cfg, front)
-	u.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
+	u.awaitBucket(func(b backup.Status) bool { return b.Reaches != 0 })
 	return u
 }
 
@@ -323,7 +323,7 @@ func TestOffloadedMessagesAreRestoredWithoutWritingToTheBucket(t *testing.T) {
 		lines.WriteString("\n")
 	}
 	u.stdoutWithInput(exit.OK, lines.String(), "push", "-text", "q")
-	u.awaitBucket(func(ship.Status) bool { return u.broker.Offloader.Status().ColdBytes > 1<<20 })
+	u.awaitBucket(func(backup.Status) bool { return u.broker.Offloader.Status().ColdBytes > 1<<20 })
 	u.do("queue delete q -yes")
 	u.contains(u.restoreAll(), "800 messages")
 	export := u.do("export")
@@ -343,12 +343,12 @@ func TestAMistakeIsUndoneAfterTheBrokerWasRestored(t *testing.T) {
 	u := newUndoBroker(t, engine.Config{}, api.Config{})
 	u.do("push q 1")
 	u.do("queue purge q -yes")
-	u.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
+	u.awaitBucket(func(b backup.Status) bool { return b.Lag == 0 })
 	cfg := engine.Config{Dir: filepath.Join(t.TempDir(), "data"), Now: newClock()}
 	cfg.Objects.URL, cfg.Objects.Store, cfg.Objects.BackupSeconds = "file://"+u.bucket, objstore.NewDir(u.bucket), 1
 	u.stdoutOf(exit.OK, "restore", cfg.Objects.URL, cfg.Dir)
 	u.testBroker = newTestBrokerWith(t, cfg, api.Config{})
-	u.awaitBucket(func(b ship.Status) bool { return b.Reaches != 0 })
+	u.awaitBucket(func(b backup.Status) bool { return b.Reaches != 0 })
 	u.restoreAll()
 	assert.Equal(t, u.drain("g"), "1")
 }
@@ -410,7 +410,7 @@ func TestARestoreWaitsForALeaseThatOutlastsThePurge(t *testing.T) {
 			held := u.lines(u.do("pop q -group g -mode all -n 2 -json -lease " + lease))
 			u.do("queue purge q -yes -before " + cut)
 			u.contains(u.restore(exit.OK, "-dry-run -before 1h"), "would restore 1 message")
-			u.awaitBucket(func(b ship.Status) bool { return b.Lag == 0 })
+			u.awaitBucket(func(b backup.Status) bool { return b.Lag == 0 })
 			var once sync.Once
 			var polls atomic.Int64
 			late := u.through(func(path string) bool {
@@ -618,7 +618,7 @@ func TestALateRepetitionLeavesOutTheCopiesThatRetentionHasRemoved(t *testing.T) 
 			u.restoreUntil("/import/messages", 3)
 			u.do("queue configure q -yes retentionEnabled=true completedRetentionSeconds=1 partitionIdleSeconds=1")
 			assert.Equal(t, u.drain("g"), "1 2 3")
-			u.awaitBucket(func(ship.Status) bool { // the partition goes, and with it the ids
+			u.awaitBucket(func(backup.Status) bool { // the partition goes, and with it the ids
 				q, err := u.client().Queue(t.Context(), "q")
 				return err == nil && len(q.Partitions) == 0
 			})
@@ -636,7 +636,7 @@ func TestAnAbandonedRestoreThatTheBackupNoLongerReachesBlocksNoLaterOne(t *testi
 	u.do("push other 1")
 	u.do("queue purge other -erase -yes") // which causes a base
 	var bases []string
-	u.awaitBucket(func(ship.Status) bool {
+	u.awaitBucket(func(backup.Status) bool {
 		var err error
 		bases, err = filepath.Glob(filepath.Join(u.bucket, "*", "base", "[0-9]*"))
 		return err == nil && len(bases) > 1

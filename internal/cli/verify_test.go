@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"queend/internal/broker"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
 	"queend/internal/engine"
@@ -162,7 +162,7 @@ func TestEveryFileDumpsAsJSON(t *testing.T) {
 }
 
 func TestCommandsSayHowTheyAreCalled(t *testing.T) {
-	for _, c := range commands(new(console.Console)).Commands {
+	for _, c := range commands(new(command.Console)).Commands {
 		if code, out, _ := start(t, nil, c.Name, "-help"); code != exit.OK || !strings.Contains(out, "Usage: queend "+c.Name) {
 			t.Errorf("%s: exit %d, %q", c.Name, code, out)
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"queend/api"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/engine"
 )
@@ -88,7 +88,7 @@ func TestTheCommandThatWhyPrintsFixesTheQueue(t *testing.T) {
 
 			commands, _ := s.commandsFor(cause, queue)
 			text := s.stdoutOf(exit.OK, "why", "--", queue)
-			if len(commands) == 0 || strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && console.UnsafeForTerminal(r) }) {
+			if len(commands) == 0 || strings.ContainsFunc(text, func(r rune) bool { return r != '\n' && command.UnsafeForTerminal(r) }) {
 				t.Fatalf("%q", text)
 			}
 			s.contains(text, "\n    "+commands[0]+"\n")

@@ -8,7 +8,7 @@ import (
 
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/platform"
 )
@@ -45,7 +45,7 @@ var ErrSetup = errors.New("refused")
 
 // MaxVersion is the highest cluster version that this program knows. The version of a cluster bounds
 // what its members write (CL25).
-const MaxVersion = member.MaxVersion
+const MaxVersion = datadir.MaxClusterVersion
 
 // Raft's timing. An election begins after one to two seconds without a leader.
 const (

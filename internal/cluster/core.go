@@ -11,7 +11,6 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 )
 
@@ -61,7 +60,7 @@ type core struct {
 
 // newCore connects the parts of a core. Each may use only those that are made before it.
 func newCore(config Config, h host) *core {
-	sh := &shared{config: config, host: h, logger: config.logger(), dir: member.Dir{Path: config.Broker.Dir}}
+	sh := &shared{config: config, host: h, logger: config.logger(), dir: datadir.MemberDir{Path: config.Broker.Dir}}
 	sh.meters = engine.MetersOf(&sh.config.Broker)
 	for _, key := range append([][]byte{config.Broker.EncryptionKey}, config.Broker.OldEncryptionKeys...) {
 		sh.keys = append(sh.keys, fingerprint(key))

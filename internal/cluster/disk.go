@@ -10,7 +10,6 @@ import (
 
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 )
 
@@ -98,7 +97,7 @@ func (c *core) openDisk() (err error) {
 	if c.receiver.leftover, err = datadir.Exists(c.dir.Incoming()); err != nil {
 		return err
 	}
-	if c.disk.released, err = member.IsReleased(d.replica); err != nil {
+	if c.disk.released, err = datadir.IsReleased(d.replica); err != nil {
 		return err
 	}
 	c.receiver.deleting = c.disk.released // a crash may have interrupted that
@@ -110,7 +109,7 @@ func (c *core) openLog(replica string) (*raftlog.Log, error) {
 	b := &c.config.Broker
 	sparesFailing := false
 	config := raftlog.Config{
-		Dir: member.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
+		Dir: datadir.RaftLog(replica), Quarantine: filepath.Join(replica, "quarantine"), Writer: b.LogWriter, Sync: b.Sync,
 		SegmentBytes: b.LogSegmentBytes, Now: func() time.Time { return time.UnixMicro(b.Now()) },
 		CacheBytes: engine.FitCache(b, raftlog.DefaultCacheBytes),
 		RunSpare:   func(work func()) { c.meters.Run(engine.JobLogSpare, work) },

@@ -13,7 +13,7 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 	"queend/log"
 )
 
@@ -21,7 +21,7 @@ func TestFailingSparesAreLoggedOnceAlthoughTheyAreRetried(t *testing.T) {
 	config, replica := newTestMember(t).config, t.TempDir()
 	var logged strings.Builder
 	config.Broker.Log = slog.New(slog.NewTextHandler(&logged, nil))
-	assert.NilError(t, raftlog.Create(member.RaftLog(replica), raftlog.Base{}))
+	assert.NilError(t, raftlog.Create(datadir.RaftLog(replica), raftlog.Base{}))
 	synctest.Test(t, func(t *testing.T) {
 		l, err := newCore(config, nil).openLog(replica)
 		assert.NilError(t, err)
@@ -29,7 +29,7 @@ func TestFailingSparesAreLoggedOnceAlthoughTheyAreRetried(t *testing.T) {
 		if l.Writer() != log.WriterDirect {
 			t.Skip("only the direct writer has spares")
 		}
-		spares := matching(t, member.RaftLog(replica), "*/spare")[0]
+		spares := matching(t, datadir.RaftLog(replica), "*/spare")[0]
 		assert.NilError(t, os.Remove(spares))
 		for index := range uint64(100) { // enough writes to ask for spares
 			assert.NilError(t, l.Append([]*raftpb.Entry{{Index: new(index + 1), Term: new(uint64(1))}}, 0))

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/cluster/peer"
 )
 
@@ -31,7 +31,7 @@ type lastShipment struct {
 
 	// From the last report of a leader. That may be this member, whose broker forgets them with the lead.
 	shipped queend.LSN
-	backup  ship.Summary
+	backup  backup.Summary
 }
 
 func (s *lastShipment) remember(r *report) {
@@ -59,7 +59,7 @@ func (c *core) noteShipping(r, previous *report) {
 	}
 }
 
-// finishShipping returns when the bucket has the last writes, or with an error that wraps ship.ErrNotBackedUp.
+// finishShipping returns when the bucket has the last writes, or with an error that wraps backup.ErrNotBackedUp.
 func (n *Node) finishShipping(ctx context.Context) error {
 	c := n.core
 	if c.config.Broker.Objects.Store == nil {
@@ -77,7 +77,7 @@ func (n *Node) finishShipping(ctx context.Context) error {
 	for waiting && hasLeader && peer.Sleep(ctx, pollInterval) {
 		c.do(func() { waiting, hasLeader = s.waiting, c.since(s.heardAt) < leaderPatience })
 	}
-	var backup ship.Summary
+	var backup backup.Summary
 	c.do(func() {
 		backup, waiting = s.backup, waiting && c.hasState()
 		if t := c.tenure; waiting && t != nil && !t.retired() { // a leader may have shipped all before it stopped
@@ -92,25 +92,25 @@ func (n *Node) finishShipping(ctx context.Context) error {
 }
 
 // unshipped says what the bucket may lack after the wait of a member that does not lead, or returns nil.
-func unshipped(waiting, hasLeader bool, backup ship.Summary) error {
+func unshipped(waiting, hasLeader bool, summary backup.Summary) error {
 	writes := "the last writes"
-	if backup.LacksSince != 0 {
-		writes = "the writes since " + time.UnixMicro(backup.LacksSince).UTC().Format(time.RFC3339Nano)
+	if summary.LacksSince != 0 {
+		writes = "the writes since " + time.UnixMicro(summary.LacksSince).UTC().Format(time.RFC3339Nano)
 	}
 	switch {
 	case waiting && hasLeader:
 		return fmt.Errorf(`%w: the leader has not shipped %s; see its "queend bucket status", `+
-			"and keep the data directories", ship.ErrNotBackedUp, writes)
+			"and keep the data directories", backup.ErrNotBackedUp, writes)
 	case waiting:
 		return fmt.Errorf("%w: no leader has confirmed that the bucket has %s; "+
 			"they are uploaded only while a majority runs, so keep the data directories",
-			ship.ErrNotBackedUp, writes)
-	case backup.LacksBase:
+			backup.ErrNotBackedUp, writes)
+	case summary.LacksBase:
 		return fmt.Errorf("%w: the bucket has the last writes, but the leader has not completed a base for them; "+
-			`keep the data directories unless "queend bucket drill" succeeds`, ship.ErrNotBackedUp)
-	case backup.Unmendable:
+			`keep the data directories unless "queend bucket drill" succeeds`, backup.ErrNotBackedUp)
+	case summary.Unmendable:
 		return fmt.Errorf(`%w: the bucket has lost offloaded messages; see "queend bucket status"`,
-			ship.ErrNotBackedUp)
+			backup.ErrNotBackedUp)
 	}
 	return nil
 }

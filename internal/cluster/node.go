@@ -15,7 +15,6 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
-	"queend/internal/cluster/transfer"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/log"
@@ -48,7 +47,7 @@ func startWithin(c Config, limit time.Duration) (*Node, error) {
 		return nil, fmt.Errorf("%w: a member needs QUEEN_FSYNC=always, because one that forgets what it has acknowledged "+
 			"can make the whole cluster lose it: remove the setting", ErrSetup)
 	}
-	n := &Node{started: make(chan struct{}), snapshotPace: transfer.NewLimiter(snapshotRate)}
+	n := &Node{started: make(chan struct{}), snapshotPace: peer.NewLimiter(snapshotRate)}
 	var err error
 	if n.core, err = n.openOnceUnlocked(c, min(limit, lockTimeout)); errors.Is(err, datadir.ErrDamaged) {
 		return nil, fmt.Errorf("%w. The other members have their own copies: run \"queend cluster replace\" on this directory", err)
@@ -169,7 +168,7 @@ func (n *Node) HandOver(ctx context.Context) {
 }
 
 // Close stops the member. If ctx ends first, it returns while the files are still being closed. Unless closing them
-// fails, the error wraps ship.ErrNotBackedUp if the bucket may lack something.
+// fails, the error wraps backup.ErrNotBackedUp if the bucket may lack something.
 func (n *Node) Close(ctx context.Context) error {
 	unshipped := n.finishShipping(ctx)
 	err := n.close(ctx)

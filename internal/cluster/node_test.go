@@ -17,7 +17,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -181,7 +181,7 @@ func push(t *testing.T, b *broker.Broker, from, to int) {
 // assertMessages checks that the queue q has exactly the first n messages of push.
 func assertMessages(t *testing.T, b *broker.Broker, n int) {
 	t.Helper()
-	got, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	got, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
 	assert.NilError(t, err)
 	assert.Equal(t, len(got[0].Records), n)
 	for i, m := range got[0].Records {

@@ -14,7 +14,6 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster/peer"
-	"queend/internal/cluster/transfer"
 	"queend/internal/engine"
 	"queend/internal/store"
 )
@@ -51,7 +50,7 @@ type snapshotSink struct {
 	address string
 	message *raftpb.Message
 
-	sender *transfer.Sender
+	sender *peer.Sender
 	lsn    queend.LSN
 	close  func()
 }
@@ -71,7 +70,7 @@ func (s *snapshotSink) Begin(files store.Moment) error {
 		return err
 	}
 	stop := context.AfterFunc(n.ctx, func() { closeConn(conn) })
-	if s.sender, err = transfer.NewSender(conn, header, snapshotPace{n.snapshotPace, n.core.meters}); err != nil {
+	if s.sender, err = peer.NewSender(conn, header, snapshotPace{n.snapshotPace, n.core.meters}); err != nil {
 		stop()
 		return err
 	}
@@ -89,7 +88,7 @@ func (s *snapshotSink) Add(name string, size int64, r io.Reader) error {
 func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
 	r := &incomingSnapshot{core: n.core, from: from}
 	var err error
-	n.core.meters.Run(engine.JobSnapshotReceive, func() { err = transfer.Receive(conn, n.core.dir.Incoming(), r) })
+	n.core.meters.Run(engine.JobSnapshotReceive, func() { err = peer.Receive(conn, n.core.dir.Incoming(), r) })
 	if err != nil {
 		n.core.logger.Warn("cluster: a snapshot could not be received", "from", from.From, "error", err)
 	}
@@ -98,7 +97,7 @@ func (n *Node) acceptSnapshot(from peer.Hello, conn net.Conn) {
 	}
 }
 
-// incomingSnapshot is a transfer.Receiver.
+// incomingSnapshot is a peer.Receiver.
 type incomingSnapshot struct {
 	core    *core
 	from    peer.Hello

@@ -22,7 +22,6 @@ import (
 	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -90,9 +89,9 @@ func TestVerifyNamesEveryDamagedOrMissingFileOfAMember(t *testing.T) {
 }
 
 // emptyLogAfter returns a change that leaves a replica with a Raft log that has no entries, and ends with a record.
-func emptyLogAfter(lsn queend.LSN) func(member.Dir, string) error {
-	return func(_ member.Dir, replica string) error {
-		dir := member.RaftLog(replica)
+func emptyLogAfter(lsn queend.LSN) func(datadir.MemberDir, string) error {
+	return func(_ datadir.MemberDir, replica string) error {
+		dir := datadir.RaftLog(replica)
 		base, _, _, err := raftlog.Verify(dir)
 		base.LSN = lsn
 		return errors.Join(err, os.RemoveAll(dir), raftlog.Create(dir, base))
@@ -101,18 +100,18 @@ func emptyLogAfter(lsn queend.LSN) func(member.Dir, string) error {
 
 func TestVerifyFindsWholeFilesThatDisagreeAsAStartDoes(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(d member.Dir, replica string) error{
-		"the vote has term 1":                func(d member.Dir, _ string) error { return raftlog.WriteVote(d.Vote(), raftlog.Vote{Term: 1}) },
+	for want, change := range map[string]func(d datadir.MemberDir, replica string) error{
+		"the vote has term 1":                func(d datadir.MemberDir, _ string) error { return raftlog.WriteVote(d.Vote(), raftlog.Vote{Term: 1}) },
 		"the Raft log ends with record 1":    emptyLogAfter(1),
 		"the Raft log begins with record 51": emptyLogAfter(50),
-		"must not run again: lost entries": func(d member.Dir, _ string) error {
+		"must not run again: lost entries": func(d datadir.MemberDir, _ string) error {
 			id, err := d.ReadIdentity()
 			id.Disqualified = "lost entries"
 			return errors.Join(err, d.WriteIdentity(id))
 		},
 	} {
 		dir, replica := copyOfSample(t)
-		assert.NilError(t, change(member.Dir{Path: dir}, replica))
+		assert.NilError(t, change(datadir.MemberDir{Path: dir}, replica))
 		assert.Assert(t, is.Contains(damageIn(t, dir), want))
 		_, _, err := openOffline(t, dir)
 		assert.Assert(t, err != nil, want)
@@ -131,7 +130,7 @@ func memberAheadOfItsLog(t *testing.T) (m *testMember, replica string) {
 	_, _, err = Init(m.config.Broker, m.address) // converts the files as the receiver of a snapshot does
 	assert.NilError(t, err)
 	replica = matching(t, m.config.Broker.Dir, "replica/*")[0]
-	assert.NilError(t, emptyLogAfter(1)(member.Dir{}, replica))
+	assert.NilError(t, emptyLogAfter(1)(datadir.MemberDir{}, replica))
 	return m, replica
 }
 
@@ -151,7 +150,7 @@ func TestVerifyOnlyNotesASnapshotThatIsAheadOfItsEntry(t *testing.T) {
 	assertNoted("the mark of a log that is not known to be whole")
 	assert.NilError(t, errors.Join(log.Vouch(), log.Close()))
 	assertNoted("a mark that names the last entry")
-	mark := filepath.Join(member.RaftLog(replica), "end")
+	mark := filepath.Join(datadir.RaftLog(replica), "end")
 	flipByte(t, mark, 12)
 	assertNoted("a torn mark")
 
@@ -170,7 +169,7 @@ func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 		push(t, b, 10, 20)
 		assert.NilError(t, b.Backup(t.Context(), backupFolder(t.TempDir()))) // for its checkpoint
 		m.stop()
-		assert.NilError(t, emptyLogAfter(1)(member.Dir{}, matching(t, m.config.Broker.Dir, "replica/*")[0]))
+		assert.NilError(t, emptyLogAfter(1)(datadir.MemberDir{}, matching(t, m.config.Broker.Dir, "replica/*")[0]))
 		assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
 	})
 	t.Run("by the end mark, if all checkpoints have one state, as on an idle member", func(t *testing.T) {
@@ -180,7 +179,7 @@ func TestVerifyReportsALogThatHasLostAppliedRecords(t *testing.T) {
 		mark, err := os.ReadFile(matching(t, longer.config.Broker.Dir, "replica/*/raft/end")[0])
 		assert.NilError(t, err)
 		m, replica := memberAheadOfItsLog(t)
-		assert.NilError(t, os.WriteFile(filepath.Join(member.RaftLog(replica), "end"), mark, 0o600))
+		assert.NilError(t, os.WriteFile(filepath.Join(datadir.RaftLog(replica), "end"), mark, 0o600))
 		assert.Assert(t, is.Contains(damageIn(t, m.config.Broker.Dir), "the Raft log ends with record 1"))
 	})
 }

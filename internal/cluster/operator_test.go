@@ -16,7 +16,7 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -182,7 +182,7 @@ func TestALeaderWithADamagedSegmentHandsOverAndIsReplaced(t *testing.T) {
 	m, b := c.leader()
 	push(t, b, 0, 100)
 	damageSegment(t, m, b)
-	_, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
+	_, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}}})
 	assert.Assert(t, err != nil)
 
 	eventually(t, "it has handed over", b.Retired)

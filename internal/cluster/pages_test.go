@@ -5,7 +5,6 @@ import (
 
 	"gotest.tools/v3/assert"
 
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/state"
 )
@@ -13,9 +12,9 @@ import (
 const simPages = "checkpoints with pages"
 
 // checkPages checks that a checkpoint copies packed partitions only in a directory whose format allows that.
-func (p *simProcess) checkPages(dir datadir.Dir, file *checkpoint.Info) {
+func (p *simProcess) checkPages(dir datadir.Dir, file *datadir.CheckpointInfo) {
 	s, found := p.sim, false
-	_, err := checkpoint.Read(file.Path, func(entry []byte) error {
+	_, err := datadir.ReadCheckpoint(file.Path, func(entry []byte) error {
 		found = found || entry[0] == state.KindPageSnapshot
 		return nil
 	})

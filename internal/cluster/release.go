@@ -3,7 +3,7 @@ package cluster
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 )
 
 // A member whose snapshot does not fit beside its outdated files deletes those first (CL32). It keeps its
@@ -40,7 +40,7 @@ func (rc *receiver) deleteReleased() {
 	rc.deleting = false
 	replica, log, index := rc.disk.replica, rc.disk.log, rc.droppableOnRelease()
 	rc.startCleanup(func() error {
-		if err := member.Release(replica); err != nil {
+		if err := datadir.Release(replica); err != nil {
 			return err
 		}
 		members, err := membershipAt(log, index)

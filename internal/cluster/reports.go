@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/broker"
 	"queend/internal/queue/erase"
 )
@@ -62,7 +62,7 @@ type report struct {
 	Committed  queend.LSN    `json:"committed,omitempty"` // the last such record, if there is a bucket
 	Match      uint64        `json:"match,omitempty"`     // the last entry that the receiver has acknowledged
 
-	Backup ship.Summary `json:"backup,omitzero"`
+	Backup backup.Summary `json:"backup,omitzero"`
 }
 
 // ownReport describes this member.

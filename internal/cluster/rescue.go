@@ -14,9 +14,7 @@ import (
 
 	"queend"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 	"queend/log"
 )
@@ -45,28 +43,28 @@ type CopySpace struct {
 // MeasureCopy returns the CopySpace of the directory c.Dir, which may be damaged in any way. With an
 // error it returns what it could measure: Need may then be wrong, and the space too high.
 func MeasureCopy(c engine.Config) (CopySpace, error) {
-	need, sizeErr := replicaBytes(member.Dir{Path: c.Dir})
+	need, sizeErr := replicaBytes(datadir.MemberDir{Path: c.Dir})
 	space, diskErr := engine.MeasureDisk(&c)
 	return CopySpace{Need: need, Room: space.Room, Free: space.Free}, errors.Join(sizeErr, diskErr)
 }
 
 // replicaBytes estimates the size of a member's data from its own files, or returns 0 without a replica.
 // Messages that were flushed after the last checkpoint count twice: in their segment file and in the log.
-func replicaBytes(dir member.Dir) (int64, error) {
+func replicaBytes(dir datadir.MemberDir) (int64, error) {
 	replica, err := dir.Replica()
 	if errors.Is(err, datadir.ErrDamaged) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}
-	files, filesErr := member.Releasable(replica)
+	files, filesErr := datadir.Releasable(replica)
 	unflushed, logErr := unflushedBytes(replica)
 	return files + unflushed, errors.Join(filesErr, logErr)
 }
 
 // unflushedBytes returns the size of the entries after a replica's newest readable checkpoint.
 func unflushedBytes(replica string) (n int64, err error) {
-	found, findErr := checkpoint.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
+	found, findErr := datadir.FindChains((&datadir.Dir{Path: replica}).Checkpoints())
 	if errors.Is(findErr, os.ErrNotExist) { // no checkpoint covers any entry
 		findErr = nil
 	}
@@ -77,7 +75,7 @@ func unflushedBytes(replica string) (n int64, err error) {
 			found.Why = nil
 		}
 	}
-	err = raftlog.Read(member.RaftLog(replica), func(e *raftpb.Entry) error {
+	err = raftlog.Read(datadir.RaftLog(replica), func(e *raftpb.Entry) error {
 		return visitRecords(e, covered, math.MaxUint64, func(_ queend.LSN, rec []byte) error {
 			n += int64(len(rec))
 			return nil
@@ -94,7 +92,7 @@ func IsHealthy(dir string) (bool, error) {
 	} else if err != nil {
 		return false, nil
 	}
-	replica, err := member.Dir{Path: dir}.Replica()
+	replica, err := datadir.MemberDir{Path: dir}.Replica()
 	if err != nil {
 		return false, err
 	}
@@ -105,7 +103,7 @@ func IsHealthy(dir string) (bool, error) {
 // moves the old files into a subdirectory and returns that in kept, because they must not be deleted
 // before the removal is committed (CL21, CL22). It can be repeated until the new member has started.
 func Replace(r Replacement) (id Identity, kept string, err error) {
-	dir := member.Dir{Path: r.Dir}
+	dir := datadir.MemberDir{Path: r.Dir}
 	old, unknown := dir.ReadIdentity() // the file may be what is damaged
 	id = Identity{Member: newMemberID(orRandom(nil)), Address: cmp.Or(r.Advertise, old.Address), Peer: r.Peer}
 	if id.Address == "" {
@@ -134,7 +132,7 @@ func Replace(r Replacement) (id Identity, kept string, err error) {
 	return id, kept, err
 }
 
-func setAside(dir member.Dir, confirm func() error) (kept string, err error) {
+func setAside(dir datadir.MemberDir, confirm func() error) (kept string, err error) {
 	if has, err := dir.HasMemberFiles(); !has {
 		return "", err
 	}

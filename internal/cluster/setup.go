@@ -15,12 +15,11 @@ import (
 	"queend/internal/cluster/peer"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 )
 
 // Identity says who a member is.
-type Identity = member.Identity
+type Identity = datadir.Identity
 
 // IsMember reports whether a directory, which need not exist, is that of a cluster member.
 func IsMember(dir string) (bool, error) {
@@ -29,7 +28,7 @@ func IsMember(dir string) (bool, error) {
 }
 
 // lockMember locks the directory of a member and reads its identity.
-func lockMember(dir member.Dir) (*datadir.Dir, Identity, error) {
+func lockMember(dir datadir.MemberDir) (*datadir.Dir, Identity, error) {
 	if is, err := IsMember(dir.Path); !is {
 		return nil, Identity{}, cmp.Or(err, fmt.Errorf("%w: %s is not a member's directory: prepare it with \"queend cluster init\" or \"queend cluster join\"", ErrSetup, dir.Path))
 	}
@@ -70,7 +69,7 @@ func initAt(c engine.Config, advertise string, version int) (id Identity, create
 			return id, false, err
 		}
 	}
-	return prepare(c.Dir, id, func(dir member.Dir) (raftlog.Base, error) {
+	return prepare(c.Dir, id, func(dir datadir.MemberDir) (raftlog.Base, error) {
 		if err := linkFiles(dir.Path, dir.Incoming()); err != nil {
 			return raftlog.Base{}, err
 		}
@@ -112,8 +111,8 @@ func checkAdvertised(id Identity) error {
 }
 
 func prepareJoin(path string, id Identity) (Identity, bool, error) {
-	return prepare(path, id, func(member.Dir) (raftlog.Base, error) {
-		for _, part := range member.SingleNodeParts {
+	return prepare(path, id, func(datadir.MemberDir) (raftlog.Base, error) {
+		for _, part := range datadir.SingleNodeParts {
 			if empty, err := datadir.IsEmpty(filepath.Join(path, part)); !empty || err != nil {
 				return raftlog.Base{}, cmp.Or(err, fmt.Errorf("%w: %s holds the data of a single node, which joining would replace: "+
 					"join with an empty directory, or found a cluster with this data by \"queend cluster init\"", ErrSetup, path))
@@ -140,8 +139,8 @@ func newClusterID(random *rand.Rand) (id queend.ID) {
 
 // prepare makes a directory a member's. stage fills the incoming directory and returns the base of
 // the Raft log. FORMAT changes last, so after a crash the directory is what it was before.
-func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, error)) (_ Identity, created bool, err error) {
-	dir := member.Dir{Path: path}
+func prepare(path string, id Identity, stage func(datadir.MemberDir) (raftlog.Base, error)) (_ Identity, created bool, err error) {
+	dir := datadir.MemberDir{Path: path}
 	if is, err := IsMember(path); is || err != nil {
 		if err == nil {
 			id, err = repeat(dir, id)
@@ -158,7 +157,7 @@ func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, err
 	}
 	base, err := stage(dir)
 	if err == nil {
-		err = raftlog.Create(member.RaftLog(dir.Incoming()), base)
+		err = raftlog.Create(datadir.RaftLog(dir.Incoming()), base)
 	}
 	if err != nil {
 		return id, false, errors.Join(err, os.RemoveAll(dir.Incoming()))
@@ -177,7 +176,7 @@ func prepare(path string, id Identity, stage func(member.Dir) (raftlog.Base, err
 }
 
 // repeat checks that a member's directory is what a repeated command asks for.
-func repeat(dir member.Dir, wanted Identity) (Identity, error) {
+func repeat(dir datadir.MemberDir, wanted Identity) (Identity, error) {
 	id, err := dir.ReadIdentity()
 	switch {
 	case err != nil:
@@ -201,7 +200,7 @@ func repeat(dir member.Dir, wanted Identity) (Identity, error) {
 }
 
 // rewriteIdentity changes the identity of a member that is not running.
-func rewriteIdentity(dir member.Dir, id Identity) error {
+func rewriteIdentity(dir datadir.MemberDir, id Identity) error {
 	lock, err := datadir.Lock(dir.Path)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 )
 
@@ -22,7 +22,7 @@ type shared struct {
 	host   host
 	logger *slog.Logger
 	meters *engine.Meters
-	dir    member.Dir
+	dir    datadir.MemberDir
 	self   uint64
 	keys   []string // the fingerprints of the encryption keys, the current one first
 
@@ -30,7 +30,7 @@ type shared struct {
 	afterInput func()
 
 	mu       sync.Mutex // guards the rest, and the fields of all parts
-	identity member.Identity
+	identity datadir.Identity
 	raft     *raft.RawNode
 	stopped  bool
 	running  [jobKinds]bool

@@ -10,7 +10,7 @@ import (
 
 	"queend"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -188,8 +188,8 @@ func (s *sim) readOn(m *simMember, p simPartition) bool {
 // returns the end of the partition.
 func (s *sim) readPartition(ctx context.Context, b *broker.Broker, p simPartition) (queend.Offset, error) {
 	for from := queend.Offset(0); ; {
-		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		got, err := b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
+		entry := inspect.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		got, err := b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
 		if err != nil {
 			return 0, err
 		}

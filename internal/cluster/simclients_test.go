@@ -8,8 +8,7 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -214,14 +213,14 @@ func (s *sim) read(send simSender, p simPartition) simOutcome {
 }
 
 func (s *sim) readFrom(send simSender, p simPartition, from queend.Offset) simOutcome {
-	var got []query.Fetched
+	var got []inspect.Fetched
 	var seen queend.Offset
 	cutShort := false // by the bucket
 	outcome := send("fetch", func(ctx context.Context, b *simBroker) (err error) {
 		seen = s.ledger.ends[p]
 		failures := b.process.seen.coldFailures
-		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		got, err = b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
+		entry := inspect.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		got, err = b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
 		cutShort = b.process.seen.coldFailures > failures
 		return err
 	})
@@ -295,12 +294,12 @@ func (s *sim) useSideQueue() {
 		})
 	case n < 12:
 		s.request("trace", func(ctx context.Context, b *simBroker) error {
-			_, err := b.replica.Telemetry.RecordTrace(ctx, queend.ID{byte(s.random.IntN(3))}, telemetry.TraceEntry{PartitionID: "p", TxnID: "a", Data: []byte("1")})
+			_, err := b.replica.Telemetry.RecordTrace(ctx, queend.ID{byte(s.random.IntN(3))}, inspect.TraceEntry{PartitionID: "p", TxnID: "a", Data: []byte("1")})
 			return err
 		})
 	case n < 14:
 		s.request("fetch", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{{Queue: queue, Partition: "p0"}}})
+			got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: tenant, Entries: []inspect.FetchEntry{{Queue: queue, Partition: "p0"}}})
 			if err == nil && got[0].LogStart > 0 {
 				s.reach("reads after retention")
 			}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/erase"
@@ -208,7 +208,7 @@ func TestScriptedErasureDeletesWhatAMemberHasSetAsideOS42(t *testing.T) {
 	script(t, func(s *sim, _ *simMember, followers []*simMember) {
 		s.mustErase(func() {
 			copied := followers[0].copyDir()
-			kept, err := member.Dir{Path: copied}.SetAside()
+			kept, err := datadir.MemberDir{Path: copied}.SetAside()
 			err = errors.Join(err, os.Rename(kept, filepath.Join(followers[0].dir, "replaced-1")))
 			s.checkNoError(err, "setting aside")
 		})

@@ -6,10 +6,7 @@ import (
 	"queend"
 	"queend/internal/backup/fsck"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/journal"
-	"queend/internal/disk/member"
 	"queend/internal/state"
 	"queend/log"
 )
@@ -21,7 +18,7 @@ const simVerifyEvery = 16
 // Raft has accepted it (CL13).
 func (p *simProcess) checkIncoming() {
 	if c := p.core; c != nil && c.receiver.installing && c.disk.log.Base().Index < c.applied {
-		_, _, _, err := raftlog.Verify(member.RaftLog(c.dir.Incoming()))
+		_, _, _, err := raftlog.Verify(datadir.RaftLog(c.dir.Incoming()))
 		p.sim.check(err == nil, "CL13: Raft on %v has heard of a snapshot before it is complete: %v", p, err)
 	}
 }
@@ -30,10 +27,10 @@ func (p *simProcess) checkIncoming() {
 func (p *simProcess) checkFiles() {
 	s, dir := p.sim, datadir.Dir{Path: p.core.disk.replica}
 	p.seen.filesChanged = false
-	var journalEnd journal.Position
+	var journalEnd datadir.JournalPosition
 	scanned, err := log.Scan(dir.Journal(), func(g log.Group) error {
 		for at, raw := range g.Records() {
-			tag, _, err := journal.Decode(raw)
+			tag, _, err := datadir.DecodeJournalRecord(raw)
 			if journalEnd = at; err != nil {
 				return err
 			}
@@ -44,7 +41,7 @@ func (p *simProcess) checkFiles() {
 	s.checkNoError(err, "reading the storage journal")
 	journalEnd = max(journalEnd, max(scanned.First, 1)-1) // an empty one begins after its position
 
-	found, err := checkpoint.FindChains(dir.Checkpoints())
+	found, err := datadir.FindChains(dir.Checkpoints())
 	if !s.checkNoError(err, "reading the checkpoints") {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -83,11 +83,11 @@ func (s *sim) auditFilter() {
 		return
 	}
 	s.mustRequest("read filtered messages", func(ctx context.Context, b *simBroker) error {
-		at := []query.StoredPosition{{Queue: simSorted, Partition: "p"}}
+		at := []inspect.StoredPosition{{Queue: simSorted, Partition: "p"}}
 		if err := b.replica.Query.ReadPositions(ctx, state.DefaultTenant, simFiltered, at); err != nil {
 			return err
 		}
-		got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: simSorted, Partition: "p", MaxBytes: 1 << 20}}})
+		got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: simSorted, Partition: "p", MaxBytes: 1 << 20}}})
 		for i := 0; err == nil && i < len(got[0].Records); i++ {
 			if m := &got[0].Records[i]; m.Offset < at[0].Offset && !s.filtered[string(m.TxnID)] {
 				s.check(string(m.Payload) != "0", "G7: %s matches, but was passed", m.TxnID)

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"queend/internal/kv/lock"
+	"queend/internal/kv"
 	"queend/internal/state"
 )
 
@@ -26,12 +26,12 @@ func (s *sim) checkPermits() {
 }
 
 // lock sends an operation on the lock. until is when a lifetime that it has started is over.
-func (s *sim) lock(send simSender, op lock.Op) (token int64, until time.Duration, ok bool) {
+func (s *sim) lock(send simSender, op kv.LockOp) (token int64, until time.Duration, ok bool) {
 	op.Name, op.Limit = "lock", 1
-	var results []lock.Result
+	var results []kv.LockResult
 	outcome := send(string(op.Kind), func(ctx context.Context, b *simBroker) (err error) {
 		until = b.process.leaseEnd(op.TTLSeconds)
-		results, err = b.replica.Locks.Run(ctx, state.DefaultTenant, []lock.Op{op})
+		results, err = b.replica.Locks.Run(ctx, state.DefaultTenant, []kv.LockOp{op})
 		if err == nil && results[0].OK && s.causes.locked == 0 {
 			s.causes.locked = b.stream.Durable()
 		}
@@ -45,7 +45,7 @@ func (s *sim) lock(send simSender, op lock.Op) (token int64, until time.Duration
 
 // acquire returns a permit, or nil.
 func (s *sim) acquire(send simSender, seconds int64) *simPermit {
-	token, until, ok := s.lock(send, lock.Op{Kind: lock.Acquire, TTLSeconds: seconds})
+	token, until, ok := s.lock(send, kv.LockOp{Kind: kv.LockAcquire, TTLSeconds: seconds})
 	if !ok {
 		return nil
 	}
@@ -64,7 +64,7 @@ func (s *sim) useLock() {
 	}
 	token := p.token
 	for s.sleep(s.between(0, time.Second)); s.chance(0.4); s.sleep(s.between(0, time.Second)) {
-		renewed, until, ok := s.lock(s.request, lock.Op{Kind: lock.Renew, Token: token, TTLSeconds: seconds})
+		renewed, until, ok := s.lock(s.request, kv.LockOp{Kind: kv.LockRenew, Token: token, TTLSeconds: seconds})
 		if !ok {
 			return
 		}
@@ -73,6 +73,6 @@ func (s *sim) useLock() {
 	}
 	if s.chance(0.5) {
 		p.until = min(p.until, s.now)
-		s.lock(s.request, lock.Op{Kind: lock.Release, Token: token})
+		s.lock(s.request, kv.LockOp{Kind: kv.LockRelease, Token: token})
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/engine"
 	"queend/internal/state"
@@ -125,7 +125,7 @@ func (m *simMember) config(p *simProcess) Config {
 }
 
 func (m *simMember) mayStopFor(err error) bool {
-	return m.mayStop && (errors.Is(err, ErrSetup) || m.noURL && errors.Is(err, ship.ErrWrongBucket))
+	return m.mayStop && (errors.Is(err, ErrSetup) || m.noURL && errors.Is(err, backup.ErrWrongBucket))
 }
 
 // start starts the member unless it is running.

@@ -12,7 +12,7 @@ type simEdit struct{ file, old, new string }
 const (
 	simReplicaFile = "../broker/replica.go"
 	simEngineFile  = "../engine/replica.go"
-	simJournalFile = "../disk/journal/journal.go"
+	simJournalFile = "../disk/datadir/journal.go"
 	simMarkFile    = "raftlog/endmark.go"
 	simShipDir     = "../backup/ship/"
 	simOffloadDir  = "../backup/offload/"

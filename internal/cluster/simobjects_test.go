@@ -12,8 +12,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/offload"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/backup/timeline"
 	"queend/internal/broker"
 	"queend/internal/engine"
@@ -36,8 +35,8 @@ func (b *simBucket) object(key string) *simObject {
 }
 
 // offloaderOf returns the service that a broker keeps to itself. It also leads to the state.
-func offloaderOf(b *broker.Broker) *offload.Service {
-	return (*offload.Service)(reflect.ValueOf(b).Elem().FieldByName("offloader").UnsafePointer())
+func offloaderOf(b *broker.Broker) *backup.Offloader {
+	return (*backup.Offloader)(reflect.ValueOf(b).Elem().FieldByName("offloader").UnsafePointer())
 }
 
 // simObjectsOf returns the objects of a broker by their keys.
@@ -173,7 +172,7 @@ func (b *simBroker) explainsUnavailable(err error) bool {
 // cause.
 func (p *simProcess) explainsOffloadFailure(err error) bool {
 	switch text := err.Error(); {
-	case errors.Is(err, ship.ErrWrongBucket):
+	case errors.Is(err, backup.ErrWrongBucket):
 		return p.noURL
 	case strings.Contains(text, "while a member cannot read the bucket"):
 		p.sim.reach(simVoterLacks)

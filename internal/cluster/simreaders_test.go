@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 )
@@ -159,7 +159,7 @@ func TestScriptedMemberWithoutAURLStopsWhenItLoadsObjectsOS32(t *testing.T) {
 		"reload": func(s *sim, m *simMember) {
 			s.reconnect()
 			s.await(simSettled, "the member knows of the objects", func() bool {
-				return strings.Contains(m.process.core.bucket.failure, ship.ErrWrongBucket.Error())
+				return strings.Contains(m.process.core.bucket.failure, backup.ErrWrongBucket.Error())
 			})
 			s.runFor(10 * time.Second) // until its next checkpoint
 			c := m.process.core
@@ -186,7 +186,7 @@ func TestScriptedMemberWithoutAURLStopsWhenItLoadsObjectsOS32(t *testing.T) {
 				damaged := m.process.core.guards.damaged
 				m.stop()
 				for _, err := range []error{m.stopped, m.tryStart()} {
-					clear := errors.Is(err, ship.ErrWrongBucket) && strings.Contains(err.Error(), "QUEEN_OBJECT_URL is not set")
+					clear := errors.Is(err, backup.ErrWrongBucket) && strings.Contains(err.Error(), "QUEEN_OBJECT_URL is not set")
 					s.require(clear && !damaged && !errors.Is(err, datadir.ErrDamaged), "OS32: the member has stopped with: %v", err)
 				}
 				m.noURL, m.mayStop = false, false

@@ -13,11 +13,11 @@ import (
 
 	"queend"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/redrive"
 	"queend/internal/state"
 )
 
@@ -237,7 +237,7 @@ func (s *sim) countLetters(queue string) map[string]int {
 	counts := map[string]int{}
 	for _, name := range simMailPartitions {
 		s.mustRequest("read letters", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: queue, Partition: name, MaxBytes: 1 << 20}}})
+			got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: queue, Partition: name, MaxBytes: 1 << 20}}})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				m := &got[0].Records[i]
 				s.identify(string(m.TxnID), m.ID)
@@ -310,7 +310,7 @@ func TestScriptedANewLeaderGoesOnWithAMoveTaskSQ50(t *testing.T) {
 				want = append(want, string(simPayload(key)))
 			}
 			s.mustRequest("start a move", func(ctx context.Context, b *simBroker) error {
-				task := redrive.Task{Destination: simRedriven, PerSecond: 2}
+				task := deadletter.RedriveTask{Destination: simRedriven, PerSecond: 2}
 				_, err := b.replica.Redrives.Start(ctx, state.DefaultTenant, simMailbox, task)
 				return err
 			})
@@ -327,10 +327,10 @@ func TestScriptedANewLeaderGoesOnWithAMoveTaskSQ50(t *testing.T) {
 
 // movedLetters returns the payloads in the first partition of simRedriven.
 func (s *sim) movedLetters() (payloads []string) {
-	entries := []query.FetchEntry{{Queue: simRedriven, Partition: "m0", MaxBytes: 1 << 20}}
+	entries := []inspect.FetchEntry{{Queue: simRedriven, Partition: "m0", MaxBytes: 1 << 20}}
 	s.do(func() {
 		s.mustRequest("read letters", func(ctx context.Context, b *simBroker) error {
-			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
+			got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				payloads = append(payloads, string(got[0].Records[i].Payload))
 			}

@@ -7,14 +7,14 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 )
 
 // endMarkIn returns the path of the end mark in a member's directory.
 func (s *sim) endMarkIn(dir string) string {
-	replica, err := member.Dir{Path: dir}.Replica()
+	replica, err := datadir.MemberDir{Path: dir}.Replica()
 	s.checkNoError(err, "finding the replica")
-	return filepath.Join(member.RaftLog(replica), "end")
+	return filepath.Join(datadir.RaftLog(replica), "end")
 }
 
 func TestScriptedMemberThatLostTheEndOfItsLogElectsNoLaggardCL23(t *testing.T) {

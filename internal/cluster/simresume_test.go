@@ -17,7 +17,7 @@ import (
 	"queend/internal/backup/restore"
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -81,8 +81,8 @@ func (x *simResumes) start(dir string, want map[simPartition][]string) *simLife 
 func (x *simResumes) idsOf(l *simLife, p simPartition) (ids []string) {
 	for {
 		from := queend.Offset(len(ids))
-		entry := query.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		req := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}}
+		entry := inspect.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
+		req := inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}}
 		got, err := l.Query.Fetch(context.Background(), req)
 		x.require(err == nil, "OS36: reading %v: %v", p, err)
 		if len(got[0].Records) == 0 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
@@ -107,11 +107,11 @@ func (s *sim) auditTerms() {
 	})
 	for _, name := range simUrgentPartitions {
 		s.mustRequest("read messages with terms", func(ctx context.Context, b *simBroker) error {
-			at := []query.StoredPosition{{Queue: simUrgent, Partition: name}}
+			at := []inspect.StoredPosition{{Queue: simUrgent, Partition: name}}
 			if err := b.replica.Query.ReadPositions(ctx, tenant, state.QueueMode, at); err != nil {
 				return err
 			}
-			got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{{Queue: simUrgent, Partition: name, MaxBytes: 1 << 20}}})
+			got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: tenant, Entries: []inspect.FetchEntry{{Queue: simUrgent, Partition: name, MaxBytes: 1 << 20}}})
 			for i := 0; err == nil && i < len(got[0].Records); i++ {
 				s.checkFate(&got[0].Records[i], at[0].Offset, filed)
 			}

@@ -11,7 +11,7 @@ import (
 
 	"queend"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/kv"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
@@ -143,15 +143,15 @@ func (s *sim) awaitTimers() (pending map[string]bool) {
 // is there twice, and that no slot has fired early (T6, T21).
 func (s *sim) firings() map[string][]segment.Message {
 	var messages []segment.Message
-	var steady []query.Message
+	var steady []inspect.Message
 	s.mustRequest("fetch", func(ctx context.Context, b *simBroker) error {
-		entry := query.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
-		got, err := b.replica.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
+		entry := inspect.FetchEntry{Queue: simTimed.queue, Partition: simTimed.name, MaxBytes: 8 << 20}
+		got, err := b.replica.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
 		if err != nil {
 			return err
 		}
 		messages = got[0].Records
-		page, err := b.replica.Query.Messages(ctx, query.MessagesQuery{Tenant: state.DefaultTenant, Queue: &simTimed.queue, From: 1, Limit: 1000})
+		page, err := b.replica.Query.Messages(ctx, inspect.MessagesQuery{Tenant: state.DefaultTenant, Queue: &simTimed.queue, From: 1, Limit: 1000})
 		if err == nil {
 			steady = page.Messages
 		}
@@ -162,7 +162,7 @@ func (s *sim) firings() map[string][]segment.Message {
 	for _, m := range messages {
 		id, slot, recurs := strings.Cut(string(m.TxnID), "@")
 		s.check(!recurs || time.UnixMicro(m.Time).UTC().Format(time.RFC3339) >= slot, "T3: %s has fired early", m.TxnID)
-		if i := slices.IndexFunc(steady, func(listed query.Message) bool { return listed.Offset == m.Offset }); i >= 0 {
+		if i := slices.IndexFunc(steady, func(listed inspect.Message) bool { return listed.Offset == m.Offset }); i >= 0 {
 			m.Time = steady[i].Time
 		} else {
 			m.Time = math.MaxInt64 // it has fired between the two requests
@@ -205,7 +205,7 @@ func (s *sim) auditRiders(t *simTimer, fired bool) {
 		row, err = b.replica.KV.Run(ctx, state.DefaultTenant, []kv.Op{{Kind: kv.Get, Namespace: "app", Key: t.id}})
 		return err
 	})
-	position := []query.StoredPosition{{Queue: simTimed.queue, Partition: simTimed.name}}
+	position := []inspect.StoredPosition{{Queue: simTimed.queue, Partition: simTimed.name}}
 	s.mustRequest("read a position", func(ctx context.Context, b *simBroker) error {
 		return b.replica.Query.ReadPositions(ctx, state.DefaultTenant, t.id, position)
 	})

@@ -14,7 +14,6 @@ import (
 	"queend"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/store"
 )
 
@@ -128,7 +127,7 @@ func (r *snapshotReceipt) finish(lsn queend.LSN) error {
 		return err
 	}
 	base := raftlog.Base{Index: meta.GetIndex(), Term: meta.GetTerm(), LSN: r.data.LSN, Config: r.data.Members}
-	if err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base); err != nil {
+	if err := raftlog.Create(datadir.RaftLog(c.dir.Incoming()), base); err != nil {
 		return err
 	}
 	c.step(r.address, r.message)

@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 )
 
@@ -71,7 +71,7 @@ func (r *snapshotReceipt) reserve() (err error) {
 		if err != nil {
 			return err
 		}
-		if d.old, err = member.Releasable(replica); err != nil {
+		if d.old, err = datadir.Releasable(replica); err != nil {
 			return err
 		}
 		d.space = c.room.measure()

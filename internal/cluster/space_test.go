@@ -15,7 +15,6 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 )
 
@@ -47,7 +46,9 @@ func (m *testMember) problemOf(other *testMember) string {
 	return ""
 }
 
-func (m *testMember) incoming() string { return member.Dir{Path: m.config.Broker.Dir}.Incoming() }
+func (m *testMember) incoming() string {
+	return datadir.MemberDir{Path: m.config.Broker.Dir}.Incoming()
+}
 
 func exists(t *testing.T, path string) bool {
 	there, err := datadir.Exists(path)

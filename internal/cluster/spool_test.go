@@ -18,10 +18,9 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -80,8 +79,8 @@ func bufferNumbers(t *testing.T, b *broker.Broker, from, to int) {
 func fetchAll(t *testing.T, b *broker.Broker, tenant queend.ID, queue string) (all []segment.Message) {
 	t.Helper()
 	for {
-		entry := query.FetchEntry{Queue: queue, Offset: queend.Offset(len(all)), MaxBytes: 1 << 20}
-		got, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: tenant, Entries: []query.FetchEntry{entry}})
+		entry := inspect.FetchEntry{Queue: queue, Offset: queend.Offset(len(all)), MaxBytes: 1 << 20}
+		got, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: tenant, Entries: []inspect.FetchEntry{entry}})
 		assert.NilError(t, err)
 		if len(got[0].Records) == 0 {
 			return all
@@ -175,7 +174,7 @@ func TestAFailoverDuringADrainRepeatsAndSkipsNothing(t *testing.T) {
 	for i, m := range got {
 		assert.Equal(t, string(m.Payload), fmt.Sprint(i))
 	}
-	record := spool.Record{
+	record := produce.SpoolRecord{
 		Tenant: state.DefaultTenant, Queue: "large", Partition: state.DefaultPartition,
 		Message: segment.Message{ID: failed.ID, TxnID: failed.TxnID, Payload: tooLarge.Payload},
 	}
@@ -233,10 +232,10 @@ func TestTheSpoolQueueIsHiddenNeverExpiresAndFreesWhatIsDrained(t *testing.T) {
 	assert.Equal(t, stats.Spool.Buffered, int64(20))
 	assert.Equal(t, stats.Totals, state.Totals{})
 	assert.Equal(t, stats.Queues+stats.Partitions+len(b.Telemetry.QueueStats())+len(b.Inspect.Gauges()), 0)
-	queues, err := b.Query.ListQueues(t.Context(), query.QueueQuery{Tenant: state.DefaultTenant})
+	queues, err := b.Query.ListQueues(t.Context(), inspect.QueueQuery{Tenant: state.DefaultTenant})
 	assert.NilError(t, err)
 	assert.Equal(t, len(queues), 0)
-	fetched, err := b.Query.Fetch(t.Context(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{
+	fetched, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{
 		{Queue: state.SpoolQueue, Partition: state.SpoolPendingPartition, MaxBytes: 1 << 20},
 	}})
 	assert.Assert(t, err != nil || fetched[0].HighWatermark == 0 && len(fetched[0].Records) == 0, "%+v", fetched)

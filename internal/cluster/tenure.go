@@ -7,7 +7,7 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/member"
+	"queend/internal/disk/datadir"
 )
 
 // keeper loads, feeds, promotes and retires the broker, and passes its records on to Raft.
@@ -43,7 +43,7 @@ func (t *tenure) retired() bool { return t.stream.Err() != nil }
 // adopt gives the broker the settings that all members share.
 func (t *tenure) adopt(members membership) {
 	t.replica.SetIDWindow(members.idWindow())
-	t.replica.SetMaxFormat(member.MaxFormat(members.Version))
+	t.replica.SetMaxFormat(datadir.MaxClusterFormat(members.Version))
 }
 
 // load opens the broker of a replica directory. It does not use the core's lock.

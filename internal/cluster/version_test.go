@@ -11,7 +11,6 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/engine"
 	"queend/internal/kv"
 	"queend/internal/queue/admin"
@@ -26,12 +25,12 @@ import (
 // A later data format must not be written before the operator has raised the version, so it needs a
 // new one (CL25).
 func TestANewDataFormatNeedsANewClusterVersion(t *testing.T) {
-	assert.Equal(t, member.MaxFormat(1), 2)
-	assert.Equal(t, member.MaxFormat(2), state.FormatKeyed)
-	assert.Equal(t, member.MaxFormat(3), state.FormatSteady)
-	assert.Equal(t, member.MaxFormat(4), state.FormatJobs)
-	assert.Equal(t, member.MaxFormat(5), state.FormatOffsets)
-	assert.Equal(t, member.MaxFormat(MaxVersion), datadir.FormatVersion)
+	assert.Equal(t, datadir.MaxClusterFormat(1), 2)
+	assert.Equal(t, datadir.MaxClusterFormat(2), state.FormatKeyed)
+	assert.Equal(t, datadir.MaxClusterFormat(3), state.FormatSteady)
+	assert.Equal(t, datadir.MaxClusterFormat(4), state.FormatJobs)
+	assert.Equal(t, datadir.MaxClusterFormat(5), state.FormatOffsets)
+	assert.Equal(t, datadir.MaxClusterFormat(MaxVersion), datadir.FormatVersion)
 }
 
 // formatSink keeps only the FORMAT file of a backup.

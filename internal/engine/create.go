@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -36,7 +36,7 @@ func (e *Engine) AddQueue(rec *state.Record, tenant queend.ID, name string) *sta
 
 // MayBeParallel reports whether a queue can have the option delivery, which in a cluster needs an upgrade.
 func (e *Engine) MayBeParallel(queue string) bool {
-	return e.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, sqsheader.FIFOSuffix)
+	return e.RequireFormat(state.FormatJobs) == nil && !strings.HasSuffix(queue, header.FIFOSuffix)
 }
 
 // EnsureJobQueue creates a queue with the preset for jobs, unless it exists (P10). It commits a record of its own, so

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 
 	"queend"
-	"queend/internal/disk/journal"
+	"queend/internal/disk/datadir"
 	"queend/internal/state"
 )
 
@@ -13,7 +13,7 @@ import (
 // the leader once, and never goes back.
 type Replica struct {
 	Log     ReplicatedLog
-	Journal *journal.Journal // nil until the store has recovered the state
+	Journal *datadir.Journal // nil until the store has recovered the state
 
 	// IDWindowSeconds replaces Config.TxnWindowSeconds, because all members must keep the same ids
 	// (CL11).

@@ -3,7 +3,7 @@ package engine
 import (
 	"strings"
 
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -16,12 +16,12 @@ func IsSQSFIFO(q *state.Queue) bool {
 	const completedSeconds, dedupSeconds = 60, 300
 	asCreated := q.Options.CompletedRetentionSeconds == completedSeconds && q.Options.DedupWindowSeconds == dedupSeconds
 	served := asCreated || q.Annotations != nil // also if the last one has been removed
-	return strings.HasSuffix(q.Name, sqsheader.FIFOSuffix) && served
+	return strings.HasSuffix(q.Name, header.FIFOSuffix) && served
 }
 
 // NoteSQSSend adds to a record what makes IsSQSFIFO true of a queue with the name of a FIFO queue.
 func (e *Engine) NoteSQSSend(rec *state.Record, q *state.Queue) {
-	unmarked := strings.HasSuffix(q.Name, sqsheader.FIFOSuffix) && !IsSQSFIFO(q)
+	unmarked := strings.HasSuffix(q.Name, header.FIFOSuffix) && !IsSQSFIFO(q)
 	if unmarked && e.RequireFormat(state.FormatSteady) == nil {
 		rec.Add(state.Annotate(q.ID, map[string]string{servedAnnotation: "true"}))
 	}

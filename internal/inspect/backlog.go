@@ -11,7 +11,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 	"queend/internal/queue/where"
 	"queend/internal/state"
 )
@@ -79,7 +79,7 @@ type QueueBacklog struct {
 	Retained int64
 	Measured int64 // when the measured figures were last exact; 0 if the queue was never measured
 	Groups   []GroupBacklog
-	Losses   []loss.Loss // the latest first
+	Losses   []retention.Loss // the latest first
 }
 
 // GroupBacklog is the condition of a group on a queue.

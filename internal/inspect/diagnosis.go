@@ -7,9 +7,8 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/capacity"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 	"queend/internal/queue/where"
 	"queend/internal/state"
 )
@@ -121,12 +120,12 @@ type evidence struct {
 	memoryWarning                   string
 	memoryFull                      bool
 	hasBucket, inCluster            bool
-	full                            capacity.Reached
+	full                            retention.Reached
 	limits                          heldLimits
 	demand                          delivery.Demand
 	hasty                           delivery.Exhausted
-	losses                          []loss.Loss     // the losses of all groups of the queue
-	expiring                        delivery.Worker // the worker that has let the most leases expire lately
+	losses                          []retention.Loss // the losses of all groups of the queue
+	expiring                        delivery.Worker  // the worker that has let the most leases expire lately
 	othersExpiring                  int
 	oldestHolder                    delivery.Caller            // the worker that holds the lease of leased.example
 	holdingWorker, runningWorker    delivery.Caller            // the same for holding and running

@@ -14,7 +14,7 @@ import (
 	"queend/internal/inspect/traffic"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // QueueGauges are the metrics of a queue that take a walk over its partitions.
@@ -261,11 +261,11 @@ func (svc *Service) countDeadLetters(job engine.Job, q *state.Queue) map[string]
 	counts := map[string]int{}
 	for last := (*state.DeadLetter)(nil); ; runtime.Gosched() {
 		var some []*state.DeadLetter
-		svc.LockedFor(job, func() { some = q.DeadLetters.After(last, scan.Step) })
+		svc.LockedFor(job, func() { some = q.DeadLetters.After(last, store.ScanStep) })
 		for _, last = range some {
 			counts[last.Group]++ // a dead letter's group never changes
 		}
-		if len(some) < scan.Step {
+		if len(some) < store.ScanStep {
 			return counts
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
@@ -39,10 +38,10 @@ func (s *standing) justFreed(now int64) bool {
 // addJustFreed goes on counting a partition under the rate or the concurrency that has just held it.
 func (v *survey) addJustFreed(s *standing) {
 	v.changes = min(v.changes, s.limits.Freed+silence)
-	if s.limits.FreedFrom == flow.Rate {
+	if s.limits.FreedFrom == delivery.ByRate {
 		v.rateLimited.add(s)
 	}
-	if s.limits.FreedFrom == flow.Concurrency {
+	if s.limits.FreedFrom == delivery.ByConcurrency {
 		v.concurrencyLimited.add(s)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // SampleBacklogs adds the backlog of each active queue to the traffic history. It walks only over
@@ -69,7 +69,7 @@ func (svc *Service) eachPartition(
 ) {
 	svc.LockedFor(job, func() {
 		for walk := begin(); ; svc.Unlocked(runtime.Gosched) {
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.StepFor(q)))) {
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
 				visit(p)
 			}
 			if walk.Done() {

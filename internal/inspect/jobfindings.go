@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -34,7 +34,7 @@ func (svc *Service) gatherJobs(e *evidence, g *state.Group) {
 	var sample []*state.JobSpan
 	svc.Locked(func() {
 		e.openJobs = delivery.Of(g).OpenJobs
-		fifo := strings.HasSuffix(g.Queue.Name, sqsheader.FIFOSuffix)
+		fifo := strings.HasSuffix(g.Queue.Name, header.FIFOSuffix)
 		e.maySwitch = !e.options.Parallel && !fifo && svc.RequireFormat(state.FormatJobs) == nil
 		for other := range g.Queue.ActiveGroups {
 			e.maySwitch = e.maySwitch && !other.Conflation

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 	"queend/internal/state"
 )
 
 // lossMemory is for how long the diagnosis mentions a loss.
 const lossMemory = state.Day
 
-var lossRemedies = map[loss.Reason]string{
-	loss.Retention:           "Raise retentionSeconds, or use completedRetentionSeconds, which waits for every group.",
-	loss.MaxWaitTime:         "Raise maxWaitTimeSeconds, or set it to 0.",
-	loss.DropOldest:          "Raise the queue's limit, or set overflow to reject, so that the producers wait instead.",
-	loss.DeadLetterRetention: "Replay dead letters sooner, or raise deadLetterRetentionSeconds.",
+var lossRemedies = map[retention.LossReason]string{
+	retention.ByRetention:           "Raise retentionSeconds, or use completedRetentionSeconds, which waits for every group.",
+	retention.ByMaxWaitTime:         "Raise maxWaitTimeSeconds, or set it to 0.",
+	retention.ByDropOldest:          "Raise the queue's limit, or set overflow to reject, so that the producers wait instead.",
+	retention.ByDeadLetterRetention: "Replay dead letters sooner, or raise deadLetterRetentionSeconds.",
 }
 
 // removedUnconsumed names what the group has lost, and what was lost while the queue had no group.
@@ -42,9 +42,9 @@ func (e *evidence) removedUnconsumed([]Finding) *Finding {
 	return f
 }
 
-func lostMessages(l *loss.Loss) string {
+func lostMessages(l *retention.Loss) string {
 	switch {
-	case l.Reason == loss.DeadLetterRetention:
+	case l.Reason == retention.ByDeadLetterRetention:
 		return count(l.Messages, "dead letter")
 	case l.Group == "":
 		return count(l.Messages, "message") + " while the queue had no group"

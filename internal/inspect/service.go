@@ -1,7 +1,9 @@
 // Package inspect tells an operator why messages do or do not move: the state of each partition for
 // a group, the leases and workers, a diagnosis in words, and the backlog for metrics.
 //
-// It logs nothing. A request walks over the partitions in short holds of the state lock and
+// [Queries] serves the other requests that only read, and [Telemetry] keeps traces, history and the audit trail.
+//
+// [Service] logs nothing. A request walks over the partitions in short holds of the state lock and
 // judges them from memory (see standing), keeps only the few that it will show, and reads the disk
 // for those. Like any listing, a result is therefore not a snapshot. Times are in microseconds.
 package inspect
@@ -13,23 +15,21 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
-	"queend/internal/queue/capacity"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // Service serves the requests of this package. It is safe for concurrent use.
 type Service struct {
 	*engine.Engine
 	store    *store.Store
-	scanner  *scan.Scanner
+	scanner  *store.Scanner
 	traffic  *traffic.Recorder
 	delivery *delivery.Dispatcher
-	capacity *capacity.Service
-	losses   *loss.Counter
+	capacity *retention.Capacity
+	losses   *retention.LossCounter
 
 	measured      map[queend.QueueID]*measurement // guarded by the state lock
 	refreshWanted atomic.Bool
@@ -38,8 +38,8 @@ type Service struct {
 }
 
 func New(
-	e *engine.Engine, st *store.Store, sc *scan.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
-	cp *capacity.Service, losses *loss.Counter,
+	e *engine.Engine, st *store.Store, sc *store.Scanner, tr *traffic.Recorder, dl *delivery.Dispatcher,
+	cp *retention.Capacity, losses *retention.LossCounter,
 ) *Service {
 	return &Service{
 		Engine: e, store: st, scanner: sc, traffic: tr, delivery: dl, capacity: cp, losses: losses,

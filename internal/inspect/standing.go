@@ -7,7 +7,6 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -26,9 +25,9 @@ const (
 	Window     PartitionState = "window"   // by windowBuffer
 	Isolated   PartitionState = "isolated" // from other messages that may have crashed a worker
 
-	KeyPaused          = PartitionState(flow.KeyPaused)
-	RateLimited        = PartitionState(flow.Rate)
-	ConcurrencyLimited = PartitionState(flow.Concurrency)
+	KeyPaused          = PartitionState(delivery.ByPause)
+	RateLimited        = PartitionState(delivery.ByRate)
+	ConcurrencyLimited = PartitionState(delivery.ByConcurrency)
 
 	Unavailable PartitionState = "storage_unavailable" // its next message is offloaded, and the bucket fails
 	Ready       PartitionState = "ready"
@@ -53,7 +52,7 @@ type standing struct {
 	failing  bool  // a message that is not done has been acked as failed
 	failures int64 // the failures of that message, or if they are unknown those of the partition
 	move     delivery.Move
-	limits   flow.Outlook // zero unless a flow policy applies
+	limits   delivery.Outlook // zero unless a flow policy applies
 
 	// These are false if the lag consists of jobs.
 	running bool // a live lease covers the whole lag, so no message waits

@@ -39,7 +39,7 @@ type survey struct {
 	passed      tally // the most messages from before the group's start, if known; this tally counts those messages
 
 	pausedKeys, rateLimited, concurrencyLimited heldTally
-	readyShares                                 float64 // the sum of flow.Outlook.Share over the ready partitions
+	readyShares                                 float64 // the sum of delivery.Outlook.Share over the ready partitions
 	limited                                     bool    // a limit holds some message, or has held it
 
 	jobs          jobSurvey

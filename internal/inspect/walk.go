@@ -10,7 +10,6 @@ import (
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // maxUnsure is how many partitions one walk reads from disk to be sure of their lag and state. Few
@@ -114,7 +113,7 @@ type pacer struct {
 
 // step counts n more items as examined. The state may have changed when it returns.
 func (p *pacer) step(n int) {
-	if p.spent += n; p.spent >= scan.Step {
+	if p.spent += n; p.spent >= store.ScanStep {
 		p.svc.Unlocked(runtime.Gosched)
 		p.spent, p.now = 0, p.svc.Now()
 	}

@@ -27,7 +27,6 @@ import (
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 	"queend/internal/timer"
 )
 
@@ -35,7 +34,7 @@ import (
 type Service struct {
 	*engine.Engine
 	store       *store.Store
-	scanner     *scan.Scanner
+	scanner     *store.Scanner
 	delivery    *delivery.Dispatcher
 	producer    *produce.Service
 	deadLetters *deadletter.Service
@@ -47,7 +46,7 @@ type Service struct {
 
 // New returns a Service.
 func New(
-	e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher,
+	e *engine.Engine, st *store.Store, sc *store.Scanner, dl *delivery.Dispatcher,
 	producer *produce.Service, deadLetters *deadletter.Service, timers *timer.Service,
 ) *Service {
 	return &Service{

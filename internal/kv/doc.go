@@ -1,5 +1,5 @@
 // Package kv is the key-value store. Its rows are part of the state and stay in memory, so no
-// operation reads the disk.
+// operation reads the disk. [Locks] keeps its permits in such rows.
 //
 // A [Call] is a list of operations that become one record, on their own or as a rider of a
 // transaction. They are planned in one hold of the state lock, so a condition still holds when its

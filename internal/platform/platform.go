@@ -1,7 +1,7 @@
-// Package platform has the system calls that differ between operating systems, so that no other
-// package of the program needs build constraints. There are three levels of support:
+// Package platform has the system calls that differ between operating systems, except those of the log, so
+// that no other package of the program needs build constraints. There are three levels of support:
 //
-//   - Linux has fast versions of some functions, built on epoll, direct I/O, fdatasync and
+//   - Linux has fast versions of some functions, built on epoll and
 //     sync_file_range. They are in the files named *_linux.go.
 //   - macOS and FreeBSD run the broker with the versions in *_portable.go, which give the same
 //     guarantees. The build tag "portable" selects those on Linux too, so that they can be tested.

@@ -24,8 +24,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"queend/api"
-	"queend/internal/backup/ship"
-	"queend/internal/cli/build"
+	"queend/internal/backup"
 	"queend/internal/cli/exit"
 	"queend/internal/cluster"
 	"queend/internal/config"
@@ -95,7 +94,7 @@ func (p *process) newServer(processors int, advanceClock func(micros int64)) (*a
 		skew = p.membership.MaxClockSkew
 	}
 	return api.New(api.Config{
-		Log: p.logger, Now: c.Broker.Now, Version: build.Version, Settings: c.Shown(), Fsync: c.Fsync,
+		Log: p.logger, Now: c.Broker.Now, Version: Version, Settings: c.Shown(), Fsync: c.Fsync,
 		Auth: tokens, Tenancy: c.Tenancy, Origins: c.Origins, NoConsole: !c.Console, SQS: c.SQS,
 		AdvanceClock: advanceClock,
 		Processors:   processors, MemoryBytes: c.MemoryBytes, MaxBodyBytes: int(c.MaxBodyBytes), MaxClockSkew: skew,
@@ -225,7 +224,7 @@ func startFailed(logger *slog.Logger, err error) int {
 
 // logStartup logs the address, the enabled features and the configuration warnings.
 func logStartup(logger *slog.Logger, c *config.Config, ln net.Listener) {
-	logger.Info("queend", "version", build.Version, "address", ln.Addr().String(), "data", c.Broker.Dir, "fsync", c.Fsync,
+	logger.Info("queend", "version", Version, "address", ln.Addr().String(), "data", c.Broker.Dir, "fsync", c.Fsync,
 		"tls", c.TLSCert != "", "auth", c.JWT.Enabled)
 	if c.Fsync != "always" {
 		logger.Warn("QUEEN_FSYNC is not always: a power cut loses answered writes", "fsync", c.Fsync)
@@ -268,7 +267,7 @@ func stop(logger *slog.Logger, server *api.Server, b backend, shipping time.Dura
 		logger.Warn("some requests were cut off", "error", err)
 	}
 	switch err := b.Close(closing); {
-	case errors.Is(err, ship.ErrNotBackedUp):
+	case errors.Is(err, backup.ErrNotBackedUp):
 		logger.Error("stopped", "error", err)
 		return exit.NotBackedUp
 	case err != nil && !errors.Is(err, context.DeadlineExceeded):

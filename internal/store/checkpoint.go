@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/state"
@@ -18,7 +17,7 @@ import (
 // checkpoints tracks the checkpoint files. There are at most two chains, the older first. They
 // share no file and the log reaches back to the older one, so recovery survives damage to either.
 type checkpoints struct {
-	chains         []checkpoint.Chain
+	chains         []datadir.Chain
 	obsolete       []string // files of older chains that are still to be deleted, in this order
 	serial         uint64   // the highest number used
 	cutBytes       uint64   // how many bytes the log had written at the last checkpoint
@@ -126,7 +125,7 @@ func (s *Store) CheckpointNow(base, flushFirst bool) error {
 }
 
 // Chains returns the checkpoint chains that are kept, the older first.
-func (s *Store) Chains() []checkpoint.Chain {
+func (s *Store) Chains() []datadir.Chain {
 	s.checkpointing.Lock()
 	defer s.checkpointing.Unlock()
 	return s.checkpoints.chains
@@ -189,20 +188,20 @@ func (s *Store) checkpoint(job engine.Job, base, flushFirst bool) error {
 }
 
 // nextCheckpoint writes the checkpoint that follows the newest one.
-func (s *Store) nextCheckpoint(base, flushFirst bool) (checkpoint.Info, error) {
+func (s *Store) nextCheckpoint(base, flushFirst bool) (datadir.CheckpointInfo, error) {
 	c := &s.checkpoints
 	if c.ended {
-		return checkpoint.Info{}, engine.ErrRetired
+		return datadir.CheckpointInfo{}, engine.ErrRetired
 	}
 	base = base || s.wantsBase()
 	if flushFirst {
 		if _, err := s.flush(s.checkpoints.writer); err != nil {
-			return checkpoint.Info{}, err
+			return datadir.CheckpointInfo{}, err
 		}
 	}
 	c.cutBytes, c.cutAt = s.Log.Stats().Bytes, s.Config.Now()
 	lsn, globals := s.cut()
-	header := checkpoint.Header{Serial: c.serial, Base: c.serial, LSN: lsn}
+	header := datadir.CheckpointHeader{Serial: c.serial, Base: c.serial, LSN: lsn}
 	if !base {
 		newest := &c.chains[len(c.chains)-1]
 		header.Base, header.Prev = newest.Files[0].Serial, newest.Newest().Serial
@@ -232,9 +231,9 @@ func (s *Store) cut() (lsn queend.LSN, globals []byte) {
 
 // writeCheckpoint writes a checkpoint file and reads it back. The file gets its final name only
 // when everything that it refers to is durable.
-func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ checkpoint.Info, err error) {
+func (s *Store) writeCheckpoint(header datadir.CheckpointHeader, globals []byte) (_ datadir.CheckpointInfo, err error) {
 	if err := s.raiseReplicaFormat(s.checkpoints.writer); err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
 	suffix := ".delta"
 	if header.IsBase() {
@@ -244,7 +243,7 @@ func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ che
 	temp := path + ".tmp"
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
 	defer func() {
 		if err != nil {
@@ -252,27 +251,27 @@ func (s *Store) writeCheckpoint(header checkpoint.Header, globals []byte) (_ che
 		}
 	}()
 	if err := errors.Join(s.fillCheckpoint(f, header, globals), f.Close()); err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
-	info, err := checkpoint.Read(temp, nil)
+	info, err := datadir.ReadCheckpoint(temp, nil)
 	if err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
 	s.step("checkpoint written")
 	if err := os.Rename(temp, path); err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
 	if err := datadir.SyncDir(filepath.Dir(path)); err != nil {
-		return checkpoint.Info{}, err
+		return datadir.CheckpointInfo{}, err
 	}
 	info.Path = path
 	return info, nil
 }
 
 // fillCheckpoint writes the snapshot to f and syncs f.
-func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header, globals []byte) error {
+func (s *Store) fillCheckpoint(f *os.File, header datadir.CheckpointHeader, globals []byte) error {
 	pacer := s.NewPacer(s.checkpoints.writer, draining, nil)
-	w, err := checkpoint.NewWriter(f, header, pacer.Rest)
+	w, err := datadir.NewCheckpointWriter(f, header, pacer.Rest)
 	if err != nil {
 		return err
 	}
@@ -291,7 +290,7 @@ func (s *Store) fillCheckpoint(f *os.File, header checkpoint.Header, globals []b
 }
 
 // writeEntries writes the entries of the snapshot, and releases the lock for each write.
-func (s *Store) writeEntries(w *checkpoint.Writer, pacer *Pacer, base bool) error {
+func (s *Store) writeEntries(w *datadir.CheckpointWriter, pacer *Pacer, base bool) error {
 	var err error
 	write := func(entries []byte) {
 		if err == nil {
@@ -333,7 +332,7 @@ func (s *Store) persistThrough(lsn queend.LSN) (last queend.LSN, err error) {
 }
 
 // addToChain adds a finished checkpoint to the chains.
-func (s *Store) addToChain(info checkpoint.Info) {
+func (s *Store) addToChain(info datadir.CheckpointInfo) {
 	c := &s.checkpoints
 	s.made.count.Add(1)
 	s.made.cutAt.Store(c.cutAt)
@@ -342,7 +341,7 @@ func (s *Store) addToChain(info checkpoint.Info) {
 		newest.Files = append(newest.Files, info)
 		return
 	}
-	c.chains = append(c.chains, checkpoint.Chain{Files: []checkpoint.Info{info}})
+	c.chains = append(c.chains, datadir.Chain{Files: []datadir.CheckpointInfo{info}})
 }
 
 // dropChains keeps the two newest chains, and the log from the older one on.

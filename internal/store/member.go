@@ -8,9 +8,7 @@ import (
 	"path/filepath"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/journal"
 	"queend/internal/engine"
 	"queend/log"
 )
@@ -21,7 +19,7 @@ import (
 
 // openJournal replays the storage journal after the checkpoint, and before each of its records the
 // replicated ones that it followed. The rest of the replicated log is left to the follower.
-func (s *Store) openJournal(r *Recovery, found checkpoint.Found, check func() error) error {
+func (s *Store) openJournal(r *Recovery, found datadir.FoundChains, check func() error) error {
 	if len(found.Chains) == 0 {
 		return fmt.Errorf("%w: %s has no checkpoint", datadir.ErrDamaged, s.dir.Checkpoints())
 	}
@@ -35,9 +33,9 @@ func (s *Store) openJournal(r *Recovery, found checkpoint.Found, check func() er
 		return r.Replay(tag, rec)
 	}
 	c := s.logConfig(s.dir.Journal())
-	c.Proven = journal.Position(found.Chains[len(found.Chains)-1].Newest().Serial)
+	c.Proven = datadir.JournalPosition(found.Chains[len(found.Chains)-1].Newest().Serial)
 	err := s.openChecked(c, check, func(c log.Config) (recovery log.Recovery, err error) {
-		replica.Journal, recovery, err = journal.Open(c, journal.Position(newest.Serial), replica.Log, replay)
+		replica.Journal, recovery, err = datadir.OpenJournal(c, datadir.JournalPosition(newest.Serial), replica.Log, replay)
 		return recovery, err
 	})
 	if err != nil {
@@ -77,12 +75,12 @@ func (s *Store) BecomeMember() error {
 
 // createJournal puts the two logs of a member in the place of a single node's, which has been closed.
 func (s *Store) createJournal() (err error) {
-	c, after := s.logConfig(s.dir.Journal()), journal.Position(s.checkpoints.serial)
-	if err := journal.Create(c, after); err != nil {
+	c, after := s.logConfig(s.dir.Journal()), datadir.JournalPosition(s.checkpoints.serial)
+	if err := datadir.CreateJournal(c, after); err != nil {
 		return err
 	}
 	s.Log, s.wal = s.Replica.Log, nil
-	s.Replica.Journal, _, err = journal.Open(c, after, s.Replica.Log, nil)
+	s.Replica.Journal, _, err = datadir.OpenJournal(c, after, s.Replica.Log, nil)
 	return err
 }
 
@@ -110,7 +108,7 @@ func (s *Store) raiseReplicaFormat(job engine.Job) error {
 
 // joinLogs writes the records of a member after a checkpoint, through an LSN and a position in the
 // journal, as the log of a single node.
-func (s *Store) joinLogs(from *checkpoint.Info, lsn queend.LSN, position journal.Position, dir string) (err error) {
+func (s *Store) joinLogs(from *datadir.CheckpointInfo, lsn queend.LSN, position datadir.JournalPosition, dir string) (err error) {
 	c := log.Config{Dir: dir, Quarantine: dir, Writer: log.WriterTidwall, Sync: log.SyncNever}
 	if err := log.Rewrite(c, log.Span{First: from.LSN + 1, Last: from.LSN}, nil); err != nil {
 		return err
@@ -129,8 +127,8 @@ func (s *Store) joinLogs(from *checkpoint.Info, lsn queend.LSN, position journal
 		queued = 0
 		return joined.Wait(context.Background(), last)
 	}
-	span := log.Span{First: journal.Position(from.Serial) + 1, Last: position}
-	err = journal.Scan(s.dir.Journal(), span, func(tag queend.LSN, rec []byte) error {
+	span := log.Span{First: datadir.JournalPosition(from.Serial) + 1, Last: position}
+	err = datadir.ScanJournal(s.dir.Journal(), span, func(tag queend.LSN, rec []byte) error {
 		if err := s.Replica.Log.Read(copied, tag, add); err != nil {
 			return err
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/state"
@@ -35,7 +34,7 @@ type Recovery struct {
 // writing. Nothing on disk changes until the state has passed its own checks and check.
 func (s *Store) Recover(check func() error) error {
 	r := &Recovery{State: s.State, Dir: s.dir, Logger: s.Config.Log}
-	found, err := checkpoint.FindChains(r.Dir.Checkpoints())
+	found, err := datadir.FindChains(r.Dir.Checkpoints())
 	if err != nil {
 		return err
 	}
@@ -155,7 +154,7 @@ func (s *Store) raiseFormat() error { return s.dir.RaiseFormat(int(s.Format.Load
 // LoadChain loads the newest checkpoint chain. It returns the LSN after which the log must be
 // replayed, and the highest LSN that checkpoints prove to be durable. It is an error if there are
 // checkpoints and none is usable, because the log before them has been deleted.
-func (r *Recovery) LoadChain(found checkpoint.Found) (after, proven queend.LSN, err error) {
+func (r *Recovery) LoadChain(found datadir.FoundChains) (after, proven queend.LSN, err error) {
 	after, proven, err = r.loadForReplay(found)
 	if err == nil {
 		err = r.derive(func(*state.Partition) error { return nil })
@@ -177,7 +176,7 @@ func (r *Recovery) derive(visit func(*state.Partition) error) (err error) {
 }
 
 // loadForReplay is LoadChain without State.Derive.
-func (r *Recovery) loadForReplay(found checkpoint.Found) (after, proven queend.LSN, err error) {
+func (r *Recovery) loadForReplay(found datadir.FoundChains) (after, proven queend.LSN, err error) {
 	if len(found.Chains) == 0 {
 		if unread, ok := errors.AsType[*os.PathError](errors.Join(found.Why...)); ok {
 			return 0, 0, fmt.Errorf("no checkpoint can be read: %w", unread) // an I/O error is not damage
@@ -206,7 +205,7 @@ func (r *Recovery) loadForReplay(found checkpoint.Found) (after, proven queend.L
 func (r *Recovery) loadFile(path string) error {
 	var readErr error
 	err := r.State.LoadCheckpoint(func(visit func([]byte) error) error {
-		_, readErr = checkpoint.Read(path, visit)
+		_, readErr = datadir.ReadCheckpoint(path, visit)
 		return readErr
 	})
 	if err != nil && readErr == nil {
@@ -217,7 +216,7 @@ func (r *Recovery) loadFile(path string) error {
 
 // quarantineOrphans moves unusable checkpoints, and segment files that no record or checkpoint
 // references, to quarantine. It leaves retired files to DeleteRetiredFiles.
-func (s *Store) quarantineOrphans(found checkpoint.Found) error {
+func (s *Store) quarantineOrphans(found datadir.FoundChains) error {
 	segments, rest, err := datadir.Numbered(s.dir.Segments(), ".seg")
 	if err != nil {
 		return fmt.Errorf("segments: %w", err)
@@ -242,5 +241,5 @@ func (s *Store) quarantineOrphans(found checkpoint.Found) error {
 			return fmt.Errorf("checkpoints: %w", err)
 		}
 	}
-	return checkpoint.RemoveTemporary(s.dir.Checkpoints())
+	return datadir.RemoveTemporaryCheckpoints(s.dir.Checkpoints())
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
+	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/segment"
@@ -110,7 +110,7 @@ func TestDeltasExtendTheNewestStateAndNotAFailedBase(t *testing.T) {
 	r.must(r.CheckpointNow(true, false))
 	lsn, globals := r.cut()
 	serial := r.checkpoints.serial
-	_, err := r.writeCheckpoint(checkpoint.Header{Serial: serial, Base: serial, LSN: lsn}, globals)
+	_, err := r.writeCheckpoint(datadir.CheckpointHeader{Serial: serial, Base: serial, LSN: lsn}, globals)
 	r.must(err)
 	r.State.EndSnapshot(false)
 	id := r.push("q", 1, "b").ID

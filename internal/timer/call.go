@@ -10,8 +10,8 @@ import (
 
 	"queend"
 	"queend/internal/engine"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/sqsheader"
 	"queend/internal/state"
 )
 
@@ -79,7 +79,7 @@ func (svc *Service) Apply(ctx context.Context, tenant queend.ID, producer *strin
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(ops, func(op Op) bool { return sqsheader.IsPacked(op.Headers) }) { // from an import
+	if slices.ContainsFunc(ops, func(op Op) bool { return header.IsPacked(op.Headers) }) { // from an import
 		if err := svc.producer.AllowPacked(ctx); err != nil {
 			return nil, err
 		}

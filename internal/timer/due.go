@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"queend/internal/engine"
-	"queend/internal/queue/capacity"
+	"queend/internal/queue/retention"
 	"queend/internal/state"
 	"queend/sched"
 )
@@ -103,7 +103,7 @@ func (svc *Service) heldBack() bool {
 func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 	type share struct {
 		timers iter.Seq2[int64, state.Timer]
-		limit  capacity.Size
+		limit  retention.Size
 	}
 	var queues []share
 	var now int64
@@ -114,7 +114,7 @@ func (svc *Service) takeDue() (due []state.Timer, size, wallNow int64) {
 		for _, q := range keys {
 			// One timer more than fits is taken, because a duplicate needs no room.
 			room, n := svc.producer.Capacity.Room(svc.State.Queue(q.Tenant, q.Name)), int64(len(keys))
-			limit := capacity.Size{Messages: min(room.Messages, roundTimers/n-1) + 1, Bytes: min(room.Bytes, roundBytes/n-1) + 1}
+			limit := retention.Size{Messages: min(room.Messages, roundTimers/n-1) + 1, Bytes: min(room.Bytes, roundBytes/n-1) + 1}
 			queues = append(queues, share{svc.State.TimersByFiring(q), limit})
 			delete(svc.full, q)
 		}

@@ -15,44 +15,43 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/backup/archive"
+	"queend/internal/backup"
 	"queend/internal/backup/fsck"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
 	"queend/internal/disk/objstore"
 	"queend/internal/platform"
-	"queend/internal/queue/spool"
+	"queend/internal/queue/produce"
 	"queend/internal/store"
 )
 
 // backupSink writes the files that it receives into a backup and shows the progress.
 type backupSink struct {
-	c         *console.Console
+	c         *command.Console
 	path      string // of the new file
 	localOnly bool
 	out       io.Writer
-	w         *archive.Writer
-	point     archive.Point
+	w         *backup.ArchiveWriter
+	point     backup.Point
 	files     int
 	kept      int // files that an earlier attempt had fetched
 	bytes     int64
-	progress  *console.Progress
+	progress  *command.Progress
 }
 
 func (s *backupSink) Begin(m store.Moment) error {
-	return s.begin(archive.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
+	return s.begin(backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 }
 
-func (s *backupSink) begin(p archive.Point) (err error) {
+func (s *backupSink) begin(p backup.Point) (err error) {
 	if err := s.c.ClaimSpace(s.path, p.Bytes); err != nil {
 		return err
 	}
 	s.point = p
-	s.w, err = archive.NewWriter(s.out, p)
+	s.w, err = backup.NewArchiveWriter(s.out, p)
 	return err
 }
 
@@ -63,7 +62,7 @@ func (s *backupSink) Add(name string, size int64, r io.Reader) error {
 	return s.w.Add(name, size, r)
 }
 
-func BackupCommand(c *console.Console) *cli.Command {
+func BackupCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "backup", "DIR|URL OUT", "write a verified backup of a data directory or a running broker",
 		`Writes a backup to the new file OUT, and prints the number and time of the last
 log record in it. The source is a data directory that is not in use, which is
@@ -106,7 +105,7 @@ bucket of QUEEN_OBJECT_URL.`)
 			}
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout,
+			command.PrintJSON(c.Stdout,
 				map[string]any{"files": s.files, "kept": s.kept, "bytes": s.bytes, "point": s.point})
 			return exit.OK
 		}
@@ -120,11 +119,11 @@ bucket of QUEEN_OBJECT_URL.`)
 }
 
 // fromDirectory backs up a data directory that is not in use.
-func (s *backupSink) fromDirectory(c *console.Console, dir string, out io.Writer) error {
+func (s *backupSink) fromDirectory(c *command.Console, dir string, out io.Writer) error {
 	s.out = out
 	outer := config.NewEnvironment(c.Environ).Get("FILE_BUFFER_DIR")
 	if outer != "" && filepath.Clean(outer) != filepath.Join(dir, "spool") { // the backup has only those in dir
-		if err := spool.CheckMigrated(outer); err != nil {
+		if err := produce.CheckSpoolMigrated(outer); err != nil {
 			return err
 		}
 	}
@@ -138,7 +137,7 @@ func (s *backupSink) fromDirectory(c *console.Console, dir string, out io.Writer
 
 // fromBroker backs up a running broker. If the download fails, the complete segment
 // files are kept next to path for the next attempt.
-func (s *backupSink) fromBroker(c *console.Console, url, path, token string) error {
+func (s *backupSink) fromBroker(c *command.Console, url, path, token string) error {
 	have, err := openParts(path + partSuffix)
 	if err != nil {
 		return err
@@ -157,15 +156,15 @@ func (s *backupSink) fromBroker(c *console.Console, url, path, token string) err
 }
 
 // noteLeftOut says that a backup is not complete by itself.
-func noteLeftOut(cmd *command.Command, p archive.Point) {
+func noteLeftOut(cmd *command.Command, p backup.Point) {
 	if p.ObjectsLeftOut > 0 {
 		cmd.Note("the backup leaves out %s with offloaded messages, so a broker that is restored from it needs the same QUEEN_OBJECT_URL",
-			console.Count(p.ObjectsLeftOut, "object"))
+			command.Count(p.ObjectsLeftOut, "object"))
 	}
 }
 
 // pointText describes the point in the log that a backup covers.
-func pointText(p archive.Point) string {
+func pointText(p backup.Point) string {
 	if p.Time.IsZero() {
 		return "of an empty broker"
 	}

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"queend/internal/backup/archive"
-	"queend/internal/cli/console"
+	"queend/internal/backup"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 )
 
@@ -23,12 +23,12 @@ const partSuffix = ".part"
 // parts are the segment files that interrupted attempts have downloaded.
 type parts struct {
 	file   *os.File // nil if there are none, and after close
-	byName map[string]archive.Part
+	byName map[string]backup.Part
 }
 
 // openParts opens the parts at path. A missing file means that there are none.
 func openParts(path string) (*parts, error) {
-	p := &parts{byName: map[string]archive.Part{}}
+	p := &parts{byName: map[string]backup.Part{}}
 	var err error
 	if p.file, err = os.Open(path); errors.Is(err, fs.ErrNotExist) {
 		p.file = nil
@@ -36,7 +36,7 @@ func openParts(path string) (*parts, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	found, err := archive.Parts(p.file)
+	found, err := backup.Parts(p.file)
 	if err != nil {
 		return nil, errors.Join(err, p.close())
 	}
@@ -59,13 +59,13 @@ func (p *parts) close() error {
 
 // saveParts writes the complete segment files of the failed attempt in temp, and those
 // kept before, to path. It returns their number, and closes before if it replaces its file.
-func saveParts(c *console.Console, temp, path string, before *parts) (kept int, err error) {
+func saveParts(c *command.Console, temp, path string, before *parts) (kept int, err error) {
 	f, err := os.Open(temp)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close() //nolint:errcheck // only read from
-	all, err := archive.Parts(f)
+	all, err := backup.Parts(f)
 	if err != nil {
 		return 0, err
 	}
@@ -93,7 +93,7 @@ func saveParts(c *console.Console, temp, path string, before *parts) (kept int, 
 		return 0, err
 	}
 	defer os.Remove(out.Name()) //nolint:errcheck // already renamed after a success
-	if err := errors.Join(archive.WriteParts(out, all), out.Sync(), out.Close(), before.close()); err != nil {
+	if err := errors.Join(backup.WriteParts(out, all), out.Sync(), out.Close(), before.close()); err != nil {
 		return 0, err
 	}
 	return len(all), os.Rename(out.Name(), path)
@@ -101,7 +101,7 @@ func saveParts(c *console.Console, temp, path string, before *parts) (kept int, 
 
 // fetch downloads the backup of a running broker and verifies it as it arrives. The
 // broker omits the files in have, which are copied from there instead.
-func (s *backupSink) fetch(c *console.Console, url, token string, have *parts, out io.Writer) error {
+func (s *backupSink) fetch(c *command.Console, url, token string, have *parts, out io.Writer) error {
 	source, err := remote.OpenClient(c, url, token, nil)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (s *backupSink) fetch(c *console.Console, url, token string, have *parts, o
 		path += "?localOnly=true"
 	}
 	return source.Stream(context.Background(), path, request, func(body io.Reader) error {
-		_, err := archive.ReadTo(download{body}, archive.Sink{
+		_, err := backup.ReadArchiveTo(download{body}, backup.ArchiveSink{
 			Begin: s.begin,
 			File:  s.Add,
 			Kept: func(name string, size int64, sum string) error {

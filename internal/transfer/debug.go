@@ -18,11 +18,10 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/remote"
 )
 
-func DebugCommand(c *console.Console) *cli.Command {
+func DebugCommand(c *command.Console) *cli.Command {
 	r := remote.New(c, "debug", "OUT", "save the profiles, metrics and settings of a running broker",
 		`Writes a CPU profile, a heap profile, the goroutines, the metrics and the
 settings of a broker to the new file OUT, a .tar.gz archive. It holds the names

@@ -12,13 +12,12 @@ import (
 
 	"queend/internal/backup/restore"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 	"queend/internal/disk/datadir"
 )
 
-func BucketDrillCommand(c *console.Console) *cli.Command {
+func BucketDrillCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "bucket drill", "", "prove that the backup can be restored, and time that",
 		`Restores the newest state from QUEEN_OBJECT_URL into a scratch directory below
 TMPDIR, as QUEEN_OBJECT_RESTORE would. It verifies that, reads the end of
@@ -71,7 +70,7 @@ func (b *bucketRestore) drill() int {
 	b.printDrill(&report)
 	if report.MissingObjects > 0 {
 		b.Note("the bucket has lost or does not serve %d of %s with offloaded messages", report.MissingObjects,
-			console.Count(report.Objects, "object"))
+			command.Count(report.Objects, "object"))
 		return exit.Damaged
 	}
 	return exit.OK
@@ -104,13 +103,13 @@ func (b *bucketRestore) inScratch(ctx context.Context, req restore.Request, tmp 
 
 func (b *bucketRestore) printDrill(r *drillReport) {
 	if b.asJSON {
-		console.PrintJSON(b.Stdout, r)
+		command.PrintJSON(b.Stdout, r)
 		return
 	}
-	b.Printf("restored and verified %s in %.3f s\n", console.FormatBytes(r.Bytes), r.Seconds)
+	b.Printf("restored and verified %s in %.3f s\n", command.FormatBytes(r.Bytes), r.Seconds)
 	b.Printf("timeline %s, record %d of %s\n", r.Timeline, r.LSN, r.Time)
 	if r.Objects > 0 && r.MissingObjects == 0 {
 		b.Printf("%s with offloaded messages can be read; queend verify -cold checks all their bytes\n",
-			console.Count(r.Objects, "object"))
+			command.Count(r.Objects, "object"))
 	}
 }

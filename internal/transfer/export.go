@@ -20,7 +20,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/disk/encryption"
@@ -111,7 +111,7 @@ type exportLine struct {
 type exporter struct {
 	*remote.Remote
 	out        *bufio.Writer
-	progress   *console.Progress
+	progress   *command.Progress
 	messages   int
 	lines      int
 	toTerminal bool
@@ -145,7 +145,7 @@ func newExporter(r *remote.Remote) *exporter {
 	}
 }
 
-func ExportCommand(c *console.Console) *cli.Command {
+func ExportCommand(c *command.Console) *cli.Command {
 	r := remote.New(c, "export", "", "print queues and their messages as JSON lines",
 		`Prints queues as JSON lines for queend import: each queue with its options and flow
 policies, its retained messages in partition order and its dead letters, then the
@@ -161,7 +161,7 @@ cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 		if err := r.NotEmpty("partition"); err != nil {
 			return r.UsageError(err)
 		}
-		e.progress, e.toTerminal = c.Progress(), console.IsTerminal(c.Stdout)
+		e.progress, e.toTerminal = c.Progress(), command.IsTerminal(c.Stdout)
 		err := e.writeTo(c.Stdout, queue)
 		if remote.HasStatus(err, http.StatusNotFound) && queue != "" {
 			return e.QueueFailed(queue, errors.Unwrap(err))
@@ -169,7 +169,7 @@ cursor. Covers one tenant: that of -tenant, or else the default tenant.`)
 		if err != nil {
 			return e.Failed(err)
 		}
-		fmt.Fprintf(c.Stderr, "%s exported\n", console.Count(e.messages, "message"))
+		fmt.Fprintf(c.Stderr, "%s exported\n", command.Count(e.messages, "message"))
 		e.noteKeyed(queue)
 		e.noteOmissions()
 		if e.ciphertexts+e.deadEnvelopes > 0 && e.NoteWrongKey("the export has ciphertext in place of some payloads") {
@@ -312,7 +312,7 @@ func (e *exporter) finish() error {
 // write writes payloads byte for byte, except to a terminal.
 func (e *exporter) write(v *exportLine) error {
 	if e.toTerminal {
-		console.PrintJSON(e.out, v)
+		command.PrintJSON(e.out, v)
 		return e.OutputErr()
 	}
 	line, err := exactLine(*v)

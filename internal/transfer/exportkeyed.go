@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 	"queend/internal/timer"
 )
@@ -139,10 +139,10 @@ func (e *exporter) keyValues() error {
 // import will not restore. queue is the value of -queue.
 func (e *exporter) noteKeyed(queue string) {
 	if e.timers+e.keys > 0 {
-		fmt.Fprintf(e.Stderr, "%s and %s exported\n", console.Count(e.timers, "timer"), console.Count(e.keys, "key"))
+		fmt.Fprintf(e.Stderr, "%s and %s exported\n", command.Count(e.timers, "timer"), command.Count(e.keys, "key"))
 	}
 	if e.ciphertexts > 0 {
-		e.Note("the payloads of %s are ciphertext that the broker did not decrypt; an import into a queue that encrypts refuses them", console.Count(e.ciphertexts, "timer"))
+		e.Note("the payloads of %s are ciphertext that the broker did not decrypt; an import into a queue that encrypts refuses them", command.Count(e.ciphertexts, "timer"))
 	}
 	if e.hasPermits {
 		e.Note("the permits of locks were not exported, so every lock is free after an import")
@@ -173,7 +173,7 @@ func (e *exporter) noteStreams(queue string) {
 		return nil
 	})
 	if len(names) > 0 {
-		e.Note("the state of stream queries was not exported, but queend backup keeps it: %s", console.Truncate(console.QuoteEach(names), 200))
+		e.Note("the state of stream queries was not exported, but queend backup keeps it: %s", command.Truncate(command.QuoteEach(names), 200))
 	} else if err != nil && !remote.HasStatus(err, http.StatusNotFound) {
 		e.Note("the state of stream queries is not exported, and it is not known whether there are any: %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 )
@@ -69,7 +69,7 @@ type importer struct {
 	expected      int // the messages of the input, or 0 if that is not known
 	statusCounts  map[string]int
 	created       client.Imported
-	progress      *console.Progress
+	progress      *command.Progress
 }
 
 func newImporter() *importer {
@@ -83,7 +83,7 @@ func newImporter() *importer {
 	}
 }
 
-func ImportCommand(c *console.Console) *cli.Command {
+func ImportCommand(c *command.Console) *cli.Command {
 	m := newImporter()
 	m.Remote = remote.New(c, "import", "", "load the output of export into a broker",
 		`Reads an export from the standard input. Creates the queues with their options,
@@ -134,18 +134,18 @@ func (m *importer) conclude(err error) int {
 	}
 	if len(m.retentionOff) > 0 {
 		m.Note("retention stays off for %s, %q the first, until an import succeeds; so do the limits",
-			console.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
+			command.Count(len(m.retentionOff), "queue"), m.retentionOff[0].Queue)
 	}
 	if m.lostOutcomes > 0 {
 		m.Note("left out %s of jobs, which need cluster version 4",
-			console.Count(m.lostOutcomes, "outcome"))
+			command.Count(m.lostOutcomes, "outcome"))
 	}
 	if m.missedSlots > 0 {
-		m.Note("%s became due after the export; that message is not sent, and the next one is", console.Count(m.missedSlots, "recurring timer"))
+		m.Note("%s became due after the export; that message is not sent, and the next one is", command.Count(m.missedSlots, "recurring timer"))
 	}
 	if m.knownTimers > 0 {
 		m.Note("left out %s that the broker has already or has fired%s",
-			console.Count(m.knownTimers, "timer"), m.advise("; -overwrite replaces pending ones"))
+			command.Count(m.knownTimers, "timer"), m.advise("; -overwrite replaces pending ones"))
 	}
 	if m.removed > 0 {
 		advice := "-purged undoes a purge"
@@ -153,7 +153,7 @@ func (m *importer) conclude(err error) int {
 			advice = "if they were purged again, restore and export the moment before the later purge"
 		}
 		m.Note("left out %s that the queues have had and removed%s",
-			console.Count(m.removed, "message"), m.advise("; "+advice))
+			command.Count(m.removed, "message"), m.advise("; "+advice))
 	}
 	if m.missed > 0 {
 		m.Note("groups miss %d messages that retention removed after an earlier import; delete the queues and import again", m.missed)
@@ -178,18 +178,18 @@ func (m *importer) report() {
 		return
 	}
 	m.Printf("%s, %s queued, %d known already, %d failed\n",
-		console.Count(m.queues, "queue"), console.Count(m.statusCounts["queued"], "message"), m.statusCounts["duplicate"], m.statusCounts["failed"])
+		command.Count(m.queues, "queue"), command.Count(m.statusCounts["queued"], "message"), m.statusCounts["duplicate"], m.statusCounts["failed"])
 	m.Printf("%s, %s, %s, %d known already\n",
-		console.Count(m.created.Groups, "group"), console.Count(m.created.Cursors, "cursor"), console.Count(m.created.DeadLetters, "dead letter"), m.created.Known)
+		command.Count(m.created.Groups, "group"), command.Count(m.created.Cursors, "cursor"), command.Count(m.created.DeadLetters, "dead letter"), m.created.Known)
 	if m.scheduled+m.keys+m.knownKeys+m.expiredKeys > 0 {
 		m.Printf("%s, %s, %s known already, %d expired\n",
-			console.Count(m.scheduled, "timer"), console.Count(m.keys, "key"),
-			console.Count(m.knownKeys, "key"), m.expiredKeys)
+			command.Count(m.scheduled, "timer"), command.Count(m.keys, "key"),
+			command.Count(m.knownKeys, "key"), m.expiredKeys)
 	}
 }
 
 func (m *importer) all(in io.Reader) error {
-	pull, stop := iter.Pull2(iter.Seq2[console.Record, error](console.SplitArrays(console.JSONValues(in))))
+	pull, stop := iter.Pull2(iter.Seq2[command.Record, error](command.SplitArrays(command.JSONValues(in))))
 	defer stop()
 	defer func() { m.ahead.close() }()
 	m.next = func() (inputLine, error) {

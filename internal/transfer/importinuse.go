@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 	"queend/internal/state"
 )
@@ -116,7 +116,7 @@ func (m *importer) notePlaintext(queue string, options map[string]json.RawMessag
 	err := json.Unmarshal(q.Options, &own)
 	if err == nil && !own.EncryptionEnabled {
 		m.Note("queue %q has stored %s without encryption, and only later ones are encrypted",
-			queue, console.Count(int(q.Totals.Total), "message"))
+			queue, command.Count(int(q.Totals.Total), "message"))
 	}
 	return err
 }

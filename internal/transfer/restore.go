@@ -11,15 +11,14 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/backup/archive"
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/offline"
 )
 
-func RestoreCommand(c *console.Console) *cli.Command {
+func RestoreCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "restore", "BACKUP DIR", "restore a backup into a new data directory",
 		`Restores a backup into DIR, which must be new or empty, such as a mounted volume.
 The data appears only after all checksums match and the directory is verified.
@@ -46,7 +45,7 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 			return exit.Usage
 		}
 		p, files, err := restoreFile(cmd.Arg(0), cmd.Arg(1), c)
-		if errors.Is(err, archive.ErrDamaged) {
+		if errors.Is(err, backup.ErrDamagedArchive) {
 			cmd.Note("%v", err)
 			return exit.Damaged
 		}
@@ -60,7 +59,7 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 			}
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, map[string]any{"files": files, "point": p})
+			command.PrintJSON(c.Stdout, map[string]any{"files": files, "point": p})
 			return exit.OK
 		}
 		fmt.Fprintf(c.Stdout, "%d files, %s\n", files, pointText(p))
@@ -69,7 +68,7 @@ restored one at the same time. It needs as much disk space as BACKUP takes.`+buc
 }
 
 // restoreFile unpacks a backup into dir, or only verifies it if dir is "".
-func restoreFile(path, dir string, c *console.Console) (p archive.Point, files int, err error) {
+func restoreFile(path, dir string, c *command.Console) (p backup.Point, files int, err error) {
 	in, err := os.Open(path)
 	if err != nil {
 		return p, 0, err
@@ -89,7 +88,7 @@ func restoreFile(path, dir string, c *console.Console) (p archive.Point, files i
 	if err != nil {
 		return p, 0, err
 	}
-	begin := func(p archive.Point) error {
+	begin := func(p backup.Point) error {
 		switch {
 		case dir == "":
 			return nil
@@ -108,7 +107,7 @@ func restoreFile(path, dir string, c *console.Console) (p archive.Point, files i
 		}
 		return restoreOne(filepath.Join(target.staging, filepath.FromSlash(name)), r)
 	}
-	p, err = archive.ReadTo(bufio.NewReaderSize(in, 1<<20), archive.Sink{Begin: begin, File: take})
+	p, err = backup.ReadArchiveTo(bufio.NewReaderSize(in, 1<<20), backup.ArchiveSink{Begin: begin, File: take})
 	progress.End()
 	if err != nil || dir == "" {
 		return p, files, err
@@ -130,7 +129,7 @@ func restoreOne(path string, r io.Reader) error {
 }
 
 // verifyAndPublish verifies and syncs the staging directory, then moves it into place.
-func verifyAndPublish(ctx context.Context, target *restoreTarget, c *console.Console) error {
+func verifyAndPublish(ctx context.Context, target *restoreTarget, c *command.Console) error {
 	if err := verifyRestored(ctx, target.staging, c); err != nil {
 		return err
 	}
@@ -138,13 +137,13 @@ func verifyAndPublish(ctx context.Context, target *restoreTarget, c *console.Con
 }
 
 // verifyRestored prints the damage of a directory.
-func verifyRestored(ctx context.Context, dir string, c *console.Console) error {
+func verifyRestored(ctx context.Context, dir string, c *command.Console) error {
 	damage, err := restore.Verify(ctx, dir)
 	for _, d := range damage {
 		offline.PrintDamage(c.Stderr, d)
 	}
 	if len(damage) > 0 {
-		err = errors.Join(err, fmt.Errorf("%w: what is in it is not whole", archive.ErrDamaged))
+		err = errors.Join(err, fmt.Errorf("%w: what is in it is not whole", backup.ErrDamagedArchive))
 	}
 	return err
 }

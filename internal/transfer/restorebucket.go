@@ -12,11 +12,10 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/archive"
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
 	"queend/internal/backup/timeline"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 )
@@ -96,9 +95,9 @@ func parseMoment(text string, now time.Time) (time.Time, error) {
 	case err != nil:
 		return time.Time{}, fmt.Errorf("%q is not a span such as 10m, or a time with its zone such as 2026-01-31T09:30:00Z", text)
 	case moment.After(now):
-		return time.Time{}, fmt.Errorf("%s is in the future; without -to, the last record is restored", console.FormatTime(moment))
+		return time.Time{}, fmt.Errorf("%s is in the future; without -to, the last record is restored", command.FormatTime(moment))
 	case moment.Unix() < 0: // the zero time would select the last record
-		return time.Time{}, fmt.Errorf("%s is before any backup", console.FormatTime(moment))
+		return time.Time{}, fmt.Errorf("%s is before any backup", command.FormatTime(moment))
 	default:
 		return moment, nil
 	}
@@ -205,9 +204,9 @@ func (b *bucketRestore) rebuild(ctx context.Context, req restore.Request) (resto
 	req.Progress = func(p restore.Progress) {
 		switch {
 		case p.Copying:
-			progress.Update("copying offloaded messages: %s of %s", console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
+			progress.Update("copying offloaded messages: %s of %s", command.FormatBytes(p.Bytes), command.FormatBytes(p.Total))
 		case p.Reached.IsZero():
-			progress.Update("downloading the base: %s of %s", console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
+			progress.Update("downloading the base: %s of %s", command.FormatBytes(p.Bytes), command.FormatBytes(p.Total))
 		default:
 			progress.Update("replaying the log: at %s", restore.Format(p.Reached))
 		}
@@ -221,7 +220,7 @@ func (b *bucketRestore) failed(ctx context.Context, err error) int {
 	case ctx.Err() != nil:
 		b.Note("interrupted before the restore was complete: %v", err)
 		return exit.Failure
-	case errors.Is(err, timeline.ErrDamaged), errors.Is(err, archive.ErrDamaged):
+	case errors.Is(err, timeline.ErrDamaged), errors.Is(err, backup.ErrDamagedArchive):
 		b.Note("%v", err)
 		return exit.Damaged
 	}
@@ -240,11 +239,11 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 				"timeline": o.Timeline.String(), "count": o.Count, "bytes": o.Bytes, "takenOver": b.takeOver, "missing": o.Missing,
 			}
 		}
-		console.PrintJSON(b.Stdout, result)
+		command.PrintJSON(b.Stdout, result)
 		return
 	}
 	b.Printf("restored to %s\ntimeline %s, record %d, digest %s\n", moment, id, res.LSN, digest)
-	say := func(text string) { b.Printf("%s\n", console.Paragraph(b.Width, "", text)) }
+	say := func(text string) { b.Printf("%s\n", command.Paragraph(b.Width, "", text)) }
 	switch {
 	case !res.AtEnd:
 		say("The bucket has later records, which were left out.")
@@ -256,7 +255,7 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 	}
 	if res.Spooled > 0 {
 		say(fmt.Sprintf("The spool has %s, which the broker delivers once push maintenance is off.",
-			console.Count(res.Spooled, "message")))
+			command.Count(res.Spooled, "message")))
 	}
 	if res.Objects.Count > 0 {
 		say(b.objectsText(res.Objects))
@@ -267,7 +266,7 @@ func (b *bucketRestore) printResult(id queend.ID, res restore.Result) {
 
 // objectsText says what the restore has left in the bucket.
 func (b *bucketRestore) objectsText(o restore.Objects) string {
-	text := fmt.Sprintf("The broker needs this bucket for %s with offloaded messages (%s).", console.Count(o.Count, "object"), console.FormatBytes(o.Bytes))
+	text := fmt.Sprintf("The broker needs this bucket for %s with offloaded messages (%s).", command.Count(o.Count, "object"), command.FormatBytes(o.Bytes))
 	if !b.takeOver {
 		return fmt.Sprintf("%s It has its own copies in %s/, which a cluster that is made from it needs too. "+
 			"They have not been read; queend verify -cold does that.", text, o.Timeline)

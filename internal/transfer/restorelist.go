@@ -5,7 +5,7 @@ import (
 
 	"queend"
 	"queend/internal/backup/restore"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // listedTimeline is a line of restore -list -json.
@@ -54,7 +54,7 @@ func (b *bucketRestore) printTimelines(all []restore.History) {
 			t.Damaged = append(t.Damaged, err.Error())
 		}
 		if b.asJSON {
-			console.PrintJSON(b.Stdout, t)
+			command.PrintJSON(b.Stdout, t)
 		} else {
 			b.printTimeline(&t)
 		}
@@ -66,7 +66,7 @@ func (b *bucketRestore) printTimelines(all []restore.History) {
 
 // printTimeline uses no table, which would cut off the ids and times that the user must copy.
 func (b *bucketRestore) printTimeline(t *listedTimeline) {
-	row := func(name, text string) { b.Printf("  %-8s %s\n", name, console.Escape(text)) }
+	row := func(name, text string) { b.Printf("  %-8s %s\n", name, command.Escape(text)) }
 	b.Printf("timeline %s\n", t.Timeline)
 	row("owner", ownerText(t.Owner))
 	if p := t.Parent; p.LSN != 0 {

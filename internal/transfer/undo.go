@@ -21,7 +21,6 @@ import (
 	"queend/client"
 	"queend/internal/backup/timeline"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
@@ -49,7 +48,7 @@ type undo struct {
 	originals originals
 }
 
-func QueueRestoreCommand(c *console.Console) *cli.Command {
+func QueueRestoreCommand(c *command.Console) *cli.Command {
 	u := &undo{Remote: remote.New(c, "queue restore", "QUEUE", "undo a purge or a deletion, from the continuous backup",
 		`Brings back what a purge or a deletion has removed from a queue, while producers
 and workers go on. Each group gets the messages that it had not completed. They
@@ -282,7 +281,7 @@ func (u *undo) importOne(ctx context.Context, s *source, f *undoFilter) int {
 	defer context.AfterFunc(ctx, func() { out.CloseWithError(errors.New("interrupted")) })()
 	exported := make(chan error, 1)
 	go func() {
-		err := u.export(ctx, s, f, out, new(console.Progress))
+		err := u.export(ctx, s, f, out, new(command.Progress))
 		out.CloseWithError(err)
 		exported <- err
 	}()

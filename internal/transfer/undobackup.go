@@ -12,7 +12,7 @@ import (
 	"queend/client"
 	"queend/internal/backup/restore"
 	"queend/internal/backup/timeline"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 	"queend/internal/config"
 	"queend/internal/disk/objstore"
@@ -82,13 +82,13 @@ func (u *undo) awaitBackup(ctx context.Context) (status client.BucketStatus, err
 // leasePoll is the pause between two looks at the log, while a lease is awaited.
 const leasePoll = 500 * time.Millisecond
 
-// leaseWaiter returns a function for mistake.Request.Await.
+// leaseWaiter returns a function for restore.Mistake.Await.
 func (u *undo) leaseWaiter(ctx context.Context) func(time.Time) (time.Time, error) {
 	var told sync.Once
 	return func(end time.Time) (time.Time, error) {
 		told.Do(func() {
 			u.Note("waiting for workers that still hold purged messages; their leases last until %s",
-				console.FormatTime(end))
+				command.FormatTime(end))
 		})
 		time.Sleep(leasePoll)
 		status, err := u.bucketStatus(ctx)

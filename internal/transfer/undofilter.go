@@ -6,7 +6,7 @@ import (
 
 	"queend"
 	"queend/client"
-	"queend/internal/backup/mistake"
+	"queend/internal/backup/restore"
 	"queend/internal/state"
 )
 
@@ -27,7 +27,7 @@ type undoFilter struct {
 	originals    originals      // with onlyCounts, it gets the messages of an overtaken source
 
 	seeks   map[string][]seek       // of the inherited groups, between the last deletion and the change
-	leftOut map[mistake.Lineage]int // of Loss.Removed
+	leftOut map[restore.Lineage]int // of Loss.Removed
 
 	// From the line of the queue:
 	options struct {
@@ -42,7 +42,7 @@ type undoFilter struct {
 
 func newUndoFilter(s *source) *undoFilter {
 	return &undoFilter{
-		source: s, seeks: map[string][]seek{}, leftOut: map[mistake.Lineage]int{},
+		source: s, seeks: map[string][]seek{}, leftOut: map[restore.Lineage]int{},
 		counts: undoCounts{Pending: map[string]int{}},
 	}
 }
@@ -160,7 +160,7 @@ func (f *undoFilter) admitMessage(v *exportLine) bool {
 }
 
 func (f *undoFilter) wasRestoredAndRemoved(v *exportLine) bool {
-	key := mistake.LineageOf(v.OriginalID, v.Partition, v.TransactionID)
+	key := restore.LineageOf(v.OriginalID, v.Partition, v.TransactionID)
 	if f.leftOut[key] == f.loss.Removed[key] {
 		return false
 	}

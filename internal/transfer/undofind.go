@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 	"queend/internal/state"
 )
@@ -197,7 +197,7 @@ func (u *undo) choose(removals []*change) (chosen []*change, err error) {
 			u.entry, u.queue, last)
 	}
 	return nil, fmt.Errorf("the audit trail has no purge or deletion of queue %q since %s; the last is %s%s",
-		u.queue, console.FormatTime(u.before), last, withoutEntry)
+		u.queue, command.FormatTime(u.before), last, withoutEntry)
 }
 
 const withoutEntry = ". A change has no entry if the broker stopped before it answered; " +

@@ -3,7 +3,7 @@ package transfer
 import (
 	"time"
 
-	"queend/internal/backup/mistake"
+	"queend/internal/backup/restore"
 )
 
 // The broker knows a copy by the offset and time of its source. If a second mistake takes the copies of an interrupted
@@ -12,12 +12,12 @@ import (
 
 // lineage tells a message from its replay for one group.
 type lineage struct {
-	mistake.Lineage
+	restore.Lineage
 	onlyGroup string
 }
 
 func lineageOf(originalID, partition, txnID, onlyGroup string) lineage {
-	return lineage{mistake.LineageOf(originalID, partition, txnID), onlyGroup}
+	return lineage{restore.LineageOf(originalID, partition, txnID), onlyGroup}
 }
 
 // original is a message that an interrupted restore may have copied.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -40,12 +40,12 @@ func (u *undo) summary(sources []*source) undoSummary {
 func (u *undo) describe(sources []*source) string {
 	var parts []string
 	for _, s := range sources {
-		lost := console.Count(s.counts.Messages, "message")
+		lost := command.Count(s.counts.Messages, "message")
 		if s.deletes() {
-			lost = "the options, the groups, " + console.Count(s.counts.DeadLetters, "dead letter") + ", " + lost
+			lost = "the options, the groups, " + command.Count(s.counts.DeadLetters, "dead letter") + ", " + lost
 		}
 		parts = append(parts, fmt.Sprintf("%s and %s of queue %q from before %s",
-			lost, console.Count(s.counts.Timers, "timer"), u.queue, s.change))
+			lost, command.Count(s.counts.Timers, "timer"), u.queue, s.change))
 	}
 	return strings.Join(parts, ", and ")
 }
@@ -56,7 +56,7 @@ func (u *undo) report(sources []*source, verb string) int {
 		u.PrintJSON(u.summary(sources))
 		return exit.OK
 	}
-	say := func(text string) { u.Printf("%s\n", console.Paragraph(u.Width, "", text)) }
+	say := func(text string) { u.Printf("%s\n", command.Paragraph(u.Width, "", text)) }
 	pending := map[string]int{}
 	for i, s := range sources {
 		say(verb + " " + u.describe(sources[i:i+1]))
@@ -65,7 +65,7 @@ func (u *undo) report(sources []*source, verb string) int {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(pending)) {
-		say(fmt.Sprintf("group %q had not completed %s", group, console.Count(pending[group], "message")))
+		say(fmt.Sprintf("group %q had not completed %s", group, command.Count(pending[group], "message")))
 	}
 	say(undoOrder)
 	return exit.OK

@@ -17,10 +17,9 @@ import (
 	"github.com/valyala/fasthttp/fasthttputil"
 
 	"queend/api"
-	"queend/internal/backup/mistake"
 	"queend/internal/backup/restore"
 	"queend/internal/broker"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/remote"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
@@ -31,7 +30,7 @@ type source struct {
 	*change
 	dir    string
 	bucket objstore.Store
-	loss   mistake.Loss
+	loss   restore.Loss
 	counts undoCounts
 
 	// From its first export:
@@ -101,7 +100,7 @@ func (u *undo) restoreSource(ctx context.Context, b *liveBackup, c *change, dir 
 	req.Progress = func(p restore.Progress) {
 		if p.Reached.IsZero() {
 			progress.Update("downloading the base: %s of %s",
-				console.FormatBytes(p.Bytes), console.FormatBytes(p.Total))
+				command.FormatBytes(p.Bytes), command.FormatBytes(p.Total))
 		} else {
 			progress.Update("replaying the log: at %s of %s", restore.Format(p.Reached), c.Time)
 		}
@@ -110,14 +109,14 @@ func (u *undo) restoreSource(ctx context.Context, b *liveBackup, c *change, dir 
 	if err != nil {
 		return nil, err
 	}
-	trace := mistake.Request{
+	trace := restore.Mistake{
 		Timelines: b.timelines(), Dir: s.dir, LSN: res.LSN,
 		Tenant: u.tenant, Queue: u.queue, Entry: c.number, RequestID: c.RequestID, Resumes: c.begun != never,
 	}
 	if !u.dryRun {
 		trace.Await = u.leaseWaiter(ctx)
 	}
-	progress.During("finding what was removed", func() { s.loss, err = mistake.Trace(ctx, trace) })
+	progress.During("finding what was removed", func() { s.loss, err = restore.TraceMistake(ctx, trace) })
 	return s, err
 }
 
@@ -125,7 +124,7 @@ func (u *undo) restoreSource(ctx context.Context, b *liveBackup, c *change, dir 
 const sourceCacheBytes = 256 << 20
 
 // export writes the lines of a source that a filter admits. It fails if a payload stays encrypted.
-func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writer, p *console.Progress) (err error) {
+func (u *undo) export(ctx context.Context, s *source, f *undoFilter, out io.Writer, p *command.Progress) (err error) {
 	began := time.Now()
 	cfg := engine.Config{
 		Dir: s.dir, EncryptionKey: u.keys.EncryptionKey, OldEncryptionKeys: u.keys.OldEncryptionKeys,

@@ -20,7 +20,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/state"
 	"queend/test/faultystore"
@@ -254,7 +254,7 @@ func checkBackup(image *fusedisk.Image, bucket *faultystore.Store, ahead int64) 
 // checkArchive reads all retained messages of the archive, and counts the objects.
 func checkArchive(b *broker.Broker, bucket *faultystore.Store) error {
 	for _, part := range archivePartitions {
-		req := query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: archiveQueue, Partition: part, MaxBytes: 1 << 20}}}
+		req := inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: archiveQueue, Partition: part, MaxBytes: 1 << 20}}}
 		got, err := b.Query.Fetch(context.Background(), req)
 		if err == nil && got[0].LogStart > 0 && part != archivePartitions[2] {
 			req.Entries[0].Offset = got[0].LogStart

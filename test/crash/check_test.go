@@ -16,7 +16,7 @@ import (
 	"queend/internal/backup/fsck"
 	"queend/internal/broker"
 	"queend/internal/disk/datadir"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
@@ -158,7 +158,7 @@ func (c *checker) read(p partitionKey) {
 	ctx, done := context.WithTimeout(context.Background(), patience)
 	defer done()
 	for from := int64(0); ; {
-		out, err := c.r.b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{
+		out, err := c.r.b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
 			Queue: p.queue, Partition: p.part, Offset: queend.Offset(from), MaxBytes: 1 << 20,
 		}}})
 		if err != nil {
@@ -166,9 +166,9 @@ func (c *checker) read(p partitionKey) {
 			return
 		}
 		switch e := out[0]; {
-		case e.Error == query.FetchUnknown:
+		case e.Error == inspect.FetchUnknown:
 			return
-		case e.Error == query.FetchOutOfRange && from < int64(e.LogStart):
+		case e.Error == inspect.FetchOutOfRange && from < int64(e.LogStart):
 			from = int64(e.LogStart)
 			s.start, s.end = from, int64(e.HighWatermark)
 			if s.start == s.end {

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/broker"
 	"queend/log"
 )
@@ -89,7 +89,7 @@ func childMain(settings string) int {
 		}
 		if c.Op == "close" {
 			// An injected error may also fail the last upload, which the check of the bucket allows for.
-			if err := r.b.Close(context.Background()); err != nil && !errors.Is(err, ship.ErrNotBackedUp) {
+			if err := r.b.Close(context.Background()); err != nil && !errors.Is(err, backup.ErrNotBackedUp) {
 				fmt.Fprintln(os.Stderr, err)
 				return exitFailed
 			}

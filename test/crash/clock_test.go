@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -31,8 +31,8 @@ func (c *checker) checkSteps(ctx context.Context, format string) {
 		if e.Op != "set-back" {
 			continue
 		}
-		entry := query.FetchEntry{Queue: steppedQueue, Partition: e.Name, MaxBytes: 1 << 10}
-		got, err := c.r.b.Query.Fetch(ctx, query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{entry}})
+		entry := inspect.FetchEntry{Queue: steppedQueue, Partition: e.Name, MaxBytes: 1 << 10}
+		got, err := c.r.b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
 		if !c.must("fetch", err) {
 			return
 		}

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
@@ -153,14 +152,14 @@ var imagesWithPages atomic.Int64
 
 // checkPages checks that no checkpoint of an image has pages before its FORMAT file keeps older versions away.
 func checkPages(dir, format string) error {
-	found, err := checkpoint.FindChains((&datadir.Dir{Path: dir}).Checkpoints())
+	found, err := datadir.FindChains((&datadir.Dir{Path: dir}).Checkpoints())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	hasPages := false
 	for _, chain := range found.Chains {
 		for _, file := range chain.Files {
-			if _, err := checkpoint.Read(file.Path, func(entry []byte) error {
+			if _, err := datadir.ReadCheckpoint(file.Path, func(entry []byte) error {
 				hasPages = hasPages || entry[0] == state.KindPageSnapshot
 				return nil
 			}); err != nil {

@@ -8,7 +8,6 @@ import (
 
 	"queend/internal/broker"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -107,7 +106,7 @@ func (r *rig) keyed(ctx context.Context, c *call, out *reply) (err error) {
 		}
 		return err
 	case "acquire":
-		got, err := r.b.Locks.Run(ctx, tenant, []lock.Op{{Kind: lock.Acquire, Name: c.Name, TTLSeconds: distant, Limit: 1}})
+		got, err := r.b.Locks.Run(ctx, tenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: c.Name, TTLSeconds: distant, Limit: 1}})
 		if err != nil {
 			return err
 		}

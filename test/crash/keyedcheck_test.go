@@ -9,9 +9,8 @@ import (
 	"syscall"
 	"time"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 	"queend/internal/state"
 	"queend/internal/stream"
 	"queend/internal/timer"
@@ -152,7 +151,7 @@ func (c *checker) readAll(queue string) *stored {
 
 func (c *checker) readRows(ctx context.Context) map[string]state.Row {
 	rows := map[string]state.Row{}
-	for _, space := range []string{keySpace, lock.Namespace} {
+	for _, space := range []string{keySpace, kv.LockNamespace} {
 		for q, more := (kv.Listing{Namespace: space, Limit: 1000}), true; more; {
 			page, _, err := c.r.b.KV.List(ctx, state.DefaultTenant, q)
 			more = c.must("listing rows", err) && page.Truncated
@@ -190,7 +189,7 @@ func (c *checker) readTimers(ctx context.Context, s *keyedState) {
 func (c *checker) readPartitions(ctx context.Context, s *keyedState) {
 	s.positions, s.state = map[string]bool{}, map[string]bool{}
 	hasSource := false
-	c.must("reading positions", c.r.b.Query.EachPosition(ctx, state.DefaultTenant, "g", func(some []query.StoredPosition) error {
+	c.must("reading positions", c.r.b.Query.EachPosition(ctx, state.DefaultTenant, "g", func(some []inspect.StoredPosition) error {
 		for _, p := range some {
 			s.positions[p.Partition] = p.Offset == 1 && (p.Queue == sourceQueue || p.Metadata == p.Partition)
 			hasSource = hasSource || p.Queue == sourceQueue

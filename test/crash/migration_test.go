@@ -17,7 +17,6 @@ import (
 	"queend/internal/broker"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/log"
 	"queend/segment"
@@ -38,7 +37,7 @@ func oldSpoolFiles(t *testing.T, m *fusedisk.Mount) *fusedisk.Image {
 		data := []byte(head)
 		for i := from; i < to; i++ {
 			number := []byte(strconv.Itoa(i))
-			rec := spool.Record{Tenant: state.DefaultTenant, Queue: spooledQueue, Partition: "p"}
+			rec := produce.SpoolRecord{Tenant: state.DefaultTenant, Queue: spooledQueue, Partition: "p"}
 			rec.Message = segment.Message{TxnID: number, Payload: number}
 			data = append(data, rec.Encode()...)
 		}

@@ -13,8 +13,8 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
+	"queend/internal/queue/deadletter"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/redrive"
 	"queend/internal/state"
 	"queend/test/fusedisk"
 	"queend/test/shortcut"
@@ -105,7 +105,7 @@ func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
 		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, consume.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
 		return err
 	case "start-move":
-		_, err = r.b.Redrives.Start(ctx, state.DefaultTenant, redrivenQueue, redrive.Task{Destination: receiptsQueue})
+		_, err = r.b.Redrives.Start(ctx, state.DefaultTenant, redrivenQueue, deadletter.RedriveTask{Destination: receiptsQueue})
 		return err
 	case "maintain":
 		return r.b.Maintain()

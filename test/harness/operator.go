@@ -26,7 +26,7 @@ func (b *Broker) Command(args ...string) (code int, output string, err error) {
 	return cmd.ProcessState.ExitCode(), string(out), nil
 }
 
-var maxVersion = regexp.MustCompile(`(?m)^const MaxVersion = \d+$`)
+var maxVersion = regexp.MustCompile(`(?m)^const MaxClusterVersion = \d+$`)
 
 // BuildNextVersion builds a program in dir that differs only in knowing the next cluster version.
 func BuildNextVersion(dir string) (program string, err error) {
@@ -34,13 +34,13 @@ func BuildNextVersion(dir string) (program string, err error) {
 	if err != nil {
 		return "", err
 	}
-	source := filepath.Join(root, "internal", "disk", "member", "dir.go")
+	source := filepath.Join(root, "internal", "disk", "datadir", "memberdir.go")
 	text, err := os.ReadFile(source)
 	if err != nil {
 		return "", err
 	}
 	if !maxVersion.Match(text) {
-		return "", fmt.Errorf("%s does not define MaxVersion", source)
+		return "", fmt.Errorf("%s does not define MaxClusterVersion", source)
 	}
 	changed, overlay, program := filepath.Join(dir, "dir.go"), filepath.Join(dir, "overlay.json"), filepath.Join(dir, "queend-next")
 	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{source: changed}})

@@ -89,32 +89,34 @@ const PackVariable = "QUEEND_PACK"
 // The number of objects then depends on timing, so pops read any number of chunks. With their limit (OS26), the size of
 // every batch would depend on it too.
 func EagerOffloading() []Edit {
-	const jobs, messages = "internal/broker/tasks.go", "internal/broker/messages.go"
-	first := func(file, statement string) Edit {
-		return Edit{File: file, Old: statement, New: "defer b.offloadAll()\n" + statement}
+	const jobs, handlers = "internal/broker/tasks.go", "api/internal/"
+	first := func(file, request, statement string) Edit {
+		return Edit{File: handlers + file, Old: statement, New: "defer " + request + ".Broker.OffloadAll()\n" + statement}
 	}
 	return []Edit{
 		{File: jobs, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},
-		{File: jobs, Old: "\tb.store.StartDigests()\n", New: `b.store.StartDigests()
-			b.offloader.Eager = os.Getenv("` + EagerVariable + `") != ""
-			b.engine.Locked(func() { b.engine.State.PackEagerly = os.Getenv("` + PackVariable + `") != "" })
-			b.engine.Start(engine.Task{Job: engine.JobOffload, Every: 50 * time.Millisecond, Run: b.offloadAll})
+		{File: jobs, Old: "\tb.Store.StartDigests()\n", New: `b.Store.StartDigests()
+			b.Offloader.Eager = os.Getenv("` + EagerVariable + `") != ""
+			b.Engine.Locked(func() { b.Engine.State.PackEagerly = os.Getenv("` + PackVariable + `") != "" })
+			b.Engine.Start(engine.Task{Job: engine.JobOffload, Every: 50 * time.Millisecond, Run: b.OffloadAll})
 		`},
-		{File: jobs, Old: "// Maintain does", New: `func (b *Broker) offloadAll() error {
-			if !b.offloader.Eager && !b.engine.State.PackEagerly {
+		{File: jobs, Old: "// Maintain does", New: `func (b *Broker) OffloadAll() error {
+			if !b.Offloader.Eager && !b.Engine.State.PackEagerly {
 				return nil
 			}
-			_, err := b.store.Flush()
-			if !b.offloader.Eager {
+			_, err := b.Store.Flush()
+			if !b.Offloader.Eager {
 				return err
 			}
-			return cmp.Or(err, b.offloader.RunIfDue())
+			return cmp.Or(err, b.Offloader.RunIfDue())
 		}
 
 		// Maintain does`},
 		{File: "internal/queue/consume/popcold.go", Old: "const maxPopFetches = ", New: "const maxPopFetches = 0 * "},
-		first(messages, "return b.producer.Push("),
-		first(messages, "return b.producer.PushMany("),
-		first("internal/broker/receipts.go", "return b.producer.Send("),
+		first("data/push.go", "r", "s.results, err = r.Broker.Producer.Push("),
+		first("data/push.go", "r", "receipts, err := r.Broker.Producer.PushMany("),
+		first("data/counts.go", "r", "receipts, err := r.Broker.Producer.PushMany("),
+		{File: handlers + "sqs/send.go", Old: "\tif c.Turn != nil {\n\t\tstore = c.Turn.Send\n\t}",
+			New: "if c.Turn != nil { store = c.Turn.Send } else { defer c.Broker.OffloadAll() }"},
 	}
 }

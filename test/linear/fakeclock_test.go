@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/engine"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/produce"
@@ -132,8 +132,8 @@ func (s *frozenBroker) ack(res *consume.PopResult) bool {
 // rising checks that timestamps increase with offsets and returns the number of messages.
 func (s *frozenBroker) rising() int {
 	s.Helper()
-	got, err := s.b.Query.Fetch(context.Background(), query.FetchRequest{
-		Tenant: state.DefaultTenant, Entries: []query.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}},
+	got, err := s.b.Query.Fetch(context.Background(), inspect.FetchRequest{
+		Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", MaxBytes: 1 << 20}},
 	})
 	s.must(err)
 	last := int64(0)

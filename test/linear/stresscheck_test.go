@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 	"queend/internal/queue/deadletter"
 	"queend/internal/state"
@@ -64,7 +64,7 @@ func (x *stress) watch(queue, group string) {
 				d, err := shortcut.Depth(context.Background(), x.b.Query, state.DefaultTenant, queue, &group)
 				if err != nil {
 					x.Errorf("depth: %v", err)
-					d = &query.Depth{}
+					d = &inspect.Depth{}
 				}
 				if d.Ready == 0 {
 					since = time.Now()
@@ -184,11 +184,11 @@ func (x *stress) dumpState() string {
 		d, err := shortcut.QueueDetail(ctx, x.b.Query, state.DefaultTenant, q.Name)
 		x.must(err)
 		print("options "+q.Name, d.Values)
-		var entries []query.FetchEntry
+		var entries []inspect.FetchEntry
 		for _, p := range d.Partitions {
 			p.Counts.Processing = 0 // leases end
 			print("partition", p)
-			entries = append(entries, query.FetchEntry{Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20})
+			entries = append(entries, inspect.FetchEntry{Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20})
 		}
 		x.messages(print, entries)
 		for _, group := range stressGroups {
@@ -206,14 +206,14 @@ func (x *stress) dumpState() string {
 }
 
 // messages prints the contents of the partitions.
-func (x *stress) messages(print func(string, any), entries []query.FetchEntry) {
+func (x *stress) messages(print func(string, any), entries []inspect.FetchEntry) {
 	x.Helper()
 	for _, e := range entries {
-		got, err := x.b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{e}})
+		got, err := x.b.Query.Fetch(context.Background(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{e}})
 		x.must(err)
-		if got[0].Error == query.FetchOutOfRange {
+		if got[0].Error == inspect.FetchOutOfRange {
 			e.Offset = got[0].LogStart
-			got, err = x.b.Query.Fetch(context.Background(), query.FetchRequest{Tenant: state.DefaultTenant, Entries: []query.FetchEntry{e}})
+			got, err = x.b.Query.Fetch(context.Background(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{e}})
 			x.must(err)
 		}
 		print("messages of "+e.Queue+" "+e.Partition, got[0])

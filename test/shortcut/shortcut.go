@@ -6,23 +6,22 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/inspect/query"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // Queues lists the queues of a tenant by name.
-func Queues(ctx context.Context, svc *query.Service, tenant queend.ID) ([]query.QueueRow, error) {
-	return svc.ListQueues(ctx, query.QueueQuery{Tenant: tenant})
+func Queues(ctx context.Context, svc *inspect.Queries, tenant queend.ID) ([]inspect.QueueRow, error) {
+	return svc.ListQueues(ctx, inspect.QueueQuery{Tenant: tenant})
 }
 
 // QueueDetail describes a queue, or fails with CodeNotFound. For very many partitions, use
 // ScanQueue.
-func QueueDetail(ctx context.Context, svc *query.Service, tenant queend.ID, name string) (*query.QueueDetail, error) {
-	all := []query.PartitionRow{}
-	d, err := svc.ScanQueue(ctx, tenant, name, &scan.Page{}, func(part *query.QueueDetail) error {
+func QueueDetail(ctx context.Context, svc *inspect.Queries, tenant queend.ID, name string) (*inspect.QueueDetail, error) {
+	all := []inspect.PartitionRow{}
+	d, err := svc.ScanQueue(ctx, tenant, name, &store.Page{}, func(part *inspect.QueueDetail) error {
 		all = append(all, part.Partitions...)
 		return nil
 	})
@@ -35,9 +34,9 @@ func QueueDetail(ctx context.Context, svc *query.Service, tenant queend.ID, name
 
 // Depth counts a group's backlog, or that of the lowest cursor if group is nil. For an
 // unregistered group it counts all retained messages. An unknown queue is CodeNotFound.
-func Depth(ctx context.Context, svc *query.Service, tenant queend.ID, name string, group *string) (*query.Depth, error) {
-	all := []query.DepthRow{}
-	d, err := svc.ScanDepth(ctx, tenant, name, group, scan.Page{}, func(part *query.Depth) error {
+func Depth(ctx context.Context, svc *inspect.Queries, tenant queend.ID, name string, group *string) (*inspect.Depth, error) {
+	all := []inspect.DepthRow{}
+	d, err := svc.ScanDepth(ctx, tenant, name, group, store.Page{}, func(part *inspect.Depth) error {
 		all = append(all, part.Partitions...)
 		return nil
 	})
@@ -49,9 +48,9 @@ func Depth(ctx context.Context, svc *query.Service, tenant queend.ID, name strin
 }
 
 // ConsumerGroups lists every group that has popped, by name and queue.
-func ConsumerGroups(ctx context.Context, svc *query.Service, tenant queend.ID) ([]query.GroupRow, error) {
-	rows := []query.GroupRow{}
-	err := svc.ScanConsumerGroups(ctx, tenant, scan.Page{}, func(some []query.GroupRow) error {
+func ConsumerGroups(ctx context.Context, svc *inspect.Queries, tenant queend.ID) ([]inspect.GroupRow, error) {
+	rows := []inspect.GroupRow{}
+	err := svc.ScanConsumerGroups(ctx, tenant, store.Page{}, func(some []inspect.GroupRow) error {
 		rows = append(rows, some...)
 		return nil
 	})
@@ -60,11 +59,11 @@ func ConsumerGroups(ctx context.Context, svc *query.Service, tenant queend.ID) (
 
 // GroupDetail describes a group on every queue that it has popped. For very many partitions, use
 // ScanGroup.
-func GroupDetail(ctx context.Context, svc *query.Service, tenant queend.ID, name string) ([]query.QueueLag, error) {
-	out := []query.QueueLag{}
-	err := svc.ScanGroup(ctx, tenant, name, scan.Page{}, func(part *query.QueueLag) error {
+func GroupDetail(ctx context.Context, svc *inspect.Queries, tenant queend.ID, name string) ([]inspect.QueueLag, error) {
+	out := []inspect.QueueLag{}
+	err := svc.ScanGroup(ctx, tenant, name, store.Page{}, func(part *inspect.QueueLag) error {
 		if len(out) == 0 || out[len(out)-1].Queue != part.Queue {
-			out = append(out, query.QueueLag{Queue: part.Queue, Conflation: part.Conflation, Partitions: []query.LagRow{}})
+			out = append(out, inspect.QueueLag{Queue: part.Queue, Conflation: part.Conflation, Partitions: []inspect.LagRow{}})
 		}
 		last := &out[len(out)-1]
 		last.Partitions = append(last.Partitions, part.Partitions...)
@@ -74,12 +73,12 @@ func GroupDetail(ctx context.Context, svc *query.Service, tenant queend.ID, name
 }
 
 // Lagging is LaggingPage without paging.
-func Lagging(ctx context.Context, svc *query.Service, tenant queend.ID, minAge int64) ([]query.LagRow, error) {
-	rows, _, err := svc.LaggingPage(ctx, tenant, minAge, scan.Page{})
+func Lagging(ctx context.Context, svc *inspect.Queries, tenant queend.ID, minAge int64) ([]inspect.LagRow, error) {
+	rows, _, err := svc.LaggingPage(ctx, tenant, minAge, store.Page{})
 	if err != nil {
 		return nil, err
 	}
-	return slices.AppendSeq([]query.LagRow{}, rows), nil
+	return slices.AppendSeq([]inspect.LagRow{}, rows), nil
 }
 
 // SeekQueue is Seek for every partition of a queue. It returns how many there are.
@@ -96,9 +95,9 @@ func SeekPartition(ctx context.Context, svc *admin.Service, tenant queend.ID, gr
 
 // TrafficSeries returns the traffic of queues, sorted by name. The last two hours come from memory, and
 // older data from the stored history.
-func TrafficSeries(ctx context.Context, svc *telemetry.Service, query telemetry.TrafficQuery) ([]telemetry.QueueSeries, error) {
-	var all []telemetry.QueueSeries
-	err := svc.ScanTraffic(ctx, query, func(s *telemetry.QueueSeries) error {
+func TrafficSeries(ctx context.Context, svc *inspect.Telemetry, query inspect.TrafficQuery) ([]inspect.QueueSeries, error) {
+	var all []inspect.QueueSeries
+	err := svc.ScanTraffic(ctx, query, func(s *inspect.QueueSeries) error {
 		all = append(all, *s)
 		return nil
 	})
@@ -106,16 +105,16 @@ func TrafficSeries(ctx context.Context, svc *telemetry.Service, query telemetry.
 }
 
 // TracesOf returns the traces of a message, the oldest first. See ScanTraces for very many.
-func TracesOf(ctx context.Context, svc *telemetry.Service, tenant queend.ID, partitionID, txn string) ([]telemetry.Trace, error) {
-	all := []telemetry.Trace{}
-	err := svc.ScanTraces(ctx, tenant, partitionID, txn, scan.Page{}, collectTraces(&all))
+func TracesOf(ctx context.Context, svc *inspect.Telemetry, tenant queend.ID, partitionID, txn string) ([]inspect.Trace, error) {
+	all := []inspect.Trace{}
+	err := svc.ScanTraces(ctx, tenant, partitionID, txn, store.Page{}, collectTraces(&all))
 	return all, err
 }
 
 // TracesByName returns a page of the traces with a name, the newest first.
 // See ScanTracesByName for large traces.
-func TracesByName(ctx context.Context, svc *telemetry.Service, tenant queend.ID, name string, limit, offset int) (page telemetry.TracePage, err error) {
-	page.Traces = []telemetry.Trace{}
+func TracesByName(ctx context.Context, svc *inspect.Telemetry, tenant queend.ID, name string, limit, offset int) (page inspect.TracePage, err error) {
+	page.Traces = []inspect.Trace{}
 	page.Total, err = svc.ScanTracesByName(ctx, tenant, name, limit, offset, collectTraces(&page.Traces))
 	return page, err
 }
@@ -139,8 +138,8 @@ func ExtendPartitions(ctx context.Context, svc *consume.Service, tenant queend.I
 	return renewal.Renewed, renewal.Earliest, err
 }
 
-func collectTraces(all *[]telemetry.Trace) func(*telemetry.Trace) error {
-	return func(t *telemetry.Trace) error {
+func collectTraces(all *[]inspect.Trace) func(*inspect.Trace) error {
+	return func(t *inspect.Trace) error {
 		*all = append(*all, *t)
 		return nil
 	}

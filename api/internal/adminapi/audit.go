@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"queend/api/internal/httpx"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
 )
@@ -37,7 +37,7 @@ var _ = Routes.Add("GET /api/v1/audit", httpx.ReadOnly, httpx.Filtered, httpx.An
 
 func listAudit(ctx context.Context, r *httpx.Request) (*auditPage, error) {
 	q := &r.Query
-	filter := telemetry.AuditQuery{
+	filter := inspect.AuditQuery{
 		Tenant: r.Tenant, Action: q.OneOf("action", "", r.Server.Actions...),
 		Subject: q.Optional("subject"), Queue: q.Optional("queue"), Group: q.Optional("consumerGroup"),
 		From: r.Clock().Steady(q.Time("from", 0)), To: r.Clock().Steady(q.Time("to", 0)),

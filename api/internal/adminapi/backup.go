@@ -10,7 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
-	"queend/internal/backup/archive"
+	"queend/internal/backup"
 	"queend/internal/store"
 )
 
@@ -52,7 +52,7 @@ func takeBackup(r *httpx.Request) {
 	out, in := io.Pipe()
 	s := &backupSink{pipe: in, begun: make(chan struct{}), have: map[string]bool{}}
 	for _, name := range requested.Have {
-		s.have[name] = archive.Keepable(name)
+		s.have[name] = backup.Keepable(name)
 	}
 	failed := make(chan error, 1)
 	go func() {
@@ -79,12 +79,12 @@ type backupSink struct {
 	pipe  io.Writer
 	begun chan struct{}
 	have  map[string]bool // files that are listed without their content
-	w     *archive.Writer
+	w     *backup.ArchiveWriter
 }
 
 func (s *backupSink) Begin(m store.Moment) (err error) {
 	close(s.begun)
-	s.w, err = archive.NewWriter(s.pipe, archive.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
+	s.w, err = backup.NewArchiveWriter(s.pipe, backup.Point{LSN: uint64(m.LSN), Time: m.Time, Bytes: m.Bytes, ObjectsLeftOut: m.ObjectsLeftOut})
 	return err
 }
 

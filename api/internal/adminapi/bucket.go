@@ -4,8 +4,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/backup/offload"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/state"
 )
 
@@ -43,7 +42,7 @@ type offloadPage struct {
 	Error         string   `json:"error,omitempty"`
 }
 
-func offloadPageOf(s offload.Status) offloadPage {
+func offloadPageOf(s backup.OffloadStatus) offloadPage {
 	page := offloadPage{
 		ColdBytes: s.ColdBytes, Objects: s.Objects, ObjectBytes: s.ObjectBytes, EligibleBytes: s.EligibleBytes, Files: s.Files,
 		Marks: s.Kept.Marks, KeptBytes: s.Kept.Bytes, LostObjects: s.LostObjects, Lost: s.Lost, Error: s.Error,
@@ -54,7 +53,7 @@ func offloadPageOf(s offload.Status) offloadPage {
 	return page
 }
 
-func bucketPageOf(s ship.Status, offloaded offload.Status) *bucketPage {
+func bucketPageOf(s backup.Status, offloaded backup.OffloadStatus) *bucketPage {
 	page := &bucketPage{
 		Enabled: s.URL != "", URL: s.URL, Checking: s.Checking, Reaches: httpx.Instant(s.Reaches),
 		Lag:    httpx.Rounded(float64(s.Lag) / float64(state.Second)),

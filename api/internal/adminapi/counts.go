@@ -5,7 +5,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 )
 
 // Counts are the message counts by state. Failed is always null, because a failed message is either
@@ -19,7 +19,7 @@ type Counts struct {
 	DeadLetter int64  `json:"deadLetter"`
 }
 
-func CountsOf(c query.MessageCounts) Counts {
+func CountsOf(c inspect.MessageCounts) Counts {
 	return Counts{
 		Total: c.Total, Pending: c.Pending, Processing: c.Processing, Completed: c.Completed, DeadLetter: c.DeadLetter,
 	}
@@ -27,12 +27,12 @@ func CountsOf(c query.MessageCounts) Counts {
 
 // OpenPartition and ClosePartition write the members that both listings of a queue's partitions
 // share.
-func OpenPartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byte {
+func OpenPartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
 	dst = append(p.ID.Append(append(dst, `{"id":"`...)), '"')
 	return httpx.AppendTime(httpx.AppendText(dst, "name", p.Name), "createdAt", clock.Wall(p.Created), httpx.LayoutMillis)
 }
 
-func ClosePartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byte {
+func ClosePartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
 	add := func(key string, timestamp *int64) {
 		if timestamp != nil {
 			timestamp = new(clock.CreatedAt(p.ID, *timestamp))
@@ -45,7 +45,7 @@ func ClosePartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byt
 }
 
 // AppendCounts writes a member in the shape of Counts, with or without "failed".
-func AppendCounts(dst []byte, key string, c *query.MessageCounts, failed bool) []byte {
+func AppendCounts(dst []byte, key string, c *inspect.MessageCounts, failed bool) []byte {
 	dst = strconv.AppendInt(append(httpx.AppendKey(dst, key), `{"total":`...), c.Total, 10)
 	dst = httpx.AppendInt(dst, "pending", c.Pending)
 	dst = httpx.AppendInt(dst, "processing", c.Processing)

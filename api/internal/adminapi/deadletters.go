@@ -15,7 +15,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 )
 
 // The filters of dead letters, as the parameters of a route and as the details of an audit entry.
@@ -54,7 +54,7 @@ func listDeadLetters(ctx context.Context, r *httpx.Request) (httpx.Streamed, err
 		err := httpx.AppendEach(o, page.Letters, func(dst []byte, l *deadletter.DeadLetter) []byte {
 			shown := *l
 			if originalIDs {
-				shown.Headers = origin.Add(l.Headers, l.MessageID)
+				shown.Headers = header.AddOriginalID(l.Headers, l.MessageID)
 			}
 			return appendDeadLetter(dst, clock, &shown)
 		})

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/inspect/query"
-	"queend/internal/store/scan"
+	"queend/internal/inspect"
+	"queend/internal/store"
 )
 
 // DepthRowsKept is how many partitions are buffered until the totals are known, which come first in the
@@ -22,16 +22,16 @@ func queueDepth(r *httpx.Request) {
 		group = &name
 	}
 	r.Stream("depth", func(ctx context.Context, o *httpx.Output) error {
-		var rows []query.DepthRow
+		var rows []inspect.DepthRow
 		keep := min(page.Limit, DepthRowsKept)
-		first := scan.Page{Offset: page.Offset, Limit: keep + 1}
-		d, err := b.Query.ScanDepth(ctx, tenant, name, group, first, func(d *query.Depth) error {
+		first := store.Page{Offset: page.Offset, Limit: keep + 1}
+		d, err := b.Query.ScanDepth(ctx, tenant, name, group, first, func(d *inspect.Depth) error {
 			rows = append(rows, d.Partitions...)
 			return nil
 		})
 		if listedAll := page.Offset == 0 && len(rows) <= keep; err == nil && !listedAll {
 			rows = rows[:min(len(rows), keep)]
-			d, err = b.Query.ScanDepth(ctx, tenant, name, group, scan.Page{}, nil)
+			d, err = b.Query.ScanDepth(ctx, tenant, name, group, store.Page{}, nil)
 		}
 		if err != nil {
 			return err
@@ -39,8 +39,8 @@ func queueDepth(r *httpx.Request) {
 		o.Buf = appendDepthSums(o.Buf, d)
 		o.Text(`,"partitions":[`)
 		err = httpx.AppendEach(o, rows, appendDepthRow)
-		if rest := (scan.Page{Offset: page.Offset + keep, Limit: page.Limit - keep}); err == nil && len(rows) == keep && rest.Limit > 0 {
-			_, err = b.Query.ScanDepth(ctx, tenant, name, group, rest, func(d *query.Depth) error { return httpx.AppendEach(o, d.Partitions, appendDepthRow) })
+		if rest := (store.Page{Offset: page.Offset + keep, Limit: page.Limit - keep}); err == nil && len(rows) == keep && rest.Limit > 0 {
+			_, err = b.Query.ScanDepth(ctx, tenant, name, group, rest, func(d *inspect.Depth) error { return httpx.AppendEach(o, d.Partitions, appendDepthRow) })
 		}
 		o.Text("]}")
 		return err
@@ -48,7 +48,7 @@ func queueDepth(r *httpx.Request) {
 }
 
 // appendDepthSums leaves the object open.
-func appendDepthSums(dst []byte, d *query.Depth) []byte {
+func appendDepthSums(dst []byte, d *inspect.Depth) []byte {
 	dst = httpx.AppendString(append(dst, `{"queue":`...), d.Queue)
 	dst = httpx.AppendTextOrNull(dst, "group", d.Group)
 	dst = appendWaiting(dst, &d.DepthRow)
@@ -59,12 +59,12 @@ func appendDepthSums(dst []byte, d *query.Depth) []byte {
 	return httpx.AppendInt(dst, "effectiveReady", d.EffectiveReady)
 }
 
-func appendDepthRow(dst []byte, d *query.DepthRow) []byte {
+func appendDepthRow(dst []byte, d *inspect.DepthRow) []byte {
 	dst = httpx.AppendString(append(dst, `{"partition":`...), d.Partition)
 	return append(appendWaiting(dst, d), '}')
 }
 
-func appendWaiting(dst []byte, d *query.DepthRow) []byte {
+func appendWaiting(dst []byte, d *inspect.DepthRow) []byte {
 	dst = httpx.AppendInt(dst, "pending", d.Pending)
 	dst = httpx.AppendInt(dst, "processing", d.Processing)
 	dst = httpx.AppendInt(dst, "ready", d.Ready)

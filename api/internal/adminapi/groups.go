@@ -10,7 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 )
 
@@ -47,15 +47,15 @@ func listGroups(r *httpx.Request) {
 	b, tenant, page := r.Broker, r.Tenant, r.Query.OptionalPage()
 	r.Stream("consumer groups", func(ctx context.Context, o *httpx.Output) error {
 		o.Text("[")
-		err := b.Query.ScanConsumerGroups(ctx, tenant, page, func(rows []query.GroupRow) error {
-			return httpx.EncodeEach(o, rows, func(g *query.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
+		err := b.Query.ScanConsumerGroups(ctx, tenant, page, func(rows []inspect.GroupRow) error {
+			return httpx.EncodeEach(o, rows, func(g *inspect.GroupRow) *GroupRow { return groupRowOf(b.Clock(), g) })
 		})
 		o.Text("]")
 		return err
 	})
 }
 
-func groupRowOf(clock broker.Clock, g *query.GroupRow) *GroupRow {
+func groupRowOf(clock broker.Clock, g *inspect.GroupRow) *GroupRow {
 	row := &GroupRow{
 		Name: g.Group, Topics: []string{g.Queue}, Queue: g.Queue, Members: g.Cursors, Cursors: g.Cursors,
 		PartitionsWithLag: g.PartitionsWithLag, TotalLag: g.TotalLag, MaxTimeLag: g.MaxTimeLag / state.Second,
@@ -102,7 +102,7 @@ func listLagging(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	}, nil
 }
 
-func appendLagRow(dst []byte, clock broker.Clock, l *query.LagRow) []byte {
+func appendLagRow(dst []byte, clock broker.Clock, l *inspect.LagRow) []byte {
 	seconds := *l.TimeLag / state.Second
 	dst = httpx.AppendString(append(dst, `{"consumer_group":`...), l.Group)
 	dst = httpx.AppendText(dst, "queue_name", l.Queue)
@@ -124,7 +124,7 @@ func getGroup(r *httpx.Request) {
 	r.Stream("consumer group", func(ctx context.Context, o *httpx.Output) error {
 		var open *string // the queue whose partitions are being written
 		o.Text("{")
-		err := b.Query.ScanGroup(ctx, tenant, group, page, func(q *query.QueueLag) error {
+		err := b.Query.ScanGroup(ctx, tenant, group, page, func(q *inspect.QueueLag) error {
 			if open == nil || *open != q.Queue {
 				if open != nil {
 					o.Text("]}")
@@ -149,7 +149,7 @@ func getGroup(r *httpx.Request) {
 	})
 }
 
-func appendGroupPartition(dst []byte, l *query.LagRow) []byte {
+func appendGroupPartition(dst []byte, l *inspect.LagRow) []byte {
 	seconds := int64(0)
 	if l.TimeLag != nil {
 		seconds = *l.TimeLag / state.Second

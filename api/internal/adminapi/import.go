@@ -10,7 +10,7 @@ import (
 	"queend/api/internal/data"
 	"queend/api/internal/httpx"
 	"queend/internal/queue/admin"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -124,7 +124,7 @@ func (l importedLetter) Check() (admin.ImportLetter, error) {
 		ID: queend.ID(l.ID), Partition: l.Partition, Group: l.Group, Offset: queend.NoOffset, TxnID: l.TxnID,
 		Producer: (*string)(l.Producer), Payload: l.Payload, Error: string(l.Error),
 		LastError: string(l.LastError), Retries: l.Retries, Attempts: l.Attempts, Enqueued: int64(l.Enqueued),
-		Priority: uint8(l.Priority), Headers: origin.Add(l.Headers, queend.ID(l.OriginalID)),
+		Priority: uint8(l.Priority), Headers: header.AddOriginalID(l.Headers, queend.ID(l.OriginalID)),
 	}
 	if l.Priority < 0 || l.Priority > state.MaxPriority {
 		return out, fmt.Errorf("priority must be a whole number from 0 to %d", state.MaxPriority)

@@ -9,7 +9,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/queue/admin"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 )
 
@@ -45,7 +45,7 @@ func (m exportedMessage) Check() (admin.ImportMessage, error) {
 		Missed: m.Missed, Before: math.MaxInt64, After: queend.Offset(m.After), Cancelled: m.Cancelled,
 	}
 	out.Queue, out.Partition, out.TxnID, out.Payload = m.Queue, m.Partition, m.TxnID, m.Payload
-	out.Headers = origin.Add(m.Headers, queend.ID(m.OriginalID))
+	out.Headers = header.AddOriginalID(m.Headers, queend.ID(m.OriginalID))
 	out.Terms.Priority = int32(min(m.Priority, math.MaxInt32)) // the broker checks the range
 	out.Terms.TTLSeconds = int32(min(m.TTLSeconds, math.MaxInt32))
 	if m.Offset != nil {

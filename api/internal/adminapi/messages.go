@@ -10,7 +10,7 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/job"
 )
 
@@ -25,10 +25,10 @@ var _ = Routes.Add("GET /api/v1/messages", httpx.ReadOnly, httpx.Filtered, httpx
 // listMessages follows docs/rules/rules.md, S6.
 func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error) {
 	q := &r.Query
-	filter := query.MessagesQuery{
+	filter := inspect.MessagesQuery{
 		Tenant: r.Tenant, Queue: q.Optional("queue"), Partition: q.Text("partition", ""),
 		Namespace: q.Text("namespace", q.Text("ns", "")), Task: q.Text("task", ""),
-		Status: query.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
+		Status: inspect.MessageStatus(q.OneOf("status", "", messageStatuses...)), From: q.Time("from", 0), To: q.Time("to", 0),
 	}
 	filter.Limit, filter.Offset = q.Page(200, 1000)
 	if slices.ContainsFunc(searchParameters, q.Has) {
@@ -50,7 +50,7 @@ func listMessages(ctx context.Context, r *httpx.Request) (httpx.Streamed, error)
 }
 
 // openMessages writes the members that a listing and a search share, and leaves the object open.
-func openMessages(o *httpx.Output, clock broker.Clock, page *query.MessagesPage) error {
+func openMessages(o *httpx.Output, clock broker.Clock, page *inspect.MessagesPage) error {
 	o.Text(`{"messages":[`)
 	err := httpx.AppendEach(o, page.Messages, httpx.WithClock(clock, appendListed))
 	o.Text(`],"mode":`)
@@ -58,7 +58,7 @@ func openMessages(o *httpx.Output, clock broker.Clock, page *query.MessagesPage)
 	return err
 }
 
-func appendMode(dst []byte, m *query.MessageMode) []byte {
+func appendMode(dst []byte, m *inspect.MessageMode) []byte {
 	dst = strconv.AppendBool(append(dst, `{"hasQueueMode":`...), m.HasQueueMode)
 	dst = httpx.AppendInt(dst, "busGroupsCount", int64(m.Groups))
 	return append(httpx.AppendText(dst, "type", m.Type), '}')
@@ -66,7 +66,7 @@ func appendMode(dst []byte, m *query.MessageMode) []byte {
 
 // appendMessage writes the members that the listing and the detail of a message share, and leaves
 // the object open.
-func appendMessage(dst []byte, clock broker.Clock, m *query.Message) []byte {
+func appendMessage(dst []byte, clock broker.Clock, m *inspect.Message) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(m.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
@@ -87,7 +87,7 @@ func appendMessage(dst []byte, clock broker.Clock, m *query.Message) []byte {
 }
 
 // appendListed writes a message of the listing.
-func appendListed(dst []byte, clock broker.Clock, m *query.Message) []byte {
+func appendListed(dst []byte, clock broker.Clock, m *inspect.Message) []byte {
 	dst = appendMessage(dst, clock, m)
 	// A string, because some JSON parsers lose digits of a 64-bit number.
 	dst = httpx.AppendText(dst, "txnHash", strconv.FormatUint(m.TxnHash, 10))
@@ -119,7 +119,7 @@ func getMessage(ctx context.Context, r *httpx.Request) (httpx.Appended, error) {
 	return func(dst []byte) []byte { return appendMessageDetail(dst, r.Clock(), d) }, nil
 }
 
-func appendMessageDetail(dst []byte, clock broker.Clock, d *query.MessageDetail) []byte {
+func appendMessageDetail(dst []byte, clock broker.Clock, d *inspect.MessageDetail) []byte {
 	dst = appendMessage(dst, clock, &d.Message)
 	namespace, task := labelsOf(&d.Message)
 	dst = httpx.AppendText(dst, "namespace", namespace)
@@ -170,7 +170,7 @@ func appendJobOfGroup(dst []byte, j *job.Job) []byte {
 
 // labelsOf returns the namespace and task of a message's queue. They default to the first two
 // dot-separated parts of the queue's name.
-func labelsOf(m *query.Message) (namespace, task string) {
+func labelsOf(m *inspect.Message) (namespace, task string) {
 	parts := strings.SplitN(m.Queue, ".", 3)
 	namespace, task = cmp.Or(m.Namespace, parts[0]), m.Task
 	if task == "" && len(parts) > 1 {

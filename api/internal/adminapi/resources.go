@@ -7,7 +7,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/state"
 	"queend/internal/timer"
 )
@@ -92,7 +92,7 @@ func queueDetail(r *httpx.Request) {
 	b, tenant, name, page := r.Broker, r.Tenant, r.Param("queue"), r.Query.OptionalPage()
 	r.Stream("queue", func(ctx context.Context, o *httpx.Output) error {
 		begun := false
-		d, err := b.Query.ScanQueue(ctx, tenant, name, &page, func(d *query.QueueDetail) error {
+		d, err := b.Query.ScanQueue(ctx, tenant, name, &page, func(d *inspect.QueueDetail) error {
 			if !begun {
 				begun = true
 				o.Open(QueueDetailHead{d.ID.String(), d.Name, d.Namespace, d.Task, httpx.InstantOf(b.Clock(), d.Created), d.Options, d.Annotations})
@@ -109,7 +109,7 @@ func queueDetail(r *httpx.Request) {
 	})
 }
 
-func appendQueuePartition(dst []byte, clock broker.Clock, p *query.PartitionRow) []byte {
+func appendQueuePartition(dst []byte, clock broker.Clock, p *inspect.PartitionRow) []byte {
 	return ClosePartition(AppendCounts(OpenPartition(dst, clock, p), "stats", &p.Counts, true), clock, p)
 }
 
@@ -165,7 +165,7 @@ type Distribution struct {
 	Max    httpx.Rounded `json:"max"`
 }
 
-func distributionOf(s query.Spread) Distribution {
+func distributionOf(s inspect.Spread) Distribution {
 	return Distribution{httpx.Rounded(s.Avg), httpx.Rounded(s.Median), httpx.Rounded(s.Min), httpx.Rounded(s.Max)}
 }
 

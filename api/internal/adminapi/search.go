@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"queend/api/internal/httpx"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 )
 
 // Default and maximum of the messages that one request of a search examines.
@@ -19,9 +19,9 @@ var searchParameters = []string{"transactionId", "header", "contains", "where", 
 
 // searchMessages serves a search, with the filters that a listing has too. It is strict about its
 // parameters, because an ignored or empty one would present other messages as matches.
-func searchMessages(ctx context.Context, r *httpx.Request, filter query.MessagesQuery) (httpx.Streamed, error) {
+func searchMessages(ctx context.Context, r *httpx.Request, filter inspect.MessagesQuery) (httpx.Streamed, error) {
 	q := &r.Query
-	search := query.SearchQuery{
+	search := inspect.SearchQuery{
 		MessagesQuery: filter, Group: q.Text("consumerGroup", ""), After: q.Text("after", ""),
 		TxnID: q.Text("transactionId", ""), Header: string(q.Args.Peek("header")), Contains: string(q.Args.Peek("contains")),
 		Where: string(q.Args.Peek("where")), Budget: int(min(max(q.Int("scanLimit", scanLimit), 1), maxScanLimit)),

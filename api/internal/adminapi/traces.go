@@ -11,7 +11,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
 	"queend/internal/broker"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 )
 
 type traceBody struct {
@@ -28,7 +28,7 @@ var _ = Routes.Add("POST /api/v1/traces", httpx.ReadWrite, httpx.ByHandler, http
 
 // recordTrace records a trace of a message, which need not exist (docs/rules/rules.md, S8).
 func recordTrace(ctx context.Context, r *httpx.Request, body *traceBody) (httpx.Appended, error) {
-	e := telemetry.TraceEntry{
+	e := inspect.TraceEntry{
 		TxnID: string(body.TxnID), PartitionID: string(body.PartitionID), Data: body.Data,
 		Group: string(body.Group), EventType: string(body.Event), Names: body.Names,
 	}
@@ -78,7 +78,7 @@ func listTraces(r *httpx.Request) {
 	b, tenant, pid, txn, page := r.Broker, r.Tenant, r.Param("pid"), r.Param("txn"), r.Query.OptionalPage()
 	r.Stream("traces", func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"traces":[`)
-		err := b.Telemetry.ScanTraces(ctx, tenant, pid, txn, page, func(t *telemetry.Trace) error {
+		err := b.Telemetry.ScanTraces(ctx, tenant, pid, txn, page, func(t *inspect.Trace) error {
 			err := o.Next()
 			o.Buf = append(appendTrace(o.Buf, b.Clock(), t), '}')
 			return err
@@ -89,7 +89,7 @@ func listTraces(r *httpx.Request) {
 }
 
 // appendTrace leaves the object open.
-func appendTrace(dst []byte, clock broker.Clock, t *telemetry.Trace) []byte {
+func appendTrace(dst []byte, clock broker.Clock, t *inspect.Trace) []byte {
 	dst = append(dst, `{"id":"`...)
 	dst = append(t.ID.Append(dst), '"')
 	dst = httpx.AppendText(dst, "event_type", t.EventType)
@@ -108,7 +108,7 @@ func tracesByName(r *httpx.Request) {
 	b, tenant, name := r.Broker, r.Tenant, r.Param("name")
 	r.Stream("traces", func(ctx context.Context, o *httpx.Output) error {
 		o.Text(`{"traces":[`)
-		total, err := b.Telemetry.ScanTracesByName(ctx, tenant, name, limit, offset, func(t *telemetry.Trace) error {
+		total, err := b.Telemetry.ScanTracesByName(ctx, tenant, name, limit, offset, func(t *inspect.Trace) error {
 			err := o.Next()
 			o.Buf = appendNamedTrace(o.Buf, b.Clock(), t)
 			return err
@@ -118,7 +118,7 @@ func tracesByName(r *httpx.Request) {
 	})
 }
 
-func appendNamedTrace(dst []byte, clock broker.Clock, t *telemetry.Trace) []byte {
+func appendNamedTrace(dst []byte, clock broker.Clock, t *inspect.Trace) []byte {
 	dst = appendTrace(dst, clock, t)
 	dst = httpx.AppendText(dst, "transaction_id", t.TxnID)
 	dst = httpx.AppendText(dst, "partition_id", t.PartitionID)

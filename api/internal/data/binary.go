@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 
-	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
 	"queend/internal/broker"
 	"queend/internal/queue/consume"
@@ -13,16 +12,16 @@ import (
 // The handlers here only decode. What follows is the code of the JSON forms (docs/rules/binary-rules.md).
 
 var (
-	binaryPush        = httpx.BinaryForm{Magic: binarybody.PushMagic, Serve: serveBinaryPush}
-	binaryTransaction = httpx.BinaryForm{Magic: binarybody.TransactionMagic, Serve: serveBinaryTransaction}
+	binaryPush        = httpx.BinaryForm{Magic: PushMagic, Serve: serveBinaryPush}
+	binaryTransaction = httpx.BinaryForm{Magic: TransactionMagic, Serve: serveBinaryTransaction}
 )
 
 // nameRoute replaces the error of a JSON decoder if the body is the binary form of another route.
 func nameRoute(body []byte, err error) error {
 	switch {
-	case bytes.HasPrefix(body, []byte(binarybody.PushMagic)):
+	case bytes.HasPrefix(body, []byte(PushMagic)):
 		return errors.New("it is a binary push; send it to POST /api/v1/push")
-	case bytes.HasPrefix(body, []byte(binarybody.TransactionMagic)):
+	case bytes.HasPrefix(body, []byte(TransactionMagic)):
 		return errors.New("it is a binary transaction; send it to POST /api/v1/transaction")
 	}
 	return err
@@ -31,7 +30,7 @@ func nameRoute(body []byte, err error) error {
 func serveBinaryPush(r *httpx.Request, memory *httpx.Allowance) {
 	scratch := pushScratches.Get().(*pushScratch)
 	defer scratch.release()
-	body, err := binarybody.DecodePush(scratch.items, r.Body(), memory)
+	body, err := decodeBinaryPush(scratch.items, r.Body(), memory)
 	switch {
 	case errors.Is(err, httpx.ErrResponded):
 	case err != nil:
@@ -57,8 +56,8 @@ func serveBinaryTransaction(r *httpx.Request, memory *httpx.Allowance) {
 }
 
 // decodeBinaryTransaction puts the pushes after the operations of the head (B5).
-func decodeBinaryTransaction(text []byte, memory binarybody.Memory, top httpx.Place, b *broker.Broker) (t transactionBody, err error) {
-	body, err := binarybody.DecodeTransaction(text, memory)
+func decodeBinaryTransaction(text []byte, memory binaryMemory, top httpx.Place, b *broker.Broker) (t transactionBody, err error) {
+	body, err := decodeBinaryOperations(text, memory)
 	if err == nil && len(body.Head) > 0 {
 		err = t.read(body.Head, top, b)
 	}

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"queend"
-	"queend/api/internal/binarybody"
 	"queend/api/internal/httpx"
 	"queend/client"
 	"queend/internal/queue/produce"
@@ -79,7 +78,7 @@ func FuzzBinaryPushAgainstJSON(f *testing.F) {
 					want[0].TxnID = queend.ID(m.ID).Append(nil)
 				}
 			}
-			got, err := binarybody.DecodePush(nil, []byte(binaryform.Push(flags, m)), anyMemory{})
+			got, err := decodeBinaryPush(nil, []byte(binaryform.Push(flags, m)), anyMemory{})
 			if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(got.Items, want) {
 				t.Fatalf("flags %d give %+v, %v; JSON gives %+v, %v", flags, got.Items, err, want, wantErr)
 			}
@@ -131,7 +130,7 @@ func BenchmarkPushForms(b *testing.B) {
 	})
 	for name, flags := range map[string]byte{"plain": binaryform.IDs, "framed": binaryform.Framed} {
 		measure(name, func() []byte { return []byte(binaryform.Push(flags, messages...)) }, func(text []byte) error {
-			_, err := binarybody.DecodePush(items, text, anyMemory{})
+			_, err := decodeBinaryPush(items, text, anyMemory{})
 			return err
 		})
 	}

@@ -12,8 +12,8 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/inspect/query"
-	"queend/internal/queue/origin"
+	"queend/internal/inspect"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -61,7 +61,7 @@ type fetchEntry struct {
 }
 
 type checkedEntry struct {
-	query.FetchEntry
+	inspect.FetchEntry
 	originalIDs bool
 }
 
@@ -69,7 +69,7 @@ func (e fetchEntry) Check() (checkedEntry, error) {
 	if e.Offset < 0 {
 		return checkedEntry{}, errors.New("offset must not be negative")
 	}
-	return checkedEntry{query.FetchEntry{
+	return checkedEntry{inspect.FetchEntry{
 		Queue: e.Queue, Partition: string(e.Partition), Offset: queend.Offset(e.Offset),
 		MaxBytes: limitOr(e.MaxBytes, fetchBytes, maxFetchBytes), Previous: int64(e.Previous),
 	}, e.OriginalIDs}, nil
@@ -96,7 +96,7 @@ func fetch(_ context.Context, r *httpx.Request, body *fetchBody) (httpx.Streamed
 	case !mayUseAll(r, body.Entries, func(e *checkedEntry) string { return e.Queue }):
 		return nil, httpx.ErrResponded
 	}
-	q := query.FetchRequest{
+	q := inspect.FetchRequest{
 		Tenant: r.Tenant, MaxWaitMS: min(body.MaxWaitMS, maxFetchWaitMS),
 		MinBytes: body.MinBytes, MaxBytes: limitOr(body.MaxBytes, 0, math.MaxInt64),
 	}
@@ -143,7 +143,7 @@ func openEntry(dst []byte, queue, partition string) []byte {
 	return httpx.AppendText(dst, "partition", partition)
 }
 
-func writeFetched(o *httpx.Output, f *query.Fetched, originalIDs bool) error {
+func writeFetched(o *httpx.Output, f *inspect.Fetched, originalIDs bool) error {
 	if err := o.Next(); err != nil {
 		return err
 	}
@@ -155,7 +155,7 @@ func writeFetched(o *httpx.Output, f *query.Fetched, originalIDs bool) error {
 	return err
 }
 
-func appendWatermarks(dst []byte, end, start queend.Offset, problem query.FetchError) []byte {
+func appendWatermarks(dst []byte, end, start queend.Offset, problem inspect.FetchError) []byte {
 	dst = httpx.AppendInt(dst, "highWatermark", int64(end))
 	dst = httpx.AppendInt(dst, "logStartOffset", int64(start))
 	if problem != "" {
@@ -167,7 +167,7 @@ func appendWatermarks(dst []byte, end, start queend.Offset, problem query.FetchE
 func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
 	headers := m.Headers
 	if originalID {
-		headers = origin.Add(headers, m.ID)
+		headers = header.AddOriginalID(headers, m.ID)
 	}
 	dst = strconv.AppendInt(append(dst, `{"offset":`...), int64(m.Offset), 10)
 	dst = httpx.AppendText(dst, "transactionId", string(m.TxnID))
@@ -178,7 +178,7 @@ func appendRecord(dst []byte, m *segment.Message, originalID bool) []byte {
 }
 
 type offsetsBody struct {
-	Entries httpx.List[offsetEntry, query.OffsetEntry] `json:"entries" max:"1024"`
+	Entries httpx.List[offsetEntry, inspect.OffsetEntry] `json:"entries" max:"1024"`
 }
 
 type offsetEntry struct {
@@ -186,8 +186,8 @@ type offsetEntry struct {
 	At timestamp `json:"timestamp" body:"required" schema:"any"`
 }
 
-func (e offsetEntry) Check() (query.OffsetEntry, error) {
-	return query.OffsetEntry{Queue: e.Queue, Partition: string(e.Partition), Time: int64(e.At)}, nil
+func (e offsetEntry) Check() (inspect.OffsetEntry, error) {
+	return inspect.OffsetEntry{Queue: e.Queue, Partition: string(e.Partition), Time: int64(e.At)}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/fetch/offsets", httpx.ReadOnly, httpx.ByHandler,
@@ -197,7 +197,7 @@ func fetchOffsets(ctx context.Context, r *httpx.Request, body *offsetsBody) (htt
 	if body.Entries == nil {
 		return nil, r.InvalidBody(errNoEntries)
 	}
-	if !mayUseAll(r, body.Entries, func(e *query.OffsetEntry) string { return e.Queue }) {
+	if !mayUseAll(r, body.Entries, func(e *inspect.OffsetEntry) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
 	out, err := r.Broker.Query.FetchOffsets(ctx, r.Tenant, body.Entries)
@@ -229,7 +229,7 @@ func (t *timestamp) Decode(f httpx.Field) error {
 	return nil
 }
 
-func appendFoundOffset(dst []byte, f *query.FoundOffset) []byte {
+func appendFoundOffset(dst []byte, f *inspect.FoundOffset) []byte {
 	dst = openEntry(dst, f.Queue, f.Partition)
 	if f.Found {
 		dst = httpx.AppendInt(dst, "offset", int64(f.Offset))
@@ -241,7 +241,7 @@ func appendFoundOffset(dst []byte, f *query.FoundOffset) []byte {
 }
 
 type changedBody struct {
-	Entries httpx.List[changedRequest, query.ChangedEntry] `json:"entries" max:"1024"`
+	Entries httpx.List[changedRequest, inspect.ChangedEntry] `json:"entries" max:"1024"`
 }
 
 type changedRequest struct {
@@ -251,12 +251,12 @@ type changedRequest struct {
 	Limit *int64     `json:"limit,omitempty"`
 }
 
-func (e changedRequest) Check() (query.ChangedEntry, error) {
+func (e changedRequest) Check() (inspect.ChangedEntry, error) {
 	if strings.TrimSpace(e.Queue) == "" {
-		return query.ChangedEntry{}, errors.New("queue is required")
+		return inspect.ChangedEntry{}, errors.New("queue is required")
 	}
 	limit := int(limitOr(e.Limit, maxChanged, maxChanged))
-	return query.ChangedEntry{Queue: e.Queue, Since: (*int64)(e.Since), After: e.After, Limit: limit}, nil
+	return inspect.ChangedEntry{Queue: e.Queue, Since: (*int64)(e.Since), After: e.After, Limit: limit}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/partitions/changed", httpx.ReadOnly, httpx.ByHandler,
@@ -266,7 +266,7 @@ func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody)
 	if body.Entries == nil {
 		return nil, r.InvalidBody(errNoEntries)
 	}
-	if !mayUseAll(r, body.Entries, func(e *query.ChangedEntry) string { return e.Queue }) {
+	if !mayUseAll(r, body.Entries, func(e *inspect.ChangedEntry) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
 	safe, out, err := r.Broker.Query.PartitionsChanged(ctx, r.Tenant, body.Entries)
@@ -282,7 +282,7 @@ func partitionsChanged(ctx context.Context, r *httpx.Request, body *changedBody)
 	}, nil
 }
 
-func appendChanged(dst []byte, c *query.Changed) []byte {
+func appendChanged(dst []byte, c *inspect.Changed) []byte {
 	dst = httpx.AppendString(append(dst, `{"queue":`...), c.Queue)
 	dst = httpx.AppendKey(dst, "partitions")
 	dst = httpx.AppendList(dst, len(c.Partitions), func(dst []byte, i int) []byte {

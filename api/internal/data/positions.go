@@ -7,20 +7,20 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
 )
 
 type positionsBody struct {
 	Group string `json:"consumerGroup"`
 	// Without entries, the response has all positions of the group.
-	Entries httpx.List[positionEntry, query.StoredPosition] `json:"entries,omitempty" max:"65536"`
+	Entries httpx.List[positionEntry, inspect.StoredPosition] `json:"entries,omitempty" max:"65536"`
 }
 
 type positionEntry struct{ address }
 
-func (e positionEntry) Check() (query.StoredPosition, error) {
-	return query.StoredPosition{Queue: e.Queue, Partition: string(e.Partition)}, nil
+func (e positionEntry) Check() (inspect.StoredPosition, error) {
+	return inspect.StoredPosition{Queue: e.Queue, Partition: string(e.Partition)}, nil
 }
 
 var _ = Routes.Add("POST /api/v1/consumer-groups/positions", httpx.ReadOnly, httpx.ByHandler,
@@ -36,13 +36,13 @@ func listPositions(_ context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	if err != nil {
 		return nil, httpx.Invalid(err.Error()) // this route has the code bad_request for a bad body too
 	}
-	if !mayUseAll(r, q.Entries, func(e *query.StoredPosition) string { return e.Queue }) {
+	if !mayUseAll(r, q.Entries, func(e *inspect.StoredPosition) string { return e.Queue }) {
 		return nil, httpx.ErrResponded
 	}
 	b, tenant := r.Broker, r.Tenant
 	return func(ctx context.Context, o *httpx.Output) error {
 		o.Buf = append(httpx.AppendString(append(o.Buf, `{"consumerGroup":`...), q.Group), `,"entries":[`...)
-		write := func(part []query.StoredPosition) error { return httpx.AppendEach(o, part, appendStoredPosition) }
+		write := func(part []inspect.StoredPosition) error { return httpx.AppendEach(o, part, appendStoredPosition) }
 		var err error
 		if q.Entries == nil {
 			err = b.Query.EachPosition(ctx, tenant, q.Group, write)
@@ -54,7 +54,7 @@ func listPositions(_ context.Context, r *httpx.Request) (httpx.Streamed, error) 
 	}, nil
 }
 
-func appendStoredPosition(dst []byte, p *query.StoredPosition) []byte {
+func appendStoredPosition(dst []byte, p *inspect.StoredPosition) []byte {
 	dst = openEntry(dst, p.Queue, p.Partition)
 	if !p.Found {
 		return append(httpx.AppendNull(dst, "offset"), '}')

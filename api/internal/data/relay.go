@@ -9,8 +9,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend/api/eventloop"
-	"queend/api/internal/forward"
 	"queend/api/internal/httpx"
+	"queend/api/internal/transport"
 )
 
 // Relay extends a FastPath for a follower. It collects the small pushes of one loop iteration in bundles, and
@@ -24,10 +24,10 @@ type Relay struct {
 	answered fasthttp.RequestCtx
 }
 
-// bundle is a forward.Bundle with what the follower needs to finish its pushes.
+// bundle is a transport.Bundle with what the follower needs to finish its pushes.
 type bundle struct {
-	forward.Bundle
-	pool   *forward.Pool
+	transport.Bundle
+	pool   *transport.LeaderPool
 	began  time.Time
 	pushes []relayedPush
 	input  []byte        // has the input of the pushes
@@ -89,7 +89,7 @@ func accepts(r *httpx.Request, length int) bool {
 }
 
 // bundleFor returns a bundle with room for a request. If that is a new one, it sends the one before.
-func (e *Relay) bundleFor(pool *forward.Pool, head, body int) *bundle {
+func (e *Relay) bundleFor(pool *transport.LeaderPool, head, body int) *bundle {
 	if n := len(e.bundles); n > 0 {
 		open := e.bundles[n-1]
 		if open.pool == pool && open.Fits(head, body) {

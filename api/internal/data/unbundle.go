@@ -7,7 +7,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/forward"
 	"queend/api/internal/httpx"
 	"queend/api/internal/transport"
 )
@@ -16,7 +15,7 @@ import (
 func WithBundles(s *httpx.Server) fasthttp.RequestHandler {
 	paths := sync.Pool{New: func() any { return NewFastPath(s, nil, nil) }}
 	return func(ctx *fasthttp.RequestCtx) {
-		if string(ctx.Method()) != forward.BundleMethod || !transport.Underlying(ctx.Conn()).Forwarded() {
+		if string(ctx.Method()) != transport.BundleMethod || !transport.Underlying(ctx.Conn()).Forwarded() {
 			s.Serve(ctx)
 			return
 		}
@@ -25,14 +24,14 @@ func WithBundles(s *httpx.Server) fasthttp.RequestHandler {
 		}
 		body := s.Bodies.NewUpload(ctx)
 		defer body.Release()
-		if body.Length < 0 || body.Length > forward.BundleBytes || body.Read(nil) != nil {
+		if body.Length < 0 || body.Length > transport.BundleBytes || body.Read(nil) != nil {
 			ctx.SetStatusCode(fasthttp.StatusBadRequest)
 			ctx.SetConnectionClose()
 			return
 		}
 		e := paths.Get().(*FastPath)
 		defer paths.Put(e)
-		limit := min(forward.OriginOf(&ctx.Request.Header).TimeLeft, s.PushTimeout)
+		limit := min(transport.OriginOf(&ctx.Request.Header).TimeLeft, s.PushTimeout)
 		ctx.Response.SwapBody(e.serveBundle(ctx.Response.SwapBody(nil)[:0], ctx.PostBody(), limit))
 		if s.Closing.Load() {
 			ctx.SetConnectionClose()
@@ -45,12 +44,12 @@ func WithBundles(s *httpx.Server) fasthttp.RequestHandler {
 func (e *FastPath) serveBundle(dst, bundle []byte, limit time.Duration) []byte {
 	began := e.server.Now()
 	e.pending = e.pending[:0] // one for each request, without a route if it is declined
-	for request := range forward.Requests(bundle) {
+	for request := range transport.BundledRequests(bundle) {
 		var a pendingResponse
 		if r := e.serveBundled(request); r != nil {
-			dst, a.Timing = forward.AppendAnswer(dst, &e.ctx.Response), r.Timing(began)
+			dst, a.Timing = transport.AppendAnswer(dst, &e.ctx.Response), r.Timing(began)
 		} else {
-			dst = forward.AppendDeclined(dst)
+			dst = transport.AppendDeclined(dst)
 		}
 		e.pending = append(e.pending, a)
 	}
@@ -75,7 +74,7 @@ func (e *FastPath) serveBundle(dst, bundle []byte, limit time.Duration) []byte {
 
 // serveBundled plans one request. It returns nil, having changed nothing, for one that an event loop would
 // leave to a goroutine. So a push that needs the disk does not hold up the others.
-func (e *FastPath) serveBundled(request forward.Request) *httpx.Request {
+func (e *FastPath) serveBundled(request transport.Forwarded) *httpx.Request {
 	r, body := e.read(request.Head), request.Body
 	if r == nil || !r.FitsBundle(len(body)) || !e.beginTurn() {
 		return nil
@@ -102,14 +101,14 @@ func (e *FastPath) failBundle(dst []byte, err error) []byte {
 	for i := range e.pending {
 		a := &e.pending[i]
 		if a.Route == nil {
-			dst = forward.AppendDeclined(dst)
+			dst = transport.AppendDeclined(dst)
 			continue
 		}
 		e.ctx.Response.Reset()
 		r := httpx.Request{Ctx: &e.ctx, Server: e.server, Route: a.Route, RequestID: a.Request, Forwarded: true}
 		r.Refuse(err, a.Route.Operation)
 		r.Finish()
-		dst, a.Status = forward.AppendAnswer(dst, &e.ctx.Response), e.ctx.Response.StatusCode()
+		dst, a.Status = transport.AppendAnswer(dst, &e.ctx.Response), e.ctx.Response.StatusCode()
 	}
 	return dst
 }

@@ -12,8 +12,7 @@ import (
 
 	"queend"
 	"queend/api/jsonscan"
-	"queend/internal/inspect/query"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/state"
 )
 
@@ -63,7 +62,7 @@ func (r *Request) serveAudited(handler func(*Request)) {
 }
 
 // record waits until an entry is durable. It returns false if it has replaced the response by an error.
-func (r *Request) record(entry telemetry.AuditEntry) bool {
+func (r *Request) record(entry inspect.AuditEntry) bool {
 	ctx, cancel := r.StatementContext()
 	defer cancel()
 	if entry.Uncertain {
@@ -106,12 +105,12 @@ func (r *Request) AuditSteering(ctx context.Context, details map[string]any, unc
 	return err
 }
 
-func (r *Request) newAuditEntry() telemetry.AuditEntry {
-	return telemetry.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
+func (r *Request) newAuditEntry() inspect.AuditEntry {
+	return inspect.AuditEntry{Action: r.Route.Audit.Action, Subject: r.Producer, Address: r.PeerAddress().String(), Request: r.ID()}
 }
 
 // locateChange fills in the queue, group and partition that the path names, directly or by an id.
-func (r *Request) locateChange(entry *telemetry.AuditEntry) {
+func (r *Request) locateChange(entry *inspect.AuditEntry) {
 	if at, found := r.locateID(); found {
 		entry.Queue, entry.Partition = &at.Queue, &at.Partition
 		if at.Group != "" {
@@ -128,7 +127,7 @@ func (r *Request) locateChange(entry *telemetry.AuditEntry) {
 }
 
 // locateID finds the partition (:pid) or the dead letter (:id) that the path names.
-func (r *Request) locateID() (at query.Location, found bool) {
+func (r *Request) locateID() (at inspect.Location, found bool) {
 	locate := r.Broker.Query.LocatePartition
 	text, ok := r.optionalParam("pid")
 	if !ok {
@@ -143,7 +142,7 @@ func (r *Request) locateID() (at query.Location, found bool) {
 }
 
 // describeChange fills in the details of an entry. It returns false if nothing has changed.
-func (r *Request) describeChange(entry *telemetry.AuditEntry) (changed bool) {
+func (r *Request) describeChange(entry *inspect.AuditEntry) (changed bool) {
 	mark := &r.Route.Audit
 	names := strings.Fields(mark.Details)
 	details := r.requestDetails(names)

@@ -1,12 +1,12 @@
 package httpx
 
 import (
-	"queend/api/internal/forward"
+	"queend/api/internal/transport"
 	"queend/internal/engine"
 )
 
 // BundlePool returns the connections to the leader if this server follows one that takes bundles, or nil.
-func (s *Server) BundlePool() *forward.Pool {
+func (s *Server) BundlePool() *transport.LeaderPool {
 	m := s.Member.Load()
 	if m == nil {
 		return nil
@@ -24,19 +24,19 @@ func (s *Server) BundlePool() *forward.Pool {
 // FitsBundle reports whether r, whose body has the given length, may travel in a bundle. Only pushes do. A pop
 // needs a connection of its own to pass on a hang-up, and acks alternate with pops on theirs.
 func (r *Request) FitsBundle(length int) bool {
-	return r.Route.Operation == "push" && length <= forward.BundledBodyBytes
+	return r.Route.Operation == "push" && length <= transport.BundledBodyBytes
 }
 
 // AddTo copies r into a bundle.
-func (r *Request) AddTo(b *forward.Bundle) {
-	b.Add(forward.Exchange{
-		Origin: forward.Origin{Client: r.PeerAddress(), Token: r.tokenCheck()},
+func (r *Request) AddTo(b *transport.Bundle) {
+	b.Add(transport.Exchange{
+		Origin: transport.Origin{Client: r.PeerAddress(), Token: r.tokenCheck()},
 		Ctx:    r.Ctx, Method: r.Route.Method, ID: r.ID(),
 	})
 }
 
 // AnswerFrom sets the response to request i of a bundle, which the leader has not declined.
-func (r *Request) AnswerFrom(b *forward.Bundle, i int) {
+func (r *Request) AnswerFrom(b *transport.Bundle, i int) {
 	r.Server.Metrics.CountForwarded()
 	var err error
 	if r.Code, err = b.Answer(i, &r.Ctx.Response); err != nil {
@@ -50,5 +50,5 @@ func answerLost(err error) error {
 
 // MarkForwarded makes r a request that another member has passed on, and reads what that member says about it.
 func (r *Request) MarkForwarded() {
-	r.Forwarded, r.origin = true, forward.OriginOf(&r.Ctx.Request.Header)
+	r.Forwarded, r.origin = true, transport.OriginOf(&r.Ctx.Request.Header)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/internal/broker"
 	"queend/internal/cluster"
@@ -19,8 +18,8 @@ const (
 	leaderHold = 5 * time.Second
 
 	// forwardedHold is how long a forwarded request waits for this member to begin serving. It is
-	// below forward.Grace, so that a member that has handed over refuses it in time.
-	forwardedHold = forward.Grace / 4
+	// below transport.ForwardGrace, so that a member that has handed over refuses it in time.
+	forwardedHold = transport.ForwardGrace / 4
 
 	// retryPause separates two attempts on one route. A member can reach or lose the lead shortly
 	// before the others hear of it.
@@ -143,11 +142,11 @@ func (d *dispatcher) attempt(route cluster.Route) (why string) {
 	d.Broker = nil
 	switch err := d.forwardTo(route); {
 	case err == nil:
-	case errors.Is(err, forward.ErrAnswerLost):
+	case errors.Is(err, transport.ErrAnswerLost):
 		d.replaceResponse(answerLost(err))
-	case errors.Is(err, forward.ErrTenancy) && !d.uncertain:
+	case errors.Is(err, transport.ErrTenancy) && !d.uncertain:
 		d.fail(fasthttp.StatusForbidden, "forbidden", err.Error())
-	case errors.Is(err, forward.ErrNoSlot) && !d.uncertain:
+	case errors.Is(err, transport.ErrNoSlot) && !d.uncertain:
 		d.refuse(engine.CodeRetry, err.Error())
 	default:
 		d.Code = string(engine.CodeNoLeader)
@@ -211,8 +210,8 @@ func (r *Request) failedOpenly() bool {
 // forwardTo has the leader answer the request.
 func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 	now := time.Now()
-	x := forward.Exchange{
-		Origin: forward.Origin{
+	x := transport.Exchange{
+		Origin: transport.Origin{
 			Client: d.PeerAddress(), TimeLeft: d.deadline.Sub(now), WaitLeft: d.waitEnd.Sub(now), Token: d.tokenCheck(),
 		},
 		Ctx: d.Ctx, Method: d.Route.Method, ID: d.ID(), DialBy: d.holdEnd(now),
@@ -234,7 +233,7 @@ func (d *dispatcher) forwardTo(route cluster.Route) (err error) {
 		x.Gone = gone
 	}
 	d.Code, err = d.member.poolFor(route).Do(&x)
-	if err == nil || errors.Is(err, forward.ErrAnswerLost) {
+	if err == nil || errors.Is(err, transport.ErrAnswerLost) {
 		d.Server.Metrics.CountForwarded()
 	} else {
 		d.giveUp = x.DialBy // the time spent on connecting counts as waiting for a leader
@@ -263,7 +262,7 @@ func (d *dispatcher) await(changed <-chan struct{}, pause time.Duration) bool {
 	d.giveUp = d.holdEnd(now)
 	stopping := d.Server.stopping
 	if d.Server.Closing.Load() { // wait only as long as a handover takes
-		stopping, d.giveUp = nil, now.Add(min(d.giveUp.Sub(now), forward.Grace))
+		stopping, d.giveUp = nil, now.Add(min(d.giveUp.Sub(now), transport.ForwardGrace))
 	}
 	var gone <-chan struct{}
 	if d.Abandon != nil {

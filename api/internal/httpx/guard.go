@@ -11,7 +11,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"queend"
-	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/internal/auth"
 	"queend/internal/engine"
@@ -169,25 +168,25 @@ func (r *Request) MaySeeAll() bool {
 }
 
 // tokenCheck returns what the leader is told about the token.
-func (r *Request) tokenCheck() forward.TokenCheck {
+func (r *Request) tokenCheck() transport.TokenCheck {
 	switch {
 	case r.authorization() == "":
-		return forward.TokenUntold
+		return transport.TokenUntold
 	case r.needsToken(r.Route.Level):
-		return forward.TokenVerified
+		return transport.TokenVerified
 	}
-	return forward.TokenUnread
+	return transport.TokenUnread
 }
 
 // adoptToken applies the claims of a token that only the forwarding member has verified. An older member
 // does not say whether it has, so the queues claim applies then, which can only restrict the request.
 func (r *Request) adoptToken() {
-	if !r.Forwarded || r.origin.Token == forward.TokenUnread {
+	if !r.Forwarded || r.origin.Token == transport.TokenUnread {
 		return
 	}
 	claimed := auth.Unverified(r.authorization())
 	r.Caller.Queues = claimed.Queues
-	if r.origin.Token == forward.TokenVerified {
+	if r.origin.Token == transport.TokenVerified {
 		r.Producer = claimed.Subject
 	}
 }

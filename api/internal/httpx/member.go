@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"queend"
-	"queend/api/internal/forward"
+	"queend/api/internal/transport"
 	"queend/internal/broker"
 	"queend/internal/cluster"
 )
@@ -40,7 +40,7 @@ type Member struct {
 
 // leaderPool has the connections to the leader of one term.
 type leaderPool struct {
-	*forward.Pool
+	*transport.LeaderPool
 	id, term uint64
 }
 
@@ -72,20 +72,20 @@ func (s *Server) local() *broker.Broker {
 }
 
 // poolFor returns the connections to the leader that route names.
-func (m *Member) poolFor(route cluster.Route) *forward.Pool {
+func (m *Member) poolFor(route cluster.Route) *transport.LeaderPool {
 	if p := m.leader.Load(); p.leadsTo(route) {
-		return p.Pool
+		return p.LeaderPool
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.leader.Load()
 	if !p.leadsTo(route) {
 		dial := func(ctx context.Context) (net.Conn, error) { return m.DialLeader(ctx, route) }
-		p = &leaderPool{forward.NewPool(dial, m.server.Slots), route.Leader, route.Term}
+		p = &leaderPool{transport.NewLeaderPool(dial, m.server.Slots), route.Leader, route.Term}
 		m.leader.Store(p)
 		go m.retireWhenReplaced(p)
 	}
-	return p.Pool
+	return p.LeaderPool
 }
 
 // retireWhenReplaced retires a pool once this member no longer follows its leader, so that a

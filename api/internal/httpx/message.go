@@ -6,18 +6,16 @@ import (
 	"strconv"
 
 	"queend/api/jsonscan"
-	"queend/internal/queue/headerlimit"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/sqsheader"
 	"queend/internal/state"
 	"queend/segment"
 )
 
 // Limits of message headers (A1).
 const (
-	maxHeaderKeys  = headerlimit.MaxKeys
-	MaxHeaderBytes = headerlimit.MaxBytes
+	maxHeaderKeys  = header.MaxKeys
+	MaxHeaderBytes = header.MaxBytes
 )
 
 var errHeaderType = errors.New("must be an object of strings")
@@ -28,10 +26,10 @@ var errHeaderType = errors.New("must be an object of strings")
 // imported (SQ42).
 func CheckHeaders(v jsonscan.Value) error {
 	err := checkHeaders(v, MaxHeaderBytes, maxHeaderKeys)
-	if err == nil || checkHeaders(v, MaxHeaderBytes+sqsheader.MaxOriginBytes, maxHeaderKeys+2) != nil {
+	if err == nil || checkHeaders(v, MaxHeaderBytes+header.MaxSQSOriginBytes, maxHeaderKeys+2) != nil {
 		return err
 	}
-	source, rest := sqsheader.CutOrigin(v.Raw)
+	source, rest := header.CutSQSOrigin(v.Raw)
 	if source == "" || rest == nil {
 		return err
 	}
@@ -42,7 +40,7 @@ func checkHeaders(v jsonscan.Value, maxBytes, maxKeys int) error {
 	if v.Kind != jsonscan.Object {
 		return errHeaderType
 	}
-	if !headerlimit.Fit(v.Raw, maxBytes) {
+	if !header.Fit(v.Raw, maxBytes) {
 		return errors.New("are larger than 16 KiB")
 	}
 	keys := 0
@@ -110,7 +108,7 @@ func AppendHeaders(dst, stored []byte) []byte {
 	if stored == nil {
 		return dst
 	}
-	own, id := origin.Split(stored)
+	own, id := header.SplitOriginalID(stored)
 	if own != nil {
 		dst = AppendRaw(dst, "headers", own)
 	}

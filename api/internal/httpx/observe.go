@@ -7,7 +7,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/forward"
+	"queend/api/internal/transport"
 	"queend/internal/engine"
 	"queend/internal/state"
 )
@@ -77,10 +77,10 @@ func (r *Request) Finish() {
 	r.warn()
 	if r.Forwarded {
 		if r.Code != "" {
-			r.SetHeader(forward.CodeHeader, r.Code)
+			r.SetHeader(transport.CodeHeader, r.Code)
 		}
-		if r.origin.Token == forward.TokenVerified {
-			r.SetHeader(forward.AdoptsHeader, "1")
+		if r.origin.Token == transport.TokenVerified {
+			r.SetHeader(transport.AdoptsHeader, "1")
 		}
 		return
 	}

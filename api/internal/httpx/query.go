@@ -9,9 +9,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/internal/inspect/query"
+	"queend/internal/inspect"
 	"queend/internal/queue/consume"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // Query reads the query parameters of a request. Each getter returns its argument absent for a
@@ -108,7 +108,7 @@ func (q *Query) Page(absent, most int64) (int, int) {
 }
 
 // OptionalPage reads limit and offset for a listing that returns everything by default.
-func (q *Query) OptionalPage() (page scan.Page) {
+func (q *Query) OptionalPage() (page store.Page) {
 	page.Limit, page.Offset = q.Page(math.MaxInt32, math.MaxInt32)
 	return page
 }
@@ -121,9 +121,9 @@ func (q *Query) LimitRanking(end, rows int) {
 }
 
 // QueueQuery reads the parameters that select queues.
-func (r *Request) QueueQuery() query.QueueQuery {
+func (r *Request) QueueQuery() inspect.QueueQuery {
 	q := &r.Query
-	return query.QueueQuery{Tenant: r.Tenant, Queue: q.Optional("queue"), Namespace: q.Text("namespace", ""), Task: q.Text("task", "")}
+	return inspect.QueueQuery{Tenant: r.Tenant, Queue: q.Optional("queue"), Namespace: q.Text("namespace", ""), Task: q.Text("task", "")}
 }
 
 // Time returns a time parameter in microseconds; an empty one counts as absent. A time that was

@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/api/eventloop"
-	"queend/api/internal/forward"
 	"queend/api/internal/transport"
 	"queend/internal/auth"
 	"queend/internal/broker"
@@ -56,12 +55,12 @@ type Request struct {
 	segments   [8][]byte
 
 	// Used on a member of a cluster, for a request that needs the leader.
-	origin    forward.Origin // what the member that has passed it on says about it
-	deadline  time.Time      // of all attempts together; zero for any other request
-	waitEnd   time.Time      // when a long poll stops waiting for messages
-	Forwarded bool           // another member has passed it on
-	changed   bool           // this attempt has changed something, whatever its response says
-	uncertain bool           // an earlier attempt may have changed something
+	origin    transport.Origin // what the member that has passed it on says about it
+	deadline  time.Time        // of all attempts together; zero for any other request
+	waitEnd   time.Time        // when a long poll stops waiting for messages
+	Forwarded bool             // another member has passed it on
+	changed   bool             // this attempt has changed something, whatever its response says
+	uncertain bool             // an earlier attempt may have changed something
 
 	// Used by the fast path (package data).
 	Turn       *broker.Turn

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
-
-	"queend/api/internal/spelling"
 )
 
 // Level is the access that a route requires.
@@ -42,7 +40,7 @@ type Route struct {
 	binary   BinaryForm
 	badQuery BadQuery
 
-	Vocabulary *spelling.Vocabulary // the names that it reads; nil means that all others are ignored
+	Vocabulary *Vocabulary // the names that it reads; nil means that all others are ignored
 
 	// Set by Server.Start.
 	Operation string              // label in metrics

@@ -9,7 +9,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/spelling"
 	"queend/api/jsonscan"
 	"queend/internal/engine"
 	"queend/internal/queue/where"
@@ -39,25 +38,25 @@ type Place struct {
 }
 
 // Top returns the place of the body's own members.
-func (r *Request) Top() Place { return Place{r, spelling.Top} }
+func (r *Request) Top() Place { return Place{r, topPlace} }
 
 // In returns the place of the object, or the array of objects, that a member holds.
 func (p Place) In(member string) Place { return Place{p.request, member} }
 
 // notice is a name that has had no effect, or a warning about the value of a known name.
 type notice struct {
-	spelling.Ignored
-	spelling.Warning // zero for a name that resembles no known one
+	Ignored
+	Warning // zero for a name that resembles no known one
 }
 
 // Ignore is called for a member that has no effect, and returns an error if the request must be refused for it.
 // kind is that of its value, because null counts as absent.
 func (p Place) Ignore(name string, kind jsonscan.Kind) error {
 	r := p.request
-	if r == nil || r.Route.Vocabulary == nil || kind == jsonscan.Null || len(name) > spelling.MaxNameBytes {
+	if r == nil || r.Route.Vocabulary == nil || kind == jsonscan.Null || len(name) > maxSpelledBytes {
 		return nil
 	}
-	sent := spelling.Ignored{Name: name, Place: p.name}
+	sent := Ignored{Name: name, Place: p.name}
 	if r.notices != nil && slices.Contains(*r.notices, notice{Ignored: sent}) {
 		return nil
 	}
@@ -89,7 +88,7 @@ func (r *Request) Mistake() error {
 // Warn adds a warning about a value that may well be meant, unless the request is refused. text is printable ASCII.
 func (p Place) Warn(name, text string) {
 	if p.request != nil {
-		p.request.note(notice{Warning: spelling.Warning{Meant: name, Text: text}})
+		p.request.note(notice{Warning: Warning{Meant: name, Text: text}})
 	}
 }
 
@@ -139,7 +138,7 @@ func (r *Request) checkUnread() error {
 		if v.HasParameter(name) {
 			continue
 		}
-		switch err := (Place{r, spelling.Query}).Ignore(string(name), jsonscan.String); {
+		switch err := (Place{r, queryPlace}).Ignore(string(name), jsonscan.String); {
 		case err == nil:
 		case r.Route.badQuery != nil:
 			return r.Route.badQuery(err)

@@ -3,7 +3,6 @@ package kvapi
 import (
 	"queend/api/internal/httpx"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 )
 
 // actionOf returns the action of an operation in the audit trail, or "" if it only reads.
@@ -14,7 +13,7 @@ func actionOf(op *kv.Op) string {
 	case kv.Incr:
 		return "kv.incr"
 	case kv.Delete:
-		if op.Namespace == lock.Namespace {
+		if op.Namespace == kv.LockNamespace {
 			return "lock.release"
 		}
 		return "kv.delete"
@@ -26,7 +25,7 @@ func actionOf(op *kv.Op) string {
 // isAudited reports whether an operation is an administrative change. Holders use the route of locks, so
 // whoever writes the row of a permit overrides them.
 func isAudited(op *kv.Op, byOperator bool) bool {
-	return actionOf(op) != "" && (byOperator || op.Namespace == lock.Namespace)
+	return actionOf(op) != "" && (byOperator || op.Namespace == kv.LockNamespace)
 }
 
 // hasAudited reports whether any operation is an administrative change. It reads the headers at most
@@ -56,13 +55,13 @@ func Changes(r *httpx.Request, ops []kv.Op, out *kv.Outcome, err error) (changes
 }
 
 // lockChanges is Changes for the route of locks.
-func lockChanges(r *httpx.Request, ops []lock.Op, results []lock.Result, err error) (changes []httpx.Change) {
+func lockChanges(r *httpx.Request, ops []kv.LockOp, results []kv.LockResult, err error) (changes []httpx.Change) {
 	if !r.ByOperator() {
 		return nil
 	}
 	for i := range ops {
 		op := &ops[i]
-		if op.Kind == lock.Get || err == nil && (!results[i].OK || results[i].Already) {
+		if op.Kind == kv.LockGet || err == nil && (!results[i].OK || results[i].Already) {
 			continue
 		}
 		details := map[string]any{"name": op.Name}

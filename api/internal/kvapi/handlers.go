@@ -7,7 +7,6 @@ import (
 	"queend/api/internal/httpx"
 	"queend/internal/engine"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 )
 
 var _ = Routes.Add("POST /api/v1/kv", httpx.ReadWrite, httpx.ByHandler, httpx.Plain(serveBatch),
@@ -100,7 +99,7 @@ func listKeys(r *httpx.Request) {
 		r.Reject(err)
 		return
 	}
-	if scope := r.Scope(); q.Namespace == lock.Namespace && !allowsNamespace(scope, q.Namespace) {
+	if scope := r.Scope(); q.Namespace == kv.LockNamespace && !allowsNamespace(scope, q.Namespace) {
 		q.Keep = func(key string) bool { return allowsPermit(scope, key) }
 	} else if !r.MayUseNamed("namespace", q.Namespace) {
 		return

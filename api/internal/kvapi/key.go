@@ -7,7 +7,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"queend/api/internal/etag"
 	"queend/api/internal/httpx"
 	"queend/internal/engine"
 	"queend/internal/kv"
@@ -26,7 +25,7 @@ func keyHandler(kind kv.Kind) httpx.Handler {
 
 func serveKey(r *httpx.Request, kind kv.Kind) {
 	ops := []kv.Op{{Kind: kind, Namespace: r.Param("ns"), Key: r.Rest()}}
-	conditions := etag.Of(&r.Ctx.Request.Header)
+	conditions := httpx.ETagOf(&r.Ctx.Request.Header)
 	err := checkNoQuery(r)
 	if err == nil && kind != kv.Get {
 		err = readWrite(r, &ops[0], conditions)
@@ -62,7 +61,7 @@ func serveKey(r *httpx.Request, kind kv.Kind) {
 }
 
 // readWrite completes a put or a delete from the body and the conditions of its request (K25).
-func readWrite(r *httpx.Request, op *kv.Op, conditions *etag.Conditions) error {
+func readWrite(r *httpx.Request, op *kv.Op, conditions *httpx.Conditions) error {
 	if conditions != nil {
 		if conditions.FailsOpen() {
 			return kvDialect.invalid("bad_request", `If-None-Match must be * or a list of versions in double quotes, such as "17"`)
@@ -97,7 +96,7 @@ func conditionFailed(r *httpx.Request, version int64) *engine.Rejection {
 
 // checkNoConditions is for a request that has no single key to which conditions could apply.
 func checkNoConditions(r *httpx.Request) error {
-	if etag.Of(&r.Ctx.Request.Header) == nil {
+	if httpx.ETagOf(&r.Ctx.Request.Header) == nil {
 		return nil
 	}
 	const detail = `If-Match and If-None-Match have no effect here; give an operation the member "expect"`

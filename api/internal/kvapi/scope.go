@@ -7,7 +7,6 @@ import (
 	"queend"
 	"queend/api/internal/httpx"
 	"queend/internal/kv"
-	"queend/internal/kv/lock"
 )
 
 // MayUse checks operations against the token's queues claim, which also limits the names of namespaces
@@ -30,7 +29,7 @@ func MayUse(r *httpx.Request, ops []kv.Op) bool {
 // holds the permits of all teams, so a pattern that happens to match its name does not grant it. The
 // scope must name it exactly, or allow every lock.
 func allowsNamespace(scope queend.Scope, name string) bool {
-	if name != lock.Namespace || !scope.Limited() {
+	if name != kv.LockNamespace || !scope.Limited() {
 		return scope.Allows(name)
 	}
 	patterns := scope.Patterns()
@@ -40,7 +39,7 @@ func allowsNamespace(scope queend.Scope, name string) bool {
 // namesOwnPermits reports whether an operation reaches only permits of the locks in a scope.
 func namesOwnPermits(scope queend.Scope, op *kv.Op) bool {
 	switch {
-	case op.Namespace != lock.Namespace:
+	case op.Namespace != kv.LockNamespace:
 		return false
 	case op.Kind == kv.GetMany:
 		return !slices.ContainsFunc(op.Keys, func(key string) bool { return !allowsPermit(scope, key) })

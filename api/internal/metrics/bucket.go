@@ -3,8 +3,7 @@ package metrics
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"queend/internal/backup/offload"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 )
 
 // The continuous backup (OS34).
@@ -18,7 +17,7 @@ var (
 	restoreIsHeld = gauge("queend_restore_held", "1 while retention and timers wait for an operator after a restore.")
 )
 
-func bucketMetrics(s ship.Status, held bool) (out []prometheus.Metric) {
+func bucketMetrics(s backup.Status, held bool) (out []prometheus.Metric) {
 	if s.URL != "" || held { // a restored broker need not have a bucket
 		out = append(out, restoreIsHeld.sample(oneIf(held)))
 	}
@@ -47,7 +46,7 @@ var (
 	offloadKept     = gauge("queend_offload_kept_bytes", "Bytes of objects that are kept only for another broker.")
 )
 
-func offloadMetrics(bucket ship.Status, s offload.Status) (out []prometheus.Metric) {
+func offloadMetrics(bucket backup.Status, s backup.OffloadStatus) (out []prometheus.Metric) {
 	if bucket.URL != "" || s.Objects > 0 { // objects from a backup file need no bucket
 		out = append(out,
 			offloadCold.sample(float64(s.ColdBytes)), offloadRuns.sample(float64(s.Runs)), offloadObjects.sample(float64(s.Objects)),

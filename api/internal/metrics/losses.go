@@ -8,17 +8,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"queend/internal/inspect"
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 )
 
 // lossMetrics returns the series of removed messages. If there are more than seriesCap it keeps the
 // latest and not the highest, because an alert must see a new loss however small it is.
-func lossMetrics(losses []loss.Loss) (out []prometheus.Metric) {
+func lossMetrics(losses []retention.Loss) (out []prometheus.Metric) {
 	type labels = [3]string
-	sums := map[labels]loss.Loss{} // over tenants, for which the series have no label
+	sums := map[labels]retention.Loss{} // over tenants, for which the series have no label
 	for _, l := range losses {
 		key := labels{l.Queue, l.Group, string(l.Reason)}
-		sums[key] = loss.Loss{Messages: sums[key].Messages + l.Messages, Last: max(sums[key].Last, l.Last)}
+		sums[key] = retention.Loss{Messages: sums[key].Messages + l.Messages, Last: max(sums[key].Last, l.Last)}
 	}
 	keys := slices.SortedFunc(maps.Keys(sums), func(x, y labels) int {
 		return cmp.Or(cmp.Compare(sums[y].Last, sums[x].Last), slices.Compare(x[:], y[:]))

@@ -1,5 +1,5 @@
 // Package metrics defines the Prometheus metrics of a server and samples the CPU and memory use of
-// the process. It has no HTTP code: package httpx counts requests here, and package reports serves
+// the process. It has no HTTP code: package httpx counts requests here, and package adminapi serves
 // the results.
 package metrics
 
@@ -19,7 +19,7 @@ import (
 	"queend/internal/broker"
 	"queend/internal/cluster"
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/platform"
 	"queend/internal/state"
 )
@@ -133,7 +133,7 @@ func (m *Registry) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-func processMetrics(s *telemetry.Stats) []prometheus.Metric {
+func processMetrics(s *inspect.Stats) []prometheus.Metric {
 	c := &s.Counters
 	return []prometheus.Metric{
 		processPushRequests.sample(float64(c.PushRequests)), processPushMessages.sample(float64(c.PushMessages)),
@@ -144,7 +144,7 @@ func processMetrics(s *telemetry.Stats) []prometheus.Metric {
 	}
 }
 
-func clusterMetrics(s *telemetry.Stats) []prometheus.Metric {
+func clusterMetrics(s *inspect.Stats) []prometheus.Metric {
 	t := &s.Totals
 	return []prometheus.Metric{
 		clusterPushRequests.sample(float64(t.PushRequests), clusterScope), clusterPushMessages.sample(float64(t.PushMessages), clusterScope),
@@ -157,7 +157,7 @@ func clusterMetrics(s *telemetry.Stats) []prometheus.Metric {
 	}
 }
 
-func storeMetrics(s *telemetry.Stats) []prometheus.Metric {
+func storeMetrics(s *inspect.Stats) []prometheus.Metric {
 	l := &s.Log
 	perGroup := 0.0
 	if l.Groups > 0 {
@@ -207,16 +207,16 @@ func oneIf(yes bool) float64 {
 }
 
 // queueMetrics returns the per-queue series, each family for the queues that rank highest in it.
-func queueMetrics(all []telemetry.QueueStats) []prometheus.Metric {
+func queueMetrics(all []inspect.QueueStats) []prometheus.Metric {
 	all = mergeTenants(all)
 	var out []prometheus.Metric
-	for _, q := range topQueues(all, func(q *telemetry.QueueStats) int64 { return int64(q.Parked) }) {
+	for _, q := range topQueues(all, func(q *inspect.QueueStats) int64 { return int64(q.Parked) }) {
 		out = append(out, parkedLongPolls.sample(float64(q.Parked), q.Name))
 	}
-	for _, q := range topQueues(all, func(q *telemetry.QueueStats) int64 { return int64(q.DeadLetters) }) {
+	for _, q := range topQueues(all, func(q *inspect.QueueStats) int64 { return int64(q.DeadLetters) }) {
 		out = append(out, deadLetterQueue.sample(float64(q.DeadLetters), q.Name))
 	}
-	active := topQueues(all, func(q *telemetry.QueueStats) int64 {
+	active := topQueues(all, func(q *inspect.QueueStats) int64 {
 		if q.Last == nil {
 			return 0
 		}
@@ -229,7 +229,7 @@ func queueMetrics(all []telemetry.QueueStats) []prometheus.Metric {
 }
 
 // mergeTenants adds up queues of the same name, because the series have no tenant label.
-func mergeTenants(all []telemetry.QueueStats) []telemetry.QueueStats {
+func mergeTenants(all []inspect.QueueStats) []inspect.QueueStats {
 	merged := all[:0:0]
 	for _, q := range all { // sorted by name
 		n := len(merged)
@@ -255,20 +255,20 @@ func mergeTenants(all []telemetry.QueueStats) []telemetry.QueueStats {
 
 // topQueues returns the queues with the highest weights, at most seriesCap and
 // none of weight 0.
-func topQueues(all []telemetry.QueueStats, weight func(*telemetry.QueueStats) int64) []*telemetry.QueueStats {
-	var some []*telemetry.QueueStats
+func topQueues(all []inspect.QueueStats, weight func(*inspect.QueueStats) int64) []*inspect.QueueStats {
+	var some []*inspect.QueueStats
 	for i := range all {
 		if weight(&all[i]) > 0 {
 			some = append(some, &all[i])
 		}
 	}
-	slices.SortFunc(some, func(x, y *telemetry.QueueStats) int {
+	slices.SortFunc(some, func(x, y *inspect.QueueStats) int {
 		return cmp.Or(cmp.Compare(weight(y), weight(x)), cmp.Compare(x.Idle, y.Idle), cmp.Compare(x.Name, y.Name))
 	})
 	return some[:min(len(some), seriesCap)]
 }
 
-func trafficMetrics(q *telemetry.QueueStats) []prometheus.Metric {
+func trafficMetrics(q *inspect.QueueStats) []prometheus.Metric {
 	t := &q.Last.Traffic
 	out := []prometheus.Metric{
 		pushRequestsRate.sample(float64(t.PushRequests), q.Name), pushMessagesRate.sample(float64(t.PushMessages), q.Name),

@@ -7,21 +7,21 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"queend"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/inspect/traffic"
 	"queend/log"
 )
 
 func TestTheMostImportantQueuesAreShown(t *testing.T) {
-	var all []telemetry.QueueStats
+	var all []inspect.QueueStats
 	for i := range seriesCap + 50 {
-		all = append(all, telemetry.QueueStats{Name: fmt.Sprintf("q%05d", i), DeadLetters: i})
+		all = append(all, inspect.QueueStats{Name: fmt.Sprintf("q%05d", i), DeadLetters: i})
 	}
-	some := topQueues(all, func(q *telemetry.QueueStats) int64 { return int64(q.DeadLetters) })
+	some := topQueues(all, func(q *inspect.QueueStats) int64 { return int64(q.DeadLetters) })
 	if len(some) != seriesCap || some[0].Name != "q01049" || some[seriesCap-1].Name != "q00050" {
 		t.Errorf("%d queues, from %s to %s", len(some), some[0].Name, some[len(some)-1].Name)
 	}
-	if none := topQueues(all, func(*telemetry.QueueStats) int64 { return 0 }); len(none) != 0 {
+	if none := topQueues(all, func(*inspect.QueueStats) int64 { return 0 }); len(none) != 0 {
 		t.Errorf("%d queues of no weight", len(none))
 	}
 }
@@ -30,7 +30,7 @@ func TestQueuesOfOneNameAreOneSeries(t *testing.T) {
 	at := func(n int64) *traffic.TrafficPoint {
 		return &traffic.TrafficPoint{Traffic: traffic.Traffic{PushMessages: n}}
 	}
-	merged := mergeTenants([]telemetry.QueueStats{
+	merged := mergeTenants([]inspect.QueueStats{
 		{Name: "a", Parked: 1, Last: at(3), Idle: 5}, {Tenant: queend.ID{1}, Name: "a", Parked: 2, DeadLetters: 4, Last: at(4), Idle: 2},
 		{Name: "b"}, {Tenant: queend.ID{1}, Name: "b", Last: at(9), Idle: 7},
 	})

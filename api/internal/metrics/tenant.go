@@ -8,9 +8,8 @@ import (
 	"queend"
 	"queend/internal/broker"
 	"queend/internal/inspect"
-	"queend/internal/inspect/telemetry"
 	"queend/internal/inspect/traffic"
-	"queend/internal/queue/loss"
+	"queend/internal/queue/retention"
 )
 
 // Viewer says whose queues a scrape may show. The zero value sees all.
@@ -36,9 +35,9 @@ func (queueCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	b := c.broker
-	stats := slices.DeleteFunc(b.Telemetry.QueueStats(), func(q telemetry.QueueStats) bool { return c.hides(q.Tenant, q.Name) })
+	stats := slices.DeleteFunc(b.Telemetry.QueueStats(), func(q inspect.QueueStats) bool { return c.hides(q.Tenant, q.Name) })
 	gauges := slices.DeleteFunc(b.Inspect.Gauges(), func(q inspect.QueueGauges) bool { return c.hides(q.Tenant, q.Queue) })
-	losses := slices.DeleteFunc(b.Losses.All(), func(l loss.Loss) bool { return c.hides(l.Tenant, l.Queue) })
+	losses := slices.DeleteFunc(b.Losses.All(), func(l retention.Loss) bool { return c.hides(l.Tenant, l.Queue) })
 	hidden := func(p inspect.Passed) bool { return c.hides(p.Tenant, p.Queue) }
 	expired, filtered := slices.DeleteFunc(b.Inspect.Expiries(), hidden), slices.DeleteFunc(b.Inspect.FilteredOut(), hidden)
 	work := slices.DeleteFunc(b.Traffic.AllWork(), func(w traffic.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })

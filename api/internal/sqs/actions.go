@@ -102,7 +102,7 @@ func serveQuery(r *httpx.Request) {
 // readQuery sets the input and the action of a request to the entrance.
 func (c *call) readQuery() error {
 	if speaksJSON(c.Request) {
-		return unknownAction(bytes.TrimPrefix(header(c.Request, targetHeader), []byte("AmazonSQS.")))
+		return unknownAction(bytes.TrimPrefix(requestHeader(c.Request, targetHeader), []byte("AmazonSQS.")))
 	}
 	if err := errors.Join(c.in.readForm(c.Ctx.URI().QueryString()), c.in.readForm(c.Body())); err != nil {
 		return err

@@ -9,14 +9,14 @@ import (
 	"strings"
 
 	"queend/internal/queue/admin"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
 // queue is a queue as SQS sees it.
 type queue struct{ *admin.QueueSetup }
 
-const fifoSuffix = sqsheader.FIFOSuffix
+const fifoSuffix = header.FIFOSuffix
 
 func (q queue) isFIFO() bool { return strings.HasSuffix(q.Name, fifoSuffix) }
 

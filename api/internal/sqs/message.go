@@ -15,7 +15,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 )
 
 const (
@@ -142,7 +142,7 @@ func (m *message) stored() (payload, headers []byte, err error) {
 	payload = m.body
 	if !isPayload(m.body) {
 		payload = httpx.AppendString(make([]byte, 0, len(m.body)+len(m.body)/16+2), m.body)
-		headers = appendMember(headers, []byte(sqsheader.Text), []byte("true"))
+		headers = appendMember(headers, []byte(header.SQSText), []byte("true"))
 	}
 	headers = appendHeaders(headers, m.attributes, m.trace)
 	if tooLarge(headers) || slices.ContainsFunc(m.attributes, hasOwnPrefix) {
@@ -162,10 +162,10 @@ func appendHeaders(headers []byte, attributes []typedValue, trace []byte) []byte
 		}
 	}
 	if types != nil {
-		headers = appendMember(headers, []byte(sqsheader.Types), types)
+		headers = appendMember(headers, []byte(header.SQSTypes), types)
 	}
 	if trace != nil {
-		headers = appendMember(headers, []byte(sqsheader.Trace), trace)
+		headers = appendMember(headers, []byte(header.SQSTrace), trace)
 	}
 	return headers
 }
@@ -216,19 +216,19 @@ func loadMessage(payload, headers []byte) (m message) {
 	var sent []attribute
 	eachHeader(headers, func(name, value []byte) {
 		switch string(name) {
-		case sqsheader.Text:
+		case header.SQSText:
 			isText = true
-		case sqsheader.Packed:
+		case header.SQSPacked:
 			isPacked = true
-		case sqsheader.Types:
+		case header.SQSTypes:
 			if json.Unmarshal(value, &types) != nil {
 				types = nil
 			}
-		case sqsheader.Trace:
+		case header.SQSTrace:
 			m.trace = value
-		case sqsheader.Source:
+		case header.SQSSource:
 			m.source = value
-		case sqsheader.Receives:
+		case header.SQSReceives:
 			m.receives = countIn(value)
 		default:
 			sent = append(sent, attribute{name: bytes.Clone(name), dataType: []byte("String"), text: value, binary: value})
@@ -279,13 +279,13 @@ func redriven(headers []byte, source string, receives int64) []byte {
 	var edited []byte
 	eachHeader(headers, func(name, value []byte) {
 		switch string(name) {
-		case sqsheader.Receives:
+		case header.SQSReceives:
 			receives += countIn(value)
-		case sqsheader.Source:
+		case header.SQSSource:
 		default:
 			edited = appendMember(edited, name, value)
 		}
 	})
-	edited = appendMember(edited, []byte(sqsheader.Source), []byte(source))
-	return appendMember(edited, []byte(sqsheader.Receives), strconv.AppendInt(nil, receives, 10))
+	edited = appendMember(edited, []byte(header.SQSSource), []byte(source))
+	return appendMember(edited, []byte(header.SQSReceives), strconv.AppendInt(nil, receives, 10))
 }

@@ -10,7 +10,7 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/api/jsonscan"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 )
 
 // FuzzSentMessage checks that a receiver gets what was sent, and that queend's own API accepts what is stored.
@@ -67,7 +67,7 @@ func TestRedrivingAddsUpTheReceivesEvenInFullHeaders(t *testing.T) {
 	full := `{"a":"` + strings.Repeat("x", httpx.MaxHeaderBytes-20) + `"}`
 	moved := redriven([]byte(full), "q", 1)
 	assert.NilError(t, httpx.CheckHeaders(jsonscan.Value{Raw: moved, Kind: jsonscan.Object}))
-	source, rest := sqsheader.CutOrigin(moved)
+	source, rest := header.CutSQSOrigin(moved)
 	assert.Equal(t, source+string(rest), "q"+full)
 	moved = appendMember(moved, []byte("one more"), []byte("header"))
 	assert.ErrorContains(t, httpx.CheckHeaders(jsonscan.Value{Raw: moved, Kind: jsonscan.Object}), "16 KiB")

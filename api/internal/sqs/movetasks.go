@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"queend/api/internal/httpx"
-	"queend/internal/queue/redrive"
+	"queend/internal/queue/deadletter"
 	"queend/internal/state"
 )
 
@@ -63,7 +63,7 @@ func startMoveTask(c *call) error {
 }
 
 // routeFrom returns a task that has the queues to which the caller may move the messages of a source.
-func (c *call) routeFrom(source queue) (task redrive.Task, err error) {
+func (c *call) routeFrom(source queue) (task deadletter.RedriveTask, err error) {
 	isTarget := false
 	for setup := range c.Broker.Admin.Setups(context.Background(), c.Tenant) { // also those outside of the claim
 		if policyIn(setup.Annotations).target() != source.Name {
@@ -85,7 +85,7 @@ func (c *call) routeFrom(source queue) (task redrive.Task, err error) {
 	return task, nil
 }
 
-func (c *call) routeToDestination(source queue) (task redrive.Task, err error) {
+func (c *call) routeToDestination(source queue) (task deadletter.RedriveTask, err error) {
 	destination, err := c.queueAt("DestinationArn", c.in.destinationARN)
 	switch {
 	case err != nil:
@@ -93,7 +93,7 @@ func (c *call) routeToDestination(source queue) (task redrive.Task, err error) {
 	case destination.isFIFO() != source.isFIFO(), destination.Name == source.Name:
 		return task, invalidValue("DestinationArn", c.in.destinationARN, "Must be another queue of the source's type.")
 	}
-	return redrive.Task{Destination: destination.Name}, nil
+	return deadletter.RedriveTask{Destination: destination.Name}, nil
 }
 
 var _ = add("ListMessageMoveTasks", httpx.ReadOnly, listMoveTasks)
@@ -115,7 +115,7 @@ func listMoveTasks(c *call) error {
 	return err
 }
 
-func (c *call) writeTask(source queue, task *redrive.Task) {
+func (c *call) writeTask(source queue, task *deadletter.RedriveTask) {
 	o, e := &c.out, c.endpoint()
 	if task.IsRunning() {
 		o.text("TaskHandle", taskHandle(task.ID, e.arn(source.Name)))

@@ -9,8 +9,8 @@ import (
 
 	"queend/api/internal/httpx"
 	"queend/internal/engine"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/sqsheader"
 )
 
 // packedPayload is the payload of a message with attributes that cannot be headers (SQ22). Every path of a message
@@ -32,13 +32,13 @@ func tooLarge(headers []byte) bool {
 	return len(headers)+escaped*(len(`\u2028`)-len("\u2028")) > httpx.MaxHeaderBytes
 }
 
-func hasOwnPrefix(v typedValue) bool { return bytes.HasPrefix(v.name, []byte(sqsheader.Prefix)) }
+func hasOwnPrefix(v typedValue) bool { return bytes.HasPrefix(v.name, []byte(header.SQSPrefix)) }
 
 // packed is stored for a message that needs a packedPayload. The smallest attributes stay headers, where filters and
 // searches look for them.
 func (m *message) packed() (payload, headers []byte, err error) {
 	headersWith := func(attributes []typedValue) []byte {
-		return appendHeaders(appendMember(nil, []byte(sqsheader.Packed), []byte("true")), attributes, m.trace)
+		return appendHeaders(appendMember(nil, []byte(header.SQSPacked), []byte("true")), attributes, m.trace)
 	}
 	bySize := func(a, b typedValue) int { return cmp.Compare(len(a.value), len(b.value)) }
 	content := packedPayload{Body: string(m.body)}
@@ -73,7 +73,7 @@ func failPacked(entries []entry, items []produce.PushItem, err error) (found boo
 		if entries[i].failure != nil {
 			continue
 		}
-		if sqsheader.IsPacked(items[0].Headers) {
+		if header.IsPacked(items[0].Headers) {
 			entries[i].failure = invalidParameter.with("The attributes cannot be stored: %s.", refused.Text)
 			found = true
 		}

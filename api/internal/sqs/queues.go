@@ -10,7 +10,7 @@ import (
 	"queend/api/internal/httpx"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // completedRetentionSeconds is an option of a new queue that no attribute sets (SQ14).
@@ -220,7 +220,7 @@ func textPair(name, value string) pair { return pair{[]byte(name), []byte(value)
 
 // count returns how many messages are visible, in flight and delayed.
 func (c *call) count(q queue) (counts [3]int64, err error) {
-	d, err := c.Broker.Query.ScanDepth(c.ctx, c.Tenant, q.Name, new(state.QueueMode), scan.Page{}, nil)
+	d, err := c.Broker.Query.ScanDepth(c.ctx, c.Tenant, q.Name, new(state.QueueMode), store.Page{}, nil)
 	if err != nil {
 		return counts, err
 	}

@@ -44,7 +44,7 @@ const (
 	endpointHeader = "X-Queen-Sqs"
 )
 
-func header(r *httpx.Request, name string) []byte {
+func requestHeader(r *httpx.Request, name string) []byte {
 	return r.Ctx.Request.Header.PeekCanonical([]byte(name))
 }
 
@@ -54,26 +54,26 @@ func speaksJSON(r *httpx.Request) bool {
 	return r.Route != nil && r.Route.Is(httpx.FastPath) || hasTarget(r)
 }
 
-func hasTarget(r *httpx.Request) bool { return r.Ctx.IsPost() && len(header(r, targetHeader)) > 0 }
+func hasTarget(r *httpx.Request) bool { return r.Ctx.IsPost() && len(requestHeader(r, targetHeader)) > 0 }
 
 // acceptsJSON reports whether a request of the Query protocol asks for its response in JSON (SQ7).
 func acceptsJSON(r *httpx.Request) bool {
-	return bytes.HasPrefix(header(r, "Accept"), []byte(plainJSONType))
+	return bytes.HasPrefix(requestHeader(r, "Accept"), []byte(plainJSONType))
 }
 
 // Route returns the route of an SQS request, or nil for any other (SQ2, SQ6).
 func (a *API) Route(r *httpx.Request) *httpx.Route {
 	switch {
-	case r.Forwarded && len(header(r, endpointHeader)) == 0:
+	case r.Forwarded && len(requestHeader(r, endpointHeader)) == 0:
 		return nil
 	case r.Forwarded || a.Enabled:
-	case r.Ctx.IsPost() && bytes.Contains(header(r, "Authorization"), []byte("/sqs/aws4_request")):
+	case r.Ctx.IsPost() && bytes.Contains(requestHeader(r, "Authorization"), []byte("/sqs/aws4_request")):
 		return &switchedOff
 	default:
 		return nil
 	}
 	if hasTarget(r) {
-		name, ours := bytes.CutPrefix(header(r, targetHeader), []byte("AmazonSQS."))
+		name, ours := bytes.CutPrefix(requestHeader(r, targetHeader), []byte("AmazonSQS."))
 		if action := actions[string(name)]; ours && action != nil {
 			return &action.route
 		}
@@ -92,18 +92,18 @@ var queuePath = regexp.MustCompile(`/\d{12}/[^/]+/?$`)
 
 // Token returns the session token, or else the access key id (SQ9). A header without one is taken as on any route.
 func (*API) Token(r *httpx.Request) string {
-	if token := header(r, "X-Amz-Security-Token"); len(token) > 0 {
+	if token := requestHeader(r, "X-Amz-Security-Token"); len(token) > 0 {
 		return string(token)
 	}
 	if id, _, signed := credential(r); signed && !r.Forwarded { // a member forwards the token that it has found
 		return string(id)
 	}
-	return string(header(r, "Authorization"))
+	return string(requestHeader(r, "Authorization"))
 }
 
 // credential reads Credential=<id>/<date>/<region>/… in the Authorization header of a signed request.
 func credential(r *httpx.Request) (id, region []byte, signed bool) {
-	_, rest, signed := bytes.Cut(header(r, "Authorization"), []byte("Credential="))
+	_, rest, signed := bytes.Cut(requestHeader(r, "Authorization"), []byte("Credential="))
 	id, rest, _ = bytes.Cut(rest, []byte("/"))
 	_, rest, _ = bytes.Cut(rest, []byte("/"))
 	region, _, _ = bytes.Cut(rest, []byte("/"))
@@ -119,7 +119,7 @@ const maxTraceBytes = 1024
 
 // traceOf returns the trace of a request, or nil. It ignores one that cannot be stored, which must not fail a send.
 func traceOf(r *httpx.Request) []byte {
-	if trace := header(r, traceIDHeader); len(trace) > 0 && len(trace) <= maxTraceBytes && isAllowed(trace) {
+	if trace := requestHeader(r, traceIDHeader); len(trace) > 0 && len(trace) <= maxTraceBytes && isAllowed(trace) {
 		return trace
 	}
 	return nil
@@ -131,7 +131,7 @@ func (a *API) Forwarded(r *httpx.Request) string {
 	e := a.endpointOf(r)
 	lines := "\r\n" + endpointHeader + ": " + e.account + " " + e.region + " " + e.base
 	if speaksJSON(r) {
-		lines += "\r\n" + targetHeader + ": " + string(header(r, targetHeader))
+		lines += "\r\n" + targetHeader + ": " + string(requestHeader(r, targetHeader))
 	} else if acceptsJSON(r) {
 		lines += "\r\nAccept: " + plainJSONType
 	}
@@ -162,7 +162,7 @@ var regionName = regexp.MustCompile(`^[a-z0-9-]{1,32}$`)
 func (a *API) endpointOf(r *httpx.Request) (e endpoint) {
 	if r.Forwarded {
 		var rest string
-		e.account, rest, _ = strings.Cut(string(header(r, endpointHeader)), " ")
+		e.account, rest, _ = strings.Cut(string(requestHeader(r, endpointHeader)), " ")
 		e.region, e.base, _ = strings.Cut(rest, " ")
 		return e
 	}

@@ -10,10 +10,8 @@ import (
 
 	"queend"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/codec"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -40,7 +38,7 @@ func Dump(path string, visit func(Item) error) error {
 	switch {
 	case strings.HasPrefix(head, "queenseg"):
 		err = d.segment()
-	case strings.HasPrefix(head, checkpoint.Magic):
+	case strings.HasPrefix(head, datadir.CheckpointMagic):
 		err = d.checkpoint()
 	case raftlog.IsVote(head):
 		err = d.vote()
@@ -48,7 +46,7 @@ func Dump(path string, visit func(Item) error) error {
 		err = d.base()
 	case raftlog.IsEndMark(head):
 		err = d.endMark()
-	case member.IsIdentity(head):
+	case datadir.IsIdentity(head):
 		err = d.identity()
 	case strings.HasPrefix(head, datadir.FormatName+" "):
 		err = d.item(0, "format", []Field{{"text", strings.TrimSpace(head)}})
@@ -174,7 +172,7 @@ func (d *dumper) event(at int64, ev state.Event) error {
 }
 
 func (d *dumper) checkpoint() error {
-	header, err := checkpoint.ReadHeader(d.path)
+	header, err := datadir.ReadCheckpointHeader(d.path)
 	if err != nil {
 		return d.damage(err)
 	}
@@ -184,7 +182,7 @@ func (d *dumper) checkpoint() error {
 		return err
 	}
 	var failed error
-	info, err := checkpoint.Read(d.path, func(entry []byte) error {
+	info, err := datadir.ReadCheckpoint(d.path, func(entry []byte) error {
 		return describeEntry(entry, func(kind string, fields []Field) error {
 			failed = d.item(0, kind, fields)
 			return failed
@@ -196,7 +194,7 @@ func (d *dumper) checkpoint() error {
 	if err != nil {
 		return d.damage(err)
 	}
-	return d.item(info.Size-checkpoint.TrailerSize, "end", []Field{{"durable", uint64(info.Durable)}, {"size", info.Size}})
+	return d.item(info.Size-datadir.CheckpointTrailerSize, "end", []Field{{"durable", uint64(info.Durable)}, {"size", info.Size}})
 }
 
 func (d *dumper) segment() error {

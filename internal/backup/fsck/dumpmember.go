@@ -10,8 +10,6 @@ import (
 	"queend"
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/journal"
-	"queend/internal/disk/member"
 	"queend/internal/state"
 )
 
@@ -49,8 +47,8 @@ func logOf(raw []byte) logKind {
 }
 
 // journalRecord dumps a local record, or the cut of a checkpoint.
-func (d *dumper) journalRecord(at int64, position journal.Position, raw []byte) error {
-	tag, rec, err := journal.Decode(raw)
+func (d *dumper) journalRecord(at int64, position datadir.JournalPosition, raw []byte) error {
+	tag, rec, err := datadir.DecodeJournalRecord(raw)
 	if err != nil {
 		return err
 	}
@@ -128,7 +126,7 @@ func (d *dumper) endMark() error {
 }
 
 func (d *dumper) identity() error {
-	id, err := member.ReadIdentityFile(d.path)
+	id, err := datadir.ReadIdentityFile(d.path)
 	if err != nil {
 		return d.damage(err)
 	}

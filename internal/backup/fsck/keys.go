@@ -11,12 +11,11 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/backup/keycheck"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/encryption"
 	"queend/internal/disk/objstore"
 	"queend/internal/engine"
-	"queend/internal/queue/spool"
+	"queend/internal/queue/produce"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -24,7 +23,7 @@ import (
 
 // CheckKeys decrypts everything that a stopped broker with these settings retains, in its directory and its
 // bucket. Damage counts as unread.
-func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, err error) {
+func CheckKeys(ctx context.Context, c *engine.Config) (report KeyReport, err error) {
 	silent := slog.New(slog.DiscardHandler)
 	keys, err := encryption.NewKeyring(c.EncryptionKey, c.OldEncryptionKeys, false, nil, silent)
 	if err != nil {
@@ -37,12 +36,12 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 	defer unlock()
 	isMember, err := IsMember(c.Dir)
 	if err == nil && !isMember { // a member never reads spool files, and no start removes them
-		err = spool.CheckMigrated(spool.OldDirs(c.Dir, c.SpoolDir)...)
+		err = produce.CheckSpoolMigrated(produce.SpoolDirs(c.Dir, c.SpoolDir)...)
 	}
 	if err != nil {
 		return report, err
 	}
-	var damage keycheck.Tally
+	var damage Tally
 	v := &verifier{dir: &datadir.Dir{Path: c.Dir}, report: func(d Damage) {
 		if !d.Moot {
 			damage.Add(func() string { return strings.TrimPrefix(d.File+": "+d.Text, ": ") })
@@ -54,7 +53,7 @@ func CheckKeys(ctx context.Context, c *engine.Config) (report keycheck.Report, e
 	if v.objects == nil || v.replayErr != nil {
 		return report, fmt.Errorf("%w: no key could be checked: %s", datadir.ErrDamaged, damage.First)
 	}
-	scan := keycheck.Scan{
+	scan := KeyScan{
 		State: v.recovered.State, Keys: keys,
 		Open: func(id queend.FileID, fn func(*segment.Reader) error) error {
 			if state.IsObject(id) {

@@ -7,7 +7,6 @@ import (
 
 	"queend/internal/cluster/raftlog"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 )
 
 // dirKind says whose directory a tool was given.
@@ -25,11 +24,11 @@ func kindOf(dir string) (dirKind, error) {
 	if info, err := os.Stat(dir); err != nil || !info.IsDir() {
 		return singleDir, nil //nolint:nilerr // locking it gives the error
 	}
-	if is, err := (member.Dir{Path: dir}).HasMemberFiles(); is || err != nil {
+	if is, err := (datadir.MemberDir{Path: dir}).HasMemberFiles(); is || err != nil {
 		return memberDir, err
 	}
 	hasJournal, journalErr := datadir.Exists((&datadir.Dir{Path: dir}).Journal())
-	hasRaftLog, raftErr := datadir.Exists(raftlog.RecordsDir(member.RaftLog(dir)))
+	hasRaftLog, raftErr := datadir.Exists(raftlog.RecordsDir(datadir.RaftLog(dir)))
 	if err := errors.Join(journalErr, raftErr); hasJournal || hasRaftLog || err != nil {
 		return replicaDir, err
 	}

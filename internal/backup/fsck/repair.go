@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -114,7 +113,7 @@ func (r *Repair) planFormat() error {
 // restorePoint is a candidate state: a prefix of a checkpoint chain, plus the readable log after
 // it.
 type restorePoint struct {
-	chain       *checkpoint.Chain // nil: the log alone
+	chain       *datadir.Chain // nil: the log alone
 	recovered   *store.Recovery
 	after       queend.LSN // the chain's LSN
 	last        queend.LSN // the last record replayed
@@ -130,7 +129,7 @@ type restorePoint struct {
 }
 
 // plan chooses the newest consistent restore point.
-func (r *Repair) plan(found checkpoint.Found) error {
+func (r *Repair) plan(found datadir.FoundChains) error {
 	var reasons []string
 	var known queend.LSN
 	for _, c := range found.Chains {
@@ -158,14 +157,14 @@ func (r *Repair) plan(found checkpoint.Found) error {
 }
 
 // candidates returns every prefix of every chain, newest first, and then nil for the log alone.
-func candidates(chains []checkpoint.Chain) []*checkpoint.Chain {
-	var out []*checkpoint.Chain
+func candidates(chains []datadir.Chain) []*datadir.Chain {
+	var out []*datadir.Chain
 	for _, c := range chains {
 		for n := range c.Files {
-			out = append(out, &checkpoint.Chain{Files: c.Files[:n+1]})
+			out = append(out, &datadir.Chain{Files: c.Files[:n+1]})
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *checkpoint.Chain) int { return int(b.LSN()) - int(a.LSN()) })
+	slices.SortStableFunc(out, func(a, b *datadir.Chain) int { return int(b.LSN()) - int(a.LSN()) })
 	return append(out, nil)
 }
 
@@ -179,11 +178,11 @@ func (t *restorePoint) name() string {
 // rebuild builds t's state in memory. datadir.ErrDamaged means that t is unusable.
 func (r *Repair) rebuild(t *restorePoint) error {
 	t.recovered = newRecovery(r.dir)
-	var chains []checkpoint.Chain
+	var chains []datadir.Chain
 	if t.chain != nil {
-		chains = []checkpoint.Chain{*t.chain}
+		chains = []datadir.Chain{*t.chain}
 	}
-	after, proven, err := t.recovered.LoadChain(checkpoint.Found{Chains: chains})
+	after, proven, err := t.recovered.LoadChain(datadir.FoundChains{Chains: chains})
 	if err != nil {
 		return err
 	}
@@ -248,7 +247,7 @@ func (t *restorePoint) logIsWhole() bool {
 func (t *restorePoint) keepsLog() bool { return t.logIsWhole() && t.record == nil }
 
 // planCheckpoints quarantines the checkpoints that are unusable or ahead of t.
-func (r *Repair) planCheckpoints(found checkpoint.Found, t *restorePoint) {
+func (r *Repair) planCheckpoints(found datadir.FoundChains, t *restorePoint) {
 	aside := slices.Clone(found.Bad)
 	for _, c := range found.Chains {
 		for _, f := range c.Files {

@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/disk/datadir"
 )
 
@@ -37,7 +37,7 @@ func (t *restorePoint) ownTimeline() (id queend.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	lineage, err := ship.ReadLineage(t.recovered.State)
+	lineage, err := backup.ReadLineage(t.recovered.State)
 	if lineage.Owner == owner {
 		id = lineage.Timeline
 	}

@@ -1,5 +1,6 @@
 // Package fsck implements the offline tools: verify, repair, dump and backup. They rebuild the
-// state with the broker's own recovery code, so they judge a directory as startup would.
+// state with the broker's own recovery code, so they judge a directory as startup would. [KeyChecker] finds the
+// encryption keys that the data needs.
 package fsck
 
 import (
@@ -12,9 +13,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/member"
 	"queend/internal/disk/objstore"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -74,7 +73,7 @@ func (v *verifier) directory(dir string) error {
 	case kind == replicaDir:
 		return fmt.Errorf("%w: %s is only a part of it; verify the directory that has the file MEMBER", datadir.ErrMember, dir)
 	case kind == memberDir:
-		return v.member(member.Dir{Path: dir})
+		return v.member(datadir.MemberDir{Path: dir})
 	}
 	if err := v.reportDamage(filepath.Join(dir, "FORMAT"), datadir.CheckFormat(dir)); err != nil {
 		return err
@@ -96,7 +95,7 @@ func (v *verifier) all() error {
 type verifier struct {
 	dir       *datadir.Dir
 	report    func(Damage)
-	found     checkpoint.Found
+	found     datadir.FoundChains
 	recovered *store.Recovery // the newest chain plus the log after it
 	after     queend.LSN
 	proven    queend.LSN // the last record that the checkpoints prove to be durable
@@ -138,7 +137,7 @@ func (v *verifier) checkpoints() error {
 		return nil
 	}
 	var err error
-	if v.found, err = checkpoint.FindChains(v.dir.Checkpoints()); err != nil {
+	if v.found, err = datadir.FindChains(v.dir.Checkpoints()); err != nil {
 		return err
 	}
 	for i, path := range v.found.Bad {

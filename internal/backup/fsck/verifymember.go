@@ -11,17 +11,14 @@ import (
 
 	"queend"
 	"queend/internal/cluster/raftlog"
-	"queend/internal/disk/checkpoint"
 	"queend/internal/disk/datadir"
-	"queend/internal/disk/journal"
-	"queend/internal/disk/member"
 	"queend/internal/state"
 	"queend/log"
 )
 
 // member checks the directory of a cluster member. Like a start, it ignores replicas that have been
 // replaced or are still being received.
-func (v *verifier) member(dir member.Dir) error {
+func (v *verifier) member(dir datadir.MemberDir) error {
 	_, err := datadir.ReadFormat(dir.Path)
 	if err := v.reportDamage(filepath.Join(dir.Path, "FORMAT"), err); err != nil {
 		return err
@@ -37,7 +34,7 @@ func (v *verifier) member(dir member.Dir) error {
 	if err != nil {
 		return v.reportDamage(dir.Path, err)
 	}
-	m := &memberVerifier{verifier: v, raftDir: member.RaftLog(replica)}
+	m := &memberVerifier{verifier: v, raftDir: datadir.RaftLog(replica)}
 	v.dir = &datadir.Dir{Path: replica}
 	if err := m.replica(); err != nil {
 		return err
@@ -48,7 +45,7 @@ func (v *verifier) member(dir member.Dir) error {
 	return nil
 }
 
-func (v *verifier) identity(dir member.Dir) error {
+func (v *verifier) identity(dir datadir.MemberDir) error {
 	id, err := dir.ReadIdentity()
 	if id.Disqualified != "" {
 		v.reportFile(dir.IdentityFile(), fmt.Errorf("member %d must not run again: %s", id.Member, id.Disqualified))
@@ -57,7 +54,7 @@ func (v *verifier) identity(dir member.Dir) error {
 }
 
 // memberVerifier checks the current replica of a member. It replays the Raft log and the storage
-// journal in the order in which the member applied them (see package journal).
+// journal in the order in which the member applied them (see datadir.Journal).
 type memberVerifier struct {
 	*verifier
 	raftDir   string
@@ -80,7 +77,7 @@ func (m *memberVerifier) replica() error {
 	if err := m.raftLog(); err != nil {
 		return err
 	}
-	if released, err := member.IsReleased(m.dir.Path); err != nil || released || m.raftWhole && m.base.Index == 0 {
+	if released, err := datadir.IsReleased(m.dir.Path); err != nil || released || m.raftWhole && m.base.Index == 0 {
 		return err // such a member, like one that joins, has no state until it gets a snapshot
 	}
 	if err := m.reportDamage(filepath.Join(m.dir.Path, "FORMAT"), datadir.CheckFormat(m.dir.Path)); err != nil {
@@ -112,20 +109,20 @@ func (m *memberVerifier) raftLog() error {
 // journal checks the storage journal, and keeps its records after the checkpoint. On a member, the
 // serial of a checkpoint is its position there.
 func (m *memberVerifier) journal() error {
-	var after journal.Position
+	var after datadir.JournalPosition
 	if len(m.found.Chains) > 0 {
-		after = journal.Position(m.found.Best().Newest().Serial)
+		after = datadir.JournalPosition(m.found.Best().Newest().Serial)
 	} else if m.replayErr == nil {
 		m.replayErr = fmt.Errorf("%w: %s has no checkpoint", datadir.ErrDamaged, m.dir.Checkpoints())
 	}
 	proven := after
 	for i := range m.found.Chains {
-		proven = max(proven, journal.Position(m.found.Chains[i].Newest().Serial))
+		proven = max(proven, datadir.JournalPosition(m.found.Chains[i].Newest().Serial))
 	}
 	next := after + 1
 	r, err := log.ScanProven(m.dir.Journal(), proven, func(g log.Group) error {
 		for at, raw := range g.Records() {
-			switch tag, rec, err := journal.Decode(raw); {
+			switch tag, rec, err := datadir.DecodeJournalRecord(raw); {
 			case err != nil:
 				m.report(Damage{File: g.File, Offset: g.Offset, Text: err.Error()})
 			case at == next:
@@ -178,7 +175,7 @@ func (m *memberVerifier) shortLog(needed queend.LSN) error {
 	if err != nil {
 		return err
 	}
-	if confirmed > m.lastIndex || slices.ContainsFunc(m.found.Chains, func(c checkpoint.Chain) bool { return c.LSN() != needed }) {
+	if confirmed > m.lastIndex || slices.ContainsFunc(m.found.Chains, func(c datadir.Chain) bool { return c.LSN() != needed }) {
 		m.replayErr = cmp.Or(m.replayErr, fmt.Errorf("%w: the Raft log ends with record %d, but the checkpoint and the storage journal prove that %d was committed",
 			datadir.ErrDamaged, m.last, needed))
 		return nil
@@ -228,9 +225,9 @@ func batchOf(e *raftpb.Entry) (raftlog.Batch, error) {
 	switch {
 	case err != nil:
 		return raftlog.Batch{}, fmt.Errorf("%w: entry %d: %w", datadir.ErrDamaged, e.GetIndex(), err)
-	case batch.Version > member.MaxVersion:
+	case batch.Version > datadir.MaxClusterVersion:
 		return raftlog.Batch{}, fmt.Errorf("%w: entry %d is of cluster version %d, this program knows up to %d",
-			datadir.ErrFormat, e.GetIndex(), batch.Version, member.MaxVersion)
+			datadir.ErrFormat, e.GetIndex(), batch.Version, datadir.MaxClusterVersion)
 	}
 	return batch, nil
 }

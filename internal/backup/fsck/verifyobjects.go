@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
@@ -101,7 +101,7 @@ func (c *objectCheck) check(o *state.ObjectInfo, read objectReading) (*lostObjec
 // files checks the files of the objects that have runs, and lists the objects that are in the bucket instead. One that is
 // in no timeline of the broker has come with a backup file, so its file is missing.
 func (c *objectCheck) files() (lost []*lostObject, inBucket []state.ObjectInfo, err error) {
-	lineage, err := ship.ReadLineage(c.state)
+	lineage, err := backup.ReadLineage(c.state)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -208,7 +208,7 @@ func (v *verifier) download(ctx context.Context, bucket objstore.Store, o *state
 
 // checkBucket keeps a wrong URL from being taken for the loss of every object (OS32).
 func (v *verifier) checkBucket(ctx context.Context, bucket objstore.Store, missing *state.ObjectInfo) error {
-	lineage, err := ship.ReadLineage(v.recovered.State)
+	lineage, err := backup.ReadLineage(v.recovered.State)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/datadir"
 	"queend/internal/disk/objstore"
@@ -149,7 +149,7 @@ func (r *restorer) adoptObjects(ctx context.Context, rebuild *store.Rebuild, own
 	if err := r.addTimeline(rebuild, owner); err != nil {
 		return err
 	}
-	lineage, err := ship.ReadLineage(rebuild.State)
+	lineage, err := backup.ReadLineage(rebuild.State)
 	if err != nil {
 		return err
 	}
@@ -200,9 +200,9 @@ func (r *restorer) countUnreadable(ctx context.Context, objects []state.ObjectIn
 
 func (r *restorer) addTimeline(rebuild *store.Rebuild, owner *timeline.Owner) error {
 	rec := state.NewRecord(rebuild.State.LastTimestamp)
-	t := ship.NewTimeline{ID: r.objects.Timeline, Owner: owner.ID, Adopts: r.TakeOver}
+	t := backup.NewTimeline{ID: r.objects.Timeline, Owner: owner.ID, Adopts: r.TakeOver}
 	t.Origin, t.Since = owner.Origin, owner.Origin.LSN+1
-	if err := ship.AddTimeline(rebuild.State, rec, t); err != nil {
+	if err := backup.AddTimeline(rebuild.State, rec, t); err != nil {
 		return err
 	}
 	return rebuild.Add(rec)

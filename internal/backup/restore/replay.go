@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/backup/timeline"
 	"queend/internal/disk/datadir"
 	"queend/internal/state"
@@ -55,7 +55,7 @@ func (r *restorer) replay(ctx context.Context, rebuild *store.Rebuild, route *ro
 // leave adds the records with which the restored state leaves its source. The first one says where (OS35).
 func (r *restorer) leave(ctx context.Context, rebuild *store.Rebuild, route *route, at timeline.Origin) error {
 	rec := state.NewRecord(rebuild.State.LastTimestamp)
-	if err := ship.Leave(rebuild.State, rec, at); err != nil {
+	if err := backup.Leave(rebuild.State, rec, at); err != nil {
 		return err
 	}
 	if !r.Resume {

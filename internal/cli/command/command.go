@@ -1,5 +1,6 @@
 // Package command defines a command of queend on top of github.com/urfave/cli. Normalize keeps the
-// flag syntax that scripts depend on where that library differs.
+// flag syntax that scripts depend on where that library differs. [Console] has the standard streams, with
+// escaping, tables, colours, progress and JSON input.
 package command
 
 import (
@@ -13,7 +14,6 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -22,13 +22,13 @@ import (
 // The whole tree is built on every start, so a definition must do no real work.
 type Command struct {
 	Spec *cli.Command
-	*console.Console
+	*Console
 	Args []string // positional arguments, set before the action runs
 }
 
 // New starts the definition of a command. name is what follows "queend" on
 // the command line, and argsUsage shows its positional arguments in the help.
-func New(c *console.Console, name, argsUsage, summary, description string) *Command {
+func New(c *Console, name, argsUsage, summary, description string) *Command {
 	return &Command{Console: c, Spec: &cli.Command{
 		Name:          name[strings.LastIndex(name, " ")+1:],
 		Usage:         summary,
@@ -41,7 +41,7 @@ func New(c *console.Console, name, argsUsage, summary, description string) *Comm
 }
 
 // NewParent returns a command that only has subcommands.
-func NewParent(c *console.Console, name, summary, description string, subcommands ...*cli.Command) *cli.Command {
+func NewParent(c *Console, name, summary, description string, subcommands ...*cli.Command) *cli.Command {
 	parent := New(c, name, "", summary, description)
 	var names []string
 	for _, sub := range subcommands {
@@ -135,7 +135,7 @@ func (cmd *Command) prefix() string { return strings.Join(cmd.Spec.Path()[:2], "
 
 // Explain is Note for a text that belongs to the result, and so fits the terminal like that.
 func (cmd *Command) Explain(format string, args ...any) {
-	fmt.Fprintln(cmd.Stderr, console.Paragraph(cmd.ErrWidth, "", cmd.prefix()+": "+fmt.Sprintf(format, args...)))
+	fmt.Fprintln(cmd.Stderr, Paragraph(cmd.ErrWidth, "", cmd.prefix()+": "+fmt.Sprintf(format, args...)))
 }
 
 // Suggest is Explain for a text that ends in a command line for the user to paste.
@@ -182,7 +182,7 @@ func OneOf(name, word string, known ...string) error {
 }
 
 // PrintUsage prints how cmd is called and returns the exit code of a usage error.
-func PrintUsage(c *console.Console, cmd *cli.Command) int {
+func PrintUsage(c *Console, cmd *cli.Command) int {
 	fmt.Fprintf(c.Stderr, "usage: %s; -help says more\n", cmd.UsageText)
 	return exit.Usage
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
 	"queend/internal/state"
 )
 
@@ -17,7 +16,7 @@ const CompletionRequest = "--generate-shell-completion"
 // Complete returns a function that prints the completion candidates of a command:
 // its flags, or else its subcommands and the given words. The library's default
 // offers only --flag, which does not match a word that starts with one dash.
-func Complete(c *console.Console, words ...string) cli.ShellCompleteFunc {
+func Complete(c *Console, words ...string) cli.ShellCompleteFunc {
 	return func(_ context.Context, cmd *cli.Command) {
 		typed := c.Words[max(len(c.Words)-2, 0)]
 		if len(c.Words) > 1 && strings.HasPrefix(typed, "-") {
@@ -73,20 +72,20 @@ func flagValues(cmd *cli.Command, flag string) []string {
 }
 
 // PrintCommands prints the subcommands of cmd as completion candidates.
-func PrintCommands(c *console.Console, cmd *cli.Command) {
+func PrintCommands(c *Console, cmd *cli.Command) {
 	for _, sub := range cmd.VisibleCommands() {
 		c.Printf("%s:%s\n", sub.Name, sub.Usage)
 	}
 }
 
 // OptionHelp lists the options that have an effect.
-var OptionHelp = func() (list console.Columns) {
+var OptionHelp = func() (list Columns) {
 	for _, o := range state.OptionsIn(state.Sections...) {
 		help := o.Help
 		if o.Unit == state.UnitSeconds || o.Unit == state.UnitMilliseconds {
 			help = "In " + o.Unit + ". " + help
 		}
-		list = append(list, console.Columns{{o.Name, help}}...)
+		list = append(list, Columns{{o.Name, help}}...)
 	}
 	return list
 }()

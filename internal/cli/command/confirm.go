@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -21,7 +20,7 @@ func (cmd *Command) Confirm(yes bool, plan string) int {
 		cmd.Note("nothing was changed; add -yes to do it")
 		return exit.Usage
 	}
-	fmt.Fprintf(cmd.Stderr, "This would %s.\nContinue? [y/N] ", console.Escape(plan))
+	fmt.Fprintf(cmd.Stderr, "This would %s.\nContinue? [y/N] ", Escape(plan))
 	answer, err := bufio.NewReader(cmd.Stdin).ReadString('\n')
 	if errors.Is(err, io.EOF) {
 		answer = ""

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"queend/internal/cli/console"
 	"queend/internal/queue/consume"
 )
 
@@ -108,7 +107,7 @@ func (cmd *Command) DueFlags() *DueTime {
 		}
 		// A mistyped year or zone would otherwise deliver the message at once.
 		if d.At = time.UnixMicro(micros); time.Until(d.At) < 0 {
-			return fmt.Errorf("%s has passed", console.FormatTime(d.At))
+			return fmt.Errorf("%s has passed", FormatTime(d.At))
 		}
 		return nil
 	})

@@ -3,8 +3,6 @@ package command
 import (
 	"testing"
 	"time"
-
-	"queend/internal/cli/console"
 )
 
 func TestTimesMayBeRelative(t *testing.T) {
@@ -15,7 +13,7 @@ func TestTimesMayBeRelative(t *testing.T) {
 		"2d": "2026-03-08T12:00:00Z", "1.5d": "2026-03-09T00:00:00Z", "1d12h30m": "2026-03-08T23:30:00Z",
 		"2026-01-31": "2026-01-31T00:00:00Z", "2026-01-31T11:30:00+02:00": "2026-01-31T09:30:00Z", "1769851800": "2026-01-31T09:30:00Z",
 	} {
-		if got, err := ParseTime(text, now); err != nil || console.FormatTime(got) != want {
+		if got, err := ParseTime(text, now); err != nil || FormatTime(got) != want {
 			t.Errorf("%s: %v, %v", text, got, err)
 		}
 	}

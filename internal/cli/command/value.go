@@ -9,8 +9,6 @@ import (
 	"os"
 	"strings"
 	"unicode/utf8"
-
-	"queend/internal/cli/console"
 )
 
 // ValueHelp explains an argument that ValueFlag reads.
@@ -29,7 +27,7 @@ func (cmd *Command) ValueFlag(name string) func(arg string) (json.RawMessage, er
 			return json.Marshal(arg)
 		}
 		value, err := OneValue(cmd.Console, arg)
-		if errors.Is(err, console.ErrNotJSON) && arg != "-" && arg[0] != '@' {
+		if errors.Is(err, ErrNotJSON) && arg != "-" && arg[0] != '@' {
 			err = fmt.Errorf("%w; -text stores text as a JSON string", err)
 		}
 		return value, err
@@ -37,7 +35,7 @@ func (cmd *Command) ValueFlag(name string) func(arg string) (json.RawMessage, er
 }
 
 // OneValue returns the one JSON value in arg, in the file of @FILE, or for "-" in the standard input.
-func OneValue(c *console.Console, arg string) (only json.RawMessage, err error) {
+func OneValue(c *Console, arg string) (only json.RawMessage, err error) {
 	var in io.Reader = strings.NewReader(arg)
 	if path, isFile := strings.CutPrefix(arg, "@"); isFile {
 		data, err := os.ReadFile(path)
@@ -48,7 +46,7 @@ func OneValue(c *console.Console, arg string) (only json.RawMessage, err error) 
 	} else if arg == "-" {
 		in = c.Stdin
 	}
-	for value, err := range console.JSONValues(in) {
+	for value, err := range JSONValues(in) {
 		if err != nil {
 			return nil, err
 		}

@@ -5,8 +5,8 @@ package exit
 import (
 	"errors"
 
+	"queend/internal/backup"
 	"queend/internal/backup/restore"
-	"queend/internal/backup/ship"
 	"queend/internal/backup/timeline"
 	"queend/internal/broker"
 	"queend/internal/cluster"
@@ -56,7 +56,7 @@ func CodeOf(err error) int {
 		return Damaged
 	case errors.Is(err, datadir.ErrLocked):
 		return Locked
-	case errors.Is(err, encryption.ErrEncryptionKey), errors.Is(err, ship.ErrWrongBucket),
+	case errors.Is(err, encryption.ErrEncryptionKey), errors.Is(err, backup.ErrWrongBucket),
 		errors.Is(err, log.ErrWriter), errors.Is(err, cluster.ErrSetup), errors.Is(err, restore.ErrAmbiguous),
 		errors.Is(err, restore.ErrHasBackup), errors.Is(err, broker.ErrLostSetting):
 		return Usage

@@ -8,7 +8,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/cluster"
 	"queend/internal/config"
@@ -34,7 +33,7 @@ type memberSetup struct {
 	json            bool
 }
 
-func newMemberSetup(c *console.Console, name, summary, description string) *memberSetup {
+func newMemberSetup(c *command.Console, name, summary, description string) *memberSetup {
 	s := &memberSetup{Command: command.New(c, name, "", summary, description)}
 	s.StringFlag(&s.data, "data", "the data directory `DIR`, as for serve")
 	s.BoolFlag(&s.json, "json", "print JSON")
@@ -85,7 +84,7 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 		if !id.Cluster.IsZero() {
 			fields["clusterId"] = id.Cluster.String()
 		}
-		console.PrintJSON(s.Stdout, fields)
+		command.PrintJSON(s.Stdout, fields)
 		return
 	}
 	verb := "is now"
@@ -93,8 +92,8 @@ func (s *memberSetup) report(dir string, id cluster.Identity, created bool, what
 		verb = "was already"
 	}
 	s.Printf("%s %s member %d at %s, %s\n",
-		console.Escape(dir), verb, id.Member, console.Escape(id.Address), console.Escape(what))
-	s.Note("start it with: QUEEN_RAFT_TOKEN=SECRET queend -data %s", console.ShellQuote(dir))
+		command.Escape(dir), verb, id.Member, command.Escape(id.Address), command.Escape(what))
+	s.Note("start it with: QUEEN_RAFT_TOKEN=SECRET queend -data %s", command.ShellQuote(dir))
 }
 
 // noteCopy says what space a new member needs. Only the leader knows the number.
@@ -111,12 +110,12 @@ func (s *memberSetup) found(cfg *config.Config) (id cluster.Identity, created bo
 		if err := s.CheckSpace(dir, need); err != nil {
 			return id, false, err
 		}
-		s.Note("converting %s", console.SpaceText(dir, need))
+		s.Note("converting %s", command.SpaceText(dir, need))
 	}
 	return server.InitMember(cfg, s.advertise, s.Stderr)
 }
 
-func ClusterInitCommand(c *console.Console) *cli.Command {
+func ClusterInitCommand(c *command.Console) *cli.Command {
 	s := newMemberSetup(c, "cluster init", "prepare the first member of a new cluster", clusterInitDescription)
 	s.SpaceFlag()
 	s.StringFlag(&s.advertise, "advertise", advertiseUsage)
@@ -132,13 +131,13 @@ func ClusterInitCommand(c *console.Console) *cli.Command {
 		s.report(cfg.Broker.Dir, id, created, "of cluster "+id.Cluster.String())
 		if !s.json {
 			s.Note("SECRET is the same for all members; openssl rand -hex 32 makes one")
-			s.Note("add two more members with: queend cluster join -data DIR -advertise HOST:PORT -peer %s", console.ShellQuote(id.Address))
+			s.Note("add two more members with: queend cluster join -data DIR -advertise HOST:PORT -peer %s", command.ShellQuote(id.Address))
 		}
 		return exit.OK
 	})
 }
 
-func ClusterJoinCommand(c *console.Console) *cli.Command {
+func ClusterJoinCommand(c *command.Console) *cli.Command {
 	s := newMemberSetup(c, "cluster join", "prepare a further member of a cluster", clusterJoinDescription)
 	var peer string
 	s.StringFlag(&s.advertise, "advertise", advertiseUsage)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/cluster"
@@ -28,7 +28,7 @@ The first of -members founds the cluster, but only if all others run and say tha
 they have never been in one. Until it knows, it waits. It asks for /health on
 their hosts, so all must have the same PORT, and all or none must use TLS.`
 
-func ClusterPrepareCommand(c *console.Console) *cli.Command {
+func ClusterPrepareCommand(c *command.Console) *cli.Command {
 	s := newMemberSetup(c, "cluster prepare", "found or join a cluster as needed, in a start script", clusterPrepareDescription)
 	var list string
 	s.StringFlag(&s.advertise, "advertise", advertiseUsage)
@@ -45,10 +45,10 @@ func ClusterPrepareCommand(c *console.Console) *cli.Command {
 		case err != nil:
 			return s.failed(err)
 		case is && s.json:
-			console.PrintJSON(c.Stdout, map[string]any{"data": dir, "created": false})
+			command.PrintJSON(c.Stdout, map[string]any{"data": dir, "created": false})
 			return exit.OK
 		case is:
-			c.Printf("%s is already a member's directory\n", console.Escape(dir))
+			c.Printf("%s is already a member's directory\n", command.Escape(dir))
 			return exit.OK
 		}
 		if peer == s.advertise {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/cli/remote"
 	"queend/internal/cluster"
@@ -33,7 +33,7 @@ members had are lost. Run it with the environment of the broker.
 It first prints how far the log reaches. Of several survivors, choose the one with
 the highest term, and of those the one with the highest index.` + remote.ConfirmHelp
 
-func ClusterReplaceCommand(c *console.Console) *cli.Command {
+func ClusterReplaceCommand(c *command.Console) *cli.Command {
 	s := newMemberSetup(c, "cluster replace", "prepare a member that replaces a lost or damaged one", clusterReplaceDescription)
 	var r cluster.Replacement
 	var yes bool
@@ -89,7 +89,7 @@ func ClusterReplaceCommand(c *console.Console) *cli.Command {
 func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bool) int {
 	plan := "move the files of a healthy member aside and copy all data again (a member that has only been away catches up by itself)"
 	if space.Need > 0 {
-		s.Note("the new copy in %s", console.SpaceText(dir, space.Need))
+		s.Note("the new copy in %s", command.SpaceText(dir, space.Need))
 		s.Note("that estimate comes from the old files: the copy may be smaller, or larger if the data has grown since")
 	}
 	if space.Need > space.Room {
@@ -105,7 +105,7 @@ func (s *memberSetup) confirmReplace(dir string, space cluster.CopySpace, yes bo
 	return s.Confirm(!healthy, plan)
 }
 
-func ClusterRecoverCommand(c *console.Console) *cli.Command {
+func ClusterRecoverCommand(c *command.Console) *cli.Command {
 	s := newMemberSetup(c, "cluster recover", "found a new cluster on one survivor, by force",
 		clusterRecoverDescription)
 	var yes bool
@@ -129,20 +129,20 @@ func ClusterRecoverCommand(c *console.Console) *cli.Command {
 			return s.failed(err)
 		}
 		s.report(cfg.Broker.Dir, id, true, "the only voter of the new cluster "+id.Cluster.String())
-		s.Note("it serves once two more have joined with: queend cluster replace -data DIR -peer %s", console.ShellQuote(id.Address))
+		s.Note("it serves once two more have joined with: queend cluster replace -data DIR -peer %s", command.ShellQuote(id.Address))
 		return exit.OK
 	})
 }
 
 func (s *memberSetup) printSurvivor(survivor *cluster.Survivor) {
 	if s.json {
-		console.PrintJSON(s.Stdout, map[string]any{
+		command.PrintJSON(s.Stdout, map[string]any{
 			"nodeId": survivor.Member, "raftAddr": survivor.Address, "clusterId": survivor.Cluster.String(), "others": append([]string{}, survivor.Others...),
 			"lastLogTerm": survivor.LastTerm, "lastLogIndex": survivor.LastIndex, "uncommitted": survivor.Uncommitted, "lsn": survivor.LSN,
 		})
 	} else {
 		s.Printf("member %d at %s, of cluster %s\n",
-			survivor.Member, console.Escape(survivor.Address), survivor.Cluster)
+			survivor.Member, command.Escape(survivor.Address), survivor.Cluster)
 		s.Printf("its log ends at term %d, index %d, record %d\n", survivor.LastTerm, survivor.LastIndex, survivor.LSN)
 		s.Printf("entries that it does not know to be committed, and would keep: %d\n", survivor.Uncommitted)
 	}

@@ -10,11 +10,10 @@ import (
 
 	"queend/internal/backup/fsck"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-func DumpCommand(c *console.Console) *cli.Command {
+func DumpCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "dump", "FILE", "print one file of a data directory",
 		`Prints the contents of a log file, checkpoint, segment file, the marker of a
 closed log, FORMAT, or a file in quarantine. It also reads the Raft
@@ -63,7 +62,7 @@ func writeItem(w *bytes.Buffer, i fsck.Item, asJSON bool) {
 func writeValue(w *bytes.Buffer, value any, asJSON bool) {
 	switch v := value.(type) {
 	case string:
-		quoted, _ := console.JSONLine(v) //nolint:errcheck // every string can be encoded
+		quoted, _ := command.JSONLine(v) //nolint:errcheck // every string can be encoded
 		w.WriteString(quoted)
 	case fsck.Field:
 		if asJSON {

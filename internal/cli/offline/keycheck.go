@@ -9,14 +9,12 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/backup/fsck"
-	"queend/internal/backup/keycheck"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 )
 
-func KeyCheckCommand(c *console.Console) *cli.Command {
+func KeyCheckCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "key check", "DIR", "show which encryption keys a data directory needs",
 		`Decrypts everything that the data directory of a stopped broker retains, including
 its offloaded messages, and says for each key of QUEEN_ENCRYPTION_KEY whether it
@@ -39,11 +37,11 @@ and reads no backup. Exits with 1 if something cannot be read or decrypted.`)
 		if err != nil {
 			return c.Fail("key", err)
 		}
-		noKey := keycheck.Tally{
+		noKey := fsck.Tally{
 			Count: r.Missing.Count + r.Doubtful.Count, First: cmp.Or(r.Missing.First, r.Doubtful.First),
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, map[string]any{"keys": r.ByKey, "undecryptable": noKey, "unread": r.Unread})
+			command.PrintJSON(c.Stdout, map[string]any{"keys": r.ByKey, "undecryptable": noKey, "unread": r.Unread})
 		} else {
 			printKeys(c, &r, noKey)
 		}
@@ -66,9 +64,9 @@ func checkDistinct(current []byte, old [][]byte) error {
 	return nil
 }
 
-func printKeys(c *console.Console, r *keycheck.Report, noKey keycheck.Tally) {
-	values := func(t keycheck.Tally) string {
-		return console.Count(int(t.Count), "value") + ", the first in " + console.Escape(t.First)
+func printKeys(c *command.Console, r *fsck.KeyReport, noKey fsck.Tally) {
+	values := func(t fsck.Tally) string {
+		return command.Count(int(t.Count), "value") + ", the first in " + command.Escape(t.First)
 	}
 	for i, needs := range r.ByKey {
 		switch {
@@ -87,7 +85,7 @@ func printKeys(c *console.Console, r *keycheck.Report, noKey keycheck.Tally) {
 	}
 	if r.Unread.Count > 0 {
 		c.Printf("not read: %s; the first: %s\n",
-			console.Count(int(r.Unread.Count), "file"), console.Escape(r.Unread.First))
+			command.Count(int(r.Unread.Count), "file"), command.Escape(r.Unread.First))
 	}
 	c.Printf("not read: backups, which need the keys of their time\n")
 }

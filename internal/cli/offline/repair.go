@@ -9,11 +9,10 @@ import (
 
 	"queend/internal/backup/fsck"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-func RepairCommand(c *console.Console) *cli.Command {
+func RepairCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "repair", "DIR", "plan the repair of a damaged data directory; -write applies it",
 		`Shows how a damaged data directory can be made to start again, and which data
 that loses. With -write it makes the changes and moves everything it removes to
@@ -35,7 +34,7 @@ It refuses the directory of a cluster's member: use queend cluster replace.`)
 			return c.Fail("repair", err)
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout,
+			command.PrintJSON(c.Stdout,
 				map[string]any{"steps": r.Steps, "losses": r.Losses, "bytes": r.Bytes, "done": write})
 		} else {
 			printRepair(c.Stdout, r, write)
@@ -56,7 +55,7 @@ func printRepair(w io.Writer, r *fsck.Repair, done bool) {
 		return
 	}
 	for _, text := range r.Losses {
-		fmt.Fprintf(w, "lost: %s\n", console.Escape(text))
+		fmt.Fprintf(w, "lost: %s\n", command.Escape(text))
 	}
 	if len(r.Losses) == 0 {
 		fmt.Fprintln(w, "lost: nothing")
@@ -66,7 +65,7 @@ func printRepair(w io.Writer, r *fsck.Repair, done bool) {
 		verb = "done"
 	}
 	for _, text := range r.Steps {
-		fmt.Fprintf(w, "%s: %s\n", verb, console.Escape(text))
+		fmt.Fprintf(w, "%s: %s\n", verb, command.Escape(text))
 	}
 	if !done {
 		fmt.Fprintln(w, "nothing was changed; add -write to do it, on a copy first if you can")

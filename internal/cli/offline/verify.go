@@ -11,7 +11,6 @@ import (
 
 	"queend/internal/backup/fsck"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 	"queend/internal/disk/objstore"
@@ -33,7 +32,7 @@ func newDamageJSON(d fsck.Damage) DamageJSON {
 	return p
 }
 
-func VerifyCommand(c *console.Console) *cli.Command {
+func VerifyCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "verify", "DIR", "check a data directory for damage",
 		`Reads every file of a data directory and reports all damage. Changes nothing.
 The directory may be that of a single node or of a cluster's member.
@@ -60,7 +59,7 @@ A lost object is damage, and a bucket that cannot be read gives exit code 1.`)
 				damages++
 			}
 			if asJSON {
-				console.PrintJSON(c.Stdout, newDamageJSON(d))
+				command.PrintJSON(c.Stdout, newDamageJSON(d))
 			} else {
 				PrintDamage(c.Stdout, d)
 			}
@@ -91,7 +90,7 @@ func PrintDamage(w io.Writer, d fsck.Damage) {
 	if d.Moot {
 		kind = "note"
 	}
-	d.File, d.Text = console.Escape(d.File), console.Escape(d.Text)
+	d.File, d.Text = command.Escape(d.File), command.Escape(d.Text)
 	switch {
 	case d.File == "":
 		fmt.Fprintf(w, "%s: %s\n", kind, d.Text)
@@ -104,22 +103,22 @@ func PrintDamage(w io.Writer, d fsck.Damage) {
 
 func printObjects(w io.Writer, n fsck.Objects) {
 	if n.Unread > 0 {
-		fmt.Fprintf(w, "not read: %s with offloaded messages in the bucket; -cold reads them if the log is whole\n", console.Count(n.Unread, "object"))
+		fmt.Fprintf(w, "not read: %s with offloaded messages in the bucket; -cold reads them if the log is whole\n", command.Count(n.Unread, "object"))
 	}
 	if n.Read > 0 {
-		fmt.Fprintf(w, "read: %s with offloaded messages in the bucket, %d lost\n", console.Count(n.Read, "object"), n.Lost)
+		fmt.Fprintf(w, "read: %s with offloaded messages in the bucket, %d lost\n", command.Count(n.Read, "object"), n.Lost)
 	}
 }
 
 func printVerdict(w io.Writer, damages, moot int, advice string) {
 	if moot > 0 {
-		fmt.Fprintf(w, "%s: a start copes with that, and nothing shows a loss of answered writes\n", console.Count(moot, "note"))
+		fmt.Fprintf(w, "%s: a start copes with that, and nothing shows a loss of answered writes\n", command.Count(moot, "note"))
 	}
 	if damages == 0 {
 		fmt.Fprintln(w, "no damage")
 		return
 	}
-	fmt.Fprintf(w, "%s; %s\n", console.Count(damages, "damaged place"), advice)
+	fmt.Fprintf(w, "%s; %s\n", command.Count(damages, "damaged place"), advice)
 }
 
 // advice says what to do about damage.

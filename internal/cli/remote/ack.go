@@ -13,7 +13,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -34,7 +33,7 @@ type ackOptions struct {
 	delay             time.Duration
 }
 
-func AckCommand(c *console.Console) *cli.Command {
+func AckCommand(c *command.Console) *cli.Command {
 	a := &ackOptions{status: string(client.AckCompleted)}
 	a.Remote = New(c, "ack", "[QUEUE ID...]", "complete, fail or dead-letter messages", ackDescription)
 	a.StringFlag(&a.status, "status", "completed, failed, retry (without charging the retry budget) or dlq")
@@ -87,8 +86,8 @@ func (a *ackOptions) check() error {
 
 // fromInput reads all messages before any is acknowledged.
 func (a *ackOptions) fromInput() (acks []client.Ack, err error) {
-	for value, err := range console.SplitArrays(console.JSONValues(a.Stdin)) {
-		if errors.Is(err, console.ErrNotJSON) {
+	for value, err := range command.SplitArrays(command.JSONValues(a.Stdin)) {
+		if errors.Is(err, command.ErrNotJSON) {
 			return nil, fmt.Errorf("%w; pipe the output of pop -json into this command", err)
 		} else if err != nil {
 			return nil, err
@@ -175,7 +174,7 @@ func (a *ackOptions) report(results []client.Acked) int {
 	}
 	if !a.JSON {
 		a.Printf("%d acknowledged, %d rejected, %s\n",
-			len(results)-rejected, rejected, console.Count(deadLetters, "dead letter"))
+			len(results)-rejected, rejected, command.Count(deadLetters, "dead letter"))
 	}
 	if rejected > 0 {
 		return exit.Failure

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -46,7 +46,7 @@ type applyOptions struct {
 	prune   bool
 }
 
-func ApplyCommand(c *console.Console) *cli.Command {
+func ApplyCommand(c *command.Console) *cli.Command {
 	o := &applyOptions{Remote: New(c, "apply", "[FILE]", "make queues, groups and timers match a file",
 		applyDescription)}
 	o.BoolFlag(&o.print, "print", "print the file that describes the broker")
@@ -126,9 +126,9 @@ func (o *applyOptions) take(steps []step) int {
 		err := s.send(ctx)
 		cancel()
 		if err != nil {
-			code := o.Failed(atLine(s.Line, "cannot %s %s: %w", s.Action, console.Truncate(s.Text, 200), err))
+			code := o.Failed(atLine(s.Line, "cannot %s %s: %w", s.Action, command.Truncate(s.Text, 200), err))
 			o.Note("stopped after %d of %s; fix the cause, and another run makes the rest",
-				i, console.Count(len(steps), "change"))
+				i, command.Count(len(steps), "change"))
 			return code
 		}
 		o.Result(s, "%s %s", s.done(), s.Text)

@@ -17,7 +17,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/consume"
-	"queend/internal/queue/headerlimit"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 	"queend/internal/timer"
 )
@@ -313,10 +313,10 @@ func (t *treeReader) headers(of member) map[string]string {
 
 func checkHeaderLimits(headers map[string]string) error {
 	switch {
-	case len(headers) > headerlimit.MaxKeys:
-		return fmt.Errorf("headers have more than %d keys", headerlimit.MaxKeys)
-	case !headerlimit.Fit([]byte(jsonText(headers)), headerlimit.MaxBytes):
-		return fmt.Errorf("headers are larger than %d KiB", headerlimit.MaxBytes>>10)
+	case len(headers) > header.MaxKeys:
+		return fmt.Errorf("headers have more than %d keys", header.MaxKeys)
+	case !header.Fit([]byte(jsonText(headers)), header.MaxBytes):
+		return fmt.Errorf("headers are larger than %d KiB", header.MaxBytes>>10)
 	}
 	return nil
 }

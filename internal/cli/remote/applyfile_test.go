@@ -12,7 +12,7 @@ import (
 	"gotest.tools/v3/assert"
 	"gotest.tools/v3/assert/cmp"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 func sampleSetup(t testing.TB) string {
@@ -201,7 +201,7 @@ func FuzzSetup(f *testing.F) {
 		s, want := parsedAsJSON(t, string(data))
 		printed, err := formatSetup(s)
 		assert.NilError(t, err)
-		assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(printed, "\n", ""), console.UnsafeForTerminal))
+		assert.Assert(t, !strings.ContainsFunc(strings.ReplaceAll(printed, "\n", ""), command.UnsafeForTerminal))
 		_, got := parsedAsJSON(t, printed)
 		assert.Assert(t, sameJSON([]byte(got), []byte(want)), "%s\n%s", got, want)
 	})

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/state"
 	"queend/internal/timer/crontab"
 )
@@ -195,7 +195,7 @@ func formatSetup(s *setup) (string, error) {
 	text, err := yaml.Dump(tree, yaml.WithIndent(2), yaml.WithLineWidth(-1))
 	lines := strings.Split(string(text), "\n")
 	for i, line := range lines {
-		lines[i] = console.Escape(line) // what it escapes is between double quotes, where YAML has the same escapes
+		lines[i] = command.Escape(line) // what it escapes is between double quotes, where YAML has the same escapes
 	}
 	return strings.Join(lines, "\n"), err
 }

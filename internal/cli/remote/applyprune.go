@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // A timer that was renamed in the file would go on firing beside the new one. But applications schedule cron timers
@@ -94,7 +94,7 @@ func (p *planner) noteOmitted(queue string, keys []string, advice string) {
 		names = append(names, "...")
 	}
 	p.Note("queue %q keeps %s that the file omits: %s; %s",
-		queue, console.Count(len(keys), "cron timer"), strings.Join(names, ", "), advice)
+		queue, command.Count(len(keys), "cron timer"), strings.Join(names, ", "), advice)
 }
 
 func (p *planner) removeTimer(queue, key string, line int) {

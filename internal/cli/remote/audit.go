@@ -8,10 +8,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-var auditColumns = console.Columns{
+var auditColumns = command.Columns{
 	{"TIME", "when the change was made"},
 	{"SUBJECT", "the subject of the caller's token"},
 	{"ADDRESS", "where the request came from"},
@@ -22,7 +21,7 @@ var auditColumns = console.Columns{
 	{"DETAILS", "the parameters and results"},
 }
 
-func AuditCommand(c *console.Console) *cli.Command {
+func AuditCommand(c *command.Console) *cli.Command {
 	r := New(c, "audit", "", "list who changed what, and when",
 		"Lists the administrative changes, newest first. Exits with 6 if there are none."+command.TimeHelp+auditColumns.Help("Columns"))
 	var q client.AuditQuery
@@ -44,13 +43,13 @@ func AuditCommand(c *console.Console) *cli.Command {
 			return page.Entries, page.NextAfter, err
 		})
 		return printList(r, "matching changes", auditColumns, entries, err, func(e *client.AuditEntry) []any {
-			action := console.Cyan.Cell(e.Action)
+			action := command.Cyan.Cell(e.Action)
 			if e.Uncertain {
-				action = console.Yellow.Cell(e.Action + " (uncertain)")
+				action = command.Yellow.Cell(e.Action + " (uncertain)")
 			}
 			return []any{
-				e.Time, console.OrDash(e.Subject), console.Detail(e.Address), action, console.OrDash(e.Queue), console.OrDash(e.Group), console.OrDash(e.Partition),
-				console.Excerpt(console.Compact(e.Details)),
+				e.Time, command.OrDash(e.Subject), command.Detail(e.Address), action, command.OrDash(e.Queue), command.OrDash(e.Group), command.OrDash(e.Partition),
+				command.Excerpt(command.Compact(e.Details)),
 			}
 		})
 	})

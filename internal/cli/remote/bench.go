@@ -15,7 +15,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -27,7 +26,7 @@ and the command needs the role admin.
 Each connection waits for a response before it sends the next request, so the
 latencies are those of a saturated broker, and include the time of this client.`
 
-var benchColumns = console.Columns{
+var benchColumns = command.Columns{
 	{"PHASE", "push, or pop+ack"},
 	{"MESSAGES", "messages that the phase handled"},
 	{"MSG/S", "messages per second"},
@@ -51,7 +50,7 @@ type benchOptions struct {
 	queue string
 }
 
-func BenchCommand(c *console.Console) *cli.Command {
+func BenchCommand(c *command.Console) *cli.Command {
 	b := &benchOptions{messages: 100_000, batch: 100, size: 256, partitions: 100, connections: 4, duration: 10 * time.Second, prefix: "queend-bench-"}
 	b.Remote = New(c, "bench", "", "measure a broker with a short load", benchDescription+benchColumns.Help("Columns"))
 	b.IntFlag(&b.messages, "n", "maximum number of messages")
@@ -71,7 +70,7 @@ func (b *benchOptions) check() error {
 	err := cmp.Or(command.InRange("n", b.messages, 1, 10_000_000), command.InRange("batch", b.batch, 1, 10_000), command.InRange("size", b.size, 2, maxBenchBatchBytes),
 		command.InRange("partitions", b.partitions, 1, 1_000_000), command.InRange("connections", b.connections, 1, maxBenchConnections))
 	if err == nil && b.batch > maxBenchBatchBytes/b.size {
-		err = fmt.Errorf("-batch times -size is more than %s", console.FormatBytes(maxBenchBatchBytes))
+		err = fmt.Errorf("-batch times -size is more than %s", command.FormatBytes(maxBenchBatchBytes))
 	}
 	return err
 }
@@ -97,7 +96,7 @@ func (b *benchOptions) run() int {
 	}
 	printRows(b.Remote, benchColumns, phases, func(p *benchPhase) []any {
 		ms := func(n float64) string { return fmt.Sprintf("%.1fms", n) }
-		return []any{p.Name, p.Messages, console.Bold.Cell(fmt.Sprintf("%.0f", p.Rate)),
+		return []any{p.Name, p.Messages, command.Bold.Cell(fmt.Sprintf("%.0f", p.Rate)),
 			ms(p.P50), ms(p.P99), ms(p.Max)}
 	})
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
 var errNoBucket = errors.New("this broker has no continuous backup; QUEEN_OBJECT_URL turns it on")
 
-func BucketStatusCommand(c *console.Console) *cli.Command {
+func BucketStatusCommand(c *command.Console) *cli.Command {
 	r := New(c, "bucket status", "", "show how far the continuous backup reaches",
 		`Shows the moment up to which the bucket can restore a running broker, the newest
 base, the last gap, what is offloaded, and why uploads fail if they do. Exits
@@ -60,38 +60,38 @@ func (r *Remote) checkedBucketStatus() (client.BucketStatus, error) {
 }
 
 func (r *Remote) printBucket(s *client.BucketStatus) {
-	state := console.Green.Cell("working")
+	state := command.Green.Cell("working")
 	if s.Forked {
-		state = console.Red.Cell("stopped by a fork")
+		state = command.Red.Cell("stopped by a fork")
 	} else if s.Error != "" && !s.Finding {
-		state = console.Red.Cell("failing")
+		state = command.Red.Cell("failing")
 	}
 	t := r.NewTable(nil)
 	t.Row("bucket", s.URL)
 	t.Row("uploads", state)
-	t.Row("timeline", console.OrDash(s.Timeline))
+	t.Row("timeline", command.OrDash(s.Timeline))
 	switch {
 	case s.Finding:
-		t.Row("reaches", console.Red.Cell("in doubt: the check has found a problem"))
+		t.Row("reaches", command.Red.Cell("in doubt: the check has found a problem"))
 	case s.Reaches != "" || s.Error != "" || s.Forked:
 		t.Row("reaches", cmp.Or(s.Reaches, "unknown"))
 	case s.Checking:
 		t.Row("reaches", "checking the bucket")
 	default:
-		t.Row("reaches", console.Yellow.Cell("waiting for a base"))
+		t.Row("reaches", command.Yellow.Cell("waiting for a base"))
 	}
-	t.Row("lag", console.FormatAge(s.LagSeconds))
+	t.Row("lag", command.FormatAge(s.LagSeconds))
 	if s.BaseAt != "" {
-		t.Row("newest base", s.BaseAt+", "+console.FormatBytes(s.BaseBytes))
+		t.Row("newest base", s.BaseAt+", "+command.FormatBytes(s.BaseBytes))
 	}
 	if s.GapAt != "" {
-		t.Row("last gap", console.Yellow.Cell(s.GapAt))
+		t.Row("last gap", command.Yellow.Cell(s.GapAt))
 	}
 	if o := s.Offload; o != nil {
-		t.Row("offloaded", console.FormatBytes(o.ColdBytes))
-		t.Row("objects", fmt.Sprintf("%d (%s)", o.Objects, console.FormatBytes(o.ObjectBytes)))
-		t.Row("due", console.FormatBytes(o.EligibleBytes))
-		t.Row("lost objects", console.Highlight(console.Red, int64(o.LostObjects)))
+		t.Row("offloaded", command.FormatBytes(o.ColdBytes))
+		t.Row("objects", fmt.Sprintf("%d (%s)", o.Objects, command.FormatBytes(o.ObjectBytes)))
+		t.Row("due", command.FormatBytes(o.EligibleBytes))
+		t.Row("lost objects", command.Highlight(command.Red, int64(o.LostObjects)))
 	}
 	t.Flush()
 	if s.Error != "" {
@@ -121,11 +121,11 @@ func (r *Remote) explainOffload(o *client.OffloadStatus) {
 		r.Explain("another broker uses objects of this one; once it is gone for good, delete only the mark %s, and this note goes within an hour", key)
 	}
 	if o.KeptBytes > 0 {
-		r.Explain("%s of objects are kept only for other brokers", console.FormatBytes(o.KeptBytes))
+		r.Explain("%s of objects are kept only for other brokers", command.FormatBytes(o.KeptBytes))
 	}
 }
 
-func BucketNewTimelineCommand(c *console.Console) *cli.Command {
+func BucketNewTimelineCommand(c *command.Console) *cli.Command {
 	r := New(c, "bucket new-timeline", "", "resume uploads after a fork, on a new timeline",
 		`A broker stops its uploads when it finds that a copy of its data directory has
 written to its timeline. This command leaves that timeline to the copy, and begins

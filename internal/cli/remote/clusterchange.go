@@ -11,7 +11,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // clusterPoll is how often a command asks whether the cluster has reached what it waits for.
@@ -38,7 +38,7 @@ func hasCode(err error, codes ...string) bool {
 	return ok && slices.Contains(codes, refusal.Code)
 }
 
-func ClusterAddCommand(c *console.Console) *cli.Command {
+func ClusterAddCommand(c *command.Console) *cli.Command {
 	r := New(c, "cluster add", "ID ADDRESS", "add a member and make it a voter",
 		`Adds the member that queend cluster join has prepared, waits until it has copied
 the data, and makes it a voter. It gives up if that member cannot be reached for
@@ -59,7 +59,7 @@ a voter is down and its vote would raise the majority.`)
 			return r.Failed(err)
 		}
 		return r.Result(result, "member %d is a voter; the cluster has %s",
-			id, console.Count(len(result.Voters), "voter"))
+			id, command.Count(len(result.Voters), "voter"))
 	})
 }
 
@@ -77,13 +77,13 @@ func (r *Remote) promoteWhenCaughtUp(id uint64) (client.Membership, error) {
 		}
 		if m := findMember(&view, id); m.Reachable {
 			heard = time.Now()
-			progress.Update("member %d is %d entries behind, and has %s of a snapshot", id, m.Lag, console.FormatBytes(m.SnapshotBytes))
+			progress.Update("member %d is %d entries behind, and has %s of a snapshot", id, m.Lag, command.FormatBytes(m.SnapshotBytes))
 		}
 	}
 	return client.Membership{}, fmt.Errorf("member %d cannot be reached and stays a learner: start it, or run queend cluster remove %[1]d", id)
 }
 
-func ClusterRemoveCommand(c *console.Console) *cli.Command {
+func ClusterRemoveCommand(c *command.Console) *cli.Command {
 	r := New(c, "cluster remove", "ID", "remove a member for good",
 		`Removes a member. It stops, and its directory never starts again. A leader hands
 over first. The change is refused if the voters that can be reached would be no
@@ -125,12 +125,12 @@ before it has answered.`+ConfirmHelp)
 
 func describeVoters(n int) string {
 	if n < 3 {
-		return console.Count(n, "voter") + "; with fewer than three, the cluster stops when one fails"
+		return command.Count(n, "voter") + "; with fewer than three, the cluster stops when one fails"
 	}
-	return console.Count(n, "voter")
+	return command.Count(n, "voter")
 }
 
-func ClusterTransferCommand(c *console.Console) *cli.Command {
+func ClusterTransferCommand(c *command.Console) *cli.Command {
 	r := New(c, "cluster transfer", "[ID]", "pass the lead to another member",
 		`Makes the voter ID the leader, or without ID the one that can serve soonest. It
 ends when the new leader serves. Requests wait meanwhile.`)
@@ -168,12 +168,12 @@ func (r *Remote) awaitLeader(wanted, after uint64) (client.Cluster, error) {
 			return view, err
 		}
 		if time.Since(began) > r.timeout {
-			return view, fmt.Errorf("the old leader has stepped down, but no new one serves yet: %s", console.OrDash(view.Reason))
+			return view, fmt.Errorf("the old leader has stepped down, but no new one serves yet: %s", command.OrDash(view.Reason))
 		}
 	}
 }
 
-func ClusterUpgradeCommand(c *console.Console) *cli.Command {
+func ClusterUpgradeCommand(c *command.Console) *cli.Command {
 	r := New(c, "cluster upgrade", "", "raise the cluster version after an upgrade",
 		`Raises the cluster version to the highest that the leader's program knows. It is
 refused while a member is unreachable or runs an older program. Afterwards an

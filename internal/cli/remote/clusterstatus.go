@@ -8,11 +8,11 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
-var memberColumns = console.Columns{
+var memberColumns = command.Columns{
 	{"MEMBER", "the id of the member"},
 	{"ADDRESS", "where the other members reach it"},
 	{"ROLE", "leader, follower, or learner while it has no vote"},
@@ -23,7 +23,7 @@ var memberColumns = console.Columns{
 	{"NOTE", "which member was asked, damage, a differing digest, a full disk, or a snapshot"},
 }
 
-func ClusterStatusCommand(c *console.Console) *cli.Command {
+func ClusterStatusCommand(c *command.Console) *cli.Command {
 	r := New(c, "cluster status", "", "show the members of a cluster",
 		`Shows the cluster as the member at -url sees it, and names the problems of members
 and the settings that differ between them. Exits with 1 if that member is not
@@ -46,16 +46,16 @@ ready, as when a write through it could not commit.`+memberColumns.Help("Columns
 	})
 }
 
-func printCluster(c *console.Console, view *client.Cluster) {
+func printCluster(c *command.Console, view *client.Cluster) {
 	if view.SingleNode {
 		c.Printf("a single node, not a member of a cluster\n")
 		return
 	}
-	summary := fmt.Sprintf("version %d, term %d, %s, %s", view.Version, view.Term, console.Count(view.Voters, "voter"), describeSpare(view.Spare))
+	summary := fmt.Sprintf("version %d, term %d, %s, %s", view.Version, view.Term, command.Count(view.Voters, "voter"), describeSpare(view.Spare))
 	if view.Voters == 0 {
 		summary = "of which this member knows no other yet: ask another"
 	}
-	c.Printf("%s\n", console.Paragraph(c.Width, "", fmt.Sprintf("cluster %s, %s", console.OrDash(view.ID), summary)))
+	c.Printf("%s\n", command.Paragraph(c.Width, "", fmt.Sprintf("cluster %s, %s", command.OrDash(view.ID), summary)))
 	t := c.NewTable(memberColumns)
 	for _, m := range view.Members {
 		role := "follower"
@@ -66,26 +66,26 @@ func printCluster(c *console.Console, view *client.Cluster) {
 		}
 		id := strconv.FormatUint(m.ID, 10)
 		if !m.Reachable { // its last report says nothing about the present
-			t.Row(id, m.Address, role, console.Red.Cell("no"), "-", "-", "-", "-")
+			t.Row(id, m.Address, role, command.Red.Cell("no"), "-", "-", "-", "-")
 			continue
 		}
-		t.Row(id, m.Address, role, console.Green.Cell("yes"), int64(m.Lag),
-			console.Detail(fmt.Sprintf("%+dms", m.ClockOffsetMS)), console.Detail(int64(m.MaxVersion)),
+		t.Row(id, m.Address, role, command.Green.Cell("yes"), int64(m.Lag),
+			command.Detail(fmt.Sprintf("%+dms", m.ClockOffsetMS)), command.Detail(int64(m.MaxVersion)),
 			memberNote(&m, view.Self))
 	}
 	t.Flush()
 	for _, m := range view.Members {
 		if m.Problem != "" {
 			problem := fmt.Sprintf("member %d cannot be counted on: %s", m.ID, m.Problem)
-			c.Printf("%s\n", console.Paragraph(c.Width, "", problem))
+			c.Printf("%s\n", command.Paragraph(c.Width, "", problem))
 		}
 		if m.BucketError != "" {
 			problem := fmt.Sprintf("member %d cannot read the bucket: %s", m.ID, m.BucketError)
-			c.Printf("%s\n", console.Paragraph(c.Width, "", problem))
+			c.Printf("%s\n", command.Paragraph(c.Width, "", problem))
 		}
 	}
 	for _, d := range view.DifferingSettings {
-		c.Printf("%s\n", console.Paragraph(c.Width, "", describeDifference(d)))
+		c.Printf("%s\n", command.Paragraph(c.Width, "", describeDifference(d)))
 	}
 }
 
@@ -122,7 +122,7 @@ func memberNote(m *client.ClusterMember, self uint64) string {
 		notes = append(notes, "memory full")
 	}
 	if m.SnapshotBytes > 0 {
-		notes = append(notes, console.FormatBytes(m.SnapshotBytes)+" of a snapshot received")
+		notes = append(notes, command.FormatBytes(m.SnapshotBytes)+" of a snapshot received")
 	}
-	return console.OrDash(strings.Join(notes, ", "))
+	return command.OrDash(strings.Join(notes, ", "))
 }

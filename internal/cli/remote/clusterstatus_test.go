@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 func TestTheStatusOfAJoiningMemberDoesNotSayThatTheMajorityIsLost(t *testing.T) {
 	var out strings.Builder
-	printCluster(&console.Console{Stdout: &out}, &client.Cluster{Spare: -1})
+	printCluster(&command.Console{Stdout: &out}, &client.Cluster{Spare: -1})
 	if text := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(text, "knows no other yet") || strings.Contains(text, "majority") {
 		t.Error(text)
 	}
@@ -19,7 +19,7 @@ func TestTheStatusOfAJoiningMemberDoesNotSayThatTheMajorityIsLost(t *testing.T) 
 func TestTheStatusNamesAMemberThatCannotReadTheBucket(t *testing.T) {
 	var out strings.Builder
 	members := []client.ClusterMember{{ID: 7, Reachable: true, BucketError: "access denied"}}
-	printCluster(&console.Console{Stdout: &out}, &client.Cluster{Voters: 1, Members: members})
+	printCluster(&command.Console{Stdout: &out}, &client.Cluster{Voters: 1, Members: members})
 	if !strings.Contains(out.String(), "member 7 cannot read the bucket: access denied") {
 		t.Error(out.String())
 	}

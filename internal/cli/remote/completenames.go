@@ -10,7 +10,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -44,7 +43,7 @@ func (r *Remote) completeNames(argsUsage string) cli.ShellCompleteFunc {
 		for _, name := range slices.Compact(names) {
 			// The bash script expands its candidates, so a name such as $(reboot) would be
 			// run. Both scripts read a colon as the start of a description.
-			if console.IsShellWord(name) && !strings.Contains(name, ":") && name[0] != '-' {
+			if command.IsShellWord(name) && !strings.Contains(name, ":") && name[0] != '-' {
 				r.Printf("%s\n", name)
 			}
 		}

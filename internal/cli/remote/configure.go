@@ -11,7 +11,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/state"
 )
 
@@ -38,7 +37,7 @@ type configureOptions struct {
 	jobs    bool
 }
 
-func queueConfigureCommand(c *console.Console) *cli.Command {
+func queueConfigureCommand(c *command.Console) *cli.Command {
 	o := &configureOptions{Remote: New(c, "queue configure", "QUEUE [NAME=VALUE...]", "change options of a queue",
 		configureDescription+command.OptionHelp.Help("Options"))}
 	o.ListFlag(&o.reset, "reset", "give the option `NAME` its default")

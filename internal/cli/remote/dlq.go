@@ -11,7 +11,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -24,7 +23,7 @@ A replayed message reaches every group, also those that had completed it, unless
 
   queend dlq replay orders -id order-7 -payload '{"eur":12}' -only-group`
 
-var deadLetterColumns = console.Columns{
+var deadLetterColumns = command.Columns{
 	{"FAILED", "when the group gave up on the message"},
 	{"PARTITION", "the partition that it came from"},
 	{"GROUP", "the group that gave up"},
@@ -35,7 +34,7 @@ var deadLetterColumns = console.Columns{
 	{"PAYLOAD", "the first 100 characters; -json prints all"},
 }
 
-func DLQCommand(c *console.Console) *cli.Command {
+func DLQCommand(c *command.Console) *cli.Command {
 	// The parent has the flags only for its help.
 	parent := newDLQOptions(c, "dlq", "list, replay or purge dead letters")
 	parent.Spec.UsageText = "queend dlq list|replay|purge [flags] QUEUE"
@@ -55,7 +54,7 @@ func DLQCommand(c *console.Console) *cli.Command {
 	return parent.Command.Action(0, 0, func() int { return command.PrintUsage(c, parent.Spec) })
 }
 
-func newDLQOptions(c *console.Console, name, summary string) *dlqOptions {
+func newDLQOptions(c *command.Console, name, summary string) *dlqOptions {
 	l := &dlqOptions{Remote: New(c, name, "QUEUE", summary, dlqDescription+command.TimeHelp+deadLetterColumns.Help("Columns of list"))}
 	l.StringFlag(&l.filter.ConsumerGroup, "group", "select only this consumer group")
 	l.StringFlag(&l.filter.Partition, "partition", "select only this partition, or this pool of jobs")
@@ -75,7 +74,7 @@ func newDLQOptions(c *console.Console, name, summary string) *dlqOptions {
 // refuse a text that is no time.
 func absoluteTime(text string) string {
 	if t, err := command.ParseTime(text, time.Now()); err == nil {
-		return console.FormatTime(t)
+		return command.FormatTime(t)
 	}
 	return text
 }
@@ -142,9 +141,9 @@ func (l *dlqOptions) list() int {
 			if d.LastError != "" {
 				failure += ": " + d.LastError
 			}
-			t.Row(console.Detail(d.FailedAt), d.Partition, d.ConsumerGroup, console.Detail(d.RetryCount),
-				d.TransactionID, console.Optional(d.Priority), console.Excerpt(console.Red.Cell(console.Truncate(failure, 60))),
-				console.Excerpt(console.PayloadText(d.Data)))
+			t.Row(command.Detail(d.FailedAt), d.Partition, d.ConsumerGroup, command.Detail(d.RetryCount),
+				d.TransactionID, command.Optional(d.Priority), command.Excerpt(command.Red.Cell(command.Truncate(failure, 60))),
+				command.Excerpt(command.PayloadText(d.Data)))
 		}
 		at += len(page.Messages)
 		left -= len(page.Messages)

@@ -12,7 +12,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -20,14 +19,14 @@ import (
 const maxEphemeralBatch = 10_000
 
 // EphemeralCommand calls its argument NAME, because QUEUE is completed with the names of durable queues.
-func EphemeralCommand(c *console.Console) *cli.Command {
+func EphemeralCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "ephemeral", "work on queues that exist only in memory",
 		"Works on ephemeral queues, which a restart or a change of leader empties.",
 		ephemeralListCommand(c), ephemeralShowCommand(c), ephemeralConfigureCommand(c), ephemeralPushCommand(c),
 		ephemeralPopCommand(c), ephemeralResetCommand(c), ephemeralDeleteCommand(c))
 }
 
-var ephemeralColumns = console.Columns{
+var ephemeralColumns = command.Columns{
 	{"QUEUE", "its name"},
 	{"TIER", "declared, or implicit if a push or a pop has created it"},
 	{"DEPTH", "the messages that it holds"},
@@ -36,7 +35,7 @@ var ephemeralColumns = console.Columns{
 	{"DROPPED", "messages lost to its bounds, its lifetime or its retry limit"},
 }
 
-func ephemeralListCommand(c *console.Console) *cli.Command {
+func ephemeralListCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral list", "", "list the ephemeral queues",
 		"Lists the ephemeral queues by name. Exits with 6 if there are none."+ephemeralColumns.Help("Columns"))
 	return r.listAction(0, func(n int) int {
@@ -46,19 +45,19 @@ func ephemeralListCommand(c *console.Console) *cli.Command {
 			return r.EphemeralQueues(ctx, after, limit)
 		})
 		return printList(r, "ephemeral queues", ephemeralColumns, queues, err, func(q *client.EphemeralQueue) []any {
-			dropped := console.Highlight(console.Yellow, q.Drops.Bounds+q.Drops.TTL+q.Drops.Retry)
-			return []any{q.Queue, q.Tier, q.Depth, console.FormatBytes(q.Bytes), q.Groups, dropped}
+			dropped := command.Highlight(command.Yellow, q.Drops.Bounds+q.Drops.TTL+q.Drops.Retry)
+			return []any{q.Queue, q.Tier, q.Depth, command.FormatBytes(q.Bytes), q.Groups, dropped}
 		})
 	})
 }
 
-var ephemeralGroupColumns = console.Columns{
+var ephemeralGroupColumns = command.Columns{
 	{"GROUP", "its name"},
 	{"PENDING", "the messages that it has not finished"},
 	{"SKIPPED", "those that were dropped before it had read them"},
 }
 
-func ephemeralShowCommand(c *console.Console) *cli.Command {
+func ephemeralShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral show", "NAME", "show the depth, options and groups of an ephemeral queue",
 		"Shows what a queue holds, its options in force, and its first 1,000 groups. -json has\nthe partitions too."+
 			ephemeralGroupColumns.Help("Columns"))
@@ -69,13 +68,13 @@ func ephemeralShowCommand(c *console.Console) *cli.Command {
 		if err != nil {
 			return r.Failed(err)
 		}
-		r.Result(depth, "%s: %s, %s in %s", describeEphemeral(depth), depth.Tier, console.FormatBytes(depth.Bytes),
-			console.Count(depth.Pending, "pending message"))
+		r.Result(depth, "%s: %s, %s in %s", describeEphemeral(depth), depth.Tier, command.FormatBytes(depth.Bytes),
+			command.Count(depth.Pending, "pending message"))
 		r.printEphemeralOptions(depth.Options)
 		if !r.JSON && len(depth.Groups) > 0 {
 			t := r.NewTable(ephemeralGroupColumns)
 			for _, g := range depth.Groups {
-				t.Row(g.Group, g.Pending, console.Highlight(console.Yellow, g.Skipped))
+				t.Row(g.Group, g.Pending, command.Highlight(command.Yellow, g.Skipped))
 			}
 			t.Flush()
 		}
@@ -95,7 +94,7 @@ func (r *Remote) ephemeralDepth(group string) (client.EphemeralDepth, error) {
 // printEphemeralOptions prints them as flags, because a configure must repeat those that are to stay.
 func (r *Remote) printEphemeralOptions(o client.EphemeralOptions) {
 	if !r.JSON {
-		r.Printf("options in force:\n  -max-bytes %d -max-length %d -policy %s -ttl %d\n", o.MaxBytes, o.MaxLength, console.Escape(o.Policy), o.TTLSeconds)
+		r.Printf("options in force:\n  -max-bytes %d -max-length %d -policy %s -ttl %d\n", o.MaxBytes, o.MaxLength, command.Escape(o.Policy), o.TTLSeconds)
 		r.Printf("  -lease %d -retry-limit %d -window-ms %d -window-count %d\n", o.LeaseSeconds, o.RetryLimit, o.WindowBuffer.MS, o.WindowBuffer.Count)
 	}
 }
@@ -104,7 +103,7 @@ func describeEphemeral(d client.EphemeralDepth) string {
 	return fmt.Sprintf("ephemeral queue %q", d.Queue)
 }
 
-func ephemeralConfigureCommand(c *console.Console) *cli.Command {
+func ephemeralConfigureCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral configure", "NAME", "declare an ephemeral queue",
 		`Declares a queue, or replaces its declaration: an option that is not given returns to
 its default. The declaration survives a restart, and the messages do not. Prints the
@@ -141,7 +140,7 @@ options in force, in which a value above the broker's ceiling is lowered to it.`
 	})
 }
 
-func ephemeralPushCommand(c *console.Console) *cli.Command {
+func ephemeralPushCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral push", "NAME PAYLOAD...", "push to an ephemeral queue",
 		"Pushes all payloads or none, and creates the queue if necessary."+command.ValueHelp("PAYLOAD"))
 	var partition string
@@ -160,18 +159,18 @@ func ephemeralPushCommand(c *console.Console) *cli.Command {
 		if err := r.PushEphemeral(ctx, r.Arg(0), partition, payloads...); err != nil {
 			return r.Failed(err)
 		}
-		return r.Result(map[string]int{"pushed": len(payloads)}, "pushed %s", console.Count(len(payloads), "message"))
+		return r.Result(map[string]int{"pushed": len(payloads)}, "pushed %s", command.Count(len(payloads), "message"))
 	})
 }
 
-var ephemeralPopColumns = console.Columns{
+var ephemeralPopColumns = command.Columns{
 	{"ID", "by which an ack names the message"},
 	{"PARTITION", "the partition that holds it"},
 	{"ATTEMPT", "how often it has been delivered, including this time"},
 	{"PAYLOAD", "the first 100 characters; -json prints all"},
 }
 
-func ephemeralPopCommand(c *console.Console) *cli.Command {
+func ephemeralPopCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral pop", "NAME", "take messages from an ephemeral queue",
 		`Takes and prints messages. Without -ack they are leased, and come back when the lease
 expires: no command acks them later, only POST /api/v1/ephemeral/ack does. The pop
@@ -192,22 +191,22 @@ with 6 if there are no messages.`+ephemeralPopColumns.Help("Columns"))
 		defer cancel()
 		messages, err := r.PopEphemeral(ctx, p)
 		return printList(r, "messages", ephemeralPopColumns, messages, err, func(m *client.EphemeralMessage) []any {
-			return []any{console.Detail(m.ID), m.Partition, m.Attempts, console.Excerpt(console.PayloadText(m.Payload))}
+			return []any{command.Detail(m.ID), m.Partition, m.Attempts, command.Excerpt(command.PayloadText(m.Payload))}
 		})
 	})
 }
 
-func ephemeralResetCommand(c *console.Console) *cli.Command {
+func ephemeralResetCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral reset", "NAME", "drop the messages of an ephemeral queue",
 		"Drops all messages and leases. The queue keeps its groups and its declaration."+ConfirmHelp)
 	return r.destroyEphemeral("reset", func(ctx context.Context, what string) (any, string, error) {
 		dropped, err := r.ResetEphemeral(ctx, r.Arg(0))
-		text := fmt.Sprintf("dropped %s of %s", console.Count(dropped, "message"), what)
+		text := fmt.Sprintf("dropped %s of %s", command.Count(dropped, "message"), what)
 		return map[string]any{"queue": r.Arg(0), "dropped": dropped}, text, err
 	})
 }
 
-func ephemeralDeleteCommand(c *console.Console) *cli.Command {
+func ephemeralDeleteCommand(c *command.Console) *cli.Command {
 	r := New(c, "ephemeral delete", "NAME", "delete an ephemeral queue",
 		"Deletes a queue with its messages, its groups and its declaration."+ConfirmHelp)
 	return r.destroyEphemeral("delete", func(ctx context.Context, what string) (any, string, error) {
@@ -225,7 +224,7 @@ func (r *Remote) destroyEphemeral(verb string, apply func(ctx context.Context, w
 			return r.Failed(err)
 		}
 		what := describeEphemeral(depth)
-		plan := fmt.Sprintf("%s %s, which holds %s", verb, what, console.Count(depth.Pending, "message"))
+		plan := fmt.Sprintf("%s %s, which holds %s", verb, what, command.Count(depth.Pending, "message"))
 		return g.run(plan, map[string]any{"queue": depth.Queue, "pending": depth.Pending, "dryRun": true}, func() int {
 			ctx, cancel := r.Context(0)
 			defer cancel()

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -65,14 +65,14 @@ func describeErasure(req client.QueueErase, e client.Erased) string {
 	if e.Partial {
 		atLeast = "at least "
 	}
-	where := console.Count(e.Partitions, "partition") + describePrefix(req.Prefix)
+	where := command.Count(e.Partitions, "partition") + describePrefix(req.Prefix)
 	if req.Partition != "" {
 		where = describePartition(req.Partition, e.Partitions > 1)
 	}
 	return fmt.Sprintf("%s%s, %s, %s, %s and %s from %s of queue %q",
-		atLeast, console.Count(e.Messages, "message"), console.Count(e.DeadLetters, "dead letter"),
-		console.Count(e.Timers, "timer"), console.Count(e.Results, "result"),
-		console.Count(e.Traces, "trace"), where, req.Queue)
+		atLeast, command.Count(e.Messages, "message"), command.Count(e.DeadLetters, "dead letter"),
+		command.Count(e.Timers, "timer"), command.Count(e.Results, "result"),
+		command.Count(e.Traces, "trace"), where, req.Queue)
 }
 
 func describePrefix(prefix string) string {
@@ -170,7 +170,7 @@ func (r *Remote) reportErasure(req client.QueueErase, res eraseResult) int {
 		r.Printf("backups that were made before now still hold the data, until you delete them\n")
 	default:
 		r.Printf("older backups and retired objects in the bucket still hold the data until %s\n",
-			console.FormatTime(res.BucketUntil))
+			command.FormatTime(res.BucketUntil))
 		r.Printf("so do earlier timelines and backup files, until you delete them\n")
 	}
 	return code

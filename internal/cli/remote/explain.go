@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -105,7 +105,7 @@ func (r *Remote) noteStart(queue, group, mode string) {
 	if mode == "" {
 		how = "without -mode all, unless that is the broker's default,"
 	}
-	r.Note("group %q is new, and %s it skips %s; to get them, run: %s", group, how, console.Count(int(q.Totals.Total), "stored message"),
+	r.Note("group %q is new, and %s it skips %s; to get them, run: %s", group, how, command.Count(int(q.Totals.Total), "stored message"),
 		r.commandLine("group seek", []string{"-to", "beginning"}, group, queue))
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/queue/where"
 )
 
@@ -44,7 +44,7 @@ func (r *Remote) filterFlag(p *string, usage string) {
 	})
 }
 
-func groupFilterCommand(c *console.Console) *cli.Command {
+func groupFilterCommand(c *command.Console) *cli.Command {
 	r := New(c, "group filter", "GROUP QUEUE FILTER", "replace the filter of a group",
 		`Replaces the filter that a group got with its first pop. The new one applies to all
 messages that the group has not examined yet. Pops that send the old one are rejected.`+filterHelp)

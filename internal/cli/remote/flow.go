@@ -9,7 +9,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -31,7 +31,7 @@ type flowOptions struct {
 	remove           bool
 }
 
-func groupFlowCommand(c *console.Console) *cli.Command {
+func groupFlowCommand(c *command.Console) *cli.Command {
 	o := &flowOptions{Remote: New(c, "group flow", "GROUP [QUEUE]", "show or change a group's limits and fairness", flowDescription)}
 	o.StringFlag(&o.queue, "queue", "the queue, unless it follows the group")
 	o.StringFlag(&o.separator, "key-separator", "a key ends before this `TEXT`; an empty one makes each partition a key")

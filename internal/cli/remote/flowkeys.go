@@ -14,10 +14,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-var flowKeyColumns = console.Columns{
+var flowKeyColumns = command.Columns{
 	{"KEY", "the name of its partitions up to the separator"},
 	{"READY", "jobs and ordered partitions that wait for a worker or a limit"},
 	{"LEASED", "jobs and ordered partitions that a worker holds"},
@@ -27,7 +26,7 @@ var flowKeyColumns = console.Columns{
 	{"OVERRIDE", "the limits in which it differs from the policy"},
 }
 
-func groupKeysCommand(c *console.Console) *cli.Command {
+func groupKeysCommand(c *command.Console) *cli.Command {
 	r := New(c, "group keys", "GROUP QUEUE", "list the keys of a group's flow policy",
 		"Lists the keys that are active or have an override or a pause, by name. Exits with 6\nif there is none."+
 			flowKeyColumns.Help("Columns"))
@@ -59,11 +58,11 @@ func flowKeyCells(k *client.FlowKey) []any {
 		tokens = *k.Tokens
 	}
 	if k.HeldBy != "" {
-		heldBy = console.Yellow.Cell(k.HeldBy)
+		heldBy = command.Yellow.Cell(k.HeldBy)
 	}
 	return []any{
-		k.Key, k.Ready, k.Leased, console.Detail(tokens), heldBy, console.Detail(console.TimeUntil(k.Until)),
-		console.Excerpt(console.OrDash(describeOverride(k.Override))),
+		k.Key, k.Ready, k.Leased, command.Detail(tokens), heldBy, command.Detail(command.TimeUntil(k.Until)),
+		command.Excerpt(command.OrDash(describeOverride(k.Override))),
 	}
 }
 
@@ -88,7 +87,7 @@ func describeOverride(o *client.KeyOverride) string {
 	return strings.Join(parts, ", ")
 }
 
-func groupOverrideCommand(c *console.Console) *cli.Command {
+func groupOverrideCommand(c *command.Console) *cli.Command {
 	r := New(c, "group override", "GROUP QUEUE KEY", "give one key its own limits",
 		`Changes the named limits of one key, and keeps its others. The value 0 takes a limit
 from the group's flow policy again.`)

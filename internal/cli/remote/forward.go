@@ -17,7 +17,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
 const (
@@ -44,7 +43,7 @@ type forwarder struct {
 	optionsRead time.Time
 }
 
-func ForwardCommand(c *console.Console) *cli.Command {
+func ForwardCommand(c *command.Console) *cli.Command {
 	f := &forwarder{requestTimeout: 30 * time.Second, options: client.ConsumeOptions{Concurrency: 16, Worker: "forward"}}
 	f.Remote = New(c, "forward", "QUEUE", "deliver messages as HTTP requests",
 		`Posts the payload of each message to a URL, in the order of each partition, until

@@ -9,10 +9,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-func GroupCommand(c *console.Console) *cli.Command {
+func GroupCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "group", "list, show, move, pause, filter, limit or delete consumer groups",
 		"Lists the consumer groups, or works on one. The group of pops that name none is\ncalled "+client.DefaultGroup+".",
 		GroupsCommand(c, "group list"), groupShowCommand(c), groupSeekCommand(c), groupPauseCommand(c),
@@ -71,7 +70,7 @@ func (r *Remote) subscription() client.Subscription {
 	return client.Subscription{Group: r.Arg(0), Queue: r.Arg(1)}
 }
 
-func groupDeleteCommand(c *console.Console) *cli.Command {
+func groupDeleteCommand(c *command.Console) *cli.Command {
 	r := New(c, "group delete", "GROUP [QUEUE]", "delete a group's position",
 		`Deletes the position of a group on QUEUE, or on all queues, and ends its leases.
 The messages and dead letters stay. Its next pop starts it as a new group.`+ConfirmHelp)
@@ -88,7 +87,7 @@ The messages and dead letters stay. Its next pop starts it as a new group.`+Conf
 		}
 		what := fmt.Sprintf("group %q on %s", r.Arg(0), listQueues(queues))
 		report := map[string]any{"group": r.Arg(0), "queues": queues, "lag": lag, "dryRun": g.dryRun}
-		return g.run(fmt.Sprintf("delete %s, where it has not completed %s", what, console.Count(lag, "message")), report, func() int {
+		return g.run(fmt.Sprintf("delete %s, where it has not completed %s", what, command.Count(lag, "message")), report, func() int {
 			if len(r.Args) > 1 {
 				_, err = Request(r, r.Unsubscribe, r.subscription())
 			} else {
@@ -109,7 +108,7 @@ func listQueues(names []string) string {
 	case len(names) == 1:
 		return fmt.Sprintf("queue %q", names[0])
 	case len(names) > most:
-		return fmt.Sprintf("queues %s and %d more", console.QuoteEach(names[:most]), len(names)-most)
+		return fmt.Sprintf("queues %s and %d more", command.QuoteEach(names[:most]), len(names)-most)
 	}
-	return "queues " + console.QuoteEach(names)
+	return "queues " + command.QuoteEach(names)
 }

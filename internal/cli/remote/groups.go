@@ -8,11 +8,11 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
-var groupColumns = console.Columns{
+var groupColumns = command.Columns{
 	{"GROUP", "the consumer group; __QUEUE_MODE__ stands for pops that name none"},
 	{"QUEUE", "the queue that it reads"},
 	{"CURSORS", "partitions in which it has a position"},
@@ -27,7 +27,7 @@ var groupColumns = console.Columns{
 }
 
 // GroupsCommand returns the command that is called both "groups" and "group list".
-func GroupsCommand(c *console.Console, name string) *cli.Command {
+func GroupsCommand(c *command.Console, name string) *cli.Command {
 	r := New(c, name, "", "list consumer groups and their lag",
 		"Lists the consumer groups with their lag, one line per group and queue."+groupColumns.Help("Columns")+statuses.Help("Statuses"))
 	var queue, group string
@@ -73,12 +73,12 @@ func (r *Remote) printGroups(groups []client.Group) {
 	}
 	t, known := r.NewTable(cols), r.statusesOf(groups)
 	for _, g := range groups {
-		state := map[string]console.Style{"Lagging": console.Yellow, "Dead": console.Red}[g.State].Cell(g.State)
+		state := map[string]command.Style{"Lagging": command.Yellow, "Dead": command.Red}[g.State].Cell(g.State)
 		status := cmp.Or(known[client.Subscription{Queue: g.QueueName, Group: g.Name}], "-")
-		t.Row(g.Name, g.QueueName, console.Detail(g.PartitionCursors), console.Detail(g.PartitionsWithLag),
-			console.Highlight(console.Yellow, g.TotalLag), fmt.Sprintf("%.0fs", g.MaxTimeLag),
-			console.Detail(g.Consumers), console.Detail(state), console.Detail(g.SubscriptionMode),
-			statusStyles[status].Cell(status), console.Optional(console.Truncate(g.Where, 60)))
+		t.Row(g.Name, g.QueueName, command.Detail(g.PartitionCursors), command.Detail(g.PartitionsWithLag),
+			command.Highlight(command.Yellow, g.TotalLag), fmt.Sprintf("%.0fs", g.MaxTimeLag),
+			command.Detail(g.Consumers), command.Detail(state), command.Detail(g.SubscriptionMode),
+			statusStyles[status].Cell(status), command.Optional(command.Truncate(g.Where, 60)))
 	}
 	t.Flush()
 }

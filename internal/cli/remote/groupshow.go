@@ -10,11 +10,10 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-var groupPartitionColumns = console.Columns{
+var groupPartitionColumns = command.Columns{
 	{"PARTITION", "the name of the partition"},
 	{"LAG", "messages that the group has not completed"},
 	{"READY", "the jobs among them that are new or due; shown if there are any"},
@@ -31,7 +30,7 @@ var groupPartitionColumns = console.Columns{
 	{"ERROR", "the first 60 characters of the last error"},
 }
 
-var partitionStates = console.Columns{
+var partitionStates = command.Columns{
 	{"ready", "the next pop can claim it"},
 	{"leased", "a worker holds it"},
 	{"retry_delay", "it waits after a failure"},
@@ -47,7 +46,7 @@ var partitionStates = console.Columns{
 	{"idle", "the group has completed all its messages"},
 }
 
-func groupShowCommand(c *console.Console) *cli.Command {
+func groupShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "group show", "GROUP [QUEUE]", "show a group's queues, or its partitions in one",
 		"Lists the queues of a group as queend groups does, or with QUEUE the state of each\npartition for that group. Exits with 6 if no partition matches."+
 			groupPartitionColumns.Help("Columns with QUEUE")+partitionStates.Help("States"))
@@ -101,29 +100,29 @@ func (r *Remote) showGroupQueues() int {
 }
 
 func groupPartitionCells(p *client.GroupPartition) []any {
-	colour := map[string]console.Style{
-		"ready": console.Green, "leased": console.Cyan, "idle": console.Plain, "damaged": console.Red, "storage_unavailable": console.Red,
+	colour := map[string]command.Style{
+		"ready": command.Green, "leased": command.Cyan, "idle": command.Plain, "damaged": command.Red, "storage_unavailable": command.Red,
 	}
-	state := console.Yellow.Cell(p.State)
+	state := command.Yellow.Cell(p.State)
 	if s, known := colour[p.State]; known {
 		state = s.Cell(p.State)
 	}
 	var age, offset, id any = "-", "-", "-"
 	if p.Lag > 0 {
-		age = console.FormatAge(float64(p.OldestAgeSeconds))
+		age = command.FormatAge(float64(p.OldestAgeSeconds))
 	}
 	if p.Head != nil {
 		offset, id = p.Head.Offset, p.Head.TransactionID
 	}
-	failure := console.Red.Cell(console.Truncate(p.LastError, 60))
+	failure := command.Red.Cell(command.Truncate(p.LastError, 60))
 	if p.LastError == "" {
-		failure = console.Plain.Cell("-")
+		failure = command.Plain.Cell("-")
 	}
 	return []any{
-		p.Partition, console.Highlight(console.Yellow, p.Lag),
-		console.Optional(p.Jobs.Ready), console.Optional(p.Jobs.Running), console.Optional(p.Jobs.Delayed),
-		age, state, console.Optional(p.Priority),
-		console.Detail(console.TimeUntil(p.Until)), console.Detail(offset), console.Detail(id),
-		console.Detail(p.RetryCount), console.Detail(cmp.Or(p.Worker, p.Address, "-")), console.Excerpt(failure),
+		p.Partition, command.Highlight(command.Yellow, p.Lag),
+		command.Optional(p.Jobs.Ready), command.Optional(p.Jobs.Running), command.Optional(p.Jobs.Delayed),
+		age, state, command.Optional(p.Priority),
+		command.Detail(command.TimeUntil(p.Until)), command.Detail(offset), command.Detail(id),
+		command.Detail(p.RetryCount), command.Detail(cmp.Or(p.Worker, p.Address, "-")), command.Excerpt(failure),
 	}
 }

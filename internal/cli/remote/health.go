@@ -13,14 +13,13 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 )
 
 // HealthCommand is also the health check of the container image, which has no shell
 // and no curl.
-func HealthCommand(c *console.Console) *cli.Command {
+func HealthCommand(c *command.Console) *cli.Command {
 	cmd := command.New(c, "health", "", "check whether a broker is healthy",
 		`Requests /health. Without -url and QUEEND_URL it calls the broker that PORT,
 QUEEN_BIND_ADDR and QUEEN_TLS_CERT describe. Exits with 1 if the broker does not
@@ -56,9 +55,9 @@ stays 0 as long as its own disk is fit and a write through it could commit.`)
 			status = "degraded"
 		}
 		if asJSON {
-			console.PrintJSON(c.Stdout, reply)
+			command.PrintJSON(c.Stdout, reply)
 		} else {
-			c.Printf("%s\n", console.Escape(status))
+			c.Printf("%s\n", command.Escape(status))
 			if reason, ok := cmp.Or(reply["reason"], reply["progress"]).(string); ok {
 				cmd.Note("%s", reason)
 			}
@@ -66,7 +65,7 @@ stays 0 as long as its own disk is fit and a write through it could commit.`)
 				cmd.Note("retention and timers are held after a restore, until queend maintenance -release")
 			}
 			for _, member := range []string{"encryptionError", "failing", "damaged", "lost"} {
-				if text, err := console.JSONLine(reply[member]); err == nil && reply[member] != nil {
+				if text, err := command.JSONLine(reply[member]); err == nil && reply[member] != nil {
 					cmd.Note("%s: %s", member, text)
 				}
 			}
@@ -119,7 +118,7 @@ func memberProblems(reply map[string]any) (lines []string) {
 }
 
 // GetHealth requests /health of the broker at the URL base.
-func GetHealth(c *console.Console, caller *http.Client, base, token string) (client.Health, error) {
+func GetHealth(c *command.Console, caller *http.Client, base, token string) (client.Health, error) {
 	api, err := OpenClient(c, base, token, caller)
 	if err != nil {
 		return client.Health{}, err

@@ -10,11 +10,10 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-func JobCommand(c *console.Console) *cli.Command {
+func JobCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "job", "follow, cancel and retry jobs",
 		"Works on jobs, which are messages that are named by their queue and transaction id.",
 		jobListCommand(c), jobShowCommand(c), jobWaitCommand(c), jobCancelCommand(c), jobRetryCommand(c))
@@ -44,19 +43,19 @@ func (r *Remote) jobAction(most int, groupUsage string, run func(refs []client.J
 
 func jobName(ref client.JobRef) string { return fmt.Sprintf("job %q of queue %q", ref.ID, ref.Queue) }
 
-var jobColours = map[client.JobState]console.Style{
-	client.JobRunning: console.Cyan, client.JobRetrying: console.Yellow, client.JobCompleted: console.Green,
-	client.JobFailed: console.Red, client.JobExpired: console.Red,
+var jobColours = map[client.JobState]command.Style{
+	client.JobRunning: command.Cyan, client.JobRetrying: command.Yellow, client.JobCompleted: command.Green,
+	client.JobFailed: command.Red, client.JobExpired: command.Red,
 }
 
-func jobStateCell(job *client.Job) console.Styled {
+func jobStateCell(job *client.Job) command.Styled {
 	if job.CancelRequested {
-		return console.Yellow.Cell(job.State + ", cancel requested")
+		return command.Yellow.Cell(job.State + ", cancel requested")
 	}
 	return jobColours[job.State].Cell(job.State)
 }
 
-func jobShowCommand(c *console.Console) *cli.Command {
+func jobShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "job show", "QUEUE ID", "show the state, progress and result of a job",
 		"Shows what the broker knows of a job, with its payload. Exits with 6 if it is unknown.")
 	return r.jobAction(2, jobGroupUsage, func(refs []client.JobRef) int {
@@ -83,7 +82,7 @@ func (r *Remote) jobLookUpFailed(err error) int {
 	return r.Failed(err)
 }
 
-func printJob(c *console.Console, job *client.Job) {
+func printJob(c *command.Console, job *client.Job) {
 	t := c.NewTable(nil)
 	row := func(name, value string) {
 		if value != "" {
@@ -112,22 +111,22 @@ func printJob(c *console.Console, job *client.Job) {
 	if job.Message.TransactionID != job.ID {
 		row("replayed as", job.Message.TransactionID)
 	}
-	row("progress", console.Compact(job.Progress))
-	row("result", console.Compact(job.Result))
-	row("payload", console.Compact(job.Payload))
+	row("progress", command.Compact(job.Progress))
+	row("result", command.Compact(job.Result))
+	row("payload", command.Compact(job.Payload))
 	t.Flush()
 }
 
 // jsonExcerpt is the cell of a JSON value that may be missing.
 func jsonExcerpt(value json.RawMessage) any {
-	return console.Excerpt(console.OrDash(console.PayloadText(value)))
+	return command.Excerpt(command.OrDash(command.PayloadText(value)))
 }
 
 func jobErrorExcerpt(job *client.Job) any {
-	return console.Excerpt(console.OrDash(console.Truncate(job.Error, 100)))
+	return command.Excerpt(command.OrDash(command.Truncate(job.Error, 100)))
 }
 
-func jobCancelCommand(c *console.Console) *cli.Command {
+func jobCancelCommand(c *command.Console) *cli.Command {
 	r := New(c, "job cancel", "QUEUE ID", "cancel a job",
 		`Cancels a job, so that it does not start and is not retried. The worker of a running
 job is asked to stop, and may still complete it. Exits with 1 if the job has ended in
@@ -177,7 +176,7 @@ func (r *Remote) cancelJob(ref client.JobRef) int {
 	return r.Failed(fmt.Errorf("%s was not cancelled, because it is already %s", jobName(ref), job.State))
 }
 
-func jobRetryCommand(c *console.Console) *cli.Command {
+func jobRetryCommand(c *command.Console) *cli.Command {
 	r := New(c, "job retry", "QUEUE ID", "run a scheduled, retrying or failed job now",
 		`Makes a scheduled or retrying job due now, or replays a failed one to its group with
 a new retry budget. Exits with 1 if the job is in another state.`)

@@ -9,7 +9,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -18,12 +17,12 @@ var jobStates = []string{
 	"scheduled", "waiting", "running", "retrying", "completed", "failed", "expired", "cancelled", "skipped", "done",
 }
 
-var jobCountColumns = console.Columns{
+var jobCountColumns = command.Columns{
 	{"STATE", "a value for -state"},
 	{"JOBS", "how many are in it; with a +, there may be more"},
 }
 
-var jobColumns = console.Columns{
+var jobColumns = command.Columns{
 	{"ID", "the transaction id of the job"},
 	{"PARTITION", "the partition or pool that it was pushed to"},
 	{"STATE", "also says if a running job is asked to stop"},
@@ -35,7 +34,7 @@ var jobColumns = console.Columns{
 	{"ERROR", "its last error"},
 }
 
-func jobListCommand(c *console.Console) *cli.Command {
+func jobListCommand(c *command.Console) *cli.Command {
 	r := New(c, "job list", "QUEUE", "count the jobs in each state, or list those in one",
 		`Counts the jobs of a queue in each state. With -state it lists the jobs in that state,
 and exits with 6 if there are none.`+jobCountColumns.Help("Columns")+jobColumns.Help("Columns with -state"))
@@ -70,9 +69,9 @@ func jobCells(job *client.Job) []any {
 		attempts = job.Attempts
 	}
 	return []any{
-		job.ID, job.Partition, jobStateCell(job), console.Detail(attempts),
-		console.Detail(console.OrDash(job.CreatedAt)), console.Optional(job.NextAttemptAt),
-		console.Optional(job.Worker), jsonExcerpt(job.Progress), jobErrorExcerpt(job),
+		job.ID, job.Partition, jobStateCell(job), command.Detail(attempts),
+		command.Detail(command.OrDash(job.CreatedAt)), command.Optional(job.NextAttemptAt),
+		command.Optional(job.Worker), jsonExcerpt(job.Progress), jobErrorExcerpt(job),
 	}
 }
 

@@ -11,18 +11,18 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
-var jobWaitColumns = console.Columns{
+var jobWaitColumns = command.Columns{
 	{"ID", "the transaction id of the job"},
 	{"STATE", "how it has ended, or its state when -for ran out"},
 	{"RESULT", "the first 100 characters; -json prints all"},
 	{"ERROR", "its last error"},
 }
 
-func jobWaitCommand(c *console.Console) *cli.Command {
+func jobWaitCommand(c *command.Console) *cli.Command {
 	r := New(c, "job wait", "QUEUE ID...", "wait until jobs have ended, and show their results",
 		`Waits until all the jobs have ended. Exits with 0 only if all are completed, with 7 if
 one has ended in another way, or else with 8 if -for has run out. Exits with 6 at once

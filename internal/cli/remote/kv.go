@@ -12,28 +12,27 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-var namespaceColumns = console.Columns{
+var namespaceColumns = command.Columns{
 	{"NAMESPACE", "its name"},
 	{"KEYS", "its keys, with expired ones that are not removed yet"},
 }
 
-var rowColumns = console.Columns{
+var rowColumns = command.Columns{
 	{"KEY", "the key"},
 	{"VERSION", "rises with every write; for -expect"},
 	{"EXPIRES", "the time until the row expires"},
 	{"VALUE", "the start of the value"},
 }
 
-func KVCommand(c *console.Console) *cli.Command {
+func KVCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "kv", "read and write the key-value store", "Works on the keys of the key-value store.",
 		kvGetCommand(c), kvPutCommand(c), kvDeleteCommand(c), kvIncrCommand(c), kvListCommand(c))
 }
 
-func kvGetCommand(c *console.Console) *cli.Command {
+func kvGetCommand(c *command.Console) *cli.Command {
 	r := New(c, "kv get", "NAMESPACE KEY", "print the value of a key",
 		"Prints the value as JSON. -json adds its version and times. Exits with 6 if the\nkey does not exist.")
 	return r.Action(2, 2, func() int {
@@ -49,7 +48,7 @@ func kvGetCommand(c *console.Console) *cli.Command {
 	})
 }
 
-func kvPutCommand(c *console.Console) *cli.Command {
+func kvPutCommand(c *command.Console) *cli.Command {
 	r := New(c, "kv put", "NAMESPACE KEY VALUE", "set the value of a key",
 		"Sets the value and the expiry of a key. It needs -ttl or -forever. Exits with 1 if\nthe key does not have the version of -expect."+command.ValueHelp("VALUE"))
 	op := client.KVOp{Op: client.KVPut}
@@ -71,7 +70,7 @@ func kvPutCommand(c *console.Console) *cli.Command {
 	})
 }
 
-func kvDeleteCommand(c *console.Console) *cli.Command {
+func kvDeleteCommand(c *command.Console) *cli.Command {
 	r := New(c, "kv delete", "NAMESPACE KEY", "delete a key",
 		"Deletes a key. Exits with 1 if it does not exist, or does not have the version of\n-expect."+ConfirmHelp)
 	op := client.KVOp{Op: client.KVDelete}
@@ -85,7 +84,7 @@ func kvDeleteCommand(c *console.Console) *cli.Command {
 		if err != nil {
 			return r.Failed(err)
 		}
-		plan := fmt.Sprintf("delete %s with the value %s", r.keyName(), console.PayloadText(now.Value))
+		plan := fmt.Sprintf("delete %s with the value %s", r.keyName(), command.PayloadText(now.Value))
 		return g.run(plan, map[string]any{"key": now.Key, "value": now.Value, "version": now.Version, "dryRun": true}, func() int {
 			res, err := r.writeKey(op)
 			if err != nil {
@@ -96,7 +95,7 @@ func kvDeleteCommand(c *console.Console) *cli.Command {
 	})
 }
 
-func kvIncrCommand(c *console.Console) *cli.Command {
+func kvIncrCommand(c *command.Console) *cli.Command {
 	r := New(c, "kv incr", "NAMESPACE KEY [DELTA]", "add to the number of a key",
 		`Adds DELTA, by default 1, to the number of a key, and prints the sum. A missing key
 counts as 0. It needs -ttl or -forever, which apply only if the key is created.
@@ -121,7 +120,7 @@ Exits with 1 if the sum would be outside -min and -max, or the value is no numbe
 	})
 }
 
-func kvListCommand(c *console.Console) *cli.Command {
+func kvListCommand(c *command.Console) *cli.Command {
 	r := New(c, "kv list", "[NAMESPACE]", "list the namespaces, or the keys of one",
 		"Lists the namespaces, or the keys of one in byte order. Exits with 6 if there are\nnone."+
 			namespaceColumns.Help("Columns")+rowColumns.Help("Columns with NAMESPACE"))
@@ -137,8 +136,8 @@ func kvListCommand(c *console.Console) *cli.Command {
 		}
 		rows, err := collect(r, n, r.KeyPages(r.Arg(0), prefix))
 		return printList(r, fmt.Sprintf("matching keys in namespace %q", r.Arg(0)), rowColumns, rows, err, func(row *client.KVRow) []any {
-			return []any{row.Key, row.Version, console.TimeUntil(row.ExpiresAt),
-				console.Excerpt(console.PayloadText(row.Value))}
+			return []any{row.Key, row.Version, command.TimeUntil(row.ExpiresAt),
+				command.Excerpt(command.PayloadText(row.Value))}
 		})
 	})
 }

@@ -8,37 +8,37 @@ import (
 
 	"queend"
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
-var holderColumns = console.Columns{
+var holderColumns = command.Columns{
 	{"WORKER", "the name that its pops send as worker"},
 	{"ADDRESS", "where its pops come from"},
 	{"SUBJECT", "the subject of its token"},
 }
 
-var leaseColumns = slices.Concat(console.Columns{
+var leaseColumns = slices.Concat(command.Columns{
 	{"QUEUE", "the queue of the partition"},
 	{"GROUP", "the group that holds it"},
 	{"PARTITION", "the leased partition"},
-}, holderColumns, console.Columns{
+}, holderColumns, command.Columns{
 	{"MESSAGES", "messages under the lease"},
 	{"HELD", "how long ago they were claimed"},
 	{"LEFT", "the time until the lease expires, unless it is extended"},
 	{"LEASE", "the id, for ack -lease and release"},
 })
 
-var workerColumns = slices.Concat(console.Columns{
+var workerColumns = slices.Concat(command.Columns{
 	{"QUEUE", "the queue that it pops from"},
 	{"GROUP", "its consumer group"},
-}, holderColumns, console.Columns{
+}, holderColumns, command.Columns{
 	{"POLLED", "how long ago its last pop was"},
 	{"WAITING", "its pops that wait for messages"},
 	{"LEASES", "jobs and ordered partitions that it holds"},
 	{"EXPIRED", "its leases that ran out before their ack"},
 })
 
-func LeasesCommand(c *console.Console) *cli.Command {
+func LeasesCommand(c *command.Console) *cli.Command {
 	r := New(c, "leases", "[QUEUE]", "list who holds which partition",
 		"Lists the live leases, one line per partition. Exits with 6 if there are none."+leaseColumns.Help("Columns"))
 	page := func(q client.WorkQuery) ([]client.Lease, string, error) {
@@ -46,13 +46,13 @@ func LeasesCommand(c *console.Console) *cli.Command {
 		return page.Leases, page.NextAfter, err
 	}
 	return listWork(r, "leases", leaseColumns, page, func(l *client.Lease) []any {
-		return []any{l.Queue, l.Group, l.Partition, console.Cyan.Cell(console.OrDash(l.Worker)),
-			console.Detail(console.OrDash(l.Address)), console.Detail(console.OrDash(l.Subject)),
-			console.Detail(l.Messages), console.Detail(console.TimeSince(l.Since)), console.TimeUntil(l.Until), l.ID}
+		return []any{l.Queue, l.Group, l.Partition, command.Cyan.Cell(command.OrDash(l.Worker)),
+			command.Detail(command.OrDash(l.Address)), command.Detail(command.OrDash(l.Subject)),
+			command.Detail(l.Messages), command.Detail(command.TimeSince(l.Since)), command.TimeUntil(l.Until), l.ID}
 	})
 }
 
-func WorkersCommand(c *console.Console) *cli.Command {
+func WorkersCommand(c *command.Console) *cli.Command {
 	r := New(c, "workers", "[QUEUE]", "list the workers that poll or hold leases",
 		"Lists the workers that wait for messages, hold leases or have popped recently, one\nline per group and queue. Exits with 6 if there are none."+
 			workerColumns.Help("Columns"))
@@ -61,15 +61,15 @@ func WorkersCommand(c *console.Console) *cli.Command {
 		return page.Workers, page.NextAfter, err
 	}
 	return listWork(r, "workers", workerColumns, page, func(w *client.Worker) []any {
-		return []any{w.Queue, w.Group, console.Cyan.Cell(console.OrDash(w.Worker)),
-			console.Detail(console.OrDash(w.Address)), console.Detail(console.OrDash(w.Subject)),
-			console.TimeSince(w.LastPollAt), console.Detail(w.Waiting), w.Leases,
-			console.Highlight(console.Red, w.ExpiredLeases)}
+		return []any{w.Queue, w.Group, command.Cyan.Cell(command.OrDash(w.Worker)),
+			command.Detail(command.OrDash(w.Address)), command.Detail(command.OrDash(w.Subject)),
+			command.TimeSince(w.LastPollAt), command.Detail(w.Waiting), w.Leases,
+			command.Highlight(command.Red, w.ExpiredLeases)}
 	})
 }
 
 // listWork completes the definition of a command that lists leases or workers.
-func listWork[T any](r *Remote, things string, cols console.Columns, page func(client.WorkQuery) ([]T, string, error), cells func(*T) []any) *cli.Command {
+func listWork[T any](r *Remote, things string, cols command.Columns, page func(client.WorkQuery) ([]T, string, error), cells func(*T) []any) *cli.Command {
 	var q client.WorkQuery
 	r.StringFlag(&q.Group, "group", "list only those of this group")
 	return r.listAction(1, func(n int) int {
@@ -88,7 +88,7 @@ func listWork[T any](r *Remote, things string, cols console.Columns, page func(c
 	})
 }
 
-func ReleaseCommand(c *console.Console) *cli.Command {
+func ReleaseCommand(c *command.Console) *cli.Command {
 	r := New(c, "release", "LEASE", "end a lease, so that its messages are delivered again",
 		`Ends a lease without charging the retry budget. Its messages are delivered again at
 once, and an ack of its holder is rejected. queend leases prints the ids. Exits with
@@ -106,7 +106,7 @@ once, and an ack of its holder is rejected. queend leases prints the ids. Exits 
 		}
 		what := "1 partition or job"
 		if n > 1 {
-			what = console.Count(n, "partition") + " or jobs"
+			what = command.Count(n, "partition") + " or jobs"
 		}
 		return r.Result(map[string]any{"leaseId": r.Arg(0), "released": n}, "released %s", what)
 	})

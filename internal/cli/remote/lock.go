@@ -16,10 +16,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-var permitColumns = console.Columns{
+var permitColumns = command.Columns{
 	{"LOCK", "the name of the lock"},
 	{"SLOT", "which permit of a semaphore it is"},
 	{"OWNER", "the name that its holder gave"},
@@ -29,19 +28,19 @@ var permitColumns = console.Columns{
 }
 
 func permitCells(h *client.LockHolder) []any {
-	return []any{h.Name, h.Slot, console.Cyan.Cell(console.OrDash(h.Owner)), h.Token,
-		console.TimeSince(h.Since), console.TimeUntil(h.ExpiresAt)}
+	return []any{h.Name, h.Slot, command.Cyan.Cell(command.OrDash(h.Owner)), h.Token,
+		command.TimeSince(h.Since), command.TimeUntil(h.ExpiresAt)}
 }
 
 // maxSlots is the largest number of permits of a semaphore.
 const maxSlots = 1024
 
-func LockCommand(c *console.Console) *cli.Command {
+func LockCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "lock", "list, take and free locks", "Works on the permits of locks and semaphores.",
 		lockListCommand(c), lockShowCommand(c), lockAcquireCommand(c), lockRenewCommand(c), lockReleaseCommand(c))
 }
 
-func lockListCommand(c *console.Console) *cli.Command {
+func lockListCommand(c *command.Console) *cli.Command {
 	r := New(c, "lock list", "", "list the permits that are held",
 		"Lists the live permits of all locks. Exits with 6 if there are none."+permitColumns.Help("Columns"))
 	var prefix string
@@ -73,7 +72,7 @@ func holderOf(row client.KVRow) (h client.LockHolder, ok bool) {
 	}, err == nil && slot >= 0 && slot < maxSlots && strconv.Itoa(slot) == number
 }
 
-func lockShowCommand(c *console.Console) *cli.Command {
+func lockShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "lock show", "NAME", "show who holds a lock",
 		"Lists the live permits of one lock. Exits with 6 if it is free."+permitColumns.Help("Columns"))
 	return r.Action(1, 1, func() int {
@@ -97,7 +96,7 @@ func (r *Remote) readHolders(name string) ([]client.LockHolder, error) {
 	return holders, err
 }
 
-func lockAcquireCommand(c *console.Console) *cli.Command {
+func lockAcquireCommand(c *command.Console) *cli.Command {
 	r := New(c, "lock acquire", "NAME", "take a permit of a lock",
 		`Takes a permit for -ttl, and prints its token. It does not wait, and exits with 1 if
 no permit is free. If -owner holds one already, it prints that one, whose expiry
@@ -120,7 +119,7 @@ stays as it is.`)
 	})
 }
 
-func lockRenewCommand(c *console.Console) *cli.Command {
+func lockRenewCommand(c *command.Console) *cli.Command {
 	r := New(c, "lock renew", "NAME TOKEN", "extend a permit",
 		`Makes a permit last for -ttl from now, and prints its new token. The old token is
 then worthless. Exits with 1 if the permit has ended.`)
@@ -137,7 +136,7 @@ then worthless. Exits with 1 if the permit has ended.`)
 	})
 }
 
-func lockReleaseCommand(c *console.Console) *cli.Command {
+func lockReleaseCommand(c *command.Console) *cli.Command {
 	r := New(c, "lock release", "NAME [TOKEN]", "free a permit",
 		`Frees the permit that has TOKEN. Exits with 1 if it has ended.
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // lossesOf returns what a queue has removed before it was consumed, as far as the broker tells it.
@@ -20,14 +20,14 @@ func (r *Remote) lossesOf(queue string) []client.Loss {
 }
 
 func describeLoss(l client.Loss) string {
-	what := console.Count(l.Messages, "message") + " that no group had consumed"
+	what := command.Count(l.Messages, "message") + " that no group had consumed"
 	switch {
 	case l.Reason == "deadLetterRetentionSeconds":
-		what = console.Count(l.Messages, "dead letter")
+		what = command.Count(l.Messages, "dead letter")
 	case l.Group != "":
-		what = fmt.Sprintf("%s that group %q had not consumed", console.Count(l.Messages, "message"), l.Group)
+		what = fmt.Sprintf("%s that group %q had not consumed", command.Count(l.Messages, "message"), l.Group)
 	}
-	return fmt.Sprintf("%s removed %s, most recently %s ago", l.Reason, what, console.TimeSince(l.LastAt))
+	return fmt.Sprintf("%s removed %s, most recently %s ago", l.Reason, what, command.TimeSince(l.LastAt))
 }
 
 // lossFindings explains the losses of a queue without groups, for which the broker has no diagnosis.
@@ -61,6 +61,6 @@ func (r *Remote) noteLosses(queues []client.QueueBacklog) {
 	}
 	if len(names) > 0 {
 		r.Note("%s removed messages before they were consumed; for the first, run: %s",
-			console.Count(len(names), "queue"), r.commandLine("why", nil, names[0]))
+			command.Count(len(names), "queue"), r.commandLine("why", nil, names[0]))
 	}
 }

@@ -9,11 +9,10 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-func MaintenanceCommand(c *console.Console) *cli.Command {
+func MaintenanceCommand(c *command.Console) *cli.Command {
 	r := New(c, "maintenance", "", "show or switch the maintenance modes",
 		`Shows the two maintenance modes of the whole broker, after switching those that
 are named. During push maintenance, pushes are buffered on disk and reach their
@@ -107,16 +106,16 @@ func (r *Remote) printMaintenance(m client.Maintenance, switches features, chang
 		}{m.BufferedMessages, m.PopMaintenanceMode, m.MaintenanceMode, m.Held, switches})
 		return
 	}
-	state := map[bool]console.Styled{true: console.Yellow.Cell("on"), false: console.Green.Cell("off")}
+	state := map[bool]command.Styled{true: command.Yellow.Cell("on"), false: command.Green.Cell("off")}
 	t := r.NewTable(nil)
 	t.Row("push maintenance", state[m.MaintenanceMode])
 	t.Row("pop maintenance", state[m.PopMaintenanceMode])
-	t.Row("buffered messages", console.Highlight(console.Yellow, m.BufferedMessages))
+	t.Row("buffered messages", command.Highlight(command.Yellow, m.BufferedMessages))
 	if m.Held || released {
 		t.Row("hold after a restore", state[m.Held])
 	}
 	if changed || !switches.allEnabled() {
-		state = map[bool]console.Styled{true: console.Green.Cell("enabled"), false: console.Yellow.Cell("disabled")}
+		state = map[bool]command.Styled{true: command.Green.Cell("enabled"), false: command.Yellow.Cell("disabled")}
 		t.Row("key-value store", state[switches.KV])
 		t.Row("timer scheduling", state[switches.TimersSchedule])
 		t.Row("timer firing", state[switches.TimersFire])

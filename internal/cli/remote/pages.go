@@ -6,7 +6,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -30,10 +29,10 @@ func collect[T any](r *Remote, most int, page func(after string, limit int) ([]T
 		}
 		if len(rows) >= most {
 			p.End()
-			r.Note("stopped after %s; there may be more, which a larger -n shows", console.Count(len(rows), "row"))
+			r.Note("stopped after %s; there may be more, which a larger -n shows", command.Count(len(rows), "row"))
 			return rows, nil
 		}
-		p.Update("%d found in %s", len(rows), console.Count(pages, "request"))
+		p.Update("%d found in %s", len(rows), command.Count(pages, "request"))
 	}
 }
 
@@ -53,7 +52,7 @@ func EachPage[T any](page func(after string, limit int) ([]T, string, error), ta
 // firstRows applies the limit of collect to a listing that the broker sends whole.
 func firstRows[T any](r *Remote, rows []T, most int) []T {
 	if len(rows) > most {
-		r.Note("stopped after %s of %d; a larger -n shows more", console.Count(most, "row"), len(rows))
+		r.Note("stopped after %s of %d; a larger -n shows more", command.Count(most, "row"), len(rows))
 	}
 	return rows[:min(len(rows), most)]
 }
@@ -71,7 +70,7 @@ func (r *Remote) listAction(most int, run func(n int) int) *cli.Command {
 }
 
 // printList prints the outcome of a listing of things, and returns the exit code.
-func printList[T any](r *Remote, things string, cols console.Columns, rows []T, err error, cells func(*T) []any) int {
+func printList[T any](r *Remote, things string, cols command.Columns, rows []T, err error, cells func(*T) []any) int {
 	if err != nil {
 		return r.Failed(err)
 	}
@@ -84,7 +83,7 @@ func printList[T any](r *Remote, things string, cols console.Columns, rows []T, 
 }
 
 // printRows prints items as a table, or with -json as one object on each line.
-func printRows[T any](r *Remote, cols console.Columns, items []T, cells func(*T) []any) {
+func printRows[T any](r *Remote, cols command.Columns, items []T, cells func(*T) []any) {
 	t := r.NewTable(cols)
 	for i := range items {
 		if r.JSON {

@@ -4,12 +4,11 @@ import (
 	"testing"
 
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
 // The broker ends a page when its budget is spent, whether or not it has found anything.
 func TestAnEmptyPageDoesNotEndAListing(t *testing.T) {
-	rows, err := collect(&Remote{Command: &command.Command{Console: &console.Console{}}}, 5, func(after string, _ int) ([]string, string, error) {
+	rows, err := collect(&Remote{Command: &command.Command{Console: &command.Console{}}}, 5, func(after string, _ int) ([]string, string, error) {
 		if after == "" {
 			return nil, "next", nil
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
-func groupPauseCommand(c *console.Console) *cli.Command {
+func groupPauseCommand(c *command.Console) *cli.Command {
 	r := New(c, "group pause", "GROUP QUEUE", "stop the deliveries to a group",
 		`Stops the deliveries of a queue to one group. Its workers can still acknowledge what
 they hold, its pops keep waiting, and other groups go on.`)
@@ -34,7 +34,7 @@ they hold, its pops keep waiting, and other groups go on.`)
 	})
 }
 
-func groupResumeCommand(c *console.Console) *cli.Command {
+func groupResumeCommand(c *command.Console) *cli.Command {
 	r := New(c, "group resume", "GROUP QUEUE", "end the pause of a group", "Ends the pause of a group on a queue.")
 	var key string
 	r.StringFlag(&key, "key", "end the pause of this `KEY` instead")

@@ -8,14 +8,13 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
 // messageColumns returns the columns of a table of messages, one of which the caller
 // supplies.
-func messageColumns(name, meaning string) console.Columns {
-	return console.Columns{
+func messageColumns(name, meaning string) command.Columns {
+	return command.Columns{
 		{"CREATED", "when the message was pushed"},
 		{"PARTITION", "the partition that holds it"},
 		{"OFFSET", "its position there"},
@@ -37,7 +36,7 @@ passed it. To select by those states, use queend job list.`
 
 var peekColumns = messageColumns("STATUS", "pending, processing, completed, dead_letter, failed, expired or cancelled")
 
-func PeekCommand(c *console.Console) *cli.Command {
+func PeekCommand(c *command.Console) *cli.Command {
 	r := New(c, "peek", "QUEUE", "show messages without claiming them",
 		`Shows the newest messages of a queue, newest first. Claims nothing and moves no
 cursor. Exits with 6 if there are no messages.`+statusHelp+peekColumns.Help("Columns"))
@@ -64,21 +63,21 @@ cursor. Exits with 6 if there are no messages.`+statusHelp+peekColumns.Help("Col
 }
 
 func statusCell(m *client.Message) any {
-	colour := map[string]console.Style{
-		"pending": console.Yellow, "completed": console.Green, "dead_letter": console.Red,
-		"failed": console.Red, "expired": console.Red,
+	colour := map[string]command.Style{
+		"pending": command.Yellow, "completed": command.Green, "dead_letter": command.Red,
+		"failed": command.Red, "expired": command.Red,
 	}
 	return colour[m.Status].Cell(m.Status)
 }
 
 // printMessages prints a table of messageColumns. cell fills the caller's column.
-func (r *Remote) printMessages(messages []client.Message, cols console.Columns, cell func(*client.Message) any) int {
+func (r *Remote) printMessages(messages []client.Message, cols command.Columns, cell func(*client.Message) any) int {
 	if len(messages) == 0 {
 		return exit.Empty
 	}
 	printRows(r, cols, messages, func(m *client.Message) []any {
-		return []any{console.Detail(m.CreatedAt), m.Partition, m.Offset, cell(m), m.TransactionID,
-			console.Optional(m.Priority), console.Optional(m.ExpiresAt), console.Excerpt(console.PayloadText(m.Data))}
+		return []any{command.Detail(m.CreatedAt), m.Partition, m.Offset, cell(m), m.TransactionID,
+			command.Optional(m.Priority), command.Optional(m.ExpiresAt), command.Excerpt(command.PayloadText(m.Data))}
 	})
 	return exit.OK
 }

@@ -7,11 +7,11 @@ import (
 	"gotest.tools/v3/assert"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 func TestNoSeekIsAdvisedForDamagedJobs(t *testing.T) {
-	a := advisor{r: New(&console.Console{}, "why", "", "", ""), options: options{"delivery": "parallel"}}
+	a := advisor{r: New(&command.Console{}, "why", "", "", ""), options: options{"delivery": "parallel"}}
 	for partition, want := range map[string]int{"Default": 1, "a/~p5": 1, "ordered": 2} {
 		commands := a.commandsFor(&client.Finding{Cause: "damaged", Partition: partition})
 		assert.Equal(t, len(commands), want)

@@ -11,13 +11,12 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
 var popColumns = messageColumns("ATTEMPT", "how often it has been delivered, including this time")
 
-func PopCommand(c *console.Console) *cli.Command {
+func PopCommand(c *command.Console) *cli.Command {
 	r := New(c, "pop", "QUEUE", "claim messages",
 		`Claims and prints messages of a queue. Without -ack they are leased, and are
 delivered again when the lease expires. Exits with 6 if there are no messages.`+filterHelp+popColumns.Help("Columns"))
@@ -71,7 +70,7 @@ delivered again when the lease expires. Exits with 6 if there are no messages.`+
 		}
 		code := r.printMessages(messages, popColumns, func(m *client.Message) any { return m.Attempt })
 		if code == exit.OK && !p.AutoAck && !r.JSON {
-			c.Printf("lease %s\n", console.Escape(messages[0].LeaseID))
+			c.Printf("lease %s\n", command.Escape(messages[0].LeaseID))
 		}
 		return code
 	})

@@ -9,10 +9,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-func queuePurgeCommand(c *console.Console) *cli.Command {
+func queuePurgeCommand(c *command.Console) *cli.Command {
 	r := New(c, "queue purge", "QUEUE", "remove the messages of a queue",
 		`Removes stored messages for all groups, whether or not they were consumed. The
 queue keeps its options, groups and dead letters, and without -timers its pending timers
@@ -77,9 +76,9 @@ func checkPurge(purge client.QueuePurge, erase bool) error {
 }
 
 func describePurge(purge client.QueuePurge, isPool bool, result client.Purged) string {
-	what, where := console.Count(result.Messages, "message"), console.Count(result.Partitions, "partition")
+	what, where := command.Count(result.Messages, "message"), command.Count(result.Partitions, "partition")
 	if !purge.Before.IsZero() {
-		what += " pushed before " + console.FormatTime(purge.Before)
+		what += " pushed before " + command.FormatTime(purge.Before)
 	}
 	where += describePrefix(purge.Prefix)
 	if purge.Partition != "" {

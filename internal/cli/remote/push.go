@@ -15,7 +15,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/state"
 )
@@ -35,7 +34,7 @@ type pushOptions struct {
 	soleArray     bool // the input so far is one array on one line
 }
 
-func PushCommand(c *console.Console) *cli.Command {
+func PushCommand(c *command.Console) *cli.Command {
 	p := &pushOptions{statusCounts: map[string]int{}}
 	p.Remote = New(c, "push", "QUEUE [PAYLOAD...]", "push messages",
 		`Pushes each PAYLOAD, a JSON text, as a message. Without payloads it reads JSON
@@ -93,14 +92,14 @@ func (p *pushOptions) run() int {
 		return p.UsageError(err)
 	}
 	if err := p.pushAll(); err != nil {
-		if errors.Is(err, console.ErrNotJSON) {
+		if errors.Is(err, command.ErrNotJSON) {
 			err = fmt.Errorf("%w; -text stores text as JSON strings", err)
 		}
 		verb := "were"
 		if p.pushed == 1 {
 			verb = "was"
 		}
-		return p.Failed(fmt.Errorf("%w; %s %s pushed before", err, console.Count(p.pushed, "message"), verb))
+		return p.Failed(fmt.Errorf("%w; %s %s pushed before", err, command.Count(p.pushed, "message"), verb))
 	}
 	return p.report()
 }
@@ -115,7 +114,7 @@ func (p *pushOptions) check() error {
 }
 
 // checkUTF8 checks the words of the command line, except payloads, which have their own check.
-func checkUTF8(c *console.Console, payloads []string) error {
+func checkUTF8(c *command.Console, payloads []string) error {
 	for _, arg := range c.Words {
 		if !utf8.ValidString(arg) && !slices.Contains(payloads, arg) {
 			return fmt.Errorf("%q is not valid UTF-8", arg)
@@ -138,7 +137,7 @@ func (p *pushOptions) pushAll() error {
 	}
 	progress := p.Progress()
 	defer progress.End()
-	var batch []console.Record
+	var batch []command.Record
 	bytes := 0
 	for payload, err := range payloads {
 		if err != nil {
@@ -170,7 +169,7 @@ func (p *pushOptions) item(payload []byte, n int) (item client.Item, err error) 
 	return item, err
 }
 
-func (p *pushOptions) batch(payloads []console.Record) (err error) {
+func (p *pushOptions) batch(payloads []command.Record) (err error) {
 	if len(payloads) == 0 {
 		return nil
 	}

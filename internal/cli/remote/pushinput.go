@@ -10,14 +10,14 @@ import (
 	"os"
 	"unicode/utf8"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/textfile"
 )
 
 // payloads yields the payload arguments or, if there are none, the standard input.
 // Arguments and regular files are validated completely first, so that a mistake in
 // them stores nothing. A pipe can be read only once.
-func (p *pushOptions) payloads() (console.Records, error) {
+func (p *pushOptions) payloads() (command.Records, error) {
 	if len(p.Args) > 1 {
 		return p.argumentPayloads, firstError(p.argumentPayloads)
 	}
@@ -36,7 +36,7 @@ func (p *pushOptions) payloads() (console.Records, error) {
 	return p.inputPayloads(in), nil
 }
 
-func firstError(all console.Records) error {
+func firstError(all command.Records) error {
 	for _, err := range all {
 		if err != nil {
 			return err
@@ -45,15 +45,15 @@ func firstError(all console.Records) error {
 	return nil
 }
 
-func (p *pushOptions) argumentPayloads(yield func(console.Record, error) bool) {
+func (p *pushOptions) argumentPayloads(yield func(command.Record, error) bool) {
 	for i, text := range p.Args[1:] {
-		rec := console.Record{Data: bytes.TrimPrefix([]byte(text), []byte(textfile.ByteOrderMark)), Element: i + 1}
+		rec := command.Record{Data: bytes.TrimPrefix([]byte(text), []byte(textfile.ByteOrderMark)), Element: i + 1}
 		var err error
 		switch {
 		case !utf8.Valid(rec.Data):
 			err = fmt.Errorf("%s is not valid UTF-8", rec.Location())
 		case !p.text && !json.Valid(rec.Data):
-			err = fmt.Errorf("%s is %w: %s", rec.Location(), console.ErrNotJSON, console.Truncate(text, 60))
+			err = fmt.Errorf("%s is %w: %s", rec.Location(), command.ErrNotJSON, command.Truncate(text, 60))
 		}
 		if !yield(rec, err) || err != nil {
 			return
@@ -61,16 +61,16 @@ func (p *pushOptions) argumentPayloads(yield func(console.Record, error) bool) {
 	}
 }
 
-func (p *pushOptions) inputPayloads(in io.Reader) console.Records {
+func (p *pushOptions) inputPayloads(in io.Reader) command.Records {
 	switch {
 	case p.text:
-		return console.TextLines(in)
+		return command.TextLines(in)
 	case p.arrays == "split":
-		return console.SplitArrays(console.JSONValues(in))
+		return command.SplitArrays(command.JSONValues(in))
 	case p.arrays == "keep":
-		return console.JSONValues(in)
+		return command.JSONValues(in)
 	}
-	return p.splitDocument(console.JSONValues(in))
+	return p.splitDocument(command.JSONValues(in))
 }
 
 var errAmbiguousArray = errors.New("an array of several lines among other values; " +
@@ -79,8 +79,8 @@ var errAmbiguousArray = errors.New("an array of several lines among other values
 // splitDocument decides about arrays when -arrays is not given. An array on one
 // line is a message, like every line. An array of several lines that is the
 // whole input is a list of messages. Among other values it could be either.
-func (p *pushOptions) splitDocument(values console.Records) console.Records {
-	return func(yield func(console.Record, error) bool) {
+func (p *pushOptions) splitDocument(values command.Records) command.Records {
+	return func(yield func(command.Record, error) bool) {
 		next, stop := iter.Pull2(values)
 		defer stop()
 		for n := 1; ; n++ {
@@ -95,7 +95,7 @@ func (p *pushOptions) splitDocument(values console.Records) console.Records {
 				if err = later; more && err == nil || n > 1 {
 					err = fmt.Errorf("%s: %w", value.Location(), errAmbiguousArray)
 				}
-				console.SplitArrays(func(yield func(console.Record, error) bool) { yield(value, err) })(yield)
+				command.SplitArrays(func(yield func(command.Record, error) bool) { yield(value, err) })(yield)
 				return
 			}
 			if !yield(value, err) {

@@ -10,12 +10,11 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
 // QueueCommand is given its subcommand restore, which does more than call the broker.
-func QueueCommand(c *console.Console, restore *cli.Command) *cli.Command {
+func QueueCommand(c *command.Console, restore *cli.Command) *cli.Command {
 	return command.NewParent(c, "queue", "list, show, configure, purge, delete or restore queues",
 		"Lists the queues, or works on one.", QueuesCommand(c, "queue list"), queueShowCommand(c),
 		queueConfigureCommand(c), queuePurgeCommand(c), queueDeleteCommand(c), restore)
@@ -49,7 +48,7 @@ type unknownQueueError string
 
 func (e unknownQueueError) Error() string { return fmt.Sprintf("queue %q does not exist", string(e)) }
 
-func queueShowCommand(c *console.Console) *cli.Command {
+func queueShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "queue show", "QUEUE", "show the totals, options and groups of a queue",
 		"Shows the totals of a queue, the options that have an effect, and the groups that read it."+
 			groupColumns.Help("Columns of the groups")+statuses.Help("Statuses"))
@@ -85,24 +84,24 @@ func (r *Remote) printQueue(q *client.QueueDetail, groups []client.Group) int {
 		return r.Failed(err)
 	}
 	t := r.NewTable(nil)
-	t.Row("queue", console.Bold.Cell(q.Name))
+	t.Row("queue", command.Bold.Cell(q.Name))
 	t.Row("created", q.CreatedAt)
-	t.Row("messages", fmt.Sprintf("%d (%s)", q.Totals.Total, console.FormatBytes(q.RetainedBytes)))
+	t.Row("messages", fmt.Sprintf("%d (%s)", q.Totals.Total, command.FormatBytes(q.RetainedBytes)))
 	if q.OffloadedBytes > 0 {
-		t.Row("offloaded", console.FormatBytes(q.OffloadedBytes))
+		t.Row("offloaded", command.FormatBytes(q.OffloadedBytes))
 	}
-	t.Row("pending", console.Highlight(console.Yellow, q.Totals.Pending))
+	t.Row("pending", command.Highlight(command.Yellow, q.Totals.Pending))
 	t.Row("processing", q.Totals.Processing)
-	t.Row("dead letters", console.Highlight(console.Red, q.Totals.DeadLetter))
+	t.Row("dead letters", command.Highlight(command.Red, q.Totals.DeadLetter))
 	t.Flush()
 	for _, l := range r.lossesOf(q.Name) {
-		for line := range strings.SplitSeq(console.Paragraph(r.Width, "", describeLoss(l)), "\n") {
-			r.Printf("%s\n", r.Paint(console.Red, line))
+		for line := range strings.SplitSeq(command.Paragraph(r.Width, "", describeLoss(l)), "\n") {
+			r.Printf("%s\n", r.Paint(command.Red, line))
 		}
 	}
 
 	r.Printf("\n")
-	t = r.NewTable(console.Columns{{Name: "OPTION"}, {Name: "VALUE"}})
+	t = r.NewTable(command.Columns{{Name: "OPTION"}, {Name: "VALUE"}})
 	for _, name := range command.OptionHelp.Names() {
 		t.Row(name, options.inEffect(name))
 	}
@@ -121,7 +120,7 @@ func (r *Remote) groupsOf(queue string) ([]client.Group, error) {
 	return slices.DeleteFunc(all, func(g client.Group) bool { return g.QueueName != queue }), err
 }
 
-func queueDeleteCommand(c *console.Console) *cli.Command {
+func queueDeleteCommand(c *command.Console) *cli.Command {
 	r := New(c, "queue delete", "QUEUE", "delete a queue with its messages and groups",
 		`Deletes a queue with its messages, dead letters, options and the positions of its
 groups. The next push or pop creates it again, with the default options. So does a
@@ -149,8 +148,8 @@ an encrypted queue comes back encrypted.`+ConfirmHelp)
 			return r.Failed(err)
 		}
 		plan := fmt.Sprintf("delete queue %q with %s (%d pending) and %s", name,
-			console.Count(q.Totals.Total, "message"),
-			q.Totals.Pending, console.Count(q.Totals.DeadLetter, "dead letter"))
+			command.Count(q.Totals.Total, "message"),
+			q.Totals.Pending, command.Count(q.Totals.DeadLetter, "dead letter"))
 		report := map[string]any{
 			"queue": name, "dryRun": g.dryRun, "messages": q.Totals.Total, "pending": q.Totals.Pending, "deadLetters": q.Totals.DeadLetter,
 		}

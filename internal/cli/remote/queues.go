@@ -3,7 +3,7 @@ package remote
 import (
 	"github.com/urfave/cli/v3"
 
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
@@ -15,7 +15,7 @@ const (
 	sizeMeaning       = "the size of the stored messages"
 )
 
-var queueColumns = console.Columns{
+var queueColumns = command.Columns{
 	{"QUEUE", "the name of the queue"},
 	{"PARTITIONS", "the number of its partitions"},
 	{"MESSAGES", messagesMeaning},
@@ -24,7 +24,7 @@ var queueColumns = console.Columns{
 	{"SIZE", sizeMeaning},
 }
 
-var partitionColumns = console.Columns{
+var partitionColumns = command.Columns{
 	{"PARTITION", "the name of the partition"},
 	{"MESSAGES", messagesMeaning},
 	{"PENDING", pendingMeaning},
@@ -34,7 +34,7 @@ var partitionColumns = console.Columns{
 }
 
 // QueuesCommand returns the command that is called both "queues" and "queue list".
-func QueuesCommand(c *console.Console, name string) *cli.Command {
+func QueuesCommand(c *command.Console, name string) *cli.Command {
 	r := New(c, name, "[QUEUE]", "list queues or partitions",
 		"Lists all queues, or the partitions of QUEUE."+queueColumns.Help("Columns")+partitionColumns.Help("Columns with QUEUE"))
 	return r.Action(0, 1, func() int {
@@ -61,8 +61,8 @@ func QueuesCommand(c *console.Console, name string) *cli.Command {
 		}
 		t := c.NewTable(queueColumns)
 		for _, q := range all {
-			t.Row(q.Name, console.Detail(q.Partitions), q.Messages.Total, console.Highlight(console.Yellow, q.Messages.Pending), q.Messages.Processing,
-				console.Detail(console.FormatBytes(q.RetainedBytes)))
+			t.Row(q.Name, command.Detail(q.Partitions), q.Messages.Total, command.Highlight(command.Yellow, q.Messages.Pending), q.Messages.Processing,
+				command.Detail(command.FormatBytes(q.RetainedBytes)))
 		}
 		t.Flush()
 		return exit.OK
@@ -94,8 +94,8 @@ func (r *Remote) partitions(queue string) int {
 		if p.NewestMessage != nil {
 			newest = *p.NewestMessage
 		}
-		t.Row(p.Name, p.Stats.Total, console.Highlight(console.Yellow, p.Stats.Pending), p.Stats.Processing, console.Highlight(console.Red, p.Stats.DeadLetter),
-			console.Detail(newest))
+		t.Row(p.Name, p.Stats.Total, command.Highlight(command.Yellow, p.Stats.Pending), p.Stats.Processing, command.Highlight(command.Red, p.Stats.DeadLetter),
+			command.Detail(newest))
 	}
 	t.Flush()
 	return exit.OK

@@ -26,7 +26,6 @@ import (
 	"queend"
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/config"
 )
@@ -47,7 +46,7 @@ type Remote struct {
 const TokenUsage = "bearer token (default: QUEEND_TOKEN or QUEEND_TOKEN_FILE, which other users cannot see)"
 
 // New is command.New for a command that calls a broker.
-func New(c *console.Console, name, argsUsage, summary, description string) *Remote {
+func New(c *command.Console, name, argsUsage, summary, description string) *Remote {
 	r := &Remote{Command: command.New(c, name, argsUsage, summary, description), timeout: 30 * time.Second}
 	r.StringFlag(&r.url, "url", "`URL` of the broker (default: QUEEND_URL or "+defaultURL+")")
 	r.StringFlag(&r.token, "token", TokenUsage)
@@ -94,7 +93,7 @@ func (r *Remote) connect() int {
 // OpenClient returns the client of a command. It is verbatim, because a command reports an
 // unreachable broker at once, and must not repeat a push to a queue without deduplication.
 // caller may be nil.
-func OpenClient(c *console.Console, url, token string, caller *http.Client) (*client.Client, error) {
+func OpenClient(c *command.Console, url, token string, caller *http.Client) (*client.Client, error) {
 	return client.Open(client.Config{
 		URLs: []string{url}, Token: token, HTTPClient: caller, Verbatim: true, Audit: true, OnWarning: c.PrintWarning,
 	})
@@ -121,7 +120,7 @@ func (r *Remote) chooseTenant() int {
 
 // Token returns the token to send: that of the flag, else that of QUEEND_TOKEN
 // or QUEEND_TOKEN_FILE.
-func Token(c *console.Console, given string) (string, error) {
+func Token(c *command.Console, given string) (string, error) {
 	token, origin := config.CleanValue(given), "-token"
 	if token == "" {
 		env := config.NewEnvironment(c.Environ)
@@ -164,7 +163,7 @@ func (r *Remote) Result(v any, format string, args ...any) int {
 	if r.JSON {
 		r.PrintJSON(v)
 	} else {
-		r.Printf("%s\n", console.Escape(fmt.Sprintf(format, args...)))
+		r.Printf("%s\n", command.Escape(fmt.Sprintf(format, args...)))
 	}
 	return exit.OK
 }
@@ -200,7 +199,7 @@ func lacksRoute(err error) bool {
 func lacksResource(err error) bool { return errors.Is(err, client.ErrNotFound) && !lacksRoute(err) }
 
 // PrintJSON prints one object on a line.
-func (r *Remote) PrintJSON(v any) { console.PrintJSON(r.Stdout, v) }
+func (r *Remote) PrintJSON(v any) { command.PrintJSON(r.Stdout, v) }
 
 // commandLine returns a command for the user to paste. It goes to the same broker and
 // tenant as the running command, and never contains the token.
@@ -217,7 +216,7 @@ func (r *Remote) commandLine(name string, flags []string, args ...string) string
 	}
 	line := "queend " + name
 	for _, word := range words {
-		line += " " + console.ShellQuote(word)
+		line += " " + command.ShellQuote(word)
 	}
 	return line
 }

@@ -9,10 +9,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-func SearchCommand(c *console.Console) *cli.Command {
+func SearchCommand(c *command.Console) *cli.Command {
 	r := New(c, "search", "QUEUE", "find messages by id, header or content",
 		`Finds the stored messages that match all flags, newest first, without claiming them.
 It goes on until it has found -n or has examined the whole queue. Exits with 6 if

@@ -9,10 +9,9 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 )
 
-func groupSeekCommand(c *console.Console) *cli.Command {
+func groupSeekCommand(c *command.Console) *cli.Command {
 	r := New(c, "group seek", "GROUP QUEUE", "rewind a group, or move it forward",
 		`Moves a group to another position in a queue, and ends its leases there:
 
@@ -75,9 +74,9 @@ func setTarget(seek *client.Seek, to string) (target string, err error) {
 	}
 	if seek.Time.After(time.Now()) {
 		// A seek moves only past stored messages, so it does not make the group wait for that time.
-		return fmt.Sprintf("the end (%s is in the future)", console.FormatTime(seek.Time)), nil
+		return fmt.Sprintf("the end (%s is in the future)", command.FormatTime(seek.Time)), nil
 	}
-	return console.FormatTime(seek.Time), nil
+	return command.FormatTime(seek.Time), nil
 }
 
 func describeSeek(seek client.Seek, isPool bool, target string, moved client.Moved) string {
@@ -85,7 +84,7 @@ func describeSeek(seek client.Seek, isPool bool, target string, moved client.Mov
 	if seek.Partition != "" {
 		where = describePartition(seek.Partition, isPool && seek.Offset == nil) + " of " + where
 	}
-	return fmt.Sprintf("group %q in %s to %s, repeating %s and passing over %d", seek.Group, where, target, console.Count(moved.Repeated, "message"), moved.Skipped)
+	return fmt.Sprintf("group %q in %s to %s, repeating %s and passing over %d", seek.Group, where, target, command.Count(moved.Repeated, "message"), moved.Skipped)
 }
 
 func seekJSON(seek client.Seek, moved client.Moved) map[string]any {

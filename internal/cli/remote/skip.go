@@ -6,10 +6,10 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
-func groupSkipCommand(c *console.Console) *cli.Command {
+func groupSkipCommand(c *command.Console) *cli.Command {
 	r := New(c, "group skip", "GROUP QUEUE PARTITION", "pass over the message that blocks a partition",
 		`Moves a group past its next message in one partition. With -dead-letter the message
 is kept as a dead letter, which can be replayed. If the group has moved on by the

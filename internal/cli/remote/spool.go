@@ -9,11 +9,10 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-var setAsideColumns = console.Columns{
+var setAsideColumns = command.Columns{
 	{"ID", "of the record"},
 	{"QUEUE", "that it was pushed to; damaged if the record cannot be read"},
 	{"PARTITION", "that it was pushed to"},
@@ -21,14 +20,14 @@ var setAsideColumns = console.Columns{
 	{"SIZE", "of the record"},
 }
 
-func SpoolCommand(c *console.Console) *cli.Command {
+func SpoolCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "spool", "list, export or clear pushes that were set aside",
 		`Works on the pushes that were buffered during maintenance, and were then set aside
 because they could not be stored. The broker's log says why.`,
 		spoolListCommand(c), spoolExportCommand(c), spoolClearCommand(c))
 }
 
-func spoolListCommand(c *console.Console) *cli.Command {
+func spoolListCommand(c *command.Console) *cli.Command {
 	r := New(c, "spool list", "", "list the records that were set aside",
 		"Lists the records, the oldest first. Exits with 6 if there are none."+setAsideColumns.Help("Columns"))
 	return r.listAction(0, func(n int) int {
@@ -37,14 +36,14 @@ func spoolListCommand(c *console.Console) *cli.Command {
 		})
 		return printList(r, "records that were set aside", setAsideColumns, records, err, func(s *client.SetAside) []any {
 			if s.Damaged {
-				return []any{s.ID, console.Red.Cell("damaged"), "-", "-", console.FormatBytes(s.Bytes)}
+				return []any{s.ID, command.Red.Cell("damaged"), "-", "-", command.FormatBytes(s.Bytes)}
 			}
-			return []any{s.ID, s.Queue, s.Partition, s.TransactionID, console.FormatBytes(s.Bytes)}
+			return []any{s.ID, s.Queue, s.Partition, s.TransactionID, command.FormatBytes(s.Bytes)}
 		})
 	})
 }
 
-func spoolExportCommand(c *console.Console) *cli.Command {
+func spoolExportCommand(c *command.Console) *cli.Command {
 	r := New(c, "spool export", "", "print the records that were set aside",
 		`Prints each record with its payload, as one line of JSON. Payloads are decrypted if
 the broker has their key. A damaged record has its bytes in base64. Standard error
@@ -57,13 +56,13 @@ gets the command that clears exactly these records. Exits with 6 if there are no
 		case n == 0:
 			return r.nothingSetAside()
 		case c.OutputErr() == nil:
-			r.Note("exported %s; delete the same with: queend spool clear -through %s", console.Count(n, "record"), console.ShellQuote(last))
+			r.Note("exported %s; delete the same with: queend spool clear -through %s", command.Count(n, "record"), command.ShellQuote(last))
 		}
 		return exit.OK
 	})
 }
 
-func spoolClearCommand(c *console.Console) *cli.Command {
+func spoolClearCommand(c *command.Console) *cli.Command {
 	r := New(c, "spool clear", "", "delete the records that were set aside",
 		`Deletes the records for good. Their producers were told that they had been buffered,
 so export them first, and pass the last id as -through. That keeps records that were
@@ -86,13 +85,13 @@ set aside since. Only at a terminal, and without -yes, may it be left out.`+Conf
 		case through != last:
 			planned = 0 // the broker knows whether it has been cleared or is wrong
 		}
-		plan := fmt.Sprintf("delete %s that the spool has set aside", console.Count(planned, "record"))
+		plan := fmt.Sprintf("delete %s that the spool has set aside", command.Count(planned, "record"))
 		return g.run(plan, map[string]int64{"deleted": planned}, func() int {
 			deleted, err := Request(r, r.ClearSetAside, through)
 			if err != nil {
 				return r.Failed(err)
 			}
-			return r.Result(map[string]int64{"deleted": deleted}, "deleted %s", console.Count(deleted, "record"))
+			return r.Result(map[string]int64{"deleted": deleted}, "deleted %s", command.Count(deleted, "record"))
 		})
 	})
 }

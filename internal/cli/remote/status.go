@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 )
 
 // statuses lists the words in which the broker sums up a group or a queue, the worst first.
-var statuses = console.Columns{
+var statuses = command.Columns{
 	{"blocked", "a failing message, an old lease or damage holds up a partition"},
 	{"no_worker", "messages are ready, but nobody has popped for 10 seconds"},
 	{"paused", "the group is paused, or pop maintenance is on"},
@@ -20,7 +20,7 @@ var statuses = console.Columns{
 	{"idle", "no message is waiting"},
 }
 
-var statusStyles = map[string]console.Style{"blocked": console.Red, "no_worker": console.Red, "paused": console.Yellow, "behind": console.Yellow, "no_group": console.Yellow, "flowing": console.Green}
+var statusStyles = map[string]command.Style{"blocked": command.Red, "no_worker": command.Red, "paused": command.Yellow, "behind": command.Yellow, "no_group": command.Yellow, "flowing": command.Green}
 
 func needsAttention(status string) bool { return status != "flowing" && status != "idle" }
 
@@ -73,7 +73,7 @@ func (r *Remote) statusesOf(groups []client.Group) map[client.Subscription]strin
 	return found
 }
 
-var attentionColumns = console.Columns{
+var attentionColumns = command.Columns{
 	{"QUEUE", "the name of the queue"},
 	{"GROUP", "the consumer group"},
 	{"STATUS", "one of the statuses below"},
@@ -112,7 +112,7 @@ func (r *Remote) listAttention() int {
 		return cmp.Or(slices.Index(order, x.Status)-slices.Index(order, y.Status), cmp.Compare(y.OldestAgeSeconds, x.OldestAgeSeconds))
 	})
 	printRows(r, attentionColumns, rows, func(a *attention) []any {
-		return []any{a.Queue, cmp.Or(a.Group, "-"), statusStyles[a.Status].Cell(a.Status), a.Lag, console.FormatAge(float64(a.OldestAgeSeconds))}
+		return []any{a.Queue, cmp.Or(a.Group, "-"), statusStyles[a.Status].Cell(a.Status), a.Lag, command.FormatAge(float64(a.OldestAgeSeconds))}
 	})
 	if report.PopMaintenance || report.PushMaintenance {
 		r.Suggest("maintenance is on; to see which kind, run", r.commandLine("maintenance", nil))
@@ -122,12 +122,12 @@ func (r *Remote) listAttention() int {
 	}
 	r.noteLosses(report.Queues)
 	if unmeasured > 0 {
-		r.Explain("the broker is still measuring %s; try again in a moment", console.Count(unmeasured, "queue"))
+		r.Explain("the broker is still measuring %s; try again in a moment", command.Count(unmeasured, "queue"))
 	}
 	if len(rows) > 0 {
 		r.Suggest("for the reasons, name a queue", r.commandLine("why", nil, rows[0].Queue))
 	} else {
-		r.Explain("no backlog needs attention in %s; name a queue to examine it in full", console.Count(len(report.Queues)-unmeasured, "queue"))
+		r.Explain("no backlog needs attention in %s; name a queue to examine it in full", command.Count(len(report.Queues)-unmeasured, "queue"))
 	}
 	return exit.OK
 }

@@ -6,10 +6,10 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
-var streamColumns = console.Columns{
+var streamColumns = command.Columns{
 	{"QUERY", "its name"},
 	{"SOURCE", "the queue that it reads"},
 	{"SINK", "the queue of its results"},
@@ -17,13 +17,13 @@ var streamColumns = console.Columns{
 	{"CREATED", "when it was first registered"},
 }
 
-func StreamsCommand(c *console.Console) *cli.Command {
+func StreamsCommand(c *command.Console) *cli.Command {
 	r := New(c, "streams", "", "list the queries of stream processors",
 		"Lists the registered stream queries by name. Exits with 6 if there are none."+streamColumns.Help("Columns"))
 	return r.listAction(0, func(n int) int {
 		queries, err := collect(r, n, r.StreamPage)
 		return printList(r, "stream queries", streamColumns, queries, err, func(q *client.StreamQuery) []any {
-			return []any{q.Name, q.SourceQueue, console.OrDash(q.SinkQueue), q.Rows, q.CreatedAt}
+			return []any{q.Name, q.SourceQueue, command.OrDash(q.SinkQueue), q.Rows, q.CreatedAt}
 		})
 	})
 }

@@ -17,7 +17,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 	"queend/internal/queue/where"
 )
@@ -50,7 +49,7 @@ const tailWait = 2 * time.Second
 // maxPositions is how many partitions one request may read.
 const maxPositions = 1024
 
-func TailCommand(c *console.Console) *cli.Command {
+func TailCommand(c *command.Console) *cli.Command {
 	t := &tailer{positions: map[string]*tailPosition{}, n: 10}
 	t.Remote = New(c, "tail", "QUEUE", "follow the messages of a queue",
 		`Prints the last messages of each partition of a queue, then new messages as they
@@ -85,7 +84,7 @@ func (t *tailer) run() int {
 	switch {
 	case !t.once || t.printed > 0:
 	case t.skipped > 0:
-		t.Note("read %s, and none matches -where; queend search examines the whole queue", console.Count(t.skipped, "message"))
+		t.Note("read %s, and none matches -where; queend search examines the whole queue", command.Count(t.skipped, "message"))
 	case t.n == 0:
 		t.explainEmpty("new messages", t.queue, t.partition)
 	default:
@@ -338,8 +337,8 @@ func (t *tailer) printFetched(at *tailPosition, f *client.Fetched) (n int, enoug
 				*client.Record
 			}{f.Queue, f.Partition, rec})
 		} else {
-			t.Printf("%s\n", console.Escape(fmt.Sprintf("%s %s/%d %s %s",
-				rec.Time, f.Partition, rec.Offset, rec.TransactionID, console.Compact(rec.Payload))))
+			t.Printf("%s\n", command.Escape(fmt.Sprintf("%s %s/%d %s %s",
+				rec.Time, f.Partition, rec.Offset, rec.TransactionID, command.Compact(rec.Payload))))
 		}
 		if t.count > 0 {
 			if t.count--; t.count == 0 {

@@ -18,17 +18,16 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
-var timerQueueColumns = console.Columns{
+var timerQueueColumns = command.Columns{
 	{"QUEUE", "the queue that they push to, which need not exist yet"},
 	{"TIMERS", "its pending timers"},
 	{"NEXT", "when the next one is due"},
 }
 
-var timerColumns = console.Columns{
+var timerColumns = command.Columns{
 	{"KEY", "its name; for a delayed push, the message id"},
 	{"PARTITION", "the partition of its message"},
 	{"DUE", "when it fires next"},
@@ -36,12 +35,12 @@ var timerColumns = console.Columns{
 	{"ERROR", "why its last attempt to fire failed"},
 }
 
-func TimerCommand(c *console.Console) *cli.Command {
+func TimerCommand(c *command.Console) *cli.Command {
 	return command.NewParent(c, "timer", "list, schedule, fire and cancel timers", "Works on timers, which push a message at a later time.",
 		timerListCommand(c), timerShowCommand(c), timerScheduleCommand(c), timerFireCommand(c), timerCancelCommand(c))
 }
 
-func timerListCommand(c *console.Console) *cli.Command {
+func timerListCommand(c *command.Console) *cli.Command {
 	r := New(c, "timer list", "[QUEUE]", "list the queues that have timers, or the timers of one",
 		`Lists the queues that have pending timers, or the timers of one. The flags apply to
 the names of the queues, or to the keys of the timers. Exits with 6 if there are none.`+
@@ -70,7 +69,7 @@ the names of the queues, or to the keys of the timers. Exits with 6 if there are
 		query.Queue = r.Arg(0)
 		timers, err := collect(r, n, r.matchingTimers(query))
 		return printList(r, fmt.Sprintf("%s for queue %q", things, r.Arg(0)), timerColumns, timers, err, func(t *client.Timer) []any {
-			return []any{t.Key, console.Detail(t.Partition), t.DeliverAt, describeCron(t), console.Excerpt(console.OrDash(console.Truncate(t.LastError, 100)))}
+			return []any{t.Key, command.Detail(t.Partition), t.DeliverAt, describeCron(t), command.Excerpt(command.OrDash(command.Truncate(t.LastError, 100)))}
 		})
 	})
 }
@@ -106,7 +105,7 @@ func describeCron(t *client.Timer) string {
 	return t.Cron + " in " + t.TimeZone
 }
 
-func timerShowCommand(c *console.Console) *cli.Command {
+func timerShowCommand(c *command.Console) *cli.Command {
 	r := New(c, "timer show", "QUEUE KEY", "show a timer with its payload",
 		"Shows a pending timer. A payload that is not JSON is shown in base64. Exits with 6\nif the timer is not pending.")
 	return r.Action(2, 2, func() int {
@@ -133,7 +132,7 @@ func timerShowCommand(c *console.Console) *cli.Command {
 	})
 }
 
-func printTimer(c *console.Console, timer *client.Timer) {
+func printTimer(c *command.Console, timer *client.Timer) {
 	t := c.NewTable(nil)
 	t.Row("due", timer.DeliverAt)
 	t.Row("cron", describeCron(timer))
@@ -143,17 +142,17 @@ func printTimer(c *console.Console, timer *client.Timer) {
 		t.Row("priority", timer.Priority)
 	}
 	if timer.TTLSeconds > 0 {
-		t.Row("lifetime", console.Count(timer.TTLSeconds, "second"))
+		t.Row("lifetime", command.Count(timer.TTLSeconds, "second"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(timer.Headers)) {
 		t.Row("header", name+"="+timer.Headers[name])
 	}
 	if timer.LastError != "" {
-		t.Row("error", console.Red.Cell(fmt.Sprintf("%s, after %s",
-			timer.LastError, console.Count(timer.Attempts, "attempt"))))
+		t.Row("error", command.Red.Cell(fmt.Sprintf("%s, after %s",
+			timer.LastError, command.Count(timer.Attempts, "attempt"))))
 	}
 	if payload := JSONPayload(timer.Payload); payload != nil {
-		t.Row("payload", console.Compact(payload))
+		t.Row("payload", command.Compact(payload))
 	} else {
 		t.Row("payload in base64", base64.StdEncoding.EncodeToString(timer.Payload))
 	}
@@ -194,7 +193,7 @@ func (r *Remote) SendTimers(ops ...client.TimerOp) ([]client.TimerResult, error)
 	return Read(r, func(ctx context.Context) ([]client.TimerResult, error) { return r.ApplyTimers(ctx, ops...) })
 }
 
-func timerScheduleCommand(c *console.Console) *cli.Command {
+func timerScheduleCommand(c *command.Console) *cli.Command {
 	r := New(c, "timer schedule", "QUEUE KEY PAYLOAD", "schedule a message, once or repeatedly",
 		`Schedules a message after -delay or -at a time, or at every time that -cron matches.
 With -cron, the other two postpone the start. A pending timer of the same QUEUE and
@@ -230,7 +229,7 @@ KEY is replaced.`+command.ValueHelp("PAYLOAD"))
 	})
 }
 
-func timerCancelCommand(c *console.Console) *cli.Command {
+func timerCancelCommand(c *command.Console) *cli.Command {
 	r := New(c, "timer cancel", "QUEUE [KEY]", "cancel a timer, or many",
 		`Removes a pending timer, so that it sends no message. Exits with 1 if it is not
 pending. With -all or -prefix in place of KEY it removes many, including delayed

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // overdueAfter allows for the usual delay of a firing, and for a small difference between clocks.
@@ -39,7 +39,7 @@ func (r *Remote) noteTimersDue(queue string) {
 	if !found {
 		return
 	}
-	timers := console.Count(q.Timers, "pending timer")
+	timers := command.Count(q.Timers, "pending timer")
 	if due, err := time.Parse(time.RFC3339Nano, q.NextDeliverAt); err != nil || time.Since(due) < overdueAfter {
 		r.Explain("queue %q has %s; the next is due at %s", queue, timers, q.NextDeliverAt)
 		return

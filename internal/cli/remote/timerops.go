@@ -7,7 +7,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 )
 
 // countTimers words a number of timers, of which some may be delayed messages.
@@ -39,7 +39,7 @@ func (r *Remote) cancelTimers(g *guard, s client.TimerSelection) int {
 	})
 }
 
-func timerFireCommand(c *console.Console) *cli.Command {
+func timerFireCommand(c *command.Console) *cli.Command {
 	r := New(c, "timer fire", "QUEUE KEY", "push the message of a timer now",
 		`Pushes the message of a pending timer now, and ends the timer. A recurring timer
 sends an extra message and keeps its schedule. Exits with 1 and leaves the timer as

@@ -17,7 +17,6 @@ import (
 
 	"queend/client"
 	"queend/internal/cli/command"
-	"queend/internal/cli/console"
 	"queend/internal/cli/exit"
 )
 
@@ -28,7 +27,7 @@ type topOptions struct {
 	n, lines int
 }
 
-var topColumns = console.Columns{
+var topColumns = command.Columns{
 	{"QUEUE", "the name of the queue"},
 	{"IN/S", "messages pushed per second since the last refresh"},
 	{"OUT/S", "messages popped per second since the last refresh"},
@@ -38,7 +37,7 @@ var topColumns = console.Columns{
 	{"SIZE", sizeMeaning},
 }
 
-func TopCommand(c *console.Console) *cli.Command {
+func TopCommand(c *command.Console) *cli.Command {
 	t := &topOptions{interval: 2 * time.Second, lines: 20}
 	t.Remote = New(c, "top", "", "watch the busiest queues",
 		`Shows the size and the message rates of the queues, busiest first, and refreshes
@@ -150,22 +149,22 @@ func (t *topOptions) show(before, now *sample) {
 }
 
 func (t *topOptions) print(w io.Writer, before, now *sample, queues []client.Queue) {
-	if console.IsTerminal(w) {
+	if command.IsTerminal(w) {
 		fmt.Fprint(w, "\x1b[H\x1b[2J")
 	}
 	o := &now.overview
 	totals := fmt.Sprintf("%s  %d queues, %d partitions, %d pending, %d processing, %d dead letters",
 		now.at.Format(time.TimeOnly), o.Queues, o.Partitions, o.Messages.Pending, o.Messages.Processing, o.Messages.DeadLetter)
-	t.Printf("%s\n\n", console.Paragraph(t.Width, "", totals))
+	t.Printf("%s\n\n", command.Paragraph(t.Width, "", totals))
 	if now.pauses != "" {
-		t.Printf("%s\n\n", console.Paragraph(t.Width, "", now.pauses))
+		t.Printf("%s\n\n", command.Paragraph(t.Width, "", now.pauses))
 	}
 	rows := t.NewTable(topColumns)
 	for _, q := range queues[:min(len(queues), t.lines)] {
 		in, out := rates(before, now, q.Name)
 		rows.Row(q.Name, fmt.Sprintf("%.1f", in), fmt.Sprintf("%.1f", out),
-			console.Highlight(console.Yellow, q.Messages.Pending), console.Detail(q.Messages.Processing),
-			console.Detail(q.Messages.Total), console.Detail(console.FormatBytes(q.RetainedBytes)))
+			command.Highlight(command.Yellow, q.Messages.Pending), command.Detail(q.Messages.Processing),
+			command.Detail(q.Messages.Total), command.Detail(command.FormatBytes(q.RetainedBytes)))
 	}
 	rows.Flush()
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"queend/client"
-	"queend/internal/cli/console"
+	"queend/internal/cli/command"
 	"queend/internal/cli/exit"
 	"queend/internal/state"
 )
@@ -25,7 +25,7 @@ Without QUEUE it lists the groups whose backlog needs attention, the worst first
 If the queue and the group exist, the exit code is 0 whatever is found. With -json,
 "healthy" is false for a group that has a problem.`
 
-func WhyCommand(c *console.Console) *cli.Command {
+func WhyCommand(c *command.Console) *cli.Command {
 	r := New(c, "why", "[QUEUE]", "explain why a queue is stuck, and how to fix it",
 		whyDescription+attentionColumns.Help("Columns without QUEUE")+statuses.Help("Statuses"))
 	var group string
@@ -170,22 +170,22 @@ func (r *Remote) printDiagnosis(d diagnosis) {
 	if d.Group != "" {
 		heading = fmt.Sprintf("group %q on %s", d.Group, heading)
 	}
-	left := console.Count(d.Lag, "message") + " left"
+	left := command.Count(d.Lag, "message") + " left"
 	if j := d.Jobs; j != (client.JobCounts{}) {
-		left += fmt.Sprintf(" (%s ready, %d running, %d delayed)", console.Count(j.Ready, "job"), j.Running, j.Delayed)
+		left += fmt.Sprintf(" (%s ready, %d running, %d delayed)", command.Count(j.Ready, "job"), j.Running, j.Delayed)
 	}
-	title := console.Paragraph(r.Width, "", heading+": "+left)
-	r.Printf("%s\n", r.PaintFirst(title, console.Bold, heading))
-	colours := map[string]console.Style{"problem": console.Red, "ok": console.Green}
+	title := command.Paragraph(r.Width, "", heading+": "+left)
+	r.Printf("%s\n", r.PaintFirst(title, command.Bold, heading))
+	colours := map[string]command.Style{"problem": command.Red, "ok": command.Green}
 	for _, f := range d.Findings {
-		colour := cmp.Or(colours[f.Severity], console.Yellow)
-		summary := console.Paragraph(r.Width, "  ", f.Severity+": "+f.Summary)
+		colour := cmp.Or(colours[f.Severity], command.Yellow)
+		summary := command.Paragraph(r.Width, "  ", f.Severity+": "+f.Summary)
 		r.Printf("\n%s\n", r.PaintFirst(summary, colour, f.Severity+":"))
 		if f.Severity != "ok" {
-			r.Printf("%s\n", console.Paragraph(r.Width, "  ", f.Remedy))
+			r.Printf("%s\n", command.Paragraph(r.Width, "  ", f.Remedy))
 		}
 		for _, s := range f.Commands {
-			r.Printf("%s\n%s\n", console.Paragraph(r.Width, "  ", s.Purpose+":"),
+			r.Printf("%s\n%s\n", command.Paragraph(r.Width, "  ", s.Purpose+":"),
 				r.Pasteable(r.Width, "    ", s.Command))
 		}
 	}

@@ -6,7 +6,7 @@
 //
 // Numbers in names have 20 digits. The process that uses the directory holds a lock on LOCK, and
 // FORMAT has the version of the whole layout. The directory of a cluster member has a layout of its
-// own (see package member). It contains one like the above, with journal/ in place of wal/.
+// own (see [MemberDir]). It contains one like the above, with journal/ in place of wal/.
 package datadir
 
 import (

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 
 	"queend"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 	"queend/segment"
 )
 
@@ -176,7 +176,7 @@ func EncryptedByBroker(m *segment.Message) bool {
 		return true
 	}
 	_, notAnID := queend.ParseID(string(letter))
-	_, original := origin.Split(m.Headers)
+	_, original := header.SplitOriginalID(m.Headers)
 	return notAnID != nil || !original.IsZero()
 }
 

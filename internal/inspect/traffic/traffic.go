@@ -1,5 +1,5 @@
 // Package traffic counts requests and messages, in total and per queue and minute. The counts are
-// not part of the logged state, and replay counts nothing. Package telemetry saves them as the
+// not part of the logged state, and replay counts nothing. inspect.Telemetry saves them as the
 // history.
 package traffic
 

@@ -9,17 +9,16 @@ import (
 
 	"queend/internal/engine"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // checkDelivery refuses a switch of the option delivery that a group of the queue cannot follow (P9, P11). The queue
 // may be nil.
 func checkDelivery(q *state.Queue, set *state.QueueSet) error {
 	after := &set.Options
-	if after.Parallel && strings.HasSuffix(set.Name, sqsheader.FIFOSuffix) { // a group id may be the name of a pool
+	if after.Parallel && strings.HasSuffix(set.Name, header.FIFOSuffix) { // a group id may be the name of a pool
 		return engine.Refuse(engine.CodeBadRequest,
 			`delivery cannot be "parallel": a name that ends in .fifo promises clients of SQS an order`)
 	}
@@ -71,7 +70,7 @@ func (svc *Service) convertCursors(ctx context.Context, q *state.Queue) error {
 		svc.Commit(rec)
 		return true
 	}
-	if err := svc.scanner.Partitions(context.WithoutCancel(ctx), q, scan.Page{}, convert, nil); err != nil {
+	if err := svc.scanner.Partitions(context.WithoutCancel(ctx), q, store.Page{}, convert, nil); err != nil {
 		return err
 	}
 	return svc.AwaitAll(ctx)

@@ -10,7 +10,6 @@ import (
 
 	"queend/internal/engine"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
@@ -26,9 +25,9 @@ const keyStep = 4096
 type FlowKey struct {
 	Name string
 	state.FlowKey
-	flow.KeyStatus // Ready counts jobs and ordered partitions
-	HasRate        bool
-	Unchanged      bool // the request that returns the key has had no effect
+	delivery.KeyStatus // Ready counts jobs and ordered partitions
+	HasRate            bool
+	Unchanged          bool // the request that returns the key has had no effect
 }
 
 // OverrideKey replaces the override of a key. Zero values come from the policy, so the zero override removes it.

@@ -11,8 +11,8 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/deadletter"
 	"queend/internal/queue/delivery"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
-	"queend/internal/queue/sqsheader"
 	"queend/internal/queue/where"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -241,7 +241,7 @@ func (p *importPlan) plan(in *Import, filters []*where.Filter, envelopes [][]byt
 	if p.out.Cursors, err = p.finish(p.rec); err != nil {
 		return p.out, err
 	}
-	if slices.ContainsFunc(in.Letters, func(l ImportLetter) bool { return sqsheader.IsPacked(l.Headers) }) {
+	if slices.ContainsFunc(in.Letters, func(l ImportLetter) bool { return header.IsPacked(l.Headers) }) {
 		if err := p.svc.producer.PlanPacked(p.rec); err != nil {
 			return p.out, err
 		}

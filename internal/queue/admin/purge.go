@@ -9,7 +9,6 @@ import (
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // PurgeRequest removes messages from a queue, whether they were consumed or not.
@@ -122,7 +121,7 @@ func (x *purger) partitions() (parts []*state.Partition, next queend.PartitionID
 	}
 	if name := x.req.Partition; name == nil || x.queue.Options.NamesPool(*name) {
 		walk := x.queue.WalkFrom(x.next)
-		parts = x.svc.nextInPool(&walk, scan.StepFor(x.queue), name)
+		parts = x.svc.nextInPool(&walk, store.ScanStepFor(x.queue), name)
 		parts = slices.DeleteFunc(parts, x.lacksPrefix)
 		x.found = x.found || name == nil || len(parts) > 0
 		if !walk.Done() {

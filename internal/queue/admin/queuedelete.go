@@ -8,7 +8,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // MaxAtomicDelete is how many partitions and dead letters together a queue may have and
@@ -62,7 +62,7 @@ func (svc *Service) emptyQueue(q *state.Queue) {
 	for walk, more := q.Walk(), true; more; {
 		svc.Locked(func() {
 			rec := svc.Begin()
-			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(scan.StepFor(q)))) {
+			for p := range svc.State.Partitions.Views(slices.Values(walk.Next(store.ScanStepFor(q)))) {
 				if p.DeadLetters == 0 {
 					rec.Add(&state.PartitionGone{ID: p.ID})
 				}

@@ -11,7 +11,6 @@ import (
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // SeekTarget is the end, the first retained message, an offset, or else the first message at or
@@ -46,7 +45,7 @@ type SeekResult struct {
 // Seek moves a group's cursors, ends its leases, resets its retry budgets and attempts, and wakes
 // its waiting pops. It registers a group that has never popped.
 //
-// It writes one record per scan.BulkStep partitions, so that a large queue does not block other
+// It writes one record per store.BulkScanStep partitions, so that a large queue does not block other
 // requests. A crash can leave such a queue partly moved, which a repeated seek completes.
 func (svc *Service) Seek(ctx context.Context, r SeekRequest) (SeekResult, error) {
 	s := seeker{svc: svc, req: r}
@@ -94,7 +93,7 @@ func (s *seeker) step(lookup *store.IDLookup) (ready bool) {
 	walk, done := q.WalkFrom(s.next), true
 	namesPool := s.req.Partition != nil && s.req.To.Offset == nil && q.Options.NamesPool(*s.req.Partition)
 	if s.req.Partition == nil || namesPool {
-		parts = svc.nextInPool(&walk, scan.BulkStep, s.req.Partition)
+		parts = svc.nextInPool(&walk, store.BulkScanStep, s.req.Partition)
 		done = walk.Done()
 	} else if p := svc.State.Partition(q, *s.req.Partition); p != nil {
 		parts = append(parts, p)

@@ -9,21 +9,20 @@ import (
 	"queend/internal/queue/delivery"
 	"queend/internal/queue/produce"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // Service serves administrative requests. It has no state of its own.
 type Service struct {
 	*engine.Engine
 	store       *store.Store
-	scanner     *scan.Scanner
+	scanner     *store.Scanner
 	delivery    *delivery.Dispatcher
 	producer    *produce.Service
 	deadLetters *deadletter.Service
 }
 
 func New(
-	e *engine.Engine, st *store.Store, sc *scan.Scanner, dl *delivery.Dispatcher, producer *produce.Service,
+	e *engine.Engine, st *store.Store, sc *store.Scanner, dl *delivery.Dispatcher, producer *produce.Service,
 	deadLetters *deadletter.Service,
 ) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, delivery: dl, producer: producer, deadLetters: deadLetters}

@@ -15,7 +15,6 @@ import (
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // SkipRequest moves a group past the first message that it has not consumed in a partition, or past any one job.
@@ -158,7 +157,7 @@ func (x *skipper) referToPool(g *state.Group, code engine.ErrorCode) error {
 	}
 	var names []string
 	byPriority := slices.Collect(x.svc.State.PoolPartitions(q, state.PoolName(pool)))
-	for _, p := range slices.Concat(byPriority, x.svc.nextInPool(new(q.Walk()), scan.BulkStep, &pool)) {
+	for _, p := range slices.Concat(byPriority, x.svc.nextInPool(new(q.Walk()), store.BulkScanStep, &pool)) {
 		pos, _ := delivery.PositionOf(nil, g, p)
 		name := strconv.Quote(p.Name)
 		if pos.Next < p.End && len(names) < listedPartitions && !slices.Contains(names, name) {

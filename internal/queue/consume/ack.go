@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/grouping"
 	"queend/internal/queue/produce"
 	"queend/internal/state"
 )
@@ -77,7 +76,7 @@ func (a *ackPlan) runParts(group string, items []AckItem) ([]AckResult, queend.L
 func (a *ackPlan) inParts(group string, items []AckItem, partitions int,
 	run func(string, []AckItem) ([]AckResult, queend.LSN, error),
 ) (results []AckResult, lsn queend.LSN, err error) {
-	left := grouping.By(len(items), func(i int) (key ackPartKey) {
+	left := produce.GroupBy(len(items), func(i int) (key ackPartKey) {
 		if items[i].Refused == "" {
 			key.partition, _ = queend.ParseID(items[i].Partition) //nolint:errcheck // the plan refuses the item
 		}

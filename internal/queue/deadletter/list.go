@@ -6,7 +6,6 @@ import (
 	"queend"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 	"queend/segment"
 )
 
@@ -77,14 +76,14 @@ func (svc *Service) DeadLetters(ctx context.Context, q DeadLetterQuery) (DeadLet
 // readDeadLetters passes decrypted dead letters to visit until it returns false. It reads a few at
 // a time, and skips those that were removed meanwhile.
 func (svc *Service) readDeadLetters(ctx context.Context, all []*state.DeadLetter, visit func(DeadLetter) bool) error {
-	return scan.ReadEach(ctx, svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
+	return store.ReadEach(ctx, svc.scanner, all, svc.storedDeadLetter, func(d DeadLetter) bool {
 		d.Payload, d.Encrypted = svc.Keys.Decrypt(d.Payload)
 		d.Error, d.LastError = svc.Keys.DecryptText(d.Error), svc.Keys.DecryptText(d.LastError)
 		return visit(d)
 	})
 }
 
-// storedDeadLetter adapts Read to scan.ReadEach.
+// storedDeadLetter adapts Read to store.ReadEach.
 func (svc *Service) storedDeadLetter(_ *store.IDLookup, messages *store.MessageLoader, dl *state.DeadLetter) (d DeadLetter, found, ready bool) {
 	if svc.State.DeadLetters[dl.ID] != dl {
 		return d, false, true

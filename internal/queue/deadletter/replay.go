@@ -9,7 +9,7 @@ import (
 	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/job/outcome"
-	"queend/internal/queue/origin"
+	"queend/internal/queue/header"
 	"queend/internal/queue/produce"
 	"queend/internal/queue/where"
 	"queend/internal/state"
@@ -192,9 +192,9 @@ func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
 func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = dl, m.Encrypted
 	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Terms: produce.TermsOf(m)}
-	_, firstID := origin.Split(m.Headers)
+	_, firstID := header.SplitOriginalID(m.Headers)
 	r.replayedBefore = !firstID.IsZero()
-	r.item.Headers = origin.Add(m.Headers, d.MessageID)
+	r.item.Headers = header.AddOriginalID(m.Headers, d.MessageID)
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}

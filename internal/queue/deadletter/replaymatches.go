@@ -7,7 +7,6 @@ import (
 	"queend/internal/engine"
 	"queend/internal/state"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
 // ReplaySummary is the outcome of a bulk replay (A4).
@@ -82,13 +81,13 @@ func (svc *Service) readAhead(messages *store.MessageLoader, some []*state.DeadL
 			return
 		}
 		messages.Reset()
-		for _, dl := range some[:min(len(some), scan.ReadChunk)] {
+		for _, dl := range some[:min(len(some), store.ReadChunk)] {
 			if dl.Queue == internal.Queue && !internal.InTail(dl.StoredAt) {
 				messages.Get(internal, dl.StoredAt)
 			}
 		}
 	})
-	messages.Budget = scan.ReadChunkBytes
+	messages.Budget = store.ReadChunkBytes
 	defer func() { messages.Budget = 0 }() // the replay's own load must not be limited
 	return messages.Load()
 }

@@ -10,7 +10,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 )
 
 // Selection is the dead letters of a list that failed in [From, to).
@@ -65,7 +65,7 @@ func (svc *Service) extendSearch(ctx context.Context, s *state.DeadLetterSearch,
 		var some []*state.DeadLetter
 		var last *state.DeadLetter
 		svc.Locked(func() {
-			if some = source.After(s.Examined, scan.BulkStep); len(some) > 0 && some[0].FailedAt < until {
+			if some = source.After(s.Examined, store.BulkScanStep); len(some) > 0 && some[0].FailedAt < until {
 				last = some[len(some)-1]
 				some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return !svc.matches(&s.Filter, dl) })
 			}
@@ -122,7 +122,7 @@ func (svc *Service) keepByError(ctx context.Context, some []*state.DeadLetter, t
 		return some, nil
 	}
 	matching := map[queend.ID]bool{}
-	err := scan.ReadEach(ctx, svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
+	err := store.ReadEach(ctx, svc.scanner, some, svc.storedDeadLetter, func(d DeadLetter) bool {
 		if strings.Contains(svc.Keys.DecryptText(d.Error), text) || strings.Contains(svc.Keys.DecryptText(d.LastError), text) {
 			matching[d.ID] = true
 		}
@@ -150,7 +150,7 @@ func (s *Selection) Batches() iter.Seq[[]*state.DeadLetter] {
 		last := &state.DeadLetter{FailedAt: s.From, StoredAt: math.MinInt64}
 		for {
 			var some []*state.DeadLetter
-			s.svc.Locked(func() { some = s.list.After(last, scan.BulkStep) })
+			s.svc.Locked(func() { some = s.list.After(last, store.BulkScanStep) })
 			some = slices.DeleteFunc(some, func(dl *state.DeadLetter) bool { return dl.FailedAt >= s.to })
 			if len(some) == 0 {
 				return

@@ -1,4 +1,4 @@
-// Package deadletter files, lists, deletes and replays dead letters.
+// Package deadletter files, lists, deletes and replays dead letters. [Redriver] empties a dead-letter queue of SQS.
 //
 // A dead letter is a message in an internal partition of its queue. Its payload is therefore
 // logged, flushed and merged like any other, and memory holds only a small [state.DeadLetter].
@@ -8,17 +8,16 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/produce"
 	"queend/internal/store"
-	"queend/internal/store/scan"
 )
 
-// Service files, lists, deletes and replays dead letters.
+// Service files, lists, deletes and replays dead letters. [Redriver] empties a dead-letter queue of SQS.
 type Service struct {
 	*engine.Engine
 	store    *store.Store
-	scanner  *scan.Scanner
+	scanner  *store.Scanner
 	producer *produce.Service
 }
 
-func New(e *engine.Engine, st *store.Store, sc *scan.Scanner, producer *produce.Service) *Service {
+func New(e *engine.Engine, st *store.Store, sc *store.Scanner, producer *produce.Service) *Service {
 	return &Service{Engine: e, store: st, scanner: sc, producer: producer}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
@@ -202,8 +201,8 @@ func (pos Position) MostDeliverable(g *state.Group, p *state.Partition) int64 {
 const maxWoken = 64
 
 // jobStanding returns what the scheduler must know of a cursor that delivers jobs.
-func jobStanding(p *state.Partition, g *state.Group, status Readiness) flow.Standing {
-	is := flow.Standing{Ready: status == Ready, Leased: int32(indexOf(p, g).running)}
+func jobStanding(p *state.Partition, g *state.Group, status Readiness) KeyStanding {
+	is := KeyStanding{Ready: status == Ready, Leased: int32(indexOf(p, g).running)}
 	if is.Ready {
 		pos, _ := PositionOf(nil, g, p)
 		further := max(pos.MostDeliverable(g, p)-1, 0) / int64(max(Of(g).JobBatch, 1))

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
@@ -56,7 +55,7 @@ func (d *Dispatcher) PartitionRemoving(p *state.Partition) {
 		Of(g).crowded.remove(p.ID)
 		d.forgetTrials(p, g)
 		if s := Of(g).scheduled; s != nil {
-			s.Update(p, flow.Standing{}, d.Now())
+			s.Update(p, KeyStanding{}, d.Now())
 			d.offer(s, d.Now())
 		}
 	}

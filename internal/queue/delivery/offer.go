@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"queend"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 	"queend/sched"
 )
@@ -13,7 +12,7 @@ import (
 
 // scheduled is the delivery state of a group with a scheduler.
 type scheduled struct {
-	*flow.Scheduler
+	*Scheduler
 	group     *state.Group
 	woken     int // pops that offer has woken, and that have neither ended nor parked again
 	pinned    [popKinds]pinnedWaits
@@ -21,7 +20,7 @@ type scheduled struct {
 	armedAt   int64            // the time of its timer, or state.Never
 }
 
-func newScheduled(g *state.Group, scheduler *flow.Scheduler) *scheduled {
+func newScheduled(g *state.Group, scheduler *Scheduler) *scheduled {
 	s := &scheduled{Scheduler: scheduler, group: g, armedAt: state.Never}
 	s.OnRelease = s.releasePinned
 	return s

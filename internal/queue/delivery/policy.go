@@ -4,16 +4,15 @@ import (
 	"iter"
 	"maps"
 
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
-// A group with a flow policy, or on a queue with priorities or jobs, keeps its ready partitions in a flow.Scheduler
+// A group with a flow policy, or on a queue with priorities or jobs, keeps its ready partitions in a Scheduler
 // instead of its ReadyQueue. This file gives it one, and takes it away again.
 
 // Policy is the delivery state of a flow policy.
 type Policy struct {
-	Buckets flow.Buckets
+	Buckets Buckets
 	applied *state.FlowPolicy // the policy that Buckets follows
 }
 
@@ -24,18 +23,18 @@ func OfFlow(f *state.Flow) *Policy { return f.Local.(*Policy) }
 func (d *Dispatcher) Flows() iter.Seq[*state.Flow] { return maps.Keys(d.flows) }
 
 // SchedulerOf returns the scheduler of a policy. If its group is not registered, that is an empty one.
-func SchedulerOf(f *state.Flow) *flow.Scheduler {
+func SchedulerOf(f *state.Flow) *Scheduler {
 	if g := f.Queue.Groups[f.Group]; g != nil {
 		return Of(g).scheduled.Scheduler
 	}
-	return flow.New(f, &OfFlow(f).Buckets)
+	return NewScheduler(f, &OfFlow(f).Buckets)
 }
 
 // restoreFlows gives every policy empty buckets, and the groups that need one a scheduler without partitions.
 func (d *Dispatcher) restoreFlows() {
 	for _, q := range d.State.Queues {
 		for _, f := range q.Flows {
-			f.Local, d.flows[f] = &Policy{Buckets: flow.EmptyBuckets(d.Now()), applied: f.Policy}, true
+			f.Local, d.flows[f] = &Policy{Buckets: EmptyBuckets(d.Now()), applied: f.Policy}, true
 		}
 		for _, g := range q.Groups {
 			reschedule(g)
@@ -47,7 +46,7 @@ func (d *Dispatcher) restoreFlows() {
 // It has used none of them as a follower. The caller holds the lock.
 func (d *Dispatcher) EmptyBuckets() {
 	for f := range d.flows {
-		OfFlow(f).Buckets = flow.EmptyBuckets(d.Now())
+		OfFlow(f).Buckets = EmptyBuckets(d.Now())
 		if g := f.Queue.Groups[f.Group]; g != nil {
 			d.sweepGroup(g) // sets the timer for its first token
 		}
@@ -62,9 +61,9 @@ func schedule(g *state.Group, f *state.Flow) {
 	Of(g).Ready, Of(g).scheduled = ReadyQueue{}, nil
 	switch {
 	case f != nil:
-		Of(g).scheduled = newScheduled(g, flow.New(f, &OfFlow(f).Buckets))
+		Of(g).scheduled = newScheduled(g, NewScheduler(f, &OfFlow(f).Buckets))
 	case g.Queue.Options.Scheduled():
-		Of(g).scheduled = newScheduled(g, flow.WithoutPolicy())
+		Of(g).scheduled = newScheduled(g, WithoutPolicy())
 	}
 }
 
@@ -81,7 +80,7 @@ func (d *Dispatcher) followOptions(g *state.Group) {
 // FlowChanged applies a new or replaced policy to the next claim (FL15).
 func (d *Dispatcher) FlowChanged(f *state.Flow) {
 	if !d.flows[f] {
-		f.Local, d.flows[f] = &Policy{Buckets: flow.FullBuckets(), applied: f.Policy}, true
+		f.Local, d.flows[f] = &Policy{Buckets: FullBuckets(), applied: f.Policy}, true
 	}
 	now, buckets := d.Now(), &OfFlow(f).Buckets
 	buckets.PolicyChanged(OfFlow(f).applied, f.Policy, now)

@@ -1,9 +1,6 @@
 package delivery
 
-import (
-	"queend/internal/queue/flow"
-	"queend/internal/state"
-)
+import "queend/internal/state"
 
 // Readiness says whether a partition has messages for a group.
 type Readiness uint8
@@ -57,12 +54,12 @@ func (d *Dispatcher) examineView(p *state.Partition, g *state.Group, now int64) 
 	d.updateReadinessAt(p, g, now)
 }
 
-func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64) flow.Standing {
+func standingOf(p *state.Partition, g *state.Group, status Readiness, now int64) KeyStanding {
 	cur := p.Cursors.Find(g.ID)
 	if cur.Parallel(p) {
 		return jobStanding(p, g, status)
 	}
-	is := flow.Standing{Ready: status == Ready, Priority: PriorityOf(g, p)}
+	is := KeyStanding{Ready: status == Ready, Priority: PriorityOf(g, p)}
 	if cur.Leased(now) {
 		is.Leased = 1
 	}

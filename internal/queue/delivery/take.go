@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/flow"
 	"queend/internal/state"
 )
 
@@ -15,7 +14,7 @@ type Taking struct {
 	Partition *state.Partition
 	Group     *state.Group
 	Leases    bool // the pop takes a lease
-	grant     flow.Grant
+	grant     Grant
 	priority  uint8 // by which NextReady has chosen the partition
 }
 
@@ -29,7 +28,7 @@ func (t *Taking) Overrated(next queend.Offset) bool {
 // read it. If that takes a key to its limit, the pop goes on to other keys, which may be less urgent. Should the claim
 // then deliver less than was reserved, the key could have had more, so those must wait for the next choice.
 type Precedence struct {
-	turns []flow.Turn // of the keys that may have more
+	turns []Turn // of the keys that may have more
 }
 
 // Note notes that the claim delivers n messages of a partition. It must precede Reserve and EndTaking.
@@ -90,11 +89,11 @@ func (d *Dispatcher) EndTaking(t *Taking, delivered int) {
 }
 
 // Turn returns what RestoreTurn needs if the pop claims nothing of the partition. It must precede EndTaking.
-func (t *Taking) Turn() flow.Turn { return t.grant.Turn() }
+func (t *Taking) Turn() Turn { return t.grant.Turn() }
 
 // RestoreTurn gives a key its turn back, once its unclaimed partition is among the ready ones again.
-func (d *Dispatcher) RestoreTurn(turn flow.Turn) {
-	if turn != (flow.Turn{}) {
+func (d *Dispatcher) RestoreTurn(turn Turn) {
+	if turn != (Turn{}) {
 		turn.Restore(d.Now())
 	}
 }

@@ -17,8 +17,7 @@ import (
 	"time"
 
 	"queend"
-	"queend/internal/backup/offload"
-	"queend/internal/backup/ship"
+	"queend/internal/backup"
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/queue/deadletter"
@@ -33,8 +32,8 @@ type Parts struct {
 	DeadLetters *deadletter.Service
 	Timers      *timer.Service
 	Admin       *admin.Service
-	Shipper     *ship.Service
-	Offloader   *offload.Service
+	Shipper     *backup.Shipper
+	Offloader   *backup.Offloader
 }
 
 // Service serves the requests and runs the two jobs.

@@ -6,7 +6,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/inspect/telemetry"
+	"queend/internal/inspect"
 	"queend/internal/job/outcome"
 	"queend/internal/state"
 	"queend/internal/store"
@@ -144,11 +144,11 @@ func (r *redactor) redactDeadLetters(msgs []segment.Message) (changed bool, _ er
 func (r *redactor) redactTraces(tenant queend.ID, msgs []segment.Message) (changed bool, err error) {
 	for i := range msgs {
 		m := &msgs[i]
-		if telemetry.IsErased(m) {
+		if inspect.IsErased(m) {
 			continue
 		}
-		var t telemetry.Trace
-		if err := telemetry.DecodeTrace(&t, m.Payload); err != nil {
+		var t inspect.Trace
+		if err := inspect.DecodeTrace(&t, m.Payload); err != nil {
 			return false, fmt.Errorf("trace %v: %w", m.ID, err)
 		}
 		erased := r.queues[state.QueueKey{Tenant: tenant, Name: t.Queue}]

@@ -6,7 +6,7 @@ import (
 	"queend/internal/engine"
 	"queend/internal/queue/admin"
 	"queend/internal/state"
-	"queend/internal/store/scan"
+	"queend/internal/store"
 	"queend/internal/timer"
 )
 
@@ -106,7 +106,7 @@ func (r removal) clearCursors(q *state.Queue) {
 	svc := r.svc
 	for walk, more := q.Walk(), true; more; {
 		svc.Locked(func() {
-			ids := walk.Next(scan.StepFor(q))
+			ids := walk.Next(store.ScanStepFor(q))
 			more = !walk.Done()
 			var inFlight []*state.Partition
 			for _, p := range svc.State.Partitions.PeekAll(ids) {
@@ -158,7 +158,7 @@ func (r removal) deleteProgress(q *state.Queue) {
 	next := state.NoteKey{Kind: state.NoteProgress}
 	for more := true; more; {
 		svc.Locked(func() {
-			rec, left := svc.Begin(), scan.Step
+			rec, left := svc.Begin(), store.ScanStep
 			more = false
 			for note := range svc.State.NotesFrom(next) {
 				if left == 0 {

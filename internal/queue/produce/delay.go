@@ -7,7 +7,7 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
@@ -74,7 +74,7 @@ const escapedGrowth = 3
 // checkPayload is CheckTimerPayload with the caller's name for what has the payload.
 func (svc *Service) checkPayload(subject string, size int, headers []byte) error {
 	limit := svc.Config.TimersMaxPayloadBytes
-	if size > limit && sqsheader.IsEscaped(headers) {
+	if size > limit && header.IsEscaped(headers) {
 		limit *= escapedGrowth
 	}
 	if size > limit {

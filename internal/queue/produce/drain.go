@@ -5,7 +5,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -130,13 +129,13 @@ func (d *drain) run() error {
 
 // spooledItem is a spool record and the item that it is pushed as.
 type spooledItem struct {
-	*spool.Record
+	*SpoolRecord
 	item   PushItem
 	offset queend.Offset // in the pending partition
 	size   int64
 }
 
-func itemOf(rec *spool.Record) PushItem {
+func itemOf(rec *SpoolRecord) PushItem {
 	m := &rec.Message
 	return PushItem{
 		Queue: rec.Queue, Partition: rec.Partition, id: m.ID, TxnID: m.TxnID, TraceID: m.TraceID,
@@ -148,7 +147,7 @@ func itemOf(rec *spool.Record) PushItem {
 func (d *drain) decode() (all []*spooledItem) {
 	for i := range d.messages {
 		m := &d.messages[i]
-		rec, err := spool.Decode(m.Payload)
+		rec, err := DecodeSpoolRecord(m.Payload)
 		if err != nil {
 			d.setAside(m.Offset, err.Error())
 			continue

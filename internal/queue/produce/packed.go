@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"queend/internal/queue/sqsheader"
+	"queend/internal/queue/header"
 	"queend/internal/state"
 )
 
 func anyPacked(items []PushItem) bool {
-	return slices.ContainsFunc(items, func(it PushItem) bool { return sqsheader.IsPacked(it.Headers) })
+	return slices.ContainsFunc(items, func(it PushItem) bool { return header.IsPacked(it.Headers) })
 }
 
 // PlanPacked makes a record raise the data format, for a message that has SQS attributes in its payload (SQ22). The

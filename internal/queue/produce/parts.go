@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/grouping"
 	"queend/internal/state"
 )
 
@@ -159,7 +158,7 @@ func (svc *Service) pushParts(ctx context.Context, tenant queend.ID, producer *s
 	x := largePush{svc: svc, tenant: tenant, producer: producer}
 	x.PushReceipts = &PushReceipts{items: items, receipts: make([]receipt, len(items)), errors: []string{""}}
 	spread := svc.spreadQueues(tenant, items)
-	left := grouping.By(len(items), func(i int) partKey { return items[i].partKey(i, spread[items[i].Queue]) })
+	left := GroupBy(len(items), func(i int) partKey { return items[i].partKey(i, spread[items[i].Queue]) })
 	maxPartitions := MaxSpareTargets // so that every part fits into the reused plan memory
 	for len(left.Order) > 0 {
 		before, partitions := left, maxPartitions

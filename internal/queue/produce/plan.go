@@ -8,7 +8,6 @@ import (
 	"queend"
 	"queend/dedup"
 	"queend/internal/disk/codec"
-	"queend/internal/queue/spread"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -45,7 +44,7 @@ type plannedQueue struct {
 	added    bool // creation is already in a record
 	frozen   bool // its items must wait
 	opts     *state.Options
-	choosers map[string]*spread.Chooser // by pool
+	choosers map[string]*Chooser // by pool
 	pools    map[string]*plannedPool
 
 	first      queend.Offset // see PushPlan.firstOffset

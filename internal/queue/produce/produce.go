@@ -15,8 +15,7 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/inspect/traffic"
-	"queend/internal/queue/capacity"
-	"queend/internal/queue/spread"
+	"queend/internal/queue/retention"
 	"queend/internal/store"
 )
 
@@ -25,10 +24,10 @@ type Service struct {
 	*engine.Engine
 	store   *store.Store
 	traffic *traffic.Recorder
-	spread  *spread.Service
+	spread  *Pools
 
 	// Capacity limits the backlogs. Whoever commits a PushPlan must then call its MakeRoom.
-	Capacity *capacity.Service
+	Capacity *retention.Capacity
 
 	// DelayedItems counts the pushed items that became timers. The state lock guards it.
 	DelayedItems uint64
@@ -48,7 +47,7 @@ type Service struct {
 }
 
 func New(
-	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *capacity.Service, pools *spread.Service,
+	e *engine.Engine, st *store.Store, tr *traffic.Recorder, limits *retention.Capacity, pools *Pools,
 ) *Service {
 	return &Service{
 		Engine: e, store: st, traffic: tr, spread: pools, Capacity: limits,

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/capacity"
+	"queend/internal/queue/retention"
 	"queend/internal/state"
 )
 
@@ -18,11 +18,11 @@ func (p *PushPlan) checkRoom(mayDrop bool) error {
 	if p.refused != nil || !p.svc.Capacity.Limits() {
 		return p.refused
 	}
-	sizes := map[*state.Queue]capacity.Size{}
+	sizes := map[*state.Queue]retention.Size{}
 	for _, tg := range p.targets.all {
 		size := sizes[tg.queue.live]
 		for i := range tg.items {
-			size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
+			size.Add(retention.Size{Messages: 1, Bytes: int64(p.encodedBytes(&tg.items[i]))})
 		}
 		sizes[tg.queue.live] = size
 	}
@@ -54,14 +54,14 @@ func (svc *Service) checkRoomAhead(tenant queend.ID, producer *string, items []P
 	if !limited {
 		return nil
 	}
-	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]capacity.Size{}
+	p, sizes := svc.NewPushPlan(nil, nil, tenant, producer), map[string]retention.Size{}
 	for i := range items {
 		it := &items[i]
 		if it.delayed() {
 			continue
 		}
 		size := sizes[it.Queue]
-		size.Add(capacity.Size{Messages: 1, Bytes: int64(p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload}))})
+		size.Add(retention.Size{Messages: 1, Bytes: int64(p.encodedBytes(&plannedItem{PushItem: it, txn: it.TxnID, payload: it.Payload}))})
 		sizes[it.Queue] = size
 	}
 	for name, size := range sizes {

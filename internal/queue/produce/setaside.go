@@ -9,7 +9,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/segment"
@@ -77,7 +76,7 @@ func (svc *Service) readFailed(from queend.Offset, limit int) (page []SetAside, 
 
 func (svc *Service) decodeSetAside(at queend.Offset, raw []byte) SetAside {
 	out := SetAside{ID: setAsideID(at), Raw: raw}
-	rec, err := spool.Decode(raw)
+	rec, err := DecodeSpoolRecord(raw)
 	if out.Damaged = err != nil; out.Damaged {
 		return out
 	}

@@ -10,7 +10,6 @@ import (
 	"queend"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
-	"queend/internal/queue/spool"
 	"queend/internal/state"
 	"queend/segment"
 )
@@ -28,8 +27,8 @@ const migrationRowsLast = 30 * state.Day
 func (svc *Service) MigrateSpoolFiles() (found bool, err error) {
 	var drained state.SpoolPosition
 	svc.LockedFor(engine.JobSpool, func() { drained = svc.State.SpoolPosition })
-	for _, dir := range spool.OldDirs(svc.Config.Dir, svc.Config.SpoolDir) {
-		files, err := spool.OldFiles(dir, drained)
+	for _, dir := range SpoolDirs(svc.Config.Dir, svc.Config.SpoolDir) {
+		files, err := SpoolFiles(dir, drained)
 		if err != nil {
 			return found, fmt.Errorf("looking for spool files: %w", err)
 		}
@@ -43,7 +42,7 @@ func (svc *Service) MigrateSpoolFiles() (found bool, err error) {
 	return found, nil
 }
 
-func (svc *Service) migrateFile(f spool.OldFile) error {
+func (svc *Service) migrateFile(f SpoolFile) error {
 	data, err := os.ReadFile(f.Path)
 	if err != nil {
 		return err
@@ -94,9 +93,9 @@ type migrationStep struct {
 func (svc *Service) cutStep(data []byte, setAside bool) (step migrationStep) {
 	for len(data) > 0 && step.bytes < drainBytes && len(step.pending)+len(step.failed) < PartItems {
 		var raw []byte
-		raw, data = spool.Cut(data)
+		raw, data = CutSpoolRecord(data)
 		step.bytes += len(raw)
-		rec, err := spool.Decode(raw)
+		rec, err := DecodeSpoolRecord(raw)
 		switch {
 		case err != nil:
 			step.failed = append(step.failed, queueMessage(svc.NewID(engine.JobSpool), raw))

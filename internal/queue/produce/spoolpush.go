@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"queend"
-	"queend/internal/queue/spool"
 	"queend/segment"
 )
 
@@ -50,7 +49,7 @@ func (svc *Service) spoolItems(tenant queend.ID, producer *string, items []PushI
 			results[i].Status, results[i].ID, results[i].Error = PushFailed, queend.ID{}, reason
 			continue
 		}
-		rec := spool.Record{Tenant: tenant, Queue: it.Queue, Partition: partitions[i], Message: *m}
+		rec := SpoolRecord{Tenant: tenant, Queue: it.Queue, Partition: partitions[i], Message: *m}
 		spooled = append(spooled, queueMessage(m.ID, rec.Encode()))
 	}
 	svc.appendPending(spooled)

@@ -9,7 +9,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"queend"
-	"queend/internal/queue/spread"
 	"queend/internal/state"
 )
 
@@ -72,10 +71,10 @@ func (p *PushPlan) partitionFor(q *plannedQueue, it *PushItem) string {
 	return cmp.Or(it.Partition, state.DefaultPartition)
 }
 
-func (p *PushPlan) chooser(q *plannedQueue, pool string) *spread.Chooser {
+func (p *PushPlan) chooser(q *plannedQueue, pool string) *Chooser {
 	if q.choosers[pool] == nil {
 		if q.choosers == nil {
-			q.choosers = map[string]*spread.Chooser{}
+			q.choosers = map[string]*Chooser{}
 		}
 		q.choosers[pool] = p.svc.spread.Chooser(q.live, pool)
 	}

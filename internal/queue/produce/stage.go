@@ -8,7 +8,6 @@ import (
 	"queend"
 	"queend/internal/disk/codec"
 	"queend/internal/disk/encryption"
-	"queend/internal/queue/grouping"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -94,7 +93,7 @@ func (s *staging) begin(lookup *store.IDLookup, it *PushItem) (*PushPlan, *targe
 	return p, tg, stagingBasis{tg.queue.live, tg.live, *tg.queue.opts, tg.first, s.svc.State.Maintenance}
 }
 
-// firstOfEachID is grouping.FirstEqual for the transaction ids; nil when no item has one.
+// firstOfEachID is FirstEqual for the transaction ids; nil when no item has one.
 func (s *staging) firstOfEachID(at []int32) []int32 {
 	if !slices.ContainsFunc(at, func(i int32) bool { return len(s.items[i].TxnID) > 0 }) {
 		return nil
@@ -103,7 +102,7 @@ func (s *staging) firstOfEachID(at []int32) []int32 {
 		txn    string
 		minted int // makes items without an id distinct
 	}
-	return grouping.FirstEqual(len(at), func(k int) key {
+	return FirstEqual(len(at), func(k int) key {
 		if txn := s.items[at[k]].TxnID; len(txn) > 0 {
 			return key{txn: unsafe.String(&txn[0], len(txn))} // a copy would double the garbage of the push
 		}

@@ -12,7 +12,7 @@ import (
 // shortIdleTime is the default of partitionIdleSeconds in queues for jobs and in those of the SQS API.
 const shortIdleTime = 15 * state.Minute
 
-// leaseGrace is how long an expired lease keeps its partition, so that package loss can count its messages.
+// leaseGrace is how long an expired lease keeps its partition, so that the LossCounter can count its messages.
 const leaseGrace = 10 * state.Second
 
 // idleTime returns how long a partition stays after its last use. The short default is derived and not

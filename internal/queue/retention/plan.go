@@ -6,7 +6,6 @@ import (
 	"queend"
 	"queend/internal/engine"
 	"queend/internal/queue/delivery"
-	"queend/internal/queue/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -68,11 +67,11 @@ type removal struct {
 }
 
 // ageLimit names the option that removes a queue's messages whether or not they are consumed.
-func ageLimit(o *state.Options) loss.Reason {
+func ageLimit(o *state.Options) LossReason {
 	if state.RetentionOf(o).Any == o.MaxWaitTimeSeconds*state.Second {
-		return loss.MaxWaitTime
+		return ByMaxWaitTime
 	}
-	return loss.Retention
+	return ByRetention
 }
 
 // commit logs the records of a step. A cluster member forgets ids only by a time that is in the

@@ -1,5 +1,6 @@
 // Package retention removes expired messages (R90 to R92), ids that are too old for duplicate
-// detection and acks (R85), expired dead letters, and idle partitions (R94).
+// detection and acks (R85), expired dead letters, and idle partitions (R94). [Capacity] limits the backlog of a queue,
+// and [LossCounter] counts what either removes before it was consumed.
 //
 // A round examines only listed partitions. A partition is listed when the timer of its page finds it due,
 // or when a group that held it back has moved. A change of a queue's groups or options walks that queue.
@@ -15,7 +16,6 @@ import (
 
 	"queend"
 	"queend/internal/engine"
-	"queend/internal/queue/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 )
@@ -24,7 +24,7 @@ import (
 type Service struct {
 	*engine.Engine
 	store  *store.Store
-	losses *loss.Counter
+	losses *LossCounter
 
 	running    sync.Mutex      // held during a round
 	lookup     *store.IDLookup // running guards it
@@ -40,7 +40,7 @@ type Service struct {
 }
 
 // New returns a Service.
-func New(e *engine.Engine, st *store.Store, losses *loss.Counter) *Service {
+func New(e *engine.Engine, st *store.Store, losses *LossCounter) *Service {
 	return &Service{
 		Engine: e, store: st, losses: losses, lookup: st.NewTolerantLookup().For(engine.JobRetention),
 		groups: map[*state.Queue]bool{}, deadLetters: map[*state.Queue]bool{}, expiring: map[*state.Queue]bool{},

@@ -11,7 +11,6 @@ import (
 	"queend"
 	"queend/internal/disk/datadir"
 	"queend/internal/engine"
-	"queend/internal/queue/loss"
 	"queend/internal/state"
 	"queend/internal/store"
 	"queend/log"
@@ -28,7 +27,7 @@ func newService(t *testing.T) (svc *Service, p *state.Partition) {
 	dir, err := datadir.Open(e.Config.Dir)
 	assert.NilError(t, err)
 	st := store.New(e, dir)
-	svc = New(e, st, loss.New(e))
+	svc = New(e, st, NewLossCounter(e))
 	assert.NilError(t, st.Recover(func() error { return nil }))
 	e.StartWheel()
 	t.Cleanup(func() {

@@ -1,0 +1,137 @@
+package inspect
+
+import (
+	"fmt"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/traffic"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// historyStep is how many messages are read at a time.
+const historyStep = 1024
+
+// historyBytes keeps such a step within what every reading request is charged for.
+const historyBytes = 1 << 20
+
+// SaveHistory writes the counts of completed minutes as one message. It includes the current
+// minute if end is set or the flush interval is under a minute. It does nothing while the disk is
+// full.
+func (svc *Telemetry) SaveHistory(end bool) {
+	if svc.DiskIsFull() {
+		return
+	}
+	var points []traffic.QueuePoint
+	svc.LockedFor(engine.JobHistory, func() {
+		until := svc.Now() + 1
+		if !end && svc.Config.HistoryFlushMS*state.Millisecond >= state.Minute {
+			until -= until % state.Minute
+		}
+		points = svc.traffic.TakeUnsaved(until)
+	})
+	if len(points) == 0 {
+		return
+	}
+	m := &segment.Message{Payload: traffic.EncodeHistory(points)}
+	svc.LockedFor(engine.JobHistory, func() {
+		svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
+		svc.producer.PushInternal(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition, m)
+	})
+}
+
+func (svc *Telemetry) historySeconds() int64 {
+	return svc.Config.HistoryDays * int64(state.Day/state.Second)
+}
+
+// InitHistory loads the recent history into memory as the last step of startup. An unreadable
+// history does not prevent the start.
+func (svc *Telemetry) InitHistory() {
+	var now int64
+	svc.Locked(func() {
+		now = svc.Now()
+		if svc.State.Queue(state.DefaultTenant, state.HistoryQueue) != nil && svc.Config.HistoryDays > 0 {
+			svc.ensureInternalQueue(state.DefaultTenant, state.HistoryQueue, svc.historySeconds())
+		}
+	})
+	from := now - now%state.Minute - traffic.MinutesKept*state.Minute
+	err := svc.readHistory(engine.Request, from, func(points []traffic.QueuePoint) {
+		svc.Locked(func() {
+			for i := range points {
+				p := &points[i]
+				if q := svc.State.Queues[p.Queue]; q != nil && p.At >= from {
+					traffic.BucketAt(&traffic.Of(q).Minutes, p.At, traffic.MinutesKept).Merge(&p.TrafficPoint)
+				}
+			}
+		})
+	})
+	if err != nil {
+		svc.Report(engine.JobHistory, err)
+		from = now
+	}
+	svc.traffic.CompleteFrom = from
+}
+
+// readHistory passes take the points written at or after from, in order. The caller must not hold
+// the lock.
+func (svc *Telemetry) readHistory(job engine.Job, from int64, take func(points []traffic.QueuePoint)) error {
+	next, err := svc.historySince(job, from)
+	for err == nil {
+		var v *store.View
+		svc.LockedFor(job, func() {
+			if p := svc.historyPartition(); p != nil && next < p.End {
+				v = svc.store.View(p, next, historyStep)
+			}
+		})
+		if v == nil {
+			return nil
+		}
+		var msgs []segment.Message
+		msgs, err = v.Read(historyBytes)
+		v.Release()
+		if err != nil || len(msgs) == 0 {
+			break
+		}
+		next = msgs[len(msgs)-1].Offset + 1
+		for i := range msgs {
+			if msgs[i].Gone {
+				continue
+			}
+			points, derr := traffic.DecodeHistory(msgs[i].Payload)
+			if derr != nil {
+				return fmt.Errorf("history at offset %d: %w", msgs[i].Offset, derr)
+			}
+			take(points)
+		}
+	}
+	return err
+}
+
+// historySince is the offset of the first message written at or after a time.
+func (svc *Telemetry) historySince(job engine.Job, from int64) (off queend.Offset, err error) {
+	err = svc.store.NewLocalLookup().For(job).Plan(func(lookup *store.IDLookup) (ready bool) {
+		if p := svc.historyPartition(); p != nil {
+			off, ready = lookup.FirstAt(p, from)
+			return ready
+		}
+		return true
+	})
+	return off, err
+}
+
+// historyPartition returns nil before the first save.
+func (svc *Telemetry) historyPartition() *state.Partition {
+	return svc.State.PartitionNamed(state.DefaultTenant, state.HistoryQueue, state.HistoryPartition)
+}
+
+// MaintainHistory saves the traffic history, and checks whether a history that
+// could not be read is readable again.
+func (svc *Telemetry) MaintainHistory() {
+	svc.SaveHistory(false)
+	if svc.Jobs.Failing(engine.JobHistory) {
+		from := svc.Config.Now() + svc.ClockLead() - traffic.MinutesKept*state.Minute
+		svc.Report(engine.JobHistory, svc.readHistory(engine.JobHistory, from, func([]traffic.QueuePoint) {}))
+	}
+}

@@ -1,0 +1,212 @@
+package retention
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"queend"
+	"queend/internal/engine"
+	"queend/internal/inspect/traffic"
+	"queend/internal/job/outcome"
+	"queend/internal/queue/delivery"
+	"queend/internal/state"
+	"queend/internal/store"
+	"queend/segment"
+)
+
+// A claim finds out that a message has expired, but a queue fills up exactly when nobody claims. So the lifetimes in a
+// crowded queue are read in the background (FL46).
+
+const (
+	// What one read takes of a partition.
+	readMessages = 4096
+	readBytes    = 1 << 20
+	// readPause is how long a partition is left alone after a read has failed.
+	readPause = state.Minute
+)
+
+// Expire frees the room of the expired messages in crowded queues. An unreadable partition does not stop it.
+func (svc *Capacity) Expire() (err error) {
+	if !svc.Plans() {
+		svc.LockedFor(engine.JobOverflow, svc.markUnread)
+		return nil
+	}
+	due := svc.dueForExpiry()
+	for _, id := range due {
+		err = cmp.Or(err, svc.expire(id))
+	}
+	if len(due) > 0 {
+		svc.Report(engine.JobOverflow, err)
+	}
+	return err
+}
+
+func (svc *Capacity) markUnread() {
+	for q, b := range svc.backlogs {
+		b.unread = q.HasTerms()
+	}
+}
+
+// readUnread is Expire for Run, which would otherwise drop living messages to make room for expired ones.
+func (svc *Capacity) readUnread() error {
+	var unread []*backlog
+	svc.LockedFor(engine.JobOverflow, func() {
+		unread = slices.DeleteFunc(slices.Clone(svc.overfull), func(b *backlog) bool { return !b.unread || svc.IsSweeping(b) })
+	})
+	if len(unread) == 0 {
+		return nil
+	}
+	err := svc.Expire()
+	svc.LockedFor(engine.JobOverflow, func() {
+		for _, b := range unread {
+			b.unread = svc.Stopping()
+		}
+	})
+	return err
+}
+
+// dueForExpiry lists the partitions with lifetimes that are unread or over, in order, so that a simulation writes the
+// same records in every run.
+func (svc *Capacity) dueForExpiry() (due []queend.PartitionID) {
+	svc.LockedFor(engine.JobOverflow, func() {
+		now, seen := svc.Now(), 0
+		for _, b := range slices.Collect(maps.Values(svc.backlogs)) {
+			svc.update(b)
+			if !b.queue.HasTerms() || !b.crowded(now) {
+				continue
+			}
+			for id, s := range b.shares {
+				someExpired := s.lifetimes != nil && s.lifetimes.nextExpiry <= now
+				if someExpired || s.needsRead(now) || s.jobsMayExpire(now) {
+					due = append(due, id)
+				}
+				seen++
+				if seen%engine.SweepStep == 0 {
+					svc.Unlocked(func() {})
+				}
+			}
+		}
+	})
+	slices.Sort(due)
+	return due
+}
+
+// crowded reports whether the backlog has half of a limit, or has turned a push away lately.
+func (b *backlog) crowded(now int64) bool {
+	o := &b.queue.Options
+	return exceeds(2*b.Messages, o.MaxMessages) || exceeds(2*b.Bytes, o.MaxBytes) || now-b.refusedAt < refusalMemory
+}
+
+// unread returns the first offset whose lifetime is not known.
+func (s *share) unread() queend.Offset {
+	if s.lifetimes == nil {
+		return s.Untouched
+	}
+	return s.lifetimes.end
+}
+
+func (s *share) needsRead(now int64) bool {
+	return now >= s.readAfter && s.partition.ExpiresFrom(s.unread())
+}
+
+// withShare calls do under the lock, if the partition still has a backlog that is counted.
+func (svc *Capacity) withShare(id queend.PartitionID, do func(*backlog, *share)) {
+	svc.LockedFor(engine.JobOverflow, func() {
+		svc.countChanged()
+		if p := svc.State.Partitions.Get(id); p != nil {
+			if b := svc.backlogs[p.Queue]; b != nil && b.shares[id] != nil {
+				do(b, b.shares[id])
+			}
+		}
+	})
+}
+
+// expire reads the lifetimes of the messages that a partition has now, and then frees what has expired.
+func (svc *Capacity) expire(id queend.PartitionID) (err error) {
+	var end queend.Offset
+	svc.withShare(id, func(_ *backlog, s *share) { end = s.partition.End })
+	for more := true; more && !svc.Stopping(); {
+		more, err = svc.readLifetimes(id, end)
+	}
+	err = cmp.Or(err, svc.expireJobs(id))
+	svc.withShare(id, func(b *backlog, s *share) {
+		if err != nil {
+			s.readAfter = svc.Now() + readPause
+		}
+		if s.lifetimes != nil {
+			s.lifetimes.forgetExpired(svc.Now())
+			b.set(s.partition, s.Backlog)
+			svc.passExpired(s)
+		}
+	})
+	return err
+}
+
+// readLifetimes reads the next messages of a partition before an offset, and reports whether there were any.
+func (svc *Capacity) readLifetimes(id queend.PartitionID, end queend.Offset) (more bool, err error) {
+	var view *store.View
+	svc.withShare(id, func(_ *backlog, s *share) {
+		if s.unread() < end && s.needsRead(svc.Now()) {
+			view = svc.store.View(s.partition, s.unread(), readMessages)
+		}
+	})
+	if view == nil {
+		return false, nil
+	}
+	defer view.Release()
+	messages, err := view.Read(readBytes)
+	svc.withShare(id, func(_ *backlog, s *share) { s.noteLifetimes(messages, svc.Now()) })
+	return len(messages) > 0, err
+}
+
+func (s *share) noteLifetimes(messages []segment.Message, now int64) {
+	if s.lifetimes == nil {
+		s.lifetimes = &lifetimes{end: s.Untouched, nextExpiry: state.Never}
+	}
+	for i := range messages {
+		if m := &messages[i]; m.Offset == s.lifetimes.end { // a cursor may have moved during the read
+			s.lifetimes.add(m, now)
+		}
+	}
+}
+
+// passExpired moves the groups past the expired messages that are next for them, so that retention can remove those.
+// Dead letters are left to the claim, which knows the filter of its group.
+func (svc *Capacity) passExpired(s *share) {
+	p := s.partition
+	if p.Queue.Options.FileExpired || svc.frozen() {
+		return
+	}
+	rec := svc.Begin()
+	for _, g := range groupsOf(p) {
+		pos, exact := delivery.PositionOf(nil, g, p)
+		from := p.Reservations().Next(g.Name, max(pos.Next, pos.Untouched()))
+		known := exact && from >= s.Untouched // a new group may begin before what has been read
+		next := s.lifetimes.nextLiving(from)
+		if !known || next == from || pos.Cursor.Leased(rec.Timestamp) {
+			continue
+		}
+		delivery.Of(g).Expired += uint64(pos.Count(g, p, from, next))
+		outcome.For(svc.Engine, rec, g).AddPending(outcome.Expired, p, pos, from, next)
+		if cur := cmp.Or(pos.Cursor, &state.Cursor{Group: g.ID}); cur.Jobs() == nil {
+			rec.Add(&state.CursorSet{Partition: p.ID, Cursor: *cur.Passed(next - 1)})
+		} else {
+			edit := pos.EditJobs(g, p)
+			edit.Finish(from, next)
+			edit.AddTo(rec)
+		}
+		traffic.NoteChange(p.Queue)
+	}
+	svc.Commit(rec)
+}
+
+// frozen reports whether cursors must stay where they are.
+func (svc *Capacity) frozen() bool {
+	return svc.State.PopMaintenance || svc.State.Held() || !svc.Plans()
+}
+
+// groupsOf returns the active groups in a fixed order.
+func groupsOf(p *state.Partition) []*state.Group {
+	return slices.SortedFunc(p.Queue.ActiveGroups, func(a, b *state.Group) int { return cmp.Compare(a.ID, b.ID) })
+}
