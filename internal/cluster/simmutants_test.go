@@ -10,16 +10,16 @@ type simMutant struct {
 type simEdit struct{ file, old, new string }
 
 const (
-	simReplicaFile = "../broker/replica.go"
-	simEngineFile  = "../engine/replica.go"
-	simJournalFile = "../disk/datadir/journal.go"
-	simMarkFile    = "raftlog/endmark.go"
-	simShipDir     = "../backup/ship/"
-	simOffloadDir  = "../backup/offload/"
-	simRestoreDir  = "../backup/restore/"
-	simScrubFile   = "../store/scrub.go"
-	simRetireRule  = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
-	simProposeRule = "if t == nil || t.term == 0 || t.retired() {"
+	simReplicaFile  = "../broker/replica.go"
+	simEngineFile   = "../engine/replica.go"
+	simJournalFile  = "../disk/datadir/journal.go"
+	simMarkFile     = "raftlog/endmark.go"
+	simShipFiles    = "../backup/ship"
+	simOffloadFiles = "../backup/offload"
+	simRestoreDir   = "../backup/restore/"
+	simScrubFile    = "../store/scrub.go"
+	simRetireRule   = "t != nil && t.term != 0 && (t.term != c.term || !c.leads()) {"
+	simProposeRule  = "if t == nil || t.term == 0 || t.retired() {"
 )
 
 var simMutants = []simMutant{
@@ -80,8 +80,8 @@ var simMutants = []simMutant{
 	{"CL10 give out a backup before it is committed", []simEdit{{"../store/backup.go", "s.AwaitSynced(lsn); err", "s.AwaitSynced(0); err"}}},
 	{"CL11 forget ids by the own clock", []simEdit{{simEngineFile, "return e.State.LastTimestamp\n", "return e.Config.Now()\n"}}},
 	{"CL13 tell Raft of a snapshot before it is a replica", []simEdit{
-		{"snapshot.go", "\tif err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
-			if err := raftlog.Create(member.RaftLog(c.dir.Incoming()), base)`},
+		{"snapshot.go", "\tif err := raftlog.Create(datadir.RaftLog(c.dir.Incoming()), base)", `c.step(r.address, r.message)
+			if err := raftlog.Create(datadir.RaftLog(c.dir.Incoming()), base)`},
 	}},
 	{"CL14 take the second entry for committed with the first", []simEdit{
 		{"propose.go", "lsn >= t.inFlight[0] {", "lsn >= t.inFlight[0] {\nlsn = t.inFlight[len(t.inFlight)-1]"},
@@ -94,10 +94,10 @@ var simMutants = []simMutant{
 	}},
 	{"CL15 a step during an election counts as time", []simEdit{{"clock.go", "lead = expected", ""}}},
 	{"CL15 follow the own clock", []simEdit{{"clock.go", "SetWall(w.majority())", "SetWall(w.leadOf(w.self))"}}},
-	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
+	{"CL15 leases are not moved", []simEdit{{simReplicaFile, "r.Consumer.MoveLeases(last, r.step+margin)", "_ = last"}}},
 	{"CL15 serve before the moves commit", []simEdit{{"tenure.go", " && t.stream.Durable() >= t.moved", ""}}},
 	{"CL15 leave the step of the clock out of the log", []simEdit{{simReplicaFile, "r.moved = e.Log.Last() > before", "_ = before"}}},
-	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.locks.MovePermits(last, r.step+margin)", ""}}},
+	{"CL15 permits are not moved", []simEdit{{simReplicaFile, "r.Locks.MovePermits(last, r.step+margin)", ""}}},
 	{"CL16 grant a lease that is over", []simEdit{{simEngineFile, "ended = e.Now() >= leaseEnd", ""}}},
 	{"CL16 call a lease over without a timestamp", []simEdit{
 		{"../queue/consume/lease.go", "CommitWithTime(rec)\n\t})\n\treturn Renewal",
@@ -123,26 +123,26 @@ var simMutants = []simMutant{
 	{"FL39 leave the priorities and lifetimes out of a checkpoint", []simEdit{{"../state/snapshot.go", "p.Queue.termEnds[p.ID]; found {", "p.Queue.termEnds[p.ID]; found && false {"}}},
 	{"OS7 write a log object with Put", []simEdit{{"../backup/timeline/log.go", "t.Store.Create(", "t.Store.Put("}}},
 	{"OS8 ship records before they are committed", []simEdit{
-		{simShipDir + "log.go", "svc.Log.Wait(ctx, to.last)", "ctx.Err()"},
-		{simShipDir + "log.go", "svc.AwaitSynced(to.last)", "nil"},
+		{simShipFiles + "log.go", "svc.Log.Wait(ctx, to.last)", "ctx.Err()"},
+		{simShipFiles + "log.go", "svc.AwaitSynced(to.last)", "nil"},
 	}},
-	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipDir + "position.go", "svc.AwaitAll(ctx); err", "ctx.Err(); err"}}},
-	{"OS10 write without looking after a long absence", []simEdit{{simShipDir + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
+	{"OS10 a deposed leader takes a longer log for a fork", []simEdit{{simShipFiles + "position.go", "svc.AwaitAll(ctx); err", "ctx.Err(); err"}}},
+	{"OS10 write without looking after a long absence", []simEdit{{simShipFiles + "log.go", "lookedAt >= restoreTime:", "lookedAt < 0:"}}},
 	{"OS11 a follower drops the log that is not shipped", []simEdit{
 		{"cleanup.go", "\tindex := min(log.IndexThrough(droppable)", `if !cl.leads() { droppable = queend.LSN(cl.tenure.stream.droppable.Load()) }
 			index := min(log.IndexThrough(droppable)`},
 	}},
 	{"OS11 a follower never learns what is shipped", []simEdit{{"reports.go", "t.replica.SetShipped(r.Shipped)", ""}}},
-	{"OS16 a base reuses any part that is listed", []simEdit{{simShipDir + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
-	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipDir + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
-	{"OS16 delete without the window", []simEdit{{simShipDir + "prune.go",
+	{"OS16 a base reuses any part that is listed", []simEdit{{simShipFiles + "base.go", "if named[p] ||", "if true || named[p] ||"}}},
+	{"OS16 delete the older parts that the oldest base names", []simEdit{{simShipFiles + "prune.go", "!named[part]", "(base < oldest.Number || !named[part])"}}},
+	{"OS16 delete without the window", []simEdit{{simShipFiles + "prune.go",
 		"svc.Config.Objects.BackupDays*state.Day + restoreTime", "0*state.Day"}}},
 	{"OS19 leave the cold runs out of a checkpoint", []simEdit{{"../state/snapshot.go", "cold := p.Cold(); len(cold) > 0 {", "cold := p.Cold(); false {"}}},
 	{"OS20 commit the runs before the upload", []simEdit{
-		{simOffloadDir + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
-		{simOffloadDir + "upload.go", "\t}\n\treturn nil\n}\n\n// commitRuns", "}\nreturn svc.upload(&o, data, 0)\n}\n// commitRuns"},
+		{simOffloadFiles + "upload.go", "svc.upload(&o, data, int64(runs[0].Run.Pos)); err", "error(nil); err"},
+		{simOffloadFiles + "upload.go", "\t}\n\treturn nil\n}\n\n// commitRuns", "}\nreturn svc.upload(&o, data, 0)\n}\n// commitRuns"},
 	}},
-	{"OS20 never retire an upload without runs", []simEdit{{simOffloadDir + "cleanup.go", "o.Runs == 0 &&", "o.Runs == 0 && o.Bytes != 0 &&"}}},
+	{"OS20 never retire an upload without runs", []simEdit{{simOffloadFiles + "cleanup.go", "o.Runs == 0 &&", "o.Runs == 0 && o.Bytes != 0 &&"}}},
 	{"OS21 drop local payloads beyond the cold runs", []simEdit{
 		{"../store/mergewriter.go", "start: p.LocalStart()}", "start: p.LocalStart() + queend.Offset(min(len(p.Cold()), 1))}"},
 	}},
@@ -151,22 +151,22 @@ var simMutants = []simMutant{
 	}},
 	{"OS22 offload although a voter cannot read", []simEdit{{"bucket.go", "reads && len(a.othersThat(false)) == 0", "reads"}}},
 	{"OS22 hand over before the others have checked", []simEdit{{"bucket.go", "a.since(a.bestAt) >= bucketGrace && ", ""}}},
-	{"OS22 fail while the reports are on their way", []simEdit{{simOffloadDir + "offload.go", "now-svc.lackingAt < reportsWait", "false"}}},
+	{"OS22 fail while the reports are on their way", []simEdit{{simOffloadFiles + ".go", "now-svc.lackingAt < reportsWait", "false"}}},
 	{"OS25 a cut body is damage", []simEdit{{"../store/chunkfetch.go", "f.note(err)\n\t\treturn nil, ErrUnavailable", "return nil, errObjectMissing"}}},
 	{"OS26 a pop that cannot read is empty", []simEdit{{"../queue/consume/pop.go", "p.failed = p.damageError(); p.failed", "p.failed"}}},
 	{"OS28 a rewrite leaves out the first retained message", []simEdit{{"../store/objectwriter.go", "from = p.Start\n", "from = p.Start + 1\n"}}},
-	{"OS29 retire before the log is shipped", []simEdit{{simOffloadDir + "cleanup.go",
+	{"OS29 retire before the log is shipped", []simEdit{{simOffloadFiles + "cleanup.go",
 		"_, unpublished := svc.shipper.Publish(engine.WithJob(svc.Background, engine.JobOffload), true)",
 		"var unpublished error; _ = engine.Request"}}},
-	{"OS29 delete without delay", []simEdit{{simOffloadDir + "cleanup.go", " || o.RetiredAt >= horizon", ""}}},
-	{"OS29 delete while the oldest base is older", []simEdit{{simShipDir + "prune.go", "p.horizon = oldest.Began", "p.horizon = oldest.Began + 2*state.Day"}}},
-	{"OS31 ignore the marks", []simEdit{{simOffloadDir + "cleanup.go", "case o.Number <= shared.Through:", "case false:"}}},
-	{"OS31 leave no mark after a fork", []simEdit{{simShipDir + "lineage.go", "if l.Forked {", "if false {"}}},
-	{"OS31 leave the mark of an heir unanswered", []simEdit{{simShipDir + "lineage.go", "Through: lastThrough(marks), User", "User"}}},
+	{"OS29 delete without delay", []simEdit{{simOffloadFiles + "cleanup.go", " || o.RetiredAt >= horizon", ""}}},
+	{"OS29 delete while the oldest base is older", []simEdit{{simShipFiles + "prune.go", "p.horizon = oldest.Began", "p.horizon = oldest.Began + 2*state.Day"}}},
+	{"OS31 ignore the marks", []simEdit{{simOffloadFiles + "cleanup.go", "case o.Number <= shared.Through:", "case false:"}}},
+	{"OS31 leave no mark after a fork", []simEdit{{simShipFiles + "lineage.go", "if l.Forked {", "if false {"}}},
+	{"OS31 leave the mark of an heir unanswered", []simEdit{{simShipFiles + "lineage.go", "Through: lastThrough(marks), User", "User"}}},
 	{"OS35 ship a restored node's log from its timeline on", []simEdit{
-		{simShipDir + "row.go", "t.Since = r.Left.LSN + 1", ""},
+		{simShipFiles + "row.go", "t.Since = r.Left.LSN + 1", ""},
 	}},
-	{"OS35 ship a new node's log from its timeline on", []simEdit{{simShipDir + "row.go", "t.Since = 1", ""}}},
+	{"OS35 ship a new node's log from its timeline on", []simEdit{{simShipFiles + "row.go", "t.Since = 1", ""}}},
 	{"OS35 overlook that a parent has gone on", []simEdit{
 		{simRestoreDir + "chain.go", "<= lastKey {", "<= lastKey+1<<40 {"},
 	}},
@@ -204,7 +204,7 @@ var simMutants = []simMutant{
 		{"../timer/cancelfor.go", "case c.matches(t.body.Partition):", "case false:"},
 	}},
 	{"OS40 purge without the prefix", []simEdit{{"../queue/erase/remove.go", "purge.Prefix = r.x.text", ""}}},
-	{"OS41 leave the objects", []simEdit{{simOffloadDir + "erased.go", "err = svc.rewrite(&o)", ""}}},
+	{"OS41 leave the objects", []simEdit{{simOffloadFiles + "erased.go", "err = svc.rewrite(&o)", ""}}},
 	{"OS42 rewrite no file", []simEdit{
 		{simScrubFile, "x.listFiles, x.rewriteFiles,", "x.listFiles,"},
 	}},

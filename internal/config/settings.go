@@ -265,7 +265,8 @@ func setSQSAccount(c *Config, text string) error {
 // setMode rejects unknown words, because the broker treats an unknown default as "all"
 // and would deliver the whole backlog to new groups.
 func setMode(c *Config, text string) error {
-	if c.Broker.DefaultMode = consume.ParseMode(text); c.Broker.DefaultMode == "" {
+	c.Broker.DefaultMode = consume.ParseMode(text)
+	if c.Broker.DefaultMode == "" {
 		return fmt.Errorf("%q is not new or all", text)
 	}
 	return nil

@@ -146,7 +146,8 @@ func setItemField(it *produce.PushItem, hasQueue *bool, before *produce.PushItem
 		httpx.ReadTerm(key, v, &it.Terms)
 		return nil
 	case "preset":
-		if it.Jobs = httpx.IsJobsPreset(v); !it.Jobs && v.Kind != jsonscan.Null {
+		it.Jobs = httpx.IsJobsPreset(v)
+		if !it.Jobs && v.Kind != jsonscan.Null {
 			return errField(key, httpx.NotAPreset)
 		}
 		return nil

@@ -169,7 +169,8 @@ func (t *transactionBody) readOnDuplicate(s *jsonscan.Scanner) error {
 		return err
 	}
 	word := httpx.ScalarText(v)
-	if t.mayDrop = word == "drop"; !t.mayDrop && word != "rollback" {
+	t.mayDrop = word == "drop"
+	if !t.mayDrop && word != "rollback" {
 		return errors.New(`onDuplicate must be "rollback" or "drop"`)
 	}
 	return nil

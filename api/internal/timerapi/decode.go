@@ -146,7 +146,8 @@ func (d *opDecoder) member(key string, v jsonscan.Value) (err error) {
 	case "priority", "ttlSeconds":
 		httpx.ReadTerm(key, v, &d.Terms)
 	case "preset":
-		if d.Jobs = httpx.IsJobsPreset(v); !d.Jobs {
+		d.Jobs = httpx.IsJobsPreset(v)
+		if !d.Jobs {
 			return errors.New("preset " + httpx.NotAPreset)
 		}
 	case "delayMs":

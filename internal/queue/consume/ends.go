@@ -82,7 +82,8 @@ func (a *ackPlan) noteBatchEnds(target *ackTarget, s *settling, out *settlement)
 		e.outcome = outcomeOf(it.signal, result)
 		a.noteEnd(e, 1)
 	}
-	if e.outcome = traffic.Completed; unnamed > 0 {
+	if unnamed > 0 {
+		e.outcome = traffic.Completed
 		a.noteEnd(e, int(unnamed))
 	}
 }

@@ -225,7 +225,7 @@ func (s *settling) advanceSingly(verdicts []verdict) (adv advance) {
 // isTerminal reports whether the message is filed or dropped instead of retried (R26). It uses the
 // failure count from before the call.
 func (s *settling) isTerminal(v *verdict) bool {
-	return v.signal == DLQ || v.signal == Failed && v.exhausts(s.retries(v.at), s.opts)
+	return v.signal == DLQ || v.exhausts(s.retries(v.at), s.opts)
 }
 
 // files reports whether a terminal signal creates a dead letter.

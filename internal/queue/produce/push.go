@@ -177,7 +177,8 @@ func (s *sparePlan) clear() {
 // attempt commits the items, or says what must happen instead. The caller holds the lock.
 func (c *pushCall) attempt() pushStep {
 	svc, ordinary := c.svc, c.drained == nil && !c.onlyTimers
-	if c.refused = svc.ensureJobQueues(c.tenant, c.items); c.refused != nil {
+	c.refused = svc.ensureJobQueues(c.tenant, c.items)
+	if c.refused != nil {
 		return stepDone
 	}
 	if ordinary && svc.State.Maintenance {
