@@ -29,7 +29,9 @@ func TestG3_AnAbandonedPollConfirmsItsFilter(t *testing.T) {
 	hangUp(leader.testServer, leader.awaitParked)
 	hangUp(follower.testServer, leader.awaitParked)
 	hangUp(single, func(pops int) {
-		eventually(t, "the pops are parked", func() bool { return single.server.core.Serving().Telemetry.Stats().Parked == pops })
+		eventually(t, "the pops are parked", func() bool {
+			return single.server.core.Serving().Telemetry.Stats().Parked == pops
+		})
 	})
 }
 

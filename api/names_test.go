@@ -125,7 +125,8 @@ func TestOtherNamesWithControlCharactersAreNotStored(t *testing.T) {
 	} {
 		path, body, _ := strings.Cut(request, " ")
 		got := h.do("POST", path, strings.ReplaceAll(body, "NAME", `"a\tb"`))
-		if !strings.Contains(got.body, "control character") || h.server.core.Broker.Load().Telemetry.Stats().LogLast != written {
+		if !strings.Contains(got.body, "control character") ||
+			h.server.core.Broker.Load().Telemetry.Stats().LogLast != written {
 			t.Fatalf("%s: %d %s", request, got.status, got.body)
 		}
 	}

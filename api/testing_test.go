@@ -34,7 +34,8 @@ func TestATestCanSkipDelaysAndWaitForEmptyQueues(t *testing.T) {
 			isEmpty(true)
 		}
 		h.ask(201, "POST", "/api/v1/push",
-			fmt.Sprintf(`{"items":[{"queue":"q","partition":%q,"payload":1,"preset":"jobs","delayMs":%d}]}`, partition, 2*day))
+			fmt.Sprintf(`{"items":[{"queue":"q","partition":%q,"payload":1,"preset":"jobs","delayMs":%d}]}`, partition,
+				2*day))
 		isEmpty(false) // its worker has not popped yet
 		h.do("GET", "/api/v1/pop/queue/q", "")
 		advance(day)

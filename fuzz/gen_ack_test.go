@@ -10,7 +10,9 @@ func (g *gen) ack() op {
 	}
 	l, found := g.groupPartition()
 	if !found {
-		return ackOp{Group: g.group(), Items: []ackItem{{Queue: g.queues[0], Off: g.IntN(4), Signal: consume.Completed}}}
+		return ackOp{
+			Group: g.group(), Items: []ackItem{{Queue: g.queues[0], Off: g.IntN(4), Signal: consume.Completed}},
+		}
 	}
 	o := ackOp{Group: l.g.name, Items: g.items(l)}
 	if g.oneIn(15) {

@@ -62,7 +62,9 @@ func (r *jobRun) push() {
 	var items []produce.PushItem
 	for range r.number(1, 2, 4, 12) {
 		j := r.newJob()
-		earlier := those(slices.Concat(r.jobs, jobs), func(j *modelJob) bool { return !strings.HasPrefix(j.id, "dlq:") })
+		earlier := those(slices.Concat(r.jobs, jobs), func(j *modelJob) bool {
+			return !strings.HasPrefix(j.id, "dlq:")
+		})
 		if len(earlier) > 0 && !r.ordered && r.oneIn(8) {
 			j.id = pick(r.Rand, earlier...).id
 		}
@@ -89,7 +91,8 @@ func (r *jobRun) replay() {
 	}
 	i := r.IntN(len(r.letters))
 	l := r.letters[i]
-	to := deadletter.ReplayTarget{OnlyGroup: r.oneIn(2) || !l.matches} // the group's filter could refuse it otherwise (G5)
+	// The group's filter could refuse it otherwise (G5).
+	to := deadletter.ReplayTarget{OnlyGroup: r.oneIn(2) || !l.matches}
 	r.log("replay %v, only to %s: %t", l.modelJob, l.group.name, to.OnlyGroup)
 	got, err := r.h.b.DeadLetters.ReplayByID(r.h.ctx, state.DefaultTenant, l.letterID, to, nil)
 	r.must(err)

@@ -228,7 +228,9 @@ func (r *jobRun) followSweep() {
 	for _, j := range r.jobs {
 		at := place{j.partition, j.offset}
 		for group, since := range j.cancels {
-			tasks := r.tasks(func(t *task) bool { return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name })
+			tasks := r.tasks(func(t *task) bool {
+				return t.modelJob == j && cmp.Or(group, t.group.name) == t.group.name
+			})
 			isYoung := !j.removed && r.now < since+retentionOf(r.keepResults)
 			mustStay := isYoung || slices.ContainsFunc(tasks, r.running)
 			mayStay := mustStay || slices.ContainsFunc(tasks, (*task).pending)

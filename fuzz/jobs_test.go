@@ -330,7 +330,8 @@ func (r *jobRun) find(group, partition string, off queend.Offset) *task {
 
 // verifyLetters compares the dead letters. It accepts those that a pop was allowed to file.
 func (r *jobRun) verifyLetters() {
-	page, err := r.h.b.DeadLetters.DeadLetters(r.h.ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1000})
+	page, err := r.h.b.DeadLetters.DeadLetters(r.h.ctx,
+		deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1000})
 	r.must(err)
 	for i := range page.Letters {
 		got := &page.Letters[i]

@@ -90,7 +90,9 @@ func (m *model) anyDuplicate(items []pushItem, now int64) bool {
 }
 
 // fenceAll groups the acks by group-partition and records those that are rejected at once.
-func (m *model) fenceAll(parts []txnPart, required []string, results []consume.AckResult, now int64) (calls []*txnCall) {
+func (m *model) fenceAll(
+	parts []txnPart, required []string, results []consume.AckResult, now int64,
+) (calls []*txnCall) {
 	fallback := ""
 	for i := range parts {
 		if parts[i].ack != nil {

@@ -153,7 +153,8 @@ func (o seekOp) run(h *harness) error {
 		n, err = shortcut.SeekQueue(ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, to)
 	} else {
 		var found bool
-		if found, err = shortcut.SeekPartition(ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, *o.Part, to); found {
+		if found, err = shortcut.SeekPartition(ctx, h.b.Admin, state.DefaultTenant, o.Group, o.Queue, *o.Part,
+			to); found {
 			n = 1
 		}
 	}
@@ -197,7 +198,8 @@ func (o replayOp) run(h *harness) error {
 			}
 		}
 		txn = ""
-		got, err = h.b.DeadLetters.ReplayByAddress(h.ctx, state.DefaultTenant, l.part.uuid, []byte(l.msg.txn), to, o.Producer)
+		got, err = h.b.DeadLetters.ReplayByAddress(h.ctx, state.DefaultTenant, l.part.uuid, []byte(l.msg.txn), to,
+			o.Producer)
 	} else {
 		if o.Queue != nil {
 			queue = *o.Queue

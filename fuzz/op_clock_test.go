@@ -116,7 +116,8 @@ func (clockCheckOp) run(h *harness) error {
 	if err := h.b.Timers.Fire(); err != nil {
 		return err
 	}
-	got, err := h.b.Consumer.Pop(h.ctx, consume.PopRequest{Tenant: clockTenant, Queue: "timed", Batch: 1000, AutoAck: true})
+	got, err := h.b.Consumer.Pop(h.ctx,
+		consume.PopRequest{Tenant: clockTenant, Queue: "timed", Batch: 1000, AutoAck: true})
 	if err != nil {
 		return err
 	}

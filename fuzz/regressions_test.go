@@ -143,7 +143,8 @@ func TestA3_DeliveryLimitOfAConflatingGroup(t *testing.T) {
 
 func TestR72_SkippedMessagesOfABatchDoNotResolve(t *testing.T) {
 	agrees(t, onDisk,
-		pushes("p1", 2), popping("conf"), acks("conf", "p1", consume.Completed, 0), acks("conf", "p1", consume.Failed, 0),
+		pushes("p1", 2), popping("conf"), acks("conf", "p1", consume.Completed, 0), acks("conf", "p1", consume.Failed,
+			0),
 		acks("conf", "p1", consume.Completed, 1))
 }
 

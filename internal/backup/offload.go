@@ -11,11 +11,12 @@ import (
 	"queend/internal/store"
 )
 
-// The code in offload*.go moves old messages into objects in the bucket, and removes those objects again (OS17 to OS32). Package
-// store reads them, and no request waits for the Offloader.
+// The code in offload*.go moves old messages into objects in the bucket, and removes those objects again (OS17 to
+// OS32). Package store reads them, and no request waits for the Offloader.
 //
-// A pass takes one queue. It chooses partitions (offloadsurvey.go), and copies their messages into objects (offloadpass.go, offloadupload.go).
-// Objects with much that is removed are rewritten (offloadrewrite.go), and unused ones are deleted much later (offloadcleanup.go).
+// A pass takes one queue. It chooses partitions (offloadsurvey.go), and copies their messages into objects
+// (offloadpass.go, offloadupload.go). Objects with much that is removed are rewritten (offloadrewrite.go), and unused
+// ones are deleted much later (offloadcleanup.go).
 
 // Offloader runs the jobs. In a cluster only the leader changes objects, and every member checks that it can read them.
 type Offloader struct {

@@ -13,9 +13,9 @@ import (
 	"queend/internal/store"
 )
 
-// The code in ship*.go keeps the continuous backup in a bucket (OS8 to OS16). One job uploads the log (shiplog.go). Another
-// uploads a base now and then (shipbase.go), checks that the bucket still has it (shipcheck.go), and deletes what has expired
-// (shipprune.go). No request waits for either.
+// The code in ship*.go keeps the continuous backup in a bucket (OS8 to OS16). One job uploads the log (shiplog.go).
+// Another uploads a base now and then (shipbase.go), checks that the bucket still has it (shipcheck.go), and deletes
+// what has expired (shipprune.go). No request waits for either.
 //
 // More than one writer may be at work: a leader that does not know yet that it is deposed, or a broker that was
 // started from a copy of the directory. The bucket decides between them, because each creates the next log object

@@ -29,14 +29,17 @@ func TestAnAckOfAReusedIDCompletesTheFirstPendingMessageWithIt(t *testing.T) {
 		for len(pending) > 0 {
 			p := r.pop(6)
 			batch := slices.Clone(p.Messages)
-			same := slices.EqualFunc(batch, pending[:min(6, len(pending))], func(m consume.Delivered, off queend.Offset) bool {
-				return m.Offset == off
-			})
+			same := slices.EqualFunc(batch, pending[:min(6, len(pending))],
+				func(m consume.Delivered, off queend.Offset) bool {
+					return m.Offset == off
+				})
 			assert.Assert(r, same, "%v are pending, but the batch is %+v", pending, batch)
 			for acks := 0; acks < 3 && len(batch) > 0; acks++ {
 				id := string(batch[random.IntN(len(batch))].TxnID)
 				r.said(p.ack(id+"=completed"), "ok")
-				from, last := 0, slices.IndexFunc(batch, func(m consume.Delivered) bool { return string(m.TxnID) == id })
+				from, last := 0, slices.IndexFunc(batch, func(m consume.Delivered) bool {
+					return string(m.TxnID) == id
+				})
 				if singly {
 					from = last
 				}

@@ -15,7 +15,8 @@ import (
 
 func (r *rig) audit(action string) {
 	r.Helper()
-	r.must(r.b.Telemetry.RecordAudit(r.Context(), state.DefaultTenant, inspect.AuditEntry{Action: action, Details: []byte("{}")}))
+	r.must(r.b.Telemetry.RecordAudit(r.Context(), state.DefaultTenant,
+		inspect.AuditEntry{Action: action, Details: []byte("{}")}))
 }
 
 func (r *rig) audited(q inspect.AuditQuery) []inspect.AuditEntry {

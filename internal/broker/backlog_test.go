@@ -152,7 +152,8 @@ func TestFlowingQueuesKeepTheirOrderWhateverTheirBacklog(t *testing.T) {
 	for _, queue := range []string{"a", "b"} {
 		r.popReq(func(q *consume.PopRequest) { q.Queue = queue })
 	}
-	if first := r.backlog(inspect.BacklogQuery{Limit: 2}).Queues[0]; first.Queue != "a" || first.Status.String() != "flowing" {
+	if first := r.backlog(inspect.BacklogQuery{Limit: 2}).Queues[0]; first.Queue != "a" ||
+		first.Status.String() != "flowing" {
 		t.Errorf("the first is %+v", first)
 	}
 }

@@ -317,7 +317,8 @@ func TestOS36_AKillWhileTheFilesAreMovedIsHarmless(t *testing.T) {
 			r.must(os.Rename(filepath.Join(dir, name), filepath.Join(staging, name)))
 		}
 		if moved < len(names) {
-			assert.ErrorIs(t, datadir.CheckFormat(dir), datadir.ErrDamaged, "without the setting it must not start empty")
+			assert.ErrorIs(t, datadir.CheckFormat(dir), datadir.ErrDamaged,
+				"without the setting it must not start empty")
 		}
 		r.must(r.automatic(dir).Run(t.Context()))
 		assert.DeepEqual(t, namesIn(t, dir), namesIn(t, whole))

@@ -128,7 +128,8 @@ func TestStagedPushesToOnePartitionDoNotMix(t *testing.T) {
 		all.Go(func() {
 			var err error
 			items := itemsWithIDs(n, func(i int) string { return fmt.Sprint(min(i, 1)*k, "-", i) }) // they share the first id
-			if results[k], err = r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, items); err != nil {
+			if results[k], err = r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil,
+				items); err != nil {
 				t.Error(err)
 			}
 		})
@@ -159,7 +160,8 @@ func TestAnIDIsFoundBeforeTheTimerLoopHasIndexedIt(t *testing.T) {
 	if !r.b.Engine.State.IndexPending() {
 		t.Fatal("the ids were indexed within the record")
 	}
-	if res := r.pushItems(items[state.IndexStep:])[0]; res.Status != produce.PushDuplicate || res.Offset != state.IndexStep {
+	if res := r.pushItems(items[state.IndexStep:])[0]; res.Status != produce.PushDuplicate ||
+		res.Offset != state.IndexStep {
 		t.Errorf("%+v, want a duplicate", res)
 	}
 }
@@ -228,7 +230,8 @@ func TestAPopLooksPastMoreStaleEntriesThanOneHoldExamines(t *testing.T) {
 	r := newRig(t)
 	r.pushWide(n)
 	r.pop(1)
-	_, err := shortcut.SeekQueue(context.Background(), r.b.Admin, state.DefaultTenant, "", "q", admin.SeekTarget{ToEnd: true})
+	_, err := shortcut.SeekQueue(context.Background(), r.b.Admin, state.DefaultTenant, "", "q",
+		admin.SeekTarget{ToEnd: true})
 	r.must(err)
 	r.pushTo("q", fmt.Sprint("p", n-1), "late")
 	r.pop(1).want("late")
@@ -280,7 +283,8 @@ func TestPagesOfTracesFollowEachOther(t *testing.T) {
 	var all []string
 	for i := range n {
 		all = append(all, fmt.Sprint(i))
-		_, err := r.b.Telemetry.RecordTrace(ctx, state.DefaultTenant, inspect.TraceEntry{PartitionID: "p", TxnID: "t", Data: []byte(all[i])})
+		_, err := r.b.Telemetry.RecordTrace(ctx, state.DefaultTenant,
+			inspect.TraceEntry{PartitionID: "p", TxnID: "t", Data: []byte(all[i])})
 		if r.must(err); i == n/2 {
 			r.flushed()
 		}
@@ -312,7 +316,8 @@ func TestDeadLettersThatExceedARecordAreSplitOrRefused(t *testing.T) {
 	for i := range ops {
 		ops[i].Ack = &items[i]
 	}
-	if out, err := r.b.Consumer.Transaction(ctx, state.DefaultTenant, nil, ops, nil, consume.Riders{}); err != nil || out.Reason != reasonTooLarge {
+	if out, err := r.b.Consumer.Transaction(ctx, state.DefaultTenant, nil, ops, nil, consume.Riders{}); err != nil ||
+		out.Reason != reasonTooLarge {
 		t.Errorf("the transaction: %+v, %v", out, err)
 	}
 	_, err := r.b.Consumer.Ack(ctx, state.DefaultTenant, "", items)

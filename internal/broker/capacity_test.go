@@ -140,7 +140,10 @@ func TestA15_AReplayNeverDropsMessages(t *testing.T) {
 	r.push("a", "b", "c")
 	r.pop(3).ack("a=dlq b=dlq c=dlq")
 	r.options(func(o *state.Options) { o.MaxMessages, o.DropOldest = 2, true })
-	sum, err := r.b.DeadLetters.ReplayMatches(r.Context(), deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant}, DryRun: false, Producer: nil})
+	sum, err := r.b.DeadLetters.ReplayMatches(r.Context(),
+		deadletter.BulkReplay{
+			Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant}, DryRun: false, Producer: nil,
+		})
 	if r.must(err); sum.Replayed != 2 || sum.Remaining != 1 {
 		t.Errorf("%+v", sum)
 	}
@@ -170,7 +173,8 @@ func TestA13_AReplayToOneGroupDoesNotWaitForTheOthers(t *testing.T) {
 	r.push("a")
 	r.popAs("billing", 1).ack("a=dlq")
 	r.popAs("mail", 1).ack("a=completed")
-	_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{OnlyGroup: true}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+		deadletter.ReplayTarget{OnlyGroup: true}, nil)
 	r.must(err)
 	r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = "billing", true })
 	r.push("b") // the queue has room

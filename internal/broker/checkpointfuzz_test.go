@@ -121,7 +121,8 @@ func fixChecksums(file []byte) {
 			}
 			return
 		}
-		if uint64(stored) > uint64(len(b)-datadir.CheckpointFrameHeaderSize) || binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
+		if uint64(stored) > uint64(len(b)-datadir.CheckpointFrameHeaderSize) ||
+			binary.LittleEndian.Uint32(b[4:]) > 1<<20 {
 			return
 		}
 		data := b[datadir.CheckpointFrameHeaderSize : datadir.CheckpointFrameHeaderSize+stored]
@@ -231,7 +232,9 @@ func exampleSnapshots() []byte {
 		&state.LabelSet{LabelKey: state.LabelKey{Tenant: state.DefaultTenant, Namespace: "q", Group: "g"}, Mode: "all", Seed: state.BeforeAll},
 		&state.DeadLettered{ID: id(5), Queue: 1, Group: "g", Partition: 1, Offset: 0, StoredAt: 0},
 		&state.SpoolDrained{SpoolPosition: state.SpoolPosition{File: 5, Offset: 39}},
-		&state.RowSet{Row: state.Row{Key: state.Key{Space: "s", Name: "k"}, Version: 2, Expires: state.Minute, Value: "1"}},
+		&state.RowSet{Row: state.Row{
+			Key: state.Key{Space: "s", Name: "k"}, Version: 2, Expires: state.Minute, Value: "1",
+		}},
 		&state.VersionsUsed{Last: 3},
 		&state.TimerSet{Timer: state.Timer{Key: state.Key{Space: "q.t", Name: "k"}, Due: state.Minute, Body: state.Address{Partition: 1, Offset: 2}}},
 		&state.MetadataSet{Partition: 1, Group: 1, Text: "m"},

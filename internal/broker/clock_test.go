@@ -163,7 +163,9 @@ func TestA18_SpansLastTheirLengthWhateverTheClockDoes(t *testing.T) {
 		c.run(598 * state.Second)
 		c.pop(9).want("")
 		assert.Assert(c, !c.acquires("second") && lives() && c.b.Timers.Stats().Pending == 1)
-		again := c.pushItems([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("leased"), Payload: []byte("1")}})
+		again := c.pushItems([]produce.PushItem{{
+			Queue: "q", Partition: "p", TxnID: []byte("leased"), Payload: []byte("1"),
+		}})
 		assert.Equal(c, again[0].Status, produce.PushDuplicate)
 
 		c.run(3 * state.Second)
@@ -384,10 +386,12 @@ func TestA18_APurgeRemovesWhatItsDryRunHasCounted(t *testing.T) {
 	c.push("a")
 	c.set(-state.Hour)
 	c.push("b")
-	counted, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", DryRun: true})
+	counted, err := c.b.Admin.Purge(c.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", DryRun: true})
 	c.must(err)
 	c.push("spared")
-	_, err = c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &counted.Before})
+	_, err = c.b.Admin.Purge(c.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &counted.Before})
 	c.must(err)
 	c.consumeAll().want("spared")
 }
@@ -419,7 +423,8 @@ func TestA18_APurgeTakesTheEarlierOfTwoPastReadings(t *testing.T) {
 	c.run(state.Minute)
 	before := c.wall()
 	c.set(0)
-	got, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
+	got, err := c.b.Admin.Purge(c.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 0, "%+v, %v", got, err)
 }
 
@@ -461,7 +466,8 @@ func TestA18_ATimeThatTheClockHasShownOnceIsTheCutoffAfterFurtherSteps(t *testin
 	c.must(err)
 	assert.Equal(t, planned.Before, before)
 	assert.Equal(t, planned.Cancelled, 2)
-	purged, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
+	purged, err := c.b.Admin.Purge(c.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && purged.Messages == 2, "%+v, %v", purged, err)
 }
 
@@ -474,7 +480,8 @@ func TestA18_APurgeByATimeThatTheClockHasSkippedTwiceEndsAtTheFirstJump(t *testi
 	c.set(0)
 	c.run(state.Minute)
 	c.set(state.Hour)
-	got, err := c.b.Admin.Purge(c.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
+	got, err := c.b.Admin.Purge(c.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &before})
 	assert.Assert(t, err == nil && got.Messages == 1, "%+v, %v", got, err)
 }
 

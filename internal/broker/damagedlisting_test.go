@@ -101,7 +101,8 @@ func TestTheDetailsOfAQueueWithADamagedBlockHaveEveryPartition(t *testing.T) {
 	bad := d.Partitions[0]
 	assert.Assert(t, bad.Created <= *bad.Oldest && *bad.Oldest <= *bad.Newest, "%+v", bad)
 	assert.Equal(t, len(r.b.Telemetry.Health().Damaged), 1)
-	_, err = r.b.Consumer.Pop(r.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Pinned: true, Partition: "bad"})
+	_, err = r.b.Consumer.Pop(r.Context(),
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Pinned: true, Partition: "bad"})
 	assert.Assert(t, store.IsDamage(err), "%v", err)
 }
 

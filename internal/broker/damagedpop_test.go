@@ -27,7 +27,8 @@ func brokenPartition(t *testing.T) *rig {
 
 func TestADamagedPartitionDoesNotKeepPopsFromTheOthers(t *testing.T) {
 	r := brokenPartition(t)
-	res, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Partitions: 10})
+	res, err := r.b.Consumer.Pop(context.Background(),
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Partitions: 10})
 	if err != nil || len(res.Messages) != 1 || res.Messages[0].Partition != "good" {
 		t.Fatalf("%+v, %v", res, err)
 	}

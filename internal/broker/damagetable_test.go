@@ -327,9 +327,10 @@ func (c *damageCase) served(b *Broker, want string, said *bytes.Buffer) string {
 // that its id stands for.
 func (c *damageCase) readable(b *Broker, p *state.Partition) bool {
 	for from := p.Start; from < p.End; {
-		out, err := b.Query.Fetch(context.Background(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
-			Queue: p.Queue.Name, Partition: p.Name, Offset: from, MaxBytes: 1 << 20,
-		}}})
+		out, err := b.Query.Fetch(context.Background(),
+			inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
+				Queue: p.Queue.Name, Partition: p.Name, Offset: from, MaxBytes: 1 << 20,
+			}}})
 		if err != nil {
 			if !store.IsDamage(err) {
 				c.t.Errorf("%s: %v", c.name, err)

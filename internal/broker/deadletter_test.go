@@ -208,7 +208,8 @@ func TestReplayElsewhereMakesTheDestination(t *testing.T) {
 	}
 	long := strings.Repeat("x", 500)
 	r.deadLetter("b")
-	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{Queue: &long}, nil)
+	_, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+		deadletter.ReplayTarget{Queue: &long}, nil)
 	r.wantCode(err, engine.CodeNameTooLong)
 	if r.page().Total != 1 {
 		t.Error("a refused replay removed the dead letter")
@@ -223,7 +224,8 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 	r.flushed()
 	r.reopen()
 	part := r.part("p").UUID
-	out, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, part, []byte("a"), deadletter.ReplayTarget{}, nil)
+	out, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, part, []byte("a"),
+		deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	if out.Group != "g" || string(out.Push.TxnID) != out.Push.ID.String() || string(out.OriginalTxn) != "a" {
 		t.Fatalf("%+v", out)
@@ -235,7 +237,8 @@ func TestReplayByAddressTakesTheNewestUnderAFreshID(t *testing.T) {
 		tenant, part queend.ID
 		txn          string
 	}{{state.DefaultTenant, part, "b"}, {state.DefaultTenant, queend.ID{4}, "a"}, {queend.ID{4}, part, "a"}} {
-		_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), c.tenant, c.part, []byte(c.txn), deadletter.ReplayTarget{}, nil)
+		_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), c.tenant, c.part, []byte(c.txn),
+			deadletter.ReplayTarget{}, nil)
 		r.wantCode(err, engine.CodeNotFound)
 	}
 }
@@ -251,10 +254,14 @@ func TestR120_MaintenanceRefusesReplays(t *testing.T) {
 	})
 	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
 	r.wantCode(err, engine.CodeMaintenance)
-	_, err = r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"), deadletter.ReplayTarget{}, nil)
+	_, err = r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"),
+		deadletter.ReplayTarget{}, nil)
 	r.wantCode(err, engine.CodeMaintenance)
 	queue := "q"
-	_, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue}, DryRun: false, Producer: nil})
+	_, err = r.b.DeadLetters.ReplayMatches(t.Context(),
+		deadletter.BulkReplay{
+			Query: deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue}, DryRun: false, Producer: nil,
+		})
 	r.wantCode(err, engine.CodeMaintenance)
 	if r.page().Total != 1 {
 		t.Error("the dead letter is gone")
@@ -267,20 +274,23 @@ func TestA4_BulkReplayIsOldestFirstAndSafeToRepeat(t *testing.T) {
 	r.flushed()
 	queue := "q"
 	query := deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, Limit: 30}
-	sum, err := r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: true, Producer: nil})
+	sum, err := r.b.DeadLetters.ReplayMatches(t.Context(),
+		deadletter.BulkReplay{Query: query, DryRun: true, Producer: nil})
 	r.must(err)
 	if sum != (deadletter.ReplaySummary{Matched: 40, Remaining: 40}) {
 		t.Fatalf("dry run %+v", sum)
 	}
 	letters := r.page().Letters
 	r.push("dlq:" + letters[39].ID.String()) // m0 is a duplicate
-	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
+	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(),
+		deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
 	r.must(err)
 	if sum != (deadletter.ReplaySummary{Matched: 40, Replayed: 29, Duplicates: 1, Remaining: 11}) {
 		t.Fatalf("%+v", sum)
 	}
 	query.ErrorContains = "bad-m39"
-	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(), deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
+	sum, err = r.b.DeadLetters.ReplayMatches(t.Context(),
+		deadletter.BulkReplay{Query: query, DryRun: false, Producer: nil})
 	r.must(err)
 	if sum != (deadletter.ReplaySummary{Matched: 1, Replayed: 1}) {
 		t.Fatalf("%+v", sum)
@@ -318,7 +328,8 @@ func TestDeadLettersAreDeletedByIDAddressAndFilter(t *testing.T) {
 		t.Fatalf("deleted %d, left %q", n, got)
 	}
 	r.reopen()
-	n, err = r.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue})
+	n, err = r.b.DeadLetters.DeleteDeadLetters(t.Context(),
+		deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue})
 	r.must(err)
 	if n != 1 || r.page().Total != 0 {
 		t.Fatalf("deleted %d", n)
@@ -343,7 +354,8 @@ func TestR103_DeadLettersOfAnEncryptedQueue(t *testing.T) {
 	}
 	// The destination's flag counts.
 	plain := "plain"
-	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{Queue: &plain}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, l.ID, deadletter.ReplayTarget{Queue: &plain},
+		nil)
 	r.must(err)
 	if got := r.b.Engine.State.Partition(r.b.Engine.State.Queue(state.DefaultTenant, plain), "p").Tail.Message(0).Payload; string(got) != `"a"` {
 		t.Fatalf("stored as %s", got)

@@ -32,7 +32,8 @@ func TestA3_AnAcknowledgedDeliveryDoesNotCount(t *testing.T) {
 		"before a restart": func(p *popped) { p.ack("a=retry"); p.r.reopen() },
 		"in a transaction": func(p *popped) {
 			item := ackCallOf(p.r.T, p.Messages[0].PartitionUUID, p.LeaseID.String(), "a=retry")[0]
-			_, err := p.r.b.Consumer.Transaction(p.r.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &item}}, nil, consume.Riders{})
+			_, err := p.r.b.Consumer.Transaction(p.r.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &item}},
+				nil, consume.Riders{})
 			p.r.must(err)
 		},
 	} {

@@ -146,7 +146,8 @@ func TestDiagnosisOfAGroupThatStartedLate(t *testing.T) {
 	r.push("d")
 	r.popAs("g", 5).want("d").ack("d=completed")
 	r.wantFindings("g", "started_late:notice healthy:ok", "after 1 stored message in 1 partition")
-	_, err := r.b.Admin.Seek(t.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", To: admin.SeekTarget{At: 1}})
+	_, err := r.b.Admin.Seek(t.Context(),
+		admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", To: admin.SeekTarget{At: 1}})
 	r.must(err)
 	r.popReq(func(q *consume.PopRequest) { q.Group, q.AutoAck = "g", true })
 	r.wantFindings("g", "healthy:ok", "")

@@ -118,7 +118,9 @@ func TestAPushThatGetsNoWriteBudgetIsRefusedAfterTheHold(t *testing.T) {
 
 func TestAFullDiskTakesSmallResultsSoThatItCanBeDrainedJ4(t *testing.T) {
 	used := uint64(0)
-	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r := newRig(t, func(c *engine.Config) {
+		c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil }
+	})
 	r.pushTo("q", "", "a")
 	held := r.pop(1)
 	used = 99

@@ -119,7 +119,8 @@ func TestAWrongKeyIsNoticedInDirectoriesOfFormat1(t *testing.T) {
 			Dir: unpack(t, filepath.Join(formats, "1", name+".tar.gz")), Now: func() int64 { return formatClock }, Manual: true,
 			EncryptionKey: bytes.Repeat([]byte{8}, 32), EncryptionRequired: true,
 		}
-		if _, err := Open(cfg); !errors.Is(err, encryption.ErrEncryptionKey) || !strings.Contains(err.Error(), `queue "secret"`) {
+		if _, err := Open(cfg); !errors.Is(err, encryption.ErrEncryptionKey) ||
+			!strings.Contains(err.Error(), `queue "secret"`) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -173,7 +174,8 @@ func TestAClientsOwnEnvelopeIsNoWrongKey(t *testing.T) {
 	_, err = r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: foreign}})
 	r.must(err)
 	r.pop(1).ack("a=dlq")
-	_, err = r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil)
+	_, err = r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+		deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	if m := r.pop(1).Messages[0]; m.Encrypted || !bytes.Equal(m.Payload, foreign) {
 		t.Errorf("replayed as %s, with the encryption flag: %v", m.Payload, m.Encrypted)

@@ -38,7 +38,8 @@ func TestPayloadsAreEncryptedOutsideTheStateLock(t *testing.T) {
 			return turn.End()
 		},
 		"transaction": func(b *Broker) error {
-			_, err := b.Consumer.Transaction(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Push: &item}}, nil, consume.Riders{})
+			_, err := b.Consumer.Transaction(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Push: &item}}, nil,
+				consume.Riders{})
 			return err
 		},
 		"import": func(b *Broker) error {

@@ -77,13 +77,15 @@ func (r *rig) populateCustomer(customer string) {
 	r.must(err)
 	for _, kind := range []string{"timer", "cancelledTimer"} {
 		r.applyTimers(timer.Op{
-			Queue: "q", Key: customer + kind, TxnID: []byte(kind), Delay: 3600 * state.Second, Partition: customer + "/t",
+			Queue: "q", Key: customer + kind, TxnID: []byte(kind), Delay: 3600 * state.Second, Partition: customer +
+				"/t",
 			Payload: secretJSON(customer, kind),
 		})
 	}
 	r.applyTimers(timer.Op{Queue: "q", Key: customer + "cancelledTimer", Cancel: true})
 	push("purged")
-	_, err = r.b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Prefix: customer + "/purged"})
+	_, err = r.b.Admin.Purge(ctx,
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Prefix: customer + "/purged"})
 	r.must(err)
 	_, err = r.b.Admin.SetMaintenance(ctx, true)
 	r.must(err)
@@ -290,7 +292,8 @@ func TestOS40_ARemovalThatItsRequestHasNotFinishedGoesOnAfterARestart(t *testing
 		Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * state.Second, Payload: secretJSON("acme", ""),
 		Partition: "p",
 	})
-	res, err := r.b.Eraser.Erase(hurried{r.Context()}, erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "p"})
+	res, err := r.b.Eraser.Erase(hurried{r.Context()},
+		erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "p"})
 	r.must(err)
 	r.reopen()
 	assert.Assert(t, r.peekTimer("k") != nil)
@@ -315,7 +318,9 @@ func TestOS42_AnErasureWaitsForAReaderOfAnOldFile(t *testing.T) {
 // offloadCustomers puts the messages of two customers into one object, and reads them into the cache.
 func (r *bucketRig) offloadCustomers() {
 	for _, customer := range []string{"acme", "bolt"} {
-		item := produce.PushItem{Queue: "q", Partition: customer, TxnID: []byte(customer), Payload: secretJSON(customer, "")}
+		item := produce.PushItem{
+			Queue: "q", Partition: customer, TxnID: []byte(customer), Payload: secretJSON(customer, ""),
+		}
 		r.pushItems([]produce.PushItem{item})
 	}
 	r.offload()

@@ -25,7 +25,8 @@ func writeErasureSample(t *testing.T) {
 		r.populateCustomer(customer)
 	}
 	r.finishErasure(r.beginErasure(erase.Request{Prefix: "acme/"}).ID)
-	_, err := r.b.Eraser.Erase(hurried{r.Context()}, erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "bolt/"})
+	_, err := r.b.Eraser.Erase(hurried{r.Context()},
+		erase.Request{Tenant: state.DefaultTenant, Queue: "q", Prefix: "bolt/"})
 	r.must(err)
 	settled(t, r.b)
 	pack(t, erasureSample, copyDir(t, r.cfg.Dir))
@@ -40,7 +41,8 @@ func TestTheErasuresInTheSampleOfFormat6AreStillReadAndFinished(t *testing.T) {
 	assert.Equal(t, len(live(verified(t, dir))), 0)
 	r := formatRig(t, dir)
 	var ids []int64
-	for row := range r.b.Engine.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace}, "") {
+	for row := range r.b.Engine.State.Rows.WithPrefix(state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace},
+		"") {
 		id, err := strconv.ParseInt(row.Name, 10, 64)
 		r.must(err)
 		ids = append(ids, id)

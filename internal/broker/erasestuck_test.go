@@ -66,7 +66,8 @@ func (r *rig) repaired() {
 
 func TestOS42_AnErasureThatMeetsDamageNamesTheFileAndEndsOnceThatIsGone(t *testing.T) {
 	purge := func(r *rig) {
-		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("broken")})
+		_, err := r.b.Admin.Purge(r.Context(),
+			admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("broken")})
 		r.must(err)
 	}
 	for name, c := range map[string]struct {
@@ -122,7 +123,9 @@ func TestOS41_AnErasureThatMeetsALostObjectNamesItAndEndsOnceItsMessagesArePurge
 	named := regexp.MustCompile(`before (\S+)`).FindStringSubmatch(r.erasureStatus(id).Doing)
 	before, err := time.Parse(time.RFC3339, named[1])
 	r.must(err)
-	purge := admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("bolt"), Before: new(before.UnixMicro())}
+	purge := admin.PurgeRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Partition: new("bolt"), Before: new(before.UnixMicro()),
+	}
 	_, err = r.b.Admin.Purge(r.Context(), purge)
 	r.must(err)
 	r.later(30 * state.Second)
@@ -136,7 +139,9 @@ func withUnreadableTimer(t *testing.T) *rig {
 	r := newRig(t)
 	r.pushText("acme", "secret")
 	r.flushed()
-	r.applyTimers(timer.Op{Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * state.Second, Payload: []byte(`"fragile"`)})
+	r.applyTimers(timer.Op{
+		Queue: "q", Key: "k", TxnID: []byte("k"), Delay: 3600 * state.Second, Payload: []byte(`"fragile"`),
+	})
 	r.damageText("fragile")
 	return r
 }

@@ -104,7 +104,9 @@ func TestFL44_OneHoldOfTheLockPassesABoundedNumber(t *testing.T) {
 		r.pushWith(shortLived, "p", series("x", n)...)
 		r.push("live")
 		r.later(11 * state.Second)
-		req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Pinned: pinned, Partition: "p", Batch: 1, Mode: "all"}
+		req := consume.PopRequest{
+			Tenant: state.DefaultTenant, Queue: "q", Pinned: pinned, Partition: "p", Batch: 1, Mode: "all",
+		}
 		poll, err := r.b.Consumer.BeginPoll(&req, func() {})
 		r.must(err)
 		poll.Once()
@@ -146,7 +148,8 @@ func TestFL45_TheDeadLetterBelongsToTheGroupThatMissedTheMessage(t *testing.T) {
 		assert.Equal(r.T, r.deadLetters(), "a:expired")
 		letter := r.page().Letters[0]
 		assert.Equal(r.T, letter.Group, "slow")
-		_, err := r.b.DeadLetters.ReplayByID(context.Background(), state.DefaultTenant, letter.ID, deadletter.ReplayTarget{}, nil)
+		_, err := r.b.DeadLetters.ReplayByID(context.Background(), state.DefaultTenant, letter.ID,
+			deadletter.ReplayTarget{}, nil)
 		r.must(err)
 		r.later(3600 * state.Second)
 		m := r.popAs("slow", 1).want("dlq:" + letter.ID.String()).Messages[0]

@@ -16,7 +16,8 @@ func (r *rig) fetch(wait int64, entries ...inspect.FetchEntry) []inspect.Fetched
 			entries[i].MaxBytes = 1 << 20
 		}
 	}
-	out, err := r.b.Query.Fetch(background, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries, MaxWaitMS: wait})
+	out, err := r.b.Query.Fetch(background,
+		inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: entries, MaxWaitMS: wait})
 	r.must(err)
 	return out
 }
@@ -35,8 +36,12 @@ func TestFetchReadsByOffsetAndMovesNothing(t *testing.T) {
 	r.flushed()
 	r.push("c")
 	out := r.fetch(0,
-		inspect.FetchEntry{Queue: "q", Partition: "p"}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3},
-		inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 3}, inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 4},
+		inspect.FetchEntry{Queue: "q", Partition: "p"}, inspect.FetchEntry{
+			Queue: "q", Partition: "p", Offset: 1, MaxBytes: 3,
+		},
+		inspect.FetchEntry{Queue: "q", Partition: "p", Offset: 3}, inspect.FetchEntry{
+			Queue: "q", Partition: "p", Offset: 4,
+		},
 		inspect.FetchEntry{Queue: "q"}, inspect.FetchEntry{Queue: "none"},
 	)
 	want := []struct {
@@ -92,7 +97,8 @@ func TestOffsetsAreFoundByTime(t *testing.T) {
 		r.later(state.Second)
 	}
 	find := func(part string, t int64) inspect.FoundOffset {
-		out, err := r.b.Query.FetchOffsets(background, state.DefaultTenant, []inspect.OffsetEntry{{Queue: "q", Partition: part, Time: t}})
+		out, err := r.b.Query.FetchOffsets(background, state.DefaultTenant,
+			[]inspect.OffsetEntry{{Queue: "q", Partition: part, Time: t}})
 		r.must(err)
 		return out[0]
 	}

@@ -14,7 +14,8 @@ func filling(r *rig, group string) (parked bool, done chan *consume.PopResult) {
 	done = make(chan *consume.PopResult, 1)
 	go func() {
 		res, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{
-			Tenant: state.DefaultTenant, Queue: "q", Group: group, Batch: 10, Wait: true, TimeoutMS: 60000, AutoAck: true,
+			Tenant: state.DefaultTenant, Queue: "q", Group: group, Batch: 10,
+			Wait: true, TimeoutMS: 60000, AutoAck: true,
 		})
 		if err != nil {
 			r.Error(err)
@@ -39,7 +40,8 @@ func TestR52_TheFillWaitCountsOnlyWhatTheGroupMayHave(t *testing.T) {
 	r.options(func(o *state.Options) { o.MinPopWaitTime = 1000 })
 	r.push("1", "2", "3", "4", "5", "6", "7", "8", "9", "10", "11", "12")
 	// A new group owes none of the backlog: two messages are not ten.
-	if _, err := r.b.Consumer.Pop(context.Background(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}); err != nil {
+	if _, err := r.b.Consumer.Pop(context.Background(),
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}); err != nil {
 		t.Fatal(err)
 	}
 	r.push("a", "b")
@@ -76,7 +78,8 @@ func TestR52_APopDoesNotBeginToWaitForAFullBatchDuringAShutdown(t *testing.T) {
 	r.b.StopWaiting()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // the broker's clock stands still
 	defer cancel()
-	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Wait: true, TimeoutMS: 60000})
+	res, err := r.b.Consumer.Pop(ctx,
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, Wait: true, TimeoutMS: 60000})
 	if err != nil || len(res.Messages) != 1 {
 		t.Errorf("%+v, %v", res, err)
 	}

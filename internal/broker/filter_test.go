@@ -45,7 +45,8 @@ func TestG2_TheFirstFilterRaisesTheFormat(t *testing.T) {
 		r.must(err)
 		return format
 	}
-	_, err := r.b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
+	_, err := r.b.Consumer.Pop(t.Context(),
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: "data ="})
 	r.wantCode(err, engine.CodeBadWhere)
 	assert.Assert(t, format() < state.FormatSteady)
 	r.matching(1).want("a")
@@ -57,7 +58,8 @@ func TestG2_APopMakesARoundedFilterExact(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	pop := func(filter string, wantFormat int) error {
-		_, refused := r.b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: filter})
+		_, refused := r.b.Consumer.Pop(t.Context(),
+			consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Where: filter})
 		format, err := datadir.ReadFormat(r.cfg.Dir)
 		r.must(err)
 		assert.Equal(t, format, wantFormat)
@@ -166,13 +168,16 @@ func TestG8_AFilterReadsOffloadedMessages(t *testing.T) {
 func TestG5_AReplayToTheGroupIsDeliveredAlthoughItsIDHasChanged(t *testing.T) {
 	inMemoryAndOnDisk(t, func(r *rig, settle func()) {
 		pop := func() *popped {
-			return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Where = "g", "transactionId prefix 'a'" })}
+			return &popped{r, r.popReq(func(q *consume.PopRequest) {
+				q.Group, q.Where = "g", "transactionId prefix 'a'"
+			})}
 		}
 		r.push("a")
 		r.said(pop().want("a").ack("a=dlq"), "dlq")
 		r.push("x0")
 		id := r.page().Letters[0].ID
-		_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{OnlyGroup: true}, nil)
+		_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, id,
+			deadletter.ReplayTarget{OnlyGroup: true}, nil)
 		r.must(err)
 		r.push("x1")
 		settle()
@@ -241,7 +246,9 @@ func TestG7_ARepeatedAckIsNotPlannedAgainForEachPartition(t *testing.T) {
 	r := newRig(t)
 	var pushes []produce.PushItem
 	for _, part := range series("p", 64) {
-		pushes = append(pushes, produce.PushItem{Queue: "q", Partition: part, TxnID: []byte("a"), Payload: []byte(`"a"`)})
+		pushes = append(pushes, produce.PushItem{
+			Queue: "q", Partition: part, TxnID: []byte("a"), Payload: []byte(`"a"`),
+		})
 	}
 	r.pushItems(pushes)
 	now := r.cfg.Now
@@ -281,7 +288,8 @@ func TestG5_AReplayThatItsGroupWouldPassOverIsRefused(t *testing.T) {
 	id := r.page().Letters[0].ID
 	const likeCiphertext = `{"encrypted":"AAAA","iv":"AAAAAAAAAAAAAAAAAAAAAA==","authTag":"AAAAAAAAAAAAAAAAAAAAAA=="}`
 	for _, payload := range []string{`"x"`, likeCiphertext} {
-		_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{Payload: payload}, nil)
+		_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id,
+			deadletter.ReplayTarget{Payload: payload}, nil)
 		r.wantCode(err, engine.CodeBadRequest)
 	}
 	_, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, id, deadletter.ReplayTarget{}, nil)
@@ -306,8 +314,12 @@ func TestG5_AReplayByAddressNeedsOnlyGroupIfTheFilterReadsItsUnknownID(t *testin
 	t.Parallel()
 	r := newRig(t)
 	r.push("a")
-	(&popped{r, r.popReq(func(q *consume.PopRequest) { q.Group, q.Where = "g", "transactionId !prefix '0'" })}).ack("a=dlq")
-	_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"), deadletter.ReplayTarget{}, nil)
+	(&popped{r, r.popReq(func(q *consume.PopRequest) {
+		q.Group, q.Where = "g",
+			"transactionId !prefix '0'"
+	})}).ack("a=dlq")
+	_, err := r.b.DeadLetters.ReplayByAddress(t.Context(), state.DefaultTenant, r.part("p").UUID, []byte("a"),
+		deadletter.ReplayTarget{}, nil)
 	r.wantCode(err, engine.CodeBadRequest)
 }
 

@@ -31,7 +31,8 @@ func TestR94_OffsetsGoOnAfterAPartitionWasRemoved(t *testing.T) {
 	r.removeAfter("a", "b", "c")
 	r.reopen()
 	assert.Equal(t, r.fetchAt(3).HighWatermark, queend.Offset(3))
-	found, err := r.b.Query.FetchOffsets(t.Context(), state.DefaultTenant, []inspect.OffsetEntry{{Queue: "q", Partition: "p"}})
+	found, err := r.b.Query.FetchOffsets(t.Context(), state.DefaultTenant,
+		[]inspect.OffsetEntry{{Queue: "q", Partition: "p"}})
 	r.must(err)
 	assert.Equal(t, found[0], inspect.FoundOffset{Queue: "q", Partition: "p", HighWatermark: 3, LogStart: 3})
 	r.push("d", "e", "f", "g")

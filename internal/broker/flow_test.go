@@ -81,7 +81,9 @@ type parkedPoll struct {
 func (r *rig) parkPoll(change ...func(*consume.PopRequest)) *parkedPoll {
 	r.Helper()
 	p := &parkedPoll{r: r}
-	req := &consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", Wait: true, TimeoutMS: 50_000}
+	req := &consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Mode: "all", Wait: true, TimeoutMS: 50_000,
+	}
 	for _, f := range change {
 		f(req)
 	}
@@ -270,7 +272,9 @@ func TestFL23_AClaimThatIsUndoneReturnsItsTokens(t *testing.T) {
 
 // Deliveries are compared with the bound over every period, while pops read from disk and the broker restarts.
 func TestFL24_NoPeriodHasMoreThanTheRateAllows(t *testing.T) {
-	group, perKey := state.FlowRate{Messages: 50, PerSeconds: 1, Burst: 10}, state.FlowRate{Messages: 60, PerSeconds: 3, Burst: 4}
+	group, perKey := state.FlowRate{Messages: 50, PerSeconds: 1, Burst: 10}, state.FlowRate{
+		Messages: 60, PerSeconds: 3, Burst: 4,
+	}
 	r := newFlowRig(t, state.FlowPolicy{Rate: group, PerKey: state.KeyLimits{Rate: perKey}})
 	random := rand.New(rand.NewPCG(1, 2))
 	times, began := map[string][]int64{}, r.now

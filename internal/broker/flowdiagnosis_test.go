@@ -18,7 +18,8 @@ func (r *rig) wantWorkable(want int) {
 
 func (r *rig) wantGroupStatus(want string) {
 	r.Helper()
-	report, err := r.b.Inspect.Backlog(r.Context(), inspect.BacklogQuery{Tenant: state.DefaultTenant, Queue: new("q"), Limit: 1})
+	report, err := r.b.Inspect.Backlog(r.Context(),
+		inspect.BacklogQuery{Tenant: state.DefaultTenant, Queue: new("q"), Limit: 1})
 	r.must(err)
 	assert.Equal(r.T, report.Queues[0].Status.String(), want)
 }
@@ -102,7 +103,9 @@ func TestFL34_TokensAddWorkablePartitionsWithoutAnEvent(t *testing.T) {
 }
 
 func TestFL33_TheGroupsRateHoldsEveryKey(t *testing.T) {
-	r := newFlowRig(t, state.FlowPolicy{Rate: state.FlowRate{Messages: 1}, PerKey: state.KeyLimits{Rate: state.FlowRate{Messages: 50}}})
+	r := newFlowRig(t, state.FlowPolicy{
+		Rate: state.FlowRate{Messages: 1}, PerKey: state.KeyLimits{Rate: state.FlowRate{Messages: 50}},
+	})
 	r.pushKey("a", 1)
 	r.pushKey("b", 2)
 	r.pop(9).want("a").ack("a=completed")

@@ -261,7 +261,8 @@ func (r *rig) populateFormat2(queue string) {
 	}
 	pop("g").ack("a=dlq:bad b=failed")
 	letter := r.page(func(q *deadletter.DeadLetterQuery) { q.Queue = &queue }).Letters[0]
-	_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, letter.ID, deadletter.ReplayTarget{OnlyGroup: true}, nil)
+	_, err := r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, letter.ID,
+		deadletter.ReplayTarget{OnlyGroup: true}, nil)
 	r.must(err)
 	pop("holding")
 	r.pause(queue, "g", 0)
@@ -272,7 +273,9 @@ func (r *rig) populateFormat2(queue string) {
 // popP claims messages of partition p of q.
 func (r *rig) popP(group string, n int) *popped {
 	r.Helper()
-	return &popped{r, r.popReq(func(q *consume.PopRequest) { q.Pinned, q.Partition, q.Group, q.Batch = true, "p", group, n })}
+	return &popped{r, r.popReq(func(q *consume.PopRequest) {
+		q.Pinned, q.Partition, q.Group, q.Batch = true, "p", group, n
+	})}
 }
 
 // described pushes a message with every optional field set.

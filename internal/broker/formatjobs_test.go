@@ -34,7 +34,9 @@ func (r *rig) populateFormat6(stage string) {
 	r.settings(queue, "delivery=parallel", "ackMode=individual", "retryScope=message", "leaseTime=100000000")
 	for _, partition := range []string{"Default", "ordered"} {
 		r.pushTo(queue, partition, "a", "b", "c", "d", "e")
-		got := r.popReq(func(q *consume.PopRequest) { q.Queue, q.Pinned, q.Partition, q.Batch = queue, true, partition, 4 })
+		got := r.popReq(func(q *consume.PopRequest) {
+			q.Queue, q.Pinned, q.Partition, q.Batch = queue, true, partition, 4
+		})
 		(&popped{r, got}).ack("a=failed:no b=completed c=failed")
 	}
 	r.populateOutcomes("followed-" + stage)
@@ -55,7 +57,9 @@ func (r *rig) populateOutcomes(queue string) {
 		Scope: scope, Ref: refOf("running"), Lease: held.LeaseID.String(), Progress: []byte("40"),
 	})
 	r.must(err)
-	skip := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: queue, Partition: "Default", Offset: new(queend.Offset(4))}
+	skip := admin.SkipRequest{
+		Tenant: state.DefaultTenant, Queue: queue, Partition: "Default", Offset: new(queend.Offset(4)),
+	}
 	_, err = r.b.Admin.Skip(ctx, skip)
 	r.must(err)
 	delay := &produce.Delay{Micros: 80 * state.Day}

@@ -56,7 +56,8 @@ func (r *rig) populateFormat4(stage string) {
 	r.b.Engine.Config.APIDefaults = 2 // the cursor then keeps its last nack
 	nacked.ack("a=retry")
 	r.b.Engine.Config.APIDefaults = defaults
-	r.streamCycle(state.DefaultTenant, upserts(r.registerStream(state.DefaultTenant, queue, "h"), 1, 3), consume.CycleCommitted)
+	r.streamCycle(state.DefaultTenant, upserts(r.registerStream(state.DefaultTenant, queue, "h"), 1, 3),
+		consume.CycleCommitted)
 	_, err := r.b.Locks.Run(r.Context(), queend.ID{7}, []kv.LockOp{{Kind: kv.LockAcquire, Name: stage, Owner: new("ann"), TTLSeconds: 600, Limit: 1}})
 	r.must(err)
 
@@ -124,7 +125,10 @@ func TestABackupKeepsRowsTimersSwitchesAndTheLastVersion(t *testing.T) {
 	r := formatRig(t, t.TempDir())
 	r.populateFormat4("base")
 	want, live, stopped := r.inventory(), &folder{dir: t.TempDir()}, &folder{dir: t.TempDir()}
-	assert.NilError(t, fsck.BackupDir(context.Background(), copyDir(t, r.cfg.Dir), fsck.Offloaded{}, stopped, func(d fsck.Damage) { t.Errorf("%+v", d) }))
+	assert.NilError(t, fsck.BackupDir(context.Background(), copyDir(t, r.cfg.Dir), fsck.Offloaded{}, stopped,
+		func(d fsck.Damage) {
+			t.Errorf("%+v", d)
+		}))
 	r.must(r.b.Backup(t.Context(), live))
 	for _, dir := range []string{live.dir, stopped.dir} {
 		assert.Equal(t, len(verified(t, dir)), 0)

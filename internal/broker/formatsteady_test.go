@@ -155,7 +155,10 @@ func TestABackupKeepsFlowPoliciesPrioritiesAndLifetimes(t *testing.T) {
 	r.flushed()
 	r.populateJobs("logged")
 	want, live, stopped := r.inventory(), &folder{dir: t.TempDir()}, &folder{dir: t.TempDir()}
-	assert.NilError(t, fsck.BackupDir(context.Background(), copyDir(t, r.cfg.Dir), fsck.Offloaded{}, stopped, func(d fsck.Damage) { t.Errorf("%+v", d) }))
+	assert.NilError(t, fsck.BackupDir(context.Background(), copyDir(t, r.cfg.Dir), fsck.Offloaded{}, stopped,
+		func(d fsck.Damage) {
+			t.Errorf("%+v", d)
+		}))
 	r.must(r.b.Backup(t.Context(), live))
 	for _, dir := range []string{live.dir, stopped.dir} {
 		for _, queue := range []string{"flushed", "logged"} {
@@ -169,13 +172,16 @@ func TestABackupKeepsFlowPoliciesPrioritiesAndLifetimes(t *testing.T) {
 // populateReceipts makes a queue with annotations, individual acks and send keys. Of its three messages the second
 // is completed, and the others have different timeouts.
 func (r *rig) populateReceipts(queue string) {
-	r.must(r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, queue, func(*admin.QueueSetup) (admin.QueueEdit, error) {
-		return admin.QueueEdit{Settings: []state.Setting{{Name: "ackMode", Text: "individual"}}, Annotations: map[string]string{"team": "billing"}}, nil
-	}))
+	r.must(r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, queue,
+		func(*admin.QueueSetup) (admin.QueueEdit, error) {
+			return admin.QueueEdit{Settings: []state.Setting{{Name: "ackMode", Text: "individual"}}, Annotations: map[string]string{"team": "billing"}}, nil
+		}))
 	r.sendWithKeys(queue, "a", "b", "c")
 	res := r.receiveAll(queue)
 	receipt := func(i int) consume.Receipt {
-		return consume.Receipt{Partition: res.Messages[i].PartitionUUID, Offset: res.Messages[i].Offset, Lease: res.LeaseID}
+		return consume.Receipt{
+			Partition: res.Messages[i].PartitionUUID, Offset: res.Messages[i].Offset, Lease: res.LeaseID,
+		}
 	}
 	_, err := r.b.Consumer.Settle(r.Context(), &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: queue, MaxSeconds: 3600, Changes: []consume.ReceiptChange{
 		{Receipt: receipt(1), Complete: true}, {Receipt: receipt(2), Seconds: 600},
@@ -230,12 +236,15 @@ func (r *rig) populateClock(queue string) {
 // populateWorkerErrors makes a queue with jitter, a cursor with errors and a dead letter with one.
 func (r *rig) populateWorkerErrors(queue string) {
 	_, err := r.b.Admin.Configure(r.Context(), admin.Configure{
-		Tenant: state.DefaultTenant, Queue: queue, Settings: []state.Setting{{Name: "redeliveryJitterPercent", Int: 20}},
+		Tenant: state.DefaultTenant, Queue: queue, Settings: []state.Setting{{
+			Name: "redeliveryJitterPercent", Int: 20,
+		}},
 	})
 	r.must(err)
 	r.pushTo(queue, "p", "a", "b")
 	failing := &popped{r, r.popReq(func(q *consume.PopRequest) { q.Queue = queue })}
 	failing.ack("a=failed:declined b=retry:busy")
-	_, err = r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: queue, Partition: "p", DeadLetter: true})
+	_, err = r.b.Admin.Skip(r.Context(),
+		admin.SkipRequest{Tenant: state.DefaultTenant, Queue: queue, Partition: "p", DeadLetter: true})
 	r.must(err)
 }

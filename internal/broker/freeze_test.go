@@ -45,7 +45,8 @@ func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
 	f("a staged push", func(r *rig) { r.pushJobs(unnamedJobs("p", produce.PartItems+1)...) })
 	f("a timer", func(r *rig) { r.must(r.b.Timers.Fire()) })
 	f("a send", func(r *rig) {
-		_, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: jobsFor("p", "a")})
+		_, err := r.b.Producer.Send(r.Context(),
+			&produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: jobsFor("p", "a")})
 		r.must(err)
 	})
 	f("the spool", func(r *rig) {
@@ -57,7 +58,9 @@ func TestEveryWayIntoAFrozenQueueWaits(t *testing.T) {
 	f("a redrive", func(r *rig) {
 		for range 2 {
 			_, err := r.b.Consumer.Pop(r.Context(), consume.PopRequest{
-				Tenant: state.DefaultTenant, Queue: "other", Batch: 1, Receive: &consume.Receive{MaxReceives: 1, RedriveTo: "q"},
+				Tenant: state.DefaultTenant, Queue: "other", Batch: 1, Receive: &consume.Receive{
+					MaxReceives: 1, RedriveTo: "q",
+				},
 			})
 			r.must(err)
 		}
@@ -93,7 +96,9 @@ func TestR11_APopThatWaitedForAThawClaimsNothingForAClientThatHasLeft(t *testing
 func TestAFrozenPartitionHoldsUpOneDiscoveryPopWithALease(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("shop.a", "p", "frozen")
-	req := consume.PopRequest{Tenant: state.DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1}
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Discovery: true, Namespace: "shop", Group: "g", Mode: "all", Batch: 1,
+	}
 	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "shop.a"})
 	results := make(chan *consume.PopResult, 2)
 	pop := func() {
@@ -118,7 +123,9 @@ func TestAPopThatWaitsForAThawHoldsNoPartitionOfAnotherQueue(t *testing.T) {
 	r := newRig(t)
 	r.pushTo("shop.a", "p", "frozen")
 	r.pushTo("shop.b", "p", "free")
-	named := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "shop.b", Group: "g", Mode: "all", Batch: 10, Partitions: 4}
+	named := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "shop.b", Group: "g", Mode: "all", Batch: 10, Partitions: 4,
+	}
 	ofBoth := named
 	ofBoth.Queue, ofBoth.Discovery, ofBoth.Namespace = "", true, "shop"
 	thaw := r.b.Engine.Freeze(state.QueueKey{Tenant: state.DefaultTenant, Name: "shop.a"})
@@ -148,7 +155,8 @@ func TestR12_NoPopOfAFrozenParallelQueueIsEmptyWhileAJobIsFree(t *testing.T) {
 	var pops sync.WaitGroup
 	for range 2 {
 		pops.Go(func() {
-			res, err := r.b.Consumer.Pop(r.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1})
+			res, err := r.b.Consumer.Pop(r.Context(),
+				consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1})
 			if assert.Check(t, err) {
 				assert.Check(t, len(res.Messages) == 1)
 			}

@@ -49,9 +49,11 @@ func TestGaugesFollowEveryChangeAndTheClock(t *testing.T) {
 	r.wantGauges("lag 2, leased 0, blocked 0, dead 1")
 	r.pop(1).ack("b=failed")
 	r.wantGauges("lag 2, leased 0, blocked 1, dead 1")
-	_, err := r.b.Admin.Seek(t.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToEnd: true}})
+	_, err := r.b.Admin.Seek(t.Context(),
+		admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToEnd: true}})
 	r.must(err)
-	if g := r.wantGauges("lag 0, leased 0, blocked 0, dead 1"); g.OldestAge != 0 || r.b.Inspect.Gauges()[0].StoredBytes == 0 {
+	if g := r.wantGauges("lag 0, leased 0, blocked 0, dead 1"); g.OldestAge != 0 ||
+		r.b.Inspect.Gauges()[0].StoredBytes == 0 {
 		t.Errorf("%+v", r.b.Inspect.Gauges())
 	}
 }
@@ -113,7 +115,8 @@ func TestTheHistoryKeepsTheBacklogOfActiveMinutes(t *testing.T) {
 	if traffic.WantsBacklog(r.part("p").Queue, r.now) {
 		t.Error("an idle queue would be sampled again")
 	}
-	_, err := r.b.Admin.Seek(t.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToEnd: true}})
+	_, err := r.b.Admin.Seek(t.Context(),
+		admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToEnd: true}})
 	r.must(err)
 	minute()
 	r.wantBacklogs(state.Minute, "7:3 6:2 0:0 ")

@@ -51,7 +51,9 @@ func TestAPopThatIsHandedOverLeavesEveryTurnAsItWas(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
-			req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true}
+			req := consume.PopRequest{
+				Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Partitions: 1, Mode: "all", AutoAck: true,
+			}
 			r.options(func(*state.Options) {})
 			prepare(r, &req)
 			for _, part := range []string{"a", "b"} {

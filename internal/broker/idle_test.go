@@ -77,7 +77,8 @@ func (r *rig) finishIn(queue string, partitions ...string) {
 func (r *rig) storePosition(p consume.Position) {
 	r.Helper()
 	p.Queue = "q"
-	out, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: []consume.Position{p}})
+	out, _, err := r.b.TransactionWith(r.Context(), state.DefaultTenant, nil, nil, nil,
+		Riders{Positions: []consume.Position{p}})
 	assert.Assert(r, err == nil && out.Success, "%+v, %v", out, err)
 }
 
@@ -199,7 +200,9 @@ func TestR94_APartitionOutlastsItsDedupWindow(t *testing.T) {
 	r := newIdleRig(t, "dedupWindowSeconds=3600")
 	r.finishIn("q", "p")
 	r.leftAfter(state.Hour-state.Second, "p")
-	got, err := r.storeEitherWay([]produce.PushItem{{Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1")}})
+	got, err := r.storeEitherWay([]produce.PushItem{{
+		Queue: "q", Partition: "p", TxnID: []byte("a"), Payload: []byte("1"),
+	}})
 	r.must(err)
 	assert.Equal(t, got[0].Status, produce.PushDuplicate)
 	r.leftAfter(5*state.Minute, "")
@@ -227,7 +230,8 @@ func TestR94_UnfinishedWorkKeepsItsPartition(t *testing.T) {
 			r.pushTo("q", "waiting"+suffix, "b")
 			r.leftAfter(state.Day, fmt.Sprintf("dead%[1]s retry%[1]s waiting%[1]s", suffix))
 			assert.Equal(t, sortedIDs(r.popReq(func(q *consume.PopRequest) { q.AutoAck = true }).Messages), "a b")
-			_, err := r.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})
+			_, err := r.b.DeadLetters.DeleteDeadLetters(t.Context(),
+				deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})
 			r.must(err)
 			r.leftAfter(2*state.Day, "")
 		})
@@ -333,7 +337,10 @@ func TestR94_TimersAndTheSpoolCreateAPartitionAgain(t *testing.T) {
 	r := newIdleRig(t)
 	r.finishIn("q", "spooled", "timed")
 	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{
-		{Queue: "q", Partition: "timed", TxnID: []byte("t"), Payload: []byte("1"), Delay: &produce.Delay{Micros: state.Hour}},
+		{
+			Queue: "q", Partition: "timed", TxnID: []byte("t"), Payload: []byte("1"),
+			Delay: &produce.Delay{Micros: state.Hour},
+		},
 	})
 	r.must(err)
 	r.maintenance(true)

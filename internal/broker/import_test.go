@@ -30,7 +30,10 @@ func TestAnImportPutsGroupsWhereTheyWere(t *testing.T) {
 	begun := r.now - state.Hour
 	in := admin.Import{Groups: []admin.ImportGroup{
 		{Name: "audit", Mode: "new", Start: begun, Cursors: []admin.ImportCursor{{Partition: "p", Next: 2}, {Partition: "empty", Next: 0}}},
-		{Name: "latest", Mode: "all", Start: -1, Conflation: true, Cursors: []admin.ImportCursor{{Partition: "p", Next: 1}}},
+		{
+			Name: "latest", Mode: "all", Start: -1, Conflation: true,
+			Cursors: []admin.ImportCursor{{Partition: "p", Next: 1}},
+		},
 		{Cursors: []admin.ImportCursor{{Partition: "p", Next: 3}}},
 	}}
 	if got := r.imports(in); got != (admin.Imported{Groups: 3, Cursors: 4}) {
@@ -118,7 +121,9 @@ func TestAnImportThatExceedsARecordIsRefused(t *testing.T) {
 	harness.SkipUnderRace(t)
 	r := newRig(t, func(c *engine.Config) { c.AdmitBytes = -1 })
 	r.push("a")
-	letter := admin.ImportLetter{Partition: "p", Offset: queend.NoOffset, TxnID: []byte("t"), Payload: make([]byte, 16<<20)}
+	letter := admin.ImportLetter{
+		Partition: "p", Offset: queend.NoOffset, TxnID: []byte("t"), Payload: make([]byte, 16<<20),
+	}
 	_, err := r.b.Admin.Import(context.Background(), admin.Import{
 		Tenant: state.DefaultTenant, Queue: "q", Letters: slices.Repeat([]admin.ImportLetter{letter}, engine.MaxAtomicRecord/len(letter.Payload)+1),
 	})

@@ -72,7 +72,8 @@ func TestA19_MarksOutliveTheOptionAndOtherMovesOfTheCursor(t *testing.T) {
 		},
 		"autoAck": func(r *rig) { r.drainOneByOne(1) },
 		"skip": func(r *rig) {
-			_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
+			_, err := r.b.Admin.Skip(r.Context(),
+				admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
 			r.must(err)
 		},
 		"purge": func(r *rig) {
@@ -107,7 +108,8 @@ func TestA19_MarksOutliveTheOptionAndOtherMovesOfTheCursor(t *testing.T) {
 func TestA19_ASeekForgetsTheMarks(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=completed")
-	res, err := r.b.Admin.Seek(r.Context(), admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToBeginning: true}})
+	res, err := r.b.Admin.Seek(r.Context(),
+		admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", To: admin.SeekTarget{ToBeginning: true}})
 	r.must(err)
 	assert.Equal(t, res, admin.SeekResult{Partitions: 1, Repeated: 1})
 	r.pop(10).want("a b c")
@@ -179,7 +181,8 @@ func TestA19_TheDetailsOfAMessageShowItsMark(t *testing.T) {
 	r := newIndividualRig(t, "a", "b", "c")
 	r.pop(3).ack("b=dlq")
 	r.popAs("g", 3).ack("b=completed")
-	d, err := r.b.Query.MessageByAddress(r.Context(), state.DefaultTenant, r.part("p").UUID.String(), []byte("b"), queend.NoOffset)
+	d, err := r.b.Query.MessageByAddress(r.Context(), state.DefaultTenant, r.part("p").UUID.String(), []byte("b"),
+		queend.NoOffset)
 	r.must(err)
 	assert.Equal(t, d.QueueStatus, inspect.StatusCompleted)
 	assert.Equal(t, int(d.ConsumedBy), 1)

@@ -36,7 +36,9 @@ func (r *rig) pauseUntil(until int64) {
 	e := r.b.Engine
 	e.Locked(func() {
 		rec := e.Begin()
-		rec.Add(&state.GroupPaused{ID: e.State.Queue(state.DefaultTenant, "q").Groups[state.QueueMode].ID, Until: until})
+		rec.Add(&state.GroupPaused{
+			ID: e.State.Queue(state.DefaultTenant, "q").Groups[state.QueueMode].ID, Until: until,
+		})
 		e.Commit(rec)
 	})
 }
@@ -95,7 +97,8 @@ func TestPartitionsAreSortedFilteredAndPaged(t *testing.T) {
 		}
 		r.flushed()
 	}
-	_, next, err := r.b.Inspect.GroupPartitions(t.Context(), inspect.GroupPartitionsQuery{Tenant: state.DefaultTenant, Queue: "q", Limit: 1})
+	_, next, err := r.b.Inspect.GroupPartitions(t.Context(),
+		inspect.GroupPartitionsQuery{Tenant: state.DefaultTenant, Queue: "q", Limit: 1})
 	r.must(err)
 	_, _, err = r.b.Inspect.GroupPartitions(t.Context(), inspect.GroupPartitionsQuery{Tenant: state.DefaultTenant, Queue: "q", Sort: "age", After: next})
 	r.wantCode(err, engine.CodeBadRequest)
@@ -118,7 +121,8 @@ func TestAPartitionIsReadyExactlyWhenItsStateSaysSo(t *testing.T) {
 			r.push("b")
 			r.flushed()
 			hold(r)
-			until := r.wantStandings(inspect.GroupPartitionsQuery{State: inspect.PartitionState(name)}, "p:2:"+name)[0].Until
+			until := r.wantStandings(inspect.GroupPartitionsQuery{State: inspect.PartitionState(name)},
+				"p:2:"+name)[0].Until
 			r.pass(until - r.now - state.Millisecond)
 			r.pop(1).want("")
 			r.pass(state.Millisecond)
@@ -141,7 +145,8 @@ func TestAGroupThatStartsWithinARunHasAnExactLag(t *testing.T) {
 	if d := r.diagnose("g"); d.Lag != 1 {
 		t.Errorf("%+v", d)
 	}
-	rows, _, err := r.b.Inspect.QueuePartitions(r.Context(), inspect.QueuePartitionsQuery{Tenant: state.DefaultTenant, Queue: "q", Limit: 1})
+	rows, _, err := r.b.Inspect.QueuePartitions(r.Context(),
+		inspect.QueuePartitionsQuery{Tenant: state.DefaultTenant, Queue: "q", Limit: 1})
 	r.must(err)
 	if rows[0].Backlog != 1 {
 		t.Errorf("%+v", rows[0])

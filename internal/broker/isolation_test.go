@@ -130,7 +130,9 @@ func (c *crashRun) step(w *crashWorker) {
 	}
 	w.jobs = slices.DeleteFunc(w.jobs, c.finishOrRenew)
 	for c.second >= w.upAt && len(w.jobs) < c.places {
-		res := c.popReq(func(q *consume.PopRequest) { q.Batch, q.PerPartition = min(c.perPop, c.places-len(w.jobs)), 1 })
+		res := c.popReq(func(q *consume.PopRequest) {
+			q.Batch, q.PerPartition = min(c.perPop, c.places-len(w.jobs)), 1
+		})
 		if len(res.Messages) == 0 {
 			return
 		}

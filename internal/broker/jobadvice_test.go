@@ -48,7 +48,10 @@ func TestP7_TheDiagnosisBlamesNoJobDuringTheIsolation(t *testing.T) {
 }
 
 func (r *rig) depthOfGroup(group string) *inspect.Depth {
-	d, err := r.b.Query.ScanDepth(r.Context(), state.DefaultTenant, "q", &group, store.Page{}, func(*inspect.Depth) error { return nil })
+	d, err := r.b.Query.ScanDepth(r.Context(), state.DefaultTenant, "q", &group, store.Page{},
+		func(*inspect.Depth) error {
+			return nil
+		})
 	r.must(err)
 	return d
 }

@@ -318,7 +318,8 @@ func TestASkipTakesTheMessageThatAGroupThatConflatesWouldGetJ6(t *testing.T) {
 	r.cancel("", "p/c")
 	r.popReq(func(q *consume.PopRequest) { q.Group, q.Mode, q.Conflation = "g", "new", true })
 	r.seek("g", admin.SeekTarget{ToBeginning: true})
-	skipped, err := r.b.Admin.Skip(t.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Partition: "p"})
+	skipped, err := r.b.Admin.Skip(t.Context(),
+		admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Partition: "p"})
 	r.must(err)
 	assert.Equal(t, string(skipped.TxnID), "b")
 }

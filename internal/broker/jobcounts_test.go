@@ -53,7 +53,9 @@ func TestP7_DepthAndStatusTellJobsApart(t *testing.T) {
 	r, _ := rigInBackOff(t)
 	r.wantJobDepth(state.QueueMode, 1, 1, 1)
 	r.wantJobDepth("", 1, 1, 1)
-	for status, want := range map[inspect.MessageStatus]string{"pending": "e a", "processing": "c", "completed": "d b"} {
+	for status, want := range map[inspect.MessageStatus]string{
+		"pending": "e a", "processing": "c", "completed": "d b",
+	} {
 		r.browses(want, func(q *inspect.MessagesQuery) { q.Status = status })
 	}
 	r.popAs("other", 5).ack("a=completed c=completed d=completed e=completed")
@@ -125,7 +127,9 @@ func TestP7_ManyOpenJobsAreCountedRepeatedAndPurgedInSteps(t *testing.T) {
 func TestP9_SkipTakesAnyOneJob(t *testing.T) {
 	r, _ := rigInBackOff(t)
 	skip := func(off *queend.Offset) error {
-		req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "Default", Offset: off, DeadLetter: off == nil}
+		req := admin.SkipRequest{
+			Tenant: state.DefaultTenant, Queue: "q", Partition: "Default", Offset: off, DeadLetter: off == nil,
+		}
 		_, err := r.b.Admin.Skip(r.Context(), req)
 		return err
 	}
@@ -162,14 +166,18 @@ func TestP9_TheNameOfAPoolCoversAllItsPartitions(t *testing.T) {
 	r.pushTo("q", "acme/~17", "spread")
 	r.pushTo("q", "acme/1", "ordered")
 	r.browses("spread urgent", func(q *inspect.MessagesQuery) { q.Partition = "acme/~" })
-	seek := admin.SeekRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~"), To: admin.SeekTarget{ToEnd: true}}
+	seek := admin.SeekRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~"), To: admin.SeekTarget{ToEnd: true},
+	}
 	moved, err := r.b.Admin.Seek(r.Context(), seek)
 	r.must(err)
 	assert.Equal(t, moved, admin.SeekResult{Partitions: 2, Skipped: 2})
-	_, err = r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~")})
+	_, err = r.b.Admin.Purge(r.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acme/~")})
 	r.must(err)
 	r.browses("ordered e d c b a")
-	_, err = r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acne/~")})
+	_, err = r.b.Admin.Purge(r.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("acne/~")})
 	r.wantCode(err, engine.CodeNotFound)
 }
 

@@ -48,7 +48,9 @@ func TestACancelledJobStaysSoHoweverItIsPassedJ6(t *testing.T) {
 	ways := map[string]func(*rig){
 		"seek": func(r *rig) { r.seekJobs(admin.SeekTarget{ToEnd: true}) },
 		"skip": func(r *rig) {
-			req := admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Group: state.QueueMode, Partition: "Default"}
+			req := admin.SkipRequest{
+				Tenant: state.DefaultTenant, Queue: "q", Group: state.QueueMode, Partition: "Default",
+			}
 			req.DeadLetter = true
 			_, err := r.b.Admin.Skip(r.Context(), req)
 			r.must(err)
@@ -114,7 +116,8 @@ func TestAJobIsListedAlthoughADeletedGroupHasLeftAnOutcomeJ9(t *testing.T) {
 
 func TestAJobThatASeekHasBroughtBeforeItsGroupsStartIsNotSkippedJ2(t *testing.T) {
 	inBothDeliveries(t, func(r *rig, _ bool) {
-		_, err := shortcut.SeekQueue(r.Context(), r.b.Admin, state.DefaultTenant, "g", "q", admin.SeekTarget{At: r.now + 3600*state.Second})
+		_, err := shortcut.SeekQueue(r.Context(), r.b.Admin, state.DefaultTenant, "g", "q",
+			admin.SeekTarget{At: r.now + 3600*state.Second})
 		r.must(err)
 		r.pushTo("q", "", "c")
 		r.popAs("g", 1).want("c").ack("c=completed")

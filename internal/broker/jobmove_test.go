@@ -38,7 +38,8 @@ func TestJobsThatCannotMoveHoldUpNoOthers(t *testing.T) {
 	items := unnamedJobs("", 602)
 	items[600].Headers, items[601].Headers = []byte(`{"sqs.source":"full"}`), []byte(`{"sqs.source":"to"}`)
 	r.pushJobs(items...)
-	_, err := r.b.Redrives.Start(t.Context(), state.DefaultTenant, "q", deadletter.RedriveTask{Origins: []string{"full", "to"}})
+	_, err := r.b.Redrives.Start(t.Context(), state.DefaultTenant, "q",
+		deadletter.RedriveTask{Origins: []string{"full", "to"}})
 	r.must(err)
 	r.moves("RUNNING 1")
 	r.settings("full")

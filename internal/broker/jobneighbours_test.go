@@ -29,7 +29,9 @@ func TestP11_NoJobInheritsTheRetryOfARemovedMessage(t *testing.T) {
 	r.pass(20 * state.Second)
 	r.pushJobs(poolItem("", "new", 0))
 	r.must(r.b.Maintain())
-	failure := consume.AckItem{TxnID: []byte("old"), Lease: held.LeaseID.String(), Signal: consume.Failed, DelayMS: 3600_000}
+	failure := consume.AckItem{
+		TxnID: []byte("old"), Lease: held.LeaseID.String(), Signal: consume.Failed, DelayMS: 3600_000,
+	}
 	failure.Partition = held.Messages[0].PartitionUUID.String()
 	assert.Assert(t, r.ackItems(held.Group, []consume.AckItem{failure})[0].Success)
 

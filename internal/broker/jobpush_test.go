@@ -31,7 +31,9 @@ func poolItem(part, id string, priority int32) produce.PushItem {
 // wantPlaces pushes items, and checks the partition and the offset of each. A duplicate has "=" in front.
 func (r *rig) wantPlaces(want string, items ...produce.PushItem) {
 	r.Helper()
-	marks := map[produce.PushStatus]string{produce.PushDuplicate: "=", produce.PushFailed: "failed", produce.PushScheduled: "later"}
+	marks := map[produce.PushStatus]string{
+		produce.PushDuplicate: "=", produce.PushFailed: "failed", produce.PushScheduled: "later",
+	}
 	var got []string
 	for _, res := range r.pushJobs(items...) {
 		got = append(got, fmt.Sprintf("%s%s@%d", marks[res.Status], res.Partition, res.Offset))
@@ -85,7 +87,8 @@ func TestP6_DelayedAndSpooledJobsAreComparedInTheirPool(t *testing.T) {
 	r.pushJobs(poolItem("", "c", 4))
 	r.wantPlaces("later@-1 later@-1 later@-1 =~p4@0", items...)
 	r.maintenance(true)
-	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{poolItem("", "b", 5), poolItem("", "c", 6)})
+	_, err := r.b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil,
+		[]produce.PushItem{poolItem("", "b", 5), poolItem("", "c", 6)})
 	r.must(err)
 	r.maintenance(false)
 	r.must(r.b.Producer.DrainSpool())
@@ -114,7 +117,8 @@ func TestP1_AReplayJoinsItsPoolWithItsPriority(t *testing.T) {
 	r.pushJobs(poolItem("", "urgent", 5), poolItem("", "bulk", 0))
 	r.pop(1).ack("urgent=dlq")
 	r.settings("q", "delivery=parallel", "priorities=true")
-	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil)
+	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+		deadletter.ReplayTarget{}, nil)
 	r.must(err)
 	assert.Equal(t, out.Partition, "~p5")
 	r.pop(1).want(string(out.Push.TxnID))
@@ -122,7 +126,10 @@ func TestP1_AReplayJoinsItsPoolWithItsPriority(t *testing.T) {
 
 func TestP10_SentOptionsOverruleThePreset(t *testing.T) {
 	r := newRig(t)
-	c := admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Preset: "jobs", Settings: []state.Setting{{Name: "retryLimit", Int: 3}}}
+	c := admin.Configure{
+		Tenant: state.DefaultTenant, Queue: "q", Preset: "jobs",
+		Settings: []state.Setting{{Name: "retryLimit", Int: 3}},
+	}
 	out, err := r.b.Admin.Configure(t.Context(), c)
 	r.must(err)
 	assert.Assert(t, slices.Contains(out.Changed, "delivery") && !slices.Contains(out.Changed, "retryLimit"))

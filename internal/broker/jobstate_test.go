@@ -29,7 +29,8 @@ func refOf(name string) job.Ref {
 
 func (r *rig) jobFor(group, name string) job.Job {
 	r.Helper()
-	jobs, err := r.b.Jobs.Get(r.Context(), job.Query{Scope: scopeOfQ(group), Jobs: []job.Ref{refOf(name)}, Payloads: true})
+	jobs, err := r.b.Jobs.Get(r.Context(),
+		job.Query{Scope: scopeOfQ(group), Jobs: []job.Ref{refOf(name)}, Payloads: true})
 	r.must(err)
 	return jobs[0]
 }

@@ -107,7 +107,8 @@ func TestAKeyIsNeededForAReplayedDeadLetter(t *testing.T) {
 	r.push("a")
 	r.pop(1).ack("a=dlq")
 	r.expire()
-	r.must(errorOfRead(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil)))
+	r.must(errorOfRead(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+		deadletter.ReplayTarget{}, nil)))
 	assert.Assert(t, is.Contains(r.logOfStart(2), "wrong or missing encryption key"))
 	assert.Equal(t, r.checkKeys(2, 1).ByKey[1].Count, int64(1))
 }

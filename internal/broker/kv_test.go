@@ -50,7 +50,8 @@ func TestARowExpiresAtItsInstantAndIsSweptLater(t *testing.T) {
 	r.later(1)
 	assert.Assert(t, !r.getKey("0-0").OK)
 	r.later(state.Second)
-	page, now, err := r.b.KV.List(t.Context(), state.DefaultTenant, kv.Listing{Namespace: "n", Limit: 1, IncludeExpired: true})
+	page, now, err := r.b.KV.List(t.Context(), state.DefaultTenant,
+		kv.Listing{Namespace: "n", Limit: 1, IncludeExpired: true})
 	assert.NilError(t, err)
 	assert.Assert(t, page.Rows[0].Name == "0-0" && !page.Rows[0].Live(now))
 	r.must(r.b.Maintain())
@@ -69,7 +70,8 @@ func TestTenantsDoNotShareKeysOrLocks(t *testing.T) {
 		assert.Assert(t, err == nil && permits[0].OK)
 		spaces, err := r.b.KV.Namespaces(t.Context(), tenant)
 		assert.NilError(t, err)
-		assert.DeepEqual(t, slices.Collect(spaces), []kv.Namespace{{Name: "n", Keys: 1}, {Name: kv.LockNamespace, Keys: 1}})
+		assert.DeepEqual(t, slices.Collect(spaces),
+			[]kv.Namespace{{Name: "n", Keys: 1}, {Name: kv.LockNamespace, Keys: 1}})
 	}
 }
 
@@ -97,7 +99,9 @@ func TestWithAKeyNoValueOrOwnerReachesTheDiskInClear(t *testing.T) {
 
 func TestAFullDiskRefusesOnlyCallsThatStore(t *testing.T) {
 	used := uint64(0)
-	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r := newRig(t, func(c *engine.Config) {
+		c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil }
+	})
 	r.kv(putKey("k", "1", 0))
 	acquire := kv.LockOp{Kind: kv.LockAcquire, Name: "l", Limit: 2, TTLSeconds: 60}
 	permits, err := r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{acquire})
@@ -106,7 +110,8 @@ func TestAFullDiskRefusesOnlyCallsThatStore(t *testing.T) {
 	r.must(r.b.Maintain())
 	_, err = r.b.KV.Run(t.Context(), state.DefaultTenant, []kv.Op{putKey("k", "2", 0)})
 	r.wantCode(err, engine.CodeStorageFull)
-	_, _, err = r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, Riders{KV: []kv.Op{putKey("k", "2", 0)}})
+	_, _, err = r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil,
+		Riders{KV: []kv.Op{putKey("k", "2", 0)}})
 	r.wantCode(err, engine.CodeStorageFull)
 	_, _, err = r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, nil, nil, Riders{Positions: []consume.Position{{Queue: "q", Group: "g", Metadata: "m"}}})
 	r.wantCode(err, engine.CodeStorageFull)
@@ -168,7 +173,8 @@ func TestAFullStoreStillRenewsAPermit(t *testing.T) {
 	r.reopen()
 	permits, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockRenew, Name: "l", Token: permits[0].Token, TTLSeconds: 60}})
 	assert.Assert(t, err == nil && permits[0].OK, err)
-	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant, []kv.LockOp{{Kind: kv.LockAcquire, Name: "m", Limit: 1, TTLSeconds: 60}})
+	_, err = r.b.Locks.Run(t.Context(), state.DefaultTenant,
+		[]kv.LockOp{{Kind: kv.LockAcquire, Name: "m", Limit: 1, TTLSeconds: 60}})
 	assert.ErrorContains(t, err, "is full")
 }
 
@@ -197,7 +203,8 @@ func TestARolledBackTransactionCountsNoAck(t *testing.T) {
 	lost := Riders{KV: []kv.Op{{Kind: kv.Delete, Namespace: "n", Key: "k", Required: true}}}
 	out, _, err := r.b.TransactionWith(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil, lost)
 	assert.Assert(t, err == nil && out.Reason == "kv_precondition", "%v %v", out, err)
-	out, err = r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil, consume.Riders{})
+	out, err = r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil,
+		consume.Riders{})
 	assert.Assert(t, err == nil && out.Success, "%v %v", out, err)
 	r.later(state.Minute) // the statistics show the last whole minute
 	assert.Equal(t, r.b.Telemetry.QueueStats()[0].Last.AckSuccess, int64(1))

@@ -64,7 +64,8 @@ func TestChangedOptionsReachEveryPartitionOfALargeQueue(t *testing.T) {
 	}
 	r.pass(2 * state.Minute)
 	r.must(r.b.Maintain())
-	if queues, err := shortcut.Queues(context.Background(), r.b.Query, state.DefaultTenant); err != nil || queues[0].Counts.Total != 0 {
+	if queues, err := shortcut.Queues(context.Background(), r.b.Query, state.DefaultTenant); err != nil ||
+		queues[0].Counts.Total != 0 {
 		t.Errorf("after retention: %+v, %v", queues, err)
 	}
 }
@@ -83,7 +84,8 @@ func TestALargeQueueIsSoughtAndDeletedInSeveralRecords(t *testing.T) {
 		r.reopen()
 	}
 	inSeveralRecords("the seek", func() {
-		if moved, err := shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "", "q", admin.SeekTarget{ToEnd: true}); err != nil || moved != n {
+		if moved, err := shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "", "q",
+			admin.SeekTarget{ToEnd: true}); err != nil || moved != n {
 			t.Fatalf("%d partitions, %v", moved, err)
 		}
 	})
@@ -125,7 +127,8 @@ func TestPagesOfDeadLettersEqualThoseOfAPlainList(t *testing.T) {
 			all = slices.Insert(all, 0, r.page(func(q *deadletter.DeadLetterQuery) { q.Queue = &queue }).Letters[0])
 		}
 		query := deadletter.DeadLetterQuery{
-			Tenant: state.DefaultTenant, Group: one("", "", "g"), Partition: one("", "", "p2"), ErrorContains: one("", "red"),
+			Tenant: state.DefaultTenant, Group: one("", "", "g"), Partition: one("", "", "p2"), ErrorContains: one("",
+				"red"),
 			From: r.now - random.Int64N(400)*state.Second, To: r.now - random.Int64N(20)*state.Second, Limit: 5, Offset: random.IntN(8),
 		}
 		if random.IntN(2) == 0 {

@@ -13,7 +13,8 @@ import (
 // skipToDeadLetters skips the next message of the default group in p.
 func (r *rig) skipToDeadLetters() {
 	r.Helper()
-	_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", DeadLetter: true})
+	_, err := r.b.Admin.Skip(r.Context(),
+		admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", DeadLetter: true})
 	r.must(err)
 }
 
@@ -136,7 +137,8 @@ func TestA2_JitterLengthensADelayByUpToItsShare(t *testing.T) {
 		for _, row := range r.standings(inspect.GroupPartitionsQuery{}) {
 			shortest, longest = min(shortest, row.Until-r.now), max(longest, row.Until-r.now)
 		}
-		if shortest < 10*state.Second || shortest > 11*state.Second || longest < 14*state.Second || longest > 15*state.Second {
+		if shortest < 10*state.Second || shortest > 11*state.Second || longest < 14*state.Second ||
+			longest > 15*state.Second {
 			t.Errorf("%s: the delays are from %d to %d µs, want them spread from 10 to 15 s", answer, shortest, longest)
 		}
 	}

@@ -30,7 +30,8 @@ func TestR16_ExtendRenewsLiveLeasesAndNeverShortens(t *testing.T) {
 	}
 	r.pass(11 * state.Second)
 	for _, id := range []string{lease, "nonsense", "", "0199aa01-0000-7000-8000-000000000000"} {
-		if n, at, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, id, 60); n != 0 || at != 0 || err != nil {
+		if n, at, err := shortcut.Extend(t.Context(), r.b.Consumer, state.DefaultTenant, id, 60); n != 0 || at != 0 ||
+			err != nil {
 			t.Fatalf("%q: %d, %d, %v", id, n, at, err)
 		}
 	}

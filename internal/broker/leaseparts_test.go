@@ -50,7 +50,8 @@ func TestAPurgeEndsTheLeasesWhoseWholeBatchItRemoves(t *testing.T) {
 	r.push("b", "c")
 	r.popAs("keeps", 2).want("a b")
 	r.popAs("loses", 1).want("a")
-	_, err := r.b.Admin.Purge(t.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Second)})
+	_, err := r.b.Admin.Purge(t.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Second)})
 	r.must(err)
 	r.popAs("keeps", 2).want("")
 	r.popAs("loses", 2).want("b c")

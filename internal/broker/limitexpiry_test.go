@@ -30,10 +30,13 @@ func (r *rig) fillWithExpiring(partitions int) (n int) {
 func TestFL46_ExpiredMessagesTakeNoRoomInALimitedQueue(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(r *rig){
-		"no group":             func(*rig) {},
-		"no worker":            func(r *rig) { r.popAs("g", 1) },
-		"a paused group":       func(r *rig) { r.popAs("g", 1); r.pause("q", "g", 0) },
-		"dead letters":         func(r *rig) { r.popAs("g", 1); r.options(func(o *state.Options) { o.FileExpired = true }) },
+		"no group":       func(*rig) {},
+		"no worker":      func(r *rig) { r.popAs("g", 1) },
+		"a paused group": func(r *rig) { r.popAs("g", 1); r.pause("q", "g", 0) },
+		"dead letters": func(r *rig) {
+			r.popAs("g", 1)
+			r.options(func(o *state.Options) { o.FileExpired = true })
+		},
 		"behind a living one":  func(r *rig) { r.popAs("g", 1); r.push("living") },
 		"behind a lease":       func(r *rig) { r.push("living"); r.popReq(func(q *consume.PopRequest) { q.LeaseSeconds = 86400 }) },
 		"behind a retry delay": func(r *rig) { r.push("living"); r.pop(1).ack("living=retry~86400000") },

@@ -53,7 +53,9 @@ func TestF16IdleThingsTakeWhatIsDocumented(t *testing.T) {
 	bound("a queue with a partition", 1350, func() { each(named("queue-%d"), func(int) string { return "p" }) })
 	bound("a cursor of a group", 90, func() {
 		for taken := 0; taken < n; {
-			res := r.popReq(func(q *consume.PopRequest) { q.Group, q.Batch, q.Partitions, q.AutoAck = "g", 1000, 1000, true })
+			res := r.popReq(func(q *consume.PopRequest) {
+				q.Group, q.Batch, q.Partitions, q.AutoAck = "g", 1000, 1000, true
+			})
 			taken += len(res.Messages)
 			if len(res.Messages) == 0 {
 				t.Fatalf("%d popped", taken)

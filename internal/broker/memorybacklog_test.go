@@ -22,11 +22,14 @@ func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
 	limit := func(m *memoryRig) { m.settings("q", "maxMessages=5") }
 	rank := func(m *memoryRig) { m.settings("q", "priorities=true") }
 	seek := func(m *memoryRig) error {
-		return errorOnly(shortcut.SeekQueue(ctx, m.b.Admin, tenant, state.QueueMode, "q", admin.SeekTarget{ToBeginning: true}))
+		return errorOnly(shortcut.SeekQueue(ctx, m.b.Admin, tenant, state.QueueMode, "q",
+			admin.SeekTarget{ToBeginning: true}))
 	}
 	rewind := func(m *memoryRig) { m.must(seek(m)) }
 	popAll := func(m *memoryRig) error {
-		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: tenant, Queue: "q", Group: "all", Mode: "all", Batch: 1}))
+		return errorOnly(m.popEitherWay(consume.PopRequest{
+			Tenant: tenant, Queue: "q", Group: "all", Mode: "all", Batch: 1,
+		}))
 	}
 	for name, c := range map[string]struct {
 		before  func(*memoryRig)
@@ -44,7 +47,8 @@ func TestABacklogThatLimitsOrSchedulersCannotTrackIsRefusedA20(t *testing.T) {
 			return errorOnly(m.b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Settings: settings}))
 		}},
 		"new policy": {rewind, func(m *memoryRig) error {
-			return errorOnly(m.b.Admin.SetFlow(ctx, admin.FlowTarget{Tenant: tenant, Queue: "q"}, state.FlowPolicy{Concurrency: 1}))
+			return errorOnly(m.b.Admin.SetFlow(ctx, admin.FlowTarget{Tenant: tenant, Queue: "q"},
+				state.FlowPolicy{Concurrency: 1}))
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -199,7 +203,8 @@ func TestAFirstConsumerCannotExceedTheLimitA20(t *testing.T) {
 	m.settings("q", "priorities=true")
 	m.must(m.pushing(itemsInPartitions(series("o", 10_000)...)...)())
 	m.fill(100, "exhausted")
-	m.wantCode(errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1})), engine.CodeMemoryFull)
+	m.wantCode(errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1})),
+		engine.CodeMemoryFull)
 }
 
 func TestQueuesThatGainSchedulersTogetherShareTheRoomA20(t *testing.T) {
@@ -209,7 +214,9 @@ func TestQueuesThatGainSchedulersTogetherShareTheRoomA20(t *testing.T) {
 	m.must(m.pushing(itemsOfQueue("q", names...)...)())
 	m.must(m.pushing(itemsOfQueue("q2", names...)...)())
 	m.settings("q", "priorities=true")
-	request := admin.Configure{Tenant: state.DefaultTenant, Queue: "q2", Settings: []state.Setting{{Name: "delivery", Text: "parallel"}}}
+	request := admin.Configure{
+		Tenant: state.DefaultTenant, Queue: "q2", Settings: []state.Setting{{Name: "delivery", Text: "parallel"}},
+	}
 	assert.ErrorContains(t, errorOnly(m.b.Admin.Configure(t.Context(), request)), "start a consumer before")
 }
 

@@ -37,7 +37,8 @@ func TestEveryKindOfGrowthCountsAtOnce(t *testing.T) {
 			}
 		},
 		"cursors": func(m *memoryRig) {
-			m.must(errorOnly(shortcut.SeekQueue(m.Context(), m.b.Admin, state.DefaultTenant, "g", "q", admin.SeekTarget{ToEnd: true})))
+			m.must(errorOnly(shortcut.SeekQueue(m.Context(), m.b.Admin, state.DefaultTenant, "g", "q",
+				admin.SeekTarget{ToEnd: true})))
 		},
 		"unpacking": func(m *memoryRig) {
 			m.flushed()
@@ -81,7 +82,8 @@ func TestPopsThatFillTheMemoryWithDeadLettersAreRefused(t *testing.T) {
 	m.ackNext(100, "dlq")
 	m.wantRefused("pop", pop)
 	assert.Equal(t, sortedIDs(m.popReq(func(r *consume.PopRequest) { r.Queue = "other" }).Messages), "a")
-	m.must(errorOnly(m.b.DeadLetters.DeleteDeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})))
+	m.must(errorOnly(m.b.DeadLetters.DeleteDeadLetters(t.Context(),
+		deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: new("q")})))
 	m.must(pop())
 }
 
@@ -99,7 +101,9 @@ func TestReceivesThatFillTheMemoryWithRedrivenGroupsAreRefused(t *testing.T) {
 	m.fill(105, "exhausted")
 	receive := func() error {
 		policy := &consume.Receive{MaxReceives: 1, RedriveTo: "dead"}
-		return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Receive: policy}))
+		return errorOnly(m.popEitherWay(consume.PopRequest{
+			Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Receive: policy,
+		}))
 	}
 	var err error
 	for i := 0; i < 150 && err == nil; i++ {

@@ -133,7 +133,9 @@ func TestAFullMemoryRefusesGrowthUntilThereIsRoom(t *testing.T) {
 		"push":                m.pushing(itemsInPartitions("p", "new")...),
 		"push in parts":       m.pushing(itemsInPartitions(append([]string{"p"}, series("n", 4001)...)...)...),
 		"push to a new queue": m.pushing(produce.PushItem{Queue: "q2", Payload: []byte("1")}),
-		"delayed push":        m.pushing(produce.PushItem{Queue: "q", Partition: "p", Delay: &produce.Delay{Micros: state.Second}}),
+		"delayed push": m.pushing(produce.PushItem{
+			Queue: "q", Partition: "p", Delay: &produce.Delay{Micros: state.Second},
+		}),
 		"pop of a new queue":  pop(consume.PopRequest{Queue: "q3"}),
 		"pop of a new group":  pop(consume.PopRequest{Queue: "q", Group: "g"}),
 		"discovery":           pop(consume.PopRequest{Discovery: true, Namespace: "q", Group: "label"}),
@@ -149,20 +151,24 @@ func TestAFullMemoryRefusesGrowthUntilThereIsRoom(t *testing.T) {
 			return errorOnly(b.Timers.Apply(ctx, tenant, nil, []timer.Op{timerInPartition("p")}))
 		},
 		"transaction": func() error {
-			return errorOnly(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Push: &itemsInPartitions("txn")[0]}}, nil, consume.Riders{}))
+			return errorOnly(b.Consumer.Transaction(ctx, tenant, nil,
+				[]consume.TxnOp{{Push: &itemsInPartitions("txn")[0]}}, nil, consume.Riders{}))
 		},
 		"cycle": func() error {
-			return errorOnly(b.Streams.Cycle(ctx, tenant, nil, &stream.Cycle{Address: at, Pushes: itemsInPartitions("s")}))
+			return errorOnly(b.Streams.Cycle(ctx, tenant, nil,
+				&stream.Cycle{Address: at, Pushes: itemsInPartitions("s")}))
 		},
 		"send": func() error {
-			return errorOnly(b.Producer.Send(ctx, &produce.SendRequest{Tenant: tenant, Queue: "q", Items: itemsInPartitions("sent")}))
+			return errorOnly(b.Producer.Send(ctx,
+				&produce.SendRequest{Tenant: tenant, Queue: "q", Items: itemsInPartitions("sent")}))
 		},
 		"replay": func() error {
 			to := deadletter.ReplayTarget{Partition: new("replayed")}
 			return errorOnly(b.DeadLetters.ReplayByAddress(ctx, tenant, m.part("p").UUID, []byte("dead"), to, nil))
 		},
 		"import of a group": func() error {
-			return errorOnly(b.Admin.Import(ctx, admin.Import{Tenant: tenant, Queue: "q", Groups: []admin.ImportGroup{{Name: "i"}}}))
+			return errorOnly(b.Admin.Import(ctx,
+				admin.Import{Tenant: tenant, Queue: "q", Groups: []admin.ImportGroup{{Name: "i"}}}))
 		},
 		"import of messages": func() error {
 			messages := []admin.ImportMessage{{PushItem: itemsInPartitions("imported")[0]}}

@@ -21,7 +21,9 @@ func (m *memoryRig) usedAfterCheck() int64 {
 }
 
 func (m *memoryRig) registering(group, mode string) error {
-	return errorOnly(m.popEitherWay(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: group, Mode: mode, Batch: 1}))
+	return errorOnly(m.popEitherWay(consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Group: group, Mode: mode, Batch: 1,
+	}))
 }
 
 func TestA20_GroupsOfAWideBacklogCountBeforeAnyCollection(t *testing.T) {
@@ -78,7 +80,8 @@ func TestA20_KeysCountAtOnceAndStopAtExhausted(t *testing.T) {
 	m.kv(putKey("large", "1", 0))
 	held := m.pop(1)
 	ack := ackCallOf(t, m.part("p").UUID, held.LeaseID.String(), "a=completed")[0]
-	_, _, err := m.b.TransactionWith(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil, Riders{KV: more})
+	_, _, err := m.b.TransactionWith(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{{Ack: &ack}}, nil,
+		Riders{KV: more})
 	m.must(err)
 	assert.Assert(t, m.getKey("more").OK)
 }
@@ -133,6 +136,7 @@ func TestA20_AnExhaustedMemoryTakesASeekThatAddsNoBacklog(t *testing.T) {
 	m.must(m.registering("ahead", "new"))
 	m.fill(92, "exhausted")
 	m.seek("behind", admin.SeekTarget{At: middle})
-	_, err := shortcut.SeekQueue(t.Context(), m.b.Admin, state.DefaultTenant, "ahead", "q", admin.SeekTarget{At: middle})
+	_, err := shortcut.SeekQueue(t.Context(), m.b.Admin, state.DefaultTenant, "ahead", "q",
+		admin.SeekTarget{At: middle})
 	m.wantCode(err, engine.CodeMemoryFull)
 }

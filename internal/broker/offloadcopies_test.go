@@ -197,7 +197,8 @@ func TestBackupDirNeverLeavesOffloadedMessagesOut(t *testing.T) {
 	r := newCopiesRig(t, 1)
 	r.close()
 	to := &folder{dir: t.TempDir()}
-	assert.ErrorContains(t, fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, to, func(fsck.Damage) {}), "offloaded to a bucket")
+	assert.ErrorContains(t, fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, to, func(fsck.Damage) {}),
+		"offloaded to a bucket")
 	assert.Equal(t, len(byName(t, to.dir)), 0)
 }
 
@@ -220,7 +221,9 @@ func TestOS30_ADamagedObjectFileDoesNotEnterABase(t *testing.T) {
 
 // coldDamage verifies the closed directory with a bucket, and returns the damage as text.
 func (r *bucketRig) coldDamage(bucket objstore.Store) (n fsck.Objects, text string, err error) {
-	n, err = fsck.VerifyWith(r.Context(), r.cfg.Dir, bucket, func(d fsck.Damage) { text += d.File + ": " + d.Text + "\n" })
+	n, err = fsck.VerifyWith(r.Context(), r.cfg.Dir, bucket, func(d fsck.Damage) {
+		text += d.File + ": " + d.Text + "\n"
+	})
 	return n, text, err
 }
 
@@ -283,7 +286,9 @@ func TestARepairOfTheLocalCopyOfOffloadedMessagesLosesNothing(t *testing.T) {
 func (r *rig) segmentWith(id string) (found string) {
 	for _, path := range byName(r.T, filepath.Join(r.cfg.Dir, "segments")) {
 		r.must(fsck.Dump(path, func(i fsck.Item) error {
-			if slices.ContainsFunc(i.Fields, func(f fsck.Field) bool { return f.Name == "transactionId" && f.Value == id }) {
+			if slices.ContainsFunc(i.Fields, func(f fsck.Field) bool {
+				return f.Name == "transactionId" && f.Value == id
+			}) {
 				found = path
 			}
 			return nil
@@ -485,5 +490,6 @@ func TestOS31_TheOriginalNamesItsOwnMarkAsSoonAsItLeavesIt(t *testing.T) {
 	source.startOn(source.backedUp(source.b.BackupLocal).dir).work(state.Second)
 	source.work(state.Hour)
 	assert.Equal(t, len(source.keys("users/")), 2)
-	assert.Equal(t, len(source.b.Offloader.Status().Kept.Marks), 2, "the one that is left out would keep the objects too")
+	assert.Equal(t, len(source.b.Offloader.Status().Kept.Marks), 2,
+		"the one that is left out would keep the objects too")
 }

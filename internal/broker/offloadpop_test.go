@@ -182,7 +182,9 @@ func TestOS26_ALostObjectHoldsUpNoPartitionWhosePositionIsInAnother(t *testing.T
 			assert.Equal(t, len(r.coldKeys()), 2)
 			r.bucket.Remove(store.ObjectKey(&r.b.Engine.State.Objects.Get(r.part(fmt.Sprint("p", lost)).Cold()[0].File).ObjectInfo))
 
-			subscribe := func(q *consume.PopRequest) { q.Group, q.Mode, q.From, q.Partitions, q.Batch = "g", "", from, 2, 5000 }
+			subscribe := func(q *consume.PopRequest) {
+				q.Group, q.Mode, q.From, q.Partitions, q.Batch = "g", "", from, 2, 5000
+			}
 			got, err := r.tryPop(subscribe)
 			r.must(err)
 			assert.Equal(t, got.Messages[0].Partition, sound)
@@ -242,7 +244,8 @@ func TestOS26_APopDoesNotSpinOnALookupThatFailsAfterItHasReadMessages(t *testing
 	r.overtakeNextPop(func(string) faultystore.Fault { return faultystore.FailBefore })
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	_, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 2, Mode: "all"})
+	_, err := r.b.Consumer.Pop(ctx,
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Batch: 2, Mode: "all"})
 	assert.NilError(t, ctx.Err(), "only its deadline has ended the pop")
 	r.wantCode(err, engine.CodeStorageUnavailable)
 }

@@ -53,7 +53,8 @@ func TestSmallPartitionsOfManyQueuesAddUpOS18(t *testing.T) {
 	r.must(err)
 	settings := []state.Setting{{Name: "offloadAfterSeconds", Int: 60}, {Name: "dedupWindowSeconds", Int: 60}}
 	for _, queue := range series("q", queues) {
-		_, err := r.b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Settings: settings})
+		_, err := r.b.Admin.Configure(t.Context(),
+			admin.Configure{Tenant: state.DefaultTenant, Queue: queue, Settings: settings})
 		r.must(err)
 		_, err = r.storeEitherWay([]produce.PushItem{{Queue: queue, Partition: "p", Payload: payload}})
 		r.must(err)

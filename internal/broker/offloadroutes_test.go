@@ -79,7 +79,10 @@ func TestOS27_AnEstimatedPositionIsNeverDelivered(t *testing.T) {
 	r.work(0)
 	assert.Equal(t, r.part("p").Start, queend.Offset(1))
 	r.wantStandings(inspect.GroupPartitionsQuery{Group: "g"}, "p:3:ready local:1:ready")
-	(&popped{r.rig, r.popReq(func(q *consume.PopRequest) { q.Group, q.Pinned, q.Partition = "g", true, "p" })}).want("a b")
+	(&popped{r.rig, r.popReq(func(q *consume.PopRequest) {
+		q.Group, q.Pinned, q.Partition = "g", true,
+			"p"
+	})}).want("a b")
 }
 
 func TestOS27_AnAckOfSeveralPartitionsSettlesThoseThatAreLocal(t *testing.T) {
@@ -157,7 +160,9 @@ func TestOS25_AWaitForTheBucketEndsWithTheRequest(t *testing.T) {
 	r.offloadedAround()
 	within, id := r.part("p").Created+1, r.part("p").UUID.String()
 	nack := r.leaseOf("p", "a=dlq")
-	stream := &stream.Cycle{Address: r.registerStream(state.DefaultTenant, "n", "h"), Ack: &consume.CycleAck{TxnID: []byte("a")}}
+	stream := &stream.Cycle{
+		Address: r.registerStream(state.DefaultTenant, "n", "h"), Ack: &consume.CycleAck{TxnID: []byte("a")},
+	}
 	stream.Partition = id
 	r.cfg.Manual = false // so that a fetch outlasts its request
 	all := inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 10}
@@ -177,17 +182,21 @@ func TestOS25_AWaitForTheBucketEndsWithTheRequest(t *testing.T) {
 			return failure(r.b.Query.MessageByAddress(ctx, state.DefaultTenant, id, []byte("a"), 1))
 		},
 		"seek": func(ctx context.Context) error {
-			return failure(shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "", "q", admin.SeekTarget{At: within}))
+			return failure(shortcut.SeekQueue(ctx, r.b.Admin, state.DefaultTenant, "", "q",
+				admin.SeekTarget{At: within}))
 		},
 		"purge": func(ctx context.Context) error {
-			return failure(r.b.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &within}))
+			return failure(r.b.Admin.Purge(ctx,
+				admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: &within}))
 		},
 		"skip": func(ctx context.Context) error {
-			return failure(r.b.Admin.Skip(ctx, admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"}))
+			return failure(r.b.Admin.Skip(ctx,
+				admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"}))
 		},
 		"ack": func(ctx context.Context) error { return failure(r.b.Consumer.Ack(ctx, state.DefaultTenant, "", nack)) },
 		"transaction": func(ctx context.Context) error {
-			return failure(r.b.Consumer.Transaction(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Ack: &nack[0]}}, nil, consume.Riders{}))
+			return failure(r.b.Consumer.Transaction(ctx, state.DefaultTenant, nil, []consume.TxnOp{{Ack: &nack[0]}},
+				nil, consume.Riders{}))
 		},
 		"cycle": func(ctx context.Context) error {
 			return failure(r.b.Streams.Cycle(ctx, state.DefaultTenant, nil, stream))

@@ -64,7 +64,9 @@ func TestR121ALongPollIsHeldForASecondOrUntilMaintenanceEnds(t *testing.T) {
 		turn := r.b.BeginTurn()
 		var err error
 		if poll == nil {
-			poll, err = turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Wait: true}, func() { woken = true })
+			poll, err = turn.Pop(&consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Wait: true}, func() {
+				woken = true
+			})
 			r.must(err)
 		}
 		res, _, err = turn.Next(poll)

@@ -99,7 +99,9 @@ func TestP4_NothingTakesThePlaceOfARetryThatWasNotRead(t *testing.T) {
 			running.settleJobs("retry")
 			r.pushWith(produce.Terms{Priority: c.priority}, "b/~", "n1", "n2")
 			pop := func() string {
-				res := r.popReq(func(q *consume.PopRequest) { q.Batch, q.PerPartition, q.Partitions = 10, c.perPool, 0 })
+				res := r.popReq(func(q *consume.PopRequest) {
+					q.Batch, q.PerPartition, q.Partitions = 10, c.perPool, 0
+				})
 				return sortedIDs(res.Messages)
 			}
 			assert.Equal(t, pop(), "s1")

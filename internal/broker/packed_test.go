@@ -183,12 +183,15 @@ func TestListingsOfPackedPartitionsAreCompleteAndInOrder(t *testing.T) {
 	}
 	for range 2 {
 		for offset := 0; offset < len(ids); offset += 250 {
-			page, err := r.b.Query.Messages(t.Context(), inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 250, Offset: offset})
+			page, err := r.b.Query.Messages(t.Context(),
+				inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 250, Offset: offset})
 			r.must(err)
 			f(page.Messages, ids[offset:][:250])
 		}
 		for _, budget := range []int{37, 1000} {
-			search := inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Limit: 90}, Contains: "m", Budget: budget}
+			search := inspect.SearchQuery{
+				MessagesQuery: inspect.MessagesQuery{Limit: 90}, Contains: "m", Budget: budget,
+			}
 			f(r.searchAll(search, r.packAll), ids)
 		}
 		r.reopenFromPages()
@@ -264,7 +267,9 @@ func TestACheckpointWithPagesIsDumpedVerifiedAndBackedUp(t *testing.T) {
 	online, offline := &folder{dir: t.TempDir()}, &folder{dir: t.TempDir()}
 	r.must(r.b.Backup(t.Context(), online))
 	r.close()
-	r.must(fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, offline, func(d fsck.Damage) { t.Errorf("%+v", d) }))
+	r.must(fsck.BackupDir(context.Background(), r.cfg.Dir, fsck.Offloaded{}, offline, func(d fsck.Damage) {
+		t.Errorf("%+v", d)
+	}))
 	for _, dir := range []string{online.dir, offline.dir} {
 		checkpointsWithPages(t, dir)
 		assert.DeepEqual(t, verified(t, dir), []fsck.Damage(nil))

@@ -80,7 +80,8 @@ func TestAHandleNamesOneJobP5(t *testing.T) {
 	a, b := got.Messages[0].JobHandle, got.Messages[1].JobHandle
 	r.ackItems("", ackCallOf(t, b, got.LeaseID.String(), "a=completed")) // the transaction id decides
 
-	renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant, got.LeaseID.String(), 600, []queend.ID{a, b, b})
+	renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant, got.LeaseID.String(),
+		600, []queend.ID{a, b, b})
 	r.must(err)
 	assert.DeepEqual(t, renewed, []queend.ID{b})
 	r.pass(61 * state.Second)
@@ -99,7 +100,8 @@ func TestHandlesWorkUpToTheHighestPartitionNumberP5(t *testing.T) {
 		assert.Assert(t, a != b, "partition %d", number)
 		r.reopen()
 
-		renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant, got.LeaseID.String(), 600, []queend.ID{b})
+		renewed, _, err := shortcut.ExtendPartitions(t.Context(), r.b.Consumer, state.DefaultTenant,
+			got.LeaseID.String(), 600, []queend.ID{b})
 		r.must(err)
 		assert.DeepEqual(t, renewed, []queend.ID{b})
 		r.pass(61 * state.Second)
@@ -199,7 +201,9 @@ func TestOnlyTheJobsThatCrashWorkersAreGivenUpA3(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			t.Run(fmt.Sprint(limit, restarts), func(t *testing.T) {
 				r := newParallelRig(t, series("j", 100), fmt.Sprint("maxDeliveries=", limit))
-				poisoned := func(m consume.Delivered) bool { return slices.Contains([]string{"j7", "j50"}, string(m.TxnID)) }
+				poisoned := func(m consume.Delivered) bool {
+					return slices.Contains([]string{"j7", "j50"}, string(m.TxnID))
+				}
 				completed := 0
 				for round := range 400 {
 					if round < 20 {
@@ -246,7 +250,9 @@ func TestDamagedJobsHoldNoOthersBackP3(t *testing.T) {
 
 func TestARetryDelayEndsWithItsJobFL44(t *testing.T) {
 	r := newParallelRig(t, nil, "onExpiry=deadLetter")
-	r.pushItems([]produce.PushItem{{Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 5}}})
+	r.pushItems([]produce.PushItem{{
+		Queue: "q", TxnID: []byte("a"), Payload: []byte("1"), Terms: produce.Terms{TTLSeconds: 5},
+	}})
 	r.flushed()
 	r.pop(1).settleJobs("retry~3600000")
 	r.pass(6 * state.Second)
@@ -324,7 +330,8 @@ func TestOnlyALiveCumulativeLeaseCompletesOtherJobsP11(t *testing.T) {
 		r.pushTo("q", "", "a", "b")
 		held := r.pop(2)
 		parallel := []state.Setting{{Name: "delivery", Text: "parallel"}}
-		_, err := r.b.Admin.Configure(t.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: parallel})
+		_, err := r.b.Admin.Configure(t.Context(),
+			admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Settings: parallel})
 		r.must(err)
 		r.pass(wait)
 		r.ackItems("", ackCallOf(t, held.Messages[0].PartitionUUID, "", "b=completed"))

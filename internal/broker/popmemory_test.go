@@ -255,7 +255,8 @@ func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 		defer share.Release()
 		ack := ackCallOf(t, leased.Messages[0].PartitionUUID, leased.LeaseID.String(), "large=dlq")[0]
 		operations := []consume.TxnOp{{Ack: &ack}, {Push: item(1)}}
-		_, err := s.b.Consumer.Transaction(membudget.With(t.Context(), share), state.DefaultTenant, nil, operations, nil, consume.Riders{})
+		_, err := s.b.Consumer.Transaction(membudget.With(t.Context(), share), state.DefaultTenant, nil, operations,
+			nil, consume.Riders{})
 		return err
 	})
 	for !share.Waited() {
@@ -269,7 +270,8 @@ func TestARequestWithTheOverdraftWaitsForNoOtherWrite(t *testing.T) {
 		time.Sleep(time.Millisecond)
 	}
 
-	_, err := s.b.Producer.Push(membudget.With(t.Context(), s.hog), nil, state.DefaultTenant, nil, []produce.PushItem{*item(1 << 20)})
+	_, err := s.b.Producer.Push(membudget.With(t.Context(), s.hog), nil, state.DefaultTenant, nil,
+		[]produce.PushItem{*item(1 << 20)})
 	assert.Check(t, err)
 	s.hog.Release()
 	s.must(others.Wait())

@@ -29,7 +29,8 @@ func TestAPopDeliversNothingThatWasTakenAwayDuringItsRead(t *testing.T) {
 	f("a seek", "b c", func(r *rig) { r.seek("", admin.SeekTarget{At: r.now - state.Second}) })
 	f("a deletion", "", func(r *rig) { r.deleteQueue("q") })
 	f("a purge", "b c", func(r *rig) {
-		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Second)})
+		_, err := r.b.Admin.Purge(r.Context(),
+			admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Second)})
 		r.must(err)
 	})
 	f("another pop", "b c", func(r *rig) {
@@ -42,7 +43,9 @@ func TestAPopClaimsNothingForAGroupThatWasDeletedDuringItsRead(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.flushed()
-	reading := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Group: "g", Mode: "all", AutoAck: true})
+	reading := r.newPoll(consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Group: "g", Mode: "all", AutoAck: true,
+	})
 	_, done, err := reading.next()
 	assert.Assert(t, err == nil && !done, "the pop has not stopped for a read: %v", err)
 	r.deleteGroup("g", nil, false)

@@ -22,7 +22,9 @@ func newPriorityRig(t *testing.T) *rig {
 }
 
 func itemWith(terms produce.Terms, part, id string) produce.PushItem {
-	return produce.PushItem{Queue: "q", Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Terms: terms}
+	return produce.PushItem{
+		Queue: "q", Partition: part, TxnID: []byte(id), Payload: []byte(`"` + id + `"`), Terms: terms,
+	}
 }
 
 func (r *rig) pushWith(terms produce.Terms, part string, ids ...string) {

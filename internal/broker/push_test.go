@@ -23,7 +23,9 @@ func TestAPushTooLargeForOnePartitionStoresNoneOfItsItemsThere(t *testing.T) {
 		item("large", "a", 2000), item("small", "a", 10), item("large", "a", 10), item("large", "b", 3000), item("large", "c", 10),
 	})
 	r.must(err)
-	for i, want := range []produce.PushStatus{produce.PushFailed, produce.PushQueued, produce.PushFailed, produce.PushFailed, produce.PushFailed} {
+	for i, want := range []produce.PushStatus{
+		produce.PushFailed, produce.PushQueued, produce.PushFailed, produce.PushFailed, produce.PushFailed,
+	} {
 		if results[i].Status != want {
 			t.Errorf("item %d: %+v", i, results[i])
 		}
@@ -31,7 +33,8 @@ func TestAPushTooLargeForOnePartitionStoresNoneOfItsItemsThere(t *testing.T) {
 			t.Errorf("item %d: %+v", i, results[i])
 		}
 	}
-	again, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil, []produce.PushItem{item("large", "a", 10)})
+	again, err := r.b.Producer.Push(context.Background(), nil, state.DefaultTenant, nil,
+		[]produce.PushItem{item("large", "a", 10)})
 	r.must(err)
 	if again[0].Status != produce.PushQueued || again[0].Offset != 0 {
 		t.Errorf("what was refused left a trace: %+v", again[0])

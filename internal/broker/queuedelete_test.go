@@ -42,7 +42,8 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 			return err
 		},
 		func(random *rand.Rand) error {
-			res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 20, Partitions: 20})
+			res, err := r.b.Consumer.Pop(ctx,
+				consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 20, Partitions: 20})
 			if err != nil {
 				return err
 			}
@@ -67,7 +68,8 @@ func TestALargeQueueIsDeletedWhileItIsInUse(t *testing.T) {
 			return err
 		},
 		func(*rand.Rand) error {
-			_, err := r.b.Query.Messages(ctx, inspect.MessagesQuery{Tenant: state.DefaultTenant, Status: inspect.StatusPending, Limit: 20})
+			_, err := r.b.Query.Messages(ctx,
+				inspect.MessagesQuery{Tenant: state.DefaultTenant, Status: inspect.StatusPending, Limit: 20})
 			return err
 		},
 		func(*rand.Rand) error {

@@ -73,7 +73,8 @@ func TestF47RetentionBehindASlowGroupLeavesNoDepth(t *testing.T) {
 	r.owes("g", 0, 0)
 	groups, err := shortcut.ConsumerGroups(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
-	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 || g.State != inspect.GroupStable {
+	if g := groups[0]; g.TotalLag != 0 || g.PartitionsWithLag != 0 || g.MaxTimeLag != 0 ||
+		g.State != inspect.GroupStable {
 		t.Errorf("group %+v", g)
 	}
 }
@@ -109,7 +110,8 @@ func TestListingsAddUp(t *testing.T) {
 	queues, err := shortcut.Queues(background, r.b.Query, state.DefaultTenant)
 	r.must(err)
 	if len(queues) != 2 || queues[0].Name != "ns.task" || queues[0].Partitions != 2 || queues[0].Counts.Pending != 3 ||
-		queues[1].Counts != (inspect.MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) || queues[0].RetainedBytes == 0 {
+		queues[1].Counts != (inspect.MessageCounts{Total: 1, Completed: 1, DeadLetter: 1}) ||
+		queues[0].RetainedBytes == 0 {
 		t.Errorf("queues %+v", queues)
 	}
 	spaces, err := r.b.Query.Namespaces(background, state.DefaultTenant)
@@ -319,11 +321,13 @@ func TestAMessageIsFoundByItsAddress(t *testing.T) {
 			t.Errorf("flushed %v: b is %+v", flushed, d)
 		}
 		for _, address := range [][2]string{{pid, "c"}, {"nonsense", "a"}, {queend.ID{1}.String(), "a"}} {
-			if _, err := r.b.Query.MessageByAddress(background, state.DefaultTenant, address[0], []byte(address[1]), queend.NoOffset); err == nil {
+			if _, err := r.b.Query.MessageByAddress(background, state.DefaultTenant, address[0], []byte(address[1]),
+				queend.NoOffset); err == nil {
 				t.Errorf("%v is found", address)
 			}
 		}
-		if _, err := r.b.Query.MessageByAddress(background, queend.ID{15: 9}, pid, []byte("a"), queend.NoOffset); err == nil {
+		if _, err := r.b.Query.MessageByAddress(background, queend.ID{15: 9}, pid, []byte("a"),
+			queend.NoOffset); err == nil {
 			t.Error("another tenant finds a")
 		}
 	}

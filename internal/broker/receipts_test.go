@@ -173,7 +173,9 @@ func TestAReceiveCreatesNoQueue(t *testing.T) {
 	r := newRig(t)
 	r.push("a")
 	r.pop(1)
-	waiting := r.newPoll(consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &consume.Receive{}})
+	waiting := r.newPoll(consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 1, Wait: true, Receive: &consume.Receive{},
+	})
 	_, done, err := waiting.next()
 	r.must(err)
 	assert.Assert(t, !done)
@@ -184,9 +186,10 @@ func TestAReceiveCreatesNoQueue(t *testing.T) {
 	r.wantCode(err, engine.CodeNotFound)
 }
 
-var twiceThenRedrive = consume.Receive{MaxReceives: 2, RedriveTo: "dead", Redriven: func(_ []byte, receives int64) []byte {
-	return fmt.Appendf(nil, `{"n":"%d"}`, receives)
-}}
+var twiceThenRedrive = consume.Receive{MaxReceives: 2, RedriveTo: "dead",
+	Redriven: func(_ []byte, receives int64) []byte {
+		return fmt.Appendf(nil, `{"n":"%d"}`, receives)
+	}}
 
 func TestASpentMessageMovesToAnotherQueueWithItsIDs(t *testing.T) {
 	r := encryptedRig(t)
@@ -281,7 +284,9 @@ func TestAnOldReceiptEndsTheRetryDelayOfItsMessage(t *testing.T) {
 // attemptReceive receives for 10 s, always with the same attempt id. It uses no Turn, because only Pop repeats.
 func (r *rig) attemptReceive() *popped {
 	r.Helper()
-	req := consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 10, LeaseSeconds: 10, Receive: &consume.Receive{Attempt: "x"}}
+	req := consume.PopRequest{
+		Tenant: state.DefaultTenant, Queue: "q", Batch: 10, LeaseSeconds: 10, Receive: &consume.Receive{Attempt: "x"},
+	}
 	res, err := r.b.Consumer.Pop(r.Context(), req)
 	r.must(err)
 	return &popped{r, res}

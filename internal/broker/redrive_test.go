@@ -16,7 +16,8 @@ import (
 func (r *rig) startMove(perSecond int64, options ...string) (id string) {
 	r.Helper()
 	r.settings("to", options...)
-	id, err := r.b.Redrives.Start(r.Context(), state.DefaultTenant, "q", deadletter.RedriveTask{Destination: "to", PerSecond: perSecond})
+	id, err := r.b.Redrives.Start(r.Context(), state.DefaultTenant, "q",
+		deadletter.RedriveTask{Destination: "to", PerSecond: perSecond})
 	r.must(err)
 	return id
 }
@@ -35,7 +36,10 @@ func (r *rig) moves(want string) {
 func (r *rig) takesMoved(want ...string) {
 	r.Helper()
 	var got []string
-	for _, m := range r.popReq(func(q *consume.PopRequest) { q.Queue, q.Batch, q.AutoAck = "to", 1000, true }).Messages {
+	for _, m := range r.popReq(func(q *consume.PopRequest) {
+		q.Queue, q.Batch, q.AutoAck = "to", 1000,
+			true
+	}).Messages {
 		got = append(got, strings.Trim(string(m.Payload), `"`))
 	}
 	assert.DeepEqual(r.T, got, want)

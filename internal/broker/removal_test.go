@@ -37,11 +37,13 @@ var removals = map[string]func(r *rig){
 		r.push("newest")
 	},
 	"purge": func(r *rig) {
-		_, err := r.b.Admin.Purge(r.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Minute)})
+		_, err := r.b.Admin.Purge(r.Context(),
+			admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Before: new(r.now - state.Minute)})
 		r.must(err)
 	},
 	"skip": func(r *rig) {
-		_, err := r.b.Admin.Skip(r.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
+		_, err := r.b.Admin.Skip(r.Context(),
+			admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: "p"})
 		r.must(err)
 	},
 	"expiry": func(r *rig) { r.pass(10 * state.Minute) },

@@ -99,7 +99,8 @@ func TestRepairLosesOnlyWhatItSays(t *testing.T) {
 		flip(t, filepath.Join(copied, name), r.Int64N(st.Size()))
 		before := tree(t, copied)
 		if _, err := fsck.RepairDir(copied, false, nil); errors.Is(err, fsck.ErrNoRepair) {
-			if _, err := fsck.RepairDir(copied, true, nil); !errors.Is(err, fsck.ErrNoRepair) || len(tree(t, copied)) != len(before) {
+			if _, err := fsck.RepairDir(copied, true, nil); !errors.Is(err, fsck.ErrNoRepair) ||
+				len(tree(t, copied)) != len(before) {
 				t.Fatalf("%s: %v", name, err)
 			}
 			continue

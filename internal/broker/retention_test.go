@@ -162,7 +162,8 @@ func TestCompletedRetentionStopsAtTheSlowestGroup(t *testing.T) {
 }
 
 func TestCompletedRetentionCountsImpliedCursors(t *testing.T) {
-	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }),
+		true)
 	var seed int64
 	l.b.Engine.Locked(func() {
 		rec := l.b.Engine.Begin()
@@ -192,7 +193,8 @@ func TestOptionsThatMakeMessagesOldActFromTheNextCycle(t *testing.T) {
 
 // F45: retention looked at every partition in every cycle.
 func TestRetentionLooksAtNothingThatIsNotDue(t *testing.T) {
-	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }), true)
+	l := tenSeconds(t, options(func(o *state.Options) { o.RetentionEnabled, o.CompletedRetentionSeconds = true, 5 }),
+		true)
 	l.group("slow", true, 0)
 	l.cycle(state.Minute)
 	l.cycle(state.Minute)

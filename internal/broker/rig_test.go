@@ -192,7 +192,9 @@ func (p *popped) attempt(n int) *popped {
 // number after ~ is delayMs.
 func ackCallOf(t *testing.T, part queend.ID, lease, call string) []consume.AckItem {
 	t.Helper()
-	words := map[string]consume.Signal{"completed": consume.Completed, "retry": consume.Retry, "failed": consume.Failed, "dlq": consume.DLQ}
+	words := map[string]consume.Signal{
+		"completed": consume.Completed, "retry": consume.Retry, "failed": consume.Failed, "dlq": consume.DLQ,
+	}
 	var items []consume.AckItem
 	for one := range strings.FieldsSeq(call) {
 		it := consume.AckItem{Partition: part.String(), Lease: lease, DelayMS: -1}

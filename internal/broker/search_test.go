@@ -57,11 +57,14 @@ func TestASearchInPagesFindsWhatAFilteredListingHas(t *testing.T) {
 		}
 	}
 	r.popReq(func(p *consume.PopRequest) { p.Batch, p.AutoAck = 25, true })
-	all, err := r.b.Query.Messages(r.Context(), inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 1000})
+	all, err := r.b.Query.Messages(r.Context(),
+		inspect.MessagesQuery{Tenant: state.DefaultTenant, From: 1, Limit: 1000})
 	r.must(err)
 	f := func(q inspect.SearchQuery, keep func(m *inspect.Message) bool) {
 		t.Helper()
-		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m inspect.Message) bool { return !keep(&m) }))
+		want := addresses(slices.DeleteFunc(slices.Clone(all.Messages), func(m inspect.Message) bool {
+			return !keep(&m)
+		}))
 		for _, size := range [][2]int{{1000, 1000}, {1, 1000}, {1000, 1}, {3, 7}} {
 			q.Limit, q.Budget = size[0], size[1]
 			got := addresses(r.searchAll(q, func() { r.pushTo("q", "p0", "newer") }))
@@ -117,7 +120,9 @@ func (nearlyOver) Deadline() (time.Time, bool) { return time.Unix(0, 0), true }
 func TestASearchThatRunsOutOfTimeReturnsWhereItWas(t *testing.T) {
 	r := newRig(t)
 	r.push("a", "b", "c")
-	q := inspect.SearchQuery{MessagesQuery: inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1}, Contains: "a", Budget: 10}
+	q := inspect.SearchQuery{
+		MessagesQuery: inspect.MessagesQuery{Tenant: state.DefaultTenant, Limit: 1}, Contains: "a", Budget: 10,
+	}
 	page, err := r.b.Query.SearchMessages(nearlyOver{r.Context()}, q)
 	r.must(err)
 	q.After = page.Next

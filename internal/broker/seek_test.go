@@ -70,7 +70,8 @@ func TestR44_SeekOfOnePartition(t *testing.T) {
 	r.push("a")
 	r.pushTo("q", "p2", "b")
 	r.said((&popped{r, r.popReq()}).ackAll("a=completed b=completed"), "ok ghost ok")
-	found, err := shortcut.SeekPartition(t.Context(), r.b.Admin, state.DefaultTenant, "", "q", "p2", admin.SeekTarget{At: 1})
+	found, err := shortcut.SeekPartition(t.Context(), r.b.Admin, state.DefaultTenant, "", "q", "p2",
+		admin.SeekTarget{At: 1})
 	r.must(err)
 	if !found {
 		t.Fatal("not found")
@@ -81,7 +82,8 @@ func TestR44_SeekOfOnePartition(t *testing.T) {
 			t.Errorf("%v: found %v, %v", c, found, err)
 		}
 	}
-	if n, err := shortcut.SeekQueue(t.Context(), r.b.Admin, queend.ID{6}, "", "q", admin.SeekTarget{ToEnd: true}); n != 0 || err != nil {
+	if n, err := shortcut.SeekQueue(t.Context(), r.b.Admin, queend.ID{6}, "", "q",
+		admin.SeekTarget{ToEnd: true}); n != 0 || err != nil {
 		t.Errorf("foreign queue: %d, %v", n, err)
 	}
 }

@@ -88,7 +88,8 @@ func TestASendWithoutKeysIsSpooledDuringMaintenance(t *testing.T) {
 	r := newRig(t)
 	r.annotate(nil)
 	r.maintenance(true)
-	sent, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: unnamedJobs("p", 1)})
+	sent, err := r.b.Producer.Send(r.Context(),
+		&produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: unnamedJobs("p", 1)})
 	r.must(err)
 	r.maintenance(false)
 	r.must(r.b.Producer.DrainSpool())
@@ -119,11 +120,16 @@ func TestAnnotationsLastAsLongAsTheirQueue(t *testing.T) {
 func TestARefusedEditCreatesNoQueue(t *testing.T) {
 	r := newRig(t)
 	edit := func(e admin.QueueEdit, err error) error {
-		return r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, "q", func(*admin.QueueSetup) (admin.QueueEdit, error) { return e, err })
+		return r.b.Admin.EditQueue(r.Context(), state.DefaultTenant, "q",
+			func(*admin.QueueSetup) (admin.QueueEdit, error) {
+				return e, err
+			})
 	}
 	assert.Error(t, edit(admin.QueueEdit{}, errors.New("no")), "no")
-	r.wantCode(edit(admin.QueueEdit{Annotations: map[string]string{"a": strings.Repeat("x", 64<<10)}}, nil), engine.CodeBadRequest)
-	r.wantCode(edit(admin.QueueEdit{Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}}}, nil), engine.CodeBadRequest)
+	r.wantCode(edit(admin.QueueEdit{Annotations: map[string]string{"a": strings.Repeat("x", 64<<10)}}, nil),
+		engine.CodeBadRequest)
+	r.wantCode(edit(admin.QueueEdit{Settings: []state.Setting{{Name: "encryptionEnabled", Bool: true}}}, nil),
+		engine.CodeBadRequest)
 	for s := range r.b.Admin.Setups(r.Context(), state.DefaultTenant) {
 		t.Errorf("%s exists", s.Name)
 	}
@@ -153,7 +159,8 @@ func TestAttributesInAPayloadRaiseTheFormat(t *testing.T) {
 	r.annotate(map[string]string{"a": "1"})
 	for _, step := range [][2]string{{`{"sqs.text":"true"}`, "5"}, {`{"sqs.packed":"true"}`, "6"}} {
 		items := []produce.PushItem{{Payload: []byte("1"), Headers: []byte(step[0])}}
-		_, err := r.b.Producer.Send(r.Context(), &produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: items})
+		_, err := r.b.Producer.Send(r.Context(),
+			&produce.SendRequest{Tenant: state.DefaultTenant, Queue: "q", Items: items})
 		r.must(err)
 		r.wantFormat(step[1])
 	}
@@ -163,7 +170,8 @@ func TestImportedAttributesInAPayloadRaiseTheFormat(t *testing.T) {
 	item := produce.PushItem{Queue: "q", Payload: []byte("1"), Headers: []byte(`{"sqs.packed":"true"}`)}
 	r := newRig(t)
 	messages := []admin.ImportMessage{{PushItem: item}}
-	_, _, err := r.b.Admin.ImportMessages(r.Context(), admin.MessageImport{Tenant: state.DefaultTenant, Messages: messages})
+	_, _, err := r.b.Admin.ImportMessages(r.Context(),
+		admin.MessageImport{Tenant: state.DefaultTenant, Messages: messages})
 	r.must(err)
 	r.wantFormat("6")
 

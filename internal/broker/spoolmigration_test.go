@@ -42,7 +42,9 @@ func spoolRecords(txns string) (data []byte) {
 	for txn := range strings.FieldsSeq(txns) {
 		m := segment.Message{TxnID: []byte(txn), Payload: []byte(`"` + txn + `"`)}
 		copy(m.ID[:], txn)
-		data = append(data, (&produce.SpoolRecord{Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m}).Encode()...)
+		data = append(data, (&produce.SpoolRecord{
+			Tenant: state.DefaultTenant, Queue: "q", Partition: "p", Message: m,
+		}).Encode()...)
 	}
 	return data
 }
@@ -195,7 +197,9 @@ func TestASpoolFileThatCannotBeReadStopsTheStartAndLosesNothing(t *testing.T) {
 
 func TestAWrongKeyIsNoticedInASpoolFile(t *testing.T) {
 	right := bytes.Repeat([]byte{7}, 32)
-	s := newOldSpool(t, state.SpoolPosition{}, func(c *engine.Config) { c.EncryptionKey, c.EncryptionRequired = right, true })
+	s := newOldSpool(t, state.SpoolPosition{}, func(c *engine.Config) {
+		c.EncryptionKey, c.EncryptionRequired = right, true
+	})
 	s.open()
 	m := segment.Message{TxnID: []byte("a")}
 	m.Payload, m.Encrypted, _ = s.b.Producer.Protect(true, []byte(`"a"`), nil)

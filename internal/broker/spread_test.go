@@ -177,7 +177,8 @@ func TestFL4_TheChoiceGoesBeyondOneWordOfBits(t *testing.T) {
 func TestFL4_APurgeFreesItsPartitions(t *testing.T) {
 	r := newSpreadRig(t, 10)
 	r.wantChoices("", "~0 ~1 ~2")
-	_, err := r.b.Admin.Purge(t.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("~1")})
+	_, err := r.b.Admin.Purge(t.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("~1")})
 	r.must(err)
 	r.wantChoices("", "~1 ~3")
 }
@@ -199,7 +200,8 @@ func TestFL4_APartitionThatWasCleanedUpIsUsedAgain(t *testing.T) {
 	r := newSpreadRig(t, 10, func(c *engine.Config) { c.CleanupDays = 1 })
 	r.wantChoices("", "~0 ~1")
 	r.settleJob("", "~0", "completed")
-	_, err := r.b.Admin.Purge(t.Context(), admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("~0")})
+	_, err := r.b.Admin.Purge(t.Context(),
+		admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: new("~0")})
 	r.must(err)
 	before := r.part("~0").UUID
 	for range 3 {
@@ -342,10 +344,12 @@ func TestFL6_AReplayKeepsItsPartitionUnlessItNamesAnother(t *testing.T) {
 	r.pop(2).ack("a=dlq b=dlq")
 	r.options(func(o *state.Options) { o.SpreadPartitions = 1000 })
 	letters := r.page().Letters
-	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letters[0].ID, deadletter.ReplayTarget{}, nil)
+	out, err := r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letters[0].ID, deadletter.ReplayTarget{},
+		nil)
 	r.must(err)
 	assert.Equal(t, out.Partition, state.DefaultPartition)
-	out, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letters[1].ID, deadletter.ReplayTarget{Partition: new("~")}, nil)
+	out, err = r.b.DeadLetters.ReplayByID(t.Context(), state.DefaultTenant, letters[1].ID,
+		deadletter.ReplayTarget{Partition: new("~")}, nil)
 	r.must(err)
 	assert.Equal(t, out.Partition, hashedTo("dlq:"+letters[1].ID.String(), 1000))
 	r.pop(10).from("Default " + out.Partition)

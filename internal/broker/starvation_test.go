@@ -97,7 +97,8 @@ func TestFL46_AFilteredGroupPassesMessagesAlthoughALimitIsUsedUp(t *testing.T) {
 	underScarcity(t, func(r *rig, part string, settle func()) {
 		status, err := r.b.Admin.Flow(r.Context(), ofQueueMode)
 		r.must(err)
-		_, err = r.b.Admin.SetFlow(r.Context(), admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"}, *status.Policy)
+		_, err = r.b.Admin.SetFlow(r.Context(), admin.FlowTarget{Tenant: state.DefaultTenant, Queue: "q", Group: "g"},
+			*status.Policy)
 		r.must(err)
 		r.pushTo("q", part, "unmatched")
 		r.pushWith(shortLived, part, "a-expired")

@@ -57,7 +57,8 @@ func (r *rig) streamRows(at stream.Address) (n int, err error) {
 func TestST15_DiscardedRowsAreDeletedAfterARestart(t *testing.T) {
 	t.Parallel()
 	r, tenant := newRig(t), queend.ID{7}
-	r.streamCycle(state.DefaultTenant, upserts(r.registerStream(state.DefaultTenant, "kept", "h"), 3, 1), consume.CycleCommitted)
+	r.streamCycle(state.DefaultTenant, upserts(r.registerStream(state.DefaultTenant, "kept", "h"), 3, 1),
+		consume.CycleCommitted)
 	at := r.registerStream(tenant, "reset", "h0")
 	before := r.b.KV.Stats().Rows
 	for i, n := range []int{1200, 512, 0} {

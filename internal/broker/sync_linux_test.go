@@ -69,7 +69,8 @@ func numberedItem(n int) produce.PushItem {
 }
 
 func (r *cutRig) pushNext() error {
-	results, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{numberedItem(r.answered.pushed)})
+	results, err := r.b.Producer.Push(r.Context(), nil, state.DefaultTenant, nil,
+		[]produce.PushItem{numberedItem(r.answered.pushed)})
 	if err != nil {
 		return err
 	}
@@ -125,7 +126,9 @@ func (r *cutRig) script() []cutStep {
 	merge := cutStep{"merge", r.mergeAndDelete, false}
 	return []cutStep{
 		{"open", open, false}, push, checkpoint, pop,
-		maintenance(true), push, maintenance(false), {"drain", func() error { return r.b.Producer.DrainSpool() }, false},
+		maintenance(true), push, maintenance(false), {
+			"drain", func() error { return r.b.Producer.DrainSpool() }, false,
+		},
 		checkpoint, merge, checkpoint, merge, push,
 	}
 }
@@ -251,7 +254,8 @@ func TestNoChangeOfACursorSucceedsIfItsSyncFails(t *testing.T) {
 	syncdisk.Run(t, func() {
 		f("settle", func(b *Broker, r consume.Receipt) (any, error) {
 			changes := []consume.ReceiptChange{{Receipt: r, Complete: true}}
-			return b.Consumer.Settle(ctx, &consume.SettleRequest{Tenant: state.DefaultTenant, Queue: "q", Changes: changes})
+			return b.Consumer.Settle(ctx,
+				&consume.SettleRequest{Tenant: state.DefaultTenant, Queue: "q", Changes: changes})
 		})
 		f("extend", func(b *Broker, r consume.Receipt) (any, error) {
 			renewed, _, err := shortcut.Extend(ctx, b.Consumer, state.DefaultTenant, r.Lease.String(), 60)

@@ -20,7 +20,8 @@ func (r *rig) runFor(d int64) {
 // renew extends the lease of a pop, and returns how many seconds it has left.
 func (p *popped) renew(seconds int64) (renewed int, left int64) {
 	p.r.Helper()
-	renewed, until, err := shortcut.Extend(p.r.Context(), p.r.b.Consumer, state.DefaultTenant, p.LeaseID.String(), seconds)
+	renewed, until, err := shortcut.Extend(p.r.Context(), p.r.b.Consumer, state.DefaultTenant, p.LeaseID.String(),
+		seconds)
 	p.r.must(err)
 	return renewed, max(until-p.r.now, 0) / state.Second
 }

@@ -171,7 +171,9 @@ func TestALastingRefusalBacksOffAndEndsInADeadLetter(t *testing.T) {
 
 func TestAFullDiskHoldsFiringBackAndAllowsCancels(t *testing.T) {
 	used := uint64(0)
-	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r := newRig(t, func(c *engine.Config) {
+		c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil }
+	})
 	r.applyTimers(timerOp("a", 0), timerOp("b", 0))
 	used = 99
 	r.b.Engine.CheckDisk()
@@ -199,7 +201,7 @@ func TestATimerWithADamagedBodyStaysAndBlocksNoOther(t *testing.T) {
 		r.fireAfter(state.Minute)
 	}
 	r.consumeAll().want("good")
-	page, err := r.b.Timers.Search(r.Context(), timer.Query{Tenant: state.DefaultTenant, Queue: "q", After: "", Limit: 10})
+	page, err := r.b.Timers.Search(r.Context(), timer.Query{Tenant: state.DefaultTenant, Queue: "q", Limit: 10})
 	r.must(err)
 	assert.Equal(t, page.Timers[0].Attempts, int64(8))
 	assert.Assert(t, strings.Contains(page.Timers[0].LastError, "cannot be read"), page.Timers[0].LastError)
@@ -275,7 +277,10 @@ func TestDelayedItemsBecomeTimersInATurnAndDuringMaintenance(t *testing.T) {
 	r := newRig(t)
 	push := func(id string) string {
 		results, err := r.storeEitherWay([]produce.PushItem{
-			{Queue: "q", TxnID: []byte(id + "-later"), Payload: []byte("1"), Delay: &produce.Delay{Micros: state.Second}},
+			{
+				Queue: "q", TxnID: []byte(id + "-later"), Payload: []byte("1"),
+				Delay: &produce.Delay{Micros: state.Second},
+			},
 			{Queue: "q", TxnID: []byte(id), Payload: []byte("1")},
 		})
 		r.must(err)

@@ -16,7 +16,9 @@ import (
 // timerBench is a broker with a manual clock, and n timers with 256-byte payloads in segment files.
 func timerBench(b *testing.B, n int, delay func(*rand.Rand) int64) (br *Broker, now *int64) {
 	now = new(1_700_000_000 * state.Second)
-	br, err := Open(engine.Config{Dir: b.TempDir(), Now: func() int64 { return *now }, Manual: true, Sync: log.SyncAlways})
+	br, err := Open(engine.Config{
+		Dir: b.TempDir(), Now: func() int64 { return *now }, Manual: true, Sync: log.SyncAlways,
+	})
 	assert.NilError(b, err)
 	random, ops := rand.New(rand.NewPCG(1, 2)), make([]timer.Op, 250)
 	for range n / len(ops) {
@@ -34,7 +36,8 @@ func timerBench(b *testing.B, n int, delay func(*rand.Rand) int64) (br *Broker, 
 
 func BenchmarkTimerDrain(b *testing.B) {
 	b.Run("in the order of the calls", func(b *testing.B) { benchDrain(b, 1) })
-	b.Run("in random order", func(b *testing.B) { benchDrain(b, state.Second) }) // the worst case for reading the bodies
+	// The worst case for reading the bodies.
+	b.Run("in random order", func(b *testing.B) { benchDrain(b, state.Second) })
 }
 
 func benchDrain(b *testing.B, spread int64) {

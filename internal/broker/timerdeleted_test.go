@@ -71,7 +71,8 @@ func TestT27_TheNameEncryptsUntilAQueueIsConfiguredOtherwise(t *testing.T) {
 	assert.Assert(t, r.peekTimer("tick").Encrypted)
 	r.applyTimers(timer.Op{Cancel: true, Queue: "q", Key: "tick"})
 	for _, merge := range []bool{true, false} {
-		r.must(errorOnly(r.b.Admin.Configure(r.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Merge: merge})))
+		r.must(errorOnly(r.b.Admin.Configure(r.Context(),
+			admin.Configure{Tenant: state.DefaultTenant, Queue: "q", Merge: merge})))
 		r.wantEncryption(merge)
 		r.deleteQueue("q")
 	}
@@ -133,7 +134,8 @@ func TestT27_TheNamesOfTemporaryQueuesAreBounded(t *testing.T) {
 	r := encryptedRig(t)
 	for _, name := range series("temporary-", kept+64) {
 		settings := []state.Setting{{Name: "encryptionEnabled", Bool: true}}
-		r.must(errorOnly(r.b.Admin.Configure(r.Context(), admin.Configure{Tenant: state.DefaultTenant, Queue: name, Settings: settings})))
+		r.must(errorOnly(r.b.Admin.Configure(r.Context(),
+			admin.Configure{Tenant: state.DefaultTenant, Queue: name, Settings: settings})))
 		r.deleteQueue(name)
 	}
 	r.fireAfter(29 * state.Day)

@@ -81,7 +81,9 @@ func TestARefusedEarlyFiringHoldsNoOtherTimerBack(t *testing.T) {
 
 func TestAnEarlyFiringThatCannotBeStoredLeavesTheTimerAsItIs(t *testing.T) {
 	used := uint64(10)
-	r := newRig(t, func(c *engine.Config) { c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil } })
+	r := newRig(t, func(c *engine.Config) {
+		c.StatDisk = func(string) (uint64, uint64, error) { return used, 100, nil }
+	})
 	large := timerOp("large", state.Hour)
 	large.Payload = []byte(`"` + strings.Repeat("x", 2000) + `"`)
 	r.applyTimers(timerOp("small", state.Hour), large)

@@ -48,7 +48,9 @@ func TestEachHoldOfTheLockCountsForTheJobThatTakesIt(t *testing.T) {
 		r.flushed()
 	}
 	r.push("tail")
-	for _, pause := range []int64{state.Second, state.Minute, state.Hour, state.Minute, 2 * state.Day, state.Hour, state.Hour} {
+	for _, pause := range []int64{
+		state.Second, state.Minute, state.Hour, state.Minute, 2 * state.Day, state.Hour, state.Hour,
+	} {
 		r.meteredRounds(pause)
 	}
 	assert.Assert(t, len(r.coldKeys()) > 0)

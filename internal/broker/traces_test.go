@@ -134,7 +134,8 @@ func TestTracesAreNoQueue(t *testing.T) {
 	if o.Counts.Total != 1 {
 		t.Errorf("overview %+v", o)
 	}
-	if _, err := shortcut.QueueDetail(context.Background(), r.b.Query, state.DefaultTenant, state.TracesQueue); err == nil {
+	if _, err := shortcut.QueueDetail(context.Background(), r.b.Query, state.DefaultTenant,
+		state.TracesQueue); err == nil {
 		t.Error("the queue of the traces has a detail")
 	}
 	if res := r.popReq(); len(res.Messages) != 1 {

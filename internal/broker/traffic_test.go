@@ -13,7 +13,8 @@ import (
 // traffic adds up what q remembers.
 func (r *rig) traffic() (sum traffic.Traffic) {
 	r.Helper()
-	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry, inspect.TrafficQuery{Tenant: state.DefaultTenant, To: state.Never, Step: state.Hour})
+	all, err := shortcut.TrafficSeries(r.Context(), r.b.Telemetry,
+		inspect.TrafficQuery{Tenant: state.DefaultTenant, To: state.Never, Step: state.Hour})
 	r.must(err)
 	for i := range all {
 		for k := range all[i].Points {

@@ -12,7 +12,9 @@ import (
 )
 
 func txnPush(queue, part, id string) consume.TxnOp {
-	return consume.TxnOp{Push: &produce.PushItem{Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte("1")}}
+	return consume.TxnOp{Push: &produce.PushItem{
+		Queue: queue, Partition: part, TxnID: []byte(id), Payload: []byte("1"),
+	}}
 }
 
 // txnAcks makes operations of ack items of queue mode.
@@ -188,7 +190,8 @@ func TestTransactionShapesAreRefused(t *testing.T) {
 		b.Add(&state.FlagsSet{Maintenance: true})
 		r.b.Engine.Commit(b)
 	})
-	_, err := r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{txnPush("q", "p", "1")}, nil, consume.Riders{})
+	_, err := r.b.Consumer.Transaction(t.Context(), state.DefaultTenant, nil, []consume.TxnOp{txnPush("q", "p", "1")},
+		nil, consume.Riders{})
 	r.wantCode(err, engine.CodeMaintenance)
 	if out := r.transact(r.txnAcks("", "a=completed")); !out.Success {
 		t.Errorf("acks only: %+v", out)

@@ -56,7 +56,9 @@ func (t *Turn) CanWait() (can bool) {
 }
 
 // Push is Broker.Push within the turn. Errors are a *Refusal or ErrMustWait.
-func (t *Turn) Push(_ context.Context, tenant queend.ID, producer *string, items []produce.PushItem) ([]produce.PushResult, error) {
+func (t *Turn) Push(
+	_ context.Context, tenant queend.ID, producer *string, items []produce.PushItem,
+) ([]produce.PushResult, error) {
 	return t.PushInto(nil, tenant, producer, items)
 }
 
@@ -66,7 +68,9 @@ func (t *Turn) PushInto(buffer []produce.PushResult, tenant queend.ID, producer 
 }
 
 // Ack is Broker.Ack within the turn. The error is ErrMustWait.
-func (t *Turn) Ack(_ context.Context, tenant queend.ID, group string, items []consume.AckItem) ([]consume.AckResult, error) {
+func (t *Turn) Ack(
+	_ context.Context, tenant queend.ID, group string, items []consume.AckItem,
+) ([]consume.AckResult, error) {
 	return t.b.Consumer.AckInBatch(&t.others, tenant, group, items)
 }
 

@@ -120,7 +120,9 @@ func (q *polled) told() bool {
 	}
 }
 
-var parked = consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", Batch: 100, Mode: "all", Wait: true, TimeoutMS: 10_000}
+var parked = consume.PopRequest{
+	Tenant: state.DefaultTenant, Queue: "q", Batch: 100, Mode: "all", Wait: true, TimeoutMS: 10_000,
+}
 
 func TestAPushWakesAPollWithinItsTurn(t *testing.T) {
 	r := newRig(t)

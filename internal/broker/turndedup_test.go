@@ -12,7 +12,8 @@ import (
 )
 
 func TestATurnSettlesFalsePositivesButLeavesStoredDuplicatesToOthers(t *testing.T) {
-	r := newRig(t, func(c *engine.Config) { c.DedupCacheBytes = 1 }) // without filters, every new id is a false positive
+	// Without filters, every new id is a false positive.
+	r := newRig(t, func(c *engine.Config) { c.DedupCacheBytes = 1 })
 	probe, err := os.Create(filepath.Join(t.TempDir(), "probe"))
 	r.must(err)
 	_, err = probe.WriteString("x")

@@ -114,7 +114,9 @@ func TestR101_AFetchEndsBeforeWhatNoKeyDecrypts(t *testing.T) {
 	r.push("b")
 	r.restartWithKeys(1)
 	assert.Equal(t, len(r.fetch(0, inspect.FetchEntry{Queue: "q", Partition: "p"})[0].Records), 1)
-	second := inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", Partition: "p", Offset: 1}}}
+	second := inspect.FetchRequest{
+		Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{Queue: "q", Partition: "p", Offset: 1}},
+	}
 	r.wantCode(errorOnly(r.b.Query.Fetch(r.Context(), second)), engine.CodeUndecryptable)
 }
 
@@ -150,7 +152,8 @@ func TestR103_ADeadLetterAndItsReplayWaitForTheirKey(t *testing.T) {
 	r.push("a")
 	r.pop(1).ack("a=dlq:why")
 	replay := func() error {
-		return errorOnly(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID, deadletter.ReplayTarget{}, nil))
+		return errorOnly(r.b.DeadLetters.ReplayByID(r.Context(), state.DefaultTenant, r.page().Letters[0].ID,
+			deadletter.ReplayTarget{}, nil))
 	}
 	r.restartWithKeys()
 	r.wantCode(replay(), engine.CodeUndecryptable)
@@ -175,7 +178,8 @@ func TestR101_ACallThatHasWrittenEndsItsPageBeforeWhatNoKeyDecrypts(t *testing.T
 	r.kv(putKey("k2", "2", 0))
 	r.restartWithKeys(2)
 	r.kv(putKey("k1", "1", 0))
-	page := r.kv(kv.Op{Kind: kv.Delete, Namespace: "n", Key: "k1"}, kv.Op{Kind: kv.GetPrefix, Namespace: "n", Key: "k", Limit: 1})[1].Page
+	page := r.kv(kv.Op{Kind: kv.Delete, Namespace: "n", Key: "k1"},
+		kv.Op{Kind: kv.GetPrefix, Namespace: "n", Key: "k", Limit: 1})[1].Page
 	assert.Assert(t, page.Truncated && len(page.Rows) == 0 && page.NextAfter() == "")
 }
 

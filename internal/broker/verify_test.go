@@ -134,7 +134,8 @@ func TestMissingPartsAreSeenByAStartAndByVerify(t *testing.T) {
 		if got := live(verified(t, copied)); len(got) == 0 {
 			t.Errorf("without %q verify finds nothing", gone)
 		}
-		if r, err := fsck.RepairDir(copied, false, nil); !errors.Is(err, fsck.ErrNoRepair) && (err != nil || len(r.Steps) == 0) {
+		if r, err := fsck.RepairDir(copied, false, nil); !errors.Is(err, fsck.ErrNoRepair) &&
+			(err != nil || len(r.Steps) == 0) {
 			t.Errorf("without %q repair plans %+v, %v", gone, r, err)
 		}
 		b, err := Open(testConfig(copied, c))

@@ -42,7 +42,9 @@ func statuses(t *testing.T, c *client.Client) (troubled string, deadLetters int)
 func TestTheFaultsOfThePastCanBeRepaired(t *testing.T) {
 	ctx, ln, now := t.Context(), listen(t), &clock{began: time.Now()}
 	now.set(now.began.Truncate(time.Minute).Add(-past))
-	b, stop, err := startDemoBroker(ln, t.TempDir(), now, slog.New(slog.DiscardHandler), func(err error) { t.Error(err) })
+	b, stop, err := startDemoBroker(ln, t.TempDir(), now, slog.New(slog.DiscardHandler), func(err error) {
+		t.Error(err)
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,7 +31,8 @@ func startJob(t *testing.T, b *broker.Broker, id string) []consume.AckItem {
 	t.Helper()
 	item := produce.PushItem{Queue: "q", TxnID: []byte(id), Payload: []byte("1")}
 	assert.NilError(t, errorOf(b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{item})))
-	got, err := b.Consumer.Pop(t.Context(), consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", LeaseSeconds: 3600})
+	got, err := b.Consumer.Pop(t.Context(),
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: "q", LeaseSeconds: 3600})
 	assert.Assert(t, err == nil && len(got.Messages) == 1, err)
 	return []consume.AckItem{{
 		TxnID: item.TxnID, Partition: got.Messages[0].PartitionUUID.String(), Lease: got.LeaseID.String(),
@@ -61,7 +62,8 @@ func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
 		report := job.Report{Scope: jobScope, Ref: ref, Lease: items[0].Lease, Progress: []byte("1")}
 		retention := []state.Setting{{Name: "resultRetentionSeconds", Int: 600}}
 		return []error{
-			errorOf(b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Merge: true, Settings: retention})),
+			errorOf(b.Admin.Configure(ctx,
+				admin.Configure{Tenant: tenant, Queue: "q", Merge: true, Settings: retention})),
 			errorOf(b.Jobs.SetProgress(ctx, report)),
 			errorOf(b.Jobs.Cancel(ctx, jobScope, ref)),
 		}
@@ -72,7 +74,8 @@ func TestResultsProgressAndCancelsWaitForTheUpgradeJ2(t *testing.T) {
 	}
 	step := func(items []consume.AckItem) {
 		t.Helper()
-		assert.NilError(t, errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil, consume.Riders{})))
+		assert.NilError(t, errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil,
+			consume.Riders{})))
 	}
 	items := startJob(t, b, "early")
 	for i, err := range use("early", items) {

@@ -30,7 +30,8 @@ func failNext(t *testing.T, b *broker.Broker) (partition string) {
 func skipNext(t *testing.T, b *broker.Broker, partition string) string {
 	_, err := b.Admin.Skip(t.Context(), admin.SkipRequest{Tenant: state.DefaultTenant, Queue: "q", Partition: partition, DeadLetter: true})
 	assert.NilError(t, err)
-	page, err := b.DeadLetters.DeadLetters(t.Context(), deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1})
+	page, err := b.DeadLetters.DeadLetters(t.Context(),
+		deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Limit: 1})
 	assert.NilError(t, err)
 	return page.Letters[0].LastError
 }

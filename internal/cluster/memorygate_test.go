@@ -20,7 +20,8 @@ func TestAVoterWithAFullMemoryClosesTheLeadersGate(t *testing.T) {
 	leader, b := c.leader()
 	push(t, b, 0, 1)
 	pushNew := func() error {
-		_, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Partition: "new"}})
+		_, err := b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil,
+			[]produce.PushItem{{Queue: "q", Partition: "new"}})
 		return err
 	}
 	small := c.follower()

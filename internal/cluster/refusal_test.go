@@ -63,7 +63,8 @@ func TestTheDataOfASingleNodeIsNotGivenUpForAJoin(t *testing.T) {
 	assert.NilError(t, err)
 	_, _, err = Init(m.config.Broker, m.address)
 	assert.ErrorIs(t, err, datadir.ErrLocked)
-	_, err = b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil, []produce.PushItem{{Queue: "q", Payload: []byte("1")}})
+	_, err = b.Producer.Push(t.Context(), nil, state.DefaultTenant, nil,
+		[]produce.PushItem{{Queue: "q", Payload: []byte("1")}})
 	assert.NilError(t, err)
 	assert.NilError(t, b.Close(t.Context()))
 	before := files(t, m.config.Broker.Dir)

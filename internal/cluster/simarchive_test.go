@@ -189,7 +189,8 @@ func (s *sim) readOn(m *simMember, p simPartition) bool {
 func (s *sim) readPartition(ctx context.Context, b *broker.Broker, p simPartition) (queend.Offset, error) {
 	for from := queend.Offset(0); ; {
 		entry := inspect.FetchEntry{Queue: p.queue, Partition: p.name, Offset: from, MaxBytes: 8 << 20}
-		got, err := b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
+		got, err := b.Query.Fetch(ctx,
+			inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{entry}})
 		if err != nil {
 			return 0, err
 		}

@@ -324,7 +324,8 @@ func (s *sim) useSpreadQueue() {
 		s.configure(queue, state.Setting{Name: "spreadPartitions", Int: 2 + s.random.Int64N(3)})
 	case n < 6:
 		s.request("pop and ack jobs", func(ctx context.Context, b *simBroker) error {
-			res, err := b.replica.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
+			res, err := b.replica.Consumer.Pop(ctx,
+				consume.PopRequest{Tenant: tenant, Queue: queue, Batch: 3, LeaseSeconds: 2})
 			if err == nil && len(res.Messages) > 0 {
 				_, err = b.replica.Consumer.Ack(ctx, tenant, "", simAckItems(res, res.Messages, consume.Completed))
 			}

@@ -131,7 +131,9 @@ func (s *sim) toldOver(l *simLease) {
 	s.reach("leases called over")
 }
 
-func simAckItems(res *consume.PopResult, messages []consume.Delivered, signal consume.Signal) (items []consume.AckItem) {
+func simAckItems(
+	res *consume.PopResult, messages []consume.Delivered, signal consume.Signal,
+) (items []consume.AckItem) {
 	for _, m := range messages {
 		items = append(items, consume.AckItem{
 			TxnID: m.TxnID, Partition: m.PartitionUUID.String(), Lease: res.LeaseID.String(), Signal: signal, DelayMS: -1,

@@ -159,7 +159,8 @@ func (x *simCopies) act(c *simCopy) {
 		c.stop()
 		c.start()
 	case 5, 6:
-		_, err := c.Admin.Purge(ctx, admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: p.queue, Partition: &p.name})
+		_, err := c.Admin.Purge(ctx,
+			admin.PurgeRequest{Tenant: state.DefaultTenant, Queue: p.queue, Partition: &p.name})
 		x.checkNoError(err, "a purge")
 	case 7:
 		c.push(p, 1+x.random.IntN(3))

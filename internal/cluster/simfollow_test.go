@@ -116,7 +116,8 @@ func (s *sim) cancelJob(followed *simFollowedJob, group string) {
 		return
 	}
 	s.observeJob(followed, &got[0], began)
-	s.check(got[0].State.Final() || got[0].CancelRequested, "J6: a cancel leaves job %s %s", followed.ref.ID, got[0].State)
+	s.check(got[0].State.Final() || got[0].CancelRequested, "J6: a cancel leaves job %s %s", followed.ref.ID,
+		got[0].State)
 	if got[0].CancelRequested {
 		followed.cancelled = simKnown[bool]{true, s.now}
 		s.reach("running jobs cancelled")

@@ -191,7 +191,10 @@ var simMutants = []simMutant{
 		{"../queue/consume/joback.go", "return job.Holds(lease, now)", "return true"},
 	}},
 	{"P3 leave the open jobs out of the index after a start", []simEdit{
-		{"../queue/delivery/jobobserve.go", "d.addSpan(p, g, x, span)\n\t\trestoreJobTrials", "_ = x; restoreJobTrials"},
+		{
+			"../queue/delivery/jobobserve.go", "d.addSpan(p, g, x, span)\n\t\trestoreJobTrials",
+			"_ = x; restoreJobTrials",
+		},
 	}},
 	{"SQ27 store a message without its key", []simEdit{{"../queue/produce/send.go", "rec.Add(row)", ""}}},
 	{"SQ38 completing a message completes those before it", []simEdit{

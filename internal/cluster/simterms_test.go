@@ -70,7 +70,8 @@ func (s *sim) completeUrgent(send simSender) []consume.Delivered {
 	}
 	var results []consume.AckResult
 	outcome = send("ack by priority", func(ctx context.Context, b *simBroker) (err error) {
-		results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, "", simAckItems(res, res.Messages, consume.Completed))
+		results, err = b.replica.Consumer.Ack(ctx, state.DefaultTenant, "",
+			simAckItems(res, res.Messages, consume.Completed))
 		return err
 	})
 	for i, m := range res.Messages {

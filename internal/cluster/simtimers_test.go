@@ -128,7 +128,8 @@ func (s *sim) mustRequest(what string, call simRequest) {
 func (s *sim) awaitTimers() (pending map[string]bool) {
 	for waiting := true; waiting && s.failure == ""; s.sleep(500 * time.Millisecond) {
 		s.mustRequest("list timers", func(ctx context.Context, b *simBroker) error {
-			page, err := b.replica.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: simTimed.queue, After: "", Limit: timer.MaxPageTimers})
+			page, err := b.replica.Timers.Search(ctx,
+				timer.Query{Tenant: state.DefaultTenant, Queue: simTimed.queue, Limit: timer.MaxPageTimers})
 			pending, waiting = map[string]bool{}, false
 			for _, t := range page.Timers {
 				pending[t.Key], waiting = true, waiting || t.Cron == ""

@@ -80,7 +80,8 @@ func fetchAll(t *testing.T, b *broker.Broker, tenant queend.ID, queue string) (a
 	t.Helper()
 	for {
 		entry := inspect.FetchEntry{Queue: queue, Offset: queend.Offset(len(all)), MaxBytes: 1 << 20}
-		got, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: tenant, Entries: []inspect.FetchEntry{entry}})
+		got, err := b.Query.Fetch(t.Context(),
+			inspect.FetchRequest{Tenant: tenant, Entries: []inspect.FetchEntry{entry}})
 		assert.NilError(t, err)
 		if len(got[0].Records) == 0 {
 			return all
@@ -235,9 +236,10 @@ func TestTheSpoolQueueIsHiddenNeverExpiresAndFreesWhatIsDrained(t *testing.T) {
 	queues, err := b.Query.ListQueues(t.Context(), inspect.QueueQuery{Tenant: state.DefaultTenant})
 	assert.NilError(t, err)
 	assert.Equal(t, len(queues), 0)
-	fetched, err := b.Query.Fetch(t.Context(), inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{
-		{Queue: state.SpoolQueue, Partition: state.SpoolPendingPartition, MaxBytes: 1 << 20},
-	}})
+	fetched, err := b.Query.Fetch(t.Context(),
+		inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{
+			{Queue: state.SpoolQueue, Partition: state.SpoolPendingPartition, MaxBytes: 1 << 20},
+		}})
 	assert.Assert(t, err != nil || fetched[0].HighWatermark == 0 && len(fetched[0].Records) == 0, "%+v", fetched)
 
 	switchMaintenance(t, b, false)

@@ -128,12 +128,15 @@ func TestPrioritiesAndLifetimesWaitForTheUpgrade(t *testing.T) {
 	delayed := brief
 	delayed.Delay = &produce.Delay{Micros: 3600 * state.Second}
 	configure := func(s state.Setting) error {
-		return errorOf(b.Admin.Configure(ctx, admin.Configure{Tenant: tenant, Queue: "q", Settings: []state.Setting{s}}))
+		return errorOf(b.Admin.Configure(ctx,
+			admin.Configure{Tenant: tenant, Queue: "q", Settings: []state.Setting{s}}))
 	}
 	requests := map[string]func() error{
 		"priorities": func() error { return configure(state.Setting{Name: "priorities", Bool: true}) },
 		"onExpiry":   func() error { return configure(state.Setting{Name: "onExpiry", Text: "deadLetter"}) },
-		"push":       func() error { return errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, brief})) },
+		"push": func() error {
+			return errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, brief}))
+		},
 		"delayed push": func() error {
 			return errorOf(b.Producer.Push(ctx, nil, tenant, nil, []produce.PushItem{plain, delayed}))
 		},
@@ -143,7 +146,8 @@ func TestPrioritiesAndLifetimesWaitForTheUpgrade(t *testing.T) {
 			return errorOf(b.Producer.Push(ctx, nil, tenant, nil, append(slices.Repeat([]produce.PushItem{plain}, produce.PartItems), brief)))
 		},
 		"transaction": func() error {
-			return errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Push: &plain}, {Push: &brief}}, nil, consume.Riders{}))
+			return errorOf(b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Push: &plain}, {Push: &brief}},
+				nil, consume.Riders{}))
 		},
 		"timer": func() error {
 			op := timer.Op{Queue: "q", Key: "k", TxnID: []byte("t"), Payload: brief.Payload, Terms: brief.Terms}

@@ -13,9 +13,11 @@ import (
 const lossMemory = state.Day
 
 var lossRemedies = map[retention.LossReason]string{
-	retention.ByRetention:           "Raise retentionSeconds, or use completedRetentionSeconds, which waits for every group.",
-	retention.ByMaxWaitTime:         "Raise maxWaitTimeSeconds, or set it to 0.",
-	retention.ByDropOldest:          "Raise the queue's limit, or set overflow to reject, so that the producers wait instead.",
+	retention.ByRetention: "Raise retentionSeconds, or use completedRetentionSeconds, " +
+		"which waits for every group.",
+	retention.ByMaxWaitTime: "Raise maxWaitTimeSeconds, or set it to 0.",
+	retention.ByDropOldest: "Raise the queue's limit, or set overflow to reject, " +
+		"so that the producers wait instead.",
 	retention.ByDeadLetterRetention: "Replay dead letters sooner, or raise deadLetterRetentionSeconds.",
 }
 

@@ -104,7 +104,8 @@ func (op *LockOp) check() error {
 	case op.Kind != LockAcquire && op.Kind != LockGet && !presentsToken:
 		return InvalidLock("locks_unknown_op", "op must be acquire, renew, release or get")
 	case !isName(op.Name) || strings.Contains(op.Name, "#"):
-		return InvalidLock("locks_bad_name", "name must have 1 to %d bytes, without # or a control character", maxNameBytes)
+		return InvalidLock("locks_bad_name", "name must have 1 to %d bytes, without # or a control character",
+			maxNameBytes)
 	case op.Kind.grants() && op.Owner != nil && !isName(*op.Owner):
 		return InvalidLock("locks_bad_owner", "owner must be null, or have 1 to %d bytes without a control character", maxNameBytes)
 	case op.Kind.grants() && op.TTLSeconds <= 0:

@@ -35,7 +35,8 @@ func (s *Store) openJournal(r *Recovery, found datadir.FoundChains, check func()
 	c := s.logConfig(s.dir.Journal())
 	c.Proven = datadir.JournalPosition(found.Chains[len(found.Chains)-1].Newest().Serial)
 	err := s.openChecked(c, check, func(c log.Config) (recovery log.Recovery, err error) {
-		replica.Journal, recovery, err = datadir.OpenJournal(c, datadir.JournalPosition(newest.Serial), replica.Log, replay)
+		replica.Journal, recovery, err = datadir.OpenJournal(c, datadir.JournalPosition(newest.Serial), replica.Log,
+			replay)
 		return recovery, err
 	})
 	if err != nil {
@@ -108,7 +109,9 @@ func (s *Store) raiseReplicaFormat(job engine.Job) error {
 
 // joinLogs writes the records of a member after a checkpoint, through an LSN and a position in the
 // journal, as the log of a single node.
-func (s *Store) joinLogs(from *datadir.CheckpointInfo, lsn queend.LSN, position datadir.JournalPosition, dir string) (err error) {
+func (s *Store) joinLogs(
+	from *datadir.CheckpointInfo, lsn queend.LSN, position datadir.JournalPosition, dir string,
+) (err error) {
 	c := log.Config{Dir: dir, Quarantine: dir, Writer: log.WriterTidwall, Sync: log.SyncNever}
 	if err := log.Rewrite(c, log.Span{First: from.LSN + 1, Last: from.LSN}, nil); err != nil {
 		return err

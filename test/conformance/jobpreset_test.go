@@ -108,7 +108,8 @@ func TestR111_ATransactionCanDropItsDuplicates(t *testing.T) {
 	e.push(out, "p", "old")
 	transact := func(onDuplicate string) reply {
 		return e.post("/api/v1/transaction", `{"onDuplicate":`+quote(onDuplicate)+`,"operations":[`+
-			txAck("", "a", b.pid(), b.lease, "completed")+","+txPush(item(out, "p", "old", "1"), item(out, "p", "new", "2"))+`]}`)
+			txAck("", "a", b.pid(), b.lease, "completed")+","+txPush(item(out, "p", "old", "1"),
+			item(out, "p", "new", "2"))+`]}`)
 	}
 	transact("skip").obj(http.StatusBadRequest)
 	transact("rollback").obj(http.StatusOK).is("success", false, "reason", "duplicate")

@@ -226,7 +226,9 @@ func (r *rig) run(ctx context.Context, c *call, out *reply) (err error) {
 	case "maintain":
 		err = r.b.Maintain()
 	case "health":
-		out.Failing = slices.DeleteFunc(r.b.Telemetry.Health().Jobs, func(j engine.JobStatus) bool { return j.Error == "" })
+		out.Failing = slices.DeleteFunc(r.b.Telemetry.Health().Jobs, func(j engine.JobStatus) bool {
+			return j.Error == ""
+		})
 	case "advance":
 		r.ahead.Add(c.N * state.Second)
 		r.b.Tick()

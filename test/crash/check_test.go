@@ -158,9 +158,10 @@ func (c *checker) read(p partitionKey) {
 	ctx, done := context.WithTimeout(context.Background(), patience)
 	defer done()
 	for from := int64(0); ; {
-		out, err := c.r.b.Query.Fetch(ctx, inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
-			Queue: p.queue, Partition: p.part, Offset: queend.Offset(from), MaxBytes: 1 << 20,
-		}}})
+		out, err := c.r.b.Query.Fetch(ctx,
+			inspect.FetchRequest{Tenant: state.DefaultTenant, Entries: []inspect.FetchEntry{{
+				Queue: p.queue, Partition: p.part, Offset: queend.Offset(from), MaxBytes: 1 << 20,
+			}}})
 		if err != nil {
 			c.fail("%v: fetch from %d: %v", p, from, err)
 			return

@@ -115,7 +115,7 @@ func (c *checker) checkErased(dir, format string) {
 	if !c.must("pop", err) {
 		return
 	}
-	page, err := c.r.b.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: erasedQueue, After: "", Limit: 9})
+	page, err := c.r.b.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: erasedQueue, Limit: 9})
 	want := 2
 	if begun {
 		want = 1

@@ -50,7 +50,8 @@ func (r *rig) flow(ctx context.Context, c *call) (err error) {
 	case c.Op == "pause-key":
 		_, err = r.b.Admin.ResumeKey(ctx, limited, "paused")
 	default:
-		if _, err = r.b.Producer.Push(ctx, nil, limited.Tenant, nil, pushItems([]item{{limited.Queue, "p", "leased"}})); err == nil {
+		if _, err = r.b.Producer.Push(ctx, nil, limited.Tenant, nil,
+			pushItems([]item{{limited.Queue, "p", "leased"}})); err == nil {
 			_, err = r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: limited.Tenant, Queue: limited.Queue, Group: limited.Group, Mode: "all", LeaseSeconds: distant})
 		}
 	}

@@ -107,7 +107,8 @@ func (r *rig) followStep(ctx context.Context, i int64) (err error) {
 		if step.op == "complete" {
 			_, err = r.b.Consumer.Ack(ctx, tenant, "", items)
 		} else {
-			_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil, consume.Riders{})
+			_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &items[0]}}, nil,
+				consume.Riders{})
 		}
 	case "give-up":
 		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.DLQ, -1))

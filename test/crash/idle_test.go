@@ -71,7 +71,8 @@ func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
 	case "push":
 		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, pushItems([]item{{idleQueue, "p", step.txn}}))
 	case "push elsewhere":
-		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil, pushItems([]item{{idleQueue, "other", step.txn}}))
+		_, err = r.b.Producer.Push(ctx, nil, state.DefaultTenant, nil,
+			pushItems([]item{{idleQueue, "other", step.txn}}))
 	case "consume":
 		_, err = r.consumeIdle(ctx)
 	}
@@ -79,7 +80,8 @@ func (r *rig) idleStep(ctx context.Context, i int64) (err error) {
 }
 
 func (r *rig) consumeIdle(ctx context.Context) (messages string, err error) {
-	got, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: idleQueue, Batch: 9, AutoAck: true})
+	got, err := r.b.Consumer.Pop(ctx,
+		consume.PopRequest{Tenant: state.DefaultTenant, Queue: idleQueue, Batch: 9, AutoAck: true})
 	if err != nil {
 		return "", err
 	}

@@ -107,7 +107,8 @@ func (r *rig) jobsStep(ctx context.Context, i int64) (err error) {
 		_, err = r.b.Consumer.Ack(ctx, tenant, "", r.jobAcks(step.jobs, consume.DLQ, -1))
 	case "forward":
 		ack, push := r.jobAcks(step.jobs, consume.Completed, -1), jobItems(strings.ToUpper(step.jobs))
-		_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &ack[0]}, {Push: &push[0]}}, nil, consume.Riders{})
+		_, err = r.b.Consumer.Transaction(ctx, tenant, nil, []consume.TxnOp{{Ack: &ack[0]}, {Push: &push[0]}}, nil,
+			consume.Riders{})
 	case "seek":
 		_, err = shortcut.SeekQueue(ctx, r.b.Admin, tenant, "", jobsQueue, admin.SeekTarget{At: 1})
 	case "purge":
@@ -118,7 +119,8 @@ func (r *rig) jobsStep(ctx context.Context, i int64) (err error) {
 
 func (r *rig) setDelivery(ctx context.Context, delivery string) error {
 	settings := []state.Setting{{Name: "delivery", Text: delivery}}
-	_, err := r.b.Admin.Configure(ctx, admin.Configure{Tenant: state.DefaultTenant, Queue: jobsQueue, Settings: settings})
+	_, err := r.b.Admin.Configure(ctx,
+		admin.Configure{Tenant: state.DefaultTenant, Queue: jobsQueue, Settings: settings})
 	return err
 }
 

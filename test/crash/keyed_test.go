@@ -158,7 +158,8 @@ func (r *rig) cycle(ctx context.Context, c *call) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.b.Producer.Push(ctx, nil, tenant, nil, pushItems([]item{{sourceQueue, c.Name, c.Name}})); err != nil {
+	if _, err := r.b.Producer.Push(ctx, nil, tenant, nil,
+		pushItems([]item{{sourceQueue, c.Name, c.Name}})); err != nil {
 		return err
 	}
 	res, err := r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: tenant, Queue: sourceQueue, Partition: c.Name, Pinned: true, Group: "g", Mode: "all"})

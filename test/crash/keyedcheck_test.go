@@ -169,7 +169,8 @@ func (c *checker) readRows(ctx context.Context) map[string]state.Row {
 func (c *checker) readTimers(ctx context.Context, s *keyedState) {
 	s.pending, s.fired = map[string]timer.Info{}, map[string][]string{}
 	for after, more := "", true; more; {
-		page, err := c.r.b.Timers.Search(ctx, timer.Query{Tenant: state.DefaultTenant, Queue: timedQueue, After: after, Limit: timer.MaxPageTimers})
+		page, err := c.r.b.Timers.Search(ctx,
+			timer.Query{Tenant: state.DefaultTenant, Queue: timedQueue, After: after, Limit: timer.MaxPageTimers})
 		more = c.must("listing timers", err) && page.Truncated
 		for _, t := range page.Timers {
 			// A firing that has met an injected fault keeps its error (T15). Nothing is injected here.

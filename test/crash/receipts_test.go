@@ -105,7 +105,8 @@ func (r *rig) receiptStep(ctx context.Context, i int64) (err error) {
 		r.received, err = r.receive(ctx, receiptsQueue, "p", step.n, consume.Receive{MaxReceives: maxReceives, RedriveTo: redrivenQueue})
 		return err
 	case "start-move":
-		_, err = r.b.Redrives.Start(ctx, state.DefaultTenant, redrivenQueue, deadletter.RedriveTask{Destination: receiptsQueue})
+		_, err = r.b.Redrives.Start(ctx, state.DefaultTenant, redrivenQueue,
+			deadletter.RedriveTask{Destination: receiptsQueue})
 		return err
 	case "maintain":
 		return r.b.Maintain()
@@ -214,7 +215,8 @@ func (c *checker) readReceipts(setup admin.QueueSetup) receiptState {
 	for _, m := range receive(redrivenQueue, "p") {
 		got.redriven += string(m.TxnID)
 	}
-	if tasks, err := c.r.b.Redrives.List(ctx, state.DefaultTenant, redrivenQueue); c.must("tasks", err) && tasks != nil {
+	if tasks, err := c.r.b.Redrives.List(ctx, state.DefaultTenant, redrivenQueue); c.must("tasks", err) &&
+		tasks != nil {
 		got.redriven += fmt.Sprintf(", %d moved", tasks[0].Moved)
 	}
 	c.must("send", c.r.send(ctx, "again", letters))

@@ -106,7 +106,8 @@ func (c *checker) checkUrgentAndExpired() {
 	}
 	ctx, queue := context.Background(), termsQueue
 	for before := uint8(state.MaxPriority); ; {
-		res, err := c.r.b.Consumer.Pop(ctx, consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, AutoAck: true})
+		res, err := c.r.b.Consumer.Pop(ctx,
+			consume.PopRequest{Tenant: state.DefaultTenant, Queue: queue, AutoAck: true})
 		if !c.must("pop", err) || len(res.Messages) == 0 {
 			break
 		}
@@ -117,7 +118,8 @@ func (c *checker) checkUrgentAndExpired() {
 			before = priorities[m.Partition]
 		}
 	}
-	page, err := c.r.b.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, Limit: 100})
+	page, err := c.r.b.DeadLetters.DeadLetters(ctx,
+		deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &queue, Limit: 100})
 	c.must("letters", err)
 	for _, l := range page.Letters {
 		got = append(got, l.Error+" "+string(l.TxnID))

@@ -91,7 +91,8 @@ const PackVariable = "QUEEND_PACK"
 func EagerOffloading() []Edit {
 	const jobs, handlers = "internal/broker/tasks.go", "api/internal/"
 	first := func(file, request, statement string) Edit {
-		return Edit{File: handlers + file, Old: statement, New: "defer " + request + ".Broker.OffloadAll()\n" + statement}
+		return Edit{File: handlers + file, Old: statement, New: "defer " + request + ".Broker.OffloadAll()\n" +
+			statement}
 	}
 	return []Edit{
 		{File: jobs, Old: "\t\"time\"\n", New: "\"os\"\n\"time\"\n"},

@@ -188,7 +188,9 @@ func (x *stress) dumpState() string {
 		for _, p := range d.Partitions {
 			p.Counts.Processing = 0 // leases end
 			print("partition", p)
-			entries = append(entries, inspect.FetchEntry{Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20})
+			entries = append(entries, inspect.FetchEntry{
+				Queue: q.Name, Partition: p.Name, Offset: 0, MaxBytes: 1 << 20,
+			})
 		}
 		x.messages(print, entries)
 		for _, group := range stressGroups {
@@ -198,7 +200,8 @@ func (x *stress) dumpState() string {
 				print("depth", []any{q.Name, group, r.Partition, r.Pending})
 			}
 		}
-		letters, err := x.b.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &q.Name})
+		letters, err := x.b.DeadLetters.DeadLetters(ctx,
+			deadletter.DeadLetterQuery{Tenant: state.DefaultTenant, Queue: &q.Name})
 		x.must(err)
 		print("letters", letters)
 	}

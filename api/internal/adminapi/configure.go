@@ -1,7 +1,7 @@
 // Package adminapi handles the management routes: configuring and listing queues, inspecting messages,
 // dead letters, consumer groups and traces, maintenance mode, import and backup. It also has the read-only
-// routes for health, metrics, status and analytics, where a value that queend does not measure is null. The structs with
-// JSON tags are bodies and responses, from which api/openapi.json is generated.
+// routes for health, metrics, status and analytics, where a value that queend does not measure is null. The structs
+// with JSON tags are bodies and responses, from which api/openapi.json is generated.
 package adminapi
 
 import (

@@ -49,7 +49,8 @@ func ClusterStatus(r *httpx.Request) cluster.Status {
 	}
 	const alone = 1
 	s := cluster.Status{
-		Self: alone, Leader: alone, Role: cluster.RoleLeader, State: "leader", Ready: r.Broker.Telemetry.Health().Writable,
+		Self: alone, Leader: alone, Role: cluster.RoleLeader, State: "leader",
+		Ready:   r.Broker.Telemetry.Health().Writable,
 		Members: []cluster.MemberStatus{{ID: alone, Voter: true, Leader: true, Local: true, Reachable: true}},
 	}
 	if !s.Ready {

@@ -55,7 +55,8 @@ func summarizeDeadLetters(ctx context.Context, r *httpx.Request) (deadSummary, e
 }
 
 func sampleDeadLetters(ctx context.Context, r *httpx.Request, queue *string) (deadletter.DeadLetterPage, error) {
-	return r.Broker.DeadLetters.DeadLetters(ctx, deadletter.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
+	return r.Broker.DeadLetters.DeadLetters(ctx,
+		deadletter.DeadLetterQuery{Tenant: r.Tenant, Queue: queue, Limit: deadLetterSample})
 }
 
 // signaturesOf groups dead letters, given newest first, by error. The most frequent comes first.

@@ -32,7 +32,9 @@ func popQueue(r *httpx.Request) {
 	if preset != "" && preset != state.PresetJobs {
 		r.Query.Reject("preset", "it "+httpx.NotAPreset)
 	}
-	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1})
+	pop(r, consume.PopRequest{
+		Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1,
+	})
 }
 
 var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
@@ -144,7 +146,8 @@ func respondPop(r *httpx.Request, req *consume.PopRequest, res *consume.PopResul
 	}
 	if req.Concurrent && res.Serial {
 		r.Top().Warn("concurrency", fmt.Sprintf("the concurrency has no effect on the jobs without a partition: "+
-			"queue %+q is ordered, so they run one at a time. Declare it as a job queue, or give them partitions", req.Queue))
+			"queue %+q is ordered, so they run one at a time. Declare it as a job queue, or give them partitions",
+			req.Queue))
 	}
 	r.WriteJSON(200, func(dst []byte) []byte { return appendPop(dst, r.Clock(), req, res) })
 }

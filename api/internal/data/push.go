@@ -225,7 +225,9 @@ var commonKeys = [...]string{"queue", "partition", "transactionId", "payload"}
 
 // appendCommonItem is a faster decodeItem for a valid item that has exactly commonKeys. For any
 // other item it changes nothing and returns false.
-func appendCommonItem(items []produce.PushItem, before *produce.PushItem, s *jsonscan.Scanner) ([]produce.PushItem, bool) {
+func appendCommonItem(
+	items []produce.PushItem, before *produce.PushItem, s *jsonscan.Scanner,
+) ([]produce.PushItem, bool) {
 	var v [len(commonKeys)]jsonscan.Value
 	ahead := *s
 	if !ahead.Members(commonKeys[:], v[:]) {

@@ -35,11 +35,16 @@ func (queueCollector) Describe(chan<- *prometheus.Desc) {}
 // Collect implements prometheus.Collector.
 func (c queueCollector) Collect(to chan<- prometheus.Metric) {
 	b := c.broker
-	stats := slices.DeleteFunc(b.Telemetry.QueueStats(), func(q inspect.QueueStats) bool { return c.hides(q.Tenant, q.Name) })
-	gauges := slices.DeleteFunc(b.Inspect.Gauges(), func(q inspect.QueueGauges) bool { return c.hides(q.Tenant, q.Queue) })
+	stats := slices.DeleteFunc(b.Telemetry.QueueStats(), func(q inspect.QueueStats) bool {
+		return c.hides(q.Tenant, q.Name)
+	})
+	gauges := slices.DeleteFunc(b.Inspect.Gauges(), func(q inspect.QueueGauges) bool {
+		return c.hides(q.Tenant, q.Queue)
+	})
 	losses := slices.DeleteFunc(b.Losses.All(), func(l retention.Loss) bool { return c.hides(l.Tenant, l.Queue) })
 	hidden := func(p inspect.Passed) bool { return c.hides(p.Tenant, p.Queue) }
-	expired, filtered := slices.DeleteFunc(b.Inspect.Expiries(), hidden), slices.DeleteFunc(b.Inspect.FilteredOut(), hidden)
+	expired := slices.DeleteFunc(b.Inspect.Expiries(), hidden)
+	filtered := slices.DeleteFunc(b.Inspect.FilteredOut(), hidden)
 	work := slices.DeleteFunc(b.Traffic.AllWork(), func(w traffic.QueueWork) bool { return c.hides(w.Tenant, w.Queue) })
 	all := slices.Concat(queueMetrics(stats), backlogMetrics(gauges), lossMetrics(losses), workMetrics(work),
 		passedMetrics(groupExpired, expired), passedMetrics(groupFiltered, filtered))

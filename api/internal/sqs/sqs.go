@@ -54,7 +54,9 @@ func speaksJSON(r *httpx.Request) bool {
 	return r.Route != nil && r.Route.Is(httpx.FastPath) || hasTarget(r)
 }
 
-func hasTarget(r *httpx.Request) bool { return r.Ctx.IsPost() && len(requestHeader(r, targetHeader)) > 0 }
+func hasTarget(r *httpx.Request) bool {
+	return r.Ctx.IsPost() && len(requestHeader(r, targetHeader)) > 0
+}
 
 // acceptsJSON reports whether a request of the Query protocol asks for its response in JSON (SQ7).
 func acceptsJSON(r *httpx.Request) bool {

@@ -11,8 +11,8 @@ import (
 	"queend/segment"
 )
 
-// The code in keycheck*.go finds out which encryption keys the stored data needs. Envelopes do not name their key, so it
-// decrypts them. [KeyScan.All] reads everything, for an operator who wants to destroy a key. A start has less time:
+// The code in keycheck*.go finds out which encryption keys the stored data needs. Envelopes do not name their key, so
+// it decrypts them. [KeyScan.All] reads everything, for an operator who wants to destroy a key. A start has less time:
 // [KeyChecker.Check] reads a sample, and logs what it has left out.
 
 // Tally counts things, and describes the first for an operator.

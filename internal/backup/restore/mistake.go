@@ -19,8 +19,8 @@ import (
 //
 // A restore of the moment before the change has the messages and timers, but does not tell which of them were removed.
 // Nor is it the last word on what the groups have completed: a purge takes many records, between which workers go on,
-// and a lease can outlast it. [TraceMistake] therefore reads the records that follow the moment. It applies none, so its
-// memory does not grow with the traffic of other queues.
+// and a lease can outlast it. [TraceMistake] therefore reads the records that follow the moment. It applies none, so
+// its memory does not grow with the traffic of other queues.
 
 // Mistake names a change and the restore of the moment before it.
 type Mistake struct {
@@ -57,8 +57,8 @@ type LostPartition struct {
 
 var errNotShipped = errors.New("the backup does not have all of that change; see queend bucket status")
 
-// TraceMistake reads the log from the restored moment up to the audit entry, and on until the leases of purged messages have
-// ended.
+// TraceMistake reads the log from the restored moment up to the audit entry, and on until the leases of purged messages
+// have ended.
 func TraceMistake(ctx context.Context, req Mistake) (Loss, error) {
 	restored, err := loadState(req.Dir)
 	if err != nil {

@@ -44,7 +44,9 @@ type purpose struct{ removes, pushes, acks, audits bool }
 func newTracer(req *Mistake, restored *state.State) *tracer {
 	t := &tracer{
 		Mistake: req, restored: restored, queue: restored.Queue(req.Tenant, req.Queue),
-		loss:       Loss{Partitions: map[string]*LostPartition{}, Timers: map[string]bool{}, Removed: map[Lineage]int{}},
+		loss: Loss{
+			Partitions: map[string]*LostPartition{}, Timers: map[string]bool{}, Removed: map[Lineage]int{},
+		},
 		partitions: map[queend.PartitionID]*tracedPartition{}, copies: map[queend.PartitionID]*copiesIn{},
 	}
 	if t.queue != nil {

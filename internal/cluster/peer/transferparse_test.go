@@ -87,7 +87,8 @@ func TestCL13InvalidTransferNeverFinishes(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	f.Add(slices.Concat(begin, file("d/a", "data"), transferFrame(frameStillThere, ""), describe(frameKeep, "old", "1"), finish))
+	f.Add(slices.Concat(begin, file("d/a", "data"), transferFrame(frameStillThere, ""), describe(frameKeep, "old", "1"),
+		finish))
 	f.Add(slices.Concat(begin, file("old/a", "data"), file("../a", "data"), finish))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		parent, h := t.TempDir(), &recorder{}

@@ -284,7 +284,8 @@ func (r *reader) header() (h CheckpointHeader, err error) {
 		return h, err
 	}
 	body := b[:CheckpointHeaderSize-4]
-	if string(b[:8]) != CheckpointMagic || crc32.Checksum(body, crcTable) != binary.LittleEndian.Uint32(b[CheckpointHeaderSize-4:]) {
+	if string(b[:8]) != CheckpointMagic ||
+		crc32.Checksum(body, crcTable) != binary.LittleEndian.Uint32(b[CheckpointHeaderSize-4:]) {
 		return h, r.damage("header does not match its checksum")
 	}
 	if v := binary.LittleEndian.Uint32(b[8:]); v != version {
@@ -362,7 +363,8 @@ func (r *reader) trailer(info *CheckpointInfo, head []byte) error {
 	if err := r.fill(b[8:]); err != nil {
 		return err
 	}
-	if crc32.Checksum(b[:CheckpointTrailerSize-4], crcTable) != binary.LittleEndian.Uint32(b[CheckpointTrailerSize-4:]) {
+	if crc32.Checksum(b[:CheckpointTrailerSize-4],
+		crcTable) != binary.LittleEndian.Uint32(b[CheckpointTrailerSize-4:]) {
 		return r.damage("trailer does not match its checksum")
 	}
 	info.Durable = queend.LSN(binary.LittleEndian.Uint64(b[8:]))

@@ -53,7 +53,9 @@ func CreateJournal(c log.Config, after JournalPosition) error {
 // OpenJournal opens a journal and passes the local records after a position to replay, as log.Open does.
 func OpenJournal(c log.Config, after JournalPosition, replicated Replicated, replay func(tag queend.LSN, rec []byte) error) (*Journal, log.Recovery, error) {
 	c.Writer = log.WriterTidwall // it is written seldom, and needs no preallocated files
-	l, recovery, err := log.Open(c, after, func(_ JournalPosition, raw []byte) error { return visitRecord(raw, replay) })
+	l, recovery, err := log.Open(c, after, func(_ JournalPosition, raw []byte) error {
+		return visitRecord(raw, replay)
+	})
 	if err != nil {
 		return nil, recovery, err
 	}

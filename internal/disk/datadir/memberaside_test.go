@@ -11,7 +11,8 @@ import (
 // withKeptFiles returns a member with a file in quarantine and one replica that was set aside.
 func withKeptFiles(t *testing.T) (d MemberDir, quarantined, aside string) {
 	d = MemberDir{t.TempDir()}
-	quarantined, aside = filepath.Join(d.Path, "quarantine", "x"), MemberDir{filepath.Join(d.Path, "replaced-1")}.replica(1)
+	quarantined, aside = filepath.Join(d.Path, "quarantine",
+		"x"), MemberDir{filepath.Join(d.Path, "replaced-1")}.replica(1)
 	for _, dir := range []string{d.replica(1), quarantined, aside} {
 		assert.NilError(t, os.MkdirAll(dir, 0o700))
 	}

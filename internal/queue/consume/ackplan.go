@@ -115,7 +115,8 @@ var ackBufferPool = sync.Pool{New: func() any {
 const maxPooledItems = 1000
 
 func (b *ackBuffers) release() {
-	if max(cap(b.entries), cap(b.items), cap(b.verdicts), cap(b.endings), len(b.byCursor), len(b.calls)) > maxPooledItems {
+	if max(cap(b.entries), cap(b.items), cap(b.verdicts), cap(b.endings), len(b.byCursor),
+		len(b.calls)) > maxPooledItems {
 		return
 	}
 	// Pooled buffers must not keep a request alive.

@@ -13,7 +13,8 @@ import (
 	"queend/internal/store"
 )
 
-// The code in redrive*.go runs the tasks that move the messages of an SQS dead-letter queue to other queues (SQ49 to SQ52).
+// The code in redrive*.go runs the tasks that move the messages of an SQS dead-letter queue to other queues (SQ49 to
+// SQ52).
 //
 // One record stores a message in its destination, moves the cursor of the source and counts the move, so no crash can
 // lose or double it. A task is a row (redrivetask.go), and its progress is in the cursors. Whichever broker leads can

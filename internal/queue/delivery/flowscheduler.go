@@ -154,7 +154,8 @@ func (s *Scheduler) Update(p *state.Partition, is KeyStanding, now int64) {
 // SetLeased is Update for Standing.Leased alone.
 func (s *Scheduler) SetLeased(p *state.Partition, leased int32, now int64) {
 	was := s.slotOf(p)
-	s.Update(p, KeyStanding{Ready: was.ready != nil, Priority: was.priority, MorePops: was.morePops, Leased: leased}, now)
+	s.Update(p, KeyStanding{Ready: was.ready != nil, Priority: was.priority, MorePops: was.morePops, Leased: leased},
+		now)
 }
 
 func (s *Scheduler) slotOf(p *state.Partition) slot {

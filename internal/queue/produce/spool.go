@@ -11,7 +11,7 @@ import (
 	"queend/segment"
 )
 
-// This file encodes the pushes that arrive during maintenance, which the broker keeps in a hidden queue. 
+// This file encodes the pushes that arrive during maintenance, which the broker keeps in a hidden queue.
 // spoololdfiles.go finds the files in which a single node kept them up to version 0.4.0.
 
 // A record holds one message, little endian:

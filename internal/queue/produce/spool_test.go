@@ -18,7 +18,9 @@ func exampleRecords() (first, second []byte) {
 		ID: id, TxnID: []byte("txn"), TraceID: id, Producer: []byte("sub"), HasProducer: true,
 		Headers: []byte(`{"h":"v"}`), Encrypted: true, Payload: []byte(`{"n":1}`),
 	}}
-	bare := SpoolRecord{state.DefaultTenant, "q", "p", segment.Message{ID: id, TxnID: id.Append(nil), Payload: []byte(`0`)}}
+	bare := SpoolRecord{
+		state.DefaultTenant, "q", "p", segment.Message{ID: id, TxnID: id.Append(nil), Payload: []byte(`0`)},
+	}
 	return full.Encode(), bare.Encode()
 }
 

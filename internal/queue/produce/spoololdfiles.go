@@ -57,7 +57,8 @@ func HasSpoolFiles(dirs ...string) (bool, error) {
 	return false, nil
 }
 
-// CheckSpoolMigrated is HasOldFiles for a command that does not read such files, and would give a wrong result beside them.
+// CheckSpoolMigrated is HasOldFiles for a command that does not read such files, and would give a wrong result beside
+// them.
 func CheckSpoolMigrated(dirs ...string) error {
 	found, err := HasSpoolFiles(dirs...)
 	if found {
@@ -79,7 +80,9 @@ func SpoolFiles(dir string, drained state.SpoolPosition) ([]SpoolFile, error) {
 	pending := map[uint64]SpoolFile{}
 	for number, entry := range entries {
 		// A file before the position was drained, or it belongs to another log. The operator must decide.
-		f := SpoolFile{Path: filepath.Join(dir, entry.Name()), Start: int64(fileHeader), SetAside: number < drained.File}
+		f := SpoolFile{
+			Path: filepath.Join(dir, entry.Name()), Start: int64(fileHeader), SetAside: number < drained.File,
+		}
 		if number == drained.File {
 			f.Start = max(f.Start, drained.Offset)
 		}
@@ -120,8 +123,8 @@ func failedFiles(dir string, pending map[uint64]SpoolFile) (files []SpoolFile, e
 	return files, nil
 }
 
-// CutSpoolRecord splits the contents of a file, which are not empty, after their first record. If that is damaged, its length
-// may be too, so it is taken to end at the next mark.
+// CutSpoolRecord splits the contents of a file, which are not empty, after their first record. If that is damaged, its
+// length may be too, so it is taken to end at the next mark.
 func CutSpoolRecord(data []byte) (first, rest []byte) {
 	size, whole := measure(data)
 	if !whole {

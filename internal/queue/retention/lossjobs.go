@@ -19,7 +19,9 @@ func countRunning(cur *state.Cursor, from, end queend.Offset, now int64) (n int6
 
 // SpansReplaced settles the removed jobs whose live lease an event ends. They are lost unless they are done, in which
 // case span is nil.
-func (c *LossCounter) SpansReplaced(p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan) {
+func (c *LossCounter) SpansReplaced(
+	p *state.Partition, g *state.Group, replaced []*state.JobSpan, span *state.JobSpan,
+) {
 	key, now := cursorKey{p.ID, g.ID}, p.LastUse
 	r, waits := c.running[key]
 	if stillRuns := span != nil && span.Leased(now); !waits || stillRuns {
