@@ -44,7 +44,7 @@ func TestATestCanSkipDelaysAndWaitForEmptyQueues(t *testing.T) {
 		run(fmt.Sprintf(`"status":"retry","delayMs":%d`, 80*day))
 		advance(79 * day)
 		isEmpty(true)
-		advance(22 * day) // with the jitter
+		advance(day + 75_000) // with the most jitter
 		run(`"status":"completed"`)
 		h.ask(400, "POST", "/api/v1/test/clock", `{"advanceMs":-1}`)
 		h.ask(400, "POST", "/api/v1/test/drain", `{"queues":[]}`)

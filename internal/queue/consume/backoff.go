@@ -28,9 +28,12 @@ func (b backoff) after(o *state.Options, charges int64) int64 {
 	return cmp.Or(redeliveryDelay(o, charges), b.retryDelay)
 }
 
-// withJitter only ever adds to a delay, because a worker may be passing on a Retry-After.
+// withJitter only ever adds to a delay, because a worker may be passing on a Retry-After. A share of a delay of days
+// would make the job hours late, so it is a share of no more than the queue's own longest delay.
 func (b backoff) withJitter(o *state.Options, delay int64) int64 {
-	return delay + int64(float64(delay*o.RedeliveryJitterPercent)/100*b.random)
+	const fiveMinutes = 300_000
+	spread := min(delay, max(o.RedeliveryDelayMaxMS, o.RedeliveryDelayMS, b.retryDelay, fiveMinutes))
+	return delay + int64(float64(spread*o.RedeliveryJitterPercent)/100*b.random)
 }
 
 // redeliveryDelay doubles with each consecutive failure.
