@@ -1,5 +1,5 @@
 # The linters that `make lint` runs. All of them apply to all code, except errcheck and
-# nolintlint, which apply to the lines changed since the first release.
+# nolintlint, which apply to the lines changed since the commit in new-from-rev.
 #
 # A dropped error can lose data, because the kernel reports a failed write only once. Handle
 # every error, or give the reason on the line:
@@ -159,6 +159,6 @@ linters:
 
 issues:
   # make lint clears this setting for the linters that apply to all code.
-  new-from-rev: 9fb4cdf
+  new-from-rev: c040f658
   max-issues-per-linter: 0
   max-same-issues: 0

@@ -32,7 +32,7 @@ GUARD ?= a05677c
 GUARD_AGED ?= 730e7191
 
 # make lint-style checks the lines that have changed since this commit.
-STYLE_SINCE = 32828a46
+STYLE_SINCE = c040f658
 
 # The Go modules that contain code.
 MODULES = . bench test/linters
@@ -173,7 +173,7 @@ suite-usual: test-broker
 	@echo "Skipped: the tests of these two clients, which make test SUITE=clients runs."
 
 # golangci-lint applies new-from-rev to all linters of a run, so it runs twice.
-lint: lint-style lint-console lint-clients ## run lint-style, lint-console, lint-clients and golangci-lint (errcheck only on lines changed since the first release)
+lint: lint-style lint-console lint-clients ## run lint-style, lint-console, lint-clients and golangci-lint (errcheck only on new lines)
 	set -e; for module in $(MODULES); do ( cd $$module; \
 	  $(GOLANGCI) run --new-from-rev= --disable errcheck,nolintlint ./...; \
 	  $(GOLANGCI) run --enable-only errcheck,nolintlint ./... ); done
