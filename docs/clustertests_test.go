@@ -9,7 +9,7 @@ import (
 
 func TestTheClusterTestsThatAreNamedExist(t *testing.T) {
 	var code string
-	for _, dir := range []string{"test/cluster", "internal/cluster", "internal/cluster/transfer", "api"} {
+	for _, dir := range []string{"test/cluster", "internal/cluster", "internal/cluster/peer", "api"} {
 		files, err := filepath.Glob(filepath.Join("..", dir, "*_test.go"))
 		if err != nil {
 			t.Fatal(err)
