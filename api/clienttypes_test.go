@@ -100,7 +100,7 @@ var clientSchemas = map[string]any{
 // notJSON lists the structs of package client that never pass through encoding/json as they are.
 const notJSON = `AuditQuery BacklogQuery Client Committed Config ConsumeOptions Error Health Lock PartitionQuery Pop
 	EphemeralPop FlowKeyQuery JobQuery JobRef QueueConfig QueueErase QueuePurge Search Seek Subscription TimerQuery
-	TimerSelection Transaction WorkQuery`
+	Task TaskHandler TimerSelection Transaction WorkQuery`
 
 // clientFields collects the members of client types, and whether some schema of the type has each of them. A type
 // may serve several routes, and then has the members of all.

@@ -19,6 +19,6 @@ var ownRoutes httpx.Table
 // routes returns every route of the API. Each is declared beside its handler, and
 // docs/reference/api.md describes it.
 func routes() httpx.Table {
-	return slices.Concat(data.Routes, adminapi.Routes, adminapi.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
+	return slices.Concat(data.Routes, adminapi.Routes, kvapi.Routes, timerapi.Routes, jobapi.Routes,
 		streamapi.Routes, ephemeralapi.Routes, ownRoutes)
 }

@@ -68,6 +68,7 @@ type poppedMessage struct {
 	Attempt     int        `json:"deliveryAttempt"`
 	Headers     object     `json:"headers,omitempty"`
 	OriginalID  string     `json:"originalId,omitempty"`
+	OriginalTxn string     `json:"originalTransactionId,omitempty"`
 	Priority    int64      `json:"priority,omitempty"`
 	Expires     moment     `json:"expiresAt,omitempty"`
 }

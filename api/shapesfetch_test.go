@@ -15,6 +15,7 @@ type fetchRecord struct {
 	At          moment   `json:"ts"`
 	Headers     object   `json:"headers,omitempty"`
 	OriginalID  string   `json:"originalId,omitempty"`
+	OriginalTxn string   `json:"originalTransactionId,omitempty"`
 	Priority    int64    `json:"priority,omitempty"`
 	Expires     moment   `json:"expiresAt,omitempty"`
 }

@@ -22,6 +22,7 @@ type storedMessage struct {
 	Payload     anything   `json:"payload"`
 	Headers     object     `json:"headers,omitempty"`
 	OriginalID  string     `json:"originalId,omitempty"`
+	OriginalTxn string     `json:"originalTransactionId,omitempty"`
 	Priority    int64      `json:"priority,omitempty"`
 	Expires     moment     `json:"expiresAt,omitempty"`
 	Namespace   string     `json:"namespace"`
@@ -109,6 +110,7 @@ type deadLetterRow struct {
 	Original    *string   `json:"originalProducerSub"`
 	Headers     object    `json:"headers,omitempty"`
 	OriginalID  string    `json:"originalId,omitempty"`
+	OriginalTxn string    `json:"originalTransactionId,omitempty"`
 	Priority    int64     `json:"priority,omitempty"`
 	Encrypted   bool      `json:"isEncrypted,omitempty"`
 }

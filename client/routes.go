@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -274,7 +275,14 @@ type Message struct {
 	Priority      int             `json:"priority,omitempty"`
 	ExpiresAt     string          `json:"expiresAt,omitempty"`
 	OriginalID    string          `json:"originalId,omitempty"` // its ID before any replay or import
+
+	// OriginalTransactionID is set after a replay into its own queue, which gives it a new TransactionID.
+	OriginalTransactionID string `json:"originalTransactionId,omitempty"`
 }
+
+// JobID returns the id that the push of m returned. It stays the same when the job is retried, so it serves
+// as an idempotency key.
+func (m Message) JobID() string { return cmp.Or(m.OriginalTransactionID, m.TransactionID) }
 
 // Name returns the name of the [Task] that m is a job of, or "" if it has none.
 func (m Message) Name() string {

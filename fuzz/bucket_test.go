@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -19,14 +18,9 @@ import (
 	"queend/internal/state"
 )
 
-// offloader returns the service that the broker keeps to itself.
-func (h *harness) offloader() *backup.Offloader {
-	return (*backup.Offloader)(reflect.ValueOf(h.b).Elem().FieldByName("offloader").UnsafePointer())
-}
-
 // followColdRuns tells the model where the cold runs end. Retention and estimates depend on that.
 func (h *harness) followColdRuns() {
-	svc := h.offloader()
+	svc := h.b.Offloader
 	svc.Locked(func() {
 		for _, q := range h.m.queues {
 			for _, p := range q.order {
@@ -129,7 +123,7 @@ func (h *harness) verifyBackup() error {
 	if err := h.hangUpAll(); err != nil {
 		return err
 	}
-	h.offloader().Eager = false
+	h.b.Offloader.Eager = false
 	var err error
 	for range 2 { // a round offloads after it has shipped
 		h.advance(h.setBack + second) // until a shipment is due by Config.Now

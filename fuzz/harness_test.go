@@ -119,10 +119,10 @@ func (h *harness) open() error {
 		return fmt.Errorf("open: %w", err)
 	}
 	h.b = b
-	h.offloader().Eager = h.Offloads
-	h.offloader().State.PackEagerly = h.Packs
+	h.b.Offloader.Eager = h.Offloads
+	h.b.Offloader.State.PackEagerly = h.Packs
 	if h.Pages {
-		h.offloader().PageThreshold = 1
+		h.b.Offloader.PageThreshold = 1
 	}
 	h.m.forgetLosses()
 	h.m.forgetRunners()

@@ -2,12 +2,10 @@ package fuzz
 
 import (
 	"fmt"
-	"reflect"
 	"slices"
 
 	"queend"
 	"queend/internal/job"
-	jobs "queend/internal/job"
 	"queend/internal/state"
 )
 
@@ -67,7 +65,7 @@ type noteAt struct {
 
 // notes returns those about messages whose partitions exist.
 func (h *harness) notes() map[noteAt]bool {
-	svc, all := h.offloader(), map[noteAt]bool{}
+	svc, all := h.b.Offloader, map[noteAt]bool{}
 	svc.Locked(func() {
 		for _, kind := range []state.NoteKind{state.NoteCancel, state.NoteProgress} {
 			for n := range svc.State.NotesFrom(state.NoteKey{Kind: kind}) {
@@ -87,8 +85,8 @@ func (h *harness) verifyNothingIsLeft(queues ...string) (err error) {
 			return err
 		}
 	}
-	(*jobs.Service)(reflect.ValueOf(h.b).Elem().FieldByName("jobs").UnsafePointer()).Sweep()
-	svc := h.offloader()
+	h.b.Jobs.Sweep()
+	svc := h.b.Offloader
 	svc.Locked(func() {
 		for _, q := range svc.State.Queues {
 			if owner := q.ShelvesOwner(); owner != 0 && svc.State.Queues[owner] == nil {

@@ -336,7 +336,7 @@ func (h *harness) followSweep() error {
 }
 
 func (h *harness) hasPartition(p *mPart) (has bool) {
-	svc := h.offloader()
+	svc := h.b.Offloader
 	svc.Locked(func() { has = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.q.name), p.name) != nil })
 	return has
 }

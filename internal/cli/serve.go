@@ -26,7 +26,7 @@ func serveFlags(cmd *command.Command) (serve func() int) {
 	var data, profile string
 	cmd.StringFlag(&data, "data", "keep the data in `DIR`; overrides QUEEN_DATA_DIR")
 	var temporary bool
-	cmd.BoolFlag(&temporary, "temporary", "for tests: lose all data at the end, and let requests advance the clock")
+	cmd.BoolFlag(&temporary, "temporary", "for tests: keep no data, and let requests advance the clock")
 	cmd.StringFlag(&profile, "profile", "write a profile; `MODE` is cpu, mem, mutex, block or trace")
 	return func() int {
 		if err := platform.CheckBroker(); err != nil {

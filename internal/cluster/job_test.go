@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"reflect"
 	"testing"
 	"time"
 
@@ -147,7 +146,6 @@ func TestAWaitForAJobEndsWithItsLeaderJ3(t *testing.T) {
 }
 
 func watchesOf(b *broker.Broker) (n int) {
-	jobs := (*job.Service)(reflect.ValueOf(b).Elem().FieldByName("jobs").UnsafePointer())
-	jobs.Locked(func() { n = jobs.Watches.Len() })
+	b.Jobs.Locked(func() { n = b.Jobs.Watches.Len() })
 	return n
 }

@@ -35,7 +35,7 @@ func TestPagesInCheckpointsWaitForClusterVersion4(t *testing.T) {
 	})
 	leader, b := c.leader()
 	push(t, b, 0, 1)
-	svc := offloaderOf(b)
+	svc := b.Offloader
 	svc.Locked(func() { svc.PageThreshold = 0 })
 	f := func(want bool) {
 		t.Helper()

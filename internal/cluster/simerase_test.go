@@ -122,7 +122,7 @@ func (s *sim) checkErased(m *simMember, customer string) {
 
 func (s *sim) checkObjectsErased(b *simBroker, customer string) {
 	var keys []string
-	svc := offloaderOf(b.replica.Broker)
+	svc := b.replica.Broker.Offloader
 	svc.Locked(func() {
 		for o := range svc.State.Objects.InUse {
 			keys = append(keys, store.ObjectKey(&o.ObjectInfo))

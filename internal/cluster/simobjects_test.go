@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -34,14 +33,9 @@ func (b *simBucket) object(key string) *simObject {
 	return b.objects[key]
 }
 
-// offloaderOf returns the service that a broker keeps to itself. It also leads to the state.
-func offloaderOf(b *broker.Broker) *backup.Offloader {
-	return (*backup.Offloader)(reflect.ValueOf(b).Elem().FieldByName("offloader").UnsafePointer())
-}
-
 // simObjectsOf returns the objects of a broker by their keys.
 func simObjectsOf(b *broker.Broker) map[string]state.Object {
-	all, svc := map[string]state.Object{}, offloaderOf(b)
+	all, svc := map[string]state.Object{}, b.Offloader
 	svc.Locked(func() {
 		for o := range svc.State.Objects.All() {
 			all[store.ObjectKey(&o.ObjectInfo)] = *o
@@ -52,7 +46,7 @@ func simObjectsOf(b *broker.Broker) map[string]state.Object {
 
 // simPartitionsOf returns the partitions of a broker that clients can read.
 func simPartitionsOf(b *broker.Broker) (all []simPartition) {
-	svc := offloaderOf(b)
+	svc := b.Offloader
 	svc.Locked(func() {
 		for p := range svc.State.Partitions.All() {
 			if p.Listed && !p.Queue.IsInternal() {
@@ -196,7 +190,7 @@ func (s *sim) offloadEagerly(eager bool) {
 	s.bucket.eager, s.bucket.faultRate = eager, s.bucket.faultRate/2
 	for _, m := range s.members {
 		if m.process.currentBroker() != nil {
-			offloaderOf(m.process.broker.replica.Broker).Eager = eager
+			m.process.broker.replica.Broker.Offloader.Eager = eager
 		}
 	}
 }
@@ -209,7 +203,7 @@ func (s *sim) awaitOffloaded() {
 			return false
 		}
 		b := leader.serving()
-		svc := offloaderOf(b.replica.Broker)
+		svc := b.replica.Broker.Offloader
 		svc.Locked(func() {
 			done = b.stream.Durable() == b.stream.Last()
 			for p := range svc.State.Partitions.All() {

@@ -75,8 +75,8 @@ func (p *simProcess) currentBroker() *simBroker {
 	if p.broker == nil || p.broker.tenure != t {
 		p.endBroker()
 		p.broker = &simBroker{tenure: t, process: p}
-		offloaderOf(t.replica.Broker).Eager = p.sim.bucket != nil && p.sim.bucket.eager
-		svc := offloaderOf(t.replica.Broker)
+		t.replica.Broker.Offloader.Eager = p.sim.bucket != nil && p.sim.bucket.eager
+		svc := t.replica.Broker.Offloader
 		svc.Locked(func() { svc.State.PackEagerly = p.sim.seed%3 == 0 })
 		if p.sim.savesPages() {
 			svc.Locked(func() { svc.PageThreshold = 1 })

@@ -140,7 +140,7 @@ func (s *sim) auditBackup(restores int) {
 }
 
 func simEndOf(b *broker.Broker, p simPartition) (end queend.Offset) {
-	svc := offloaderOf(b)
+	svc := b.Offloader
 	svc.Locked(func() { end = svc.State.Partition(svc.State.Queue(state.DefaultTenant, p.queue), p.name).End })
 	return end
 }

@@ -57,9 +57,13 @@ func TestJ2_AReplayedJobKeepsItsFirstID(t *testing.T) {
 	retried := e.post(jobPath(q, "a", "/retry"), "").obj(200).is("id", "a", "state", "waiting")
 	replay := retried.str("message", "transactionId")
 	second := e.pop(q).want(replay)
+	second.msgs[0].is("originalTransactionId", "a")
 	accepted(e.ackItems("", ackItem(replay, second.pid(), second.lease, "dlq"))...)
 	e.job(q, replay).is("id", "a", "state", "failed")
 	e.get("/api/v1/messages/"+first.pid()+"/a").obj(200).is("status", "dead_letter")
+
+	third := e.post(jobPath(q, replay, "/retry"), "").obj(200).str("message", "transactionId")
+	e.pop(q).want(third).msgs[0].is("originalTransactionId", "a")
 }
 
 func TestJ3_ALongPollEndsWithItsJobs(t *testing.T) {

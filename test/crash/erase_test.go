@@ -66,7 +66,7 @@ func (r *rig) eraseStep(ctx context.Context, step int64) (err error) {
 
 // erasureID returns the id of the only erasure, or 0.
 func (r *rig) erasureID() (id int64) {
-	e := r.engine()
+	e := r.b.Engine
 	e.Locked(func() {
 		space := state.Key{Tenant: state.DefaultTenant, Space: state.ErasureSpace}
 		for row := range e.State.Rows.WithPrefix(space, "") {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"reflect"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -142,12 +141,8 @@ func usePages(s *session) {
 
 // allowPages makes the broker pack partitions at once, and copy them into checkpoints however few they are.
 func (r *rig) allowPages() {
-	e := r.engine()
+	e := r.b.Engine
 	e.Locked(func() { e.PageThreshold, e.State.PackEagerly = 1, true })
-}
-
-func (r *rig) engine() *engine.Engine {
-	return (*engine.Engine)(reflect.ValueOf(r.b).Elem().FieldByName("engine").UnsafePointer())
 }
 
 var imagesWithPages atomic.Int64

@@ -103,17 +103,20 @@ func (p Place) CheckTerms(queue string, terms produce.Terms) error {
 	return nil
 }
 
-// AppendHeaders appends headers and originalId if a message has them (A1, S6).
+// AppendHeaders appends headers, originalId and originalTransactionId if a message has them (A1, S6).
 func AppendHeaders(dst, stored []byte) []byte {
 	if stored == nil {
 		return dst
 	}
-	own, id := header.SplitOriginalID(stored)
+	own, origin := header.SplitOrigin(stored)
 	if own != nil {
 		dst = AppendRaw(dst, "headers", own)
 	}
-	if !id.IsZero() {
-		dst = AppendText(dst, "originalId", id.String())
+	if !origin.ID.IsZero() {
+		dst = AppendText(dst, "originalId", origin.ID.String())
+	}
+	if origin.TxnID != nil {
+		dst = AppendText(dst, "originalTransactionId", string(origin.TxnID))
 	}
 	return dst
 }

@@ -71,14 +71,12 @@ func isSafeID(id []byte) bool {
 	return len(id) > 0 && len(id) <= MaxRequestID
 }
 
-// Finish adds the warnings and the headers that every response has, and counts an error response.
-// For a forwarded request, the member that the client has called does all but the first.
+// Finish adds the warnings, the code of an error and the headers that every response has, and counts an error
+// response. For a forwarded request, the member that the client has called does the last two.
 func (r *Request) Finish() {
 	r.warn()
+	code := r.markError()
 	if r.Forwarded {
-		if r.Code != "" {
-			r.SetHeader(transport.CodeHeader, r.Code)
-		}
 		if r.origin.Token == transport.TokenVerified {
 			r.SetHeader(transport.AdoptsHeader, "1")
 		}
@@ -86,7 +84,9 @@ func (r *Request) Finish() {
 	}
 	r.Ctx.Response.Header.SetCanonical([]byte(requestIDHeader), r.id().append(make([]byte, 0, MaxRequestID)))
 	r.setBrowserHeaders()
-	r.countError()
+	if code != "" {
+		r.countError(code)
+	}
 	if r.IsForeign() {
 		r.Server.Dialect.Finish(r)
 	}
@@ -149,31 +149,35 @@ func (r *Request) LoggedPath() string {
 	return string(path)
 }
 
-// countError counts the response by operation and reason if it is an error.
-func (r *Request) countError() {
-	status := r.Ctx.Response.StatusCode()
-	if status < fasthttp.StatusBadRequest {
-		return
+// markError gives an error response its code as a header, and returns that code.
+func (r *Request) markError() (code string) {
+	switch status := r.Ctx.Response.StatusCode(); {
+	case status < fasthttp.StatusBadRequest:
+		return ""
+	case r.Code != "":
+		code = r.Code
+	case status == fasthttp.StatusUnauthorized:
+		code = "unauthorized"
+	case status == fasthttp.StatusForbidden:
+		code = "forbidden"
+	case status == fasthttp.StatusNotFound:
+		code = string(engine.CodeNotFound)
+	case status == fasthttp.StatusServiceUnavailable:
+		code = string(engine.CodeRetry)
+	default:
+		code = string(engine.CodeInternal)
 	}
+	r.SetHeader(transport.CodeHeader, code)
+	return code
+}
+
+// countError counts an error response by operation and code.
+func (r *Request) countError(code string) {
 	operation := unroutedOperation
 	if r.Route != nil {
 		operation = r.Route.Operation
 	}
-	reason := r.Code
-	switch {
-	case reason != "":
-	case status == fasthttp.StatusUnauthorized:
-		reason = "unauthorized"
-	case status == fasthttp.StatusForbidden:
-		reason = "forbidden"
-	case status == fasthttp.StatusNotFound:
-		reason = string(engine.CodeNotFound)
-	case status == fasthttp.StatusServiceUnavailable:
-		reason = string(engine.CodeRetry)
-	default:
-		reason = string(engine.CodeInternal)
-	}
-	r.Server.Metrics.CountError(operation, reason)
+	r.Server.Metrics.CountError(operation, code)
 }
 
 // logLimiter rate-limits slow-request lines, so that a stalled disk does not also flood the log.

@@ -19,7 +19,8 @@ const (
 	// AdoptsHeader in a response says that the leader has read tokenHeader. A follower of 0.4.0 asks for that.
 	AdoptsHeader = "X-Queen-Adopts"
 
-	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it.
+	// CodeHeader repeats the code of an error response, so that the forwarder need not parse it. It also tells a
+	// client that the error is not a proxy's.
 	CodeHeader = "X-Queen-Code"
 )
 

@@ -27,7 +27,8 @@ func demandTLS(c net.Conn) error {
 	if err := c.SetDeadline(time.Now().Add(lingerTime)); err != nil {
 		return err
 	}
-	const head = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n"
+	const head = "HTTP/1.1 400 Bad Request\r\nContent-Type: application/json\r\nContent-Length: %d\r\n" +
+		CodeHeader + ": bad_request\r\nConnection: close\r\n\r\n"
 	if _, err := fmt.Fprintf(c, head+body, len(body)); err != nil {
 		return err
 	}

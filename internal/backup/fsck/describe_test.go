@@ -13,7 +13,7 @@ import (
 // Scripts read the output of queend dump, so the names in it must not follow the names in
 // the code. The examples are those whose bytes the state package pins.
 func TestDumpOfAnEventNeverChanges(t *testing.T) {
-	examples, err := os.ReadFile("../../core/state/testdata/events.golden")
+	examples, err := os.ReadFile("../../state/testdata/events.golden")
 	if err != nil {
 		t.Fatal(err)
 	}

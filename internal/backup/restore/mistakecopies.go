@@ -74,8 +74,8 @@ func (p *copiesIn) add(ev *state.Pushed) {
 	for i := range queend.Offset(ev.Count) {
 		var m segment.Message
 		codec.ReadMessage(&d, &m)
-		if _, id := header.SplitOriginalID(m.Headers); !id.IsZero() {
-			p.retained = append(p.retained, storedCopy{ev.First + i, LineageOf(id.String(), p.name, string(m.TxnID))})
+		if _, origin := header.SplitOrigin(m.Headers); !origin.ID.IsZero() {
+			p.retained = append(p.retained, storedCopy{ev.First + i, LineageOf(origin.ID.String(), p.name, string(m.TxnID))})
 		}
 	}
 }

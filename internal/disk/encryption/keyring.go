@@ -176,8 +176,8 @@ func EncryptedByBroker(m *segment.Message) bool {
 		return true
 	}
 	_, notAnID := queend.ParseID(string(letter))
-	_, original := header.SplitOriginalID(m.Headers)
-	return notAnID != nil || !original.IsZero()
+	_, origin := header.SplitOrigin(m.Headers)
+	return notAnID != nil || !origin.ID.IsZero()
 }
 
 // textWithheld is stored for an error text that must be encrypted and cannot be.

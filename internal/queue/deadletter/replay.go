@@ -192,12 +192,19 @@ func (r *replay) checkOnlyGroup(dl *state.DeadLetter) error {
 func (r *replay) describe(dl *state.DeadLetter, d *DeadLetter, m *segment.Message) {
 	r.chosen, r.byBroker = dl, m.Encrypted
 	r.item = produce.PushItem{Queue: d.Queue, Partition: d.Partition, TraceID: m.TraceID, Terms: produce.TermsOf(m)}
-	_, firstID := header.SplitOriginalID(m.Headers)
-	r.replayedBefore = !firstID.IsZero()
-	r.item.Headers = header.AddOriginalID(m.Headers, d.MessageID)
 	if r.to.Queue != nil {
 		r.item.Queue = *r.to.Queue
 	}
+	own, origin := header.SplitOrigin(m.Headers)
+	r.replayedBefore = !origin.ID.IsZero()
+	origin.ID = cmp.Or(origin.ID, d.MessageID)
+	switch {
+	case r.item.Queue != d.Queue: // it is a new job there (J2)
+		origin.TxnID = nil
+	case origin.TxnID == nil && r.svc.RequireFormat(state.FormatOffsets) == nil:
+		origin.TxnID = []byte(d.TxnID)
+	}
+	r.item.Headers = header.AddOrigin(own, origin)
 	r.place(dl)
 	if !r.freshTxnID {
 		r.item.TxnID = append([]byte("dlq:"), dl.ID.String()...)

@@ -15,8 +15,16 @@ const stored = `"queen:originalId":"01000000-0000-0000-0000-000000000000"`
 func TestTheFirstIDStays(t *testing.T) {
 	headers := AddOriginalID(AddOriginalID(nil, queend.ID{1}), queend.ID{2})
 	assert.Equal(t, string(headers), "{"+stored+"}")
-	own, id := SplitOriginalID(headers)
-	assert.Assert(t, own == nil && id == queend.ID{1})
+	own, origin := SplitOrigin(headers)
+	assert.Assert(t, own == nil)
+	assert.DeepEqual(t, origin, Origin{ID: queend.ID{1}})
+}
+
+func TestAnyTransactionIDIsKept(t *testing.T) {
+	want := Origin{queend.ID{1}, []byte(`a"\é`)}
+	own, got := SplitOrigin(AddOrigin([]byte(`{"a":"b"}`), want))
+	assert.Equal(t, string(own), `{"a":"b"}`)
+	assert.DeepEqual(t, got, want)
 }
 
 func FuzzOtherHeadersAreKept(f *testing.F) {
@@ -31,8 +39,8 @@ func FuzzOtherHeadersAreKept(f *testing.F) {
 		if json.Unmarshal(headers, &want) != nil || want == nil {
 			return
 		}
-		own, id := SplitOriginalID(AddOriginalID(headers, queend.ID{2}))
-		assert.Assert(t, !id.IsZero())
+		own, origin := SplitOrigin(AddOriginalID(headers, queend.ID{2}))
+		assert.Assert(t, !origin.ID.IsZero())
 		if own != nil {
 			assert.NilError(t, json.Unmarshal(own, &got))
 		}
