@@ -38,6 +38,25 @@ func TestTheMetricsOfAQueueShowOutcomesWaitsAndRunTimes(t *testing.T) {
 	}
 }
 
+func TestAJobThatIsCancelledWhileItRunsCountsOnce(t *testing.T) {
+	for _, delivery := range []string{"ordered", "parallel"} {
+		h := served(t)
+		h.ask(200, "POST", "/api/v1/configure", `{"queue":"q","options":{"delivery":"`+delivery+`"}}`)
+		for _, status := range []string{"completed", "retry"} {
+			h.push("q", status)
+			m := at(t, h.pop("q", "batch=1"), "messages", 0)
+			h.ask(200, "POST", "/api/v1/jobs/q/"+status+"/cancel?partition=p", `{}`)
+			h.ask(200, "POST", "/api/v1/ack", fmt.Sprintf(
+				`{"transactionId":%[1]q,"status":%[1]q,"partitionId":%q,"leaseId":%q}`,
+				status, at(t, m, "partitionId"), at(t, m, "leaseId")))
+		}
+		lines := h.scraped()
+		hasLine(t, lines, `queend_queue_jobs_total{outcome="completed",queue="q"} 1`)
+		hasLine(t, lines, `queend_queue_jobs_total{outcome="cancelled",queue="q"} 1`)
+		hasLine(t, lines, `queend_queue_jobs_total{outcome="postponed",queue="q"} 0`)
+	}
+}
+
 func TestTheMetricsCountEveryMessageThatOneAckCompletes(t *testing.T) {
 	h := served(t)
 	h.push("q", "a", "b", "c", "d")

@@ -114,9 +114,15 @@ func OpenBucket(env Environment, bucketURL string) (objstore.Store, error) {
 	return where.open(env)
 }
 
+// HasBucket reports whether QUEEN_OBJECT_URL names a bucket.
+func HasBucket(env Environment) bool {
+	where := env.Get("QUEEN_OBJECT_URL")
+	return where != "" && where != noBucket
+}
+
 // OwnBucket is OpenBucket for QUEEN_OBJECT_URL, which must be set.
 func OwnBucket(env Environment) (objstore.Store, error) {
-	if where := env.Get("QUEEN_OBJECT_URL"); where == "" || where == noBucket {
+	if !HasBucket(env) {
 		return nil, errors.New("QUEEN_OBJECT_URL is not set")
 	}
 	return OpenBucket(env, env.Get("QUEEN_OBJECT_URL"))

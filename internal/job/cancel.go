@@ -86,7 +86,8 @@ func (r *reader) cancel(ref *Ref) (more bool, err error) {
 	rec := r.svc.Begin()
 	r.cancelMessages(rec, all)
 	r.cancelTimers(rec, all, timers)
-	if !rec.Empty() {
+	isRunning := slices.ContainsFunc(all, func(v verdict) bool { return v.State == Running }) // then its ack counts
+	if !rec.Empty() && !isRunning {
 		traffic.CountOutcome(r.queue, traffic.Cancelled, 1)
 	}
 	r.svc.CommitWithTime(rec)

@@ -41,6 +41,9 @@ var presetRequests = map[string]func(e *env, q, preset string) reply{
 		return e.post("/api/v1/timers", `{"operations":[`+presetTimer(q, preset)+`]}`)
 	},
 	"pop": func(e *env, q, preset string) reply { return e.get(popPath(q, "preset="+preset)) },
+	"pop from a partition": func(e *env, q, preset string) reply {
+		return e.get("/api/v1/pop/queue/" + q + "/partition/p?preset=" + preset)
+	},
 }
 
 func presetItem(q, preset, more string) string {
@@ -65,6 +68,20 @@ func TestS4_ARequestWithThePresetCreatesAJobQueueAndChangesNoOther(t *testing.T)
 		assert.Assert(t, send(e, ordered, "jobs").status < 300, name)
 		e.detail(ordered).at("options").is("retryLimit", 3)
 	}
+}
+
+func TestJ1_ATestOfAnApplicationSkipsADelay(t *testing.T) {
+	record(t)
+	b := newBroker(t)
+	b.Data, b.Defaults, b.Launcher = "", nil, []string{"/bin/sh", "-c", `exec "$0" serve -temporary`}
+	assert.NilError(t, b.Start())
+	e := newEnv(t, b.URL)
+	const drain = `{"queues":[{"queue":"q"}],"timeoutMs":1}`
+	e.post("/api/v1/push", `{"items":[`+presetItem("q", "jobs", `,"delayMs":600000`)+`]}`)
+	e.popNone("q")
+	e.post("/api/v1/test/drain", drain).obj(http.StatusOK).is("empty", true)
+	e.post("/api/v1/test/clock", `{"advanceMs":600000}`).obj(http.StatusOK)
+	e.post("/api/v1/test/drain", drain).obj(http.StatusOK).is("empty", false)
 }
 
 func TestS4_AWorkerIsToldIfItsConcurrencyHasNoEffect(t *testing.T) {

@@ -230,6 +230,7 @@ func TestX16_LimitsOfPositions(t *testing.T) {
 	f(position("", g, "p", 1), "bad_request")
 	f(position(q, "", "p", 1), "bad_request")
 	f(position(q, g, "p", 1, `"metadata":{}`), "bad_request")
+	f(position(q, g, "p", 1, `"metadata":`+quote(` {"encrypted":"a","iv":"b","authTag":"c"}`)), "bad_request")
 	f(position(q, g, "p", 1, `"metadata":`+quote(strings.Repeat("m", 4097))), "too_large")
 	f(position(q, strings.Repeat("g", 412), "p", 1), "name_too_long")
 	f(many(16384, position(q, g, "p", 1)), "bad_request")

@@ -25,7 +25,7 @@ func temporaryBroker(t *testing.T, env ...string) *exec.Cmd {
 
 func TestATemporaryBrokerAdvancesItsClockAndLeavesNothing(t *testing.T) {
 	dir, port := t.TempDir(), harness.Port(t)
-	cmd := temporaryBroker(t, "TMPDIR="+dir, "PORT="+port)
+	cmd := temporaryBroker(t, "TMPDIR="+dir, "PORT="+port, "QUEEN_OBJECT_URL=off")
 	assert.NilError(t, cmd.Start())
 	c, err := client.Open(client.Config{URLs: []string{"http://127.0.0.1:" + port}})
 	assert.NilError(t, err)
@@ -46,7 +46,7 @@ func TestATemporaryBrokerAdvancesItsClockAndLeavesNothing(t *testing.T) {
 }
 
 func TestATemporaryBrokerRefusesRealData(t *testing.T) {
-	for _, setting := range []string{"QUEEN_DATA_DIR=", "QUEEN_OBJECT_URL=file://", "QUEEN_RAFT_TOKEN="} {
+	for _, setting := range []string{"QUEEN_DATA_DIR=", "FILE_BUFFER_DIR=", "QUEEN_OBJECT_URL=file://", "QUEEN_RAFT_TOKEN="} {
 		said, err := temporaryBroker(t, setting+t.TempDir()).CombinedOutput()
 		assert.ErrorContains(t, err, "exit status 2")
 		assert.Assert(t, cmp.Contains(string(said), "it cannot have"))

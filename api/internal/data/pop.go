@@ -28,20 +28,22 @@ var _ = Routes.Add("GET /api/v1/pop/queue/:queue", httpx.ReadWrite, httpx.ByPath
 	httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset concurrency:integer")
 
 func popQueue(r *httpx.Request) {
+	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: asksForJobs(r), Concurrent: r.Query.Int("concurrency", 1) > 1})
+}
+
+var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
+	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams+" preset")
+
+func popPartition(r *httpx.Request) {
+	pop(r, consume.PopRequest{Queue: r.Param("queue"), Jobs: asksForJobs(r), Pinned: true, Partition: r.Param("partition")})
+}
+
+func asksForJobs(r *httpx.Request) bool {
 	preset := r.Query.Text("preset", "")
 	if preset != "" && preset != state.PresetJobs {
 		r.Query.Reject("preset", "it "+httpx.NotAPreset)
 	}
-	pop(r, consume.PopRequest{
-		Queue: r.Param("queue"), Jobs: preset != "", Concurrent: r.Query.Int("concurrency", 1) > 1,
-	})
-}
-
-var _ = Routes.Add("GET /api/v1/pop/queue/:queue/partition/:partition", httpx.ReadWrite, httpx.ByPath,
-	httpx.Plain(popPartition), httpx.FastPath|httpx.Awaits|httpx.Claims, httpx.TraitsFunc(popTraits), popParams)
-
-func popPartition(r *httpx.Request) {
-	pop(r, consume.PopRequest{Queue: r.Param("queue"), Pinned: true, Partition: r.Param("partition")})
+	return preset != ""
 }
 
 var _ = Routes.Add("GET /api/v1/pop", httpx.ReadWrite, httpx.Filtered, httpx.Plain(popDiscover),

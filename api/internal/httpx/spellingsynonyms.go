@@ -40,6 +40,7 @@ var synonyms = byStem(map[string]string{
 	"acknowledgments": "acks items",
 	"kv":              "guard guards",
 	"requiredLeases":  "leases leaseIds",
+	"previousTs":      "prevTs lastTs previous previousTime",
 	"delayMs": "deliverAfter deliverIn deliveryDelay delayTime delayBy delayed defer countdown backoff " +
 		"retryAfter retryDelay deliverAt",
 	"deliverAt": "at runAt sendAt fireAt dueAt executeAt processAt scheduleAt scheduledAt scheduledFor scheduleTime " +

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"queend"
+	"queend/internal/inspect/traffic"
 	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
 	"queend/internal/state"
@@ -50,6 +51,9 @@ func (a *ackPlan) finishIfCancelled(target *ackTarget, at queend.Offset, signal 
 	}
 	target.outcomes = append(target.outcomes, outcome.CancelledBy(&note, target.Partition, &job))
 	target.jobs.set(at, state.JobState{Done: true})
+	if job.Unacked {
+		a.noteJobEnd(target, &job, traffic.Cancelled)
+	}
 	return true
 }
 

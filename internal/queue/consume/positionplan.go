@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"queend"
+	"queend/internal/disk/encryption"
 	"queend/internal/engine"
 	"queend/internal/job/outcome"
 	"queend/internal/queue/delivery"
@@ -137,6 +138,9 @@ func (x *positionPlan) pushedEnd(p queend.PartitionID) queend.Offset {
 func (x *positionPlan) storedMetadata(pos *Position) (stored, refusal string) {
 	encrypts := pos.Metadata != "" && x.svc.State.Encrypts(x.tenant, pos.Queue) &&
 		x.svc.RequireFormat(state.FormatOffsets) == nil // an older member of a cluster would not decrypt it
+	if encryption.IsMarked([]byte(pos.Metadata)) {
+		return "", "metadata must not be a blank followed by an encryption envelope"
+	}
 	value, _, refusal := x.svc.producer.ProtectValue(encrypts, []byte(pos.Metadata), nil)
 	return string(value), refusal
 }

@@ -139,8 +139,9 @@ func (x *receiptPlan) applyToJob(target *ackTarget, change *ReceiptChange) Recei
 	case !known, !inTime && !completesLate:
 		return ReceiptStale
 	case change.Complete:
-		x.finishIfCancelled(target, change.Offset, Completed)
-		x.noteJobEnd(target, &job, traffic.Completed)
+		if !x.finishIfCancelled(target, change.Offset, Completed) {
+			x.noteJobEnd(target, &job, traffic.Completed)
+		}
 		job = state.JobState{Done: true}
 		x.countCompleted(target, 1)
 	default:
