@@ -1,6 +1,7 @@
 package fuzz
 
 import (
+	"cmp"
 	"fmt"
 
 	"queend"
@@ -140,7 +141,14 @@ func (m *model) replay(l *mDeadLetter, queue, part, txn string, producer *string
 	m.replayed = append(m.replayed, l.msg.payload)
 	msg := m.store(it, producer, now)
 	msg.payload, msg.headers, msg.trace = l.msg.payload, l.msg.headers, l.msg.trace
-	msg.headers = string(header.AddOriginalID([]byte(msg.headers), l.msg.id))
+	own, origin := header.SplitOrigin([]byte(msg.headers))
+	origin.ID = cmp.Or(origin.ID, l.msg.id)
+	if queue != l.q.name {
+		origin.TxnID = nil
+	} else if origin.TxnID == nil {
+		origin.TxnID = []byte(l.msg.txn)
+	}
+	msg.headers = string(header.AddOrigin(own, origin))
 	if g := l.q.groups[l.group]; g != nil && queue == l.q.name {
 		groupPartition{g, l.part}.life(l.msg.off).link(groupPartition{g, m.find(queue, part)}.life(msg.off), now)
 	}
